@@ -4,13 +4,30 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 time=${1:-10s} only=${2:-.}
 found=0 failed=0
+said=$(mktemp)
+trap 'rm -f "$said"' EXIT
+
+fuzz() { go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$time" -fuzzminimizetime 5s 2>&1 | tee "$said"; }
+
+# Go 1.26 now and then takes the end of -fuzztime for a failure: its coordinator (go.dev/issue/75804) sees the deadline
+# before the context of its workers does. All it says then are these words; a finding would have taken their place.
+only_the_deadline() { [ "$(sed -n '/^--- FAIL/,/^FAIL$/p' "$said" | sed '1d;$d')" = '    context deadline exceeded' ]; }
+
+# A target has to pass: a run that ended without a verdict is repeated, twice at most.
+passes() {
+  for _ in 1 2 3; do
+    fuzz "$@" && return 0
+    only_the_deadline || return 1
+    echo "--- no verdict: go test failed on its own -fuzztime"
+  done
+  return 1
+}
+
 while IFS=: read -r file name; do
   found=$((found + 1))
   pkg=./$(dirname "$file")
   printf -- '--- %s %s\n' "$pkg" "$name"
-  if ! go test "$pkg" -run '^$' -fuzz "^$name\$" -fuzztime "$time" -fuzzminimizetime 5s; then
-    failed=$((failed + 1))
-  fi
+  passes "$pkg" "$name" || failed=$((failed + 1))
 done < <(git ls-files '*_test.go' | xargs grep -HoE '^func Fuzz[A-Za-z0-9_]+' | sed 's/func //' | grep -E "$only" | sort)
 if [ "$found" -eq 0 ]; then
   echo "no fuzz target found" >&2
