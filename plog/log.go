@@ -91,18 +91,6 @@ func (s *Shared) Sweep() { s.handles.Sweep() }
 // Close ends the cache's goroutines.
 func (s *Shared) Close() { s.cache.Close() }
 
-// Load is shared by the logs of one device; the syncer sizes its wait by it.
-type Load struct {
-	Waiting atomic.Int64 // waiters of AfterDurable not yet fired
-	Bytes   atomic.Int64 // written, not flushed
-
-	Moved atomic.Bool // set by a log whose high watermark rose; whoever notes that takes it back
-	Short atomic.Bool // set by a log that found no room on the disk; whoever looks after room takes it back
-	// Full is set by its owner while appends are to leave the room there is to others: ErrFull. Markers and what is
-	// AppendIn.Needed are written, and reserve nothing ahead.
-	Full atomic.Bool
-}
-
 // Options are fixed while the log is open, except Config.
 type Options struct {
 	Dir     string // <topic>-<partition>, exists

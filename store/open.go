@@ -41,6 +41,10 @@ func Open(c Config) (*Store, error) {
 		s.c.notice(Notice{Kind: NoticeClock, Path: c.Dir,
 			Text: "retention waits an hour for it to be put right; ahead by " + ahead.String()})
 	})
+	s.load.Roomy = func() bool {
+		roomy, _ := s.roomy() // an error leaves the refusal standing; replenish tells it
+		return roomy
+	}
 	s.sync = newSyncer(s)
 	s.sync.start(&s.helpers)
 	rev, err := s.recover()

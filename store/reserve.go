@@ -78,10 +78,16 @@ func (s *Store) replenish() error {
 	if s.reserve.size == reserveBytes {
 		return nil
 	}
-	if _, usable, err := s.c.FS.Free(s.c.Dir); err != nil || usable < 4*reserveBytes {
+	if roomy, err := s.roomy(); !roomy {
 		return err
 	}
 	return s.hold()
+}
+
+// roomy reports that the disk has room for the reserve and plenty besides.
+func (s *Store) roomy() (bool, error) {
+	_, usable, err := s.c.FS.Free(s.c.Dir)
+	return err == nil && usable >= 4*reserveBytes, err
 }
 
 // Needed runs a write of some hundred bytes that ends something and has to succeed on a full disk too: the decision

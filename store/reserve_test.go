@@ -112,3 +112,25 @@ func TestStartOnFullDisk(t *testing.T) {
 		}
 	}
 }
+
+// TestRoomAgainWhileLent (case F4): the tick that follows a refusal has the reserve. An append that meets it is refused
+// only if the disk is still full.
+func TestRoomAgainWhileLent(t *testing.T) {
+	m := vfs.NewMem()
+	fs := vfs.Inject(m)
+	n := mustStart(t, fs, nil)
+	n.create(t, "t", 1, nil)
+	m.SetCapacity(m.Used() + 300_000)
+	seq := fillDisk(t, n, m, 1, 0)
+	var full, roomy error
+	fs.Add(vfs.Rule{Op: "allocate", Match: ReserveFile, Nth: 1, Do: func() {
+		_, full = put(log(t, n, "t", 0), oneBatch(1, seq, "room"))
+		m.SetCapacity(m.Used() + 64<<20)
+		_, roomy = put(log(t, n, "t", 0), oneBatch(1, seq, "room"))
+	}})
+	n.tick(1)
+	if !errors.Is(full, plog.ErrFull) || roomy != nil {
+		t.Errorf("on the full disk: %v; with room: %v", full, roomy)
+	}
+	mustClose(t, n)
+}

@@ -25,8 +25,8 @@ type schedule struct {
 
 // Tick does the housekeeping that is due. One goroutine calls it about once a second until Close; it may take a few
 // flushes. In durability=written it also starts the flush of what was written since the last one. If something found
-// no room on the disk since the last call, client appends are refused meanwhile and the reserved blocks are lent: what
-// is done here can give room again.
+// no room on the disk since the last call, the reserved blocks are lent, and client appends are refused meanwhile
+// unless there is room for all: what is done here can give room again.
 func (s *Store) Tick() {
 	if s.closing.Load() {
 		return

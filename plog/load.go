@@ -1,0 +1,21 @@
+package plog
+
+import "sync/atomic"
+
+// Load is shared by the logs of one device; the syncer sizes its wait by it.
+type Load struct {
+	Waiting atomic.Int64 // waiters of AfterDurable not yet fired
+	Bytes   atomic.Int64 // written, not flushed
+
+	Moved atomic.Bool // set by a log whose high watermark rose; whoever notes that takes it back
+	Short atomic.Bool // set by a log that found no room on the disk; whoever looks after room takes it back
+	// Full is set by its owner while appends are to leave the room there is to others: ErrFull. Markers and what is
+	// AppendIn.Needed are written, and reserve nothing ahead.
+	Full atomic.Bool
+	// Roomy, if set before the first log is opened, lets appends pass Full: it reports that there is room for all. It is
+	// called under Log.mu in the place of a write, and may do no more than ask the file system.
+	Roomy func() bool
+}
+
+// refuses reports whether an append that is not needed has to leave the room to others.
+func (d *Load) refuses() bool { return d.Full.Load() && (d.Roomy == nil || !d.Roomy()) }
