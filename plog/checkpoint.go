@@ -26,6 +26,7 @@ type checkpoint struct {
 	written  int64         // newest of them made by this process, not yet vouched for; -1: none
 	recovery int64         // recovery point as told to Persist
 	when     time.Duration // monotonic: when the last one began
+	turn     time.Duration // monotonic: when the next one, due by age, may begin; 0: not asked for. Under Log.mu
 	size     int64         // bytes of the last snapshot
 	wanted   bool          // retention waits for one, or a roll found one running
 	prune    bool          // the recovery point has moved past snapshots since they were last pruned
@@ -57,8 +58,7 @@ func (l *Log) beginSnapshot() {
 	if l.ck.begun || l.grown == 0 && !l.ck.wanted {
 		return
 	}
-	due := l.grown >= max(checkpointBytes, checkpointFactor*l.ck.size) || now-l.ck.when >= checkpointAge
-	if !due && !l.ck.wanted {
+	if !l.ck.wanted && !l.snapshotDue(now) {
 		return
 	}
 	if l.pids.Begin(l.end.Load(), now.Milliseconds()) {
@@ -66,10 +66,25 @@ func (l *Log) beginSnapshot() {
 	}
 }
 
+// snapshotDue reports whether what was appended is worth a snapshot by now; under mu.
+func (l *Log) snapshotDue(now time.Duration) bool {
+	switch {
+	case l.grown >= max(checkpointBytes, checkpointFactor*l.ck.size):
+		return true
+	case now-l.ck.when < checkpointAge:
+		return false
+	case l.grown >= checkpointSmall:
+		return true
+	case l.ck.turn == 0:
+		l.ck.turn = l.o.Load.turn(now)
+	}
+	return now >= l.ck.turn
+}
+
 // began notes a snapshot begun at an offset; under mu.
 func (l *Log) began(at int64, now time.Duration) {
 	l.ck.begun, l.ck.at, l.ck.when, l.ck.wanted = true, at, now, false
-	l.grown = 0
+	l.grown, l.ck.turn = 0, 0
 }
 
 // writeSnapshot copies the producer state that was begun, a piece at a time under mu, and writes it outside. A failed

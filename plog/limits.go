@@ -24,6 +24,14 @@ const (
 	checkpointFactor = 4
 )
 
+// A checkpoint costs several flushes, which is more than a start pays to scan checkpointSmall bytes. Those that are due
+// by age for less take turns, so that thousands of partitions with a trickle each do not keep the disk busy.
+const (
+	checkpointSmall = 256 << 10
+	checkpointBurst = 128
+	checkpointPace  = 100 * time.Millisecond
+)
+
 // snapshotsKept is how many producer snapshots that lie on no segment border are kept beside those that do.
 const snapshotsKept = 2
 

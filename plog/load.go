@@ -1,6 +1,9 @@
 package plog
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Load is shared by the logs of one device; the syncer sizes its wait by it.
 type Load struct {
@@ -15,7 +18,21 @@ type Load struct {
 	// Roomy, if set before the first log is opened, lets appends pass Full: it reports that there is room for all. It is
 	// called under Log.mu in the place of a write, and may do no more than ask the file system.
 	Roomy func() bool
+
+	turns atomic.Int64 // monotonic: the last one that turn gave out
 }
 
 // refuses reports whether an append that is not needed has to leave the room to others.
 func (d *Load) refuses() bool { return d.Full.Load() && (d.Roomy == nil || !d.Roomy()) }
+
+// turn gives out the monotonic time from which on the caller may make a checkpoint that is in no hurry, in the order of
+// asking: checkpointBurst of them at once, and then one every checkpointPace.
+func (d *Load) turn(now time.Duration) time.Duration {
+	for {
+		last := d.turns.Load()
+		next := max(time.Duration(last), now-checkpointBurst*checkpointPace) + checkpointPace
+		if d.turns.CompareAndSwap(last, int64(next)) {
+			return next
+		}
+	}
+}

@@ -15,7 +15,7 @@ import (
 
 // persist stores what a log says about itself (plog.Options.Persist). A recovery point that rises is filed with all
 // the others at the end of the Tick: until then a crash costs a longer scan. But when a log start was told, also one
-// that is known, the recovery points are in the file, so that segments and snapshots may go: what is left of the
+// that is known, its recovery point is in the file, so that segments and snapshots may go: what is left of the
 // producers of those segments is the snapshot that the recovery point vouches for. One that falls is filed at once,
 // since it must never lead.
 func (p *part) persist(kind plog.MarkKind, offset int64) error {
@@ -30,7 +30,7 @@ func (p *part) persist(kind plog.MarkKind, offset int64) error {
 		if p.recovery.Swap(offset) > offset {
 			return p.s.recoveryFile.write(p.s.recoveryPoints)
 		}
-		p.s.risen.Add(1)
+		p.rose.Store(p.s.risen.Add(1))
 		return nil
 	case plog.MarkStart:
 		return p.s.needed(func() error { return p.raiseStart(offset) }) // it is how a full disk gets room again
@@ -42,8 +42,13 @@ func (p *part) persist(kind plog.MarkKind, offset int64) error {
 }
 
 func (p *part) raiseStart(offset int64) error {
-	if err := p.s.filePoints(); err != nil || offset <= p.start.Load() {
-		return err
+	if p.s.filed.Load() < p.rose.Load() {
+		if err := p.s.filePoints(); err != nil {
+			return err
+		}
+	}
+	if offset <= p.start.Load() {
+		return nil
 	}
 	old := p.start.Swap(offset)
 	err := p.s.startFile.write(p.s.logStarts)

@@ -39,3 +39,24 @@ func TestFailedLogStart(t *testing.T) {
 		t.Fatalf("after the power loss: %v", got)
 	}
 }
+
+// TestRecoveryPointsShareAWrite: a log that prunes its snapshots needs its own recovery point in the file, not those
+// that rose in the same tick. The file has a line for every partition.
+func TestRecoveryPointsShareAWrite(t *testing.T) {
+	fs := vfs.Inject(vfs.NewMem())
+	n := mustStart(t, fs, nil)
+	n.create(t, "t", 20, nil)
+	n.tick(60)
+	for first := range int32(2) {
+		for p := first; p < 20; p += 2 {
+			if _, err := putDurable(log(t, n, "t", p), oneBatch(1, 0, "x")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		writes := fs.Add(vfs.Rule{Op: "rename", Match: RecoveryFile})
+		if n.tick(1); writes.Hits() != 1 {
+			t.Errorf("tick %d wrote the recovery points %d times", first, writes.Hits())
+		}
+	}
+	mustClose(t, n)
+}

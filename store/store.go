@@ -188,6 +188,7 @@ type part struct {
 
 	durable  atomic.Int64 // known to be fsynced
 	recovery atomic.Int64
+	rose     atomic.Int64 // Store.risen when recovery last rose
 	start    atomic.Int64 // -1: not known, the first segment begins the log
 	cleaned  atomic.Int64 // first dirty offset of the cleaner
 	seen     int64        // durable, a second ago; under Store.marks
