@@ -69,7 +69,7 @@ func hostOf(a net.Addr) string {
 // Requests that each hold a part and wait for more could wait for one another. So the first piece waits in the order
 // of asking, holding nothing; if there is no room for more of a frame that has begun, one frame at a time goes on
 // beyond the budget, and the others wait for it or for room. All held is at most the budget and one frame. Owner: the
-// Server.
+// Server. A nil budget charges nothing.
 type budget struct {
 	all   *buf.Pool
 	over  chan struct{} // holds one element while a frame is beyond the budget
@@ -82,19 +82,22 @@ type charge struct {
 	over bool
 }
 
-func newBudget(bytes int64) budget {
-	return budget{all: buf.New(bytes), over: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+func newBudget(bytes int64) *budget {
+	return &budget{all: buf.New(bytes), over: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
 // begin charges the first n bytes of a request. The error is the cause of ctx.
-func (b budget) begin(ctx context.Context, n int) (charge, error) {
+func (b *budget) begin(ctx context.Context, n int) (charge, error) {
+	if b == nil {
+		return charge{}, nil
+	}
 	got, err := b.all.Acquire(ctx, int64(n))
 	return charge{n: got}, err
 }
 
 // grow charges n more bytes to a request that has begun.
-func (b budget) grow(ctx context.Context, c *charge, n int) error {
-	for !c.over {
+func (b *budget) grow(ctx context.Context, c *charge, n int) error {
+	for b != nil && !c.over {
 		if got, ok := b.all.TryAcquire(int64(n)); ok {
 			c.n += got
 			b.signal() // there may be room for the next one
@@ -112,7 +115,7 @@ func (b budget) grow(ctx context.Context, c *charge, n int) error {
 }
 
 // release gives a charge back and empties it.
-func (b budget) release(c *charge) {
+func (b *budget) release(c *charge) {
 	if c.over {
 		<-b.over
 	}
@@ -123,7 +126,7 @@ func (b budget) release(c *charge) {
 	*c = charge{}
 }
 
-func (b budget) signal() {
+func (b *budget) signal() {
 	select {
 	case b.freed <- struct{}{}:
 	default:

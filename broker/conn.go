@@ -32,6 +32,7 @@ type pending struct {
 	slot   *slot
 	msg    kmsg.Request
 	frame  []byte
+	budget *budget // that it is charged to; nil: none
 	charge charge
 }
 
@@ -70,6 +71,7 @@ type conn struct {
 
 	ident atomic.Pointer[identity] // nil before login
 	login login
+	owned ownership // of the execution turn
 
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64
@@ -189,8 +191,8 @@ func (c *conn) next() error {
 	if err := c.listing.begin(c.ctx, h.Key, c.s.clk); err != nil {
 		return err
 	}
-	p := pending{}
-	if p.charge, err = c.s.budget.begin(c.ctx, first); err != nil {
+	p := pending{budget: c.budgetOf(h)}
+	if p.charge, err = p.budget.begin(c.ctx, first); err != nil {
 		return err
 	}
 	if err = c.body(&p, h, first); err == nil {
@@ -230,7 +232,7 @@ func (c *conn) body(p *pending, h wire.Head, first int) (err error) {
 	}
 	more := func(n int) error {
 		c.frameEnds.Store(0)
-		if err := c.s.budget.grow(c.ctx, &p.charge, n); err != nil {
+		if err := p.budget.grow(c.ctx, &p.charge, n); err != nil {
 			return err
 		}
 		arm(n)
@@ -298,7 +300,7 @@ func (c *conn) drop(p *pending) {
 		c.s.pool.Put(p.frame)
 		p.frame = nil
 	}
-	c.s.budget.release(&p.charge)
+	p.budget.release(&p.charge)
 }
 
 // waitRoom waits until one more request may be read: a slot is free, and neither what waits for its turn nor what

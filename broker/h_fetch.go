@@ -70,7 +70,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	wait := time.Duration(max(0, min(req.MaxWaitMillis, s.cfg.FetchWaitMaxMs))) * time.Millisecond
 	f.ends = p.slot.read + wait
 	var code int16
-	if f.cx, f.wants, code = s.sessions.begin(req, f.wants[:0]); code != 0 {
+	if f.cx, f.wants, code = s.sessions.begin(c.who().Name, req, f.wants[:0]); code != 0 {
 		f.send(code, 0)
 		return
 	}
@@ -234,7 +234,7 @@ func (f *fetch) finish() {
 	default:
 		id := int32(0)
 		if f.cx.create {
-			id = t.create(f.cx.ids, f.wants, f.answered)
+			id = t.create(f.c.who().Name, f.cx.ids, f.wants, f.answered)
 		}
 		for i := range f.parts {
 			f.add(i)

@@ -131,7 +131,7 @@ func (s *Server) handleTxnOffsetCommit(r *request) kmsg.Response {
 		}
 	}
 	if len(c.in.TPs) > 0 {
-		c.settle(s.commitTxn(&c.in, req.TransactionalID), func(code *kerr.Error) int16 {
+		c.settle(s.commitTxn(r.conn, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
 			return byID(txnCode(req.Key(), req.Version, code), ids)
 		})
 	}
@@ -155,12 +155,15 @@ func txnCommitAnswer(req *kmsg.TxnOffsetCommitRequest, codes []int16) kmsg.Respo
 // commitTxn stages the offsets, with the coordinator's consent where the transaction is not open in the group's
 // partition yet (I8). Kafka asks the coordinator before it looks at the group; so its refusal goes before the group's,
 // which is told by the first attempt.
-func (s *Server) commitTxn(in *group.CommitIn, txnID string) []*kerr.Error {
+func (s *Server) commitTxn(c *conn, in *group.CommitIn, txnID string) []*kerr.Error {
 	switch {
 	case in.Group == "":
 		return slices.Repeat([]*kerr.Error{kerr.InvalidGroupID}, len(in.TPs))
 	case in.PID < 0:
 		return slices.Repeat([]*kerr.Error{kerr.InvalidProducerIDMapping}, len(in.TPs))
+	}
+	if code := s.owns(c, txnID, in.PID); code != nil {
+		return slices.Repeat([]*kerr.Error{code}, len(in.TPs))
 	}
 	codes, guard := s.commitOnce(in)
 	if guard == 0 && !slices.ContainsFunc(codes, refusesMember) {

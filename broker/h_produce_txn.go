@@ -37,6 +37,12 @@ func newTxnPart(q *part, log *plog.Log, t *store.Topic, partition int32, in plog
 func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 	pid, epoch := p.txn[0].view.Producer()
 	in := coord.Part{TxnID: *req.TransactionID, PID: pid, Epoch: epoch}
+	if code := s.owns(p.c, in.TxnID, pid); code != nil {
+		for _, t := range p.txn {
+			t.q.unconfirmed(t, produceTxnCode(req.Version, code))
+		}
+		return
+	}
 	bs := make([]*engine.Batch, len(p.txn))
 	for i, t := range p.txn {
 		bs[i] = &t.b

@@ -45,6 +45,11 @@ const (
 	// readBuffer is the buffered reader of one connection: small requests that arrive together cost one read.
 	readBuffer = 16 << 10
 
+	// strangersShare is the part of the in-flight budget that frames before a login get besides. Those of up to
+	// loginBytes, which is all that a login takes, are not charged: a connection has one at a time.
+	strangersShare = 16
+	loginBytes     = 1 << 10
+
 	// readAheadMax is what a connection may hold of requests that wait for their turn; beyond it nothing is read.
 	readAheadMax = 256 << 10
 

@@ -75,6 +75,17 @@ func (c *conn) allowed(key int16) error {
 	return nil
 }
 
+// budgetOf is what a frame is charged to. Who has not logged in can neither keep out those who have, nor their logins.
+func (c *conn) budgetOf(h wire.Head) *budget {
+	switch {
+	case c.ident.Load() != nil:
+		return c.s.budget
+	case h.Size > loginBytes:
+		return c.s.strangers
+	}
+	return nil
+}
+
 // handleSASLHandshake begins a login, or the renewal of one.
 func (s *Server) handleSASLHandshake(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.SASLHandshakeRequest)

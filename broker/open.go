@@ -110,6 +110,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 		lost:     make(chan struct{}),
 		sessions: newSessions(c.Clock), settings: newSettings(c, Defaults()),
 		budget: newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
+		strangers: newBudget(c.InFlightBytesMax / strangersShare),
 	}
 	s.complaints.log, s.complaints.clk = c.Log, c.Clock
 	s.pool = s.budget.all

@@ -98,7 +98,8 @@ type Server struct {
 	log         *slog.Logger
 	clk         clock.Clock
 	pool        *buf.Pool
-	budget      budget
+	budget      *budget
+	strangers   *budget // of frames before a login
 	answers     *answers
 	auth        *auth.Store
 	authorizer  *auth.Authorizer // nil: everybody may do everything

@@ -43,10 +43,11 @@ type sessionPart struct {
 	prev, next  *sessionPart
 }
 
-// session is one fetch session. It is not bound to a connection; mu guards all of it but id and ids.
+// session is one fetch session. It is bound to a user, not to a connection; mu guards what stands below it.
 type session struct {
-	id  int32
-	ids bool // topics are named by id
+	id   int32
+	user string
+	ids  bool // topics are named by id
 
 	mu      sync.Mutex
 	epoch   int32 // expected next
@@ -88,20 +89,20 @@ type fetchContext struct {
 
 // begin applies a request to the sessions and returns the partitions to read, in order, appended to dst. A code other
 // than 0 is the whole answer.
-func (t *sessions) begin(req *kmsg.FetchRequest, dst []want) (fetchContext, []want, int16) {
+func (t *sessions) begin(user string, req *kmsg.FetchRequest, dst []want) (fetchContext, []want, int16) {
 	cx := fetchContext{ids: req.Version >= 13}
 	id, epoch := req.SessionID, req.SessionEpoch
 	if req.Version < 7 {
 		id, epoch = 0, epochFinal
 	}
 	if epoch == epochFull || epoch == epochFinal {
-		if id != 0 {
+		if id != 0 && t.find(user, id) != nil {
 			t.drop(id)
 		}
 		cx.create = epoch == epochFull
 		return cx, wants(dst, req), 0
 	}
-	s := t.find(id)
+	s := t.find(user, id)
 	if s == nil {
 		return cx, dst, kerr.FetchSessionIDNotFound.Code
 	}
@@ -235,10 +236,13 @@ func (s *session) told(a *answered) bool {
 	return send
 }
 
-func (t *sessions) find(id int32) *session {
+func (t *sessions) find(user string, id int32) *session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.byID[id]
+	if s := t.byID[id]; s != nil && s.user == user {
+		return s
+	}
+	return nil
 }
 
 // touch marks a session as used and counts its partitions anew; false: it is gone, or has to go as there is no room
@@ -275,8 +279,8 @@ func (t *sessions) remove(s *session) {
 }
 
 // create makes a session of what a full answer told, and returns its id: 0 if there is no room for it.
-func (t *sessions) create(ids bool, asked []want, told []answered) int32 {
-	s := &session{ids: ids, epoch: 1}
+func (t *sessions) create(user string, ids bool, asked []want, told []answered) int32 {
+	s := &session{user: user, ids: ids, epoch: 1}
 	for i, w := range asked {
 		if p := s.parts[w.partKey]; p != nil {
 			p.want = w

@@ -56,7 +56,7 @@ func numbers(ws []want) (out []int32) {
 // full makes a session of the partitions of a full request, all told to be at high watermark 5.
 func full(t *testing.T, ss *sessions, version int16, parts ...int32) int32 {
 	t.Helper()
-	cx, ws, code := ss.begin(fetchReq(version, 0, 0, parts...), nil)
+	cx, ws, code := ss.begin("", fetchReq(version, 0, 0, parts...), nil)
 	if code != 0 || !cx.create || !slices.Equal(numbers(ws), parts) {
 		t.Fatalf("full request: code %d, create %v, %v", code, cx.create, numbers(ws))
 	}
@@ -64,7 +64,7 @@ func full(t *testing.T, ss *sessions, version int16, parts ...int32) int32 {
 	for i, w := range ws {
 		told[i] = answered{key: w.partKey, high: 5, start: 0}
 	}
-	return ss.create(cx.ids, ws, told)
+	return ss.create("", cx.ids, ws, told)
 }
 
 // TestSessionTable is the table of spec/api.md 8.4: what (session id, epoch) means, and the codes.
@@ -100,7 +100,7 @@ func TestSessionTable(t *testing.T) {
 			{"0,0: create", fetchReq(version, 0, 0, 1), 0, []int32{1}, true, 0},
 			{"id,0 of a session that is gone", fetchReq(version, id, 0, 1), 0, []int32{1}, true, 0},
 		} {
-			cx, ws, code := ss.begin(c.req, nil)
+			cx, ws, code := ss.begin("", c.req, nil)
 			if code != c.code || !slices.Equal(numbers(ws), c.parts) || cx.create != c.create || len(ss.byID) != c.left {
 				t.Errorf("v%d %s: code %d want %d, parts %v want %v, create %v, %d sessions",
 					version, c.what, code, c.code, numbers(ws), c.parts, cx.create, len(ss.byID))
@@ -108,7 +108,7 @@ func TestSessionTable(t *testing.T) {
 		}
 		for _, epoch := range []int32{epochFull, epochFinal} {
 			id := full(t, ss, version, 1)
-			if cx, _, code := ss.begin(fetchReq(version, id, epoch, 2), nil); code != 0 || cx.create != (epoch == 0) ||
+			if cx, _, code := ss.begin("", fetchReq(version, id, epoch, 2), nil); code != 0 || cx.create != (epoch == 0) ||
 				len(ss.byID) != 0 {
 				t.Errorf("v%d id,%d: code %d, create %v, %d sessions", version, epoch, code, cx.create, len(ss.byID))
 			}
@@ -117,7 +117,7 @@ func TestSessionTable(t *testing.T) {
 			t.Errorf("v%d: %d partitions counted, none left", version, ss.parts)
 		}
 	}
-	cx, ws, code := newSessions(clock.NewSim(0)).begin(fetchReq(6, 5, 5, 1), nil)
+	cx, ws, code := newSessions(clock.NewSim(0)).begin("", fetchReq(6, 5, 5, 1), nil)
 	if code != 0 || cx.create || len(ws) != 1 {
 		t.Error("version 6 knows no sessions")
 	}
@@ -128,7 +128,7 @@ func TestSessionEpochWraps(t *testing.T) {
 	id := full(t, ss, 12, 1)
 	ss.byID[id].epoch = math.MaxInt32
 	for _, epoch := range []int32{math.MaxInt32, 1, 2} {
-		if _, _, code := ss.begin(fetchReq(12, id, epoch), nil); code != 0 {
+		if _, _, code := ss.begin("", fetchReq(12, id, epoch), nil); code != 0 {
 			t.Fatalf("epoch %d: code %d", epoch, code)
 		}
 	}
@@ -160,7 +160,7 @@ func TestSessionTold(t *testing.T) {
 			t.Errorf("%s: send %v", c.what, got)
 		}
 	}
-	_, ws, _ := ss.begin(fetchReq(12, id, 1), nil)
+	_, ws, _ := ss.begin("", fetchReq(12, id, 1), nil)
 	if got := numbers(ws); !slices.Equal(got, []int32{2, 3, 1}) {
 		t.Errorf("order %v: what returned data moves to the end", got)
 	}
@@ -184,7 +184,7 @@ func TestSessionRoom(t *testing.T) {
 	}
 	sim.Advance(sessionEvict - time.Second)
 	for i, id := range ids {
-		if _, _, code := ss.begin(fetchReq(12, id, 1), nil); code != 0 && i != 7 {
+		if _, _, code := ss.begin("", fetchReq(12, id, 1), nil); code != 0 && i != 7 {
 			t.Fatalf("session %d: code %d", i, code)
 		}
 	}
@@ -228,7 +228,7 @@ func TestSessionPartitionsBounded(t *testing.T) {
 			extra.Topic = fmt.Sprint("more", i)
 			r.Topics = append(r.Topics, extra)
 		}
-		if _, _, code := ss.begin(r, nil); code != kerr.FetchSessionIDNotFound.Code {
+		if _, _, code := ss.begin("", r, nil); code != kerr.FetchSessionIDNotFound.Code {
 			t.Fatalf("code %d: no room to grow", code)
 		}
 		break
@@ -250,25 +250,25 @@ func TestSessionNamesBounded(t *testing.T) {
 	}
 	for _, x := range []struct{ size, weight int }{{1, 1}, {249, 1}, {250, 2}, {30_000, 121}} {
 		r := named(x.size)
-		_, ws, _ := ss.begin(r, nil)
-		id := ss.create(false, ws, make([]answered, 1))
+		_, ws, _ := ss.begin("", r, nil)
+		id := ss.create("", false, ws, make([]answered, 1))
 		if id == 0 || ss.parts != x.weight {
 			t.Fatalf("a name of %d bytes: session %d, weight %d, want %d", x.size, id, ss.parts, x.weight)
 		}
 		r.SessionID, r.SessionEpoch = id, 1
 		r.Topics = append(r.Topics, fetchReq(12, 0, 0, 2).Topics...)
-		if _, _, code := ss.begin(r, nil); code != 0 || ss.parts != x.weight+1 {
+		if _, _, code := ss.begin("", r, nil); code != 0 || ss.parts != x.weight+1 {
 			t.Fatalf("one more: code %d, weight %d", code, ss.parts)
 		}
 		f := fetchReq(12, id, 2)
 		f.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: r.Topics[0].Topic, Partitions: []int32{1}}}
-		if _, _, code := ss.begin(f, nil); code != 0 || ss.parts != 1 {
+		if _, _, code := ss.begin("", f, nil); code != 0 || ss.parts != 1 {
 			t.Fatalf("without the long name: code %d, weight %d", code, ss.parts)
 		}
 		ss.drop(id)
 	}
-	_, ws, _ := ss.begin(named(120_000), nil)
-	if id := ss.create(false, ws, make([]answered, 1)); id != 0 || ss.parts != 0 {
+	_, ws, _ := ss.begin("", named(120_000), nil)
+	if id := ss.create("", false, ws, make([]answered, 1)); id != 0 || ss.parts != 0 {
 		t.Fatalf("session %d of more than there is room for, weight %d", id, ss.parts)
 	}
 }

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"strings"
+
 	"sekali/coord"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,4 +22,33 @@ func (s *Server) verifyTxn(in coord.Part, add bool, durable func(*kerr.Error)) (
 func (s *Server) offsetsTP(group string) coord.TP {
 	tp, _ := s.engine.OffsetsTP(group)
 	return tp
+}
+
+// ownership is a transactional id and a producer id that the coordinator has given to it. A producer id never passes to
+// another transactional id, so what was true of it stays so.
+type ownership struct {
+	txnID string
+	pid   int64
+}
+
+// owns refuses a producer id that is not of the transactional id for which the right was checked: a partition in which
+// the transaction is open takes a batch without asking whose it is. Without an authorizer there is nothing to protect.
+// Under the execution turn; it waits for the coordinator when the pair is another than the connection's last.
+func (s *Server) owns(c *conn, txnID string, pid int64) *kerr.Error {
+	claim := ownership{txnID, pid}
+	if s.authorizer == nil || txnID != "" && c.owned == claim {
+		return nil
+	}
+	answer := make(chan *kerr.Error, 1)
+	s.engine.Txns().Describe(txnID, func(in coord.Info, code *kerr.Error) {
+		if code == kerr.TransactionalIDNotFound || code == nil && in.PID != pid {
+			code = kerr.InvalidProducerIDMapping
+		}
+		answer <- code
+	})
+	code := <-answer
+	if code == nil {
+		c.owned = ownership{strings.Clone(txnID), pid} // it may lie in a frame
+	}
+	return code
 }
