@@ -165,6 +165,9 @@ func (c *cleaning) run() error {
 		}
 		rest = rest[n:]
 	}
+	if err := c.l.allowHoles(end); err != nil { // also where all stayed, or the file would pass for outdated
+		return c.unwritten(err)
+	}
 	c.l.firstDirty.Store(end)
 	c.out.FirstDirty = end
 	return c.l.persist(MarkClean, end)

@@ -159,6 +159,10 @@ func (c *cleaning) swap(to *segment.Segment, from []*segment.Segment) error {
 		to.Retire(true)
 		return c.unwritten(err)
 	}
+	if err := l.allowSwap(to, from); err != nil {
+		to.Retire(true)
+		return c.unwritten(err)
+	}
 	if err := to.Promote(segment.Swap); err != nil {
 		to.Retire(false)
 		return l.fail("compaction", err)
@@ -181,6 +185,9 @@ func (c *cleaning) swap(to *segment.Segment, from []*segment.Segment) error {
 	l.ck.prune = true
 	if err := l.vouchAborted(l.view.Load().segs, l.ck.recovery); err != nil {
 		l.fault("index", err) // the next recovery point vouches for it
+	}
+	if err := l.storeHoles(l.holesNow(0)); err != nil {
+		l.fault("index", err) // the next swap or start notes its size
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package plog
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"sekali/batch"
 )
@@ -42,6 +43,12 @@ var (
 func (l *Log) followOne(v batch.View) error {
 	if err := l.follows(v); err != nil {
 		return err
+	}
+	if v.BaseOffset() > l.end.Load() {
+		// How far the leader has compacted is not known. The next start lowers it to the end of the log.
+		if err := l.allowHoles(math.MaxInt64); err != nil {
+			return err
+		}
 	}
 	if err := l.follow(v.LeaderEpoch(), v.BaseOffset()); err != nil {
 		return err

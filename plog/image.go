@@ -140,6 +140,11 @@ func (m *Image) files(put PutFile) (recovery int64, err error) {
 	if err := small(epochFile, encodeEpochs(cutEpochs(m.epochs, m.Start, math.MaxInt64))); err != nil {
 		return 0, err
 	}
+	if h := holesOf(m.segs[:len(m.segs)-1], m.l.holes.Load()); h.Below > 0 {
+		if err := small(HolesFile, h.Encode()); err != nil {
+			return 0, err
+		}
+	}
 	snapshots := m.snapshots()
 	if n := len(snapshots); n > 0 {
 		recovery = snapshots[n-1]

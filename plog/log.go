@@ -40,7 +40,7 @@ type Config struct {
 	BatchBytesMax   int   // max.message.bytes; the broker tests it
 
 	AppendTime bool // message.timestamp.type=LogAppendTime
-	Compact    bool // cleanup.policy has compact: a scan accepts holes between offsets
+	Compact    bool // cleanup.policy has compact
 	Delete     bool // cleanup.policy has delete: retention by time and size
 }
 
@@ -152,6 +152,7 @@ type Log struct {
 	late lateFaults
 
 	firstDirty atomic.Int64 // of compaction; above 0 there may be holes. The holder of cleaner stores
+	holes      atomic.Int64 // Holes.Below: from here on offsets are dense. The holder of chore stores
 	quit       atomic.Int32 // how many want no compaction: it ends, and none begins
 
 	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, TruncateTo), one Persist,

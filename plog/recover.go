@@ -116,6 +116,7 @@ type recovery struct {
 	lost   bool // the epoch checkpoint is missing or damaged
 
 	aborted []abortedSum // as they were read
+	left    Holes        // by compaction, as far as that is known
 
 	// pids is the producer state as of offset state (a snapshot, or nothing at the first base) and on from there. Where
 	// an index must be made anew below it, older is the state from which its aborted transactions follow, and the scan
@@ -161,6 +162,9 @@ func (r *recovery) run() (err error) {
 		}
 	}
 	if err := r.finish(); err != nil {
+		return err
+	}
+	if err := r.sizesAgree(); err != nil {
 		return err
 	}
 	if r.lost {
@@ -252,7 +256,7 @@ func (r *recovery) list() (err error) {
 	if r.bases, err = segment.List(r.o.Dir, r.o.FS); err != nil {
 		return err
 	}
-	if err := errors.Join(r.adopt(), r.readAborted()); err != nil {
+	if err := errors.Join(r.adopt(), r.readAborted(), r.readHoles()); err != nil {
 		return err
 	}
 	names, err := r.o.FS.ReadDir(r.o.Dir)
@@ -265,6 +269,7 @@ func (r *recovery) list() (err error) {
 		case ok && suffix == snapshotSuffix:
 			r.snaps = append(r.snaps, at)
 		case ok && suffix == snapshotSuffix+".tmp", name == epochFile+".tmp", name == AbortedFile+".tmp",
+			name == HolesFile+".tmp",
 			ok && strings.HasPrefix(suffix, snapshotSuffix+".") && strings.HasSuffix(suffix, segment.DeletedSuffix):
 			if err := r.o.FS.Remove(path.Join(r.o.Dir, name)); err != nil {
 				return err
@@ -434,6 +439,7 @@ func (l *Log) begin(r *recovery) error {
 	check.Ordered(start, l.lim.stable.Load(), high.offset, end, "I1: watermarks at open")
 	l.beginTail(r, high)
 	l.beginMarks(r, start)
+	l.beginHoles(r)
 	if err := l.beginAborted(r); err != nil {
 		l.fault("index", err) // the next recovery point tries again
 	}

@@ -101,13 +101,10 @@ func (r *recovery) guarded() int64 {
 // came to the disk while later ones did; and it lies inside a segment, as the last batch of what it rewrites stays
 // (Options.Gaps). Kafka's recovery point may lag behind its compaction.
 func (r *recovery) holes() int64 {
-	switch {
-	case !r.o.Config.Compact && r.o.FirstDirty <= 0:
-		return 0
-	case r.o.Adopt:
-		return math.MaxInt64
+	if r.o.Adopt {
+		return r.left.Below
 	}
-	return r.mark
+	return min(r.left.Below, r.mark)
 }
 
 // open opens segment i. cut: the log ends in it, what is behind was removed.

@@ -18,7 +18,7 @@ func (l *Log) VerifyAnew() {
 }
 
 func (l *Log) known() segment.Known {
-	return segment.Known{Holes: l.config().Compact || l.firstDirty.Load() > 0, Epoch: l.EpochAt}
+	return segment.Known{Holes: l.holes.Load(), Epoch: l.EpochAt}
 }
 
 // distrust has a full segment verified anew in which a reader met damage that the first look did not show, and reports

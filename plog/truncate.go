@@ -24,6 +24,9 @@ func (l *Log) TruncateTo(offset int64) error {
 		return err
 	}
 	l.dropSnapshot()
+	if err := l.allowCut(offset); err != nil {
+		return err
+	}
 	if err := l.persist(MarkRecovery, min(l.ck.recovery, offset)); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 // Known is what a log knows of its batches besides their bytes: base offset and leader epoch lie outside the checksum
 // and are held against it.
 type Known struct {
-	Holes bool                     // compaction may have removed batches: offsets need not be dense
+	Holes int64                    // up to this base offset compaction may have left holes; 0: nowhere
 	Epoch func(offset int64) int32 // the leader epoch at an offset, -1: not known. From any goroutine; nil: never known
 }
 

@@ -62,9 +62,7 @@ func (s *Segment) verify(d *doubts, region int64) error {
 	}
 	buf := s.buffer(min(scanLen, max(int(d.end), batch.HeaderLen)))
 	v := verifier{d: d, x: x, path: s.pathNow(), base: s.id.Base, r: readerWith(buf, h.f, s.id.Base, d.end)}
-	if d.known.Holes {
-		v.r.Holes = math.MaxInt64
-	}
+	v.r.Holes = d.known.Holes
 	found := v.region(region)
 	if s.o.Pool != nil {
 		s.o.Pool.Put(buf)
@@ -266,7 +264,7 @@ func (v *verifier) follows(e *DamageError) bool {
 		return false
 	}
 	e.To = e.Pos + n
-	return v.first == e.First+records || v.d.known.Holes && v.first == base+records
+	return v.first == e.First+records || base <= v.d.known.Holes && v.first == base+records
 }
 
 // damage returns err as a *DamageError, nil if it is none.

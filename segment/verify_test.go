@@ -24,7 +24,11 @@ func sealedFiles(t *testing.T, g *maker, o Options, fill func(s *Segment)) {
 
 // known is what a log would say of the batches of g.
 func (g *maker) known(holes bool) Known {
-	return Known{Holes: holes, Epoch: func(offset int64) int32 {
+	below := int64(0)
+	if holes {
+		below = g.next
+	}
+	return Known{Holes: below, Epoch: func(offset int64) int32 {
 		for i := range g.list {
 			if m := &g.list[i]; offset >= m.first && offset <= m.last() {
 				return m.v.LeaderEpoch()

@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/vfs"
 	"sekali/meta"
+	"sekali/plog"
 )
 
 var errNotExist = iofs.ErrNotExist
@@ -55,7 +56,8 @@ func ignoreMissing(err error) error {
 
 // ourFile knows the files of a partition directory by their names.
 func ourFile(name string) bool {
-	if name == TopicIDFile || strings.HasPrefix(name, "leader-epoch-checkpoint") {
+	if name == TopicIDFile || strings.HasPrefix(name, "leader-epoch-checkpoint") ||
+		strings.HasPrefix(name, plog.HolesFile) {
 		return true
 	}
 	digits, suffix, _ := strings.Cut(name, ".")

@@ -302,7 +302,7 @@ func TestDamagedOffsetFiles(t *testing.T) {
 				if got := readAll(log(t, n, "t", 0)); !slices.Equal(got, want) {
 					t.Errorf("%s %q clean %v: %v", file, text, clean, got)
 				}
-				if told := n.told(NoticeCheckpoint) == 1; told != (text != "") {
+				if told := n.told(NoticeCheckpoint) == 1; told != (text != "" || file == CleanerFile) {
 					t.Errorf("%s %q: told %v", file, text, told)
 				}
 				if out, err := putDurable(log(t, n, "t", 0), oneBatch(1, 3, "3")); err != nil || !out.Duplicate || out.Base != 3 {

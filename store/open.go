@@ -225,7 +225,13 @@ func (s *Store) loadOffsets() {
 }
 
 // lost is an error for an offset file that is not there. Every start writes all of them before the directory is ours.
+// First dirty offsets that were emptied are lost too: they would say that no log has holes.
 func (s *Store) lost(name string, o Offsets) (Offsets, error) {
+	if name == CleanerFile {
+		if st, err := s.c.FS.Stat(path.Join(s.c.Dir, name)); err == nil && st.Size == 0 {
+			return nil, errors.New("it is empty")
+		}
+	}
 	if there, err := vfs.Exists(s.c.FS, path.Join(s.c.Dir, name)); err != nil || there {
 		return o, err
 	}

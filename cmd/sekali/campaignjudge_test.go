@@ -18,7 +18,6 @@ const (
 	outRepaired = "repaired, and said"
 	outTold     = "something is gone, and said; of a log the repair gives up no more"
 	outRead     = "damage inside stored batches, found by who reads them"
-	outCheck    = "found by sekali check alone"
 	outOffline  = "that partition offline; the repair brings it back"
 	outRefused  = "start refused; the repair lets it start"
 	outSilent   = "SILENT LOSS"
@@ -26,8 +25,8 @@ const (
 )
 
 var (
-	outcomes = []string{outNothing, outRepaired, outTold, outRead, outCheck, outOffline, outRefused, outSilent, outCrash}
-	short    = map[string]string{outNothing: ".", outRepaired: "r", outTold: "g", outRead: "d", outCheck: "c",
+	outcomes = []string{outNothing, outRepaired, outTold, outRead, outOffline, outRefused, outSilent, outCrash}
+	short    = map[string]string{outNothing: ".", outRepaired: "r", outTold: "g", outRead: "d",
 		outOffline: "o", outRefused: "x", outSilent: "S", outCrash: "N"}
 )
 
@@ -67,8 +66,6 @@ func (s *story) judge(r *row) {
 		}
 	}
 	switch r.outcome {
-	case outSilent:
-		s.sought(r, laidOut(s.t, all, dirsOf(r.im.files)...))
 	case outTold:
 		if r.kind == ".log" {
 			s.mend(r, m)
@@ -113,20 +110,6 @@ func (r *row) blame(name, is string, loud []string) string {
 		return outTold
 	}
 	return outSilent
-}
-
-// sought lets the check look for what no start has noticed. One thing is known to be left to it: a whole batch that is
-// missing inside a segment of a compacted log, where batches may.
-func (s *story) sought(r *row, m *vfs.Mem) {
-	compacted := strings.Contains(r.file, "/"+damagedTable+"-0/") || strings.Contains(r.file, "/__")
-	if r.kind != ".log" || !compacted || r.region != "batch" || r.how != damageRemove {
-		return
-	}
-	if rep := checkHome(s.t, m); slices.ContainsFunc(damages(rep), func(f finding) bool {
-		return strings.TrimSuffix(f.Path, r.kind) == strings.TrimSuffix(r.file, r.kind) || strings.HasPrefix(r.file, f.Path)
-	}) {
-		r.outcome = outCheck
-	}
 }
 
 // mend repairs what a start complained of, and starts again: everybody can write, nothing is read that was not there,

@@ -274,7 +274,7 @@ func (k *checker) offsets(name, help string) (store.Offsets, error) {
 	case len(lines) != len(o):
 		k.damage(name, 0, ruleFormat, fmt.Sprintf("%d entries, %d of them different", len(lines), len(o)), help)
 	}
-	if err != nil {
+	if err != nil || len(b) == 0 && k.ours && name == store.CleanerFile {
 		return nil, nil
 	}
 	at := make(map[store.Place]int64, len(lines))

@@ -119,13 +119,10 @@ func (p *partCheck) joins(s *segFile) (on bool, err error) {
 
 // holesTo is the base offset up to which compaction may have left holes, as the next start sees it (plog.Open).
 func (p *partCheck) holesTo() int64 {
-	switch {
-	case !p.holes:
-		return 0
-	case !p.k.ours:
-		return math.MaxInt64
+	if !p.k.ours {
+		return p.left.Below
 	}
-	return p.mark
+	return min(p.left.Below, p.mark)
 }
 
 func (p *partCheck) logHelp() string {

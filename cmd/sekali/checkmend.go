@@ -305,11 +305,12 @@ type search struct {
 	from  int64 // the damage begins here
 	next  int64 // offset that must come next
 	upper int64 // the next segment's base offset; math.MaxInt64: there is none
-	holes bool  // compaction may have left some
+	holes int64 // up to this base offset compaction may have left some
 }
 
 func (p *partCheck) search(f vfs.File, size, from int64) *search {
-	s := &search{f: f, base: p.segs[p.at].base, size: size, from: from, next: p.next, upper: math.MaxInt64, holes: p.holes}
+	s := &search{f: f, base: p.segs[p.at].base, size: size, from: from, next: p.next, upper: math.MaxInt64,
+		holes: p.left.Below}
 	if p.at+1 < len(p.segs) {
 		s.upper = p.segs[p.at+1].base
 	}
@@ -374,7 +375,7 @@ func (s *search) run() (pos int64, v batch.View, err error) {
 // the same: the batch in front of the damage, the header of the damaged one, or the batch behind.
 func (s *search) sure(pos int64, v batch.View) (bool, error) {
 	base, next := v.BaseOffset(), v.LastOffset()+1
-	if base == s.next || pos == s.from && !s.holes {
+	if base == s.next || pos == s.from && base > s.holes {
 		return base == s.next && pos == s.from, nil // whatever lies in front of it had an offset
 	}
 	h := make(batch.View, batch.HeaderLen)
@@ -393,7 +394,7 @@ func (s *search) sure(pos int64, v batch.View) (bool, error) {
 			behind = h.BaseOffset()
 		}
 	}
-	return behind == next || behind > next && (s.holes || behind == math.MaxInt64), nil
+	return behind == next || behind > next && (base <= s.holes || behind == math.MaxInt64), nil
 }
 
 // breached notes a place that is written anew.

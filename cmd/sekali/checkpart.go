@@ -41,7 +41,8 @@ type partCheck struct {
 	cfg   store.TopicConfig
 	holes bool // compaction, now or before, may have left holes between offsets
 
-	cleaned bool // it has: snapshots and transaction indexes may know of batches that are gone
+	cleaned bool       // it has: snapshots and transaction indexes may know of batches that are gone
+	left    plog.Holes // where, and how large it left the segments
 
 	segs   []segFile
 	void   int64   // .swap files of this base and above are undone by the next start, those below get their final names
@@ -112,7 +113,7 @@ func (p *partCheck) run() error {
 		return err
 	}
 	for _, step := range []func() error{
-		func() error { return p.list(names) }, p.checkID, p.loadEpochs,
+		func() error { return p.list(names) }, p.checkID, p.loadEpochs, p.loadHoles,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -137,7 +138,9 @@ func (p *partCheck) run() error {
 	if err := p.finish(); err != nil {
 		return err
 	}
+	p.checkSizes()
 	if p.fix != nil {
+		p.fix.holes = p.left.Below
 		p.fix.list, p.fix.newEnd = p.epochs.found, p.next
 		p.out.fix = p.fix
 	}
@@ -300,8 +303,8 @@ func (p *partCheck) file(name string, covered func(int64) bool, swaps map[int64]
 // foreign judges a name that is none of a segment's.
 func (p *partCheck) foreign(name string) {
 	switch name {
-	case epochName, store.TopicIDFile, plog.AbortedFile:
-	case epochName + ".tmp", store.TopicIDFile + ".tmp", plog.AbortedFile + ".tmp":
+	case epochName, store.TopicIDFile, plog.AbortedFile, plog.HolesFile:
+	case epochName + ".tmp", store.TopicIDFile + ".tmp", plog.AbortedFile + ".tmp", plog.HolesFile + ".tmp":
 		p.note(name, ruleFiles, "an unfinished file", "")
 	default:
 		p.note(name, ruleFiles, "not a file of the partition, left alone", "")

@@ -36,6 +36,8 @@ type repair struct {
 	every int   // index.interval.bytes
 
 	breaches []breach
+	shrunk   []plog.SegmentSize // compacted segments, with the bytes that they lack
+	holes    int64              // below this offset compaction may have left some
 
 	at       int   // segment in which the log is cut; -1: nowhere
 	pos      int64 // there
@@ -203,6 +205,10 @@ func (r *repair) describe(w io.Writer) {
 			r.newStart)
 	}
 	r.describeBreaches(w)
+	for _, s := range r.shrunk {
+		fmt.Fprintf(w, "  take %s as it is\n  LOST: %d bytes of batches among %s; which ones is not known\n",
+			r.path(segment.Name(s.Base, segment.LogSuffix)), s.Bytes, span(s.Base, s.End-1))
+	}
 	switch {
 	case r.truncates():
 		fmt.Fprintf(w, "  cut %s at position %d, offset %d\n", r.path(r.logName(r.at)), r.pos, r.to)
@@ -275,6 +281,9 @@ func (r *repair) apply(fs vfs.FS, dir string) error {
 		if err := vfs.MkdirAllSync(fs, r.dir, 0o755); err != nil {
 			return err
 		}
+	}
+	if err := r.forgetSizes(fs); err != nil {
+		return err
 	}
 	if r.id != (store.TopicID{}) {
 		if err := store.WritePartitionID(fs, r.dir, r.id); err != nil {

@@ -113,7 +113,7 @@ func (d *dumper) dump() error {
 	show, ok := map[string]func([]byte) error{
 		store.FormatFile: d.format, store.PropertiesFile: d.properties, store.TopicIDFile: d.topicID,
 		store.CleanFile: d.text, store.LockFile: d.text, reserveName: d.text, store.ManifestFile: d.text,
-		epochName: d.epochs, plog.AbortedFile: d.aborted,
+		epochName: d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets,
 		meta.LogName: d.metaLog, meta.SnapshotName: d.metaSnapshot,
@@ -186,6 +186,22 @@ func (d *dumper) aborted(b []byte) error {
 		}
 	}
 	return d.faulty(fault)
+}
+
+func (d *dumper) holes(b []byte) error {
+	h, err := plog.DecodeHoles(b)
+	if err != nil {
+		return d.damage(0, err.Error())
+	}
+	if err := d.line(field{"holes_below", h.Below}); err != nil {
+		return err
+	}
+	for _, s := range h.Sizes {
+		if err := d.line(field{"base_offset", s.Base}, field{"end_offset", s.End}, field{"bytes", s.Bytes}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *dumper) faulty(fault *textFault) error {

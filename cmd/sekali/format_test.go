@@ -16,6 +16,7 @@ func TestFormatPages(t *testing.T) {
 		{"sekali-meta", "sekali.meta", "base_revision=0\nposition=20 revision=1 key=epoch value=1\n"},
 		{"offset-checkpoints", "sekali.high", "topic=t partition=0 offset=1\n"},
 		{"indexes", "sekali.aborted", "base_offset=0 below_offset=42 entries=2 checksum=5d9c2a1f\n"},
+		{"sekali-holes", "sekali.holes", "holes_below=42\nbase_offset=0 end_offset=42 bytes=980\n"},
 		{"partition-files", "partition.metadata", "topic_id=TF23b4lhTgWeiV_DVDf6uw\n"},
 		{"snapshot", "00000000000000000001.snapshot", "producers=1 trailer=true\nproducer_id=0 producer_epoch=0 " +
 			"coordinator_epoch=-1 last_timestamp=1796069600487 txn_first_offset=-1 idle_ms=2000 span=1 " +
