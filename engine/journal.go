@@ -75,6 +75,14 @@ func (p *partition) encode(n int, record func(i int) (key, value []byte), pid in
 	return b.Done(attrs, pid, epoch, -1)
 }
 
+// batchBytesMax is the largest batch that append takes.
+func (p *partition) batchBytesMax() int {
+	if t := p.st.Catalog().ByID[p.tp.ID]; t != nil {
+		return max(t.Config.BatchBytesMax, journalBytes)
+	}
+	return journalBytes
+}
+
 // append writes v. written is called before append returns, with the base offset or the refusal; done, only if it was
 // written, once it is durable or never will be. The done of two batches run in the order of their offsets, never at
 // the same time. lazy: nobody waits for done. needed, nil: never, is asked on a full disk: room is kept for such a
@@ -87,11 +95,9 @@ func (p *partition) append(
 		written(-1, err)
 		return
 	}
-	if t := p.st.Catalog().ByID[p.tp.ID]; t != nil {
-		if most := max(t.Config.BatchBytesMax, journalBytes); len(v) > most {
-			written(-1, fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(v), most))
-			return
-		}
+	if most := p.batchBytesMax(); len(v) > most {
+		written(-1, fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(v), most))
+		return
 	}
 	in := plog.AppendIn{
 		Batch: v, Checked: batch.Checked{MaxTime: v.MaxTime()}, Origin: plog.Coordinator, Guard: guard, Lazy: lazy}

@@ -93,3 +93,6 @@ func (j offsetsJournal) Stable() int64 { return j.offsets().Stable }
 
 // DropBefore implements group.Journal.
 func (j offsetsJournal) DropBefore(offset int64) error { return j.drop(offset) }
+
+// BatchBytesMax implements group.Journal.
+func (j offsetsJournal) BatchBytesMax() int { return j.batchBytesMax() }

@@ -133,6 +133,21 @@ func (c *classic) value(assigned func(*member) []byte) *kmsg.GroupMetadataValue 
 	return v
 }
 
+// write appends the group record with these assignments. One that the journal would not take is not built: a small
+// request would have the subscriptions of all members copied.
+func (c *classic) write(assigned func(*member) []byte, done func(base int64, code *kerr.Error)) {
+	s, size := c.g.s, 0
+	for _, m := range c.members {
+		size += len(m.id) + len(m.instance) + len(m.clientID) + len(m.metadata(c.protocol)) + len(assigned(m))
+	}
+	if size > s.journal.BatchBytesMax() {
+		s.refuse(kerr.MessageTooLarge, done)
+		return
+	}
+	rec := encodeClassic(c.g.id, c.value(assigned))
+	s.append([]Record{rec}, done)
+}
+
 // move changes the state.
 func (c *classic) move(to state) {
 	if !legal(c.state, to) {

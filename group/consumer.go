@@ -11,6 +11,9 @@ import (
 // consumerBatchBytes bounds the records of one batch of a group: what waits beyond it goes into the next one.
 const consumerBatchBytes = 256 << 10
 
+// draftRepeats is more than the records that one operation makes of one key, of which only the last is written.
+const draftRepeats = 4
+
 // consumerGroup is the membership of a group of the consumer protocol (KIP-848). It belongs to the shard of its group.
 //
 // state is what durable records say, and what is answered from. Requests that came together are computed one after the
@@ -56,6 +59,7 @@ type draft struct {
 	cloned  bool
 	records []Record
 	bytes   int
+	huge    bool // no journal batch holds it: records is not complete
 }
 
 // do applies a change and keeps its record.
@@ -64,6 +68,11 @@ func (d *draft) do(c change) {
 		d.state, d.cloned = d.state.clone(), true
 	}
 	c.apply(d.state)
+	// One heartbeat may change every member, and each record repeats the id of the group.
+	d.huge = d.huge || (d.bytes-consumerBatchBytes)/draftRepeats > d.c.g.s.journal.BatchBytesMax()
+	if d.huge {
+		return
+	}
 	r := c.record(d.c.g.id)
 	d.records = append(d.records, r)
 	d.bytes += len(r.Key) + len(r.Value)
@@ -121,11 +130,7 @@ func (c *consumerGroup) proceed() {
 // computed again one by one, so that one of them that is too large fails alone.
 func (c *consumerGroup) write(d *draft, ops []consumerOp, answers []codeDone) {
 	c.writing = true
-	recs := d.last()
-	if c.was != nil {
-		recs = append([]Record{tombstoneClassic(c.g.id)}, recs...)
-	}
-	c.g.s.append(recs, func(_ int64, code *kerr.Error) {
+	done := func(_ int64, code *kerr.Error) {
 		c.writing = false
 		if code == kerr.MessageTooLarge && len(ops) > 1 && !c.closed {
 			c.queue, c.alone = append(ops, c.queue...), len(ops)
@@ -147,7 +152,16 @@ func (c *consumerGroup) write(d *draft, ops []consumerOp, answers []codeDone) {
 		if code != nil {
 			c.abandon()
 		}
-	})
+	}
+	if d.huge {
+		c.g.s.refuse(kerr.MessageTooLarge, done)
+		return
+	}
+	recs := d.last()
+	if c.was != nil {
+		recs = append([]Record{tombstoneClassic(c.g.id)}, recs...)
+	}
+	c.g.s.append(recs, done)
 }
 
 func answerAll(answers []codeDone, code *kerr.Error) {

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -79,6 +80,8 @@ func (j *fakeJournal) Append(recs []Record, pid int64, epoch int16, guard uint64
 		j.flush()
 	}
 }
+
+func (j *fakeJournal) BatchBytesMax() int { return cmp.Or(j.most, 1<<30) }
 
 // flush makes everything durable, in order.
 func (j *fakeJournal) flush() {

@@ -248,8 +248,7 @@ func (c *classic) rename(m *member, id string) {
 func (c *classic) storeStatic(m, was *member, in *JoinIn, oldLeader string, done joinDone) {
 	id, generation, version := m.id, c.generation, in.Version
 	c.park(m, done)
-	rec := encodeClassic(c.g.id, c.value(func(m *member) []byte { return m.assignment }))
-	c.g.s.append([]Record{rec}, func(_ int64, code *kerr.Error) {
+	c.write(func(m *member) []byte { return m.assignment }, func(_ int64, code *kerr.Error) {
 		if m.id != id || c.byID[id] != m {
 			return
 		}

@@ -48,12 +48,24 @@ func (t *offsetTable) isStaged(k tpKey) bool {
 // commit is one OffsetCommit or TxnOffsetCommit: the accepted offsets become one batch, all or nothing.
 func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 	codes := s.checkCommit(&in)
-	recs := make([]Record, 0, len(in.TPs))
-	now := s.wall()
+	size := 0
 	for i, tp := range in.TPs {
 		if codes[i] == nil {
 			codes[i] = s.checkOffset(tp, &in.Offsets[i])
 		}
+		if codes[i] == nil {
+			size += offsetSize(in.Group, tpKey{tp.Topic, tp.Partition}, in.Offsets[i].Metadata)
+		}
+	}
+	// Before any record is built: each repeats the id of the group, which the request holds once.
+	if size > s.journal.BatchBytesMax() {
+		fillRest(codes, kerr.MessageTooLarge)
+		done(codes, 0)
+		return
+	}
+	recs := make([]Record, 0, len(in.TPs))
+	now := s.wall()
+	for i, tp := range in.TPs {
 		if codes[i] != nil {
 			continue
 		}
@@ -81,11 +93,7 @@ func (s *shard) writeCommit(in *CommitIn, recs []Record, codes []*kerr.Error, do
 		if g != nil {
 			g.offsets.flying--
 		}
-		for i := range codes {
-			if codes[i] == nil {
-				codes[i] = code
-			}
-		}
+		fillRest(codes, code)
 		if told := s.m.cfg.Events.Committed; told != nil && code == nil && guard == 0 {
 			told(len(recs), transactional)
 		}
@@ -147,6 +155,15 @@ func (s *shard) checkCommit(in *CommitIn) []*kerr.Error {
 func fill(codes []*kerr.Error, code *kerr.Error) {
 	for i := range codes {
 		codes[i] = code
+	}
+}
+
+// fillRest gives code to the partitions that have none yet.
+func fillRest(codes []*kerr.Error, code *kerr.Error) {
+	for i := range codes {
+		if codes[i] == nil {
+			codes[i] = code
+		}
 	}
 }
 
@@ -215,26 +232,27 @@ func (s *shard) offsetDelete(id string, tps []TP, done codesDone) {
 	codes := make([]*kerr.Error, len(tps))
 	held := s.heldKeys(g)
 	var recs []Record
+	room := s.journal.BatchBytesMax()
 	for i, tp := range tps {
 		k := tpKey{tp.Topic, tp.Partition}
 		switch {
 		case g.subscribed(tp.Topic):
 			codes[i] = kerr.GroupSubscribedToTopic
-		case held[k]:
-			recs = append(recs, Record{Key: offsetKey(id, k)})
+		case held[k] && room >= 0: // beyond it the journal refuses the batch, whatever else it holds
+			key := offsetKey(id, k)
+			recs, room = append(recs, Record{Key: key}), room-len(key)
 			delete(held, k) // named twice: one tombstone
 		}
 	}
-	if len(recs) == 0 {
+	if room < 0 {
+		fillRest(codes, kerr.MessageTooLarge)
+	}
+	if len(recs) == 0 || room < 0 {
 		done(codes, nil)
 		return
 	}
 	s.append(recs, func(_ int64, code *kerr.Error) {
-		for i := range codes {
-			if codes[i] == nil {
-				codes[i] = code
-			}
-		}
+		fillRest(codes, code)
 		done(codes, nil)
 	})
 }

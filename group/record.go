@@ -130,6 +130,12 @@ func encodeOffset(group string, k tpKey, c *committed) Record {
 	return Record{Key: offsetKey(group, k), Value: v.AppendTo(make([]byte, 0, 32+len(c.metadata)))}
 }
 
+// offsetSize is what key and value of encodeOffset take at least, and within a few bytes.
+func offsetSize(group string, k tpKey, metadata string) int {
+	const fixed = 10 + 24 // of key and value
+	return fixed + len(group) + len(k.topic) + len(metadata)
+}
+
 func offsetKey(group string, k tpKey) []byte {
 	key := recordKey{version: keyOffset, group: group, topic: k.topic, partition: k.partition}
 	return key.encode()

@@ -109,6 +109,11 @@ func (s *shard) append(recs []Record, done func(base int64, code *kerr.Error)) {
 	s.appendTxn(recs, -1, -1, 0, func(base int64, code *kerr.Error, _ uint64) { done(base, code) })
 }
 
+// refuse stands for an append that is not tried: done runs with code as it would have, after what runs now.
+func (s *shard) refuse(code *kerr.Error, done func(base int64, code *kerr.Error)) {
+	s.post(func() { done(-1, code) })
+}
+
 // appendTxn is append for a batch of a transaction. A guard in done means that nothing was written: ask the
 // coordinator, then append again with it.
 func (s *shard) appendTxn(recs []Record, pid int64, epoch int16, guard uint64,

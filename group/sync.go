@@ -81,8 +81,7 @@ func (c *classic) store(assignments map[string][]byte) {
 		given[id] = append([]byte(nil), b...)
 	}
 	generation := c.generation
-	rec := encodeClassic(c.g.id, c.value(func(m *member) []byte { return given[m.id] }))
-	c.g.s.append([]Record{rec}, func(_ int64, code *kerr.Error) {
+	c.write(func(m *member) []byte { return given[m.id] }, func(_ int64, code *kerr.Error) {
 		if c.state != stateCompleting || c.generation != generation {
 			return
 		}

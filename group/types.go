@@ -37,6 +37,8 @@ type Journal interface {
 	//
 	// err: ErrTooLarge, ErrClosed, ErrStorage, ErrFenced, ErrTxnState, *Unverified; anything else is a passing failure.
 	Append(recs []Record, pid int64, epoch int16, guard uint64, done func(base int64, err error))
+	// BatchBytesMax is a size of keys and values above which Append is sure to say ErrTooLarge.
+	BatchBytesMax() int
 	// Replay calls fn for every record and marker from offset from to End, in order. fn's slices are its own.
 	Replay(from int64, fn func(Replayed) error) error
 	// Start is the first offset kept.
