@@ -79,6 +79,7 @@ func fillGroups(c *group.Config) {
 	setDefault(&c.RegexRefreshMs, d.RegexRefreshMs)
 	setDefault(&c.SnapshotEvery, d.SnapshotEvery)
 	setDefault(&c.RewriteEvery, d.RewriteEvery)
+	setDefault(&c.RewriteBytes, d.RewriteBytes)
 }
 
 func setDefault[T comparable](field *T, value T) {

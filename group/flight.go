@@ -26,6 +26,11 @@ type offsetsShard struct {
 	count   int              // live offsets of all groups
 	applied int64            // every record below is applied
 
+	liveBytes int // keys and values of others and of live offsets
+	// loggedBytes are keys and values applied since rewrite.floor. Dead ones below the snapshot of a start are not
+	// known; they were too few for a rewrite, and go with the next one.
+	loggedBytes int
+
 	rewrite  rewrite
 	snapshot snapshot
 	expiry   expiry

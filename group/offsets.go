@@ -302,6 +302,9 @@ func (s *shard) forget(g *group) {
 	for pid := range g.offsets.staged {
 		s.closeStaged(pid, g.id)
 	}
+	for k, c := range g.offsets.live {
+		s.liveBytes -= offsetSize(g.id, k, c.metadata)
+	}
 	s.count -= len(g.offsets.live)
 	g.offsets = offsetTable{}
 	delete(s.groups, g.id)

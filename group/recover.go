@@ -92,6 +92,7 @@ func (s *shard) apply(at, pid int64, r *Record) error {
 	if err != nil {
 		return err
 	}
+	s.loggedBytes += len(r.Key) + len(r.Value)
 	if k.version != keyOffset && k.version != keyOffset0 {
 		s.applyOther(at, &k, r)
 		return nil
@@ -139,7 +140,10 @@ func (s *shard) set(g *group, k tpKey, c committed) {
 	if ok && old.at > c.at {
 		return
 	}
-	if !ok {
+	s.liveBytes += offsetSize(g.id, k, c.metadata)
+	if ok {
+		s.liveBytes -= offsetSize(g.id, k, old.metadata)
+	} else {
 		s.count++
 		if g.offsets.live == nil {
 			g.offsets.live = map[tpKey]committed{}
@@ -153,6 +157,7 @@ func (s *shard) unset(g *group, k tpKey, at int64) {
 	if old, ok := g.offsets.live[k]; ok && old.at <= at {
 		delete(g.offsets.live, k)
 		s.count--
+		s.liveBytes -= offsetSize(g.id, k, old.metadata)
 	}
 	s.dropStaged(g, k, at)
 }
@@ -163,6 +168,9 @@ func (s *shard) applyOther(at int64, k *recordKey, r *Record) {
 	if ok && old.at > at {
 		return
 	}
+	if ok {
+		s.liveBytes -= len(r.Key) + len(old.value)
+	}
 	if r.Value == nil {
 		delete(s.others, string(r.Key))
 		return
@@ -172,6 +180,7 @@ func (s *shard) applyOther(at int64, k *recordKey, r *Record) {
 		value = []byte{}
 	}
 	s.others[string(r.Key)] = other{at: at, value: value}
+	s.liveBytes += len(r.Key) + len(value)
 }
 
 func sortedStrings[V any](m map[string]V) []string {

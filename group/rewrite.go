@@ -23,19 +23,23 @@ type rewrite struct {
 	active bool
 	floor  int64 // below it lies nothing that another rewrite would save
 	upTo   int64
+	below  int      // loggedBytes below upTo
 	groups []string // with offsets to look at
 	keys   []string // other records to look at
 	most   int      // bytes of the next batch, 0: rewriteBytes
 }
 
-// maintain begins a rewrite or a snapshot when enough records have come.
+// maintain begins a rewrite or a snapshot when enough records, or bytes, have come.
 func (s *shard) maintain() {
 	if s.loading {
 		return
 	}
 	cfg := &s.m.cfg
 	live := int64(s.count + len(s.others))
-	if cfg.RewriteEvery > 0 && !s.rewrite.active && s.applied-s.rewrite.floor-live > cfg.RewriteEvery {
+	many := s.applied-s.rewrite.floor-live > cfg.RewriteEvery
+	// More dead bytes than live ones, so that a large state is not copied for a small gain.
+	large := cfg.RewriteBytes > 0 && s.loggedBytes-s.liveBytes > max(int(cfg.RewriteBytes), s.liveBytes)
+	if cfg.RewriteEvery > 0 && !s.rewrite.active && (many || large) {
 		s.rewrite.active = true
 		s.after(0, s.beginRewrite)
 	}
@@ -64,7 +68,7 @@ func (s *shard) beginMaintenance(stale bool) error {
 }
 
 func (s *shard) beginRewrite() {
-	s.rewrite.upTo = s.applied
+	s.rewrite.upTo, s.rewrite.below = s.applied, s.loggedBytes
 	s.rewrite.groups = sortedStrings(s.groups)
 	s.rewrite.keys = sortedStrings(s.others)
 	s.rewriteStep()
@@ -203,6 +207,7 @@ func (s *shard) rewriteDropped(bound int64, err error) {
 		s.after(dropRest, s.rewriteDrop)
 		return
 	}
+	s.loggedBytes -= s.rewrite.below
 	s.rewrite = rewrite{floor: s.rewrite.upTo}
 	if s.m.cfg.SnapshotEvery > 0 && !s.snapshot.active {
 		// The one before lies below the log start now.

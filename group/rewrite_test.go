@@ -238,3 +238,27 @@ func TestRewriteOfLargeRecords(t *testing.T) {
 		}
 	}
 }
+
+// TestRewriteCountsBytes: few large records shorten the journal as many small ones do, over restarts, and then it
+// rests.
+func TestRewriteCountsBytes(t *testing.T) {
+	cfg := testConfig()
+	cfg.RewriteBytes = 300_000
+	w := newWorld(t, cfg)
+	w.topics.set("orders", 1, 4)
+	id := fmt.Sprintf("%30000d", 1)
+	for i := range int64(100) {
+		w.mustCommit(plain(id, 0, i))
+		w.advance(time.Second)
+		if kept := w.j.End() - w.j.Start(); kept > 12 {
+			t.Fatalf("%d records of 30 KB after %d commits of one key", kept, i+1)
+		}
+		if i%7 == 0 {
+			w.restart()
+		}
+	}
+	w.advance(time.Minute)
+	if got := w.offset(id, 0, true); got != 99 || w.j.End() > 112 {
+		t.Fatalf("offset %d after %d records", got, w.j.End())
+	}
+}

@@ -98,6 +98,7 @@ func (s *shard) loadSnapshot(j Journal, from *int64) (stale bool) {
 	}
 	if err != nil {
 		s.groups, s.others, s.count = map[string]*group{}, map[string]other{}, 0
+		s.liveBytes, s.loggedBytes = 0, 0
 		return true
 	}
 	*from, s.snapshot.asOf = asOf, asOf

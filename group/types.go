@@ -115,6 +115,7 @@ type Config struct {
 
 	SnapshotEvery int64 // journal records between two snapshots of a shard; 0: none
 	RewriteEvery  int64 // journal records beyond the live ones before they are appended again; 0: never
+	RewriteBytes  int64 // or so many bytes, if they are more than the live ones too; 0: bytes do not count
 
 	// Inline: no goroutines. Whoever calls an idle shard runs it on the spot; calls from different goroutines must not
 	// overlap. For simulators and tests.
@@ -132,7 +133,7 @@ func Defaults() Config {
 		RetainMs: 7 * 24 * 60 * 60 * 1000, RetainCheckMs: 600000,
 		ConsumerSessionMs: 45000, ConsumerHeartbeatMs: 5000, ConsumerSizeMax: 1<<31 - 1,
 		RegexRefreshMs: 600000,
-		SnapshotEvery:  100000, RewriteEvery: 100000,
+		SnapshotEvery:  100000, RewriteEvery: 100000, RewriteBytes: 16 << 20,
 	}
 }
 
