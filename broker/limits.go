@@ -27,6 +27,9 @@ const (
 	internalPartitionsDefault = 50        // of each internal topic
 	internalSegmentDefault    = 100 << 20 // bytes
 
+	stateBytesDefault = 512 << 20 // kept of groups, and as much of transactional ids
+	stateBytesMax     = 1 << 50
+
 	txnTimeoutMaxDefault = 15 * 60 * 1000          // ms
 	txnIDExpireDefault   = 7 * 24 * 60 * 60 * 1000 // ms
 	txnSnapshotEvery     = 16 << 20                // bytes of a journal

@@ -19,6 +19,7 @@ type txnMetrics struct {
 	fenced, busy              prometheus.Counter
 	markerRetries, markerGone prometheus.Counter
 	failed                    prometheus.Counter
+	full                      *prometheus.CounterVec
 
 	rebalances                  *prometheus.HistogramVec
 	expired                     *prometheus.CounterVec
@@ -55,6 +56,8 @@ func (m *metrics) registerTxns() {
 		"Markers given up because the partition knows a newer epoch of the producer.")
 	t.failed = m.counter("sekali_transaction_log_failures_total",
 		"Times a partition of the transaction log went offline; its transactional ids are not served until it is back.")
+	t.full = m.vec("sekali_coordinator_full_total",
+		"Requests refused for "+groupBytesSetting+" or "+txnBytesSetting+".", "of")
 
 	t.rebalances = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "sekali_group_rebalance_seconds",
 		Help: "Time a group took to rebalance; its count is the number of rebalances.", Buckets: rebalanceBuckets},
@@ -85,6 +88,7 @@ func (m *metrics) txnEvents(log *slog.Logger, warn func(msg string, args ...any)
 				t.byCause[c].Inc()
 			}
 		},
+		Full:      m.fullEvent(ofTxns, txnBytesSetting, warn),
 		Fenced:    t.fenced.Inc,
 		Busy:      t.busy.Inc,
 		Committed: t.commit.Observe,
@@ -108,12 +112,13 @@ func (m *metrics) txnEvents(log *slog.Logger, warn func(msg string, args ...any)
 }
 
 // groupEvents is what the groups tell.
-func (m *metrics) groupEvents() group.Events {
+func (m *metrics) groupEvents(warn func(msg string, args ...any)) group.Events {
 	t := &m.txns
 	return group.Events{
 		Rebalanced: func(kind string, took time.Duration, _ int) {
 			t.rebalances.WithLabelValues(kind).Observe(took.Seconds())
 		},
+		Full:           m.fullEvent(ofGroups, groupBytesSetting, warn),
 		SessionExpired: func(kind string) { t.expired.WithLabelValues(kind).Inc() },
 		Committed: func(offsets int, transactional bool) {
 			if transactional {
@@ -131,6 +136,28 @@ func (m *metrics) groupEvents() group.Events {
 		},
 		Expired: func(offsets int) { t.offsetsExpired.Add(float64(offsets)) },
 	}
+}
+
+// The values of the label "of".
+const (
+	ofGroups = "groups"
+	ofTxns   = "transactions"
+)
+
+// fullEvent counts and logs that a coordinator had no room for a request.
+func (m *metrics) fullEvent(of, setting string, warn func(msg string, args ...any)) func() {
+	refused := m.txns.full.WithLabelValues(of)
+	return func() {
+		refused.Inc()
+		warn("a request was refused: the coordinator keeps as much as it may", "setting", setting)
+	}
+}
+
+// watchKept shows what a coordinator keeps from now on; it is called once for each.
+func (m *metrics) watchKept(of string, kept func() int64) {
+	m.reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "sekali_coordinator_bytes",
+		Help: "Bytes kept of groups and of transactional ids, about.", ConstLabels: prometheus.Labels{"of": of}},
+		func() float64 { return float64(kept()) }))
 }
 
 // watchTxns shows the transactional ids by state from now on; it is called once.

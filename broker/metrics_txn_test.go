@@ -30,7 +30,7 @@ func TestTxnEventsAreCounted(t *testing.T) {
 	e.Retried(coord.TP{Topic: "t"}, errors.New("x"))
 	e.GaveUp(coord.TP{Topic: "t"}, coord.ErrFenced)
 	e.Failed(3, errors.New("x"))
-	g := n.metrics.groupEvents()
+	g := n.metrics.groupEvents(n.complaints.warn)
 	g.Rebalanced(group.TypeClassic, time.Second, 3)
 	g.SessionExpired(group.TypeConsumer)
 	g.Committed(4, false)

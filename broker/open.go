@@ -54,6 +54,7 @@ func (c *Config) fill() {
 	setDefault(&c.Txns.IDExpireMs, txnIDExpireDefault)
 	setDefault(&c.Txns.SnapshotEvery, txnSnapshotEvery)
 	setDefault(&c.Txns.RewriteEvery, txnRewriteEvery)
+	setDefault(&c.Txns.StateBytesMax, stateBytesDefault)
 	c.Txns.TV = 2 // the finalized transaction.version
 	fillGroups(&c.Groups)
 	setDefault(&c.TxnPartitions, internalPartitionsDefault)
@@ -80,6 +81,7 @@ func fillGroups(c *group.Config) {
 	setDefault(&c.SnapshotEvery, d.SnapshotEvery)
 	setDefault(&c.RewriteEvery, d.RewriteEvery)
 	setDefault(&c.RewriteBytes, d.RewriteBytes)
+	setDefault(&c.StateBytesMax, stateBytesDefault)
 }
 
 func setDefault[T comparable](field *T, value T) {
@@ -175,13 +177,15 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 		return err
 	}
 	s.cfg.Txns.Events = s.metrics.txnEvents(s.log, s.complaints.warn)
-	s.cfg.Groups.Events = s.metrics.groupEvents()
+	s.cfg.Groups.Events = s.metrics.groupEvents(s.complaints.warn)
 	s.engine = engine.New(s.engineConfig())
 	s.closeEngine = sync.OnceFunc(s.engine.Close)
 	if err := s.engine.Load(ctx); err != nil {
 		return err
 	}
 	s.metrics.watchTxns(s.engine.Txns())
+	s.metrics.watchKept(ofTxns, s.engine.Txns().Kept)
+	s.metrics.watchKept(ofGroups, s.engine.Groups().Kept)
 	s.metrics.watchGroups(s.engine.Groups(), s.store)
 	s.metrics.watchStore(s.store, s.cfg.WatermarksMax)
 	s.openAges = s.metrics.watchOpenAges(s.store, s.clk)

@@ -9,8 +9,14 @@ import (
 
 const minuteMs = 60 * 1000
 
+// Settings that log lines name.
+const (
+	groupBytesSetting = "sekali.groups.max.bytes"
+	txnBytesSetting   = "sekali.transactions.max.bytes"
+)
+
 // engineSettings are the rows of serverSettings about transactions and groups. Names, defaults and bounds are those of
-// Kafka 4.4.
+// Kafka 4.4, where it has them.
 func engineSettings() []Setting {
 	return []Setting{
 		integer("transaction.max.timeout.ms", "The longest transaction.timeout.ms a producer may ask for.",
@@ -68,6 +74,10 @@ func engineSettings() []Setting {
 			10_000, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.RegexRefreshMs }),
 		integer("group.consumer.max.size", "Members a group of the consumer protocol may have.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.Groups.ConsumerSizeMax }),
+		integer(groupBytesSetting, "Bytes kept of all groups; beyond it new groups, members and offsets are refused.",
+			1, stateBytesMax, func(c *Config) *int64 { return &c.Groups.StateBytesMax }),
+		integer(txnBytesSetting, "Bytes kept of all transactional ids; beyond it new ones are refused.",
+			1, stateBytesMax, func(c *Config) *int64 { return &c.Txns.StateBytesMax }),
 	}
 }
 

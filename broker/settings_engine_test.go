@@ -18,6 +18,7 @@ func TestEngineSettings(t *testing.T) {
 		"group.min.session.timeout.ms": "6000", "group.max.session.timeout.ms": "1800000", "group.max.size": "2147483647",
 		"group.consumer.session.timeout.ms": "45000", "group.consumer.heartbeat.interval.ms": "5000",
 		"group.consumer.max.size": "2147483647",
+		"sekali.groups.max.bytes": "536870912", "sekali.transactions.max.bytes": "536870912",
 	} {
 		if got := c.Get(name); got != want {
 			t.Errorf("%s is %s by default, want %s", name, got, want)

@@ -49,6 +49,8 @@ func (s *shard) add(in Part, a *ask, written, done func(*kerr.Error)) {
 	case st.do&write == 0:
 		written(nil)
 		s.whenDurable(e, finish)
+	case !s.c.admit(e.weight, weigh(e.id, st.txn.tps)):
+		a.refuse(codeFull)
 	case e.durable < e.seq && sameEpochAgain(&e.t, &in):
 		s.whenDurable(e, func(code *kerr.Error) {
 			if code != nil {

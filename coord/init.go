@@ -28,6 +28,10 @@ func (s *shard) init(in InitIn, a *ask, done func(InitOut, *kerr.Error)) {
 	}
 	e := s.entries[in.TxnID]
 	if e == nil {
+		if !s.c.admit(weight{}, weigh(in.TxnID, nil)) {
+			a.refuse(codeFull)
+			return
+		}
 		if s.spare < 0 {
 			s.withPID(again)
 			return
@@ -49,6 +53,7 @@ func (s *shard) init(in InitIn, a *ask, done func(InitOut, *kerr.Error)) {
 	}
 	if e.t.epoch == -1 {
 		s.entries[e.id] = e
+		s.charge(e, weigh(e.id, nil))
 		s.spare = -1
 	}
 	s.change(e, st, nothing, func(code *kerr.Error) {

@@ -40,7 +40,8 @@ type shard struct {
 	asks      ask           // list head of requests not answered yet
 	spare     int64         // a fresh producer id, -1: none
 
-	rw rewriteState
+	rw   rewriteState
+	kept tally
 }
 
 // entry is a live transactional id. Owner: its shard.
@@ -62,7 +63,8 @@ type entry struct {
 
 	comp *completion // markers under way
 
-	link rewriteLink
+	link   rewriteLink
+	weight weight
 }
 
 // wait is something to be told when record seq of an entry is durable.
@@ -323,8 +325,9 @@ func afterInstall(state State) State {
 	return noState
 }
 
-// sort keeps the set of open transactions.
+// sort keeps the set of open transactions, and the count of bytes.
 func (s *shard) sort(e *entry) {
+	s.charge(e, weigh(e.id, e.t.tps))
 	switch e.t.state {
 	case Ongoing, PrepareCommit, PrepareAbort:
 		s.open[e] = struct{}{}
@@ -418,6 +421,7 @@ func (s *shard) load(id string, t txn, remainingMs, offset int64) *entry {
 func (s *shard) unload(id string) {
 	if e := s.entries[id]; e != nil {
 		delete(s.entries, id)
+		s.charge(e, weight{})
 		delete(s.open, e)
 		s.disarm(e)
 	}

@@ -156,6 +156,7 @@ type Events struct {
 	Fenced    func()                   // a request was answered PRODUCER_FENCED
 	Committed func(seconds float64)    // EndTxn(commit) from arrival to its answer
 	Busy      func()                   // a request was answered CONCURRENT_TRANSACTIONS
+	Full      func()                   // a request was refused for Config.StateBytesMax
 	Retried   func(tp TP, err error)   // a marker failed and will be sent again
 	GaveUp    func(tp TP, err error)   // ErrFenced: the partition was dropped from a completion
 	Failed    func(shard int, e error) // a flush of the journal failed: the shard answers 16 from now on
@@ -171,6 +172,7 @@ type Config struct {
 	IDExpireMs    int64 // transactional.id.expiration.ms
 	SnapshotEvery int64 // journal bytes
 	RewriteEvery  int64 // journal bytes beyond the live state before the live keys are appended again
+	StateBytesMax int64 // what all transactional ids may keep, as Coordinator.Kept counts it; 0: no limit
 	TV            int8  // finalized transaction.version of the server: 0, 1 or 2
 	// RenewedBelow: producer ids below it were given out before the data directory was restored from a backup, whose
 	// clients may know epochs and transactions that are gone. Whoever comes with such an id is fenced, and its

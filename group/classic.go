@@ -26,6 +26,7 @@ type classic struct {
 	byID    map[string]*member
 	statics map[string]*member // by instance id
 	pending map[string]*timer  // member ids issued that have not joined yet
+	issued  int                // bytes of those ids
 
 	awaiting    int // parked JoinGroups
 	initial     bool
@@ -57,6 +58,7 @@ func (s *shard) newClassic(id string) *group {
 	g.classic = &classic{g: g, stateMs: s.wall()}
 	g.classic.reset()
 	s.groups[id] = g
+	g.weigh()
 	s.m.event(g, "", stateEmpty.String())
 	return g
 }
@@ -145,6 +147,10 @@ func (c *classic) write(assigned func(*member) []byte, done func(base int64, cod
 		return
 	}
 	rec := encodeClassic(c.g.id, c.value(assigned))
+	if !s.admit(len(rec.Value)-len(s.others[string(rec.Key)].value), true) {
+		s.refuse(codeFull, done)
+		return
+	}
 	s.append([]Record{rec}, done)
 }
 
@@ -189,6 +195,7 @@ func (c *classic) drop(m *member) {
 		delete(c.statics, m.instance)
 	}
 	c.members = slices.DeleteFunc(c.members, func(o *member) bool { return o == m })
+	c.g.weigh()
 	if c.leader == m.id {
 		c.leader = ""
 		if len(c.members) > 0 {
@@ -241,7 +248,11 @@ func (m *member) matches(protocols []Protocol) bool {
 }
 
 func (m *member) update(in *JoinIn) {
-	m.protocols, m.sessionMs, m.rebalanceMs = in.Protocols, in.SessionMs, in.RebalanceMs
+	m.protocols, m.sessionMs, m.rebalanceMs = slices.Clone(in.Protocols), in.SessionMs, in.RebalanceMs
+	for i := range m.protocols {
+		p := &m.protocols[i]
+		p.Metadata = slices.Clone(p.Metadata) // a part of the request would keep all of it, uncounted
+	}
 }
 
 // renew gives the member another session from now.
@@ -369,6 +380,7 @@ func (c *classic) subscribed(topic string) bool { return c.topics == nil || c.to
 
 // subscribe works out the subscribed topics of the generation.
 func (c *classic) subscribe() {
+	defer c.g.weigh()
 	c.topics = map[string]bool{}
 	if c.protocolType != typeConsumer {
 		return

@@ -2,7 +2,6 @@ package group
 
 import (
 	"maps"
-	"regexp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,9 +31,8 @@ type consumerGroup struct {
 	resolved time.Duration               // Mono when all regular expressions were resolved last
 	emptyMs  int64                       // wall time since when there is no member; 0: not known
 	began    time.Duration               // Mono when the group was last not Stable
-	compiled map[string]*regexp.Regexp
-	alone    int             // so many operations of the queue are computed one by one
-	topics   map[string]bool // subscribed in state; nil: not computed yet
+	alone    int                         // so many operations of the queue are computed one by one
+	topics   map[string]bool             // subscribed in state; nil: not computed yet
 
 	was *classic // the empty classic group that the first durable batch replaces; nil: none
 }
@@ -94,8 +92,7 @@ func (d *draft) last() []Record {
 }
 
 func newConsumerGroup(g *group) *consumerGroup {
-	return &consumerGroup{g: g, state: newConsumerState(), sessions: map[string]*consumerSession{}, stale: true,
-		compiled: map[string]*regexp.Regexp{}}
+	return &consumerGroup{g: g, state: newConsumerState(), sessions: map[string]*consumerSession{}, stale: true}
 }
 
 // run queues an operation and computes what waits, unless a batch is on its way.
@@ -174,6 +171,7 @@ func answerAll(answers []codeDone, code *kerr.Error) {
 func (c *consumerGroup) install(st *consumerState) {
 	before := c.state
 	c.state, c.topics = st, nil
+	c.g.weigh()
 	if c.closed {
 		return
 	}

@@ -58,6 +58,9 @@ func (s *shard) consumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.Er
 	case g == nil && in.Generation != epochJoin:
 		refuse(kerr.GroupIDNotFound)
 		return
+	case !s.admitHeartbeat(g, &in):
+		refuse(codeFull)
+		return
 	case g == nil:
 		g = s.newConsumer(in.Group)
 	case g.consumer == nil && g.making > 0:
@@ -78,6 +81,7 @@ func (s *shard) newConsumer(id string) *group {
 	g := &group{id: id, s: s}
 	g.consumer = newConsumerGroup(g)
 	s.groups[id] = g
+	g.weigh()
 	s.m.event(g, "", consumerEmpty)
 	return g
 }
@@ -238,7 +242,7 @@ func (d *draft) join(old *consumerMember, in *ConsumerIn, id string) (resubscrib
 	}
 	if in.Topics != nil {
 		m.topics = slices.Sorted(slices.Values(in.Topics))
-		m.topics = slices.Compact(m.topics)
+		m.topics = slices.Clone(slices.Compact(m.topics)) // without the room that repetitions took
 	}
 	if in.Regex != nil {
 		m.regex, m.hasRegex = *in.Regex, true

@@ -65,7 +65,6 @@ func (d *draft) dropRegexes() {
 	slices.Sort(unused)
 	for _, regex := range unused {
 		d.do(regexChange{regex: regex})
-		delete(d.c.compiled, regex)
 	}
 }
 
@@ -87,13 +86,9 @@ func (d *draft) resolveAll(may func(topic string) bool) (changed bool) {
 // resolve matches one regular expression with the topics there are that may be described and keeps the result, also one
 // without a match. It reports whether the result is another one than before.
 func (d *draft) resolve(regex string, may func(topic string) bool) (changed bool) {
-	re := d.c.compiled[regex]
-	if re == nil {
-		var err error
-		if re, err = match.Whole(regex); err != nil {
-			return false // only a log written by somebody else can hold it
-		}
-		d.c.compiled[regex] = re
+	re, err := match.Whole(regex) // not kept: compiled, it may take a thousand times its text
+	if err != nil {
+		return false // only a log written by somebody else can hold it
 	}
 	var topics []string
 	for _, name := range d.c.g.s.m.topics.Names() {

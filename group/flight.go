@@ -30,6 +30,7 @@ type offsetsShard struct {
 	// loggedBytes are keys and values applied since rewrite.floor. Dead ones below the snapshot of a start are not
 	// known; they were too few for a rewrite, and go with the next one.
 	loggedBytes int
+	heldBytes   int // beside live records: groups and their members, staged offsets, flights
 
 	rewrite  rewrite
 	snapshot snapshot
@@ -47,6 +48,7 @@ func (s *shard) appending(recs []Record) {
 	check.That(len(recs) > 0, "a batch of a group has records")
 	s.flights = append(s.flights, &flight{recs: recs, from: s.applied})
 	s.countFlying(recs, 1)
+	s.heldBytes += sizeOf(recs)
 }
 
 // appended applies a batch that is durable, or forgets one that was refused (err). It runs before the batch's done.
@@ -67,6 +69,7 @@ func (s *shard) landed(recs []Record) {
 			continue
 		}
 		s.countFlying(recs, -1)
+		s.heldBytes -= sizeOf(recs)
 		copy(s.flights[i:], s.flights[i+1:])
 		s.flights[len(s.flights)-1] = nil
 		s.flights = s.flights[:len(s.flights)-1]

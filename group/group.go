@@ -10,6 +10,7 @@ type group struct {
 	offsets  offsetTable // committed offsets and those staged by transactions
 	dead     bool        // its tombstones are on their way: requests are answered COORDINATOR_NOT_AVAILABLE
 	making   int         // records that create it and are on their way
+	weight   int         // its part of heldBytes, as of the last weigh
 }
 
 // empty reports whether the group has no members, joined or about to.

@@ -24,6 +24,8 @@ func (s *shard) join(in JoinIn, done joinDone) {
 	switch {
 	case g == nil && in.Member.Member != "":
 		refuseJoin(&in, done, kerr.UnknownMemberID)
+	case !s.admitJoin(g, &in):
+		refuseJoin(&in, done, codeFull)
 	case g == nil:
 		s.create(in, done)
 	case g.consumer != nil && !g.consumer.empty():
@@ -34,6 +36,7 @@ func (s *shard) join(in JoinIn, done joinDone) {
 		s.toClassic(g, in, done)
 	default:
 		g.classic.join(&in, done)
+		g.weigh()
 	}
 }
 
@@ -122,8 +125,7 @@ func (c *classic) join(in *JoinIn, done joinDone) {
 	case id == "":
 		c.add(c.newMemberID(in), in, done)
 	case c.pending[id] != nil && in.Instance == "":
-		c.g.s.stop(c.pending[id])
-		delete(c.pending, id)
+		c.withdraw(id)
 		c.add(id, in, done)
 	default:
 		c.rejoin(in, done)
@@ -135,11 +137,20 @@ func (c *classic) join(in *JoinIn, done joinDone) {
 func (c *classic) issue(in *JoinIn, done joinDone) {
 	id := c.newMemberID(in)
 	session := time.Duration(in.SessionMs) * time.Millisecond
+	c.issued += len(id)
 	c.pending[id] = c.g.s.after(session, func() {
-		delete(c.pending, id)
+		c.withdraw(id)
 		c.complete()
 	})
 	done(JoinOut{Member: id, Generation: -1}, kerr.MemberIDRequired)
+}
+
+// withdraw forgets a member id that is pending.
+func (c *classic) withdraw(id string) {
+	c.g.s.stop(c.pending[id])
+	delete(c.pending, id)
+	c.issued -= len(id)
+	c.g.weigh()
 }
 
 // newMemberID is the instance or client id and a random UUID. The start of an id that would be too long for a string of
@@ -257,6 +268,7 @@ func (c *classic) storeStatic(m, was *member, in *JoinIn, oldLeader string, done
 			c.rename(m, was.id)
 			m.protocols, m.sessionMs, m.rebalanceMs = was.protocols, was.sessionMs, was.rebalanceMs
 			m.clientID, m.host = was.clientID, was.host
+			c.g.weigh()
 			c.renew(m)
 			return
 		}

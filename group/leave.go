@@ -33,9 +33,8 @@ func (c *classic) leaveOne(in *Member) *kerr.Error {
 		c.drop(m)
 		return nil
 	}
-	if t := c.pending[in.Member]; t != nil {
-		c.g.s.stop(t)
-		delete(c.pending, in.Member)
+	if c.pending[in.Member] != nil {
+		c.withdraw(in.Member)
 		return nil
 	}
 	m, code := c.known(in)

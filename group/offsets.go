@@ -63,6 +63,7 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		done(codes, 0)
 		return
 	}
+	s.admitOffsets(&in, codes)
 	recs := make([]Record, 0, len(in.TPs))
 	now := s.wall()
 	for i, tp := range in.TPs {
@@ -299,7 +300,10 @@ func (g *group) offsetTombstones() []Record {
 
 // forget drops a group from memory; what it staged is gone with it.
 func (s *shard) forget(g *group) {
-	for pid := range g.offsets.staged {
+	for pid, keys := range g.offsets.staged {
+		for k := range keys {
+			s.unstage(g, keys, k)
+		}
 		s.closeStaged(pid, g.id)
 	}
 	for k, c := range g.offsets.live {
@@ -308,4 +312,5 @@ func (s *shard) forget(g *group) {
 	s.count -= len(g.offsets.live)
 	g.offsets = offsetTable{}
 	delete(s.groups, g.id)
+	g.weigh()
 }

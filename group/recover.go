@@ -33,6 +33,9 @@ func (s *shard) load(j Journal) error {
 		return err
 	}
 	s.loading = false
+	for _, g := range s.groups {
+		g.weigh()
+	}
 	s.consumersLoaded()
 	return s.beginMaintenance(stale)
 }
@@ -41,6 +44,7 @@ func (s *shard) load(j Journal) error {
 // closed once its partition is loaded again, and until then time goes on.
 func (s *shard) clear() {
 	s.groups, s.timers = map[string]*group{}, nil
+	s.others, s.count, s.liveBytes, s.heldBytes = nil, 0, 0, 0
 	s.publishDue()
 }
 

@@ -20,6 +20,7 @@ type shard struct {
 	ready  atomic.Bool  // replayed: requests are taken
 	broken atomic.Bool  // the replay failed
 	due    atomic.Int64 // Mono of the earliest timer in nanoseconds; MaxInt64: none
+	kept   atomic.Int64 // its part of Manager.Kept
 
 	mu    sync.Mutex
 	queue []func()
@@ -83,6 +84,7 @@ func (s *shard) drain() {
 		s.mu.Unlock()
 		for _, fn := range batch {
 			fn()
+			s.publishKept()
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (s *shard) decide(d decided) {
 			if c.at > d.offset {
 				continue
 			}
-			delete(keys, k)
+			s.unstage(g, keys, k)
 			n++
 			if d.commit {
 				s.set(g, k, c)
@@ -117,7 +117,17 @@ func (s *shard) addStaged(g *group, pid int64, k tpKey, c committed) {
 		}
 		s.open[pid][g.id] = true
 	}
+	s.unstage(g, keys, k)
+	s.heldBytes += recordCost + offsetSize(g.id, k, c.metadata)
 	keys[k] = c // batches come in the order of their offsets: the later record of a producer id holds
+}
+
+// unstage removes k, if it is there, from what one producer id has staged.
+func (s *shard) unstage(g *group, keys map[tpKey]committed, k tpKey) {
+	if c, ok := keys[k]; ok {
+		s.heldBytes -= recordCost + offsetSize(g.id, k, c.metadata)
+		delete(keys, k)
+	}
 }
 
 // dropStaged removes what open transactions have staged for k up to offset at (a tombstone's).
@@ -126,7 +136,7 @@ func (s *shard) dropStaged(g *group, k tpKey, at int64) {
 		if c, ok := keys[k]; !ok || c.at > at {
 			continue
 		}
-		delete(keys, k)
+		s.unstage(g, keys, k)
 		if len(keys) == 0 {
 			delete(g.offsets.staged, pid)
 			s.closeStaged(pid, g.id)

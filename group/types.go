@@ -113,6 +113,8 @@ type Config struct {
 	ConsumerSizeMax     int   // [group.consumer.max.size]
 	RegexRefreshMs      int32 // [group.consumer.regex.refresh.interval.ms]
 
+	StateBytesMax int64 // what all groups may keep, as Manager.Kept counts it; 0: no limit
+
 	SnapshotEvery int64 // journal records between two snapshots of a shard; 0: none
 	RewriteEvery  int64 // journal records beyond the live ones before they are appended again; 0: never
 	RewriteBytes  int64 // or so many bytes, if they are more than the live ones too; 0: bytes do not count
@@ -145,6 +147,7 @@ type Events struct {
 	Committed      func(offsets int, transactional bool)
 	Settled        func(offsets int, commit bool) // transactional offsets decided by a marker
 	Expired        func(offsets int)
+	Full           func() // a request was refused, or a part of it, for Config.StateBytesMax
 	Loaded         func(partition int32, took time.Duration)
 }
 
