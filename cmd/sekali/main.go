@@ -24,7 +24,7 @@ var version string
 
 // cli is the command line as kong reads it.
 type cli struct {
-	Serve   serveCmd   `cmd:"" help:"Serve a data directory to Kafka clients."`
+	daemonCLI
 	Topic   topicCmd   `cmd:"" help:"List, create, describe, alter and delete topics."`
 	Produce produceCmd `cmd:"" help:"Write lines of standard input as records, each exactly once."`
 	Consume consumeCmd `cmd:"" help:"Write records to standard output."`
@@ -39,6 +39,19 @@ type cli struct {
 	Dump    dumpCmd    `cmd:"" help:"Show any file of a data directory as text."`
 	Export  exportCmd  `cmd:"" help:"Put the partitions of a stopped daemon under a stopped Kafka broker."`
 	Version versionCmd `cmd:"" help:"Say what this binary is."`
+}
+
+// daemonCLI is the part of it that starts the daemon.
+type daemonCLI struct {
+	Serve serveCmd `cmd:"" help:"Serve a data directory to Kafka clients."`
+}
+
+// grammar is what the words are parsed by. To prepare all commands takes kong longer than the daemon takes to start.
+func grammar(args []string) any {
+	if len(args) > 0 && args[0] == "serve" {
+		return &daemonCLI{}
+	}
+	return &cli{}
 }
 
 // streams are what a command reads and writes; tests put buffers in their place.
@@ -58,9 +71,8 @@ func main() {
 
 // run parses the words, runs the command they name and returns the exit code.
 func run(args []string, io streams) int {
-	var c cli
 	code := -1
-	parser, err := kong.New(&c,
+	parser, err := kong.New(grammar(args),
 		kong.Name("sekali"),
 		kong.Description("Every record once: a storage daemon that speaks the Kafka protocol."),
 		kong.Writers(io.out, io.err),
