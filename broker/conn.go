@@ -68,6 +68,7 @@ type conn struct {
 	waiting   atomic.Int32 // requests begun and not complete
 	unflushed atomic.Int32 // batches answered (acks 0 and 1) and not yet durable
 	clientID  string       // of the last request, reader only
+	lastSize  int          // its bytes, up to creditMax; reader only
 
 	ident atomic.Pointer[identity] // nil before login
 	login login
@@ -211,7 +212,9 @@ func (c *conn) begin(h wire.Head) (first int, err error) {
 	c.frameEnds.Store(int64(c.s.clk.Mono() + frameGrace))
 	_, err = c.br.Peek(min(h.Size, wire.FirstBytes))
 	c.frameEnds.Store(0)
-	return h.First(c.br.Buffered()), err
+	// What the frame before has brought counts as sent, so that a steady producer's is not copied as its buffer doubles.
+	first, c.lastSize = h.First(max(c.br.Buffered(), c.lastSize)), min(h.Size, creditMax)
+	return first, err
 }
 
 // body reads the frame that h announces and charges what decoding it needs. Each piece has its own time to arrive, so

@@ -53,6 +53,9 @@ const (
 	strangersShare = 16
 	loginBytes     = 1 << 10
 
+	// creditMax is how many bytes of a frame count as sent of the next one.
+	creditMax = 1 << 20
+
 	// readAheadMax is what a connection may hold of requests that wait for their turn; beyond it nothing is read.
 	readAheadMax = 256 << 10
 
