@@ -102,11 +102,12 @@ func (s *Server) produce(c *conn, r *pending) {
 	} else {
 		p.slot.msg = &p.resp
 	}
-	if p.left.Add(-1) == 0 {
-		p.finish()
+	if p.left.Add(-1) > 0 {
+		c.await(p)
 		return
 	}
-	c.await(p)
+	p.finish()
+	c.slots.flush() // to wake the writer costs more than the write
 }
 
 func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
@@ -367,10 +368,11 @@ func (q *part) invalid(err error, log *plog.Log) {
 func (p *produce) done() {
 	if p.left.Add(-1) == 0 {
 		p.finish()
+		p.c.signal()
 	}
 }
 
-// finish completes the answer; the writer sends it.
+// finish completes the answer; who sends it is up to the caller.
 func (p *produce) finish() {
 	s := p.c.s
 	for i := range p.parts {
@@ -380,7 +382,6 @@ func (p *produce) finish() {
 	}
 	s.metrics.produceLatency(s.clk.Mono() - p.slot.read)
 	p.c.complete(p.slot)
-	p.c.signal()
 }
 
 // await arms the timer of a connection for the earliest answer that is due. One timer serves all: requests are
