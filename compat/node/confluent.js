@@ -20,24 +20,26 @@ const nothing = Buffer.alloc(1).subarray(0, 0)
 const kept = (b) => (b !== null && b.length === 0 ? nothing : b)
 
 // The library tries again to log in until its time is over and then says only that it is not connected; why is said by an
-// event, which has no code but the text. A producer has to poll for it, a consumer gets it with the end. The process
-// ends no sooner than the library's attempt.
+// event, which has no code but the text. It has to be polled for: what a consumer learns only as it closes is lost if the
+// binding shuts its dispatcher first. The process ends no sooner than the library's attempt.
 const refusal = 'authentication failure'
 const connectTime = 10000 // ms
-const connect = (client) => new Promise((resolve, reject) => {
-  const polling = setInterval(() => { if (client.poll && client.isConnected()) client.poll() }, pollMs)
-  let refused
-  client.on('event.error', (error) => {
-    if (error.message !== refusal) return
-    refused = error
-    reject(error)
-  })
-  client.connect({ timeout: connectTime }, (error) => {
-    clearInterval(polling)
-    if (error) reject(refused || error)
-    else resolve()
-  })
-})
+const connect = async (client) => {
+  let connecting = true
+  const connected = new Promise((resolve, reject) => {
+    client.on('event.error', (error) => { if (error.message === refusal) reject(error) })
+    client.connect({ timeout: connectTime }, (error) => (error ? reject(error) : resolve()))
+  }).finally(() => { connecting = false })
+  const poll = async () => {
+    if (client.consume) client.setDefaultConsumeTimeout(pollMs)
+    for (; connecting; await sleep(pollMs)) {
+      if (!client.isConnected()) continue
+      if (client.consume) await new Promise((resolve) => client.consume(1, resolve)) // nothing is assigned yet
+      else client.poll()
+    }
+  }
+  await Promise.all([connected, poll()])
+}
 
 exports.produce = async ({ bootstrap, topic, codec, plain, pace, records, acknowledge, fail }) => {
   const producer = new Producer({
