@@ -9,11 +9,13 @@ CUTS      ?= 500
 TIME      ?= 60m
 ROUNDS    ?= 5
 SCALE     ?= full
+TURN      ?= 3s
+REF       ?= HEAD
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 LDFLAGS   := -X main.version=$(VERSION)
 
 .PHONY: build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
-	bench-peers cover clean
+	bench-compare bench-peers cover clean
 
 build: ## the one binary, ./sekali
 	$(GO) build -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
@@ -70,14 +72,17 @@ compat: build ## seven clients against the daemon
 compat-kafka: build ## the same and a raw differential against Apache Kafka 4.4.0; Kafka's own tools against the daemon
 	./compat/run-kafka.sh
 
-bench: ## paired benchmarks, medians and ratios
-	$(GO) test ./bench -run '^$$' -bench . -benchtime 1s -count 5
+bench: build ## each layer beside its floor, held against its goal: a table in bench/results; or ROUNDS=1
+	$(GO) run ./bench/report -rounds $(ROUNDS)
+
+bench-compare: build ## this tree against the commit REF, in turn; fails if it is more than 5 % worse
+	./bench/compare/run.sh $(REF)
 
 bench-kafka: build ## commits per second beside Apache Kafka 4.4.0 with one Java client, in turn
 	./compat/bench/run.sh
 
 bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and plots in bench/results; or ROUNDS=1 SCALE=small
-	./bench/peers/run.sh $(ROUNDS) $(SCALE)
+	./bench/peers/run.sh $(ROUNDS) $(SCALE) $(TURN)
 
 cover:
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1

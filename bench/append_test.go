@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +18,8 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/plog"
+
+	"golang.org/x/sys/unix"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -43,7 +43,7 @@ func newPayload(n, records, size int) *payload {
 	p := &payload{records: records}
 	r := rand.New(rand.NewPCG(1, 2))
 	for range n {
-		b := batch.Builder{BaseTime: 1_700_000_000_000}
+		b := batch.Builder{BaseTime: time.Now().UnixMilli()} // retention would take old ones
 		for i := range records {
 			v := make([]byte, size)
 			for k := 0; k+8 <= size; k += 8 {
@@ -73,7 +73,6 @@ type engine struct {
 	seq     []int32
 	waiters []plog.Waiter
 	load    plog.Load
-	dirty   chan struct{}
 }
 
 func newEngine(b *testing.B, shared *plog.Shared, producers int) *engine {
@@ -82,19 +81,13 @@ func newEngine(b *testing.B, shared *plog.Shared, producers int) *engine {
 	if err != nil {
 		b.Fatal(err)
 	}
-	e := &engine{dir: filepath.Join(dir, "topic-0"), seq: make([]int32, producers), dirty: make(chan struct{}, 1)}
+	e := &engine{dir: filepath.Join(dir, "topic-0"), seq: make([]int32, producers)}
 	if err := os.Mkdir(e.dir, 0o755); err != nil {
 		b.Fatal(err)
 	}
 	e.log, _, err = plog.Open(plog.Options{
 		Dir: e.dir, Epoch: 1, FS: vfs.OS(), Clock: clock.Real(), Shared: shared, Clean: true, Load: &e.load,
 		Config: plog.Config{SegmentBytes: 1 << 30, RetainMs: -1, RetainBytes: -1, Delete: true},
-		Dirty: func() {
-			select {
-			case e.dirty <- struct{}{}:
-			default:
-			}
-		},
 	})
 	if err != nil {
 		b.Fatal(err)
@@ -108,18 +101,18 @@ func (e *engine) remove(b *testing.B) {
 	}
 }
 
-// append is what one batch costs between socket and page cache: validation with its walk over the records, then check,
-// stamp, write, commit and publication in the log, and the waiter for its flush.
-func (e *engine) append(v batch.View, w *plog.Waiter) error {
+// appendTo is what one batch costs between socket and page cache: validation with its walk over the records, then
+// check, stamp, write, commit and publication in the log, and the waiter for its flush.
+func appendTo(l *plog.Log, v batch.View, w *plog.Waiter) error {
 	checked, err := v.Validate(batch.Limits{BytesMax: 2 << 20, AllowZstd: true, Deep: true})
 	if err != nil {
 		return err
 	}
-	out, err := e.log.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9})
+	out, err := l.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9})
 	if err != nil {
 		return err
 	}
-	e.log.AfterDurable(out.Until, w)
+	l.AfterDurable(out.Until, w)
 	return nil
 }
 
@@ -145,7 +138,7 @@ func (e *engine) run(b *testing.B, p *payload, pick func() int) time.Duration {
 	}
 	began := time.Now()
 	for i, v := range p.views {
-		if err := e.append(v, &e.waiters[i]); err != nil {
+		if err := appendTo(e.log, v, &e.waiters[i]); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -160,6 +153,7 @@ type floor struct {
 	dir           string
 	end, reserved int64
 	step          int64
+	filled        int64 // zeros are written up to here
 	sum           uint32
 }
 
@@ -249,7 +243,7 @@ func BenchmarkAppend(b *testing.B) {
 	for _, c := range []struct {
 		name          string
 		records, size int
-	}{{"16x1KiB", 16, 1024}, {"1x1KiB", 1, 1024}, {"128x128B", 128, 128}, {"16x64KiB", 16, 64 << 10}} {
+	}{{"16x1KiB", 16, 1024}, {"1x1KiB", 1, 1024}, {"160x100B", 160, 100}, {"16x64KiB", 16, 64 << 10}} {
 		b.Run(c.name, func(b *testing.B) {
 			shared := newBenchShared(b)
 			p := newPayload(64, c.records, c.size)
@@ -280,10 +274,11 @@ func BenchmarkAppend(b *testing.B) {
 
 // BenchmarkAppendGathered is the same with AppendAll and one pwritev for 8 and 64 batches of as many producers.
 func BenchmarkAppendGathered(b *testing.B) {
-	for _, group := range []int{8, 64} {
-		b.Run(fmt.Sprint(group), func(b *testing.B) {
+	for _, c := range [][2]int{{8, 16}, {64, 16}, {64, 1}} {
+		group, records := c[0], c[1]
+		b.Run(fmt.Sprintf("%dx%dKiB", group, records), func(b *testing.B) {
 			shared := newBenchShared(b)
-			p := newPayload(64, 16, 1024)
+			p := newPayload(64, records, 1024)
 			var times pairs
 			for range b.N {
 				e, f := newEngine(b, shared, 64), newFloor(b)
@@ -394,89 +389,87 @@ func prefilled(b *testing.B, shared *plog.Shared, producers int) *engine {
 	return e
 }
 
-// syncer runs commit rounds over one log until stop, back to back, each after a short wait for the crowd of the round
-// before, as the data directory's syncer does.
-func (e *engine) syncer(stop *atomic.Bool) {
-	var r plog.Round
-	var expect int64
-	mean := time.Duration(0)
-	for !stop.Load() {
-		<-e.dirty
-		for began := time.Now(); e.load.Waiting.Load() < expect && time.Since(began) < mean/4; {
-			runtime.Gosched()
-		}
-		began := time.Now()
-		e.log.BeginSync(&r)
-		err := r.Datasync()
-		fired := e.log.EndSync(&r, err)
-		mean = (7*mean + time.Since(began)) / 8
-		expect = int64(fired) + e.load.Waiting.Load()
-	}
-}
-
-// BenchmarkGroupCommit is 64 writers that each append 16 KiB and wait until it is durable, against 64 batches and one
-// flush on a file of the same shape, in turn. "of-floor" is the rate in parts of the floor's.
-func BenchmarkGroupCommit(b *testing.B) {
-	const writers, rounds = 64, 8
-	shared := newBenchShared(b)
-	e, f := newEngine(b, shared, writers), newFloor(b)
-	var stop atomic.Bool
-	var done sync.WaitGroup
-	done.Go(func() { e.syncer(&stop) })
-	own := make([]*payload, writers)
-	for i := range own {
-		own[i] = newPayload(rounds, 16, 1024)
-	}
-	p := newPayload(writers, 16, 1024)
+// BenchmarkAppendRolling is 256 MiB gathered into segments of 32 MiB against the same into one file, a MiB of each in
+// turn. The times are summed up, so that every roll counts.
+func BenchmarkAppendRolling(b *testing.B) {
+	shared, p := newBenchShared(b), newPayload(64, 16, 1024)
 	var times pairs
-	for range b.N {
-		te := e.commit(b, own)
-		began := time.Now()
-		for range rounds {
-			for _, v := range p.views {
-				f.sum ^= crc32.Checksum(v[21:], castagnoli)
-				f.write(b, v)
-			}
-			if err := f.f.Datasync(); err != nil {
-				b.Fatal(err)
-			}
+	for b.Loop() {
+		e, f := newEngine(b, shared, 64), newFloor(b)
+		e.log.Configure(plog.Config{SegmentBytes: 32 << 20, RetainMs: -1, RetainBytes: -1, Delete: true})
+		next := 0
+		pick := func() int { next++; return next % 64 }
+		var te, tf time.Duration
+		for range 128 {
+			te += e.gathered(b, p, 64, pick)
+			tf += f.gathered(b, p, 64) + f.gathered(b, p, 64)
+			te += e.gathered(b, p, 64, pick)
 		}
-		times.add(time.Since(began), te, writers*rounds)
+		times.add(tf, te, 256*len(p.views))
+		f.remove(b)
+		e.remove(b)
 	}
-	stop.Store(true)
-	e.dirty <- struct{}{}
-	done.Wait()
 	times.report(b, "floor-ns/batch", "engine-ns/batch", "of-floor")
-	e.remove(b)
-	f.remove(b)
 }
 
-// commit lets every writer send its batches one after the other, each when the one before is durable.
-func (e *engine) commit(b *testing.B, own []*payload) time.Duration {
-	for w, p := range own {
-		for i := range p.views {
-			p.address(i, int64(w), e.seq[w])
-			e.seq[w] = batch.SeqAdd(e.seq[w], int32(p.records))
-		}
-	}
-	var wg sync.WaitGroup
-	began := time.Now()
-	for _, p := range own {
-		wg.Go(func() {
-			durable := make(chan error, 1)
-			w := plog.Waiter{Fn: func(err error) { durable <- err }}
-			for _, v := range p.views {
-				if err := e.append(v, &w); err != nil {
-					b.Error(err)
-					return
+// BenchmarkMapped keeps the other side of D1 measured: CRC-32C and a copy into a shared mapping, whose pages are there
+// and dirty already (warm) or not (fresh), against the append of 16 KiB. "of-engine" is the rate of the copy.
+func BenchmarkMapped(b *testing.B) {
+	const blocks, size = 32, 40 << 20
+	for _, pages := range []string{"warm", "fresh"} {
+		b.Run(pages, func(b *testing.B) {
+			shared, p := newBenchShared(b), newPayload(64, 16, 1024)
+			var times pairs
+			for b.Loop() {
+				e := newEngine(b, shared, 1)
+				f, err := os.Create(e.dir + ".mapped")
+				must(b, err)
+				must(b, unix.Fallocate(int(f.Fd()), 0, 0, size))
+				m, err := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+				must(b, err)
+				if pages == "warm" {
+					clear(m)
 				}
-				if err := <-durable; err != nil {
-					b.Error(err)
-					return
+				var te, tm time.Duration
+				for k, at := 0, 0; k < blocks; k++ {
+					te += e.run(b, p, func() int { return 0 })
+					tm += timed(func() {
+						for _, v := range p.views {
+							crc32.Checksum(v[21:], castagnoli)
+							at += copy(m[at:], v)
+						}
+					})
 				}
+				times.add(te, tm, blocks*len(p.views))
+				must(b, errors.Join(unix.Munmap(m), f.Close()))
+				e.remove(b)
 			}
+			times.report(b, "engine-ns/batch", "mapped-ns/batch", "of-engine")
 		})
 	}
-	wg.Wait()
-	return time.Since(began)
+}
+
+// BenchmarkDuplicate is the retry of a stored batch of 16 KiB: what the log takes to answer it ("log-us"), and what
+// that and the validation before it take beyond the checksum ("beyond-us").
+func BenchmarkDuplicate(b *testing.B) {
+	e, p := newEngine(b, newBenchShared(b), 1), newPayload(1, 16, 1024)
+	defer e.remove(b)
+	e.run(b, p, func() int { return 0 })
+	p.address(0, 0, 0)
+	v := p.views[0]
+	whole := func() { must(b, appendTo(e.log, v, &e.waiters[0])) }
+	micros := func(fn func()) float64 { return float64(repeated(1000, fn)) / 1e6 }
+	var beyond, log []float64
+	for b.Loop() {
+		beyond = append(beyond, micros(whole)-micros(func() { crc32.Checksum(v[21:], castagnoli) }))
+		log = append(log, micros(func() {
+			if out, err := e.log.Append(plog.AppendIn{Batch: v, Version: 9}); !out.Duplicate {
+				b.Fatal("no duplicate: ", err)
+			}
+		}))
+	}
+	b.ReportMetric(median(beyond), "beyond-us")
+	b.ReportMetric(median(log), "log-us")
+	b.ReportMetric(testing.AllocsPerRun(100, whole), "allocations")
+	b.ReportMetric(0, "ns/op")
 }

@@ -1,33 +1,42 @@
 package bench
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"sekali/batch"
+	"sekali/bench/child"
 	"sekali/internal/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// programs is the folder of what is built.
+var programs string
+
+func TestMain(m *testing.M) {
+	if file, ok := os.LookupEnv(bareFile); ok {
+		log.Fatal(serveBare(file))
+	}
+	var err error
+	if programs, err = os.MkdirTemp("", "sekali-bench-bin-"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(programs)
+	m.Run()
+}
+
 // build makes the daemon from the sources as they are, once for all benchmarks.
 var build = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "sekali-bench-bin-")
-	if err != nil {
-		return "", err
-	}
-	program := filepath.Join(dir, "sekali")
+	program := filepath.Join(programs, "sekali")
 	out, err := exec.Command("go", "build", "-o", program, "sekali/cmd/sekali").CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("go build: %w: %s", err, out)
@@ -37,60 +46,32 @@ var build = sync.OnceValues(func() (string, error) {
 
 // daemon is a broker as a process of its own with its data in the temporary folder, which is to lie on a disk.
 type daemon struct {
-	b    *testing.B
-	dir  string
-	addr string
+	b     *testing.B
+	dir   string
+	flags []string
+	*child.Process
 }
-
-var ready = regexp.MustCompile(` is ready on ([0-9.:]+) `)
 
 // startDaemon serves until the benchmark ends.
 func startDaemon(b *testing.B, flags ...string) *daemon {
-	b.Helper()
-	program, err := build()
-	if err != nil {
-		b.Fatal(err)
-	}
-	d := &daemon{b: b}
-	if d.dir, err = os.MkdirTemp("", "sekali-bench-"); err != nil {
-		b.Fatal(err)
-	}
-	args := []string{"serve", "--data", filepath.Join(d.dir, "data"), "--listen", "127.0.0.1:0", "--admin", "none"}
+	d := &daemon{b: b, dir: b.TempDir()}
 	for _, s := range flags {
-		args = append(args, "--"+s)
+		d.flags = append(d.flags, "--"+s)
 	}
-	cmd := exec.Command(program, args...)
-	var complaints strings.Builder
-	cmd.Stderr = &complaints
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		b.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		b.Fatal(err)
-	}
-	lines := bufio.NewScanner(out)
-	for d.addr == "" && lines.Scan() {
-		if m := ready.FindStringSubmatch(lines.Text()); m != nil {
-			d.addr = m[1]
-		}
-	}
-	b.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // an end before is told by Wait
-		for lines.Scan() {
-		}
-		if err := cmd.Wait(); err != nil {
-			b.Errorf("the daemon: %v\n%s", err, complaints.String())
-		}
-		if err := os.RemoveAll(d.dir); err != nil {
-			b.Error(err)
-		}
-	})
-	if d.addr == "" {
-		b.Fatalf("the daemon did not start: %s", complaints.String())
-	}
+	d.start()
+	b.Cleanup(func() { must(b, d.Kill()) })
 	return d
+}
+
+// start begins a life of the daemon and returns the time from exec to its first answer.
+func (d *daemon) start() time.Duration {
+	program, err := build()
+	must(d.b, err)
+	return timed(func() {
+		d.Process, err = child.Start(child.Serve(program, d.dir, d.flags...))
+		must(d.b, err)
+		d.dial().roundTrip()
+	})
 }
 
 // client is a raw connection with a few calls that must succeed. It belongs to one goroutine.
@@ -101,7 +82,7 @@ type client struct {
 
 func (d *daemon) dial() *client {
 	d.b.Helper()
-	c, err := rawclient.Dial(d.addr)
+	c, err := rawclient.Dial(d.Addr)
 	if err != nil {
 		d.b.Fatal(err)
 	}
@@ -245,4 +226,32 @@ func spread(b *testing.B, v []float64, name string) {
 	b.ReportMetric(median(v), name)
 	b.ReportMetric(v[0], name+"-least")
 	b.ReportMetric(v[len(v)-1], name+"-most")
+}
+
+func must(b *testing.B, err error) {
+	if err != nil {
+		b.Helper()
+		b.Fatal(err)
+	}
+}
+
+// timed is how long fn takes.
+func timed(fn func()) time.Duration { return repeated(1, fn) }
+
+// repeated is how long n calls take together.
+func repeated(n int, fn func()) time.Duration {
+	began := time.Now()
+	for range n {
+		fn()
+	}
+	return time.Since(began)
+}
+
+// p50 is the median time of n calls.
+func p50(n int, fn func()) time.Duration {
+	times := make([]time.Duration, n)
+	for i := range times {
+		times[i] = timed(fn)
+	}
+	return median(times)
 }

@@ -85,11 +85,19 @@ func (p *producers) append(pid int64) int {
 // "bare-ns" the table's, "ratio" the median of the blocks' ratios.
 func BenchmarkPidmapAppend(b *testing.B) {
 	const block = 4096
-	for _, n := range []int{1_000, 1_000_000} {
+	for _, n := range []int{1_000, 1_000_000, 10_000_000} {
+		var p *producers // made once, however often the benchmark is called
+		var bare *bareTable
+		var before, after heap
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			p, bare := newProducers(n), newBareTable(n)
-			for pid := range uint64(n) {
-				bare.next(pid)
+			if p == nil {
+				before = collected()
+				p = newProducers(n)
+				after = collected()
+				bare = newBareTable(n)
+				for pid := range uint64(n) {
+					bare.next(pid)
+				}
 			}
 			rnd := rand.New(rand.NewPCG(1, 2))
 			keys := make([]int64, block)
@@ -124,11 +132,26 @@ func BenchmarkPidmapAppend(b *testing.B) {
 				}
 			}
 			b.ReportMetric(float64(floor)/float64(b.N), "bare-ns")
+			b.ReportMetric((after.bytes-before.bytes)/float64(n)-4, "B/id") // four are of producers.seq
+			b.ReportMetric(float64(after.collection-before.collection)/1e6, "collection-ms")
 			if slices.Sort(ratios); len(ratios) > 0 {
 				b.ReportMetric(ratios[len(ratios)/2], "ratio")
 			}
 		})
 	}
+}
+
+// heap is what is alive, and how long a full collection of it takes.
+type heap struct {
+	bytes      float64
+	collection time.Duration
+}
+
+func collected() heap {
+	took := p50(9, runtime.GC)
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return heap{float64(m.HeapAlloc), took}
 }
 
 // BenchmarkPidmapVerdicts is Check alone, for the answers that change nothing.

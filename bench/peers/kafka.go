@@ -32,7 +32,7 @@ func (l load) words() []string {
 	if l.keep {
 		words = append(words, "--topic", firstTopic)
 	}
-	return words
+	return append(words, l.more...)
 }
 
 func (k kafkaClient) produce(ctx context.Context, s *server, l load) (*result, error) {

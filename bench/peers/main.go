@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"math"
 	"os"
 	"os/signal"
@@ -15,6 +16,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"sekali/bench/goal"
 )
 
 // startLimit is how long a broker may take until its first acknowledgement, measureLimit that for an answer.
@@ -26,8 +29,10 @@ const (
 // bench is one run over all rounds.
 type bench struct {
 	seconds   time.Duration // of one load
-	reopen    int           // MiB to open again
-	producers int           // that a broker has to remember
+	warm      time.Duration // of a load that lets a JVM compile
+	java      *javaClient
+	reopen    int // MiB to open again
+	producers int // that a broker has to remember
 	rounds    int
 	dir       string // for the data of the brokers
 	found     found
@@ -43,22 +48,31 @@ func main() {
 	sekali := flag.String("sekali", "", "the program")
 	nats := flag.String("nats", "", "the program nats-server")
 	lib := flag.String("lib", "", "directory with Kafka's libraries")
-	scale := flag.String("scale", "full", "small, or full: longer loads, 10 GiB to open again, a million producers")
+	scale := flag.String("scale", "full", "small, or full: 10 GiB to open again, a million producers")
 	out := flag.String("out", "", "directory for the table and the plots")
 	flag.IntVar(&b.rounds, "rounds", 5, "how often all is measured")
 	flag.StringVar(&b.dir, "dir", "", "empty directory for the data of the brokers")
+	flag.DurationVar(&b.seconds, "turn", 3*time.Second, "time of one load")
+	store := flag.String("kfake", "", "be franz-go's fake broker on the address that follows: memory, hole or sync")
 	flag.Parse()
+	if *store != "" {
+		log.Fatal(serveFake(*store, b.dir, flag.Arg(0)))
+	}
 	switch *scale {
 	case "small":
-		b.seconds, b.reopen, b.producers = 2*time.Second, 256, 10_000
+		b.warm, b.reopen, b.producers = time.Second, 256, 10_000
 	case "full":
-		b.seconds, b.reopen, b.producers = 10*time.Second, 10<<10, 1_000_000
+		b.warm, b.reopen, b.producers = 10*time.Second, 10<<10, 1_000_000
 	default:
 		fmt.Fprintf(os.Stderr, "bench-peers: scale %s is neither small nor full\n", *scale)
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	var err error
+	if b.java, err = startJava(ctx, *lib); err != nil {
+		log.Fatal(err)
+	}
 	all := servers(*sekali, *nats, *lib)
 	b.loads = append(b.loads, loadAverage())
 	for round := range b.rounds {
@@ -71,7 +85,7 @@ func main() {
 			b.loads = append(b.loads, loadAverage())
 		}
 	}
-	err := ctx.Err()
+	err = ctx.Err()
 	if err == nil {
 		err = errors.Join(append(b.failed, b.write(*out, *scale, *sekali, all))...)
 	}
@@ -102,9 +116,10 @@ func (b *bench) round(ctx context.Context, round int, of []*server) {
 	}
 	for _, m := range measures {
 		for _, s := range up {
-			if ctx.Err() != nil || m.once && round > 0 {
+			if ctx.Err() != nil || m.once && round > 0 || !m.of(s) {
 				continue
 			}
+			syscall.Sync() // nobody pays for what the one before has left in the page cache
 			limited, cancel := context.WithTimeout(ctx, measureLimit)
 			figures, err := m.ask(limited, b, s)
 			cancel()
@@ -114,7 +129,8 @@ func (b *bench) round(ctx context.Context, round int, of []*server) {
 			}
 			for _, f := range figures {
 				b.found.add(s.name, f)
-				fmt.Fprintf(os.Stderr, "round %d, %s: %s: %s %s\n", round+1, s.name, f.row, short(f.value), f.row.unit)
+				fmt.Fprintf(os.Stderr, "round %d, %s: %s: %s %s\n", round+1, s.name, f.row, goal.Short(f.value),
+					f.row.unit)
 			}
 		}
 	}

@@ -10,24 +10,34 @@ import (
 // measure is one question to a running broker. Those before it in the list have been asked of all brokers that make the
 // same promise.
 type measure struct {
-	name string
-	once bool // in the first round only
-	ask  func(ctx context.Context, b *bench, s *server) ([]figure, error)
+	name    string
+	kinds   kind // that are asked
+	written bool // only those that do not flush: the answer would be the same, or take hours
+	once    bool // in the first round only
+	ask     func(ctx context.Context, b *bench, s *server) ([]figure, error)
 }
 
 // measures are asked in this order. What restarts a server comes last: a fresh JVM is slow for a while.
 var measures = []measure{
-	{name: "memory", ask: memory},
-	{name: "warm up", ask: warmUp},
-	{name: "produce", ask: produce},
-	{name: "latency", ask: latency},
-	{name: "consume", ask: consume},
-	{name: "transactions", ask: transactions},
-	{name: "start", ask: start},
-	{name: "reopen", once: true, ask: reopen},
-	{name: "partitions", once: true, ask: partitions},
-	{name: "producers", once: true, ask: producers},
+	{name: "memory", kinds: brokers, ask: memory},
+	{name: "warm up", kinds: brokers, ask: warmUp},
+	{name: "produce", kinds: brokers, ask: produce},
+	{name: "latency", kinds: brokers, ask: latency},
+	{name: "consume", kinds: brokers, written: true, ask: consume},
+	{name: "Java", kinds: ours | apache, ask: byJava},
+	{name: "default batching", kinds: ours | fake | hole, ask: batched},
+	{name: "guarantees", kinds: ours, written: true, ask: guarantees},
+	{name: "transactions", kinds: ours | apache, ask: transactions(1, 10, 100, 1000)},
+	{name: "transactions", kinds: fake, written: true, ask: transactions(1)},
+	{name: "64 producers", kinds: ours | apache, ask: committers},
+	{name: "start", kinds: brokers, ask: start},
+	{name: "reopen", kinds: brokers, written: true, once: true, ask: reopen},
+	{name: "partitions", kinds: brokers, written: true, once: true, ask: partitions},
+	{name: "producers", kinds: ours | apache, written: true, once: true, ask: producers},
 }
+
+// of reports whether the question is for a server.
+func (m measure) of(s *server) bool { return m.kinds&s.kind != 0 && !(m.written && s.durable) }
 
 // resting is the memory of a broker that has had nothing to do for a while.
 func resting(s *server, of row) ([]figure, error) {
@@ -46,9 +56,6 @@ func memory(_ context.Context, _ *bench, s *server) ([]figure, error) {
 const many = 1000
 
 func partitions(ctx context.Context, _ *bench, s *server) ([]figure, error) {
-	if s.durable { // the memory is the same
-		return nil, errNone
-	}
 	if err := s.crowd(ctx, s, many, many); err != nil {
 		return nil, err
 	}
@@ -57,17 +64,20 @@ func partitions(ctx context.Context, _ *bench, s *server) ([]figure, error) {
 
 // producers adds to the partitions of before as many again, which the producers share.
 func producers(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	if s.durable {
-		return nil, errNone
-	}
 	if err := s.crowd(ctx, s, many, b.producers); err != nil {
 		return nil, err
 	}
 	return resting(s, row{what: "memory with %d producers besides", x: b.producers})
 }
 
-func warmUp(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	_, err := s.produce(ctx, s, load{size: 1024, duration: b.seconds})
+// warmUp gives a JVM many small requests of the kinds that follow, to compile them.
+func warmUp(ctx context.Context, b *bench, s *server) (_ []figure, err error) {
+	if s.kind == apache {
+		_, err = s.commit(ctx, s, load{size: 1024, each: 10, duration: b.warm, more: []string{"--clients", "64"}})
+	}
+	if err == nil {
+		_, err = s.produce(ctx, s, load{size: 1024, duration: b.seconds})
+	}
 	return nil, err
 }
 
@@ -93,21 +103,17 @@ func latency(ctx context.Context, b *bench, s *server) ([]figure, error) {
 	if b.steady[s.durable] == 0 {
 		b.steady[s.durable] = math.Ceil(b.slowest[s.durable] / 5)
 	}
-	rate := b.steady[s.durable]
-	r, err := s.produce(ctx, s, load{size: 1024, duration: b.seconds, rate: rate})
+	steady := b.steady[s.durable]
+	r, err := s.produce(ctx, s, load{size: 1024, duration: b.seconds, rate: steady})
 	if err != nil {
 		return nil, err
 	}
 	const what = "acknowledgement at 20 % load"
-	return []figure{{row{what: what, unit: "records/s"}, rate}, {row{what: what, unit: "p50 ms"}, r.Latency.P50},
+	return []figure{{row{what: what, unit: "records/s"}, steady}, {row{what: what, unit: "p50 ms"}, r.Latency.P50},
 		{row{what: what, unit: "p99 ms"}, r.Latency.P99}, {row{what: what, unit: "p99.9 ms"}, r.Latency.P999}}, nil
 }
 
-// consume is the same for both promises.
 func consume(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	if s.durable {
-		return nil, errNone
-	}
 	r, err := s.consume(ctx, s, load{size: 1024, records: int(b.seconds.Seconds() * 100_000)})
 	if err != nil {
 		return nil, err
@@ -116,16 +122,92 @@ func consume(ctx context.Context, b *bench, s *server) ([]figure, error) {
 		{row{"read records of %d B", 1024, "server CPU s/GB"}, r.Server.CPUPerGB}}, nil
 }
 
-func transactions(ctx context.Context, b *bench, s *server) (all []figure, err error) {
-	for _, each := range []int{1, 10, 100, 1000} {
-		r, err := s.commit(ctx, s, load{size: 100, duration: b.seconds, each: each})
+// transactions asks for those of so many records.
+func transactions(sizes ...int) func(context.Context, *bench, *server) ([]figure, error) {
+	return func(ctx context.Context, b *bench, s *server) (all []figure, err error) {
+		for _, each := range sizes {
+			r, err := s.commit(ctx, s, load{size: 100, duration: b.seconds, each: each})
+			if err != nil {
+				return nil, err
+			}
+			const what = "transactions of %d records"
+			all = append(all, figure{row{what, each, "transactions/s"}, r.TurnsPS},
+				figure{row{what, each, "records/s"}, r.RecordsPS},
+				figure{row{what, each, "p50 ms"}, r.Latency.P50}, figure{row{what, each, "p99 ms"}, r.Latency.P99})
+		}
+		return all, nil
+	}
+}
+
+func committers(ctx context.Context, b *bench, s *server) ([]figure, error) {
+	r, err := s.commit(ctx, s, load{size: 100, duration: b.seconds, each: 1, more: []string{"--clients", "64"}})
+	if err != nil {
+		return nil, err
+	}
+	return []figure{{row{what: manyCommit, unit: "transactions/s"}, r.TurnsPS}}, nil
+}
+
+// Rows that goals are about.
+const (
+	manyCommit   = "64 producers, transactions of 1 record"
+	batchedWrite = "4 partitions, default batching: write 1024 B"
+	batchedRead  = "4 partitions: read 1024 B"
+	plainWrite   = "price of guarantees: not idempotent"
+	onceWrite    = "price of guarantees: idempotent"
+	longCommit   = "price of guarantees: transactions of 100 ms"
+	shortCommit  = "price of guarantees: transactions of 100 records"
+	javaWrite    = "Java client: write 1024 B"
+	javaRead     = "Java client: read 1024 B"
+
+	rate = "MB/s"
+	cpu  = "server CPU s/GB"
+)
+
+// figures are rate and processor time of a result.
+func (r *result) figures(what string) []figure {
+	return []figure{{row{what: what, unit: rate}, r.MBPS}, {row{what: what, unit: cpu}, r.Server.CPUPerGB}}
+}
+
+// gigabyte is a load of so many records of 1 KiB to four partitions; kfake keeps it in memory.
+func gigabyte(more ...string) load {
+	return load{size: 1024, records: 1_000_000, more: append(more, "--partitions", "4")}
+}
+
+// batched writes with the linger that franz-go has if nobody sets one, and reads.
+func batched(ctx context.Context, _ *bench, s *server) ([]figure, error) {
+	w, err := s.produce(ctx, s, gigabyte("--linger", "10ms"))
+	if err != nil {
+		return nil, err
+	}
+	if s.durable || s.kind == hole {
+		return w.figures(batchedWrite), nil
+	}
+	r, err := s.consume(ctx, s, gigabyte())
+	if err != nil {
+		return nil, err
+	}
+	return append(w.figures(batchedWrite), r.figures(batchedRead)...), nil
+}
+
+// guarantees writes the same records plainly, idempotently, and in transactions: of 100, and of as many as the
+// idempotent producer wrote in 100 ms.
+func guarantees(ctx context.Context, _ *bench, s *server) ([]figure, error) {
+	plain, err := s.produce(ctx, s, gigabyte("--no-idempotent"))
+	if err != nil {
+		return nil, err
+	}
+	once, err := s.produce(ctx, s, gigabyte())
+	if err != nil {
+		return nil, err
+	}
+	all, l := append(plain.figures(plainWrite), once.figures(onceWrite)...), gigabyte()
+	for _, c := range []row{{what: longCommit, x: int(once.RecordsPS / 10)}, {what: shortCommit, x: 100}} {
+		l.each = c.x
+		r, err := s.commit(ctx, s, l)
 		if err != nil {
 			return nil, err
 		}
-		const what = "transactions of %d records"
-		all = append(all, figure{row{what, each, "transactions/s"}, r.TurnsPS},
-			figure{row{what, each, "records/s"}, r.RecordsPS},
-			figure{row{what, each, "p50 ms"}, r.Latency.P50}, figure{row{what, each, "p99 ms"}, r.Latency.P99})
+		all = append(all, r.figures(c.what)...)
 	}
 	return all, nil
 }
@@ -138,9 +220,6 @@ func start(ctx context.Context, _ *bench, s *server) ([]figure, error) {
 
 // reopen is the same behind kill -9, with data in the topic of that record. They are in the page cache.
 func reopen(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	if s.durable { // the files are the same, and some would take hours to fill them
-		return nil, errNone
-	}
 	const size = 10 * 1024
 	if _, err := s.produce(ctx, s, load{size: size, records: b.reopen << 20 / size, keep: true}); err != nil {
 		return nil, err

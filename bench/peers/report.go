@@ -7,13 +7,12 @@ import (
 	"image/color"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+
+	"sekali/bench/goal"
 
 	"github.com/prometheus/procfs"
 	"gonum.org/v1/plot"
@@ -60,28 +59,6 @@ func (f *found) add(name string, x figure) {
 	f.values[x.row][name] = append(f.values[x.row][name], x.value)
 }
 
-// spread is the median of values with the least and the most.
-func spread(values []float64) (median, least, most float64) {
-	v := slices.Sorted(slices.Values(values))
-	n := len(v)
-	return (v[(n-1)/2] + v[n/2]) / 2, v[0], v[n-1]
-}
-
-// short writes a value with about three digits, thousands apart.
-func short(v float64) string {
-	switch {
-	case v < 10:
-		return strconv.FormatFloat(v, 'f', 2, 64)
-	case v < 100:
-		return strconv.FormatFloat(v, 'f', 1, 64)
-	}
-	s := strconv.FormatFloat(v, 'f', 0, 64)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
-
 // write puts the table and the plots into a directory.
 func (b *bench) write(dir, scale, sekali string, all []*server) error {
 	if len(b.found.rows) == 0 {
@@ -91,10 +68,11 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 		return err
 	}
 	var t bytes.Buffer
-	fmt.Fprintf(&t, "# sekali beside Apache Kafka and NATS JetStream\n\n"+
-		"Written by `make bench-peers ROUNDS=%d SCALE=%s` on %s.\n%s.\n"+
-		"Load average %.1f before, up to %.1f between the rounds.\n\n", b.rounds, scale,
-		time.Now().UTC().Format("2006-01-02 15:04 UTC"), machine(sekali), b.loads[0], slices.Max(b.loads))
+	run := goal.NewRun(fmt.Sprintf("make bench-peers ROUNDS=%d SCALE=%s TURN=%v", b.rounds, scale, b.seconds), sekali,
+		b.goals())
+	fmt.Fprint(&t, "# sekali beside Apache Kafka and NATS JetStream\n\n")
+	run.Table(&t)
+	fmt.Fprintf(&t, "\nLoad average %.1f before, up to %.1f between the rounds.\n", b.loads[0], slices.Max(b.loads))
 	fmt.Fprint(&t, "Medians of the rounds, with the least and the most. What is compared, and how: "+
 		"[docs/performance.md](../../docs/performance.md#beside-apache-kafka-and-nats).\n\n| | |")
 	for _, s := range all {
@@ -104,17 +82,7 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 	for _, r := range b.found.rows {
 		fmt.Fprintf(&t, "| %s | %s |", r, r.unit)
 		for _, s := range all {
-			values := b.found.values[r][s.name]
-			if len(values) == 0 {
-				fmt.Fprint(&t, " – |")
-				continue
-			}
-			median, least, most := spread(values)
-			fmt.Fprintf(&t, " %s", short(median))
-			if len(values) > 1 {
-				fmt.Fprintf(&t, " (%s–%s)", short(least), short(most))
-			}
-			fmt.Fprint(&t, " |")
+			fmt.Fprintf(&t, " %s |", goal.Cell(b.found.values[r][s.name]))
 		}
 		fmt.Fprintln(&t)
 	}
@@ -128,26 +96,8 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 		}
 		fmt.Fprintf(&t, "![%s](%s)\n", p.title, p.file)
 	}
-	return os.WriteFile(filepath.Join(dir, "README.md"), t.Bytes(), 0o644)
-}
-
-// machine says what was measured, and on what.
-func machine(sekali string) string {
-	version, _ := exec.Command(sekali, "version").Output()
-	cpu, memory, kernel := "an unknown processor", uint64(0), ""
-	if fs, err := procfs.NewDefaultFS(); err == nil {
-		if all, err := fs.CPUInfo(); err == nil && len(all) > 0 {
-			cpu = all[0].ModelName
-		}
-		if m, err := fs.Meminfo(); err == nil && m.MemTotal != nil {
-			memory = *m.MemTotal
-		}
-	}
-	if b, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
-		kernel = strings.TrimSpace(string(b))
-	}
-	return fmt.Sprintf("%s; %d cores of %s, %d GiB, Linux %s", strings.TrimSpace(string(version)), runtime.NumCPU(), cpu,
-		memory>>20, kernel)
+	return errors.Join(os.WriteFile(filepath.Join(dir, "README.md"), t.Bytes(), 0o644),
+		run.Remember(filepath.Join(dir, "..", "history.jsonl")))
 }
 
 func loadAverage() float64 {
@@ -178,8 +128,9 @@ var plots = []line{
 }
 
 // hues are those of the kinds of brokers; what flushes has a dashed line.
-var hues = []color.Color{
-	color.RGBA{0xd5, 0x5e, 0, 0xff}, color.RGBA{0, 0x72, 0xb2, 0xff}, color.RGBA{0, 0x9e, 0x73, 0xff},
+var hues = map[kind]color.RGBA{
+	ours: {0xd5, 0x5e, 0, 0xff}, apache: {0, 0x72, 0xb2, 0xff}, jetStream: {0, 0x9e, 0x73, 0xff},
+	fake: {0x80, 0x80, 0x80, 0xff},
 }
 
 func (b *bench) plot(file string, l line, all []*server) error {
@@ -189,11 +140,11 @@ func (b *bench) plot(file string, l line, all []*server) error {
 	p.Y.Tick.Marker = plot.LogTicks{Prec: -1}
 	p.Add(plotter.NewGrid())
 	var ticks plot.ConstantTicks
-	for i, s := range all {
+	for _, s := range all {
 		var points plotter.XYs
 		for _, r := range b.found.rows {
 			if values := b.found.values[r][s.name]; r.what == l.what && r.unit == l.unit && len(values) > 0 {
-				median, _, _ := spread(values)
+				median, _, _ := goal.Spread(values)
 				points = append(points, plotter.XY{X: float64(r.x), Y: max(median, 1e-3)})
 				ticks = append(ticks, plot.Tick{Value: float64(r.x), Label: strconv.Itoa(r.x)})
 			}
@@ -205,7 +156,7 @@ func (b *bench) plot(file string, l line, all []*server) error {
 		if err != nil {
 			return err
 		}
-		lines.Color, dots.Color, dots.Shape = hues[i%len(hues)], hues[i%len(hues)], draw.CircleGlyph{}
+		lines.Color, dots.Color, dots.Shape = hues[s.kind], hues[s.kind], draw.CircleGlyph{}
 		lines.Width = vg.Points(1.5)
 		if s.durable {
 			lines.Dashes = []vg.Length{vg.Points(4), vg.Points(3)}

@@ -20,7 +20,11 @@ func TestReport(t *testing.T) {
 			}
 		}
 	}
-	dir := t.TempDir()
+	for _, pair := range [][2]float64{{30, 10}, {10, 20}, {80, 40}} {
+		b.found.add(oursWritten, figure{row{what: javaWrite, unit: rate}, pair[0]})
+		b.found.add(kafkaWritten, figure{row{what: javaWrite, unit: rate}, pair[1]})
+	}
+	dir := filepath.Join(t.TempDir(), "results")
 	if err := b.write(dir, "small", "sekali", all); err != nil {
 		t.Fatal(err)
 	}
@@ -29,6 +33,8 @@ func TestReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"| write records of 10 B | records/s |", "| 66.0 (5.00–1,234) |", " – |", "up to 1.5",
+		"| K4 | transactions a second against Kafka, one producer | ≥ 5 | – | **not measured** |",
+		"| ≥ 1.3 | 2.00 (0.50–3.00) | met |",
 		"commit.svg"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q in\n%s", want, text)

@@ -18,7 +18,8 @@ import (
 // server is one broker with one promise of what an acknowledgement means, over all of its lives.
 type server struct {
 	name    string // of its column
-	durable bool   // acknowledges what is flushed to the disk
+	kind    kind
+	durable bool // acknowledges what is flushed to the disk
 	client
 	command func(dir, addr string) (*exec.Cmd, error) // prepares an empty directory and says what serves it
 
@@ -27,6 +28,28 @@ type server struct {
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
+
+// kind is what program a server is; kinds can be joined to a set.
+type kind int
+
+const (
+	ours kind = 1 << iota
+	apache
+	jetStream
+	fake // franz-go's kfake, a Kafka broker in Go that is made for tests
+	hole // the same, throwing records away: the most that the client can do
+
+	brokers = ours | apache | jetStream
+)
+
+// The names of the servers.
+const (
+	oursWritten, oursFlushed   = "sekali, written", "sekali, fsync"
+	kafkaWritten, kafkaFlushed = "Kafka 4.4.0", "Kafka, flush 1"
+	natsWritten, natsFlushed   = "NATS JetStream", "NATS, sync always"
+	fakeMemory, fakeFlushed    = "kfake, memory", "kfake, sync"
+	fakeHole                   = "kfake, black hole"
+)
 
 // client is how a load reaches a kind of broker.
 type client interface {
@@ -50,9 +73,10 @@ type load struct {
 	size     int // bytes of a record
 	records  int
 	duration time.Duration
-	rate     float64 // records a second; 0: as fast as possible
-	each     int     // records of a transaction
-	keep     bool    // in the topic of the first record, which stays
+	rate     float64  // records a second; 0: as fast as possible
+	each     int      // records of a transaction
+	keep     bool     // in the topic of the first record, which stays
+	more     []string // flags of `sekali bench`
 }
 
 // result is what `sekali bench --json` tells of a load, as far as it is looked at here.
@@ -121,6 +145,13 @@ func (s *server) restarted(ctx context.Context, signal syscall.Signal) (time.Dur
 	if err := s.start(); err != nil {
 		return 0, err
 	}
+	for ctx.Err() == nil { // a client that is refused waits longer than a start takes
+		if c, err := net.Dial("tcp", s.addr); err == nil {
+			c.Close()
+			break
+		}
+		time.Sleep(time.Millisecond)
+	}
 	err := s.first(ctx, s)
 	return time.Since(began), err
 }
@@ -156,12 +187,16 @@ func servers(sekali, nats, lib string) []*server {
 	}
 	k := kafkaClient{sekali}
 	return []*server{
-		{name: "sekali, written", client: k, command: sekaliWith("written")},
-		{name: "Kafka 4.4.0", client: k, command: kafkaWith()},
-		{name: "NATS JetStream", client: natsClient{}, command: natsWith("")},
-		{name: "sekali, fsync", durable: true, client: k, command: sekaliWith("fsync")},
-		{name: "Kafka, flush 1", durable: true, client: k, command: kafkaWith("log.flush.interval.messages=1")},
-		{name: "NATS, sync always", durable: true, client: natsClient{}, command: natsWith(", sync_interval: always")},
+		{name: oursWritten, kind: ours, client: k, command: sekaliWith("written")},
+		{name: kafkaWritten, kind: apache, client: k, command: kafkaWith()},
+		{name: natsWritten, kind: jetStream, client: natsClient{}, command: natsWith("")},
+		{name: fakeMemory, kind: fake, client: k, command: fakeWith("memory")},
+		{name: fakeHole, kind: hole, client: k, command: fakeWith("hole")},
+		{name: oursFlushed, kind: ours, durable: true, client: k, command: sekaliWith("fsync")},
+		{name: kafkaFlushed, kind: apache, durable: true, client: k, command: kafkaWith("log.flush.interval.messages=1")},
+		{name: natsFlushed, kind: jetStream, durable: true, client: natsClient{},
+			command: natsWith(", sync_interval: always")},
+		{name: fakeFlushed, kind: fake, durable: true, client: k, command: fakeWith("sync")},
 	}
 }
 

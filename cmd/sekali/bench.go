@@ -44,7 +44,7 @@ type benchWrites struct {
 func (w *benchWrites) options() []kgo.Opt {
 	opts := append(ackOpts(w.Acks), kgo.ProducerLinger(w.Linger))
 	if !w.Idempotent {
-		opts = append(opts, kgo.DisableIdempotentWrite())
+		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)) // as with it
 	}
 	return opts
 }

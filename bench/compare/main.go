@@ -1,0 +1,116 @@
+// Command compare puts the same loads of `sekali bench` on two builds of the daemon, or on two running Kafka brokers,
+// in turn: compare [flags] OLD NEW, each a program or HOST:PORT. It exits with 1 if NEW is more than 5 % worse in
+// anything, and with 2 if it could not run.
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"sekali/bench/child"
+	"sekali/bench/goal"
+)
+
+var (
+	client     = flag.String("client", "./sekali", "the program that makes the load")
+	rounds     = flag.Int("rounds", 9, "turns of each side at each load")
+	duration   = flag.Duration("duration", time.Second, "of a turn")
+	durability = flag.String("durability", "fsync", "of the builds")
+	loads      = flag.String("loads", "produce,produce --size 100,consume --records 500000,txn,txn --clients 64,roundtrip",
+		"arguments of `sekali bench`, with commas between the loads")
+)
+
+func main() {
+	if flag.Parse(); flag.NArg() != 2 || *rounds < 1 {
+		fmt.Fprintln(os.Stderr, "compare [flags] OLD NEW, each a build of sekali or HOST:PORT")
+		flag.PrintDefaults()
+		os.Exit(2)
+	}
+	status, table := 0, tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "LOAD\tCOST\tOLD\tNEW\tNEW/OLD\t95 % INTERVAL\t")
+	for load := range strings.SplitSeq(*loads, ",") {
+		fmt.Fprintln(os.Stderr, "compare:", load)
+		costs, err := inTurn(flag.Args(), load)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "compare:", err)
+			os.Exit(2)
+		}
+		for _, c := range costs {
+			ratio, low, high, verdict := c.judge()
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.3f\t%.3f–%.3f\t%s\n", load, c.unit, goal.Cell(c.of[0]),
+				goal.Cell(c.of[1]), ratio, low, high, verdict)
+			if verdict == worse {
+				status = 1
+			}
+		}
+	}
+	table.Flush()
+	os.Exit(status)
+}
+
+// inTurn measures one load; who goes first changes with each round. Processor time is known of local daemons alone.
+func inTurn(sides []string, load string) ([]cost, error) {
+	wall, cpu := cost{unit: "µs a record"}, cost{unit: "server CPU µs a record"}
+	for turn := range 2 * *rounds {
+		side := (turn + 1) / 2 % 2
+		r, err := measure(sides[side], load)
+		if err != nil {
+			return nil, fmt.Errorf("%s, %s: %w", sides[side], load, err)
+		}
+		wall.of[side] = append(wall.of[side], 1e6*r.Seconds/r.Records)
+		if r.Server.CPU > 0 {
+			cpu.of[side] = append(cpu.of[side], 1e6*r.Server.CPU/r.Records)
+		}
+	}
+	if len(cpu.of[0])+len(cpu.of[1]) < 2**rounds {
+		return []cost{wall}, nil
+	}
+	return []cost{wall, cpu}, nil
+}
+
+// result is what is looked at of `sekali bench --json`.
+type result struct {
+	Seconds, Records float64
+	Server           struct {
+		CPU float64 `json:"cpu_seconds"`
+	}
+}
+
+// measure is one turn. A build gets a process and a directory for it, so that nothing is left to do in the next.
+func measure(side, load string) (r result, err error) {
+	if _, _, err := net.SplitHostPort(side); err == nil {
+		return bench(load, "--bootstrap", side)
+	}
+	dir, err := os.MkdirTemp("", "sekali-compare-")
+	if err != nil {
+		return r, err
+	}
+	defer os.RemoveAll(dir)
+	p, err := child.Start(child.Serve(side, dir, "--durability", *durability))
+	if err != nil {
+		return r, err
+	}
+	r, err = bench(load, "--bootstrap", p.Addr, "--server-pid", fmt.Sprint(p.PID))
+	return r, errors.Join(err, p.Kill())
+}
+
+func bench(load string, where ...string) (r result, err error) {
+	words := strings.Fields("bench " + load + " --json --duration " + duration.String())
+	cmd := exec.Command(*client, append(words, where...)...)
+	var said strings.Builder
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	if err != nil {
+		return r, fmt.Errorf("%w: %s", err, &said)
+	}
+	err = json.Unmarshal(out, &r)
+	return r, err
+}

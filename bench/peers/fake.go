@@ -1,0 +1,32 @@
+package main
+
+import (
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+// fakeWith is this program once more, as kfake: a process of its own has processor time of its own.
+func fakeWith(store string) func(dir, addr string) (*exec.Cmd, error) {
+	return func(dir, addr string) (*exec.Cmd, error) {
+		return exec.Command(os.Args[0], "-kfake", store, "-dir", filepath.Join(dir, "data"), addr), nil
+	}
+}
+
+// serveFake returns only if it cannot serve.
+func serveFake(store, dir, addr string) error {
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return err
+	}
+	opts := map[string][]kfake.Opt{
+		"hole": {kfake.BlackholeProduce()}, "sync": {kfake.DataDir(dir), kfake.SyncWrites()},
+	}[store]
+	if _, err := kfake.NewCluster(append(opts, kfake.Ports(int(at.Port())), kfake.AllowAutoTopicCreation())...); err != nil {
+		return err
+	}
+	select {}
+}

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// javaClient is the process of Load.java, which ends with this one. It takes one load at a time.
+type javaClient struct {
+	cmd *exec.Cmd
+	in  io.Writer
+	out *bufio.Reader
+}
+
+func startJava(ctx context.Context, lib string) (*javaClient, error) {
+	cmd := exec.CommandContext(ctx, "java", "-Xms512m", "-Xmx512m", "-cp", filepath.Join(lib, "*"), "Load.java")
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	return &javaClient{cmd, in, bufio.NewReader(out)}, cmd.Start()
+}
+
+// byJava writes and reads with Kafka's own client. The first time does not count: both sides may be compiling.
+func byJava(ctx context.Context, b *bench, s *server) ([]figure, error) {
+	defer context.AfterFunc(ctx, func() { _ = b.java.cmd.Process.Kill() })() // told by the read that fails
+	var w, r result
+	for _, ms := range []int64{b.warm.Milliseconds(), b.seconds.Milliseconds()} {
+		if _, err := fmt.Fprintln(b.java.in, s.addr, s.cmd.Process.Pid, ms); err != nil {
+			return nil, err
+		}
+		if _, err := fmt.Fscanln(b.java.out, &w.MBPS, &w.Server.CPUPerGB, &r.MBPS, &r.Server.CPUPerGB); err != nil {
+			return nil, err
+		}
+	}
+	return append(w.figures(javaWrite), r.figures(javaRead)...), nil
+}
