@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 
 	"sekali/internal/vfs"
 )
@@ -77,17 +75,11 @@ func (s *Store) markClean() error {
 
 // closeAll closes the logs, a few at a time. A partition that is offline is an error: the next start must look at it.
 func (s *Store) closeAll(all []*part) error {
-	var next atomic.Int64
-	var wg sync.WaitGroup
 	errs := make([]error, len(all))
-	for range min(s.c.threads(), len(all)) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(all); i = int(next.Add(1)) - 1 {
-				errs[i] = s.closePart(all[i])
-			}
-		})
-	}
-	wg.Wait()
+	inParallel(len(all), max(s.c.threads(), s.choreWorkers()), func(i int) bool {
+		errs[i] = s.closePart(all[i])
+		return true
+	})
 	return errors.Join(errs...)
 }
 

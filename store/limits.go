@@ -32,6 +32,10 @@ const (
 
 	syncersDefault  = 4
 	recoverersUsual = 2
+
+	// choresAtOnce: to complete indexes and snapshots is mostly to wait for flushes, and those that meet share one of
+	// the device.
+	choresAtOnce = 8
 )
 
 // The schedule of housekeeping, on monotonic time.

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"sekali/internal/clock"
@@ -260,20 +258,14 @@ func (s *Store) openAll() (opened []*part) {
 	s.parts(func(p *part) { all = append(all, p) })
 	slices.SortFunc(all, comparePlaces)
 	reports := make([]plog.Report, len(all))
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(s.c.threads(), len(all)) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(all); i = int(next.Add(1)) - 1 {
-				l, report, err := s.openLog(all[i], s.clean)
-				if err == nil {
-					all[i].log.Store(l)
-				}
-				all[i].fault, reports[i] = err, report
-			}
-		})
-	}
-	wg.Wait()
+	inParallel(len(all), s.c.threads(), func(i int) bool {
+		l, report, err := s.openLog(all[i], s.clean)
+		if err == nil {
+			all[i].log.Store(l)
+		}
+		all[i].fault, reports[i] = err, report
+		return true
+	})
 	for i, p := range all {
 		s.recovery.ScannedBytes += reports[i].Scanned
 		s.recovery.Batches += int64(reports[i].Batches)

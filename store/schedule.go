@@ -5,6 +5,8 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/internal/clock"
@@ -77,7 +79,7 @@ func (s *Store) report(what string, err error) {
 	}
 }
 
-// tickLogs gives a share of the logs their turn, one after the other in a fixed order: all of them within a few
+// tickLogs gives a share of the logs their turn, several at a time, in a fixed order: all of them within a few
 // ticks, if the disk keeps up with the files they write.
 func (s *Store) tickLogs() {
 	order := s.order()
@@ -85,15 +87,43 @@ func (s *Store) tickLogs() {
 		return
 	}
 	wall, until := s.calm.Wall(), s.c.Clock.Mono()+tickTime
-	for range min(max(tickLogsMin, (len(order)+tickShare-1)/tickShare), len(order)) {
-		s.sched.turn = (s.sched.turn + 1) % len(order)
-		if l := order[s.sched.turn].log.Load(); l != nil {
+	first, share := s.sched.turn+1, min(max(tickLogsMin, (len(order)+tickShare-1)/tickShare), len(order))
+	done := inParallel(share, s.choreWorkers(), func(i int) bool {
+		if l := order[(first+i)%len(order)].log.Load(); l != nil {
 			l.Tick(wall)
 		}
-		if s.c.Clock.Mono() > until {
-			return
+		return s.c.Clock.Mono() <= until
+	})
+	s.sched.turn = (s.sched.turn + done) % len(order)
+}
+
+// choreWorkers is how many logs write their small files at a time. Under a simulated clock it is one, so that a run can
+// be repeated.
+func (s *Store) choreWorkers() int {
+	if clock.Simulated(s.c.Clock) {
+		return 1
+	}
+	return choresAtOnce
+}
+
+// inParallel calls fn with 0, 1, ... n-1, by the caller and workers-1 others, each of which stops when it is told
+// false. It returns when all calls have, with how many were made.
+func inParallel(n, workers int, fn func(i int) (more bool)) int {
+	var next atomic.Int64
+	work := func() {
+		for {
+			if i := int(next.Add(1)) - 1; i >= n || !fn(i) {
+				return
+			}
 		}
 	}
+	var wg sync.WaitGroup
+	for range min(workers, n) - 1 {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	return min(int(next.Load()), n)
 }
 
 // order lists the partitions of the catalog by topic and number.

@@ -42,7 +42,7 @@ type Config struct {
 	NodeID          int32         // 0: as meta.properties says, else 1
 	ProducersMax    int           // per partition; of pidmap.Options
 	ProducerExpire  time.Duration // producer.id.expiration.ms; of pidmap.Options
-	RecoveryThreads int           // partitions opened or closed at a time; 0: 2
+	RecoveryThreads int           // partitions opened at a time; 0: 2
 	FilesMax        int           // limit of open files; 0: unknown
 	MapsMax         int           // limit of memory mappings; 0: unknown
 	Conns           func() int    // connections there are, which take files too; nil: none. It must not call the store
