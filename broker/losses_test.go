@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -16,25 +17,28 @@ func TestLossBetweenFlushesIsTold(t *testing.T) {
 	var lines logLines
 	written := func(c *Config) { c.Store.Written, c.Clock, c.Log = true, clk, lines.logger() }
 	n := startNode(t, written)
+	// A note can be read a moment before it is durable. That of t is, once the next one can be read.
+	now := noteEvery
 	n.topic("t", 1, nil)
-	put(t, n.node.dial(), "t", 4, 10)
-	noted := func() bool {
-		highs, err := store.ReadOffsets(n.fs, "/data", store.HighFile)
-		return err == nil && highs[store.Place{Topic: "t"}] == 4
-	}
-	for now := noteEvery; now < tickEvery && !noted(); now += noteEvery {
-		clk.Advance(noteEvery)
-		for range 200 { // the notes are made by a goroutine of the server's
-			if noted() {
-				break
+	n.topic("next", 1, nil)
+	for _, topic := range []string{"t", "next"} {
+		put(t, n.node.dial(), topic, 4, 10)
+		noted := func() bool {
+			highs, err := store.ReadOffsets(n.fs, "/data", store.HighFile)
+			return err == nil && highs[store.Place{Topic: topic}] == 4
+		}
+		for ; now < tickEvery && !noted(); now += noteEvery {
+			clk.Advance(noteEvery)
+			for i := 0; i < 200 && !noted(); i++ { // the notes are made by a goroutine of the server's
+				time.Sleep(time.Millisecond)
 			}
-			time.Sleep(time.Millisecond)
 		}
 	}
 	after := n.fs.Crash(vfs.CrashPlan{})
 	n.abandon()
 	startNodeOn(t, after, written)
-	if got := lines.with("msg", "data loss"); len(got) != 1 || got[0]["records"] != 4.0 || got[0]["topic"] != "t" {
+	got := slices.DeleteFunc(lines.with("msg", "data loss"), func(l map[string]any) bool { return l["topic"] == "next" })
+	if len(got) != 1 || got[0]["records"] != 4.0 || got[0]["topic"] != "t" {
 		t.Errorf("told at the start after the power cut: %v, want 4 records of t", got)
 	}
 }
