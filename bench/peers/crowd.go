@@ -25,7 +25,8 @@ func (kafkaClient) crowd(ctx context.Context, s *server, partitions, producers i
 	}
 	defer c.Close()
 	topic := fmt.Sprint("crowd-", producers)
-	if _, err := c.CreateTopic(topic, int32(partitions), nil); err != nil {
+	kept := map[string]string{"retention.ms": "-1"} // the batches are dated years ago
+	if _, err := c.CreateTopic(topic, int32(partitions), kept); err != nil {
 		return err
 	}
 	var left atomic.Int64
