@@ -32,7 +32,7 @@ func BenchmarkFetchCommitted(b *testing.B) {
 			readers := [2]*client{d.dial(), d.dial()}
 			var rates [2][]float64
 			var ratios []float64
-			for range b.N {
+			for b.Loop() {
 				var took [2][]time.Duration
 				for k := range 8 {
 					for i := range 2 {

@@ -35,7 +35,7 @@ func run(rounds int) (err error) {
 	}
 	var said bytes.Buffer
 	for range rounds {
-		cmd := exec.Command("go", "test", "./bench", "-run", "^$", "-timeout", "1h", "-benchtime", "500ms",
+		cmd := exec.Command("go", "test", "./bench", "-run", "^$", "-timeout", "1h", "-benchtime", "1s",
 			"-bench", "^Benchmark("+strings.Join(names, "|")+")$")
 		cmd.Stdout, cmd.Stderr = io.MultiWriter(&said, os.Stderr), os.Stderr
 		if err := cmd.Run(); err != nil {
