@@ -25,7 +25,8 @@ func serveFake(store, dir, addr string) error {
 	opts := map[string][]kfake.Opt{
 		"hole": {kfake.BlackholeProduce()}, "sync": {kfake.DataDir(dir), kfake.SyncWrites()},
 	}[store]
-	if _, err := kfake.NewCluster(append(opts, kfake.Ports(int(at.Port())), kfake.AllowAutoTopicCreation())...); err != nil {
+	opts = append(opts, kfake.Ports(int(at.Port())), kfake.AllowAutoTopicCreation())
+	if _, err := kfake.NewCluster(opts...); err != nil {
 		return err
 	}
 	select {}

@@ -35,7 +35,7 @@ func startJava(ctx context.Context, lib string) (*javaClient, error) {
 func byJava(ctx context.Context, b *bench, s *server) ([]figure, error) {
 	defer context.AfterFunc(ctx, func() { _ = b.java.cmd.Process.Kill() })() // told by the read that fails
 	var w, r result
-	for _, ms := range []int64{b.warm.Milliseconds(), b.seconds.Milliseconds()} {
+	for _, ms := range []int64{warm.Milliseconds(), b.seconds.Milliseconds()} {
 		if _, err := fmt.Fprintln(b.java.in, s.addr, s.cmd.Process.Pid, ms); err != nil {
 			return nil, err
 		}

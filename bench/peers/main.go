@@ -26,10 +26,12 @@ const (
 	measureLimit = 30 * time.Minute
 )
 
+// warm is how long a load that does not count lets a JVM compile, at any scale.
+const warm = 10 * time.Second
+
 // bench is one run over all rounds.
 type bench struct {
 	seconds   time.Duration // of one load
-	warm      time.Duration // of a load that lets a JVM compile
 	java      *javaClient
 	reopen    int // MiB to open again
 	producers int // that a broker has to remember
@@ -60,9 +62,9 @@ func main() {
 	}
 	switch *scale {
 	case "small":
-		b.warm, b.reopen, b.producers = time.Second, 256, 10_000
+		b.reopen, b.producers = 256, 10_000
 	case "full":
-		b.warm, b.reopen, b.producers = 10*time.Second, 10<<10, 1_000_000
+		b.reopen, b.producers = 10<<10, 1_000_000
 	default:
 		fmt.Fprintf(os.Stderr, "bench-peers: scale %s is neither small nor full\n", *scale)
 		os.Exit(2)

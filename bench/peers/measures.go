@@ -73,7 +73,7 @@ func producers(ctx context.Context, b *bench, s *server) ([]figure, error) {
 // warmUp gives a JVM many small requests of the kinds that follow, to compile them.
 func warmUp(ctx context.Context, b *bench, s *server) (_ []figure, err error) {
 	if s.kind == apache {
-		_, err = s.commit(ctx, s, load{size: 1024, each: 10, duration: b.warm, more: []string{"--clients", "64"}})
+		_, err = s.commit(ctx, s, load{size: 1024, each: 10, duration: warm, more: []string{"--clients", "64"}})
 	}
 	if err == nil {
 		_, err = s.produce(ctx, s, load{size: 1024, duration: b.seconds})
