@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
@@ -24,7 +26,7 @@ var version string
 
 // cli is the command line as kong reads it.
 type cli struct {
-	daemonCLI
+	Serve   serveCmd   `cmd:"" help:"Serve a data directory to Kafka clients."`
 	Topic   topicCmd   `cmd:"" help:"List, create, describe, alter and delete topics."`
 	Produce produceCmd `cmd:"" help:"Write lines of standard input as records, each exactly once."`
 	Consume consumeCmd `cmd:"" help:"Write records to standard output."`
@@ -41,15 +43,13 @@ type cli struct {
 	Version versionCmd `cmd:"" help:"Say what this binary is."`
 }
 
-// daemonCLI is the part of it that starts the daemon.
-type daemonCLI struct {
-	Serve serveCmd `cmd:"" help:"Serve a data directory to Kafka clients."`
-}
-
-// grammar is what the words are parsed by. To prepare all commands takes kong longer than the daemon takes to start.
+// grammar is what the words are parsed by: the one field of cli that they name, else all. To prepare all commands takes
+// kong longer than the daemon takes to start.
 func grammar(args []string) any {
-	if len(args) > 0 && args[0] == "serve" {
-		return &daemonCLI{}
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[cli]()) {
+		if len(args) > 0 && args[0] == strings.ToLower(f.Name) {
+			return reflect.New(reflect.StructOf([]reflect.StructField{f})).Interface()
+		}
 	}
 	return &cli{}
 }
