@@ -75,7 +75,12 @@ func (v View) walkFrom(s *stream, l *Limits) (Checked, error) {
 func (w *walker) run(count int32) error {
 	var f fields
 	buf, pos := w.buf, w.pos // the loop's own: they are read for every byte of a record
-	for i := range count {
+	for i := int32(0); i < count; i++ {
+		if f.headers == 0 && !w.picky { // where one record has headers the next is likely to
+			if pos, i = w.skim(buf, pos, i, count); i == count {
+				break
+			}
+		}
 		var n int32
 		at := pos + 1
 		if pos < len(buf) && buf[pos] < 0x80 {
