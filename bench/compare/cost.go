@@ -16,13 +16,15 @@ type cost struct {
 const (
 	tolerance = 1.05
 
+	// roundsMin: of fewer rounds, all come out on one side by chance more often than once in twenty times.
+	roundsMin = 6
+
 	worse  = "WORSE"
 	noisy  = "worse, within the noise: try more rounds"
 	better = "better"
 )
 
 // judge gives the median of the rounds' ratios and its interval by the sign test, which assumes nothing of the noise.
-// Below six rounds the interval is all of them, and holds with less than 95 %.
 func (c cost) judge() (ratio, low, high float64, verdict string) {
 	n := len(c.of[0])
 	ratios := make([]float64, n)

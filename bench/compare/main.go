@@ -21,7 +21,7 @@ import (
 
 var (
 	client     = flag.String("client", "./sekali", "the program that makes the load")
-	rounds     = flag.Int("rounds", 9, "turns of each side at each load")
+	rounds     = flag.Int("rounds", 9, fmt.Sprint("turns of each side at each load, at least ", roundsMin))
 	duration   = flag.Duration("duration", time.Second, "of a turn")
 	durability = flag.String("durability", "fsync", "of the builds")
 	loads      = flag.String("loads", "produce,produce --size 100,consume --records 500000,txn,txn --clients 64,roundtrip",
@@ -29,7 +29,7 @@ var (
 )
 
 func main() {
-	if flag.Parse(); flag.NArg() != 2 || *rounds < 1 {
+	if flag.Parse(); flag.NArg() != 2 || *rounds < roundsMin {
 		fmt.Fprintln(os.Stderr, "compare [flags] OLD NEW, each a build of sekali or HOST:PORT")
 		flag.PrintDefaults()
 		os.Exit(2)

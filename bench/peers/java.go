@@ -42,6 +42,7 @@ func byJava(ctx context.Context, b *bench, s *server) ([]figure, error) {
 		if _, err := fmt.Fscanln(b.java.out, &w.MBPS, &w.Server.CPUPerGB, &r.MBPS, &r.Server.CPUPerGB); err != nil {
 			return nil, err
 		}
+		s.settle()
 	}
 	return append(w.figures(javaWrite), r.figures(javaRead)...), nil
 }

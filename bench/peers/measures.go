@@ -189,25 +189,42 @@ func batched(ctx context.Context, _ *bench, s *server) ([]figure, error) {
 	return append(w.figures(batchedWrite), r.figures(batchedRead)...), nil
 }
 
-// guarantees writes the same records plainly, idempotently, and in transactions: of 100, and of as many as the
-// idempotent producer wrote in 100 ms.
-func guarantees(ctx context.Context, _ *bench, s *server) ([]figure, error) {
-	plain, err := s.produce(ctx, s, gigabyte("--no-idempotent"))
+// balanced is an order of four loads in which each takes each place once, and follows each other one once.
+var balanced = []int{0, 1, 3, 2, 1, 2, 0, 3, 2, 3, 1, 0, 3, 0, 2, 1}
+
+// guarantees writes the same records plainly, idempotently, and in transactions: of 100, and of as many as an
+// idempotent producer writes in 100 ms. They differ by less than the machine does within a minute, so they take short
+// turns, of which the means count.
+func guarantees(ctx context.Context, _ *bench, s *server) (all []figure, err error) {
+	pace, err := s.produce(ctx, s, gigabyte())
 	if err != nil {
 		return nil, err
 	}
-	once, err := s.produce(ctx, s, gigabyte())
-	if err != nil {
-		return nil, err
+	loads := []struct {
+		what string
+		ask  func(context.Context, *server, load) (*result, error)
+		each int
+		more []string
+		mean result
+	}{
+		{what: plainWrite, ask: s.produce, more: []string{"--no-idempotent"}},
+		{what: onceWrite, ask: s.produce},
+		{what: longCommit, ask: s.commit, each: int(pace.RecordsPS / 10)},
+		{what: shortCommit, ask: s.commit, each: 100},
 	}
-	all, l := append(plain.figures(plainWrite), once.figures(onceWrite)...), gigabyte()
-	for _, c := range []row{{what: longCommit, x: int(once.RecordsPS / 10)}, {what: shortCommit, x: 100}} {
-		l.each = c.x
-		r, err := s.commit(ctx, s, l)
+	turns := float64(len(balanced) / len(loads))
+	for _, i := range balanced {
+		c, l := &loads[i], gigabyte(loads[i].more...)
+		l.records, l.each = l.records/2, c.each
+		r, err := c.ask(ctx, s, l)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, r.figures(c.what)...)
+		c.mean.MBPS += r.MBPS / turns
+		c.mean.Server.CPUPerGB += r.Server.CPUPerGB / turns
+	}
+	for _, c := range loads {
+		all = append(all, c.mean.figures(c.what)...)
 	}
 	return all, nil
 }

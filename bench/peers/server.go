@@ -156,6 +156,17 @@ func (s *server) restarted(ctx context.Context, signal syscall.Signal) (time.Dur
 	return time.Since(began), err
 }
 
+// settle returns when the files of deleted topics are gone, ten seconds at the most: to free a gigabyte of pages is
+// work that would count for the next load, or for the next broker.
+func (s *server) settle() {
+	for range 200 {
+		if left, _ := filepath.Glob(filepath.Join(s.dir, "data", "*-delete")); len(left) == 0 {
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
 // memory is what the process holds in MiB, without the pages of files, which the kernel takes back when it needs them.
 func (s *server) memory() (float64, error) {
 	p, err := procfs.NewProc(s.cmd.Process.Pid)
@@ -220,6 +231,7 @@ func kafka(lib, dir, addr string, settings []string) (*exec.Cmd, error) {
 		"controller.listener.names=CONTROLLER", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"log.dirs=" + filepath.Join(dir, "data"), "offsets.topic.replication.factor=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+		"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=1000", // see settle
 	}, settings...), "\n")
 	if err := os.WriteFile(file, []byte(text+"\n"), 0o644); err != nil {
 		return nil, err
