@@ -17,7 +17,7 @@ import (
 // there is room for, others are served meanwhile, and whoever waits for such an answer gets it.
 func TestAnswersNobodyTakes(t *testing.T) {
 	const room, slow = 128 << 10, 12
-	sim := clock.NewSim(1_700_000_000_000)
+	sim := clock.NewSim(rawclient.Time)
 	n := start(t, func(c *Config) { c.Clock, c.InFlightBytesMax = sim, room })
 	for i := range 10 {
 		n.topic(fmt.Sprintf("%d%s", i, strings.Repeat("t", 200)), 100, nil)

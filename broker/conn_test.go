@@ -271,7 +271,7 @@ func TestConnectionLimits(t *testing.T) {
 
 // TestIdle: a connection that does nothing is closed; one with a parked request is not idle.
 func TestIdle(t *testing.T) {
-	sim := clock.NewSim(1_700_000_000_000)
+	sim := clock.NewSim(rawclient.Time)
 	n := start(t, func(c *Config) { c.Clock, c.FetchWaitMaxMs = sim, 1<<30 })
 	n.topic("t", 1, nil)
 	idle, parked := n.dial(), n.dial()
@@ -299,7 +299,7 @@ func TestIdle(t *testing.T) {
 // TestStalledFrame: a frame of which nothing more arrives costs its connection soon, however much it claims; every
 // piece that arrives gives it time for the next one.
 func TestStalledFrame(t *testing.T) {
-	sim := clock.NewSim(1_700_000_000_000)
+	sim := clock.NewSim(rawclient.Time)
 	n := start(t, func(c *Config) { c.Clock = sim })
 	for _, x := range []struct {
 		size, sent int
@@ -328,7 +328,7 @@ func TestStalledFrame(t *testing.T) {
 
 // TestSlowReader: a client that does not take its answers is cut off, and what it held is given back.
 func TestSlowReader(t *testing.T) {
-	sim := clock.NewSim(1_700_000_000_000)
+	sim := clock.NewSim(rawclient.Time)
 	n := start(t, func(c *Config) { c.Clock = sim })
 	n.topic("t", 1, nil)
 	put(t, n.dial(), "t", 1, 40_000)
@@ -559,7 +559,7 @@ func TestShutdownIsBounded(t *testing.T) {
 
 // TestShutdownCutsOff: a client that does not take its answers holds a stop up for five seconds.
 func TestShutdownCutsOff(t *testing.T) {
-	sim := clock.NewSim(1_700_000_000_000)
+	sim := clock.NewSim(rawclient.Time)
 	n := start(t, func(c *Config) { c.Clock = sim })
 	n.topic("t", 1, nil)
 	put(t, n.dial(), "t", 1, 40_000)

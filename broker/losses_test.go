@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/rawclient"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -13,7 +14,7 @@ import (
 // TestLossBetweenFlushesIsTold: with durability=written the logs are flushed once a second, and a power cut before that
 // takes what was acknowledged since. The next start says how much.
 func TestLossBetweenFlushesIsTold(t *testing.T) {
-	clk := clock.NewSim(1_700_000_000_000)
+	clk := clock.NewSim(rawclient.Time)
 	var lines logLines
 	written := func(c *Config) { c.Store.Written, c.Clock, c.Log = true, clk, lines.logger() }
 	n := startNode(t, written)

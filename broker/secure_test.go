@@ -396,7 +396,7 @@ func TestCaseI3SkippingLogin(t *testing.T) {
 
 // TestLoginRenewed: a login that has a time is renewed by the same user alone, and without that ends (KIP-368).
 func TestLoginRenewed(t *testing.T) {
-	clk := clock.NewSim(1_700_000_000_000)
+	clk := clock.NewSim(rawclient.Time)
 	s := startSecure(t, func(c *Config) { c.Clock, c.Security.Set["connections.max.reauth.ms"] = clk, "300" })
 	s.topic("t", 1, nil)
 	s.allow("alice", auth.Describe, auth.Topic, "t")

@@ -25,8 +25,7 @@ func (kafkaClient) crowd(ctx context.Context, s *server, partitions, producers i
 	}
 	defer c.Close()
 	topic := fmt.Sprint("crowd-", producers)
-	kept := map[string]string{"retention.ms": "-1"} // the batches are dated years ago
-	if _, err := c.CreateTopic(topic, int32(partitions), kept); err != nil {
+	if _, err := c.CreateTopic(topic, int32(partitions), nil); err != nil {
 		return err
 	}
 	var left atomic.Int64

@@ -210,7 +210,7 @@ func TestBackupRefusals(t *testing.T) {
 		t.Errorf("something was written: %v", err)
 	}
 
-	x.must("topic", "create", "hurt", "--set", "retention.ms=-1") // its records are dated years ago
+	x.must("topic", "create", "hurt")
 	x.write("hurt", "", samplePID, 0, 0, 3)
 	f, err := os.OpenFile(filepath.Join(data, "hurt-0", "00000000000000000000.log"), os.O_RDWR, 0)
 	ok(t, err)

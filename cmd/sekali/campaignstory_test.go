@@ -244,7 +244,7 @@ func (s *story) work(rounds int) {
 // plain stores a batch of a producer without an id.
 func (s *story) plain(topic string, who producer) {
 	s.t.Helper()
-	v := rawclient.Batch(0, who.pid, who.epoch, -1, 2, 50)
+	v := rawclient.BatchAt(homeWall, 0, who.pid, who.epoch, -1, 2, 50)
 	code, base, err := s.b.produce(topic, "", slices.Clone(v))
 	s.must(err)
 	if code != 0 {

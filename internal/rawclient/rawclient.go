@@ -148,9 +148,18 @@ func (c *Client) Call(r kmsg.Request) (kmsg.Response, error) {
 	return c.Receive(r)
 }
 
+// Time is that of all records of Batch, in milliseconds since 1970: the start of the process, so that a retry has the
+// bytes of its original and retention leaves both alone. Nobody changes it.
+var Time = time.Now().UnixMilli()
+
 // Batch makes a batch of n records of one producer: record i has the value "<seq+i>" padded to size bytes.
 func Batch(attrs batch.Attrs, pid int64, epoch int16, seq int32, n, size int) batch.View {
-	b := batch.Builder{BaseTime: 1_700_000_000_000}
+	return BatchAt(Time, attrs, pid, epoch, seq, n, size)
+}
+
+// BatchAt is Batch with the time of its records in milliseconds since 1970, for a broker whose clock is simulated.
+func BatchAt(ms int64, attrs batch.Attrs, pid int64, epoch int16, seq int32, n, size int) batch.View {
+	b := batch.Builder{BaseTime: ms}
 	for i := range n {
 		v := fmt.Append(nil, seq+int32(i))
 		for len(v) < size {
