@@ -124,8 +124,15 @@ func (r *recovery) abortedAgree(base, end int64) error {
 	}
 	name := path.Join(r.o.Dir, segment.Name(base, segment.TxnSuffix))
 	b, err := readHead(r.o.FS, name, int64(most+1)*index.TxnEntryLen)
-	if err != nil || slices.Contains(r.aborted, abortedSum{base, end, index.SumTxnIndex(index.TxnsBelow(b, end))}) {
+	vouched := func(b []byte) bool { return slices.Contains(r.aborted, abortedSum{base, end, index.SumTxnIndex(b)}) }
+	if b = index.TxnsBelow(b, end); err != nil || vouched(b) {
 		return nil
+	}
+	// A power cut may leave zeros behind all that was vouched for, which read as a marker at offset 0.
+	if n := most * index.TxnEntryLen; len(b) > n && vouched(b[:n]) {
+		if torn := index.CheckTxnIndex(b, base); torn != nil {
+			return &segment.IndexError{Path: name, Err: torn}
+		}
 	}
 	return &segment.IndexError{Path: name, Err: ErrAborted}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/index"
 	"sekali/segment"
 )
 
@@ -83,5 +84,28 @@ func TestAbortedIndexMadeAnew(t *testing.T) {
 	r.kill()
 	if f := r.reads(committed); len(f) > 0 {
 		t.Errorf("after a crash: %v", f)
+	}
+}
+
+// TestAbortedIndexTorn: zeros behind the entries that were vouched for are what a power cut leaves of the next one. The
+// index is made anew, and nobody is told that flushed entries have changed, unless they have. Seed 14503 of the
+// simulator's transactions.
+func TestAbortedIndexTorn(t *testing.T) {
+	for _, changed := range []bool{false, true} {
+		r, committed := abortedRig(t)
+		name := segment.Name(0, segment.TxnSuffix)
+		sound := r.file(name)
+		torn := append(slices.Clone(sound), make([]byte, index.TxnEntryLen)...)
+		if changed {
+			torn[len(sound)-1]++
+		}
+		r.write(name, torn)
+		if f := r.reads(committed); len(f) != 1 || strings.Contains(f[0], ErrAborted.Error()) != changed {
+			t.Errorf("changed %v: told %v", changed, f)
+		}
+		r.close()
+		if got := r.file(name); !bytes.Equal(got, sound) {
+			t.Errorf("index made anew: %x, was %x", got, sound)
+		}
 	}
 }

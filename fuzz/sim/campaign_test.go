@@ -46,7 +46,7 @@ func inBubble(t *testing.T, seed uint64, run func() *Violation) {
 // found something, whichever ended first: seeds begin in order, and those below it are played to their end.
 func campaign(t *testing.T, count int,
 	play func(t *testing.T, seed uint64) (v *Violation, count func(), report func(*testing.T)),
-) (seconds float64, failed bool) {
+) (played int, seconds float64, failed bool) {
 	began := time.Now()
 	var mu sync.Mutex
 	var reportLowest func(*testing.T)
@@ -61,6 +61,7 @@ func campaign(t *testing.T, count int,
 					v, count, report := play(t, uint64(seed))
 					mu.Lock()
 					count()
+					played++
 					if v != nil && seed < end.Load() {
 						end.Store(seed)
 						reportLowest = report
@@ -73,7 +74,7 @@ func campaign(t *testing.T, count int,
 	if reportLowest != nil {
 		reportLowest(t)
 	}
-	return time.Since(began).Seconds(), reportLowest != nil
+	return played, time.Since(began).Seconds(), reportLowest != nil
 }
 
 // kept is the part of a script that -keep names, the whole without; with -show the run is traced.

@@ -46,13 +46,13 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	var total Stats
-	took, failed := campaign(t, *seedsFlag, func(t *testing.T, seed uint64) (*Violation, func(), func(*testing.T)) {
+	n, took, failed := campaign(t, *seedsFlag, func(t *testing.T, seed uint64) (*Violation, func(), func(*testing.T)) {
 		s, ops := Script(seed)
 		stats, _, v := play(t, seed, s, ops)
 		return v, func() { total.add(&stats) }, func(t *testing.T) { report(t, seed, s, ops, v) }
 	})
-	t.Logf("%d seeds in %.1f s: %+v", *seedsFlag, took, total)
-	fmt.Printf("sim: %d seeds in %.1f s: %s\n", *seedsFlag, took, total.String())
+	t.Logf("%d seeds in %.1f s: %+v", n, took, total)
+	fmt.Printf("sim: %d seeds in %.1f s: %s\n", n, took, total.String())
 	if !failed {
 		for _, name := range total.missing(*seedsFlag) {
 			t.Errorf("%d seeds, and none met: %s", *seedsFlag, name)

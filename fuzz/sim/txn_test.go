@@ -25,12 +25,12 @@ func TestTransactions(t *testing.T) {
 		return
 	}
 	var total TxnStats
-	took, failed := campaign(t, *txnSeedsFlag, func(t *testing.T, seed uint64) (*Violation, func(), func(*testing.T)) {
+	n, took, failed := campaign(t, *txnSeedsFlag, func(t *testing.T, seed uint64) (*Violation, func(), func(*testing.T)) {
 		s, ops := TxnScript(seed)
 		stats, v := playTxns(t, seed, s, ops)
 		return v, func() { total.add(&stats) }, func(t *testing.T) { reportTxns(t, seed, s, ops, v) }
 	})
-	fmt.Printf("sim: transactions: %d seeds in %.1f s: %+v\n", *txnSeedsFlag, took, total)
+	fmt.Printf("sim: transactions: %d seeds in %.1f s: %+v\n", n, took, total)
 	if !failed && *txnSeedsFlag >= 100 {
 		for _, name := range total.missing() {
 			t.Errorf("%d seeds, and none met: %s", *txnSeedsFlag, name)
