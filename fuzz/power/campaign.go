@@ -239,7 +239,9 @@ func (c *campaign) cut() error {
 			return err
 		}
 	}
-	c.done++
+	if c.done++; c.done%25 == 0 {
+		fmt.Printf("power: %s, %s: cut %d of %d\n", c.kind, c.durability, c.done, c.cuts)
+	}
 	return c.v.cut()
 }
 
