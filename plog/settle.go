@@ -56,7 +56,7 @@ func (r *recovery) settleFile(base, flushed int64) error {
 	}
 	cached := error(nil)
 	if err == nil {
-		cached = r.uncache(f, r.below(base, size, flushed))
+		cached = r.uncache(f, r.trusted(f, base, size, flushed))
 	}
 	if err == nil && cached != nil {
 		r.l.fault("page cache", cached)
@@ -74,6 +74,26 @@ func (r *recovery) uncache(f vfs.File, from int64) error {
 		err = f.Uncache(0, 0)
 	}
 	return err
+}
+
+// trusted is the position up to which the cached pages of a segment file hold flushed batches. The index may lag far
+// behind the mark, or be gone, and the headers tell the rest. They are not read from the disk: nothing would be saved,
+// and pages that are being read ahead cannot be dropped.
+func (r *recovery) trusted(f vfs.File, base, size, flushed int64) int64 {
+	pos := r.below(base, size, flushed)
+	if size-pos <= folioMax {
+		return pos
+	}
+	m, err := f.Map(size)
+	if err != nil {
+		return pos // told when the segment is opened
+	}
+	if warm := m.Resident(pos, size-pos); m.Unmap() != nil || !warm {
+		return pos
+	}
+	headers := segment.NewReader(f, base, size)
+	headers.Pos, headers.Holes = pos, flushed
+	return headers.LastBelow(flushed)
 }
 
 // below is the position of the last indexed batch of a segment file that ends below an offset, 0 without one. Index

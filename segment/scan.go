@@ -78,6 +78,19 @@ func (r *Reader) Skip() (header batch.View, err error) {
 	return header, nil
 }
 
+// LastBelow returns the position of the last batch from Pos on that ends below an offset, Pos if there is none. It goes
+// by the headers alone, and no further than they can be read and are in order: to tell why not is left to Read.
+func (r *Reader) LastBelow(offset int64) int64 {
+	for last := r.Pos; ; {
+		v, err := r.next()
+		if err != nil || v.LastOffset() >= offset {
+			return last
+		}
+		last = r.Pos
+		r.pass(v)
+	}
+}
+
 // pass moves behind the batch whose header, at least, is v.
 func (r *Reader) pass(v batch.View) {
 	r.Next, r.Epoch = v.LastOffset()+1, v.LeaderEpoch()
