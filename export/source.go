@@ -3,6 +3,7 @@ package export
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"sekali/group"
 	"sekali/internal/vfs"
 	"sekali/meta"
+	"sekali/plog"
 	"sekali/segment"
 	"sekali/store"
 )
@@ -23,6 +25,7 @@ type source struct {
 	dir           string
 	topics        []store.TopicInfo
 	starts, marks store.Offsets
+	dirty         store.Offsets           // where compaction goes on
 	gaps          bool                    // Kafka's compaction has left holes between segments
 	committed     map[string]group.Logged // committed offsets that hold, by the key of their record
 	buf           []byte
@@ -55,6 +58,9 @@ func openSource(o *Options) (*source, error) {
 	}
 	if err == nil {
 		s.marks, err = store.ReadOffsets(s.fs, s.dir, store.MarkFile)
+	}
+	if err == nil {
+		s.dirty, err = store.ReadOffsets(s.fs, s.dir, store.CleanerFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("export: %w", err)
@@ -118,6 +124,10 @@ func (s *source) each(p planned, fn func(batch.View) error) error {
 	if err != nil {
 		return err
 	}
+	holes, err := s.holes(p, segs)
+	if err != nil {
+		return fmt.Errorf("%w: see sekali check %s", err, s.dir)
+	}
 	end := min(s.start(p), segs[0].base)
 	for i, f := range segs {
 		if f.base < end || f.base > end && (i == 0 || !s.gaps) {
@@ -126,6 +136,9 @@ func (s *source) each(p planned, fn func(batch.View) error) error {
 		}
 		end = f.base
 		err := s.file(path.Join(s.dir, p.name(), segment.Name(f.base, segment.LogSuffix)), f.size, func(v batch.View) error {
+			if base := v.BaseOffset(); base < end || base > max(end, holes) {
+				return fmt.Errorf("offset %d stands where %d should: see sekali check %s", base, end, s.dir)
+			}
 			end = v.LastOffset() + 1
 			return fn(v)
 		})
@@ -137,6 +150,34 @@ func (s *source) each(p planned, fn func(batch.View) error) error {
 		return fmt.Errorf("the log ends at offset %d, it was closed at %d: see sekali check %s", end, mark, s.dir)
 	}
 	return nil
+}
+
+// holes is the base offset up to which compaction may have left holes in a partition. A segment that is smaller than
+// compaction left it is an error.
+func (s *source) holes(p planned, segs []segFile) (below int64, err error) {
+	dirty := s.dirty[store.Place{Topic: p.topic, Partition: p.n}]
+	b, err := vfs.ReadFile(s.fs, path.Join(s.dir, p.name(), plog.HolesFile))
+	var h plog.Holes
+	if err == nil {
+		h, err = plog.DecodeHoles(b)
+	}
+	absent := errors.Is(err, os.ErrNotExist)
+	if err != nil && !absent {
+		return 0, err
+	}
+	if absent && (s.gaps || dirty > 0) || h.Outdated(dirty) {
+		return math.MaxInt64, nil
+	}
+	sizes := map[int64]int64{}
+	for _, f := range segs {
+		sizes[f.base] = f.size
+	}
+	for _, left := range h.Sizes {
+		if left.End > s.start(p) && sizes[left.Base] < left.Bytes {
+			return 0, fmt.Errorf("%s: %w", segment.Name(left.Base, segment.LogSuffix), plog.ErrShrunk)
+		}
+	}
+	return h.Below, nil
 }
 
 // file reads one log file.

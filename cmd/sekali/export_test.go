@@ -308,6 +308,8 @@ func TestExportRefused(t *testing.T) {
 		"CRC-32C mismatch":                   func(m *vfs.Mem) error { return flip(m, homeDir+"/orders-0", 500) },
 		"log does not go on at offset 0:":    func(m *vfs.Mem) error { return removeLog(m, homeDir+"/orders-0", 0) },
 		"log does not go on at offset":       func(m *vfs.Mem) error { return removeLog(m, homeDir+"/orders-1", 1) },
+		"stands where 0 should":              func(m *vfs.Mem) error { return loseFirstBatch(m, homeDir+"/orders-0", false) },
+		plog.ErrShrunk.Error():               func(m *vfs.Mem) error { return loseFirstBatch(m, homeDir+"/orders-0", true) },
 		"orders-0 holds records": func(m *vfs.Mem) error {
 			return vfs.WriteFileAtomic(m, kafkaDir+"/orders-0", "00000000000000000000.log", []byte("x"))
 		},
@@ -351,6 +353,18 @@ func removeLog(m *vfs.Mem, dir string, n int) error {
 	names, err := m.ReadDir(dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 	return errors.Join(err, m.Remove(path.Join(dir, names[n])))
+}
+
+// loseFirstBatch takes a whole batch out of a partition, which may be one that compaction has been over.
+func loseFirstBatch(m *vfs.Mem, dir string, compacted bool) error {
+	const name = "00000000000000000000.log"
+	b, err := vfs.ReadFile(m, path.Join(dir, name))
+	if err == nil && compacted {
+		h := plog.Holes{Below: 1000, Sizes: []plog.SegmentSize{{End: 1000, Bytes: int64(len(b))}}}
+		err = vfs.WriteFileAtomic(m, dir, plog.HolesFile, h.Encode())
+	}
+	_, rest, bad := batch.Next(b)
+	return errors.Join(err, bad, vfs.WriteFileAtomic(m, dir, name, rest))
 }
 
 // flip changes a byte of the first log of a partition.
