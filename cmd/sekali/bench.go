@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -49,13 +50,18 @@ func (w *benchWrites) options() []kgo.Opt {
 	return opts
 }
 
+// benchSizeMax is more bytes than a broker takes in one request, unless it is told otherwise.
+const benchSizeMax = 100 << 20
+
 // check refuses numbers that cannot be meant.
 func (f *benchFlags) check(rate float64) error {
 	switch {
-	case f.Records < 0 || f.Duration < 0 || rate < 0:
+	case f.Records < 0 || f.Duration < 0 || rate < 0 || math.IsNaN(rate):
 		return errors.New("--records, --duration and --rate are not negative")
 	case f.Size < 1 || f.Clients < 1 || f.Partitions < 1:
 		return errors.New("--size, --clients and --partitions are at least 1")
+	case f.Size > benchSizeMax:
+		return fmt.Errorf("--size is at most %d", benchSizeMax)
 	}
 	return nil
 }

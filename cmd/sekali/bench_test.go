@@ -1,12 +1,18 @@
 package main
 
 import (
+	"context"
+	"encoding/binary"
 	"fmt"
+	"net"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestBench: each load does as much as it was told, tells it in both forms, and leaves nothing behind; a topic that was
@@ -81,6 +87,8 @@ func TestBenchRefusals(t *testing.T) {
 		"produce --topic none -n 1":              "UNKNOWN_TOPIC_OR_PARTITION",
 		"consume --topic none":                   "UNKNOWN_TOPIC_OR_PARTITION",
 		"consume --topic empty":                  "nothing was measured",
+		"produce --size 9223372036854775807":     "--size",
+		"produce --rate NaN":                     "--rate",
 		"produce --size 0":                       "--size",
 		"produce --size 2000000 -n 1":            "MESSAGE_TOO_LARGE",
 		"txn --records-per-transaction 0":        "--records-per-transaction",
@@ -120,5 +128,46 @@ func TestOpenLoop(t *testing.T) {
 	}
 	if turns != 100 {
 		t.Errorf("%d turns in a second that is over, want all 100", turns)
+	}
+}
+
+// TestRoundTripsDoNotOverlap: the trips of one client without a rate follow each other, so that all of them together
+// take no longer than the run.
+func TestRoundTripsDoNotOverlap(t *testing.T) {
+	r := read[benchResult](withDaemon(t), "bench", "roundtrip", "-n", "2")
+	const precision = 1.01 // of the histogram
+	if l := r.Latency; l.P50+l.Max > precision*1000*r.Seconds {
+		t.Errorf("two trips of %v and %v ms in %v s", l.P50, l.Max, r.Seconds)
+	}
+}
+
+// unanswered is a connection on which no answer comes any more once a Produce request was sent.
+type unanswered struct{ net.Conn }
+
+func (c unanswered) Write(frame []byte) (int, error) {
+	if binary.BigEndian.Uint16(frame[4:]) == uint16(kmsg.Produce) {
+		return len(frame), nil
+	}
+	return c.Conn.Write(frame)
+}
+
+type unansweredTxns struct{ *benchTxnCmd }
+
+func (u unansweredTxns) options() []kgo.Opt {
+	return append(u.benchTxnCmd.options(), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, host)
+		return unanswered{c}, err
+	}))
+}
+
+// TestBenchGivesUp: a run ends although the batch of a transaction is never answered.
+func TestBenchGivesUp(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "orders")
+	c := &benchTxnCmd{benchFlags: benchFlags{Topic: "orders", Size: 1, Clients: 2, Compression: "none"}, Each: 1}
+	c.Bootstrap, c.Timeout = []string{x.d.addr}, 2*time.Second
+	_, err := c.measure(t.Context(), streams{}, benchLimits{turns: 2, clients: 2}, unansweredTxns{c})
+	if err == nil || !strings.Contains(err.Error(), "answered nothing") {
+		t.Errorf("ended with %v", err)
 	}
 }

@@ -231,6 +231,9 @@ func (c *benchRoundtripCmd) work(ctx context.Context, x *benchClient, turns iter
 		if !send() {
 			break
 		}
+		if c.Rate == 0 {
+			due = time.Now() // until now the trip before was under way
+		}
 		r := x.record()
 		r.Partition = x.partition
 		r.Key = binary.BigEndian.AppendUint64(x.mark[:len(x.mark):len(x.mark)], uint64(due.Sub(x.began)))

@@ -79,6 +79,7 @@ type benchClient struct {
 	*kgo.Client
 	number int
 	fail   context.CancelCauseFunc // ends the run
+	close  func()                  // the client, any number of times
 	values []byte                  // of records, cut from here; shared, never changed
 	size   int
 	at     int
@@ -110,7 +111,7 @@ func benchValues(size int) []byte {
 
 func newBenchClient(cl *kgo.Client, number, size int, values []byte) *benchClient {
 	x := &benchClient{Client: cl, number: number, size: size, began: time.Now(), values: values,
-		mark: binary.BigEndian.AppendUint64(nil, rand.Uint64())}
+		close: sync.OnceFunc(cl.Close), mark: binary.BigEndian.AppendUint64(nil, rand.Uint64())}
 	x.reset()
 	return x
 }
@@ -153,8 +154,9 @@ func (f *benchFlags) measure(ctx context.Context, io streams, l benchLimits, loa
 		if err != nil {
 			return nil, err
 		}
-		defer cl.Close()
-		all = append(all, newBenchClient(cl, i, f.Size, values))
+		x := newBenchClient(cl, i, f.Size, values)
+		defer x.close()
+		all = append(all, x)
 	}
 	if err := f.together(ctx, all, l, nil, func(ctx context.Context, x *benchClient, _ iter.Seq[time.Time]) error {
 		return load.open(ctx, x)
@@ -196,6 +198,8 @@ func (f *benchFlags) together(ctx context.Context, all []*benchClient, l benchLi
 	var working sync.WaitGroup
 	for i, x := range all {
 		x.fail = fail
+		// No context takes back an idempotent batch that was sent: without its broker it is repeated for ever.
+		defer context.AfterFunc(run, x.close)()
 		working.Go(func() {
 			if err := work(run, x, l.due(ctx, began, i)); err != nil {
 				fail(err)

@@ -16,7 +16,7 @@ var helpTexts = kong.Vars{
 	"user_mechanism":      "SCRAM-SHA-256 or SCRAM-SHA-512; may be repeated. PLAIN logs in by either.",
 	"user_data":           "Data directory of a stopped daemon to change instead of a running one.",
 	"bench_topic":         "Topic to use; without it one is made, and deleted in the end.",
-	"bench_duration":      "Stop after so long; 10s for loads that write, without --records.",
+	"bench_duration":      "Nothing is due after so long; 10s for loads that write, without --records.",
 	"bench_server":        "The broker's process, if it is on this machine; a sekali is found without.",
 	"bench_rate":          "Records a second of all clients; latency counts from when each was due. 0: no limit.",
 	"bench_txn_rate":      "Transactions a second of all clients; latency counts from when each was due. 0: no limit.",
