@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// BenchmarkTxnFsync is one client of a daemon with durability=fsync that commits transactions of one record, against
-// the flush of the same disk: a write of the same size behind the end of a file with blocks reserved, and fdatasync.
+// BenchmarkTxnFsync is one client of a daemon with durability=fsync that commits transactions of one 1 KiB record,
+// against the flush of the same disk: 200 bytes behind the end of a file with blocks reserved, and fdatasync.
 // The two run in turn, in blocks. "end/fsync" is from EndTxn sent to its answer, "txn/fsync" from the first request of
 // the transaction sent to the commit answered, both in flushes: the medians of a block divided. A block is one ratio;
 // least and most are those of the blocks. "of-3-flushes" is the rate against three flushes of a file that has zeros
@@ -19,7 +19,7 @@ func BenchmarkTxnFsync(b *testing.B) {
 		b.Run(p.name, func(b *testing.B) {
 			d := startDaemon(b, "durability=fsync")
 			d.topic("bench", 1)
-			x, f := d.committer(p, "bench", "bench", 100), newFloor(b)
+			x, f := d.committer(p, "bench", "bench", 1024), newFloor(b)
 			v := make([]byte, 200)
 			shaped := newFloor(b)
 			defer shaped.remove(b)
@@ -75,7 +75,7 @@ func BenchmarkTxnWritten(b *testing.B) {
 		b.Run(fmt.Sprint(p.name), func(b *testing.B) {
 			d := startDaemon(b, "durability=written")
 			d.topic("bench", 1)
-			x := d.committer(p, "bench", "bench", 100)
+			x := d.committer(p, "bench", "bench", 1024)
 			for b.Loop() {
 				x.begin(0)
 				x.end(true)
@@ -98,7 +98,7 @@ func BenchmarkTxnCrowd(b *testing.B) {
 	defer f.remove(b)
 	var all []*committer
 	for i := range clients {
-		all = append(all, d.committer(protocols[1], fmt.Sprint("bench-", i), "bench", 100))
+		all = append(all, d.committer(protocols[1], fmt.Sprint("bench-", i), "bench", 1024))
 	}
 	var times pairs
 	for b.Loop() {

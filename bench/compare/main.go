@@ -47,7 +47,7 @@ func main() {
 			ratio, low, high, verdict := c.judge()
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.3f\t%.3f–%.3f\t%s\n", load, c.unit, goal.Cell(c.of[0]),
 				goal.Cell(c.of[1]), ratio, low, high, verdict)
-			if verdict == worse {
+			if verdict == worse || verdict == noisy {
 				status = 1
 			}
 		}

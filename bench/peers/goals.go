@@ -24,7 +24,7 @@ func (b *bench) goals() []goal.Result {
 		return ratios(of(in(a, unit), oursWritten), of(in(b, unit), oursWritten))
 	}
 	write := func(unit string) row { return row{"write records of %d B", 1024, unit} }
-	commits, p99 := row{"transactions of %d records", 1, "transactions/s"}, in("acknowledgement at 20 % load", "p99 ms")
+	commits, p99 := row{"transactions of %d records", 1, "transactions/s"}, in(busyAck, "p99 ms")
 	least, most, shown := goal.AtLeast, goal.AtMost, goal.Bound{}
 	return []goal.Result{
 		most(0.4).Judge("K1", "server CPU against Kafka, Java client: write", written(in(javaWrite, cpu), kafkaWritten)),

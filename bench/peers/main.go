@@ -8,10 +8,10 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"syscall"
@@ -40,13 +40,11 @@ type bench struct {
 	found     found
 	loads     []float64 // load averages before, between and after the rounds
 	failed    []error
-
-	slowest map[bool]float64 // records a second of the slowest broker that flushes (true), or does not
-	steady  map[bool]float64 // load at which latencies are compared; 0: not settled yet
+	only      *regexp.Regexp // the names of the measures that are asked
 }
 
 func main() {
-	b := &bench{slowest: map[bool]float64{false: math.Inf(1), true: math.Inf(1)}, steady: map[bool]float64{}}
+	b := &bench{only: new(regexp.Regexp)}
 	sekali := flag.String("sekali", "", "the program")
 	nats := flag.String("nats", "", "the program nats-server")
 	lib := flag.String("lib", "", "directory with Kafka's libraries")
@@ -55,6 +53,7 @@ func main() {
 	flag.IntVar(&b.rounds, "rounds", 5, "how often all is measured")
 	flag.StringVar(&b.dir, "dir", "", "empty directory for the data of the brokers")
 	flag.DurationVar(&b.seconds, "turn", 3*time.Second, "time of one load")
+	flag.TextVar(b.only, "only", regexp.MustCompile(""), "regular expression: the measures to ask, see measures.go")
 	store := flag.String("kfake", "", "be franz-go's fake broker on the address that follows: memory, hole or sync")
 	flag.Parse()
 	if *store != "" {
@@ -103,22 +102,16 @@ func (b *bench) round(ctx context.Context, round int, of []*server) {
 	for i, s := range of {
 		s.dir = filepath.Join(b.dir, strconv.Itoa(i))
 		defer os.RemoveAll(s.dir)
-		err := errors.Join(os.Mkdir(s.dir, 0o755), s.start())
-		if err == nil {
-			defer s.end(syscall.SIGKILL)
-			limited, cancel := context.WithTimeout(ctx, startLimit)
-			err = s.first(limited, s)
-			cancel()
-		}
-		if err != nil {
+		if err := s.begin(ctx); err != nil {
 			b.fail(s, "start", err)
 			continue
 		}
+		defer s.end(syscall.SIGKILL)
 		up = append(up, s)
 	}
 	for _, m := range measures {
 		for _, s := range up {
-			if ctx.Err() != nil || m.once && round > 0 || !m.of(s) {
+			if ctx.Err() != nil || m.once && round > 0 || !m.of(s) || !b.only.MatchString(m.name) {
 				continue
 			}
 			syscall.Sync() // nobody pays for what the one before has left in the page cache
@@ -141,5 +134,8 @@ func (b *bench) round(ctx context.Context, round int, of []*server) {
 func (b *bench) fail(s *server, what string, err error) {
 	err = fmt.Errorf("%s, %s: %w", s.name, what, err)
 	fmt.Fprintln(os.Stderr, "bench-peers:", err)
+	if said, err := os.ReadFile(filepath.Join(s.dir, "log")); err == nil {
+		fmt.Fprintf(os.Stderr, "the end of its log:\n%s\n", said[max(len(said)-2000, 0):])
+	}
 	b.failed = append(b.failed, err)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"syscall"
 	"time"
@@ -22,7 +23,8 @@ var measures = []measure{
 	{name: "memory", kinds: brokers, ask: memory},
 	{name: "warm up", kinds: brokers, ask: warmUp},
 	{name: "produce", kinds: brokers, ask: produce},
-	{name: "latency", kinds: brokers, ask: latency},
+	{name: "latency", kinds: ours | apache, ask: latency(busyAck, kafkaWritten, kafkaFlushed)},
+	{name: "latency", kinds: brokers, ask: latency(calmAck, natsWritten, natsFlushed)},
 	{name: "consume", kinds: brokers, written: true, ask: consume},
 	{name: "Java", kinds: ours | apache, ask: byJava},
 	{name: "default batching", kinds: ours | fake | hole, ask: batched},
@@ -42,9 +44,8 @@ func (m measure) of(s *server) bool { return m.kinds&s.kind != 0 && !(m.written 
 // resting is the memory of a broker that has had nothing to do for a while.
 func resting(s *server, of row) ([]figure, error) {
 	time.Sleep(3 * time.Second)
-	own, err := s.memory()
-	of.unit = "MiB"
-	return []figure{{of, own}}, err
+	all, own, err := s.memory()
+	return []figure{{row{of.what, of.x, "MiB"}, all}, {row{of.what, of.x, "MiB without files"}, own}}, err
 }
 
 // memory is that of a broker that has taken one record and nothing else.
@@ -78,6 +79,9 @@ func warmUp(ctx context.Context, b *bench, s *server) (_ []figure, err error) {
 	if err == nil {
 		_, err = s.produce(ctx, s, load{size: 1024, duration: b.seconds})
 	}
+	if err == nil && s.kind == apache && !s.durable {
+		_, err = s.consume(ctx, s, gigabyte())
+	}
 	return nil, err
 }
 
@@ -90,27 +94,30 @@ func produce(ctx context.Context, b *bench, s *server) (all []figure, err error)
 		all = append(all, figure{row{"write records of %d B", size, "records/s"}, r.RecordsPS},
 			figure{row{"write records of %d B", size, "MB/s"}, r.MBPS},
 			figure{row{"write records of %d B", size, "server CPU s/GB"}, r.Server.CPUPerGB})
-		if size == 1024 && b.steady[s.durable] == 0 {
-			b.slowest[s.durable] = min(b.slowest[s.durable], r.RecordsPS)
-		}
 	}
 	return all, nil
 }
 
-// latency is that of acknowledgements at one rate for all that make the same promise: a fifth of what the slowest of
-// them took in the first round.
-func latency(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	if b.steady[s.durable] == 0 {
-		b.steady[s.durable] = math.Ceil(b.slowest[s.durable] / 5)
+// latency asks for that of acknowledgements at one rate for all that make the same promise: a fifth of what one of them
+// took in the first round.
+func latency(what, written, flushed string) func(context.Context, *bench, *server) ([]figure, error) {
+	return func(ctx context.Context, b *bench, s *server) ([]figure, error) {
+		peer := written
+		if s.durable {
+			peer = flushed
+		}
+		most := b.found.values[row{"write records of %d B", 1024, "records/s"}][peer]
+		if len(most) == 0 {
+			return nil, fmt.Errorf("the rate of %s is not known", peer)
+		}
+		steady := math.Ceil(most[0] / 5)
+		r, err := s.produce(ctx, s, load{size: 1024, duration: b.seconds, rate: steady})
+		if err != nil {
+			return nil, err
+		}
+		return []figure{{row{what: what, unit: "records/s"}, steady}, {row{what: what, unit: "p50 ms"}, r.Latency.P50},
+			{row{what: what, unit: "p99 ms"}, r.Latency.P99}, {row{what: what, unit: "p99.9 ms"}, r.Latency.P999}}, nil
 	}
-	steady := b.steady[s.durable]
-	r, err := s.produce(ctx, s, load{size: 1024, duration: b.seconds, rate: steady})
-	if err != nil {
-		return nil, err
-	}
-	const what = "acknowledgement at 20 % load"
-	return []figure{{row{what: what, unit: "records/s"}, steady}, {row{what: what, unit: "p50 ms"}, r.Latency.P50},
-		{row{what: what, unit: "p99 ms"}, r.Latency.P99}, {row{what: what, unit: "p99.9 ms"}, r.Latency.P999}}, nil
 }
 
 func consume(ctx context.Context, b *bench, s *server) ([]figure, error) {
@@ -126,7 +133,7 @@ func consume(ctx context.Context, b *bench, s *server) ([]figure, error) {
 func transactions(sizes ...int) func(context.Context, *bench, *server) ([]figure, error) {
 	return func(ctx context.Context, b *bench, s *server) (all []figure, err error) {
 		for _, each := range sizes {
-			r, err := s.commit(ctx, s, load{size: 100, duration: b.seconds, each: each})
+			r, err := s.commit(ctx, s, load{size: 1024, duration: b.seconds, each: each})
 			if err != nil {
 				return nil, err
 			}
@@ -140,7 +147,7 @@ func transactions(sizes ...int) func(context.Context, *bench, *server) ([]figure
 }
 
 func committers(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	r, err := s.commit(ctx, s, load{size: 100, duration: b.seconds, each: 1, more: []string{"--clients", "64"}})
+	r, err := s.commit(ctx, s, load{size: 1024, duration: b.seconds, each: 1, more: []string{"--clients", "64"}})
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +156,8 @@ func committers(ctx context.Context, b *bench, s *server) ([]figure, error) {
 
 // Rows that goals are about.
 const (
+	busyAck      = "acknowledgement at 20 % of Kafka's rate"
+	calmAck      = "acknowledgement at 20 % of NATS's rate"
 	manyCommit   = "64 producers, transactions of 1 record"
 	batchedWrite = "4 partitions, default batching: write 1024 B"
 	batchedRead  = "4 partitions: read 1024 B"
@@ -235,12 +244,17 @@ func start(ctx context.Context, _ *bench, s *server) ([]figure, error) {
 	return []figure{{row{what: "exec to the first acknowledgement", unit: "ms"}, float64(took.Milliseconds())}}, err
 }
 
-// reopen is the same behind kill -9, with data in the topic of that record. They are in the page cache.
+// reopen is the same behind kill -9, with data in the topic of that record. They are in the page cache. The
+// broker then begins anew, so that its memory is not that of a recovery.
 func reopen(ctx context.Context, b *bench, s *server) ([]figure, error) {
 	const size = 10 * 1024
 	if _, err := s.produce(ctx, s, load{size: size, records: b.reopen << 20 / size, keep: true}); err != nil {
 		return nil, err
 	}
 	took, err := s.restarted(ctx, syscall.SIGKILL)
+	if err == nil {
+		s.end(syscall.SIGKILL)
+		err = s.begin(ctx)
+	}
 	return []figure{{row{"the same after SIGKILL, with %d MiB", b.reopen, "ms"}, float64(took.Milliseconds())}}, err
 }

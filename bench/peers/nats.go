@@ -171,6 +171,7 @@ func (c natsClient) consume(ctx context.Context, s *server, l load) (*result, er
 				return 0, err
 			}
 			defer messages.Stop()
+			defer context.AfterFunc(ctx, messages.Stop)()
 			for n := range l.records {
 				if _, err := messages.Next(); err != nil {
 					return n, err

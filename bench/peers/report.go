@@ -73,8 +73,8 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 	fmt.Fprint(&t, "# sekali beside Apache Kafka and NATS JetStream\n\n")
 	run.Table(&t)
 	fmt.Fprintf(&t, "\nLoad average %.1f before, up to %.1f between the rounds.\n", b.loads[0], slices.Max(b.loads))
-	fmt.Fprint(&t, "Medians of the rounds, with the least and the most. What is compared, and how: "+
-		"[docs/performance.md](../../docs/performance.md#beside-apache-kafka-and-nats).\n\n| | |")
+	fmt.Fprint(&t, "Medians of the rounds, with the least and the most; a figure without them was taken once. "+
+		"What is compared, and how: [docs/performance.md](../../docs/performance.md#beside-apache-kafka-and-nats).\n\n| | |")
 	for _, s := range all {
 		fmt.Fprintf(&t, " %s |", s.name)
 	}

@@ -95,6 +95,23 @@ type result struct {
 	} `json:"server"`
 }
 
+// begin starts the server on an empty directory and returns when it has taken a record; after an error it is gone.
+func (s *server) begin(ctx context.Context) error {
+	if err := errors.Join(os.RemoveAll(s.dir), os.Mkdir(s.dir, 0o755)); err != nil {
+		return err
+	}
+	if err := s.start(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	err := s.first(ctx, s)
+	if err != nil {
+		s.end(syscall.SIGKILL)
+	}
+	return err
+}
+
 // start begins a life, the first one in an empty directory.
 func (s *server) start() (err error) {
 	if s.addr == "" {
@@ -141,6 +158,8 @@ func (s *server) end(signal syscall.Signal) {
 // restarted ends the server with a signal and tells how long the next one takes from exec to its first acknowledgement.
 func (s *server) restarted(ctx context.Context, signal syscall.Signal) (time.Duration, error) {
 	s.end(signal)
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
 	began := time.Now()
 	if err := s.start(); err != nil {
 		return 0, err
@@ -167,14 +186,15 @@ func (s *server) settle() {
 	}
 }
 
-// memory is what the process holds in MiB, without the pages of files, which the kernel takes back when it needs them.
-func (s *server) memory() (float64, error) {
+// memory is what is resident of the process in MiB, and the same without the pages of files, which the kernel takes
+// back when it needs them.
+func (s *server) memory() (all, own float64, err error) {
 	p, err := procfs.NewProc(s.cmd.Process.Pid)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	st, err := p.NewStatus()
-	return float64(st.RssAnon) / (1 << 20), err
+	return float64(st.VmRSS) / (1 << 20), float64(st.RssAnon) / (1 << 20), err
 }
 
 // servers are the brokers that are compared, those without flushes first.
