@@ -91,6 +91,9 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 	}
 	fmt.Fprintln(&t)
 	for _, p := range plots {
+		if !slices.ContainsFunc(b.found.rows, func(r row) bool { return r.what == p.what }) {
+			continue // it was not asked for, or its failure stands above
+		}
 		if err := b.plot(filepath.Join(dir, p.file), p, all); err != nil {
 			return err
 		}
