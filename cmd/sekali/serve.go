@@ -109,6 +109,7 @@ func (c *serveCmd) Run(io streams) error {
 	defer signal.Stop(signals)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	go paceCollector(ctx)
 	opened := make(chan struct{})
 	stopped := make(chan os.Signal, 1)
 	go func() {

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// Go lets garbage grow to the size of the live heap, as if a collection had to look at all of it. Producer state and
+// request buffers hold no pointers and cost it nothing, so a daemon that is full of them can do with much less.
+const (
+	garbageLeast = 32 << 20 // bytes that may gather in any case, if as many are live
+	percentStep  = 25       // to change the pace stops the world, so it is seldom done
+)
+
+// paceCollector keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
+func paceCollector(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	for was, tick := 100, time.Tick(time.Second); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		metrics.Read(heap)
+		if percent := garbagePercent(heap[0].Value.Uint64(), heap[1].Value.Uint64()); percent != was {
+			debug.SetGCPercent(percent)
+			was = percent
+		}
+	}
+}
+
+// garbagePercent is GOGC for a heap of so many live bytes, of which so many hold pointers.
+func garbagePercent(live, scanned uint64) int {
+	percent := percentStep
+	for percent < 100 && live*uint64(percent)/100 < max(scanned, garbageLeast) {
+		percent += percentStep
+	}
+	return percent
+}
