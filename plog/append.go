@@ -208,6 +208,9 @@ func (l *Log) wrote(n, last, time int64) {
 	if time > l.tail.time {
 		l.tail.time, l.tail.last = time, last
 	}
+	if size := l.active.Size(); l.o.Written && size/hurryBytes != (size-n)/hurryBytes {
+		l.todo.any, l.todo.hurry = true, true
+	}
 	l.unflushed += n
 	l.grown += n
 	l.o.Load.Bytes.Add(n)

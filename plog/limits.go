@@ -15,6 +15,10 @@ const (
 	gatherBytesMax   = 1 << 20
 )
 
+// hurryBytes: in written mode a log asks for a round each time it has grown by so much. Left to the tick, the bytes of
+// a second go to the disk in one burst, and the acknowledgements behind a roll wait for all of them.
+const hurryBytes = 2 << 20
+
 // A checkpoint (producer snapshot, indexes on disk, recovery point) is due when this many bytes were appended since the
 // last one, and when this much time has passed and anything was appended at all. Together they bound the scan of the
 // next start; the factor keeps the snapshots of a log with very many producers below a quarter of what it writes.

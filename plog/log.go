@@ -111,7 +111,7 @@ type Options struct {
 	// Dirty.
 	Lazy func()
 	// Hurry, in written mode, is called like Dirty after a roll: the high watermark stands still until the rolled segment
-	// is flushed, so the log should have a round now. Nil: none.
+	// is flushed, so the log should have a round now. Also each time the log has grown by 2 MiB. Nil: none.
 	Hurry func()
 
 	// What the data directory knows; the files are the caller's. Unknown offsets are 0, an unknown LogStart is -1: the
