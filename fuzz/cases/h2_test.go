@@ -43,7 +43,9 @@ func TestH2ManyIDs(t *testing.T) {
 	if total != ids {
 		t.Errorf("%d records of %d transactions", total, ids)
 	}
-	held := n.cost()
+	// A whole period of all that recurs: the checkpoints that the load has left due within a minute, and the collection
+	// that Go forces every two. A shorter look meets them or not, by how long the load took.
+	held := n.costOver(2 * time.Minute)
 	listed := n.ids()
 	n.expired(expire)
 	after := n.cost()
@@ -133,12 +135,15 @@ type cost struct {
 }
 
 // cost looks for a short while, in the soak for long enough to see a timer that scans.
-func (n *node) cost() cost {
+func (n *node) cost() cost { return n.costOver(20 * time.Second) }
+
+// costOver is cost with the time for which a soak watches the processor.
+func (n *node) costOver(long time.Duration) cost {
 	n.t.Helper()
 	watch := 50 * time.Millisecond
 	if soak {
 		time.Sleep(3 * time.Second) // what was under way ends
-		watch = 20 * time.Second
+		watch = long
 	}
 	used := n.cpu()
 	time.Sleep(watch)
