@@ -149,7 +149,7 @@ func (l *Log) drop(gone []*segment.Segment, base int64) {
 
 // DeleteBefore raises the log start to offset, at most to the high watermark, and returns when the new start is
 // durable; segments below it go later. An offset at or below the present start changes nothing. Errors: ErrRange,
-// ErrOffline, ErrClosed, ErrDeleted, or that of Persist, after which nothing was changed.
+// ErrOffline, ErrClosed, ErrDeleted, or that of Persist, after which the new start may still come true at a restart.
 func (l *Log) DeleteBefore(offset int64) error {
 	l.marks.Lock()
 	defer l.marks.Unlock()

@@ -99,3 +99,10 @@ func TestReplay(t *testing.T) {
 		t.Errorf("%d of 30 seeds gave another run the second time", differ)
 	}
 }
+
+// TestSeedsThatFound plays the seeds beyond the usual ones that once found something.
+func TestSeedsThatFound(t *testing.T) {
+	one(t, 1006412)
+	oneTxns(t, 14503)
+	oneTxns(t, 1002224)
+}

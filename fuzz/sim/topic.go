@@ -43,10 +43,17 @@ func (w *world) retain(r *rand.Rand) {
 }
 
 // unjudged notes the partitions that do not serve: what retention has taken from them so far was decided by the
-// settings and the clock of that time, which are about to change.
+// settings and the clock of that time, which are about to change. So was a log start that is in its file although the
+// write was told to have failed: it shows at the next start, and is judged now.
 func (w *world) unjudged() {
+	filed, _ := store.ReadOffsets(w.node.mem, dataDir, store.StartFile) // what cannot be read excuses nothing
 	for _, p := range w.parts {
 		p.changed = p.changed || p.away
+		start := filed[store.Place{Topic: topicName, Partition: int32(p.n)}]
+		if start > p.m.Start && start <= p.m.End() &&
+			p.m.Removable(start, w.node.clk.Wall(), w.retainMs, w.retainBytes) == nil {
+			p.starts = max(p.starts, start)
+		}
 	}
 }
 
