@@ -197,6 +197,8 @@ func (d *daemon) losses() (map[place]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The process goes on, and a write shows page by page. Losses were told before it was ready: their lines are whole.
+	b = b[:bytes.LastIndexByte(b, '\n')+1]
 	lost := map[place]int64{}
 	for line := range bytes.Lines(b) {
 		var said struct {

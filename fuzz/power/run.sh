@@ -2,6 +2,8 @@
 # Cuts the power under ./sekali, which is built: fuzz/power/run.sh -cuts=20. The flags are those of the program, see -h.
 # Runs as root and installs the tools of the two file systems where they are missing (Debian). The mounts are seen by the
 # program alone: when it is gone, so are they, and their loop devices, whatever ended it.
+# In turn it holds on to all that was mounted when it began: do not start it while another program cuts a file system of
+# its own, whose next mount would give it the one that is shut down.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
