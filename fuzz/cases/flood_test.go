@@ -25,17 +25,11 @@ type flood struct {
 // Floods: whatever many clients begin and do not end, memory stays within bounds that follow from their number and the
 // settings, and who behaves is served.
 func TestFloods(t *testing.T) {
-	conns := size(200, 9_000)
-	n := launch(t, options{realTime: true})
-	l := newLedger(n.topic("flood", 1))
-	for i := range size(4, 20) {
-		n.topic(fmt.Sprintf("%0200d", i), 50)
-	}
+	conns := size(200, 10_000)
 	meta := kmsg.NewPtrMetadataRequest()
 	meta.Version = 9
 	long := rawclient.Frame(1, "flood", rawclient.Produce(9, "flood", 0, make([]byte, 8)))
 	binary.BigEndian.PutUint32(long, 100<<20)
-	w := n.writer(l)
 	for _, f := range []flood{
 		{"silent", conns, nil, 48 << 10},
 		{"half a length", conns, []byte{0, 0}, 48 << 10},
@@ -43,24 +37,35 @@ func TestFloods(t *testing.T) {
 		{"4 KiB of 100 MiB", conns, append(long, make([]byte, 4<<10)...), 64 << 10},
 		{"answers nobody takes", conns / 3, rawclient.Frame(1, "flood", meta), 512 << 10},
 	} {
-		var all []net.Conn
-		peak := n.peak(func() {
-			all = n.pour(f)
-			for range 20 {
-				if acked, codes, err := w.burst(5, 1, 100); acked != 5 || err != nil {
-					t.Fatalf("%s: %d acknowledged, codes %v, %v", f.what, acked, codes, err)
-				}
-			}
-		})
-		t.Logf("%s: %d connections, %d MiB", f.what, len(all), peak>>20)
-		if most := int64(f.conns)*f.each + 32<<20; peak > most {
-			t.Errorf("%s: memory rose by %d MiB, at most %d are expected", f.what, peak>>20, most>>20)
-		}
-		for _, c := range all {
-			c.Close()
-		}
+		t.Run(f.what, f.run)
 	}
-	n.settled("after the floods", l)
+}
+
+// run floods a daemon of its own, since the heap that one flood leaves would hide what the next takes.
+func (f flood) run(t *testing.T) {
+	n := launch(t, options{realTime: true, settings: map[string]string{"max.connections": "11000"}})
+	l := newLedger(n.topic("flood", 1))
+	for i := range size(4, 20) {
+		n.topic(fmt.Sprintf("%0200d", i), 50)
+	}
+	w := n.writer(l)
+	var all []net.Conn
+	peak := n.peak(func() {
+		all = n.pour(f)
+		for range 20 {
+			if acked, codes, err := w.burst(5, 1, 100); acked != 5 || err != nil {
+				t.Fatalf("%s: %d acknowledged, codes %v, %v", f.what, acked, codes, err)
+			}
+		}
+	})
+	t.Logf("%s: %d connections, %d MiB", f.what, len(all), peak>>20)
+	if most := int64(f.conns)*f.each + 32<<20; peak > most {
+		t.Errorf("%s: memory rose by %d MiB, at most %d are expected", f.what, peak>>20, most>>20)
+	}
+	for _, c := range all {
+		c.Close()
+	}
+	n.settled("after the flood", l)
 	w.hangUp()
 }
 
