@@ -9,7 +9,7 @@ BEGIN {
   RS = ""
   step("socket in", "sock_read_iter")
   step("socket out", "sock_write_iter")
-  step("new pages", "filemap_alloc_folio")
+  step("new pages", "(folio_alloc|alloc_pages).*sys_pwrite")
   step("rest of `pwrite`", "sys_pwrite")
   step("flush", "sys_fdatasync|sys_fsync|sync_file_range")
   step("validation", "sekali/batch\\.")
