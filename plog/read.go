@@ -252,9 +252,6 @@ func (l *Log) lend(s *segment.Segment, pos, to int64, out *Fetch) error {
 	if err != nil {
 		return err
 	}
-	if s.Sealed() {
-		s.WillNeed(pos, to)
-	}
 	out.Parts = append(out.Parts, b)
 	return nil
 }

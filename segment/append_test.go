@@ -58,7 +58,6 @@ func TestAppendShowsInTheMapping(t *testing.T) {
 			ok(t, s.Sync())
 			ok(t, s.StartWrite(0, s.Size()))
 			s.TryPin()
-			s.WillNeed(0, s.Size())
 			p := make([]byte, 100)
 			if n, err := s.ReadAt(p, s.Size()-60); n != 60 || err != io.EOF || !bytes.Equal(p[:n], want[len(want)-60:]) {
 				t.Fatalf("ReadAt across the end: %d %v", n, err)

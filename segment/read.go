@@ -48,13 +48,6 @@ func (s *Segment) ReadAt(p []byte, pos int64) (int, error) {
 	return n, nil
 }
 
-// WillNeed starts read-ahead of [from, to) in the mapping, if there is one, and does not wait. Only while pinned.
-func (s *Segment) WillNeed(from, to int64) {
-	if h := s.handle.Load(); h != nil && h.m != nil {
-		h.m.WillNeed(from, to-from)
-	}
-}
-
 // Aborted appends to dst the aborted transactions whose marker lies in this segment and that touch the offsets
 // [from, to). done: no later segment holds one that does. Only while pinned. An error must fail the read: without the
 // whole list aborted records would look committed (I11).

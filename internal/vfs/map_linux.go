@@ -22,11 +22,7 @@ func (f *osFile) Map(size int64) (*Mapping, error) {
 	if err != nil {
 		return nil, pathErr("map", f.name, err)
 	}
-	return &Mapping{b: b, unmap: unmapOS, advis: willNeedOS, resid: residentOS}, nil
-}
-
-func willNeedOS(b []byte) {
-	_ = unix.Madvise(b, unix.MADV_WILLNEED) // advice: without it the reader waits itself
+	return &Mapping{b: b, unmap: unmapOS, resid: residentOS}, nil
 }
 
 func residentOS(b []byte) bool {

@@ -183,7 +183,6 @@ func TestMemMapping(t *testing.T) {
 	if a.Bytes()[9] != want[9] || a.Bytes()[10] != 0 || a.Bytes()[69_999] != 0 {
 		t.Fatal("cut bytes must read as zero")
 	}
-	a.WillNeed(0, 10)
 	if !a.Resident(0, 10) {
 		t.Fatal("memory is resident")
 	}

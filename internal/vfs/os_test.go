@@ -124,7 +124,6 @@ func TestOSMappingShowsWrites(t *testing.T) {
 	if !bytes.Equal(m.Bytes()[:len(want)], want) {
 		t.Fatal("the mapping does not show what was written")
 	}
-	m.WillNeed(10, 50_000)
 	if !m.Resident(10, 50_000) || !m.Resident(5, 0) {
 		t.Fatal("pages just written must be resident")
 	}

@@ -86,20 +86,12 @@ type File interface {
 type Mapping struct {
 	b     []byte
 	unmap func(b []byte) error
-	advis func(b []byte)      // nil: nothing to advise
 	resid func(b []byte) bool // nil: always resident
 }
 
 // Bytes is the whole mapping, Map's size long. Writers of the file show through; who reads below a published end,
 // loaded after it was stored, sees frozen bytes.
 func (m *Mapping) Bytes() []byte { return m.b }
-
-// WillNeed starts read-ahead of a range without waiting for it.
-func (m *Mapping) WillNeed(off, n int64) {
-	if b := m.pages(off, n); len(b) > 0 && m.advis != nil {
-		m.advis(b)
-	}
-}
 
 // Resident reports whether a range can be read without waiting for the disk, as far as can be told. The answer may be
 // stale when it arrives.
