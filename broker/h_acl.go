@@ -67,7 +67,11 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 	if len(bs) == 0 {
 		return resp
 	}
-	if err := s.auth.Add(context.Background(), bs); err != nil {
+	err := s.store.MayGrow()
+	if err == nil {
+		err = s.auth.Add(context.Background(), bs)
+	}
+	if err != nil {
 		s.log.Error("rules were not stored", "err", err)
 		for _, i := range at {
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = authCode(err)

@@ -117,6 +117,9 @@ func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
 func (s *Server) applyTo(changes []auth.Change) error {
 	apply := func() error { return s.auth.Apply(context.Background(), changes) }
 	if slices.ContainsFunc(changes, func(c auth.Change) bool { return c.Credential != nil }) {
+		if err := s.store.MayGrow(); err != nil {
+			return err
+		}
 		return apply()
 	}
 	return s.store.Needed(apply)

@@ -4,21 +4,26 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"sekali/auth"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/meta"
+	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestUsersAndRulesOnAFullDisk: a user or rules that find no room are refused with the reason and are not there in
-// part, what is there can still be taken back, and all of it works again when there is room.
+// part, they and new topics take nothing of the reserve while it is lent, what is there can still be taken back, and
+// all of it works again when there is room.
 func TestUsersAndRulesOnAFullDisk(t *testing.T) {
-	s := startSecure(t, nil)
+	// Time stands still: housekeeping would free and take blocks at moments that the test does not choose.
+	s := startSecure(t, func(c *Config) { c.Clock = clock.NewSim(time.Now().UnixMilli()) })
 	disk := s.fs.(*vfs.Mem)
 	c := s.raw("PLAINTEXT")
 	user := func(name string) (int16, string) {
@@ -63,6 +68,16 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 	refused(fmt.Sprint("user ", last), code, why)
 	code, why = rules(20)
 	refused("rules", code, why)
+	whileLent(t, s.store, func() {
+		code, why := user(fmt.Sprint("u", last))
+		refused("a user while the reserve is lent", code, why)
+		code, why = rules(20)
+		refused("rules while the reserve is lent", code, why)
+		r := kmsg.NewPtrCreateTopicsRequest()
+		r.Version, r.Topics = 7, []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}}
+		got := call[*kmsg.CreateTopicsResponse](t, c, r).Topics[0]
+		refused("a topic while the reserve is lent", got.ErrorCode, orEmpty(got.ErrorMessage))
+	})
 	there := func() (users, rules int) {
 		return len(s.auth.Users()), len(s.auth.Find(auth.Filter{Principal: text("User:alice"), Type: 1, Pattern: 1,
 			Operation: 1, Permission: 1}))
@@ -102,5 +117,21 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 	}
 	if u, r := there(); u != users || r != n || n != 20 {
 		t.Errorf("%d users and %d rules after a restart, %d and %d before", u, r, users, n)
+	}
+}
+
+// whileLent runs fn at a moment when the blocks that are kept for a full disk are free.
+func whileLent(t *testing.T, st *store.Store, fn func()) {
+	t.Helper()
+	tried := false
+	if err := st.Needed(func() error {
+		if !tried {
+			tried = true
+			return syscall.ENOSPC
+		}
+		fn()
+		return nil
+	}); err != nil {
+		t.Fatalf("the reserve was not lent: %v", err)
 	}
 }

@@ -174,7 +174,7 @@ func (l *Log) decline(d *pidmap.Decision, p *pending, out *AppendOut) {
 // write stores one accepted batch; under mu. Check came before, Commit comes after the bytes are in the file (I5).
 func (l *Log) write(p *pending) error {
 	lent := l.o.Load.Full.Load()
-	if lent && !p.must && l.o.Load.refuses() {
+	if lent && !p.must && l.o.Load.Refuses() {
 		return ErrFull
 	}
 	if !l.active.Fits(p.v) {

@@ -22,8 +22,8 @@ type Load struct {
 	turns atomic.Int64 // monotonic: the last one that turn gave out
 }
 
-// refuses reports whether an append that is not needed has to leave the room to others.
-func (d *Load) refuses() bool { return d.Full.Load() && (d.Roomy == nil || !d.Roomy()) }
+// Refuses reports whether a write that is not needed has to leave the room to others. Any goroutine may ask.
+func (d *Load) Refuses() bool { return d.Full.Load() && (d.Roomy == nil || !d.Roomy()) }
 
 // turn gives out the monotonic time from which on the caller may make a checkpoint that is in no hurry, in the order of
 // asking: checkpointBurst of them at once, and then one every checkpointPace.

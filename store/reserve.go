@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"sync"
+	"syscall"
 
 	"sekali/internal/vfs"
 )
@@ -88,6 +89,16 @@ func (s *Store) replenish() error {
 func (s *Store) roomy() (bool, error) {
 	_, usable, err := s.c.FS.Free(s.c.Dir)
 	return err == nil && usable >= 4*reserveBytes, err
+}
+
+// MayGrow is asked, from any goroutine, before the node is made to keep more than records: a partition, a user, a rule.
+// While the reserved blocks are lent and there is no room besides it gives an error for which vfs.IsNoSpace holds: what
+// such a write took would never come back to the reserve.
+func (s *Store) MayGrow() error {
+	if s.load.Refuses() {
+		return fmt.Errorf("store: %s: %w", s.c.Dir, syscall.ENOSPC)
+	}
+	return nil
 }
 
 // Needed runs a write of some hundred bytes that ends something and has to succeed on a full disk too: the decision
