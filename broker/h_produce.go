@@ -26,9 +26,6 @@ const (
 // zstdVersion is the first version of Produce whose batches may be compressed with zstd (KIP-110).
 const zstdVersion = 7
 
-// adminClient may write to internal topics, as in Kafka.
-const adminClient = "__admin_client"
-
 // produce is one Produce request from its execution until its answer is complete. Every partition is a part; left
 // counts those that are open and, while the request is executed, one more. It is not pooled: a log may hold the
 // waiter of a part long after its timer answered for it.
@@ -207,7 +204,7 @@ func (q *part) append(s *Server, h wire.Header, t *store.Topic, in *kmsg.Produce
 	case len(rest) > 0:
 		q.invalid(errSeveral, log)
 		return
-	case t.Internal && h.ClientID != adminClient:
+	case t.Internal: // also from "__admin_client", whom Kafka lets pass: the next start would have to load it
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
 	}

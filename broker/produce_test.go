@@ -228,9 +228,13 @@ func TestProduceRequestCodes(t *testing.T) {
 			t.Errorf("%s: codes %v, want %v", w.what, w.got, w.want)
 		}
 	}
-	p := produced(t, c, rawclient.Produce(9, "__consumer_offsets", 0, rawclient.Batch(0, -1, -1, -1, 1, 1)))
-	if p.ErrorCode != kerr.UnknownTopicOrPartition.Code && p.ErrorCode != kerr.InvalidTopicException.Code {
-		t.Errorf("internal topic: code %d", p.ErrorCode)
+	for _, c.ID = range []string{"raw", "__admin_client"} {
+		for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
+			p := produced(t, c, rawclient.Produce(9, topic, 0, rawclient.Batch(0, -1, -1, -1, 1, 1)))
+			if p.ErrorCode != kerr.InvalidTopicException.Code {
+				t.Errorf("%s writes to %s: code %d", c.ID, topic, p.ErrorCode)
+			}
+		}
 	}
 	// Topics are made by Metadata alone.
 	if p := produced(t, c, rawclient.Produce(9, "nobody", 0, rawclient.Batch(0, -1, -1, -1, 1, 1))); p.ErrorCode != 3 {
