@@ -91,9 +91,7 @@ func (c *consumeCmd) bounds(ctx context.Context, cl *kgo.Client) (from, ends map
 		if err != nil {
 			return nil, nil, fmt.Errorf("--from %s: not a time in milliseconds", c.From)
 		}
-		from, err = c.offsets(ctx, func(ctx context.Context, t ...string) (kadm.ListedOffsets, error) {
-			return adm.ListOffsetsAfterMilli(ctx, ms, t...)
-		})
+		from, err = c.offsets(ctx, after(adm, ms))
 		return from, ends, err
 	}
 	at, err := strconv.ParseInt(c.From, 10, 64)
@@ -107,6 +105,14 @@ func (c *consumeCmd) bounds(ctx context.Context, cl *kgo.Client) (from, ends map
 }
 
 type lister func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+// after lists the first records of the time ms or later. No record is older than 1970, and on the wire a negative time
+// means something else: -1 is the end of the log.
+func after(adm *kadm.Client, ms int64) lister {
+	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return adm.ListOffsetsAfterMilli(ctx, max(ms, 0), topics...)
+	}
+}
 
 // offsets asks for one kind of offset of the chosen partitions.
 func (c *consumeCmd) offsets(ctx context.Context, list lister) (map[int32]int64, error) {

@@ -112,6 +112,9 @@ func TestGroupResetOffsets(t *testing.T) {
 		{"--all-topics --to-datetime 2026-01-01T00:00:06Z", 6, 6, ""},
 		{"--all-topics --to-datetime 2026-01-01T00:00:07", 7, 7, ""},
 		{"--all-topics --to-datetime 2026-02-01", 10, 10, ""},
+		{"--all-topics --to-datetime 1969-12-31T23:59:59.999Z", 0, 0, ""},
+		{"--all-topics --to-datetime 1960-01-01", 0, 0, ""},
+		{"--all-topics --by-duration 876000h", 0, 0, ""},
 		{"--all-topics --by-duration 1h", 10, 10, ""},
 	} {
 		before := committed(x)
@@ -144,6 +147,18 @@ func TestGroupResetOffsets(t *testing.T) {
 		"g --all-topics --to-latest --execute --dry": "dry",
 	} {
 		x.refused(says, append([]string{"group", "reset-offsets"}, strings.Fields(how)...)...)
+	}
+}
+
+// TestConsumeFromATime: reading begins with the first record of that time or later, also for a time before 1970.
+func TestConsumeFromATime(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "orders", "--set", "retention.ms=-1")
+	x.fill("orders", 1, 3)
+	for from, want := range map[string]string{"@1767225601000": "1\n2\n", "@-1": "0\n1\n2\n", "@-1000": "0\n1\n2\n"} {
+		if got := x.must("consume", "orders", "--exit-at-end", "--from", from); got != want {
+			t.Errorf("--from %s: %q, want %q", from, got, want)
+		}
 	}
 }
 

@@ -227,12 +227,17 @@ func (c *groupResetCmd) wanted(ctx context.Context, adm *kadm.Client, set kadm.T
 			return nil, err
 		}
 	}
-	found, err := adm.ListOffsetsAfterMilli(ctx, when.UnixMilli(), set.Topics()...)
+	found, err := after(adm, when.UnixMilli())(ctx, set.Topics()...)
 	if err != nil {
 		return nil, err
 	}
 	return func(name string, partition int32, _, end int64) (int64, error) {
-		if o, ok := found.Lookup(name, partition); ok && o.Err == nil && o.Offset >= 0 {
+		switch o, ok := found.Lookup(name, partition); {
+		case !ok:
+			return 0, fmt.Errorf("%s-%d: the broker did not look up that time", name, partition)
+		case o.Err != nil:
+			return 0, fmt.Errorf("%s-%d: looking up that time: %w", name, partition, o.Err)
+		case o.Offset >= 0:
 			return o.Offset, nil
 		}
 		return end, nil
