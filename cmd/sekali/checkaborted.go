@@ -5,6 +5,7 @@ import (
 	"fmt"
 	iofs "io/fs"
 	"path"
+	"slices"
 	"strconv"
 
 	"sekali/index"
@@ -56,16 +57,50 @@ func (p *partCheck) checkAborted() error {
 	for _, a := range list {
 		name := segment.Name(a.base, segment.TxnSuffix)
 		b, err := vfs.ReadFile(p.k.fs, path.Join(p.dir, name))
-		if errors.Is(err, iofs.ErrNotExist) || a.end > p.recovery {
-			continue
-		}
-		if err != nil {
+		gone := errors.Is(err, iofs.ErrNotExist)
+		if err != nil && !gone {
 			return err
 		}
-		if index.SumTxnIndex(index.TxnsBelow(b, a.end)) != a.sum {
+		if a.end > p.recovery || index.SumTxnIndex(index.TxnsBelow(b, a.end)) == a.sum {
+			continue
+		}
+		if p.unvouched = append(p.unvouched, a); !gone {
 			p.damage(name, 0, a.base, "I14", fmt.Sprintf("it does not hold the %d aborted transactions that %s vouches for",
 				a.sum.Entries, plog.AbortedFile), "the next start makes it anew; or: "+p.k.repairCommand())
 			p.plan().reindex(a.base, true)
+		}
+	}
+	return nil
+}
+
+// indexed reports whether the transaction indexes can be taken to name all that was aborted from an offset on: only
+// then is a transaction that ended, and that they do not name, a committed one.
+func (p *partCheck) indexed(from int64) (bool, error) {
+	if slices.ContainsFunc(p.unvouched, func(a abortedLine) bool { return a.end > from }) {
+		return false, nil
+	}
+	for i, s := range p.segs {
+		if i+1 < len(p.segs) && p.segs[i+1].base <= from {
+			continue
+		}
+		if there, err := vfs.Exists(p.k.fs, path.Join(p.dir, segment.Name(s.base, segment.TxnSuffix+s.suffix))); !there {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// reindexUnvouched has the repair remove the transaction indexes that lack something. It removes the checksums, and
+// gives a segment that it writes anew an index in any case: nothing would tell the next start.
+func (p *partCheck) reindexUnvouched() error {
+	for _, s := range p.segs {
+		there, err := vfs.Exists(p.k.fs, path.Join(p.dir, segment.Name(s.base, segment.TxnSuffix+s.suffix)))
+		if err != nil {
+			return err
+		}
+		wrong := slices.ContainsFunc(p.unvouched, func(a abortedLine) bool { return a.base == s.base })
+		if wrong || !there && p.fix.rewritten(s.base) {
+			p.fix.reindex(s.base, true)
 		}
 	}
 	return nil

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	iofs "io/fs"
+	"math"
 	"path"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -252,17 +255,30 @@ func (j *journalCheck) transaction(pos, offset int64, key, value []byte) error {
 	switch l.State {
 	case coord.PrepareCommit, coord.PrepareAbort:
 		led.prepared = decided{id: l.TxnID, pid: l.PID, epoch: l.Epoch, commit: l.State == coord.PrepareCommit,
-			alone: l.ClientTV == 2, tps: l.TPs, file: path.Join(p.dir, p.holding(offset)), offset: offset}
+			alone: l.ClientTV == 2, tps: l.TPs, file: path.Join(p.dir, p.holding(offset)), offset: offset,
+			fromMs: l.UpdatedMs, toMs: math.MaxInt64}
 		if led.last.State != l.State {
 			j.decisions.add(led.prepared)
 		}
 	case coord.CompleteCommit, coord.CompleteAbort:
-		led.prepared.done = led.prepared.id != ""
+		if led.prepared.id != "" && !led.prepared.done {
+			led.prepared.done = true
+			j.completed(led.prepared.offset, l.UpdatedMs)
+		}
 	default:
 		led.prepared = decided{}
 	}
 	led.last = l
 	return nil
+}
+
+// completed notes when the decision of an offset was carried out, if it is still kept.
+func (j *journalCheck) completed(offset, ms int64) {
+	list := j.decisions.list
+	i, kept := slices.BinarySearchFunc(list, offset, func(d decided, o int64) int { return cmp.Compare(d.offset, o) })
+	if kept {
+		list[i].toMs = ms
+	}
 }
 
 // group checks a record of __consumer_offsets.

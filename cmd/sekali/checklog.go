@@ -147,6 +147,7 @@ func (p *partCheck) segDamage(pos, offset int64, rule, what, help string) {
 // lose goes on at an offset behind what cannot be read: who wrote what in between is not known.
 func (p *partCheck) lose(next int64) {
 	p.next = next
+	p.txns.trail.last = nil
 	p.prods.lose(next)
 	p.epochs.lose()
 }

@@ -27,7 +27,9 @@ type breach struct {
 	sure bool       // whole batches were read behind it
 	kept bool       // nothing is lost: the batch can be put right
 	fill []byte     // batches that take its place; nil: the one there, with the right leader epoch
-	open []openHere // transactions that were open there, and nothing tells whether and how they ended in it
+	ends []txnEnd   // the markers in fill
+	ms   int64      // their time
+	open []*openTxn // transactions that were open there, and the partition does not tell whether and how they ended in it
 
 	aborted []index.AbortedTxn // whose markers are in fill
 }
@@ -36,8 +38,6 @@ type breach struct {
 type openHere struct{ pid, first int64 }
 
 const (
-	// openMax bounds the list of them.
-	openMax = 20
 	// coverMax is how many offsets a repair covers in one place; that takes 512 segments. A mark that lies further above
 	// the log than that is taken for a wrong one.
 	coverMax = 1 << 40
@@ -145,28 +145,33 @@ func (p *partCheck) mend(f vfs.File, at spot) (w breach, v batch.View, err error
 		v.Stamp(w.first, w.epoch)
 		return w, v, nil
 	}
-	ends, err := p.ends(&w)
-	if err != nil {
+	if w.ends, err = p.ends(&w); err != nil {
 		return w, nil, err
 	}
+	w.ms = p.newest
+	w.refill()
+	return w, nil, nil
+}
+
+// refill makes what takes the place of lost batches: the markers that were among them, and batches without records.
+func (w *breach) refill() {
+	slices.SortFunc(w.ends, func(a, b txnEnd) int { return cmp.Compare(a.at, b.at) })
 	w.fill = []byte{}
 	next := w.first
-	for _, m := range ends {
+	for _, m := range w.ends {
 		if m.at >= w.far {
 			break
 		}
 		if next < m.at {
 			w.fill = batch.AppendEmpty(w.fill, next, m.at-1, w.epoch)
 		}
-		known, _ := p.prods.m.Get(m.pid)
-		w.fill = batch.AppendMarker(w.fill, m.at, w.epoch, batch.Marker{PID: m.pid, Epoch: known.Epoch, CoordEpoch: -1,
-			Commit: m.commit, Time: p.newest})
+		w.fill = batch.AppendMarker(w.fill, m.at, w.epoch, batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1,
+			Commit: m.commit, Time: w.ms})
 		next = m.at + 1
 	}
 	if next < w.far {
 		w.fill = batch.AppendEmpty(w.fill, next, w.far-1, w.epoch)
 	}
-	return w, nil, nil
 }
 
 // single is what lies in a place, if that was one batch: its header says so, or it is as long as a marker. One with
@@ -195,11 +200,21 @@ func lengthOf(h batch.View) int64 { return int64(int32(binary.BigEndian.Uint32(h
 // txnEnd is the end of a transaction at an offset.
 type txnEnd struct {
 	at, pid int64
+	epoch   int16
 	commit  bool
 }
 
+// freeOffset is the first one from an offset on that no marker has.
+func freeOffset(ends []txnEnd, from int64) int64 {
+	for slices.ContainsFunc(ends, func(m txnEnd) bool { return m.at == from }) {
+		from++
+	}
+	return from
+}
+
 // ends works out which transactions ended in a breach. What became of them is told by the transaction indexes, which
-// name each that was aborted, and by the first producer snapshot behind, which names those that went on.
+// name each that was aborted, and by the first producer snapshot behind, which names those that went on. Those of which
+// they do not tell are left in w.open.
 func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 	aborted, err := p.aborted()
 	if err != nil {
@@ -209,37 +224,42 @@ func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 	for _, t := range aborted {
 		named[openHere{t.PID, t.First}] = true
 		if t.Last >= w.first && t.Last < w.next {
-			out = append(out, txnEnd{t.Last, t.PID, false})
+			known, _ := p.prods.m.Get(t.PID)
+			out = append(out, txnEnd{t.Last, t.PID, known.Epoch, false})
 			w.aborted = append(w.aborted, t)
 		}
 	}
-	var later *pidmap.Map
+	later, err := p.stateBehind(w.next)
+	if err != nil {
+		return nil, err
+	}
+	indexed, err := p.indexed(w.first)
+	if err != nil {
+		return nil, err
+	}
 	free := w.first
 	each(p.prods.m, func(o pidmap.Producer) bool {
 		here := openHere{o.PID, o.TxnFirst}
 		if o.TxnFirst < 0 || named[here] {
 			return true
 		}
-		if later == nil {
-			later, err = p.stateBehind(w.next)
+		if later != nil {
+			if s, _ := later.Get(o.PID); s.TxnFirst == o.TxnFirst {
+				return true
+			}
 		}
-		if later == nil {
-			w.open = append(w.open, here)
-			return err == nil && len(w.open) < openMax
-		}
-		if s, _ := later.Get(o.PID); s.TxnFirst == o.TxnFirst {
-			return true
-		}
-		for slices.ContainsFunc(out, func(m txnEnd) bool { return m.at == free }) {
-			free++
-		}
-		if free < w.next { // else it ended behind
-			out = append(out, txnEnd{free, o.PID, true})
+		if later == nil || !indexed {
+			w.open = append(w.open, p.leftOpen(here, o.Epoch))
+		} else if free = freeOffset(out, free); free < w.next { // else it ended behind
+			out = append(out, txnEnd{free, o.PID, o.Epoch, true})
 		}
 		return true
 	})
 	slices.SortFunc(out, func(a, b txnEnd) int { return cmp.Compare(a.at, b.at) })
-	return out, err
+	for _, m := range out {
+		p.txns.trail.add(batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1, Commit: m.commit}, m.at)
+	}
+	return out, nil
 }
 
 // stateBehind is the first sound producer snapshot at or above an offset below which the transaction indexes are

@@ -51,6 +51,8 @@ type partCheck struct {
 	epochs epochCheck
 	prods  producerCheck
 
+	unvouched []abortedLine // transaction indexes that are missing, or not what their checksum says
+
 	txns    txnFacts
 	journal *journalCheck // of an internal topic
 	peers   int32         // partitions of the topic; 0: not known
@@ -140,6 +142,9 @@ func (p *partCheck) run() error {
 	}
 	p.checkSizes()
 	if p.fix != nil {
+		if err := p.reindexUnvouched(); err != nil {
+			return err
+		}
 		p.fix.holes = p.left.Below
 		p.fix.list, p.fix.newEnd = p.epochs.found, p.next
 		p.out.fix = p.fix

@@ -142,6 +142,7 @@ func (c *producerCheck) marker(pos int64, v batch.View, at pidmap.At) *index.Abo
 	if ended.Had {
 		c.p.ended(marked{pid: mk.PID, epoch: mk.Epoch, commit: mk.Commit, pos: pos, offset: at.Last}, open.Epoch)
 	}
+	c.p.txns.trail.add(mk, at.Last)
 	if c.p.journal != nil {
 		c.p.journal.marker(mk.PID, mk.Commit)
 	}

@@ -29,9 +29,13 @@ func (r *repair) describeBreaches(w io.Writer) {
 			continue
 		}
 		fmt.Fprintf(w, "  give up %s, %d bytes at position %d of %s\n", span(x.first, x.next-1), x.to-x.pos, x.pos, name)
+		for _, m := range x.ends {
+			fmt.Fprintf(w, "    write the marker of producer %d again: %s\n", m.pid, outcomeOf(m.commit))
+		}
 		for _, o := range x.open {
-			fmt.Fprintf(w, "    the transaction of producer %d from offset %d on was open there; if it ended there it ends "+
-				"again as its transactional id says, or with the producer's next one\n", o.pid, o.first)
+			if !o.known {
+				fmt.Fprintf(w, "    %s\n", o.doubt())
+			}
 		}
 		offsets += x.next - x.first
 		bytes += x.to - x.pos

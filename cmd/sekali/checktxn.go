@@ -42,6 +42,8 @@ type decided struct {
 	done   bool // a Complete record follows
 	file   string
 	offset int64
+
+	fromMs, toMs int64 // its markers were written in between, by the broker's clock; inclusive
 }
 
 // recent keeps about the last most things of a sequence.
@@ -64,6 +66,7 @@ type txnFacts struct {
 	markers recent[marked]
 	last    map[int64]marked // of each producer
 	open    []coord.OpenTxn  // at the end
+	trail   markerTrail
 }
 
 // ended takes a marker that ended the transaction of an epoch.
@@ -102,6 +105,7 @@ func (k *checker) transactions(parts []*partCheck) {
 	x.decisions()
 	if x.coordinator && x.whole {
 		x.owned()
+		x.lostMarkers()
 	}
 	for _, p := range parts {
 		p.out.Damage, p.out.Notes, p.out.Findings = p.finds.damage, p.finds.notes, p.finds.list
