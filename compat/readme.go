@@ -22,6 +22,9 @@ const (
 	readmeShare    = 60 // records for each program and partition
 )
 
+// readmeLimit bounds the twelve starts of the programs together.
+const readmeLimit = 2 * runLimit
+
 // readmePrograms are the three programs of loop/, as the README starts them. run.sh builds the one in Go.
 func readmePrograms(home string) (all []client) {
 	java := javaCommand(home, "lib")
@@ -37,7 +40,7 @@ func readmePrograms(home string) (all []client) {
 // readme runs the programs of the README one after the other, each one killed and started again at its work. They share
 // topics, group and transactional.id, so that each goes on where the last one of another language was killed.
 func (b *bench) readme(ctx context.Context, home string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, runLimit)
+	ctx, cancel := context.WithTimeout(ctx, readmeLimit)
 	defer cancel()
 	made, err := b.ref.admin.CreateTopics(ctx, loopPartitions, 1, nil, readmeIn, readmeOut)
 	if err == nil {
@@ -68,6 +71,9 @@ func (b *bench) readme(ctx context.Context, home string) (string, error) {
 		return nil
 	}
 	for _, c := range readmePrograms(home) {
+		if err := b.takesOver(ctx, c); err != nil {
+			return "", fmt.Errorf("%s: %w", c.name, err)
+		}
 		for range 2 {
 			run, err := c.spawn(ctx, b.ref.bootstrap)
 			if err != nil {
@@ -105,6 +111,38 @@ func (b *bench) readme(ctx context.Context, home string) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("Loop.java, loop.go, loop.js: %d records once, each program killed twice", len(o.committed)), nil
+}
+
+// takesOver leaves a transaction open under the programs' transactional.id, and starts one while there is nothing to
+// read: it has to end that transaction all the same. A program that fences only with its first record has read offsets
+// which the instance before it could still move, or waits for them until the transaction times out.
+func (b *bench) takesOver(ctx context.Context, c client) error {
+	before, err := kgo.NewClient(kgo.SeedBrokers(b.ref.bootstrap), kgo.TransactionalID(readmeInstance),
+		kgo.TransactionTimeout(2*readmeLimit), kgo.DefaultProduceTopic(readmeOut))
+	if err != nil {
+		return err
+	}
+	defer before.Close()
+	if err := before.BeginTransaction(); err != nil {
+		return err
+	}
+	if err := before.ProduceSync(ctx, kgo.StringRecord("never committed")).FirstErr(); err != nil {
+		return err
+	}
+	run, err := c.spawn(ctx, b.ref.bootstrap)
+	if err != nil {
+		return err
+	}
+	defer run.kill()
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		ids, err := b.ref.admin.DescribeTransactions(ctx, readmeInstance)
+		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("it has not fenced the instance before it: %w", ctx.Err())
+		case err == nil && ids[readmeInstance].State == "Empty":
+			return nil
+		}
+	}
 }
 
 // processed waits for so many committed records in the output.

@@ -27,6 +27,10 @@ func main() {
 	}
 	defer session.Close()
 	ctx := context.Background()
+	// Fence the instance before this one now: the first poll waits for the offsets of a transaction that it left open.
+	if _, _, err := session.Client().ProducerID(ctx); err != nil {
+		log.Fatal(err)
+	}
 	for {
 		fetches := session.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {

@@ -11,6 +11,8 @@ const consumer = kafka.consumer({ groupId: 'processors', sessionTimeout: 6000, h
 
 async function main () {
   await producer.connect()
+  // Fence the instance before this one, then ask where it stopped: until it is fenced it may still commit.
+  await (await producer.transaction()).abort()
   await consumer.connect()
   await consumer.subscribe({ topics: ['payments'], fromBeginning: true })
   await consumer.run({
