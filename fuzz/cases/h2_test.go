@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/segment"
 )
 
 // H2. Many transactional ids: one transaction each. The soak has the numbers of the case, and asserts what it costs.
@@ -65,10 +67,11 @@ func TestH2ManyIDs(t *testing.T) {
 	if held.idle > 0.02 || listed != ids {
 		t.Errorf("with %d ids of %d an idle broker uses %.2f %% of a core", listed, ids, 100*held.idle)
 	}
-	// What a partition appends to is there as long as it takes to fill it.
-	if held.segments <= before.segments || after.segments > before.segments {
-		t.Errorf("%d segments of the transaction log, with all ids %d, %d are left when they are gone", before.segments,
-			held.segments, after.segments)
+	// What a partition appends to is there as long as it takes to fill it. That the ids filled some is told by the names:
+	// the first rewrite comes five minutes after the start, and may have removed them before they are counted.
+	if held.rolled == 0 || after.segments > before.segments {
+		t.Errorf("%d segments of the transaction log, with all ids %d of which %d are not the first, %d are left when "+
+			"they are gone", before.segments, held.segments, held.rolled, after.segments)
 	}
 }
 
@@ -132,6 +135,7 @@ type cost struct {
 	idle      float64 // of one core
 	log, heap int64   // bytes
 	segments  int     // of the log
+	rolled    int     // of them, those that do not begin at offset 0
 }
 
 // cost looks for a short while, in the soak for long enough to see a timer that scans.
@@ -163,6 +167,9 @@ func (n *node) costOver(long time.Duration) cost {
 				c.log += info.Size
 				if strings.HasSuffix(f, ".log") {
 					c.segments++
+					if f != segment.Name(0, segment.LogSuffix) {
+						c.rolled++
+					}
 				}
 			}
 		}
