@@ -105,23 +105,6 @@ func Read(dir string, fs vfs.FS) (*State, Rev, error) {
 	return state, rev, nil
 }
 
-// Restart writes an empty log that goes on behind the snapshot in dir, or from nothing without one: for tools, beside a
-// stopped process, where the log itself cannot be read. A snapshot that is damaged is a *CorruptError.
-func Restart(dir string, fs vfs.FS) error {
-	name := path.Join(dir, SnapshotName)
-	raw, found, err := readFile(fs, name)
-	if err != nil {
-		return err
-	}
-	rev := Rev(0)
-	if found {
-		if _, rev, err = DecodeSnapshot(name, raw); err != nil {
-			return err
-		}
-	}
-	return vfs.WriteFileAtomic(fs, dir, LogName, appendLogHeader(nil, rev))
-}
-
 func errNoLog(name string) error {
 	return &CorruptError{Path: name, Err: errors.New("the log is missing beside its snapshot")}
 }

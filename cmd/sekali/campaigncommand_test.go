@@ -22,7 +22,7 @@ func TestRepairCommand(t *testing.T) {
 	for name, says := range map[string][]string{
 		store.FormatFile:                    {"write sekali.format anew"},
 		store.PropertiesFile:                {"remove meta.properties"},
-		meta.LogName:                        {"cut sekali.meta at position", "LOST: "},
+		meta.LogName:                        {"write sekali.meta anew with its whole records", "LOST: "},
 		meta.SnapshotName:                   {"begin the metadata anew", "LOST: "},
 		"bank-0/" + store.TopicIDFile:       {"take the files for those of topic bank"},
 		"orders-0/00000000000000000000.log": {"LOST: ", "give up offsets"},

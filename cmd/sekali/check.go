@@ -256,6 +256,8 @@ type checker struct {
 	epoch   int64      // start epoch that the metadata says; -1: unknown
 	topics  []store.TopicInfo
 
+	metaLost bool // the metadata is damaged or ends too early: a start is refused
+
 	// As the next start will read them; nil: cannot be read.
 	recovery, starts, marks, cleaned, highs store.Offsets
 	lines                                   map[string]map[store.Place]int64 // positions of their entries

@@ -86,7 +86,9 @@ func (k *checker) ownFiles(names []string) error {
 			return err
 		}
 	}
-	k.metaEnds()
+	if k.metaEnds(); k.metaLost {
+		return k.mendMeta(names)
+	}
 	return nil
 }
 
@@ -183,7 +185,7 @@ func (k *checker) metadata(names []string, node int32, cluster string) error {
 	help := "put it back from a copy, or accept the loss: " + k.repairCommand()
 	if !found {
 		k.damage(meta.LogName, -1, ruleCatalog, "there is none", help)
-		k.mendMeta(&meta.CorruptError{Path: path.Join(k.dir, meta.LogName)})
+		k.metaLost = true
 		return nil
 	}
 	log, err := meta.DecodeLog(path.Join(k.dir, meta.LogName), raw)
@@ -236,11 +238,11 @@ func (k *checker) metaEnds() {
 	}
 	k.damage(meta.LogName, -1, ruleCatalog, fmt.Sprintf("it ends at revision %d, but those up to %d were acknowledged",
 		k.rev, want), "put it back from a copy, or accept the loss: "+k.repairCommand())
-	k.mendMeta(nil)
+	k.metaLost = true
 }
 
 func (k *checker) metaDamage(err error, help string) {
-	k.mendMeta(err)
+	k.metaLost = true
 	var c *meta.CorruptError
 	if errors.As(err, &c) {
 		k.own.add(finding{levelDamage, c.Path, c.Pos, -1, ruleCatalog, c.Err.Error(), help})

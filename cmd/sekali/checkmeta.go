@@ -1,14 +1,12 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"path"
 	"strconv"
 
 	"sekali/internal/vfs"
-	"sekali/meta"
 	"sekali/store"
 )
 
@@ -18,6 +16,7 @@ import (
 type dirRepair struct {
 	dir   string
 	steps []dirStep
+	notes []string // what follows from the steps
 }
 
 type dirStep struct {
@@ -42,6 +41,9 @@ func (r *dirRepair) describe(w io.Writer) {
 	fmt.Fprintf(w, "\n%s\n", r.dir)
 	for _, s := range r.steps {
 		fmt.Fprintf(w, "  %s\n", s.what)
+	}
+	for _, note := range r.notes {
+		fmt.Fprintf(w, "  %s\n", note)
 	}
 }
 
@@ -71,25 +73,6 @@ func (k *checker) mendIdentity() {
 	})
 }
 
-// mendMeta plans what can be done about metadata that does not load, or that ends too early: what is damaged is set
-// aside, and topics that what is left does not know are taken from their directories, as in a directory that Apache
-// Kafka wrote.
-func (k *checker) mendMeta(why error) {
-	var c *meta.CorruptError
-	switch {
-	case errors.As(why, &c) && path.Base(c.Path) == meta.LogName && c.Pos > 0:
-		k.mend(fmt.Sprintf("cut %s at position %d, and keep all of it as %s.cut", meta.LogName, c.Pos, meta.LogName),
-			func(fs vfs.FS, dir string) error { return cutMeta(fs, dir, c.Pos) })
-	case errors.As(why, &c) && path.Base(c.Path) == meta.LogName:
-		k.mend(fmt.Sprintf("set %s aside and begin it anew behind its snapshot", meta.LogName), restartMeta)
-	case why != nil:
-		k.mend(fmt.Sprintf("set %s and %s aside, and begin the metadata anew", meta.LogName, meta.SnapshotName), dropMeta)
-	}
-	k.mend("LOST: changes of settings, users and rules that the metadata does not hold any more; topics that it does not "+
-		"know are taken from their directories by the next start, with the default settings, retention among them",
-		func(fs vfs.FS, dir string) error { return missing(fs.Remove(path.Join(dir, store.FormatFile))) })
-}
-
 // metaAside copies a file of the metadata to a free name that ends in .cut.
 func metaAside(fs vfs.FS, dir, name string) error {
 	b, err := vfs.ReadFile(fs, path.Join(dir, name))
@@ -107,31 +90,4 @@ func metaAside(fs vfs.FS, dir, name string) error {
 		}
 		to = name + ".cut." + strconv.Itoa(n)
 	}
-}
-
-func cutMeta(fs vfs.FS, dir string, pos int64) error {
-	if err := metaAside(fs, dir, meta.LogName); err != nil {
-		return err
-	}
-	b, err := vfs.ReadFile(fs, path.Join(dir, meta.LogName))
-	if err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(fs, dir, meta.LogName, b[:pos])
-}
-
-func restartMeta(fs vfs.FS, dir string) error {
-	if err := metaAside(fs, dir, meta.LogName); err != nil {
-		return err
-	}
-	return meta.Restart(dir, fs)
-}
-
-func dropMeta(fs vfs.FS, dir string) error {
-	err := errors.Join(metaAside(fs, dir, meta.LogName), metaAside(fs, dir, meta.SnapshotName))
-	if err != nil {
-		return err
-	}
-	return errors.Join(missing(fs.Remove(path.Join(dir, meta.SnapshotName))),
-		missing(fs.Remove(path.Join(dir, meta.LogName))))
 }
