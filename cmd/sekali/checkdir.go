@@ -388,7 +388,16 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 	case gone[tp.Topic]:
 		return nil, nil
 	}
-	if !k.catalog {
+	taken := k.catalog && k.takenOver(tp, full)
+	if taken {
+		when := "the next start"
+		if k.metaLost {
+			when = "the first start after the repair"
+		}
+		k.note(name, ruleCatalog, "the metadata does not know this partition: "+when+" takes it over with its records",
+			"the daemon's log calls a topic that it takes over one written by Apache Kafka, whoever wrote it")
+	}
+	if !k.catalog || taken {
 		if id, err := store.ReadPartitionID(k.fs, full); err == nil {
 			tp.ID = id
 		}
@@ -405,6 +414,20 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 	k.damage(name, -1, ruleCatalog, fmt.Sprintf("a partition with %d bytes of log, of no topic in the metadata", bytes),
 		"the next start sets it aside as -stray; nothing of it is lost")
 	return nil, nil
+}
+
+// takenOver tells whether a start adopts a partition that is not in the catalog. It does without the format marker,
+// which the repair of the metadata removes: those of an unknown topic, and those that bear the id of a known one.
+func (k *checker) takenOver(tp store.TP, dir string) bool {
+	if k.ours && !k.metaLost || tp.Partition >= store.PartitionsMax {
+		return false
+	}
+	id, err := store.ReadPartitionID(k.fs, dir)
+	if i := slices.IndexFunc(k.topics, func(t store.TopicInfo) bool { return t.Name == tp.Topic }); i >= 0 {
+		return err == nil && id == k.topics[i].ID
+	}
+	bytes, _ := k.logBytes(dir) // the caller meets an error again
+	return err == nil || bytes > 0
 }
 
 // strangeSnapshot tells of the snapshot of a coordinator's partition that does not exist.

@@ -138,3 +138,26 @@ func TestRepairMetaCrash(t *testing.T) {
 		servesRuled(t, m, "ledger")
 	}
 }
+
+// TestCheckUnknownTopic: what the check says of a directory that the metadata does not know is what a start does.
+func TestCheckUnknownTopic(t *testing.T) {
+	was := ruled(t)
+	m := laidOut(t, hit(t, was, "ledger", 0))
+	ok(t, checkHome(t, m).fix.apply(m))
+	rep := checkHome(t, m)
+	if text := said(rep); rep.Damage > 0 || strings.Contains(text, "-stray") || !strings.Contains(text, "takes it over") {
+		t.Errorf("after the repair: %s", text)
+	}
+	servesRuled(t, m, "ledger")
+
+	short := maps.Clone(was)
+	short[metaFile] = was[metaFile][:bytes.Index(was[metaFile], []byte("ledger"))]
+	if text := said(checkHome(t, laidOut(t, short))); strings.Contains(text, "-stray") {
+		t.Errorf("where the start is refused: %s", text)
+	}
+
+	was[homeDir+"/nobody-0/00000000000000000000.log"] = was[homeDir+"/ledger-0/00000000000000000000.log"]
+	if text := said(checkHome(t, laidOut(t, was))); !strings.Contains(text, "sets it aside as -stray") {
+		t.Errorf("beside whole metadata: %s", text)
+	}
+}
