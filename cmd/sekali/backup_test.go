@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/vfs"
 )
 
 // bank is a transactional producer: transaction n writes n to each of three partitions and commits offset n+1 of a
@@ -224,5 +226,31 @@ func TestBackupRefusals(t *testing.T) {
 	}
 	if code, _, errs := command("", "restore", target, filepath.Join(full, "new")); code != exitFailed {
 		t.Errorf("an unfinished backup was restored: %s", errs)
+	}
+}
+
+// TestBackupStays: the commands that change a stopped daemon's directory leave a backup alone, and say what helps.
+func TestBackupStays(t *testing.T) {
+	x := withDaemon(t)
+	data := strings.TrimSuffix(strings.Fields(strings.SplitN(x.d.ready, "(data ", 2)[1])[0], ",")
+	x.must("topic", "create", "hurt")
+	x.write("hurt", "", samplePID, 0, 0, 3)
+	target := filepath.Join(t.TempDir(), "backup")
+	if code, _, errs := command("", "backup", data, target); code != exitOK {
+		t.Fatal(errs)
+	}
+	ok(t, os.Truncate(filepath.Join(target, "hurt-0", "00000000000000000000.log"), 30))
+	for _, words := range [][]string{{"user", "set", "x", "--data", target}, {"check", "--repair", "--yes", target}} {
+		before := sum(files(t, vfs.OS(), target))
+		code, _, errs := command("secret\n", words...)
+		if code == exitOK || !strings.Contains(errs, "sekali restore "+target) || strings.Contains(errs, "in use") {
+			t.Errorf("%v: status %d, said %q", words, code, errs)
+		}
+		if sum(files(t, vfs.OS(), target)) != before {
+			t.Errorf("%v has changed the backup", words)
+		}
+	}
+	if _, _, errs := command("secret\n", "user", "set", "x", "--data", data); !strings.Contains(errs, "leave --data out") {
+		t.Errorf("beside a daemon: %q", errs)
 	}
 }

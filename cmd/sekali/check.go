@@ -62,6 +62,11 @@ func (c *checkCmd) run(s streams) (code int, err error) {
 	if !st.IsDir {
 		return 0, fmt.Errorf("%s is no directory; sekali dump shows a file", c.Dir)
 	}
+	if c.Repair {
+		if err := refuseBackup(fs, c.Dir); err != nil {
+			return 0, err
+		}
+	}
 	hold, err := holdDir(fs, c.Dir, c.Repair)
 	if err != nil {
 		return 0, err
@@ -188,6 +193,17 @@ func holdDir(fs vfs.FS, dir string, exclusive bool) (io.Closer, error) {
 		return io.NopCloser(nil), nil
 	}
 	return l, inUse(dir, err)
+}
+
+// refuseBackup keeps a command that writes out of a backup; it comes before the lock, which is a file too.
+func refuseBackup(fs vfs.FS, dir string) error {
+	there, err := vfs.Exists(fs, path.Join(dir, store.ManifestFile))
+	if err != nil || !there {
+		return err
+	}
+	return fmt.Errorf("%s is a backup (it holds %s), and could not be restored once it was changed; restore it first: "+
+		"sekali restore %s DIR, then run this command on DIR; if it is what an unfinished restore has left, remove it and "+
+		"restore again", dir, store.ManifestFile, dir)
 }
 
 func inUse(dir string, err error) error {

@@ -177,9 +177,15 @@ func altered(answers kadm.AlteredUserSCRAMs, err error) error {
 // changeOffline changes the users of a stopped daemon's data directory: the first one has to come from somewhere.
 func changeOffline(dir string, fn func(context.Context, *auth.Store) error) error {
 	fs := vfs.OS()
+	if err := refuseBackup(fs, dir); err != nil {
+		return err
+	}
 	lock, err := store.Lock(store.Config{Dir: dir, FS: fs})
-	if err != nil {
+	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("the data directory is in use; leave --data out to change a running daemon: %w", err)
+	}
+	if err != nil {
+		return err
 	}
 	defer lock.Close()
 	m, closer, err := meta.Open(dir, fs, clock.Real())
