@@ -256,7 +256,7 @@ func refuseErr(err error) *refused {
 	case errors.As(err, &no):
 		return no
 	case errors.As(err, &setting):
-		return refuse(kerr.InvalidConfig, "Setting "+setting.Name+"="+setting.Value+": "+setting.Reason)
+		return refuse(kerr.InvalidConfig, "Setting "+setting.told())
 	case errors.Is(err, errReadOnly):
 		return refuse(kerr.InvalidRequest, strings.TrimPrefix(err.Error(), "broker: "))
 	}

@@ -62,7 +62,7 @@ func (st *settings) attach(s *store.Store) error {
 		kept := map[string]string{}
 		for name, value := range stored {
 			if _, err := st.resolve(map[string]string{name: value}, nil); err != nil {
-				st.log.Error("stored setting ignored", "setting", name, "value", value, "err", err)
+				st.log.Error("stored setting ignored", "setting", ShownName(name), "err", err)
 				continue
 			}
 			kept[name] = value
@@ -92,7 +92,7 @@ func (st *settings) resolve(cluster, node map[string]string) (*liveSettings, err
 				if _, known := settingNamed(name); known {
 					return nil, fmt.Errorf("%w: %s", errReadOnly, name)
 				}
-				return nil, &SettingError{Name: name, Value: changes[name], Reason: "unknown setting"}
+				return nil, &SettingError{Name: name, Value: changes[name], Reason: unknownSetting}
 			}
 			if err := live.conf.Set(name, changes[name]); err != nil {
 				return nil, err

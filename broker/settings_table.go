@@ -51,7 +51,7 @@ func (c *Config) Set(name, value string) error {
 		return nil
 	}
 	if !store.IsServerSetting(name) {
-		return &SettingError{Name: name, Value: value, Reason: "unknown setting"}
+		return &SettingError{Name: name, Value: value, Reason: unknownSetting}
 	}
 	props := map[string]string{name: value}
 	for k, v := range c.Store.Topic.Set {
@@ -70,10 +70,22 @@ func (c *Config) Set(name, value string) error {
 // SettingError says why a value cannot be taken for a setting.
 type SettingError struct{ Name, Value, Reason string }
 
-// Error names setting, value and reason.
-func (e *SettingError) Error() string {
-	return "broker: setting " + e.Name + "=" + e.Value + ": " + e.Reason
+// Error names setting and reason, and the value unless it may be a secret.
+func (e *SettingError) Error() string { return "broker: setting " + e.told() }
+
+// told is what anybody may read of the error.
+func (e *SettingError) told() string {
+	switch {
+	case e.Reason == unknownSetting:
+		return ShownName(e.Name) + ": " + e.Reason
+	case HoldsSecret(e.Value):
+		return e.Name + "=" + Hidden + ": the value seems to hold a secret" // the reason may quote it
+	}
+	return e.Name + "=" + e.Value + ": " + e.Reason
 }
+
+// unknownSetting is the Reason where there is no setting of the name.
+const unknownSetting = "unknown setting"
 
 func settingNamed(name string) (Setting, bool) {
 	if strings.HasPrefix(name, listenerPrefix) {

@@ -16,6 +16,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"sekali/broker"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -216,10 +218,10 @@ func pairs(words []string) (map[string]string, error) {
 	for _, w := range words {
 		name, value, ok := strings.Cut(w, "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("%q is not NAME=VALUE", w)
+			return nil, fmt.Errorf("%q is not NAME=VALUE", broker.ShownName(w))
 		}
 		if _, twice := all[name]; twice {
-			return nil, fmt.Errorf("%s is given twice", name)
+			return nil, fmt.Errorf("%s is given twice", broker.ShownName(name))
 		}
 		all[name] = value
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/broker"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -35,8 +36,12 @@ func securityOpts(path string) ([]kgo.Opt, error) {
 	}
 	for name := range f.values {
 		if !commandSettings[name] && (strings.HasPrefix(name, "sasl.") || strings.HasPrefix(name, "ssl.")) {
-			return nil, fmt.Errorf("%s: %s is not understood here", path, name)
+			return nil, fmt.Errorf("%s: %s is not understood here", path, broker.ShownName(name))
 		}
+	}
+	shown := func(name string) bool { return commandSettings[name] && !broker.NamesSecret(name) }
+	if err := misplacedSecret(f.values, shown); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	var opts []kgo.Opt
 	protocol := f.values["security.protocol"]

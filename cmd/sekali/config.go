@@ -32,16 +32,19 @@ func resolveConfig(layers ...layer) (*configured, error) {
 	values := map[string]string{}
 	var idle []string
 	for _, l := range layers {
+		if err := misplacedSecret(l.values, isOurs); err != nil {
+			return nil, fmt.Errorf("%s: %w", l.source, err)
+		}
 		if err := nameDirectory(l.values); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.source, err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(l.values)) {
 			if refusal := unsafeToIgnore(name, l.values[name]); refusal != "" {
-				return nil, fmt.Errorf("%s: %s=%s: %s", l.source, name, l.values[name], refusal)
+				return nil, fmt.Errorf("%s: %s: %s", l.source, broker.ShownName(name), refusal)
 			}
 			if !isSetting(name) {
 				if !kafkaKnows(name) {
-					return nil, fmt.Errorf("%s: unknown setting %s%s", l.source, name, nearest(name))
+					return nil, fmt.Errorf("%s: unknown setting %s%s", l.source, broker.ShownName(name), nearest(name))
 				}
 				idle = append(idle, name)
 				continue
@@ -81,6 +84,20 @@ func settingOrder(values map[string]string) []string {
 
 func isSetting(name string) bool {
 	return store.IsServerSetting(name) || broker.IsSetting(name)
+}
+
+// isOurs reports whether the value of a setting is put to use, so that messages may show it.
+func isOurs(name string) bool { return isSetting(name) || name == "log.dirs" }
+
+// misplacedSecret refuses a secret within the value of a setting that is shown, before anything shows it.
+func misplacedSecret(values map[string]string, shown func(name string) bool) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if shown(name) && broker.HoldsSecret(values[name]) {
+			return fmt.Errorf("%s: the value holds a key or a secret setting; give each setting by itself, "+
+				"and a key by the name of its file", name)
+		}
+	}
+	return nil
 }
 
 // rivals are the other names of the same thing (log.retention.hours and log.retention.ms): in a stronger layer each of

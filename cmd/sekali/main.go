@@ -8,8 +8,11 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"sekali/broker"
 
 	"github.com/alecthomas/kong"
 )
@@ -91,7 +94,7 @@ func run(args []string, io streams) int {
 	for _, a := range args {
 		if !utf8.ValidString(a) {
 			// The parser would put other bytes in their place, and the command be about something else.
-			fmt.Fprintf(io.err, "sekali: %q is not UTF-8\n", a)
+			fmt.Fprintf(io.err, "sekali: %q is not UTF-8\n", broker.ShownName(a))
 			return exitUsage
 		}
 	}
@@ -100,10 +103,26 @@ func run(args []string, io streams) int {
 		return code
 	}
 	if err != nil {
-		fmt.Fprintf(io.err, "sekali: %v\nTry: sekali --help\n", err)
+		fmt.Fprintf(io.err, "sekali: %v\nTry: sekali --help\n", usageText(err, args))
 		return exitUsage
 	}
 	return exitCode(ctx.Run(), io.err)
+}
+
+// usageText is what the parser says of the words. Where they name a secret, a word too many may be its value.
+func usageText(err error, args []string) string {
+	for _, stray := range []string{"unexpected argument", "unknown flag"} {
+		if strings.HasPrefix(err.Error(), stray) && slices.ContainsFunc(args, namesSecretSetting) {
+			return stray + " " + broker.Hidden
+		}
+	}
+	return err.Error()
+}
+
+// namesSecretSetting tells a setting by its dot from a flag such as --password-file.
+func namesSecretSetting(word string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(word, "--set="), "=")
+	return strings.Contains(name, ".") && broker.NamesSecret(name)
 }
 
 func exitCode(err error, w io.Writer) int {

@@ -4,15 +4,19 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
+
+	"sekali/broker"
 )
 
 // parseProperties reads the form of Kafka's server.properties: NAME=VALUE lines (':' and blanks separate too), comments
 // with # or !, lines continued by a backslash. A name given twice is an error here: one of the two was not meant.
+// So is a line behind a secret that is no setting: as a name, a piece of the secret would be shown.
 func parseProperties(r io.Reader) (map[string]string, error) {
 	props := map[string]string{}
 	sc := bufio.NewScanner(r)
-	line, begun := 0, 0
+	line, begun, last := 0, 0, ""
 	var whole strings.Builder
 	for sc.Scan() {
 		line++
@@ -29,12 +33,17 @@ func parseProperties(r io.Reader) (map[string]string, error) {
 		}
 		whole.WriteString(text)
 		name, value := splitProperty(whole.String())
+		if broker.NamesSecret(last) && (name == whole.String() || !nameForm.MatchString(name)) {
+			return nil, fmt.Errorf("line %d: not NAME=VALUE; if %s goes on here, end the line before with a backslash",
+				begun, broker.ShownName(last))
+		}
+		last = name
 		whole.Reset()
 		if name == "" {
 			return nil, fmt.Errorf("line %d: no name before the value", begun)
 		}
 		if _, twice := props[name]; twice {
-			return nil, fmt.Errorf("line %d: %s is set twice", begun, name)
+			return nil, fmt.Errorf("line %d: %s is set twice", begun, broker.ShownName(name))
 		}
 		props[name] = value
 	}
@@ -43,6 +52,9 @@ func parseProperties(r io.Reader) (map[string]string, error) {
 	}
 	return props, sc.Err()
 }
+
+// nameForm is what the names of Kafka's settings look like, those of its clients too.
+var nameForm = regexp.MustCompile(`^[a-z]+(\.[\w.-]+)?$`)
 
 // splitProperty cuts at the first '=', ':' or blank that no backslash guards.
 func splitProperty(s string) (name, value string) {
