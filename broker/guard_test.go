@@ -427,3 +427,58 @@ func TestExpressionFindsWhatMayBeDescribed(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestCursorShowsNothingHidden: a cursor is a place among the topics that may be seen, whatever it names.
+func TestCursorShowsNothingHidden(t *testing.T) {
+	s := startSecure(t, nil)
+	for _, name := range []string{"a", "secret", "t", "vault"} {
+		s.topic(name, 2, nil)
+	}
+	s.allow("alice", auth.Describe, auth.Topic, "a")
+	s.allow("alice", auth.Describe, auth.Topic, "t")
+	c := s.loggedIn("alice")
+	for from, want := range map[string][]string{
+		"a": {"a", "t", "t"}, "gone": {"t", "t"}, "secret": {"t", "t"}, "t": {"t"}, "vault": nil,
+	} {
+		r := &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 100, Cursor: &cursor{Topic: from, Partition: 1}}
+		var got []string
+		for _, topic := range call[*kmsg.DescribeTopicPartitionsResponse](t, c, at(r, 0)).Topics {
+			got = append(got, slices.Repeat([]string{*topic.Topic}, max(len(topic.Partitions), 1))...)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("from %s: partitions of %v, want of %v", from, got, want)
+		}
+	}
+}
+
+// TestEmptyListsAreGuarded: a list that is empty, or is left so by the guard, opens nothing.
+func TestEmptyListsAreGuarded(t *testing.T) {
+	s := startSecure(t, nil)
+	s.coordinate()
+	r := commitRequest(8, "g", s.topic("t", 1, nil), 1)
+	r.Topics[0].Topic = "t"
+	if code := commitCode(t, s.dial(), r); code != 0 {
+		t.Fatal(code)
+	}
+	s.allow("alice", auth.Describe, auth.Group, "g")
+	c := s.loggedIn("alice")
+	one := &kmsg.OffsetFetchRequest{Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "u"}}}
+	many := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", MemberEpoch: -1,
+		Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "u"}}}}}
+	if got := call[*kmsg.OffsetFetchResponse](t, c, at(one, 7)).Topics; len(got) != 1 {
+		t.Errorf("offsets of one group: %+v", got)
+	}
+	if got := call[*kmsg.OffsetFetchResponse](t, c, at(many, 8)).Groups[0].Topics; len(got) != 1 {
+		t.Errorf("offsets of groups: %+v", got)
+	}
+	init := &kmsg.InitProducerIDRequest{TransactionalID: text("x"), TransactionTimeoutMillis: 60_000,
+		ProducerID: -1, ProducerEpoch: -1}
+	p := call[*kmsg.InitProducerIDResponse](t, s.dial(), at(init, 4))
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
+	call[*kmsg.AddPartitionsToTxnResponse](t, c, at(add, 3))
+	d := call[*kmsg.DescribeTransactionsResponse](t, s.dial(),
+		at(&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"x"}}, 0))
+	if got := d.TransactionStates[0].State; got != "Empty" {
+		t.Errorf("the transaction of another is %s", got)
+	}
+}

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"slices"
+	"strings"
+
 	"sekali/auth"
 	"sekali/store"
 
@@ -201,17 +204,7 @@ func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
 				req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
 			}
 		}
-		if c := req.Cursor; c != nil {
-			// Where to go on may have been deleted meanwhile, which an unnamed list bears.
-			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: c.Topic})
-			gone := g.s.store.Catalog().ByName[c.Topic] == nil
-			g.amend(func(r kmsg.Response) {
-				resp := r.(*kmsg.DescribeTopicPartitionsResponse)
-				resp.Topics, _ = split(resp.Topics, func(t *kmsg.DescribeTopicPartitionsResponseTopic) bool {
-					return !gone || t.Topic == nil || *t.Topic != c.Topic
-				})
-			})
-		}
+		resumeAmongTopics(req)
 	} else {
 		req.Topics, no = split(req.Topics, func(t *kmsg.DescribeTopicPartitionsRequestTopic) bool {
 			return g.topic(auth.Describe, t.Topic)
@@ -238,6 +231,24 @@ func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
 		refuse(resp)
 	})
 	return nil
+}
+
+// resumeAmongTopics drops the topics before the cursor and puts it on the first that is left: the topic it names may be
+// deleted or hidden, which a request for all topics bears and one that names them does not.
+func resumeAmongTopics(req *kmsg.DescribeTopicPartitionsRequest) {
+	type topic = kmsg.DescribeTopicPartitionsRequestTopic
+	c := req.Cursor
+	if c == nil || c.Partition < 0 { // the latter is refused by the handler
+		return
+	}
+	req.Topics = slices.DeleteFunc(req.Topics, func(t topic) bool { return t.Topic < c.Topic })
+	if len(req.Topics) == 0 {
+		return
+	}
+	first := slices.MinFunc(req.Topics, func(a, b topic) int { return strings.Compare(a.Topic, b.Topic) })
+	if first.Topic != c.Topic {
+		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: first.Topic}
+	}
 }
 
 // config asks for the settings of a resource.

@@ -54,7 +54,7 @@ func guardAddPartitionsToTxn(g *guarded) kmsg.Response {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if any {
+	if any || !mine { // a request without topics is about the transaction all the same
 		return resp
 	}
 	return nil
