@@ -25,7 +25,7 @@ func Send(w io.Writer, image Image, taken string) error {
 	m := Manifest{Taken: taken}
 	piece := make([]byte, pieceLen)
 	put := func(name string, size int64, content io.Reader) error {
-		if err := out.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o644}); err != nil {
+		if err := out.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600}); err != nil {
 			return err
 		}
 		hash := sha256.New()

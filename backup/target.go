@@ -53,7 +53,7 @@ func newTarget(fs vfs.FS, dir string, need int64, count func(int64)) (*target, e
 	if err := Vacant(fs, dir); err != nil {
 		return nil, err
 	}
-	if err := vfs.MkdirAllSync(fs, dir, 0o700); err != nil {
+	if err := makePrivate(fs, dir); err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
 	}
 	if _, usable, err := fs.Free(dir); err == nil && usable < need {
@@ -65,16 +65,31 @@ func newTarget(fs vfs.FS, dir string, need int64, count func(int64)) (*target, e
 	return &target{fs: fs, dir: dir, count: count, dirs: map[string]bool{}, piece: make([]byte, pieceLen)}, nil
 }
 
+// makePrivate leaves a directory that is open to its owner alone, whether it was there or not.
+func makePrivate(fs vfs.FS, dir string) error {
+	there, err := vfs.Exists(fs, dir)
+	if err != nil {
+		return err
+	}
+	if !there {
+		return vfs.MkdirAllSync(fs, dir, 0o700)
+	}
+	if err := fs.Chmod(dir, 0o700); err != nil {
+		return fmt.Errorf("%w; it cannot be closed to other users: name a new directory inside it", err)
+	}
+	return nil
+}
+
 // put writes a new file and returns the checksum of what it wrote. It is durable after sync.
 func (t *target) put(name string, content io.Reader) (s sum, err error) {
 	full := path.Join(t.dir, name)
 	if dir := path.Dir(full); !t.dirs[dir] {
-		if err := t.fs.MkdirAll(dir, 0o755); err != nil {
+		if err := t.fs.MkdirAll(dir, 0o700); err != nil {
 			return s, err
 		}
 		t.dirs[dir] = true
 	}
-	f, err := t.fs.OpenFile(full, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := t.fs.OpenFile(full, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return s, err
 	}

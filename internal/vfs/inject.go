@@ -12,8 +12,8 @@ import (
 
 // Rule is one fault. It fires on calls of the operation Op whose file matches Match, from the Nth matching call on.
 //
-// Op is one of openfile, rename, remove, mkdirall, readdir, stat, syncdir, syncall, kind, free, lockfile, readat,
-// writeat, writevat, size, truncate, allocate, startwriteback, datasync, uncache, map, close; "" is all of them.
+// Op is one of openfile, rename, remove, mkdirall, chmod, readdir, stat, syncdir, syncall, kind, free, lockfile,
+// readat, writeat, writevat, size, truncate, allocate, startwriteback, datasync, uncache, map, close; "" is all.
 type Rule struct {
 	Op    string
 	Match string // pattern of path.Match for the path or its last element (rename: of either name); "" matches all
@@ -235,6 +235,14 @@ func (in *Injector) Kind(dir string) (string, error) {
 		return "", f.err
 	}
 	return in.fs.Kind(dir)
+}
+
+// Chmod implements FS.
+func (in *Injector) Chmod(name string, perm os.FileMode) error {
+	if f := in.at("chmod", name); f.err != nil {
+		return f.err
+	}
+	return in.fs.Chmod(name, perm)
 }
 
 // Free implements FS.

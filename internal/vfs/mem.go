@@ -376,6 +376,12 @@ func (m *Mem) Kind(dir string) (string, error) {
 	return m.d.kind, nil
 }
 
+// Chmod implements FS; no permissions are kept.
+func (m *Mem) Chmod(name string, _ os.FileMode) error {
+	_, err := m.Stat(name)
+	return err
+}
+
 // Free implements FS; a disk of unlimited size has 1 TiB more than is used.
 func (m *Mem) Free(dir string) (total, usable int64, err error) {
 	if _, err := m.Stat(dir); err != nil {

@@ -141,6 +141,8 @@ func (*osFS) Kind(dir string) (string, error) {
 	return kindName(int64(st.Type)), nil
 }
 
+func (*osFS) Chmod(name string, perm os.FileMode) error { return os.Chmod(name, perm) }
+
 func (*osFS) Free(dir string) (total, usable int64, err error) {
 	var st unix.Statfs_t
 	if err := retry(func() error { return unix.Statfs(dir, &st) }); err != nil {

@@ -20,6 +20,8 @@ type FS interface {
 	Remove(name string) error
 	// MkdirAll makes a directory and the missing ones above it; no error if it exists. Not durable by itself.
 	MkdirAll(dir string, perm os.FileMode) error
+	// Chmod sets the permissions of a file or directory. Durable after its next sync.
+	Chmod(name string, perm os.FileMode) error
 	// ReadDir lists the names in dir, sorted.
 	ReadDir(dir string) ([]string, error)
 	// Stat follows symbolic links.
