@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -74,7 +75,24 @@ func (v *verdict) add(bs []Binding, who Principal, op Operation) {
 }
 
 func (b *Binding) about(who Principal) bool {
-	return (b.Principal == anyUser || b.Principal == who.Name) && (b.Host == Wildcard || b.Host == who.Host)
+	return (b.Principal == anyUser || b.Principal == who.Name) && (b.Host == Wildcard || sameHost(b.Host, who.Host))
+}
+
+// sameHost reports whether the host of a rule is a client's address, in any spelling. A rule without a zone is about
+// the address in every zone.
+func sameHost(rule, client string) bool {
+	if rule == client || !strings.Contains(rule, ":") { // without a colon an address has one spelling
+		return rule == client
+	}
+	r, err := netip.ParseAddr(rule)
+	if err != nil {
+		return false
+	}
+	c, err := netip.ParseAddr(client)
+	if r.Zone() == "" {
+		c = c.WithZone("")
+	}
+	return err == nil && r.Unmap() == c.Unmap()
 }
 
 // allows: who may read, write, delete or alter may describe; who may alter settings may see them. A denial implies

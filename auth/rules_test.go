@@ -217,3 +217,22 @@ func TestFilter(t *testing.T) {
 		}
 	}
 }
+
+// TestHostSpellings: a rule is about an address however it is written; one about no address is kept and meets nobody.
+func TestHostSpellings(t *testing.T) {
+	for _, c := range []struct {
+		rule, client string
+		same         bool
+	}{
+		{"::ffff:127.0.0.1", "127.0.0.1", true}, {"0:0:0:0:0:0:0:1", "::1", true}, {"2001:DB8::0A", "2001:db8::a", true},
+		{"fe80::1", "fe80::1%eth0", true}, {"FE80::1%eth0", "fe80::1%eth0", true}, {"fe80::1%eth1", "fe80::1%eth0", false},
+		{"::1", "127.0.0.1", false}, {"::ffff:127.0.0.2", "127.0.0.1", false}, {"localhost", "127.0.0.1", false},
+		{"a:b", "c:d", false},
+	} {
+		a := authorizer(t, false, "TOPIC t LITERAL User:* * READ ALLOW", "TOPIC t LITERAL User:* "+c.rule+" READ DENY")
+		who := Principal{"User:alice", c.client}
+		if a.May(who, Read, Topic, "t") == c.same || a.MaySomewhere(who, Read, Topic) == c.same {
+			t.Errorf("a denial of %s, a client at %s: want denied %v", c.rule, c.client, c.same)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -24,8 +25,8 @@ type aclCmd struct {
 // aclResources say what rules are about.
 type aclResources struct {
 	Topics   []string `name:"topic" help:"Topics; * for all; may be repeated."`
-	Groups   []string `name:"group" help:"Consumer groups; * for all; may be repeated."`
-	Txns     []string `name:"transactional-id" help:"Transactional ids; * for all; may be repeated."`
+	Groups   []string `name:"group" sep:"none" help:"Consumer groups; * for all; may be repeated."`
+	Txns     []string `name:"transactional-id" sep:"none" help:"Transactional ids; * for all; may be repeated."`
 	Cluster  bool     `name:"cluster" help:"The cluster."`
 	Prefixed bool     `name:"prefixed" help:"The names are beginnings of names."`
 }
@@ -164,12 +165,12 @@ func (c *aclListCmd) Run(io streams) error {
 type aclAddCmd struct {
 	clientFlags
 	aclResources
-	Principals []string `name:"principal" required:"" help:"Who, such as User:alice; may be repeated."`
+	Principals []string `name:"principal" sep:"none" required:"" help:"Who, such as User:alice; may be repeated."`
 	Operations []string `name:"operation" help:"${acl_operation}"`
 	Producer   bool     `name:"producer" help:"What a producer needs of the topics and transactional ids."`
 	Consumer   bool     `name:"consumer" help:"What a consumer needs of the topics and groups."`
 	Deny       bool     `name:"deny" help:"Deny instead of allow."`
-	Hosts      []string `name:"host" default:"*" help:"Only from this address; may be repeated."`
+	Hosts      []string `name:"host" default:"*" help:"Only from this IP address; may be repeated."`
 }
 
 // Run adds a rule for every principal, host, resource and operation.
@@ -215,6 +216,9 @@ func (c *aclAddCmd) bindings() (bs []auth.Binding, err error) {
 	if len(c.list()) == 0 {
 		return nil, errors.New("rules about what? Name a --topic, --group, --transactional-id or --cluster")
 	}
+	if err := checkHosts(c.Hosts); err != nil {
+		return nil, err
+	}
 	for _, r := range c.list() {
 		needs := slices.Clone(ops)
 		if c.Producer && (r.kind == auth.Topic || r.kind == auth.TransactionalID) {
@@ -257,6 +261,21 @@ func (c *aclAddCmd) bindings() (bs []auth.Binding, err error) {
 		}
 	}
 	return bs, nil
+}
+
+// checkHosts refuses a host that no client can have. The daemon takes it, as Kafka does, and it matches nobody.
+func checkHosts(hosts []string) error {
+	if len(hosts) == 0 {
+		hosts = []string{""} // what the parser has dropped
+	}
+	for _, host := range hosts {
+		a, err := netip.ParseAddr(host)
+		if host != auth.Wildcard && (err != nil || a.Unmap().IsUnspecified() || a.IsMulticast()) {
+			return fmt.Errorf("--host %q would match no client: names, ranges and ports are not understood; "+
+				"give a --host for each IP address, such as 127.0.0.1 or ::1, or * for all", host)
+		}
+	}
+	return nil
 }
 
 func possible(kind auth.ResourceType) string {
