@@ -96,9 +96,12 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
 	files := tlsFiles{keyStore: get("ssl.keystore.location"), trustStore: get("ssl.truststore.location"),
-		clients: clientAuth[get("ssl.client.auth")], least: tls.VersionTLS13}
+		clients: clientAuth[get("ssl.client.auth")], least: tls.VersionTLS13, most: tls.VersionTLS13}
 	if strings.Contains(get("ssl.enabled.protocols"), "TLSv1.2") {
 		files.least = tls.VersionTLS12
+		if !strings.Contains(get("ssl.enabled.protocols"), "TLSv1.3") {
+			files.most = tls.VersionTLS12
+		}
 	}
 	switch {
 	case files.keyStore == "":

@@ -20,6 +20,7 @@ type tlsFiles struct {
 	trustStore string // certificates of those who sign clients' certificates; empty: nobody is trusted
 	clients    tls.ClientAuthType
 	least      uint16 // version of TLS
+	most       uint16
 }
 
 // tlsSource gives the TLS configuration of a listener and reads the files again once they have changed, so that a new
@@ -37,6 +38,7 @@ type tlsSource struct {
 
 	mu         sync.Mutex
 	key, trust []byte // as read last, good or not
+	failure    string // why they could not be read then; empty: they could
 }
 
 // newTLSSource reads the files; an error names the file.
@@ -55,9 +57,7 @@ func (s *tlsSource) config() *tls.Config {
 	now, next := int64(s.clk.Mono()), s.next.Load()
 	if now >= next && s.next.CompareAndSwap(next, now+int64(tlsLookEvery)) {
 		if changed, err := s.read(); err != nil {
-			if changed {
-				s.log.Error("TLS files cannot be used, the last ones stay in force", "err", err)
-			}
+			s.log.Error("TLS files cannot be used, the last ones stay in force", "err", err)
 		} else if changed {
 			s.log.Info("TLS files read again", "keystore", s.files.keyStore, "truststore", s.files.trustStore)
 		}
@@ -65,30 +65,43 @@ func (s *tlsSource) config() *tls.Config {
 	return s.now.Load()
 }
 
-// read takes the files over if they are not those read last.
+// read takes the files over if they are not those read last. An error is returned once, until something changes.
 func (s *tlsSource) read() (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key, err := vfs.ReadFile(s.fs, s.files.keyStore)
+	key, trust, err := s.files.load(s.fs)
+	failure := ""
 	if err != nil {
-		return false, fmt.Errorf("broker: ssl.keystore.location: %w", err)
+		failure = err.Error()
 	}
-	var trust []byte
-	if s.files.trustStore != "" {
-		if trust, err = vfs.ReadFile(s.fs, s.files.trustStore); err != nil {
-			return false, fmt.Errorf("broker: ssl.truststore.location: %w", err)
-		}
-	}
-	if s.key != nil && bytes.Equal(key, s.key) && bytes.Equal(trust, s.trust) {
+	if s.now.Load() != nil && bytes.Equal(key, s.key) && bytes.Equal(trust, s.trust) && failure == s.failure {
 		return false, nil
 	}
-	s.key, s.trust = key, trust
+	s.key, s.trust, s.failure = key, trust, failure
+	if err != nil {
+		return true, err
+	}
 	conf, err := s.files.parse(key, trust)
 	if err != nil {
 		return true, err
 	}
 	s.now.Store(conf)
 	return true, nil
+}
+
+// load reads each file that can be read; the error names those that cannot.
+func (f *tlsFiles) load(fs vfs.FS) (key, trust []byte, err error) {
+	if key, err = vfs.ReadFile(fs, f.keyStore); err != nil {
+		err = fmt.Errorf("broker: ssl.keystore.location: %w", err)
+	}
+	if f.trustStore == "" {
+		return key, nil, err
+	}
+	trust, trustErr := vfs.ReadFile(fs, f.trustStore)
+	if trustErr != nil {
+		err = errors.Join(err, fmt.Errorf("broker: ssl.truststore.location: %w", trustErr))
+	}
+	return key, trust, err
 }
 
 var errNoCertificates = errors.New("no certificate in PEM form")
@@ -98,7 +111,8 @@ func (f *tlsFiles) parse(key, trust []byte) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("broker: ssl.keystore.location %s: %w", f.keyStore, err)
 	}
-	conf := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: f.least, ClientAuth: f.clients}
+	conf := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: f.least, MaxVersion: f.most,
+		ClientAuth: f.clients}
 	conf.ClientCAs = x509.NewCertPool()
 	if f.trustStore != "" && !conf.ClientCAs.AppendCertsFromPEM(trust) {
 		return nil, fmt.Errorf("broker: ssl.truststore.location %s: %w", f.trustStore, errNoCertificates)
