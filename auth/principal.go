@@ -1,8 +1,6 @@
 package auth
 
 import (
-	"crypto/x509/pkix"
-	"encoding/asn1"
 	"errors"
 	"fmt"
 	"regexp"
@@ -72,11 +70,10 @@ func parseNameRule(s string) (r nameRule, rest string, err error) {
 // Principal is the name for a certificate's subject, an ASN.1 sequence of distinguished names (x509.Certificate's
 // RawSubject); the text is that of RFC 2253. False: no rule is about it, or it cannot be read.
 func (n NameRules) Principal(subject []byte) (string, bool) {
-	var names pkix.RDNSequence
-	if rest, err := asn1.Unmarshal(subject, &names); err != nil || len(rest) > 0 {
+	dn, ok := distinguishedName(subject)
+	if !ok {
 		return "", false
 	}
-	dn := names.String()
 	if len(n.rules) == 0 {
 		return UserPrefix + dn, true
 	}

@@ -58,3 +58,30 @@ func TestSupers(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// TestNamesAsJavas: a subject is spelt as by X500Principal.getName, for which rules that come from Kafka were written.
+func TestNamesAsJavas(t *testing.T) {
+	of := func(tag int, value string, id ...int) pkix.AttributeTypeAndValue {
+		return pkix.AttributeTypeAndValue{Type: id, Value: asn1.RawValue{Tag: tag, Bytes: []byte(value)}}
+	}
+	dc := func(v string) pkix.AttributeTypeAndValue {
+		return of(asn1.TagIA5String, v, 0, 9, 2342, 19200300, 100, 1, 25)
+	}
+	uid := of(asn1.TagUTF8String, "x", 0, 9, 2342, 19200300, 100, 1, 1)
+	for want, names := range map[string]pkix.RDNSequence{
+		"UID=x,DC=example,DC=com":          {{dc("com")}, {dc("example")}, {uid}},
+		"CN=a+UID=x":                       {{of(asn1.TagUTF8String, "a", 2, 5, 4, 3), uid}},
+		"1.2.840.113549.1.9.1=#1603614062": {{of(asn1.TagIA5String, "a@b", 1, 2, 840, 113549, 1, 9, 1)}},
+		"2.5.4.5=#130137":                  {{of(asn1.TagPrintableString, "7", 2, 5, 4, 5)}},
+		`CN=\ \ a\,O\=b \#\+é\ `:           {{of(asn1.TagUTF8String, "  a,O=b #+é ", 2, 5, 4, 3)}},
+		"CN=#020107":                       {{of(asn1.TagInteger, "\x07", 2, 5, 4, 3)}},
+	} {
+		subject, err := asn1.Marshal(names)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := (NameRules{}).Principal(subject); got != UserPrefix+want {
+			t.Errorf("%s, want %s", got, UserPrefix+want)
+		}
+	}
+}
