@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"sekali/internal/check"
 	"sekali/internal/vfs"
@@ -346,8 +347,9 @@ func TestEvictionNeverMeetsAPin(t *testing.T) {
 			}
 		})
 	}
-	closed := 0
-	for i := 0; i < 500_000 && closed < 200; i++ {
+	// A reader that loses its processor under a pin can outlast any number of tries: too few closings are waited for.
+	closed, began := 0, time.Now()
+	for i := 0; closed < 200 && (i < 500_000 || closed < 10 && time.Since(began) < time.Minute); i++ {
 		closed += o.Handles.Sweep()
 		runtime.Gosched()
 	}
