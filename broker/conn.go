@@ -15,6 +15,7 @@ import (
 
 	"sekali/internal/check"
 	"sekali/internal/clock"
+	"sekali/internal/vfs"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -428,7 +429,7 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 		return t != 0 && int64(now) > t
 	}
 	switch {
-	case late(&c.writeEnds), late(&c.frameEnds), hurry && late(&c.listing.ends):
+	case late(&c.writeEnds) && vfs.BackedUp(c.raw), late(&c.frameEnds), hurry && late(&c.listing.ends):
 		c.s.complaints.warn("peer too slow, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name)
 		c.close(errStall)
 	case now-time.Duration(c.active.Load()) > c.s.cfg.IdleMax && c.slots.idle() && c.frameEnds.Load() == 0:

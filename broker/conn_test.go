@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -276,6 +277,7 @@ func TestIdle(t *testing.T) {
 	n.topic("t", 1, nil)
 	idle, parked := n.dial(), n.dial()
 	call[*kmsg.ApiVersionsResponse](t, idle, &kmsg.ApiVersionsRequest{})
+	n.answered()
 	r := wait(12, "t", 0, 1, int32(2*idleDefault/time.Millisecond))
 	if err := parked.Send(r); err != nil {
 		t.Fatal(err)
@@ -346,6 +348,26 @@ func TestSlowReader(t *testing.T) {
 	eventually(t, "cut off, and nothing charged", func() bool { return n.sent() == 0 && n.pool.Usage().InFlight == 0 })
 }
 
+// TestOwnStandstill: a client that has taken its answer is not blamed for the time the server stood still in the write.
+func TestOwnStandstill(t *testing.T) {
+	sim := clock.NewSim(rawclient.Time)
+	n := start(t, func(c *Config) { c.Clock = sim })
+	c := n.dial()
+	call[*kmsg.ApiVersionsResponse](t, c, &kmsg.ApiVersionsRequest{})
+	n.answered()
+	n.open()[0].writeEnds.Store(int64(sim.Mono() + writeTimeoutDefault))
+	sim.Advance(2 * writeTimeoutDefault)
+	call[*kmsg.ApiVersionsResponse](t, c, &kmsg.ApiVersionsRequest{})
+}
+
+// answered waits until the server knows that all answers have left: a client may have its own before.
+func (n *node) answered() {
+	n.t.Helper()
+	for _, c := range n.open() {
+		eventually(n.t, "the write has returned", c.slots.idle)
+	}
+}
+
 // block has a client ask for more than the sockets hold and take none of it.
 func (n *node) block() {
 	n.t.Helper()
@@ -362,7 +384,8 @@ func (n *node) block() {
 		was := stuck
 		stuck = n.sent()
 		time.Sleep(20 * time.Millisecond)
-		return stuck > 0 && stuck == was
+		full := slices.ContainsFunc(n.open(), func(c *conn) bool { return vfs.BackedUp(c.raw) })
+		return stuck > 0 && stuck == was && full
 	})
 	if stuck == int64(len(rs)) {
 		n.t.Fatal("all answers left: the client was not slow")
