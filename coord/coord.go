@@ -10,9 +10,10 @@ import (
 
 // Coordinator is the transaction coordinator: it turns "these partitions, this producer id, this epoch" into one
 // outcome that survives anything. Its methods may be called from any goroutine at any moment; the callbacks run on the
-// shard of the transactional id, each once, and must not block. Answers are error codes of the protocol, nil for none;
-// the translation for old request versions is the caller's. Owner of everything behind it: the shards, one goroutine
-// each.
+// shard of the transactional id, each once, and must not block. The caller of a request about one id runs that shard
+// if it is idle: it must hold no lock, may have to wait for a write, and may be called back before the method returns.
+// Answers are error codes of the protocol, nil for none; the translation for old request versions is the caller's.
+// Owner of everything behind it: the shards.
 type Coordinator struct {
 	cfg    Config
 	ids    *ProducerIDs
@@ -90,7 +91,7 @@ func (c *Coordinator) to(id string, fn func(*shard), refuse func(*kerr.Error)) {
 		return
 	}
 	s := shards[Partition(id, int32(len(shards)))]
-	ok := s.post(func() {
+	ok := s.call(func() {
 		if code := s.refusal(); code != nil {
 			refuse(code)
 			return

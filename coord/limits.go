@@ -24,6 +24,10 @@ const (
 	// markersAtOnce bounds how many markers of one transaction a shard sends before it looks after others.
 	markersAtOnce = 32
 
+	// callerPasses bounds how often the caller of a request runs the queue of a shard. An EndTxn that waits for no flush
+	// takes four passes, and one that finds nothing left.
+	callerPasses = 5
+
 	// retryFirst and retryMost bound the pause before a marker, or a record that must be written, is tried again.
 	retryFirst = 100 * time.Millisecond
 	retryMost  = 5 * time.Second

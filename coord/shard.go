@@ -13,7 +13,7 @@ import (
 )
 
 // shard is one partition of the transaction log and the transactional ids in it. Everything below the run queue belongs
-// to whoever runs the queue: one goroutine, or inline the caller of post.
+// to whoever runs the queue, one at a time: its goroutine, the caller of call, or inline the caller of post.
 type shard struct {
 	c       *Coordinator
 	index   int
@@ -84,56 +84,6 @@ func newShard(c *Coordinator, index int, j Journal) *shard {
 		c.wg.Go(s.run)
 	}
 	return s
-}
-
-func (s *shard) run() {
-	for range s.wake {
-		if s.drain() {
-			return
-		}
-	}
-}
-
-// post puts fn at the end of the run queue, from any goroutine. False: the shard has stopped, fn will not run.
-func (s *shard) post(fn func()) bool {
-	s.mu.Lock()
-	if s.stopped {
-		s.mu.Unlock()
-		return false
-	}
-	s.queue = append(s.queue, fn)
-	start := !s.running
-	s.running = true
-	s.mu.Unlock()
-	if start {
-		if s.c.cfg.Inline {
-			s.drain()
-		} else {
-			s.wake <- struct{}{}
-		}
-	}
-	return true
-}
-
-// drain runs the queue until it is empty and reports whether the shard has stopped. Only one runs at a time.
-func (s *shard) drain() (stopped bool) {
-	for {
-		s.mu.Lock()
-		q := s.queue
-		if len(q) == 0 {
-			s.running = false
-			stopped = s.stopped
-			s.mu.Unlock()
-			return stopped
-		}
-		s.queue, s.idle = s.idle[:0], nil
-		s.mu.Unlock()
-		for i, fn := range q {
-			q[i] = nil
-			fn()
-		}
-		s.idle = q
-	}
 }
 
 // stop refuses further posts and, behind what is in the queue, answers what waits with code; the goroutine ends. A
