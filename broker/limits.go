@@ -16,7 +16,7 @@ const (
 	fetchWaitDefault     = 5 * 60 * 1000 // ms
 	fetchBytesDefault    = 55 << 20
 	numPartitionsDefault = 1
-	syncersDefault       = 4
+	syncersDefault       = 8
 	recoveryDefault      = 2         // logs opened at a time
 	producersDefault     = 1<<24 - 1 // remembered by one partition
 

@@ -30,7 +30,7 @@ const (
 	reserveBytes = 2 << 20
 	reserveLeast = 4 << 10
 
-	syncersDefault  = 4
+	syncersDefault  = 8
 	recoverersUsual = 2
 
 	// choresAtOnce: to complete indexes and snapshots is mostly to wait for flushes, and those that meet share one of

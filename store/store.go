@@ -24,7 +24,7 @@ import (
 // Config is what Open needs. It is not changed afterwards.
 type Config struct {
 	Dir      string
-	Syncers  int  // workers that flush; 0: 4
+	Syncers  int  // workers that flush; 0: 8
 	SyncFS   bool // sekali.flush=syncfs
 	Written  bool // durability=written
 	UnsafeFS bool // sekali.unsafe.fs
