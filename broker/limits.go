@@ -33,6 +33,7 @@ const (
 	txnTimeoutMaxDefault = 15 * 60 * 1000          // ms
 	txnIDExpireDefault   = 7 * 24 * 60 * 60 * 1000 // ms
 	txnSnapshotEvery     = 16 << 20                // bytes of a journal
+	txnSnapshotLeast     = 1 << 20                 // the same, of few transactional ids
 	txnRewriteEvery      = 16 << 20                // bytes of a journal beyond what is live
 )
 

@@ -53,6 +53,7 @@ func (c *Config) fill() {
 	setDefault(&c.Txns.TimeoutMaxMs, txnTimeoutMaxDefault)
 	setDefault(&c.Txns.IDExpireMs, txnIDExpireDefault)
 	setDefault(&c.Txns.SnapshotEvery, txnSnapshotEvery)
+	setDefault(&c.Txns.SnapshotLeast, txnSnapshotLeast)
 	setDefault(&c.Txns.RewriteEvery, txnRewriteEvery)
 	setDefault(&c.Txns.StateBytesMax, stateBytesDefault)
 	c.Txns.TV = 2 // the finalized transaction.version

@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"testing"
@@ -106,9 +107,12 @@ func (j *fakeJournal) Replay(from int64, fn func(int64, Record) error) error {
 		if at+int64(i) < from {
 			continue
 		}
-		if err := fn(at+int64(i), r); err != nil {
+		lent := Record{bytes.Clone(r.Key), bytes.Clone(r.Value)}
+		if err := fn(at+int64(i), lent); err != nil {
 			return err
 		}
+		clear(lent.Key)
+		clear(lent.Value)
 	}
 	return nil
 }

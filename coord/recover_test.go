@@ -165,6 +165,36 @@ func TestSnapshotInSteps(t *testing.T) {
 	}
 }
 
+// What a start has to read behind the snapshot goes with the size of the state, between the two bounds.
+func TestSnapshotDistance(t *testing.T) {
+	const least, most = 4000, 40_000
+	for _, ids := range []int{1, 20, 300} {
+		r := newRig(t, func(c *Config) { c.SnapshotLeast, c.SnapshotEvery = least, most })
+		snaps := newSnapshots()
+		r.c.snaps = snaps
+		for i := range ids {
+			r.fresh(fmt.Sprintf("id-%d", i))
+		}
+		for snaps.saved < 1 {
+			r.fresh("id-0")
+			r.s.snapshotStep()
+		}
+		from := r.s.rw.written
+		for snaps.saved < 2 {
+			r.fresh("id-0")
+			r.s.snapshotStep()
+		}
+		live := r.s.rw.live
+		want := map[int]int64{1: least, 20: 8 * live, 300: most}[ids]
+		if got := r.s.rw.written - from; got < want || got > want+live/int64(ids) {
+			t.Errorf("%d ids of %d bytes: %d bytes between two snapshots, want %d", ids, live, got, want)
+		}
+		if text := diff(stateOf(loaded(t, r.c.cfg, snaps, r.j, r)), stateOf(r.s)); text != "" {
+			t.Error(text)
+		}
+	}
+}
+
 // snapshotOf makes a snapshot of a rig's shard, at once.
 func snapshotOf(t *testing.T, r *rig) *fakeSnapshots {
 	t.Helper()

@@ -40,9 +40,21 @@ type snapshotState struct {
 	saving bool
 }
 
-// snapshotStep begins a snapshot when SnapshotEvery bytes were written since the last, or goes on with one.
+// snapshotShare: snapshots that come early add at most this part to what a journal writes.
+const snapshotShare = 8
+
+// snapshotDistance is how many bytes of the journal lie between two snapshots of a state of so many; 0: none is made.
+// A start reads them, and a small state is cheap to save.
+func (c *Config) snapshotDistance(live int64) int64 {
+	if c.SnapshotLeast <= 0 {
+		return c.SnapshotEvery
+	}
+	return min(c.SnapshotEvery, max(c.SnapshotLeast, snapshotShare*live))
+}
+
+// snapshotStep begins a snapshot when enough was written since the last, or goes on with one.
 func (s *shard) snapshotStep() {
-	sn, every := &s.rw.snap, s.c.cfg.SnapshotEvery
+	sn, every := &s.rw.snap, s.c.cfg.snapshotDistance(s.rw.live)
 	if sn.saving || every <= 0 || s.c.snaps == nil {
 		return
 	}

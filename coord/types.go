@@ -94,10 +94,10 @@ type Record struct{ Key, Value []byte }
 // with the error that leaves that open. Both may run before Append returns and on any goroutine; of two calls that are
 // not concurrent the first is the first in the log, and its callbacks run first. Errors: ErrTooLarge, ErrClosed,
 // ErrStorage, else temporary. Replay calls fn in offset order for every record from offset from on and stops at fn's
-// error, which it returns; offset is that of the record, not of its batch. Start is the log start, End the offset the
-// next record gets. DropBefore raises the log start to offset, durably; it may be called only when nothing live lies
-// below. With lazy nobody waits for the flush: it may come with that of a later Append, or after a second or so; what
-// waits for it after all calls Flush.
+// error, which it returns; offset is that of the record, not of its batch, and r is valid until fn returns. Start is
+// the log start, End the offset the next record gets. DropBefore raises the log start to offset, durably; it may be
+// called only when nothing live lies below. With lazy nobody waits for the flush: it may come with that of a later
+// Append, or after a second or so; what waits for it after all calls Flush.
 type Journal interface {
 	Append(recs []Record, lazy bool, written func(base int64, err error), done func(error))
 	Replay(from int64, fn func(offset int64, r Record) error) error
@@ -170,7 +170,8 @@ type Events struct {
 type Config struct {
 	TimeoutMaxMs  int64 // transaction.max.timeout.ms
 	IDExpireMs    int64 // transactional.id.expiration.ms
-	SnapshotEvery int64 // journal bytes
+	SnapshotEvery int64 // journal bytes between two snapshots of a shard, at most
+	SnapshotLeast int64 // and at least, where its state is small; 0: SnapshotEvery
 	RewriteEvery  int64 // journal bytes beyond the live state before the live keys are appended again
 	StateBytesMax int64 // what all transactional ids may keep, as Coordinator.Kept counts it; 0: no limit
 	TV            int8  // finalized transaction.version of the server: 0, 1 or 2

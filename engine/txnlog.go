@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -52,7 +51,7 @@ func (j txnJournal) Replay(from int64, fn func(offset int64, r coord.Record) err
 			if offset < from {
 				return nil
 			}
-			return fn(offset, coord.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
+			return fn(offset, coord.Record{Key: r.Key, Value: r.Value})
 		})
 	})
 }
