@@ -36,6 +36,9 @@ func byJava(ctx context.Context, b *bench, s *server) ([]figure, error) {
 	defer context.AfterFunc(ctx, func() { _ = b.java.cmd.Process.Kill() })() // told by the read that fails
 	var w, r result
 	for _, ms := range []int64{warm.Milliseconds(), b.seconds.Milliseconds()} {
+		if err := touch(int(ms) * javaMost / 1000); err != nil {
+			return nil, err
+		}
 		if _, err := fmt.Fprintln(b.java.in, s.addr, s.cmd.Process.Pid, ms); err != nil {
 			return nil, err
 		}

@@ -37,6 +37,9 @@ func (l load) words() []string {
 }
 
 func (k kafkaClient) produce(ctx context.Context, s *server, l load) (*result, error) {
+	if err := touch(l.bytes()); err != nil {
+		return nil, err
+	}
 	return k.bench(ctx, s, append([]string{"produce", "--rate", fmt.Sprint(l.rate)}, l.words()...)...)
 }
 
@@ -45,6 +48,9 @@ func (k kafkaClient) consume(ctx context.Context, s *server, l load) (*result, e
 }
 
 func (k kafkaClient) commit(ctx context.Context, s *server, l load) (*result, error) {
+	if err := touch(l.bytes()); err != nil {
+		return nil, err
+	}
 	return k.bench(ctx, s, append([]string{"txn", "--records-per-transaction", strconv.Itoa(l.each)}, l.words()...)...)
 }
 

@@ -138,6 +138,9 @@ func measured(s *server, size int, fn func() (messages int, err error)) (*result
 }
 
 func (c natsClient) produce(ctx context.Context, s *server, l load) (*result, error) {
+	if err := touch(l.bytes()); err != nil {
+		return nil, err
+	}
 	return c.with(ctx, s, l, func(r *natsRun) (*result, error) {
 		if err := r.publish(ctx, load{records: 1}); err != nil {
 			return nil, err

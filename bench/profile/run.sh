@@ -31,6 +31,8 @@ row() {
   local load=(--bootstrap "$address" --topic profile --records "$records" --json)
   ./sekali topic create profile --partitions 4 --bootstrap "$address" >/dev/null
   [ "$kind" != consume ] || ./sekali bench produce "${load[@]}" >/dev/null
+  # Memory that was just freed, as in `make bench-peers`: see pages.sh.
+  [ "$kind" = consume ] || dd if=/dev/zero of=/dev/null bs=$((records * 1024)) count=1 iflag=fullblock status=none
   : >"$work/log"
   # With --pid, perf does not hand on how its command ended: the result tells.
   perf record -q -g -e cpu-clock -F 2000 -o "$work/samples" --pid "$pid" -- \
@@ -46,6 +48,7 @@ awk -f bench/profile/steps.awk </dev/null
 row 'not idempotent' written produce 2000000 --no-idempotent
 row 'idempotent' written produce 2000000
 row 'idempotent, flushed' fsync produce 2000000
+row '65,000 records a second' written produce 200000 --rate 65000
 row 'transactions of 40,000' written txn 2000000 --records-per-transaction 40000
 row 'transactions of 100' written txn 500000 --records-per-transaction 100
 row 'transactions of 1' written txn 10000
