@@ -6,7 +6,7 @@ set -euo pipefail
 file=$(mktemp)
 trap 'rm -f "$file"' EXIT
 TIMEFORMAT=%S
-write() { { time dd if=/dev/zero of="$file" bs=1000K count=977 conv=notrunc,fdatasync status=none; } 2>&1; }
+write() { { time dd if=/dev/zero of="$file" bs=1M count=954 conv=notrunc,fdatasync status=none; } 2>&1; }
 
 echo '| free for 20 s | just freed | the cached file written over |'
 echo '|---:|---:|---:|'
