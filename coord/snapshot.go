@@ -40,7 +40,7 @@ type snapshotState struct {
 	saving bool
 }
 
-// snapshotShare: snapshots that come early add at most this part to what a journal writes.
+// snapshotShare: snapshots that come early add about this part to what a journal writes.
 const snapshotShare = 8
 
 // snapshotDistance is how many bytes of the journal lie between two snapshots of a state of so many; 0: none is made.

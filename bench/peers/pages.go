@@ -15,7 +15,7 @@ const (
 	recordsMost = 2_000_000
 )
 
-// bytes is what a load will write, or somewhat more.
+// bytes is about what a load will write; one faster than the guess writes more.
 func (l load) bytes() int {
 	perSecond := min(writeMost, recordsMost*l.size)
 	switch {
