@@ -2,7 +2,6 @@ package plog
 
 import (
 	"path"
-	"time"
 
 	"sekali/segment"
 )
@@ -39,8 +38,8 @@ func (l *Log) expire() {
 // decide on append (Fits); here they must not, or records from the past would roll at every call.
 func (l *Log) rollByAge(now int64) {
 	l.mu.Lock()
-	age := l.o.Clock.Mono() - l.born
-	if l.cfg.SegmentMs > 0 && age > time.Duration(l.cfg.SegmentMs)*time.Millisecond && l.active.Size() > 0 {
+	age := (l.o.Clock.Mono() - l.born).Milliseconds() // a segment.ms that means never is no Duration
+	if l.cfg.SegmentMs > 0 && age > l.cfg.SegmentMs && l.active.Size() > 0 {
 		l.rollIdle()
 	}
 	l.unlock()

@@ -2,6 +2,7 @@ package plog
 
 import (
 	"errors"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -437,6 +438,18 @@ func TestIdleSegmentRollsByAge(t *testing.T) {
 	r.ticks(2)
 	if n := len(r.log.view.Load().segs); n != 2 {
 		t.Fatalf("an empty segment rolled: %d", n)
+	}
+}
+
+// TestSegmentMsThatMeansNever: values that no time.Duration holds do not roll at every tick.
+func TestSegmentMsThatMeansNever(t *testing.T) {
+	for _, ms := range []int64{math.MaxInt64, 1000 * 365 * 24 * 3600 * 1000} {
+		r := newRig(t, func(o *Options) { o.Config.SegmentMs = ms })
+		r.log.Append(in(at(testWall, "one")))
+		r.ticks(3)
+		if len(r.ev.rolled) > 0 {
+			t.Errorf("segment.ms=%d: rolled at %v", ms, r.ev.rolled)
+		}
 	}
 }
 
