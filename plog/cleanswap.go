@@ -28,13 +28,7 @@ func (c *cleaning) group(segs []*segment.Segment, end int64) (n int) {
 // replace writes what stays of some neighbouring segments and puts it into their place. Where all of one stays, nothing
 // is replaced.
 func (c *cleaning) replace(from []*segment.Segment) error {
-	total := int64(0)
-	for _, s := range from {
-		total += s.Size()
-	}
-	o := c.l.segOptions(&c.cfg)
-	o.Size = min(max(2*total, cleanRoom), segment.SizeMax) // a horizon makes the time deltas longer
-	to, err := segment.CreateCleaned(c.l.o.Dir, from[0].ID(), o)
+	to, err := segment.CreateCleaned(c.l.o.Dir, from[0].ID(), c.l.segOptions(&c.cfg))
 	if err != nil {
 		return c.unwritten(err)
 	}

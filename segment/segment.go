@@ -181,9 +181,10 @@ func (s *Segment) reset() {
 func Create(dir string, id ID, o Options) (*Segment, error) { return create(dir, id, o, "") }
 
 // CreateCleaned makes an empty segment for the cleaner's output under names that end in .cleaned. Batches may leave
-// holes in the offsets. After Seal and Sync, Promote moves it into place.
+// holes in the offsets. It may grow to SizeMax whatever o.Size says: a batch that is compressed anew can be many times
+// as large as it was. After Seal and Sync, Promote moves it into place.
 func CreateCleaned(dir string, id ID, o Options) (*Segment, error) {
-	o.Ahead = false
+	o.Ahead, o.Size = false, SizeMax
 	return create(dir, id, o, CleanedSuffix)
 }
 
@@ -236,13 +237,15 @@ func (s *Segment) createLog() error {
 }
 
 // activate makes f, which is size bytes long, the file this segment is appended to: the mapping spans everything it
-// may grow to.
-func (s *Segment) activate(f vfs.File) error {
-	m, err := f.Map(max(s.o.Size, s.size.Load()))
-	if err != nil {
-		return errors.Join(err, f.Close())
+// may grow to. The cleaner's output is mapped by its first reader, when its size is known.
+func (s *Segment) activate(f vfs.File) (err error) {
+	h := &handle{f: f}
+	if s.suffix != CleanedSuffix {
+		if h.m, err = f.Map(max(s.o.Size, s.size.Load())); err != nil {
+			return errors.Join(err, f.Close())
+		}
 	}
-	s.handle.Store(&handle{f, m})
+	s.handle.Store(h)
 	s.w.f = f
 	s.w.end = s.size.Load()
 	s.w.filled = max(s.w.filled, s.w.end)

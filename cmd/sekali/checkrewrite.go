@@ -235,8 +235,7 @@ func (r *repair) cover(fs vfs.FS, first, next int64, epoch int32) error {
 
 // put makes a segment and puts it into the place of those with its offsets, as compaction does. It returns its size.
 func (r *repair) put(fs vfs.FS, base int64, fill func(*segment.Segment) error) (size int64, err error) {
-	to, err := segment.CreateCleaned(r.dir, segment.ID{Base: base}, segment.Options{Size: segment.SizeMax,
-		IndexEvery: r.every, FS: fs})
+	to, err := segment.CreateCleaned(r.dir, segment.ID{Base: base}, segment.Options{IndexEvery: r.every, FS: fs})
 	if err != nil {
 		return 0, err
 	}
