@@ -30,7 +30,8 @@ type abortedSum struct {
 // from the log, and the error told to Events.
 var ErrAborted = errors.New("plog: aborted transactions are not those that were written")
 
-// errAborted: a file of checksums that cannot be read as one. A new one is made with the next recovery point.
+// errAborted: a file of checksums that cannot be read as one. All indexes are made anew from the log, and a new file
+// with the next recovery point.
 var errAborted = errors.New("plog: checksums of the transaction indexes are damaged")
 
 // vouchAborted makes durable what the transaction indexes of segs hold below an offset, which is or becomes the
@@ -45,20 +46,24 @@ func (l *Log) vouchAborted(segs []*segment.Segment, below int64) error {
 }
 
 func (l *Log) storeAborted(list []abortedSum) error {
-	if slices.Equal(list, l.ck.aborted) {
+	if slices.Equal(list, l.ck.aborted) && !l.ck.unvouched {
 		return nil
 	}
 	if err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, AbortedFile, encodeAborted(list)); err != nil {
 		return err
 	}
-	l.ck.aborted = list
+	l.ck.aborted, l.ck.unvouched = list, false
 	return nil
 }
 
 // beginAborted takes over what the file of checksums says. If it is not all that it should say, as in a directory that
 // had none, the recovery point is told again as soon as possible, and the file made with it.
 func (l *Log) beginAborted(r *recovery) error {
-	l.ck.aborted = r.aborted
+	l.ck.aborted, l.ck.unvouched = r.aborted, r.unvouched
+	if r.unvouched {
+		l.ck.recovery, l.ck.wanted = l.segs[0].ID().Base, true
+		return nil
+	}
 	list, err := abortedSums(l.segs, r.state)
 	if err != nil {
 		return err
@@ -151,21 +156,18 @@ func readHead(fsys vfs.FS, name string, n int64) (b []byte, err error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// readAborted reads the checksums of the transaction indexes. A file that cannot be used goes.
-func (r *recovery) readAborted() error {
+// readAborted reads the checksums of the transaction indexes. A file that cannot be used stays until the indexes
+// that are made anew for it are on the disk: without it a start would take the old ones as they are.
+func (r *recovery) readAborted() {
 	name := path.Join(r.o.Dir, AbortedFile)
 	b, err := readHead(r.o.FS, name, checkpointMax)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err == nil {
 		r.aborted, err = decodeAborted(b)
 	}
-	if err == nil {
-		return nil
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		r.l.fault("index", fmt.Errorf("%s: %w", name, err))
+		r.unvouched = true
 	}
-	r.l.fault("index", fmt.Errorf("%s: %w", name, err))
-	return gone(r.o.FS.Remove(name))
 }
 
 func encodeAborted(list []abortedSum) []byte {

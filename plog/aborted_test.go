@@ -68,6 +68,42 @@ func TestAbortedFile(t *testing.T) {
 	}
 }
 
+// TestAbortedFileAndIndexDamaged: with damaged checksums no index is taken as it is, also if the daemon dies before it
+// has written the new ones.
+func TestAbortedFileAndIndexDamaged(t *testing.T) {
+	r, committed := abortedRig(t)
+	sums, name := r.file(AbortedFile), segment.Name(0, segment.TxnSuffix)
+	sound := r.file(name)
+	r.write(AbortedFile, nil)
+	r.write(name, nil)
+	for range 2 {
+		if f := r.reads(committed); len(f) != 1 || !strings.Contains(f[0], AbortedFile) {
+			t.Errorf("told %v", f)
+		}
+		r.kill()
+	}
+	r.reads(committed)
+	r.close()
+	if !bytes.Equal(r.file(name), sound) || !bytes.Equal(r.file(AbortedFile), sums) {
+		t.Errorf("made anew: %x and %q, were %x and %q", r.file(name), r.file(AbortedFile), sound, sums)
+	}
+}
+
+// TestAbortedFileDamagedWithoutAborts: the damaged file is replaced although there is nothing to vouch for.
+func TestAbortedFileDamagedWithoutAborts(t *testing.T) {
+	r := newRig(t)
+	r.p(1, 0, 0, 3)
+	committed := r.stored()
+	r.close()
+	r.write(AbortedFile, []byte("junk"))
+	for _, want := range []int{1, 0} {
+		if f := r.reads(committed); len(f) != want {
+			t.Errorf("told %v, want %d faults", f, want)
+		}
+		r.close()
+	}
+}
+
 // TestAbortedIndexMadeAnew: an index that is made anew may differ from the old one, for compaction removes data. A
 // crash before the checksums follow does not make it look damaged again.
 func TestAbortedIndexMadeAnew(t *testing.T) {

@@ -32,6 +32,8 @@ type checkpoint struct {
 	prune    bool          // the recovery point has moved past snapshots since they were last pruned
 	held     int           // images that need the snapshots there are
 	aborted  []abortedSum  // as AbortedFile has them
+
+	unvouched bool // AbortedFile is damaged
 }
 
 // checkpoint moves the recovery point as far as it can go without waiting: it begins a snapshot if one is due, writes

@@ -225,3 +225,24 @@ func decodeEpochs(text string) ([]epochStart, error) {
 	}
 	return list, nil
 }
+
+// walkEpochs makes the leader epoch cache anew from the batch headers of the whole log.
+func (r *recovery) walkEpochs() error {
+	r.epochs = nil
+	for _, s := range r.segs {
+		w := r.l.walk(s, s.Size())
+		for pos := int64(0); pos < w.end; {
+			h, next, err := w.header(pos)
+			if err != nil {
+				w.close()
+				return err
+			}
+			if n := len(r.epochs); h.LeaderEpoch() >= 0 && (n == 0 || r.epochs[n-1].epoch < h.LeaderEpoch()) {
+				r.epochs = addEpoch(r.epochs, h.LeaderEpoch(), h.BaseOffset())
+			}
+			pos = next
+		}
+		w.close()
+	}
+	return nil
+}

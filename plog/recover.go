@@ -115,8 +115,9 @@ type recovery struct {
 	cached []epochStart
 	lost   bool // the epoch checkpoint is missing or damaged
 
-	aborted []abortedSum // as they were read
-	left    Holes        // by compaction, as far as that is known
+	aborted   []abortedSum // as they were read
+	unvouched bool         // they could not be
+	left      Holes        // by compaction, as far as that is known
 
 	// pids is the producer state as of offset state (a snapshot, or nothing at the first base) and on from there. Where
 	// an index must be made anew below it, older is the state from which its aborted transactions follow, and the scan
@@ -222,7 +223,13 @@ func (r *recovery) restart() (err error) {
 	for n+1 < len(r.bases) && r.bases[n+1] <= min(r.start, r.state) {
 		n++
 	}
-	return r.behead(n)
+	if err := r.behead(n); err != nil {
+		return err
+	}
+	if r.unvouched && len(r.bases) > 0 && r.from > r.bases[0] {
+		r.older, r.from, err = r.newest(r.bases[0])
+	}
+	return err
 }
 
 // behead removes the first n segments, all of them below the log start.
@@ -256,7 +263,8 @@ func (r *recovery) list() (err error) {
 	if r.bases, err = segment.List(r.o.Dir, r.o.FS); err != nil {
 		return err
 	}
-	if err := errors.Join(r.adopt(), r.readAborted(), r.readHoles()); err != nil {
+	r.readAborted()
+	if err := errors.Join(r.adopt(), r.readHoles()); err != nil {
 		return err
 	}
 	names, err := r.o.FS.ReadDir(r.o.Dir)
@@ -391,27 +399,6 @@ func (r *recovery) explain(err error) error {
 	return &CorruptError{
 		Dir: r.o.Dir, End: end, Mark: r.mark, Path: c.Path, Pos: c.Pos, Err: err, HelpCommand: r.help(),
 	}
-}
-
-// walkEpochs makes the leader epoch cache anew from the batch headers of the whole log.
-func (r *recovery) walkEpochs() error {
-	r.epochs = nil
-	for _, s := range r.segs {
-		w := r.l.walk(s, s.Size())
-		for pos := int64(0); pos < w.end; {
-			h, next, err := w.header(pos)
-			if err != nil {
-				w.close()
-				return err
-			}
-			if n := len(r.epochs); h.LeaderEpoch() >= 0 && (n == 0 || r.epochs[n-1].epoch < h.LeaderEpoch()) {
-				r.epochs = addEpoch(r.epochs, h.LeaderEpoch(), h.BaseOffset())
-			}
-			pos = next
-		}
-		w.close()
-	}
-	return nil
 }
 
 // begin makes the recovered parts the state of the log. Its watermarks hold what the marks vouch for; the tail above
