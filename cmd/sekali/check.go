@@ -311,6 +311,9 @@ func (k *checker) check() (*checkReport, error) {
 	k.transactions(parts)
 	rep := &checkReport{fix: k.fix, Dir: k.dir, CleanStop: k.clean, Partitions: []*checkedPartition{}}
 	for _, p := range parts {
+		if p.fix != nil {
+			p.fix.endDoubts()
+		}
 		rep.Partitions = append(rep.Partitions, p.out)
 	}
 	rep.sum(&k.own)

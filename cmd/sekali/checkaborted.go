@@ -21,6 +21,15 @@ type abortedLine struct {
 	sum       index.TxnSum
 }
 
+// sumsState is what became of sekali.aborted.
+type sumsState uint8
+
+const (
+	sumsMissing sumsState = iota // nothing was ever aborted, or the file is lost
+	sumsDamaged
+	sumsRead
+)
+
 // decodeAbortedLines reads sekali.aborted.
 func decodeAbortedLines(b []byte) (out []abortedLine, fault *textFault) {
 	lines, fault := checkpointLines(b, 4)
@@ -51,9 +60,12 @@ func (p *partCheck) checkAborted() error {
 	}
 	list, fault := decodeAbortedLines(b)
 	if fault != nil {
-		p.damage(plog.AbortedFile, fault.pos, -1, ruleFormat, fault.why, "the next start removes it, and makes it anew")
+		p.damage(plog.AbortedFile, fault.pos, -1, ruleFormat, fault.why,
+			"the next start makes it anew, and the transaction indexes from the log")
+		p.sums = sumsDamaged
 		return nil
 	}
+	p.sums = sumsRead
 	for _, a := range list {
 		name := segment.Name(a.base, segment.TxnSuffix)
 		b, err := vfs.ReadFile(p.k.fs, path.Join(p.dir, name))
@@ -73,8 +85,8 @@ func (p *partCheck) checkAborted() error {
 	return nil
 }
 
-// indexed reports whether the transaction indexes can be taken to name all that was aborted from an offset on: only
-// then is a transaction that ended, and that they do not name, a committed one.
+// indexed reports whether nothing shows the transaction indexes to lack something from an offset on. Only if their
+// checksums were read, too, is it certain that a transaction which ended, and which they do not name, was committed.
 func (p *partCheck) indexed(from int64) (bool, error) {
 	if slices.ContainsFunc(p.unvouched, func(a abortedLine) bool { return a.end > from }) {
 		return false, nil
@@ -90,7 +102,7 @@ func (p *partCheck) indexed(from int64) (bool, error) {
 	return true, nil
 }
 
-// reindexUnvouched has the repair remove the transaction indexes that lack something. It removes the checksums, and
+// reindexUnvouched has the repair remove the transaction indexes that may lack something. It removes the checksums, and
 // gives a segment that it writes anew an index in any case: nothing would tell the next start.
 func (p *partCheck) reindexUnvouched() error {
 	for _, s := range p.segs {
@@ -99,7 +111,9 @@ func (p *partCheck) reindexUnvouched() error {
 			return err
 		}
 		wrong := slices.ContainsFunc(p.unvouched, func(a abortedLine) bool { return a.base == s.base })
-		if wrong || !there && p.fix.rewritten(s.base) {
+		// Behind a breach the entries were not held against the log.
+		unchecked := p.sums == sumsMissing && len(p.txns.markers.list) > 0
+		if wrong || p.sums == sumsDamaged || (!there || unchecked) && p.fix.rewritten(s.base) {
 			p.fix.reindex(s.base, true)
 		}
 	}

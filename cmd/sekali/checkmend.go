@@ -19,10 +19,11 @@ import (
 // segment anew with something else in that place, and gives up nothing else.
 type breach struct {
 	seg         int
-	pos, to     int64 // its bytes; where batches are missing there are none
-	first, next int64 // its offsets, [first, next)
-	far         int64 // from here on the segment can hold none of them: others are made for the rest
-	epoch       int32 // leader epoch of what takes its place
+	pos, to     int64       // its bytes; where batches are missing there are none
+	first, next int64       // its offsets, [first, next)
+	far         int64       // from here on the segment can hold none of them: others are made for the rest
+	epoch       int32       // leader epoch of what takes its place, at first
+	epochs      *epochCheck // later ones may begin in it
 
 	sure bool       // whole batches were read behind it
 	kept bool       // nothing is lost: the batch can be put right
@@ -128,7 +129,7 @@ func (p *partCheck) falls(pos int64, v batch.View, r *segment.Reader, ix *indexe
 
 // mend makes out what takes the place of a breach. v is the batch put right, if it can be; then it counts as read.
 func (p *partCheck) mend(f vfs.File, at spot) (w breach, v batch.View, err error) {
-	w = breach{seg: at.seg, pos: at.pos, to: at.to, first: at.first, next: at.next}
+	w = breach{seg: at.seg, pos: at.pos, to: at.to, first: at.first, next: at.next, epochs: &p.epochs}
 	w.far = min(w.next, p.segs[at.seg].base+segmentSpan)
 	w.epoch = max(p.epochs.at(at.first), p.leader, -1)
 	if v, err = single(f, at); err != nil {
@@ -158,19 +159,20 @@ func (w *breach) refill() {
 	slices.SortFunc(w.ends, func(a, b txnEnd) int { return cmp.Compare(a.at, b.at) })
 	w.fill = []byte{}
 	next := w.first
+	epoch := func(offset int64) int32 { return max(w.epoch, w.epochs.at(offset)) }
 	for _, m := range w.ends {
 		if m.at >= w.far {
 			break
 		}
 		if next < m.at {
-			w.fill = batch.AppendEmpty(w.fill, next, m.at-1, w.epoch)
+			w.fill = batch.AppendEmpty(w.fill, next, m.at-1, epoch(next))
 		}
-		w.fill = batch.AppendMarker(w.fill, m.at, w.epoch, batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1,
+		w.fill = batch.AppendMarker(w.fill, m.at, epoch(m.at), batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1,
 			Commit: m.commit, Time: w.ms})
 		next = m.at + 1
 	}
 	if next < w.far {
-		w.fill = batch.AppendEmpty(w.fill, next, w.far-1, w.epoch)
+		w.fill = batch.AppendEmpty(w.fill, next, w.far-1, epoch(next))
 	}
 }
 
@@ -220,15 +222,6 @@ func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 	if err != nil {
 		return nil, err
 	}
-	named := map[openHere]bool{}
-	for _, t := range aborted {
-		named[openHere{t.PID, t.First}] = true
-		if t.Last >= w.first && t.Last < w.next {
-			known, _ := p.prods.m.Get(t.PID)
-			out = append(out, txnEnd{t.Last, t.PID, known.Epoch, false})
-			w.aborted = append(w.aborted, t)
-		}
-	}
 	later, err := p.stateBehind(w.next)
 	if err != nil {
 		return nil, err
@@ -237,19 +230,28 @@ func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 	if err != nil {
 		return nil, err
 	}
+	named := map[int64]bool{} // producers whose open transaction was aborted
+	for _, t := range aborted {
+		known, ok := p.prods.m.Get(t.PID)
+		if !ok && p.prods.whole && !indexed {
+			continue // it ends nothing that is left, and may be what is wrong with its index
+		}
+		// Behind an earlier breach a transaction seems to begin later than it did.
+		named[t.PID] = named[t.PID] || ok && t.First <= known.TxnFirst && known.TxnFirst < t.Last
+		if t.Last >= w.first && t.Last < w.next {
+			out = append(out, txnEnd{t.Last, t.PID, known.Epoch, false})
+			w.aborted = append(w.aborted, t)
+		}
+	}
 	free := w.first
 	each(p.prods.m, func(o pidmap.Producer) bool {
-		here := openHere{o.PID, o.TxnFirst}
-		if o.TxnFirst < 0 || named[here] {
+		if o.TxnFirst < 0 || named[o.PID] || goesOn(later, &o) {
 			return true
 		}
-		if later != nil {
-			if s, _ := later.Get(o.PID); s.TxnFirst == o.TxnFirst {
-				return true
-			}
-		}
-		if later == nil || !indexed {
-			w.open = append(w.open, p.leftOpen(here, o.Epoch))
+		if later == nil || !indexed || p.sums != sumsRead {
+			open := p.leftOpen(openHere{o.PID, o.TxnFirst}, o.Epoch)
+			open.over, open.unnamed = later != nil, indexed
+			w.open = append(w.open, open)
 		} else if free = freeOffset(out, free); free < w.next { // else it ended behind
 			out = append(out, txnEnd{free, o.PID, o.Epoch, true})
 		}
@@ -260,6 +262,15 @@ func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 		p.txns.trail.add(batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1, Commit: m.commit}, m.at)
 	}
 	return out, nil
+}
+
+// goesOn reports whether a later producer state, which may be nil, still has the transaction of o as open.
+func goesOn(later *pidmap.Map, o *pidmap.Producer) bool {
+	if later == nil {
+		return false
+	}
+	s, ok := later.Get(o.PID)
+	return ok && s.TxnFirst >= 0 && s.TxnFirst <= o.TxnFirst
 }
 
 // stateBehind is the first sound producer snapshot at or above an offset below which the transaction indexes are

@@ -30,6 +30,12 @@ type openTxn struct {
 	fresh bool        // its producer has never had one in this partition
 	next  *seenMarker // its producer's first marker behind it that is left; nil: none
 	known bool        // with what the repair does it ends as it was decided
+
+	// over: a snapshot behind the breach has it as ended. No marker behind that snapshot is taken for its end, and without
+	// one of its own its records would be shown whatever became of it.
+	over    bool
+	unnamed bool    // the transaction indexes are all there, and do not name it as aborted
+	given   *txnEnd // the marker it gets although its outcome is not known
 }
 
 // markerTrail follows the markers of a partition for the transactions that breaches leave open. Owner: its partCheck.
@@ -158,33 +164,59 @@ func (r *repair) endAs(w *breach, o *openTxn, v ruling) bool {
 	if next != nil && r.cuts() && next.offset >= r.to {
 		next = nil
 	}
-	if next != nil && next.commit == v.commit || next == nil && !v.complete {
+	if !o.over && (next != nil && next.commit == v.commit || next == nil && !v.complete) {
 		return true // its own marker or one that says the same; or the coordinator is not done with it
+	}
+	if !v.decided {
+		return false
 	}
 	// Were the marker lost somewhere else, records of the transaction would follow the one that is written here.
 	elsewhere := func(b breach) bool { return !b.kept && b.first > w.first && (next == nil || b.first < next.offset) }
-	if slices.ContainsFunc(r.breaches, elsewhere) || next == nil && r.cuts() && r.to > w.next {
+	if !o.over && slices.ContainsFunc(r.breaches, elsewhere) || next == nil && r.cuts() && r.to > w.next {
 		return false
 	}
-	at := freeOffset(w.ends, w.first)
-	if at >= w.far || next != nil && at >= next.offset {
-		return false
+	// A breach without room for one more marker has not had this one.
+	return r.putMarker(w, o, v.commit) != nil || next != nil && next.commit == v.commit
+}
+
+// putMarker ends a transaction in a breach; nil: no offset is left for that.
+func (r *repair) putMarker(w *breach, o *openTxn, commit bool) *txnEnd {
+	m := txnEnd{at: freeOffset(w.ends, w.first), pid: o.pid, epoch: o.epoch, commit: commit}
+	if m.at >= w.far || o.next != nil && m.at >= o.next.offset {
+		return nil
 	}
-	w.ends = append(w.ends, txnEnd{at: at, pid: o.pid, epoch: o.epoch, commit: v.commit})
+	w.ends = append(w.ends, m)
 	w.refill()
-	if !v.commit {
+	if !commit {
 		r.reindex(r.segs[w.seg].base, true)
 	}
-	return true
+	return &m
+}
+
+// endDoubts gives a marker to the transactions that are over and whose outcome nothing tells, so that the log, its
+// indexes and its snapshots say the same. Where no index speaks for a commit, the producer's next marker decides, as it
+// would in a reading of the log; without one it is an abort, as by its timeout.
+func (r *repair) endDoubts() {
+	for i := range r.breaches {
+		w := &r.breaches[i]
+		for _, o := range w.open {
+			if o.over && !o.known {
+				o.given = r.putMarker(w, o, o.unnamed || o.next != nil && o.next.commit)
+			}
+		}
+	}
 }
 
 // doubt words what becomes of a transaction whose outcome is not known.
 func (o *openTxn) doubt() string {
 	fate := "it stays open until its transactional id ends it, or is aborted by its timeout"
-	if o.next != nil {
+	switch {
+	case o.given != nil:
+		fate = "it will count as the marker that is written for it says: " + outcomeOf(o.given.commit)
+	case o.next != nil:
 		fate = fmt.Sprintf("it will count as the producer's next marker says: %s, at offset %d", outcomeOf(o.next.commit),
 			o.next.offset)
 	}
 	return fmt.Sprintf("OUTCOME NOT KNOWN: the transaction of producer %d from offset %d on was open there, and nothing "+
-		"tells whether it ended there. Whatever its client was told, %s", o.pid, o.first, fate)
+		"tells whether and how it ended there. Whatever its client was told, %s", o.pid, o.first, fate)
 }

@@ -10,6 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/vfs"
+	"sekali/plog"
 	"sekali/segment"
 )
 
@@ -64,7 +65,13 @@ func lostAndRepaired(t *testing.T, was map[string][]byte, want []string, from, t
 	if gone != "" {
 		delete(changed, homeDir+"/a-0/"+segment.Name(0, gone))
 	}
-	m := laidOut(t, changed)
+	got, plan = repairedAndRead(t, laidOut(t, changed))
+	return got, left, plan
+}
+
+// repairedAndRead repairs and starts. It returns what readers of committed records find in a-0, and the plan.
+func repairedAndRead(t *testing.T, m *vfs.Mem) (got []string, plan string) {
+	t.Helper()
 	rep := checkHome(t, m)
 	var said strings.Builder
 	for _, r := range rep.plans() {
@@ -79,7 +86,7 @@ func lostAndRepaired(t *testing.T, was map[string][]byte, want []string, from, t
 	if after := checkHome(t, m); after.Damage > 0 {
 		t.Fatalf("after a start and a stop: %+v\n%s", damages(after), said.String())
 	}
-	return got, left, said.String()
+	return got, said.String()
 }
 
 // TestRepairKeepsOutcomes (I10): whichever batches are lost, markers among them, the records that are left are
@@ -123,5 +130,92 @@ func TestRepairTellsUnknownOutcomes(t *testing.T) {
 	}
 	if changed == 0 {
 		t.Error("no outcome was in doubt: the test shows nothing")
+	}
+}
+
+// rolledHome is a stopped directory in which one producer has run transactions over many segments and
+// several starts, and what readers of committed records find in it. The markers of many lie in the next segment.
+func rolledHome(t *testing.T, tv int8) (was map[string][]byte, want []string) {
+	t.Helper()
+	m := vfs.NewMem()
+	h := mustOpenHome(t, m)
+	if err := h.create("a", 2, map[string]string{"segment.ms": "1000"}); err != nil {
+		t.Fatal(err)
+	}
+	h.mustClose(t)
+	for start := range 3 {
+		w := openTeller(t, m)
+		w.clk.Advance(time.Duration(start) * time.Hour)
+		p := w.init("payer")
+		for i, outcome := range payerOutcomes[3*start : 3*start+3] {
+			w.clk.Advance(2 * time.Millisecond)
+			next := w.transact("payer", p, tv, int32(i*btoi(tv != 2)), func(bool) bool {
+				w.tick(3 * btoi(i != 1))
+				return outcome == 'c'
+			})
+			if tv == 2 {
+				p = next
+			}
+			w.tick(3 * btoi(start == 1))
+		}
+		want = readCommitted(t, w.home, "a")
+		w.mustClose()
+	}
+	return files(t, m, homeDir), want
+}
+
+// TestRepairKeepsOutcomesOfLostSegments (I10): one or two segments are lost, with their indexes or not, and so are the
+// checksums of the transaction indexes, or not. One repair is enough, and what is left is committed or aborted as it
+// was: to a reader, and again when all was made anew from the logs.
+func TestRepairKeepsOutcomesOfLostSegments(t *testing.T) {
+	sums := homeDir + "/a-0/" + plog.AbortedFile
+	for _, tv := range []int8{0, 2} {
+		was, want := rolledHome(t, tv)
+		logs := logsOf(was, "a-0")
+		if len(logs) < 8 {
+			t.Fatalf("only %d segments", len(logs))
+		}
+		for from := 1; from+1 < len(logs); from++ {
+			for way := range 2 * 3 * 3 {
+				changed, left := maps.Clone(was), want
+				for _, name := range logs[from:min(from+1+way%2, len(logs)-1)] {
+					for _, b := range batchesOf(t, was[name]) {
+						left = without(left, b.v)
+					}
+					txns := strings.TrimSuffix(name, segment.LogSuffix) + segment.TxnSuffix
+					switch delete(changed, name); way / 2 % 3 {
+					case 1:
+						delete(changed, txns)
+					case 2:
+						changed[name], changed[txns] = make([]byte, len(was[name])), nil
+					}
+				}
+				switch way / 6 {
+				case 1:
+					delete(changed, sums)
+				case 2:
+					changed[sums] = was[sums][:7]
+				}
+				t.Run(fmt.Sprintf("version %d, segment %d, way %d", tv, from, way), func(t *testing.T) {
+					keepsOutcomes(t, laidOut(t, changed), left)
+				})
+			}
+		}
+	}
+}
+
+func keepsOutcomes(t *testing.T, m *vfs.Mem, want []string) {
+	got, plan := repairedAndRead(t, m)
+	if !slices.Equal(got, want) || strings.Contains(plan, "NOT KNOWN") {
+		t.Fatalf("committed readers find %q, want %q\n%s", got, want, plan)
+	}
+	all := files(t, m, homeDir)
+	maps.DeleteFunc(all, func(name string, _ []byte) bool {
+		return strings.HasSuffix(name, "index") || strings.HasSuffix(name, snapshotSuffix)
+	})
+	w := openTeller(t, laidOut(t, all))
+	defer w.mustClose()
+	if got := readCommitted(t, w.home, "a"); !slices.Equal(got, want) {
+		t.Fatalf("from the logs alone committed readers find %q, want %q\n%s", got, want, plan)
 	}
 }

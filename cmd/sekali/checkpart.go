@@ -51,6 +51,7 @@ type partCheck struct {
 	epochs epochCheck
 	prods  producerCheck
 
+	sums      sumsState
 	unvouched []abortedLine // transaction indexes that are missing, or not what their checksum says
 
 	txns    txnFacts

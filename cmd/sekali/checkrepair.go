@@ -201,8 +201,8 @@ func (r *repair) describe(w io.Writer) {
 			r.path(store.TopicIDFile))
 	}
 	if r.newStart >= 0 {
-		fmt.Fprintf(w, "  raise the log start from %d to %d: the offsets between are not there any more\n", r.start,
-			r.newStart)
+		fmt.Fprintf(w, "  raise the log start from %d to %d\n  LOST: %s\n", r.start, r.newStart,
+			span(r.start, r.newStart-1))
 	}
 	r.describeBreaches(w)
 	for _, s := range r.shrunk {
