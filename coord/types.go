@@ -132,7 +132,8 @@ var (
 
 // Errors of a Journal beside ErrClosed; wrapped ones count.
 var (
-	// ErrTooLarge: the record is above max.message.bytes of the transaction log; nothing was appended (10).
+	// ErrTooLarge: the record is above max.message.bytes of the transaction log; nothing was appended (10). A record
+	// that Ends must not be refused for that: it may be some tags longer than the registration that just fitted.
 	ErrTooLarge = errors.New("coord: record too large for the transaction log")
 	// ErrStorage: the disk failed; the partition of the log is offline (16).
 	ErrStorage = errors.New("coord: transaction log offline")

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"sekali/batch"
@@ -77,6 +78,37 @@ func TestLimitForClients(t *testing.T) {
 	if at := w.log(tps[0]).Offsets(); at.Stable != at.End {
 		t.Errorf("readers stand at %d of %d", at.Stable, at.End)
 	}
+}
+
+// TestWhatWasRegisteredCanEnd: a decision whose record lies above the limit of the transaction log is written all the
+// same, while a registration is not. Here the limit falls; at the last epoch the record grows by its tags.
+func TestWhatWasRegisteredCanEnd(t *testing.T) {
+	w := start(t, vfs.NewMem(), nil)
+	w.ensure()
+	limit := func(bytes int) {
+		c := w.s.Defaults()
+		c.BatchBytesMax = bytes
+		w.s.SetDefaults(c)
+	}
+	tps := w.topic("a", 2)
+	p := w.init("x")
+	w.append("x", p, 0, true, func(*kerr.Error) {}, tps[0])
+	many := coord.Part{TxnID: "x", PID: p.PID, Epoch: p.Epoch, TV: 2}
+	for i := range 4500 {
+		many.TPs = append(many.TPs, coord.TP{Topic: fmt.Sprintf("%0249d", i), ID: [16]byte{1, byte(i), byte(i >> 8)}})
+	}
+	limit(2 * journalBytes)
+	if code := w.e.Add(many); code != nil {
+		t.Fatal(code)
+	}
+	limit(journalBytes)
+	if many.TPs = tps[1:]; w.e.Add(many) != kerr.MessageTooLarge {
+		t.Error("one more partition was not refused for the size of its record")
+	}
+	if _, code := w.end("x", p, true); code != nil {
+		t.Fatalf("end: %v", code)
+	}
+	w.decided(tps[0])
 }
 
 // TestVerify: with an explicit transaction the batch goes in where the partition was registered, and only there; a

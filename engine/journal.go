@@ -85,8 +85,8 @@ func (p *partition) batchBytesMax() int {
 
 // append writes v. written is called before append returns, with the base offset or the refusal; done, only if it was
 // written, once it is durable or never will be. The done of two batches run in the order of their offsets, never at
-// the same time. lazy: nobody waits for done. needed, nil: never, is asked on a full disk: room is kept for such a
-// batch.
+// the same time. lazy: nobody waits for done. needed, nil: never, tells a batch that ends what others began: room
+// is kept for it on a full disk, and it is not refused for its size, which is that of one that was taken and some tags.
 func (p *partition) append(
 	v batch.View, guard uint64, lazy bool, needed func() bool, written func(base int64, err error), done func(error),
 ) {
@@ -95,7 +95,7 @@ func (p *partition) append(
 		written(-1, err)
 		return
 	}
-	if most := p.batchBytesMax(); len(v) > most {
+	if most := p.batchBytesMax(); len(v) > most && (needed == nil || !needed()) {
 		written(-1, fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(v), most))
 		return
 	}
