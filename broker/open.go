@@ -126,6 +126,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 		return nil, errors.Join(err, s.release(context.WithoutCancel(ctx)))
 	}
 	s.tellLimits()
+	s.tellUnguarded()
 	s.ticker.Go(s.housekeep)
 	s.ticker.Go(s.tickEngine)
 	if s.cfg.Store.Written {

@@ -70,6 +70,18 @@ func (c *Security) of(listener, name string) string {
 	return listenerSettings[name].value
 }
 
+// tellUnguarded says at start if a listener asks who connects while nothing asks what they may do.
+func (s *Server) tellUnguarded() {
+	for _, l := range s.listeners {
+		sec := &l.security
+		asks := len(sec.mechanisms) > 0 || sec.tls != nil && sec.tls.files.clients != tls.NoClientCert
+		if asks && s.cfg.Security.Authorizer == "" {
+			s.log.Warn("everybody who has logged in may do everything", "listener", l.cfg.Name,
+				"help", "set authorizer.class.name=acl and super.users")
+		}
+	}
+}
+
 // secured makes what a listener asks for; an error names the setting.
 func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 	c := &s.cfg.Security

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -110,5 +111,20 @@ func TestScramUsers(t *testing.T) {
 	}
 	if len(got) != 5 {
 		t.Errorf("answers %v", got)
+	}
+}
+
+// TestLoginWithoutRulesIsTold: the start names each listener that asks who connects, if nothing asks what they may do.
+func TestLoginWithoutRulesIsTold(t *testing.T) {
+	for authorizer, want := range map[string][]any{"acl": nil, "": {"SSL", "SASL_PLAINTEXT", "SASL_SSL"}} {
+		var lines logLines
+		startSecure(t, func(c *Config) { c.Log, c.Security.Authorizer = lines.logger(), authorizer })
+		var got []any
+		for _, line := range lines.with("msg", "everybody who has logged in may do everything") {
+			got = append(got, line["listener"])
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("authorizer %q: told of %v, want %v", authorizer, got, want)
+		}
 	}
 }
