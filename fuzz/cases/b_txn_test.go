@@ -93,10 +93,11 @@ func TestB3InitRetried(t *testing.T) {
 }
 
 // B4. Epoch exhaustion gives a new id.
-func TestB4EpochsRunOut(t *testing.T) {
+func TestB4EpochsRunOut(t *testing.T) { generations(t, options{}, epochsRunOut) }
+
+func epochsRunOut(t *testing.T, n *node, g generation) {
 	const calls, together = 33_000, 100
-	n := launch(t, options{})
-	x := n.INIT(txnV1, "b4")
+	x := n.INIT(g, "b4")
 	first := x.who
 	var last producer // of the first id
 	seen := map[producer]bool{x.who: true}
@@ -135,7 +136,7 @@ func TestB4EpochsRunOut(t *testing.T) {
 	p := n.topic("b4", 1)
 	zombie := *x
 	zombie.who, zombie.seq = last, map[tp]int32{}
-	n.oneOf("ADD as the last of the old id", zombie.ADD(p), codeMapping, codeProducerFenced)
+	n.oneOf("ADD as the last of the old id", zombie.addOnce(p), codeMapping, codeProducerFenced)
 	n.unchanged(p, func() {
 		n.refused("write as the last of the old id", zombie.at(p, 0, 1), codeTxnState, codeEpoch, codeMapping)
 	})

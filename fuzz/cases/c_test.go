@@ -110,14 +110,17 @@ func (n *node) describe(id string) kmsg.DescribeTransactionsResponseTransactionS
 
 // C4. Timeout values.
 func TestC4TimeoutValues(t *testing.T) {
-	n := launch(t, options{settings: map[string]string{"transaction.max.timeout.ms": "30000"}})
+	generations(t, options{settings: map[string]string{"transaction.max.timeout.ms": "30000"}}, timeoutValues)
+}
+
+func timeoutValues(t *testing.T, n *node, g generation) {
 	n.coordinator(1, "c4")
 	p := n.topic("c4", 1)
 	for timeout, want := range map[int32]int16{
 		0: codeTxnTimeout, -1: codeTxnTimeout, 30_000: 0, 30_001: codeTxnTimeout, 2147483647: codeTxnTimeout,
 		-2147483648: codeTxnTimeout,
 	} {
-		x := &txn{n: n, g: txnV1, c: n.dial(), id: fmt.Sprint("c4-", timeout), seq: map[tp]int32{}}
+		x := &txn{n: n, g: g, c: n.dial(), id: fmt.Sprint("c4-", timeout), seq: map[tp]int32{}}
 		who, code := x.tryInit(timeout, producer{-1, -1})
 		if code != want || (code != 0) != (who.id == -1) {
 			t.Errorf("timeout %d: %+v, code %d; want %d", timeout, who, code, want)

@@ -136,8 +136,13 @@ func TestG6FeaturesAgree(t *testing.T) {
 // H6. Small transactions back to back: the share of ADD answered 51, and how long the end takes to show. Times are
 // told, not asserted.
 func TestH6SmallTransactions(t *testing.T) {
+	for _, g := range []generation{txnV1, txnV2} {
+		t.Run(g.name, func(t *testing.T) { smallTransactions(t, g) })
+	}
+}
+
+func smallTransactions(t *testing.T, g generation) {
 	for _, parts := range []int32{1, 500} {
-		g := txnV1
 		n := launch(t, options{realTime: true})
 		n.topic("h6", parts)
 		x := n.INIT(g, "h6")
@@ -152,7 +157,12 @@ func TestH6SmallTransactions(t *testing.T) {
 		var slowest time.Duration
 		for range rounds {
 			x.retry(func() int16 {
-				code := x.addOnce(all...)
+				var code int16
+				if g.v2 { // the write adds; sent again below, it is a duplicate
+					code = x.at(all[0], 0, 1).code
+				} else {
+					code = x.addOnce(all...)
+				}
 				asked++
 				if code == codeConcurrent {
 					busy++
