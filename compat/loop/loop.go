@@ -21,6 +21,7 @@ func main() {
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.RequireStableFetchOffsets(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.AlwaysRetryEOF(), // else a broker that dies during the first join is taken for one that wants SASL
 	)
 	if err != nil {
 		log.Fatal(err)
