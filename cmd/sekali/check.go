@@ -312,7 +312,7 @@ func (k *checker) check() (*checkReport, error) {
 	rep := &checkReport{fix: k.fix, Dir: k.dir, CleanStop: k.clean, Partitions: []*checkedPartition{}}
 	for _, p := range parts {
 		if p.fix != nil {
-			p.fix.endDoubts()
+			p.fix.endOpen()
 		}
 		rep.Partitions = append(rep.Partitions, p.out)
 	}

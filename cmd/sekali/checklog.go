@@ -315,6 +315,7 @@ func (p *partCheck) batch(pos int64, v batch.View, ix *indexes) error {
 		p.leaderEpoch(pos, v)
 		ix.batch(pos, v, nil)
 		p.leader = v.LeaderEpoch()
+		p.followOpen() // what ended in there has got its marker
 		p.gap(last + 1)
 		return nil
 	}

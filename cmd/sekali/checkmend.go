@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -33,10 +34,8 @@ type breach struct {
 	open []*openTxn // transactions that were open there, and the partition does not tell whether and how they ended in it
 
 	aborted []index.AbortedTxn // whose markers are in fill
+	writers []int64            // producers with a transaction open in front of it
 }
-
-// openHere is a transaction that was open in front of a breach.
-type openHere struct{ pid, first int64 }
 
 const (
 	// coverMax is how many offsets a repair covers in one place; that takes 512 segments. A mark that lies further above
@@ -146,6 +145,10 @@ func (p *partCheck) mend(f vfs.File, at spot) (w breach, v batch.View, err error
 		v.Stamp(w.first, w.epoch)
 		return w, v, nil
 	}
+	if p.lossy && p.prods.since == at.first && slices.Contains(p.snaps, at.first) {
+		// Between two breaches it may have a transaction as open of which nothing is left, and which gets no marker.
+		p.plan().dropSnapshot(at.first)
+	}
 	if w.ends, err = p.ends(&w); err != nil {
 		return w, nil, err
 	}
@@ -214,15 +217,14 @@ func freeOffset(ends []txnEnd, from int64) int64 {
 	return from
 }
 
-// ends works out which transactions ended in a breach. What became of them is told by the transaction indexes, which
-// name each that was aborted, and by the first producer snapshot behind, which names those that went on. Those of which
-// they do not tell are left in w.open.
+// ends works out which transactions were aborted in a breach: the transaction indexes name them. Of the others that
+// were open in front of it, the first producer snapshot behind names those that went on. The rest is left in w.open.
 func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 	aborted, err := p.aborted()
 	if err != nil {
 		return nil, err
 	}
-	later, err := p.stateBehind(w.next)
+	later, laterAt, err := p.stateBehind(w.next)
 	if err != nil {
 		return nil, err
 	}
@@ -230,66 +232,55 @@ func (p *partCheck) ends(w *breach) (out []txnEnd, err error) {
 	if err != nil {
 		return nil, err
 	}
+	trail := &p.txns.trail
+	p.followOpen()
 	named := map[int64]bool{} // producers whose open transaction was aborted
 	for _, t := range aborted {
-		known, ok := p.prods.m.Get(t.PID)
-		if !ok && p.prods.whole && !indexed {
-			continue // it ends nothing that is left, and may be what is wrong with its index
+		o := trail.open[t.PID]
+		if o == nil || o.first < t.First || o.first >= t.Last {
+			continue // it ends nothing that is left, or it is what is wrong with its index
 		}
-		// Behind an earlier breach a transaction seems to begin later than it did.
-		named[t.PID] = named[t.PID] || ok && t.First <= known.TxnFirst && known.TxnFirst < t.Last
-		if t.Last >= w.first && t.Last < w.next {
-			out = append(out, txnEnd{t.Last, t.PID, known.Epoch, false})
+		if named[t.PID] = true; t.Last < w.next && t.Last >= w.first {
+			out = append(out, txnEnd{t.Last, t.PID, o.epoch, false})
 			w.aborted = append(w.aborted, t)
 		}
 	}
-	free := w.first
-	each(p.prods.m, func(o pidmap.Producer) bool {
-		if o.TxnFirst < 0 || named[o.PID] || goesOn(later, &o) {
-			return true
+	w.writers = slices.Sorted(maps.Keys(trail.open))
+	for _, pid := range w.writers {
+		o := trail.open[pid]
+		if named[pid] || o.goesOn(later) {
+			continue
 		}
-		if later == nil || !indexed || p.sums != sumsRead {
-			open := p.leftOpen(openHere{o.PID, o.TxnFirst}, o.Epoch)
-			open.over, open.unnamed = later != nil, indexed
-			w.open = append(w.open, open)
-		} else if free = freeOffset(out, free); free < w.next { // else it ended behind
-			out = append(out, txnEnd{free, o.PID, o.Epoch, true})
+		o.overAt, o.unnamed = laterAt, indexed && later != nil
+		if o.unnamed && p.sums == sumsRead {
+			o.ruling = &ruling{decided: true, commit: true, complete: true}
 		}
-		return true
-	})
-	slices.SortFunc(out, func(a, b txnEnd) int { return cmp.Compare(a.at, b.at) })
+		trail.await(o)
+		w.open = append(w.open, o)
+	}
 	for _, m := range out {
-		p.txns.trail.add(batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1, Commit: m.commit}, m.at)
+		trail.add(batch.Marker{PID: m.pid, Epoch: m.epoch, CoordEpoch: -1, Commit: m.commit}, m.at)
 	}
 	return out, nil
 }
 
-// goesOn reports whether a later producer state, which may be nil, still has the transaction of o as open.
-func goesOn(later *pidmap.Map, o *pidmap.Producer) bool {
-	if later == nil {
-		return false
-	}
-	s, ok := later.Get(o.PID)
-	return ok && s.TxnFirst >= 0 && s.TxnFirst <= o.TxnFirst
-}
-
 // stateBehind is the first sound producer snapshot at or above an offset below which the transaction indexes are
-// complete; nil: there is none.
-func (p *partCheck) stateBehind(offset int64) (*pidmap.Map, error) {
+// complete, and its offset; nil and never: there is none.
+func (p *partCheck) stateBehind(offset int64) (*pidmap.Map, int64, error) {
 	for _, at := range p.snaps {
 		if at < offset || at > p.recovery && !p.k.clean {
 			continue
 		}
 		b, err := vfs.ReadFile(p.k.fs, path.Join(p.dir, segment.Name(at, snapshotSuffix)))
 		if err != nil {
-			return nil, err
+			return nil, never, err
 		}
 		m := pidmap.New(pidmap.Options{ProducersMax: foldMax})
 		if m.Load(b, 0) == nil {
-			return m, nil
+			return m, at, nil
 		}
 	}
-	return nil, nil
+	return nil, never, nil
 }
 
 // aborted are all transactions that the indexes name, also those of segments that are missing.

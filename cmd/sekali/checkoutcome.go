@@ -2,10 +2,12 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"sekali/batch"
 	"sekali/coord"
+	"sekali/pidmap"
 )
 
 // A transaction whose marker is lost shares the outcome of its producer's next one, or times out: aborted records would
@@ -21,27 +23,39 @@ type seenMarker struct {
 	made   bool // by a repair: its time says nothing
 }
 
-// openTxn is a transaction that was open in front of a breach, of which the partition does not tell whether and how it
-// ended in there.
-type openTxn struct {
-	openHere
-	epoch int16
-	prior *seenMarker // its producer's last marker before it; nil: none is known to be that
-	fresh bool        // its producer has never had one in this partition
-	next  *seenMarker // its producer's first marker behind it that is left; nil: none
-	known bool        // with what the repair does it ends as it was decided
+// never is above every offset.
+const never = math.MaxInt64
 
-	// over: a snapshot behind the breach has it as ended. No marker behind that snapshot is taken for its end, and without
-	// one of its own its records would be shown whatever became of it.
-	over    bool
-	unnamed bool    // the transaction indexes are all there, and do not name it as aborted
-	given   *txnEnd // the marker it gets although its outcome is not known
+// openTxn is a transaction that was open in front of a breach.
+type openTxn struct {
+	pid, first int64
+	epoch      int16
+	prior      *seenMarker // its producer's last marker before it; nil: none is known to be that
+	fresh      bool        // its producer has never had one in this partition
+
+	// Of one that may have ended in the breach:
+	next    *seenMarker // its producer's first marker behind it; nil: none
+	overAt  int64       // the snapshot of this offset has it as ended, so no later marker is taken for its end; or never
+	unnamed bool        // it has ended, and the transaction indexes are all there and do not name it as aborted
+	ruling  *ruling     // nil: nothing tells
+	known   bool        // with what the repair does it ends as it was decided
+}
+
+// goesOn reports whether a later producer state, which may be nil, still has the transaction as open. Behind a breach
+// it may seem to begin later than it did.
+func (o *openTxn) goesOn(later *pidmap.Map) bool {
+	if later == nil {
+		return false
+	}
+	s, ok := later.Get(o.pid)
+	return ok && s.TxnFirst >= 0 && s.TxnFirst <= o.first
 }
 
 // markerTrail follows the markers of a partition for the transactions that breaches leave open. Owner: its partCheck.
 type markerTrail struct {
 	last    map[int64]seenMarker // by producer, since the last offsets that are lost
-	waiting map[int64][]*openTxn // for the next marker of their producer
+	open    map[int64]*openTxn   // known to go on behind a breach, where the producer state begins anew
+	waiting map[int64][]*openTxn // may have ended in a breach; for the next marker of their producer
 }
 
 // add takes the next marker of the log.
@@ -51,6 +65,7 @@ func (t *markerTrail) add(m batch.Marker, offset int64) {
 		o.next = new(seen)
 	}
 	delete(t.waiting, m.PID)
+	delete(t.open, m.PID)
 	if t.last == nil {
 		t.last = map[int64]seenMarker{}
 	}
@@ -59,21 +74,36 @@ func (t *markerTrail) add(m batch.Marker, offset int64) {
 	}
 }
 
-// leftOpen begins to follow a transaction that is open in front of a breach.
-func (p *partCheck) leftOpen(here openHere, epoch int16) *openTxn {
-	t, o := &p.txns.trail, &openTxn{openHere: here, epoch: epoch}
-	m, ok := t.last[here.pid]
-	switch {
-	case !ok:
-		o.fresh = p.prods.since == 0 && !p.cleaned && len(t.last) < foldMax
-	case !m.made && m.offset >= p.left.Below: // below it compaction may have taken later ones
-		o.prior = &m
-	}
+// await lets a transaction that may have ended wait for the next marker of its producer.
+func (t *markerTrail) await(o *openTxn) {
 	if t.waiting == nil {
 		t.waiting = map[int64][]*openTxn{}
 	}
-	t.waiting[here.pid] = append(t.waiting[here.pid], o)
-	return o
+	t.waiting[o.pid] = append(t.waiting[o.pid], o)
+	delete(t.open, o.pid)
+}
+
+// followOpen adds to the trail the transactions that are open where a breach begins.
+func (p *partCheck) followOpen() {
+	t := &p.txns.trail
+	if t.open == nil {
+		t.open = map[int64]*openTxn{}
+	}
+	each(p.prods.m, func(s pidmap.Producer) bool {
+		if s.TxnFirst < 0 || t.open[s.PID] != nil {
+			return true
+		}
+		o := &openTxn{pid: s.PID, first: s.TxnFirst, epoch: s.Epoch}
+		m, ok := t.last[s.PID]
+		switch {
+		case !ok:
+			o.fresh = p.prods.since == 0 && !p.cleaned && len(t.last) < foldMax
+		case !m.made && m.offset >= p.left.Below: // below it compaction may have taken later ones
+			o.prior = &m
+		}
+		t.open[s.PID] = o
+		return true
+	})
 }
 
 // ruling is what the coordinator's records say of one transaction.
@@ -114,11 +144,11 @@ func (x *crossCheck) historyOf(pid int64, p *partCheck) (h history) {
 }
 
 // rulingOn finds the decision about a transaction: it follows that of the marker before it. Under transaction version 1
-// an epoch has many transactions, and only the clock tells their decisions apart. ok is false if none fits, or several
-// that do not agree.
+// an epoch has many transactions, and only the clock tells their decisions apart. Where that marker is not known, any
+// decision of its epoch may be meant. ok is false if none fits, or several that do not agree.
 func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
 	for i := range len(h.list) + 1 {
-		follows := i == 0 && o.fresh && h.whole
+		follows := h.whole && o.prior == nil && (i == 0 || !o.fresh)
 		if m := o.prior; m != nil && i > 0 {
 			d := h.list[i-1]
 			follows = d.epoch == m.epoch && d.commit == m.commit && d.fromMs <= m.ms && m.ms <= d.toMs
@@ -130,7 +160,7 @@ func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
 			here = ruling{true, d.commit, i < len(h.list)-1 || !h.underWay}
 		}
 		switch {
-		case !follows || !here.decided && o.next != nil:
+		case !follows || !here.decided && (o.next != nil || o.overAt != never):
 		case ok && here != v:
 			return v, false
 		default:
@@ -140,79 +170,127 @@ func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
 	return v, ok
 }
 
-// lostMarkers has the repairs write again the markers that the coordinator's records show to be lost.
+// lostMarkers asks the coordinator's records about the transactions of which their partitions do not tell.
 func (x *crossCheck) lostMarkers() {
 	for _, p := range x.parts {
 		if p.fix == nil {
 			continue
 		}
-		for i := range p.fix.breaches {
-			w := &p.fix.breaches[i]
+		for _, w := range p.fix.breaches {
 			for _, o := range w.open {
-				if v, ok := x.historyOf(o.pid, p).rulingOn(o); ok {
-					o.known = p.fix.endAs(w, o, v)
+				if v, ok := x.historyOf(o.pid, p).rulingOn(o); ok && o.ruling == nil {
+					o.ruling = &v
 				}
 			}
 		}
 	}
 }
 
-// endAs sees to it that a transaction which was open in front of a breach ends as it was decided, and reports whether
-// it will.
-func (r *repair) endAs(w *breach, o *openTxn, v ruling) bool {
-	next := o.next
-	if next != nil && r.cuts() && next.offset >= r.to {
-		next = nil
-	}
-	if !o.over && (next != nil && next.commit == v.commit || next == nil && !v.complete) {
-		return true // its own marker or one that says the same; or the coordinator is not done with it
-	}
-	if !v.decided {
-		return false
-	}
-	// Were the marker lost somewhere else, records of the transaction would follow the one that is written here.
-	elsewhere := func(b breach) bool { return !b.kept && b.first > w.first && (next == nil || b.first < next.offset) }
-	if !o.over && slices.ContainsFunc(r.breaches, elsewhere) || next == nil && r.cuts() && r.to > w.next {
-		return false
-	}
-	// A breach without room for one more marker has not had this one.
-	return r.putMarker(w, o, v.commit) != nil || next != nil && next.commit == v.commit
-}
-
-// putMarker ends a transaction in a breach; nil: no offset is left for that.
-func (r *repair) putMarker(w *breach, o *openTxn, commit bool) *txnEnd {
-	m := txnEnd{at: freeOffset(w.ends, w.first), pid: o.pid, epoch: o.epoch, commit: commit}
-	if m.at >= w.far || o.next != nil && m.at >= o.next.offset {
-		return nil
-	}
-	w.ends = append(w.ends, m)
-	w.refill()
-	if !commit {
-		r.reindex(r.segs[w.seg].base, true)
-	}
-	return &m
-}
-
-// endDoubts gives a marker to the transactions that are over and whose outcome nothing tells, so that the log, its
-// indexes and its snapshots say the same. Where no index speaks for a commit, the producer's next marker decides, as it
-// would in a reading of the log; without one it is an abort, as by its timeout.
-func (r *repair) endDoubts() {
-	for i := range r.breaches {
-		w := &r.breaches[i]
-		for _, o := range w.open {
-			if o.over && !o.known {
-				o.given = r.putMarker(w, o, o.unnamed || o.next != nil && o.next.commit)
+// endOpen plans the markers of the transactions that breaches have left open, so that the log, its indexes and its
+// snapshots say the same. It goes from the last breach to the first, for a marker that is put in ends all that its
+// producer has open before it. Offsets are scarce: those whose outcome is known choose first.
+func (r *repair) endOpen() {
+	for i := len(r.breaches) - 1; i >= 0; i-- {
+		open := r.breaches[i].open
+		for _, o := range open {
+			r.findNext(i, o)
+			o.known = o.ruling != nil && r.endAs(i, o, *o.ruling)
+		}
+		for _, o := range open {
+			// Where no index speaks for a commit the next marker decides, as it would in a reading of the log; without one
+			// it is an abort, as by its timeout.
+			if !o.known && o.overAt != never {
+				r.decide(i, o, o.unnamed || o.next != nil && o.next.commit)
 			}
 		}
 	}
+}
+
+// findNext sets o.next to the first marker of its producer that the log will have behind breach i.
+func (r *repair) findNext(i int, o *openTxn) {
+	if o.next != nil && r.cuts() && o.next.offset >= r.to {
+		o.next = nil
+	}
+	for _, w := range r.breaches[i+1:] {
+		for _, m := range w.ends {
+			if m.pid == o.pid && m.at < o.nextAt() {
+				o.next = &seenMarker{offset: m.at, commit: m.commit, made: true}
+			}
+		}
+	}
+}
+
+func (o *openTxn) nextAt() int64 {
+	if o.next == nil {
+		return never
+	}
+	return o.next.offset
+}
+
+// endAs sees to it that a transaction which was open in front of breach i ends as it was decided, and reports whether
+// it will.
+func (r *repair) endAs(i int, o *openTxn, v ruling) bool {
+	if o.overAt == never {
+		if o.next == nil && !v.complete || o.next != nil && o.next.commit == v.commit {
+			return true // the coordinator is not done with it; or its own marker, or one that says the same
+		}
+		// Were the marker lost somewhere else, records of the transaction would follow the one that is written here.
+		elsewhere := func(b breach) bool { return !b.kept && b.first < o.nextAt() }
+		if slices.ContainsFunc(r.breaches[i+1:], elsewhere) {
+			return false
+		}
+	}
+	if !v.decided || o.next == nil && r.cuts() && r.to > r.breaches[i].next {
+		return false
+	}
+	return r.decide(i, o, v.commit)
+}
+
+// decide gives a transaction an outcome: by the next marker of its producer, if that says so in time, else by a new one
+// in a breach from i on that has an offset left. false: none has.
+func (r *repair) decide(i int, o *openTxn, commit bool) bool {
+	if o.nextAt() >= o.overAt || o.next.commit != commit {
+		w := r.roomFor(i, o)
+		if w == nil {
+			return false
+		}
+		m := txnEnd{at: freeOffset(w.ends, w.first), pid: o.pid, epoch: o.epoch, commit: commit}
+		w.ends = append(w.ends, m)
+		w.refill()
+		o.next = &seenMarker{offset: m.at, commit: commit, made: true}
+	}
+	if !commit { // the entry of that marker must reach back to the first offset
+		at := o.next.offset
+		k := slices.IndexFunc(r.segs, func(s segFile) bool { return s.base > at })
+		if k < 0 {
+			k = len(r.segs)
+		}
+		r.reindex(r.segs[k-1].base, true)
+	}
+	return true
+}
+
+// roomFor is the last breach from i on that can take the marker of a transaction, which leaves the earlier ones to
+// those that have no choice; nil: there is none.
+func (r *repair) roomFor(i int, o *openTxn) (room *breach) {
+	for k := i; k < len(r.breaches); k++ {
+		w := &r.breaches[k]
+		if k > i && slices.Contains(w.writers, o.pid) {
+			break // records lie in between, which may be those of another transaction
+		}
+		if !w.kept && freeOffset(w.ends, w.first) < min(w.far, o.nextAt(), o.overAt) {
+			room = w
+		}
+	}
+	return room
 }
 
 // doubt words what becomes of a transaction whose outcome is not known.
 func (o *openTxn) doubt() string {
 	fate := "it stays open until its transactional id ends it, or is aborted by its timeout"
 	switch {
-	case o.given != nil:
-		fate = "it will count as the marker that is written for it says: " + outcomeOf(o.given.commit)
+	case o.overAt != never && o.nextAt() >= o.overAt:
+		fate = "no offset is left for its marker, and readers may be shown its records"
 	case o.next != nil:
 		fate = fmt.Sprintf("it will count as the producer's next marker says: %s, at offset %d", outcomeOf(o.next.commit),
 			o.next.offset)

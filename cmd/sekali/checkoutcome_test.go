@@ -65,25 +65,29 @@ func lostAndRepaired(t *testing.T, was map[string][]byte, want []string, from, t
 	if gone != "" {
 		delete(changed, homeDir+"/a-0/"+segment.Name(0, gone))
 	}
-	got, plan = repairedAndRead(t, laidOut(t, changed))
+	got, plan = repairedAndRead(t, laidOut(t, changed), false)
 	return got, left, plan
 }
 
 // repairedAndRead repairs and starts. It returns what readers of committed records find in a-0, and the plan.
-func repairedAndRead(t *testing.T, m *vfs.Mem) (got []string, plan string) {
+func repairedAndRead(t *testing.T, m *vfs.Mem, guesses bool) (got []string, plan string) {
 	t.Helper()
 	rep := checkHome(t, m)
 	var said strings.Builder
 	for _, r := range rep.plans() {
 		r.describe(&said)
 	}
-	if after := repaired(t, m, rep); after.Damage > 0 {
+	// A marker that the plan has called a guess may then be seen to go against the coordinator's records.
+	guess := func(f finding) bool {
+		return guesses && f.Rule == "I10" && strings.Contains(said.String(), "NOT KNOWN")
+	}
+	if after := repaired(t, m, rep); len(slices.DeleteFunc(damages(after), guess)) > 0 {
 		t.Fatalf("after the repair: %+v\n%s", damages(after), said.String())
 	}
 	w := openTeller(t, m)
 	got = readCommitted(t, w.home, "a")
 	w.mustClose()
-	if after := checkHome(t, m); after.Damage > 0 {
+	if after := checkHome(t, m); len(slices.DeleteFunc(damages(after), guess)) > 0 {
 		t.Fatalf("after a start and a stop: %+v\n%s", damages(after), said.String())
 	}
 	return got, said.String()
@@ -205,7 +209,7 @@ func TestRepairKeepsOutcomesOfLostSegments(t *testing.T) {
 }
 
 func keepsOutcomes(t *testing.T, m *vfs.Mem, want []string) {
-	got, plan := repairedAndRead(t, m)
+	got, plan := repairedAndRead(t, m, false)
 	if !slices.Equal(got, want) || strings.Contains(plan, "NOT KNOWN") {
 		t.Fatalf("committed readers find %q, want %q\n%s", got, want, plan)
 	}

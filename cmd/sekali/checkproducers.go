@@ -32,6 +32,7 @@ type producerCheck struct {
 	m        *pidmap.Map
 	whole    bool  // m follows from all there is: nothing before is missing, nobody was pushed out
 	since    int64 // offset from which batches were folded without a gap
+	mended   int64 // offset behind the last marker that a repair wrote; 0: none
 	expireMs int64
 	odd      map[int64]struct{} // producers whose state may differ for a reason: they expired and came back
 	snaps    []int64            // still to be reached, ascending
@@ -148,6 +149,7 @@ func (c *producerCheck) marker(pos int64, v batch.View, at pidmap.At) *index.Abo
 	}
 	if mk.CoordEpoch < 0 { // written by a repair, which knew no more than the transaction index
 		c.differ(mk.PID)
+		c.whole, c.since, c.mended = false, at.Last+1, at.Last+1 // a batch of anybody may have been in its place
 	}
 	if ended.Stale && !c.p.holes {
 		c.broken(pos, v, fmt.Sprintf("the marker is of epoch %d, below one that producer %d had before", mk.Epoch, mk.PID))
@@ -210,6 +212,9 @@ func (c *producerCheck) differ(pid int64) {
 func (c *producerCheck) following(known *pidmap.Producer, b *pidmap.Batch) (seq int32, ok bool) {
 	if known.N == 0 && known.CoordEpoch < 0 {
 		return 0, false // a marker that a repair made is all there is of it
+	}
+	if c.mended > 0 && newest(known) < c.mended {
+		return 0, false
 	}
 	if b.Epoch > known.Epoch {
 		return 0, true
@@ -372,7 +377,7 @@ func (c *producerCheck) differs(got, want *pidmap.Producer, known bool, at int64
 	case !known:
 		return ""
 	}
-	if _, odd := c.odd[got.PID]; odd {
+	if _, odd := c.odd[got.PID]; odd || c.mended > 0 && newest(want) < c.mended && last < c.mended {
 		return ""
 	}
 	before := func(offset int64) bool { return !c.whole && offset >= 0 && offset < c.since }

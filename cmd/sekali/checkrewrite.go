@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"sekali/batch"
+	"sekali/index"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -311,14 +312,15 @@ func copyBatches(to *segment.Segment, f vfs.File, from, end int64) error {
 	}
 }
 
-// addAborted makes the transaction index of a segment: that of the old one, and what names the markers put in.
+// addAborted makes the transaction index of a segment: that of the old one, with the markers put in for those lost.
 func (r *repair) addAborted(fs vfs.FS, to *segment.Segment, breaches []breach) error {
 	list, err := readAborted(fs, r.path(segment.Name(to.ID().Base, segment.TxnSuffix)))
 	if err != nil {
 		return err
 	}
 	for _, b := range breaches {
-		list = append(list, b.aborted...)
+		lost := func(t index.AbortedTxn) bool { return !b.kept && b.first <= t.Last && t.Last < b.next }
+		list = append(slices.DeleteFunc(list, lost), b.aborted...)
 	}
 	for _, t := range ascending(list) {
 		if t.Last >= to.ID().Base && t.Last < to.NextOffset() {
