@@ -82,11 +82,9 @@ func TestProducerThatDoesNotListen(t *testing.T) {
 	for i := range int32(400) {
 		flood = append(flood, rawclient.Frame(i, "slow", r)...)
 	}
-	c := n.dial()
-	if err := c.Conn.(*net.TCPConn).SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.SendRaw(flood); err != nil {
+	// The answers are twice what the sockets hold. A receive buffer that is made smaller than the window it has promised
+	// drops segments, and the rest of the flood would depend on how the kernel recovers.
+	if err := n.dial().SendRaw(flood); err != nil {
 		t.Fatal(err)
 	}
 	if k := n.stuck(); k != 1 {
@@ -102,6 +100,12 @@ func TestProducerThatDoesNotListen(t *testing.T) {
 func (n *node) stuck() (k int) {
 	n.t.Helper()
 	still, was := 0, uint64(0)
+	defer func() {
+		for _, c := range n.open() {
+			n.t.Logf("%d requests read, %d answered; in a write: %v, in a frame: %v", c.slots.tail.Load(), c.slots.head.Load(),
+				c.writeEnds.Load() != 0, c.frameEnds.Load() != 0)
+		}
+	}()
 	eventually(n.t, "nothing moves", func() bool {
 		time.Sleep(10 * time.Millisecond)
 		left := uint64(0)
