@@ -39,14 +39,19 @@ func decidedHome(t *testing.T, tv int8, pace time.Duration, kill bool) (was map[
 	if len(want) != strings.Count(payerOutcomes, "c") {
 		t.Fatalf("committed readers find %q", want)
 	}
+	return w.leave(m, kill), want
+}
+
+// leave stops a teller that runs on m, or kills it, and returns the files that are left.
+func (w *teller) leave(m *vfs.Mem, kill bool) map[string][]byte {
 	if !kill {
 		w.mustClose()
-		return files(t, m, homeDir), want
+		return files(w.t, m, homeDir)
 	}
 	after := m.Kill()
 	w.e.Close()
 	w.abandon()
-	return files(t, after, homeDir), want
+	return files(w.t, after, homeDir)
 }
 
 // lostAndRepaired zeroes the batches [from, to) of a-0, removes its files that end in gone, repairs and starts. It

@@ -38,14 +38,7 @@ func scripted(t *testing.T, tv int8, kill bool, script string) (was map[string][
 	}
 	w.tick(3 * btoi(kill))
 	want = readCommitted(t, w.home, "a")
-	if !kill {
-		w.mustClose()
-		return files(t, m, homeDir), want
-	}
-	after := m.Kill()
-	w.e.Close()
-	w.abandon()
-	return files(t, after, homeDir), want
+	return w.leave(m, kill), want
 }
 
 // scriptRun is a script under way.
@@ -178,8 +171,8 @@ func (h harm) do(t *testing.T, was map[string][]byte, want []string) (*vfs.Mem, 
 	return laidOut(t, changed), want
 }
 
-// TestRepairOfInterleavedTransactions (I10): wherever batches of interleaved producers are lost, one repair leaves a
-// clean directory, and no record changes its outcome unless the plan has said that it is not known.
+// TestRepairOfInterleavedTransactions (I10): wherever batches of interleaved producers are lost, one repair leaves
+// no damage but a guessed marker, and no record changes its outcome unless the plan has called it not known.
 func TestRepairOfInterleavedTransactions(t *testing.T) {
 	seeds, doubts, wrong := 40, 0, 0
 	if os.Getenv(sizeVar) != "" {
