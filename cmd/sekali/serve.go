@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/proc"
 	"sekali/store"
 )
 
@@ -91,17 +92,17 @@ func (c *serveCmd) Run(io streams) error {
 		conf.LogLevel = new(slog.LevelVar)
 	}
 	signal.Ignore(syscall.SIGPIPE) // who reads the log may go away; the daemon stays
-	lines := newLogLines()
-	go lines.run(io.err, slog.New(handler(io.err, c.LogFormat, conf.LogLevel)))
-	defer lines.close()
-	log := slog.New(handler(lines, c.LogFormat, conf.LogLevel))
+	lines := proc.NewLogLines()
+	go lines.Run(io.err, slog.New(proc.Handler(io.err, c.LogFormat, conf.LogLevel)))
+	defer lines.Close()
+	log := slog.New(proc.Handler(lines, c.LogFormat, conf.LogLevel))
 	for _, w := range conf.warnings {
 		log.Warn(w)
 	}
 	conf.Log = log
 	conf.Socket = filepath.Join(conf.Store.Dir, store.SocketFile)
-	limitMemory(log)
-	conf.Store.FilesMax, conf.Store.MapsMax = openFiles(log), mappings(log)
+	proc.LimitMemory(log)
+	conf.Store.FilesMax, conf.Store.MapsMax = proc.OpenFiles(log), proc.Mappings(log)
 
 	// Caught before the first file is touched: a stop during recovery is an orderly one too.
 	signals := make(chan os.Signal, 2)
@@ -109,7 +110,7 @@ func (c *serveCmd) Run(io streams) error {
 	defer signal.Stop(signals)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go paceCollector(ctx)
+	go proc.PaceCollector(ctx)
 	opened := make(chan struct{})
 	stopped := make(chan os.Signal, 1)
 	go func() {

@@ -20,6 +20,8 @@ var table = map[string]row{
 	"internal/javahash": {},
 	"internal/match":    {},
 
+	"internal/proc": {},
+
 	"internal/buf": {project: []string{"internal/check"}},
 	"internal/vfs": {project: []string{"internal/check"}, third: []string{"golang.org/x/sys/unix"}},
 
@@ -99,6 +101,7 @@ var table = map[string]row{
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/blanks",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
+			"internal/proc",
 		},
 		third: []string{
 			"github.com/alecthomas/kong", "github.com/twmb/franz-go", "github.com/prometheus/client_golang",
@@ -120,4 +123,7 @@ var testOnly = []string{
 }
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
-var exempt = []string{"cmd", "fuzz", "bench", "internal/tidy", "internal/rawclient", "meta/metatest"}
+var exempt = []string{
+	"cmd", "fuzz", "bench", "internal/tidy", "internal/rawclient", "meta/metatest",
+	"internal/proc",
+}

@@ -1,4 +1,4 @@
-package main
+package proc
 
 import (
 	"log/slog"
@@ -12,9 +12,9 @@ import (
 // filesWanted is the limit of open files below which a daemon says at start how few partitions fit.
 const filesWanted = 10_000
 
-// openFiles is how many files this process may have open. The Go runtime has raised the soft limit to the hard one at
+// OpenFiles is how many files this process may have open. The Go runtime has raised the soft limit to the hard one at
 // start. A limit that is small is said once, with what would raise it.
-func openFiles(log *slog.Logger) int {
+func OpenFiles(log *slog.Logger) int {
 	var lim syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &lim); err != nil {
 		log.Warn("limit of open files not known", "err", err)
@@ -28,8 +28,8 @@ func openFiles(log *slog.Logger) int {
 	return n
 }
 
-// mappings is how many memory mappings the kernel allows this process, 0 if it does not say.
-func mappings(log *slog.Logger) int {
+// Mappings is how many memory mappings the kernel allows this process, 0 if it does not say.
+func Mappings(log *slog.Logger) int {
 	b, err := os.ReadFile("/proc/sys/vm/max_map_count")
 	if err == nil {
 		var n int

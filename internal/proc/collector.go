@@ -1,4 +1,4 @@
-package main
+package proc
 
 import (
 	"context"
@@ -15,8 +15,8 @@ const (
 	percentStep  = 25       // to change the pace stops the world, so it is seldom done
 )
 
-// paceCollector keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
-func paceCollector(ctx context.Context) {
+// PaceCollector keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
+func PaceCollector(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}

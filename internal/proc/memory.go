@@ -1,4 +1,4 @@
-package main
+package proc
 
 import (
 	"log/slog"
@@ -13,8 +13,8 @@ import (
 // page cache of the logs lives in the rest.
 const memoryShare = 0.8
 
-// limitMemory sets Go's soft memory limit from the control group, unless GOMEMLIMIT says otherwise.
-func limitMemory(log *slog.Logger) {
+// LimitMemory sets Go's soft memory limit from the control group, unless GOMEMLIMIT says otherwise.
+func LimitMemory(log *slog.Logger) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}

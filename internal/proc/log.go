@@ -1,4 +1,4 @@
-package main
+package proc
 
 import (
 	"io"
@@ -11,20 +11,21 @@ import (
 // logLinesMax is how many lines wait for an output that stands still; what comes then is dropped and counted.
 const logLinesMax = 1024
 
-// logLines hands the log to an output without ever waiting for it: a pipe whose reader hangs must hold up neither
-// requests nor the stop. Any goroutine may write; each Write is one line. The goroutine that run is owns the output.
-type logLines struct {
+// LogLines hands the log to an output without ever waiting for it: a pipe whose reader hangs must hold up neither
+// requests nor the stop. Any goroutine may write; each Write is one line. The goroutine that Run is owns the output.
+type LogLines struct {
 	waiting chan []byte // nil: the last one
 	dropped atomic.Int64
 	written chan struct{}
 }
 
-func newLogLines() *logLines {
-	return &logLines{waiting: make(chan []byte, logLinesMax), written: make(chan struct{})}
+// NewLogLines returns a writer whose lines wait until Run takes them.
+func NewLogLines() *LogLines {
+	return &LogLines{waiting: make(chan []byte, logLinesMax), written: make(chan struct{})}
 }
 
 // Write implements io.Writer; it never fails.
-func (l *logLines) Write(line []byte) (int, error) {
+func (l *LogLines) Write(line []byte) (int, error) {
 	select {
 	case l.waiting <- slices.Clone(line):
 	default:
@@ -33,8 +34,8 @@ func (l *logLines) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// run writes lines to w until close. direct logs to w as well.
-func (l *logLines) run(w io.Writer, direct *slog.Logger) {
+// Run writes lines to w until Close. direct logs to w as well.
+func (l *LogLines) Run(w io.Writer, direct *slog.Logger) {
 	defer close(l.written)
 	for line := range l.waiting {
 		if n := l.dropped.Swap(0); n > 0 {
@@ -47,8 +48,8 @@ func (l *logLines) run(w io.Writer, direct *slog.Logger) {
 	}
 }
 
-// close returns when all lines are written, or after a second.
-func (l *logLines) close() {
+// Close returns when all lines are written, or after a second.
+func (l *LogLines) Close() {
 	late := time.After(time.Second)
 	select {
 	case l.waiting <- nil:
@@ -61,7 +62,8 @@ func (l *logLines) close() {
 	}
 }
 
-func handler(w io.Writer, format string, level slog.Leveler) slog.Handler {
+// Handler formats log records as "json" or, for any other format, as text.
+func Handler(w io.Writer, format string, level slog.Leveler) slog.Handler {
 	o := &slog.HandlerOptions{Level: level}
 	if format == "json" {
 		return slog.NewJSONHandler(w, o)
