@@ -22,6 +22,8 @@ var table = map[string]row{
 
 	"internal/proc": {},
 
+	"internal/units": {third: []string{"github.com/dustin/go-humanize"}},
+
 	"internal/buf": {project: []string{"internal/check"}},
 	"internal/vfs": {project: []string{"internal/check"}, third: []string{"golang.org/x/sys/unix"}},
 
@@ -56,6 +58,7 @@ var table = map[string]row{
 	"store": {
 		project: []string{
 			"plog", "clean", "meta", "batch", "internal/blanks", "internal/vfs", "internal/clock", "internal/check",
+			"internal/units",
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
@@ -90,6 +93,7 @@ var table = map[string]row{
 		project: []string{
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
+			"internal/units",
 		},
 		third: []string{
 			"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr",
@@ -102,6 +106,7 @@ var table = map[string]row{
 			"index", "pidmap", "batch", "internal/blanks",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
 			"internal/proc",
+			"internal/units",
 		},
 		third: []string{
 			"github.com/alecthomas/kong", "github.com/twmb/franz-go", "github.com/prometheus/client_golang",
