@@ -10,6 +10,7 @@ import (
 
 	"sekali/auth"
 	"sekali/broker"
+	"sekali/internal/config"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -30,21 +31,21 @@ func securityOpts(path string) ([]kgo.Opt, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := fileLayer(path)
+	f, err := config.File(path)
 	if err != nil {
 		return nil, err
 	}
-	for name := range f.values {
+	for name := range f.Values {
 		if !commandSettings[name] && (strings.HasPrefix(name, "sasl.") || strings.HasPrefix(name, "ssl.")) {
 			return nil, fmt.Errorf("%s: %s is not understood here", path, broker.ShownName(name))
 		}
 	}
 	shown := func(name string) bool { return commandSettings[name] && !broker.NamesSecret(name) }
-	if err := misplacedSecret(f.values, shown); err != nil {
+	if err := config.MisplacedSecret(f.Values, shown); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	var opts []kgo.Opt
-	protocol := f.values["security.protocol"]
+	protocol := f.Values["security.protocol"]
 	switch protocol {
 	case "", "PLAINTEXT", "SASL_PLAINTEXT", "SSL", "SASL_SSL":
 	default:
@@ -52,14 +53,14 @@ func securityOpts(path string) ([]kgo.Opt, error) {
 			protocol)
 	}
 	if strings.HasSuffix(protocol, "SSL") {
-		c, err := clientTLS(f.values)
+		c, err := clientTLS(f.Values)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		opts = append(opts, kgo.DialTLSConfig(c))
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		m, err := clientSASL(f.values)
+		m, err := clientSASL(f.Values)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"sekali/broker"
+	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -23,7 +24,7 @@ type printedSetting struct {
 
 // effective lists every setting with its value and where it comes from. Changes made at run time are stored in the data
 // directory and win over all else.
-func effective(c *configured) ([]printedSetting, error) {
+func effective(c *config.Resolved) ([]printedSetting, error) {
 	changed, err := storedChanges(&c.Config)
 	if err != nil {
 		return nil, err
@@ -36,7 +37,7 @@ func effective(c *configured) ([]printedSetting, error) {
 			}
 		}
 		for _, n := range names {
-			if s, ok := c.from[n]; ok {
+			if s, ok := c.From[n]; ok {
 				return s
 			}
 		}
@@ -90,7 +91,7 @@ func storedChanges(c *broker.Config) (map[string]string, error) {
 }
 
 // printConfig writes the settings so that the output is a configuration file that means the same.
-func printConfig(w io.Writer, c *configured, asJSON bool) error {
+func printConfig(w io.Writer, c *config.Resolved, asJSON bool) error {
 	all, err := effective(c)
 	if err != nil {
 		return err

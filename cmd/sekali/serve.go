@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/config"
 	"sekali/internal/proc"
 	"sekali/store"
 )
@@ -34,27 +35,28 @@ type serveCmd struct {
 }
 
 // config lays flags over --set over environment over file over defaults.
-func (c *serveCmd) config() (*configured, error) {
-	file, err := fileLayer(c.Config)
+func (c *serveCmd) config() (*config.Resolved, error) {
+	file, err := config.File(c.Config)
 	if err != nil {
 		return nil, err
 	}
-	env, unknown := envLayer(os.Environ())
+	env, unknown := config.Env(os.Environ())
 	set, err := pairs(c.Set)
 	if err != nil {
 		return nil, fmt.Errorf("--set: %w", err)
 	}
-	conf, err := resolveConfig(file, env, layer{"--set", set}, layer{"flag", c.flags()})
+	conf, err := config.Resolve(file, env, config.Layer{Source: "--set", Values: set},
+		config.Layer{Source: "flag", Values: c.flags()})
 	if err != nil {
 		return nil, err
 	}
 	if c.Advertise != "" {
 		// The short form speaks of the first listener, whatever its name is.
 		conf.Listeners[0].Advertise = c.Advertise
-		conf.from["advertised.listeners"] = "flag"
+		conf.From["advertised.listeners"] = "flag"
 	}
 	if len(unknown) > 0 {
-		conf.warnings = append(conf.warnings, "variables that name no setting: "+strings.Join(unknown, ", "))
+		conf.Warnings = append(conf.Warnings, "variables that name no setting: "+strings.Join(unknown, ", "))
 	}
 	return conf, nil
 }
@@ -96,7 +98,7 @@ func (c *serveCmd) Run(io streams) error {
 	go lines.Run(io.err, slog.New(proc.Handler(io.err, c.LogFormat, conf.LogLevel)))
 	defer lines.Close()
 	log := slog.New(proc.Handler(lines, c.LogFormat, conf.LogLevel))
-	for _, w := range conf.warnings {
+	for _, w := range conf.Warnings {
 		log.Warn(w)
 	}
 	conf.Log = log
@@ -146,14 +148,14 @@ func awaitInsistence(signals <-chan os.Signal) {
 
 // serve runs an opened server until a signal comes or it fails by itself.
 func (c *serveCmd) serve(
-	io streams, log *slog.Logger, conf *configured, server *broker.Server, stop <-chan os.Signal,
+	io streams, log *slog.Logger, conf *config.Resolved, server *broker.Server, stop <-chan os.Signal,
 ) error {
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve() }()
 	fmt.Fprintf(io.out, "sekali %s is ready on %s (data %s, durability %s, epoch %d)\n", thisBuild().Version,
 		addresses(server.Addrs()), conf.Store.Dir, conf.Get("sekali.durability"), server.Epoch())
 	r := server.Recovery()
-	log.Info("serving", "clients", addresses(server.Addrs()), "admin", conf.adminText(server), "logs", r.Logs,
+	log.Info("serving", "clients", addresses(server.Addrs()), "admin", adminText(server), "logs", r.Logs,
 		"recovery", r.Took, "scanned_bytes", r.ScannedBytes, "cut_bytes", r.CutBytes)
 	notifySystemd(log, "READY=1")
 	var err error
@@ -179,7 +181,7 @@ func (c *serveCmd) serve(
 }
 
 // adminText is the address of the admin port as it was opened.
-func (c *configured) adminText(server *broker.Server) string {
+func adminText(server *broker.Server) string {
 	if a := server.AdminAddr(); a != nil {
 		return a.String()
 	}

@@ -100,8 +100,10 @@ var table = map[string]row{
 			"github.com/prometheus/client_golang",
 		},
 	},
+	"internal/config": {project: []string{"broker", "store"}},
 	"cmd/sekali": {
 		project: []string{
+			"internal/config",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/blanks",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
@@ -130,5 +132,5 @@ var testOnly = []string{
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
 var exempt = []string{
 	"cmd", "fuzz", "bench", "internal/tidy", "internal/rawclient", "meta/metatest",
-	"internal/proc",
+	"internal/proc", "internal/config",
 }

@@ -1,0 +1,216 @@
+// Package config resolves properties files, the environment and flags into a broker.Config.
+package config
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"sekali/broker"
+	"sekali/store"
+)
+
+// Layer is one place settings come from, weakest first in the order of layers below.
+type Layer struct {
+	Source string
+	Values map[string]string
+}
+
+// Resolved is a configuration with the place of each value that is not a default.
+type Resolved struct {
+	broker.Config
+	From     map[string]string // setting -> source
+	Warnings []string
+}
+
+// Resolve lays the layers over the defaults, weakest first: defaults < file < environment < --set < named flags.
+// An unknown setting is an error; settings Kafka knows and this daemon has no use for are named in one warning, unless
+// they ask for protection the daemon would then not give.
+func Resolve(layers ...Layer) (*Resolved, error) {
+	c := &Resolved{Config: broker.Defaults(), From: map[string]string{}}
+	values := map[string]string{}
+	var idle []string
+	for _, l := range layers {
+		if err := MisplacedSecret(l.Values, isOurs); err != nil {
+			return nil, fmt.Errorf("%s: %w", l.Source, err)
+		}
+		if err := nameDirectory(l.Values); err != nil {
+			return nil, fmt.Errorf("%s: %w", l.Source, err)
+		}
+		for _, name := range slices.Sorted(maps.Keys(l.Values)) {
+			if refusal := unsafeToIgnore(name, l.Values[name]); refusal != "" {
+				return nil, fmt.Errorf("%s: %s: %s", l.Source, broker.ShownName(name), refusal)
+			}
+			if !isSetting(name) {
+				if !kafkaKnows(name) {
+					return nil, fmt.Errorf("%s: unknown setting %s%s", l.Source, broker.ShownName(name), nearest(name))
+				}
+				idle = append(idle, name)
+				continue
+			}
+			for _, s := range rivals(name) {
+				delete(values, s)
+				delete(c.From, s)
+			}
+			values[name], c.From[name] = l.Values[name], l.Source
+		}
+	}
+	if len(idle) > 0 {
+		slices.Sort(idle)
+		c.Warnings = append(c.Warnings, "Kafka settings without meaning here: "+strings.Join(slices.Compact(idle), ", "))
+	}
+	for _, name := range settingOrder(values) {
+		if err := c.Set(name, values[name]); err != nil {
+			return nil, fmt.Errorf("%s: %w", c.From[name], err)
+		}
+	}
+	if n := c.Store.Topic.MinISR; n > 1 {
+		return nil, fmt.Errorf("%s: %s=%d: there is one node, and every write with acks=all would be refused; set it to 1",
+			c.From[insync], insync, n)
+	}
+	return c, nil
+}
+
+// insync is a setting that a server.properties of several brokers has, and with which this node cannot be written to.
+const insync = "min.insync.replicas"
+
+// settingOrder is alphabetical, but listeners come before what is advertised for them.
+func settingOrder(values map[string]string) []string {
+	names := slices.Sorted(maps.Keys(values))
+	slices.SortStableFunc(names, func(a, b string) int { return btoi(b == "listeners") - btoi(a == "listeners") })
+	return names
+}
+
+func isSetting(name string) bool {
+	return store.IsServerSetting(name) || broker.IsSetting(name)
+}
+
+// isOurs reports whether the value of a setting is put to use, so that messages may show it.
+func isOurs(name string) bool { return isSetting(name) || name == "log.dirs" }
+
+// MisplacedSecret refuses a secret within the value of a setting that is shown, before anything shows it.
+func MisplacedSecret(values map[string]string, shown func(name string) bool) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if shown(name) && broker.HoldsSecret(values[name]) {
+			return fmt.Errorf("%s: the value holds a key or a secret setting; give each setting by itself, "+
+				"and a key by the name of its file", name)
+		}
+	}
+	return nil
+}
+
+// rivals are the other names of the same thing (log.retention.hours and log.retention.ms): in a stronger layer each of
+// them takes the place of all.
+func rivals(name string) []string {
+	for _, s := range store.Settings() {
+		if slices.Contains(s.Synonyms, name) {
+			return s.Synonyms
+		}
+	}
+	return []string{name}
+}
+
+// KnownSettings are all server-wide names, sorted.
+func KnownSettings() []string {
+	names := []string{"log.dirs"}
+	for _, s := range broker.Settings() {
+		names = append(names, s.Name)
+	}
+	for _, s := range store.Settings() {
+		names = append(names, s.Synonyms...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// nearest names a setting that differs little from a mistyped one.
+func nearest(name string) string {
+	best, at := "", len(name)/3+1
+	for _, known := range KnownSettings() {
+		if d := distance(name, known); d < at {
+			best, at = known, d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return ", did you mean " + best + "?"
+}
+
+// distance counts the single-character edits between two names.
+func distance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := 1; i <= len(a); i++ {
+		diagonal := row[0]
+		row[0] = i
+		for j := 1; j <= len(b); j++ {
+			change := diagonal + btoi(a[i-1] != b[j-1])
+			diagonal = row[j]
+			row[j] = min(change, row[j]+1, row[j-1]+1)
+		}
+	}
+	return row[len(b)]
+}
+
+// File reads a file in the form of Kafka's server.properties.
+func File(path string) (Layer, error) {
+	l := Layer{Source: path}
+	if path == "" {
+		return l, nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return l, fmt.Errorf("configuration: %w", err)
+	}
+	defer f.Close()
+	l.Values, err = parseProperties(f)
+	if err != nil {
+		return l, fmt.Errorf("%s: %w", path, err)
+	}
+	dropControllers(l.Values)
+	return l, nil
+}
+
+const envPrefix = "SEKALI_"
+
+// envName is the variable of a setting: log.segment.bytes is SEKALI_LOG_SEGMENT_BYTES, and the prefix of our own
+// settings is not said twice: sekali.durability is SEKALI_DURABILITY.
+func envName(setting string) string {
+	name := strings.TrimPrefix(setting, "sekali.")
+	return envPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(name))
+}
+
+// Env takes the settings out of the environment. A variable with our prefix that names no setting is returned
+// apart: container platforms make such variables for a service called sekali, so it is no error.
+func Env(environ []string) (l Layer, unknown []string) {
+	l = Layer{Source: "environment", Values: map[string]string{}}
+	names := map[string]string{}
+	for _, s := range KnownSettings() {
+		names[envName(s)] = s
+	}
+	for _, word := range environ {
+		name, value, _ := strings.Cut(word, "=")
+		if !strings.HasPrefix(name, envPrefix) {
+			continue
+		}
+		if s, ok := names[name]; ok {
+			l.Values[s] = value
+		} else {
+			unknown = append(unknown, name)
+		}
+	}
+	slices.Sort(unknown)
+	return l, unknown
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,188 @@
+package config
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestParseProperties(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		want       map[string]string
+		err        string
+	}{
+		{"forms", "a=1\nb: 2\nc 3\n  d =  4 \n# x=1\n! y=1\n\n",
+			map[string]string{"a": "1", "b": "2", "c": "3", "d": "4"}, ""},
+		{"continued", "list=a,\\\n   b,\\\n   c\nnext=1\n", map[string]string{"list": "a,b,c", "next": "1"}, ""},
+		{"escaped", `path=C\:\\data` + "\n" + `k\=ey=v` + "\n", map[string]string{"path": `C:\data`, "k=ey": "v"}, ""},
+		{"empty value", "a=\nb\n", map[string]string{"a": "", "b": ""}, ""},
+		{"value with separators", "listeners=PLAINTEXT://h:1,B://h:2\n",
+			map[string]string{"listeners": "PLAINTEXT://h:1,B://h:2"}, ""},
+		{"twice", "a=1\na=2\n", nil, "line 2: a is set twice"},
+		{"no name", "=1\n", nil, "line 1: no name"},
+		{"open end", "a=1\\\n", nil, "line 1: the last line ends with a backslash"},
+	} {
+		got, err := parseProperties(strings.NewReader(c.text))
+		if c.err != "" {
+			if err == nil || !strings.Contains(err.Error(), c.err) {
+				t.Errorf("%s: error %v, want %q", c.name, err, c.err)
+			}
+			continue
+		}
+		if err != nil || !maps.Equal(got, c.want) {
+			t.Errorf("%s: %v %v, want %v", c.name, got, err, c.want)
+		}
+	}
+}
+
+// TestPrecedence: defaults < file < environment < --set < named flags.
+func TestPrecedence(t *testing.T) {
+	layers := []Layer{
+		{"f.properties", map[string]string{
+			"num.partitions": "2", "sekali.durability": "fsync", "log.segment.bytes": "1048576",
+		}},
+		{"environment", map[string]string{"num.partitions": "3", "log.retention.ms": "5000"}},
+		{"--set", map[string]string{"num.partitions": "4", "log.retention.hours": "2"}},
+		{"flag", map[string]string{"sekali.durability": "written"}},
+	}
+	want := []map[string]string{
+		{"num.partitions": "1", "sekali.durability": "fsync"},
+		{"num.partitions": "2", "sekali.durability": "fsync"},
+		{"num.partitions": "3", "sekali.durability": "fsync"},
+		{"num.partitions": "4", "sekali.durability": "fsync"},
+		{"num.partitions": "4", "sekali.durability": "written"},
+	}
+	for n := range want {
+		c, err := Resolve(layers[:n]...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, value := range want[n] {
+			if got := c.Get(name); got != value {
+				t.Errorf("with %d layers %s is %s, want %s", n, name, got, value)
+			}
+		}
+	}
+	c, err := Resolve(layers...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := c.Store.Topic.SegmentBytes; got != 1<<20 {
+		t.Errorf("log.segment.bytes of the file did not reach the topics: %d", got)
+	}
+	if got := c.Store.Topic.RetainMs; got != 2*3600*1000 {
+		t.Errorf("retention is %d ms: log.retention.hours of --set must win over log.retention.ms of the environment", got)
+	}
+	if c.From["num.partitions"] != "--set" || c.From["log.segment.bytes"] != "f.properties" {
+		t.Errorf("sources: %v", c.From)
+	}
+}
+
+// TestSettingsOfACluster: a server.properties of three brokers is taken, but for the one setting with which no producer
+// that waits for all replicas could write. That is said at the start, not to each producer.
+func TestSettingsOfACluster(t *testing.T) {
+	file := Layer{"server.properties", map[string]string{"min.insync.replicas": "2",
+		"default.replication.factor": "3"}}
+	_, err := Resolve(file)
+	if err == nil || !strings.Contains(err.Error(), "server.properties: min.insync.replicas=2: there is one node") {
+		t.Errorf("two replicas in sync: %v", err)
+	}
+	if _, err := Resolve(file, Layer{"--set", map[string]string{"min.insync.replicas": "1"}}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestUnknownAndForeignSettings(t *testing.T) {
+	set := func(name, value string) error {
+		_, err := Resolve(Layer{"--set", map[string]string{name: value}})
+		return err
+	}
+	err := set("log.segment.byte", "1")
+	if err == nil || !strings.Contains(err.Error(), "did you mean log.segment.bytes") {
+		t.Errorf("a mistyped setting: %v", err)
+	}
+	if err = set("log.segment.bytes", "many"); err == nil || !strings.Contains(err.Error(), "--set") {
+		t.Errorf("a malformed value must name its source: %v", err)
+	}
+	for name, value := range map[string]string{
+		"authorizer.class.name": "org.example.A", "sasl.enabled.mechanisms": "GSSAPI", "ssl.keystore.type": "JKS",
+		"ssl.keystore.password": "p", "listener.security.protocol.map": "A:TLS", "ssl.cipher.suites": "X",
+		"listener.name.a.ssl.client.auth": "perhaps", "listener.name.a.sasl.jaas.config": "x",
+		"listener.name.a.plain.sasl.jaas.config": "x", "process.roles": "controller",
+	} {
+		if err := set(name, value); err == nil {
+			t.Errorf("%s=%s asks for what is not there and must not be passed over", name, value)
+		}
+	}
+	c, err := Resolve(Layer{"f", map[string]string{
+		"zookeeper.connect": "x", "num.io.threads": "8",
+	}})
+	if err == nil {
+		t.Errorf("zookeeper.connect is no setting of Kafka 4: %v", c.Warnings)
+	}
+	c, err = Resolve(Layer{"f", map[string]string{"num.network.threads": "3", "num.io.threads": "8"}})
+	if err != nil || len(c.Warnings) != 1 || !strings.HasSuffix(c.Warnings[0], "num.io.threads, num.network.threads") {
+		t.Errorf("settings without meaning: %v %v", c, err)
+	}
+}
+
+// TestKafkasDataDirectory: records go where a server.properties of Kafka says, not beside the place of the start.
+func TestKafkasDataDirectory(t *testing.T) {
+	env, _ := Env([]string{"SEKALI_LOG_DIRS=/env"})
+	for _, c := range []struct {
+		want   string
+		layers []Layer
+	}{
+		{"/a", []Layer{{"file", map[string]string{"log.dirs": " /a "}}}},
+		{"/a", []Layer{{"file", map[string]string{"log.dirs": "/a", "log.dir": "/b"}}}},
+		{"/b", []Layer{{"file", map[string]string{"log.dirs": "", "log.dir": "/b"}}}},
+		{"/flag", []Layer{{"file", map[string]string{"log.dirs": "/a"}}, {"flag", map[string]string{"log.dir": "/flag"}}}},
+		{"/env", []Layer{{"file", map[string]string{"log.dir": "/a"}}, env}},
+		{"", []Layer{{"file", map[string]string{"log.dirs": "/a,/b"}}}},
+	} {
+		conf, err := Resolve(c.layers...)
+		switch {
+		case c.want == "" && (err == nil || !strings.Contains(err.Error(), "one directory")):
+			t.Errorf("%v: several directories: %v", c.layers, err)
+		case c.want != "" && (err != nil || conf.Store.Dir != c.want || len(conf.Warnings) > 0):
+			t.Errorf("%v: want %s, got %+v, %v", c.layers, c.want, conf, err)
+		}
+	}
+}
+
+func TestEnvironment(t *testing.T) {
+	l, unknown := Env([]string{
+		"SEKALI_LOG_SEGMENT_BYTES=4096", "SEKALI_DURABILITY=written", "PATH=/bin", "SEKALI_PORT_9092_TCP=tcp://10.0.0.1:9092",
+	})
+	want := map[string]string{"log.segment.bytes": "4096", "sekali.durability": "written"}
+	if !maps.Equal(l.Values, want) {
+		t.Errorf("environment gave %v, want %v", l.Values, want)
+	}
+	if len(unknown) != 1 || unknown[0] != "SEKALI_PORT_9092_TCP" {
+		t.Errorf("unknown variables: %v", unknown)
+	}
+}
+
+// TestControllersListener: clients are not served where Kafka's controller listened, which may have asked nobody who he
+// is.
+func TestControllersListener(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	text := "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n" +
+		"listeners=CONTROLLER://:9093, PLAINTEXT://127.0.0.1:9092\n" +
+		"advertised.listeners=PLAINTEXT://node:9092,CONTROLLER://node:9093\n" +
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l, err := File(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Resolve(l)
+	if err != nil || len(c.Listeners) != 1 || c.Listeners[0].Advertise != "node:9092" {
+		t.Errorf("listeners %+v, %v", c, err)
+	}
+}
