@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/kraft"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -18,7 +19,7 @@ import (
 var errNotExist = iofs.ErrNotExist
 
 // kraftTopic is the directory Kafka keeps its own metadata in; it is never a topic of ours.
-const kraftTopic = "__cluster_metadata"
+const kraftTopic = kraft.Topic
 
 // content tells what a directory that is named like a partition holds.
 type content uint8
@@ -179,8 +180,8 @@ func (s *Store) adoptPartitions(state *meta.State, names []string) error {
 
 // adoptedMetadata reads Kafka's metadata, nil where there is none, and gives the topics found as many partitions as
 // they had there. It is an error if this directory lacks some of them.
-func (s *Store) adoptedMetadata(names []string, found map[string]record) (*kraft, error) {
-	k, err := readKraft(s.c.FS, s.c.Dir, s.id.NodeID)
+func (s *Store) adoptedMetadata(names []string, found map[string]record) (*kraft.Metadata, error) {
+	k, err := kraft.Read(s.c.FS, s.c.Dir, s.id.NodeID)
 	if err != nil {
 		return nil, fmt.Errorf("%w; with %s-0 moved away the topics get the default settings", err, kraftTopic)
 	}
@@ -191,7 +192,7 @@ func (s *Store) adoptedMetadata(names []string, found map[string]record) (*kraft
 	}
 	if k != nil {
 		for topic, rec := range found {
-			rec.Partitions = max(rec.Partitions, int32(len(k.held[rec.id])))
+			rec.Partitions = max(rec.Partitions, int32(len(k.Held[rec.id])))
 			found[topic] = rec
 		}
 	}
@@ -201,7 +202,7 @@ func (s *Store) adoptedMetadata(names []string, found map[string]record) (*kraft
 // elsewhere is an error that names the partitions Kafka kept on this node and that are not in the directory: a broker
 // with several log.dirs spreads each topic over them, and what is missing would be served as empty. Without Kafka's
 // metadata every gap in a topic counts. An empty directory stands for a partition that is to begin empty.
-func elsewhere(names []string, found map[string]record, k *kraft) error {
+func elsewhere(names []string, found map[string]record, k *kraft.Metadata) error {
 	there := map[string]bool{}
 	for _, name := range names {
 		there[name] = true
@@ -219,10 +220,10 @@ func elsewhere(names []string, found map[string]record, k *kraft) error {
 			}
 		}
 	} else {
-		for id, parts := range k.held {
+		for id, parts := range k.Held {
 			for n, here := range parts {
 				if here {
-					need(k.names[id], n)
+					need(k.Names[id], n)
 				}
 			}
 		}
@@ -238,9 +239,9 @@ func elsewhere(names []string, found map[string]record, k *kraft) error {
 
 // adoptedSets are the settings of Kafka's topics. Without them the default retention would delete what was to be kept
 // for ever. Where its metadata lies elsewhere, the topics it has compacted are known at least.
-func (s *Store) adoptedSets(k *kraft) map[string]map[string]string {
+func (s *Store) adoptedSets(k *kraft.Metadata) map[string]map[string]string {
 	if k != nil {
-		return k.sets
+		return k.Sets
 	}
 	sets := map[string]map[string]string{}
 	cleaned, err := ReadOffsets(s.c.FS, s.c.Dir, CleanerFile)

@@ -51,12 +51,16 @@ var table = map[string]row{
 
 	"clean": {project: []string{"batch", "index", "internal/check"}},
 
+	"internal/kraft":           {project: []string{"batch", "internal/vfs"}},
+	"internal/kraft/krafttest": {project: []string{"batch", "internal/vfs"}},
+
 	"plog": {project: []string{
 		"clean", "segment", "index", "pidmap", "batch",
 		"internal/blanks", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
 	"store": {
 		project: []string{
+			"internal/kraft",
 			"plog", "clean", "meta", "batch", "internal/blanks", "internal/vfs", "internal/clock", "internal/check",
 			"internal/units",
 		},
@@ -126,6 +130,7 @@ var prefixRows = []string{"fuzz", "bench"}
 
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
+	"internal/kraft/krafttest",
 	"internal/rawclient", "internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 }
 

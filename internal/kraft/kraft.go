@@ -1,9 +1,11 @@
-package store
+// Package kraft reads the metadata log that Apache Kafka keeps in a log directory.
+package kraft
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	iofs "io/fs"
 	"path"
 	"strings"
 
@@ -24,15 +26,21 @@ const (
 	kraftReplicasTag   = 2
 )
 
+// Topic is the name under which Kafka keeps its metadata.
+const Topic = "__cluster_metadata"
+
 var errKraft = errors.New("store: malformed record of Kafka's metadata")
 
-// readKraft reads the metadata that Kafka keeps in the directory of a node: its newest snapshot and what follows in the
+// Read reads the metadata that Kafka keeps in the directory of a node: its newest snapshot and what follows in the
 // log. The end of the log may be torn. Nil: there is no such metadata.
-func readKraft(fs vfs.FS, dir string, node int32) (*kraft, error) {
-	dir = path.Join(dir, kraftTopic+"-0")
+func Read(fs vfs.FS, dir string, node int32) (*Metadata, error) {
+	dir = path.Join(dir, Topic+"-0")
 	names, err := fs.ReadDir(dir)
+	if errors.Is(err, iofs.ErrNotExist) {
+		return nil, nil
+	}
 	if err != nil {
-		return nil, ignoreMissing(err)
+		return nil, fmt.Errorf("store: %w", err)
 	}
 	k := newKraft(node)
 	snapshot := ""
@@ -60,22 +68,22 @@ func readKraft(fs vfs.FS, dir string, node int32) (*kraft, error) {
 	return k, nil
 }
 
-// kraft is what Kafka's metadata says of topics, record by record.
-type kraft struct {
+// Metadata is what Kafka's metadata says of topics, record by record.
+type Metadata struct {
 	from  int64 // records of the log below it are in the snapshot
-	sets  map[string]map[string]string
-	names map[TopicID]string
+	Sets  map[string]map[string]string
+	Names map[[16]byte]string
 	node  int32
-	held  map[TopicID]map[int32]bool // partitions that have a replica on the node
+	Held  map[[16]byte]map[int32]bool // partitions that have a replica on the node
 }
 
-func newKraft(node int32) *kraft {
-	return &kraft{node: node, sets: map[string]map[string]string{}, names: map[TopicID]string{},
-		held: map[TopicID]map[int32]bool{}}
+func newKraft(node int32) *Metadata {
+	return &Metadata{node: node, Sets: map[string]map[string]string{}, Names: map[[16]byte]string{},
+		Held: map[[16]byte]map[int32]bool{}}
 }
 
 // read applies the records of one file. What is no whole batch ends it: the log of a broker that was killed.
-func (k *kraft) read(fs vfs.FS, name string) error {
+func (k *Metadata) read(fs vfs.FS, name string) error {
 	rest, err := vfs.ReadFile(fs, name)
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
@@ -100,7 +108,7 @@ func (k *kraft) read(fs vfs.FS, name string) error {
 }
 
 // record applies one record: version of the frame, type and version as varints, then fields of the flexible kind.
-func (k *kraft) record(b []byte) error {
+func (k *Metadata) record(b []byte) error {
 	f := fields{b: b}
 	f.uvarint()
 	kind, version := f.uvarint(), f.uvarint()
@@ -117,12 +125,12 @@ func (k *kraft) record(b []byte) error {
 	switch kind {
 	case kraftTopicRecord:
 		name := f.text()
-		k.names[f.id()] = name
+		k.Names[f.id()] = name
 	case kraftRemoveRecord:
 		id := f.id()
-		delete(k.sets, k.names[id])
-		delete(k.names, id)
-		delete(k.held, id)
+		delete(k.Sets, k.Names[id])
+		delete(k.Names, id)
+		delete(k.Held, id)
 	case kraftPartitionRecord:
 		n, id := f.int32(), f.id()
 		k.hold(id, n, &f)
@@ -143,13 +151,13 @@ func (k *kraft) record(b []byte) error {
 			break
 		}
 		if null {
-			delete(k.sets[topic], name)
+			delete(k.Sets[topic], name)
 			break
 		}
-		if k.sets[topic] == nil {
-			k.sets[topic] = map[string]string{}
+		if k.Sets[topic] == nil {
+			k.Sets[topic] = map[string]string{}
 		}
-		k.sets[topic][name] = value
+		k.Sets[topic][name] = value
 	}
 	if f.bad {
 		return errKraft
@@ -158,7 +166,7 @@ func (k *kraft) record(b []byte) error {
 }
 
 // hold notes whether the node is among the replicas of a partition, which are the next field.
-func (k *kraft) hold(id TopicID, n int32, replicas *fields) {
+func (k *Metadata) hold(id [16]byte, n int32, replicas *fields) {
 	here := false
 	for left := max(replicas.uvarint(), 1) - 1; left > 0 && !replicas.bad; left-- {
 		here = replicas.int32() == k.node || here
@@ -166,10 +174,10 @@ func (k *kraft) hold(id TopicID, n int32, replicas *fields) {
 	if replicas.bad {
 		return
 	}
-	if k.held[id] == nil {
-		k.held[id] = map[int32]bool{}
+	if k.Held[id] == nil {
+		k.Held[id] = map[int32]bool{}
 	}
-	k.held[id][n] = here
+	k.Held[id][n] = here
 }
 
 // fields reads the fields of a record one by one; bad: it ended too early.
@@ -191,7 +199,7 @@ func (f *fields) uvarint() uint64 {
 func (f *fields) bytes(n uint64) []byte {
 	if n > uint64(len(f.b)) {
 		f.bad, f.b = true, nil
-		return make([]byte, min(n, uint64(len(TopicID{}))))
+		return make([]byte, min(n, uint64(len([16]byte{}))))
 	}
 	b := f.b[:n]
 	f.b = f.b[n:]
@@ -203,4 +211,4 @@ func (f *fields) text() string { return string(f.bytes(max(f.uvarint(), 1) - 1))
 
 func (f *fields) int32() int32 { return int32(binary.BigEndian.Uint32(f.bytes(4))) }
 
-func (f *fields) id() TopicID { return TopicID(f.bytes(uint64(len(TopicID{})))) }
+func (f *fields) id() [16]byte { return [16]byte(f.bytes(uint64(len([16]byte{})))) }
