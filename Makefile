@@ -14,7 +14,10 @@ REF       ?= HEAD
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 LDFLAGS   := -X main.version=$(VERSION)
 
-.PHONY: build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
+# Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
+export RAPID_SEED ?= 1
+
+.PHONY: properties compat-part build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
 	bench-compare bench-peers cover clean
 
 build: ## the one binary, ./sekali
@@ -26,6 +29,7 @@ run: build ## build and serve on $(LISTEN), data in $(DATA)
 test: ## all ordinary tests
 	$(GO) vet ./...
 	$(GO) test ./...
+	$(GO) test -C internal/released -count=1 .
 
 race: ## the same under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
@@ -34,8 +38,9 @@ check: ## the rules of the house and the module file
 	$(GO) test ./internal/tidy
 	$(GO) mod tidy -diff
 
-lint: check
+lint: check ## the same, and golangci-lint on the files added after the release
 	$(GO) vet ./...
+	./.ci/lint
 
 fuzz-smoke: ## every fuzz target for FUZZTIME, one after the other
 	./fuzz/smoke.sh $(FUZZTIME)
@@ -53,6 +58,9 @@ else
 	$(GO) test -v ./fuzz/sim -count=1 -run '^TestSimulation$$' -args -seed=$(SEED)
 endif
 
+properties: ## every property test with fresh seeds and a hundred times its cases
+	./fuzz/properties.sh 100
+
 cases: build ## the cases of docs/cases.md at full size on a real disk, and a few power cuts (as root)
 	SEKALI_SIZE=full $(GO) test -count=1 -timeout 40m -v ./fuzz/cases
 	./fuzz/power/run.sh -cuts=4
@@ -64,11 +72,14 @@ damage: ## a data directory damaged in each region of every file in five ways, w
 	SEKALI_SIZE=full SEED=$(SEED) $(GO) test -count=1 -timeout 30m -v -run '^TestDamage$$' ./cmd/sekali
 	SEKALI_SIZE=full $(GO) test -count=1 -timeout 30m -run '^TestRepairOfInterleavedTransactions$$' ./cmd/sekali
 
-soak: build ## cases H1 to H5 in full, simulator, fuzzers, kills and power cuts for TIME, and one table (as root)
+soak: build ## properties, cases H1 to H5 in full, simulator, fuzzers, kills and power cuts for TIME; one table (as root)
 	./fuzz/soak.sh $(TIME)
 
 compat: build ## seven clients against the daemon
 	./compat/run.sh
+
+compat-part: build ## a part of that: every client and every scenario once
+	./compat/run.sh -part
 
 compat-kafka: build ## the same and a raw differential against Apache Kafka 4.4.0; Kafka's own tools against the daemon
 	./compat/run-kafka.sh
