@@ -5,6 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"sync"
 	"syscall"
 	"testing"
@@ -21,7 +23,7 @@ import (
 
 var (
 	stressFor  = flag.Duration("stress", time.Second, "how long TestStress runs")
-	stressSeed = flag.Uint64("stress-seed", 0, "what TestStress begins with; 0: the time")
+	stressSeed = flag.Uint64("stress-seed", 0, "what TestStress begins with; 0: RAPID_SEED, else the time")
 )
 
 // outcomes of a transaction, as its client was told.
@@ -190,6 +192,9 @@ func (s *stresser) client(c int, r *rand.Rand, until time.Time) {
 // is there once if its commit was answered, nothing if its abort was, and all or nothing if neither.
 func TestStress(t *testing.T) {
 	seed := *stressSeed
+	if seed == 0 {
+		seed, _ = strconv.ParseUint(os.Getenv("RAPID_SEED"), 0, 64) // fixed where the other property tests are
+	}
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}

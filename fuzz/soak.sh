@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs everything that looks for faults and prints one table: fuzz/soak.sh 60m [NAME-REGEX]
-# The cases H1 to H5 come first, once; the other parts share what they leave of the time, and each runs once at least.
+# The property tests and the cases H1 to H5 come first, once; the other parts share the time that is left, and each runs
+# once at least.
 # It needs ./sekali and, for the cases, root and a disk. What the parts said is kept in SEKALI_SOAK_DIR, or a new folder.
 set -uo pipefail
 cd "$(dirname "$0")/.."
@@ -10,6 +11,7 @@ case ${1:-60m} in
   *s) total=${1%s} ;;
   *) echo "soak: a time such as 60m, not $1" >&2; exit 2 ;;
 esac
+export RAPID_SEED=0 # fresh seeds in every part
 only=${2:-.}
 out=${SEKALI_SOAK_DIR:-$(mktemp -d)}
 mkdir -p "$out"
@@ -52,6 +54,7 @@ fuzzers() {
 # A cut takes about three seconds.
 power() { ./fuzz/power/run.sh -cuts=$((LEFT > 12 ? LEFT / 3 : 4)); }
 
+part properties 0 'property cases' 'OK, passed [0-9]+' ./fuzz/properties.sh 100
 part cases 0 'cases of H1 to H5' '^--- PASS' cases soak '^TestH[1-5]'
 left=$((total > SECONDS ? total - SECONDS : 0))
 part simulator $((left * 30 / 100)) 'seeds' '^sim: (transactions: )?[0-9]+ seeds' simulator

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 
@@ -24,7 +25,9 @@ const markerValue = "\x00\x00\x00\x00\x00\x01"
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	for name, value := range map[string]string{"rapid.checks": "50", "rapid.steps": "60"} {
+	// Half the cases at twice the length. The default follows RAPID_CHECKS, by which the soak asks for more.
+	checks, _ := strconv.Atoi(flag.Lookup("rapid.checks").DefValue)
+	for name, value := range map[string]string{"rapid.checks": strconv.Itoa(max(1, checks/2)), "rapid.steps": "60"} {
 		if f := flag.Lookup(name); f.Value.String() == f.DefValue {
 			f.Value.Set(value)
 		}
