@@ -46,6 +46,7 @@ func matrix(ctx context.Context) (failed int, err error) {
 	dir := flag.String("dir", "", "folder for data and files; the caller removes it")
 	home := flag.String("home", ".", "folder that holds java/ and node/")
 	only := flag.String("run", "", "regular expression: only these scenarios (CLIENT/SCENARIO)")
+	part := flag.Bool("part", false, "only a part of the matrix that covers every client and every scenario")
 	flag.Parse()
 	chosen, err := regexp.Compile(*only)
 	if err != nil {
@@ -91,61 +92,77 @@ func matrix(ctx context.Context) (failed int, err error) {
 		}
 		fmt.Println("the broker has no transactions: no scenario with the loop is run")
 	}
-	return b.all(ctx, clients(self, *home), *home, chosen)
+	all := clients(self, *home)
+	if !*part {
+		return b.all(ctx, all, *home, chosen.MatchString)
+	}
+	rows := make([]row, len(all))
+	for i := range all {
+		rows[i].client = all[i].name
+		rows[i].scenarios, _ = b.scenariosOf(ctx, &all[i], *home)
+	}
+	cells := cover(rows)
+	return b.all(ctx, all, *home, func(name string) bool { return cells[name] && chosen.MatchString(name) })
+}
+
+// scenariosOf gives the scenarios that a client can run against this broker, and their names in order.
+func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]string, map[string]func() (string, error)) {
+	scenarios := map[string]func() (string, error){}
+	names := append([]string(nil), codecs...)
+	if c.onlyLoops {
+		names = nil
+	}
+	for _, codec := range names {
+		scenarios[codec] = func() (string, error) { return b.roundTrip(ctx, c, codec, c.idempotent) }
+	}
+	if c.idempotent && !c.onlyLoops {
+		// What kafkajs and sarama do unless told otherwise, and everyone who has switched it off.
+		names = append(names, "plain")
+		scenarios["plain"] = func() (string, error) { return b.roundTrip(ctx, c, "lz4", false) }
+	}
+	if b.daemon != nil && !c.onlyLoops {
+		names = append(names, "restarts")
+		scenarios["restarts"] = func() (string, error) { return b.restarts(ctx, c) }
+	}
+	if b.guarded != nil && !c.onlyLoops {
+		for _, w := range ways {
+			names = append(names, w.name)
+			scenarios[w.name] = func() (string, error) { return b.guarded.through(ctx, c, w) }
+		}
+		names = append(names, "denied")
+		scenarios["denied"] = func() (string, error) { return b.guarded.denied(ctx, c) }
+	}
+	for _, l := range loopScenarios {
+		if c.loops && b.transactions && (b.daemon != nil || !l.ours) && (c.shares || l.name != "loop-rebalances") {
+			names = append(names, l.name)
+			scenarios[l.name] = func() (string, error) { return l.run(b, ctx, c) }
+		}
+	}
+	if c.readme && b.transactions {
+		names = append(names, "loop")
+		scenarios["loop"] = func() (string, error) { return b.readme(ctx, home) }
+	}
+	if c.streams && b.transactions {
+		names = append(names, "words", "changelog")
+		scenarios["words"] = func() (string, error) { return b.words(ctx, c) }
+		scenarios["changelog"] = func() (string, error) { return b.changelog(ctx, c) }
+	}
+	if c.connect {
+		names = append(names, "offsets")
+		scenarios["offsets"] = func() (string, error) { return b.offsets(ctx, c) }
+	}
+	return names, scenarios
 }
 
 // all prints a line for each scenario and the closing line.
-func (b *bench) all(ctx context.Context, clients []client, home string, chosen *regexp.Regexp) (failed int, err error) {
-	passed := 0
+func (b *bench) all(ctx context.Context, clients []client, home string, chosen func(string) bool) (int, error) {
+	passed, failed := 0, 0
 	for i := range clients {
 		c := &clients[i]
-		scenarios := map[string]func() (string, error){}
-		names := append([]string(nil), codecs...)
-		if c.onlyLoops {
-			names = nil
-		}
-		for _, codec := range names {
-			scenarios[codec] = func() (string, error) { return b.roundTrip(ctx, c, codec, c.idempotent) }
-		}
-		if c.idempotent && !c.onlyLoops {
-			// What kafkajs and sarama do unless told otherwise, and everyone who has switched it off.
-			names = append(names, "plain")
-			scenarios["plain"] = func() (string, error) { return b.roundTrip(ctx, c, "lz4", false) }
-		}
-		if b.daemon != nil && !c.onlyLoops {
-			names = append(names, "restarts")
-			scenarios["restarts"] = func() (string, error) { return b.restarts(ctx, c) }
-		}
-		if b.guarded != nil && !c.onlyLoops {
-			for _, w := range ways {
-				names = append(names, w.name)
-				scenarios[w.name] = func() (string, error) { return b.guarded.through(ctx, c, w) }
-			}
-			names = append(names, "denied")
-			scenarios["denied"] = func() (string, error) { return b.guarded.denied(ctx, c) }
-		}
-		for _, l := range loopScenarios {
-			if c.loops && b.transactions && (b.daemon != nil || !l.ours) && (c.shares || l.name != "loop-rebalances") {
-				names = append(names, l.name)
-				scenarios[l.name] = func() (string, error) { return l.run(b, ctx, c) }
-			}
-		}
-		if c.readme && b.transactions {
-			names = append(names, "loop")
-			scenarios["loop"] = func() (string, error) { return b.readme(ctx, home) }
-		}
-		if c.streams && b.transactions {
-			names = append(names, "words", "changelog")
-			scenarios["words"] = func() (string, error) { return b.words(ctx, c) }
-			scenarios["changelog"] = func() (string, error) { return b.changelog(ctx, c) }
-		}
-		if c.connect {
-			names = append(names, "offsets")
-			scenarios["offsets"] = func() (string, error) { return b.offsets(ctx, c) }
-		}
+		names, scenarios := b.scenariosOf(ctx, c, home)
 		for _, name := range names {
 			full, began := c.name+"/"+name, time.Now()
-			if !chosen.MatchString(full) {
+			if !chosen(full) {
 				continue
 			}
 			note, err := scenarios[name]()

@@ -3,6 +3,7 @@
 # on a free port with a temporary directory and removes both in the end.
 #   BOOTSTRAP=HOST:PORT   use the broker that listens there, and do not start one
 #   arguments             go to the program: -run REGEXP chooses scenarios, for instance -run '^java/'
+#   -prepare              only install and build
 set -euo pipefail
 set -m # background jobs are process groups: what they started ends with them
 cd "$(dirname "$0")"
@@ -55,14 +56,28 @@ fi
 
 # The Node packages, once for each lock file: librdkafka is compiled against the system's libraries, which takes
 # minutes. Its headers of Node lie where Debian's packages put them; nothing is fetched but the packages.
+# All checkouts share them in the user's cache. Nothing here measures a client's speed, so it is built unoptimised, in
+# a third of the time.
 node_packages() (
-  cd node
-  if ! cmp -s package-lock.json node_modules/.installed-lock; then
+  key=$({ node --version; cat node/package-lock.json; } | sha256sum | cut -c1-16)
+  cache=${XDG_CACHE_HOME:-$HOME/.cache}/sekali/node-$key
+  mkdir -p "$cache"
+  exec 9>"$cache/lock"
+  flock 9
+  if [ ! -e "$cache/installed" ]; then
     prefix=$(dirname "$(dirname "$(readlink -f "$(command -v node)")")")
     [ -e "$prefix/include/node/node.h" ] || apt-get install -y -qq --no-install-recommends libnode-dev
-    CKJS_LINKING=dynamic npm_config_nodedir=$prefix npm ci --no-audit --no-fund
-    cp package-lock.json node_modules/.installed-lock
+    cp node/package.json node/package-lock.json "$cache"
+    for compiler in gcc g++; do
+      printf '#!/bin/sh\nexec %s "$@" -O0 -g0\n' $compiler >"$cache/$compiler-O0"
+      chmod +x "$cache/$compiler-O0"
+    done
+    (cd "$cache" && CC=$cache/gcc-O0 CXX=$cache/g++-O0 CKJS_LINKING=dynamic npm_config_nodedir=$prefix \
+      npm ci --no-audit --no-fund)
+    touch "$cache/installed"
   fi
+  rm -rf node/node_modules
+  ln -s "$cache/node_modules" node/node_modules
 )
 java_program() { mvn -o -q -B -f java/pom.xml compile || mvn -q -B -f java/pom.xml compile; }
 
@@ -77,6 +92,7 @@ go build -o loop/target/loop ./loop
 java_program >"$work/mvn.log" 2>&1 || { cat "$work/mvn.log" >&2; exit 2; }
 wait $node || { cat "$work/npm.log" >&2; exit 2; }
 echo "compat: ready after $((SECONDS - began)) s"
+[ "${1:-}" != -prepare ] || exit 0
 
 if [ -n "${BOOTSTRAP:-}" ]; then
   broker=(-bootstrap "$BOOTSTRAP")
