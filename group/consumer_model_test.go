@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,11 +22,12 @@ type modelClient struct {
 	whole        bool // says everything next time: an answer was lost
 	waiting      bool
 	heard        time.Duration // Mono of the last answer
+	confirmed    time.Duration // Mono since when it may owe the coordinator the confirmation of a revocation
 }
 
 // crowd is a group of modelClients.
 type crowd struct {
-	t       *rapid.T
+	t       rapid.TB
 	w       *world
 	clients []*modelClient
 	made    int
@@ -51,7 +53,7 @@ func (c *crowd) beat(m *modelClient, lost bool) {
 	if m.instance != "" {
 		in = with(in, m.instance)
 	}
-	joining := !m.in
+	joining, sent := !m.in, c.w.clk.Mono()
 	m.waiting = true
 	c.w.m.ConsumerHeartbeat(in, func(out ConsumerOut, code *kerr.Error) {
 		m.waiting = false
@@ -59,8 +61,17 @@ func (c *crowd) beat(m *modelClient, lost bool) {
 			m.whole = true
 			return
 		}
+		// After a lost response, a smaller assignment may have been waiting for its confirmation for long.
+		if code == nil && (joining || !m.whole || !revokes(m.owned, out)) {
+			m.confirmed = sent
+		}
 		c.answered(m, joining, out, code)
 	})
+}
+
+// revokes reports whether a response takes any of the owned partitions away.
+func revokes(owned []TP, out ConsumerOut) bool {
+	return out.Changed && slices.ContainsFunc(owned, func(tp TP) bool { return !slices.Contains(out.Assigned, tp) })
 }
 
 func (c *crowd) answered(m *modelClient, joining bool, out ConsumerOut, code *kerr.Error) {
@@ -88,6 +99,7 @@ func (c *crowd) answered(m *modelClient, joining bool, out ConsumerOut, code *ke
 
 // disjoint checks that no partition is owned by two clients that live.
 func (c *crowd) disjoint() {
+	c.forgetGone()
 	owner := map[TP]string{}
 	for _, m := range c.clients {
 		for _, tp := range m.owned {
@@ -112,11 +124,11 @@ func (c *crowd) leave(m *modelClient, epoch int32) {
 }
 
 // step does one thing that can happen to a group.
-func (c *crowd) step() {
+func (c *crowd) step(rt *rapid.T) {
 	pick := func() *modelClient {
-		return c.clients[rapid.IntRange(0, len(c.clients)-1).Draw(c.t, "client")]
+		return c.clients[rapid.IntRange(0, len(c.clients)-1).Draw(rt, "client")]
 	}
-	switch rapid.IntRange(0, 13).Draw(c.t, "what") {
+	switch rapid.IntRange(0, 13).Draw(rt, "what") {
 	case 0:
 		if len(c.clients) < 8 {
 			c.add("")
@@ -145,22 +157,23 @@ func (c *crowd) step() {
 		}
 		c.w.restart()
 	case 7:
-		c.w.advance(time.Duration(rapid.IntRange(1, 20).Draw(c.t, "seconds")) * time.Second)
+		c.w.advance(time.Duration(rapid.IntRange(1, 20).Draw(rt, "seconds")) * time.Second)
 	case 8:
-		c.w.topics.set("bills", 2, rapid.Int32Range(1, 5).Draw(c.t, "partitions"))
+		c.w.topics.set("bills", 2, rapid.Int32Range(1, 5).Draw(rt, "partitions"))
 	default:
-		c.beat(pick(), rapid.IntRange(0, 5).Draw(c.t, "lost") == 0)
+		c.beat(pick(), rapid.IntRange(0, 5).Draw(rt, "lost") == 0)
 	}
 }
 
-// forgetGone takes their partitions from clients that were removed and had no answer for as long as that takes: a
-// consumer that knows its timeouts gives them up by itself.
+// forgetGone takes their partitions from clients that were removed and had no answer for as long as that takes, or
+// did not confirm a revocation within their rebalance timeout. The coordinator cannot reach such a client; it gives
+// its partitions to others and rejects its commits. A member removed for any other reason keeps them, and is noticed.
 func (c *crowd) forgetGone() {
 	g := c.w.group("g")
 	silence := time.Duration(c.w.cfg.ConsumerSessionMs)*time.Millisecond - time.Second
 	for _, m := range c.clients {
 		gone := g == nil || g.consumer.state.members[m.id] == nil
-		if gone && c.w.clk.Mono()-m.heard >= silence {
+		if now := c.w.clk.Mono(); gone && (now-m.heard >= silence || now-m.confirmed >= time.Minute) {
 			m.owned = nil
 		}
 	}
@@ -177,8 +190,7 @@ func TestConsumerModel(t *testing.T) {
 		c.add("")
 		c.add("i1")
 		for range rapid.IntRange(0, 60).Draw(rt, "steps") {
-			c.step()
-			c.forgetGone()
+			c.step(rt)
 			c.disjoint()
 		}
 		w.j.held = false
@@ -190,7 +202,6 @@ func TestConsumerModel(t *testing.T) {
 				c.disjoint()
 			}
 			w.advance(5 * time.Second)
-			c.forgetGone()
 		}
 		c.settled()
 	})
