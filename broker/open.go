@@ -79,6 +79,8 @@ func fillGroups(c *group.Config) {
 	setDefault(&c.ConsumerHeartbeatMs, d.ConsumerHeartbeatMs)
 	setDefault(&c.ConsumerSizeMax, d.ConsumerSizeMax)
 	setDefault(&c.RegexRefreshMs, d.RegexRefreshMs)
+	setDefault(&c.AssignIntervalMs, d.AssignIntervalMs)
+	setDefault(&c.AssignAtOnceMax, d.AssignAtOnceMax)
 	setDefault(&c.SnapshotEvery, d.SnapshotEvery)
 	setDefault(&c.RewriteEvery, d.RewriteEvery)
 	setDefault(&c.RewriteBytes, d.RewriteBytes)

@@ -98,11 +98,7 @@ func (c *consumerGroup) weight() int {
 	if c == nil {
 		return 0
 	}
-	n := c.was.weight()
-	for id, m := range c.state.members {
-		n += memberCost + itemCost*(len(m.topics)+len(m.assigned)+len(m.revoking)+len(c.state.target[id]))
-	}
-	return n
+	return c.was.weight() + memberCost*len(c.state.members) + itemCost*c.state.tally.items
 }
 
 // admitJoin reports whether there is room for what a JoinGroup adds to g, which may be nil.

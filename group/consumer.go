@@ -21,6 +21,9 @@ const draftRepeats = 4
 type consumerGroup struct {
 	g     *group
 	state *consumerState
+	// spare equals state and is what the next draft changes, so that a batch costs its changes and not a copy of all
+	// members. It is kept during a rebalance only; nil: the next draft makes one.
+	spare *consumerState
 
 	queue   []consumerOp
 	writing bool
@@ -31,6 +34,7 @@ type consumerGroup struct {
 	resolved time.Duration               // Mono when all regular expressions were resolved last
 	emptyMs  int64                       // wall time since when there is no member; 0: not known
 	began    time.Duration               // Mono when the group was last not Stable
+	assignAt time.Duration               // Mono from when a large group may get its next target assignment
 	alone    int                         // so many operations of the queue are computed one by one
 	topics   map[string]bool             // subscribed in state; nil: not computed yet
 
@@ -54,7 +58,7 @@ type consumerOp func(d *draft) (answer codeDone)
 type draft struct {
 	c       *consumerGroup
 	state   *consumerState
-	cloned  bool
+	changes []change
 	records []Record
 	bytes   int
 	huge    bool // no journal batch holds it: records is not complete
@@ -62,10 +66,13 @@ type draft struct {
 
 // do applies a change and keeps its record.
 func (d *draft) do(c change) {
-	if !d.cloned {
-		d.state, d.cloned = d.state.clone(), true
+	if len(d.changes) == 0 {
+		if d.state, d.c.spare = d.c.spare, nil; d.state == nil {
+			d.state = d.c.state.clone()
+		}
 	}
 	c.apply(d.state)
+	d.changes = append(d.changes, c)
 	// One heartbeat may change every member, and each record repeats the id of the group.
 	d.huge = d.huge || (d.bytes-consumerBatchBytes)/draftRepeats > d.c.g.s.journal.BatchBytesMax()
 	if d.huge {
@@ -140,7 +147,7 @@ func (c *consumerGroup) write(d *draft, ops []consumerOp, answers []codeDone) {
 				c.was.close(kerr.UnknownMemberID) // the ids it issued
 				c.was = nil
 			}
-			c.install(d.state)
+			c.install(d)
 		} else {
 			c.stale = true // what the draft found out about topics is lost with it
 		}
@@ -167,23 +174,21 @@ func answerAll(answers []codeDone, code *kerr.Error) {
 	}
 }
 
-// install makes st the state and sets timers and metrics after it.
-func (c *consumerGroup) install(st *consumerState) {
-	before := c.state
+// install makes a durable draft the state and sets timers and metrics after it.
+func (c *consumerGroup) install(d *draft) {
+	before, st := c.state, d.state
 	c.state, c.topics = st, nil
 	c.g.weigh()
 	if c.closed {
 		return
 	}
 	s := c.g.s
-	for id := range before.members {
-		if st.members[id] == nil {
-			c.endSession(id)
-		}
-	}
-	for id, m := range st.members {
-		if before.members[id] != m {
-			c.watch(m)
+	for _, ch := range d.changes {
+		switch ch := ch.(type) {
+		case memberChange:
+			c.memberChanged(ch.id)
+		case currentChange:
+			c.memberChanged(ch.id)
 		}
 	}
 	if len(st.members) > 0 {
@@ -191,7 +196,23 @@ func (c *consumerGroup) install(st *consumerState) {
 	} else if len(before.members) > 0 {
 		c.emptyMs = s.wall()
 	}
-	c.tell(before.name(), st.name())
+	name := st.name()
+	c.tell(before.name(), name)
+	if name == consumerAssigning || name == consumerReconciling {
+		for _, ch := range d.changes {
+			ch.apply(before)
+		}
+		c.spare = before
+	}
+}
+
+// memberChanged brings the timers of a member in line with the state.
+func (c *consumerGroup) memberChanged(id string) {
+	if m := c.state.members[id]; m != nil {
+		c.watch(m)
+		return
+	}
+	c.endSession(id)
 }
 
 // tell counts a change of the group's state, and a rebalance when it ends: every member has its target.

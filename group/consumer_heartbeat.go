@@ -132,7 +132,7 @@ func (d *draft) heartbeat(in *ConsumerIn) (ConsumerOut, *kerr.Error) {
 	}
 	resubscribed := d.join(old, in, id)
 	d.refresh(id, resubscribed, in.MayDescribe)
-	if d.state.targetEpoch < d.state.epoch {
+	if d.state.targetEpoch < d.state.epoch && d.assignmentDue(id) {
 		d.retarget()
 	}
 	before := d.state.members[id]
@@ -346,6 +346,20 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 	}
 }
 
+// assignmentDue reports whether the heartbeat of member id replaces an outdated target assignment. That takes time in
+// proportion to the members, so a large group gets one per interval (KIP-1263) and meanwhile reconciles towards the
+// old one, in which newcomers have nothing.
+func (d *draft) assignmentDue(id string) bool {
+	s, st := d.c.g.s, d.state
+	if len(st.members) <= s.m.cfg.AssignAtOnceMax || st.targetEpoch == 0 || s.now() >= d.c.assignAt {
+		return true
+	}
+	// All new targets go into one batch, so the wait ends before they outgrow it. Each epoch that waits changes the
+	// target of one member and of those it trades partitions with.
+	changed := min(len(st.members), int(st.epoch-st.targetEpoch)*(2+len(st.owner)/len(st.members)))
+	return changed*(recordCost+len(d.c.g.id)+len(id)) > s.journal.BatchBytesMax()/2
+}
+
 // retarget computes the target of every member for the present group epoch.
 func (d *draft) retarget() {
 	topics := d.topics()
@@ -372,6 +386,7 @@ func (d *draft) retarget() {
 		}
 	}
 	d.do(targetEpochChange{epoch: d.state.epoch})
+	d.c.assignAt = d.c.g.s.now() + time.Duration(d.c.g.s.m.cfg.AssignIntervalMs)*time.Millisecond
 }
 
 // reconcile takes a member a step towards its target.

@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -181,9 +182,18 @@ func (c *crowd) forgetGone() {
 
 // TestConsumerModel: whatever happens, no two clients own one partition, no member's epoch goes back, and once nothing
 // happens any more the group becomes stable with all partitions given out evenly; a restart changes none of it.
-func TestConsumerModel(t *testing.T) {
+func TestConsumerModel(t *testing.T) { checkConsumerModel(t, testConfig()) }
+
+// The same holds for a group that waits for its target assignments, as large ones do.
+func TestConsumerModelWithAssignmentInterval(t *testing.T) {
+	cfg := testConfig()
+	cfg.AssignAtOnceMax, cfg.AssignIntervalMs = 0, 7000
+	checkConsumerModel(t, cfg)
+}
+
+func checkConsumerModel(t *testing.T, cfg Config) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, testConfig())
+		w := newWorld(t, cfg)
 		w.topics.set("orders", 1, rapid.Int32Range(1, 9).Draw(rt, "partitions"))
 		w.topics.set("bills", 2, 1)
 		c := &crowd{t: rt, w: w}
@@ -191,6 +201,7 @@ func TestConsumerModel(t *testing.T) {
 		c.add("i1")
 		for range rapid.IntRange(0, 60).Draw(rt, "steps") {
 			c.step(rt)
+			c.spareIsState()
 			c.disjoint()
 		}
 		w.j.held = false
@@ -205,6 +216,14 @@ func TestConsumerModel(t *testing.T) {
 		}
 		c.settled()
 	})
+}
+
+// spareIsState checks that the next draft starts from what is durable.
+func (c *crowd) spareIsState() {
+	g := c.w.group("g")
+	if g != nil && g.consumer.spare != nil && !reflect.DeepEqual(g.consumer.spare, g.consumer.state) {
+		c.t.Fatalf("spare\n%v\nstate\n%v", tidy(g.consumer.spare), tidy(g.consumer.state))
+	}
 }
 
 func (c *crowd) settled() {

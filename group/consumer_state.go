@@ -66,7 +66,7 @@ type resolvedRegex struct {
 }
 
 // consumerState is what the records of one consumer group say: the same whether it was built live or by replay (I14).
-// Changes are applied to a clone, which replaces the state of the group once their records are durable.
+// Changes are applied to a copy, which replaces the state of the group once their records are durable.
 type consumerState struct {
 	epoch       int32
 	hash        int64 // of the subscribed topics' ids and partition counts as of epoch
@@ -76,17 +76,20 @@ type consumerState struct {
 	target      map[string]partitionSet
 	regexes     map[string]*resolvedRegex
 	owner       map[partitionKey]string // who owns a partition or still has to revoke it
+	tally       tally                   // of members and target
 }
 
 func newConsumerState() *consumerState {
 	return &consumerState{members: map[string]*consumerMember{}, instances: map[string]string{},
-		target: map[string]partitionSet{}, regexes: map[string]*resolvedRegex{}, owner: map[partitionKey]string{}}
+		target: map[string]partitionSet{}, regexes: map[string]*resolvedRegex{}, owner: map[partitionKey]string{},
+		tally: newTally()}
 }
 
 func (st *consumerState) clone() *consumerState {
 	c := *st
 	c.members, c.instances = maps.Clone(st.members), maps.Clone(st.instances)
 	c.target, c.regexes, c.owner = maps.Clone(st.target), maps.Clone(st.regexes), maps.Clone(st.owner)
+	c.tally = st.tally.clone()
 	return &c
 }
 
@@ -137,7 +140,7 @@ func (c memberChange) apply(st *consumerState) {
 	if c.member == nil {
 		if old != nil {
 			st.disown(old)
-			delete(st.members, c.id)
+			st.setMember(c.id, nil)
 		}
 		return
 	}
@@ -147,7 +150,7 @@ func (c memberChange) apply(st *consumerState) {
 		m.epoch, m.previousEpoch, m.state = old.epoch, old.previousEpoch, old.state
 		m.assigned, m.revoking = old.assigned, old.revoking
 	}
-	st.members[c.id] = &m
+	st.setMember(c.id, &m)
 	if m.instance != "" {
 		st.instances[m.instance] = c.id
 	}
@@ -156,6 +159,7 @@ func (c memberChange) apply(st *consumerState) {
 func (c targetEpochChange) apply(st *consumerState) { st.targetEpoch = c.epoch }
 
 func (c targetChange) apply(st *consumerState) {
+	st.tally.items += len(c.set) - len(st.target[c.id])
 	if c.set == nil {
 		delete(st.target, c.id)
 		return
@@ -170,7 +174,7 @@ func (c currentChange) apply(st *consumerState) {
 			st.disown(old)
 			m := *old
 			m.epoch, m.previousEpoch, m.state, m.assigned, m.revoking = 0, -1, memberStable, nil, nil
-			st.members[c.id] = &m
+			st.setMember(c.id, &m)
 		}
 		return
 	}
@@ -181,7 +185,7 @@ func (c currentChange) apply(st *consumerState) {
 	}
 	m.epoch, m.previousEpoch, m.state = c.member.epoch, c.member.previousEpoch, c.member.state
 	m.assigned, m.revoking = c.member.assigned, c.member.revoking
-	st.members[c.id] = &m
+	st.setMember(c.id, &m)
 	for _, owned := range []epochMap{m.assigned, m.revoking} {
 		for p := range owned {
 			st.owner[p] = c.id
@@ -224,11 +228,11 @@ func (st *consumerState) topicsOf(m *consumerMember) []string {
 // subscribed are the names that any member wants, sorted.
 func (st *consumerState) subscribed() []string {
 	all := map[string]struct{}{}
-	for _, m := range st.members {
-		for _, name := range m.topics {
-			all[name] = struct{}{}
-		}
-		if r := st.regexes[m.regex]; m.regex != "" && r != nil {
+	for name := range st.tally.topics {
+		all[name] = struct{}{}
+	}
+	for regex := range st.tally.regexes {
+		if r := st.regexes[regex]; r != nil {
 			for _, name := range r.topics {
 				all[name] = struct{}{}
 			}
@@ -253,11 +257,8 @@ func (st *consumerState) name() string {
 		return consumerEmpty
 	case st.epoch > st.targetEpoch:
 		return consumerAssigning
-	}
-	for _, m := range st.members {
-		if !m.reconciled(st.targetEpoch) {
-			return consumerReconciling
-		}
+	case st.tally.stableAt[st.targetEpoch] < len(st.members):
+		return consumerReconciling
 	}
 	return consumerStable
 }

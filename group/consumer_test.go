@@ -90,7 +90,7 @@ func (w *world) sameAfterRestart() {
 // tidy makes empty and missing maps alike and follows pointers.
 func tidy(st *consumerState) map[string]any {
 	out := map[string]any{"epoch": st.epoch, "hash": st.hash, "target": st.targetEpoch, "instances": st.instances,
-		"owner": st.owner}
+		"owner": st.owner, "tally": st.tally}
 	for id, m := range st.members {
 		c := *m
 		c.assigned, c.revoking, c.topics = union2(c.assigned), union2(c.revoking), append([]string{}, c.topics...)

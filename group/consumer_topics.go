@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 
 	"sekali/internal/match"
@@ -39,26 +40,14 @@ func topicsHash(topics []assignTopic) int64 {
 	return int64(h.Sum64())
 }
 
-// regexInUse are the regular expressions members subscribe with.
-func (st *consumerState) regexInUse() map[string]bool {
-	used := map[string]bool{}
-	for _, m := range st.members {
-		if m.regex != "" {
-			used[m.regex] = true
-		}
-	}
-	return used
-}
-
 // dropRegexes forgets what nobody subscribes with any more.
 func (d *draft) dropRegexes() {
 	if len(d.state.regexes) == 0 {
 		return
 	}
-	used := d.state.regexInUse()
 	var unused []string
 	for regex := range d.state.regexes {
-		if !used[regex] {
+		if d.state.tally.regexes[regex] == 0 {
 			unused = append(unused, regex)
 		}
 	}
@@ -71,13 +60,7 @@ func (d *draft) dropRegexes() {
 // resolveAll matches every regular expression in use with the topics there are that may be described (nil: all). It
 // reports whether any changed.
 func (d *draft) resolveAll(may func(topic string) bool) (changed bool) {
-	used := d.state.regexInUse()
-	all := make([]string, 0, len(used))
-	for regex := range used {
-		all = append(all, regex)
-	}
-	slices.Sort(all)
-	for _, regex := range all {
+	for _, regex := range slices.Sorted(maps.Keys(d.state.tally.regexes)) {
 		changed = d.resolve(regex, may) || changed
 	}
 	return changed

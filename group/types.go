@@ -112,6 +112,8 @@ type Config struct {
 	ConsumerHeartbeatMs int32 // [group.consumer.heartbeat.interval.ms]
 	ConsumerSizeMax     int   // [group.consumer.max.size]
 	RegexRefreshMs      int32 // [group.consumer.regex.refresh.interval.ms]
+	AssignIntervalMs    int32 // [group.consumer.assignment.interval.ms] between two target assignments; <= 0: no wait
+	AssignAtOnceMax     int   // a group of at most so many members does not wait for AssignIntervalMs
 
 	StateBytesMax int64 // what all groups may keep, as Manager.Kept counts it; 0: no limit
 
@@ -134,8 +136,8 @@ func Defaults() Config {
 		SizeMax: 1<<31 - 1, MetadataMax: 4096,
 		RetainMs: 7 * 24 * 60 * 60 * 1000, RetainCheckMs: 600000,
 		ConsumerSessionMs: 45000, ConsumerHeartbeatMs: 5000, ConsumerSizeMax: 1<<31 - 1,
-		RegexRefreshMs: 600000,
-		SnapshotEvery:  100000, RewriteEvery: 100000, RewriteBytes: 16 << 20,
+		RegexRefreshMs: 600000, AssignIntervalMs: 1000, AssignAtOnceMax: 100,
+		SnapshotEvery: 100000, RewriteEvery: 100000, RewriteBytes: 16 << 20,
 	}
 }
 
