@@ -7,9 +7,10 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"sekali/index"
-	"sekali/internal/blanks"
+	ckpt "sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -171,21 +172,19 @@ func (r *recovery) readAborted() {
 }
 
 func encodeAborted(list []abortedSum) []byte {
-	b := fmt.Appendf(nil, "0\n%d\n", len(list))
-	for _, a := range list {
-		b = fmt.Appendf(b, "%d %d %d %08x\n", a.base, a.end, a.sum.Entries, a.sum.CRC)
-	}
-	return blanks.Seal(b)
+	return ckpt.Encode(list, func(b []byte, a abortedSum) []byte {
+		return fmt.Appendf(b, "%d %d %d %08x", a.base, a.end, a.sum.Entries, a.sum.CRC)
+	})
 }
 
 func decodeAborted(b []byte) (list []abortedSum, err error) {
-	lines, ok := checkpointLines(string(b))
-	if !ok {
+	lines, fault := ckpt.Parse(b, 4)
+	if fault != nil || len(b) == 0 {
 		return nil, errAborted
 	}
 	for _, line := range lines {
 		var a abortedSum
-		_, err := fmt.Sscanf(line, "%d %d %d %x", &a.base, &a.end, &a.sum.Entries, &a.sum.CRC)
+		_, err := fmt.Sscanf(strings.Join(line.Fields, " "), "%d %d %d %x", &a.base, &a.end, &a.sum.Entries, &a.sum.CRC)
 		if err != nil || a.sum.Entries < 0 || a.sum.Entries > segment.SizeMax {
 			return nil, errAborted
 		}

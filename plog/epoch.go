@@ -8,10 +8,8 @@ import (
 	"path"
 	"slices"
 	"sort"
-	"strconv"
-	"strings"
 
-	"sekali/internal/blanks"
+	ckpt "sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 )
 
@@ -152,18 +150,11 @@ func (l *Log) storeEpochs(list []epochStart) error {
 }
 
 func encodeEpochs(list []epochStart) []byte {
-	b := append([]byte("0\n"), strconv.Itoa(len(list))...)
-	b = append(b, '\n')
-	for _, e := range list {
-		b = strconv.AppendInt(b, int64(e.epoch), 10)
-		b = append(b, ' ')
-		b = strconv.AppendInt(b, e.start, 10)
-		b = append(b, '\n')
+	entries := make([]ckpt.Epoch, len(list))
+	for i, e := range list {
+		entries[i] = ckpt.Epoch{Epoch: e.epoch, Start: e.start}
 	}
-	if len(list) == 0 {
-		return b // Kafka takes the count for no number if blanks follow it
-	}
-	return blanks.Seal(b)
+	return ckpt.EncodeEpochs(entries)
 }
 
 // errEpochs: a leader epoch checkpoint that cannot be read as one. It is made anew from the batches.
@@ -186,42 +177,17 @@ func readEpochs(fsys vfs.FS, dir string) (list []epochStart, ok bool, err error)
 	if err != nil {
 		return nil, false, err
 	}
-	list, err = decodeEpochs(string(b))
+	list, err = decodeEpochs(b)
 	return list, true, err
 }
 
-// checkpointLines are the entries of a file that has the frame of Kafka's checkpoints; ok is false if it is damaged.
-func checkpointLines(text string) (lines []string, ok bool) {
-	if blanks.Check([]byte(text)) != nil {
-		return nil, false
-	}
-	lines = strings.Split(strings.TrimRight(text, " \t\n"), "\n")
-	if len(lines) < 2 || lines[0] != "0" || lines[1] != strconv.Itoa(len(lines)-2) {
-		return nil, false
-	}
-	return lines[2:], true
-}
-
-func decodeEpochs(text string) ([]epochStart, error) {
-	if text == "" {
-		return nil, nil
-	}
-	lines, ok := checkpointLines(text)
-	if !ok {
+func decodeEpochs(b []byte) (list []epochStart, err error) {
+	entries, fault := ckpt.DecodeEpochs(b)
+	if fault != nil {
 		return nil, errEpochs
 	}
-	list := make([]epochStart, 0, len(lines))
-	for _, line := range lines {
-		a, b, _ := strings.Cut(line, " ")
-		epoch, err1 := strconv.ParseInt(a, 10, 32)
-		start, err2 := strconv.ParseInt(b, 10, 64)
-		if err1 != nil || err2 != nil || epoch < 0 || start < 0 {
-			return nil, errEpochs
-		}
-		if n := len(list); n > 0 && (int32(epoch) <= list[n-1].epoch || start <= list[n-1].start) {
-			return nil, errEpochs
-		}
-		list = append(list, epochStart{int32(epoch), start})
+	for _, e := range entries {
+		list = append(list, epochStart{e.Epoch, e.Start})
 	}
 	return list, nil
 }

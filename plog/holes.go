@@ -8,8 +8,9 @@ import (
 	"math"
 	"path"
 	"slices"
+	"strings"
 
-	"sekali/internal/blanks"
+	ckpt "sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -36,22 +37,21 @@ var errHoles = errors.New("plog: the record of what compaction has left is damag
 
 // Encode returns the bytes of the file.
 func (h Holes) Encode() []byte {
-	b := fmt.Appendf(nil, "0\n%d\n0 %d 0\n", 1+len(h.Sizes), h.Below)
-	for _, s := range h.Sizes {
-		b = fmt.Appendf(b, "%d %d %d\n", s.Base, s.End, s.Bytes)
-	}
-	return blanks.Seal(b)
+	return ckpt.Encode(append([]SegmentSize{{End: h.Below}}, h.Sizes...), func(b []byte, s SegmentSize) []byte {
+		return fmt.Appendf(b, "%d %d %d", s.Base, s.End, s.Bytes)
+	})
 }
 
 // DecodeHoles reads what Encode wrote. Anything else is an error, a text without its checksum too.
 func DecodeHoles(b []byte) (Holes, error) {
-	lines, ok := checkpointLines(string(b))
-	if !ok || len(lines) == 0 {
+	lines, fault := ckpt.Parse(b, 3)
+	if fault != nil || len(lines) == 0 {
 		return Holes{}, errHoles
 	}
 	list := make([]SegmentSize, len(lines))
 	for i, line := range lines {
-		if _, err := fmt.Sscanf(line, "%d %d %d", &list[i].Base, &list[i].End, &list[i].Bytes); err != nil {
+		text := strings.Join(line.Fields, " ")
+		if _, err := fmt.Sscanf(text, "%d %d %d", &list[i].Base, &list[i].End, &list[i].Bytes); err != nil {
 			return Holes{}, errHoles
 		}
 	}

@@ -6,11 +6,10 @@ import (
 	iofs "io/fs"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
-	"sekali/internal/blanks"
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 )
 
@@ -35,67 +34,28 @@ type Offsets map[Place]int64
 // EncodeOffsets is Kafka's checkpoint form: a line with the version 0, one with the number of entries, then a line
 // "topic partition offset" each, here sorted, the last one with a checksum in blanks.
 func EncodeOffsets(o Offsets) []byte {
-	places := make([]Place, 0, len(o))
-	for p := range o {
-		places = append(places, p)
+	list := make([]checkpoint.Offset, 0, len(o))
+	for p, at := range o {
+		list = append(list, checkpoint.Offset{Topic: p.Topic, Partition: p.Partition, Offset: at})
 	}
-	slices.SortFunc(places, func(a, b Place) int {
+	slices.SortFunc(list, func(a, b checkpoint.Offset) int {
 		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 			return c
 		}
 		return int(a.Partition) - int(b.Partition)
 	})
-	b := append(make([]byte, 0, 16+40*len(o)), "0\n"...)
-	b = append(strconv.AppendInt(b, int64(len(o)), 10), '\n')
-	for _, p := range places {
-		b = append(append(b, p.Topic...), ' ')
-		b = append(strconv.AppendInt(b, int64(p.Partition), 10), ' ')
-		b = append(strconv.AppendInt(b, o[p], 10), '\n')
-	}
-	if len(o) == 0 {
-		return b // Kafka takes the count for no number if blanks follow it
-	}
-	return blanks.Seal(b)
+	return checkpoint.EncodeOffsets(list)
 }
 
 // DecodeOffsets reads what EncodeOffsets and Kafka write. An empty file has no entries.
 func DecodeOffsets(b []byte) (Offsets, error) {
-	o := Offsets{}
-	if len(b) == 0 {
-		return o, nil
+	list, fault := checkpoint.DecodeOffsets(b)
+	if fault != nil {
+		return nil, fault
 	}
-	if err := blanks.Check(b); err != nil {
-		return nil, err
-	}
-	lines := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
-	if len(lines) < 2 {
-		return nil, errors.New("no count")
-	}
-	if v := strings.TrimSpace(lines[0]); v != "0" {
-		return nil, fmt.Errorf("version %q", v)
-	}
-	count, err := strconv.ParseUint(strings.TrimSpace(lines[1]), 10, 31)
-	if err != nil || int(count) != len(lines)-2 {
-		return nil, fmt.Errorf("%d entries, the file says %q", len(lines)-2, lines[1])
-	}
-	for i, line := range lines[2:] {
-		f := strings.Fields(line)
-		if len(f) != 3 {
-			return nil, fmt.Errorf("line %d: %q", i+3, line)
-		}
-		n, err := strconv.ParseUint(f[1], 10, 31)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+3, err)
-		}
-		at, err := strconv.ParseInt(f[2], 10, 64)
-		if err != nil || at < 0 {
-			return nil, fmt.Errorf("line %d: offset %q", i+3, f[2])
-		}
-		p := Place{f[0], int32(n)}
-		if _, twice := o[p]; twice {
-			return nil, fmt.Errorf("line %d: %s %d occurs twice", i+3, p.Topic, p.Partition)
-		}
-		o[p] = at
+	o := make(Offsets, len(list))
+	for _, e := range list {
+		o[Place{e.Topic, e.Partition}] = e.Offset
 	}
 	return o, nil
 }

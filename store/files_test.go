@@ -13,7 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"sekali/internal/blanks"
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 )
 
@@ -25,7 +25,7 @@ func TestOffsetsSamples(t *testing.T) {
 		t.Fatalf("%v, %v", o, err)
 	}
 	const sorted = "0\n3\n__consumer_offsets 49 0\na.b-c 7 9223372036854775807\norders 0 42\n"
-	if got := string(EncodeOffsets(want)); got != string(blanks.Seal([]byte(sorted))) {
+	if got := string(EncodeOffsets(want)); got != string(checkpoint.Seal([]byte(sorted))) {
 		t.Fatalf("%q", got)
 	}
 	if o, err := DecodeOffsets(nil); err != nil || len(o) != 0 {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"sekali/index"
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -16,7 +17,6 @@ import (
 
 // abortedLine is one entry of sekali.aborted: what the transaction index of the segment at base holds below offset end.
 type abortedLine struct {
-	pos       int64
 	base, end int64
 	sum       index.TxnSum
 }
@@ -31,20 +31,21 @@ const (
 )
 
 // decodeAbortedLines reads sekali.aborted.
-func decodeAbortedLines(b []byte) (out []abortedLine, fault *textFault) {
-	lines, fault := checkpointLines(b, 4)
+func decodeAbortedLines(b []byte) (out []abortedLine, fault *checkpoint.Fault) {
+	lines, fault := checkpoint.Parse(b, 4)
 	if len(b) == 0 {
-		return nil, &textFault{0, "it is empty"}
+		return nil, &checkpoint.Fault{Why: "it is empty"}
 	}
 	for _, l := range lines {
-		base, err1 := strconv.ParseInt(l.fields[0], 10, 64)
-		end, err2 := strconv.ParseInt(l.fields[1], 10, 64)
-		n, err3 := strconv.ParseUint(l.fields[2], 10, 31)
-		crc, err4 := strconv.ParseUint(l.fields[3], 16, 32)
+		base, err1 := strconv.ParseInt(l.Fields[0], 10, 64)
+		end, err2 := strconv.ParseInt(l.Fields[1], 10, 64)
+		n, err3 := strconv.ParseUint(l.Fields[2], 10, 31)
+		crc, err4 := strconv.ParseUint(l.Fields[3], 16, 32)
 		if errors.Join(err1, err2, err3, err4) != nil {
-			return out, &textFault{l.pos, strconv.Quote(clip(fmt.Sprint(l.fields))) + " are no four numbers"}
+			return out, &checkpoint.Fault{Pos: l.Pos, Why: strconv.Quote(clip(fmt.Sprint(l.Fields))) +
+				" are no four numbers"}
 		}
-		out = append(out, abortedLine{l.pos, base, end, index.TxnSum{Entries: int(n), CRC: uint32(crc)}})
+		out = append(out, abortedLine{base, end, index.TxnSum{Entries: int(n), CRC: uint32(crc)}})
 	}
 	return out, fault
 }
@@ -60,7 +61,7 @@ func (p *partCheck) checkAborted() error {
 	}
 	list, fault := decodeAbortedLines(b)
 	if fault != nil {
-		p.damage(plog.AbortedFile, fault.pos, -1, ruleFormat, fault.why,
+		p.damage(plog.AbortedFile, fault.Pos, -1, ruleFormat, fault.Why,
 			"the next start makes it anew, and the transaction indexes from the log")
 		p.sums = sumsDamaged
 		return nil

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -90,16 +91,16 @@ func silent(name string, was, is []byte) bool {
 	case store.LockFile:
 		return true // says nothing
 	case store.StartFile, store.CleanerFile, store.RecoveryFile, store.MarkFile:
-		a, fault := decodeOffsetLines(is)
-		b, _ := decodeOffsetLines(was)
+		a, fault := checkpoint.DecodeOffsets(is)
+		b, _ := checkpoint.DecodeOffsets(was)
 		x, _ := store.DecodeOffsets(is)
 		y, _ := store.DecodeOffsets(was)
 		vouched := base == store.RecoveryFile || base == store.MarkFile // other files say the same
 		return fault == nil && len(is) > 0 && len(a) == len(b) && (!vouched || maps.Equal(x, y))
 	case epochName:
-		a, fault := decodeEpochLines(is)
-		b, _ := decodeEpochLines(was)
-		if fault == nil && len(a) == len(b) && a[0].epoch == b[0].epoch && a[0].start <= b[0].start {
+		a, fault := checkpoint.DecodeEpochs(is)
+		b, _ := checkpoint.DecodeEpochs(was)
+		if fault == nil && len(a) == len(b) && a[0].Epoch == b[0].Epoch && a[0].Start <= b[0].Start {
 			a[0] = b[0] // the first entry may lie anywhere below the log start
 		}
 		return fault == nil && slices.Equal(a, b)

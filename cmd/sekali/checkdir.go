@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -264,24 +265,20 @@ func (k *checker) offsets(name, help string) (store.Offsets, error) {
 		}
 		return store.Offsets{}, nil
 	}
-	lines, fault := decodeOffsetLines(b)
+	lines, fault := checkpoint.DecodeOffsets(b)
 	o, err := store.DecodeOffsets(b)
 	switch {
 	case len(b) == 0 && k.ours:
 		k.damage(name, 0, ruleFormat, "it is empty", help)
 	case fault != nil:
-		k.damage(name, fault.pos, ruleFormat, fault.why, help)
-	case err != nil:
-		k.damage(name, 0, ruleFormat, err.Error(), help)
-	case len(lines) != len(o):
-		k.damage(name, 0, ruleFormat, fmt.Sprintf("%d entries, %d of them different", len(lines), len(o)), help)
+		k.damage(name, fault.Pos, ruleFormat, fault.Why, help)
 	}
 	if err != nil || len(b) == 0 && k.ours && name == store.CleanerFile {
 		return nil, nil
 	}
 	at := make(map[store.Place]int64, len(lines))
 	for _, l := range lines {
-		at[store.Place{Topic: l.topic, Partition: l.partition}] = l.pos
+		at[store.Place{Topic: l.Topic, Partition: l.Partition}] = l.Pos
 	}
 	if k.lines == nil {
 		k.lines = map[string]map[store.Place]int64{}

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"sekali/batch"
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -14,13 +15,13 @@ import (
 // epochCheck holds leader-epoch-checkpoint against the batches: from the log start on, each batch bears the epoch of
 // the last entry at or below it, and an entry begins with a batch.
 type epochCheck struct {
-	list   []epochLine
+	list   []checkpoint.Epoch
 	i      int // entry that covers the batch before; -1: none
 	told   int // entry a finding was made for; -2: none yet
 	agreed int // entry that a batch agreed with; -1: none
 	doubt  *epochDoubt
 	blind  bool // offsets before could not be read: where an epoch began is not known
-	found  []epochLine
+	found  []checkpoint.Epoch
 }
 
 func (e *epochCheck) lose() { e.blind = true }
@@ -29,8 +30,8 @@ func (e *epochCheck) lose() { e.blind = true }
 func (e *epochCheck) at(offset int64) int32 {
 	epoch := int32(-1)
 	for _, l := range e.list {
-		if l.start <= offset {
-			epoch = l.epoch
+		if l.Start <= offset {
+			epoch = l.Epoch
 		}
 	}
 	return epoch
@@ -43,8 +44,8 @@ func (e *epochCheck) above(offset int64, anew bool) int32 {
 		epoch = e.at(offset)
 	}
 	for _, l := range e.found {
-		if l.start < offset {
-			epoch = max(epoch, l.epoch)
+		if l.Start < offset {
+			epoch = max(epoch, l.Epoch)
 		}
 	}
 	return epoch
@@ -69,9 +70,9 @@ func (p *partCheck) loadEpochs() error {
 	if err != nil {
 		return err
 	}
-	var fault *textFault
-	if e.list, fault = decodeEpochLines(b); fault != nil {
-		p.damage(epochName, fault.pos, -1, ruleFormat, fault.why, "the next start makes it anew from the batches")
+	var fault *checkpoint.Fault
+	if e.list, fault = checkpoint.DecodeEpochs(b); fault != nil {
+		p.damage(epochName, fault.Pos, -1, ruleFormat, fault.Why, "the next start makes it anew from the batches")
 		p.plan().epochs = true
 		e.list, e.told = nil, -1
 	}
@@ -96,13 +97,13 @@ func (p *partCheck) leaderEpoch(pos int64, v batch.View) {
 	if epoch < 0 {
 		return
 	}
-	if n := len(e.found); n == 0 || e.found[n-1].epoch < epoch {
-		e.found = append(e.found, epochLine{epoch: epoch, start: base})
+	if n := len(e.found); n == 0 || e.found[n-1].Epoch < epoch {
+		e.found = append(e.found, checkpoint.Epoch{Epoch: epoch, Start: base})
 	}
-	for e.i+1 < len(e.list) && e.list[e.i+1].start <= base {
+	for e.i+1 < len(e.list) && e.list[e.i+1].Start <= base {
 		e.i++
-		if at := e.list[e.i].start; at < base && at > p.start && at > p.segs[0].base && !e.blind && !p.holes {
-			p.epochDamage(at, fmt.Sprintf("epoch %d is said to begin at offset %d, where no batch begins", e.list[e.i].epoch,
+		if at := e.list[e.i].Start; at < base && at > p.start && at > p.segs[0].base && !e.blind && !p.holes {
+			p.epochDamage(at, fmt.Sprintf("epoch %d is said to begin at offset %d, where no batch begins", e.list[e.i].Epoch,
 				at))
 		}
 	}
@@ -111,17 +112,17 @@ func (p *partCheck) leaderEpoch(pos int64, v batch.View) {
 	case base < p.start || e.told == e.i:
 	case e.i < 0:
 		p.epochDamage(base, fmt.Sprintf("no entry covers offset %d, whose batch is of epoch %d", base, epoch))
-	case e.list[e.i].epoch == epoch:
+	case e.list[e.i].Epoch == epoch:
 		e.agreed = e.i
 		p.settleDoubt()
 	case e.agreed == e.i && e.doubt == nil: // batches before it agree with the entry: what does the next one say?
-		e.doubt = &epochDoubt{p.placeOf(pos, v), epoch, e.list[e.i].epoch}
+		e.doubt = &epochDoubt{p.placeOf(pos, v), epoch, e.list[e.i].Epoch}
 	default:
 		if e.doubt != nil {
 			base, epoch, e.doubt = e.doubt.first, e.doubt.epoch, nil
 		}
 		p.epochDamage(base, fmt.Sprintf("offset %d is said to be of epoch %d, its batch is of epoch %d", base,
-			e.list[e.i].epoch, epoch))
+			e.list[e.i].Epoch, epoch))
 	}
 }
 
@@ -153,7 +154,7 @@ func (p *partCheck) epochDamage(offset int64, what string) {
 	e.told = e.i
 	pos := int64(0)
 	if e.i >= 0 {
-		pos = e.list[e.i].pos
+		pos = e.list[e.i].Pos
 	}
 	p.damage(epochName, pos, offset, ruleEpoch, what, "remove the file, and the next start makes it anew; or: "+
 		p.k.repairCommand())

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"sekali/batch"
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -54,7 +55,7 @@ type repair struct {
 	txns    []int64       // of those whose transaction index is wrong
 	bad     []int64       // snapshots that go
 	epochs  bool          // the leader epochs are written anew
-	list    []epochLine
+	list    []checkpoint.Epoch
 	told    *epochCheck
 
 	recovery, mark store.Offsets // of the directory as they were read; nil: unreadable
@@ -324,11 +325,11 @@ func (r *repair) apply(fs vfs.FS, dir string) error {
 }
 
 // encodeEpochs is the leader epoch checkpoint of the epochs that begin below end; -1: of all.
-func encodeEpochs(list []epochLine, end int64) []byte {
+func encodeEpochs(list []checkpoint.Epoch, end int64) []byte {
 	if end >= 0 {
-		list = slices.DeleteFunc(slices.Clone(list), func(e epochLine) bool { return e.start >= end })
+		list = slices.DeleteFunc(slices.Clone(list), func(e checkpoint.Epoch) bool { return e.Start >= end })
 	}
-	return encodeEpochLines(list)
+	return checkpoint.EncodeEpochs(list)
 }
 
 func missing(err error) error {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"sekali/internal/checkpoint"
 )
 
 // Levels of a finding. Damage is a broken rule; a note is worth knowing and no damage, like a tail that the next start
@@ -188,3 +190,6 @@ func place(position, offset int64) string {
 	}
 	return s
 }
+
+// clip keeps what is shown of a damaged text short.
+func clip(s string) string { return checkpoint.Clip(s) }

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -156,9 +157,9 @@ func (d *dumper) topicID(b []byte) error {
 }
 
 func (d *dumper) offsets(b []byte) error {
-	list, fault := decodeOffsetLines(b)
+	list, fault := checkpoint.DecodeOffsets(b)
 	for _, l := range list {
-		err := d.line(field{"topic", l.topic}, field{"partition", l.partition}, field{"offset", l.offset})
+		err := d.line(field{"topic", l.Topic}, field{"partition", l.Partition}, field{"offset", l.Offset})
 		if err != nil {
 			return err
 		}
@@ -167,9 +168,9 @@ func (d *dumper) offsets(b []byte) error {
 }
 
 func (d *dumper) epochs(b []byte) error {
-	list, fault := decodeEpochLines(b)
+	list, fault := checkpoint.DecodeEpochs(b)
 	for _, l := range list {
-		if err := d.line(field{"leader_epoch", l.epoch}, field{"start_offset", l.start}); err != nil {
+		if err := d.line(field{"leader_epoch", l.Epoch}, field{"start_offset", l.Start}); err != nil {
 			return err
 		}
 	}
@@ -204,11 +205,11 @@ func (d *dumper) holes(b []byte) error {
 	return nil
 }
 
-func (d *dumper) faulty(fault *textFault) error {
+func (d *dumper) faulty(fault *checkpoint.Fault) error {
 	if fault == nil {
 		return nil
 	}
-	return d.damage(fault.pos, fault.why)
+	return d.damage(fault.Pos, fault.Why)
 }
 
 // metaLog shows each change with the position of its record.

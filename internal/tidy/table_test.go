@@ -13,9 +13,9 @@ const anything = "*"
 // table is the layering of docs/DESIGN.md: imports run downwards, nothing runs sideways unless it is listed. A package
 // without a row fails the test, so a new folder is a decision somebody wrote down here.
 var table = map[string]row{
-	"internal/blanks": {},
-	"internal/check":  {},
-	"internal/clock":  {},
+	"internal/checkpoint": {},
+	"internal/check":      {},
+	"internal/clock":      {},
 
 	"internal/javahash": {},
 	"internal/match":    {},
@@ -56,12 +56,12 @@ var table = map[string]row{
 
 	"plog": {project: []string{
 		"clean", "segment", "index", "pidmap", "batch",
-		"internal/blanks", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
+		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
 	"store": {
 		project: []string{
 			"internal/kraft",
-			"plog", "clean", "meta", "batch", "internal/blanks", "internal/vfs", "internal/clock", "internal/check",
+			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
 			"internal/units",
 		},
 		third: []string{"github.com/cespare/xxhash"},
@@ -109,7 +109,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/config",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
-			"index", "pidmap", "batch", "internal/blanks",
+			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
 			"internal/proc",
 			"internal/units",

@@ -1,4 +1,4 @@
-package main
+package checkpoint
 
 import "testing"
 
@@ -19,17 +19,17 @@ func TestFaultPositions(t *testing.T) {
 		"0\n1\n3 7 \n":      {1, 0},
 		"0\n1\n3 7\n\n":     {1, 8},
 		"0\n1\n3 7":         {0, 4},
-		"0\n":               {0, none},
+		"0\n":               {0, 2},
 		"1\n0\n":            {0, 0},
 		"0\nx\n":            {0, 2},
 		"0\n2\n3 7\n":       {1, 8},
 		"0\n2\n3 7\n4 x\n":  {1, 8},
 		"0\n2\n3 7\n3 9\n":  {1, 8},
 	} {
-		got, fault := decodeEpochLines([]byte(text))
+		got, fault := DecodeEpochs([]byte(text))
 		pos := int64(none)
 		if fault != nil {
-			pos = fault.pos
+			pos = fault.Pos
 		}
 		if len(got) != want.entries || pos != want.pos {
 			t.Errorf("%q: %v, fault at %d (%v), want %+v", text, got, pos, fault, want)

@@ -1,4 +1,4 @@
-package blanks
+package checkpoint
 
 import (
 	"bytes"

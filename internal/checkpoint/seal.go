@@ -1,6 +1,4 @@
-// Package blanks puts a checksum into text files whose format has no room for one, such as Apache Kafka's checkpoints:
-// as blanks at the end of the last line, which every reader that splits lines into words passes over.
-package blanks
+package checkpoint
 
 import (
 	"bytes"
