@@ -105,8 +105,23 @@ var table = map[string]row{
 		},
 	},
 	"internal/config": {project: []string{"broker", "store"}},
+	"internal/render": {},
+	"internal/fsck": {
+		project: []string{
+			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
+			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
+	},
+	"internal/loadgen": {third: []string{
+		"github.com/twmb/franz-go", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go",
+	}},
+	"internal/storetest": {
+		project: []string{"store", "meta", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf"},
+	},
 	"cmd/sekali": {
 		project: []string{
+			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
@@ -130,12 +145,14 @@ var prefixRows = []string{"fuzz", "bench"}
 
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
+	"internal/storetest",
 	"internal/kraft/krafttest",
 	"internal/rawclient", "internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 }
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
 var exempt = []string{
+	"internal/loadgen",
 	"cmd", "fuzz", "bench", "internal/tidy", "internal/rawclient", "meta/metatest",
 	"internal/proc", "internal/config",
 }
