@@ -43,7 +43,7 @@ func TestRenewed(t *testing.T) {
 				}
 			}
 			n.init(InitIn{TxnID: "open", PID: -1, Epoch: -1}).want(t, kerr.ConcurrentTransactions)
-			n.tick(61 * time.Second) // the one nobody asks for runs out of time
+			n.tick(time.Millisecond) // the one nobody asks for is aborted at once, not after its timeout
 			aborts := map[int64]bool{}
 			for _, m := range n.sink.markers()[1:] {
 				aborts[m.m.PID] = !m.m.Commit

@@ -108,6 +108,8 @@ func (s *shard) expire(e *entry) {
 // full is the time a state has from its beginning, false if it has no end.
 func (s *shard) full(t *txn) (time.Duration, bool) {
 	switch {
+	case t.state == Ongoing && t.past:
+		return 0, true // its producer was fenced by the restore, so nobody can commit it
 	case t.state == Ongoing && t.timeoutMs != neverMs:
 		return time.Duration(t.timeoutMs) * time.Millisecond, true
 	case expirable(t.state):
