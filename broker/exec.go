@@ -84,6 +84,9 @@ func (c *conn) execute(p *pending) {
 		r := &request{hdr: p.slot.hdr, msg: p.msg, conn: c, slot: p.slot}
 		resp := c.s.refusal(r)
 		if resp == nil {
+			if needsCoordinator(r.msg) {
+				c.s.startCoordinators()
+			}
 			if resp = c.s.handlers[key](c.s, r); r.deferred {
 				return
 			}

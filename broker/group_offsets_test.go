@@ -187,9 +187,9 @@ func TestFetchOfWhatIsUnknown(t *testing.T) {
 	}
 }
 
-// TestFetchWithoutACoordinator: before the internal topics exist the coordinator is loading.
+// TestFetchWithoutACoordinator: while the internal topics cannot be created the coordinator is loading.
 func TestFetchWithoutACoordinator(t *testing.T) {
-	n := start(t, nil)
+	n := start(t, func(c *Config) { c.OffsetsPartitions = 100_001 })
 	c := n.dial()
 	for v := int16(1); v <= 8; v++ {
 		r := kmsg.NewPtrOffsetFetchRequest()

@@ -35,6 +35,7 @@ func newTxnPart(q *part, log *plog.Log, t *store.Topic, partition int32, in plog
 // executor waits for the coordinator's answer, so that what the client has pipelined stays in order; what is to become
 // durable is waited for by the answer alone.
 func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
+	s.startCoordinators()
 	pid, epoch := p.txn[0].view.Producer()
 	in := coord.Part{TxnID: *req.TransactionID, PID: pid, Epoch: epoch}
 	if code := s.owns(p.c, in.TxnID, pid); code != nil {

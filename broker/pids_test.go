@@ -34,7 +34,6 @@ func TestInitProducerID(t *testing.T) {
 		want  int16
 	}{
 		{"transactional, empty", text(""), -1, -1, 42},
-		{"transactional, before there is a coordinator", text("payments"), -1, -1, 14},
 		{"id without epoch", nil, 5, -1, 42},
 		{"epoch without id", nil, -1, 0, 42},
 		{"id and epoch of its own: a fresh one all the same", nil, 5, 3, 0},
