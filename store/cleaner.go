@@ -43,7 +43,30 @@ func (c CleanConfig) WithDefaults() CleanConfig {
 // cleanLoop compacts one log after the other until the store closes.
 func (s *Store) cleanLoop() {
 	for busy := false; busy || s.idle(s.c.Clean.Every); {
-		busy = s.CleanDirtiest()
+		busy = s.cleanRound(busy)
+	}
+}
+
+// cleanRound is CleanDirtiest. After a pause it first checkpoints the compacted logs: a rolled segment is cleanable
+// only below the recovery point, and one that still waits for its turn in Tick would otherwise miss a whole pause.
+func (s *Store) cleanRound(busy bool) bool {
+	if !busy {
+		s.checkpointCompacted()
+	}
+	return s.CleanDirtiest()
+}
+
+func (s *Store) checkpointCompacted() {
+	for _, t := range s.cat.Load().ByID {
+		if t.Internal || !t.Config.Compact {
+			continue
+		}
+		for _, p := range t.parts {
+			if l := p.log.Load(); l != nil && !s.closing.Load() {
+				l.Tick(s.calm.Wall()) // ends the snapshot that an earlier roll began
+				l.Tick(s.calm.Wall()) // takes one that covers the rolls since
+			}
+		}
 	}
 }
 
