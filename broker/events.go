@@ -165,6 +165,11 @@ var noticeKinds = map[store.NoticeKind]struct {
 	store.NoticeReopened:   {"partition serves again", slog.LevelInfo},
 	store.NoticeFault:      {"housekeeping failed and will be tried again", slog.LevelError},
 	store.NoticeClock:      {"the wall clock jumped ahead", slog.LevelWarn},
+
+	store.NoticeNoEffect:    {"setting accepted without effect", slog.LevelWarn},
+	store.NoticeImported:    {"setting imported from Kafka", slog.LevelInfo},
+	store.NoticeKept:        {"imported records are kept until you decide", slog.LevelWarn},
+	store.NoticeNotImported: {"not imported from Kafka", slog.LevelWarn},
 }
 
 // notice logs what the data directory wants an operator to read, one line each. It needs s.log and s.metrics alone, so
@@ -175,6 +180,10 @@ func (s *Server) notice(n store.Notice) {
 		s.reopened.put(n.TP)
 	case store.NoticeCheckpoint:
 		s.metrics.faults.WithLabelValues("offset file").Inc()
+	case store.NoticeNoEffect:
+		if _, ok := s.creations.noEffect.allow(s.clk); !ok {
+			return
+		}
 	}
 	kind := noticeKinds[n.Kind]
 	attrs := make([]slog.Attr, 0, 6)

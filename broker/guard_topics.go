@@ -84,7 +84,11 @@ func (g *guarded) maySee(req *kmsg.MetadataRequest, t *kmsg.MetadataRequestTopic
 	if !create || g.s.store.Catalog().ByName[*t.Topic] != nil {
 		return true
 	}
-	return g.mayCreate(*t.Topic)
+	may := g.mayCreate(*t.Topic)
+	if !may {
+		g.s.logAutoRejected(*t.Topic, "Authorization failed.")
+	}
+	return may
 }
 
 func (g *guarded) mayCreate(name string) bool {

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"maps"
 	"slices"
 
@@ -124,9 +123,7 @@ func (s *Server) topicByName(name string, create bool) kmsg.MetadataResponseTopi
 		unknown.IsInternal = store.IsInternalName(name)
 		return unknown
 	}
-	fresh := store.NewTopic{Name: name, Partitions: s.settings.conf().NumPartitions}
-	if _, err := s.store.CreateTopics(fresh); err != nil && !errors.Is(err, store.ErrTopicExists) {
-		s.complaints.warn("topic was not created on first use", "topic", name, "err", err)
+	if err := s.autoCreate(name); err != nil {
 		return topicError(&name, codeOf(err))
 	}
 	return topicError(&name, kerr.UnknownTopicOrPartition.Code)

@@ -30,6 +30,11 @@ func (s *Server) handleCreateTopics(r *request) kmsg.Response {
 	for i := range plans {
 		resp.Topics = append(resp.Topics, s.createdTopic(&plans[i]))
 	}
+	if !req.ValidateOnly {
+		s.creations.remember(req, plans)
+	}
+	// As the last amendment it also sees the topics that the authorizer has rejected.
+	r.amend(func(kmsg.Response) { s.logRejected(resp, req.ValidateOnly) })
 	return resp
 }
 
@@ -177,9 +182,6 @@ func (s *Server) createPlanned(plans []plannedTopic) {
 		default:
 			p.no = refuseErr(err)
 		}
-	}
-	if err != nil {
-		s.complaints.warn("topics were not created", "err", err)
 	}
 }
 

@@ -115,6 +115,7 @@ type Server struct {
 	reopened   reopened
 	door       door
 	complaints complaints
+	creations  creations
 	goroutines sync.WaitGroup // acceptors and connections
 	ticker     sync.WaitGroup // housekeeping
 

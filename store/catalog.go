@@ -60,25 +60,19 @@ func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 // configOf resolves the settings of a topic; under mu. What this version does not take is left out, with a notice
 // given by vetSet when the settings came in.
 func (s *Store) configOf(name string) TopicConfig {
-	c, err := ParseTopic(s.sets[name], s.defaults)
-	if err != nil {
-		c, _ = ParseTopic(nil, s.defaults) // vetSet has left only what parses; lags alone may still contradict
-		c.Set = s.sets[name]
-	}
+	// vetSet has left only what parses. Compaction lags may still contradict the defaults: both then hold.
+	c, _ := ParseTopic(s.sets[name], s.defaults)
 	return c
 }
 
 // vetSet takes out of stored settings what this version does not know or take.
 func (s *Store) vetSet(name string, set map[string]string) map[string]string {
 	set = maps.Clone(set)
-	for range len(set) {
-		_, err := ParseTopic(set, s.c.Topic)
-		var invalid *InvalidConfigError
-		if !errors.As(err, &invalid) {
-			break
+	for _, setting := range slices.Sorted(maps.Keys(set)) {
+		if _, err := ParseTopic(map[string]string{setting: set[setting]}, builtin); err != nil {
+			s.c.notice(Notice{Kind: NoticeSetting, TP: TP{Topic: name}, Text: setting + "=" + set[setting], Err: err})
+			delete(set, setting)
 		}
-		s.c.notice(Notice{Kind: NoticeSetting, TP: TP{Topic: name}, Text: invalid.Name + "=" + set[invalid.Name], Err: err})
-		delete(set, invalid.Name)
 	}
 	return set
 }
@@ -337,6 +331,7 @@ func (s *Store) Defaults() TopicConfig {
 
 // SetDefaults replaces them, in the catalog and in the running logs. d comes from ParseServer.
 func (s *Store) SetDefaults(d TopicConfig) {
+	s.warnCodecDefault(d)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.defaults = d

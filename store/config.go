@@ -6,14 +6,16 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
+	"sekali/internal/units"
 	"sekali/plog"
 )
 
 // TopicConfig keeps what was set apart from what holds. It is immutable once made, and made by ParseTopic and
 // ParseServer alone; the zero value stands for the built-in defaults where defaults are asked for.
 type TopicConfig struct {
-	Set map[string]string // as the administrator wrote it; in defaults: by the names of server settings
+	Set map[string]string // as written, but without units; in defaults: by the names of server settings
 	plog.Config
 	MinISR               int32   // min.insync.replicas; above 1 acks=all is refused (19)
 	TimeBeforeMaxMs      int64   // message.timestamp.before.max.ms
@@ -69,11 +71,20 @@ func ParseTopic(set map[string]string, defaults TopicConfig) (TopicConfig, error
 		if err != nil {
 			return TopicConfig{}, err
 		}
+		c.Set[name] = plain(name, set[name])
 		if r.apply != nil {
 			r.apply(&c, v)
 		}
 	}
 	return c, c.consistent()
+}
+
+// plain replaces a value that has a unit by the number that Kafka and its clients understand.
+func plain(name, text string) string {
+	if _, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
+		return text
+	}
+	return units.Plain(name, text)
 }
 
 // consistent tests rules between settings.
@@ -101,7 +112,7 @@ func ParseServer(props map[string]string) (TopicConfig, error) {
 			if err != nil {
 				return TopicConfig{}, err
 			}
-			set[s.name], base[r.name] = text, v.text
+			set[s.name], base[r.name] = plain(s.name, text), v.text
 		}
 	}
 	c := resolve(base)
@@ -111,15 +122,18 @@ func ParseServer(props map[string]string) (TopicConfig, error) {
 
 // parse reads a server setting in its own unit and gives the value of the topic setting.
 func (s server) parse(r *rule, text string) (value, error) {
+	n, err := units.Of(s.name).Parse(text)
+	if err == nil && n < 0 && r.name == "retention.ms" {
+		return r.parse(s.name, "-1") // to a broker any negative retention is for ever
+	}
 	if s.unit == 1 {
 		return r.parse(s.name, text)
 	}
-	n, err := strconv.ParseInt(text, 10, 32)
-	if err != nil {
-		return value{}, &InvalidConfigError{Name: s.name, Reason: strconv.Quote(text) + ": the value must be a whole number"}
+	if err == nil && n != int64(int32(n)) {
+		err = strconv.ErrRange
 	}
-	if n < 0 && r.min == -1 {
-		return r.parse(s.name, "-1")
+	if err != nil {
+		return value{}, &InvalidConfigError{Name: s.name, Reason: strconv.Quote(text) + ": " + wholeNumber(s.name, err)}
 	}
 	if n > math.MaxInt64/s.unit {
 		n = math.MaxInt64 / s.unit

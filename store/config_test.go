@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// The outcomes were taken from Kafka 4.4.0's own parser, except the two settings that are refused for being
-// impossible here (compression.type other than producer, remote.storage.enable).
+// The outcomes were taken from Kafka 4.4.0's own parser, on a broker without tiered storage.
 func TestParseTopicTable(t *testing.T) {
 	for _, c := range []struct {
 		name, value string
@@ -41,7 +40,7 @@ func TestParseTopicTable(t *testing.T) {
 		{"min.compaction.lag.ms", "10", ""},
 		{"compression.type", "producer", ""},
 		{"compression.type", "none", "must be one of"},
-		{"compression.type", "zstd", "only 'producer'"},
+		{"compression.type", "zstd", ""},
 		{"compression.gzip.level", "-1", ""},
 		{"compression.gzip.level", "0", "between 1 and 9"},
 		{"compression.zstd.level", "-131072", ""},
@@ -134,8 +133,8 @@ func TestServerDefaults(t *testing.T) {
 			t.Errorf("%v: a topic has %s %q", c.props, c.name, topic.Value(c.name))
 		}
 	}
-	for name, v := range map[string]string{"log.retention.hours": "1h", "log.segment.bytes": "1",
-		"log.cleanup.policy": "none", "compression.type": "gzip"} {
+	for name, v := range map[string]string{"log.retention.hours": "90m", "log.segment.bytes": "1",
+		"log.cleanup.policy": "none", "compression.type": "none"} {
 		var invalid *InvalidConfigError
 		if _, err := ParseServer(map[string]string{name: v}); !errors.As(err, &invalid) || invalid.Name != name {
 			t.Errorf("%s=%s: %v", name, v, err)

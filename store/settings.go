@@ -3,9 +3,12 @@ package store
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"sekali/internal/units"
 )
 
 // Kafka's numbers of setting types, as DescribeConfigs tells them.
@@ -96,8 +99,8 @@ var table = []rule{
 	{name: "compression.lz4.level", typ: TypeInt, def: "9", server: byName("compression.lz4.level"),
 		min: 1, max: 17, doc: "No effect: batches are stored as the producer compressed them."},
 	{name: "compression.type", typ: TypeString, def: "producer", server: byName("compression.type"),
-		valid: onlyProducer,
-		doc:   "Only 'producer' is supported: batches are stored byte for byte as they were sent."},
+		valid: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
+		doc:   "No effect: batches are stored as the producer compressed them."},
 	{name: "compression.zstd.level", typ: TypeInt, def: "3", server: byName("compression.zstd.level"),
 		min: -131072, max: 22, doc: "No effect: batches are stored as the producer compressed them."},
 	{name: "delete.retention.ms", typ: TypeLong, def: strconv.Itoa(dayMs),
@@ -122,7 +125,7 @@ var table = []rule{
 	{name: "index.interval.bytes", typ: TypeInt, def: "4096", server: byName("log.index.interval.bytes"),
 		max: math.MaxInt32, doc: "How many bytes of a segment lie between two entries of its index.",
 		apply: func(c *TopicConfig, v value) { c.IndexInterval = int(v.n) }},
-	{name: "internal.segment.bytes", typ: TypeInt, min: 1, max: math.MaxInt32, hidden: true,
+	{name: "internal.segment.bytes", typ: TypeInt, min: math.MinInt32, max: math.MaxInt32, hidden: true,
 		doc:   "Overrides segment.bytes without its lower bound; for tests.",
 		apply: func(c *TopicConfig, v value) { c.segmentOverride = v.n }},
 	{name: "leader.replication.throttled.replicas", typ: TypeList, valid: throttled,
@@ -211,27 +214,34 @@ var table = []rule{
 		server: byName("unclean.leader.election.enable"), doc: "No effect on one node: there is no election."},
 }
 
-// onlyProducer refuses to promise a compression that would not be done: batches are stored as they came (I3).
-func onlyProducer(v string) string {
-	if wrong := oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer")(v); wrong != "" || v == "producer" {
-		return wrong
-	}
-	return "batches are stored as the producer compressed them, only 'producer' is supported"
-}
+// replicaPair is an element of a list of throttled replicas.
+var replicaPair = regexp.MustCompile(`^(\*|[0-9]+:[0-9]+|)$`)
 
 // throttled tests "*" or a list of partition:broker pairs.
 func throttled(v string) string {
-	if v == "*" {
+	if replicaPair.MatchString(v) {
 		return ""
 	}
-	p, b, ok := strings.Cut(v, ":")
-	if _, err := strconv.ParseUint(p, 10, 31); err != nil || !ok {
-		return "the value must be '*' or a list of partition:broker"
+	return "the value must be '*' or a list of partition:broker"
+}
+
+// wholeNumber explains why the value of a numeric setting does not parse.
+func wholeNumber(name string, err error) string {
+	if units.Of(name) == (units.Unit{}) {
+		return "the value must be a whole number"
 	}
-	if _, err := strconv.ParseUint(b, 10, 31); err != nil {
-		return "the value must be '*' or a list of partition:broker"
+	return "the value must be a whole number, or have a unit: " + err.Error()
+}
+
+// parseDouble reads a number as Java does, which allows a suffix for the type.
+func parseDouble(text string) (float64, error) {
+	if n := len(text) - 1; n > 0 && strings.IndexByte("fFdD", text[n]) >= 0 {
+		text = text[:n]
 	}
-	return ""
+	if strings.Contains(text, "_") {
+		return 0, strconv.ErrSyntax // Go would read 0_1 as 1
+	}
+	return strconv.ParseFloat(text, 64)
 }
 
 // rules finds a row by the name of the topic setting.
@@ -278,16 +288,15 @@ func (r *rule) parse(name, text string) (v value, err error) {
 		}
 		v.b = v.text == "true"
 	case TypeInt, TypeLong:
-		v.n, err = strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return bad("the value must be a whole number")
+		if v.n, err = units.Of(r.name).Parse(text); err != nil {
+			return bad("%s", wholeNumber(r.name, err))
 		}
 		v.text = strconv.FormatInt(v.n, 10)
 		if v.n < r.min || v.n > r.max {
 			return bad("the value must lie between %d and %d", r.min, r.max)
 		}
 	case TypeDouble:
-		f, err := strconv.ParseFloat(text, 64)
+		f, err := parseDouble(text)
 		if err != nil || f != f || f < float64(r.min) || f > float64(r.max) {
 			return bad("the value must be a number between %d and %d", r.min, r.max)
 		}
@@ -311,7 +320,9 @@ func (r *rule) parseList(name, text string) (v value, err error) {
 		if wrong := r.valid(e); wrong != "" {
 			return value{}, &InvalidConfigError{Name: name, Reason: fmt.Sprintf("%q: %s", text, wrong)}
 		}
-		v.list = append(v.list, e)
+		if e != "" {
+			v.list = append(v.list, e)
+		}
 	}
 	v.text = strings.Join(v.list, ",")
 	return v, nil

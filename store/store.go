@@ -68,18 +68,22 @@ func (c *Config) notice(n Notice) {
 type NoticeKind uint8
 
 const (
-	NoticeFileSystem NoticeKind = iota // the file system is accepted with a warning
-	NoticeForeign                      // a name in the data directory that is not ours; left alone
-	NoticeStray                        // a partition directory of no known topic; set aside
-	NoticeRemoved                      // a leftover was removed
-	NoticeAdopted                      // a topic written by Apache Kafka was taken over
-	NoticeCheckpoint                   // an offset file was unreadable or could not be written
-	NoticeSetting                      // a stored setting that this version does not take was left out
-	NoticeLoss                         // durability=written: records that had been visible are gone
-	NoticeOffline                      // a partition does not serve
-	NoticeReopened                     // a partition serves again
-	NoticeFault                        // background work failed and will be tried again
-	NoticeClock                        // the wall clock jumped ahead and is not believed yet
+	NoticeFileSystem  NoticeKind = iota // the file system is accepted with a warning
+	NoticeForeign                       // a name in the data directory that is not ours; left alone
+	NoticeStray                         // a partition directory of no known topic; set aside
+	NoticeRemoved                       // a leftover was removed
+	NoticeAdopted                       // a topic written by Apache Kafka was taken over
+	NoticeCheckpoint                    // an offset file was unreadable or could not be written
+	NoticeSetting                       // a stored setting that this version does not take was left out
+	NoticeLoss                          // durability=written: records that had been visible are gone
+	NoticeOffline                       // a partition does not serve
+	NoticeReopened                      // a partition serves again
+	NoticeFault                         // background work failed and will be tried again
+	NoticeClock                         // the wall clock jumped ahead and is not believed yet
+	NoticeNoEffect                      // a setting was stored that does nothing here
+	NoticeImported                      // a run-time setting of Apache Kafka was imported
+	NoticeKept                          // imported records are kept because Kafka's settings for them are not known
+	NoticeNotImported                   // something that Apache Kafka had does not come along
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.
@@ -163,6 +167,8 @@ type Store struct {
 	risen     atomic.Int64 // how often a recovery point rose
 	filed     atomic.Int64 // the same, as of the file
 	sched     schedule
+
+	codecWarned atomic.Bool // the warning about a default compression.type was given
 }
 
 // part is one partition for as long as its topic lives: its log comes and goes with storage faults, what the offset

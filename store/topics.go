@@ -47,7 +47,7 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 		rec := record{id: id, Partitions: n.Partitions, State: stateActive, Internal: n.Internal}
 		ops = append(ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 		if len(n.Config.Set) > 0 {
-			ops = append(ops, meta.Op{Key: configPrefix + n.Name, Value: encodeSet(n.Config.Set)})
+			ops = append(ops, meta.Op{Key: configPrefix + n.Name, Value: encodeSet(s.overDefaults(n.Config).Set)})
 		}
 	}
 	configs := make(map[string]TopicConfig, len(in))
@@ -63,6 +63,7 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 	cat := s.cat.Load()
 	out := make([]*Topic, len(in))
 	for i, id := range ids {
+		s.warnNoEffect(in[i].Name, nil, configs[in[i].Name].Set)
 		if out[i] = cat.ByID[id]; out[i] == nil {
 			return nil, &TopicError{in[i].Name, ErrUnknownTopicID} // deleted again meanwhile
 		}
@@ -335,6 +336,9 @@ func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]st
 	if errors.Is(err, errConflict) {
 		return ErrUnknownTopicID
 	}
+	if err == nil {
+		s.warnNoEffect(t.Name, t.Config.Set, set)
+	}
 	return err
 }
 
@@ -365,7 +369,7 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 		err = &InvalidConfigError{"cleanup.policy", "this topic must stay compact: committed offsets and transactions are " +
 			"read from it at each start, however old they are"}
 	}
-	return t, set, err
+	return t, c.Set, err
 }
 
 // removeLaid removes a partition directory that no topic has and that holds no record: the rest of a call that a

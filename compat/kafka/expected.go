@@ -163,8 +163,6 @@ func adminExpectations() []expectation {
 	return []expectation{
 		{"internal-topics", []string{"create *"}, made, "*: code 42, *", 2,
 			"The coordinators make their topics themselves, with the settings they need."},
-		{"create-topics", []string{"setting compression.type=gzip"}, made, refused, 1,
-			"Batches are stored as they were sent; a codec that the broker would have to apply is refused, not ignored."},
 		{"create-topics", []string{"validate only, good"}, "*, id true", "*, id false", 1,
 			"A topic that was not made has no id."},
 		{"create-topics", []string{"told max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1, whyBomb},

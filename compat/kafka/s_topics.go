@@ -119,6 +119,9 @@ func creating(s *side) {
 		{"follower.replication.throttled.replicas", "*"}, {"follower.replication.throttled.replicas", "1"},
 		{"local.retention.ms", "5"}, {"message.timestamp.before.max.ms", "-1"}, {"internal.segment.bytes", "100"},
 		{"retention.ms", "1", "retention.ms", "2"}, {"segment.bytes", "1048576", "max.message.bytes", "9000000"},
+		{"compression.type", "uncompressed"}, {"compression.type", "snappy"}, {"compression.type", "lz4"},
+		{"compression.type", "zstd", "compression.zstd.level", "9"}, {"compression.type", "LZ4"},
+		{"min.cleanable.dirty.ratio", "0.3d"}, {"leader.replication.throttled.replicas", "0:1,"},
 	} {
 		one("setting "+strings.Join(set, "="), newTopic{fmt.Sprintf("set-%d", i), 1, 1, set, nil})
 	}

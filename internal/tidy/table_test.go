@@ -17,8 +17,9 @@ var table = map[string]row{
 	"internal/check":      {},
 	"internal/clock":      {},
 
-	"internal/javahash": {},
-	"internal/match":    {},
+	"internal/javahash":  {},
+	"internal/retention": {},
+	"internal/match":     {},
 
 	"internal/proc": {},
 
@@ -60,6 +61,7 @@ var table = map[string]row{
 	}},
 	"store": {
 		project: []string{
+			"internal/retention",
 			"internal/kraft",
 			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
 			"internal/units",
@@ -88,6 +90,7 @@ var table = map[string]row{
 	},
 	"export": {
 		project: []string{
+			"internal/kraft", "internal/retention",
 			"store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch",
 			"internal/vfs", "internal/clock", "internal/buf",
 		},
@@ -95,6 +98,7 @@ var table = map[string]row{
 	},
 	"broker": {
 		project: []string{
+			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 			"internal/units",

@@ -1,0 +1,171 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/retention"
+	"sekali/store"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// topicLinesPerMinute bounds each kind of log line about topic creation. It is large because tools such as
+	// MirrorMaker create hundreds of topics in one request.
+	topicLinesPerMinute = 1000
+	reasonBytesMax      = 400
+
+	// rejectedNamesMax bounds the names that creations remembers; the oldest is forgotten first.
+	rejectedNamesMax = 10_000
+)
+
+// creations is what the server keeps about topic creation: a budget for each kind of log line, so that a flood of one
+// does not hide another, and the names of topics that were rejected although they asked for a retention of their own.
+type creations struct {
+	rejected, harmless, automatic, noEffect lineBudget
+
+	mu    sync.Mutex
+	names map[string]bool // false: created since
+	order []string        // the keys of names, oldest first
+}
+
+// lineBudget admits topicLinesPerMinute log lines a minute.
+type lineBudget struct {
+	mu            sync.Mutex
+	since         time.Duration
+	used, skipped int
+}
+
+// allow reports whether a line may be logged, and how many were skipped before it.
+func (b *lineBudget) allow(clk clock.Clock) (skipped int, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now := clk.Mono(); now-b.since >= time.Minute {
+		b.since, b.used = now, 0
+	}
+	if b.used >= topicLinesPerMinute {
+		b.skipped++
+		return 0, false
+	}
+	b.used++
+	skipped, b.skipped = b.skipped, 0
+	return skipped, true
+}
+
+// logTopic logs a line about a topic if the budget allows it.
+func (s *Server) logTopic(b *lineBudget, level slog.Level, msg, topic string, args ...any) {
+	skipped, ok := b.allow(s.clk)
+	if !ok {
+		return
+	}
+	args = append([]any{"topic", clipTo(topic, store.NameBytesMax)}, args...)
+	if skipped > 0 {
+		args = append(args, "left_out_before", skipped)
+	}
+	s.log.Log(context.Background(), level, msg, args...)
+}
+
+func clipTo(s string, n int) string {
+	if len(s) > n {
+		return s[:n] + "..."
+	}
+	return s
+}
+
+// logRejected logs each topic that a CreateTopics response rejects. An existing topic and a dry run are routine.
+func (s *Server) logRejected(resp *kmsg.CreateTopicsResponse, validateOnly bool) {
+	for _, t := range resp.Topics {
+		if t.ErrorCode == 0 {
+			continue
+		}
+		args := []any{"error", kerr.TypedErrorForCode(t.ErrorCode).Message}
+		if t.ErrorMessage != nil {
+			args = append(args, "reason", clipTo(*t.ErrorMessage, reasonBytesMax))
+		}
+		if validateOnly {
+			args = append(args, "validate_only", true)
+		}
+		budget, level := &s.creations.rejected, slog.LevelWarn
+		if validateOnly || t.ErrorCode == kerr.TopicAlreadyExists.Code {
+			budget, level = &s.creations.harmless, slog.LevelInfo
+		}
+		s.logTopic(budget, level, "topic creation rejected", t.Topic, args...)
+	}
+}
+
+func (s *Server) logAutoRejected(name, reason string) {
+	s.logTopic(&s.creations.rejected, slog.LevelWarn, "automatic topic creation rejected", name,
+		"reason", clipTo(reason, reasonBytesMax))
+}
+
+// remember notes the topics of a request that were rejected although they said how long records are to be kept.
+func (c *creations) remember(req *kmsg.CreateTopicsRequest, plans []plannedTopic) {
+	asked := map[string]bool{}
+	for _, t := range req.Topics {
+		if slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
+			return retention.Concerns(c.Name)
+		}) {
+			asked[t.Topic] = true
+		}
+	}
+	for _, p := range plans {
+		name := p.spec.Name
+		c.set(name, p.no != nil && p.no.code != kerr.TopicAlreadyExists.Code && asked[name] && topicNameValid(name))
+	}
+}
+
+func (c *creations) set(name string, rejected bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, known := c.names[name]; !known {
+		if !rejected {
+			return
+		}
+		if c.names == nil {
+			c.names = map[string]bool{}
+		}
+		if c.order = append(c.order, name); len(c.order) > rejectedNamesMax {
+			delete(c.names, c.order[0])
+			c.order = c.order[1:]
+		}
+	}
+	c.names[name] = rejected
+}
+
+func (c *creations) wasRejected(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.names[name]
+}
+
+// autoCreate creates a topic on first use; it is no error if somebody else was faster. MirrorMaker and others go on
+// writing after their CreateTopics was rejected. Such a topic keeps every record, since the default retention would
+// delete what its own was meant to keep.
+func (s *Server) autoCreate(name string) error {
+	fresh := store.NewTopic{Name: name, Partitions: s.settings.conf().NumPartitions}
+	level, reason := slog.LevelInfo, "first use with auto.create.topics.enable=true; it has the default settings"
+	if s.creations.wasRejected(name) {
+		fresh.Config.Set = retention.KeepAll()
+		level, reason = slog.LevelWarn, "first use after its CreateTopics was rejected; it has none of the requested "+
+			"settings, and keeps every record until you set cleanup.policy, retention.ms and retention.bytes"
+	}
+	_, err := s.store.CreateTopics(fresh)
+	switch {
+	case errors.Is(err, store.ErrTopicExists):
+		return nil
+	case err != nil:
+		s.logAutoRejected(name, clientText(err))
+		return err
+	}
+	s.creations.set(name, false)
+	s.logTopic(&s.creations.automatic, level, "topic created automatically", name, "partitions", fresh.Partitions,
+		"reason", reason)
+	return nil
+}

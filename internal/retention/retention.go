@@ -1,0 +1,20 @@
+// Package retention knows which settings decide how long records are kept, and the values that keep them all.
+package retention
+
+import "strings"
+
+// Concerns reports whether a topic or broker setting has a say in when records are deleted or compacted. It goes by the
+// words of the name, so that it also covers the settings of other versions and distributions of Kafka.
+func Concerns(setting string) bool {
+	for _, word := range []string{"retention", "cleanup.policy", "compaction"} {
+		if strings.Contains(setting, word) {
+			return true
+		}
+	}
+	return false
+}
+
+// KeepAll returns the settings under which a topic accepts any record and loses none, whatever the defaults are.
+func KeepAll() map[string]string {
+	return map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+}
