@@ -51,6 +51,24 @@ func TestPartitionOfAnExpiredMemberMovesAfterTheFlush(t *testing.T) {
 	c.disjoint()
 }
 
+// A session runs from the heartbeat, not from its response, which a slow flush may delay.
+func TestSessionRunsFromTheHeartbeat(t *testing.T) {
+	c, slow, next := twoClients(t, 1)
+	c.w.topics.set("bills", 2, 1)
+	c.w.j.held = true
+	c.beat(slow, false)
+	c.w.advance(25 * time.Second)
+	c.w.j.held = false
+	c.w.j.flush()
+	c.w.advance(20 * time.Second)
+	c.beat(next, false)
+	if len(slow.owned) != 2 || len(next.owned) != 2 {
+		t.Fatalf("the expired member believes to own %v, the other one owns %v", slow.owned, next.owned)
+	}
+	wantFenced(t, c.w, slow)
+	c.disjoint()
+}
+
 // The rebalance timeout runs from the first response that revokes, also if that one is lost.
 func TestPartitionsOfAMemberThatRevokesTooLateMove(t *testing.T) {
 	c, late, next := twoClients(t, 2)

@@ -22,7 +22,7 @@ type modelClient struct {
 	owned        []TP
 	whole        bool // says everything next time: an answer was lost
 	waiting      bool
-	heard        time.Duration // Mono of the last answer
+	heard        time.Duration // Mono when the last answered heartbeat was sent: its session starts no earlier
 	confirmed    time.Duration // Mono since when it may owe the coordinator the confirmation of a revocation
 }
 
@@ -62,6 +62,9 @@ func (c *crowd) beat(m *modelClient, lost bool) {
 			m.whole = true
 			return
 		}
+		if code == nil {
+			m.heard = sent
+		}
 		// After a lost response, a smaller assignment may have been waiting for its confirmation for long.
 		if code == nil && (joining || !m.whole || !revokes(m.owned, out)) {
 			m.confirmed = sent
@@ -78,7 +81,6 @@ func revokes(owned []TP, out ConsumerOut) bool {
 func (c *crowd) answered(m *modelClient, joining bool, out ConsumerOut, code *kerr.Error) {
 	switch {
 	case code == nil:
-		m.heard = c.w.clk.Mono()
 		if out.Epoch < m.epoch {
 			c.t.Fatalf("%s went from epoch %d to %d", m.id, m.epoch, out.Epoch)
 		}
