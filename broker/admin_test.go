@@ -2,7 +2,6 @@ package broker
 
 import (
 	"bufio"
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -84,23 +83,6 @@ func TestAdminPort(t *testing.T) {
 	}
 	if code, _ := get(t, url+"/healthz"); code != http.StatusOK {
 		t.Errorf("/healthz while stopping: %d, want 200", code)
-	}
-}
-
-func TestReadyzBeforeServing(t *testing.T) {
-	a, err := openAdmin("127.0.0.1:0", newMetrics())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if code, body := get(t, "http://"+a.ln.Addr().String()+"/readyz"); code != http.StatusServiceUnavailable ||
-		!strings.Contains(body, "starting") {
-		t.Errorf("/readyz: %d %s, want 503 while starting", code, body)
-	}
-	if err := a.close(context.Background()); err != nil {
-		t.Error(err)
-	}
-	if _, err := openAdmin("256.0.0.1:1", newMetrics()); err == nil {
-		t.Error("an address that cannot be was listened on")
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *Server) startCopies() {
 	c := &copyServer{s: s, ln: ln}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /backup", c.backup)
-	c.srv = &http.Server{Handler: mux, ReadHeaderTimeout: adminHeaderTimeout, IdleTimeout: adminIdleTimeout}
+	c.srv = &http.Server{Handler: mux, ReadHeaderTimeout: copyHeaderTimeout, IdleTimeout: copyIdleTimeout}
 	c.wg.Go(func() { _ = c.srv.Serve(ln) }) // returns at close
 	s.copies = c
 }

@@ -162,10 +162,10 @@ const (
 	// openSeriesMax is the number of partitions whose open transactions are told one by one.
 	openSeriesMax = 200
 
-	// adminHeaderTimeout and adminIdleTimeout bound how long an operator's connection may send a header, and idle.
-	adminHeaderTimeout = 5 * time.Second
-	adminIdleTimeout   = time.Minute
-
 	// copyStallMax is how long whoever takes a copy of the data directory may read nothing.
 	copyStallMax = time.Minute
+
+	// copyHeaderTimeout and copyIdleTimeout bound how long a connection for a copy may send a header, and idle.
+	copyHeaderTimeout = 5 * time.Second
+	copyIdleTimeout   = time.Minute
 )

@@ -21,6 +21,7 @@ import (
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
+	"sekali/internal/web/admin"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
@@ -93,7 +94,7 @@ type Server struct {
 	metrics     *metrics
 	openAges    *openAges
 	settings    *settings
-	admin       *adminServer
+	admin       *admin.Server
 	copies      *copyServer // nil: none can be taken
 	log         *slog.Logger
 	clk         clock.Clock

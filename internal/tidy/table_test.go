@@ -96,8 +96,10 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
+	"internal/web/admin": {third: []string{"github.com/prometheus/client_golang"}},
 	"broker": {
 		project: []string{
+			"internal/web/admin",
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",

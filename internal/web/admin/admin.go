@@ -1,4 +1,5 @@
-package broker
+// Package admin serves the operator's HTTP port: metrics, health and profiles.
+package admin
 
 import (
 	"context"
@@ -9,14 +10,22 @@ import (
 	"net/http/pprof"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// adminServer answers operators over HTTP: /metrics in Prometheus' text form, /healthz (the process runs), /readyz
+const (
+	// adminHeaderTimeout and adminIdleTimeout bound how long an operator's connection may send a header, and idle.
+	adminHeaderTimeout = 5 * time.Second
+	adminIdleTimeout   = time.Minute
+)
+
+// Server answers operators over HTTP: /metrics in Prometheus' text form, /healthz (the process runs), /readyz
 // (clients are served) and the profiles of net/http/pprof. It knows no client data and asks for no login, so its
-// address should not be reachable by clients. Owner: the Server; its goroutine ends with close.
-type adminServer struct {
+// address should not be reachable by clients. Owner: the caller of Open; its goroutine ends with Close.
+type Server struct {
 	ln    net.Listener
 	srv   *http.Server
 	wg    sync.WaitGroup
@@ -30,55 +39,15 @@ const (
 	phaseStopping
 )
 
-// startAdmin opens the admin port of the configuration, if it names one. It is called before recovery, so that an
-// operator can watch it; s.metrics must be set.
-func (s *Server) startAdmin() error {
-	if s.cfg.Admin == "" {
-		return nil
-	}
-	a, err := openAdmin(s.cfg.Admin, s.metrics)
-	s.admin = a
-	return err
-}
-
-// adminReady and adminStopping tell /readyz that clients are served, and that they are served no more.
-func (s *Server) adminReady() {
-	if s.admin != nil {
-		s.admin.phase.CompareAndSwap(phaseStarting, phaseReady)
-	}
-}
-
-func (s *Server) adminStopping() {
-	if s.admin != nil {
-		s.admin.phase.Store(phaseStopping)
-	}
-}
-
-// stopAdmin closes the admin port, if there is one; answers under way may finish until ctx ends.
-func (s *Server) stopAdmin(ctx context.Context) error {
-	if s.admin == nil {
-		return nil
-	}
-	return s.admin.close(ctx)
-}
-
-// adminAddr is where the admin port listens, nil without one.
-func (s *Server) adminAddr() net.Addr {
-	if s.admin == nil {
-		return nil
-	}
-	return s.admin.ln.Addr()
-}
-
-// openAdmin listens on addr and answers from then on; /readyz says no until the node is ready.
-func openAdmin(addr string, m *metrics) (*adminServer, error) {
+// Open listens on addr and answers from then on; /readyz says no until the node is ready.
+func Open(addr string, reg *prometheus.Registry) (*Server, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, fmt.Errorf("broker: admin port: %w", err)
+		return nil, fmt.Errorf("admin port: %w", err)
 	}
-	a := &adminServer{ln: ln}
+	a := &Server{ln: ln}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(m.reg, promhttp.HandlerOpts{Registry: m.reg}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{Registry: reg}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok") })
 	mux.HandleFunc("GET /readyz", a.readyz)
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
@@ -95,7 +64,16 @@ func openAdmin(addr string, m *metrics) (*adminServer, error) {
 	return a, nil
 }
 
-func (a *adminServer) readyz(w http.ResponseWriter, _ *http.Request) {
+// Ready makes /readyz report that clients are served, unless Stopping came first.
+func (a *Server) Ready() { a.phase.CompareAndSwap(phaseStarting, phaseReady) }
+
+// Stopping makes /readyz report that clients are no longer served.
+func (a *Server) Stopping() { a.phase.Store(phaseStopping) }
+
+// Addr is where the port listens.
+func (a *Server) Addr() net.Addr { return a.ln.Addr() }
+
+func (a *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	switch a.phase.Load() {
 	case phaseReady:
 		say(w, http.StatusOK, "ready")
@@ -113,9 +91,9 @@ func say(w http.ResponseWriter, code int, text string) {
 	_, _ = fmt.Fprintln(w, text)
 }
 
-// close stops listening, lets answers under way finish until ctx ends, then cuts them off. It returns when no goroutine
+// Close stops listening, lets answers under way finish until ctx ends, then cuts them off. It returns when no goroutine
 // of the admin port is left.
-func (a *adminServer) close(ctx context.Context) error {
+func (a *Server) Close(ctx context.Context) error {
 	a.phase.Store(phaseStopping)
 	err := a.srv.Shutdown(ctx)
 	if err != nil {

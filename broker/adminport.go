@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"sekali/internal/web/admin"
+)
+
+// startAdmin opens the admin port of the configuration, if it names one. It is called before recovery, so that an
+// operator can watch it; s.metrics must be set.
+func (s *Server) startAdmin() error {
+	if s.cfg.Admin == "" {
+		return nil
+	}
+	a, err := admin.Open(s.cfg.Admin, s.metrics.reg)
+	if err != nil {
+		return fmt.Errorf("broker: %w", err)
+	}
+	s.admin = a
+	return nil
+}
+
+// adminReady and adminStopping tell /readyz that clients are served, and that they are served no more.
+func (s *Server) adminReady() {
+	if s.admin != nil {
+		s.admin.Ready()
+	}
+}
+
+func (s *Server) adminStopping() {
+	if s.admin != nil {
+		s.admin.Stopping()
+	}
+}
+
+// stopAdmin closes the admin port, if there is one; answers under way may finish until ctx ends.
+func (s *Server) stopAdmin(ctx context.Context) error {
+	if s.admin == nil {
+		return nil
+	}
+	return s.admin.Close(ctx)
+}
+
+// adminAddr is where the admin port listens, nil without one.
+func (s *Server) adminAddr() net.Addr {
+	if s.admin == nil {
+		return nil
+	}
+	return s.admin.Addr()
+}
