@@ -14,10 +14,12 @@ REF       ?= HEAD
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 LDFLAGS   := -X main.version=$(VERSION)
 
+CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]|H4|I[45])[A-Z]
+
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
 
-.PHONY: properties compat-part build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
+.PHONY: properties compat-part compat-ecosystem cases-part build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
 	bench-compare bench-peers cover clean
 
 build: ## the one binary, ./sekali
@@ -65,6 +67,10 @@ cases: build ## the cases of docs/cases.md at full size on a real disk, and a fe
 	SEKALI_SIZE=full $(GO) test -count=1 -timeout 40m -v ./fuzz/cases
 	./fuzz/power/run.sh -cuts=4
 
+cases-part: build ## a part of that: the quicker cases of every kind at full size (as root)
+	SEKALI_SIZE=full $(GO) test -count=1 -timeout 10m -v ./fuzz/cases -run '$(CASES_PART)'
+	./fuzz/power/run.sh -cuts=2
+
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)
 
@@ -80,6 +86,9 @@ compat: build ## seven clients against the daemon
 
 compat-part: build ## a part of that: every client and every scenario once
 	./compat/run.sh -part
+
+compat-ecosystem: build ## Kafka Connect's exactly-once source and Flink's exactly-once sink through kills of the daemon
+	./compat/ecosystem/run.sh
 
 compat-kafka: build ## the same and a raw differential against Apache Kafka 4.4.0; Kafka's own tools against the daemon
 	./compat/run-kafka.sh

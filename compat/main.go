@@ -29,7 +29,11 @@ func main() {
 		}
 		return
 	}
-	failed, err := matrix(ctx)
+	run := matrix
+	if len(os.Args) == 5 && os.Args[1] == "ecosystem" { // DAEMON HOME DIR
+		run = func(ctx context.Context) (int, error) { return ecosystem(ctx, os.Args[2], os.Args[3], os.Args[4]) }
+	}
+	failed, err := run(ctx)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "compat:", err)
 		os.Exit(2)
