@@ -26,7 +26,7 @@ var table = map[string]row{
 	"internal/units": {third: []string{"github.com/dustin/go-humanize"}},
 
 	"internal/buf": {project: []string{"internal/check"}},
-	"internal/vfs": {project: []string{"internal/check"}, third: []string{"golang.org/x/sys/unix"}},
+	"internal/vfs": {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
 
 	"batch": {
 		project: []string{"internal/check"},

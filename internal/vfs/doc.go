@@ -1,6 +1,12 @@
 // Package vfs is the only door to files: OS for the machine's, Mem for tests and the simulator, Inject for faults
 // around either. Nothing here retries a failed flush, and no error is swallowed.
 //
+// # Implementations of OS
+//
+// Linux has a tuned one (files *_linux.go). macOS has the portable one (portable.go), which the build tag
+// sekali_portable selects on Linux too. Both share the POSIX calls in *_unix.go and give the same durability. On every
+// other system the package compiles, Mem works, and each operation of OS fails with errors.ErrUnsupported.
+//
 // # What Mem believes about disks
 //
 // A Mem is one process's view of a disk. The disk has two states: what processes see, and what is durable. Crash

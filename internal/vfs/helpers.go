@@ -9,6 +9,14 @@ import (
 	"syscall"
 )
 
+const flagsKnown = os.O_RDONLY | os.O_RDWR | os.O_CREATE | os.O_EXCL | os.O_TRUNC
+
+// badFlags is common to all implementations, so that they refuse the same.
+func badFlags(flag int) bool {
+	return flag&^flagsKnown != 0 || flag&os.O_TRUNC != 0 && flag&os.O_RDWR == 0 ||
+		flag&os.O_EXCL != 0 && flag&os.O_CREATE == 0
+}
+
 // ReadFile reads a whole file. One above 1 GiB is refused with io.ErrShortBuffer.
 func ReadFile(fsys FS, name string) ([]byte, error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
@@ -128,13 +136,20 @@ func syncDirFile(f File, name string) error {
 }
 
 func isDir(f File) bool {
-	switch f := f.(type) {
-	case *osFile:
-		return f.dir
-	case *memFile:
-		return f.n.dir
-	}
-	return false
+	d, ok := f.(interface{ isDir() bool })
+	return ok && d.isDir()
+}
+
+func (f *memFile) isDir() bool { return f.n.dir }
+
+// walker is an FS that may lack a trustworthy flush of a whole file system.
+type walker interface{ Walks() bool }
+
+// SyncAllWalks reports whether SyncAll flushes file by file, as it must on Linux before 5.8 and in the portable
+// implementation. It is as safe then, but slower than flushing the few files that a caller has written.
+func SyncAllWalks(fsys FS) bool {
+	w, ok := fsys.(walker)
+	return ok && w.Walks()
 }
 
 func ignoreMissing(err error) error {

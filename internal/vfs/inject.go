@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Rule is one fault. It fires on calls of the operation Op whose file matches Match, from the Nth matching call on.
@@ -51,17 +49,11 @@ type Active struct {
 // counts. A datasync that is made to fail above a Mem loses there what it was to make durable, as Mem.FailSync does.
 // A delay blocks its thread in the kernel, as a disk does; SetSleep puts another clock in its place.
 func Inject(fs FS, rules ...Rule) *Injector {
-	in := &Injector{fs: fs, sleep: sleepThread}
+	in := &Injector{fs: fs, sleep: Nap}
 	for _, r := range rules {
 		in.Add(r)
 	}
 	return in
-}
-
-func sleepThread(d time.Duration) {
-	ts := unix.NsecToTimespec(d.Nanoseconds())
-	for unix.Nanosleep(&ts, &ts) == unix.EINTR {
-	}
 }
 
 // Add puts a rule in force; its count of calls begins now.

@@ -1,3 +1,5 @@
+//go:build !sekali_portable
+
 package vfs
 
 import (
@@ -48,14 +50,4 @@ func DialLocal(ctx context.Context, name string) (net.Conn, error) {
 // shortName names a file by its open directory: the address of a socket has room for 107 bytes only.
 func shortName(dir *os.File, name string) string {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), path.Base(name))
-}
-
-type localListener struct {
-	net.Listener
-	name string
-}
-
-// Close stops listening and removes the file.
-func (l *localListener) Close() error {
-	return errors.Join(l.Listener.Close(), ignoreMissing(os.Remove(l.name)))
 }

@@ -228,11 +228,11 @@ func (f *memFile) Uncache(off, n int64) error {
 	if n > 0 {
 		end = min(off+n, end)
 	}
-	off &^= pageSize - 1
+	off &^= blockSize - 1
 	if off >= end {
 		return nil
 	}
-	end = (end + pageSize - 1) &^ (pageSize - 1)
+	end = (end + blockSize - 1) &^ (blockSize - 1)
 	for r := range f.n.maps {
 		if off < int64(len(r.b)) {
 			return pathErr("uncache", f.name, ErrCached)

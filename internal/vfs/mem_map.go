@@ -1,10 +1,6 @@
 package vfs
 
-import (
-	"syscall"
-
-	"golang.org/x/sys/unix"
-)
+import "syscall"
 
 // region is the memory of one mapping. Writes go into the content and into the regions of all mappings of the file.
 // Up to heapMapMax bytes a region is a slice of the Go heap, so the race detector sees writers and readers meet in
@@ -28,8 +24,7 @@ func (f *memFile) Map(size int64) (*Mapping, error) {
 	if size <= heapMapMax {
 		r.b = make([]byte, size)
 	} else {
-		b, err := unix.Mmap(-1, 0, int(size), unix.PROT_READ|unix.PROT_WRITE,
-			unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_NORESERVE)
+		b, err := mapAnonymous(size)
 		if err != nil {
 			return nil, pathErr("map", f.name, err)
 		}

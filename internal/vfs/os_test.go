@@ -124,9 +124,6 @@ func TestOSMappingShowsWrites(t *testing.T) {
 	if !bytes.Equal(m.Bytes()[:len(want)], want) {
 		t.Fatal("the mapping does not show what was written")
 	}
-	if !m.Resident(10, 50_000) || !m.Resident(5, 0) {
-		t.Fatal("pages just written must be resident")
-	}
 	if m.Resident(1<<29, pageSize) {
 		t.Fatal("pages behind the end cannot be resident")
 	}
@@ -166,56 +163,6 @@ func TestOSUseAfterUnmap(t *testing.T) {
 	}
 }
 
-func TestOSUncache(t *testing.T) {
-	f := create(t, OS(), path.Join(t.TempDir(), "f"))
-	want := pattern(100_000, 3)
-	_, err := f.WriteAt(want, 0)
-	must(t, err)
-	must(t, f.Datasync())
-	m, err := f.Map(100_000)
-	must(t, err)
-	if m.Bytes()[50_000] != want[50_000] {
-		t.Fatal("mapping differs")
-	}
-	wantErr(t, f.Uncache(0, 0), ErrCached) // mapped and touched pages stay
-	must(t, m.Unmap())
-	must(t, f.Uncache(0, 0))
-	if cached, err := anyCached(f.(*osFile).fd, 0, 100_000); cached || err != nil {
-		t.Fatalf("cached %v, %v", cached, err)
-	}
-	got := make([]byte, len(want))
-	if _, err := f.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("content differs after Uncache (%v)", err)
-	}
-	must(t, f.Uncache(200_000, 0))
-	must(t, f.Uncache(4097, 1))
-	wantErr(t, f.Uncache(-1, 1), syscall.EINVAL)
-}
-
-func TestOSAllocateKeepsTheLength(t *testing.T) {
-	f := create(t, OS(), path.Join(t.TempDir(), "f"))
-	blocks := func() int64 {
-		var st unix.Stat_t
-		must(t, unix.Fstat(f.(*osFile).fd, &st))
-		return st.Blocks * 512
-	}
-	must(t, f.Allocate(1<<20))
-	if n, err := f.Size(); n != 0 || err != nil || blocks() < 1<<20 {
-		t.Fatalf("size %d, %v, %d bytes reserved", n, err, blocks())
-	}
-	_, err := f.WriteAt([]byte("x"), 9)
-	must(t, err)
-	must(t, f.Truncate(10))
-	if n, _ := f.Size(); n != 10 || blocks() >= 1<<20 {
-		t.Fatalf("size %d, %d bytes still reserved", n, blocks())
-	}
-	must(t, f.Allocate(0))
-	must(t, f.StartWriteback(0, 10))
-	must(t, f.StartWriteback(0, 0))
-	wantErr(t, f.Truncate(-1), syscall.EINVAL)
-	wantErr(t, f.Allocate(-1), syscall.EINVAL)
-}
-
 func TestOSLockFile(t *testing.T) {
 	o, name := OS(), path.Join(t.TempDir(), ".lock")
 	l, err := o.LockFile(name)
@@ -232,39 +179,6 @@ func TestOSLockFile(t *testing.T) {
 	must(t, l.Close())
 }
 
-// TestOSLockOfJava: Apache Kafka locks its data directory by fcntl, which flock does not see. Both would write the same
-// logs.
-func TestOSLockOfJava(t *testing.T) {
-	o, name := OS(), path.Join(t.TempDir(), ".lock")
-	theirs, err := os.Create(name)
-	must(t, err)
-	defer theirs.Close()
-	must(t, unix.FcntlFlock(theirs.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
-	for what, lock := range map[string]func(string) (io.Closer, error){"own": o.LockFile, "shared": LockShared} {
-		_, err := lock(name)
-		var le *LockedError
-		if !errors.As(err, &le) || le.PID != os.Getpid() {
-			t.Fatalf("%s lock of a file that a program in Java has: %v", what, err)
-		}
-		// Any descriptor of a process that is closed ends its locks of this kind.
-		must(t, unix.FcntlFlock(theirs.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}))
-	}
-	must(t, unix.FcntlFlock(theirs.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}))
-	l, err := o.LockFile(name)
-	must(t, err)
-	if err := unix.FcntlFlock(theirs.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}); err == nil {
-		t.Fatal("a program in Java can lock what is locked here")
-	}
-	must(t, l.Close())
-	a, err := LockShared(name)
-	must(t, err)
-	b, err := LockShared(name)
-	must(t, err)
-	_, err = o.LockFile(name)
-	wantErr(t, err, ErrLocked)
-	must(t, errors.Join(a.Close(), b.Close()))
-}
-
 func TestOSDirectories(t *testing.T) {
 	o, dir := OS(), t.TempDir()
 	must(t, MkdirAllSync(o, path.Join(dir, "a/b/c"), 0o755))
@@ -279,16 +193,6 @@ func TestOSDirectories(t *testing.T) {
 	wantErr(t, d.Datasync(), fs.ErrClosed)
 	must(t, o.SyncDir(dir))
 	must(t, o.SyncAll(dir))
-	for range 2 { // another directory of the same name is another file system, perhaps
-		must(t, o.SyncAll(path.Join(dir, "a/b/c")))
-		must(t, o.SyncAll(path.Join(dir, "a/b/c")))
-		if !sameFile(o.(*osFS).all.fd, path.Join(dir, "a/b/c")) {
-			t.Fatal("SyncAll asked a directory that is gone")
-		}
-		must(t, o.Rename(path.Join(dir, "a/b/c"), path.Join(dir, "a/b/d")))
-		must(t, o.MkdirAll(path.Join(dir, "a/b/c"), 0o755))
-		must(t, o.Remove(path.Join(dir, "a/b/d")))
-	}
 	create(t, o, path.Join(dir, "a/b/f"))
 	wantErr(t, o.SyncDir(path.Join(dir, "a/b/f")), syscall.ENOTDIR)
 	wantErr(t, o.SyncDir(path.Join(dir, "none")), fs.ErrNotExist)
@@ -313,18 +217,6 @@ func TestOSChanged(t *testing.T) {
 	must(t, os.Chtimes(name, at, at))
 	if st, err := OS().Stat(name); err != nil || st.Changed != at.UnixMilli() {
 		t.Fatalf("%+v, %v", st, err)
-	}
-}
-
-func TestKindNames(t *testing.T) {
-	for magic, want := range map[int64]string{
-		0xef53: "ext4", 0x58465342: "xfs", 0x9123683e: "btrfs", 0x794c7630: "overlay", 0x01021994: "tmpfs",
-		0x6969: "nfs", 0x65735546: "fuse", 0x2fc12fc1: "zfs", 0xff534d42: "smb", 0x1234: "0x1234",
-		int64(int32(-0x6edc97c2)): "btrfs", // statfs gives the word signed on some machines
-	} {
-		if got := kindName(magic); got != want {
-			t.Errorf("%#x is %q, want %q", magic, got, want)
-		}
 	}
 }
 

@@ -28,7 +28,7 @@ type FS interface {
 	Stat(name string) (Info, error)
 	// SyncDir makes all earlier changes of entries of dir durable, not the files' contents.
 	SyncDir(dir string) error
-	// SyncAll makes everything durable that was written to the file system that holds dir (syncfs). An error does not
+	// SyncAll makes everything durable that was written in and below dir (syncfs, or see SyncAllWalks). An error need not
 	// say whose file it was; a file concerned still reports it at its own next Datasync.
 	SyncAll(dir string) error
 	// Kind names the file system that holds dir: "ext4", "xfs", "btrfs", "overlay", "tmpfs", "nfs", "fuse", ..., "mem",
@@ -75,7 +75,8 @@ type File interface {
 	// although it can still be read, and a second Datasync may succeed without having written it.
 	Datasync() error
 	// Uncache drops the cached pages of the range (n = 0: to the end), so that the next read comes from the disk. An
-	// error that is ErrCached: some page is dirty, mapped or in use and stays.
+	// error that is ErrCached: some page is dirty, mapped or in use and stays. If it is errors.ErrUnsupported too, the
+	// system cannot drop pages at all.
 	Uncache(off, n int64) error
 	// Map maps the first size bytes read-only and shared; size may lie above the length, the bytes are there once
 	// written. The mapping outlives Close.
@@ -122,4 +123,4 @@ func (m *Mapping) pages(off, n int64) []byte {
 }
 
 // pageSize is the kernel's; cache operations are rounded to it.
-const pageSize = 4096
+var pageSize = int64(os.Getpagesize())

@@ -1,3 +1,5 @@
+//go:build !sekali_portable
+
 package vfs
 
 import (

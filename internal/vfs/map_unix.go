@@ -1,3 +1,5 @@
+//go:build linux || darwin
+
 package vfs
 
 import (
@@ -25,35 +27,6 @@ func (f *osFile) Map(size int64) (*Mapping, error) {
 	return &Mapping{b: b, unmap: unmapOS, resid: residentOS}, nil
 }
 
-func residentOS(b []byte) bool {
-	absent, err := residency(b, true)
-	return err == nil && !absent
-}
-
-// residency asks mincore about the pages of b, which begins on a page border. With absent it reports whether any
-// page is not in memory, without whether any is. It allocates nothing.
-func residency(b []byte, absent bool) (bool, error) {
-	var vec [mincorePages]byte
-	for len(b) > 0 {
-		n := min(len(b), mincorePages*pageSize)
-		_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&b[0])), uintptr(n),
-			uintptr(unsafe.Pointer(&vec[0])))
-		if errno == unix.EAGAIN {
-			continue
-		}
-		if errno != 0 {
-			return false, errno
-		}
-		for _, v := range vec[:(n+pageSize-1)/pageSize] {
-			if (v&1 == 0) == absent {
-				return true, nil
-			}
-		}
-		b = b[n:]
-	}
-	return false, nil
-}
-
 // poisoned holds the last regions unmapped under check.Costly: their addresses stay taken and unreadable for a
 // while, so that a reader who came too late meets a fault and not the bytes of another file.
 var poisoned struct {
@@ -79,4 +52,9 @@ func unmapOS(b []byte) error {
 		return nil
 	}
 	return os.NewSyscallError("munmap", unix.Munmap(b))
+}
+
+// mapAnonymous returns zeroed memory that costs only the pages that are touched; unmapOS releases it.
+func mapAnonymous(size int64) ([]byte, error) {
+	return unix.Mmap(-1, 0, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_NORESERVE)
 }

@@ -1,7 +1,8 @@
+//go:build linux || darwin
+
 package vfs
 
 import (
-	"errors"
 	"io"
 	"os"
 	"sync/atomic"
@@ -16,7 +17,15 @@ type osFile struct {
 	fd   int
 	name string
 	dir  bool
+	id   fileID
+
+	flushed flushState
 }
+
+// fileID identifies a file whatever its name.
+type fileID struct{ dev, ino uint64 }
+
+func idOf(st *unix.Stat_t) fileID { return fileID{uint64(st.Dev), st.Ino} }
 
 const closing = 1 << 62
 
@@ -141,106 +150,4 @@ func (f *osFile) Truncate(size int64) error {
 	return nil
 }
 
-func (f *osFile) Allocate(size int64) error {
-	if err := f.enter("allocate"); err != nil {
-		return err
-	}
-	defer f.leave()
-	if size == 0 {
-		return nil
-	}
-	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, 0, size) })
-	if err != nil && err != unix.EOPNOTSUPP && err != unix.ENOSYS {
-		return pathErr("allocate", f.name, err)
-	}
-	return nil
-}
-
-func (f *osFile) StartWriteback(off, n int64) error {
-	if err := f.enter("writeback"); err != nil {
-		return err
-	}
-	defer f.leave()
-	if n == 0 || f.dir { // the call takes 0 for "to the end"
-		return nil
-	}
-	for {
-		err := unix.SyncFileRange(f.fd, off, n, unix.SYNC_FILE_RANGE_WRITE)
-		switch err {
-		case unix.EINTR:
-			continue
-		case nil, unix.ENOSYS, unix.ESPIPE:
-			return nil
-		}
-		return pathErr("writeback", f.name, err)
-	}
-}
-
-func (f *osFile) Datasync() error {
-	if err := f.enter("sync"); err != nil {
-		return err
-	}
-	defer f.leave()
-	for {
-		var err error
-		if f.dir {
-			err = unix.Fsync(f.fd)
-		} else {
-			err = unix.Fdatasync(f.fd)
-		}
-		if err == unix.EINTR {
-			continue
-		}
-		if err != nil {
-			return pathErr("sync", f.name, err)
-		}
-		return nil
-	}
-}
-
-func (f *osFile) Uncache(off, n int64) error {
-	if err := f.enter("uncache"); err != nil {
-		return err
-	}
-	defer f.leave()
-	size, err := f.size()
-	if err != nil {
-		return err
-	}
-	if off < 0 || n < 0 {
-		return pathErr("uncache", f.name, unix.EINVAL)
-	}
-	end := size
-	if n > 0 {
-		end = min(off+n, size)
-	}
-	from := off &^ (pageSize - 1)
-	if from >= end {
-		return nil
-	}
-	end = (end + pageSize - 1) &^ (pageSize - 1) // a page counts only if the range covers all of it
-	for range uncacheTries {
-		advise := func() error { return unix.Fadvise(f.fd, from, end-from, unix.FADV_DONTNEED) }
-		if err := retry(advise); err != nil {
-			return pathErr("uncache", f.name, err)
-		}
-		cached, err := anyCached(f.fd, from, end-from)
-		if err != nil {
-			return pathErr("uncache", f.name, err)
-		}
-		if !cached {
-			return nil
-		}
-	}
-	return pathErr("uncache", f.name, ErrCached)
-}
-
-// anyCached maps a range without touching it and asks for its pages.
-func anyCached(fd int, off, n int64) (bool, error) {
-	b, err := unix.Mmap(fd, off, int(n), unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
-		return false, err
-	}
-	cached, err := residency(b, false)
-	return cached, errors.Join(err, unix.Munmap(b))
-}
+func (f *osFile) isDir() bool { return f.dir }
