@@ -31,14 +31,9 @@ func zstdBomb(size int) []byte {
 	return append(p, 1, 0, 0)
 }
 
-// gzipBomb is many members of zeros, each about a thousandth of its content.
-func gzipBomb(t testing.TB, size int) []byte {
-	p := gzipped(t, bombHead(), nil)
-	zeros := gzipped(t, make([]byte, 8<<20), nil)
-	for len(p) < size {
-		p = append(p, zeros...)
-	}
-	return p
+// gzipBomb is one member that expands to more than DecodedMax.
+func gzipBomb(t testing.TB) []byte {
+	return gzipped(t, append(bombHead(), make([]byte, DecodedMax)...), nil)
 }
 
 func lz4Bomb(t testing.TB, size int) []byte {
@@ -86,7 +81,7 @@ type bomb struct {
 func bombs(t testing.TB) []bomb {
 	const mib = 1 << 20
 	return []bomb{
-		{"gzip", Gzip, gzipBomb(t, mib), ErrDecodedSize, 0},
+		{"gzip", Gzip, gzipBomb(t), ErrDecodedSize, 0},
 		{"zstd", Zstd, zstdBomb(mib), ErrDecodedSize, 0},
 		{"lz4", LZ4, lz4Bomb(t, mib), ErrDecodedSize, 0},
 		{"snappy", Snappy, snappyBomb(mib, mib), ErrDecodedSize, 8 * mib},
@@ -202,8 +197,8 @@ func TestDecodedMaxIsInclusive(t *testing.T) {
 	}
 }
 
-// A window above what is decoded as a stream is no reason to refuse: what zstd's strongest levels write is decoded as a
-// whole, also where a frame with a small window came first and was given out already.
+// A large window is no reason to reject: what zstd's strongest levels write is decoded, also after a frame with a small
+// window.
 func TestZstdBigWindows(t *testing.T) {
 	plain := sized(None, 20, text(3<<18))
 	small := zstded(zstd.WithWindowSize(1 << 20))
@@ -220,7 +215,7 @@ func TestZstdBigWindows(t *testing.T) {
 			t.Fatal(cut, len(got))
 		}
 	}
-	v := repack(plain, Zstd, bigWindow(zstdBomb(1000), 27)) // 31 MiB
+	v := repack(plain, Zstd, bigWindow(zstdBomb(2100), 27)) // 65 MiB
 	_, err := v.Validate(client)
 	want(t, err, ErrDecodedSize, 10)
 }

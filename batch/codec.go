@@ -21,14 +21,15 @@ type source interface {
 // stream decompresses one batch. It comes from open, belongs to the caller alone and goes back by close. It counts what
 // comes out, stops at the limit, and turns a panic of a decompressor into an error.
 type stream struct {
-	src   source
-	codec uint8
-	bad   bool   // the decompressor panicked: not to be used again
-	raw   []byte // compressed
-	left  int    // bytes that may still come out
-	win   []byte // windowLen bytes, no more capacity
-	blk   []byte // room for one block that does not fit where it should go; made when needed
-	over  *large
+	src    source
+	codec  uint8
+	bad    bool   // the decompressor panicked: not to be used again
+	strict bool   // from a client: reject the forms that Kafka stores and only some consumers read
+	raw    []byte // compressed
+	left   int    // bytes that may still come out
+	win    []byte // windowLen bytes, no more capacity
+	blk    []byte // room for one block that does not fit where it should go; made when needed
+	over   *large
 }
 
 // large is memory for a batch too big for a window. At most largeMax are in use; who needs one waits.
@@ -49,7 +50,7 @@ func open(codec uint8, p []byte, limit int) *stream {
 	if !ok {
 		s = newStream(codec)
 	}
-	s.raw, s.left = p, limit
+	s.raw, s.left, s.strict = p, limit, false
 	return s
 }
 
@@ -57,7 +58,7 @@ func newStream(codec uint8) *stream {
 	s := &stream{codec: codec, win: make([]byte, windowLen)}
 	switch codec {
 	case Gzip:
-		s.src = &gzipSource{}
+		s.src = &gzipSource{s: s}
 	case Snappy:
 		s.src = &snappySource{s: s}
 	case LZ4:

@@ -78,6 +78,9 @@ var (
 	ErrDecode = fault(codeInvalid, "records cannot be decompressed", nil)
 	// ErrDecoderPanic is an ErrDecode: the decompressor gave up by a panic, which is worth a report to its makers. 87.
 	ErrDecoderPanic = fault(codeInvalid, "records cannot be decompressed: decompressor failed", ErrDecode)
+	// errAfterStream is an ErrDecode: some consumers skip what follows the first stream, others fail at it. 87.
+	errAfterStream = fault(codeInvalid, "a second stream or trailing bytes follow the compressed records, which not "+
+		"every consumer can read: compress each batch as one stream", ErrDecode)
 	// ErrDecodedSize: the records expand to more than the limit. 10.
 	ErrDecodedSize = fault(codeTooLarge, "records decompress to more than the limit", nil)
 	// ErrTrailing: bytes behind the last record. 87.
@@ -88,7 +91,7 @@ var (
 )
 
 // RecordError names the first record a client must be told about (record_errors of the Produce response). A refused
-// timestamp (32) is told before a missing key (87), as it decides the partition's code.
+// timestamp (32) is told before a missing key (87), as it decides the partition's code. View.RecordErrors lists all.
 type RecordError struct {
 	Index int32
 	Code  int16

@@ -24,7 +24,8 @@ const (
 )
 
 // lz4Source reads one frame of independent blocks that begins and ends with its input. Kafka's reader does not look
-// behind the end mark and at checksum and size of the content; the other consumers do, so they are verified here.
+// behind the end mark and at checksum and size of the content; the other consumers do, so a strict stream verifies
+// them.
 type lz4Source struct {
 	s        *stream
 	p        []byte
@@ -77,7 +78,7 @@ func (z *lz4Source) read(d []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if z.flags&lz4ContentSum != 0 {
+	if z.flags&lz4ContentSum != 0 && z.s.strict {
 		z.sum.write(out)
 	}
 	z.seen += uint64(len(out))
@@ -115,13 +116,19 @@ func (z *lz4Source) next() (data []byte, plain bool, err error) {
 }
 
 func (z *lz4Source) end() error {
+	if !z.s.strict {
+		return io.EOF
+	}
 	if z.flags&lz4ContentSum != 0 {
 		if len(z.p) < 4 || binary.LittleEndian.Uint32(z.p) != z.sum.get() {
 			return ErrDecode
 		}
 		z.p = z.p[4:]
 	}
-	if len(z.p) != 0 || z.flags&lz4Size != 0 && z.size != z.seen {
+	if len(z.p) != 0 {
+		return errAfterStream
+	}
+	if z.flags&lz4Size != 0 && z.size != z.seen {
 		return ErrDecode
 	}
 	return io.EOF

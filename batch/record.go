@@ -156,8 +156,8 @@ func partLen(p []byte) int {
 }
 
 // Records calls fn with every record of the batch in order, decompressing as needed, and returns the first error: fn's
-// own, or that of a batch Validate would refuse for its records. The checksum is not looked at. At most 1 GiB is
-// decompressed. Calls may overlap and nest.
+// own, or that of a batch Validate would refuse for its records. The checksum is not looked at. At most 2 GiB is
+// decompressed, all at once: Times needs less memory. Calls may overlap and nest.
 func (v View) Records(fn func(Record) error) error {
 	var r Record
 	return v.each(func(_, p []byte, f *fields) error {
@@ -224,7 +224,7 @@ func (v View) plain() (p []byte, s *stream, err error) {
 func (s *stream) rest(p []byte) ([]byte, error) {
 	for {
 		if len(p) == cap(p) {
-			p = append(make([]byte, 0, 2*cap(p)), p...)
+			p = append(make([]byte, 0, cap(p)+min(cap(p), s.left+1)), p...)
 		}
 		n, eof, err := s.fill(p[len(p):cap(p)])
 		p = p[:len(p)+n]

@@ -20,11 +20,12 @@ type snappySource struct {
 	s     *stream
 	p     []byte // compressed, not yet read
 	raw   bool   // p is one block and not chunks
+	begun bool   // a header of snappy-java was read
 	block []byte // decompressed, not yet taken
 }
 
 func (x *snappySource) reset(p []byte) error {
-	x.p = p
+	x.p, x.begun = p, false
 	x.raw = len(p) < xerialHeaderLen || string(p[:len(xerialMagic)]) != xerialMagic
 	return nil
 }
@@ -65,6 +66,10 @@ func (x *snappySource) chunk() (c []byte, err error) {
 		return c, nil
 	}
 	for len(x.p) >= xerialHeaderLen && string(x.p[:len(xerialMagic)]) == xerialMagic { // a stream may follow another
+		if x.begun && x.s.strict {
+			return nil, errAfterStream
+		}
+		x.begun = true
 		if int32(binary.BigEndian.Uint32(x.p[len(xerialMagic):])) < xerialVersion {
 			return nil, ErrDecode
 		}

@@ -396,8 +396,11 @@ func TestRequireKey(t *testing.T) {
 	_, err = v.Validate(l)
 	wantRecord(t, err, 1, 87, textKey)
 	// A refused time decides the code, wherever it stands; what cannot be read stops the walk.
-	_, err = v.Validate(l.Times(testTime, 0, 1))
+	_, err = add([]byte("a"), nil, []byte("c")).Validate(l.Times(testTime, 0, 1))
 	wantRecord(t, err, 2, 32, textTime)
+	// Of a record with both faults the key counts, as in Kafka.
+	_, err = add([]byte("a"), nil, nil).Validate(l.Times(testTime, 0, 1))
+	wantRecord(t, err, 1, 87, textKey)
 	d.records = append(unhex(t, "0c000000010100"), 0)
 	_, err = d.view().Validate(l)
 	wantRecord(t, err, 1, 87, textStructure)

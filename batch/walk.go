@@ -22,6 +22,8 @@ type walker struct {
 	calm     int64 // lowest time that does not need it
 	found    Checked
 	noKey    int32 // first record without a key where one is needed, else -1
+
+	visit func(i, offset int32, time int64, keyLen int) error // if set, takes the place of the rules
 }
 
 // walk checks every record (spec/batch.md 8).
@@ -56,6 +58,7 @@ func (v View) walkFrom(s *stream, l *Limits) (Checked, error) {
 	}
 	if s != nil {
 		var err error
+		s.strict = !l.Stored
 		if w.buf, w.last, err = s.first(); err != nil {
 			return Checked{}, err
 		}
@@ -127,6 +130,9 @@ func (w *walker) run(count int32) error {
 
 // check holds a well-formed record against the rules.
 func (w *walker) check(i, offset int32, delta int64, keyLen int) error {
+	if w.visit != nil {
+		return w.visit(i, offset, w.baseTime+delta, keyLen)
+	}
 	if w.exact && offset != i {
 		return &RecordError{i, codeInvalid, textOffset}
 	}
@@ -138,11 +144,13 @@ func (w *walker) check(i, offset int32, delta int64, keyLen int) error {
 	if t > w.found.MaxTime {
 		w.found = Checked{t, offset}
 	}
-	if l := &w.limits; l.timed && t != -1 && (t < l.timeMin || t > l.timeMax) {
+	switch l := &w.limits; {
+	case l.lacksKey(keyLen):
+		if w.noKey < 0 {
+			w.noKey = i
+		}
+	case l.outOfRange(t):
 		return &RecordError{i, codeTimestamp, textTime}
-	}
-	if keyLen < 0 && w.limits.RequireKey && w.noKey < 0 {
-		w.noKey = i
 	}
 	return nil
 }

@@ -9,30 +9,18 @@ import (
 )
 
 // zstdSource reads one or several zstd frames. What fits the caller's buffer is decoded in one call, without the memory
-// of a window; the rest as a stream, whose window is bounded, or as a whole where the window is larger than that.
+// of a window; the rest as a stream, whose window is no larger than what may come out.
 type zstdSource struct {
-	s     *stream
-	p     []byte
-	whole *zstd.Decoder
-	state zstdState
-	in    bytes.Reader
-	taken int    // bytes given out by the stream
-	out   []byte // decoded as a whole, not yet taken
+	s       *stream
+	p       []byte
+	whole   *zstd.Decoder
+	streams bool
+	window  uint64 // the largest that the stream needs
+	in      bytes.Reader
 }
 
-// zstdRatio is how much one byte can expand to: a block takes 4 bytes at least and gives 128 KiB at most.
-const zstdRatio = 32 << 10
-
-type zstdState uint8
-
-const (
-	zstdFresh zstdState = iota
-	zstdStreams
-	zstdWhole
-)
-
 func (z *zstdSource) reset(p []byte) error {
-	z.p, z.state, z.taken, z.out = p, zstdFresh, 0, nil
+	z.p, z.streams, z.window = p, false, 0
 	if z.whole != nil {
 		return nil
 	}
@@ -43,7 +31,7 @@ func (z *zstdSource) reset(p []byte) error {
 }
 
 func (z *zstdSource) read(d []byte) (int, error) {
-	if z.state == zstdFresh {
+	if !z.streams {
 		out, err := z.whole.DecodeAll(z.p, d[:0:len(d)])
 		if err == nil && len(out) <= len(d) {
 			return copy(d, out), io.EOF // out is d
@@ -56,59 +44,38 @@ func (z *zstdSource) read(d []byte) (int, error) {
 			return 0, err
 		}
 	}
-	if z.state == zstdStreams {
-		n, err := z.s.large().zstd.Read(d)
-		z.taken += n
-		switch {
-		case err == nil, err == io.EOF:
-			return n, err
-		case !errors.Is(err, zstd.ErrWindowSizeExceeded) && !errors.Is(err, zstd.ErrDecoderSizeExceeded):
-			return n, ErrDecode
-		case n > 0:
-			return n, nil // the error is told again by the next read
-		}
-		if err := z.all(); err != nil {
-			return 0, err
-		}
+	n, err := z.s.large().zstd.Read(d)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = ErrDecode
 	}
-	n := copy(d, z.out)
-	if z.out = z.out[n:]; len(z.out) == 0 {
-		return n, io.EOF
-	}
-	return n, nil
+	return n, err
 }
 
 func (z *zstdSource) stream() error {
-	z.state = zstdStreams
-	z.in.Reset(z.p)
+	p, window, err := fitZstdWindows(z.p, uint64(z.s.left))
+	if err != nil {
+		return err
+	}
+	z.streams, z.window = true, window
+	z.in.Reset(p)
 	l := z.s.large()
 	if l.zstd != nil {
 		return l.zstd.Reset(&z.in)
 	}
-	var err error
-	l.zstd, err = zstd.NewReader(&z.in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdStreamMax))
+	l.zstd, err = zstd.NewReader(&z.in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowMax))
 	return err
 }
 
-// all decodes again, as a whole, what a stream would need too large a window for.
-func (z *zstdSource) all() error {
-	z.state = zstdWhole
-	size := min(zstdWholeMax, len(z.p)*zstdRatio)
-	out, err := z.whole.DecodeAll(z.p, z.s.room(size)[:0:size])
-	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || len(out) > size {
-		return ErrDecodedSize
-	}
-	if err != nil || len(out) < z.taken {
-		return ErrDecode
-	}
-	z.out = out[z.taken:]
-	return nil
-}
-
 func (z *zstdSource) release() {
-	z.p, z.out = nil, nil
+	z.p = nil
 	z.in.Reset(nil)
-	if l := z.s.over; l != nil && l.zstd != nil {
-		_ = l.zstd.Reset(nil) // cannot fail: the decoder is never closed
+	l := z.s.over
+	switch {
+	case l == nil || l.zstd == nil:
+	case z.window > zstdWindowKeep:
+		l.zstd.Close()
+		l.zstd = nil
+	default:
+		_ = l.zstd.Reset(nil) // cannot fail: the decoder is not closed
 	}
 }

@@ -127,12 +127,11 @@ func (l *Log) maxTimeIn(s *segment.Segment, pos, next, start int64) (best int64,
 	if _, err := s.ReadAt(b, pos); err != nil {
 		return best, err
 	}
-	v := batch.View(b)
-	err = v.Records(func(r batch.Record) error {
-		if v.BaseOffset()+int64(r.OffsetDelta) >= start {
-			best = max(best, v.Time(r))
+	err = batch.View(b).Times(func(offset, ms int64) bool {
+		if offset >= start {
+			best = max(best, ms)
 		}
-		return nil
+		return true
 	})
 	return best, err
 }

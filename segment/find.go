@@ -142,8 +142,6 @@ func (w *walker) floor(pos int64) (int64, error) {
 	return w.trusted(x, x.SearchPos(pos))
 }
 
-var errFound = errors.New("found")
-
 // FindTime returns the first record at or above offset from whose timestamp is at or above ms: its offset, its time
 // and the position of its batch. All three are -1 if the segment has none. Only while pinned. Batches that may hold it
 // are read and, where compressed, decompressed.
@@ -198,15 +196,13 @@ func (w *walker) record(pos, next, ms, from int64) (offset, time int64, err erro
 		return 0, 0, w.s.corrupt(pos, err)
 	}
 	offset = -1
-	err = v.Records(func(r batch.Record) error {
-		o, t := v.BaseOffset()+int64(r.OffsetDelta), v.Time(r)
+	err = v.Times(func(o, t int64) bool {
 		if o >= from && t >= ms {
 			offset, time = o, t
-			return errFound
 		}
-		return nil
+		return offset < 0
 	})
-	if err != nil && !errors.Is(err, errFound) {
+	if err != nil {
 		return 0, 0, w.s.corrupt(pos, err)
 	}
 	return offset, time, nil
