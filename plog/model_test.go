@@ -245,6 +245,9 @@ func (m *model) endRound(*rapid.T) {
 func (m *model) tick(t *rapid.T) {
 	m.rig.clk.Advance(time.Duration(rapid.IntRange(1, 100).Draw(t, "seconds")) * time.Second)
 	m.rig.log.Tick(m.rig.clk.Wall())
+	if start := m.rig.log.Offsets().Start; start > max(m.start, m.stable()) {
+		t.Fatalf("retention raised the log start to %d, past the stable offset %d", start, m.stable())
+	}
 	m.start = max(m.start, m.rig.log.Offsets().Start) // retention by size; what it may take is tested apart
 	m.rig.marks.persist(MarkDurable, max(m.lagging, m.rig.marks.get(MarkDurable)))
 	m.lagging = m.high

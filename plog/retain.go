@@ -54,16 +54,17 @@ func (l *Log) rollIdle() {
 
 // retain removes segments from the front: those below the log start, then by size, then by time (spec: on disk, 9).
 // The new log start is durable before a file goes. Segments go only below the recovery point: the snapshot it vouches
-// for is all that is left of their producers.
+// for is all that is left of their producers. They go only below the stable offset, too: a transaction that commits
+// later must not have lost its first records.
 func (l *Log) retain(now int64) {
 	cfg := l.config()
 	segs := l.view.Load().segs
-	start, high := l.lim.start.Load(), l.lim.high.Load()
+	start, stable := l.lim.start.Load(), l.lim.stable.Load()
 	n, base := 0, segs[0].ID().Base
 	total := l.Size()
 	for n < min(len(segs), dropMax) {
 		next := segs[n].NextOffset()
-		if next > high || segs[n].Size() == 0 || !l.expired(&cfg, segs[n], next, start, total, now) {
+		if next > stable || segs[n].Size() == 0 || !l.expired(&cfg, segs[n], next, start, total, now) {
 			break
 		}
 		total -= segs[n].Size()
