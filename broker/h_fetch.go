@@ -17,6 +17,10 @@ import (
 // before it is durable.
 const replicaDebug = -2
 
+// emptyBatchVersion is the first version of Fetch whose clients all cope with batches without records. Below it,
+// kafka-go panics or delivers records again, and kafkajs stalls.
+const emptyBatchVersion = 12
+
 // fetch is one Fetch request. It belongs to the execution turn of its connection until its frame is made, then to the
 // frame, whose release gives it back. Pooled: whatever outlives one request (waiters) lies elsewhere.
 type fetch struct {
@@ -190,6 +194,7 @@ func (p *fetchPart) read1(w *want, f *fetch, total int) {
 		Committed: f.committed,
 		AtLeast1:  total == 0,
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
+		SkipEmpty: f.version < emptyBatchVersion,
 	}
 	if err := p.log.Read(in, &p.read); err != nil {
 		p.code = old(byID(codeOf(err), f.cx.ids), f.version)
@@ -204,6 +209,16 @@ func (p *fetchPart) read1(w *want, f *fetch, total int) {
 	}
 }
 
+// watermarks are the high watermark and the stable offset to report. Where only skipped batches follow, the partition
+// ends at the fetch offset for this client: kafka-go takes a response without records below the high watermark for an
+// error and reconnects.
+func (p *fetchPart) watermarks(w *want) (high, stable int64) {
+	if p.read.OnlyEmpty {
+		return w.offset, min(w.offset, p.read.Stable)
+	}
+	return p.read.High, p.read.Stable
+}
+
 // finish turns what was read into the answer.
 func (f *fetch) finish() {
 	f.answered = f.answered[:0]
@@ -211,7 +226,8 @@ func (f *fetch) finish() {
 		p, w := &f.parts[i], &f.wants[i]
 		a := answered{key: w.partKey, name: w.name, code: p.code, high: -1, start: -1}
 		if p.code == 0 {
-			a.high, a.start, a.bytes = p.read.High, p.read.Start, p.bytes
+			a.high, _ = p.watermarks(w)
+			a.start, a.bytes = p.read.Start, p.bytes
 		}
 		f.answered = append(f.answered, a)
 	}
@@ -249,7 +265,8 @@ func (f *fetch) add(i int) {
 	a := wire.FetchPart{Topic: w.topic, TopicID: w.id, Partition: w.partition, Code: p.code}
 	a.High, a.Stable, a.Start = -1, -1, -1
 	if p.code == 0 {
-		a.High, a.Stable, a.Start = p.read.High, p.read.Stable, p.read.Start
+		a.High, a.Stable = p.watermarks(w)
+		a.Start = p.read.Start
 		a.Aborted, a.Records = p.aborted, p.read.Parts
 		if len(a.Records) == 0 {
 			a.Later, a.LaterBytes = &p.read, p.bytes

@@ -316,16 +316,26 @@ func (m *compacted) deleteRecords(t *rapid.T) {
 }
 
 // read is what a read_committed consumer sees, and the offsets of the control records on the way.
+// A consumer that gets no empty batches must see the same.
 func (m *compacted) read(t *rapid.T) (out []keyed, markers []int64) {
+	out, markers = m.readAs(t, false)
+	if skipping, theirs := m.readAs(t, true); !slices.Equal(out, skipping) || !slices.Equal(markers, theirs) {
+		t.Fatalf("without empty batches %v and markers %v, with them %v and %v", skipping, theirs, out, markers)
+	}
+	return out, markers
+}
+
+func (m *compacted) readAs(t *rapid.T, skipEmpty bool) (out []keyed, markers []int64) {
 	l := m.rig.log
 	var f Fetch
 	defer f.Release()
 	for from := l.Offsets().Start; ; {
-		if err := l.Read(ReadIn{From: from, BytesMax: 500, Committed: true, AtLeast1: true}, &f); err != nil {
+		ask := ReadIn{From: from, BytesMax: 500, Committed: true, AtLeast1: true, SkipEmpty: skipEmpty}
+		if err := l.Read(ask, &f); err != nil {
 			t.Fatal(err)
 		}
 		if len(f.Parts) == 0 {
-			if from != l.Offsets().Stable {
+			if (from != l.Offsets().Stable) != f.OnlyEmpty {
 				t.Fatalf("reading ends at %d, the stable offset is %d", from, l.Offsets().Stable)
 			}
 			return out, markers
@@ -342,6 +352,9 @@ func (m *compacted) read(t *rapid.T) (out []keyed, markers []int64) {
 				}
 				if part = rest; v.LastOffset() < from {
 					t.Fatalf("a batch that ends at %d was asked for from %d on", v.LastOffset(), from)
+				}
+				if skipEmpty && v.Count() == 0 {
+					t.Fatalf("the empty batch at %d was not skipped", v.BaseOffset())
 				}
 				for len(pending) > 0 && pending[0].First <= v.LastOffset() {
 					dropping[pending[0].PID] = true

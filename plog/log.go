@@ -155,6 +155,9 @@ type Log struct {
 	holes      atomic.Int64 // Holes.Below: from here on offsets are dense. The holder of chore stores
 	quit       atomic.Int32 // how many want no compaction: it ends, and none begins
 
+	foreignEnd atomic.Int64                // batches below it were found at open or copied from a leader: any may be empty
+	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped
+
 	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, TruncateTo), one Persist,
 	// one writer of the epoch checkpoint.
 	cleaner sync.Mutex

@@ -22,6 +22,9 @@ type ReadIn struct {
 	AtLeast1  bool // one whole batch even if larger
 	Copy      bool // pread into pooled buffers instead of slices of mappings
 	Later     bool // TLS: nothing is read yet; Fetch.Read gives the bytes in place of Parts
+	// SkipEmpty leaves out the batches that have no record at or above From, which compaction and repair leave and
+	// some consumers cannot read. They count neither towards BytesMax nor towards Fetch.Size.
+	SkipEmpty bool
 }
 
 // Fetch is what Read found. Its owner is the caller, who gives it to one Read after the other, and calls Release
@@ -31,7 +34,9 @@ type Fetch struct {
 	Size                int                // bytes of all that was found
 	Aborted             []index.AbortedTxn // sorted by First; of a read_committed read
 	Start, Stable, High int64
-	More                bool // the limit of the isolation level was not reached: BytesMax cut the answer
+	More                bool  // the limit of the isolation level was not reached: BytesMax cut the answer
+	OnlyEmpty           bool  // with SkipEmpty: there are offsets between From and that limit, but no records
+	skipped             int64 // with SkipEmpty: no record lies between From and this offset
 	log                 *Log
 	pins                []*segment.Segment
 	bufs                [][]byte
@@ -42,7 +47,10 @@ type Fetch struct {
 }
 
 // span is a part of a segment.
-type span struct{ pos, to int64 }
+type span struct {
+	s       *segment.Segment
+	pos, to int64
+}
 
 // Release gives back pins and buffers. A Fetch that was never read into may be released too.
 func (f *Fetch) Release() {
@@ -55,6 +63,7 @@ func (f *Fetch) Release() {
 		f.bufs[i] = nil
 	}
 	clear(f.Parts)
+	clear(f.later)
 	if f.log != nil {
 		f.log.released()
 	}
@@ -65,7 +74,7 @@ func (f *Fetch) Release() {
 func (f *Fetch) Read(b []byte) (int, error) {
 	for ; f.read < len(f.later); f.read++ {
 		if at := &f.later[f.read]; at.pos < at.to {
-			n, err := f.pins[f.read].ReadAt(b[:min(int64(len(b)), at.to-at.pos)], at.pos)
+			n, err := at.s.ReadAt(b[:min(int64(len(b)), at.to-at.pos)], at.pos)
 			at.pos += int64(n)
 			if err != nil {
 				err = f.log.readFailed(err)
@@ -122,7 +131,13 @@ func (l *Log) read(in *ReadIn, out *Fetch) error {
 	if in.From >= limit.offset {
 		return nil
 	}
-	upto, err := l.collect(in, limit, out)
+	var upto int64
+	var err error
+	if in.SkipEmpty {
+		upto, err = l.collectRecords(in, limit, out)
+	} else {
+		upto, err = l.collect(in, in.From, limit, out)
+	}
 	if err == nil && in.Committed && out.Size > 0 {
 		err = l.aborted(in.From, upto, out)
 	}
@@ -153,17 +168,16 @@ func (l *Log) readFailed(err error) error {
 
 // collect gathers parts segment by segment until the budget is used up or the limit reached, and returns an exclusive
 // end of what was gathered: exact, or somewhat above it.
-func (l *Log) collect(in *ReadIn, limit spot, out *Fetch) (upto int64, err error) {
-	v, i, s := l.pin(in.From)
+func (l *Log) collect(in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
+	v, i, s := l.pin(from)
 	if s == nil {
 		return 0, l.down.Load().err
 	}
-	if s.ID().Base > in.From {
+	if s.ID().Base > from {
 		s.Unpin()
 		return 0, ErrRange // its segment has gone since the log start was looked at
 	}
 	left := int64(in.BytesMax)
-	from := in.From
 	for {
 		var n int64
 		n, upto, err = l.take(s, from, left, in, limit, out)
@@ -216,6 +230,13 @@ func (l *Log) take(
 	if err != nil || pos >= to {
 		return 0, upto, err
 	}
+	if in.SkipEmpty && l.mayBeEmpty(from) {
+		n, upto, err = l.takeRecords(span{s, pos, to}, left, upto, in, out)
+		if keep = n > 0 && !in.Copy; keep {
+			out.pins = append(out.pins, s)
+		}
+		return n, upto, err
+	}
 	if to-pos > left {
 		first := in.AtLeast1 && out.Size == 0
 		cut, next, err := l.cut(s, pos, pos+left, to, first, out.head[:])
@@ -233,17 +254,23 @@ func (l *Log) take(
 	if sound < to {
 		to, out.More = sound, true
 	}
-	out.Size += int(to - pos)
-	if in.Copy {
-		return to - pos, upto, l.copyOut(s, pos, to, out)
+	if keep = !in.Copy; keep {
+		out.pins = append(out.pins, s)
 	}
-	keep = true
-	out.pins = append(out.pins, s)
-	if in.Later {
-		out.later = append(out.later, span{pos, to})
-		return to - pos, upto, nil
+	return to - pos, upto, l.add(span{s, pos, to}, in, out)
+}
+
+// add puts verified batches into out, in the form that in asks for. Unless they are copied, out must pin their segment.
+func (l *Log) add(at span, in *ReadIn, out *Fetch) error {
+	out.Size += int(at.to - at.pos)
+	switch {
+	case in.Copy:
+		return l.copyOut(at.s, at.pos, at.to, out)
+	case in.Later:
+		out.later = append(out.later, at)
+		return nil
 	}
-	return to - pos, upto, l.lend(s, pos, to, out)
+	return l.lend(at.s, at.pos, at.to, out)
 }
 
 // lend adds a slice of the mapping of a segment that out has pinned.

@@ -427,6 +427,7 @@ func (l *Log) begin(r *recovery) error {
 	l.beginTail(r, high)
 	l.beginMarks(r, start)
 	l.beginHoles(r)
+	l.foreignEnd.Store(end)
 	if err := l.beginAborted(r); err != nil {
 		l.fault("index", err) // the next recovery point tries again
 	}

@@ -85,6 +85,7 @@ func (l *Log) truncate(offset int64) (gone []*segment.Segment, err error) {
 	}
 	l.lim.set(high, l.stableBelow(high, start))
 	l.end.Store(offset)
+	l.emptyRun.Store(nil)
 	return gone, nil
 }
 

@@ -1,0 +1,96 @@
+package plog
+
+import "sekali/batch"
+
+// offsetRange is the offsets [from, to).
+type offsetRange struct{ from, to int64 }
+
+// mayBeEmpty reports whether a batch at or above offset may lack records. Compaction marks what it has changed; a
+// repair does not, but it runs only while the log is closed. Call it with the segment pinned: compaction sets its mark
+// before it publishes a segment.
+func (l *Log) mayBeEmpty(offset int64) bool {
+	return offset < l.holes.Load() || offset < l.foreignEnd.Load()
+}
+
+// collectRecords is collect for ReadIn.SkipEmpty. It remembers the run of empty batches nearest to the end of the log,
+// where idle consumers wait, so that their polls do not walk it again. Only TruncateTo can put records into such a run.
+func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, err error) {
+	run, from := l.emptyRun.Load(), in.From
+	if run != nil && run.from <= from && from < run.to {
+		from = run.to
+	}
+	if from < limit.offset {
+		if upto, err = l.collect(in, from, limit, out); err != nil {
+			return 0, err
+		}
+	}
+	if out.skipped > from && (run == nil || out.skipped >= run.to) {
+		l.emptyRun.CompareAndSwap(run, &offsetRange{in.From, out.skipped})
+	}
+	out.OnlyEmpty = out.Size == 0 && !out.More
+	return upto, nil
+}
+
+// takeRecords adds the batches of a span that have a record at or above in.From, at most left bytes of them (n). end is
+// the offset after the span, upto an exclusive end of what was added.
+func (l *Log) takeRecords(at span, left, end int64, in *ReadIn, out *Fetch) (n, upto int64, err error) {
+	w := l.walk(at.s, at.to)
+	defer w.close()
+	kept := span{at.s, at.pos, at.pos} // adjacent batches, not yet added
+	flush := func() error {
+		if kept.pos == kept.to {
+			return nil
+		}
+		n += kept.to - kept.pos
+		return l.add(kept, in, out)
+	}
+	for upto = end; kept.to < at.to && !out.More; {
+		nothing := out.Size == 0 && kept.pos == kept.to
+		h, next, holds, err := l.holdsRecord(&w, kept.to, in.From)
+		switch {
+		case damaged(err) && !nothing:
+			out.More = true // the next read reports it
+		case err != nil:
+			return n, 0, err
+		case !holds:
+			if nothing {
+				out.skipped = h.LastOffset() + 1
+			}
+			if err := flush(); err != nil {
+				return n, 0, err
+			}
+			kept.pos, kept.to = next, next
+		case n+next-kept.pos > left && (!nothing || !in.AtLeast1):
+			out.More, upto = true, h.BaseOffset()
+		default:
+			kept.to = next
+		}
+	}
+	err = flush()
+	return n, upto, err
+}
+
+// holdsRecord verifies the batch at pos and reports whether it has a record at or above offset from, which is at most
+// its last offset. h and next are those of walker.header.
+func (l *Log) holdsRecord(w *walker, pos, from int64) (h batch.View, next int64, holds bool, err error) {
+	if _, err = w.s.Verify(pos, pos+1); err != nil {
+		return nil, 0, false, err
+	}
+	if h, next, err = w.header(pos); err != nil {
+		return nil, 0, false, err
+	}
+	if count := int64(h.Count()); count == 0 || count > from-h.BaseOffset() {
+		return h, next, count > 0, nil
+	}
+	// So few records are left that all of them may be below from.
+	b := w.pool.Get(int(next - pos))
+	defer w.pool.Put(b)
+	if _, err = w.s.ReadAt(b, pos); err != nil {
+		return nil, 0, false, err
+	}
+	unreadable := batch.View(b).Times(func(offset, _ int64) bool {
+		holds = offset >= from
+		return !holds
+	})
+	return h, next, holds || unreadable != nil, nil // what cannot be read here is served as it is stored
+}
