@@ -34,7 +34,8 @@ type produce struct {
 	slot    *slot
 	version int16
 	acks    int16
-	failed  bool // some partition was refused; executor only
+	failed  bool  // some partition was refused; executor only
+	named   int32 // records in the record errors of the response; executor only
 	ends    time.Duration
 	left    atomic.Int32
 	parts   []part
@@ -208,18 +209,14 @@ func (q *part) append(s *Server, h wire.Header, t *store.Topic, in *kmsg.Produce
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
 	}
-	checked, err := v.Validate(s.limitsOf(h.Version, &t.Config))
+	limits := s.limitsOf(h.Version, &t.Config)
+	checked, err := v.Validate(limits)
 	if err != nil {
+		q.nameRecords(v, limits, err)
 		q.invalid(err, log)
 		return
 	}
-	if q.p.acks == acksAll && t.Config.MinISR > 1 {
-		// One node is never two in-sync replicas. The refusal is retriable, so what the producer has behind this batch
-		// must not be taken for its first.
-		log.Refuse(v)
-		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
-		return
-	}
+	// min.insync.replicas is not checked: as in Kafka it counts for no more than the replicas there are, which is one.
 	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: h.Version}
 	if v.Attrs().Transactional() {
 		q.p.txn = append(q.p.txn, newTxnPart(q, log, t, in.Partition, ai))
@@ -252,7 +249,7 @@ func (s *Server) limitsOf(version int16, c *store.TopicConfig) batch.Limits {
 		BytesMax:   c.BatchBytesMax,
 		AllowZstd:  version >= zstdVersion,
 		Deep:       true,
-		DecodedMax: int(c.DecompressedBytesMax),
+		DecodedMax: max(int(c.DecompressedBytesMax), c.BatchBytesMax), // what fits uncompressed fits compressed
 		RequireKey: c.Compact,
 	}
 	if c.AppendTime {
@@ -354,7 +351,7 @@ func (q *part) invalid(err error, log *plog.Log) {
 	q.p.c.s.metrics.badRequest(badRecords)
 	text := err.Error()
 	q.answer.ErrorMessage = &text
-	if r, ok := errors.AsType[*batch.RecordError](err); ok {
+	if r, ok := errors.AsType[*batch.RecordError](err); ok && q.answer.ErrorRecords == nil {
 		q.answer.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{
 			{RelativeOffset: r.Index, ErrorMessage: &text}}
 	}

@@ -220,7 +220,7 @@ func TestProduceRequestCodes(t *testing.T) {
 		{"two epochs", two("t", -1, x, 1, batch.AttrTransactional), [2]int16{49, 49}},
 		{"no coordinator yet", early, [2]int16{19, 19}},
 		{"no transaction", two("t", -1, x, 0, batch.AttrTransactional), [2]int16{49, 49}},
-		{"one replica of two", two("two", -1, nil, 0, 0), [2]int16{19, 3}},
+		{"one replica of two", two("two", -1, nil, 0, 0), [2]int16{0, 3}},
 		{"one replica of two, acks 1", two("two", 1, nil, 0, 0), [2]int16{0, 3}},
 		{"plain", two("t", -1, nil, 0, 0), [2]int16{0, 0}},
 	} {
@@ -247,7 +247,7 @@ func TestProduceRequestCodes(t *testing.T) {
 	}
 }
 
-// TestRecordErrors: from Produce 8 on the first faulty record is named.
+// TestRecordErrors: from Produce 8 on the faulty records are named.
 func TestRecordErrors(t *testing.T) {
 	n := start(t, nil)
 	n.topic("t", 1, map[string]string{"message.timestamp.after.max.ms": "1000"})
@@ -262,7 +262,7 @@ func TestRecordErrors(t *testing.T) {
 		if p.ErrorCode != kerr.InvalidTimestamp.Code {
 			t.Errorf("v%d: code %d", version, p.ErrorCode)
 		}
-		if version >= 8 && (len(p.ErrorRecords) != 1 || p.ErrorRecords[0].RelativeOffset != 1 || p.ErrorMessage == nil) {
+		if version >= 8 && (len(p.ErrorRecords) != 3 || p.ErrorRecords[0].RelativeOffset != 1 || p.ErrorMessage == nil) {
 			t.Errorf("v%d: records %+v, message %v", version, p.ErrorRecords, p.ErrorMessage)
 		}
 	}
