@@ -78,15 +78,20 @@ func TestProducerThatDoesNotListen(t *testing.T) {
 	n := start(t, nil)
 	r := rawclient.Produce(9, "unknown", 0, nil)
 	r.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, 600)
-	var flood []byte
-	for i := range int32(400) {
-		flood = append(flood, rawclient.Frame(i, "slow", r)...)
-	}
-	// The answers are twice what the sockets hold. A receive buffer that is made smaller than the window it has promised
-	// drops segments, and the rest of the flood would depend on how the kernel recovers.
-	if err := n.dial().SendRaw(flood); err != nil {
-		t.Fatal(err)
-	}
+	// How much the sockets hold depends on the machine, so requests are sent until the server stops reading them.
+	c, sent := n.dial(), make(chan struct{})
+	go func() {
+		defer close(sent)
+		for frame := rawclient.Frame(1, "slow", r); ; {
+			if _, err := c.Conn.Write(frame); err != nil {
+				return
+			}
+		}
+	}()
+	defer func() {
+		_ = c.Conn.Close()
+		<-sent
+	}()
 	if k := n.stuck(); k != 1 {
 		t.Fatalf("%d connections are stuck: the client was not slow", k)
 	}
