@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -260,6 +261,8 @@ func (c *conn) accept(p *pending, now time.Duration) error {
 	case errors.Is(err, wire.ErrVersion) && h.Key == wire.KeyApiVersions:
 		// The answer, in the layout of version 0, tells which versions there are (KIP-511).
 		p.msg = &kmsg.ApiVersionsRequest{}
+	case errors.Is(err, wire.ErrVersion):
+		return &unservedError{h}
 	case err != nil:
 		return err
 	default:
@@ -348,8 +351,12 @@ func (c *conn) complain(err error) {
 		return
 	}
 	c.s.metrics.badRequest(reason)
-	c.s.complaints.warn("bad request, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
-		"client", clip(c.clientID), "err", err)
+	about := []any{"client", clip(c.clientID)}
+	if u, ok := errors.AsType[*unservedError](err); ok {
+		about = u.logAttrs()
+	}
+	c.s.complaints.warn("bad request, connection closed",
+		slices.Concat([]any{"remote", c.remote, "listener", c.lis.cfg.Name}, about, []any{"err", err})...)
 }
 
 // write is the writer goroutine; it ends the connection.

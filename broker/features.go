@@ -89,6 +89,8 @@ func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *re
 		return bad("The controller does not support the given upgrade type.")
 	case level < 0:
 		return bad("A feature version cannot be less than 0.")
+	case unsupportedFeatures[u.Feature] != "":
+		return bad("On this node " + unsupportedFeatures[u.Feature] + ".")
 	case i < 0:
 		return bad("This node does not know the feature.")
 	case level != 0 && level < features[i].min || level > features[i].max:

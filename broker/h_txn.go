@@ -203,7 +203,7 @@ func (s *Server) handleFindCoordinator(r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	found := kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1}
 	if req.Version >= 1 && req.CoordinatorType != coordinatorGroup && req.CoordinatorType != coordinatorTxn {
-		found.ErrorCode, found.ErrorMessage = kerr.InvalidRequest.Code, text("no coordinator of this key type")
+		found.ErrorCode, found.ErrorMessage = kerr.InvalidRequest.Code, s.rejectCoordinatorType(r, req.CoordinatorType)
 	} else if err := s.engine.Ensure(context.Background()); err != nil {
 		s.complaints.warn("coordinators are not available", "err", err)
 		found.ErrorCode = kerr.CoordinatorNotAvailable.Code

@@ -125,7 +125,7 @@ func (s *Server) handleSASLAuthenticate(r *request) kmsg.Response {
 	out, lifetime, err := c.step(req.SASLAuthBytes)
 	if err != nil {
 		resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
-		resp.ErrorMessage = text("Authentication failed: invalid credentials.")
+		resp.ErrorMessage = text("Authentication failed: " + loginFault(c.login.mechanism, req.SASLAuthBytes) + ".")
 		return r.lastAnswer(resp, s.cfg.Security.FailDelay)
 	}
 	resp.SASLAuthBytes = orBytes(out)
@@ -146,7 +146,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	if err != nil {
 		c.s.metrics.authFailed(c.login.mechanism)
 		c.s.complaints.warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
-			"mechanism", c.login.mechanism)
+			"mechanism", c.login.mechanism, "err", loginFault(c.login.mechanism, in))
 		return nil, 0, err
 	}
 	if !done {

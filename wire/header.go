@@ -15,8 +15,8 @@ const fixedHeader = 10
 // ParseHeader reads request header v1 or, for flexible versions, v2, whose client id keeps its two-byte length. body
 // aliases frame. known is the client id of an earlier request; its string is used again when the bytes are equal.
 //
-// ErrVersion comes with Key, Version and Corr filled, and the body nil: an ApiVersions request in a version of the
-// future can still be answered (KIP-511). Any other error is ErrHeader.
+// ErrVersion comes with Key, Version, Corr and, if it can be read, ClientID filled, and the body nil: an ApiVersions
+// request in a version of the future can still be answered (KIP-511). Any other error is ErrHeader.
 func ParseHeader(frame []byte, known string) (h Header, body []byte, err error) {
 	if len(frame) < fixedHeader-2 {
 		return h, nil, ErrHeader
@@ -24,20 +24,20 @@ func ParseHeader(frame []byte, known string) (h Header, body []byte, err error) 
 	h.Key = int16(binary.BigEndian.Uint16(frame))
 	h.Version = int16(binary.BigEndian.Uint16(frame[2:]))
 	h.Corr = int32(binary.BigEndian.Uint32(frame[4:]))
-	if !Served(h.Key, h.Version) {
-		return h, nil, ErrVersion
-	}
 	c := cursor{b: frame[fixedHeader-2:]}
 	id := c.short()
-	switch {
-	case c.bad || id < -1:
-		return h, nil, ErrHeader
-	case id >= 0:
+	if !c.bad && id >= 0 {
 		if s := c.span(int(id)); string(s) == known {
 			h.ClientID = known
 		} else {
 			h.ClientID = string(s)
 		}
+	}
+	switch {
+	case !Served(h.Key, h.Version):
+		return h, nil, ErrVersion
+	case c.bad || id < -1:
+		return h, nil, ErrHeader
 	}
 	if Flexible(h.Key, h.Version) {
 		c.left = elementsMax
