@@ -1,8 +1,6 @@
 package bench
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -10,29 +8,23 @@ import (
 	"sync"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"sekali/batch"
 	"sekali/internal/clock"
+	"sekali/internal/storetest"
 	"sekali/internal/vfs"
-	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
-
-	"golang.org/x/sys/unix"
 )
 
 // openLogs are the partitions of a topic in a new data directory, flushed by its own commit rounds.
 func openLogs(b *testing.B, partitions int, syncFS bool) []*plog.Log {
 	c := store.Config{Dir: b.TempDir(), FS: vfs.OS(), Clock: clock.Real(), Shared: newBenchShared(b), SyncFS: syncFS}
-	lock, err := store.Lock(c)
+	opened, err := storetest.Open(c)
 	must(b, err)
-	m, metadata, err := meta.Open(c.Dir, c.FS, c.Clock)
-	must(b, err)
-	c.Meta = m
-	c.Epoch, err = store.RaiseEpoch(b.Context(), c, m)
-	must(b, err)
-	s, err := store.Open(c)
-	must(b, err)
-	b.Cleanup(func() { must(b, errors.Join(s.Close(context.Background()), metadata.Close(), lock.Close())) })
+	b.Cleanup(func() { must(b, opened.Close()) })
+	s := opened.Store
 	settings, err := store.ParseTopic(nil, s.Defaults())
 	must(b, err)
 	topics, err := s.CreateTopics(store.NewTopic{Name: "bench", Partitions: int32(partitions), Config: settings})

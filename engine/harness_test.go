@@ -1,16 +1,14 @@
 package engine
 
 import (
-	"context"
-	"io"
 	"testing"
 	"time"
 
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/group"
-	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -32,9 +30,7 @@ type world struct {
 	e      *Engine
 	s      *store.Store
 	meta   meta.MetadataStore
-	metaC  io.Closer
-	lock   io.Closer
-	shared *plog.Shared
+	opened *storetest.Opened
 	faults []string
 	again  chan store.TP // partitions that were opened anew
 }
@@ -57,18 +53,9 @@ func start(t *testing.T, fs vfs.FS, edit func(*Config), storeEdits ...func(*stor
 			t.Fatal(err)
 		}
 	}
-	var err error
-	w.lock, err = store.Lock(c)
+	opened, err := storetest.Open(c)
 	must(err)
-	w.meta, w.metaC, err = meta.Open(dataDir, fs, w.clk)
-	must(err)
-	c.Epoch, err = store.RaiseEpoch(context.Background(), c, w.meta)
-	must(err)
-	w.shared, err = plog.NewShared(1<<20, 16, buf.New(16<<20))
-	must(err)
-	c.Meta, c.Shared = w.meta, w.shared
-	w.s, err = store.Open(c)
-	must(err)
+	w.opened, w.s, w.meta = opened, opened.Store, opened.Meta
 	ec := Config{Store: w.s, Meta: w.meta, FS: fs, Clock: w.clk, TxnPartitions: 2, OffsetsPartitions: 2, RetryFor: -1,
 		Txns:   coord.Config{TimeoutMaxMs: 900_000, IDExpireMs: 1 << 40, TV: 2},
 		Groups: group.Defaults(),
@@ -90,10 +77,7 @@ func (w *world) stop() {
 	}
 	w.e.Close()
 	w.e = nil
-	_ = w.s.Close(context.Background())
-	w.shared.Close()
-	_ = w.metaC.Close()
-	_ = w.lock.Close()
+	_ = w.opened.Close()
 }
 
 // topic makes a topic and returns its partitions.

@@ -346,9 +346,9 @@ func written(t testing.TB) (*story, []*image) {
 func compacted(t testing.TB, m *vfs.Mem) {
 	t.Helper()
 	h := mustOpenHome(t, m)
-	for h.s.CleanDirtiest() {
+	for h.Store.CleanDirtiest() {
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	kv, c, err := meta.Open(homeDir, m, clock.NewSim(homeWall))
 	if err != nil {
 		t.Fatal(err)

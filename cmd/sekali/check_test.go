@@ -17,10 +17,10 @@ import (
 func TestCheckClean(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.furnish(); err != nil {
+	if err := h.Furnish(); err != nil {
 		t.Fatal(err)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	for range 2 {
 		before := sum(files(t, m, homeDir))
 		rep := checkHome(t, m)
@@ -30,7 +30,7 @@ func TestCheckClean(t *testing.T) {
 		if sum(files(t, m, homeDir)) != before {
 			t.Fatal("the check has changed something")
 		}
-		mustOpenHome(t, m).mustClose(t)
+		mustOpenHome(t, m).MustClose(t)
 	}
 }
 

@@ -17,12 +17,12 @@ func (h *home) fillTable(from int) error {
 		if i%3 == 0 {
 			pid, attrs = 70+int64(i%2), attrs|batch.AttrTransactional
 		}
-		if _, err := h.put("table", 0, pid, 0, attrs, values(fmt.Sprint("t", i), 1+i%6)...); err != nil {
+		if _, err := h.Put("table", 0, pid, 0, attrs, values(fmt.Sprint("t", i), 1+i%6)...); err != nil {
 			return err
 		}
 		if i%6 == 3 {
 			for pid := int64(70); pid < 72; pid++ {
-				if err := h.end("table", 0, pid, 0, i%4 == 1); err != nil {
+				if err := h.End("table", 0, pid, 0, i%4 == 1); err != nil {
 					return err
 				}
 			}
@@ -39,11 +39,11 @@ var tableSettings = map[string]string{"cleanup.policy": "compact", "internal.seg
 func TestCheckCompactionCutShort(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := errors.Join(h.create("table", 1, tableSettings), h.fillTable(0)); err != nil {
+	if err := errors.Join(h.Create("table", 1, tableSettings), h.fillTable(0)); err != nil {
 		t.Fatal(err)
 	}
-	h.tick(70)
-	h.mustClose(t)
+	h.Tick(70)
+	h.MustClose(t)
 	written := files(t, m, homeDir)
 	cut := func(m *vfs.Mem) *vfs.Mem { return m.Crash(vfs.CrashPlan{}) }
 	for _, end := range []func(*vfs.Mem) *vfs.Mem{(*vfs.Mem).Kill, cut} {
@@ -64,13 +64,13 @@ func dieCompacting(t *testing.T, m *vfs.Mem, rename int, end func(*vfs.Mem) *vfs
 	h := mustOpenHome(t, fs)
 	fs.Add(vfs.Rule{Op: "rename", Match: "*.swap", Nth: rename, Do: func() { dies = true }})
 	fs.Add(vfs.Rule{Op: "rename", Match: "*.swap", Nth: rename, Times: -1, Err: errDead})
-	h.s.CleanDirtiest()
+	h.Store.CleanDirtiest()
 	after := end(m)
-	h.abandon()
+	h.Abandon()
 	if rep := checkHome(t, after); rep.Damage > 0 {
 		t.Fatalf("death before rename %d: %s", rename, said(rep))
 	}
-	mustOpenHome(t, after).mustClose(t)
+	mustOpenHome(t, after).MustClose(t)
 	if rep := checkHome(t, after); rep.Damage+rep.Notes > 0 {
 		t.Fatalf("death before rename %d, after a start: %s", rename, said(rep))
 	}
@@ -82,7 +82,7 @@ func dieCompacting(t *testing.T, m *vfs.Mem, rename int, end func(*vfs.Mem) *vfs
 func TestCheckCompacted(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.create("table", 1, tableSettings); err != nil {
+	if err := h.Create("table", 1, tableSettings); err != nil {
 		t.Fatal(err)
 	}
 	cleaned := 0
@@ -90,12 +90,12 @@ func TestCheckCompacted(t *testing.T) {
 		if err := h.fillTable(round * 90); err != nil {
 			t.Fatal(err)
 		}
-		h.tick(70)
-		for h.s.CleanDirtiest() {
+		h.Tick(70)
+		for h.Store.CleanDirtiest() {
 			cleaned++
 		}
 	}
-	l, err := h.log("table", 0)
+	l, err := h.Log("table", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,11 +103,11 @@ func TestCheckCompacted(t *testing.T) {
 		t.Fatalf("%d times compacted, %d bytes are left", cleaned, size)
 	}
 	dead := m.Kill()
-	h.abandon()
+	h.Abandon()
 	if d := damages(checkHome(t, dead)); len(d) > 0 {
 		t.Errorf("after a process death: %+v", d)
 	}
-	mustOpenHome(t, dead).mustClose(t)
+	mustOpenHome(t, dead).MustClose(t)
 	if d := damages(checkHome(t, dead)); len(d) > 0 {
 		t.Errorf("after a clean stop: %+v", d)
 	}
@@ -118,18 +118,18 @@ func TestCheckCompacted(t *testing.T) {
 func TestCheckCompactedBefore(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := errors.Join(h.create("table", 1, tableSettings), h.fillTable(0)); err != nil {
+	if err := errors.Join(h.Create("table", 1, tableSettings), h.fillTable(0)); err != nil {
 		t.Fatal(err)
 	}
-	h.tick(70)
-	if !h.s.CleanDirtiest() {
+	h.Tick(70)
+	if !h.Store.CleanDirtiest() {
 		t.Fatal("nothing was compacted")
 	}
 	set := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1"}
-	if err := h.s.Alter(h.s.Catalog().ByName["table"].ID, set); err != nil {
+	if err := h.Store.Alter(h.Store.Catalog().ByName["table"].ID, set); err != nil {
 		t.Fatal(err)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	written := files(t, m, homeDir)
 	name := homeDir + "/" + store.CleanerFile
 	written[name][len("0\n1\ntable 0 ")] ^= 1
@@ -148,25 +148,25 @@ func TestCheckCompactedAcrossRoll(t *testing.T) {
 	}{{0, false}, {0, true}, {1, false}, {1, true}} {
 		m := vfs.NewMem()
 		h := mustOpenHome(t, m)
-		ok(t, h.create("table", 1, tableSettings))
+		ok(t, h.Create("table", 1, tableSettings))
 		for round := range int16(3) {
 			for range 2 {
-				_, err := h.put("table", 0, 70, round*c.bump, batch.AttrTransactional, values("a", 1)...)
+				_, err := h.Put("table", 0, 70, round*c.bump, batch.AttrTransactional, values("a", 1)...)
 				ok(t, err)
 			}
 			for range 40 {
-				_, err := h.put("table", 0, -1, 0, 0, values("b", 3)...)
+				_, err := h.Put("table", 0, -1, 0, 0, values("b", 3)...)
 				ok(t, err)
 			}
-			h.tick(1)
-			ok(t, h.end("table", 0, 70, (round+1)*c.bump, c.commit))
+			h.Tick(1)
+			ok(t, h.End("table", 0, 70, (round+1)*c.bump, c.commit))
 		}
-		if !h.s.CleanDirtiest() {
+		if !h.Store.CleanDirtiest() {
 			t.Fatal("nothing was compacted")
 		}
 		if rep := checkHome(t, m.Kill()); rep.Damage > 0 {
 			t.Errorf("%+v: %s", c, said(rep))
 		}
-		h.abandon()
+		h.Abandon()
 	}
 }

@@ -80,10 +80,10 @@ func TestCheckContent(t *testing.T) {
 	} {
 		m := vfs.NewMem()
 		h := mustOpenHome(t, m)
-		if err := h.create("t", 1, nil); err != nil {
+		if err := h.Create("t", 1, nil); err != nil {
 			t.Fatal(err)
 		}
-		l, err := h.log("t", 0)
+		l, err := h.Log("t", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +93,7 @@ func TestCheckContent(t *testing.T) {
 				t.Fatalf("%s: %v", c.name, err)
 			}
 		}
-		h.mustClose(t)
+		h.MustClose(t)
 		rep := checkHome(t, m)
 		found := damages(rep)
 		if c.rule == "" && len(found) > 0 || c.rule != "" && len(found) == 0 {
@@ -173,10 +173,10 @@ func TestCheckTail(t *testing.T) {
 		t.Error(text)
 	}
 	h := mustOpenHome(t, laidOut(t, all))
-	if got := h.s.Recovery().CutBytes; got != rep.TailBytes {
+	if got := h.Store.Recovery().CutBytes; got != rep.TailBytes {
 		t.Errorf("the start cut %d bytes, the check said %d", got, rep.TailBytes)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	all[homeDir+"/"+store.CleanFile] = []byte(cleanTexts[0])
 	if rep := checkHome(t, laidOut(t, all), topicStamp+"-0"); rep.Damage == 0 {
 		t.Error(said(rep))

@@ -44,8 +44,8 @@ func crashAndCheck(t *testing.T, step int, plan vfs.CrashPlan, kill bool) (done 
 	m := vfs.NewMem()
 	h, err := openHome(vfs.Inject(m, vfs.Rule{Nth: step, Times: -1, Err: errDead}))
 	if err == nil {
-		err = h.furnish()
-		if cerr := h.close(); err == nil {
+		err = h.Furnish()
+		if cerr := h.Close(); err == nil {
 			err = cerr
 		}
 	}
@@ -65,10 +65,10 @@ func crashAndCheck(t *testing.T, step int, plan vfs.CrashPlan, kill bool) (done 
 	if h, err = openHome(after); err != nil {
 		return done, fmt.Errorf("start: %w", err)
 	}
-	if r := h.s.Recovery(); r.Offline > 0 {
+	if r := h.Store.Recovery(); r.Offline > 0 {
 		return done, fmt.Errorf("%d partitions are offline", r.Offline)
 	}
-	if err := h.close(); err != nil {
+	if err := h.Close(); err != nil {
 		return done, fmt.Errorf("stop: %w", err)
 	}
 	if rep := checkHome(t, after); rep.Damage > 0 {

@@ -25,21 +25,21 @@ func furnished(t testing.TB) map[string][]byte {
 	t.Helper()
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.furnish(); err != nil {
+	if err := h.Furnish(); err != nil {
 		t.Fatal(err)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	// Epochs of two starts, and a second snapshot in each log.
 	h = mustOpenHome(t, m)
-	h.wall += 1_000_000
+	h.Wall += 1_000_000
 	for i := range 20 {
 		for _, topic := range []string{topicOrders, topicStamp, topicTrim} {
-			if _, err := h.put(topic, 0, int64(300+i%2), 0, 0, values(fmt.Sprint("n", i), 3)...); err != nil {
+			if _, err := h.Put(topic, 0, int64(300+i%2), 0, 0, values(fmt.Sprint("n", i), 3)...); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	all := files(t, m, homeDir)
 	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.Contains(name, "-delete/") })
 	return all

@@ -38,10 +38,10 @@ func TestRepairFar(t *testing.T) {
 			t.Fatalf("%+v\n%s", c, said(after))
 		}
 		h := mustOpenHome(t, m)
-		if base, err := h.put(c.topic, 0, 9000, 0, 0, "more"); err != nil || base != end {
+		if base, err := h.Put(c.topic, 0, 9000, 0, 0, "more"); err != nil || base != end {
 			t.Errorf("%+v: a new record has offset %d, want %d: %v", c, base, end, err)
 		}
-		h.mustClose(t)
+		h.MustClose(t)
 		if after := checkHome(t, m); after.Damage > 0 {
 			t.Fatalf("%+v: after a start and a stop\n%s", c, said(after))
 		}
@@ -81,7 +81,7 @@ func TestRepairOverMark(t *testing.T) {
 	was := killed(t)
 	h := mustOpenHome(t, laidOut(t, was))
 	want := contents(t, h)[topicOrders+"-0"]
-	h.mustClose(t)
+	h.MustClose(t)
 	logs := logsOf(was, topicOrders+"-0")
 	file := logs[len(logs)-2]
 	all := batchesOf(t, was[file])
@@ -107,13 +107,13 @@ func TestRepairOverMark(t *testing.T) {
 		t.Fatalf("%s\n%s", said(after), said(rep))
 	}
 	h = mustOpenHome(t, m)
-	defer h.mustClose(t)
+	defer h.MustClose(t)
 	left := slices.DeleteFunc(slices.Clone(want), func(s string) bool { return offsetOf(s) >= all[k-1].v.BaseOffset() })
 	if got := contents(t, h)[topicOrders+"-0"]; !slices.Equal(got, left) {
 		t.Errorf("%d records are there, want %d of %d\n%s", len(got), len(left), len(want), said(rep))
 	}
 	end := offsetOf(want[len(want)-1]) + 1
-	if base, err := h.put(topicOrders, 0, 9000, 0, 0, "more"); err != nil || base != end {
+	if base, err := h.Put(topicOrders, 0, 9000, 0, 0, "more"); err != nil || base != end {
 		t.Errorf("a new record has offset %d, want %d: %v\n%s", base, end, err, said(rep))
 	}
 }
@@ -167,10 +167,10 @@ func TestRepairEndWithoutMark(t *testing.T) {
 			t.Fatalf("step %d: %s", step, said(rep))
 		}
 		h := mustOpenHome(t, after)
-		if base, err := h.put(topicStamp, 0, 9000, 0, 0, "more"); err != nil || base != end {
+		if base, err := h.Put(topicStamp, 0, 9000, 0, 0, "more"); err != nil || base != end {
 			t.Fatalf("step %d: a new record has offset %d, want %d: %v", step, base, end, err)
 		}
-		h.mustClose(t)
+		h.MustClose(t)
 		if err == nil {
 			return
 		}

@@ -18,16 +18,16 @@ func tabled(t *testing.T, passes int) map[string][]byte {
 	t.Helper()
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	ok(t, h.create("table", 1, tableSettings))
+	ok(t, h.Create("table", 1, tableSettings))
 	for i := range passes {
 		ok(t, h.fillTable(i*90))
-		h.tick(70)
-		if !h.s.CleanDirtiest() {
+		h.Tick(70)
+		if !h.Store.CleanDirtiest() {
 			t.Fatal("nothing was compacted")
 		}
 	}
 	ok(t, h.fillTable(passes*90))
-	h.mustClose(t)
+	h.MustClose(t)
 	return files(t, m, homeDir)
 }
 
@@ -35,8 +35,8 @@ func tabled(t *testing.T, passes int) map[string][]byte {
 func tableSound(t *testing.T, fs vfs.FS) bool {
 	t.Helper()
 	h := mustOpenHome(t, fs)
-	defer h.abandon()
-	l, err := h.log("table", 0)
+	defer h.Abandon()
+	l, err := h.Log("table", 0)
 	if err != nil {
 		return false
 	}

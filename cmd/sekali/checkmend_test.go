@@ -42,7 +42,7 @@ func batchesOf(t testing.TB, b []byte) (out []framed) {
 // consumer does, from the first offset of a transaction in the list to the abort marker.
 func readCommitted(t testing.TB, h *home, topic string) (out []string) {
 	t.Helper()
-	l, err := h.log(topic, 0)
+	l, err := h.Log(topic, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,16 +106,16 @@ func healed(t *testing.T, name string, m *vfs.Mem) (got map[string][]string, rep
 		t.Fatalf("%s: after the repair\n%s\nbefore it\n%s", name, said(after), said(rep))
 	}
 	h := mustOpenHome(t, m)
-	if off := h.s.Recovery().Offline; off > 0 {
+	if off := h.Store.Recovery().Offline; off > 0 {
 		t.Fatalf("%s: %d partitions are offline", name, off)
 	}
 	got = view(t, h)
 	for _, topic := range []string{topicOrders, topicTxn} {
-		if _, err := h.put(topic, 0, 9000, 0, 0, "more"); err != nil {
+		if _, err := h.Put(topic, 0, 9000, 0, 0, "more"); err != nil {
 			t.Fatalf("%s: %s takes no record: %v", name, topic, err)
 		}
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	if after := checkHome(t, m); after.Damage > 0 {
 		t.Fatalf("%s: after a start and a stop\n%s", name, said(after))
 	}
@@ -130,7 +130,7 @@ func fromLogs(t *testing.T, m *vfs.Mem) map[string][]string {
 		return strings.HasSuffix(name, "index") || strings.HasSuffix(name, snapshotSuffix)
 	})
 	h := mustOpenHome(t, laidOut(t, all))
-	defer h.mustClose(t)
+	defer h.MustClose(t)
 	return view(t, h)
 }
 
@@ -152,7 +152,7 @@ func TestMend(t *testing.T) {
 func mendEach(t *testing.T, was map[string][]byte) {
 	h := mustOpenHome(t, laidOut(t, was))
 	want := view(t, h)
-	h.mustClose(t)
+	h.MustClose(t)
 	tried := 0
 	for _, part := range []string{topicOrders + "-0", topicTxn + "-0"} {
 		logs := logsOf(was, part)
@@ -200,7 +200,7 @@ func TestMendWide(t *testing.T) {
 		was := c.make(t)
 		h := mustOpenHome(t, laidOut(t, was))
 		want := view(t, h)
-		h.mustClose(t)
+		h.MustClose(t)
 		r := rand.New(rand.NewPCG(11, 7))
 		for round := range 40 {
 			part := []string{topicOrders + "-0", topicTxn + "-0"}[round%2]
@@ -280,11 +280,11 @@ func TestMendWide(t *testing.T) {
 func TestMendWithoutSnapshot(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	err := h.create(topicTxn, 1, nil)
+	err := h.Create(topicTxn, 1, nil)
 	for _, step := range []func() error{
-		func() error { _, err := h.put(topicTxn, 0, 100, 0, batch.AttrTransactional, "a", "b"); return err },
-		func() error { return h.end(topicTxn, 0, 100, 0, true) },
-		func() error { _, err := h.put(topicTxn, 0, -1, 0, 0, "c"); return err },
+		func() error { _, err := h.Put(topicTxn, 0, 100, 0, batch.AttrTransactional, "a", "b"); return err },
+		func() error { return h.End(topicTxn, 0, 100, 0, true) },
+		func() error { _, err := h.Put(topicTxn, 0, -1, 0, 0, "c"); return err },
 	} {
 		if err == nil {
 			err = step()
@@ -293,9 +293,9 @@ func TestMendWithoutSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.tick(3)
+	h.Tick(3)
 	after := m.Kill()
-	h.abandon()
+	h.Abandon()
 	was := files(t, after, homeDir)
 	file := homeDir + "/" + topicTxn + "-0/" + segment.Name(0, segment.LogSuffix)
 	marker := batchesOf(t, batch.Written(was[file]))[1]
@@ -318,7 +318,7 @@ func TestMendWithoutSnapshot(t *testing.T) {
 		if told := strings.Contains(plan.String(), "producer 100 from offset 0 on was open there"); told == (want > 0) {
 			t.Errorf("%d bits changed: %s", bits, plan.String())
 		}
-		h.mustClose(t)
+		h.MustClose(t)
 	}
 }
 
@@ -393,15 +393,15 @@ func (f badFile) ReadAt(p []byte, at int64) (int, error) {
 func TestMendBadSectors(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	err := h.create(topicOrders, 1, nil)
+	err := h.Create(topicOrders, 1, nil)
 	for i := 0; i < 40 && err == nil; i++ {
-		_, err = h.put(topicOrders, 0, int64(i%3), 0, 0, values(fmt.Sprint("o", i), 9)...)
+		_, err = h.Put(topicOrders, 0, int64(i%3), 0, 0, values(fmt.Sprint("o", i), 9)...)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := contents(t, h)[topicOrders+"-0"]
-	h.mustClose(t)
+	h.MustClose(t)
 	was := files(t, m, homeDir)
 	file := homeDir + "/" + topicOrders + "-0/" + segment.Name(0, segment.LogSuffix)
 	for _, c := range []struct {
@@ -426,6 +426,6 @@ func TestMendBadSectors(t *testing.T) {
 		if got := contents(t, h)[topicOrders+"-0"]; !slices.Equal(got, left) {
 			t.Errorf("%d records are there, want %d of %d\n%s", len(got), len(left), len(want), said(rep))
 		}
-		h.mustClose(t)
+		h.MustClose(t)
 	}
 }

@@ -22,7 +22,7 @@ func TestMendCrash(t *testing.T) {
 	was := furnished(t)
 	h := mustOpenHome(t, laidOut(t, was))
 	want := view(t, h)
-	h.mustClose(t)
+	h.MustClose(t)
 	ends := map[string]int64{}
 	for _, p := range checkHome(t, laidOut(t, was)).Partitions {
 		ends[p.name()] = p.End
@@ -72,11 +72,11 @@ func TestMendCrash(t *testing.T) {
 			h := mustOpenHome(t, after)
 			for name := range ends {
 				tp, _, _ := store.ParseDir(name)
-				if _, err := h.log(tp.Topic, tp.Partition); err != nil && tp.Topic != topicTrim && tp.Topic != topicStamp {
+				if _, err := h.Log(tp.Topic, tp.Partition); err != nil && tp.Topic != topicTrim && tp.Topic != topicStamp {
 					t.Fatalf("step %d: %v", step, err) // those two lack their end
 				}
 			}
-			_ = h.close() // tells of those that are offline
+			_ = h.Close() // tells of those that are offline
 		}
 		got, rep := healed(t, "step", after)
 		for view := range want {

@@ -20,26 +20,26 @@ func ruled(t *testing.T) map[string][]byte {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
 	rule := func(key string, value []byte) {
-		_, err := h.kv.Txn(context.Background(), nil, []meta.Op{{Key: "acl/" + key, Value: value}})
+		_, err := h.Meta.Txn(context.Background(), nil, []meta.Op{{Key: "acl/" + key, Value: value}})
 		ok(t, err)
 	}
 	rule("fired", []byte("allow"))
-	ok(t, h.create("again", 1, map[string]string{"retention.ms": "1000"}))
-	ok(t, h.s.DeleteTopic(h.s.Catalog().ByName["again"].ID, nil))
-	ok(t, h.create("again", 1, nil))
-	ok(t, h.create("ledger", 1, map[string]string{"retention.ms": "-1"}))
-	ok(t, h.create("grown", 1, map[string]string{"retention.ms": "-1"}))
-	ok(t, h.s.AddPartitions("grown", 2))
+	ok(t, h.Create("again", 1, map[string]string{"retention.ms": "1000"}))
+	ok(t, h.Store.DeleteTopic(h.Store.Catalog().ByName["again"].ID, nil))
+	ok(t, h.Create("again", 1, nil))
+	ok(t, h.Create("ledger", 1, map[string]string{"retention.ms": "-1"}))
+	ok(t, h.Create("grown", 1, map[string]string{"retention.ms": "-1"}))
+	ok(t, h.Store.AddPartitions("grown", 2))
 	for _, name := range []string{"again", "ledger", "grown"} {
-		_, err := h.put(name, 0, -1, 0, 0, "old")
+		_, err := h.Put(name, 0, -1, 0, 0, "old")
 		ok(t, err)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	h = mustOpenHome(t, m)
-	ok(t, h.create("plain", 1, nil))
+	ok(t, h.Create("plain", 1, nil))
 	rule("mallory", []byte("deny"))
 	rule("fired", nil)
-	h.mustClose(t)
+	h.MustClose(t)
 	return files(t, m, homeDir)
 }
 
@@ -64,8 +64,8 @@ func hit(t *testing.T, was map[string][]byte, text string, nth ...int) map[strin
 func servesRuled(t *testing.T, m vfs.FS, topic string) {
 	t.Helper()
 	h := mustOpenHome(t, m)
-	defer h.mustClose(t)
-	state, _, err := h.kv.Snapshot(context.Background())
+	defer h.MustClose(t)
+	state, _, err := h.Meta.Snapshot(context.Background())
 	ok(t, err)
 	_, allowed := state.Get("acl/fired")
 	if _, denied := state.Get("acl/mallory"); allowed || !denied {
@@ -80,7 +80,7 @@ func servesRuled(t *testing.T, m vfs.FS, topic string) {
 	if it, _ := state.Get("config/topic/" + topic); !strings.Contains(string(it.Value), `"retention.ms":"-1"`) {
 		t.Errorf("%s has the settings %q", topic, it.Value)
 	}
-	if l, err := h.log(topic, 0); err != nil || l.Offsets().End != 1 {
+	if l, err := h.Log(topic, 0); err != nil || l.Offsets().End != 1 {
 		t.Errorf("the record of %s is gone: %v", topic, err)
 	}
 }
@@ -131,7 +131,7 @@ func TestRepairMetaCrash(t *testing.T) {
 		}
 		m = m.Crash(vfs.CrashPlan{Seed: uint64(step), KeepUnsynced: 50 * (step % 3)})
 		if h, err := openHome(m); err == nil {
-			h.mustClose(t)
+			h.MustClose(t)
 		} else {
 			ok(t, checkHome(t, m).fix.apply(m))
 		}

@@ -29,12 +29,12 @@ func decidedHome(t *testing.T, tv int8, pace time.Duration, kill bool) (was map[
 		if tv == 2 {
 			seq = 0
 		}
-		w.clk.Advance(pace)
+		w.Clock.Advance(pace)
 		if next := w.transact("payer", p, tv, seq, func(bool) bool { return outcome == 'c' }); tv == 2 {
 			p = next
 		}
 	}
-	w.tick(3)
+	w.Tick(3)
 	want = readCommitted(t, w.home, "a")
 	if len(want) != strings.Count(payerOutcomes, "c") {
 		t.Fatalf("committed readers find %q", want)
@@ -50,7 +50,7 @@ func (w *teller) leave(m *vfs.Mem, kill bool) map[string][]byte {
 	}
 	after := m.Kill()
 	w.e.Close()
-	w.abandon()
+	w.Abandon()
 	return files(w.t, after, homeDir)
 }
 
@@ -148,24 +148,24 @@ func rolledHome(t *testing.T, tv int8) (was map[string][]byte, want []string) {
 	t.Helper()
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.create("a", 2, map[string]string{"segment.ms": "1000"}); err != nil {
+	if err := h.Create("a", 2, map[string]string{"segment.ms": "1000"}); err != nil {
 		t.Fatal(err)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	for start := range 3 {
 		w := openTeller(t, m)
-		w.clk.Advance(time.Duration(start) * time.Hour)
+		w.Clock.Advance(time.Duration(start) * time.Hour)
 		p := w.init("payer")
 		for i, outcome := range payerOutcomes[3*start : 3*start+3] {
-			w.clk.Advance(2 * time.Millisecond)
+			w.Clock.Advance(2 * time.Millisecond)
 			next := w.transact("payer", p, tv, int32(i*btoi(tv != 2)), func(bool) bool {
-				w.tick(3 * btoi(i != 1))
+				w.Tick(3 * btoi(i != 1))
 				return outcome == 'c'
 			})
 			if tv == 2 {
 				p = next
 			}
-			w.tick(3 * btoi(start == 1))
+			w.Tick(3 * btoi(start == 1))
 		}
 		want = readCommitted(t, w.home, "a")
 		w.mustClose()

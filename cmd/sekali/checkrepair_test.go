@@ -21,12 +21,12 @@ func killed(t testing.TB) map[string][]byte {
 	t.Helper()
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.furnish(); err != nil {
+	if err := h.Furnish(); err != nil {
 		t.Fatal(err)
 	}
-	h.tick(3)
+	h.Tick(3)
 	after := m.Kill()
-	h.abandon()
+	h.Abandon()
 	all := files(t, after, homeDir)
 	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.Contains(name, "-delete/") })
 	for name, b := range all {
@@ -41,7 +41,7 @@ func killed(t testing.TB) map[string][]byte {
 func contents(t testing.TB, h *home) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
-	for name, topic := range h.s.Catalog().ByName {
+	for name, topic := range h.Store.Catalog().ByName {
 		for n := range topic.Partitions {
 			l, err := topic.Partition(int32(n))
 			if err != nil {
@@ -119,13 +119,13 @@ func trial(t *testing.T, name string, was map[string][]byte, want map[string][]s
 		t.Fatalf("%s: damage after the repair\n%s\nbefore it\n%s", name, said(after), said(before))
 	}
 	h := mustOpenHome(t, m)
-	defer h.mustClose(t)
-	if off := h.s.Recovery().Offline; off > 0 {
+	defer h.MustClose(t)
+	if off := h.Store.Recovery().Offline; off > 0 {
 		t.Fatalf("%s: %d partitions are offline after the repair\n%s", name, off, said(before))
 	}
 	got := contents(t, h)
 	for _, p := range before.Partitions {
-		log, err := h.log(p.Topic, p.Partition)
+		log, err := h.Log(p.Topic, p.Partition)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +141,7 @@ func trial(t *testing.T, name string, was map[string][]byte, want map[string][]s
 		if p.Damage == 0 && len(kept) != len(want[p.name()]) {
 			t.Fatalf("%s: %s was not damaged and has lost records\n%s", name, p.name(), said(before))
 		}
-		base, err := h.put(p.Topic, p.Partition, 9000, 0, 0, "more")
+		base, err := h.Put(p.Topic, p.Partition, 9000, 0, 0, "more")
 		if err != nil {
 			t.Fatalf("%s: %s takes no record: %v", name, p.name(), err)
 		}
@@ -172,9 +172,9 @@ func agree(t *testing.T, name string, m *vfs.Mem) *checkReport {
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-	defer h.abandon()
+	defer h.Abandon()
 	for _, p := range rep.Partitions {
-		l, err := h.log(p.Topic, p.Partition)
+		l, err := h.Log(p.Topic, p.Partition)
 		switch {
 		case err != nil && (p.fix == nil || !p.fix.cuts() && len(p.fix.breaches) == 0 && p.fix.newStart < 0):
 			t.Fatalf("%s: %s does not open, and the check would not repair it: %v\n%s", name, p.name(), err, said(rep))
@@ -198,7 +198,7 @@ func TestRepair(t *testing.T) {
 		was := c.make(t)
 		h := mustOpenHome(t, laidOut(t, was))
 		want := contents(t, h)
-		h.mustClose(t)
+		h.MustClose(t)
 		r := rand.New(rand.NewPCG(3, 5))
 		logs := slices.DeleteFunc(slices.Sorted(maps.Keys(was)), func(n string) bool {
 			return !strings.HasSuffix(n, ".log") || len(was[n]) == 0
@@ -301,10 +301,10 @@ func TestRepairKeepsAside(t *testing.T) {
 func TestRepairKeepsLastBatch(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.create("t", 1, nil); err != nil {
+	if err := h.Create("t", 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	l, err := h.log("t", 0)
+	l, err := h.Log("t", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -314,16 +314,16 @@ func TestRepairKeepsLastBatch(t *testing.T) {
 		v := b.Done(0, -1, -1, -1)
 		out, err := l.Append(plog.AppendIn{Batch: v, Checked: batch.Checked{MaxTime: v.MaxTime()}, Version: 9})
 		if err == nil {
-			err = h.wait(l, out.Until)
+			err = h.Wait(l, out.Until)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	h.tick(3)
+	h.Tick(3)
 	size := l.Size()
 	after := m.Kill()
-	h.abandon()
+	h.Abandon()
 	all := files(t, after, homeDir)
 	name := homeDir + "/t-0/" + segment.Name(0, segment.LogSuffix)
 	if int64(len(all[name])) <= size {

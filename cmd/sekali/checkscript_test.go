@@ -27,16 +27,16 @@ import (
 func scripted(t *testing.T, tv int8, kill bool, script string) (was map[string][]byte, want []string) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.create("a", 2, map[string]string{"segment.ms": "1000", "retention.ms": "-1"}); err != nil {
+	if err := h.Create("a", 2, map[string]string{"segment.ms": "1000", "retention.ms": "-1"}); err != nil {
 		t.Fatal(err)
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	w := &scriptRun{teller: openTeller(t, m), tv: tv, who: map[string]coord.InitOut{}, seq: map[string]int32{}}
 	for word := range strings.FieldsSeq(script) {
-		w.clk.Advance(2 * time.Millisecond)
+		w.Clock.Advance(2 * time.Millisecond)
 		w.say(word)
 	}
-	w.tick(3 * btoi(kill))
+	w.Tick(3 * btoi(kill))
 	want = readCommitted(t, w.home, "a")
 	return w.leave(m, kill), want
 }
@@ -50,14 +50,14 @@ type scriptRun struct {
 }
 
 func (w *scriptRun) say(word string) {
-	l, err := w.log("a", 0)
+	l, err := w.Log("a", 0)
 	id := word[:1]
 	switch {
 	case err != nil:
 	case word == "|":
-		w.tick(3)
+		w.Tick(3)
 	case word == ".":
-		_, err = w.put("a", 0, -1, 0, 0, "plain")
+		_, err = w.Put("a", 0, -1, 0, 0, "plain")
 	case len(word) == 1:
 		w.write(l, id)
 	default:

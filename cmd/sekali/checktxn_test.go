@@ -36,18 +36,18 @@ func openTeller(t testing.TB, fs vfs.FS) *teller {
 	w := &teller{home: mustOpenHome(t, fs), t: t}
 	gc := group.Defaults()
 	gc.SnapshotEvery, gc.RewriteEvery = 1, 1<<40
-	w.e = engine.New(engine.Config{Store: w.s, Meta: w.kv, FS: fs, Clock: w.clk, TxnPartitions: 1, OffsetsPartitions: 1,
+	w.e = engine.New(engine.Config{Store: w.Store, Meta: w.Meta, FS: fs, Clock: w.Clock, TxnPartitions: 1, OffsetsPartitions: 1,
 		Txns:   coord.Config{TimeoutMaxMs: 900_000, IDExpireMs: 1 << 40, TV: 2, SnapshotEvery: 1, RewriteEvery: 1 << 40},
 		Groups: gc})
 	if err := w.e.Ensure(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if w.s.Catalog().ByName["a"] == nil {
-		if err := w.create("a", 2, nil); err != nil {
+	if w.Store.Catalog().ByName["a"] == nil {
+		if err := w.Create("a", 2, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	topic := w.s.Catalog().ByName["a"]
+	topic := w.Store.Catalog().ByName["a"]
 	for i := range w.a {
 		w.a[i] = coord.TP{Topic: "a", ID: topic.ID, Partition: int32(i)}
 	}
@@ -57,7 +57,7 @@ func openTeller(t testing.TB, fs vfs.FS) *teller {
 func (w *teller) mustClose() {
 	w.t.Helper()
 	w.e.Close()
-	w.home.mustClose(w.t)
+	w.home.MustClose(w.t)
 }
 
 // ask waits for an answer of the coordinator.
@@ -92,7 +92,7 @@ func (w *teller) transact(id string, p coord.InitOut, tv int8, seq int32, end fu
 		w.t.Fatal(code)
 	}
 	for _, tp := range w.a {
-		l, err := w.log(tp.Topic, tp.Partition)
+		l, err := w.Log(tp.Topic, tp.Partition)
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -155,17 +155,17 @@ func (w *teller) fill() {
 func (w *teller) snapshots() {
 	w.t.Helper()
 	for range 5000 {
-		w.clk.Advance(100 * time.Millisecond)
-		w.s.Tick() // flushes what nobody waits for, as a Complete record
+		w.Clock.Advance(100 * time.Millisecond)
+		w.Store.Tick() // flushes what nobody waits for, as a Complete record
 		w.e.Tick()
-		a, err1 := vfs.Exists(w.fs, homeDir+"/"+engine.TxnSnapshotPrefix+"0")
-		b, err2 := vfs.Exists(w.fs, homeDir+"/"+engine.GroupSnapshotPrefix+"0")
+		a, err1 := vfs.Exists(w.FS, homeDir+"/"+engine.TxnSnapshotPrefix+"0")
+		b, err2 := vfs.Exists(w.FS, homeDir+"/"+engine.GroupSnapshotPrefix+"0")
 		if a && b && err1 == nil && err2 == nil {
 			return
 		}
 		time.Sleep(time.Millisecond)
 	}
-	names, _ := w.fs.ReadDir(homeDir)
+	names, _ := w.FS.ReadDir(homeDir)
 	w.t.Fatalf("no snapshots: %v", names)
 }
 
@@ -190,7 +190,7 @@ func TestCheckTransactionsClean(t *testing.T) {
 		w := openTeller(t, m)
 		w.fill()
 		w.follow("a", 1, crafted(8_000, 0, 0, 1, batch.AttrTransactional)) // its registration is lost
-		l, err := w.log("a", 1)
+		l, err := w.Log("a", 1)
 		if err == nil {
 			err = l.Flush(l.Offsets().End)
 		}
@@ -204,7 +204,7 @@ func TestCheckTransactionsClean(t *testing.T) {
 			after = m.Crash(vfs.CrashPlan{})
 		}
 		w.e.Close()
-		w.abandon()
+		w.Abandon()
 		rep := checkHome(t, after)
 		if rep.Damage > 0 || !strings.Contains(said(rep), "no transactional id") {
 			t.Error(said(rep))
@@ -218,7 +218,7 @@ func TestCheckTransactionsClean(t *testing.T) {
 
 // follow appends a batch as a replica does, which trusts its leader.
 func (h *home) follow(topic string, n int32, v batch.View) {
-	l, err := h.log(topic, n)
+	l, err := h.Log(topic, n)
 	if err == nil {
 		v.Stamp(l.Offsets().End, l.Epoch())
 		err = l.AppendAsFollower(v)
@@ -340,12 +340,12 @@ func TestCheckTransactionRules(t *testing.T) {
 	} {
 		m := laidOut(t, all)
 		w := &teller{home: mustOpenHome(t, m), t: t}
-		topic := w.s.Catalog().ByName["a"]
+		topic := w.Store.Catalog().ByName["a"]
 		for i := range w.a {
 			w.a[i] = coord.TP{Topic: "a", ID: topic.ID, Partition: int32(i)}
 		}
 		c.do(w)
-		w.home.mustClose(t)
+		w.home.MustClose(t)
 		rep := checkHome(t, m)
 		found := damages(rep)
 		if c.rule == "" {
@@ -371,7 +371,7 @@ func TestCheckTornByPowerCut(t *testing.T) {
 		w.data(n)
 		w.mark("a", n, 9000, 1, n == 0)
 	}
-	w.home.mustClose(t)
+	w.home.MustClose(t)
 	if err := store.WriteOffsets(m, homeDir, store.HighFile, store.Offsets{{Topic: "a"}: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -393,12 +393,12 @@ func TestCheckPlacement(t *testing.T) {
 		for i := range 6 {
 			m := vfs.NewMem()
 			h := mustOpenHome(t, m)
-			if err := h.create(topic, 3, map[string]string{"cleanup.policy": "compact"}); err != nil {
+			if err := h.Create(topic, 3, map[string]string{"cleanup.policy": "compact"}); err != nil {
 				t.Fatal(err)
 			}
 			want, r := id(fmt.Sprint("id", i))
 			h.records(topic, -1, r) // to partition 0
-			h.mustClose(t)
+			h.MustClose(t)
 			found := damages(checkHome(t, m))
 			if want == 0 && len(found) > 0 || want > 0 && (len(found) != 1 ||
 				!strings.Contains(found[0].What, fmt.Sprint("belongs to partition ", want))) {
@@ -536,11 +536,11 @@ func TestCheckWithoutMetadata(t *testing.T) {
 func TestCheckMarkerOfWhatIsGone(t *testing.T) {
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
-	if err := h.create("t", 1, map[string]string{"internal.segment.bytes": "1000"}); err != nil {
+	if err := h.Create("t", 1, map[string]string{"internal.segment.bytes": "1000"}); err != nil {
 		t.Fatal(err)
 	}
 	put := func(pid int64, attrs batch.Attrs, size int) {
-		if _, err := h.put("t", 0, pid, 0, attrs, strings.Repeat("x", size)); err != nil {
+		if _, err := h.Put("t", 0, pid, 0, attrs, strings.Repeat("x", size)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -551,19 +551,19 @@ func TestCheckMarkerOfWhatIsGone(t *testing.T) {
 	put(-1, 0, 700) // a new segment, to which the markers come
 	put(104, batch.AttrTransactional, 5)
 	for pid := int64(100); pid < 105; pid++ {
-		if err := h.end("t", 0, pid, 0, pid == 101); err != nil {
+		if err := h.End("t", 0, pid, 0, pid == 101); err != nil {
 			t.Fatal(err)
 		}
 	}
-	l, err := h.log("t", 0)
+	l, err := h.Log("t", 0)
 	if err == nil {
 		err = l.DeleteBefore(4)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.tick(130) // the first segment goes
-	h.mustClose(t)
+	h.Tick(130) // the first segment goes
+	h.MustClose(t)
 	names, err := m.ReadDir(homeDir + "/t-0")
 	if err != nil || slices.Contains(names, "00000000000000000000.log") {
 		t.Fatalf("%v, %v", names, err)

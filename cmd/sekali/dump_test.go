@@ -117,7 +117,7 @@ func TestDumpInternalTopics(t *testing.T) {
 	h := mustOpenHome(t, m)
 	h.records(engine.OffsetsTopic, -1, coord.Record{Key: []byte{0, 1, 9}, Value: []byte("v")},
 		coord.Record{Key: []byte{0, 99, 1}, Value: []byte("foreign")})
-	h.mustClose(t)
+	h.MustClose(t)
 	out, err := dumped(m, homeDir+"/__consumer_offsets-0/00000000000000000000.log", false)
 	var damage *dumpDamage
 	if !asDamage(err, &damage) || damage.pos <= 0 || !strings.Contains(damage.what, "offset 32") ||

@@ -34,30 +34,30 @@ func movingHome(t *testing.T) (*vfs.Mem, map[string][]string) {
 	t.Helper()
 	m := vfs.NewMem()
 	for range 3 { // leader epochs that Kafka does not know
-		mustOpenHome(t, m).mustClose(t)
+		mustOpenHome(t, m).MustClose(t)
 	}
 	h := mustOpenHome(t, m)
-	ok(t, h.furnish())
-	c, err := store.ParseTopic(map[string]string{"cleanup.policy": "compact"}, h.s.Defaults())
+	ok(t, h.Furnish())
+	c, err := store.ParseTopic(map[string]string{"cleanup.policy": "compact"}, h.Store.Defaults())
 	ok(t, err)
 	for name, n := range map[string]int32{"__consumer_offsets": 1, "__transaction_state": 1} {
-		_, err = h.s.CreateTopics(store.NewTopic{Name: name, Partitions: n, Internal: true, Config: c})
+		_, err = h.Store.CreateTopics(store.NewTopic{Name: name, Partitions: n, Internal: true, Config: c})
 		ok(t, err)
 	}
 	h.commits(t, -1, "readers", topicOrders, 0, 5)
 	h.commits(t, -1, "readers", "gone", 0, 7)
 	h.commits(t, 300, "movers", topicOrders, 1, 9)
-	ok(t, h.end("__consumer_offsets", 0, 300, 0, true))
+	ok(t, h.End("__consumer_offsets", 0, 300, 0, true))
 	h.commits(t, 301, "movers", topicOrders, 1, 11)
 	holds := map[string][]string{}
-	for _, topic := range h.s.Catalog().ByName {
+	for _, topic := range h.Store.Catalog().ByName {
 		for n := range topic.Partitions {
 			if tp := (store.TP{Topic: topic.Name, Partition: int32(n)}); !topic.Internal {
 				holds[tp.String()] = held(t, h, tp.Topic, tp.Partition)
 			}
 		}
 	}
-	h.mustClose(t)
+	h.MustClose(t)
 	return m, holds
 }
 
@@ -72,9 +72,9 @@ func (h *home) commits(t *testing.T, pid int64, id, topic string, n int32, offse
 
 func (h *home) journal(t *testing.T, topic string, pid int64, key, value []byte) {
 	t.Helper()
-	l, err := h.log(topic, 0)
+	l, err := h.Log(topic, 0)
 	ok(t, err)
-	b := batch.Builder{BaseTime: h.wall}
+	b := batch.Builder{BaseTime: h.Wall}
 	b.Add(batch.Record{Key: key, Value: value})
 	a, epoch := batch.Attrs(0), int16(-1)
 	if pid >= 0 {
@@ -83,7 +83,7 @@ func (h *home) journal(t *testing.T, topic string, pid int64, key, value []byte)
 	v := b.Done(a, pid, epoch, -1)
 	v.Stamp(l.Offsets().End, l.Epoch())
 	ok(t, l.AppendAsFollower(v))
-	ok(t, h.wait(l, l.Offsets().End))
+	ok(t, h.Wait(l, l.Offsets().End))
 }
 
 // emptyKafka is what a broker leaves that has the topics and no record.
@@ -126,7 +126,7 @@ func exportAll(m vfs.FS, replace bool) (*export.Report, error) {
 // held is what a partition holds: its start, then its batches but for their leader epochs.
 func held(t *testing.T, h *home, topic string, n int32) []string {
 	t.Helper()
-	l, err := h.log(topic, n)
+	l, err := h.Log(topic, n)
 	ok(t, err)
 	at := l.Offsets()
 	all := []string{fmt.Sprint("start ", at.Start)}
@@ -182,10 +182,10 @@ func TestExport(t *testing.T) {
 		}
 	}
 	h, there := inKafka(t, m)
-	defer h.mustClose(t)
+	defer h.MustClose(t)
 	for name, w := range want {
 		tp, _, _ := store.ParseDir(name)
-		l, err := h.log(tp.Topic, tp.Partition)
+		l, err := h.Log(tp.Topic, tp.Partition)
 		ok(t, err)
 		got := held(t, h, tp.Topic, tp.Partition)
 		open := 0
@@ -216,7 +216,7 @@ func TestExport(t *testing.T) {
 // movedTo is the last offset of a group in the partition that Kafka looks into.
 func movedTo(t *testing.T, h *home, id string) (last string) {
 	t.Helper()
-	l, err := h.log("__consumer_offsets", group.Partition(id, kafkaTopics["__consumer_offsets"]))
+	l, err := h.Log("__consumer_offsets", group.Partition(id, kafkaTopics["__consumer_offsets"]))
 	ok(t, err)
 	var f plog.Fetch
 	ok(t, l.Read(plog.ReadIn{BytesMax: 1 << 20, AtLeast1: true}, &f))
@@ -345,7 +345,7 @@ func removeOffsets(m *vfs.Mem) (err error) {
 func prepare(t *testing.T, m *vfs.Mem, v *kmsg.TxnMetadataValue) error {
 	h := mustOpenHome(t, m)
 	h.journal(t, "__transaction_state", -1, append([]byte{0, 0, 0, 5}, "pay-1"...), v.AppendTo(nil))
-	return h.close()
+	return h.Close()
 }
 
 // removeLog removes one segment of a partition.
