@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/storetest"
 	"sekali/internal/vfs"
 )
 
@@ -241,12 +242,12 @@ func TestBackupStays(t *testing.T) {
 	}
 	ok(t, os.Truncate(filepath.Join(target, "hurt-0", "00000000000000000000.log"), 30))
 	for _, words := range [][]string{{"user", "set", "x", "--data", target}, {"check", "--repair", "--yes", target}} {
-		before := sum(files(t, vfs.OS(), target))
+		before := storetest.Sum(storetest.Files(t, vfs.OS(), target))
 		code, _, errs := command("secret\n", words...)
 		if code == exitOK || !strings.Contains(errs, "sekali restore "+target) || strings.Contains(errs, "in use") {
 			t.Errorf("%v: status %d, said %q", words, code, errs)
 		}
-		if sum(files(t, vfs.OS(), target)) != before {
+		if storetest.Sum(storetest.Files(t, vfs.OS(), target)) != before {
 			t.Errorf("%v has changed the backup", words)
 		}
 	}

@@ -6,20 +6,15 @@ import (
 	"fmt"
 	"io"
 	iofs "io/fs"
-	"maps"
 	"os"
 	"path"
-	"runtime"
-	"slices"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
 
-	"sekali/broker"
+	"sekali/internal/config"
+	"sekali/internal/fsck"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -72,104 +67,41 @@ func (c *checkCmd) run(s streams) (code int, err error) {
 		return 0, err
 	}
 	defer hold.Close()
-	judge := func() (*checkReport, error) {
-		k := checker{fs: fs, dir: path.Clean(c.Dir), conf: conf.Config, only: c.Only, bar: newMeter(s.err, "checking")}
-		return k.check()
-	}
-	rep, err := judge()
-	if err == nil {
-		err = rep.show(s.out, c.JSON)
-	}
+	bar := newMeter(s.err, "checking")
+	o := fsck.Options{FS: fs, Dir: c.Dir, Config: conf.Config, Only: c.Only, Begin: bar.begin, Read: bar.add, End: bar.end}
+	rep, err := fsck.Check(o)
 	if err != nil {
 		return 0, err
 	}
-	if c.Repair {
-		return c.repair(s, fs, rep, judge)
+	say := s.out
+	if c.JSON {
+		say, err = s.err, printJSON(s.out, rep)
+	} else {
+		err = rep.Print(s.out)
 	}
-	return exitOfReport(rep), nil
-}
-
-func exitOfReport(rep *checkReport) int {
-	if rep.Damage > 0 {
-		return exitFailed
+	clean := rep.Damage == 0
+	if err == nil && c.Repair {
+		clean, err = fsck.Repair(o, rep, say, func() bool { return c.Yes || confirmed(s.in, say) })
 	}
-	return exitOK
+	if !clean {
+		code = exitFailed
+	}
+	return code, err
 }
 
 // settings are those of the daemon, as far as its files and the command line tell: defaults of topic settings, and when
 // producers are forgotten.
-func (c *checkCmd) settings() (*configured, error) {
-	file, err := fileLayer(c.Config)
+func (c *checkCmd) settings() (*config.Resolved, error) {
+	file, err := config.File(c.Config)
 	if err != nil {
 		return nil, err
 	}
-	env, _ := envLayer(os.Environ())
+	env, _ := config.Env(os.Environ())
 	set, err := pairs(c.Set)
 	if err != nil {
 		return nil, fmt.Errorf("--set: %w", err)
 	}
-	return resolveConfig(file, env, layer{"--set", set})
-}
-
-// repair says what it would do, asks, does it, and checks again.
-func (c *checkCmd) repair(
-	s streams, fs vfs.FS, rep *checkReport, judge func() (*checkReport, error),
-) (code int, err error) {
-	plans := rep.plans()
-	say := s.out
-	if c.JSON {
-		say = s.err
-	}
-	if len(plans) == 0 && rep.fix == nil {
-		if rep.Damage > 0 {
-			fmt.Fprintln(say, "\nNothing that a repair could do: see the help of each finding.")
-		}
-		return exitOfReport(rep), nil
-	}
-	fmt.Fprintln(say, "\nThe repair would do this:")
-	if rep.fix != nil {
-		rep.fix.describe(say)
-	}
-	for _, r := range plans {
-		r.describe(say)
-	}
-	if !c.Yes && !confirmed(s.in, say) {
-		fmt.Fprintln(say, "Nothing was changed.")
-		return exitFailed, nil
-	}
-	if rep.fix != nil {
-		if err := rep.fix.apply(fs); err != nil {
-			return 0, fmt.Errorf("repair of %s: %w", rep.Dir, err)
-		}
-		fmt.Fprintf(say, "repaired %s\n", rep.Dir)
-	}
-	for i, r := range plans {
-		if err := r.apply(fs, path.Clean(c.Dir)); err != nil {
-			return 0, fmt.Errorf("repair of %s (%d of %d, those before are done): %w", r.part.name(), i+1, len(plans), err)
-		}
-		fmt.Fprintf(say, "repaired %s\n", r.part.name())
-	}
-	if rep, err = judge(); err != nil {
-		return 0, err
-	}
-	if rep.Damage > 0 {
-		fmt.Fprintln(say, "\nWhat is left:")
-		err = rep.print(say)
-	} else {
-		fmt.Fprintln(say, "Checked again: clean.")
-	}
-	return exitOfReport(rep), err
-}
-
-// plans are the repairs of partitions. Where the directory's own files need one it comes first and alone: what
-// partitions are checked against may be another thing then.
-func (r *checkReport) plans() (out []*repair) {
-	for _, p := range r.Partitions {
-		if p.fix != nil && r.fix == nil {
-			out = append(out, p.fix)
-		}
-	}
-	return out
+	return config.Resolve(file, env, config.Layer{Source: "--set", Values: set})
 }
 
 // confirmed asks for a yes on the input; the end of the input is a no.
@@ -249,130 +181,5 @@ func (m *meter) add(n int64) {
 func (m *meter) end() {
 	if m != nil && m.bar != nil {
 		_ = m.bar.Finish()
-	}
-}
-
-// checker is one check of one directory. Its fields are settled before the partitions are looked at, which a few
-// goroutines do.
-type checker struct {
-	fs   vfs.FS
-	dir  string
-	conf broker.Config
-	only []string
-	bar  *meter
-
-	own     findings   // of the directory's own files
-	gaps    bool       // Apache Kafka's compaction may have left holes between segments
-	ours    bool       // the format marker is there: the directory is not, or no longer, Kafka's
-	clean   bool       // the last stop was clean
-	catalog bool       // the metadata could be read
-	dropped bool       // some transactions were not held against each other
-	rev     int64      // last revision of the metadata
-	fix     *dirRepair // of the directory's own files; nil: nothing
-	epoch   int64      // start epoch that the metadata says; -1: unknown
-	topics  []store.TopicInfo
-
-	metaLost bool // the metadata is damaged or ends too early: a start is refused
-
-	// As the next start will read them; nil: cannot be read.
-	recovery, starts, marks, cleaned, highs store.Offsets
-	lines                                   map[string]map[store.Place]int64 // positions of their entries
-}
-
-// check looks at everything. An error says that it could not be done, not that something is wrong.
-func (k *checker) check() (*checkReport, error) {
-	names, err := k.fs.ReadDir(k.dir)
-	if err != nil {
-		return nil, err
-	}
-	if !k.recognised(names) {
-		return nil, fmt.Errorf("%s does not look like a data directory", k.dir)
-	}
-	if err := k.ownFiles(names); err != nil {
-		return nil, err
-	}
-	parts, err := k.partitions(names)
-	if err != nil {
-		return nil, err
-	}
-	total, err := k.size(parts)
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range parts {
-		p.txns.markers.most = max(markersShare, markersMax/len(parts))
-	}
-	k.bar.begin(total)
-	err = k.each(parts)
-	k.bar.end()
-	if err != nil {
-		return nil, err
-	}
-	k.transactions(parts)
-	rep := &checkReport{fix: k.fix, Dir: k.dir, CleanStop: k.clean, Partitions: []*checkedPartition{}}
-	for _, p := range parts {
-		if p.fix != nil {
-			p.fix.endOpen()
-		}
-		rep.Partitions = append(rep.Partitions, p.out)
-	}
-	rep.sum(&k.own)
-	return rep, nil
-}
-
-// each checks the partitions, a few at a time: the codecs and the checksums take the processor, not the disk.
-func (k *checker) each(parts []*partCheck) error {
-	const workersMax = 4
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	errs := make([]error, len(parts))
-	for range min(workersMax, runtime.GOMAXPROCS(0), len(parts)) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(parts); i = int(next.Add(1)) - 1 {
-				if errs[i] = parts[i].run(); errs[i] != nil {
-					next.Store(int64(len(parts)))
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-// size is how many bytes of log there are to read.
-func (k *checker) size(parts []*partCheck) (total int64, err error) {
-	for _, p := range parts {
-		names, err := k.fs.ReadDir(p.dir)
-		if err != nil && !errors.Is(err, iofs.ErrNotExist) {
-			return 0, err
-		}
-		for _, name := range names {
-			if strings.HasSuffix(name, ".log") {
-				st, err := k.fs.Stat(path.Join(p.dir, name))
-				if err != nil {
-					return 0, err
-				}
-				total += st.Size
-			}
-		}
-	}
-	return total, nil
-}
-
-// chosen tells whether a partition is to be looked at.
-func (k *checker) chosen(name string) bool { return len(k.only) == 0 || slices.Contains(k.only, name) }
-
-// changed are the settings made at run time that a state of the metadata holds, those for this node over those for all.
-func (k *checker) changed(servers map[string]map[string]string, node int32) {
-	all := maps.Clone(servers[""])
-	if all == nil {
-		all = map[string]string{}
-	}
-	maps.Copy(all, servers[strconv.Itoa(int(node))])
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := k.conf.Set(name, all[name]); err != nil {
-			k.own.add(finding{levelNote, k.dir, -1, -1, ruleCatalog,
-				fmt.Sprintf("stored setting %s=%s is left out: %v", name, all[name], err), ""})
-		}
 	}
 }

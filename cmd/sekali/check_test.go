@@ -8,31 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/batch"
+	"sekali/internal/fsck"
+	"sekali/internal/storetest"
 	"sekali/internal/vfs"
+	"sekali/segment"
 	"sekali/store"
 )
-
-// TestCheckClean: a directory that was closed in order is clean, checking it changes nothing, and so is one that was
-// started and closed again.
-func TestCheckClean(t *testing.T) {
-	m := vfs.NewMem()
-	h := mustOpenHome(t, m)
-	if err := h.Furnish(); err != nil {
-		t.Fatal(err)
-	}
-	h.MustClose(t)
-	for range 2 {
-		before := sum(files(t, m, homeDir))
-		rep := checkHome(t, m)
-		if rep.Damage > 0 || !rep.CleanStop || rep.TailBytes > 0 {
-			t.Fatalf("%+v\n%s", rep, said(rep))
-		}
-		if sum(files(t, m, homeDir)) != before {
-			t.Fatal("the check has changed something")
-		}
-		mustOpenHome(t, m).MustClose(t)
-	}
-}
 
 // TestCheckCommand is the command as scripts use it, on a real disk: refused while a daemon runs, clean when it has
 // stopped, damage after a byte has changed, repaired after a yes, and then the daemon serves what is left.
@@ -64,7 +46,7 @@ func TestCheckCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, out, _ = command("", "check", "--json", dir)
-	var rep checkReport
+	var rep fsck.Report
 	if err := json.Unmarshal([]byte(out), &rep); err != nil || code != exitFailed || rep.Damage == 0 || !rep.CleanStop {
 		t.Fatalf("damaged: status %d, %v, %s", code, err, out)
 	}
@@ -74,9 +56,9 @@ func TestCheckCommand(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 	unlocked := func() [32]byte {
-		all := files(t, vfs.OS(), dir)
+		all := storetest.Files(t, vfs.OS(), dir)
 		delete(all, filepath.Join(dir, store.LockFile)) // a repair holds it as a daemon does
-		return sum(all)
+		return storetest.Sum(all)
 	}
 	before := unlocked()
 	for _, answer := range []string{"", "no\n", "y\n"} {
@@ -133,5 +115,48 @@ func TestCheckCannotRun(t *testing.T) {
 		if code != exitUsage || out != "" || !strings.Contains(errs, c.says) {
 			t.Errorf("%v: status %d, %s%s", c.words, code, out, errs)
 		}
+	}
+}
+
+// TestRepairInside is the command and a client on a real disk: one bit of an old record costs its batch, a consumer
+// comes to the end without any action of its own, and writing goes on.
+func TestRepairInside(t *testing.T) {
+	dir := t.TempDir()
+	words := []string{"--data", dir, "--listen", "127.0.0.1:0", "--admin", "none"}
+	d := startDaemon(t, words...)
+	put := func(lines string) {
+		if code, _, errs := command(lines, "produce", "orders", "-p", "0", "--bootstrap", d.addr); code != exitOK {
+			t.Fatal(errs)
+		}
+	}
+	for i := range 5 {
+		put(fmt.Sprintf("a%d\nb%d\n", i, i))
+	}
+	d.stop(t)
+	log := filepath.Join(dir, "orders-0", segment.Name(0, segment.LogSuffix))
+	b, err := os.ReadFile(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, _, err := batch.Next(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b[len(first)+70] ^= 4
+	if err := os.WriteFile(log, b, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	code, out, errs := command("yes\n", "check", "--repair", dir)
+	for _, says := range []string{"give up offsets 2 to 3,", "LOST: 2 offsets", "8 records stay", "again: clean."} {
+		if code != exitOK || !strings.Contains(out, says) {
+			t.Fatalf("no %q: status %d, %s%s", says, code, out, errs)
+		}
+	}
+	d = startDaemon(t, words...)
+	defer d.stop(t)
+	put("more\n")
+	code, out, errs = command("", "consume", "orders", "-e", "--bootstrap", d.addr)
+	if want := "a0\nb0\na2\nb2\na3\nb3\na4\nb4\nmore\n"; code != exitOK || out != want {
+		t.Errorf("status %d, %q %s", code, out, errs)
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
-	"sekali/broker"
 	"sekali/export"
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/fsck"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/store"
@@ -26,6 +26,7 @@ import (
 const (
 	kafkaDir   = "/kafka"
 	kafkaEpoch = 1
+	epochName  = "leader-epoch-checkpoint"
 )
 
 // movingHome is a directory with all that logs can hold, a compacted topic, and committed offsets: 5 in the end, 9 in a
@@ -120,7 +121,7 @@ var kafkaTopics = map[string]int32{topicOrders: 2, topicTxn: 1, topicStamp: 1, t
 
 func exportAll(m vfs.FS, replace bool) (*export.Report, error) {
 	return export.Run(context.Background(), export.Options{From: homeDir, To: kafkaDir, Replace: replace, FS: m,
-		Clock: clock.NewSim(homeWall + 1e6), Defaults: broker.Defaults().Store.Topic})
+		Clock: clock.NewSim(homeWall + 1e6)})
 }
 
 // held is what a partition holds: its start, then its batches but for their leader epochs.
@@ -154,10 +155,12 @@ func inKafka(t *testing.T, m *vfs.Mem) (*home, *vfs.Mem) {
 		moved[homeDir+strings.TrimPrefix(name, kafkaDir)] = b
 	}
 	there := laidOut(t, moved)
-	for _, f := range all(checkHome(t, there)) {
-		if f.Level == levelDamage {
-			t.Errorf("check of what was exported: %+v", f)
-		}
+	rep, err := fsck.Check(fsck.Options{FS: there, Dir: homeDir})
+	ok(t, err)
+	if rep.Damage > 0 {
+		var text strings.Builder
+		ok(t, rep.Print(&text))
+		t.Errorf("check of what was exported:\n%s", &text)
 	}
 	return mustOpenHome(t, there), there
 }
