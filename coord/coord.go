@@ -45,11 +45,7 @@ func (c *Coordinator) Close() {
 // step of rewriting and snapshots. To be called every 100 ms; the work is that of what is due.
 func (c *Coordinator) Tick() {
 	for _, s := range c.all() {
-		s.mu.Lock()
-		queued := s.ticking
-		s.ticking = true
-		s.mu.Unlock()
-		if !queued {
+		if !s.ticking.Swap(true) {
 			s.post(s.tick)
 		}
 	}

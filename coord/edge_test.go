@@ -64,18 +64,13 @@ func TestTimeoutForgotten(t *testing.T) {
 	pid := int64(0)
 	on(func() { pid = s.entries["x"].t.pid })
 
-	hold := make(chan struct{})
-	on(func() { go s.post(func() { <-hold }) })
-	busy := func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.running && len(s.queue) == 0 }
-	for !busy() {
-		time.Sleep(time.Millisecond)
-	}
-	time.Sleep(20 * time.Millisecond)
+	hold, held := make(chan struct{}), make(chan struct{})
+	s.post(func() { close(held); <-hold })
+	<-held
 	added := make(chan *kerr.Error, 1)
 	c.Add(Part{"x", pid, maxClientEpoch, 2, []TP{tp("a", 1)}}, nil, func(code *kerr.Error) { added <- code })
 	once.Do(func() { close(gate.open) })
-	queued := func() int { s.mu.Lock(); defer s.mu.Unlock(); return len(s.queue) }
-	for queued() < 2 {
+	for s.queue.Len() < 2 {
 		time.Sleep(time.Millisecond)
 	}
 	close(hold)

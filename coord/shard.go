@@ -2,13 +2,14 @@ package coord
 
 import (
 	"cmp"
-	"container/heap"
 	"errors"
 	"slices"
-	"sync"
+	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"sekali/internal/actor"
 	"sekali/internal/check"
 )
 
@@ -20,22 +21,16 @@ type shard struct {
 	journal Journal
 	epoch   int32 // coordinator epoch of this start
 
-	mu      sync.Mutex
-	queue   []func()
-	idle    []func() // the other of two buffers
-	running bool
-	stopped bool
-	wake    chan struct{}
+	queue   *actor.Queue
+	ticking atomic.Bool // a tick is in the queue
 
 	loading bool
 	offline bool // a flush failed: what the log holds is known only after the next start
-	ticking bool // a tick is in the queue; guarded by mu
 
 	entries   map[string]*entry
 	open      map[*entry]struct{} // Ongoing and Prepare*
 	deadlines deadlineHeap
-	timers    timerHeap
-	timerSeq  uint64
+	timers    actor.Timers
 	answers   []*completion // waiting EndTxn in the order of their deadlines
 	asks      ask           // list head of requests not answered yet
 	spare     int64         // a fresh producer id, -1: none
@@ -75,25 +70,30 @@ type wait struct {
 
 func newShard(c *Coordinator, index int, j Journal) *shard {
 	s := &shard{
-		c: c, index: index, journal: j, loading: true, spare: -1, wake: make(chan struct{}, 1),
+		c: c, index: index, journal: j, loading: true, spare: -1,
+		queue:   actor.NewQueue(actor.Options{Name: "coord: shard " + strconv.Itoa(index), Inline: c.cfg.Inline}),
 		entries: make(map[string]*entry), open: make(map[*entry]struct{}),
 		rw: rewriteState{rounded: c.clk.Mono()},
 	}
 	s.asks.prev, s.asks.next = &s.asks, &s.asks
 	if !c.cfg.Inline {
-		c.wg.Go(s.run)
+		c.wg.Go(s.queue.Run)
 	}
 	return s
 }
+
+// post runs fn on the shard, from any goroutine. False: the shard has stopped, fn will not run.
+func (s *shard) post(fn func()) bool { return s.queue.Post(fn) }
+
+// call is post for a caller that holds no lock and will wait for the outcome of fn: it runs an idle shard itself.
+func (s *shard) call(fn func()) bool { return s.queue.Call(fn, callerPasses) }
 
 // stop refuses further posts and, behind what is in the queue, answers what waits with code; the goroutine ends. A
 // request that has come in behind it still runs, and is refused: nothing it began would come back to the shard.
 func (s *shard) stop(code *kerr.Error) {
 	s.post(func() {
 		s.offline = true
-		s.mu.Lock()
-		s.stopped = true
-		s.mu.Unlock()
+		s.queue.Stop()
 		for s.asks.next != &s.asks {
 			s.asks.next.refuse(code)
 		}
@@ -443,6 +443,5 @@ func (s *shard) took(st step) {
 
 // after runs fn on the shard at the first tick that is d from now or later.
 func (s *shard) after(d time.Duration, fn func()) {
-	s.timerSeq++
-	heap.Push(&s.timers, timer{s.c.clk.Mono() + d, s.timerSeq, fn})
+	s.timers.At(s.c.clk.Mono()+d, fn)
 }

@@ -9,16 +9,13 @@ import (
 
 // tick does what is due; the cost is that of what is due, however many ids there are.
 func (s *shard) tick() {
-	s.mu.Lock()
-	s.ticking = false
-	s.mu.Unlock()
+	s.ticking.Store(false)
 	if s.loading {
 		return
 	}
 	now := s.c.clk.Mono()
 	s.answerDue(now)
-	for len(s.timers) > 0 && s.timers[0].at <= now {
-		heap.Pop(&s.timers).(timer).fn()
+	for s.timers.FireNext(now) {
 	}
 	if s.offline {
 		return
@@ -225,31 +222,4 @@ func (h *deadlineHeap) Pop() any {
 	e.slot = -1
 	*h = old[:len(old)-1]
 	return e
-}
-
-// timer is something to be run by a tick.
-type timer struct {
-	at  time.Duration
-	seq uint64 // of two at the same time the older one first
-	fn  func()
-}
-
-type timerHeap []timer
-
-func (h timerHeap) Len() int { return len(h) }
-func (h timerHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
-}
-func (h timerHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-
-// Push is heap.Interface's.
-func (h *timerHeap) Push(x any) { *h = append(*h, x.(timer)) }
-
-// Pop is heap.Interface's.
-func (h *timerHeap) Pop() any {
-	old := *h
-	t := old[len(old)-1]
-	old[len(old)-1] = timer{}
-	*h = old[:len(old)-1]
-	return t
 }

@@ -263,7 +263,7 @@ func (c *classic) renew(m *member) { c.expireIn(m, time.Duration(m.sessionMs)*ti
 func (c *classic) expireIn(m *member, d time.Duration) {
 	s := c.g.s
 	m.deadline = s.now() + d
-	if m.timer != nil && m.timer.index >= 0 && m.timer.at <= m.deadline {
+	if m.timer.FiresBy(m.deadline) {
 		return
 	}
 	s.stop(m.timer)

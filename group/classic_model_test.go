@@ -9,8 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// actor is one client of the random test: it behaves as clients do, but dies, returns and repeats itself at any moment.
-type actor struct {
+// player is one client of the random test: it behaves as clients do, but dies, returns and repeats itself at
+// any moment.
+type player struct {
 	instance   string
 	id         string
 	generation int32
@@ -26,7 +27,7 @@ type actor struct {
 type throng struct {
 	*world
 	r      *rapid.T
-	actors []*actor
+	actors []*player
 	parked []*joined // every JoinGroup sent since the last start, with its count of answers
 	syncs  []*synced
 	told   map[int32]map[string]string
@@ -35,8 +36,8 @@ type throng struct {
 
 func (c *throng) fail(format string, args ...any) { c.r.Helper(); c.r.Fatalf(format, args...) }
 
-// ask sends a JoinGroup of the actor.
-func (c *throng) ask(a *actor) {
+// ask sends a JoinGroup of the player.
+func (c *throng) ask(a *player) {
 	in := asks(a.id, a.topics)
 	in.Instance = a.instance
 	in.Version = rapid.SampledFrom([]int16{3, 5, 9}).Draw(c.r, "version")
@@ -48,8 +49,8 @@ func (c *throng) ask(a *actor) {
 	c.parked = append(c.parked, a.join)
 }
 
-// answer lets the actor take note of what was answered.
-func (c *throng) answer(a *actor) {
+// answer lets the player take note of what was answered.
+func (c *throng) answer(a *player) {
 	if j := a.join; j != nil && j.n > 0 {
 		a.join = nil
 		switch j.code {
@@ -81,7 +82,7 @@ func (c *throng) answer(a *actor) {
 
 // assigned holds an assignment against what others were told in the same generation: nobody is told two things, also
 // not over a crash.
-func (c *throng) assigned(a *actor) {
+func (c *throng) assigned(a *player) {
 	if a.generation < c.fewest {
 		return // of a generation that has been followed by another; the answer lay in the air
 	}
@@ -96,7 +97,7 @@ func (c *throng) assigned(a *actor) {
 	c.told[a.generation][a.id] = a.assignment
 }
 
-func (c *throng) step(a *actor) {
+func (c *throng) step(a *player) {
 	switch rapid.SampledFrom([]string{
 		"join", "join", "sync", "sync", "sync", "beat", "leave", "forget", "change", "advance", "flush", "flush", "hold",
 		"break", "refuse", "crash",
@@ -131,7 +132,7 @@ func (c *throng) step(a *actor) {
 	}
 }
 
-func (c *throng) askSync(a *actor) {
+func (c *throng) askSync(a *player) {
 	in := SyncIn{Member: Member{Group: "g", Member: a.id, Instance: a.instance, Generation: a.generation},
 		Assignments: map[string][]byte{}}
 	if a.leader {
@@ -229,14 +230,14 @@ func TestRandomMembers(t *testing.T) {
 		cfg.SizeMax = rapid.SampledFrom([]int{2, 3, 1000}).Draw(r, "limit")
 		c := &throng{world: newWorld(t, cfg), r: r, told: map[int32]map[string]string{}}
 		for i := range rapid.IntRange(1, 4).Draw(r, "actors") {
-			a := &actor{generation: -1, topics: "x"}
+			a := &player{generation: -1, topics: "x"}
 			if i%2 == 1 {
 				a.instance = "i" + string(rune('0'+i))
 			}
 			c.actors = append(c.actors, a)
 		}
 		for range rapid.IntRange(1, 60).Draw(r, "steps") {
-			a := rapid.SampledFrom(c.actors).Draw(r, "actor")
+			a := rapid.SampledFrom(c.actors).Draw(r, "player")
 			c.step(a)
 			for _, a := range c.actors {
 				c.answer(a)

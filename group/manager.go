@@ -95,7 +95,7 @@ func (m *Manager) Reload(partition int, j Journal) error {
 // start runs the shard and posts its load. The caller holds m.mu.
 func (m *Manager) start(s *shard, loaded chan<- error) {
 	if !m.cfg.Inline {
-		m.wg.Go(s.loop)
+		m.wg.Go(s.queue.Run)
 	}
 	s.post(func() {
 		if s.closing {
@@ -138,9 +138,9 @@ func (m *Manager) all() []*shard {
 
 // Tick runs the timers that are due. It is called every 100 ms or so and costs nothing for shards without a due timer.
 func (m *Manager) Tick() {
-	now := int64(m.clk.Mono())
+	now := m.clk.Mono()
 	for _, s := range m.all() {
-		if s.due.Load() <= now && s.ready.Load() {
+		if s.timers.Due(now) && s.ready.Load() {
 			s.post(s.fire)
 		}
 	}

@@ -43,9 +43,9 @@ func (s *shard) load(j Journal) error {
 // clear drops what a load has read that then failed: groups without a protocol yet, and timers of others. The shard is
 // closed once its partition is loaded again, and until then time goes on.
 func (s *shard) clear() {
-	s.groups, s.timers = map[string]*group{}, nil
+	s.groups = map[string]*group{}
 	s.others, s.count, s.liveBytes, s.heldBytes = nil, 0, 0, 0
-	s.publishDue()
+	s.timers.Clear()
 }
 
 // restore makes the groups of the replayed records.

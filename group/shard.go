@@ -1,11 +1,10 @@
 package group
 
 import (
-	"container/heap"
-	"math"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"sekali/internal/actor"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -19,92 +18,31 @@ type shard struct {
 
 	ready  atomic.Bool  // replayed: requests are taken
 	broken atomic.Bool  // the replay failed
-	due    atomic.Int64 // Mono of the earliest timer in nanoseconds; MaxInt64: none
 	kept   atomic.Int64 // its part of Manager.Kept
 
-	mu    sync.Mutex
-	queue []func()
-	busy  bool          // Inline: somebody runs the queue
-	ended bool          // the goroutine is gone, nothing runs any more
-	wake  chan struct{} // capacity 1
+	queue *actor.Queue
 
 	// Owned by the shard from here on.
 	journal  Journal
 	groups   map[string]*group
-	timers   timerHeap
-	timerSeq uint64
+	timers   actor.Timers
 	inflight int  // appends whose done has not run
 	closing  bool // what waits was answered, nothing new is taken
 	offsetsShard
 }
 
 func newShard(m *Manager, id int32, j Journal) *shard {
-	s := &shard{m: m, id: id, journal: j, groups: map[string]*group{}, wake: make(chan struct{}, 1)}
-	s.due.Store(math.MaxInt64)
+	s := &shard{m: m, id: id, journal: j, groups: map[string]*group{}}
+	s.queue = actor.NewQueue(actor.Options{
+		Inline: m.cfg.Inline, AfterStep: s.publishKept,
+		Finished: func() bool { return s.closing && s.inflight == 0 }, // every append gets its done
+	})
 	return s
 }
 
 // post runs fn on the shard, after everything posted before. It may be called from anywhere, also from a function that
 // runs on the shard. False: the shard has ended and fn will not run.
-func (s *shard) post(fn func()) bool {
-	s.mu.Lock()
-	if s.ended {
-		s.mu.Unlock()
-		return false
-	}
-	s.queue = append(s.queue, fn)
-	if s.m.cfg.Inline {
-		run := !s.busy
-		s.busy = true
-		s.mu.Unlock()
-		if run {
-			s.drain()
-		}
-		return true
-	}
-	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-	return true
-}
-
-// drain runs the queue until it is empty and gives it back.
-func (s *shard) drain() {
-	for {
-		s.mu.Lock()
-		batch := s.queue
-		s.queue = nil
-		if len(batch) == 0 {
-			s.busy = false
-			s.mu.Unlock()
-			return
-		}
-		s.mu.Unlock()
-		for _, fn := range batch {
-			fn()
-			s.publishKept()
-		}
-	}
-}
-
-// loop is the goroutine of the shard. It ends when Close was called and no append is on its way.
-func (s *shard) loop() {
-	for range s.wake {
-		s.drain()
-		if s.closing && s.inflight == 0 {
-			s.mu.Lock()
-			s.ended = len(s.queue) == 0
-			ended := s.ended
-			s.mu.Unlock()
-			if ended {
-				return
-			}
-			s.drain()
-		}
-	}
-}
+func (s *shard) post(fn func()) bool { return s.queue.Post(fn) }
 
 // append writes recs as one plain batch. done runs on the shard once they are durable (code nil) or refused.
 func (s *shard) append(recs []Record, done func(base int64, code *kerr.Error)) {
@@ -143,73 +81,16 @@ func (s *shard) now() time.Duration { return s.m.clk.Mono() }
 func (s *shard) wall() int64 { return s.m.clk.Wall() }
 
 // timer is one call that is due later. It belongs to its shard.
-type timer struct {
-	at    time.Duration
-	seq   uint64 // between equal times the older one fires first
-	fn    func()
-	index int // in the heap; -1: not armed
-}
+type timer = actor.Timer
 
 // after runs fn on the shard, d from now at the earliest and one Tick later at the latest.
-func (s *shard) after(d time.Duration, fn func()) *timer {
-	s.timerSeq++
-	t := &timer{at: s.now() + d, seq: s.timerSeq, fn: fn}
-	heap.Push(&s.timers, t)
-	s.publishDue()
-	return t
-}
+func (s *shard) after(d time.Duration, fn func()) *timer { return s.timers.At(s.now()+d, fn) }
 
 // stop disarms t; nil and a timer that has fired are fine.
-func (s *shard) stop(t *timer) {
-	if t == nil || t.index < 0 {
-		return
-	}
-	heap.Remove(&s.timers, t.index)
-	s.publishDue()
-}
-
-func (s *shard) publishDue() {
-	if len(s.timers) == 0 {
-		s.due.Store(math.MaxInt64)
-		return
-	}
-	s.due.Store(int64(s.timers[0].at))
-}
+func (s *shard) stop(t *timer) { s.timers.Stop(t) }
 
 // fire runs the timers that are due.
 func (s *shard) fire() {
-	now := s.now()
-	for len(s.timers) > 0 && s.timers[0].at <= now && !s.closing {
-		t := heap.Pop(&s.timers).(*timer)
-		s.publishDue()
-		t.fn()
+	for now := s.now(); !s.closing && s.timers.FireNext(now); {
 	}
-}
-
-type timerHeap []*timer
-
-func (h timerHeap) Len() int { return len(h) }
-
-func (h timerHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
-}
-
-func (h timerHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-
-func (h *timerHeap) Push(x any) {
-	t := x.(*timer)
-	t.index = len(*h)
-	*h = append(*h, t)
-}
-
-func (h *timerHeap) Pop() any {
-	old := *h
-	t := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	t.index = -1
-	return t
 }

@@ -313,13 +313,14 @@ func TestHeartbeatsMoveNoTimer(t *testing.T) {
 	w := newWorld(t, testConfig())
 	a := w.one()
 	s := (*w.m.shards.Load())[0]
-	timers, seq := len(s.timers), s.timerSeq
+	m := w.group("g").classic.members[0]
+	timers, armed := s.timers.Len(), m.timer
 	for range 90 {
 		w.clk.Advance(100 * time.Millisecond)
 		w.beat(a)
 	}
-	if len(s.timers) != timers || s.timerSeq != seq {
-		t.Fatalf("%d timers and %d armed by 90 heartbeats", len(s.timers)-timers, s.timerSeq-seq)
+	if s.timers.Len() != timers || m.timer != armed {
+		t.Fatalf("%d timers more after 90 heartbeats; the member's was replaced: %v", s.timers.Len()-timers, m.timer != armed)
 	}
 	w.advance(9900 * time.Millisecond)
 	w.wantState(stateStable, 1, 1)

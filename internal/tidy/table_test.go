@@ -25,8 +25,9 @@ var table = map[string]row{
 
 	"internal/units": {third: []string{"github.com/dustin/go-humanize"}},
 
-	"internal/buf": {project: []string{"internal/check"}},
-	"internal/vfs": {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
+	"internal/actor": {project: []string{"internal/check"}},
+	"internal/buf":   {project: []string{"internal/check"}},
+	"internal/vfs":   {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
 
 	"batch": {
 		project: []string{"internal/check"},
@@ -70,13 +71,17 @@ var table = map[string]row{
 	},
 	"backup": {project: []string{"store", "plog", "internal/vfs"}},
 	"coord": {
-		project: []string{"batch", "internal/clock", "internal/check", "internal/javahash", "internal/match"},
+		project: []string{
+			"batch", "internal/actor", "internal/clock", "internal/check", "internal/javahash", "internal/match",
+		},
 		third: []string{
 			"github.com/cespare/xxhash", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
 		},
 	},
 	"group": {
-		project: []string{"batch", "internal/clock", "internal/check", "internal/javahash", "internal/match"},
+		project: []string{
+			"batch", "internal/actor", "internal/clock", "internal/check", "internal/javahash", "internal/match",
+		},
 		third: []string{
 			"github.com/cespare/xxhash", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
 		},
