@@ -43,10 +43,7 @@ func ParseNameRules(s string) (n NameRules, err error) {
 	return n, nil
 }
 
-var (
-	nameRuleForm = regexp.MustCompile(`^RULE:((?:\\/|[^/])*)/((?:\\/|[^/])*)/([LU]?)\s*(,|$)`)
-	reference    = regexp.MustCompile(`\$(\d)`)
-)
+var nameRuleForm = regexp.MustCompile(`^RULE:((?:\\.|[^/])*)/((?:\\.|[^/])*)/([LU]?)\s*(,|$)`)
 
 func parseNameRule(s string) (r nameRule, rest string, err error) {
 	if rest, ok := strings.CutPrefix(s, "DEFAULT"); ok && (rest == "" || strings.HasPrefix(strings.TrimSpace(rest),
@@ -58,9 +55,9 @@ func parseNameRule(s string) (r nameRule, rest string, err error) {
 		return r, "", fmt.Errorf("%w: %q is neither DEFAULT nor RULE:pattern/replacement/[LU]", ErrNameRule, s)
 	}
 	if r.match, err = regexp.Compile("^(?:" + strings.ReplaceAll(m[1], `\/`, "/") + ")$"); err != nil {
-		return r, "", fmt.Errorf("%w: %w", ErrNameRule, err)
+		return r, "", fmt.Errorf("%w: %w (patterns are RE2: no look-around, no back-references)", ErrNameRule, err)
 	}
-	r.replace = reference.ReplaceAllString(strings.ReplaceAll(m[2], `\/`, "/"), "$${$1}")
+	r.replace = expandTemplate(m[2], r.match.NumSubexp())
 	if m[3] != "" {
 		r.fold = m[3][0]
 	}
