@@ -109,7 +109,7 @@ type Binding struct {
 	Name       string
 	Pattern    PatternType
 	Principal  string // "User:alice", "User:*"
-	Host       string // an address, or "*"
+	Host       string // an address, a CIDR range, or "*"
 	Operation  Operation
 	Permission Permission
 }

@@ -79,8 +79,11 @@ func (b *Binding) about(who Principal) bool {
 }
 
 // sameHost reports whether the host of a rule is a client's address, in any spelling. A rule without a zone is about
-// the address in every zone.
+// the address in every zone. A CIDR range matches every address in it.
 func sameHost(rule, client string) bool {
+	if strings.Contains(rule, "/") {
+		return inRange(rule, client)
+	}
 	if rule == client || !strings.Contains(rule, ":") { // without a colon an address has one spelling
 		return rule == client
 	}

@@ -121,10 +121,21 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 	req := g.msg.(*kmsg.DeleteTopicsRequest)
 	var names []string
 	var no []kmsg.DeleteTopicsRequestTopic
-	req.TopicNames, names = split(req.TopicNames, func(name *string) bool { return g.topic(auth.Delete, *name) })
+	// Whoever may describe a topic may learn that it is missing. The handler never sees such a name: the topic could
+	// be created in between.
+	missing := map[string]bool{}
+	mayDelete := func(name *string) bool {
+		if !g.quietly(auth.Delete, auth.Topic, *name) && g.quietly(auth.Describe, auth.Topic, *name) &&
+			g.s.store.Catalog().ByName[*name] == nil {
+			missing[*name] = true
+			return false
+		}
+		return g.topic(auth.Delete, *name)
+	}
+	req.TopicNames, names = split(req.TopicNames, mayDelete)
 	req.Topics, no = split(req.Topics, func(t *kmsg.DeleteTopicsRequestTopic) bool {
 		if t.Topic != nil {
-			return g.topic(auth.Delete, *t.Topic)
+			return mayDelete(t.Topic)
 		}
 		name, known := g.nameOf(true, "", t.TopicID)
 		return !known || g.topic(auth.Delete, name)
@@ -135,8 +146,12 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 	g.amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DeleteTopicsResponse)
 		for _, t := range no {
+			why := noTopic
+			if t.Topic != nil && missing[*t.Topic] {
+				why = kerr.UnknownTopicOrPartition
+			}
 			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID,
-				ErrorCode: noTopic.Code, ErrorMessage: text(noTopic.Description)})
+				ErrorCode: why.Code, ErrorMessage: text(why.Description)})
 		}
 	})
 	return nil
@@ -169,6 +184,9 @@ func guardDeleteRecords(g *guarded) kmsg.Response {
 }
 
 func guardOffsetForLeaderEpoch(g *guarded) kmsg.Response {
+	if g.quietly(auth.ClusterAction, auth.Cluster, auth.ClusterName) {
+		return nil
+	}
 	req := g.msg.(*kmsg.OffsetForLeaderEpochRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.OffsetForLeaderEpochRequestTopic) bool { return g.topic(auth.Describe, t.Topic) },

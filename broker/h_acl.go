@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -58,7 +59,7 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 		out := &resp.Results[i]
 		if s.authorizer == nil {
 			out.ErrorCode, out.ErrorMessage = kerr.SecurityDisabled.Code, text(noAuthorizer)
-		} else if err := b.Check(); err != nil {
+		} else if err := cmp.Or(b.Check(), auth.CheckHost(b.Host)); err != nil {
 			out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, text(err.Error())
 		} else {
 			bs, at = append(bs, b), append(at, i)

@@ -170,7 +170,7 @@ type aclAddCmd struct {
 	Producer   bool     `name:"producer" help:"What a producer needs of the topics and transactional ids."`
 	Consumer   bool     `name:"consumer" help:"What a consumer needs of the topics and groups."`
 	Deny       bool     `name:"deny" help:"Deny instead of allow."`
-	Hosts      []string `name:"host" default:"*" help:"Only from this IP address; may be repeated."`
+	Hosts      []string `name:"host" default:"*" help:"Only from this IP address or CIDR range; may be repeated."`
 }
 
 // Run adds a rule for every principal, host, resource and operation.
@@ -269,10 +269,16 @@ func checkHosts(hosts []string) error {
 		hosts = []string{""} // what the parser has dropped
 	}
 	for _, host := range hosts {
+		if strings.Contains(host, "/") {
+			if err := auth.CheckHost(host); err != nil {
+				return err
+			}
+			continue
+		}
 		a, err := netip.ParseAddr(host)
 		if host != auth.Wildcard && (err != nil || a.Unmap().IsUnspecified() || a.IsMulticast()) {
-			return fmt.Errorf("--host %q would match no client: names, ranges and ports are not understood; "+
-				"give a --host for each IP address, such as 127.0.0.1 or ::1, or * for all", host)
+			return fmt.Errorf("--host %q would match no client: names and ports are not understood; "+
+				"give a --host for each IP address, such as 127.0.0.1 or ::1, or range, such as 10.0.0.0/8, or * for all", host)
 		}
 	}
 	return nil

@@ -20,10 +20,11 @@ func TestRulesAsWritten(t *testing.T) {
 		}
 	})
 	deny := []string{"acl", "add", "--deny", "--principal", "User:a", "--operation", "all", "--topic", "t", "--host"}
-	for _, host := range []string{"localhost", "127.0.0.0/8", "10.0.0.*", "10.0.0.1:9092", "[::1]", "0.0.0.0", "::", ""} {
+	for _, host := range []string{"localhost", "10.0.0.*", "10.0.0.1:9092", "[::1]", "0.0.0.0", "::", ""} {
 		x.refused("--host for each", append(deny, host)...)
 	}
-	for _, host := range []string{"*", "127.0.0.1", "::ffff:127.0.0.1", "0:0:0:0:0:0:0:1"} {
+	x.refused("not a CIDR range", append(deny, "10.0.0.0/33")...)
+	for _, host := range []string{"*", "127.0.0.1", "::ffff:127.0.0.1", "0:0:0:0:0:0:0:1", "127.0.0.0/8", "::/0"} {
 		x.must(append(deny, host)...)
 	}
 }
