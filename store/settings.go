@@ -140,8 +140,8 @@ var table = []rule{
 		apply: func(c *TopicConfig, v value) { c.CompactLagMaxMs = v.n }},
 	{name: "max.decompressed.message.bytes", typ: TypeInt, def: "67108864",
 		server: byName("max.decompressed.message.bytes"), min: 1, max: 2147483639,
-		doc: "The largest size of a batch after decompression, in bytes. Kafka's default is 2147483639: a batch of a few " +
-			"hundred KiB can then take seconds of processor time.",
+		doc: "The largest size of a batch after decompression, in bytes; max.message.bytes if that is larger. " +
+			"Kafka's default is 2147483639: a batch of a few hundred KiB can then take seconds of processor time.",
 		apply: func(c *TopicConfig, v value) { c.DecompressedBytesMax = int32(v.n) }},
 	{name: "max.message.bytes", typ: TypeInt, def: "1048588", server: byName("message.max.bytes"),
 		max: math.MaxInt32, doc: "The largest size of a batch as it is sent, in bytes.",
@@ -168,8 +168,8 @@ var table = []rule{
 		apply: func(c *TopicConfig, v value) { c.CompactLagMinMs = v.n }},
 	{name: "min.insync.replicas", typ: TypeInt, def: "1", server: byName("min.insync.replicas"),
 		min: 1, max: math.MaxInt32,
-		doc: "How many replicas must have a batch before acks=all is answered. There is one: above 1 every such " +
-			"write is refused with NOT_ENOUGH_REPLICAS.",
+		doc: "How many replicas must have a batch before acks=all is acknowledged. As in Kafka it counts for no more " +
+			"than the replicas that the partition has, which is one.",
 		apply: func(c *TopicConfig, v value) { c.MinISR = int32(v.n) }},
 	{name: "preallocate", typ: TypeBool, def: "false", server: byName("log.preallocate"),
 		doc: "No effect: blocks are always reserved ahead of the writes, in steps."},

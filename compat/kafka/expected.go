@@ -40,8 +40,8 @@ const (
 	whyEmpty = "An empty log has lost nothing, so a producer that begins above 0 has lost its first batches on the way; " +
 		"they come first. Kafka takes any first number from a producer it does not know."
 	whyTwice  = "Every element of the request is executed and answered in its order. Kafka's hash tables drop repetitions."
-	whyCodecs = "A stream that only some readers can read is refused: wrong content checksums, and bytes behind the end " +
-		"mark of an LZ4 frame."
+	whyCodecs = "A stream that only some readers can read is rejected: a second gzip member or snappy-java header, bytes " +
+		"after a gzip member or an LZ4 frame, and a wrong content checksum. librdkafka skips the records of a second member."
 	whyShare  = "Share groups and streams groups are not served."
 	whyNode   = "A request between nodes or controllers; there is one node."
 	whySecure = "There are no delegation tokens."
@@ -89,11 +89,6 @@ func produceExpectations() []expectation {
 		{"requests", []string{"stored in 0"}, "3 batches, *", "4 batches, *", 1, whyTwice},
 		{"requests", []string{"records null: connection"}, "stays open", "answers", 1,
 			"Kafka never answers a Produce request whose records are null; here it is 87."},
-		{"limits", []string{"min.insync.replicas 2, acks all"}, "code 0, *", "code 19, *", 1,
-			"Who asks for two in-sync replicas is told that there is one. Kafka takes the number of replicas of the topic " +
-				"where it is smaller."},
-		{"limits", []string{"min.insync.replicas 2, acks 1"}, "code 0, base 1, *", "code 0, base 0, *", 1,
-			"The batch before it was refused by the row above."},
 		{"append-time", []string{"append time bit"}, "code 32, *, records 0", "code 32, *", 1,
 			"The bit is a fault of the batch, not of a record."},
 		{"append-time", []string{"offset deltas 0, 0"}, "code 0, *", "code 87, *", 1, whyReencode},
@@ -106,10 +101,13 @@ func produceExpectations() []expectation {
 		{"records", []string{"offset deltas *: stored"}, stored, nothing, 4, whyReencode},
 		{"records", []string{"offset deltas *, gzip", "length of 6 bytes"}, "code -1, *", "code 87, *", 5, whyPermanent},
 		{"codecs", []string{"*"}, "code -1, *", "code 87, *", 9, whyPermanent},
-		{"codecs", []string{"lz4 with *"}, ok, "code 87, *", 2, whyCodecs},
-		{"codecs", []string{"lz4 with *: stored"}, stored, nothing, 2, whyCodecs},
+		{"codecs", unreadable, ok, "code 87, *", 5, whyCodecs},
+		{"codecs", stored2(unreadable), stored, nothing, 5, whyCodecs},
 	}
 }
+
+// unreadable are the compressed forms that Kafka stores and some consumers cannot read.
+var unreadable = []string{"lz4 with *", "gzip of two members", "gzip with bytes behind it", "snappy two xerial streams"}
 
 // stored2 is the steps that read back what these steps stored.
 func stored2(steps []string) (out []string) {

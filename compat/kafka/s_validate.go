@@ -285,6 +285,7 @@ func limits(s *side) {
 		{"timestamp in two hours", at(now + 2*hour)},
 		{"timestamp half an hour ago", at(now - hour/2)},
 		{"second timestamp two hours ago", at(now, now-2*hour)},
+		{"first and third timestamp two hours ago", at(now-2*hour, now, now-2*hour)},
 		{"timestamp -1 with bounds", at(-1)},
 		{"timestamp 0 with bounds", at(0)},
 		{"second timestamp wrong and third offset delta wrong", of(rec{time: now - epochTime}, rec{delta: 1},
@@ -292,6 +293,14 @@ func limits(s *side) {
 	} {
 		s.produce(r.name, 9, "times", int32(i), r.records)
 	}
+
+	s.topic("keys", 1, "cleanup.policy", "compact")
+	key, late := []byte("k"), now+2*hour-epochTime
+	keyless := of(rec{key: key}, rec{delta: 1}, rec{delta: 2, key: key}, rec{delta: 3})
+	s.produce("two records without a key", 9, "keys", 0, keyless.bytes())
+	s.produce("two records without a key, gzip", 9, "keys", 0, keyless.packed(codecGzip, packGzip).bytes())
+	s.produce("no key, then a late timestamp", 9, "keys", 0, of(rec{}, rec{delta: 1, key: key, time: late}).bytes())
+	s.produce("no key and a late timestamp in one record", 9, "keys", 0, of(rec{time: late}).bytes())
 }
 
 // appendTime is what LogAppendTime does to a batch and to its duplicate.

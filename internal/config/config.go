@@ -66,15 +66,8 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 			return nil, fmt.Errorf("%s: %w", c.From[name], err)
 		}
 	}
-	if n := c.Store.Topic.MinISR; n > 1 {
-		return nil, fmt.Errorf("%s: %s=%d: there is one node, and every write with acks=all would be refused; set it to 1",
-			c.From[insync], insync, n)
-	}
 	return c, nil
 }
-
-// insync is a setting that a server.properties of several brokers has, and with which this node cannot be written to.
-const insync = "min.insync.replicas"
 
 // settingOrder is alphabetical, but listeners come before what is advertised for them.
 func settingOrder(values map[string]string) []string {

@@ -81,17 +81,16 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-// TestSettingsOfACluster: a server.properties of three brokers is taken, but for the one setting with which no producer
-// that waits for all replicas could write. That is said at the start, not to each producer.
+// TestSettingsOfACluster: a server.properties of three brokers is accepted as it is.
 func TestSettingsOfACluster(t *testing.T) {
 	file := Layer{"server.properties", map[string]string{"min.insync.replicas": "2",
 		"default.replication.factor": "3"}}
-	_, err := Resolve(file)
-	if err == nil || !strings.Contains(err.Error(), "server.properties: min.insync.replicas=2: there is one node") {
-		t.Errorf("two replicas in sync: %v", err)
+	c, err := Resolve(file)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if _, err := Resolve(file, Layer{"--set", map[string]string{"min.insync.replicas": "1"}}); err != nil {
-		t.Error(err)
+	if c.Store.Topic.MinISR != 2 {
+		t.Errorf("min.insync.replicas is %d, want 2", c.Store.Topic.MinISR)
 	}
 }
 
