@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/loadgen"
 )
 
 // benchCmd groups the loads that measure a broker, which may be any that speaks the Kafka protocol.
@@ -66,9 +68,6 @@ func (f *benchFlags) check(rate float64) error {
 	return nil
 }
 
-// benchName is a new name for a topic or a transactional id.
-func benchName() string { return fmt.Sprintf("sekali-bench-%08x", rand.Uint32()) }
-
 // offsets are the first ones of the topic's partitions and those behind the last committed record.
 func (f *benchFlags) offsets(ctx context.Context, cl *kgo.Client) (starts, ends map[int32]int64, err error) {
 	c := consumeCmd{clientFlags: f.clientFlags, Topic: f.Topic, From: "start", Isolation: "read_committed"}
@@ -79,7 +78,7 @@ func (f *benchFlags) offsets(ctx context.Context, cl *kgo.Client) (starts, ends 
 func (f *benchFlags) withTopic(fn func(ctx context.Context, made bool) error) error {
 	ctx, stop := interruptible()
 	defer stop()
-	first := make(firstConn, 1)
+	first := make(loadgen.FirstConn, 1)
 	cl, err := f.client(kgo.WithHooks(first))
 	if err != nil {
 		return err
@@ -89,13 +88,13 @@ func (f *benchFlags) withTopic(fn func(ctx context.Context, made bool) error) er
 		return err
 	}
 	if f.ServerPID == 0 {
-		f.ServerPID = localDaemon(<-first)
+		f.ServerPID = loadgen.LocalDaemon(<-first)
 	}
 	if f.Topic != "" {
 		return fn(ctx, false)
 	}
 	adm := kadm.NewClient(cl)
-	f.Topic = benchName()
+	f.Topic = loadgen.Name()
 	if _, err := adm.CreateTopic(ctx, f.Partitions, -1, nil, f.Topic); err != nil {
 		return fmt.Errorf("make topic %s: %w", f.Topic, err)
 	}
@@ -119,21 +118,108 @@ func (f *benchFlags) known(ctx context.Context, cl *kgo.Client) error {
 	}
 }
 
-// writing measures a load that writes, in turns of so many records, and prints what came of it.
-func (f *benchFlags) writing(io streams, of string, turn int64, rate float64, load benchLoad) error {
+// writing measures a load that writes, and prints what came of it.
+func (f *benchFlags) writing(io streams, rate float64, load loadgen.Load) error {
 	if err := f.check(rate); err != nil {
 		return err
 	}
-	limits := benchLimits{of: of, turns: (f.Records + turn - 1) / turn, duration: f.Duration, clients: f.Clients,
-		rate: rate, bytes: turn * int64(f.Size)}
-	if f.Records == 0 && f.Duration == 0 {
-		limits.duration = 10 * time.Second
-	}
-	return f.withTopic(func(ctx context.Context, _ bool) error {
-		r, err := f.measure(ctx, io, limits, load)
-		if err != nil {
-			return err
-		}
-		return r.print(io, f.JSON)
+	return f.withTopic(func(ctx context.Context, _ bool) error { return f.measure(ctx, io, load) })
+}
+
+// measure runs a load against the topic and prints the result.
+func (f *benchFlags) measure(ctx context.Context, io streams, load loadgen.Load) error {
+	r, err := loadgen.Run(ctx, load, loadgen.Options{
+		NewClient: f.client, Offsets: f.offsets, Topic: f.Topic, Records: f.Records, Duration: f.Duration, Size: f.Size,
+		Clients: f.Clients, Compression: codecs[f.Compression], Timeout: f.Timeout, ServerPID: f.ServerPID,
+		Progress: func(what string, total int64) (func(int64), func()) {
+			bar := newMeter(io.err, what)
+			bar.begin(total)
+			return bar.add, bar.end
+		},
 	})
+	if err != nil {
+		return err
+	}
+	return printBench(io, r, f.JSON)
+}
+
+// benchProduceCmd measures writing.
+type benchProduceCmd struct {
+	benchFlags
+	benchWrites
+}
+
+// Run writes until the end asked for.
+func (c *benchProduceCmd) Run(io streams) error {
+	return c.writing(io, c.Rate, loadgen.Produce{Rate: c.Rate, Producer: c.options()})
+}
+
+// benchTxnCmd measures transactions.
+type benchTxnCmd struct {
+	benchFlags
+	Rate float64 `name:"rate" help:"${bench_txn_rate}"`
+	Each int64   `name:"records-per-transaction" default:"1" help:"Records written in each transaction."`
+}
+
+// Run commits until the end asked for.
+func (c *benchTxnCmd) Run(io streams) error {
+	if c.Each < 1 {
+		return fmt.Errorf("--records-per-transaction %d: at least 1", c.Each)
+	}
+	return c.writing(io, c.Rate, loadgen.Txn{Rate: c.Rate, Each: c.Each})
+}
+
+// benchConsumeCmd measures reading.
+type benchConsumeCmd struct {
+	benchFlags
+}
+
+// Run reads a topic, and fills one before if none is named.
+func (c *benchConsumeCmd) Run(io streams) error {
+	if err := c.check(0); err != nil {
+		return err
+	}
+	return c.withTopic(func(ctx context.Context, made bool) error {
+		return c.measure(ctx, io, loadgen.Consume{Fill: made})
+	})
+}
+
+// benchRoundtripCmd measures the way from a writer to a reader.
+type benchRoundtripCmd struct {
+	benchFlags
+	benchWrites
+}
+
+// Run sends records around. Without a rate each client waits for a record before it sends the next.
+func (c *benchRoundtripCmd) Run(io streams) error {
+	return c.writing(io, c.Rate, loadgen.Roundtrip{Rate: c.Rate, Producer: c.options()})
+}
+
+// printBench writes one JSON object, or tables for people.
+func printBench(io streams, r *loadgen.Result, asJSON bool) error {
+	if asJSON {
+		return printJSON(io.out, r)
+	}
+	number := func(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }
+	if err := printTable(io.out, []string{"RECORDS", "SECONDS", "RECORDS/S", "MB/S"}, [][]string{{
+		strconv.FormatInt(r.Records, 10), number(r.Seconds, 2), number(r.RecordsPS, 0), number(r.MBPS, 1)}}); err != nil {
+		return err
+	}
+	fmt.Fprintln(io.out)
+	head := []string{"LATENCY OF A", "PER SECOND", "P50 MS", "P99 MS", "P99.9 MS", "MAX MS"}
+	if err := printTable(io.out, head, [][]string{{r.Of, number(r.TurnsPS, 0), number(r.Latency.P50, 3),
+		number(r.Latency.P99, 3), number(r.Latency.P999, 3), number(r.Latency.Max, 3)}}); err != nil {
+		return err
+	}
+	fmt.Fprintln(io.out)
+	rows := [][]string{}
+	add := func(name string, p loadgen.Process) {
+		rows = append(rows, []string{name, strconv.Itoa(p.PID), number(p.CPU, 2), number(p.CPUPerGB, 2),
+			number(float64(p.Resident)/(1<<20), 0), number(float64(p.Own)/(1<<20), 0)})
+	}
+	add("client", r.Client)
+	if r.Server != nil {
+		add("server", *r.Server)
+	}
+	return printTable(io.out, []string{"PROCESS", "PID", "CPU-S", "CPU-S/GB", "RESIDENT MIB", "WITHOUT FILES"}, rows)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/loadgen"
 )
 
 // TestBench: each load does as much as it was told, tells it in both forms, and leaves nothing behind; a topic that was
@@ -34,7 +36,7 @@ func TestBench(t *testing.T) {
 		{"roundtrip -n 20 --size 10 --rate 1000", "round trip", 20, 20, 20 * 26},
 	} {
 		words := append([]string{"bench"}, strings.Fields(c.words)...)
-		r := read[benchResult](x, append(words, "--server-pid", pid)...)
+		r := read[loadgen.Result](x, append(words, "--server-pid", pid)...)
 		if r.Of != c.of || r.Records != c.records || r.Turns < c.at || r.Bytes != c.bytes {
 			t.Errorf("%s: %+v", c.words, r)
 		}
@@ -57,7 +59,7 @@ func TestBench(t *testing.T) {
 	if n := strings.Count(x.must("consume", "orders", "-e"), "\n"); n != 11 {
 		t.Errorf("%d records in the topic that was named, want 11", n)
 	}
-	if r := read[benchResult](x, "bench", "consume", "--topic", "orders", "-n", "4"); r.Records != 4 {
+	if r := read[loadgen.Result](x, "bench", "consume", "--topic", "orders", "-n", "4"); r.Records != 4 {
 		t.Errorf("read %d records, want 4", r.Records)
 	}
 }
@@ -66,7 +68,7 @@ func TestBench(t *testing.T) {
 func TestBenchFindsDaemon(t *testing.T) {
 	x := withDaemon(t)
 	words := []string{"bench", "produce", "-n", "1"}
-	if r := read[benchResult](x, words...); r.Server != nil {
+	if r := read[loadgen.Result](x, words...); r.Server != nil {
 		t.Errorf("took %+v for the daemon", r.Server)
 	}
 	comm := fmt.Sprintf("/proc/%d/comm", os.Getpid())
@@ -74,7 +76,7 @@ func TestBenchFindsDaemon(t *testing.T) {
 	ok(t, err)
 	ok(t, os.WriteFile(comm, []byte("sekali"), 0))
 	defer func() { ok(t, os.WriteFile(comm, name, 0)) }()
-	if r := read[benchResult](x, words...); r.Server == nil || r.Server.PID != os.Getpid() {
+	if r := read[loadgen.Result](x, words...); r.Server == nil || r.Server.PID != os.Getpid() {
 		t.Errorf("found %+v, want process %d", r.Server, os.Getpid())
 	}
 }
@@ -101,40 +103,10 @@ func TestBenchRefusals(t *testing.T) {
 	}
 }
 
-// TestOpenLoop: with a rate, a turn is due when its time has come, whatever became of those before; a stall of the
-// broker counts for every record that was due in it.
-func TestOpenLoop(t *testing.T) {
-	const stall = 200 * time.Millisecond
-	began := time.Now().Add(-stall)
-	l := benchLimits{turns: 200, clients: 2, rate: 1000}
-	for client := range l.clients {
-		x := newBenchClient(nil, client, 1, nil)
-		n := client
-		for due := range l.due(t.Context(), began, client) {
-			if want := began.Add(time.Duration(n) * time.Millisecond); !due.Equal(want) {
-				t.Fatalf("turn %d is due %v after the beginning, want %v", n, due.Sub(began), want.Sub(began))
-			}
-			x.done(due, 1, 1)
-			n += l.clients
-		}
-		if median := x.latency.ValueAtPercentile(50); x.records != 100 || median < stall.Microseconds()/4 {
-			t.Errorf("%d records, half of them within %d µs, though all waited for the end of %v", x.records, median, stall)
-		}
-	}
-	l = benchLimits{duration: time.Second, clients: 1, rate: 100}
-	turns := 0
-	for range l.due(t.Context(), time.Now().Add(-time.Hour), 0) {
-		turns++
-	}
-	if turns != 100 {
-		t.Errorf("%d turns in a second that is over, want all 100", turns)
-	}
-}
-
 // TestRoundTripsDoNotOverlap: the trips of one client without a rate follow each other, so that all of them together
 // take no longer than the run.
 func TestRoundTripsDoNotOverlap(t *testing.T) {
-	r := read[benchResult](withDaemon(t), "bench", "roundtrip", "-n", "2")
+	r := read[loadgen.Result](withDaemon(t), "bench", "roundtrip", "-n", "2")
 	const precision = 1.01 // of the histogram
 	if l := r.Latency; l.P50+l.Max > precision*1000*r.Seconds {
 		t.Errorf("two trips of %v and %v ms in %v s", l.P50, l.Max, r.Seconds)
@@ -151,22 +123,19 @@ func (c unanswered) Write(frame []byte) (int, error) {
 	return c.Conn.Write(frame)
 }
 
-type unansweredTxns struct{ *benchTxnCmd }
-
-func (u unansweredTxns) options() []kgo.Opt {
-	return append(u.benchTxnCmd.options(), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, network, host)
-		return unanswered{c}, err
-	}))
-}
-
 // TestBenchGivesUp: a run ends although the batch of a transaction is never answered.
 func TestBenchGivesUp(t *testing.T) {
 	x := withDaemon(t)
 	x.must("topic", "create", "orders")
-	c := &benchTxnCmd{benchFlags: benchFlags{Topic: "orders", Size: 1, Clients: 2, Compression: "none"}, Each: 1}
-	c.Bootstrap, c.Timeout = []string{x.d.addr}, 2*time.Second
-	_, err := c.measure(t.Context(), streams{}, benchLimits{turns: 2, clients: 2}, unansweredTxns{c})
+	flags := clientFlags{Bootstrap: []string{x.d.addr}, Timeout: 2 * time.Second}
+	dialer := kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, host)
+		return unanswered{c}, err
+	})
+	_, err := loadgen.Run(t.Context(), loadgen.Txn{Each: 1}, loadgen.Options{
+		NewClient: func(opts ...kgo.Opt) (*kgo.Client, error) { return flags.client(append(opts, dialer)...) },
+		Topic:     "orders", Records: 2, Size: 1, Clients: 2, Timeout: flags.Timeout,
+	})
 	if err == nil || !strings.Contains(err.Error(), "answered nothing") {
 		t.Errorf("ended with %v", err)
 	}

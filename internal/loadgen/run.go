@@ -1,4 +1,4 @@
-package main
+package loadgen
 
 import (
 	"context"
@@ -144,13 +144,13 @@ func (x *benchClient) written() int64 {
 }
 
 // measure opens the clients of a load, lets them work side by side and tells what they did.
-func (f *benchFlags) measure(ctx context.Context, io streams, l benchLimits, load benchLoad) (*benchResult, error) {
+func (f *Options) measure(ctx context.Context, l benchLimits, load benchLoad) (*Result, error) {
 	var all []*benchClient
 	values := benchValues(f.Size)
 	for i := range f.Clients {
 		// With the usual age a client that has to look for its broker again may wait for itself, up to five seconds.
-		cl, err := f.client(append(load.options(), kgo.MetadataMinAge(100*time.Millisecond),
-			kgo.DefaultProduceTopic(f.Topic), kgo.ProducerBatchCompression(codecs[f.Compression]))...)
+		cl, err := f.NewClient(append(load.options(), kgo.MetadataMinAge(100*time.Millisecond),
+			kgo.DefaultProduceTopic(f.Topic), kgo.ProducerBatchCompression(f.Compression))...)
 		if err != nil {
 			return nil, err
 		}
@@ -158,9 +158,8 @@ func (f *benchFlags) measure(ctx context.Context, io streams, l benchLimits, loa
 		defer x.close()
 		all = append(all, x)
 	}
-	if err := f.together(ctx, all, l, nil, func(ctx context.Context, x *benchClient, _ iter.Seq[time.Time]) error {
-		return load.open(ctx, x)
-	}); err != nil {
+	open := func(ctx context.Context, x *benchClient, _ iter.Seq[time.Time]) error { return load.open(ctx, x) }
+	if err := f.together(ctx, all, l, func(int64) {}, open); err != nil {
 		return nil, err
 	}
 	for _, x := range all {
@@ -170,10 +169,10 @@ func (f *benchFlags) measure(ctx context.Context, io streams, l benchLimits, loa
 	if err != nil {
 		return nil, err
 	}
-	began, bar := time.Now(), newMeter(io.err, l.of)
-	bar.begin(l.total())
-	err = f.together(ctx, all, l, bar, load.work)
-	bar.end()
+	began := time.Now()
+	add, end := f.Progress(l.of, l.total())
+	err = f.together(ctx, all, l, add, load.work)
+	end()
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +185,7 @@ func (f *benchFlags) measure(ctx context.Context, io streams, l benchLimits, loa
 
 // together lets each client do its work, and returns when all are through. The first that fails ends it for all, and
 // so does a broker that answers nothing for the time that --timeout allows.
-func (f *benchFlags) together(ctx context.Context, all []*benchClient, l benchLimits, bar *meter,
+func (f *Options) together(ctx context.Context, all []*benchClient, l benchLimits, add func(int64),
 	work func(context.Context, *benchClient, iter.Seq[time.Time]) error) error {
 	// What is under way when the turns are interrupted still comes to its end.
 	run, fail := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -226,7 +225,7 @@ func (f *benchFlags) together(ctx context.Context, all []*benchClient, l benchLi
 				sum += x.written()
 			}
 			if sum != seen {
-				bar.add(sum - seen)
+				add(sum - seen)
 				seen, moved = sum, now
 			} else if now.Sub(moved) > patience {
 				fail(fmt.Errorf("the broker has answered nothing for %v", patience))

@@ -1,4 +1,4 @@
-package main
+package loadgen
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,22 +27,23 @@ type benchLoad interface {
 // oneTurn is a single turn, due now.
 func oneTurn(yield func(time.Time) bool) { yield(time.Now()) }
 
-// benchProduceCmd measures writing.
-type benchProduceCmd struct {
-	benchFlags
-	benchWrites
+// produceLoad is Produce with its options.
+type produceLoad struct {
+	*Options
+	Produce
 }
 
-// Run writes until the end asked for.
-func (c *benchProduceCmd) Run(io streams) error { return c.writing(io, "record", 1, c.Rate, c) }
+func (l Produce) run(ctx context.Context, o *Options) (*Result, error) {
+	return o.writing(ctx, "record", 1, l.Rate, &produceLoad{o, l})
+}
 
-func (c *benchProduceCmd) options() []kgo.Opt { return c.benchWrites.options() }
+func (c *produceLoad) options() []kgo.Opt { return slices.Clone(c.Producer) }
 
-func (c *benchProduceCmd) open(ctx context.Context, x *benchClient) error {
+func (c *produceLoad) open(ctx context.Context, x *benchClient) error {
 	return c.work(ctx, x, oneTurn)
 }
 
-func (c *benchProduceCmd) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
+func (c *produceLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
 	for due := range turns {
 		x.Produce(ctx, x.record(), func(r *kgo.Record, err error) {
 			if err != nil {
@@ -54,28 +56,23 @@ func (c *benchProduceCmd) work(ctx context.Context, x *benchClient, turns iter.S
 	return x.Flush(ctx)
 }
 
-// benchTxnCmd measures transactions.
-type benchTxnCmd struct {
-	benchFlags
-	Rate float64 `name:"rate" help:"${bench_txn_rate}"`
-	Each int64   `name:"records-per-transaction" default:"1" help:"Records written in each transaction."`
+// txnLoad is Txn with its options.
+type txnLoad struct {
+	*Options
+	Txn
 }
 
-// Run commits until the end asked for.
-func (c *benchTxnCmd) Run(io streams) error {
-	if c.Each < 1 {
-		return fmt.Errorf("--records-per-transaction %d: at least 1", c.Each)
-	}
-	return c.writing(io, "transaction", c.Each, c.Rate, c)
+func (l Txn) run(ctx context.Context, o *Options) (*Result, error) {
+	return o.writing(ctx, "transaction", l.Each, l.Rate, &txnLoad{o, l})
 }
 
-func (c *benchTxnCmd) options() []kgo.Opt {
-	return []kgo.Opt{kgo.TransactionalID(benchName()), kgo.ProducerLinger(0)}
+func (c *txnLoad) options() []kgo.Opt {
+	return []kgo.Opt{kgo.TransactionalID(Name()), kgo.ProducerLinger(0)}
 }
 
-func (c *benchTxnCmd) open(ctx context.Context, x *benchClient) error { return c.work(ctx, x, oneTurn) }
+func (c *txnLoad) open(ctx context.Context, x *benchClient) error { return c.work(ctx, x, oneTurn) }
 
-func (c *benchTxnCmd) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
+func (c *txnLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
 	records := make([]*kgo.Record, c.Each)
 	for due := range turns {
 		if err := x.BeginTransaction(); err != nil {
@@ -95,52 +92,42 @@ func (c *benchTxnCmd) work(ctx context.Context, x *benchClient, turns iter.Seq[t
 	return nil
 }
 
-// benchConsumeCmd measures reading.
-type benchConsumeCmd struct {
-	benchFlags
+// consumeLoad is the state of a Consume.
+type consumeLoad struct {
+	*Options
 	read atomic.Int64 // records, by all clients
 }
 
 // benchFiller writes no record beside those that it is told to.
-type benchFiller struct{ *benchProduceCmd }
+type benchFiller struct{ *produceLoad }
 
 func (benchFiller) open(context.Context, *benchClient) error { return nil }
 
 // benchFill is how many bytes a topic is filled with before it is read, unless --records says otherwise.
 const benchFill = 1 << 30
 
-// Run reads a topic, and fills one before if none is named.
-func (c *benchConsumeCmd) Run(io streams) error {
-	if err := c.check(0); err != nil {
-		return err
+func (l Consume) run(ctx context.Context, o *Options) (*Result, error) {
+	if l.Fill {
+		fill := benchLimits{of: "record", turns: o.Records, clients: o.Clients, bytes: int64(o.Size)}
+		if o.Records == 0 {
+			fill.turns = max(1, benchFill/fill.bytes)
+		}
+		w := benchFiller{&produceLoad{o, Produce{Producer: []kgo.Opt{kgo.ProducerLinger(0)}}}}
+		if _, err := o.measure(ctx, fill, w); err != nil {
+			return nil, err
+		}
 	}
-	return c.withTopic(func(ctx context.Context, made bool) error {
-		if made {
-			fill := benchLimits{of: "record", turns: c.Records, clients: c.Clients, bytes: int64(c.Size)}
-			if c.Records == 0 {
-				fill.turns = max(1, benchFill/fill.bytes)
-			}
-			w := benchFiller{&benchProduceCmd{c.benchFlags, benchWrites{Acks: "all", Idempotent: true}}}
-			if _, err := c.measure(ctx, io, fill, w); err != nil {
-				return err
-			}
-		}
-		r, err := c.measure(ctx, io, benchLimits{of: "fetch", duration: c.Duration, clients: c.Clients}, c)
-		if err != nil {
-			return err
-		}
-		return r.print(io, c.JSON)
-	})
+	return o.measure(ctx, benchLimits{of: "fetch", duration: o.Duration, clients: o.Clients}, &consumeLoad{Options: o})
 }
 
-func (c *benchConsumeCmd) options() []kgo.Opt {
+func (c *consumeLoad) options() []kgo.Opt {
 	return []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepRetryableFetchErrors(),
 		kgo.KeepControlRecords()}
 }
 
 // open shares the partitions out between the clients.
-func (c *benchConsumeCmd) open(ctx context.Context, x *benchClient) (err error) {
-	x.from, x.to, err = c.offsets(ctx, x.Client)
+func (c *consumeLoad) open(ctx context.Context, x *benchClient) (err error) {
+	x.from, x.to, err = c.Offsets(ctx, x.Client)
 	for p := range x.from {
 		if int(p)%c.Clients != x.number || x.from[p] == x.to[p] {
 			delete(x.from, p)
@@ -149,7 +136,7 @@ func (c *benchConsumeCmd) open(ctx context.Context, x *benchClient) (err error) 
 	return err
 }
 
-func (c *benchConsumeCmd) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
+func (c *consumeLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
 	todo := map[int32]kgo.Offset{}
 	for p, at := range x.from {
 		todo[p] = kgo.NewOffset().At(at)
@@ -171,7 +158,7 @@ func (c *benchConsumeCmd) work(ctx context.Context, x *benchClient, turns iter.S
 					records, bytes = records+1, bytes+len(r.Key)+len(r.Value)
 				}
 			}
-			if past(p, x.to[p.Partition], todo) {
+			if n := len(p.Records); n > 0 && p.Records[n-1].Offset >= x.to[p.Partition]-1 {
 				delete(todo, p.Partition)
 			}
 		})
@@ -181,22 +168,23 @@ func (c *benchConsumeCmd) work(ctx context.Context, x *benchClient, turns iter.S
 	return nil
 }
 
-// benchRoundtripCmd measures the way from a writer to a reader.
-type benchRoundtripCmd struct {
-	benchFlags
-	benchWrites
+// roundtripLoad is Roundtrip with its options.
+type roundtripLoad struct {
+	*Options
+	Roundtrip
 }
 
-// Run sends records around. Without a rate each client waits for a record before it sends the next.
-func (c *benchRoundtripCmd) Run(io streams) error { return c.writing(io, "round trip", 1, c.Rate, c) }
+func (l Roundtrip) run(ctx context.Context, o *Options) (*Result, error) {
+	return o.writing(ctx, "round trip", 1, l.Rate, &roundtripLoad{o, l})
+}
 
-func (c *benchRoundtripCmd) options() []kgo.Opt {
-	return append(c.benchWrites.options(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+func (c *roundtripLoad) options() []kgo.Opt {
+	return append(slices.Clone(c.Producer), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 }
 
 // open gives the client a partition, which it may share with others, and begins to read at its end.
-func (c *benchRoundtripCmd) open(ctx context.Context, x *benchClient) error {
-	_, ends, err := c.offsets(ctx, x.Client)
+func (c *roundtripLoad) open(ctx context.Context, x *benchClient) error {
+	_, ends, err := c.Offsets(ctx, x.Client)
 	if err != nil {
 		return err
 	}
@@ -209,7 +197,7 @@ func (c *benchRoundtripCmd) open(ctx context.Context, x *benchClient) error {
 // benchWindow is how many records are on their way at most where they are sent at a rate.
 const benchWindow = 10_000
 
-func (c *benchRoundtripCmd) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
+func (c *roundtripLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
 	away := make(chan struct{}, 1)
 	if c.Rate > 0 {
 		away = make(chan struct{}, benchWindow)
@@ -252,7 +240,7 @@ func (c *benchRoundtripCmd) work(ctx context.Context, x *benchClient, turns iter
 }
 
 // read takes the client's own records off the way.
-func (c *benchRoundtripCmd) read(ctx context.Context, x *benchClient, away <-chan struct{}) {
+func (c *roundtripLoad) read(ctx context.Context, x *benchClient, away <-chan struct{}) {
 	for {
 		fetches := x.PollFetches(ctx)
 		if ctx.Err() != nil {
