@@ -211,6 +211,9 @@ func printBench(io streams, r *loadgen.Result, asJSON bool) error {
 		number(r.Latency.P99, 3), number(r.Latency.P999, 3), number(r.Latency.Max, 3)}}); err != nil {
 		return err
 	}
+	if r.Client.PID == 0 { // this system does not report on processes
+		return nil
+	}
 	fmt.Fprintln(io.out)
 	rows := [][]string{}
 	add := func(name string, p loadgen.Process) {

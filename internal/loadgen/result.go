@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"runtime"
 	"slices"
 	"time"
 
@@ -44,8 +46,15 @@ type Process struct {
 	Own      uint64  `json:"anonymous_bytes"` // of the resident ones, those that are of no file
 }
 
-// lookAt reads what processes have spent so far; those with number 0 are left out.
+// lookAt reads what processes have spent so far; those with number 0 are left out. It needs Linux's /proc: elsewhere
+// it returns nothing, or an error if a process other than this one is asked for.
 func lookAt(pids ...int) ([]Process, error) {
+	if runtime.GOOS != "linux" {
+		if slices.ContainsFunc(pids, func(pid int) bool { return pid != 0 && pid != os.Getpid() }) {
+			return nil, errors.New("the broker's CPU time can be measured on Linux only; leave out --server-pid")
+		}
+		return nil, nil
+	}
 	var all []Process
 	for _, pid := range pids {
 		if pid == 0 {
@@ -95,7 +104,9 @@ func newBenchResult(of string, began time.Time, all []*benchClient, before, afte
 		after[i].CPU -= before[i].CPU
 		after[i].CPUPerGB = after[i].CPU / (float64(r.Bytes) / 1e9)
 	}
-	r.Client = after[0]
+	if len(after) > 0 {
+		r.Client = after[0]
+	}
 	if len(after) > 1 {
 		r.Server = &after[1]
 	}

@@ -9,11 +9,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/vfs"
 )
 
 // benchLimits say when the turns of a run are due, and when there are no more.
@@ -68,8 +69,7 @@ func waitFor(ctx context.Context, at time.Time) bool {
 	}
 	// Timers of an idle Go process may be a millisecond late, which would count as the broker's latency.
 	for d := time.Until(at); d > 0 && ctx.Err() == nil; d = time.Until(at) {
-		t := syscall.NsecToTimespec(int64(d))
-		_ = syscall.Nanosleep(&t, nil) // a signal may end it early
+		vfs.Nap(d)
 	}
 	return ctx.Err() == nil
 }

@@ -124,7 +124,7 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
-	"internal/loadgen": {third: []string{
+	"internal/loadgen": {project: []string{"internal/vfs"}, third: []string{
 		"github.com/twmb/franz-go", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go",
 	}},
 	"internal/storetest": {
@@ -156,7 +156,7 @@ var prefixRows = []string{"fuzz", "bench"}
 
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
-	"internal/storetest",
+	"internal/storetest", "internal/fsck",
 	"internal/kraft/krafttest",
 	"internal/rawclient", "internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 }
