@@ -1,4 +1,4 @@
-package main
+package export_test
 
 import (
 	"testing"
@@ -30,4 +30,11 @@ type home struct{ *storetest.Home }
 func mustOpenHome(t testing.TB, fs vfs.FS) *home {
 	t.Helper()
 	return &home{storetest.MustOpenHome(t, fs)}
+}
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
