@@ -75,8 +75,8 @@ power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each follow
 	./fuzz/power/run.sh -cuts=$(CUTS)
 
 damage: ## a data directory damaged in each region of every file in five ways, with the table; or make damage SEED=2
-	SEKALI_SIZE=full SEED=$(SEED) $(GO) test -count=1 -timeout 30m -v -run '^TestDamage$$' ./cmd/sekali
-	SEKALI_SIZE=full $(GO) test -count=1 -timeout 30m -run '^TestRepairOfInterleavedTransactions$$' ./cmd/sekali
+	SEKALI_SIZE=full SEED=$(SEED) $(GO) test -count=1 -timeout 30m -v -run '^TestDamage$$' ./internal/fsck
+	SEKALI_SIZE=full $(GO) test -count=1 -timeout 30m -run '^TestRepairOfInterleavedTransactions$$' ./internal/fsck
 
 soak: build ## properties, cases H1 to H5 in full, simulator, fuzzers, kills and power cuts for TIME; one table (as root)
 	./fuzz/soak.sh $(TIME)
