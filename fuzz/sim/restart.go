@@ -25,17 +25,25 @@ func (n *node) plant(count int, plan *vfs.CrashPlan) {
 
 // kill ends the process now, alone or with the power, and starts the next; it may die while it recovers.
 func (w *world) kill(plan *vfs.CrashPlan, r *rand.Rand) {
-	if w.node.dead() {
-		return
+	if killNode(w.node, plan, &w.stats.Kills, &w.stats.Cuts) {
+		w.bury()
+		w.boot(r)
 	}
-	w.node.end(plan)
+}
+
+// killNode ends a living process and counts that in kills, or in cuts if there is a plan for a power cut. It reports
+// whether the process was alive.
+func killNode[N int | int64](n *node, plan *vfs.CrashPlan, kills, cuts *N) bool {
+	if n.dead() {
+		return false
+	}
+	n.end(plan)
 	if plan == nil {
-		w.stats.Kills++
+		*kills++
 	} else {
-		w.stats.Cuts++
+		*cuts++
 	}
-	w.bury()
-	w.boot(r)
+	return true
 }
 
 // bury takes the dead process away; the next one finds what it left.

@@ -175,9 +175,6 @@ func (w *txnWorld) tell(format string, args ...any) {
 	}
 }
 
-// now is monotonic time over all processes.
-func (w *txnWorld) now() time.Duration { return w.alive + w.node.clk.Mono() }
-
 // boot starts processes until one serves. With dice each may be made to die while it recovers.
 func (w *txnWorld) boot(r *rand.Rand) {
 	for attempt := 0; ; attempt++ {
@@ -377,17 +374,10 @@ func (w *txnWorld) hear() {
 
 // kill ends the process now, alone or with the power, and starts the next.
 func (w *txnWorld) kill(plan *vfs.CrashPlan, r *rand.Rand) {
-	if w.node.dead() {
-		return
+	if killNode(w.node, plan, &w.stats.Kills, &w.stats.Cuts) {
+		w.bury()
+		w.boot(r)
 	}
-	w.node.end(plan)
-	if plan == nil {
-		w.stats.Kills++
-	} else {
-		w.stats.Cuts++
-	}
-	w.bury()
-	w.boot(r)
 }
 
 // bury takes the dead process away; the next one finds what it left, its clients find their connections closed.
