@@ -6,27 +6,7 @@
 #   arguments go to the program: -phases REGEXP of differential|clients|compared|tools|dump|moved, -run REGEXP of scripts
 set -euo pipefail
 cd "$(dirname "$0")"
-work=$(mktemp -d "${TMPDIR:-/tmp}/compat-kafka.XXXXXX")
-pid=
-
-finish() {
-  status=$?
-  trap - EXIT
-  if [ -n "$pid" ]; then
-    kill "$pid" 2>/dev/null || true
-    wait "$pid" 2>/dev/null || true
-  fi
-  if [ $status -ne 0 ]; then
-    for log in "$work"/*.log; do
-      [ -s "$log" ] && { echo "--- $(basename "$log")"; tail -n 20 "$log"; } >&2
-    done
-  fi
-  rm -rf "$work"
-  exit $status
-}
-trap finish EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
+. ./workdir.sh compat-kafka
 
 began=$SECONDS
 lib="$PWD/kafka/target/lib"

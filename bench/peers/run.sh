@@ -4,21 +4,7 @@
 #   run.sh ROUNDS small|full TURN [-only REGEXP -out DIR]     TURN is the time of one load, such as 3s
 set -euo pipefail
 cd "$(dirname "$0")"
-work=$(mktemp -d "${TMPDIR:-/tmp}/bench-peers.XXXXXX")
-pid=
-finish() {
-  status=$?
-  trap - EXIT
-  if [ -n "$pid" ]; then
-    kill "$pid" 2>/dev/null || true
-    wait "$pid" 2>/dev/null || true
-  fi
-  rm -rf "$work"
-  exit $status
-}
-trap finish EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
+. ../../compat/workdir.sh bench-peers
 
 ../../compat/kafka/libraries.sh
 go build -o "$work/nats-server" github.com/nats-io/nats-server/v2
