@@ -1,6 +1,9 @@
 package segment
 
-import "sekali/internal/check"
+import (
+	"sekali/internal/check"
+	"sekali/internal/vfs"
+)
 
 // Stage is how far the files of a cleaned segment have come.
 type Stage uint8
@@ -37,7 +40,7 @@ func (s *Segment) Promote(to Stage) error {
 		s.suffix = old
 		from := s.path(kind)
 		s.suffix = suffix
-		if err := missingIsFine(s.o.FS.Rename(from, s.path(kind))); err != nil {
+		if err := vfs.IgnoreMissing(s.o.FS.Rename(from, s.path(kind))); err != nil {
 			return err
 		}
 		if kind == LogSuffix && to == Final {

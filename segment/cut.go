@@ -56,7 +56,7 @@ func (s *Segment) copyAside(f io.ReaderAt, c *Cut, size int64) error {
 	err := s.writeAside(f, c.At, size, name)
 	if vfs.IsNoSpace(err) {
 		c.Reason = errors.Join(c.Reason, err)
-		return missingIsFine(s.o.FS.Remove(name))
+		return vfs.IgnoreMissing(s.o.FS.Remove(name))
 	}
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func Discard(dir string, id ID, o Options) (Cut, error) {
 		return Cut{}, err
 	}
 	for _, kind := range kinds[1:] {
-		if err := missingIsFine(o.FS.Remove(s.path(kind))); err != nil {
+		if err := vfs.IgnoreMissing(o.FS.Remove(s.path(kind))); err != nil {
 			return c, err
 		}
 	}

@@ -42,7 +42,7 @@ type lister struct {
 
 func (l *lister) remove(name string) error {
 	l.changed = true
-	return missingIsFine(l.fs.Remove(path.Join(l.dir, name)))
+	return vfs.IgnoreMissing(l.fs.Remove(path.Join(l.dir, name)))
 }
 
 // sync makes what was changed so far durable.

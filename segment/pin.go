@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"sekali/internal/check"
+	"sekali/internal/vfs"
 )
 
 // pinLock is added to the pin count while the LRU takes the handle away: readers wait for a few instructions.
@@ -62,7 +63,7 @@ func (s *Segment) renameDeleted() error {
 	var errs error
 	for _, kind := range kinds {
 		target := path.Join(s.dir, Name(s.id.Base, kind+s.suffix+to))
-		errs = errors.Join(errs, missingIsFine(s.o.FS.Rename(s.path(kind), target)))
+		errs = errors.Join(errs, vfs.IgnoreMissing(s.o.FS.Rename(s.path(kind), target)))
 	}
 	s.suffix += to
 	s.remove = true
@@ -82,7 +83,7 @@ func (s *Segment) drain() {
 		return
 	}
 	for _, kind := range kinds {
-		s.fault("remove", missingIsFine(s.o.FS.Remove(s.path(kind))))
+		s.fault("remove", vfs.IgnoreMissing(s.o.FS.Remove(s.path(kind))))
 	}
 }
 

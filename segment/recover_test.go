@@ -349,7 +349,7 @@ func TestRecoverPassesErrorsOn(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if _, _, err := Recover(testDir, ID{0}, options(newMem(t)), Scan{}); missingIsFine(err) != nil || err == nil {
+	if _, _, err := Recover(testDir, ID{0}, options(newMem(t)), Scan{}); vfs.IgnoreMissing(err) != nil || err == nil {
 		t.Errorf("no file: %v", err)
 	}
 }

@@ -269,13 +269,6 @@ func (s *Segment) fault(op string, err error) {
 	}
 }
 
-func missingIsFine(err error) error {
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // ID returns the segment's identity. Any goroutine.
 func (s *Segment) ID() ID { return s.id }
 

@@ -310,7 +310,7 @@ func readAborted(fs vfs.FS, name string) (out []index.AbortedTxn, err error) {
 			out = append(out, t)
 		}
 	}
-	return out, missing(err)
+	return out, vfs.IgnoreMissing(err)
 }
 
 // ascending sorts by the marker, of which each has one entry.

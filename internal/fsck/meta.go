@@ -48,7 +48,7 @@ func (r *dirRepair) describe(w io.Writer) {
 }
 
 func (r *dirRepair) apply(fs vfs.FS) error {
-	err := missing(fs.Remove(path.Join(r.dir, store.CleanFile)))
+	err := vfs.IgnoreMissing(fs.Remove(path.Join(r.dir, store.CleanFile)))
 	for _, s := range r.steps {
 		if err == nil {
 			err = s.do(fs, r.dir)
@@ -69,7 +69,7 @@ func (k *checker) mendFormat() {
 func (k *checker) mendIdentity() {
 	k.mend("remove "+store.PropertiesFile+": the next start writes it anew, with the cluster's id from the metadata and "+
 		"a new id of the directory", func(fs vfs.FS, dir string) error {
-		return missing(fs.Remove(path.Join(dir, store.PropertiesFile)))
+		return vfs.IgnoreMissing(fs.Remove(path.Join(dir, store.PropertiesFile)))
 	})
 }
 
@@ -77,7 +77,7 @@ func (k *checker) mendIdentity() {
 func metaAside(fs vfs.FS, dir, name string) error {
 	b, err := vfs.ReadFile(fs, path.Join(dir, name))
 	if err != nil {
-		return missing(err)
+		return vfs.IgnoreMissing(err)
 	}
 	to := name + ".cut"
 	for n := 1; ; n++ {

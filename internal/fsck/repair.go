@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	iofs "io/fs"
 	"math"
 	"os"
 	"path"
@@ -275,7 +274,7 @@ func (r *repair) goneIndexes() []int64 {
 
 // apply does it. After an error the directory is as described at repair; it may be called for again by another check.
 func (r *repair) apply(fs vfs.FS, dir string) error {
-	if err := errors.Join(missing(fs.Remove(path.Join(dir, store.CleanFile))), fs.SyncDir(dir)); err != nil {
+	if err := errors.Join(vfs.IgnoreMissing(fs.Remove(path.Join(dir, store.CleanFile))), fs.SyncDir(dir)); err != nil {
 		return err
 	}
 	if r.gone {
@@ -332,13 +331,6 @@ func encodeEpochs(list []checkpoint.Epoch, end int64) []byte {
 	return checkpoint.EncodeEpochs(list)
 }
 
-func missing(err error) error {
-	if errors.Is(err, iofs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // fileMarks files the new offsets, first the durable mark: the recovery point may have told it. An unreadable file
 // stays as it is: a start takes it for empty, which is lower than anything. But where the log is to grow up to the mark
 // again, the file has to say so.
@@ -368,14 +360,14 @@ func (r *repair) fileMarks(fs vfs.FS, dir string) error {
 // vouches for the transaction indexes goes last: until then a start makes those anew that are not as they were.
 func (r *repair) removeDerived(fs vfs.FS) error {
 	for _, at := range r.goneSnapshots() {
-		if err := missing(fs.Remove(r.path(segment.Name(at, snapshotSuffix)))); err != nil {
+		if err := vfs.IgnoreMissing(fs.Remove(r.path(segment.Name(at, snapshotSuffix)))); err != nil {
 			return err
 		}
 	}
 	gone := r.goneIndexes()
 	for _, kind := range []string{segment.IndexSuffix, segment.TimeSuffix, segment.TxnSuffix} {
 		for _, base := range gone {
-			if err := missing(fs.Remove(r.path(segment.Name(base, kind)))); err != nil {
+			if err := vfs.IgnoreMissing(fs.Remove(r.path(segment.Name(base, kind)))); err != nil {
 				return err
 			}
 		}
@@ -383,7 +375,7 @@ func (r *repair) removeDerived(fs vfs.FS) error {
 			return err
 		}
 	}
-	return missing(fs.Remove(r.path(plog.AbortedFile)))
+	return vfs.IgnoreMissing(fs.Remove(r.path(plog.AbortedFile)))
 }
 
 // cutLog takes the later segments out, from the last on, then cuts.

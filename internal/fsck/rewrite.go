@@ -132,7 +132,7 @@ func (r *repair) copyAside(fs vfs.FS, base int64, parts []extent) error {
 		err = to.Datasync()
 	}
 	if err = errors.Join(err, to.Close()); err != nil {
-		return errors.Join(err, missing(fs.Remove(name)))
+		return errors.Join(err, vfs.IgnoreMissing(fs.Remove(name)))
 	}
 	return fs.SyncDir(r.dir)
 }

@@ -62,7 +62,9 @@ func (k *checker) mendMeta(names []string) error {
 		return replaceMeta(fs, dir, s.Encode(ops), anew)
 	})
 	k.mend("remove "+store.FormatFile+": the next start takes unknown topics from their directories",
-		func(fs vfs.FS, dir string) error { return missing(fs.Remove(path.Join(dir, store.FormatFile))) })
+		func(fs vfs.FS, dir string) error {
+			return vfs.IgnoreMissing(fs.Remove(path.Join(dir, store.FormatFile)))
+		})
 	if len(kept) > 0 {
 		k.fix.notes = append(k.fix.notes, "topics whose settings may be lost get retention.ms=-1 and retention.bytes=-1, "+
 			"and grow until you set theirs again: "+strings.Join(kept, ", "))
@@ -180,7 +182,7 @@ func replaceMeta(fs vfs.FS, dir string, log []byte, anew bool) error {
 		err = metaAside(fs, dir, meta.SnapshotName)
 	}
 	if err == nil && anew {
-		err = errors.Join(missing(fs.Remove(path.Join(dir, meta.SnapshotName))), fs.SyncDir(dir))
+		err = errors.Join(vfs.IgnoreMissing(fs.Remove(path.Join(dir, meta.SnapshotName))), fs.SyncDir(dir))
 	}
 	if err != nil {
 		return err

@@ -53,10 +53,10 @@ func WriteFileAtomic(fsys FS, dir, name string, data []byte) error {
 	to := path.Join(dir, name)
 	tmp := to + ".tmp"
 	if err := writeSynced(fsys, tmp, data); err != nil {
-		return errors.Join(err, ignoreMissing(fsys.Remove(tmp)))
+		return errors.Join(err, IgnoreMissing(fsys.Remove(tmp)))
 	}
 	if err := fsys.Rename(tmp, to); err != nil {
-		return errors.Join(err, ignoreMissing(fsys.Remove(tmp)))
+		return errors.Join(err, IgnoreMissing(fsys.Remove(tmp)))
 	}
 	return fsys.SyncDir(dir)
 }
@@ -111,12 +111,12 @@ func MkdirAllSync(fsys FS, dir string, perm os.FileMode) error {
 func RemoveAll(fsys FS, name string) error {
 	st, err := fsys.Stat(name)
 	if err != nil {
-		return ignoreMissing(err)
+		return IgnoreMissing(err)
 	}
 	if st.IsDir {
 		names, err := fsys.ReadDir(name)
 		if err != nil {
-			return ignoreMissing(err)
+			return IgnoreMissing(err)
 		}
 		for _, n := range names {
 			if err := RemoveAll(fsys, path.Join(name, n)); err != nil {
@@ -124,7 +124,7 @@ func RemoveAll(fsys FS, name string) error {
 			}
 		}
 	}
-	return ignoreMissing(fsys.Remove(name))
+	return IgnoreMissing(fsys.Remove(name))
 }
 
 // syncDirFile is SyncDir of an open directory; a file is refused.
@@ -152,7 +152,8 @@ func SyncAllWalks(fsys FS) bool {
 	return ok && w.Walks()
 }
 
-func ignoreMissing(err error) error {
+// IgnoreMissing is err, or nil if err says that a file does not exist.
+func IgnoreMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

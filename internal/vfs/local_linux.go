@@ -22,7 +22,7 @@ func ListenLocal(name string) (net.Listener, error) {
 		return nil, err
 	}
 	defer dir.Close()
-	if err := ignoreMissing(os.Remove(name)); err != nil {
+	if err := IgnoreMissing(os.Remove(name)); err != nil {
 		return nil, err
 	}
 	c := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {

@@ -19,7 +19,7 @@ const socketPathMax = 103
 // ListenLocal listens on a socket file, in place of one that a dead process has left. Only the user of this process,
 // and root, can connect. Close removes the file.
 func ListenLocal(name string) (net.Listener, error) {
-	if err := ignoreMissing(os.Remove(name)); err != nil {
+	if err := IgnoreMissing(os.Remove(name)); err != nil {
 		return nil, err
 	}
 	syscall.ForkLock.RLock()

@@ -15,5 +15,5 @@ type localListener struct {
 
 // Close stops listening and removes the file.
 func (l *localListener) Close() error {
-	return errors.Join(l.Listener.Close(), ignoreMissing(os.Remove(l.name)))
+	return errors.Join(l.Listener.Close(), IgnoreMissing(os.Remove(l.name)))
 }

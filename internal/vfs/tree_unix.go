@@ -47,5 +47,5 @@ func ignoreUnreachable(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
-	return ignoreMissing(err)
+	return IgnoreMissing(err)
 }
