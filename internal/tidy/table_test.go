@@ -130,8 +130,24 @@ var table = map[string]row{
 	"internal/storetest": {
 		project: []string{"store", "meta", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf"},
 	},
+
+	"internal/lines": {},
+	"internal/recordio": {
+		project: []string{"batch", "internal/lines", "internal/render"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/go-json-experiment/json/jsontext"},
+	},
+	"internal/produce": {
+		project: []string{"batch", "internal/lines", "internal/recordio", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go"},
+	},
+	"internal/consume": {
+		project: []string{"batch", "internal/units", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go"},
+	},
+
 	"cmd/sekali": {
 		project: []string{
+			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
@@ -141,6 +157,7 @@ var table = map[string]row{
 			"internal/units",
 		},
 		third: []string{
+			"github.com/willabides/kongplete", "golang.org/x/term",
 			"github.com/alecthomas/kong", "github.com/twmb/franz-go", "github.com/prometheus/client_golang",
 			"github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "github.com/schollz/progressbar",
 		},

@@ -1,0 +1,192 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"sekali/batch"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Partition names one partition of a topic.
+type Partition struct {
+	Topic  string
+	Number int32
+}
+
+// Offsets has one offset for each partition.
+type Offsets map[Partition]int64
+
+// Bounds returns the first offsets of the chosen partitions, and those after the last record that the isolation level
+// shows.
+func (c *Config) Bounds(ctx context.Context, cl *kgo.Client) (starts, ends Offsets, err error) {
+	adm := kadm.NewClient(cl)
+	if starts, err = c.list(ctx, adm.ListStartOffsets); err != nil {
+		return nil, nil, err
+	}
+	list := adm.ListCommittedOffsets
+	if c.Uncommitted {
+		list = adm.ListEndOffsets
+	}
+	ends, err = c.list(ctx, list)
+	return starts, ends, err
+}
+
+type lister func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+func (c *Config) list(ctx context.Context, list lister) (Offsets, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	listed, err := list(ctx, c.Topics...)
+	if err != nil {
+		return nil, err
+	}
+	all := Offsets{}
+	for _, topic := range c.Topics {
+		whole := listed[topic][-1].Err // of the topic itself
+		if len(listed[topic]) == 0 || errors.Is(whole, kerr.UnknownTopicOrPartition) {
+			return nil, fmt.Errorf("%s: UNKNOWN_TOPIC_OR_PARTITION: no such topic; see: sekali topic list", topic)
+		}
+		if whole != nil {
+			return nil, fmt.Errorf("topic %s: %w", topic, whole)
+		}
+		for _, p := range c.Partitions {
+			if _, ok := listed[topic][p]; !ok {
+				return nil, fmt.Errorf("%s has no partition %d", topic, p)
+			}
+		}
+		for p, o := range listed[topic] {
+			if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p) {
+				continue
+			}
+			if o.Err != nil {
+				return nil, fmt.Errorf("%s-%d: %w", topic, p, o.Err)
+			}
+			all[Partition{topic, p}] = o.Offset
+		}
+	}
+	return all, nil
+}
+
+// resolve turns c.From into offsets.
+func (c *Config) resolve(ctx context.Context, cl *kgo.Client, starts, ends Offsets) (Offsets, error) {
+	from := maps.Clone(starts)
+	switch c.From.kind {
+	case atEnd:
+		return maps.Clone(ends), nil
+	case atOffset:
+		for p := range from {
+			from[p] = max(from[p], c.From.n)
+		}
+	case atLast:
+		return c.last(ctx, starts, ends)
+	case atTime:
+		return c.list(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+			// On the wire a negative time means something else: -1 is the end of the log.
+			return kadm.NewClient(cl).ListOffsetsAfterMilli(ctx, max(c.From.n, 0), topics...)
+		})
+	}
+	return from, nil
+}
+
+// last finds the offset of the Nth record before the end of each partition. Transaction markers, aborted records and
+// compaction use up offsets, so it counts records, in windows that grow backwards until they hold enough.
+func (c *Config) last(ctx context.Context, starts, ends Offsets) (Offsets, error) {
+	found, upto, wanted := maps.Clone(starts), Offsets{}, Offsets{}
+	for p, end := range ends {
+		if c.From.n == 0 {
+			found[p] = end
+		} else if end-starts[p] > c.From.n {
+			upto[p], wanted[p] = end, c.From.n
+		}
+	}
+	for window := c.From.n + 64; len(upto) > 0; window *= 4 {
+		from, runs := Offsets{}, map[Partition][]run{}
+		for p, end := range upto {
+			from[p] = max(starts[p], end-window)
+		}
+		s := &session{Config: c, ends: upto, bounded: true, out: offsetRuns(runs)}
+		if err := s.readPartitions(ctx, from); err != nil {
+			return nil, err
+		}
+		for p := range from {
+			for _, r := range slices.Backward(runs[p]) {
+				if n := min(wanted[p], r.end-r.first); n > 0 {
+					found[p], wanted[p] = r.end-n, wanted[p]-n
+				}
+			}
+			if upto[p] = from[p]; wanted[p] == 0 || from[p] == starts[p] {
+				delete(upto, p)
+			}
+		}
+	}
+	return found, nil
+}
+
+// run is consecutive offsets that all hold a record; end is exclusive.
+type run struct{ first, end int64 }
+
+// offsetRuns is a Sink that keeps only which offsets it was given.
+type offsetRuns map[Partition][]run
+
+func (o offsetRuns) Flush() error { return nil }
+
+func (o offsetRuns) Write(r *kgo.Record) error {
+	p := Partition{r.Topic, r.Partition}
+	if n := len(o[p]); n > 0 && o[p][n-1].end == r.Offset {
+		o[p][n-1].end++
+	} else {
+		o[p] = append(o[p], run{r.Offset, r.Offset + 1})
+	}
+	return nil
+}
+
+// trim takes batches without records off the ends. Repair and compaction leave such batches, and a client that is shown
+// nothing of them would wait for more.
+func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, c.Topics...)
+	if err != nil {
+		return err
+	}
+	for p := range ends {
+		for ends[p] > starts[p] {
+			v, err := batchAt(ctx, cl, topics[p.Topic], p.Number, ends[p]-1)
+			if err != nil {
+				return err
+			}
+			if v == nil || v.Count() > 0 || v.BaseOffset() >= ends[p] {
+				break
+			}
+			ends[p] = v.BaseOffset()
+		}
+	}
+	return nil
+}
+
+// batchAt is the batch that holds an offset, or at least its header; nil if the broker does not return it.
+func batchAt(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, p int32, offset int64) (batch.View, error) {
+	of := kmsg.NewFetchRequestTopicPartition()
+	of.Partition, of.FetchOffset, of.PartitionMaxBytes = p, offset, 1
+	r := kmsg.NewPtrFetchRequest()
+	r.ReplicaID, r.MaxBytes, r.SessionEpoch = -1, 1, -1
+	r.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID,
+		Partitions: []kmsg.FetchRequestTopicPartition{of}}}
+	resp, err := r.RequestWith(ctx, cl.Broker(int(t.Partitions[p].Leader)))
+	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return nil, err
+	}
+	v := batch.View(resp.Topics[0].Partitions[0].RecordBatches)
+	if len(v) < batch.HeaderLen {
+		return nil, nil
+	}
+	return v, nil
+}

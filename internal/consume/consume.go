@@ -1,0 +1,237 @@
+// Package consume reads topics into a sink, by partition or as a member of a consumer group, without end or up to the
+// end that they had when it began.
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A poll returns after pollWait at the latest. When no record has come for quietMax, the broker is asked whether it is
+// still there, and has pingWait to respond.
+const (
+	pollWait = 200 * time.Millisecond
+	quietMax = time.Second
+	pingWait = 5 * time.Second
+)
+
+// Config is what one run needs.
+type Config struct {
+	Topics      []string
+	Partitions  []int32  // of each topic; none: all. Not with Group
+	From        Position // with Group: only where the group has committed nothing
+	Count       int64    // stop after so many records, if above 0
+	AtEnd       bool     // stop at what was the end when the run began
+	Uncommitted bool     // also read open and aborted transactions
+	Group       string
+	Timeout     time.Duration
+
+	Dial   func(...kgo.Opt) (*kgo.Client, error) // makes another client for the same broker
+	Notice func(text string)
+}
+
+// Sink takes the records. A group's offsets are committed only for records that were written before a Flush succeeded.
+type Sink interface {
+	Write(*kgo.Record) error
+	Flush() error
+}
+
+// Run reads until the count or the end is reached, or ctx ends, which is no error. cl is used to look up offsets.
+func Run(ctx context.Context, cl *kgo.Client, c Config, out Sink) error {
+	err := c.run(ctx, cl, out)
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return nil
+	}
+	return err
+}
+
+func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
+	starts, ends, err := c.Bounds(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if c.AtEnd || c.From.kind == atLast {
+		if err := c.trim(ctx, cl, starts, ends); err != nil {
+			return err
+		}
+	}
+	from, err := c.resolve(ctx, cl, starts, ends)
+	if err != nil {
+		return err
+	}
+	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out}
+	if c.Group != "" {
+		return s.readGroup(ctx, starts, from)
+	}
+	return s.readPartitions(ctx, from)
+}
+
+// session is one client's reading.
+type session struct {
+	*Config
+	ends    Offsets
+	bounded bool  // stop at ends
+	left    int64 // records until the count is reached, if above 0
+	out     Sink
+	cl      *kgo.Client
+	member  bool // cl is in the group
+
+	heard time.Duration // when the broker was last known to be there
+	gone  bool
+
+	mu   sync.Mutex         // a group's callbacks run in the client's goroutines
+	open map[Partition]bool // not yet read to their end; nil while a member has no assignment
+}
+
+func (s *session) dial(opts ...kgo.Opt) (err error) {
+	level := kgo.ReadCommitted()
+	if s.Uncommitted {
+		level = kgo.ReadUncommitted()
+	}
+	// Markers are kept because they show that the end is reached: a transaction's last offset is its marker.
+	s.cl, err = s.Dial(append(opts, kgo.FetchIsolationLevel(level), kgo.KeepRetryableFetchErrors(),
+		kgo.KeepControlRecords())...)
+	return err
+}
+
+func (s *session) readPartitions(ctx context.Context, from Offsets) error {
+	s.open = map[Partition]bool{}
+	assign := map[string]map[int32]kgo.Offset{}
+	for p, at := range from {
+		if s.bounded && at >= s.ends[p] {
+			continue
+		}
+		if assign[p.Topic] == nil {
+			assign[p.Topic] = map[int32]kgo.Offset{}
+		}
+		assign[p.Topic][p.Number], s.open[p] = kgo.NewOffset().At(at), true
+	}
+	if len(assign) == 0 {
+		return nil
+	}
+	if err := s.dial(kgo.ConsumePartitions(assign)); err != nil {
+		return err
+	}
+	defer s.cl.Close()
+	return s.loop(ctx)
+}
+
+// loop polls until the session is complete; if ctx ends first, it returns its error.
+func (s *session) loop(ctx context.Context) error {
+	now := clock.Real().Mono
+	s.heard = now()
+	for ctx.Err() == nil {
+		wait, cancel := context.WithTimeout(ctx, pollWait)
+		fetches := s.cl.PollFetches(wait)
+		cancel()
+		last, counted, err := s.deliver(fetches)
+		if err == nil && s.member {
+			err = s.commit(context.WithoutCancel(ctx), last)
+		}
+		s.cl.AllowRebalance()
+		if err != nil || counted || s.complete() {
+			return err
+		}
+		if err := fatal(fetches); err != nil {
+			return err
+		}
+		if err := s.watch(ctx, now, fetches.NumRecords() > 0); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// deliver writes and flushes records. It returns the last one passed in each partition, and whether the count is
+// reached.
+func (s *session) deliver(fetches kgo.Fetches) (last []*kgo.Record, counted bool, err error) {
+	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+		p := Partition{f.Topic, f.Partition}
+		end, passed := s.ends[p], (*kgo.Record)(nil)
+		for _, r := range f.Records {
+			if err != nil || s.bounded && r.Offset >= end || counted && !r.Attrs.IsControl() {
+				break
+			}
+			if passed = r; !r.Attrs.IsControl() {
+				err = s.out.Write(r)
+				s.left--
+				counted = s.left == 0
+			}
+		}
+		if passed != nil {
+			last = append(last, passed)
+		}
+		if n := len(f.Records); s.bounded && n > 0 && f.Records[n-1].Offset >= end-1 {
+			s.mu.Lock()
+			delete(s.open, p)
+			s.mu.Unlock()
+		}
+	})
+	if err == nil {
+		err = s.out.Flush()
+	}
+	return last, counted, err
+}
+
+func (s *session) complete() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bounded && s.open != nil && len(s.open) == 0
+}
+
+// fatal returns the first error of a poll that waiting will not mend. A broker that is gone is left to watch.
+func fatal(fetches kgo.Fetches) error {
+	for _, f := range fetches.Errors() {
+		code, coded := errors.AsType[*kerr.Error](f.Err)
+		_, ofGroup := errors.AsType[*kgo.ErrGroupSession](f.Err)
+		switch {
+		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):
+		case ofGroup && (!coded || code.Retriable || rebalanced(code)):
+		case code == kerr.NotLeaderForPartition, code == kerr.FencedLeaderEpoch, code == kerr.UnknownLeaderEpoch:
+		case f.Topic == "":
+			return f.Err
+		case code == kerr.UnknownTopicOrPartition, code == kerr.UnknownTopicID:
+			return fmt.Errorf("%s: the topic was deleted (%s)", f.Topic, code.Message)
+		default:
+			return fmt.Errorf("%s-%d: %w", f.Topic, f.Partition, f.Err)
+		}
+	}
+	return nil
+}
+
+// watch reports when the broker goes away and when it is back. A session that has an end gives up after the timeout.
+func (s *session) watch(ctx context.Context, now func() time.Duration, active bool) error {
+	if !active {
+		if now()-s.heard < quietMax {
+			return nil
+		}
+		ping, cancel := context.WithTimeout(ctx, min(s.Timeout, pingWait))
+		err := s.cl.Ping(ping)
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil && s.bounded && now()-s.heard > s.Timeout:
+			return fmt.Errorf("the broker has not responded for %v (--timeout), and the end is not reached: %w", s.Timeout, err)
+		case err != nil:
+			if !s.gone {
+				s.gone = true
+				s.Notice(fmt.Sprintf("the broker does not respond (%v); still trying", err))
+			}
+			return nil
+		}
+	}
+	if s.heard = now(); s.gone {
+		s.gone = false
+		s.Notice("the broker is back")
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package consume
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"sekali/internal/units"
+)
+
+type positionKind int
+
+const (
+	atStart positionKind = iota
+	atEnd
+	atOffset
+	atLast
+	atTime
+)
+
+// Position is where reading begins in each partition. The zero value is the start.
+type Position struct {
+	kind positionKind
+	n    int64 // an offset, a number of records, or milliseconds since 1970
+}
+
+// ParsePosition reads start, end (or their names in other tools), an offset, -N for the last N records, @MS, a date or
+// time, or a duration before now such as -1h.
+func ParsePosition(s string, now time.Time) (Position, error) {
+	switch strings.ToLower(s) {
+	case "start", "earliest", "beginning", "oldest":
+		return Position{}, nil
+	case "end", "latest", "newest":
+		return Position{kind: atEnd}, nil
+	}
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil && s[0] != '-' {
+		return Position{atOffset, n}, nil
+	}
+	rest, marked := strings.CutPrefix(s, "@")
+	if ms, err := strconv.ParseInt(rest, 10, 64); err == nil && marked {
+		return Position{atTime, ms}, nil
+	}
+	if t, err := ParseTime(rest); err == nil {
+		return Position{atTime, t.UnixMilli()}, nil
+	}
+	if back, ok := strings.CutPrefix(rest, "-"); ok {
+		if n, err := strconv.ParseUint(back, 10, 63); err == nil {
+			return Position{atLast, int64(n)}, nil
+		}
+		if d, err := units.Duration(back); err == nil {
+			return Position{atTime, now.Add(-d).UnixMilli()}, nil
+		}
+	}
+	return Position{}, errors.New("not start, end, an offset, -N (the last N), @MS, " +
+		"a time such as 2026-01-31 or 2026-01-31T12:00:00Z, or a time ago such as -1h")
+}
+
+// ParseTime reads a time as RFC 3339 has it, or a leading part of one. Without a zone it is UTC, as in Kafka's tools.
+func ParseTime(s string) (time.Time, error) {
+	s = strings.ToUpper(strings.Replace(s, " ", "T", 1))
+	for _, layout := range []string{
+		time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05",
+		"2006-01-02T15:04Z07:00", "2006-01-02T15:04", "2006-01-02",
+	} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, errors.New("not a time such as 2026-01-31T12:00:00Z")
+}

@@ -1,0 +1,160 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"sekali/batch"
+	"sekali/internal/recordio"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// roundRecords bounds a round, and with it the list of lines that a fault can leave behind.
+	roundRecords = 16 << 10
+	// batchTarget is the size up to which batches are filled, if the topic allows it.
+	batchTarget = 1 << 20
+	// deltasMax is what a record can grow by when it is not the first of its batch: its time, offset and length.
+	deltasMax = 9 + 2 + 1
+	// clockMargin is how far, in milliseconds, the broker's clock may differ from ours when it checks a timestamp.
+	clockMargin = 60_000
+)
+
+// limits is what the broker is known to accept: from the topic's settings if this user may read them, and from the
+// batches accepted so far. It only decides which records are sent alone; whether they are stored is up to the broker.
+type limits struct {
+	known         bool  // the settings were read
+	batchMax      int   // max.message.bytes
+	before, after int64 // message.timestamp.before.max.ms and after.max.ms
+
+	fill           int  // batches are filled up to this size
+	size           int  // a batch of this size before compression is accepted
+	keyless        bool // a null key is accepted
+	timed          bool // oldest and newest are set
+	oldest, newest int64
+}
+
+// describe reads the topic's settings. Producers are often not allowed to, and then start out knowing nothing.
+func (p *producer) describe(ctx context.Context) limits {
+	l := limits{fill: batchTarget}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.Topic},
+	}
+	resp, err := req.RequestWith(ctx, p.cl)
+	if err != nil || len(resp.Resources) != 1 {
+		return l
+	}
+	set := map[string]string{}
+	for _, c := range resp.Resources[0].Configs {
+		if c.Value != nil {
+			set[c.Name] = *c.Value
+		}
+	}
+	number := func(name string) int64 {
+		n, _ := strconv.ParseInt(set[name], 10, 64) // 0, the strictest, if the broker has no such setting
+		return n
+	}
+	if l.batchMax = int(number("max.message.bytes")); l.batchMax <= 0 {
+		return l
+	}
+	l.known, l.size = true, l.batchMax
+	for _, name := range []string{"segment.bytes", "internal.segment.bytes", "max.decompressed.message.bytes"} {
+		if n := number(name); n > 0 {
+			l.size = min(l.size, int(n))
+		}
+	}
+	if p.Codec != batch.None {
+		l.size -= l.size/64 + 64 // what does not compress grows a little
+	}
+	l.fill = min(l.fill, l.size)
+	l.keyless = !strings.Contains(set["cleanup.policy"], "compact")
+	l.before, l.after = number("message.timestamp.before.max.ms"), number("message.timestamp.after.max.ms")
+	if set["message.timestamp.type"] == "LogAppendTime" {
+		l.before, l.after = math.MaxInt64, math.MaxInt64
+		if p.Input.JSON {
+			p.Notice(p.Topic + " has message.timestamp.type=LogAppendTime: the broker replaces the timestamps of the input")
+		}
+	}
+	return l
+}
+
+// recordMax is the size above which a record cannot be stored.
+func (l *limits) recordMax(codec uint8) int {
+	if l.known && codec == batch.None {
+		return l.batchMax
+	}
+	return max(l.batchMax, batch.DecodedMax)
+}
+
+func (p *producer) limitText() string {
+	return fmt.Sprintf("the topic's limit; to raise it: sekali topic alter %s --set max.message.bytes=N", p.Topic)
+}
+
+// safe reports whether the broker has no reason to reject r for what it holds.
+func (l *limits) safe(r *recordio.Record, now int64) bool {
+	if batch.HeaderLen+r.Size() > l.size || r.Key == nil && !l.keyless {
+		return false
+	}
+	t := r.Timestamp
+	switch {
+	case !r.Timed || t == -1: // -1 is "no timestamp", which is not checked
+		return true
+	case t > now:
+		return t-now <= l.after-clockMargin || l.timed && t <= l.newest
+	case t >= 0 && now-t <= l.before-clockMargin:
+		return true
+	}
+	// A bound on age moves with the clock, so an accepted timestamp near it says nothing about the next one.
+	return l.timed && t >= l.oldest && (!l.known || l.before == math.MaxInt64)
+}
+
+// accepted widens the limits by a record that the broker has stored.
+func (l *limits) accepted(r *recordio.Record, batchSize int) {
+	if !l.known {
+		l.size = max(l.size, batchSize)
+	}
+	l.keyless = l.keyless || r.Key == nil
+	if t := r.Timestamp; r.Timed && t != -1 {
+		if !l.timed {
+			l.timed, l.oldest, l.newest = true, t, t
+		}
+		l.oldest, l.newest = min(l.oldest, t), max(l.newest, t)
+	}
+}
+
+// plan assigns partitions to the records of the next round and returns their number, which is at least 1.
+func (p *producer) plan(records []recordio.Record) int {
+	now := p.clock.Wall()
+	sizes := make([]int, len(p.leaders))
+	var keyed kgo.Record
+	for i := range min(len(records), roundRecords) {
+		r := &records[i]
+		safe := p.limits.safe(r, now)
+		if i > 0 && (!safe || int(r.Partition) >= len(sizes)) {
+			return i
+		}
+		to, free := r.Partition, r.Partition < 0 && r.Key == nil
+		if free {
+			to = p.sticky
+		} else if to < 0 {
+			keyed.Key = r.Key
+			to = int32(p.keyed.Partition(&keyed, len(sizes)))
+		}
+		if sizes[to] += r.Size() + deltasMax; i > 0 && batch.HeaderLen+sizes[to] > p.limits.fill {
+			if free {
+				p.rotate()
+			}
+			return i
+		}
+		if r.Partition = to; !safe {
+			return 1
+		}
+	}
+	return min(len(records), roundRecords)
+}

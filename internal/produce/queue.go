@@ -1,0 +1,88 @@
+package produce
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"sekali/internal/recordio"
+)
+
+// The input is read ahead up to queueBytes. After an interrupt, a read in progress gets interruptGrace to deliver
+// lines that it has already taken from the input.
+const (
+	queueBytes     = 4 << 20
+	interruptGrace = 50 * time.Millisecond
+)
+
+// queue reads the input in a goroutine of its own, so that waiting for a line never delays a response or a signal.
+type queue struct {
+	filled chan struct{} // records or end may have changed
+
+	mu      sync.Mutex
+	room    *sync.Cond
+	records []recordio.Record
+	bytes   int
+	end     error
+	closed  bool
+}
+
+func newQueue(r *recordio.Reader) *queue {
+	q := &queue{filled: make(chan struct{}, 1)}
+	q.room = sync.NewCond(&q.mu)
+	go func() {
+		for q.put(r.Read()) {
+		}
+	}()
+	return q
+}
+
+// put adds records, waits for room, and reports whether to read on.
+func (q *queue) put(records []recordio.Record, end error) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.records, q.end = append(q.records, records...), end
+	for i := range records {
+		q.bytes += records[i].Size()
+	}
+	select {
+	case q.filled <- struct{}{}:
+	default:
+	}
+	for end == nil && !q.closed && (q.bytes > queueBytes || len(q.records) >= roundRecords) {
+		q.room.Wait()
+	}
+	return end == nil && !q.closed
+}
+
+// take waits for records and returns all there are, with the error that follows them if the input has ended.
+func (q *queue) take(ctx context.Context) ([]recordio.Record, error) {
+	select {
+	case <-q.filled:
+	case <-ctx.Done():
+	}
+	interrupted := ctx.Err() != nil
+	if interrupted {
+		q.close()
+		grace, cancel := context.WithTimeout(context.Background(), interruptGrace)
+		<-grace.Done()
+		cancel()
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	records := q.records
+	q.records, q.bytes = make([]recordio.Record, 0, len(records)), 0
+	q.room.Signal()
+	if interrupted {
+		return records, ErrInterrupted
+	}
+	return records, q.end
+}
+
+// close stops the reading after the read in progress.
+func (q *queue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closed = true
+	q.room.Signal()
+}

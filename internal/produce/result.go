@@ -1,0 +1,119 @@
+package produce
+
+import (
+	"fmt"
+	"strings"
+
+	"sekali/internal/recordio"
+)
+
+// Outcome is how a transaction ended.
+type Outcome int
+
+// A run without a transaction has the outcome 0.
+const (
+	Committed Outcome = iota + 1
+	Aborted
+	Undecided // the commit was not confirmed
+)
+
+// Span is the lines From to To, both included.
+type Span struct{ From, To int64 }
+
+// Result says what became of each line. Lines before Next are stored unless they are in Missing or Unknown; lines from
+// Next on are not. In a transaction, Transaction decides for all of them.
+type Result struct {
+	Records, Bytes int64 // acknowledged; Bytes counts keys and values
+	Next           int64
+	Missing        []Span // not stored
+	Unknown        []Span // sent, and neither acknowledged nor rejected
+	Transaction    Outcome
+
+	partitions map[int32]bool
+}
+
+// Partitions is the number of partitions that got a record.
+func (r *Result) Partitions() int { return len(r.partitions) }
+
+// add accounts for a round.
+func (r *Result) add(round []recordio.Record, failed map[int32]*failure) {
+	var last *[]Span // the list that the previous record went to
+	next, partition := r.Next, int32(-1)
+	for i := range round {
+		rec := &round[i]
+		f := failed[rec.Partition]
+		if f == nil || rec.Line < f.from {
+			r.Records++
+			r.Bytes += int64(len(rec.Key) + len(rec.Value))
+			if rec.Partition != partition {
+				partition, r.partitions[rec.Partition] = rec.Partition, true
+			}
+			next, last = rec.Line+1, nil
+			continue
+		}
+		list := &r.Missing
+		if rec.Line <= f.unknownTo {
+			list, next = &r.Unknown, rec.Line+1
+		}
+		if list == last {
+			(*list)[len(*list)-1].To = rec.Line
+		} else {
+			*list, last = append(*list, Span{rec.Line, rec.Line}), list
+		}
+	}
+	if last == &r.Missing { // covered by Next
+		r.Missing = r.Missing[:len(r.Missing)-1]
+	}
+	r.Next = next
+}
+
+// Report says, for a run that failed, which lines are stored and how to go on without duplicates. stored is the word
+// for what an acknowledgement means.
+func (r *Result) Report(stored string) string {
+	switch {
+	case r.Transaction == Undecided:
+		return "outcome unknown: either all lines are committed or none is"
+	case r.Transaction == Aborted:
+		return "the transaction is aborted: no line is committed"
+	case r.Next == 1:
+		return "no line is " + stored
+	case len(r.Missing)+len(r.Unknown) == 0:
+		return fmt.Sprintf("%s %s, no later line is; to resume: tail -n +%d INPUT | sekali produce ...",
+			linesAre([]Span{{1, r.Next - 1}}), stored, r.Next)
+	}
+	var parts []string
+	if len(r.Unknown) > 0 {
+		parts = append(parts, "outcome unknown: "+linesAre(r.Unknown)+" sent but not acknowledged; "+
+			"look at the end of the topic before sending that again")
+	}
+	if len(r.Missing) > 0 {
+		parts = append(parts, linesAre(r.Missing)+" not "+stored)
+	}
+	if r.Records > 0 {
+		parts = append(parts, fmt.Sprintf("all other lines before line %d are %s", r.Next, stored))
+	}
+	var script strings.Builder
+	for _, s := range r.Missing {
+		script.WriteString(s.text(",") + "p;")
+	}
+	return strings.Join(append(parts, fmt.Sprintf("no line from %d on is %s; to send all that are not: "+
+		"sed -n '%s%d,$p' INPUT | sekali produce ...", r.Next, stored, &script, r.Next)), "\n")
+}
+
+func (s Span) text(between string) string {
+	if s.From == s.To {
+		return fmt.Sprint(s.From)
+	}
+	return fmt.Sprintf("%d%s%d", s.From, between, s.To)
+}
+
+func linesAre(spans []Span) string {
+	if len(spans) == 1 && spans[0].From == spans[0].To {
+		return fmt.Sprintf("line %d is", spans[0].From)
+	}
+	words := make([]string, len(spans))
+	for i, s := range spans {
+		words[i] = s.text("-")
+	}
+	return "lines " + strings.Join(words, ", ") + " are"
+}

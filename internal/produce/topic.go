@@ -1,0 +1,103 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Added partitions are noticed after metadataAge. Apache Kafka reports a topic as unknown while it creates it, so that
+// answer is believed only after creationWait.
+const (
+	metadataAge  = 5 * time.Minute
+	creationWait = time.Second
+)
+
+// open looks the topic up. Without create, a topic that does not exist is no error: empty input creates nothing.
+func (p *producer) open(ctx context.Context, create bool) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	begin := p.clock.Mono()
+	missing := false
+	err := retry(ctx, func() error {
+		err := p.refresh(ctx, false)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			if missing = true; create {
+				err = p.refresh(ctx, true)
+			}
+		}
+		if errors.Is(err, kerr.UnknownTopicOrPartition) && (!create || p.clock.Mono()-begin > creationWait) {
+			return nil
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, kerr.InvalidTopicException):
+		return fmt.Errorf("%s: a topic name has 1 to 249 of the characters a-z A-Z 0-9 . _ -",
+			kerr.InvalidTopicException.Message)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("%w It takes an ACL that allows writing, and creating if it is new; see: sekali acl list", err)
+	case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
+		return err
+	case p.leaders == nil && create:
+		return fmt.Errorf("no such topic, and the broker did not create it; run: sekali topic create %s", p.Topic)
+	case p.leaders == nil:
+		return nil
+	}
+	if missing {
+		p.Created(len(p.leaders))
+	}
+	p.limits = p.describe(ctx)
+	p.sticky = rand.Int32N(int32(len(p.leaders)))
+	p.rotate()
+	return p.hasPartition(p.Input.Partition)
+}
+
+// refresh reads the topic's partitions and their leaders.
+func (p *producer) refresh(ctx context.Context, create bool) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}, create
+	p.refreshed = p.clock.Mono()
+	resp, err := req.RequestWith(ctx, p.cl)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			return err
+		}
+		for _, part := range t.Partitions {
+			for len(p.leaders) < len(t.Partitions) {
+				p.leaders = append(p.leaders, -1)
+			}
+			if part.Partition >= 0 && int(part.Partition) < len(p.leaders) {
+				p.leaders[part.Partition] = part.Leader
+			}
+		}
+	}
+	if p.leaders == nil {
+		return kerr.LeaderNotAvailable
+	}
+	return nil
+}
+
+func (p *producer) hasPartition(partition int32) error {
+	if int(partition) < len(p.leaders) {
+		return nil
+	}
+	return fmt.Errorf("%s has no partition %d (its last is %d)", p.Topic, partition, len(p.leaders)-1)
+}
+
+// rotate moves records without a key on to the next partition that has a leader.
+func (p *producer) rotate() {
+	for range p.leaders {
+		if p.sticky = (p.sticky + 1) % int32(len(p.leaders)); p.leaders[p.sticky] >= 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package recordio
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"sekali/batch"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// headersMax bounds the headers of a record. A batch of the default size limit has no room for more.
+const headersMax = 1 << 19
+
+var (
+	recordFields = []string{
+		"key", "key_base64", "value", "value_base64", "headers", "timestamp", "partition", "topic", "offset",
+	}
+	headerFields = recordFields[:4]
+)
+
+// jsonParser reads one JSON line at a time. It uses jsontext because encoding/json replaces invalid UTF-8 and unpaired
+// surrogates, and drops repeated fields, without an error.
+type jsonParser struct {
+	dec jsontext.Decoder
+}
+
+// parse ignores topic and offset, so that what was consumed can be produced elsewhere.
+func (p *jsonParser) parse(line []byte) (Record, error) {
+	if !utf8.Valid(line) {
+		return Record{}, errors.New("not UTF-8 (Latin-1?); convert the input with iconv, or give bytes as value_base64")
+	}
+	p.dec.Reset(bytes.NewBuffer(line))
+	r := Record{Partition: -1}
+	var key, value field
+	err := p.object("a record", recordFields, func(name string) (err error) {
+		switch name {
+		case "key", "key_base64":
+			err = p.field(name, &key)
+		case "value", "value_base64":
+			err = p.field(name, &value)
+		case "headers":
+			r.Headers, err = p.headers()
+		case "timestamp":
+			r.Timestamp, r.Timed, err = p.integer("timestamp (milliseconds since 1970)", 64)
+		case "partition":
+			n, given, bad := p.integer(name, 32)
+			if err = bad; given {
+				r.Partition = int32(n)
+			}
+		default:
+			err = p.dec.SkipValue()
+		}
+		return err
+	})
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			return r, errors.New("the JSON ends too early; each record is one object on one line (jq -c writes that)")
+		}
+		return r, fmt.Errorf("invalid JSON at byte %d: %w", syntax.ByteOffset+1, syntax.Err)
+	}
+	if err != nil {
+		return r, err
+	}
+	if len(bytes.TrimSpace(line[p.dec.InputOffset():])) > 0 {
+		return r, errors.New("text after the JSON object; each record is one object on a line of its own")
+	}
+	if r.Key, err = key.bytes("key"); err != nil {
+		return r, err
+	}
+	r.Value, err = value.bytes("value")
+	return r, err
+}
+
+// object calls member for each field, whose name it matches in any letter case.
+func (p *jsonParser) object(what string, known []string, member func(name string) error) error {
+	if t, err := p.dec.ReadToken(); err != nil {
+		return err
+	} else if t.Kind() != '{' {
+		return fmt.Errorf(`%s is a JSON object such as {"key":"k","value":"v"}, not %s`, what, kindName(t.Kind()))
+	}
+	var seen uint
+	for {
+		t, err := p.dec.ReadToken()
+		if err != nil || t.Kind() == '}' {
+			return err
+		}
+		name := t.String()
+		at := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
+		if at < 0 {
+			return fmt.Errorf("unknown field %.60q; %s has %s (to store whole lines as values, leave out --json)",
+				name, what, strings.Join(known, ", "))
+		}
+		if seen&(1<<at) != 0 {
+			return fmt.Errorf("field %q is given twice", known[at])
+		}
+		seen |= 1 << at
+		if err := member(known[at]); err != nil {
+			return err
+		}
+	}
+}
+
+func kindName(k jsontext.Kind) string {
+	switch k {
+	case 'n':
+		return "null"
+	case '"':
+		return "a string"
+	case '0':
+		return "a number"
+	case '[':
+		return "an array"
+	case '{':
+		return "an object"
+	}
+	return "a boolean"
+}
+
+// field is a key or value in its two spellings; nil is missing or null.
+type field struct{ text, binary []byte }
+
+func (f field) bytes(name string) ([]byte, error) {
+	if f.text != nil && f.binary != nil {
+		return nil, fmt.Errorf("%s is given as text and as base64", name)
+	}
+	if f.binary != nil {
+		return f.binary, nil
+	}
+	return f.text, nil
+}
+
+// field reads a string as its content, and any other JSON value as its text.
+func (p *jsonParser) field(name string, f *field) error {
+	v, err := p.dec.ReadValue()
+	if err != nil || v.Kind() == 'n' {
+		return err
+	}
+	b := make([]byte, 0, len(v))
+	if v.Kind() != '"' {
+		b = append(b, v...)
+	} else if b, err = jsontext.AppendUnquote(b, v); err != nil {
+		return err
+	}
+	if !strings.HasSuffix(name, "_base64") {
+		f.text = b
+		return nil
+	}
+	if v.Kind() != '"' {
+		return fmt.Errorf("%s is a string, not %s", name, kindName(v.Kind()))
+	}
+	if f.binary, err = base64.StdEncoding.AppendDecode([]byte{}, b); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+func (p *jsonParser) integer(name string, bits int) (n int64, given bool, err error) {
+	v, err := p.dec.ReadValue()
+	if err != nil || v.Kind() == 'n' {
+		return 0, false, err
+	}
+	if n, err = strconv.ParseInt(string(v), 10, bits); err != nil {
+		return 0, false, fmt.Errorf("%s is a whole number of %d bits, not %.60s", name, bits, v)
+	}
+	return n, true, nil
+}
+
+func (p *jsonParser) headers() ([]batch.Header, error) {
+	if t, err := p.dec.ReadToken(); err != nil || t.Kind() == 'n' {
+		return nil, err
+	} else if t.Kind() != '[' {
+		return nil, fmt.Errorf(`headers is an array such as [{"key":"k","value":"v"}], not %s`, kindName(t.Kind()))
+	}
+	var all []batch.Header
+	for p.dec.PeekKind() != ']' {
+		if len(all) == headersMax {
+			return nil, fmt.Errorf("more than %d headers", headersMax)
+		}
+		var key, value field
+		err := p.object("a header", headerFields, func(name string) error {
+			if strings.HasPrefix(name, "key") {
+				return p.field(name, &key)
+			}
+			return p.field(name, &value)
+		})
+		if err != nil {
+			return nil, err
+		}
+		if key.binary != nil { // Writer gives both, because readers rely on "key" being there
+			key.text = key.binary
+		}
+		h := batch.Header{Key: string(key.text)}
+		if h.Value, err = value.bytes("the value of a header"); err != nil {
+			return nil, err
+		}
+		all = append(all, h)
+	}
+	_, err := p.dec.ReadToken()
+	return all, err
+}

@@ -1,0 +1,170 @@
+// Package recordio reads and writes records as lines: plain, or one JSON object each. What Writer writes as JSON,
+// Reader reads back to the same key, value, headers, partition and timestamp.
+package recordio
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"strconv"
+	"strings"
+
+	"sekali/batch"
+	"sekali/internal/lines"
+)
+
+// Record is a record to be produced. A nil key or value is null, which differs from an empty one.
+type Record struct {
+	Line       int64 // of the input, from 1
+	Key, Value []byte
+	Headers    []batch.Header
+	Timestamp  int64 // milliseconds since 1970, if Timed
+	Timed      bool
+	Partition  int32 // negative: any
+}
+
+// Size is the number of bytes that the record takes as the first of an uncompressed batch.
+func (r *Record) Size() int {
+	n := 3 + sized(len(r.Key)) + sized(len(r.Value)) + varintLen(len(r.Headers)) // 3: attributes, time, offset
+	for _, h := range r.Headers {
+		n += sized(len(h.Key)) + sized(len(h.Value))
+	}
+	return sized(n)
+}
+
+func sized(n int) int     { return varintLen(n) + n }
+func varintLen(n int) int { return (bits.Len(uint(n)<<1|1) + 6) / 7 }
+
+// Input says how lines become records.
+type Input struct {
+	JSON         bool
+	Raw          bool           // plain lines keep every byte but the line feed
+	KeySeparator string         // plain lines: what is before it is the key; escapes such as \t are understood
+	Key          []byte         // replaces the key of every record, unless nil
+	Headers      []batch.Header // appended to those of every record
+	Partition    int32          // replaces the partition of every record, unless negative
+	AnyPartition bool           // the partition in a JSON line is ignored
+}
+
+// LineError is a fault of one line of the input.
+type LineError struct {
+	Line int64
+	Err  error
+}
+
+// Error implements error.
+func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+
+// Unwrap returns the fault.
+func (e *LineError) Unwrap() error { return e.Err }
+
+// JSON takes up to jsonGrowth times the bytes of a record: an empty header is 2 bytes there and 22 here. Lines above
+// jsonLineMax are accepted only as far as base64 needs them.
+const (
+	jsonGrowth  = 11
+	jsonLineMax = 100 << 20
+)
+
+// readMax bounds the records of one Read.
+const readMax = 4096
+
+// Reader reads records. It is not safe for concurrent use.
+type Reader struct {
+	in        Input
+	lines     *lines.Reader
+	json      jsonParser
+	separator []byte
+}
+
+// NewReader returns a Reader that rejects lines too long to be a record of recordMax bytes. notice is told once of each
+// peculiarity of plain input, such as its encoding.
+func NewReader(src io.Reader, in Input, recordMax int, notice func(string)) *Reader {
+	mode, limit := lines.Plain, recordMax
+	if in.JSON {
+		mode, limit = lines.Text, max(min(jsonGrowth*recordMax, jsonLineMax), recordMax+recordMax/2)+4096
+	} else if in.Raw {
+		mode = lines.Raw
+	}
+	return &Reader{in: in, lines: lines.NewReader(src, mode, limit, notice)}
+}
+
+// Read waits for one line and returns the records of all lines that have arrived with it. The error, io.EOF or a
+// LineError, comes after those records and is final.
+func (r *Reader) Read() ([]Record, error) {
+	var all []Record
+	for {
+		line, err := r.lines.Next()
+		if errors.Is(err, io.EOF) {
+			return all, io.EOF
+		}
+		if err == nil && (!r.in.JSON || len(bytes.TrimSpace(line)) > 0) {
+			var rec Record
+			if rec, err = r.record(line); err == nil {
+				all = append(all, rec)
+			}
+		}
+		if err != nil {
+			return all, &LineError{r.lines.Number(), err}
+		}
+		if len(all) == readMax || !r.lines.Ready() {
+			return all, nil
+		}
+	}
+}
+
+func (r *Reader) record(line []byte) (rec Record, err error) {
+	rec = Record{Partition: -1, Value: line}
+	if r.in.JSON {
+		if rec, err = r.json.parse(line); err != nil {
+			return rec, err
+		}
+	} else if r.in.KeySeparator != "" {
+		if r.separator == nil {
+			r.separator = separator(r.in.KeySeparator, line)
+		}
+		var found bool
+		if rec.Key, rec.Value, found = bytes.Cut(line, r.separator); !found {
+			return rec, fmt.Errorf("no key separator %q", r.separator)
+		}
+	}
+	rec.Line = r.lines.Number()
+	if r.in.Key != nil {
+		rec.Key = r.in.Key
+	}
+	if r.in.Partition >= 0 || r.in.AnyPartition {
+		rec.Partition = r.in.Partition
+	}
+	if rec.Headers == nil {
+		rec.Headers = r.in.Headers
+	} else {
+		rec.Headers = append(rec.Headers, r.in.Headers...)
+	}
+	return rec, nil
+}
+
+// separator resolves the escapes in given, unless the first line has it only as it was typed.
+func separator(given string, first []byte) []byte {
+	resolved, err := strconv.Unquote(`"` + given + `"`)
+	if err != nil || !bytes.Contains(first, []byte(resolved)) && bytes.Contains(first, []byte(given)) {
+		return []byte(given)
+	}
+	return []byte(resolved)
+}
+
+// ParseHeaders reads NAME=VALUE words, in their order and with repeated names.
+func ParseHeaders(words []string) ([]batch.Header, error) {
+	var all []batch.Header
+	for _, w := range words {
+		name, value, ok := strings.Cut(w, "=")
+		if !ok && strings.Index(w, ":") > 0 {
+			return nil, fmt.Errorf("%.100q is not NAME=VALUE; write %.100q", w, strings.Replace(w, ":", "=", 1))
+		}
+		if !ok || name == "" {
+			return nil, fmt.Errorf("%.100q is not NAME=VALUE", w)
+		}
+		all = append(all, batch.Header{Key: name, Value: []byte(value)})
+	}
+	return all, nil
+}

@@ -1,0 +1,98 @@
+package recordio
+
+import (
+	"bufio"
+	"encoding/json"
+	"io"
+	"time"
+
+	"sekali/internal/render"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Output says how records become lines.
+type Output struct {
+	JSON    bool
+	Keys    bool // plain: key and a tab before the value
+	Headers bool // plain: headers and a tab before the value
+}
+
+// Writer writes records, buffered. It is not safe for concurrent use.
+type Writer struct {
+	format Output
+	out    *bufio.Writer
+	json   *json.Encoder
+}
+
+// NewWriter returns a Writer to w.
+func NewWriter(w io.Writer, format Output) *Writer {
+	out := bufio.NewWriterSize(w, 64<<10)
+	return &Writer{format: format, out: out, json: json.NewEncoder(out)}
+}
+
+// Flush writes out what is buffered.
+func (w *Writer) Flush() error { return w.out.Flush() }
+
+// Write writes one record and a line feed.
+func (w *Writer) Write(r *kgo.Record) error {
+	if w.format.JSON {
+		return w.json.Encode(toJSON(r))
+	}
+	b := w.out.AvailableBuffer()
+	if w.format.Keys {
+		b = append(append(b, r.Key...), '\t')
+	}
+	if w.format.Headers {
+		for i, h := range r.Headers {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b = append(append(append(b, h.Key...), '='), h.Value...)
+		}
+		b = append(b, '\t')
+	}
+	_, err := w.out.Write(append(append(b, r.Value...), '\n'))
+	return err
+}
+
+// jsonRecord is a record as a line of JSON. Bytes that are not UTF-8 go into the base64 field; null has neither field.
+type jsonRecord struct {
+	Topic     string       `json:"topic,omitempty"`
+	Partition int32        `json:"partition"`
+	Offset    int64        `json:"offset"`
+	Timestamp int64        `json:"timestamp"` // milliseconds since 1970
+	Key       *string      `json:"key,omitempty"`
+	KeyB64    *string      `json:"key_base64,omitempty"`
+	Value     *string      `json:"value,omitempty"`
+	ValueB64  *string      `json:"value_base64,omitempty"`
+	Headers   []jsonHeader `json:"headers,omitempty"`
+}
+
+type jsonHeader struct {
+	Key      string  `json:"key"`
+	KeyB64   *string `json:"key_base64,omitempty"`
+	Value    *string `json:"value,omitempty"`
+	ValueB64 *string `json:"value_base64,omitempty"`
+}
+
+func toJSON(r *kgo.Record) jsonRecord {
+	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: millis(r.Timestamp)}
+	j.Key, j.KeyB64 = render.Text(r.Key)
+	j.Value, j.ValueB64 = render.Text(r.Value)
+	for _, h := range r.Headers {
+		jh := jsonHeader{Key: h.Key}
+		_, jh.KeyB64 = render.Text([]byte(h.Key))
+		jh.Value, jh.ValueB64 = render.Text(h.Value)
+		j.Headers = append(j.Headers, jh)
+	}
+	return j
+}
+
+// millis is the timestamp that the client library made t of. It multiplies by 10^6 = 2^6 * 15625 in 64 bits, which
+// overflows after the year 2262, as when a producer gave microseconds. Multiplying by the inverse of 15625 modulo 2^64
+// undoes that for every timestamp below 2^57.
+func millis(t time.Time) int64 {
+	const inverse = 0x790fb65668c26139
+	return int64(uint64(t.UnixNano())*inverse) >> 6
+}
