@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/signal"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 	"unicode/utf8"
@@ -25,31 +24,67 @@ import (
 
 // clientFlags are the flags of every command that talks to a daemon.
 type clientFlags struct {
-	Bootstrap []string      `name:"bootstrap" short:"b" default:"127.0.0.1:9092" help:"${client_bootstrap}"`
-	Timeout   time.Duration `name:"timeout" default:"15s" help:"How long to try before giving up."`
-	Security  string        `name:"command-config" placeholder:"FILE" help:"${client_security}"`
+	Bootstrap hostPort `name:"bootstrap" short:"b" aliases:"bootstrap-server,bootstrap-servers,brokers" help:"${client_b}"`
+
+	Timeout  time.Duration `name:"timeout" default:"15s" help:"How long to try before giving up."`
+	Security string        `name:"command-config" placeholder:"FILE" env:"SEKALI_COMMAND_CONFIG" help:"${client_security}"`
+}
+
+// hostPort is a list of addresses; the help shows the name of the type.
+type hostPort []string
+
+// defaultBootstrap is where a daemon listens unless it is told otherwise.
+const defaultBootstrap = "127.0.0.1:9092"
+
+// bootstrap returns the addresses of the flag, or else of the environment, or none.
+func (f *clientFlags) bootstrap() ([]string, error) {
+	given, source := f.Bootstrap, ""
+	for _, name := range []string{"SEKALI_BOOTSTRAP", "SEKALI_BOOTSTRAP_SERVERS", "SEKALI_BROKERS"} {
+		if v := os.Getenv(name); v != "" && len(given) == 0 {
+			given, source = strings.Split(v, ","), name+": "
+		}
+	}
+	if f.Bootstrap != nil && len(f.Bootstrap) == 0 {
+		return nil, errors.New("--bootstrap names no host") // as from a variable that is not set: do not go elsewhere
+	}
+	var all []string
+	for _, addr := range given {
+		addr = strings.TrimPrefix(strings.TrimSpace(addr), "PLAINTEXT://")
+		if strings.Contains(addr, "://") {
+			return nil, fmt.Errorf("%s--bootstrap %s is not HOST:PORT; TLS and SASL are set by --command-config", source, addr)
+		}
+		if err := checkAddress(addr); err != nil {
+			return nil, fmt.Errorf("%s%w", source, err)
+		}
+		all = append(all, addr)
+	}
+	return all, nil
 }
 
 // client connects lazily; the first request finds out whether somebody listens.
 func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
-	for _, addr := range f.Bootstrap {
-		if err := checkAddress(addr); err != nil {
-			return nil, err
-		}
+	if f.Timeout <= 0 {
+		return nil, errors.New("--timeout must be above 0")
+	}
+	addrs, err := f.bootstrap()
+	if err != nil {
+		return nil, err
 	}
 	secure, err := securityOpts(f.Security)
 	if err != nil {
 		return nil, err
 	}
-	opts = append(secure, opts...)
-	b := thisBuild()
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(f.Bootstrap...),
+	all := append([]kgo.Opt{
+		kgo.SeedBrokers(defaultBootstrap),
 		kgo.ClientID("sekali"),
-		kgo.SoftwareNameAndVersion("sekali", softwareVersion(b.Version)),
+		kgo.SoftwareNameAndVersion("sekali", softwareVersion(thisBuild().Version)),
 		kgo.RetryTimeout(f.Timeout),
 		kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
-	}, opts...)...)
+	}, secure...)
+	if len(addrs) > 0 { // after the client file's, so that they win
+		all = append(all, kgo.SeedBrokers(addrs...))
+	}
+	cl, err := kgo.NewClient(append(all, opts...)...)
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
@@ -101,15 +136,14 @@ func (f *clientFlags) ping(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
 	err := cl.Ping(ctx)
-	var answer *kerr.Error
-	if errors.As(err, &answer) {
-		return fmt.Errorf("%s: %w", strings.Join(f.Bootstrap, ","), err)
+	if err == nil {
+		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("no Kafka protocol at %s: %w\nIs it running? Start one with: sekali serve",
-			strings.Join(f.Bootstrap, ","), err)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return errors.New("interrupted")
 	}
-	return nil
+	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
+	return f.unreachable(strings.Join(seeds, ","), err)
 }
 
 // admin runs fn with an admin client that has reached the daemon.
@@ -135,7 +169,13 @@ func (f *clientFlags) withClient(fn func(ctx context.Context, cl *kgo.Client) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	return fn(ctx, cl)
+	switch err = fn(ctx, cl); {
+	case errors.Is(err, context.Canceled):
+		return errors.New("interrupted; a change that was already sent may still take effect")
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("no response within %v (--timeout); a change may still take effect: %w", f.Timeout, err)
+	}
+	return err
 }
 
 // unwrapShards takes the daemon's own answers out of the client's count of requests that failed.
@@ -153,11 +193,6 @@ func unwrapShards(err error) error {
 		}
 	}
 	return errors.Join(told...)
-}
-
-// interruptible is a context that ends with SIGINT or SIGTERM.
-func interruptible() (context.Context, context.CancelFunc) {
-	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 }
 
 // printJSON writes one value as an indented JSON document.
@@ -234,6 +269,9 @@ func explain(err error, message string) error {
 		return nil
 	}
 	var code *kerr.Error
+	if isUnknown(err) && errors.As(err, &code) {
+		return &explained{code, "no such topic; see: sekali topic list"}
+	}
 	if message == "" || !errors.As(err, &code) {
 		return err
 	}

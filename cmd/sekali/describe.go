@@ -69,7 +69,7 @@ func describeTopics(ctx context.Context, adm *kadm.Client, names []string) ([]de
 	var known []string
 	for _, t := range details.Sorted() {
 		if t.Err != nil {
-			errs = append(errs, fmt.Errorf("describe %s: %w", t.Topic, t.Err))
+			errs = append(errs, fmt.Errorf("describe %s: %w", cell(t.Topic), explain(t.Err, "")))
 			continue
 		}
 		known = append(known, t.Topic)
@@ -149,7 +149,7 @@ func printTopic(io streams, t describedTopic) error {
 	if len(t.Settings) > 0 {
 		var set []string
 		for name, value := range t.Settings {
-			set = append(set, name+"="+value)
+			set = append(set, printable(name+"="+value))
 		}
 		slices.Sort(set)
 		fmt.Fprintf(io.out, "settings: %s\n", strings.Join(set, " "))

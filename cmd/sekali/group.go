@@ -11,9 +11,9 @@ import (
 
 // groupCmd groups what is asked of consumer groups and done to them.
 type groupCmd struct {
-	List         groupListCmd     `cmd:"" help:"List consumer groups."`
+	List         groupListCmd     `cmd:"" aliases:"ls" help:"List consumer groups."`
 	Describe     groupDescribeCmd `cmd:"" help:"Show members, committed offsets and lag of groups."`
-	Delete       groupDeleteCmd   `cmd:"" help:"Delete groups without members, with their offsets."`
+	Delete       groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete groups without members, with their offsets."`
 	ResetOffsets groupResetCmd    `cmd:"" help:"Set committed offsets; only shows them without --execute."`
 }
 
@@ -44,9 +44,13 @@ func (c *groupListCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		all, rows := []listedGroup{}, [][]string{}
+		type line struct {
+			listedGroup
+			Base64 string `json:"group_base64,omitempty"`
+		}
+		all, rows := []line{}, [][]string{}
 		for _, g := range listed.Sorted() {
-			all = append(all, listedGroup{g.Group, g.GroupType, g.State, g.ProtocolType})
+			all = append(all, line{listedGroup{g.Group, g.GroupType, g.State, g.ProtocolType}, exactName(g.Group)})
 			rows = append(rows, []string{g.Group, g.GroupType, g.State, orDash(g.ProtocolType)})
 		}
 		if c.JSON {
@@ -80,18 +84,19 @@ func (c *groupDeleteCmd) Run(io streams) error {
 		}
 		var errs []error
 		for _, a := range answers.Sorted() {
+			name := cell(a.Group)
 			switch {
 			case a.Err == nil:
-				fmt.Fprintf(io.out, "deleted %s\n", a.Group)
+				fmt.Fprintf(io.out, "deleted %s\n", name)
 			case errors.Is(a.Err, kerr.GroupIDNotFound) && c.IfPresent:
-				fmt.Fprintf(io.out, "%s does not exist\n", a.Group)
+				fmt.Fprintf(io.out, "%s does not exist\n", name)
 			case errors.Is(a.Err, kerr.GroupIDNotFound):
-				errs = append(errs, fmt.Errorf("delete %s: no such group; see: sekali group list", a.Group))
+				errs = append(errs, fmt.Errorf("delete %s: no such group; see: sekali group list", name))
 			case errors.Is(a.Err, kerr.NonEmptyGroup):
 				errs = append(errs, fmt.Errorf("delete %s: it has members; stop them first; see: sekali group describe %s",
-					a.Group, a.Group))
+					name, name))
 			default:
-				errs = append(errs, fmt.Errorf("delete %s: %w", a.Group, explain(a.Err, a.ErrMessage)))
+				errs = append(errs, fmt.Errorf("delete %s: %w", name, explain(a.Err, a.ErrMessage)))
 			}
 		}
 		return errors.Join(errs...)

@@ -20,6 +20,7 @@ type groupDescribeCmd struct {
 // describedGroup is a group as group describe shows it. Epoch is -1 for groups of the classic protocol.
 type describedGroup struct {
 	Group       string            `json:"group"`
+	Base64      string            `json:"group_base64,omitempty"`
 	Type        string            `json:"type"`
 	State       string            `json:"state"`
 	Assignor    string            `json:"assignor"`
@@ -73,12 +74,12 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) ([]*d
 	for _, name := range names {
 		l, known := listed[name]
 		if !known {
-			errs = append(errs, fmt.Errorf("%s: no such group; see: sekali group list", name))
+			errs = append(errs, fmt.Errorf("%s: no such group; see: sekali group list", cell(name)))
 			continue
 		}
 		g, err := describeGroup(ctx, adm, l)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("describe %s: %w", name, err))
+			errs = append(errs, fmt.Errorf("describe %s: %w", cell(name), err))
 			continue
 		}
 		all = append(all, g)
@@ -88,7 +89,7 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) ([]*d
 
 func describeGroup(ctx context.Context, adm *kadm.Client, l kadm.ListedGroup) (*describedGroup, error) {
 	g := &describedGroup{Group: l.Group, Type: l.GroupType, State: l.State, Epoch: -1, Coordinator: l.Coordinator,
-		Members: []describedMember{}, Offsets: []describedOffset{}}
+		Base64: exactName(l.Group), Members: []describedMember{}, Offsets: []describedOffset{}}
 	owner := map[string]map[int32]string{}
 	var err error
 	if l.GroupType == "consumer" {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/consume"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
@@ -60,7 +62,7 @@ func (c *groupResetCmd) Run(io streams) error {
 				offsets.AddOffset(r.Topic, r.Partition, r.New, -1)
 			}
 			if err := adm.CommitAllOffsets(ctx, c.Group, offsets); err != nil {
-				return fmt.Errorf("reset %s: %w", c.Group, err)
+				return fmt.Errorf("reset %s: %w", cell(c.Group), err)
 			}
 		}
 		if err := c.print(io, plan); err != nil {
@@ -93,7 +95,7 @@ func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
 	}
 	if g, exists := listed[c.Group]; exists && g.State != "Empty" {
 		return fmt.Errorf("%s is %s: offsets can be set only while it has no members; stop them first; "+
-			"see: sekali group describe %s", c.Group, g.State, c.Group)
+			"see: sekali group describe %s", cell(c.Group), g.State, cell(c.Group))
 	}
 	return nil
 }
@@ -109,7 +111,7 @@ func (c *groupResetCmd) plan(ctx context.Context, adm *kadm.Client) ([]resetOffs
 		return nil, err
 	}
 	if len(set) == 0 {
-		return nil, fmt.Errorf("%s has committed nothing; name partitions by --topic", c.Group)
+		return nil, fmt.Errorf("%s has committed nothing; name partitions by --topic", cell(c.Group))
 	}
 	wanted, err := c.wanted(ctx, adm, set, committed)
 	if err != nil {
@@ -178,7 +180,7 @@ func (c *groupResetCmd) partitions(ctx context.Context, adm *kadm.Client,
 				return nil, err
 			}
 			if t := details[name]; t.Err != nil {
-				return nil, fmt.Errorf("%s: %w; see: sekali topic list", name, t.Err)
+				return nil, fmt.Errorf("%s: %w", cell(name), explain(t.Err, ""))
 			}
 			set.Add(name, details[name].Partitions.Numbers()...)
 			continue
@@ -223,11 +225,12 @@ func (c *groupResetCmd) wanted(ctx context.Context, adm *kadm.Client, set kadm.T
 	when := time.Now().Add(-c.ByDuration)
 	if c.ToDatetime != "" {
 		var err error
-		if when, err = parseTime(c.ToDatetime); err != nil {
-			return nil, err
+		if when, err = consume.ParseTime(c.ToDatetime); err != nil {
+			return nil, fmt.Errorf("--to-datetime %s is %w", cell(c.ToDatetime), err)
 		}
 	}
-	found, err := after(adm, when.UnixMilli())(ctx, set.Topics()...)
+	// On the wire a negative time means something else: -1 is the end of the log.
+	found, err := adm.ListOffsetsAfterMilli(ctx, max(when.UnixMilli(), 0), set.Topics()...)
 	if err != nil {
 		return nil, err
 	}
@@ -242,14 +245,4 @@ func (c *groupResetCmd) wanted(ctx context.Context, adm *kadm.Client, set kadm.T
 		}
 		return end, nil
 	}, nil
-}
-
-// parseTime reads a time as RFC 3339 has it, or without the zone, which is then UTC, as Kafka's tools take it.
-func parseTime(s string) (time.Time, error) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02"} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("--to-datetime %s is not a time such as 2026-01-31T12:00:00Z", s)
 }

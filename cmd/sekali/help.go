@@ -9,10 +9,9 @@ var helpTexts = kong.Vars{
 	"check_config":        "The daemon's settings, where they differ from the defaults.",
 	"check_repair":        "Give up what is damaged, and nothing else; says what is lost, and asks.",
 	"export_topic":        "Only this one; may be repeated. All by default, and the committed offsets.",
-	"client_bootstrap":    "Where the daemon listens (HOST:PORT).",
 	"client_security":     "How to come in, in the form of Kafka's client properties.",
 	"acl_operation":       "What: all, read, write, create, delete, alter, describe, ...; may be repeated.",
-	"user_password":       "Its first line is the password; without it that of standard input.",
+	"user_password":       "Its first line is the password; without it that of standard input, or a prompt.",
 	"user_mechanism":      "SCRAM-SHA-256 or SCRAM-SHA-512; may be repeated. PLAIN logs in by either.",
 	"user_data":           "Data directory of a stopped daemon to change instead of a running one.",
 	"bench_topic":         "Topic to use; without it one is made, and deleted in the end.",
@@ -21,12 +20,11 @@ var helpTexts = kong.Vars{
 	"bench_rate":          "Records a second of all clients; latency counts from when each was due. 0: no limit.",
 	"bench_txn_rate":      "Transactions a second of all clients; latency counts from when each was due. 0: no limit.",
 	"bench_idempotent":    "Let the broker recognise retries; only with --acks all.",
-	"consume_from":        "Where to begin; @MS: at a time in milliseconds.",
 	"consume_isolation":   "Whether undecided transactions are read: read_committed or read_uncommitted.",
 	"group_state":         "Only this state (Empty, Stable, ...); may be repeated.",
 	"reset_topic":         "All partitions of a topic, or those listed; may be repeated.",
 	"reset_time":          "To the first record of this time, such as 2026-01-31T12:00:00Z, or later.",
-	"reset_duration":      "To the first record of so long ago (such as 90m), or later.",
+	"reset_duration":      "To the first record of so long ago (such as 90m, 7d or PT1H), or later.",
 	"txn_state":           "Only this state (Ongoing, PrepareCommit, CompleteAbort, ...); may be repeated.",
 	"txn_start":           "First offset of the transaction, as find-hanging shows it.",
 	"txn_force":           "Although the coordinator knows the transaction; a later commit keeps its other partitions.",
@@ -42,4 +40,21 @@ var helpTexts = kong.Vars{
 	"serve_log_format":    "Form of the log on standard error: text or json.",
 	"topic_partitions":    "Number of partitions; -1: the daemon's num.partitions.",
 	"topic_unset":         "Take a setting back to the daemon's default; may be repeated.",
+
+	"client_b": "Where the daemon listens; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of " +
+		"--command-config, then " + defaultBootstrap + ".",
+	"consume_from": "Where to begin in each partition: start, end, OFFSET, -N (the last N records), @MS, " +
+		"a time (2026-01-31T12:00:00Z, 2026-01-31; UTC unless it says otherwise) or a time ago (-1h).",
+	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +
+		"--from then counts only where the group has committed nothing.",
+	"produce_separator":   `What is before this in a line is the record's key; '\t' is a tab.`,
+	"produce_raw":         "Keep every byte but the line feed: a byte order mark, UTF-16, a carriage return.",
+	"produce_transaction": "Write all lines in one transaction; a bad line or a signal aborts it.",
+	"produce_id":          "The same, under this transactional id; an earlier producer with that id is fenced.",
+	"produce_txn_timeout": "The broker aborts a transaction that takes longer.",
+}
+
+// helpCmd lists help among the commands; normalize turns it into --help before it could run.
+type helpCmd struct {
+	Command []string `arg:"" optional:"" name:"command"`
 }

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"sekali/broker"
@@ -44,6 +45,9 @@ type cli struct {
 	Dump    dumpCmd    `cmd:"" help:"Show any file of a data directory as text."`
 	Export  exportCmd  `cmd:"" help:"Put the partitions of a stopped daemon under a stopped Kafka broker."`
 	Version versionCmd `cmd:"" help:"Say what this binary is."`
+
+	Completion completionCmd `cmd:"" help:"Print the script that makes bash, zsh or fish complete sekali's words."`
+	Help       helpCmd       `cmd:"" help:"Show the help of a command."`
 }
 
 // grammar is what the words are parsed by: the one field of cli that they name, else all. To prepare all commands takes
@@ -72,29 +76,35 @@ func main() {
 	os.Exit(run(os.Args[1:], streams{in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }
 
-// run parses the words, runs the command they name and returns the exit code.
-func run(args []string, io streams) int {
-	code := -1
-	parser, err := kong.New(grammar(args),
+// newParser returns a parser of the grammar; exit is called in place of os.Exit once help is printed.
+func newParser(grammar any, io streams, exit func(int)) (*kong.Kong, error) {
+	return kong.New(grammar,
 		kong.Name("sekali"),
 		kong.Description("Every record once: a storage daemon that speaks the Kafka protocol."),
 		kong.Writers(io.out, io.err),
-		kong.Exit(func(n int) { code = n }),
+		kong.Exit(exit),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
+		kong.TypeMapper(reflect.TypeFor[string](), kong.MapperFunc(decodeString)),
+		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
+		kong.NamedMapper("size", kong.MapperFunc(decodeSize)),
 		helpTexts,
 		kong.Bind(io),
 	)
+}
+
+// run parses the words, runs the command they name and returns the exit code.
+func run(args []string, io streams) int {
+	args = normalize(args)
+	code := -1
+	parser, err := newParser(grammar(args), io, func(n int) { code = n })
 	if err != nil {
 		fmt.Fprintln(io.err, "sekali:", err)
 		return exitUsage
 	}
-	if len(args) == 0 {
-		args = []string{"--help"}
-	}
 	for _, a := range args {
-		if !utf8.ValidString(a) {
-			// The parser would put other bytes in their place, and the command be about something else.
-			fmt.Fprintf(io.err, "sekali: %q is not UTF-8\n", broker.ShownName(a))
+		// Clients can give groups and transactional ids any bytes as a name. Elsewhere such a word is a mistake.
+		if !utf8.ValidString(a) && args[0] != "group" && args[0] != "txn" {
+			fmt.Fprintf(io.err, "sekali: %.200q is not UTF-8\n", broker.ShownName(a))
 			return exitUsage
 		}
 	}
@@ -103,7 +113,7 @@ func run(args []string, io streams) int {
 		return code
 	}
 	if err != nil {
-		fmt.Fprintf(io.err, "sekali: %v\nTry: sekali --help\n", usageText(err, args))
+		fmt.Fprintf(io.err, "sekali: %s\nTry: %s --help\n", printable(usageText(err, args)), commandOf(err))
 		return exitUsage
 	}
 	return exitCode(ctx.Run(), io.err)
@@ -133,6 +143,6 @@ func exitCode(err error, w io.Writer) int {
 	case errors.As(err, &exit):
 		return exit.code
 	}
-	fmt.Fprintln(w, "sekali:", err)
+	fmt.Fprintln(w, "sekali:", printable(err.Error()))
 	return exitFailed
 }

@@ -1,44 +1,99 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
-	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"sync"
+	"strings"
 	"time"
+
+	"sekali/batch"
+	"sekali/internal/produce"
+	"sekali/internal/recordio"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// lineMax bounds one line of standard input, in bytes.
-const lineMax = 100 << 20
-
 // produceCmd writes standard input to a topic.
 type produceCmd struct {
 	clientFlags
-	Topic       string   `arg:"" name:"topic"`
-	Key         string   `name:"key" help:"Key of every record."`
-	KeySep      string   `name:"key-separator" short:"K" help:"What lies before this in a line is the record's key."`
+	Topic       string   `arg:"" optional:"" name:"topic" help:"It is created if the daemon allows that."`
+	TopicFlag   string   `name:"topic" short:"t" placeholder:"TOPIC" help:"The topic, as other tools name it."`
+	Key         string   `name:"key" short:"k" help:"Key of every record."`
+	KeySep      string   `name:"key-separator" short:"K" help:"${produce_separator}"`
 	Header      []string `name:"header" short:"H" sep:"none" placeholder:"NAME=VALUE" help:"${produce_header}"`
 	Partition   int32    `name:"partition" short:"p" default:"-1" help:"Partition to write to; -1: by key, else spread."`
-	Acks        string   `name:"acks" enum:"all,1,0" default:"all" help:"${produce_acks}"`
+	Acks        string   `name:"acks" enum:"all,-1,1,0" default:"all" help:"${produce_acks}"`
 	Compression string   `name:"compression" short:"z" enum:"${codecs}" default:"none" help:"${produce_compression}"`
-	JSON        bool     `name:"json" help:"Each line is a JSON object as consume --json writes it."`
-	Quiet       bool     `name:"quiet" short:"q" help:"No closing line on standard error."`
+	JSON        bool     `name:"json" xor:"form" help:"Each line is a JSON object as consume --json writes it."`
+	Any         bool     `name:"any-partition" help:"With --json: ignore the partition that a line names."`
+	Raw         bool     `name:"raw" xor:"form" help:"${produce_raw}"`
+	Quiet       bool     `name:"quiet" short:"q" help:"Only warnings and errors on standard error."`
+
+	Txn        bool          `name:"transaction" aliases:"txn,transactional" help:"${produce_transaction}"`
+	TxnID      *string       `name:"transactional-id" placeholder:"ID" help:"${produce_id}"`
+	TxnTimeout time.Duration `name:"transaction-timeout" default:"1m" help:"${produce_txn_timeout}"`
 }
 
-// Run writes every line and waits for all acknowledgements; the first refusal ends it.
+// Validate is called by the parser, so what it rejects is a usage error.
+func (c *produceCmd) Validate() error {
+	switch {
+	case (c.Topic == "") == (c.TopicFlag == ""):
+		return errors.New(`expected one "<topic>"`)
+	case c.TxnID != nil && *c.TxnID == "":
+		return errors.New("--transactional-id is empty")
+	case (c.Txn || c.TxnID != nil) && produceAcks[c.Acks] != -1:
+		return errors.New("a transaction needs --acks all")
+	case c.TxnTimeout < time.Millisecond:
+		return errors.New("--transaction-timeout must be at least 1ms")
+	}
+	return nil
+}
+
+var (
+	produceAcks   = map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}
+	produceCodecs = map[string]uint8{
+		"none": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd,
+	}
+)
+
+func (c *produceCmd) config(n *notices) (produce.Config, error) {
+	conf := produce.Config{
+		Topic: c.Topic + c.TopicFlag, Acks: produceAcks[c.Acks], Codec: produceCodecs[c.Compression], Timeout: c.Timeout,
+		Input: recordio.Input{JSON: c.JSON, Raw: c.Raw, KeySeparator: c.KeySep, Partition: c.Partition,
+			AnyPartition: c.Any},
+		TransactionTimeout: c.TxnTimeout, Notice: n.say,
+	}
+	conf.Created = func(partitions int) {
+		if !c.Quiet {
+			n.say(fmt.Sprintf("created topic %s with %d partitions", conf.Topic, partitions))
+		}
+	}
+	if c.Key != "" {
+		conf.Input.Key = []byte(c.Key)
+	}
+	if c.TxnID != nil {
+		conf.TransactionalID = *c.TxnID
+	} else if c.Txn {
+		conf.TransactionalID = "sekali-produce-" + strings.ToLower(rand.Text())
+	}
+	var err error
+	if conf.Input.Headers, err = recordio.ParseHeaders(c.Header); err != nil {
+		return conf, fmt.Errorf("--header: %w", err)
+	}
+	return conf, nil
+}
+
+// Run writes every line and waits for all acknowledgements. If it fails, it says which lines are stored.
 func (c *produceCmd) Run(io streams) error {
-	headers, err := pairs(c.Header)
+	n := &notices{w: io.err}
+	conf, err := c.config(n)
 	if err != nil {
-		return fmt.Errorf("--header: %w", err)
+		return err
 	}
 	ctx, stop := interruptible()
 	defer stop()
-	cl, err := c.client(c.options()...)
+	cl, err := c.client(conf.ClientOptions()...)
 	if err != nil {
 		return err
 	}
@@ -46,29 +101,32 @@ func (c *produceCmd) Run(io streams) error {
 	if err := c.ping(ctx, cl); err != nil {
 		return err
 	}
-	t := &tally{begin: time.Now(), ends: map[int32]int64{}, sent: c.Acks == "0"}
-	readErr := c.lines(ctx, io.in, func(r *kgo.Record) bool {
-		for name, value := range headers {
-			r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
-		}
-		cl.Produce(ctx, r, t.done)
-		return !t.failed()
-	})
-	flushErr := cl.Flush(ctx)
-	if !c.Quiet {
-		fmt.Fprintln(io.err, t)
+	begin := time.Now()
+	result, err := produce.Run(ctx, cl, conf, io.in)
+	n.close()
+	if !c.Quiet && (err == nil || conf.TransactionalID == "") {
+		fmt.Fprintln(io.err, closingLine(result, conf.Acks, time.Since(begin).Round(time.Millisecond)))
 	}
-	if err := t.err(); err != nil {
-		return fmt.Errorf("produce to %s: %w", c.Topic, err)
+	if err == nil {
+		return nil
 	}
-	return errors.Join(readErr, flushErr)
+	stored := "stored"
+	if conf.Acks == 0 {
+		stored = "sent"
+	}
+	return fmt.Errorf("produce to %s: %w\n%s", cell(conf.Topic), err, result.Report(stored))
 }
 
-func (c *produceCmd) options() []kgo.Opt {
-	return append(ackOpts(c.Acks),
-		kgo.DefaultProduceTopic(c.Topic), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codecs[c.Compression]),
-		kgo.RecordDeliveryTimeout(c.Timeout), kgo.ProducerLinger(5*time.Millisecond),
-		kgo.RecordPartitioner(whereSaid{kgo.StickyKeyPartitioner(nil)}))
+func closingLine(r *produce.Result, acks int16, took time.Duration) string {
+	if acks == 0 {
+		return fmt.Sprintf("%d records, %d bytes sent in %v, nobody answers with --acks 0", r.Records, r.Bytes, took)
+	}
+	line := fmt.Sprintf("%d records, %d bytes acknowledged in %v over %d partitions", r.Records, r.Bytes, took,
+		r.Partitions())
+	if r.Transaction == produce.Committed {
+		line += ", committed in one transaction"
+	}
+	return line
 }
 
 // codecs are those of batches by Kafka's names.
@@ -86,121 +144,4 @@ func ackOpts(acks string) []kgo.Opt {
 		return []kgo.Opt{kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite()}
 	}
 	return nil
-}
-
-// lines makes a record of every line until fn says stop.
-func (c *produceCmd) lines(ctx context.Context, in io.Reader, fn func(*kgo.Record) bool) error {
-	sc := bufio.NewScanner(in)
-	sc.Buffer(make([]byte, 64<<10), lineMax)
-	for n := 1; ctx.Err() == nil && sc.Scan(); n++ {
-		r, err := c.record(bytes.Clone(sc.Bytes()))
-		if err != nil {
-			return fmt.Errorf("line %d: %w", n, err)
-		}
-		if !fn(r) {
-			return nil
-		}
-	}
-	if err := sc.Err(); err != nil {
-		return fmt.Errorf("standard input: %w", err)
-	}
-	return ctx.Err()
-}
-
-func (c *produceCmd) record(line []byte) (*kgo.Record, error) {
-	r := &kgo.Record{Partition: -1, Value: line}
-	if c.JSON {
-		var err error
-		if r, err = recordFromJSON(line); err != nil {
-			return nil, err
-		}
-	} else if c.KeySep != "" {
-		key, value, ok := bytes.Cut(line, []byte(c.KeySep))
-		if !ok {
-			return nil, fmt.Errorf("no key separator %q", c.KeySep)
-		}
-		r.Key, r.Value = key, value
-	}
-	if c.Key != "" {
-		r.Key = []byte(c.Key)
-	}
-	if c.Partition >= 0 {
-		r.Partition = c.Partition
-	}
-	return r, nil
-}
-
-// whereSaid sends a record to the partition it names, and lets another partitioner place those that name none.
-type whereSaid struct{ other kgo.Partitioner }
-
-// ForTopic implements kgo.Partitioner.
-func (w whereSaid) ForTopic(topic string) kgo.TopicPartitioner {
-	return &whereSaidTopic{w.other.ForTopic(topic)}
-}
-
-type whereSaidTopic struct{ kgo.TopicPartitioner }
-
-// RequiresConsistency implements kgo.TopicPartitioner.
-func (w *whereSaidTopic) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition >= 0 || w.TopicPartitioner.RequiresConsistency(r)
-}
-
-// OnNewBatch implements kgo.TopicPartitionerOnNewBatch, by which a sticky partitioner moves on.
-func (w *whereSaidTopic) OnNewBatch() {
-	if n, ok := w.TopicPartitioner.(kgo.TopicPartitionerOnNewBatch); ok {
-		n.OnNewBatch()
-	}
-}
-
-// Partition implements kgo.TopicPartitioner; a number that is too large fails the record.
-func (w *whereSaidTopic) Partition(r *kgo.Record, n int) int {
-	if r.Partition >= 0 {
-		return int(r.Partition)
-	}
-	return w.TopicPartitioner.Partition(r, n)
-}
-
-// tally counts acknowledgements. Owner: one produce run; any goroutine may call it.
-type tally struct {
-	begin time.Time
-	sent  bool // without acknowledgements: what left the client counts
-
-	mu             sync.Mutex
-	records, bytes int64
-	ends           map[int32]int64
-	first          error
-}
-
-func (t *tally) done(r *kgo.Record, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err != nil {
-		if t.first == nil {
-			t.first = err
-		}
-		return
-	}
-	t.records++
-	t.bytes += int64(len(r.Key) + len(r.Value))
-	t.ends[r.Partition] = max(t.ends[r.Partition], r.Offset+1)
-}
-
-func (t *tally) err() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.first
-}
-
-func (t *tally) failed() bool { return t.err() != nil }
-
-// String is the closing line.
-func (t *tally) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.sent {
-		return fmt.Sprintf("%d records, %d bytes sent in %v, nobody answers with --acks 0", t.records, t.bytes,
-			time.Since(t.begin).Round(time.Millisecond))
-	}
-	return fmt.Sprintf("%d records, %d bytes acknowledged in %v over %d partitions",
-		t.records, t.bytes, time.Since(t.begin).Round(time.Millisecond), len(t.ends))
 }

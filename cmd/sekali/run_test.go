@@ -102,7 +102,7 @@ func TestCell(t *testing.T) {
 // TestWordsThatAreNone: what cannot be meant is refused before anything is asked.
 func TestWordsThatAreNone(t *testing.T) {
 	for want, words := range map[string][]string{
-		"is not UTF-8":  {"group", "delete", "dup\xff"},
+		"is not UTF-8":  {"user", "delete", "dup\xff"},
 		"--state Bogus": {"txn", "list", "--state", "Bogus"},
 		"--type bogus":  {"group", "list", "--type", "bogus"},
 		"--by-duration": {"group", "reset-offsets", "g", "--all-topics", "--by-duration=-1h"},

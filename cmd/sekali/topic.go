@@ -13,11 +13,11 @@ import (
 
 // topicCmd groups what is done to topics.
 type topicCmd struct {
-	List     topicListCmd     `cmd:"" help:"List topics."`
+	List     topicListCmd     `cmd:"" aliases:"ls" help:"List topics."`
 	Create   topicCreateCmd   `cmd:"" help:"Create topics."`
 	Describe topicDescribeCmd `cmd:"" help:"Show partitions, offsets and settings of topics."`
 	Alter    topicAlterCmd    `cmd:"" help:"Change settings or add partitions."`
-	Delete   topicDeleteCmd   `cmd:"" help:"Delete topics with all their records."`
+	Delete   topicDeleteCmd   `cmd:"" aliases:"rm" help:"Delete topics with all their records."`
 }
 
 // topicListCmd lists topics.
@@ -62,7 +62,7 @@ type topicCreateCmd struct {
 	clientFlags
 	Names      []string `arg:"" name:"topic"`
 	Partitions int32    `name:"partitions" short:"p" default:"-1" help:"${topic_partitions}"`
-	Set        []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"A topic setting; may be repeated."`
+	Set        []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"A topic setting; may be repeated."`
 	IfMissing  bool     `name:"if-not-exists" help:"A topic that exists already is no error."`
 }
 
@@ -87,7 +87,7 @@ func (c *topicCreateCmd) Run(io streams) error {
 			case c.IfMissing && isExists(a.Err):
 				fmt.Fprintf(io.out, "%s exists\n", a.Topic)
 			case a.Err != nil:
-				errs = append(errs, fmt.Errorf("create %s: %w", a.Topic, explain(a.Err, a.ErrMessage)))
+				errs = append(errs, fmt.Errorf("create %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
 			default:
 				fmt.Fprintf(io.out, "created %s with %d partitions\n", a.Topic, a.NumPartitions)
 			}
@@ -138,7 +138,7 @@ func (c *topicAlterCmd) Run(io streams) error {
 		}
 		for _, a := range answers.Sorted() {
 			if a.Err != nil {
-				return fmt.Errorf("alter %s: %w", a.Topic, explain(a.Err, a.ErrMessage))
+				return fmt.Errorf("alter %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage))
 			}
 		}
 		fmt.Fprintf(io.out, "%s has %d partitions\n", c.Name, c.Partitions)
@@ -153,7 +153,7 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 	}
 	for _, a := range answers {
 		if a.Err != nil {
-			return fmt.Errorf("alter %s: %w", a.Name, explain(a.Err, a.ErrMessage))
+			return fmt.Errorf("alter %s: %w", cell(a.Name), explain(a.Err, a.ErrMessage))
 		}
 	}
 	return nil
@@ -177,9 +177,9 @@ func (c *topicDeleteCmd) Run(io streams) error {
 		for _, a := range answers.Sorted() {
 			switch {
 			case c.IfPresent && isUnknown(a.Err):
-				fmt.Fprintf(io.out, "%s does not exist\n", a.Topic)
+				fmt.Fprintf(io.out, "%s does not exist\n", cell(a.Topic))
 			case a.Err != nil:
-				errs = append(errs, fmt.Errorf("delete %s: %w", a.Topic, explain(a.Err, a.ErrMessage)))
+				errs = append(errs, fmt.Errorf("delete %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
 			default:
 				fmt.Fprintf(io.out, "deleted %s\n", a.Topic)
 			}

@@ -15,7 +15,7 @@ import (
 
 // txnCmd groups what is asked of transactions and done to them (KIP-664).
 type txnCmd struct {
-	List        txnListCmd     `cmd:"" help:"List transactional ids."`
+	List        txnListCmd     `cmd:"" aliases:"ls" help:"List transactional ids."`
 	Describe    txnDescribeCmd `cmd:"" help:"Show transactional ids and their open transactions."`
 	FindHanging txnHangingCmd  `cmd:"" help:"Find open transactions that nobody will end; exit 1 if there are any."`
 	Abort       txnAbortCmd    `cmd:"" help:"Abort an open transaction in one partition."`
@@ -56,10 +56,14 @@ func (c *txnListCmd) Run(io streams) error {
 			}
 			keep = func(id string) bool { return open[id] }
 		}
-		all, rows := []listedTxn{}, [][]string{}
+		type line struct {
+			listedTxn
+			Base64 string `json:"transactional_id_base64,omitempty"`
+		}
+		all, rows := []line{}, [][]string{}
 		for _, t := range listed.Sorted() {
 			if keep(t.TxnID) {
-				all = append(all, listedTxn{t.TxnID, t.State, t.ProducerID})
+				all = append(all, line{listedTxn{t.TxnID, t.State, t.ProducerID}, exactName(t.TxnID)})
 				rows = append(rows, []string{t.TxnID, t.State, strconv.FormatInt(t.ProducerID, 10)})
 			}
 		}
@@ -98,6 +102,7 @@ type txnDescribeCmd struct {
 // is open.
 type describedTxn struct {
 	ID            string            `json:"transactional_id"`
+	Base64        string            `json:"transactional_id_base64,omitempty"`
 	State         string            `json:"state"`
 	ProducerID    int64             `json:"producer_id"`
 	ProducerEpoch int16             `json:"producer_epoch"`
@@ -132,13 +137,13 @@ func (c *txnDescribeCmd) Run(io streams) error {
 		for _, t := range described.Sorted() {
 			switch {
 			case errors.Is(t.Err, kerr.TransactionalIDNotFound):
-				errs = append(errs, fmt.Errorf("%s: no such transactional id; see: sekali txn list", t.TxnID))
+				errs = append(errs, fmt.Errorf("%s: no such transactional id; see: sekali txn list", cell(t.TxnID)))
 			case t.Err != nil:
-				errs = append(errs, fmt.Errorf("describe %s: %w", t.TxnID, t.Err))
+				errs = append(errs, fmt.Errorf("describe %s: %w", cell(t.TxnID), t.Err))
 			default:
 				all = append(all, describedTxn{ID: t.TxnID, State: t.State, ProducerID: t.ProducerID,
 					ProducerEpoch: t.ProducerEpoch, TimeoutMs: t.TimeoutMillis, Started: t.StartTimestamp,
-					Partitions: topicsOf(t.Topics), Coordinator: t.Coordinator})
+					Partitions: topicsOf(t.Topics), Coordinator: t.Coordinator, Base64: exactName(t.TxnID)})
 			}
 		}
 		if c.JSON {
@@ -209,7 +214,7 @@ func (c *txnAbortCmd) Run(io streams) error {
 		if t := known[p.ProducerID]; t != nil && !hanging(p, t) && !c.Force {
 			return fmt.Errorf("the transaction belongs to transactional id %s, which is %s: its producer or its timeout "+
 				"(%v) ends it\nTo write the marker nevertheless, in this partition alone, add --force",
-				t.TxnID, t.State, time.Duration(t.TimeoutMillis)*time.Millisecond)
+				cell(t.TxnID), t.State, time.Duration(t.TimeoutMillis)*time.Millisecond)
 		}
 		answers, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
 			CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: kadm.TopicsSet{c.Topic: {c.Partition: {}}}})

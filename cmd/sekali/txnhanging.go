@@ -52,8 +52,15 @@ func (c *txnHangingCmd) Run(io streams) error {
 			return nil
 		}
 		if h := found[0]; !c.JSON {
-			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort -b %s --topic %s --partition %d --start-offset %d\n",
-				strings.Join(c.Bootstrap, ","), h.Topic, h.Partition, h.StartOffset)
+			where := ""
+			if len(c.Bootstrap) > 0 {
+				where = " -b " + strings.Join(c.Bootstrap, ",")
+			}
+			if c.Security != "" {
+				where += " --command-config " + cell(c.Security)
+			}
+			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort%s --topic %s --partition %d --start-offset %d\n",
+				where, h.Topic, h.Partition, h.StartOffset)
 		}
 		return exitError{exitFailed}
 	})
@@ -121,7 +128,7 @@ func (c *txnHangingCmd) partitions(ctx context.Context, adm *kadm.Client) (kadm.
 	}
 	for _, t := range details.Sorted() {
 		if t.Err != nil {
-			return nil, fmt.Errorf("topic %s: %w", t.Topic, t.Err)
+			return nil, fmt.Errorf("topic %s: %w", cell(t.Topic), explain(t.Err, ""))
 		}
 		for p := range t.Partitions {
 			set.Add(t.Topic, p)

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,9 +20,9 @@ import (
 
 // userCmd groups what is done with those who may log in.
 type userCmd struct {
-	List   userListCmd   `cmd:"" help:"List who can log in, and how."`
+	List   userListCmd   `cmd:"" aliases:"ls" help:"List who can log in, and how."`
 	Set    userSetCmd    `cmd:"" help:"Make a user, or give one another password."`
-	Delete userDeleteCmd `cmd:"" help:"Delete users."`
+	Delete userDeleteCmd `cmd:"" aliases:"rm" help:"Delete users."`
 }
 
 // userListCmd lists users.
@@ -55,7 +52,7 @@ func (c *userListCmd) Run(io streams) error {
 		all, rows := []listedUser{}, [][]string{}
 		for _, d := range described.Sorted() {
 			if d.Err != nil {
-				return fmt.Errorf("%s: %w", d.User, explain(d.Err, d.ErrMessage))
+				return fmt.Errorf("%s: %w", cell(d.User), explain(d.Err, d.ErrMessage))
 			}
 			u := listedUser{User: d.User}
 			var names []string
@@ -93,7 +90,7 @@ func (c *userSetCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
-	password, err := readPassword(io.in, c.File)
+	password, err := readPassword(io, c.File, c.User)
 	if err != nil {
 		return err
 	}
@@ -118,14 +115,14 @@ func (c *userSetCmd) Run(io streams) error {
 		})
 	}
 	if err == nil {
-		fmt.Fprintf(io.out, "set the password of %s\n", c.User)
+		fmt.Fprintf(io.out, "set the password of %s\n", cell(c.User))
 	}
 	return err
 }
 
 func mechanisms(names []string) (ms []auth.Mechanism, err error) {
 	for _, name := range names {
-		switch name {
+		switch strings.ToUpper(name) {
 		case auth.ScramSHA256:
 			ms = append(ms, auth.SHA256)
 		case auth.ScramSHA512:
@@ -139,27 +136,6 @@ func mechanisms(names []string) (ms []auth.Mechanism, err error) {
 	return slices.Compact(slices.Sorted(slices.Values(ms))), nil
 }
 
-// readPassword takes the first line of the file or of standard input. A password is never a word of the command line,
-// which others can see.
-func readPassword(in io.Reader, file string) (string, error) {
-	if file != "" && file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return "", fmt.Errorf("password: %w", err)
-		}
-		defer f.Close()
-		in = f
-	}
-	line, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("password: %w", err)
-	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
-		return "", errors.New("no password: give it as the first line of standard input or of --password-file")
-	}
-	return line, nil
-}
-
 // altered is what went wrong with any of the users.
 func altered(answers kadm.AlteredUserSCRAMs, err error) error {
 	if err != nil {
@@ -168,7 +144,7 @@ func altered(answers kadm.AlteredUserSCRAMs, err error) error {
 	var errs []error
 	for _, a := range answers.Sorted() {
 		if a.Err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", a.User, explain(a.Err, a.ErrMessage)))
+			errs = append(errs, fmt.Errorf("%s: %w", cell(a.User), explain(a.Err, a.ErrMessage)))
 		}
 	}
 	return errors.Join(errs...)
@@ -218,13 +194,13 @@ func (c *userDeleteCmd) Run(io streams) error {
 			d := described[name]
 			switch {
 			case errors.Is(d.Err, kerr.ResourceNotFound) && c.IfPresent:
-				fmt.Fprintf(io.out, "%s does not exist\n", name)
+				fmt.Fprintf(io.out, "%s does not exist\n", cell(name))
 				continue
 			case errors.Is(d.Err, kerr.ResourceNotFound):
-				errs = append(errs, fmt.Errorf("delete %s: no such user; see: sekali user list", name))
+				errs = append(errs, fmt.Errorf("delete %s: no such user; see: sekali user list", cell(name)))
 				continue
 			case d.Err != nil:
-				errs = append(errs, fmt.Errorf("delete %s: %w", name, explain(d.Err, d.ErrMessage)))
+				errs = append(errs, fmt.Errorf("delete %s: %w", cell(name), explain(d.Err, d.ErrMessage)))
 				continue
 			}
 			var del []kadm.DeleteSCRAM
@@ -235,7 +211,7 @@ func (c *userDeleteCmd) Run(io streams) error {
 				errs = append(errs, err)
 				continue
 			}
-			fmt.Fprintf(io.out, "deleted %s\n", name)
+			fmt.Fprintf(io.out, "deleted %s\n", cell(name))
 		}
 		return errors.Join(errs...)
 	})

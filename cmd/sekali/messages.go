@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// printable escapes what a terminal would take for a command. Line feeds and tabs stay.
+func printable(s string) string {
+	var b strings.Builder
+	for len(s) > 0 {
+		r, n := utf8.DecodeRuneInString(s)
+		if r == '\n' || r == '\t' || strconv.IsPrint(r) && (r != utf8.RuneError || n > 1) {
+			b.WriteString(s[:n])
+		} else {
+			b.WriteString(strings.Trim(strconv.Quote(s[:n]), `"`))
+		}
+		s = s[n:]
+	}
+	return b.String()
+}
+
+// exactName is a name in base64 if JSON cannot hold it as text, and otherwise empty.
+func exactName(name string) string {
+	if utf8.ValidString(name) {
+		return ""
+	}
+	return base64.StdEncoding.EncodeToString([]byte(name))
+}
+
+// notices writes lines to standard error for several goroutines, until it is closed.
+type notices struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (n *notices) say(text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	fmt.Fprintln(n.w, "sekali:", printable(text))
+}
+
+func (n *notices) close() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.w = io.Discard
+}
+
+// unreachable explains why the first request to the daemon failed, and what to do next.
+func (f *clientFlags) unreachable(addr string, err error) error {
+	file := f.Security
+	if file == "" {
+		file = "a file for --command-config"
+	}
+	op, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return fmt.Errorf("%s: %w\nCheck the user name, the password and sasl.mechanism in %s", addr, err, file)
+	case isType[*kerr.Error](err):
+		return fmt.Errorf("%s: %w\nCheck security.protocol and sasl.mechanism in %s", addr, err, file)
+	case isType[x509.HostnameError](err):
+		return fmt.Errorf("%s: %w\nUse a name in the broker's certificate with -b", addr, err)
+	case isType[x509.UnknownAuthorityError](err):
+		return fmt.Errorf("%s: %w\nName the broker's CA certificate as ssl.truststore.location in %s", addr, err, file)
+	case isType[*tls.CertificateVerificationError](err), isType[x509.CertificateInvalidError](err):
+		return fmt.Errorf("%s: %w\nThe broker's certificate is not valid; check it, and this machine's clock", addr, err)
+	case op != nil && op.Op == "remote error":
+		return fmt.Errorf("%s rejected the TLS handshake: %w\nIf it requires a client certificate, "+
+			"check ssl.keystore.location in %s", addr, err, file)
+	case isType[*net.DNSError](err):
+		return fmt.Errorf("%s: %w\nCheck the host name; -b HOST:PORT names the daemon", addr, err)
+	case op != nil && op.Op == "dial":
+		return fmt.Errorf("no Kafka protocol at %s: %w\nIs it running? Start one with: sekali serve, "+
+			"or name another with -b HOST:PORT", addr, err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("no response from %s within %v (--timeout)\nCheck the address, and that the daemon is not "+
+			"stalled; if there is none, start one with: sekali serve", addr, f.Timeout)
+	case f.Security == "":
+		return fmt.Errorf("%s accepts connections, but not this client: %w\nIf it requires TLS or SASL, give the "+
+			"settings with --command-config FILE; otherwise check that this is its port for Kafka clients", addr, err)
+	}
+	return fmt.Errorf("%s accepts connections, but not this client: %w\nCheck that security.protocol in %s "+
+		"(--command-config) is that of the listener", addr, err, file)
+}
+
+func isType[T error](err error) bool {
+	var target T
+	return errors.As(err, &target)
+}
