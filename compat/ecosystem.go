@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -118,8 +119,8 @@ func putUntilAccepted(ctx context.Context, url, body string) error {
 	}
 }
 
-// start runs the program until the returned function kills it.
-func (p *pipeline) start(home, dir string) (kill func(), err error) {
+// start runs the program until the returned function kills it. If it ends by itself, fail is called.
+func (p *pipeline) start(home, dir string, fail func(error)) (kill func(), err error) {
 	log, err := os.OpenFile(filepath.Join(dir, p.name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
@@ -133,13 +134,27 @@ func (p *pipeline) start(home, dir string) (kill func(), err error) {
 	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
 		return nil, err
 	}
-	return func() { _, _ = cmd.Process.Kill(), cmd.Wait() }, nil
+	var killed atomic.Bool
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if _ = cmd.Wait(); !killed.Load() {
+			fail(fmt.Errorf("the program ended: %s", cmd.ProcessState))
+		}
+	}()
+	return func() {
+		killed.Store(true)
+		_ = cmd.Process.Kill()
+		<-ended
+	}, nil
 }
 
 func (p *pipeline) run(ctx context.Context, d *daemon, home, dir string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, pipelineLimit)
 	defer cancel()
-	kill, err := p.start(home, dir)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	kill, err := p.start(home, dir, fail)
 	if err != nil {
 		return "", err
 	}
@@ -152,7 +167,7 @@ func (p *pipeline) run(ctx context.Context, d *daemon, home, dir string) (string
 	killBroker := func() error { return errors.Join(d.killAfterWrite(p.name), d.start()) }
 	killProgram := func() error {
 		kill()
-		again, err := p.start(home, dir)
+		again, err := p.start(home, dir, fail)
 		if err == nil {
 			kill = again
 		}
@@ -186,7 +201,7 @@ func (p *pipeline) advance(ctx context.Context, broker string) (int, error) {
 				fresh[string(r.Key)]++
 			}
 		})
-		if err = errors.Join(wrong, err); err != nil {
+		if err = errors.Join(wrong, err, context.Cause(ctx)); err != nil {
 			return total, fmt.Errorf("committed %v: %w", next, err)
 		}
 		advanced := 0

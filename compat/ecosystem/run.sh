@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 work=$(mktemp -d "${TMPDIR:-/tmp}/ecosystem.XXXXXX")
-trap 'status=$?; [ $status -eq 0 ] || tail -n 30 "$work"/*.log >&2; rm -rf "$work"' EXIT
+trap 'status=$?; [ $status -eq 0 ] || tail -n 15 "$work"/*.log | cut -c1-240 >&2; rm -rf "$work"' EXIT
 { mvn -o -q -B compile || mvn -q -B compile; } >"$work/mvn.log" 2>&1
 go build -o "$work/compat" ..
 "$work/compat" ecosystem "$PWD/../../sekali" "$PWD" "$work"

@@ -17,7 +17,6 @@ import org.apache.flink.connector.kafka.sink.KafkaRecordSerializationSchema;
 import org.apache.flink.connector.kafka.sink.KafkaSink;
 import org.apache.flink.connector.kafka.sink.TransactionNamingStrategy;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
-import org.apache.kafka.clients.producer.ProducerRecord;
 
 /**
  * Sink BOOTSTRAP TOPIC CHECKPOINTS NAMING: two subtasks each count from 0 into Flink's exactly-once sink; the key is the
@@ -38,8 +37,11 @@ public final class Sink {
         c.setString("rest.bind-address", "127.0.0.1");
         newest(checkpoints).ifPresent(p -> c.setString("execution.state-recovery.path", p.toUri().toString()));
 
-        KafkaRecordSerializationSchema<Long> format =
-            (n, context, time) -> new ProducerRecord<>(topic, text(n / STREAM), text(n % STREAM));
+        KafkaRecordSerializationSchema<Long> format = KafkaRecordSerializationSchema.<Long>builder()
+            .setTopic(topic)
+            .setKeySerializationSchema((Long n) -> text(n / STREAM))
+            .setValueSerializationSchema((Long n) -> text(n % STREAM))
+            .build();
         KafkaSink<Long> sink = KafkaSink.<Long>builder()
             .setBootstrapServers(args[0])
             .setRecordSerializer(format)
