@@ -104,6 +104,7 @@ var table = map[string]row{
 	"internal/web/admin": {third: []string{"github.com/prometheus/client_golang"}},
 	"broker": {
 		project: []string{
+			"internal/textfile", "internal/tlsconf",
 			"internal/web/admin",
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
@@ -115,7 +116,15 @@ var table = map[string]row{
 			"github.com/prometheus/client_golang",
 		},
 	},
-	"internal/config": {project: []string{"broker", "store"}},
+	"internal/textfile": {},
+	"internal/tlsconf":  {project: []string{"internal/textfile"}},
+	"internal/config": {
+		project: []string{
+			"broker", "store",
+			"auth", "internal/textfile", "internal/tlsconf",
+		},
+		third: []string{"github.com/magiconair/properties"},
+	},
 	"internal/render": {},
 	"internal/fsck": {
 		project: []string{

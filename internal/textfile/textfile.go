@@ -1,0 +1,82 @@
+// Package textfile reads small text files in the encodings that editors save them in.
+package textfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// bom is the byte order mark. Concatenated files have one at the start of each part.
+const bom = "\ufeff"
+
+// MaxSize is the size limit of a configuration or PEM file.
+const MaxSize = 8 << 20
+
+// ErrTooLarge is returned for input above MaxSize.
+var ErrTooLarge = fmt.Errorf("larger than the limit of %d MiB; check that it is the right file", MaxSize>>20)
+
+// Read returns all of r, which may be a pipe. It stops reading at MaxSize.
+func Read(r io.Reader) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
+	if len(b) > MaxSize {
+		return nil, ErrTooLarge
+	}
+	return b, err
+}
+
+// Lines splits a file at LF, CRLF and CR, without byte order marks. UTF-16 is converted to UTF-8; other bytes are kept,
+// so that Latin1 can be applied line by line.
+func Lines(b []byte) ([]string, error) {
+	text, err := decode(b)
+	if err != nil {
+		return nil, err
+	}
+	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), "\n")
+	for i, line := range lines {
+		lines[i] = strings.TrimPrefix(line, bom)
+	}
+	return lines, nil
+}
+
+// decode recognises UTF-16 by its byte order mark, or by the zero byte of an ASCII character at the start.
+func decode(b []byte) (string, error) {
+	var order binary.ByteOrder
+	switch {
+	case len(b) < 2:
+		return string(b), nil
+	case bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")):
+		return "", errors.New("the file is UTF-32; save it as UTF-8")
+	case b[0] == 0xff && b[1] == 0xfe, b[0] != 0 && b[1] == 0:
+		order = binary.LittleEndian
+	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0 && b[1] != 0:
+		order = binary.BigEndian
+	default:
+		return string(b), nil
+	}
+	if len(b)%2 != 0 {
+		return "", errors.New("the file begins as UTF-16 and ends in the middle of a character; save all of it as UTF-8")
+	}
+	units := make([]uint16, len(b)/2)
+	for i := range units {
+		units[i] = order.Uint16(b[2*i:])
+	}
+	return string(utf16.Decode(units)), nil
+}
+
+// Latin1 returns s if it is valid UTF-8, and otherwise reads it as ISO 8859-1.
+func Latin1(s string) string {
+	if utf8.ValidString(s) {
+		return s
+	}
+	var out strings.Builder
+	for i := range len(s) {
+		out.WriteRune(rune(s[i]))
+	}
+	return out.String()
+}
