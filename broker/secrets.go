@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -16,6 +17,7 @@ var (
 	secretName   = regexp.MustCompile(`(?i)password|jaas\.config|keystore\.key|secret`)
 	secretInside = regexp.MustCompile(
 		`(?i)(password|jaas\.config|keystore\.key|\.secret|secret\.key)\s*=|PRIVATE KEY-----`)
+	invisible  = regexp.MustCompile(`[\p{Cc}\p{Cf}\p{Z}]`)
 	restOfName = regexp.MustCompile(`^(\.[a-z]+)*$`)
 )
 
@@ -26,9 +28,12 @@ func NamesSecret(text string) bool { return secretName.MatchString(text) }
 func HoldsSecret(value string) bool { return secretInside.MatchString(value) }
 
 // ShownName is what a message may show of a word that was to be the name of a setting: Hidden takes the place of what
-// follows a separator, or the name of a secret.
+// follows a separator, or the name of a secret. Long names are cut and invisible characters escaped.
 func ShownName(word string) string {
-	name := word
+	const most = 120 // characters
+	name := fmt.Sprintf("%.*s", most, word)
+	cut := name != word
+	word = name
 	if i := strings.IndexAny(name, "=: \t\n"); i >= 0 {
 		name = name[:i]
 	}
@@ -37,6 +42,8 @@ func ShownName(word string) string {
 	}
 	if name != word {
 		name += Hidden
+	} else if cut {
+		name += "..."
 	}
-	return name
+	return invisible.ReplaceAllStringFunc(name, func(s string) string { return fmt.Sprintf(`\u%04x`, []rune(s)[0]) })
 }

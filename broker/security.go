@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/tlsconf"
 )
 
 // Security is what a configuration says about who may come in and what they may do, by Kafka's names; secured makes of
@@ -25,11 +27,10 @@ type Security struct {
 
 // The protocols of listeners.
 const (
-	protocolPlain    = "PLAINTEXT"
-	protocolTLS      = "SSL"
-	protocolSASL     = "SASL_PLAINTEXT"
-	protocolSASLTLS  = "SASL_SSL"
-	controllerListen = "CONTROLLER"
+	protocolPlain   = "PLAINTEXT"
+	protocolTLS     = "SSL"
+	protocolSASL    = "SASL_PLAINTEXT"
+	protocolSASLTLS = "SASL_SSL"
 )
 
 var protocols = []string{protocolPlain, protocolTLS, protocolSASL, protocolSASLTLS}
@@ -50,7 +51,12 @@ type listenerSecurity struct {
 func (c *Security) protocol(listener string) (string, error) {
 	p, ok := c.Protocols[listener]
 	if !ok {
-		p = listener
+		p = strings.ToUpper(listener)
+		for _, name := range slices.Sorted(maps.Keys(c.Protocols)) {
+			if strings.EqualFold(name, listener) { // Kafka ignores the case of listener names
+				p = c.Protocols[name]
+			}
+		}
 	}
 	if !slices.Contains(protocols, p) {
 		return "", fmt.Errorf("broker: listener %s: no security protocol; set listener.security.protocol.map=%s:%s",
@@ -72,6 +78,7 @@ func (c *Security) of(listener, name string) string {
 
 // tellUnguarded says at start if a listener asks who connects while nothing asks what they may do.
 func (s *Server) tellUnguarded() {
+	s.warnSecurity()
 	for _, l := range s.listeners {
 		sec := &l.security
 		asks := len(sec.mechanisms) > 0 || sec.tls != nil && sec.tls.files.clients != tls.NoClientCert
@@ -108,12 +115,9 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
 	files := tlsFiles{keyStore: get("ssl.keystore.location"), trustStore: get("ssl.truststore.location"),
-		clients: clientAuth[get("ssl.client.auth")], least: tls.VersionTLS13, most: tls.VersionTLS13}
-	if strings.Contains(get("ssl.enabled.protocols"), "TLSv1.2") {
-		files.least = tls.VersionTLS12
-		if !strings.Contains(get("ssl.enabled.protocols"), "TLSv1.3") {
-			files.most = tls.VersionTLS12
-		}
+		clients: clientAuth[get("ssl.client.auth")]}
+	if files.policy, err = tlsconf.NewPolicy(get("ssl.enabled.protocols"), get("ssl.cipher.suites")); err != nil {
+		return sec, fmt.Errorf("broker: listener %s: %w", name, err)
 	}
 	switch {
 	case files.keyStore == "":

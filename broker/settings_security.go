@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/tlsconf"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -39,7 +41,10 @@ var listenerSettings = map[string]listenerSetting{
 				"required"})
 		}},
 	"ssl.enabled.protocols": {"Versions of TLS: TLSv1.2, TLSv1.3.", "TLSv1.2,TLSv1.3",
-		kmsg.ConfigTypeList, func(v string) error { return allOf(splitList(v), []string{"TLSv1.2", "TLSv1.3"}) }},
+		kmsg.ConfigTypeList, func(v string) error {
+			_, err := tlsconf.NewPolicy(v, "")
+			return errors.Unwrap(err) // without the name of the setting
+		}},
 	"ssl.keystore.location": {"PEM file with the private key and the certificates of this node; it is read again when " +
 		"it has changed.", "", kmsg.ConfigTypeString, nil},
 	"ssl.keystore.type": {"Form of the file in ssl.keystore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
@@ -51,6 +56,12 @@ var listenerSettings = map[string]listenerSetting{
 	"ssl.truststore.location": {"PEM file with the certificates of those who sign clients' certificates; it is read " +
 		"again when it has changed.", "", kmsg.ConfigTypeString, nil},
 	"ssl.truststore.type": {"Form of the file in ssl.truststore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
+}
+
+// listenerCase gives the values that may be written in any letter case their stored form.
+var listenerCase = map[string]func(string) string{
+	"sasl.enabled.mechanisms": strings.ToUpper, "ssl.client.auth": strings.ToLower,
+	"ssl.keystore.type": strings.ToUpper, "ssl.truststore.type": strings.ToUpper,
 }
 
 func onlyPEM(v string) error {
@@ -128,6 +139,9 @@ func listenerScoped(
 		},
 		set: func(c *Config, v string) error {
 			v = strings.TrimSpace(v)
+			if fold := listenerCase[base]; fold != nil {
+				v = fold(v)
+			}
 			if row.check != nil {
 				if err := row.check(v); err != nil {
 					return err
@@ -155,6 +169,7 @@ func listenersOwn(name string) (Setting, bool) {
 	if _, known := listenerSettings[base]; !ok || !dot || !known || listener == "" {
 		return Setting{}, false
 	}
+	listener = strings.ToLower(listener)
 	return listenerScoped(name, base,
 		func(c *Config) map[string]string { return c.Security.ByListener[listener] },
 		func(c *Config, m map[string]string) {
@@ -184,7 +199,7 @@ func setProtocols(c *Config, v string) error {
 			continue
 		}
 		listener, protocol, ok := strings.Cut(strings.TrimSpace(part), ":")
-		protocol = strings.ToUpper(protocol)
+		listener, protocol = strings.TrimSpace(listener), strings.ToUpper(strings.TrimSpace(protocol))
 		if !ok || listener == "" || !slices.Contains(protocols, protocol) {
 			return fmt.Errorf("%q is not LISTENER:PROTOCOL with a protocol of %s", part, strings.Join(protocols, ", "))
 		}

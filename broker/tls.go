@@ -6,11 +6,16 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"sekali/internal/clock"
+	"sekali/internal/textfile"
+	"sekali/internal/tlsconf"
 	"sekali/internal/vfs"
 )
 
@@ -19,8 +24,7 @@ type tlsFiles struct {
 	keyStore   string // private key and certificate chain
 	trustStore string // certificates of those who sign clients' certificates; empty: nobody is trusted
 	clients    tls.ClientAuthType
-	least      uint16 // version of TLS
-	most       uint16
+	policy     tlsconf.Policy
 }
 
 // tlsSource gives the TLS configuration of a listener and reads the files again once they have changed, so that a new
@@ -48,7 +52,10 @@ func newTLSSource(f tlsFiles, fs vfs.FS, clk clock.Clock, log *slog.Logger) (*tl
 		return nil, err
 	}
 	// The files are read by the goroutine of the connection that shakes hands, not by the one that accepts.
-	s.outer = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.config(), nil }}
+	s.outer = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		f.policy.Steer(hello)
+		return s.config(), nil
+	}}
 	return s, nil
 }
 
@@ -91,31 +98,45 @@ func (s *tlsSource) read() (changed bool, err error) {
 
 // load reads each file that can be read; the error names those that cannot.
 func (f *tlsFiles) load(fs vfs.FS) (key, trust []byte, err error) {
-	if key, err = vfs.ReadFile(fs, f.keyStore); err != nil {
+	if key, err = readPEM(fs, f.keyStore); err != nil {
 		err = fmt.Errorf("broker: ssl.keystore.location: %w", err)
 	}
 	if f.trustStore == "" {
 		return key, nil, err
 	}
-	trust, trustErr := vfs.ReadFile(fs, f.trustStore)
+	trust, trustErr := readPEM(fs, f.trustStore)
 	if trustErr != nil {
 		err = errors.Join(err, fmt.Errorf("broker: ssl.truststore.location: %w", trustErr))
 	}
 	return key, trust, err
 }
 
-var errNoCertificates = errors.New("no certificate in PEM form")
+// readPEM reads a file of at most textfile.MaxSize.
+func readPEM(fs vfs.FS, name string) ([]byte, error) {
+	f, err := fs.OpenFile(name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	b, err := textfile.Read(io.NewSectionReader(f, 0, textfile.MaxSize+1))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return b, nil
+}
 
 func (f *tlsFiles) parse(key, trust []byte) (*tls.Config, error) {
-	pair, err := tls.X509KeyPair(key, key)
+	pair, err := tlsconf.KeyPair(key, key)
 	if err != nil {
 		return nil, fmt.Errorf("broker: ssl.keystore.location %s: %w", f.keyStore, err)
 	}
-	conf := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: f.least, MaxVersion: f.most,
-		ClientAuth: f.clients}
+	conf := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: f.clients}
+	f.policy.Apply(conf)
 	conf.ClientCAs = x509.NewCertPool()
-	if f.trustStore != "" && !conf.ClientCAs.AppendCertsFromPEM(trust) {
-		return nil, fmt.Errorf("broker: ssl.truststore.location %s: %w", f.trustStore, errNoCertificates)
+	if f.trustStore == "" {
+		return conf, nil
+	}
+	if err := tlsconf.Trust(conf.ClientCAs, trust); err != nil {
+		return nil, fmt.Errorf("broker: ssl.truststore.location %s: %w", f.trustStore, err)
 	}
 	return conf, nil
 }
@@ -129,6 +150,9 @@ func (c *conn) handshake() error {
 	c.frameEnds.Store(int64(c.s.clk.Mono() + handshakeMax))
 	err := t.HandshakeContext(c.ctx)
 	c.frameEnds.Store(0)
+	if (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) && t.ConnectionState().Version == 0 {
+		return io.EOF // closed before its hello, as a TCP health probe does: no failed authentication
+	}
 	if err != nil {
 		c.s.metrics.authFailed(authTLS)
 		c.s.complaints.warn("TLS handshake failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,

@@ -1,0 +1,57 @@
+package broker
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"sekali/auth"
+)
+
+// warnSecurity logs the security settings and ACLs that have no effect, or another one than in Kafka.
+func (s *Server) warnSecurity() {
+	c := &s.cfg.Security
+	used := map[string]bool{}
+	for _, l := range s.listeners {
+		name := strings.ToLower(listenerName(l.cfg.Name))
+		own := c.ByListener[name]
+		has := map[string]bool{"ssl": l.security.tls != nil, "sasl": len(l.security.mechanisms) > 0}
+		used["ssl"], used["sasl"] = used["ssl"] || has["ssl"], used["sasl"] || has["sasl"]
+		s.warnUnused(listenerPrefix+name+".", own, has)
+		_, overridden := own["ssl.client.auth"]
+		if v := c.of(name, "ssl.client.auth"); has["ssl"] && has["sasl"] && !overridden && v != "none" {
+			s.log.Warn("ssl.client.auth="+v+" also applies to this SASL_SSL listener, unlike in Kafka",
+				"listener", l.cfg.Name, "help", "to admit clients with a password and no certificate, set "+
+					listenerPrefix+name+".ssl.client.auth=none; to keep this, set it to "+v)
+		}
+	}
+	s.warnUnused("", c.Set, used)
+	acls := s.auth.Find(auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
+		Permission: auth.AnyPermission})
+	if c.Authorizer == "" && (c.Supers != "" || len(acls) > 0) {
+		s.log.Warn("super.users and ACLs have no effect without an authorizer", "acls", len(acls),
+			"help", "set authorizer.class.name=acl")
+	}
+	for _, b := range acls {
+		if auth.CheckHost(b.Host) != nil {
+			s.complaints.warn("an ACL matches no client: its host is not a valid CIDR range", "host", clip(b.Host),
+				"principal", clip(b.Principal), "permission", b.Permission.String(), "help", "see: sekali acl list")
+		}
+	}
+}
+
+// warnUnused logs the ssl.* and sasl.* settings that differ from their defaults although that layer is not used.
+func (s *Server) warnUnused(prefix string, set map[string]string, used map[string]bool) {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		layer, _, _ := strings.Cut(name, ".")
+		if (layer == "ssl" || layer == "sasl") && !used[layer] && set[name] != listenerSettings[name].value {
+			names = append(names, prefix+name)
+		}
+	}
+	if len(names) > 0 {
+		s.log.Warn("security settings have no effect: the listeners do not use their protocol",
+			"settings", strings.Join(names, ","),
+			"help", "choose SSL, SASL_PLAINTEXT or SASL_SSL in listeners or listener.security.protocol.map")
+	}
+}
