@@ -127,6 +127,8 @@ func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]stri
 	if b.daemon != nil && !c.onlyLoops {
 		names = append(names, "restarts")
 		scenarios["restarts"] = func() (string, error) { return b.restarts(ctx, c) }
+		names = append(names, "compacted")
+		scenarios["compacted"] = func() (string, error) { return b.compacted(ctx, c) }
 	}
 	if b.guarded != nil && !c.onlyLoops {
 		for _, w := range ways {
@@ -180,7 +182,7 @@ func (b *bench) all(ctx context.Context, clients []client, home string, chosen f
 				continue
 			}
 			passed++
-			if c.note != "" && !strings.HasPrefix(name, "loop") && name != "denied" {
+			if c.note != "" && !strings.HasPrefix(name, "loop") && name != "denied" && name != "compacted" {
 				note += "; " + c.note
 			}
 			fmt.Printf("ok   %s (%.1f s) %s\n", full, took, note)

@@ -38,6 +38,8 @@ type bench struct {
 	topics  string   // what they begin with
 
 	transactions bool // the broker has them
+
+	sparse map[bool]*sparseTopic // the topics of the scenario compacted, with transactions and without
 }
 
 // roundTrip writes the corpus with one codec, with an idempotent producer or with one that is not, reads it with the

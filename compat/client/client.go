@@ -19,7 +19,7 @@ type job struct {
 	codec     string  // none, gzip, snappy, lz4 or zstd
 	plain     bool    // without idempotence, as a program that says nothing of it has it with some of the clients
 	pace      int     // ms to wait after ten records; 0: as fast as it goes, in batches as big as they get
-	ends      []int64 // of a reader: for each partition the offset behind the last record
+	ends      []int64 // of a reader: for each partition how many records it holds
 	login     Login
 }
 

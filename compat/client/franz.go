@@ -66,10 +66,10 @@ func (franz) read(ctx context.Context, j job, out *record.Writer[record.Record])
 	return ReadFranz(ctx, j.bootstrap, j.topic, j.ends, func(r *kgo.Record) { out.Put(FromFranz(r)) }, login...)
 }
 
-// ReadFranz reads each partition from offset 0 up to its end and calls fn for each record, in order within a
-// partition. A record behind the end is an error.
+// ReadFranz reads each partition from offset 0 on, as many records as ends says, and calls fn for each record, in order
+// within a partition. A record more is an error.
 func ReadFranz(ctx context.Context, bootstrap, topic string, ends []int64, fn func(*kgo.Record), o ...kgo.Opt) error {
-	from, left := map[int32]kgo.Offset{}, int64(0)
+	from, left, seen := map[int32]kgo.Offset{}, int64(0), make([]int64, len(ends))
 	for p, end := range ends {
 		from[int32(p)] = kgo.NewOffset().At(0)
 		left += end
@@ -89,7 +89,7 @@ func ReadFranz(ctx context.Context, bootstrap, topic string, ends []int64, fn fu
 			return fmt.Errorf("%d records not read: %w", left, err)
 		}
 		for _, r := range fetches.Records() {
-			if r.Offset >= ends[r.Partition] {
+			if seen[r.Partition]++; seen[r.Partition] > ends[r.Partition] {
 				return errors.New("a record behind the end")
 			}
 			fn(r)

@@ -1,4 +1,4 @@
-// kafkajs, its idempotent producer. Its consumer reads only as a member of a group, so there is no consume here.
+// kafkajs, its idempotent producer. Its consumer reads only as a member of a group.
 'use strict'
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
 const { setTimeout: sleep } = require('node:timers/promises')
@@ -72,6 +72,27 @@ exports.produce = async ({ bootstrap, topic, codec, plain, pace, records, acknow
     if (pace > 0) await sleep(pace)
   }
   await producer.disconnect()
+}
+
+// Fetches are small, so that a run of empty batches can fill one.
+exports.consume = async ({ bootstrap, topic, ends, record }) => {
+  const kafka = new Kafka({ clientId: 'compat', brokers: [bootstrap], ...login.kafkajs(), logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: `${topic}-reader`, maxWaitTimeInMs: pollTime, maxBytesPerPartition: 1024 })
+  await consumer.connect()
+  await consumer.subscribe({ topics: [topic], fromBeginning: true })
+  let left = ends.reduce((sum, end) => sum + end, 0)
+  await new Promise((resolve, reject) => {
+    consumer.on(consumer.events.CRASH, (event) => reject(event.payload.error))
+    consumer.run({
+      autoCommit: false,
+      eachMessage: async ({ partition, message: m }) => {
+        const headers = Object.entries(m.headers).flatMap(([key, all]) => [].concat(all).map((value) => ({ key, value })))
+        record({ partition, offset: Number(m.offset), time: Number(m.timestamp), key: m.key, value: m.value, headers })
+        if (--left === 0) resolve()
+      },
+    }).catch(reject)
+  })
+  await consumer.disconnect()
 }
 
 const fenced = new Set(['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH', 'FENCED_INSTANCE_ID'])
