@@ -231,18 +231,6 @@ func (p *Pool) Put(b []byte) {
 
 const poison = 0xDB
 
-// Trim lets go of all unused buffers, for a process that has become idle.
-func (p *Pool) Trim() {
-	for c := range p.lists {
-		l := &p.lists[c]
-		l.mu.Lock()
-		n := len(l.b)
-		l.b = nil
-		l.mu.Unlock()
-		p.idle.Add(-int64(n) * int64(classSize(c)))
-	}
-}
-
 // classOf is the smallest class that holds n bytes, -1 if there is none.
 func classOf(n int) int {
 	if n > classMax {

@@ -50,7 +50,7 @@ func TestGetFitsAndWastesLittle(t *testing.T) {
 	})
 }
 
-func TestReuseGrowTrim(t *testing.T) {
+func TestReuseGrow(t *testing.T) {
 	p := New(1 << 20)
 	b := p.Get(1000)
 	b[0] = 7
@@ -87,10 +87,6 @@ func TestReuseGrowTrim(t *testing.T) {
 	p.Put(make([]byte, classMax+1)) // too large to keep
 	if got := p.Usage().Idle; got != 1024+5120 {
 		t.Fatalf("idle %d, want %d", got, 1024+5120)
-	}
-	p.Trim()
-	if got := p.Usage().Idle; got != 0 {
-		t.Fatalf("idle %d after Trim", got)
 	}
 }
 
