@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/clock"
 	"sekali/store"
 )
 
@@ -32,7 +33,7 @@ func (r *reopened) take() []store.TP {
 // journal takes its time and the timers of the engine must not wait for that. Owner of the pause: this goroutine.
 func (s *Server) reload() {
 	pause, next := reloadFirst, time.Duration(0)
-	for s.sleepUnless(engineTickEvery, s.quiet) {
+	for clock.SleepUnless(s.clk, engineTickEvery, s.quiet) {
 		for _, tp := range s.reopened.take() {
 			s.reloadOne(tp)
 		}

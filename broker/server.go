@@ -198,20 +198,7 @@ func (s *Server) acceptAll(l *listener) {
 }
 
 // sleep waits for d; false: the server stops meanwhile.
-func (s *Server) sleep(d time.Duration) bool { return s.sleepUnless(d, s.stopped) }
-
-// sleepUnless waits for d; false: over was closed meanwhile.
-func (s *Server) sleepUnless(d time.Duration, over <-chan struct{}) bool {
-	done := make(chan struct{})
-	t := s.clk.AfterFunc(d, func() { close(done) })
-	defer t.Stop()
-	select {
-	case <-done:
-		return true
-	case <-over:
-		return false
-	}
-}
+func (s *Server) sleep(d time.Duration) bool { return clock.SleepUnless(s.clk, d, s.stopped) }
 
 // admit starts a connection, or refuses it.
 func (s *Server) admit(l *listener, nc net.Conn) {
@@ -308,7 +295,7 @@ func (s *Server) noteHighs() {
 // tickEngine lets time pass for coordinator and groups until the last connection is gone: an EndTxn that waits for its
 // markers is answered by it, also while the server stops.
 func (s *Server) tickEngine() {
-	for s.sleepUnless(engineTickEvery, s.quiet) {
+	for clock.SleepUnless(s.clk, engineTickEvery, s.quiet) {
 		s.engine.Tick()
 	}
 }

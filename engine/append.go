@@ -3,9 +3,9 @@ package engine
 import (
 	"errors"
 	"sync/atomic"
-	"time"
 
 	"sekali/coord"
+	"sekali/internal/clock"
 	"sekali/pidmap"
 	"sekali/plog"
 	"sekali/store"
@@ -142,7 +142,7 @@ func (e *Engine) confirm(in coord.Part, add, follows bool, durable func(*kerr.Er
 	in.TV = 2
 	code := e.add(in, follows, durable)
 	for ends := e.clk.Mono() + e.c.RetryFor; code == kerr.ConcurrentTransactions && e.clk.Mono() < ends; {
-		if !e.sleep(retryEvery) {
+		if !clock.SleepUnless(e.clk, retryEvery, e.stopping.Done()) {
 			break
 		}
 		code = e.add(in, follows, durable)
@@ -175,19 +175,6 @@ func (e *Engine) add(in coord.Part, follows bool, durable func(*kerr.Error)) *ke
 		e.st.Arrived()
 	}
 	return code
-}
-
-// sleep waits; false: the engine closes.
-func (e *Engine) sleep(d time.Duration) bool {
-	done := make(chan struct{})
-	t := e.clk.AfterFunc(d, func() { close(done) })
-	defer t.Stop()
-	select {
-	case <-done:
-		return true
-	case <-e.stopping.Done():
-		return false
-	}
 }
 
 // Add registers partitions and returns once that is durable (AddPartitionsToTxn, AddOffsetsToTxn).

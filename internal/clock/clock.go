@@ -45,10 +45,19 @@ func (t realTimer) Reset(d time.Duration) { t.t.Reset(d) }
 
 // Sleep returns d later by clock c; under a simulated clock when somebody has advanced it that far. It must not be
 // called from a timer's function.
-func Sleep(c Clock, d time.Duration) {
+func Sleep(c Clock, d time.Duration) { SleepUnless(c, d, nil) }
+
+// SleepUnless is Sleep that ends early, with false, when cancel is closed.
+func SleepUnless(c Clock, d time.Duration, cancel <-chan struct{}) bool {
 	done := make(chan struct{})
-	c.AfterFunc(d, func() { close(done) })
-	<-done
+	t := c.AfterFunc(d, func() { close(done) })
+	defer t.Stop()
+	select {
+	case <-done:
+		return true
+	case <-cancel:
+		return false
+	}
 }
 
 // Simulated reports whether c is a Sim: whoever would wait for a short moment to gather work does not wait then,
