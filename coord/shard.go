@@ -55,6 +55,7 @@ type entry struct {
 	ends     time.Duration // of the transaction or of the id, monotonic
 	deadline time.Duration // when a tick looks at it next, at the end at the latest
 	slot     int           // in the heap, -1: not armed
+	overdue  bool          // Events.TimeoutFailed was called for this transaction
 
 	comp *completion // markers under way
 

@@ -66,7 +66,13 @@ func (s *shard) keep(e *entry) {
 
 func (s *shard) timeout(e *entry) {
 	st := next(e.t, event{kind: evTimeout, tv: s.c.cfg.TV, nowMs: s.c.clk.Wall(), fresh: s.spare})
-	failed := func() { s.armAt(e, s.c.clk.Mono()+retryMost) }
+	failed := func(code *kerr.Error) {
+		s.armAt(e, s.c.clk.Mono()+retryMost)
+		if f := s.c.cfg.Events.TimeoutFailed; f != nil && !e.overdue {
+			e.overdue = true
+			f(e.id, code)
+		}
+	}
 	if st.do&needPID != 0 {
 		s.withPID(func(code *kerr.Error) {
 			switch {
@@ -75,7 +81,7 @@ func (s *shard) timeout(e *entry) {
 			case e.t.pending != noState || e.held > 0:
 				s.armAt(e, s.c.clk.Mono()+retryFirst) // a partition more, or a decision that may be refused yet
 			case code != nil:
-				failed()
+				failed(code)
 			default:
 				s.timeout(e)
 			}
@@ -85,7 +91,7 @@ func (s *shard) timeout(e *entry) {
 	s.took(st)
 	s.change(e, st, nothing, func(code *kerr.Error) {
 		if code != nil {
-			failed()
+			failed(code)
 			return
 		}
 		s.aborted(ByTimeout)
@@ -120,6 +126,7 @@ func (s *shard) arm(e *entry, from State) {
 	if from == Ongoing && e.t.state == Ongoing {
 		return
 	}
+	e.overdue = false
 	s.armRemaining(e, -1)
 }
 

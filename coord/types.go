@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"sekali/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // TP is a partition that takes part in a transaction. The topic id belongs to it: a topic deleted and created again
@@ -165,6 +167,10 @@ type Events struct {
 	// Skipped: at the load, a record of a key version that is not known was left out, or a damaged snapshot (offset
 	// -1).
 	Skipped func(shard int, offset int64, err error)
+
+	// TimeoutFailed reports that a transaction timed out and its abort could not be logged. The abort is retried; the
+	// event comes once per transaction.
+	TimeoutFailed func(txnID string, code *kerr.Error)
 }
 
 // Config holds the settings of a coordinator. Times are milliseconds.
