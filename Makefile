@@ -11,8 +11,8 @@ ROUNDS    ?= 5
 SCALE     ?= full
 TURN      ?= 3s
 REF       ?= HEAD
-VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null)
-LDFLAGS   := -X main.version=$(VERSION)
+VERSION   ?= $(shell ./packaging/version.sh)
+LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/version.sh commit)
 
 CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]|H4|I[45])[A-Z]
 
@@ -22,8 +22,8 @@ export RAPID_SEED ?= 1
 .PHONY: properties compat-part compat-ecosystem cases-part build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
 	bench-compare bench-peers cover clean
 
-build: ## the one binary, ./sekali
-	$(GO) build -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
+build: ## the one binary, ./sekali, statically linked
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
 
 run: build ## build and serve on $(LISTEN), data in $(DATA)
 	./sekali serve --listen $(LISTEN) --data $(DATA)

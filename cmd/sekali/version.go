@@ -1,10 +1,15 @@
 package main
 
 import (
+	"cmp"
+	_ "embed"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
+	"sync"
 )
 
 // versionCmd says what this binary is.
@@ -20,21 +25,52 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
+// revision is the commit, set by the linker like version.
+var revision string
+
+// archived is "COMMIT TIME DESCRIPTION" in an export by git archive, and a placeholder in a clone.
+//
+//go:embed archive.txt
+var archived string
+
 func thisBuild() build {
-	b := build{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
-	info, ok := debug.ReadBuildInfo()
-	if ok {
+	info, _ := debug.ReadBuildInfo()
+	return describeBuild(version, revision, archived, info)
+}
+
+// untagged matches the end of a Go pseudo-version or of what git describe says of a commit after a tag.
+var untagged = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(\d{14}-|-\d+-g)[0-9a-f]{4,}$`) })
+
+// describeBuild prefers what the linker set, then what git archive wrote, then what Go recorded. info may be nil. An
+// export comes before Go's record because it may have been unpacked inside another repository.
+func describeBuild(version, revision, archived string, info *debug.BuildInfo) build {
+	var commit, tag string
+	var dirty bool
+	if f := strings.Fields(archived); len(f) >= 2 && !strings.HasPrefix(archived, "$") {
+		commit, tag = f[0], strings.Join(f[2:], "")
+	} else if info != nil {
+		tag = strings.TrimSuffix(info.Main.Version, "+dirty")
 		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" {
-				b.Revision = s.Value
+			switch s.Key {
+			case "vcs.revision":
+				commit = s.Value
+			case "vcs.modified":
+				dirty = s.Value == "true"
 			}
 		}
 	}
-	if b.Version == "" {
+	b := build{Version: version, Revision: cmp.Or(revision, commit), Go: runtime.Version(),
+		Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	switch {
+	case b.Version != "":
+	case strings.HasPrefix(tag, "v") && !dirty && !untagged().MatchString(tag):
+		b.Version = tag[1:]
+	case b.Revision == "":
 		b.Version = "devel"
-		if len(b.Revision) >= 12 {
-			b.Version += "-" + b.Revision[:12]
-		}
+	case dirty:
+		b.Version = fmt.Sprintf("devel-%.12s-dirty", b.Revision)
+	default:
+		b.Version = fmt.Sprintf("devel-%.12s", b.Revision)
 	}
 	return b
 }
@@ -45,6 +81,10 @@ func (c *versionCmd) Run(io streams) error {
 	if c.JSON {
 		return json.NewEncoder(io.out).Encode(b)
 	}
-	_, err := fmt.Fprintf(io.out, "sekali %s (%s, %s)\n", b.Version, b.Go, b.Platform)
+	line := fmt.Sprintf("sekali %s (%s, %s)", b.Version, b.Go, b.Platform)
+	if b.Revision != "" {
+		line += fmt.Sprintf(" commit %.12s", b.Revision)
+	}
+	_, err := fmt.Fprintln(io.out, line)
 	return err
 }
