@@ -109,4 +109,6 @@ cover:
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1
 
 clean:
-	rm -f sekali cover.out
+	rm -rf sekali cover.out dist
+
+include packaging/packaging.mk

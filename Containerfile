@@ -1,0 +1,22 @@
+# docker build -f Containerfile -t sekali .     (or podman)
+# docker run --stop-timeout 45 -p 127.0.0.1:9092:9092 -v sekali:/var/lib/sekali sekali
+ARG BUILDER=golang:1.26.8
+FROM ${BUILDER} AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+RUN make build && mkdir -p /image/var/lib/sekali
+
+FROM scratch
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /src/sekali /usr/bin/sekali
+COPY --from=build /src/LICENSE /usr/share/doc/sekali/LICENSE
+COPY --from=build /src/packaging/container.properties /etc/sekali/server.properties
+COPY --from=build --chown=65532:65532 /image/var/lib/ /var/lib/
+USER 65532:65532
+WORKDIR /var/lib/sekali
+VOLUME /var/lib/sekali
+EXPOSE 9092 9644
+ENTRYPOINT ["/usr/bin/sekali"]
+CMD ["serve", "--config", "/etc/sekali/server.properties"]

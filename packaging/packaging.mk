@@ -1,0 +1,22 @@
+# Installation and release files. The top Makefile includes this.
+PREFIX  ?= /usr/local
+DESTDIR ?=
+TARGETS ?= linux/amd64 linux/arm64 darwin/arm64
+FORMATS ?= tar.gz deb rpm
+NFPM    ?= $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+
+.PHONY: install uninstall dist dist-check
+
+# sudo often hides Go. Then `make build && sudo make install` installs the binary that is there.
+install: $(if $(shell command -v $(GO)),build) ## binary, completions and samples under $(DESTDIR)$(PREFIX)
+	./packaging/install.sh install '$(DESTDIR)' '$(PREFIX)'
+
+uninstall: ## remove what install wrote; never data or settings
+	./packaging/install.sh uninstall '$(DESTDIR)' '$(PREFIX)'
+
+dist: ## tarballs, .deb, .rpm and checksums in dist/; or TARGETS=linux/amd64 FORMATS=deb
+	GO='$(GO)' NFPM='$(NFPM)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' TARGETS='$(TARGETS)' FORMATS='$(FORMATS)' \
+		./packaging/dist.sh
+
+dist-check: ## the last commit serves a record after make install, from the tarball and from the .deb
+	./packaging/check.sh
