@@ -49,6 +49,10 @@ type Report struct {
 	Partitions []Partition `json:"partitions"`
 	Groups     int         `json:"groups"`  // with committed offsets
 	Offsets    int         `json:"offsets"` // committed ones
+
+	// MissingSettings are, by topic, the settings that the source has and Kafka's topic has not. An export copies no
+	// settings, and Kafka applies its own retention to the copy.
+	MissingSettings map[string]map[string]string `json:"missing_settings,omitempty"`
 }
 
 // offsetsTopic is not copied: its records are written anew.
@@ -71,6 +75,7 @@ func Run(ctx context.Context, o Options) (rep *Report, err error) {
 		return nil, err
 	}
 	x := &exporter{o: &o, src: src, dst: dst, rep: &Report{Partitions: []Partition{}}}
+	x.rep.MissingSettings = missingSettings(src, dst, plan)
 	if x.shared, err = plog.NewShared(1<<20, 64, buf.New(16<<20)); err != nil {
 		return nil, fmt.Errorf("export: %w", err)
 	}
@@ -151,7 +156,7 @@ func plan(o *Options, src *source, dst *target) (all []planned, err error) {
 			continue
 		case there == 0:
 			wrong = append(wrong, fmt.Errorf("Kafka has no topic %s; make it with: kafka-topics.sh --create --topic %s "+
-				"--partitions %d", t.Name, t.Name, t.Partitions))
+				"--partitions %d%s", t.Name, t.Name, t.Partitions, configFlags(src.settingsOf(t))))
 			continue
 		case there != t.Partitions && t.Name != offsetsTopic:
 			wrong = append(wrong, fmt.Errorf("topic %s has %d partitions, in Kafka it has %d", t.Name, t.Partitions, there))

@@ -24,6 +24,8 @@ type source struct {
 	fs            vfs.FS
 	dir           string
 	topics        []store.TopicInfo
+	servers       map[string]map[string]string // run-time settings by node
+	node          int32
 	starts, marks store.Offsets
 	dirty         store.Offsets           // where compaction goes on
 	gaps          bool                    // Kafka's compaction has left holes between segments
@@ -50,7 +52,8 @@ func openSource(o *Options) (*source, error) {
 	}
 	state, _, err := meta.Read(s.dir, s.fs)
 	if err == nil {
-		s.topics, _, err = store.ReadCatalog(state)
+		s.topics, s.servers, err = store.ReadCatalog(state)
+		s.node = nodeOf(s.fs, s.dir)
 		s.gaps = store.Adopted(state)
 	}
 	if err == nil {

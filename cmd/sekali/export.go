@@ -2,8 +2,12 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"maps"
 	"path"
+	"slices"
 	"strconv"
+	"strings"
 
 	"sekali/broker"
 	"sekali/export"
@@ -39,6 +43,7 @@ func (c *exportCmd) Run(s streams) error {
 	if err != nil {
 		return err
 	}
+	warnMissingSettings(s.err, rep.MissingSettings)
 	if c.JSON {
 		return printJSON(s.out, rep)
 	}
@@ -55,4 +60,25 @@ func (c *exportCmd) Run(s streams) error {
 	}
 	_, err = fmt.Fprintf(s.out, "%d committed offsets of %d groups\n", rep.Offsets, rep.Groups)
 	return err
+}
+
+// warnMissingSettings names the settings that Kafka's topics lack, in the form that kafka-configs.sh takes.
+func warnMissingSettings(w io.Writer, missing map[string]map[string]string) {
+	if len(missing) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "warning: Kafka's topics lack settings that they have here, and its retention may delete the copy "+
+		"soon after it starts. Set them with kafka-configs.sh --alter --topic TOPIC --add-config SETTINGS, stop Kafka, "+
+		"and export again with --replace:")
+	for _, topic := range slices.Sorted(maps.Keys(missing)) {
+		var pairs []string
+		for _, name := range slices.Sorted(maps.Keys(missing[topic])) {
+			value := strings.Join(strings.Fields(missing[topic][name]), "")
+			if strings.Contains(value, ",") {
+				value = "[" + value + "]"
+			}
+			pairs = append(pairs, name+"="+value)
+		}
+		fmt.Fprintf(w, "  %s: %s\n", topic, strings.Join(pairs, ","))
+	}
 }

@@ -1,0 +1,90 @@
+package export
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sekali/internal/kraft"
+	"sekali/internal/retention"
+	"sekali/internal/vfs"
+	"sekali/store"
+)
+
+// settingsOf returns what Kafka must be told about a topic: its own settings, and the defaults stored at run time that
+// decide how long its records are kept.
+func (s *source) settingsOf(t store.TopicInfo) map[string]string {
+	set := keepingDefaults(s.servers, s.node)
+	maps.Copy(set, t.Set)
+	return set
+}
+
+// nodeOf returns the node id of a directory, -1 if it cannot be read.
+func nodeOf(fs vfs.FS, dir string) int32 {
+	id, err := store.ReadIdentity(fs, dir)
+	if err != nil {
+		return -1
+	}
+	return id.NodeID
+}
+
+// keepingDefaults gives the run-time defaults about retention by the names of topic settings.
+func keepingDefaults(servers map[string]map[string]string, node int32) map[string]string {
+	set := map[string]string{}
+	if len(servers) == 0 {
+		return set
+	}
+	for _, setting := range store.Settings() {
+		for _, scope := range []string{"", strconv.Itoa(int(node))} {
+			if v, ok := servers[scope][setting.Server]; ok && retention.Concerns(setting.Name) {
+				set[setting.Name] = v
+			}
+		}
+	}
+	return set
+}
+
+// missingSettings lists, by topic, the settings that the source has and Kafka's topic has not. Where Kafka's metadata
+// cannot be read, those are all of them.
+func missingSettings(src *source, dst *target, plan []planned) map[string]map[string]string {
+	node := nodeOf(dst.fs, dst.dir)
+	k, err := kraft.Read(dst.fs, dst.dir, node)
+	if err != nil || k == nil {
+		k = &kraft.Metadata{}
+	}
+	exported := map[string]bool{}
+	for _, p := range plan {
+		exported[p.topic] = true
+	}
+	missing := map[string]map[string]string{}
+	for _, t := range src.topics {
+		if t.Internal || !exported[t.Name] {
+			continue
+		}
+		has := keepingDefaults(k.Brokers, node)
+		maps.Copy(has, k.Sets[t.Name])
+		set := src.settingsOf(t)
+		maps.DeleteFunc(set, func(name, value string) bool {
+			v, ok := has[name]
+			return ok && strings.TrimSpace(v) == strings.TrimSpace(value)
+		})
+		if len(set) > 0 {
+			missing[t.Name] = set
+		}
+	}
+	return missing
+}
+
+// configFlags are the options of kafka-topics.sh that give a topic these settings, quoted for a shell where needed.
+func configFlags(set map[string]string) string {
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		pair := name + "=" + strings.Join(strings.Fields(set[name]), "")
+		if strings.Contains(pair, "*") {
+			pair = "'" + pair + "'"
+		}
+		b.WriteString(" --config " + pair)
+	}
+	return b.String()
+}
