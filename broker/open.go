@@ -129,6 +129,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	}
 	s.tellLimits()
 	s.tellUnguarded()
+	s.warnUnenforced()
 	s.ticker.Go(s.housekeep)
 	s.ticker.Go(s.tickEngine)
 	if s.cfg.Store.Written {
@@ -150,7 +151,7 @@ func (s *Server) tellLimits() {
 func (s *Server) assemble(ctx context.Context) (err error) {
 	c := &s.cfg.Store
 	c.Clock, c.Events, c.Notice, c.NodeID = s.clk, s.events, s.notice, s.cfg.NodeID
-	c.HoldTxns, c.Conns = true, s.door.count
+	c.HoldTxns, c.Conns, c.Import = true, s.door.count, s.importKafka
 	if err := s.secureAll(); err != nil {
 		return err
 	}

@@ -82,6 +82,9 @@ func New(c Config) *Engine {
 		return &snapshots{fs: c.FS, dir: c.Store.Dir(), prefix: prefix, fault: c.Fault,
 			journal: func(shard int) *partition { return nth(of.Load(), shard) }}
 	}
+	if c.Store.AwaitsKafkaSettings() && c.Groups.RetainMs == group.Defaults().RetainMs {
+		c.Groups.RetainMs = -1 // Kafka's offsets.retention.minutes is not known
+	}
 	c.Groups.Aged = clock.NewCalm(c.Clock, nil).Wall
 	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), c.Clock)
 	c.Txns.RenewedBelow = c.Store.RenewedBelow()

@@ -110,33 +110,19 @@ func (s *Store) adopt(names []string) error {
 		return err
 	}
 	k, err := s.adoptedMetadata(names, found)
-	if err != nil || len(found) == 0 {
+	if err != nil || k == nil && len(found) == 0 {
 		return err
 	}
-	sets := s.adoptedSets(k)
-	var ops []meta.Op
 	for _, topic := range slices.Sorted(maps.Keys(found)) {
-		rec := found[topic]
-		if err := s.fillGaps(topic, rec); err != nil {
+		if err := s.fillGaps(topic, found[topic]); err != nil {
 			return err
 		}
-		ops = append(ops, meta.Op{Key: topicPrefix + topic, Value: encodeRecord(rec)})
-		set := map[string]string{"cleanup.policy": "compact"}
-		if !rec.Internal {
-			set = s.vetSet(topic, s.alone(topic, sets[topic]))
-		}
-		if len(set) > 0 {
-			ops = append(ops, meta.Op{Key: configPrefix + topic, Value: encodeSet(set)})
-		}
 	}
-	ops = append(ops, meta.Op{Key: adoptedKey, Value: []byte("1")})
 	if err := s.c.FS.SyncDir(s.c.Dir); err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	for chunk := range slices.Chunk(ops, 10_000) {
-		if _, err := s.c.Meta.Txn(context.Background(), nil, chunk); err != nil {
-			return fmt.Errorf("store: metadata: %w", err)
-		}
+	if err := s.importCatalog(state, names, found, k); err != nil {
+		return err
 	}
 	for topic, rec := range found {
 		s.c.notice(Notice{Kind: NoticeAdopted, TP: TP{Topic: topic, ID: rec.id, Partition: rec.Partitions}, Path: s.c.Dir,
@@ -183,7 +169,8 @@ func (s *Store) adoptPartitions(state *meta.State, names []string) error {
 func (s *Store) adoptedMetadata(names []string, found map[string]record) (*kraft.Metadata, error) {
 	k, err := kraft.Read(s.c.FS, s.c.Dir, s.id.NodeID)
 	if err != nil {
-		return nil, fmt.Errorf("%w; with %s-0 moved away the topics get the default settings", err, kraftTopic)
+		return nil, fmt.Errorf("%w; put a whole copy of %s-0 there, from any node of the cluster, or move it away: "+
+			"topics then keep every record, but their settings, ACLs and users are not imported", err, kraftTopic)
 	}
 	if !slices.Contains(names, ReserveFile) { // else it has served here, and Kafka's metadata is of long ago
 		if err := elsewhere(names, found, k); err != nil {
@@ -235,36 +222,6 @@ func elsewhere(names []string, found map[string]record, k *kraft.Metadata) error
 	return fmt.Errorf("%w: %d that Apache Kafka had are not in this directory: %s; move them here from the other "+
 		"log.dirs of the broker (docs/kafka.md), or make an empty directory for each that is to begin without records",
 		ErrMissing, len(missing), strings.Join(missing[:min(len(missing), 10)], ", "))
-}
-
-// adoptedSets are the settings of Kafka's topics. Without them the default retention would delete what was to be kept
-// for ever. Where its metadata lies elsewhere, the topics it has compacted are known at least.
-func (s *Store) adoptedSets(k *kraft.Metadata) map[string]map[string]string {
-	if k != nil {
-		return k.Sets
-	}
-	sets := map[string]map[string]string{}
-	cleaned, err := ReadOffsets(s.c.FS, s.c.Dir, CleanerFile)
-	if err != nil {
-		s.c.notice(Notice{Kind: NoticeCheckpoint, Path: path.Join(s.c.Dir, CleanerFile), Err: err})
-	}
-	for at := range cleaned {
-		sets[at.Topic] = map[string]string{"cleanup.policy": "compact"}
-	}
-	s.c.notice(Notice{Kind: NoticeSetting, Path: s.c.Dir, Text: "topics of Apache Kafka without its metadata: they have " +
-		"the default settings, retention included"})
-	return sets
-}
-
-// alone takes out of the settings of Kafka's topic that several replicas be in sync. Kafka asks for no more than the
-// topic has; here it could not be written to.
-func (s *Store) alone(topic string, set map[string]string) map[string]string {
-	const name = "min.insync.replicas"
-	if v := set[name]; v != "" && v != "1" {
-		s.c.notice(Notice{Kind: NoticeSetting, TP: TP{Topic: topic}, Text: name + "=" + v + ": there is one node"})
-		delete(set, name)
-	}
-	return set
 }
 
 // adoptedID reads the id of a directory's topic; an old one that bears none gets one.

@@ -107,7 +107,7 @@ func (s *Store) CleanDirtiest() bool {
 func (s *Store) dirtiest() (p *part, l *plog.Log) {
 	most, wall, mono := -1.0, s.calm.Wall(), s.c.Clock.Mono()
 	for _, t := range s.cat.Load().ByID {
-		if t.Internal || !t.Config.Compact {
+		if t.Internal || !t.Config.Compact || t.Config.compactionHeld {
 			continue // the coordinators keep theirs short themselves
 		}
 		for _, q := range t.parts {

@@ -17,7 +17,7 @@ import (
 type TopicConfig struct {
 	Set map[string]string // as written, but without units; in defaults: by the names of server settings
 	plog.Config
-	MinISR               int32   // min.insync.replicas; above 1 acks=all is refused (19)
+	MinISR               int32   // min.insync.replicas; counts for no more than the replicas there are
 	TimeBeforeMaxMs      int64   // message.timestamp.before.max.ms
 	TimeAfterMaxMs       int64   // message.timestamp.after.max.ms
 	DecompressedBytesMax int32   // max.decompressed.message.bytes
@@ -26,6 +26,7 @@ type TopicConfig struct {
 	base            map[string]string // effective defaults by topic setting, shared by all topics
 	segmentOverride int64             // internal.segment.bytes, 0: not set
 	jitterMs        int64
+	compactionHeld  bool // see holdImported
 }
 
 // builtin is the configuration of a topic and a server that set nothing.

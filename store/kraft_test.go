@@ -69,7 +69,7 @@ func TestAdoptedInParts(t *testing.T) {
 // kept for ever, or as long as their key has no newer one, would be gone with the next look at the retention.
 func TestAdoptedSettings(t *testing.T) {
 	m := kafkaDirectory(t, false)
-	id := TopicID{15: 7}
+	id := ordersID(t, m)
 	kt.Log(t, m, dataDir, "00000000000000000000-0000000000.checkpoint", 0, kt.Set("orders", "retention.ms", "5"))
 	kt.Log(t, m, dataDir, "00000000000000000100-0000000002.checkpoint", 0, kt.Record(2, kt.Text("orders"), id[:]),
 		kt.Set("orders", "segment.bytes", "2000000"), kt.Set("orders", "retention.bytes", "70"),
@@ -80,9 +80,10 @@ func TestAdoptedSettings(t *testing.T) {
 		kt.Record(4, []byte{2}, kt.Text("orders"), kt.Text("retention.bytes"), []byte{0}),
 		kt.Record(4, []byte{4}, kt.Text("orders"), kt.Text("log.retention.ms"), kt.Text("9")), // of a broker
 		kt.Set("orders", "cleanup.policy", "compact"), kt.Set("orders", "of.kafka.alone", "x"),
-		kt.Set("orders", "min.insync.replicas", "2")) // with which nobody could write here
+		kt.Set("orders", "min.insync.replicas", "2"))
 	n := mustStart(t, m, nil)
-	want := map[string]string{"segment.bytes": "2000000", "retention.ms": "-1", "cleanup.policy": "compact"}
+	want := map[string]string{"segment.bytes": "2000000", "retention.ms": "-1", "cleanup.policy": "compact",
+		"min.insync.replicas": "2"}
 	c := n.s.Catalog().ByName["orders"].Config
 	if !maps.Equal(c.Set, want) || !c.Compact || c.Delete || c.RetainMs >= 0 {
 		t.Errorf("settings %v, want %v", c.Set, want)

@@ -117,6 +117,7 @@ func (s *Store) recover() (meta.Rev, error) {
 	_ = s.sync.flush(opened, false) // a log whose flush failed is offline and says so
 	s.showAll()
 	s.tellLoss()
+	s.warnHeld()
 	if err := s.fileOffsets(); err != nil {
 		return 0, err
 	}
@@ -169,8 +170,9 @@ func (s *Store) loadCatalog() (meta.Rev, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.servers, s.applied = servers, rev
+	s.defaults = s.storedDefaults()
 	for _, t := range topics {
-		r := record{id: t.ID, Partitions: t.Partitions, State: stateActive, Internal: t.Internal}
+		r := record{id: t.ID, Partitions: t.Partitions, State: stateActive, Internal: t.Internal, Imported: t.Imported}
 		if t.Deleting {
 			r.State = stateDeleting
 		}
@@ -210,6 +212,9 @@ func (s *Store) loadOffsets() {
 		from, filed := start[at]
 		if !filed && (start == nil || s.adopting) {
 			from = s.firstBase(p.dir) // Kafka files a log start only where it lies above the first segment
+		}
+		if s.adopting && s.records[at.Topic].Imported {
+			from = max(from, s.firstBase(p.dir)) // with tiered storage, Kafka's log starts below its local segments
 		}
 		p.start.Store(from)
 		p.cleaned.Store(cleaned[at])

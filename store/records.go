@@ -33,6 +33,7 @@ type record struct {
 	Partitions int32  `json:"partitions"`
 	State      string `json:"state"`
 	Internal   bool   `json:"internal,omitempty"`
+	Imported   bool   `json:"imported,omitempty"` // from Apache Kafka; see holdImported
 
 	id TopicID
 }
@@ -85,6 +86,7 @@ type TopicInfo struct {
 	Internal   bool
 	Deleting   bool
 	Set        map[string]string // settings, never nil
+	Imported   bool              // from a directory of Apache Kafka
 }
 
 // Adopted reports whether some topic was written by Apache Kafka, whose compaction leaves holes between segments too.
@@ -104,7 +106,7 @@ func ReadCatalog(st *meta.State) (topics []TopicInfo, servers map[string]map[str
 				return false
 			}
 			info := TopicInfo{Name: name, ID: r.id, Partitions: r.Partitions, Internal: r.Internal,
-				Deleting: r.State == stateDeleting, Set: map[string]string{}}
+				Deleting: r.State == stateDeleting, Set: map[string]string{}, Imported: r.Imported}
 			if c, ok := st.Get(configPrefix + name); ok {
 				info.Set, err = decodeSet(c)
 			}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/kraft"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -49,6 +50,11 @@ type Config struct {
 	Rand            io.Reader     // source of ids; nil: crypto/rand
 	Clean           CleanConfig
 	Scrub           ScrubConfig
+
+	// Import is called before a directory of Apache Kafka is first opened, again after a crash during that. It stores
+	// the ACLs and users, and removes from the broker settings those that are not to be stored. With nil only the
+	// defaults of topic settings are imported.
+	Import func(*kraft.Metadata) error
 }
 
 func (c *Config) threads() int {

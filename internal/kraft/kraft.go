@@ -7,9 +7,9 @@ import (
 	"fmt"
 	iofs "io/fs"
 	"path"
+	"strconv"
 	"strings"
 
-	"sekali/batch"
 	"sekali/internal/vfs"
 )
 
@@ -26,13 +26,17 @@ const (
 	kraftReplicasTag   = 2
 )
 
+const brokerResource = 4
+
+var unreadResources = map[byte]string{16: "client metrics subscriptions", 32: "settings of groups"}
+
 // Topic is the name under which Kafka keeps its metadata.
 const Topic = "__cluster_metadata"
 
 var errKraft = errors.New("store: malformed record of Kafka's metadata")
 
 // Read reads the metadata that Kafka keeps in the directory of a node: its newest snapshot and what follows in the
-// log. The end of the log may be torn. Nil: there is no such metadata.
+// log. The end of the log may be torn; other damage, or a missing file, is an error. Nil: there is no such metadata.
 func Read(fs vfs.FS, dir string, node int32) (*Metadata, error) {
 	dir = path.Join(dir, Topic+"-0")
 	names, err := fs.ReadDir(dir)
@@ -53,58 +57,44 @@ func Read(fs vfs.FS, dir string, node int32) (*Metadata, error) {
 		}
 	}
 	if snapshot != "" {
-		if err := k.read(fs, path.Join(dir, snapshot)); err != nil {
+		if err := k.readSnapshot(fs, path.Join(dir, snapshot)); err != nil {
 			return nil, err
 		}
 		if _, err := fmt.Sscanf(snapshot, "%d-", &k.from); err != nil {
 			return nil, fmt.Errorf("%w: %s: %w", errKraft, snapshot, err)
 		}
 	}
-	for _, name := range logs {
-		if err := k.read(fs, path.Join(dir, name)); err != nil {
+	for i, name := range logs {
+		if err := k.readLog(fs, path.Join(dir, name), i == len(logs)-1); err != nil {
 			return nil, err
 		}
 	}
 	return k, nil
 }
 
-// Metadata is what Kafka's metadata says of topics, record by record.
+// Metadata is what Kafka's metadata says of topics, brokers and users, record by record.
 type Metadata struct {
 	from  int64 // records of the log below it are in the snapshot
 	Sets  map[string]map[string]string
 	Names map[[16]byte]string
 	node  int32
 	Held  map[[16]byte]map[int32]bool // partitions that have a replica on the node
+
+	// Brokers are the run-time settings of all brokers (key "") and of the node (its id as key).
+	Brokers map[string]map[string]string
+	ACLs    map[[16]byte]ACL
+	Users   map[User]Credential
+	// Unread names the features that have records which this package does not decode.
+	Unread map[string]bool
+
+	next    int64    // the offset at which the log must continue
+	pending [][]byte // records of an open metadata transaction; nil outside one
 }
 
 func newKraft(node int32) *Metadata {
 	return &Metadata{node: node, Sets: map[string]map[string]string{}, Names: map[[16]byte]string{},
-		Held: map[[16]byte]map[int32]bool{}}
-}
-
-// read applies the records of one file. What is no whole batch ends it: the log of a broker that was killed.
-func (k *Metadata) read(fs vfs.FS, name string) error {
-	rest, err := vfs.ReadFile(fs, name)
-	if err != nil {
-		return fmt.Errorf("store: %w", err)
-	}
-	for len(rest) > 0 {
-		v, next, err := batch.Next(rest)
-		if err == nil {
-			_, err = v.Validate(batch.Limits{})
-		}
-		if err != nil {
-			return nil
-		}
-		rest = next
-		if v.Attrs().Control() || v.BaseOffset() < k.from {
-			continue
-		}
-		if err := v.Records(func(r batch.Record) error { return k.record(r.Value) }); err != nil {
-			return fmt.Errorf("%s, offset %d: %w", name, v.BaseOffset(), err)
-		}
-	}
-	return nil
+		Held: map[[16]byte]map[int32]bool{}, Brokers: map[string]map[string]string{}, ACLs: map[[16]byte]ACL{},
+		Users: map[User]Credential{}, Unread: map[string]bool{}}
 }
 
 // record applies one record: version of the frame, type and version as varints, then fields of the flexible kind.
@@ -112,8 +102,12 @@ func (k *Metadata) record(b []byte) error {
 	f := fields{b: b}
 	f.uvarint()
 	kind, version := f.uvarint(), f.uvarint()
+	if handled, err := k.transaction(kind, b); handled {
+		return err
+	}
 	switch kind {
-	case kraftTopicRecord, kraftRemoveRecord, kraftConfigRecord:
+	case kraftTopicRecord, kraftRemoveRecord, kraftConfigRecord, aclRecord, removeACLRecord, userRecord,
+		removeUserRecord:
 		if version > 0 {
 			return fmt.Errorf("%w: type %d has version %d, that of a newer Kafka", errKraft, kind, version)
 		}
@@ -144,25 +138,41 @@ func (k *Metadata) record(b []byte) error {
 			}
 		}
 	case kraftConfigRecord:
-		resource, topic, name := f.bytes(1), f.text(), f.text()
-		null := len(f.b) > 0 && f.b[0] == 0
-		value := f.text()
-		if f.bad || resource[0] != kraftTopicResource {
-			break
-		}
-		if null {
-			delete(k.Sets[topic], name)
-			break
-		}
-		if k.Sets[topic] == nil {
-			k.Sets[topic] = map[string]string{}
-		}
-		k.Sets[topic][name] = value
+		k.setting(&f)
+	default:
+		k.access(kind, &f)
 	}
 	if f.bad {
 		return errKraft
 	}
 	return nil
+}
+
+// setting applies the change of one setting; a null value removes it.
+func (k *Metadata) setting(f *fields) {
+	resource, owner, name := f.bytes(1)[0], f.text(), f.text()
+	null := len(f.b) > 0 && f.b[0] == 0
+	value := f.text()
+	sets := k.Sets
+	switch {
+	case f.bad:
+		return
+	case resource == brokerResource && (owner == "" || owner == strconv.Itoa(int(k.node))):
+		sets = k.Brokers
+	case resource != kraftTopicResource:
+		if feature := unreadResources[resource]; feature != "" && !null {
+			k.Unread[feature] = true
+		}
+		return
+	}
+	if null {
+		delete(sets[owner], name)
+		return
+	}
+	if sets[owner] == nil {
+		sets[owner] = map[string]string{}
+	}
+	sets[owner][name] = value
 }
 
 // hold notes whether the node is among the replicas of a partition, which are the next field.

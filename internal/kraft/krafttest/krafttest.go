@@ -44,6 +44,24 @@ func Set(topic, name, value string) []byte {
 	return Record(4, []byte{2}, Text(topic), Text(name), Text(value))
 }
 
+// Broker gives a broker a run-time setting; the node "" is all of them.
+func Broker(node, name, value string) []byte {
+	return Record(4, []byte{4}, Text(node), Text(name), Text(value))
+}
+
+// ACL is a literal ACL on a topic, for any host. Operation and permission are Kafka's numbers.
+func ACL(id byte, topic, principal string, operation, permission byte) []byte {
+	uuid := [16]byte{id}
+	return Record(18, uuid[:], []byte{2}, Text(topic), []byte{3}, Text(principal), Text("*"),
+		[]byte{operation, permission})
+}
+
+// User is a credential for SCRAM-SHA-256 with 4096 iterations.
+func User(name string, salt, storedKey, serverKey []byte) []byte {
+	return Record(11, Text(name), []byte{1}, Text(string(salt)), Text(string(storedKey)), Text(string(serverKey)),
+		[]byte{0, 0, 16, 0})
+}
+
 // Partition says which nodes have a replica of a partition.
 func Partition(id [16]byte, n byte, nodes ...byte) []byte {
 	return Record(3, []byte{0, 0, 0, n}, id[:], nodeList(nodes))
