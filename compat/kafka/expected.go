@@ -157,7 +157,7 @@ func readExpectations() []expectation {
 }
 
 func adminExpectations() []expectation {
-	const made, refused = "*: code 0, 1 partitions, *", "*: code *, -1 partitions, *"
+	const made = "*: code 0, 1 partitions, *"
 	return []expectation{
 		{"internal-topics", []string{"create *"}, made, "*: code 42, *", 2,
 			"The coordinators make their topics themselves, with the settings they need."},

@@ -29,7 +29,8 @@ type move struct {
 func (o *options) moved(ctx context.Context, j java) error {
 	k, err := j.newKafka(ctx, "moved", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 		"log.cleaner.backoff.ms=200", "log.cleaner.dedupe.buffer.size=4194304", "log.initial.task.delay.ms=500",
-		"log.flush.start.offset.checkpoint.interval.ms=200", "group.consumer.session.timeout.ms=45000")
+		"log.flush.start.offset.checkpoint.interval.ms=200", "group.consumer.session.timeout.ms=45000",
+		"metadata.log.max.record.bytes.between.snapshots=2048", movedAuthorizer, movedSupers)
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func (m *move) begin() (err error) {
 	if m.now, err = m.kafka.start(); err != nil {
 		return err
 	}
-	m.seen, err = m.visit((*mover).create,
+	m.seen, err = m.visit((*mover).create, (*mover).keepOld,
 		func(c *mover) error { return c.write("kafka", 2000) },
 		func(c *mover) error { return c.forget(7) },
 		func(c *mover) error { return c.pay("moved-alice", "kafka", 4, false) },
@@ -139,7 +140,8 @@ func until(ok func() (bool, error)) error {
 }
 
 func (m *move) serve(dir string) (err error) {
-	m.now, err = startDaemon(m.o.binary, m.o.dir, filepath.Base(dir), m.port, "group.initial.rebalance.delay.ms=0")
+	m.now, err = startDaemon(m.o.binary, m.o.dir, filepath.Base(dir), m.port, "group.initial.rebalance.delay.ms=0",
+		"log.retention.hours=168", movedAuthorizer, movedSupers)
 	return err
 }
 
@@ -149,6 +151,9 @@ func (m *move) opened() error {
 	}
 	if _, err := m.visit(m.live.beat); err != nil {
 		return fmt.Errorf("a member of a group: %w", err)
+	}
+	if _, err := m.visit((*mover).oldKept); err != nil {
+		return fmt.Errorf("what was set at run time: %w", err)
 	}
 	return m.same()
 }

@@ -36,7 +36,7 @@ var movedCodecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "
 
 // movedTopics are the topics of the data that moves with their partitions.
 var movedTopics = map[string]int32{"moved-none": 1, "moved-gzip": 1, "moved-snappy": 1, "moved-lz4": 1, "moved-zstd": 1,
-	"moved-table": 1, "moved-deleted": 1, "moved-payments": 2, "moved-processed": 2}
+	"moved-table": 1, "moved-deleted": 1, "moved-payments": 2, "moved-processed": 2, oldTopic: 1}
 
 // create makes the topics. The table is compacted at once.
 func (m *mover) create() error {
@@ -45,6 +45,9 @@ func (m *mover) create() error {
 		if name == "moved-table" {
 			set = map[string]string{"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.01",
 				"delete.retention.ms": "0"}
+		}
+		if name == oldTopic {
+			set = map[string]string{"compression.type": "lz4"}
 		}
 		all := map[string]*string{}
 		for k, v := range set {
