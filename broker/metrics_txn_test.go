@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -126,12 +127,12 @@ func TestGroupLag(t *testing.T) {
 	commit(odd, 1, 0)
 	got := scrape(t, n.metrics)
 	for name, want := range map[string]float64{
-		`sekali_group_lag{group="half"}`:                     6 + 3,
-		`sekali_group_lag{group="done"}`:                     0,
-		`sekali_group_lag{group="` + labelText(odd) + `"}`:   5,
-		"sekali_groups_behind":                               2,
-		`sekali_groups{state="Empty",type="classic"}`:        3,
-		`sekali_last_stable_offset{partition="1",topic="t"}`: 5,
+		`sekali_group_lag{group="half"}`:                                6 + 3,
+		`sekali_group_lag{group="done"}`:                                0,
+		`sekali_group_lag{group=` + strconv.Quote(labelText(odd)) + `}`: 5,
+		"sekali_groups_behind":                                          2,
+		`sekali_groups{state="Empty",type="classic"}`:                   3,
+		`sekali_last_stable_offset{partition="1",topic="t"}`:            5,
 	} {
 		if got[name] != want {
 			t.Errorf("%s is %v, want %v", name, got[name], want)
@@ -143,9 +144,12 @@ func TestLabelText(t *testing.T) {
 	for in, want := range map[string]string{
 		"":                             "",
 		"plain":                        "plain",
-		"\xff":                         "?",
-		strings.Repeat("x", 300):       strings.Repeat("x", labelTextMax),
-		"x" + strings.Repeat("ä", 200): "x" + strings.Repeat("ä", (labelTextMax-2)/2) + "?",
+		"\xff":                         `"\xff"`,
+		"\xfe":                         `"\xfe"`,
+		"\x1b[31m\a\u202e":             `"\x1b[31m\a\u202e"`,
+		strings.Repeat("x", 256):       strings.Repeat("x", labelTextMax),
+		strings.Repeat("x", 300):       strings.Repeat("x", labelTextMax) + "…0d4e2ca9",
+		"x" + strings.Repeat("ä", 200): "x" + strings.Repeat("ä", (labelTextMax-2)/2) + "…7c8a0827",
 	} {
 		if got := labelText(in); got != want || !utf8.ValidString(got) {
 			t.Errorf("%.20q...: %q, want %q", in, got, want)

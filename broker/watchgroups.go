@@ -2,7 +2,10 @@ package broker
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -138,13 +141,16 @@ func behind(c *store.Catalog, tp group.TP, offset int64) int64 {
 	return max(at.Stable-max(offset, at.Start), 0)
 }
 
-// labelText makes a label of a text that a client chose: valid UTF-8 and not too long.
+// labelText makes a label of a text that a client chose: printable, not too long, and different for different texts.
+// What is not printable UTF-8 is quoted as in Go; what is too long is cut and ends in a checksum of the whole.
 func labelText(s string) string {
-	if len(s) > labelTextMax {
-		s = s[:labelTextMax]
-		for len(s) > 0 && !utf8.RuneStart(s[len(s)-1]) {
-			s = s[:len(s)-1]
-		}
+	label := s
+	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsGraphic(r) }) {
+		label = strconv.Quote(s)
 	}
-	return strings.ToValidUTF8(s, "?")
+	if len(label) <= labelTextMax {
+		return label
+	}
+	sum := sha256.Sum256([]byte(s))
+	return strings.ToValidUTF8(label[:labelTextMax], "") + "…" + hex.EncodeToString(sum[:4])
 }
