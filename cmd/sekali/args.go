@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,10 +13,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// clientFlag matches the flags of clientFlags; with its second group, the value is in the same word.
-var clientFlag = regexp.MustCompile(
-	`^(-b|--bootstrap(?:-servers?)?|--brokers|--timeout|--command-config)$|^(-b.|--(?:bootstrap(?:-servers?)?|` +
-		`brokers|timeout|command-config)=)`)
+// leadingFlags are those of clientFlags, which may come before the command.
+var leadingFlags = []string{"-b", "--bootstrap", "--bootstrap-server", "--brokers", "--timeout", "--command-config"}
 
 // negativeFlags may be followed by a negative value, which the parser would take for a flag.
 var negativeFlags = map[string]string{
@@ -30,8 +27,8 @@ func normalize(args []string) []string {
 	var words, flags []string
 	for len(args) > 0 && len(words) < 2 {
 		n := 1
-		if m := clientFlag.FindStringSubmatch(args[0]); m != nil {
-			if m[1] != "" {
+		if name, _, _ := strings.Cut(args[0], "="); slices.Contains(leadingFlags, name) || strings.HasPrefix(name, "-b") {
+			if slices.Contains(leadingFlags, args[0]) { // the value is the next word
 				n = min(2, len(args))
 			}
 			flags = append(flags, args[:n]...)
@@ -49,10 +46,8 @@ func normalize(args []string) []string {
 		return append([]string{"version"}, args[1:]...)
 	case len(words) > 0 && words[0] == "help":
 		return slices.Concat(words[1:], args, []string{"--help"})
-	case slices.Contains(args, "--help") || slices.Contains(args, "-h"):
-		if len(words) < 2 && len(args) == 1 {
-			flags = nil // the words may name no command that has them
-		}
+	case len(args) == 1 && (args[0] == "--help" || args[0] == "-h"):
+		flags = nil // the words may not yet name a command that has them
 	}
 	return joinNegatives(slices.Concat(words, flags, args))
 }

@@ -24,14 +24,11 @@ import (
 
 // clientFlags are the flags of every command that talks to a daemon.
 type clientFlags struct {
-	Bootstrap hostPort `name:"bootstrap" short:"b" aliases:"bootstrap-server,bootstrap-servers,brokers" help:"${client_b}"`
+	Bootstrap []string `short:"b" aliases:"bootstrap-server,brokers" placeholder:"HOST:PORT" help:"${client_b}"`
 
 	Timeout  time.Duration `name:"timeout" default:"15s" help:"How long to try before giving up."`
 	Security string        `name:"command-config" placeholder:"FILE" env:"SEKALI_COMMAND_CONFIG" help:"${client_security}"`
 }
-
-// hostPort is a list of addresses; the help shows the name of the type.
-type hostPort []string
 
 // defaultBootstrap is where a daemon listens unless it is told otherwise.
 const defaultBootstrap = "127.0.0.1:9092"

@@ -42,7 +42,7 @@ var helpTexts = kong.Vars{
 	"topic_unset":         "Take a setting back to the daemon's default; may be repeated.",
 
 	"client_b": "Where the daemon listens; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of " +
-		"--command-config, then " + defaultBootstrap + ".",
+		"--command-config, then " + defaultBootstrap + ". Also --bootstrap-server, --brokers.",
 	"consume_from": "Where to begin in each partition: start, end, OFFSET, -N (the last N records), @MS, " +
 		"a time (2026-01-31T12:00:00Z, 2026-01-31; UTC unless it says otherwise) or a time ago (-1h).",
 	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +

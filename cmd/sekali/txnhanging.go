@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // hangingGrace is added to the longest transaction timeout before an open transaction is looked at (KIP-664).
@@ -148,7 +149,11 @@ func openTransactions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet)
 	var errs []error
 	for _, p := range described.SortedPartitions() {
 		if p.Err != nil {
-			errs = append(errs, fmt.Errorf("%s-%d: %w", p.Topic, p.Partition, explain(p.Err, p.ErrMessage)))
+			err := explain(p.Err, p.ErrMessage)
+			if isUnknown(err) {
+				err = &explained{kerr.UnknownTopicOrPartition, "no such topic or partition; see: sekali topic list"}
+			}
+			errs = append(errs, fmt.Errorf("%s-%d: %w", p.Topic, p.Partition, err))
 			continue
 		}
 		at := len(open)

@@ -83,6 +83,7 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 	p.result = Result{Next: 1, partitions: map[int32]bool{}}
 	err := p.open(ctx, false)
 	if err == nil {
+		src = &guardedInput{ctx: ctx, src: src, whole: c.TransactionalID != ""}
 		reader := recordio.NewReader(src, c.Input, p.limits.recordMax(c.Codec), c.Notice)
 		q := newQueue(reader)
 		err = p.pump(ctx, q)
@@ -97,11 +98,19 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 	return &p.result, err
 }
 
+// stickyIdle is the pause in the input after which records without a key go to the next partition. Lines that come
+// together stay together, and so in their order.
+const stickyIdle = 4 * interruptGrace
+
 // pump sends what the queue yields.
 func (p *producer) pump(interrupt context.Context, q *queue) error {
 	ctx := context.WithoutCancel(interrupt)
 	for {
+		idle := p.clock.Mono()
 		records, end := q.take(interrupt)
+		if p.clock.Mono()-idle > stickyIdle {
+			p.rotate()
+		}
 		for len(records) > 0 {
 			if p.TransactionalID != "" && interrupt.Err() != nil {
 				return ErrInterrupted
@@ -114,14 +123,11 @@ func (p *producer) pump(interrupt context.Context, q *queue) error {
 		}
 		switch {
 		case p.TransactionalID != "" && interrupt.Err() != nil:
-			return ErrInterrupted // Ctrl-C also ends the program before the pipe, which looks like the end of the input
+			return ErrInterrupted
 		case errors.Is(end, io.EOF):
 			return nil
 		case end != nil:
 			return end
-		}
-		if len(q.filled) == 0 { // lines that came together stay together, and so in their order
-			p.rotate()
 		}
 	}
 }

@@ -2,6 +2,8 @@ package produce
 
 import (
 	"context"
+	"errors"
+	"io"
 	"sync"
 	"time"
 
@@ -14,6 +16,30 @@ const (
 	queueBytes     = 4 << 20
 	interruptGrace = 50 * time.Millisecond
 )
+
+// guardedInput keeps an interrupt from passing for the end of the input. Ctrl-C also ends the program before the pipe,
+// and its end can arrive a moment before the signal: half a line would be stored, or half a transaction committed.
+type guardedInput struct {
+	ctx     context.Context
+	src     io.Reader
+	whole   bool // every early end does harm
+	midLine bool
+}
+
+func (g *guardedInput) Read(p []byte) (int, error) {
+	n, err := g.src.Read(p)
+	if n > 0 {
+		g.midLine = p[n-1] != '\n'
+	}
+	if errors.Is(err, io.EOF) && (g.whole || g.midLine) {
+		grace, cancel := context.WithTimeout(g.ctx, interruptGrace)
+		defer cancel()
+		if <-grace.Done(); g.ctx.Err() != nil {
+			err = ErrInterrupted
+		}
+	}
+	return n, err
+}
 
 // queue reads the input in a goroutine of its own, so that waiting for a line never delays a response or a signal.
 type queue struct {
