@@ -176,8 +176,6 @@ var noticeKinds = map[store.NoticeKind]struct {
 // it may be used while the store is being opened.
 func (s *Server) notice(n store.Notice) {
 	switch n.Kind {
-	case store.NoticeReopened:
-		s.reopened.put(n.TP)
 	case store.NoticeCheckpoint:
 		s.metrics.faults.WithLabelValues("offset file").Inc()
 	case store.NoticeNoEffect:

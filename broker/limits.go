@@ -37,11 +37,6 @@ const (
 	txnRewriteEvery      = 16 << 20                // bytes of a journal beyond what is live
 )
 
-// What all logs share.
-const (
-	indexCacheBytes = 64 << 20 // sealed indexes in memory
-)
-
 const (
 	// pipelineMax bounds what PipelineMax may be set to: the ring of answers of every connection is that long.
 	pipelineMax = 1 << 12
@@ -77,21 +72,6 @@ const (
 const (
 	// sweepEvery is how often connections are looked over for idleness and stalls.
 	sweepEvery = time.Second
-
-	// tickEvery is how often the store does its housekeeping.
-	tickEvery = time.Second
-
-	// engineTickEvery is how often coordinator and groups look at their timers.
-	engineTickEvery = 100 * time.Millisecond
-
-	// noteEvery is how often the store notes how far readers can see, with durability=written: what became visible since
-	// is not told as lost after a power cut. The notes take one part in noteShare of the time at the most.
-	noteEvery = 100 * time.Millisecond
-	noteShare = 10
-
-	// reloadFirst and reloadMax bound the pause before a journal that could not be read is read again.
-	reloadFirst = time.Second
-	reloadMax   = time.Minute
 
 	// frameGrace and rateMin bound how long a piece of a frame may take to arrive, and one write to leave beyond its
 	// timeout.

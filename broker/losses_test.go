@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	corenode "sekali/internal/node"
 	"sekali/internal/rawclient"
 	"sekali/internal/vfs"
 	"sekali/store"
@@ -19,7 +20,7 @@ func TestLossBetweenFlushesIsTold(t *testing.T) {
 	written := func(c *Config) { c.Store.Written, c.Clock, c.Log = true, clk, lines.logger() }
 	n := startNode(t, written)
 	// A note can be read a moment before it is durable. That of t is, once the next one can be read.
-	now := noteEvery
+	now := corenode.NoteEvery
 	n.topic("t", 1, nil)
 	n.topic("next", 1, nil)
 	for _, topic := range []string{"t", "next"} {
@@ -28,8 +29,8 @@ func TestLossBetweenFlushesIsTold(t *testing.T) {
 			highs, err := store.ReadOffsets(n.fs, "/data", store.HighFile)
 			return err == nil && highs[store.Place{Topic: topic}] == 4
 		}
-		for ; now < tickEvery && !noted(); now += noteEvery {
-			clk.Advance(noteEvery)
+		for ; now < corenode.TickEvery && !noted(); now += corenode.NoteEvery {
+			clk.Advance(corenode.NoteEvery)
 			for i := 0; i < 200 && !noted(); i++ { // the notes are made by a goroutine of the server's
 				time.Sleep(time.Millisecond)
 			}

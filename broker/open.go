@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"sync"
 
 	"sekali/engine"
 	"sekali/group"
 	"sekali/internal/clock"
+	corenode "sekali/internal/node"
 	"sekali/internal/vfs"
 	"sekali/meta"
-	"sekali/plog"
 	"sekali/store"
 )
 
@@ -112,8 +111,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(),
-		conns: map[*conn]struct{}{}, stopped: make(chan struct{}), quiet: make(chan struct{}),
-		lost:     make(chan struct{}),
+		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
 		sessions: newSessions(c.Clock), settings: newSettings(c, Defaults()),
 		budget: newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),
@@ -130,12 +128,6 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s.tellLimits()
 	s.tellUnguarded()
 	s.warnUnenforced()
-	s.ticker.Go(s.housekeep)
-	s.ticker.Go(s.tickEngine)
-	if s.cfg.Store.Written {
-		s.ticker.Go(s.noteHighs)
-	}
-	s.ticker.Go(s.reload)
 	return s, nil
 }
 
@@ -151,49 +143,28 @@ func (s *Server) tellLimits() {
 func (s *Server) assemble(ctx context.Context) (err error) {
 	c := &s.cfg.Store
 	c.Clock, c.Events, c.Notice, c.NodeID = s.clk, s.events, s.notice, s.cfg.NodeID
-	c.HoldTxns, c.Conns, c.Import = true, s.door.count, s.importKafka
+	c.Conns, c.Import = s.door.count, s.importKafka
 	if err := s.secureAll(); err != nil {
 		return err
 	}
 	if err := s.startAdmin(); err != nil {
 		return err
 	}
-	if s.lock, err = store.Lock(*c); err != nil {
-		return err
-	}
-	if s.meta, s.metaClose, err = meta.Open(c.Dir, c.FS, s.clk); err != nil {
-		return err
-	}
-	if err := s.openAuth(ctx); err != nil {
-		return err
-	}
-	if s.epoch, err = store.RaiseEpoch(ctx, *c, s.meta); err != nil {
-		return err
-	}
-	if s.shared, err = plog.NewShared(indexCacheBytes, store.SealedMax(c.FilesMax), s.pool); err != nil {
-		return err
-	}
-	c.Epoch, c.Meta, c.Shared = s.epoch, s.meta, s.shared
-	if s.store, err = store.Open(*c); err != nil {
-		return err
-	}
-	s.clusterID, s.nodeID = s.store.ClusterID(), s.store.NodeID()
-	if err := s.settings.attach(s.store); err != nil {
-		return err
-	}
 	s.cfg.Txns.Events = s.metrics.txnEvents(s.log, s.complaints.warn)
 	s.cfg.Groups.Events = s.metrics.groupEvents(s.complaints.warn)
-	s.engine = engine.New(s.engineConfig())
-	s.closeEngine = sync.OnceFunc(s.engine.Close)
-	if err := s.engine.Load(ctx); err != nil {
+	s.core, err = corenode.Open(ctx, corenode.Config{
+		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log,
+		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.look() },
+	})
+	if err != nil {
 		return err
 	}
+	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
 	s.metrics.watchTxns(s.engine.Txns())
 	s.metrics.watchKept(ofTxns, s.engine.Txns().Kept)
 	s.metrics.watchKept(ofGroups, s.engine.Groups().Kept)
 	s.metrics.watchGroups(s.engine.Groups(), s.store)
 	s.metrics.watchStore(s.store, s.cfg.WatermarksMax)
-	s.openAges = s.metrics.watchOpenAges(s.store, s.clk)
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
@@ -201,11 +172,24 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	return nil
 }
 
+// metaOpened reads users and ACLs, so that an error in them ends the start before any log is touched.
+func (s *Server) metaOpened(ctx context.Context, m meta.MetadataStore) error {
+	s.meta = m
+	return s.openAuth(ctx)
+}
+
+// storeOpened attaches what must know the store before the coordinators load and housekeeping starts.
+func (s *Server) storeOpened(st *store.Store) error {
+	s.store, s.clusterID, s.nodeID = st, st.ClusterID(), st.NodeID()
+	s.openAges = s.metrics.watchOpenAges(st, s.clk)
+	return s.settings.attach(st)
+}
+
 // engineConfig is what the engine needs of this server.
 func (s *Server) engineConfig() engine.Config {
 	c := &s.cfg
 	return engine.Config{
-		Store: s.store, Meta: s.meta, FS: c.Store.FS, Clock: s.clk, PIDBlock: c.PIDBlock, Txns: c.Txns, Groups: c.Groups,
+		PIDBlock: c.PIDBlock, Txns: c.Txns, Groups: c.Groups,
 		TxnPartitions: c.TxnPartitions, TxnSegmentBytes: c.TxnSegmentBytes,
 		OffsetsPartitions: c.OffsetsPartitions, OffsetsSegmentBytes: c.OffsetsSegmentBytes, VerifyOff: c.VerifyOff,
 		Fault: func(what string, err error) {

@@ -1,4 +1,4 @@
-// Package broker is one node: it assembles the engine and serves Kafka's protocol over it. Requests of one connection
+// Package broker is the Kafka front end: it opens a node and serves the protocol. Requests of one connection
 // are executed in order and answered in order (I13); limits of bytes, connections and time hold before anything is
 // believed; storage and decode errors become codes in one place (errmap.go).
 package broker
@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"strconv"
@@ -20,10 +19,9 @@ import (
 	"sekali/group"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
-	"sekali/internal/vfs"
+	corenode "sekali/internal/node"
 	"sekali/internal/web/admin"
 	"sekali/meta"
-	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"
 )
@@ -83,49 +81,42 @@ type listener struct {
 // while it runs is behind the types it names. Owner: the caller of Open, who calls Serve once and Shutdown once.
 type Server struct {
 	cfg    Config
+	core   *corenode.Node
 	store  *store.Store
 	meta   meta.MetadataStore
 	engine *engine.Engine
 
-	closeEngine func() // once; who comes second waits for the first
-	clusterID   string
-	nodeID      int32
-	epoch       int32 // of this start, told by Metadata for every partition
-	metrics     *metrics
-	openAges    *openAges
-	settings    *settings
-	admin       *admin.Server
-	copies      *copyServer // nil: none can be taken
-	log         *slog.Logger
-	clk         clock.Clock
-	pool        *buf.Pool
-	budget      *budget
-	strangers   *budget // of frames before a login
-	answers     *answers
-	auth        *auth.Store
-	authorizer  *auth.Authorizer // nil: everybody may do everything
-	sessions    *sessions
-	parkings    parkings
-	handlers    map[int16]handler
-	shared      *plog.Shared
-	lock        io.Closer
-	metaClose   io.Closer
-	securities  []listenerSecurity // of the listeners, in their order
-	listeners   []*listener
+	clusterID  string
+	nodeID     int32
+	epoch      int32 // of this start, told by Metadata for every partition
+	metrics    *metrics
+	openAges   *openAges
+	settings   *settings
+	admin      *admin.Server
+	copies     *copyServer // nil: none can be taken
+	log        *slog.Logger
+	clk        clock.Clock
+	pool       *buf.Pool
+	budget     *budget
+	strangers  *budget // of frames before a login
+	answers    *answers
+	auth       *auth.Store
+	authorizer *auth.Authorizer // nil: everybody may do everything
+	sessions   *sessions
+	parkings   parkings
+	handlers   map[int16]handler
+	securities []listenerSecurity // of the listeners, in their order
+	listeners  []*listener
 
-	reopened   reopened
 	door       door
 	complaints complaints
 	creations  creations
 	goroutines sync.WaitGroup // acceptors and connections
-	ticker     sync.WaitGroup // housekeeping
 
 	mu       sync.Mutex
 	conns    map[*conn]struct{}
 	stopping bool
 	stopped  chan struct{} // closed when stopping begins
-	lost     chan struct{} // closed when the data directory is another's
-	quiet    chan struct{} // closed when no connection is left
 	sweeper  clock.Timer
 }
 
@@ -170,7 +161,7 @@ func (s *Server) Serve() error {
 	select {
 	case <-ended:
 		return nil
-	case <-s.lost:
+	case <-s.core.Lost():
 		return fmt.Errorf("%w: %s", ErrDirectoryLost, s.cfg.Store.Dir)
 	}
 }
@@ -269,37 +260,6 @@ func (s *Server) sweep() {
 // written from then on would be gone with the process, or get in the way of another daemon.
 var ErrDirectoryLost = errors.New("broker: the data directory or the lock in it was removed, moved or replaced")
 
-// housekeep gives the store its turn once a second until the server stops.
-func (s *Server) housekeep() {
-	told := map[store.TopicID]bool{}
-	for s.sleep(tickEvery) {
-		if vfs.Lost(s.lock) {
-			close(s.lost)
-			return
-		}
-		s.endDeletions(told)
-		s.store.Tick()
-		s.openAges.look()
-	}
-}
-
-// noteHighs has the store note how far readers can see until the server stops.
-func (s *Server) noteHighs() {
-	for wait := noteEvery; s.sleep(wait); {
-		began := s.clk.Mono()
-		s.store.NoteHighs()
-		wait = max(noteEvery, noteShare*(s.clk.Mono()-began))
-	}
-}
-
-// tickEngine lets time pass for coordinator and groups until the last connection is gone: an EndTxn that waits for its
-// markers is answered by it, also while the server stops.
-func (s *Server) tickEngine() {
-	for clock.SleepUnless(s.clk, engineTickEvery, s.quiet) {
-		s.engine.Tick()
-	}
-}
-
 // Shutdown stops in order: nothing more is accepted or read, parked fetches are answered with what is there, requests
 // that were read are answered, then the store is closed with everything flushed, and the next start is told that it
 // was. Connections that are not done after five seconds are cut off. When ctx ends before all this Shutdown returns
@@ -314,6 +274,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.sweeper.Stop()
 	}
 	s.mu.Unlock()
+	s.core.Drain()
 	var errs []error
 	for _, l := range s.listeners {
 		if err := l.ln.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
@@ -330,9 +291,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		// way.
 		s.engine.CloseGroups()
 		s.goroutines.Wait()
-		close(s.quiet)
 		patience.Stop()
-		s.ticker.Wait()
 		done <- s.release(ctx)
 	}()
 	select {
@@ -349,7 +308,7 @@ func (s *Server) cutOff() {
 	for _, c := range s.open() {
 		c.close(errStop)
 	}
-	go s.closeEngine()
+	go s.core.CloseEngine()
 }
 
 // release closes what Open opened, in the opposite order; a part that was not opened is nil. ctx bounds the admin port
@@ -362,22 +321,12 @@ func (s *Server) release(ctx context.Context) error {
 		}
 	}
 	keep("socket for copies", s.stopCopies())
-	if s.engine != nil {
-		s.closeEngine()
-	}
-	if s.store != nil {
-		keep("store", s.store.Close(context.WithoutCancel(ctx)))
-	}
-	if s.shared != nil {
-		s.shared.Close()
-	}
-	if s.metaClose != nil {
-		keep("metadata", s.metaClose.Close())
+	if s.core != nil {
+		if err := s.core.Close(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("broker: %w", err))
+		}
 	}
 	keep("admin port", s.stopAdmin(ctx))
-	if s.lock != nil {
-		keep("lock", s.lock.Close())
-	}
 	return errors.Join(errs...)
 }
 

@@ -93,6 +93,9 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
+	"internal/node": {project: []string{
+		"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
+	}},
 	"export": {
 		project: []string{
 			"internal/kraft", "internal/retention",
@@ -105,7 +108,7 @@ var table = map[string]row{
 	"broker": {
 		project: []string{
 			"internal/textfile", "internal/tlsconf",
-			"internal/web/admin",
+			"internal/node", "internal/web/admin",
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",

@@ -1,4 +1,4 @@
-package broker
+package node
 
 import (
 	"sync"
@@ -8,7 +8,7 @@ import (
 	"sekali/store"
 )
 
-// reopened are partitions that serve again, for the engine to hear of. Any goroutine puts, Server.reload takes.
+// reopened are partitions that serve again, for the engine to hear of. Any goroutine puts, Node.reload takes.
 type reopened struct {
 	mu  sync.Mutex
 	tps []store.TP
@@ -31,21 +31,21 @@ func (r *reopened) take() []store.TP {
 // reload tells the engine of partitions that serve again, and gives those whose journal could not be read another try,
 // after reloadFirst and then twice as long each time up to reloadMax. A goroutine of its own does it, since reading a
 // journal takes its time and the timers of the engine must not wait for that. Owner of the pause: this goroutine.
-func (s *Server) reload() {
+func (n *Node) reload() {
 	pause, next := reloadFirst, time.Duration(0)
-	for clock.SleepUnless(s.clk, engineTickEvery, s.quiet) {
-		for _, tp := range s.reopened.take() {
-			s.reloadOne(tp)
+	for clock.SleepUnless(n.clk, engineTickEvery, n.closing) {
+		for _, tp := range n.reopened.take() {
+			n.reloadOne(tp)
 		}
-		left := s.engine.Unloaded()
-		switch now := s.clk.Mono(); {
+		left := n.engine.Unloaded()
+		switch now := n.clk.Mono(); {
 		case len(left) == 0:
 			pause, next = reloadFirst, 0
 		case next == 0:
 			next = now + pause
 		case now >= next:
 			for _, tp := range left {
-				s.reloadOne(tp)
+				n.reloadOne(tp)
 			}
 			pause = min(2*pause, reloadMax)
 			next = now + pause
@@ -53,9 +53,9 @@ func (s *Server) reload() {
 	}
 }
 
-func (s *Server) reloadOne(tp store.TP) {
-	if err := s.engine.Reopened(tp); err != nil {
-		s.log.Error("coordinator was not loaded again and will be tried again",
+func (n *Node) reloadOne(tp store.TP) {
+	if err := n.engine.Reopened(tp); err != nil {
+		n.log.Error("coordinator was not loaded again and will be tried again",
 			"topic", tp.Topic, "partition", tp.Partition, "err", err)
 	}
 }

@@ -1,0 +1,199 @@
+// Package node is the life cycle of one data directory: it opens metadata, store and engine in order, drives their
+// timers, and closes them. It has no sockets; front ends serve clients over the Store and Engine of a Node.
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+
+	"sekali/engine"
+	"sekali/internal/buf"
+	"sekali/internal/clock"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/plog"
+	"sekali/store"
+)
+
+const (
+	indexCacheBytes  = 64 << 20  // sealed indexes in memory, of all logs
+	poolBytesDefault = 256 << 20 // of a node that shares no buffer pool with a front end
+)
+
+// Config is what Open needs.
+type Config struct {
+	// Store configures the data directory. A nil FS or Clock is the machine's. Open sets Epoch, Meta, Shared and
+	// HoldTxns.
+	Store store.Config
+	// Engine configures the coordinators. Open sets Store, Meta, FS and Clock.
+	Engine engine.Config
+	// Meta holds topics, epochs and producer ids. The caller closes it, after the node. Nil: the node opens and closes
+	// the metadata store in the data directory.
+	Meta meta.MetadataStore
+	Pool *buf.Pool    // nil: one of its own
+	Log  *slog.Logger // nil: slog.Default
+
+	// MetaOpened, if set, runs when the directory is locked and the metadata open, before the start epoch is raised.
+	// Its error fails Open.
+	MetaOpened func(context.Context, meta.MetadataStore) error
+	// StoreOpened, if set, runs when the logs are recovered, before the coordinators load. Its error fails Open.
+	StoreOpened func(*store.Store) error
+	// AfterTick, if set, runs after each round of the store's housekeeping, on its goroutine.
+	AfterTick func()
+}
+
+// Node is an open data directory with its coordinators. Any goroutine may use it; the caller of Open calls Close once.
+type Node struct {
+	cfg Config
+	clk clock.Clock
+	log *slog.Logger
+
+	lock      io.Closer
+	metaClose io.Closer // nil: the metadata store is the caller's
+	epoch     int32
+	shared    *plog.Shared
+	store     *store.Store
+	engine    *engine.Engine
+
+	reopened    reopened
+	tickers     sync.WaitGroup
+	drain       sync.Once
+	closeEngine sync.Once
+	draining    chan struct{} // closed by Drain
+	closing     chan struct{} // closed by Close
+	lost        chan struct{}
+}
+
+// Open locks the data directory, raises the start epoch, recovers the store, loads the coordinators and starts their
+// timers. An error leaves nothing open.
+func Open(ctx context.Context, c Config) (*Node, error) {
+	if c.Store.FS == nil {
+		c.Store.FS = vfs.OS()
+	}
+	if c.Store.Clock == nil {
+		c.Store.Clock = clock.Real()
+	}
+	if c.Pool == nil {
+		c.Pool = buf.New(poolBytesDefault)
+	}
+	if c.Log == nil {
+		c.Log = slog.Default()
+	}
+	n := &Node{
+		cfg: c, clk: c.Store.Clock, log: c.Log,
+		draining: make(chan struct{}), closing: make(chan struct{}), lost: make(chan struct{}),
+	}
+	if err := n.assemble(ctx); err != nil {
+		return nil, errors.Join(err, n.Close(ctx))
+	}
+	n.tickers.Go(n.housekeep)
+	n.tickers.Go(n.tickEngine)
+	if c.Store.Written {
+		n.tickers.Go(n.noteHighs)
+	}
+	n.tickers.Go(n.reload)
+	return n, nil
+}
+
+// assemble opens the parts in the order in which they need one another.
+func (n *Node) assemble(ctx context.Context) (err error) {
+	c := n.cfg.Store
+	c.HoldTxns, c.Notice = true, n.notice
+	if n.lock, err = store.Lock(c); err != nil {
+		return err
+	}
+	if n.cfg.Meta == nil {
+		if n.cfg.Meta, n.metaClose, err = meta.Open(c.Dir, c.FS, n.clk); err != nil {
+			return err
+		}
+	}
+	if f := n.cfg.MetaOpened; f != nil {
+		if err := f(ctx, n.cfg.Meta); err != nil {
+			return err
+		}
+	}
+	if n.epoch, err = store.RaiseEpoch(ctx, c, n.cfg.Meta); err != nil {
+		return err
+	}
+	if n.shared, err = plog.NewShared(indexCacheBytes, store.SealedMax(c.FilesMax), n.cfg.Pool); err != nil {
+		return err
+	}
+	c.Epoch, c.Meta, c.Shared = n.epoch, n.cfg.Meta, n.shared
+	if n.store, err = store.Open(c); err != nil {
+		return err
+	}
+	if f := n.cfg.StoreOpened; f != nil {
+		if err := f(n.store); err != nil {
+			return err
+		}
+	}
+	e := n.cfg.Engine
+	e.Store, e.Meta, e.FS, e.Clock = n.store, c.Meta, c.FS, n.clk
+	n.engine = engine.New(e)
+	return n.engine.Load(ctx)
+}
+
+// notice passes a notice of the store on, and queues a partition that serves again for the engine.
+func (n *Node) notice(notice store.Notice) {
+	if notice.Kind == store.NoticeReopened {
+		n.reopened.put(notice.TP)
+	}
+	if f := n.cfg.Store.Notice; f != nil {
+		f(notice)
+	}
+}
+
+// Store holds the topics and their logs.
+func (n *Node) Store() *store.Store { return n.store }
+
+// Engine holds the coordinators and appends transactional batches.
+func (n *Node) Engine() *engine.Engine { return n.engine }
+
+// Epoch is the leader epoch of this start.
+func (n *Node) Epoch() int32 { return n.epoch }
+
+// Lost is closed when the data directory or its lock was removed, moved or replaced. The process must then end without
+// Close, which would write to that directory.
+func (n *Node) Lost() <-chan struct{} { return n.lost }
+
+// Drain ends the store's housekeeping without waiting for it. The coordinators keep their timers until Close, so that
+// requests under way get their responses.
+func (n *Node) Drain() { n.drain.Do(func() { close(n.draining) }) }
+
+// CloseEngine closes the coordinators ahead of Close and so fails every request that waits for them. A second call
+// waits for the first.
+func (n *Node) CloseEngine() { n.closeEngine.Do(n.engine.Close) }
+
+// Close stops the timers, flushes and closes what Open opened, and unlocks the directory last. It runs to its end even
+// if ctx is cancelled.
+func (n *Node) Close(ctx context.Context) error {
+	n.Drain()
+	close(n.closing)
+	n.tickers.Wait()
+	var errs []error
+	keep := func(what string, err error) {
+		if err != nil {
+			errs = append(errs, fmt.Errorf("close %s: %w", what, err))
+		}
+	}
+	if n.engine != nil {
+		n.CloseEngine()
+	}
+	if n.store != nil {
+		keep("store", n.store.Close(context.WithoutCancel(ctx)))
+	}
+	if n.shared != nil {
+		n.shared.Close()
+	}
+	if n.metaClose != nil {
+		keep("metadata", n.metaClose.Close())
+	}
+	if n.lock != nil {
+		keep("lock", n.lock.Close())
+	}
+	return errors.Join(errs...)
+}
