@@ -57,6 +57,19 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 			all = append(all, printedSetting{s.Server, conf.Store.Topic.Value(s.Name), source(s.Synonyms...)})
 		}
 	}
+	for name := range c.From {
+		if strings.HasPrefix(name, "listener.name.") {
+			all = append(all, printedSetting{name, conf.Get(name), source(name)})
+		}
+	}
+	for i, s := range all {
+		if written, secret := c.References.Written(s.Name); written != "" && s.Source == c.From[s.Name] {
+			all[i].Source += ", from " + strconv.Quote(written)
+			if secret {
+				all[i].Value = written
+			}
+		}
+	}
 	slices.SortFunc(all, func(a, b printedSetting) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }

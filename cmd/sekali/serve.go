@@ -1,6 +1,10 @@
+// Certificates with a negative serial number are in use, and Kafka accepts them.
+//go:debug x509negativeserial=1
+
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +31,7 @@ type serveCmd struct {
 	Admin       string        `name:"admin" placeholder:"HOST:PORT" help:"${serve_admin}"`
 	Durability  string        `name:"durability" placeholder:"fsync|written" help:"${serve_durability}"`
 	Config      string        `name:"config" placeholder:"FILE" help:"${serve_config}"`
+	KafkaEnv    bool          `name:"kafka-env" help:"Also read KAFKA_* variables, as Kafka's container images do."`
 	Set         []string      `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting; may be repeated."`
 	StopTimeout time.Duration `name:"stop-timeout" default:"30s" help:"The longest an orderly stop may take."`
 	LogFormat   string        `name:"log-format" enum:"text,json" default:"text" help:"${serve_log_format}"`
@@ -36,16 +41,23 @@ type serveCmd struct {
 
 // config lays flags over --set over environment over file over defaults.
 func (c *serveCmd) config() (*config.Resolved, error) {
+	if err := cmp.Or(checkHostPort("--listen", c.Listen), checkHostPort("--admin", c.Admin)); err != nil {
+		return nil, err
+	}
 	file, err := config.File(c.Config)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("configuration: %w", err)
+	}
+	var kafkaEnv config.Layer
+	if c.KafkaEnv {
+		kafkaEnv = config.KafkaEnv(os.Environ())
 	}
 	env, unknown := config.Env(os.Environ())
 	set, err := pairs(c.Set)
 	if err != nil {
 		return nil, fmt.Errorf("--set: %w", err)
 	}
-	conf, err := config.Resolve(file, env, config.Layer{Source: "--set", Values: set},
+	conf, err := config.Resolve(file, kafkaEnv, env, config.Layer{Source: "--set", Values: set},
 		config.Layer{Source: "flag", Values: c.flags()})
 	if err != nil {
 		return nil, err
@@ -59,6 +71,18 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 		conf.Warnings = append(conf.Warnings, "variables that name no setting: "+strings.Join(unknown, ", "))
 	}
 	return conf, nil
+}
+
+// checkHostPort rejects a flag's address that is only a port or only a host.
+func checkHostPort(flag, addr string) error {
+	if addr == "" || strings.Contains(addr, ":") || flag == "--admin" && strings.EqualFold(addr, "none") {
+		return nil
+	}
+	example := addr + ":PORT"
+	if strings.Trim(addr, "0123456789") == "" {
+		example = "127.0.0.1:" + addr + " for this machine, or 0.0.0.0:" + addr + " for all interfaces"
+	}
+	return fmt.Errorf("%s %q is not HOST:PORT; write %s", flag, addr, example)
 }
 
 // flags are the settings given by their short forms.
@@ -88,6 +112,7 @@ func (c *serveCmd) Run(io streams) error {
 		return err
 	}
 	if c.PrintConfig {
+		printWarnings(io.err, conf.Warnings)
 		return printConfig(io.out, conf, c.JSON)
 	}
 	if conf.LogLevel == nil {
@@ -129,7 +154,7 @@ func (c *serveCmd) Run(io streams) error {
 
 	server, err := broker.Open(ctx, conf.Config)
 	if err != nil {
-		return err
+		return conf.References.Hide(err)
 	}
 	close(opened)
 	return c.serve(io, log, conf, server, stopped)

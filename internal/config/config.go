@@ -4,7 +4,6 @@ package config
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -16,6 +15,9 @@ import (
 type Layer struct {
 	Source string
 	Values map[string]string
+
+	Warnings  []string
+	fromKafka bool // written for a Kafka node, which may have been a controller too
 }
 
 // Resolved is a configuration with the place of each value that is not a default.
@@ -23,12 +25,14 @@ type Resolved struct {
 	broker.Config
 	From     map[string]string // setting -> source
 	Warnings []string
+
+	References References
 }
 
-// Resolve lays the layers over the defaults, weakest first: defaults < file < environment < --set < named flags.
+// apply lays the layers over the defaults, weakest first: defaults < file < environment < --set < named flags.
 // An unknown setting is an error; settings Kafka knows and this daemon has no use for are named in one warning, unless
 // they ask for protection the daemon would then not give.
-func Resolve(layers ...Layer) (*Resolved, error) {
+func apply(layers ...Layer) (*Resolved, error) {
 	c := &Resolved{Config: broker.Defaults(), From: map[string]string{}}
 	values := map[string]string{}
 	var idle []string
@@ -122,8 +126,8 @@ func KnownSettings() []string {
 func nearest(name string) string {
 	best, at := "", len(name)/3+1
 	for _, known := range KnownSettings() {
-		if d := distance(name, known); d < at {
-			best, at = known, d
+		if near(name, known, at-1) {
+			best, at = known, distance(name, known)
 		}
 	}
 	if best == "" {
@@ -150,26 +154,12 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// File reads a file in the form of Kafka's server.properties.
-func File(path string) (Layer, error) {
-	l := Layer{Source: path}
-	if path == "" {
-		return l, nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return l, fmt.Errorf("configuration: %w", err)
-	}
-	defer f.Close()
-	l.Values, err = parseProperties(f)
-	if err != nil {
-		return l, fmt.Errorf("%s: %w", path, err)
-	}
-	dropControllers(l.Values)
-	return l, nil
-}
-
 const envPrefix = "SEKALI_"
+
+// clientVariables are read by the client commands, and may be set where the daemon runs.
+var clientVariables = []string{
+	"SEKALI_BOOTSTRAP", "SEKALI_BOOTSTRAP_SERVERS", "SEKALI_BROKERS", "SEKALI_COMMAND_CONFIG",
+}
 
 // envName is the variable of a setting: log.segment.bytes is SEKALI_LOG_SEGMENT_BYTES, and the prefix of our own
 // settings is not said twice: sekali.durability is SEKALI_DURABILITY.
@@ -193,7 +183,7 @@ func Env(environ []string) (l Layer, unknown []string) {
 		}
 		if s, ok := names[name]; ok {
 			l.Values[s] = value
-		} else {
+		} else if !slices.Contains(clientVariables, name) {
 			unknown = append(unknown, name)
 		}
 	}

@@ -8,45 +8,15 @@ import (
 	"testing"
 )
 
-func TestParseProperties(t *testing.T) {
-	for _, c := range []struct {
-		name, text string
-		want       map[string]string
-		err        string
-	}{
-		{"forms", "a=1\nb: 2\nc 3\n  d =  4 \n# x=1\n! y=1\n\n",
-			map[string]string{"a": "1", "b": "2", "c": "3", "d": "4"}, ""},
-		{"continued", "list=a,\\\n   b,\\\n   c\nnext=1\n", map[string]string{"list": "a,b,c", "next": "1"}, ""},
-		{"escaped", `path=C\:\\data` + "\n" + `k\=ey=v` + "\n", map[string]string{"path": `C:\data`, "k=ey": "v"}, ""},
-		{"empty value", "a=\nb\n", map[string]string{"a": "", "b": ""}, ""},
-		{"value with separators", "listeners=PLAINTEXT://h:1,B://h:2\n",
-			map[string]string{"listeners": "PLAINTEXT://h:1,B://h:2"}, ""},
-		{"twice", "a=1\na=2\n", nil, "line 2: a is set twice"},
-		{"no name", "=1\n", nil, "line 1: no name"},
-		{"open end", "a=1\\\n", nil, "line 1: the last line ends with a backslash"},
-	} {
-		got, err := parseProperties(strings.NewReader(c.text))
-		if c.err != "" {
-			if err == nil || !strings.Contains(err.Error(), c.err) {
-				t.Errorf("%s: error %v, want %q", c.name, err, c.err)
-			}
-			continue
-		}
-		if err != nil || !maps.Equal(got, c.want) {
-			t.Errorf("%s: %v %v, want %v", c.name, got, err, c.want)
-		}
-	}
-}
-
 // TestPrecedence: defaults < file < environment < --set < named flags.
 func TestPrecedence(t *testing.T) {
 	layers := []Layer{
-		{"f.properties", map[string]string{
+		{Source: "f.properties", Values: map[string]string{
 			"num.partitions": "2", "sekali.durability": "fsync", "log.segment.bytes": "1048576",
 		}},
-		{"environment", map[string]string{"num.partitions": "3", "log.retention.ms": "5000"}},
-		{"--set", map[string]string{"num.partitions": "4", "log.retention.hours": "2"}},
-		{"flag", map[string]string{"sekali.durability": "written"}},
+		{Source: "environment", Values: map[string]string{"num.partitions": "3", "log.retention.ms": "5000"}},
+		{Source: "--set", Values: map[string]string{"num.partitions": "4", "log.retention.hours": "2"}},
+		{Source: "flag", Values: map[string]string{"sekali.durability": "written"}},
 	}
 	want := []map[string]string{
 		{"num.partitions": "1", "sekali.durability": "fsync"},
@@ -83,7 +53,7 @@ func TestPrecedence(t *testing.T) {
 
 // TestSettingsOfACluster: a server.properties of three brokers is accepted as it is.
 func TestSettingsOfACluster(t *testing.T) {
-	file := Layer{"server.properties", map[string]string{"min.insync.replicas": "2",
+	file := Layer{Source: "server.properties", Values: map[string]string{"min.insync.replicas": "2",
 		"default.replication.factor": "3"}}
 	c, err := Resolve(file)
 	if err != nil {
@@ -96,7 +66,7 @@ func TestSettingsOfACluster(t *testing.T) {
 
 func TestUnknownAndForeignSettings(t *testing.T) {
 	set := func(name, value string) error {
-		_, err := Resolve(Layer{"--set", map[string]string{name: value}})
+		_, err := Resolve(Layer{Source: "--set", Values: map[string]string{name: value}})
 		return err
 	}
 	err := set("log.segment.byte", "1")
@@ -116,13 +86,13 @@ func TestUnknownAndForeignSettings(t *testing.T) {
 			t.Errorf("%s=%s asks for what is not there and must not be passed over", name, value)
 		}
 	}
-	c, err := Resolve(Layer{"f", map[string]string{
+	c, err := Resolve(Layer{Source: "f", Values: map[string]string{
 		"zookeeper.connect": "x", "num.io.threads": "8",
 	}})
 	if err == nil {
 		t.Errorf("zookeeper.connect is no setting of Kafka 4: %v", c.Warnings)
 	}
-	c, err = Resolve(Layer{"f", map[string]string{"num.network.threads": "3", "num.io.threads": "8"}})
+	c, err = Resolve(Layer{Source: "f", Values: map[string]string{"num.network.threads": "3", "num.io.threads": "8"}})
 	if err != nil || len(c.Warnings) != 1 || !strings.HasSuffix(c.Warnings[0], "num.io.threads, num.network.threads") {
 		t.Errorf("settings without meaning: %v %v", c, err)
 	}
@@ -135,12 +105,13 @@ func TestKafkasDataDirectory(t *testing.T) {
 		want   string
 		layers []Layer
 	}{
-		{"/a", []Layer{{"file", map[string]string{"log.dirs": " /a "}}}},
-		{"/a", []Layer{{"file", map[string]string{"log.dirs": "/a", "log.dir": "/b"}}}},
-		{"/b", []Layer{{"file", map[string]string{"log.dirs": "", "log.dir": "/b"}}}},
-		{"/flag", []Layer{{"file", map[string]string{"log.dirs": "/a"}}, {"flag", map[string]string{"log.dir": "/flag"}}}},
-		{"/env", []Layer{{"file", map[string]string{"log.dir": "/a"}}, env}},
-		{"", []Layer{{"file", map[string]string{"log.dirs": "/a,/b"}}}},
+		{"/a", []Layer{{Source: "file", Values: map[string]string{"log.dirs": " /a "}}}},
+		{"/a", []Layer{{Source: "file", Values: map[string]string{"log.dirs": "/a", "log.dir": "/b"}}}},
+		{"/b", []Layer{{Source: "file", Values: map[string]string{"log.dirs": "", "log.dir": "/b"}}}},
+		{"/flag", []Layer{{Source: "file", Values: map[string]string{"log.dirs": "/a"}},
+			{Source: "flag", Values: map[string]string{"log.dir": "/flag"}}}},
+		{"/env", []Layer{{Source: "file", Values: map[string]string{"log.dir": "/a"}}, env}},
+		{"", []Layer{{Source: "file", Values: map[string]string{"log.dirs": "/a,/b"}}}},
 	} {
 		conf, err := Resolve(c.layers...)
 		switch {

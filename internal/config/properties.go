@@ -1,85 +1,190 @@
 package config
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
-	"io"
+	"os"
 	"regexp"
+	"strconv"
 	"strings"
+	"unicode/utf16"
 
 	"sekali/broker"
+	"sekali/internal/textfile"
+
+	"github.com/magiconair/properties"
 )
 
-// parseProperties reads the form of Kafka's server.properties: NAME=VALUE lines (':' and blanks separate too), comments
-// with # or !, lines continued by a backslash. A name given twice is an error here: one of the two was not meant.
-// So is a line behind a secret that is no setting: as a name, a piece of the secret would be shown.
-func parseProperties(r io.Reader) (map[string]string, error) {
-	props := map[string]string{}
-	sc := bufio.NewScanner(r)
-	line, begun, last := 0, 0, ""
-	var whole strings.Builder
-	for sc.Scan() {
-		line++
-		text := strings.TrimLeft(sc.Text(), " \t\f")
-		if whole.Len() == 0 {
-			begun = line
-			if text == "" || text[0] == '#' || text[0] == '!' {
-				continue
-			}
-		}
-		if cut, more := strings.CutSuffix(text, `\`); more && !strings.HasSuffix(cut, `\`) {
-			whole.WriteString(cut)
-			continue
-		}
-		whole.WriteString(text)
-		name, value := splitProperty(whole.String())
-		if broker.NamesSecret(last) && (name == whole.String() || !nameForm.MatchString(name)) {
+// Limits of a properties file, beside its size.
+const (
+	maxSettings = 10_000
+	maxName     = 1024 // bytes
+)
+
+// blanks are Java's white space within a line.
+const blanks = " \t\f"
+
+// propertyFile is a file in the format of java.util.Properties.
+type propertyFile struct {
+	values   map[string]string
+	lines    map[string]logicalLine // where each value comes from
+	warnings []string
+}
+
+// logicalLine is a line with its continuations, in the bytes of the file.
+type logicalLine struct {
+	number int
+	text   string
+}
+
+// readProperties reads every properties file: the daemon's, a client's and a provider's. Errors and warnings name it.
+func readProperties(path string) (*propertyFile, error) {
+	b, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	f, err := parseProperties(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	for i, w := range f.warnings {
+		f.warnings[i] = path + ": " + w
+	}
+	return f, nil
+}
+
+// readFile reads a file of at most textfile.MaxSize.
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	b, err := textfile.Read(f)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		err = fmt.Errorf("%s: %w", path, err)
+	}
+	return b, errors.Join(err, f.Close())
+}
+
+// parseProperties reads a file as Java does, with two exceptions: a line that is valid UTF-8 is read as such, and a
+// line after a secret must be a setting, since a piece of the secret would otherwise be shown as a name.
+func parseProperties(b []byte) (*propertyFile, error) {
+	lines, err := logicalLines(b)
+	if err != nil {
+		return nil, err
+	}
+	f := &propertyFile{values: map[string]string{}, lines: map[string]logicalLine{}}
+	last := ""
+	for _, line := range lines {
+		text, malformed := mendEscapes(textfile.Latin1(line.text))
+		name, value, err := splitProperty(text)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("line %d: %w", line.number, err)
+		case broker.NamesSecret(last) && (name == text || !nameForm.MatchString(name)):
 			return nil, fmt.Errorf("line %d: not NAME=VALUE; if %s goes on here, end the line before with a backslash",
-				begun, broker.ShownName(last))
+				line.number, broker.ShownName(last))
+		case len(name) > maxName:
+			return nil, fmt.Errorf("line %d: the name %s is longer than %d bytes; write NAME=VALUE", line.number,
+				broker.ShownName(name), maxName)
+		case malformed:
+			f.warnf(line, `%s has \u without four hexadecimal digits, which is read as u; write \\ for a backslash`,
+				broker.ShownName(name))
 		}
-		last = name
-		whole.Reset()
-		if name == "" {
-			return nil, fmt.Errorf("line %d: no name before the value", begun)
+		if before, twice := f.lines[name]; twice {
+			f.warnf(line, "%s is set twice; this value replaces that of line %d", broker.ShownName(name), before.number)
 		}
-		if _, twice := props[name]; twice {
-			return nil, fmt.Errorf("line %d: %s is set twice", begun, broker.ShownName(name))
-		}
-		props[name] = value
+		f.values[name], f.lines[name], last = value, line, name
 	}
-	if whole.Len() > 0 {
-		return nil, fmt.Errorf("line %d: the last line ends with a backslash", begun)
-	}
-	return props, sc.Err()
+	return f, nil
+}
+
+func (f *propertyFile) warnf(line logicalLine, format string, args ...any) {
+	f.warnings = append(f.warnings, fmt.Sprintf("line %d: ", line.number)+fmt.Sprintf(format, args...))
 }
 
 // nameForm is what the names of Kafka's settings look like, those of its clients too.
-var nameForm = regexp.MustCompile(`^[a-z]+(\.[\w.-]+)?$`)
+var nameForm = regexp.MustCompile(`^([a-z]+|[A-Za-z]+\.[\w.-]+)$`)
 
-// splitProperty cuts at the first '=', ':' or blank that no backslash guards.
-func splitProperty(s string) (name, value string) {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == '\\' && i+1 < len(s):
-			i++
-			b.WriteByte(s[i])
-		case c == '=' || c == ':':
-			return b.String(), unescape(strings.TrimSpace(s[i+1:]))
-		case c == ' ' || c == '\t':
-			rest := strings.TrimLeft(s[i:], " \t")
-			rest = strings.TrimPrefix(strings.TrimPrefix(rest, "="), ":")
-			return b.String(), unescape(strings.TrimSpace(rest))
-		default:
-			b.WriteByte(c)
-		}
+// logicalLines drops comments and joins continued lines. The library reports neither line numbers nor duplicates, and
+// does not continue a line that ends in CRLF or within a name, so it gets one logical line at a time.
+func logicalLines(b []byte) ([]logicalLine, error) {
+	natural, err := textfile.Lines(b)
+	if err != nil {
+		return nil, err
 	}
-	return b.String(), ""
+	var lines []logicalLine
+	var whole strings.Builder
+	begun := 0
+	for i, text := range append(natural, "") { // the empty line ends a last one with a backslash
+		text = strings.TrimLeft(text, blanks)
+		if whole.Len() == 0 {
+			if begun = i + 1; text == "" || text[0] == '#' || text[0] == '!' {
+				continue
+			}
+		}
+		if strings.Contains(text, "\x00") {
+			return nil, fmt.Errorf("line %d: a zero byte: the file is not text, or partly UTF-16; save it as UTF-8", i+1)
+		}
+		if backslashes := len(text) - len(strings.TrimRight(text, `\`)); backslashes%2 == 1 {
+			whole.WriteString(text[:len(text)-1])
+			continue
+		}
+		if len(lines) == maxSettings {
+			return nil, fmt.Errorf("line %d: more than %d settings; check that it is the right file", begun, maxSettings)
+		}
+		whole.WriteString(text)
+		lines = append(lines, logicalLine{begun, whole.String()})
+		whole.Reset()
+	}
+	return lines, nil
 }
 
-func unescape(s string) string {
-	if !strings.Contains(s, `\`) {
-		return s
+// splitProperty gives the name and value of one logical line, without escapes. ${...} is left to the providers.
+func splitProperty(line string) (name, value string, err error) {
+	if line[0] == '=' || line[0] == ':' {
+		return "", "", errors.New("no name before the value")
 	}
-	return strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\t`, "\t", `\r`, "\r", `\`, "").Replace(s)
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	p, err := loader.LoadBytes([]byte(line))
+	if err != nil || p.Len() != 1 {
+		return "", "", errors.New("not NAME=VALUE") // the library's message would quote the line
+	}
+	name = p.Keys()[0]
+	value, _ = p.Get(name)
+	return name, value, nil
+}
+
+// mendEscapes joins escaped surrogate pairs, which the library would lose, and takes the backslash from a malformed \u.
+func mendEscapes(line string) (mended string, malformed bool) {
+	var out strings.Builder
+	for {
+		at := strings.IndexByte(line, '\\')
+		if at < 0 || at == len(line)-1 {
+			return out.String() + line, malformed
+		}
+		out.WriteString(line[:at])
+		line = line[at:]
+		high, valid := unicodeEscape(line)
+		low, _ := unicodeEscape(line[min(6, len(line)):])
+		switch r := utf16.DecodeRune(high, low); {
+		case r > 0xffff:
+			out.WriteRune(r)
+			line = line[12:]
+		case line[1] == 'u' && !valid:
+			line, malformed = line[1:], true
+		default:
+			out.WriteString(line[:2])
+			line = line[2:]
+		}
+	}
+}
+
+// unicodeEscape reads \uXXXX at the start of s.
+func unicodeEscape(s string) (rune, bool) {
+	if len(s) < 6 || !strings.HasPrefix(s, `\u`) {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(s[2:6], 16, 16)
+	return rune(n), err == nil
 }

@@ -1,0 +1,114 @@
+package config
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sekali/auth"
+)
+
+// Client is what a client properties file (--command-config) says about reaching the daemon.
+type Client struct {
+	Bootstrap      []string    // bootstrap.servers, as HOST:PORT or HOST
+	TLS            *tls.Config // nil: no TLS
+	Mechanism      string      // one of auth.Mechanisms; empty: no SASL
+	User, Password string
+	Warnings       []string
+}
+
+// ClientFile reads a client file with the names of Kafka's Java client or of librdkafka. A setting that asks for
+// protection takes effect, or gives an error or a warning.
+func ClientFile(path string) (*Client, error) {
+	file, err := File(path)
+	if err != nil {
+		return nil, err
+	}
+	layers, refs, err := expand([]Layer{file}, clientUses)
+	if err != nil {
+		return nil, err
+	}
+	c, err := newClient(&layers[0])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, refs.Hide(err))
+	}
+	c.Warnings = layers[0].Warnings
+	return c, nil
+}
+
+func newClient(l *Layer) (c *Client, err error) {
+	set := l.Values
+	if err := cmp.Or(MisplacedSecret(set, mayShow), checkClientNames(l)); err != nil {
+		return nil, err
+	}
+	protocol := strings.ToUpper(set[securityProtocol])
+	if !slices.Contains([]string{"", "PLAINTEXT", "SASL_PLAINTEXT", "SSL", "SASL_SSL"}, protocol) {
+		return nil, fmt.Errorf("%s=%.40q is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL", securityProtocol,
+			set[securityProtocol])
+	}
+	if err := checkUnused(l, protocol); err != nil {
+		return nil, err
+	}
+	c = &Client{}
+	for _, server := range splitList(cmp.Or(set["bootstrap.servers"], set["metadata.broker.list"])) {
+		if scheme, addr, ok := strings.Cut(server, "://"); ok {
+			if server = addr; protectedValue.MatchString(scheme) && !strings.EqualFold(scheme, protocol) {
+				l.warnf("%.40q in bootstrap.servers is ignored; only %s turns on TLS or SASL", scheme, securityProtocol)
+			}
+		}
+		c.Bootstrap = append(c.Bootstrap, server)
+	}
+	if strings.HasSuffix(protocol, "SSL") {
+		if c.TLS, err = clientTLS(set); err != nil {
+			return nil, err
+		}
+	}
+	if strings.HasPrefix(protocol, "SASL") {
+		err = c.readSASL(set)
+	}
+	return c, err
+}
+
+func (c *Client) readSASL(set map[string]string) (err error) {
+	c.User, c.Password = set["sasl.username"], set["sasl.password"]
+	if jaas := set["sasl.jaas.config"]; jaas != "" {
+		user, password, err := parseJAAS(jaas)
+		if err != nil {
+			return err
+		}
+		if cmp.Or(c.User, user) != user || cmp.Or(c.Password, password) != password {
+			return errors.New("sasl.jaas.config differs from sasl.username and sasl.password; keep one of the two")
+		}
+		c.User, c.Password = user, password
+	}
+	if c.User == "" || c.Password == "" {
+		return errors.New(`SASL needs sasl.username and sasl.password, or sasl.jaas.config with username="..." and ` +
+			`password="..."`)
+	}
+	name, err := oneOf(set, "sasl.mechanism", "sasl.mechanisms")
+	if err != nil {
+		return err
+	}
+	if c.Mechanism = strings.ToUpper(set[name]); !slices.Contains(auth.Mechanisms, c.Mechanism) {
+		return fmt.Errorf("sasl.mechanism=%.40q is none of %s", set[name], strings.Join(auth.Mechanisms, ", "))
+	}
+	return nil
+}
+
+// oneOf returns which of several settings for the same purpose has a value, or "". Different values are an error.
+func oneOf(set map[string]string, names ...string) (string, error) {
+	found := ""
+	for _, name := range names {
+		switch {
+		case set[name] == "":
+		case found == "":
+			found = name
+		case set[name] != set[found]:
+			return "", fmt.Errorf("both %s and %s are set; keep one", found, name)
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,122 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"sekali/broker"
+)
+
+const securityProtocol = "security.protocol"
+
+// clientSettings are the security settings of a client file: those of Kafka's Java client, then those of librdkafka
+// (kcat). True marks the ones that make sense only for somebody who wants TLS or SASL.
+var clientSettings = map[string]bool{
+	securityProtocol: true, "sasl.mechanism": true, "sasl.jaas.config": true,
+	"ssl.truststore.location": true, "ssl.truststore.certificates": true, "ssl.truststore.type": false,
+	"ssl.keystore.location": true, "ssl.keystore.key": true, "ssl.keystore.certificate.chain": true,
+	"ssl.keystore.type": false, "ssl.endpoint.identification.algorithm": false,
+	"ssl.protocol": true, "ssl.enabled.protocols": true, "ssl.cipher.suites": true,
+
+	"sasl.mechanisms": true, "sasl.username": true, "sasl.password": true, "ssl.ca.location": true, "ssl.ca.pem": true,
+	"ssl.certificate.location": true, "ssl.certificate.pem": true, "ssl.key.location": true, "ssl.key.pem": true,
+}
+
+func clientUses(name string) bool {
+	_, ok := clientSettings[name]
+	return ok || name == "bootstrap.servers" || name == "metadata.broker.list"
+}
+
+// mayShow reports whether messages may show the value of a client's setting.
+func mayShow(name string) bool {
+	return clientUses(name) && !broker.NamesSecret(name) && name != "ssl.key.pem"
+}
+
+var (
+	notInName = regexp.MustCompile(`[^a-z0-9]`)
+	// protocolInside finds the setting where a stray backslash or a missing line end has made it part of a value.
+	protocolInside = regexp.MustCompile(`(?i)security\.protocol["']?\s*[=: ]\s*["']?(ssl|sasl)`)
+	protocolName   = regexp.MustCompile(`(?i)secur|proto`)
+	protectedValue = regexp.MustCompile(`(?i)^\W*(ssl|tls|sasl_\w+)\W*$`)
+	layerInName    = regexp.MustCompile(`(?i)ssl|tls|sasl|[^ -~]`)
+	declines       = regexp.MustCompile(`(?i)^(|false|no|off|0|plaintext)$`)
+)
+
+// checkClientNames rejects the settings that ask for protection and would be ignored. Other settings are accepted: the
+// file may serve other clients too.
+func checkClientNames(l *Layer) error {
+	protocol := strings.ToUpper(l.Values[securityProtocol])
+	for _, name := range slices.Sorted(maps.Keys(l.Values)) {
+		value, shown := l.Values[name], broker.ShownName(name)
+		if protocol == "" && protocolInside.MatchString(value) {
+			return fmt.Errorf("%s is part of the value of %s; put it at the start of a line, with no backslash before",
+				securityProtocol, shown)
+		}
+		if clientUses(name) {
+			continue
+		}
+		meant := nearClientSetting(name)
+		if meant == "" && protocol == "" && protocolName.MatchString(name) && protectedValue.MatchString(value) {
+			meant = securityProtocol
+		}
+		ofLayer := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
+		switch {
+		case ofLayer && value == "":
+		case strings.HasPrefix(name, "ssl.") && strings.HasSuffix(name, ".password"):
+			return fmt.Errorf("%s is not understood here: keys and certificates are read from PEM files without a "+
+				"password; make one with: openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem (or openssl pkey)", shown)
+		case meant == securityProtocol && strings.EqualFold(value, "PLAINTEXT"):
+			l.warnf("%s is ignored, did you mean %s?", shown, meant)
+		case meant != "":
+			return fmt.Errorf("%s is not understood here, did you mean %s?", shown, meant)
+		case ofLayer:
+			return fmt.Errorf("%s is not understood here; remove it to connect without", shown)
+		case name == "enable.ssl.certificate.verification":
+			if declines.MatchString(value) {
+				l.warnf("%s is ignored: the certificate is always verified; name its issuer in ssl.ca.location", name)
+			}
+		case !strings.HasSuffix(protocol, "SSL") && layerInName.MatchString(name) && !declines.MatchString(value):
+			l.warnf("%s is ignored; only %s turns on TLS or SASL", shown, securityProtocol)
+		}
+	}
+	return nil
+}
+
+// nearClientSetting returns the security setting that a name misses by letter case, punctuation or a few letters.
+func nearClientSetting(name string) string {
+	letters := notInName.ReplaceAllString(strings.ToLower(name), "")
+	best, at := "", len(letters)
+	for _, known := range slices.Sorted(maps.Keys(clientSettings)) {
+		want := strings.ReplaceAll(known, ".", "")
+		if near(letters, want, min(len(want)/5, 3, at-1)) {
+			best, at = known, distance(letters, want)
+		}
+	}
+	return best
+}
+
+// checkUnused rejects ssl.* and sasl.* settings in a file that names no protocol, since its author expects them to
+// protect the connection. Where the file chooses a protocol without them, they give a warning.
+func checkUnused(l *Layer, protocol string) error {
+	var unused []string
+	asks := false
+	for _, name := range slices.Sorted(maps.Keys(l.Values)) {
+		protects, known := clientSettings[name]
+		layer, _, _ := strings.Cut(strings.ToUpper(name), ".")
+		if known && name != securityProtocol && l.Values[name] != "" && !strings.Contains(protocol, layer) {
+			unused, asks = append(unused, name), asks || protects
+		}
+	}
+	if protocol == "" && asks {
+		return fmt.Errorf("%s would have no effect without %s; set that to SSL, SASL_SSL or SASL_PLAINTEXT, or to "+
+			"PLAINTEXT to connect without protection", strings.Join(unused, ", "), securityProtocol)
+	}
+	if len(unused) > 0 {
+		l.warnf("no effect with %s=%s: %s", securityProtocol, cmp.Or(protocol, "PLAINTEXT"), strings.Join(unused, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package config
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"sekali/internal/tlsconf"
+)
+
+func clientTLS(set map[string]string) (*tls.Config, error) {
+	for _, name := range []string{"ssl.truststore.type", "ssl.keystore.type"} {
+		if v := set[name]; v != "" && !strings.EqualFold(v, "PEM") {
+			return nil, fmt.Errorf("%s=%.40q: only PEM is read; make one with: "+
+				"openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem", name, v)
+		}
+	}
+	policy, err := tlsconf.NewPolicy(set["ssl.enabled.protocols"], set["ssl.cipher.suites"])
+	if err == nil {
+		policy, err = policy.ForClient(set["ssl.protocol"])
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &tls.Config{}
+	policy.Apply(c)
+	if c.RootCAs, err = clientRoots(set); err != nil {
+		return nil, err
+	}
+	if c.Certificates, err = clientCertificates(set); err != nil {
+		return nil, err
+	}
+	if v, ok := set["ssl.endpoint.identification.algorithm"]; ok && (v == "" || strings.EqualFold(v, "none")) {
+		skipHostName(c)
+	}
+	return c, nil
+}
+
+// skipHostName makes c verify the server's certificate chain but not the name in it.
+func skipHostName(c *tls.Config) {
+	next := c.VerifyConnection
+	c.InsecureSkipVerify = true
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, cert := range s.PeerCertificates[1:] {
+			o.Intermediates.AddCert(cert)
+		}
+		if _, err := s.PeerCertificates[0].Verify(o); err != nil || next == nil {
+			return err
+		}
+		return next(s)
+	}
+}
+
+// clientRoots returns the certificates to trust; nil stands for those of the system.
+func clientRoots(set map[string]string) (*x509.CertPool, error) {
+	name, err := oneOf(set, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem")
+	if err != nil || name == "" || name == "ssl.ca.location" && set[name] == "probe" {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if entries, err := os.ReadDir(set[name]); err == nil && name == "ssl.ca.location" {
+		for _, entry := range entries {
+			if b, err := readFile(filepath.Join(set[name], entry.Name())); err == nil {
+				_ = tlsconf.Trust(pool, b) // such a directory holds other files too
+			}
+		}
+		if pool.Equal(x509.NewCertPool()) {
+			return nil, fmt.Errorf("%s: no certificate in PEM form in the directory %s", name, set[name])
+		}
+		return pool, nil
+	}
+	b, err := pemSetting(set, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := tlsconf.Trust(pool, b); err != nil {
+		return nil, fmt.Errorf("%s: %w", describePEM(set, name), err)
+	}
+	return pool, nil
+}
+
+func clientCertificates(set map[string]string) ([]tls.Certificate, error) {
+	const both = "ssl.keystore.location"
+	keyName, keyErr := oneOf(set, both, "ssl.keystore.key", "ssl.key.location", "ssl.key.pem")
+	chainName, chainErr := oneOf(set, both, "ssl.keystore.certificate.chain", "ssl.certificate.location",
+		"ssl.certificate.pem")
+	if err := errors.Join(keyErr, chainErr); err != nil || keyName+chainName == "" {
+		return nil, err
+	}
+	if keyName == "" || chainName == "" {
+		return nil, fmt.Errorf("%s needs its counterpart: set both a key and a certificate, or %s to a file with both",
+			keyName+chainName, both)
+	}
+	key, err := pemSetting(set, keyName)
+	chain, source := key, describePEM(set, keyName)
+	if err == nil && chainName != keyName {
+		chain, err = pemSetting(set, chainName)
+		source += ", " + describePEM(set, chainName)
+	}
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tlsconf.KeyPair(chain, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	return []tls.Certificate{pair}, nil
+}
+
+// pemSetting returns the content of the file that a *.location names, and the value itself of other settings.
+func pemSetting(set map[string]string, name string) ([]byte, error) {
+	if !strings.HasSuffix(name, ".location") {
+		return []byte(set[name]), nil
+	}
+	b, err := readFile(set[name])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return b, nil
+}
+
+func describePEM(set map[string]string, name string) string {
+	if strings.HasSuffix(name, ".location") {
+		return name + " " + set[name]
+	}
+	return name
+}

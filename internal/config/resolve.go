@@ -1,0 +1,88 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Resolve lays the layers over the defaults, weakest first, after replacing their references to config providers.
+// Neither its error nor its warnings show what a provider gave.
+func Resolve(layers ...Layer) (*Resolved, error) {
+	layers, refs, err := expand(layers, isOurs)
+	if err != nil {
+		return nil, err
+	}
+	withoutControllers(layers)
+	var warnings []string
+	for _, l := range layers {
+		warnings = append(warnings, l.Warnings...)
+	}
+	c, err := apply(layers...)
+	if err != nil {
+		// A warning about the rejected setting may be the cause, such as a reference that was taken as text.
+		for _, w := range warnings {
+			if name, ok := firstSetting(w); ok && strings.Contains(err.Error(), name) {
+				err = fmt.Errorf("%w\n%s", err, w)
+			}
+		}
+		return nil, refs.Hide(err)
+	}
+	if strings.HasPrefix(c.Store.Dir, "~") {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q is below the working directory: ~ is not expanded; "+
+			"write the full path for the home directory", c.Store.Dir))
+	}
+	if refs["log.dirs"].written != "" && refs["log.dirs"].value == c.Store.Dir {
+		refs["log.dir"] = refs["log.dirs"]
+	}
+	for _, w := range c.Warnings {
+		warnings = append(warnings, refs.hide(w))
+	}
+	c.Warnings, c.References = warnings, refs
+	return c, nil
+}
+
+func firstSetting(message string) (string, bool) {
+	for word := range strings.FieldsSeq(message) {
+		if word = strings.TrimSuffix(word, ":"); isOurs(word) {
+			return word, true
+		}
+	}
+	return "", false
+}
+
+func (l *Layer) warnf(format string, args ...any) {
+	l.Warnings = append(slices.Clip(l.Warnings), l.Source+": "+fmt.Sprintf(format, args...))
+}
+
+// withoutControllers takes the controller's listeners and their own settings out of the layers that were written for
+// Kafka. One layer may name the controller and another list the listeners.
+func withoutControllers(layers []Layer) {
+	const setting = "controller.listener.names"
+	var names, listeners string
+	for _, l := range layers {
+		if v, ok := l.Values[setting]; ok && l.fromKafka {
+			names = v
+		}
+	}
+	for _, l := range layers {
+		if l.fromKafka && names != "" && l.Values != nil {
+			l.Values[setting] = names
+			dropControllers(l.Values)
+		}
+		if v, ok := l.Values["listeners"]; ok {
+			listeners = "," + strings.ToLower(strings.Join(splitList(v), ","))
+		}
+	}
+	for _, controller := range splitList(strings.ToLower(names)) {
+		if strings.Contains(listeners, ","+controller+"://") {
+			continue // it is served after all
+		}
+		for _, l := range layers {
+			maps.DeleteFunc(l.Values, func(name, _ string) bool {
+				return l.fromKafka && strings.HasPrefix(strings.ToLower(name), "listener.name."+controller+".")
+			})
+		}
+	}
+}
