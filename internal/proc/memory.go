@@ -1,10 +1,12 @@
 package proc
 
 import (
+	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
+	"path"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -18,7 +20,7 @@ func LimitMemory(log *slog.Logger) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	limit := groupLimit("/sys/fs/cgroup", selfGroup())
+	limit := memoryLimit(os.DirFS("/"))
 	if limit <= 0 {
 		return
 	}
@@ -27,31 +29,42 @@ func LimitMemory(log *slog.Logger) {
 	log.Info("memory limit follows the control group", "group_bytes", limit, "heap_bytes", soft)
 }
 
-// selfGroup is this process's control group (version 2), "/" if it cannot be told.
-func selfGroup() string {
-	b, err := os.ReadFile("/proc/self/cgroup")
+// memoryLimit is the least limit that a control group of either version sets for this process; 0: none does.
+func memoryLimit(root fs.FS) int64 {
+	groups, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
-		return "/"
+		groups = []byte("0::/\n0:memory:/\n") // a container sees its own group at the top
 	}
-	for line := range strings.Lines(string(b)) {
-		if path, ok := strings.CutPrefix(strings.TrimSpace(line), "0::"); ok {
-			return path
+	least := int64(unlimited)
+	for line := range strings.Lines(string(groups)) {
+		switch f := strings.SplitN(strings.TrimSpace(line), ":", 3); {
+		case len(f) != 3:
+		case f[1] == "":
+			least = min(least, groupLimit(root, "sys/fs/cgroup", f[2], "memory.max", "memory.high"))
+		case slices.Contains(strings.Split(f[1], ","), "memory"):
+			least = min(least, groupLimit(root, "sys/fs/cgroup/"+f[1], f[2], "memory.limit_in_bytes"))
 		}
 	}
-	return "/"
+	if least == unlimited {
+		return 0
+	}
+	return least
 }
 
-// groupLimit is the least memory.max from the group up to the root, 0 if none limits it.
-func groupLimit(root, group string) int64 {
-	least := int64(0)
-	for dir := filepath.Clean(group); ; dir = filepath.Dir(dir) {
-		if b, err := os.ReadFile(filepath.Join(root, dir, "memory.max")); err == nil {
-			n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
-			if err == nil && (least == 0 || n < least) {
-				least = n
+// unlimited and above means no limit: version 1 shows the largest multiple of a page.
+const unlimited = 1 << 62
+
+// groupLimit is the least value of the named files, from the group up to the mount point.
+func groupLimit(root fs.FS, mount, group string, files ...string) int64 {
+	least := int64(unlimited)
+	for dir := path.Clean("/" + group); ; dir = path.Dir(dir) {
+		for _, name := range files {
+			b, _ := fs.ReadFile(root, path.Join(mount, dir, name)) // a missing file sets no limit, like "max"
+			if n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && n > 0 {
+				least = min(least, n)
 			}
 		}
-		if dir == "/" || dir == "." {
+		if dir == "/" {
 			return least
 		}
 	}
