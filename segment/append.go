@@ -26,9 +26,9 @@ func (s *Segment) FitsAll(vs []batch.View) (n int) {
 
 // plan is what the batches before would have added.
 type plan struct {
-	begun               bool
-	end, next, gap      int64
-	entries, first, max int64
+	begun          bool
+	end, next, gap int64
+	entries, first int64
 }
 
 func (s *Segment) fits(p *plan, v batch.View) bool {
@@ -146,19 +146,36 @@ func (s *Segment) ready(end int64) error {
 			return err
 		}
 	}
-	if end <= s.w.reserved || end < reserveFrom || s.w.exact {
+	if end <= max(s.w.reserved, s.w.unreserved) || end < reserveFrom || s.w.exact {
 		return nil
 	}
-	to := min(max(s.w.end+s.w.step, end), max(s.o.Size, end))
+	return s.reserve(end)
+}
+
+// reserve takes the next step of blocks, but only a share of the free space: the rest belongs to other partitions.
+// Where there is no room for a step the writes decide, which may need less.
+func (s *Segment) reserve(end int64) error {
+	step := s.w.step
+	if _, free, err := s.o.FS.Free(s.dir); err == nil { // otherwise Allocate finds out
+		step = min(step, free/reserveShare)
+	}
+	if step < reserveMin {
+		s.w.unreserved = end + reserveMin
+		return nil
+	}
+	to := min(max(s.w.end+step, end), max(s.o.Size, end))
 	err := s.w.f.Allocate(to)
-	switch {
-	case err == nil:
-		s.w.reserved = to
-		s.w.step = min(2*s.w.step, reserveMax)
-	case vfs.IsNoSpace(err):
-		// The step may be too much where the batch itself is not: the write decides.
-		s.w.step = reserveMin
-	default:
+	if err == nil {
+		s.w.reserved, s.w.step = to, min(2*step, reserveMax)
+		return nil
+	}
+	if vfs.IsNoSpace(err) {
+		// ext4 keeps the blocks it found before it failed. Setting the length releases those past it.
+		length := max(s.w.end, s.w.filled)
+		s.w.reserved, s.w.step, s.w.unreserved = length, reserveMin, end+reserveMin
+		err = s.w.f.Truncate(length)
+	}
+	if err != nil {
 		return fmt.Errorf("segment: reserve %s to %d: %w", s.path(LogSuffix), to, err)
 	}
 	return nil

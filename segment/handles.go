@@ -3,6 +3,7 @@ package segment
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 )
 
 // Handles bounds the descriptors and mappings of sealed segments: one list over all logs of a process, in the order of
@@ -14,11 +15,16 @@ type Handles struct {
 	mu   sync.Mutex
 	list list.List // of *Segment
 	at   map[*Segment]*list.Element
+
+	heldBytes, heldMax int64         // of the indexes that listed segments hold
+	holds              atomic.Uint64 // counts hold calls: the clock of heldIndex.used
 }
 
 // NewHandles returns a list for max open sealed segments. Each takes one descriptor and one mapping: max stays well
 // below the limit of open files and the kernel's map count (vm.max_map_count).
-func NewHandles(max int) *Handles { return &Handles{max: max, at: map[*Segment]*list.Element{}} }
+func NewHandles(max int) *Handles {
+	return &Handles{max: max, at: map[*Segment]*list.Element{}, heldMax: heldBytesMax}
+}
 
 // Len returns how many sealed segments are open.
 func (h *Handles) Len() int {
@@ -70,6 +76,7 @@ func (h *Handles) take(out []victim, e *list.Element, s *Segment) []victim {
 	}
 	h.list.Remove(e)
 	delete(h.at, s)
+	h.release(s)
 	return append(out, victim{s, old})
 }
 
@@ -122,5 +129,6 @@ func (h *Handles) drop(s *Segment, retired bool) {
 	if e := h.at[s]; e != nil {
 		h.list.Remove(e)
 		delete(h.at, s)
+		h.release(s)
 	}
 }

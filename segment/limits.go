@@ -18,6 +18,12 @@ const (
 	reserveMin  = 1 << 20
 	reserveMax  = 64 << 20
 
+	// reserveShare: one step takes at most this part of the free space.
+	reserveShare = 16
+
+	// heldBytesMax bounds the indexes that open sealed segments hold: 50 of the largest of a default segment.
+	heldBytesMax = 256 << 20
+
 	// aheadGroup is how much may wait for a flush for zeros to be written ahead; aheadMin to aheadMax is how much of them
 	// at a time, in whole pages.
 	aheadGroup = 32 << 10

@@ -18,7 +18,15 @@ func (s *Segment) sealedIndex() (*index.Sealed, error) {
 	if s.o.Cache == nil {
 		return s.load()
 	}
-	return s.o.Cache.Get(s.key.Load(), s.load)
+	key := s.key.Load()
+	if x := s.o.Handles.indexOf(s, key); x != nil {
+		return x, nil
+	}
+	x, err := s.o.Cache.Get(key, s.load)
+	if err == nil {
+		s.o.Handles.hold(s, key, x)
+	}
+	return x, err
 }
 
 // loadSealed reads the index of a sealed segment from its files. A damaged offset or time index is made anew from the

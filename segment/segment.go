@@ -12,10 +12,12 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"sekali/batch"
 	"sekali/index"
@@ -99,7 +101,8 @@ type Segment struct {
 	suffix string     // of the stage: "", ".cleaned", ".swap", ".<key>.deleted"
 	remove bool       // the files go with the last pin; written before the owner's is given back
 
-	retired bool // guarded by Handles.mu
+	retired bool                      // guarded by Handles.mu
+	held    atomic.Pointer[heldIndex] // stored under Handles.mu
 
 	smu    sync.Mutex // held over a flush of the log
 	failed error      // guarded by smu; of a flush: final (I15)
@@ -122,6 +125,8 @@ type writer struct {
 	torn     bool  // a failed write may have left bytes behind end
 	exact    bool  // neither blocks nor zeros ahead
 	iov      [][]byte
+
+	unreserved int64 // space was short: no reservation is tried up to here
 }
 
 // border is a position between two batches, and the offset of the one behind it.
@@ -242,7 +247,7 @@ func (s *Segment) activate(f vfs.File) (err error) {
 	h := &handle{f: f}
 	if s.suffix != CleanedSuffix {
 		if h.m, err = f.Map(max(s.o.Size, s.size.Load())); err != nil {
-			return errors.Join(err, f.Close())
+			return errors.Join(explainMap(err), f.Close())
 		}
 	}
 	s.handle.Store(h)
@@ -251,6 +256,15 @@ func (s *Segment) activate(f vfs.File) (err error) {
 	s.w.filled = max(s.w.filled, s.w.end)
 	s.w.reserved = s.w.filled
 	return nil
+}
+
+// explainMap adds cause and remedy to the bare "cannot allocate memory" of a mapping.
+func explainMap(err error) error {
+	if !errors.Is(err, syscall.ENOMEM) {
+		return err
+	}
+	return fmt.Errorf("%w: every partition maps segment.bytes of address space; "+
+		"lower log.segment.bytes, or raise ulimit -v or vm.max_map_count", err)
 }
 
 // path returns the current path of one of the segment's files. Callers hold mu, or own the segment.
