@@ -30,12 +30,13 @@ func (r *recovery) settle() error {
 	if kind == "tmpfs" {
 		return nil // the page cache is all there is
 	}
+	overlay := kind == "overlay"
 	// The log start is no sign of a flush: in written mode it may have been raised above the durable end, and the
 	// producers below it are still needed.
 	flushed := max(r.o.Mark, r.o.Recovery)
 	for i, base := range r.bases {
 		if i+1 == len(r.bases) || r.bases[i+1] > flushed {
-			if err := r.settleFile(base, flushed); err != nil {
+			if err := r.settleFile(base, flushed, overlay); err != nil {
 				return err
 			}
 		}
@@ -44,7 +45,7 @@ func (r *recovery) settle() error {
 }
 
 // settleFile flushes the segment file with this base and drops it from the cache from offset flushed on.
-func (r *recovery) settleFile(base, flushed int64) error {
+func (r *recovery) settleFile(base, flushed int64, overlay bool) error {
 	name := path.Join(r.o.Dir, segment.Name(base, segment.LogSuffix))
 	f, err := r.o.FS.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -58,11 +59,30 @@ func (r *recovery) settleFile(base, flushed int64) error {
 	if err == nil {
 		cached = r.uncache(f, r.trusted(f, base, size, flushed))
 	}
-	if err == nil && cached != nil {
+	switch {
+	case err != nil || cached == nil:
+	case errors.Is(cached, errors.ErrUnsupported): // the copy is this system's ordinary way, and no fault
+		err = r.replace(f, name, size)
+	case overlay && errors.Is(cached, vfs.ErrCached) && r.inMemory(name+".tmp"):
+	default:
 		r.l.fault("page cache", cached)
 		err = r.replace(f, name, size)
 	}
 	return errors.Join(err, f.Close())
+}
+
+// inMemory reports whether the page cache is all there is. An overlay hides that it is on tmpfs, but it shows: not even
+// the page of a new, flushed file that nobody maps can be dropped. In doubt the result is false.
+func (r *recovery) inMemory(probe string) bool {
+	f, err := r.o.FS.OpenFile(probe, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return false
+	}
+	if _, err = f.WriteAt([]byte{1}, 0); err == nil {
+		err = f.Datasync()
+	}
+	stays := err == nil && errors.Is(f.Uncache(0, 0), vfs.ErrCached)
+	return errors.Join(f.Close(), r.o.FS.Remove(probe)) == nil && stays
 }
 
 // uncache empties the page cache from a position on. Large folios go whole or not at all, so it begins on a border of
