@@ -61,4 +61,8 @@ const (
 	crowdRounds    = 3         // rounds that had a crowd before one waits for it
 	gatherBytesMax = 256 << 10 // no wait above this many unflushed bytes
 	flushMeanShift = 3         // the mean moves by an eighth of the difference each round
+
+	gatherSpin = 100 * time.Microsecond // of yielding, before the wait sleeps
+	gatherNap  = 50 * time.Microsecond  // one sleep
+	gatherMax  = 10 * time.Millisecond  // the whole wait, however long a stalled flush has made the mean
 )

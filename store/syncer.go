@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/vfs"
 )
 
 // States of part.flag. An appender moves idle to queued and puts the part into the queue, or queued to again; the
@@ -26,6 +27,8 @@ type syncer struct {
 	s       *Store
 	written bool // durability=written: an append wakes nobody, kick does
 	workers int
+	syncFS  bool // a round of several logs is one SyncAll
+	nap     func(time.Duration)
 
 	mu    sync.Mutex // queue
 	queue []*part
@@ -43,6 +46,7 @@ type syncer struct {
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round
 	mean   time.Duration      // of the flushes of a round, moving
+	most   time.Duration      // the longest gather waits
 
 	expected, arrived atomic.Int64 // Expect, and its ends
 }
@@ -52,7 +56,20 @@ func newSyncer(s *Store) *syncer {
 	if n <= 0 {
 		n = syncersDefault
 	}
-	return &syncer{s: s, written: s.c.Written, workers: n, wake: make(chan struct{}, 1), work: make(chan struct{}, n)}
+	return &syncer{
+		s: s, written: s.c.Written, workers: n, syncFS: useSyncFS(&s.c), nap: vfs.Nap, most: gatherMax,
+		wake: make(chan struct{}, 1), work: make(chan struct{}, n),
+	}
+}
+
+// useSyncFS follows sekali.flush=syncfs only where syncfs exists and reports failed writes.
+func useSyncFS(c *Config) bool {
+	if !c.SyncFS || !vfs.SyncAllWalks(c.FS) {
+		return c.SyncFS
+	}
+	c.notice(Notice{Kind: NoticeFileSystem, Path: c.Dir, Text: "sekali.flush=syncfs needs Linux 5.8 or later to " +
+		"detect failed writes; flushing with sekali.flush=fdatasync instead"})
+	return false
 }
 
 // start runs the helpers, which flush beside whoever runs a round. They end when work is closed.
@@ -137,27 +154,30 @@ func (y *syncer) kick() {
 	}
 }
 
-// gather waits, yielding, until about as many appenders wait as each of the last rounds had, so that half a crowd does
+// gather waits until about as many appenders wait as each of the last rounds had, so that half a crowd does
 // not miss the round, and until those have appended who were expected to when it began. It takes a part of a flush at
-// the most. A lone writer never waits, nor does one that appends to several logs in turn; and nobody does under a
-// simulated clock.
+// the most, and never more than gatherMax; it yields at first, then sleeps. A lone writer never waits, nor does one
+// that appends to several logs in turn; and nobody does under a simulated clock.
 func (y *syncer) gather() {
 	clk := y.s.c.Clock
 	if clock.Simulated(clk) {
 		return
 	}
 	y.turn.Lock()
-	want, mean := slices.Min(y.crowds[:]), y.mean
+	want, mean, most := slices.Min(y.crowds[:]), y.mean, y.most
 	y.turn.Unlock()
 	began, coming := clk.Mono(), y.expected.Load()
 	for y.s.load.Bytes.Load() < gatherBytesMax {
 		waited := clk.Mono() - began
 		crowd := want > 1 && y.s.load.Waiting.Load() < want && waited < mean/gatherShare
 		late := y.arrived.Load() < coming && waited < mean/expectShare
-		if !crowd && !late {
+		if !crowd && !late || waited >= most {
 			return
 		}
-		runtime.Gosched()
+		runtime.Gosched() // before a nap too: it keeps the processor from the goroutines queued on it
+		if waited >= gatherSpin {
+			y.nap(gatherNap)
+		}
 	}
 }
 
@@ -177,7 +197,7 @@ func (y *syncer) rounds() {
 		y.take()
 		n := len(y.batch)
 		if n > 0 {
-			_ = y.round(y.s.c.SyncFS && n > 1) // told by the logs that go offline
+			_ = y.round(y.syncFS && n > 1) // told by the logs that go offline
 		}
 		y.turn.Unlock()
 		if n == 0 || y.written {

@@ -125,7 +125,7 @@ func TestExpect(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), func(c *Config) { c.Clock = clock.Real() })
 	defer mustClose(t, n)
 	n.s.sync.turn.Lock()
-	n.s.sync.mean = time.Hour
+	n.s.sync.mean, n.s.sync.most = time.Hour, time.Hour
 	n.s.sync.turn.Unlock()
 	n.create(t, "t", 2, nil)
 	journal, data := log(t, n, "t", 0), log(t, n, "t", 1)
