@@ -8,12 +8,9 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
-	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// Process is a server that runs. It belongs to one goroutine, and dies with the thread that started it.
+// Process is a server that runs. It belongs to one goroutine, and on Linux dies with the thread that started it.
 type Process struct {
 	Addr string // HOST:PORT
 	PID  int
@@ -32,7 +29,7 @@ var ready = regexp.MustCompile(` is ready on ([0-9.:]+)`)
 // Start returns when the command has said where it "is ready on". An error holds what it complained of.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd}
-	cmd.Stderr, cmd.SysProcAttr = &p.said, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr, cmd.SysProcAttr = &p.said, dieWithParent()
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -59,9 +56,13 @@ func (p *Process) Kill() error {
 	return nil
 }
 
-// CPU is the processor time of all threads so far (clock_getcpuclockid(3)); an error means that the process is gone.
-func (p *Process) CPU() (time.Duration, error) {
-	var t unix.Timespec
-	err := unix.ClockGettime(int32(^p.PID<<3|2), &t)
-	return time.Duration(t.Nano()), err
+// Stop sends SIGTERM and waits for the orderly end.
+func (p *Process) Stop() error {
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	if err := p.cmd.Wait(); err != nil {
+		return fmt.Errorf("%s did not stop: %w: %s", p.cmd.Path, err, &p.said)
+	}
+	return nil
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command power cuts the power under a daemon at work, again and again, and holds what is left against what clients
 // were told. The data directory lies on a file system of its own in an image file, ext4 or xfs. All threads of the
 // daemon are stopped, the file system is shut down without a flush of its log, the process is killed, and the file
