@@ -5,6 +5,8 @@
 // The checksum covers byte 21 to the end: base offset, length, leader epoch, magic and the checksum itself are not
 // protected. Who scans a log must therefore also require the expected base offset (or one above it where compaction may
 // have left a hole), a sane length, magic 2 and a leader epoch that does not fall before trusting a batch.
+//
+// Other programs may import this package to read or build record batches. A Kafka client does not need it.
 package batch
 
 import (

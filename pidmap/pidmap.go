@@ -9,6 +9,9 @@
 // Nothing here has a lock: every method of Map runs under the lock of the partition that owns it. Offsets are record
 // offsets of the partition, last offsets are inclusive; Time is milliseconds of the wall clock as written in batches;
 // Touch is milliseconds of the process's monotonic clock.
+//
+// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
+// compatible all the same.
 package pidmap
 
 import "time"

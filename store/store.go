@@ -7,6 +7,9 @@
 //
 // Lock order: Store.admin, part.chore, syncer.turn, Store.mu, then the locks of plog. No lock of the store is held
 // while a callback runs.
+//
+// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
+// compatible all the same.
 package store
 
 import (

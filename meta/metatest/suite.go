@@ -1,5 +1,7 @@
 // Package metatest is the conformance suite of meta.MetadataStore. Every implementation passes it unchanged; it is
 // for tests alone.
+//
+// Import it only to test an implementation of that interface.
 package metatest
 
 import (
