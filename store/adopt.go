@@ -34,7 +34,7 @@ func (s *Store) look(name string) (content, error) {
 	dir := path.Join(s.c.Dir, name)
 	st, err := s.c.FS.Stat(dir)
 	if err != nil || !st.IsDir {
-		return contentForeign, ignoreMissing(err)
+		return contentForeign, vfs.IgnoreMissing(err)
 	}
 	names, err := s.c.FS.ReadDir(dir)
 	switch {
@@ -46,13 +46,6 @@ func (s *Store) look(name string) (content, error) {
 		return contentPartition, nil
 	}
 	return contentForeign, nil
-}
-
-func ignoreMissing(err error) error {
-	if err == nil || errors.Is(err, errNotExist) {
-		return nil
-	}
-	return fmt.Errorf("store: %w", err)
 }
 
 // ourFile knows the files of a partition directory by their names.

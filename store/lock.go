@@ -33,7 +33,7 @@ func Lock(c Config) (io.Closer, error) {
 		_ = l.Close() // nothing was written; the first error is the one to tell
 		return nil, err
 	}
-	if err := ignoreMissing(c.FS.Remove(path.Join(c.Dir, ReserveFile))); err != nil {
+	if err := vfs.IgnoreMissing(c.FS.Remove(path.Join(c.Dir, ReserveFile))); err != nil {
 		_ = l.Close()
 		return nil, fmt.Errorf("store: %w", err)
 	}

@@ -388,7 +388,7 @@ func (s *Store) tellLoss() {
 	case s.c.Written:
 		s.report(HighFile, s.fileHighs())
 	case len(highs) > 0:
-		s.report(HighFile, ignoreMissing(s.c.FS.Remove(path.Join(s.c.Dir, HighFile))))
+		s.report(HighFile, vfs.IgnoreMissing(s.c.FS.Remove(path.Join(s.c.Dir, HighFile))))
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *Store) lendOver(least int64) bool {
 	}
 	s.load.Full.Store(true)
 	s.reserve.size = 0
-	s.report(ReserveFile, ignoreMissing(s.c.FS.Remove(path.Join(s.c.Dir, ReserveFile))))
+	s.report(ReserveFile, vfs.IgnoreMissing(s.c.FS.Remove(path.Join(s.c.Dir, ReserveFile))))
 	return true
 }
 
