@@ -29,7 +29,7 @@ type benchFlags struct {
 	Partitions  int32         `name:"partitions" default:"1" help:"Partitions of the topic that is made."`
 	Records     int64         `name:"records" short:"n" help:"Stop after so many records."`
 	Duration    time.Duration `name:"duration" short:"d" help:"${bench_duration}"`
-	Size        int           `name:"size" default:"1024" help:"Bytes of a record's value."`
+	Size        int           `name:"size" type:"size" default:"1024" help:"Size of a value: 100, 1KiB."`
 	Clients     int           `name:"clients" default:"1" help:"Clients at the same time, each on its own connections."`
 	Compression string        `name:"compression" short:"z" enum:"${codecs}" default:"none" help:"${produce_compression}"`
 	ServerPID   int           `name:"server-pid" placeholder:"PID" help:"${bench_server}"`

@@ -29,6 +29,7 @@ func TestBench(t *testing.T) {
 	}{
 		{"produce -n 1000 --size 100 --clients 2 -z zstd", "record", 1000, 1000, 100_000},
 		{"produce -n 50 --rate 1000 --acks 1", "record", 50, 50, 50 * 1024},
+		{"produce -n 2 --size 2KiB", "record", 2, 2, 4096},
 		{"produce -n 50 --no-idempotent --linger 1ms", "record", 50, 50, 50 * 1024},
 		{"consume -n 500 --size 10 --partitions 3 --clients 2", "fetch", 500, 1, 5_000},
 		{"txn -n 95 --records-per-transaction 10 --size 10", "transaction", 100, 10, 1_000},
