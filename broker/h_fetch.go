@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/fetchsession"
 	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"
@@ -27,15 +28,15 @@ type fetch struct {
 	c         *conn
 	slot      *slot
 	version   int16
-	cx        fetchContext
+	cx        fetchsession.Context
 	ends      time.Duration // when to answer with what is there
 	minBytes  int
 	maxBytes  int
 	committed bool
 
-	wants    []want
+	wants    []fetchsession.Want
 	parts    []fetchPart
-	answered []answered
+	answered []fetchsession.Answered
 	answer   wire.FetchAnswer
 	park     *parking
 	giveBack func()
@@ -74,7 +75,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	wait := time.Duration(max(0, min(req.MaxWaitMillis, s.cfg.FetchWaitMaxMs))) * time.Millisecond
 	f.ends = p.slot.read + wait
 	var code int16
-	if f.cx, f.wants, code = s.sessions.begin(c.who().Name, req, f.wants[:0]); code != 0 {
+	if f.cx, f.wants, code = s.sessions.Begin(c.who().Name, req, f.wants[:0]); code != 0 {
 		f.send(code, 0)
 		return
 	}
@@ -148,29 +149,29 @@ func (f *fetch) read() (total int, more, failed bool) {
 }
 
 // resolve finds the log of a partition and tests the leader epoch the client believes in.
-func (p *fetchPart) resolve(cat *store.Catalog, w *want, f *fetch) {
-	if f.cx.ids {
-		p.topic = cat.ByID[store.TopicID(w.id)]
+func (p *fetchPart) resolve(cat *store.Catalog, w *fetchsession.Want, f *fetch) {
+	if f.cx.IDs {
+		p.topic = cat.ByID[store.TopicID(w.ID)]
 	} else {
-		p.topic = cat.ByName[w.topic]
+		p.topic = cat.ByName[w.Topic]
 	}
-	if p.topic == nil && f.cx.sess != nil && w.name != "" && cat.ByName[w.name] != nil {
+	if p.topic == nil && f.cx.Sess != nil && w.Name != "" && cat.ByName[w.Name] != nil {
 		// The session knows the topic by an id that its name no longer has.
 		p.code = kerr.InconsistentTopicID.Code
 		return
 	}
-	if !f.c.s.mayTopic(f.c, auth.Read, p.topic, w.topic) {
+	if !f.c.s.mayTopic(f.c, auth.Read, p.topic, w.Topic) {
 		p.code = kerr.TopicAuthorizationFailed.Code
 		return
 	}
-	if p.log, p.code = logOf(p.topic, w.partition, f.cx.ids); p.code != 0 {
+	if p.log, p.code = logOf(p.topic, w.Partition, f.cx.IDs); p.code != 0 {
 		p.code = old(p.code, f.version)
 		return
 	}
-	w.name = p.topic.Name
+	w.Name = p.topic.Name
 	switch at := p.log.Epoch(); {
-	case w.leaderEpoch < 0 || w.leaderEpoch == at:
-	case w.leaderEpoch < at:
+	case w.LeaderEpoch < 0 || w.LeaderEpoch == at:
+	case w.LeaderEpoch < at:
 		p.code = kerr.FencedLeaderEpoch.Code
 	default:
 		p.code = kerr.UnknownLeaderEpoch.Code
@@ -187,17 +188,17 @@ func old(code, version int16) int16 {
 
 // read1 reads one partition; total is what those before it gave. Until one of them has given data, the first batch is
 // read whole, whatever its size.
-func (p *fetchPart) read1(w *want, f *fetch, total int) {
+func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 	in := plog.ReadIn{
-		From:      w.offset,
-		BytesMax:  max(0, min(int(w.bytesMax), f.maxBytes-total)),
+		From:      w.Offset,
+		BytesMax:  max(0, min(int(w.BytesMax), f.maxBytes-total)),
 		Committed: f.committed,
 		AtLeast1:  total == 0,
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
 		SkipEmpty: f.version < emptyBatchVersion,
 	}
 	if err := p.log.Read(in, &p.read); err != nil {
-		p.code = old(byID(codeOf(err), f.cx.ids), f.version)
+		p.code = old(byID(codeOf(err), f.cx.IDs), f.version)
 		return
 	}
 	p.bytes = p.read.Size
@@ -212,9 +213,9 @@ func (p *fetchPart) read1(w *want, f *fetch, total int) {
 // watermarks are the high watermark and the stable offset to report. Where only skipped batches follow, the partition
 // ends at the fetch offset for this client: kafka-go takes a response without records below the high watermark for an
 // error and reconnects.
-func (p *fetchPart) watermarks(w *want) (high, stable int64) {
+func (p *fetchPart) watermarks(w *fetchsession.Want) (high, stable int64) {
 	if p.read.OnlyEmpty {
-		return w.offset, min(w.offset, p.read.Stable)
+		return w.Offset, min(w.Offset, p.read.Stable)
 	}
 	return p.read.High, p.read.Stable
 }
@@ -224,33 +225,26 @@ func (f *fetch) finish() {
 	f.answered = f.answered[:0]
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
-		a := answered{key: w.partKey, name: w.name, code: p.code, high: -1, start: -1}
+		a := fetchsession.Answered{Key: w.PartKey, Name: w.Name, Code: p.code, High: -1, Start: -1}
 		if p.code == 0 {
-			a.high, _ = p.watermarks(w)
-			a.start, a.bytes = p.read.Start, p.bytes
+			a.High, _ = p.watermarks(w)
+			a.Start, a.Bytes = p.read.Start, p.bytes
 		}
 		f.answered = append(f.answered, a)
 	}
 	t := f.c.s.sessions
-	switch s := f.cx.sess; {
-	case s != nil:
-		s.mu.Lock()
-		if s.epoch != f.cx.epoch {
-			s.mu.Unlock()
+	switch {
+	case f.cx.Sess != nil:
+		id, ok := f.cx.Changed(f.answered, f.add)
+		if !ok {
 			f.send(kerr.InvalidFetchSessionEpoch.Code, 0)
 			return
 		}
-		for i := range f.parts {
-			if s.told(&f.answered[i]) {
-				f.add(i)
-			}
-		}
-		s.mu.Unlock()
-		f.send(0, s.id)
+		f.send(0, id)
 	default:
 		id := int32(0)
-		if f.cx.create {
-			id = t.create(f.c.who().Name, f.cx.ids, f.wants, f.answered)
+		if f.cx.Create {
+			id = t.Create(f.c.who().Name, f.cx.IDs, f.wants, f.answered)
 		}
 		for i := range f.parts {
 			f.add(i)
@@ -262,7 +256,7 @@ func (f *fetch) finish() {
 // add puts one partition into the answer.
 func (f *fetch) add(i int) {
 	p, w := &f.parts[i], &f.wants[i]
-	a := wire.FetchPart{Topic: w.topic, TopicID: w.id, Partition: w.partition, Code: p.code}
+	a := wire.FetchPart{Topic: w.Topic, TopicID: w.ID, Partition: w.Partition, Code: p.code}
 	a.High, a.Stable, a.Start = -1, -1, -1
 	if p.code == 0 {
 		a.High, a.Stable = p.watermarks(w)
@@ -300,7 +294,7 @@ func (f *fetch) release() {
 	}
 	clear(f.answer.Parts)
 	f.answer.Parts = f.answer.Parts[:0]
-	f.c, f.slot, f.cx, f.park = nil, nil, fetchContext{}, nil
+	f.c, f.slot, f.cx, f.park = nil, nil, fetchsession.Context{}, nil
 	clear(f.wants)
 	f.wants, f.parts = f.wants[:0], f.parts[:0]
 	if cap(f.parts) <= fetchPartsKeep && cap(f.wants) <= fetchPartsKeep {

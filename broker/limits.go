@@ -110,13 +110,6 @@ const (
 )
 
 const (
-	// sessionsMax is the number of fetch sessions; sessionPartsMax of the partitions they remember together.
-	sessionsMax     = 1000
-	sessionPartsMax = 1 << 18
-
-	// sessionEvict: a session unused for so long gives way to a new one, one older than that to a larger one.
-	sessionEvict = 120 * time.Second
-
 	// parkedPartsMax is the number of partitions that all parked fetches wait for together, some hundred bytes each; a
 	// Fetch beyond it is answered at once with what is there.
 	parkedPartsMax = 1 << 18

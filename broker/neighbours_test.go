@@ -78,11 +78,11 @@ func TestSessionOfAnother(t *testing.T) {
 		r.SessionID, r.SessionEpoch = id, epoch
 		return call[*kmsg.FetchResponse](t, s.loggedIn(user), r)
 	}
-	id := fetch("alice", 0, epochFull).SessionID
+	id := fetch("alice", 0, 0).SessionID
 	if code := fetch("bob", id, 1).ErrorCode; code != kerr.FetchSessionIDNotFound.Code {
 		t.Errorf("another user: code %d", code)
 	}
-	fetch("bob", id, epochFinal)
+	fetch("bob", id, -1) // asks to close the session
 	if code := fetch("alice", id, 1).ErrorCode; code != 0 {
 		t.Errorf("its user: code %d", code)
 	}

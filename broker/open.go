@@ -10,6 +10,7 @@ import (
 	"sekali/engine"
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/fetchsession"
 	corenode "sekali/internal/node"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -112,7 +113,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(),
 		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
-		sessions: newSessions(c.Clock), settings: newSettings(c, Defaults()),
+		sessions: fetchsession.New(c.Clock), settings: newSettings(c, Defaults()),
 		budget: newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),
 	}

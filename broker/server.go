@@ -19,6 +19,7 @@ import (
 	"sekali/group"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/fetchsession"
 	corenode "sekali/internal/node"
 	"sekali/internal/web/admin"
 	"sekali/meta"
@@ -102,7 +103,7 @@ type Server struct {
 	answers    *answers
 	auth       *auth.Store
 	authorizer *auth.Authorizer // nil: everybody may do everything
-	sessions   *sessions
+	sessions   *fetchsession.Cache
 	parkings   parkings
 	handlers   map[int16]handler
 	securities []listenerSecurity // of the listeners, in their order

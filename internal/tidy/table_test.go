@@ -105,8 +105,13 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/web/admin": {third: []string{"github.com/prometheus/client_golang"}},
+	"internal/fetchsession": {
+		project: []string{"store", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
+	},
 	"broker": {
 		project: []string{
+			"internal/fetchsession",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/web/admin",
 			"internal/kraft", "internal/retention",

@@ -1,4 +1,4 @@
-package broker
+package fetchsession
 
 import (
 	"fmt"
@@ -46,31 +46,31 @@ func forget(r *kmsg.FetchRequest, parts ...int32) *kmsg.FetchRequest {
 	return r
 }
 
-func numbers(ws []want) (out []int32) {
+func numbers(ws []Want) (out []int32) {
 	for _, w := range ws {
-		out = append(out, w.partition)
+		out = append(out, w.Partition)
 	}
 	return out
 }
 
 // full makes a session of the partitions of a full request, all told to be at high watermark 5.
-func full(t *testing.T, ss *sessions, version int16, parts ...int32) int32 {
+func full(t *testing.T, ss *Cache, version int16, parts ...int32) int32 {
 	t.Helper()
-	cx, ws, code := ss.begin("", fetchReq(version, 0, 0, parts...), nil)
-	if code != 0 || !cx.create || !slices.Equal(numbers(ws), parts) {
-		t.Fatalf("full request: code %d, create %v, %v", code, cx.create, numbers(ws))
+	cx, ws, code := ss.Begin("", fetchReq(version, 0, 0, parts...), nil)
+	if code != 0 || !cx.Create || !slices.Equal(numbers(ws), parts) {
+		t.Fatalf("full request: code %d, create %v, %v", code, cx.Create, numbers(ws))
 	}
-	told := make([]answered, len(ws))
+	told := make([]Answered, len(ws))
 	for i, w := range ws {
-		told[i] = answered{key: w.partKey, high: 5, start: 0}
+		told[i] = Answered{Key: w.PartKey, High: 5, Start: 0}
 	}
-	return ss.create("", cx.ids, ws, told)
+	return ss.Create("", cx.IDs, ws, told)
 }
 
 // TestSessionTable is the table of spec/api.md 8.4: what (session id, epoch) means, and the codes.
 func TestSessionTable(t *testing.T) {
 	for _, version := range []int16{7, 12, 13, 18} {
-		ss := newSessions(clock.NewSim(0))
+		ss := New(clock.NewSim(0))
 		id := full(t, ss, version, 1, 2, 3)
 		other := int16(13)
 		if version >= 13 {
@@ -100,35 +100,35 @@ func TestSessionTable(t *testing.T) {
 			{"0,0: create", fetchReq(version, 0, 0, 1), 0, []int32{1}, true, 0},
 			{"id,0 of a session that is gone", fetchReq(version, id, 0, 1), 0, []int32{1}, true, 0},
 		} {
-			cx, ws, code := ss.begin("", c.req, nil)
-			if code != c.code || !slices.Equal(numbers(ws), c.parts) || cx.create != c.create || len(ss.byID) != c.left {
+			cx, ws, code := ss.Begin("", c.req, nil)
+			if code != c.code || !slices.Equal(numbers(ws), c.parts) || cx.Create != c.create || len(ss.byID) != c.left {
 				t.Errorf("v%d %s: code %d want %d, parts %v want %v, create %v, %d sessions",
-					version, c.what, code, c.code, numbers(ws), c.parts, cx.create, len(ss.byID))
+					version, c.what, code, c.code, numbers(ws), c.parts, cx.Create, len(ss.byID))
 			}
 		}
 		for _, epoch := range []int32{epochFull, epochFinal} {
 			id := full(t, ss, version, 1)
-			if cx, _, code := ss.begin("", fetchReq(version, id, epoch, 2), nil); code != 0 || cx.create != (epoch == 0) ||
+			if cx, _, code := ss.Begin("", fetchReq(version, id, epoch, 2), nil); code != 0 || cx.Create != (epoch == 0) ||
 				len(ss.byID) != 0 {
-				t.Errorf("v%d id,%d: code %d, create %v, %d sessions", version, epoch, code, cx.create, len(ss.byID))
+				t.Errorf("v%d id,%d: code %d, create %v, %d sessions", version, epoch, code, cx.Create, len(ss.byID))
 			}
 		}
 		if ss.parts != 0 {
 			t.Errorf("v%d: %d partitions counted, none left", version, ss.parts)
 		}
 	}
-	cx, ws, code := newSessions(clock.NewSim(0)).begin("", fetchReq(6, 5, 5, 1), nil)
-	if code != 0 || cx.create || len(ws) != 1 {
+	cx, ws, code := New(clock.NewSim(0)).Begin("", fetchReq(6, 5, 5, 1), nil)
+	if code != 0 || cx.Create || len(ws) != 1 {
 		t.Error("version 6 knows no sessions")
 	}
 }
 
 func TestSessionEpochWraps(t *testing.T) {
-	ss := newSessions(clock.NewSim(0))
+	ss := New(clock.NewSim(0))
 	id := full(t, ss, 12, 1)
 	ss.byID[id].epoch = math.MaxInt32
 	for _, epoch := range []int32{math.MaxInt32, 1, 2} {
-		if _, _, code := ss.begin("", fetchReq(12, id, epoch), nil); code != 0 {
+		if _, _, code := ss.Begin("", fetchReq(12, id, epoch), nil); code != 0 {
 			t.Fatalf("epoch %d: code %d", epoch, code)
 		}
 	}
@@ -137,30 +137,30 @@ func TestSessionEpochWraps(t *testing.T) {
 // TestSessionTold: an incremental answer carries what has records, an error, or another high watermark or log start;
 // after an error the partition is told again. What returned data moves to the end.
 func TestSessionTold(t *testing.T) {
-	ss := newSessions(clock.NewSim(0))
+	ss := New(clock.NewSim(0))
 	id := full(t, ss, 12, 1, 2, 3)
 	s := ss.byID[id]
-	key := func(n int32) partKey { return partKey{topic: "t", partition: n} }
+	key := func(n int32) PartKey { return PartKey{Topic: "t", Partition: n} }
 	for _, c := range []struct {
 		what string
-		a    answered
+		a    Answered
 		send bool
 	}{
-		{"nothing new", answered{key: key(1), high: 5}, false},
-		{"high moved", answered{key: key(1), high: 6}, true},
-		{"nothing new again", answered{key: key(1), high: 6}, false},
-		{"start moved", answered{key: key(1), high: 6, start: 2}, true},
-		{"error", answered{key: key(1), code: 3, high: -1, start: -1}, true},
-		{"same error", answered{key: key(1), code: 3, high: -1, start: -1}, true},
-		{"error over", answered{key: key(1), high: 6, start: 2}, true},
-		{"records", answered{key: key(1), high: 6, start: 2, bytes: 9}, true},
-		{"forgotten meanwhile, silent", answered{key: key(8), high: 6}, false},
+		{"nothing new", Answered{Key: key(1), High: 5}, false},
+		{"high moved", Answered{Key: key(1), High: 6}, true},
+		{"nothing new again", Answered{Key: key(1), High: 6}, false},
+		{"start moved", Answered{Key: key(1), High: 6, Start: 2}, true},
+		{"error", Answered{Key: key(1), Code: 3, High: -1, Start: -1}, true},
+		{"same error", Answered{Key: key(1), Code: 3, High: -1, Start: -1}, true},
+		{"error over", Answered{Key: key(1), High: 6, Start: 2}, true},
+		{"records", Answered{Key: key(1), High: 6, Start: 2, Bytes: 9}, true},
+		{"forgotten meanwhile, silent", Answered{Key: key(8), High: 6}, false},
 	} {
 		if got := s.told(&c.a); got != c.send {
 			t.Errorf("%s: send %v", c.what, got)
 		}
 	}
-	_, ws, _ := ss.begin("", fetchReq(12, id, 1), nil)
+	_, ws, _ := ss.Begin("", fetchReq(12, id, 1), nil)
 	if got := numbers(ws); !slices.Equal(got, []int32{2, 3, 1}) {
 		t.Errorf("order %v: what returned data moves to the end", got)
 	}
@@ -170,7 +170,7 @@ func TestSessionTold(t *testing.T) {
 // without either it gets none.
 func TestSessionRoom(t *testing.T) {
 	sim := clock.NewSim(0)
-	ss := newSessions(sim)
+	ss := New(sim)
 	var ids []int32
 	for i := range sessionsMax {
 		n := []int32{1, 2}
@@ -184,7 +184,7 @@ func TestSessionRoom(t *testing.T) {
 	}
 	sim.Advance(sessionEvict - time.Second)
 	for i, id := range ids {
-		if _, _, code := ss.begin("", fetchReq(12, id, 1), nil); code != 0 && i != 7 {
+		if _, _, code := ss.Begin("", fetchReq(12, id, 1), nil); code != 0 && i != 7 {
 			t.Fatalf("session %d: code %d", i, code)
 		}
 	}
@@ -206,7 +206,7 @@ func TestSessionRoom(t *testing.T) {
 
 // TestSessionPartitionsBounded: however a client grows its sessions, they remember a bounded number of partitions.
 func TestSessionPartitionsBounded(t *testing.T) {
-	ss := newSessions(clock.NewSim(0))
+	ss := New(clock.NewSim(0))
 	ss.max = 400
 	var many []int32
 	for i := range int32(100) {
@@ -228,7 +228,7 @@ func TestSessionPartitionsBounded(t *testing.T) {
 			extra.Topic = fmt.Sprint("more", i)
 			r.Topics = append(r.Topics, extra)
 		}
-		if _, _, code := ss.begin("", r, nil); code != kerr.FetchSessionIDNotFound.Code {
+		if _, _, code := ss.Begin("", r, nil); code != kerr.FetchSessionIDNotFound.Code {
 			t.Fatalf("code %d: no room to grow", code)
 		}
 		break
@@ -241,7 +241,7 @@ func TestSessionPartitionsBounded(t *testing.T) {
 // TestSessionNamesBounded: names longer than any topic's count for more, so that what sessions keep is bounded in
 // bytes.
 func TestSessionNamesBounded(t *testing.T) {
-	ss := newSessions(clock.NewSim(0))
+	ss := New(clock.NewSim(0))
 	ss.max = 400
 	named := func(size int) *kmsg.FetchRequest {
 		r := fetchReq(12, 0, 0, 1)
@@ -250,25 +250,25 @@ func TestSessionNamesBounded(t *testing.T) {
 	}
 	for _, x := range []struct{ size, weight int }{{1, 1}, {249, 1}, {250, 2}, {30_000, 121}} {
 		r := named(x.size)
-		_, ws, _ := ss.begin("", r, nil)
-		id := ss.create("", false, ws, make([]answered, 1))
+		_, ws, _ := ss.Begin("", r, nil)
+		id := ss.Create("", false, ws, make([]Answered, 1))
 		if id == 0 || ss.parts != x.weight {
 			t.Fatalf("a name of %d bytes: session %d, weight %d, want %d", x.size, id, ss.parts, x.weight)
 		}
 		r.SessionID, r.SessionEpoch = id, 1
 		r.Topics = append(r.Topics, fetchReq(12, 0, 0, 2).Topics...)
-		if _, _, code := ss.begin("", r, nil); code != 0 || ss.parts != x.weight+1 {
+		if _, _, code := ss.Begin("", r, nil); code != 0 || ss.parts != x.weight+1 {
 			t.Fatalf("one more: code %d, weight %d", code, ss.parts)
 		}
 		f := fetchReq(12, id, 2)
 		f.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: r.Topics[0].Topic, Partitions: []int32{1}}}
-		if _, _, code := ss.begin("", f, nil); code != 0 || ss.parts != 1 {
+		if _, _, code := ss.Begin("", f, nil); code != 0 || ss.parts != 1 {
 			t.Fatalf("without the long name: code %d, weight %d", code, ss.parts)
 		}
 		ss.drop(id)
 	}
-	_, ws, _ := ss.begin("", named(120_000), nil)
-	if id := ss.create("", false, ws, make([]answered, 1)); id != 0 || ss.parts != 0 {
+	_, ws, _ := ss.Begin("", named(120_000), nil)
+	if id := ss.Create("", false, ws, make([]Answered, 1)); id != 0 || ss.parts != 0 {
 		t.Fatalf("session %d of more than there is room for, weight %d", id, ss.parts)
 	}
 }

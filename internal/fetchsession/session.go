@@ -1,4 +1,6 @@
-package broker
+// Package fetchsession is the cache of incremental fetch sessions (KIP-227): it remembers which partitions a consumer
+// reads and what it was last sent about each, so that requests and responses list only changes.
+package fetchsession
 
 import (
 	"math"
@@ -19,78 +21,88 @@ const (
 	epochFinal = -1 // a full request that asks for none
 )
 
-// partKey identifies a partition within a session: by topic id from Fetch 13 on, by name before.
-type partKey struct {
-	topic     string
-	id        [16]byte
-	partition int32
+const (
+	// sessionsMax is the number of fetch sessions; sessionPartsMax of the partitions they remember together.
+	sessionsMax     = 1000
+	sessionPartsMax = 1 << 18
+
+	// sessionEvict: a session unused for so long gives way to a new one, one older than that to a larger one.
+	sessionEvict = 120 * time.Second
+)
+
+// PartKey identifies a partition within a session: by topic id from Fetch 13 on, by name before.
+type PartKey struct {
+	Topic     string
+	ID        [16]byte
+	Partition int32
 }
 
-// want is what a client asks of one partition.
-type want struct {
-	partKey
-	offset      int64
-	bytesMax    int32
-	leaderEpoch int32  // -1: not to be checked
-	name        string // last known name of a topic that is named by id
+// Want is what a client asks of one partition.
+type Want struct {
+	PartKey
+	Offset      int64
+	BytesMax    int32
+	LeaderEpoch int32  // -1: not to be checked
+	Name        string // last known name of a topic that is named by id
 }
 
 // sessionPart is a partition a session remembers: what the client asked for last, and what it was told last. Its list
 // is the order in which partitions are read.
 type sessionPart struct {
-	want
+	Want
 	high, start int64 // told last; high is -1 after an error, so that the end of the error is told
 	prev, next  *sessionPart
 }
 
-// session is one fetch session. It is bound to a user, not to a connection; mu guards what stands below it.
-type session struct {
+// Session is one fetch session. It is bound to a user, not to a connection; mu guards what stands below it.
+type Session struct {
 	id   int32
 	user string
 	ids  bool // topics are named by id
 
 	mu      sync.Mutex
 	epoch   int32 // expected next
-	parts   map[partKey]*sessionPart
+	parts   map[PartKey]*sessionPart
 	root    sessionPart // ring
 	weight  int         // of parts
 	created time.Duration
-	used    time.Duration // under sessions.mu
-	size    int           // under sessions.mu: weight as last counted
+	used    time.Duration // under Cache.mu
+	size    int           // under Cache.mu: weight as last counted
 }
 
 // weight is what a partition counts for in the room for sessions: 1, and more for a name that is longer than that of
 // any topic can be. Such a name is answered like that of any unknown topic, and a client can make it as long as it
 // likes.
-func (w *want) weight() int { return 1 + len(w.topic)/(store.NameBytesMax+1) }
+func (w *Want) weight() int { return 1 + len(w.Topic)/(store.NameBytesMax+1) }
 
-// sessions are the fetch sessions of a server (spec/api.md 8.4): at most 1,000, and 262,144 partitions together, each
+// Cache holds the fetch sessions of a server (spec/api.md 8.4): at most 1,000, and 262,144 partitions together, each
 // counted by its weight.
-// Owner: the Server; lock order sessions.mu after session.mu.
-type sessions struct {
+// Owner: the Server; lock order Cache.mu after Session.mu.
+type Cache struct {
 	clk   clock.Clock
 	mu    sync.Mutex
-	byID  map[int32]*session
+	byID  map[int32]*Session
 	parts int
 	max   int // of parts
 }
 
-func newSessions(clk clock.Clock) *sessions {
-	return &sessions{clk: clk, byID: map[int32]*session{}, max: sessionPartsMax}
+// New returns an empty cache.
+func New(clk clock.Clock) *Cache {
+	return &Cache{clk: clk, byID: map[int32]*Session{}, max: sessionPartsMax}
 }
 
-// fetchContext is how one Fetch relates to sessions.
-type fetchContext struct {
-	sess   *session // of an incremental request
+// Context is how one Fetch relates to sessions.
+type Context struct {
+	Sess   *Session // of an incremental request
 	epoch  int32    // the session's epoch after this request
-	create bool     // a full request that asks for a session
-	ids    bool
+	Create bool     // a full request that asks for a session
+	IDs    bool
 }
 
-// begin applies a request to the sessions and returns the partitions to read, in order, appended to dst. A code other
+// Begin applies a request to the sessions and returns the partitions to read, in order, appended to dst. A code other
 // than 0 is the whole answer.
-func (t *sessions) begin(user string, req *kmsg.FetchRequest, dst []want) (fetchContext, []want, int16) {
-	cx := fetchContext{ids: req.Version >= 13}
+func (t *Cache) Begin(user string, req *kmsg.FetchRequest, dst []Want) (Context, []Want, int16) {
+	cx := Context{IDs: req.Version >= 13}
 	id, epoch := req.SessionID, req.SessionEpoch
 	if req.Version < 7 {
 		id, epoch = 0, epochFinal
@@ -99,7 +111,7 @@ func (t *sessions) begin(user string, req *kmsg.FetchRequest, dst []want) (fetch
 		if id != 0 && t.find(user, id) != nil {
 			t.drop(id)
 		}
-		cx.create = epoch == epochFull
+		cx.Create = epoch == epochFull
 		return cx, wants(dst, req), 0
 	}
 	s := t.find(user, id)
@@ -111,7 +123,7 @@ func (t *sessions) begin(user string, req *kmsg.FetchRequest, dst []want) (fetch
 	if s.epoch != epoch {
 		return cx, dst, kerr.InvalidFetchSessionEpoch.Code
 	}
-	if s.ids != cx.ids {
+	if s.ids != cx.IDs {
 		return cx, dst, kerr.FetchSessionTopicIDError.Code
 	}
 	s.update(req)
@@ -123,15 +135,15 @@ func (t *sessions) begin(user string, req *kmsg.FetchRequest, dst []want) (fetch
 		return cx, dst, kerr.FetchSessionIDNotFound.Code
 	}
 	s.epoch = nextEpoch(s.epoch)
-	cx.sess, cx.epoch = s, s.epoch
+	cx.Sess, cx.epoch = s, s.epoch
 	for p := s.root.next; p != &s.root; p = p.next {
-		dst = append(dst, p.want)
+		dst = append(dst, p.Want)
 	}
 	return cx, dst, 0
 }
 
 // wants lists the partitions of a request in its order.
-func wants(dst []want, req *kmsg.FetchRequest) []want {
+func wants(dst []Want, req *kmsg.FetchRequest) []Want {
 	for i := range req.Topics {
 		tp := &req.Topics[i]
 		for j := range tp.Partitions {
@@ -141,11 +153,11 @@ func wants(dst []want, req *kmsg.FetchRequest) []want {
 	return dst
 }
 
-func wantOf(version int16, t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) want {
-	w := want{offset: p.FetchOffset, bytesMax: p.PartitionMaxBytes, leaderEpoch: -1}
-	w.topic, w.id, w.partition = t.Topic, t.TopicID, p.Partition
+func wantOf(version int16, t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) Want {
+	w := Want{Offset: p.FetchOffset, BytesMax: p.PartitionMaxBytes, LeaderEpoch: -1}
+	w.Topic, w.ID, w.Partition = t.Topic, t.TopicID, p.Partition
 	if version >= 9 {
-		w.leaderEpoch = p.CurrentLeaderEpoch
+		w.LeaderEpoch = p.CurrentLeaderEpoch
 	}
 	return w
 }
@@ -159,23 +171,23 @@ func nextEpoch(e int32) int32 {
 }
 
 // update adds and changes the partitions a request lists and removes those it forgets; under mu.
-func (s *session) update(req *kmsg.FetchRequest) {
+func (s *Session) update(req *kmsg.FetchRequest) {
 	for i := range req.Topics {
 		tp := &req.Topics[i]
 		for j := range tp.Partitions {
 			w := wantOf(req.Version, tp, &tp.Partitions[j])
-			if p := s.parts[w.partKey]; p != nil {
-				w.name = p.name
-				p.want = w
+			if p := s.parts[w.PartKey]; p != nil {
+				w.Name = p.Name
+				p.Want = w
 			} else {
-				s.add(&sessionPart{want: w, high: -1, start: -1})
+				s.add(&sessionPart{Want: w, high: -1, start: -1})
 			}
 		}
 	}
 	for i := range req.ForgottenTopics {
 		f := &req.ForgottenTopics[i]
 		for _, n := range f.Partitions {
-			k := partKey{topic: f.Topic, id: f.TopicID, partition: n}
+			k := PartKey{Topic: f.Topic, ID: f.TopicID, Partition: n}
 			if p := s.parts[k]; p != nil {
 				delete(s.parts, k)
 				s.weight -= p.weight()
@@ -185,17 +197,17 @@ func (s *session) update(req *kmsg.FetchRequest) {
 	}
 }
 
-func (s *session) add(p *sessionPart) {
+func (s *Session) add(p *sessionPart) {
 	if s.parts == nil {
-		s.parts = map[partKey]*sessionPart{}
+		s.parts = map[PartKey]*sessionPart{}
 		s.root.prev, s.root.next = &s.root, &s.root
 	}
-	s.parts[p.partKey] = p
+	s.parts[p.PartKey] = p
 	s.weight += p.weight()
 	s.append(p)
 }
 
-func (s *session) append(p *sessionPart) {
+func (s *Session) append(p *sessionPart) {
 	p.prev, p.next = s.root.prev, &s.root
 	p.prev.next, p.next.prev = p, p
 }
@@ -205,38 +217,55 @@ func (p *sessionPart) unlink() {
 	p.prev, p.next = nil, nil
 }
 
-// answered is what an answer says of one partition.
-type answered struct {
-	key         partKey
-	name        string
-	code        int16
-	high, start int64
-	bytes       int
+// Answered is what an answer says of one partition.
+type Answered struct {
+	Key         PartKey
+	Name        string
+	Code        int16
+	High, Start int64
+	Bytes       int
+}
+
+// Changed calls add with the index of each partition that the response to an incremental request has to carry, and
+// returns the id of the session; false: a later request has overtaken this one.
+func (cx Context) Changed(answered []Answered, add func(i int)) (id int32, ok bool) {
+	s := cx.Sess
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.epoch != cx.epoch {
+		return 0, false
+	}
+	for i := range answered {
+		if s.told(&answered[i]) {
+			add(i)
+		}
+	}
+	return s.id, true
 }
 
 // told decides whether an incremental answer has to carry a partition, and remembers what it says. A partition that
 // returned data moves to the end, so that the byte limit is shared fairly. Under mu.
-func (s *session) told(a *answered) bool {
-	p := s.parts[a.key]
+func (s *Session) told(a *Answered) bool {
+	p := s.parts[a.Key]
 	if p == nil {
-		return a.code != 0 || a.bytes > 0
+		return a.Code != 0 || a.Bytes > 0
 	}
-	send := a.bytes > 0 || a.code != 0 || a.high != p.high || a.start != p.start
-	p.high, p.start = a.high, a.start
-	if a.name != "" {
-		p.name = a.name
+	send := a.Bytes > 0 || a.Code != 0 || a.High != p.high || a.Start != p.start
+	p.high, p.start = a.High, a.Start
+	if a.Name != "" {
+		p.Name = a.Name
 	}
-	if a.code != 0 {
+	if a.Code != 0 {
 		p.high = -1
 	}
-	if a.bytes > 0 {
+	if a.Bytes > 0 {
 		p.unlink()
 		s.append(p)
 	}
 	return send
 }
 
-func (t *sessions) find(user string, id int32) *session {
+func (t *Cache) find(user string, id int32) *Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := t.byID[id]; s != nil && s.user == user {
@@ -247,7 +276,7 @@ func (t *sessions) find(user string, id int32) *session {
 
 // touch marks a session as used and counts its partitions anew; false: it is gone, or has to go as there is no room
 // for what was added.
-func (t *sessions) touch(s *session, size int) bool {
+func (t *Cache) touch(s *Session, size int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byID[s.id] != s {
@@ -265,30 +294,30 @@ func (t *sessions) touch(s *session, size int) bool {
 	return t.byID[s.id] == s
 }
 
-func (t *sessions) drop(id int32) {
+func (t *Cache) drop(id int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.remove(t.byID[id])
 }
 
-func (t *sessions) remove(s *session) {
+func (t *Cache) remove(s *Session) {
 	if s != nil {
 		delete(t.byID, s.id)
 		t.parts -= s.size
 	}
 }
 
-// create makes a session of what a full answer told, and returns its id: 0 if there is no room for it.
-func (t *sessions) create(user string, ids bool, asked []want, told []answered) int32 {
-	s := &session{user: user, ids: ids, epoch: 1}
+// Create makes a session of what a full answer told, and returns its id: 0 if there is no room for it.
+func (t *Cache) Create(user string, ids bool, asked []Want, told []Answered) int32 {
+	s := &Session{user: user, ids: ids, epoch: 1}
 	for i, w := range asked {
-		if p := s.parts[w.partKey]; p != nil {
-			p.want = w
+		if p := s.parts[w.PartKey]; p != nil {
+			p.Want = w
 			continue
 		}
-		p := &sessionPart{want: w, high: told[i].high, start: told[i].start}
-		p.name = told[i].name
-		if told[i].code != 0 {
+		p := &sessionPart{Want: w, high: told[i].High, start: told[i].Start}
+		p.Name = told[i].Name
+		if told[i].Code != 0 {
 			p.high = -1
 		}
 		s.add(p)
@@ -315,8 +344,8 @@ func (t *sessions) create(user string, ids bool, asked []want, told []answered) 
 
 // evict removes the session that was unused longest, if for more than 120 s, else the smallest of those that are older
 // than that and smaller than the new one; false: there is none. Under mu.
-func (t *sessions) evict(now time.Duration, size int) bool {
-	var stale, small *session
+func (t *Cache) evict(now time.Duration, size int) bool {
+	var stale, small *Session
 	for _, s := range t.byID {
 		if now-s.used > sessionEvict && (stale == nil || s.used < stale.used) {
 			stale = s
