@@ -8,6 +8,9 @@
 // Three kinds of callers: the owner (holder of Log.mu, or who opens the log) appends and retires; any goroutine syncs
 // and asks for sizes; readers hold a pin. Offsets are inclusive and absolute, positions are bytes from the start of
 // the file, times are milliseconds.
+//
+// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
+// compatible all the same.
 package segment
 
 import (
