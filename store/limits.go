@@ -21,6 +21,10 @@ const (
 	mapsOwn          = 4096
 	mapsPerPartition = 1
 
+	// Partitions leave this part of the address space to everything else, and no more than addressOwnMax bytes.
+	addressOwnShare = 16
+	addressOwnMax   = 8 << 30
+
 	// sealedUsual is how many sealed segments are open at a time, sealedShare the part of all files they take at most.
 	sealedUsual = 1024
 	sealedShare = 8

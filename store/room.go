@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 )
@@ -12,12 +13,38 @@ type rooms struct {
 }
 
 // room tests whether so many more partitions fit under the limits of the process, beside the connections there are.
-func (s *Store) room(more int) error {
+// mapped is the address space that they take.
+func (s *Store) room(more int, mapped int64) error {
+	if err := s.fitAddresses(mapped); err != nil {
+		return err
+	}
 	conns := filesForConns
 	if s.c.Conns != nil {
 		conns = max(conns, s.c.Conns())
 	}
 	return s.fit(int(s.rooms.have.Load())+more, conns)
+}
+
+// mappedBy is the address space of so many partitions: each maps segment.bytes, even while it is empty.
+func mappedBy(partitions int32, c *TopicConfig) int64 {
+	return int64(partitions) * cmp.Or(c.segmentOverride, c.SegmentBytes)
+}
+
+// fitAddresses tests whether the address space holds so many more bytes beside the partitions there are. A part is
+// left for the heap and for sealed segments that are being read.
+func (s *Store) fitAddresses(more int64) error {
+	if s.c.AddressMax <= 0 {
+		return nil
+	}
+	need, have := more, s.c.AddressMax-min(s.c.AddressMax/addressOwnShare, addressOwnMax)
+	for _, t := range s.cat.Load().ByID {
+		need += mappedBy(int32(len(t.Partitions)), &t.Config)
+	}
+	if need <= have {
+		return nil
+	}
+	return fmt.Errorf("%w: they need %d MiB of address space, segment.bytes each, and the process has %d MiB for them; "+
+		"lower log.segment.bytes or the topic's segment.bytes, or raise ulimit -v", ErrTooMany, need>>20, have>>20)
 }
 
 // mayOpen refuses a start under limits that have become too small for the partitions there are: some of them would be

@@ -49,6 +49,7 @@ type Config struct {
 	RecoveryThreads int           // partitions opened at a time; 0: 2
 	FilesMax        int           // limit of open files; 0: unknown
 	MapsMax         int           // limit of memory mappings; 0: unknown
+	AddressMax      int64         // bytes of address space that are free before Open; 0: unknown
 	Conns           func() int    // connections there are, which take files too; nil: none. It must not call the store
 	Rand            io.Reader     // source of ids; nil: crypto/rand
 	Clean           CleanConfig

@@ -189,7 +189,7 @@ func (s *Store) validate(in []NewTopic) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen := map[string]bool{}
-	total := 0
+	total, mapped := 0, int64(0)
 	for _, n := range in {
 		err := CheckName(n.Name)
 		if err == nil && seen[n.Name] {
@@ -201,12 +201,13 @@ func (s *Store) validate(in []NewTopic) error {
 		if err == nil && (n.Partitions < 1 || n.Partitions > PartitionsMax) {
 			err = fmt.Errorf("%w: %d, it must lie between 1 and %d", ErrPartitions, n.Partitions, PartitionsMax)
 		}
+		var config TopicConfig
 		if err == nil {
-			_, err = ParseTopic(n.Config.Set, s.defaults)
+			config, err = ParseTopic(n.Config.Set, s.defaults)
 		}
-		total += int(n.Partitions)
+		total, mapped = total+int(n.Partitions), mapped+mappedBy(n.Partitions, &config)
 		if err == nil {
-			err = s.room(total)
+			err = s.room(total, mapped)
 		}
 		if err != nil {
 			return &TopicError{n.Name, err}
@@ -251,7 +252,7 @@ func (s *Store) AddPartitions(name string, total int32) error {
 		return fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, rec.Partitions, total)
 	}
 	s.mu.Lock()
-	err = s.room(int(total - rec.Partitions))
+	err = s.room(int(total-rec.Partitions), mappedBy(total-rec.Partitions, &t.Config))
 	s.mu.Unlock()
 	if err != nil {
 		return err
@@ -273,7 +274,7 @@ func (s *Store) AddPartitions(name string, total int32) error {
 func (s *Store) ValidatePartitions(name string, total int32) error {
 	s.admin.Lock()
 	defer s.admin.Unlock()
-	_, rec, _, err := s.activeTopic(name)
+	t, rec, _, err := s.activeTopic(name)
 	if err != nil {
 		return err
 	}
@@ -282,7 +283,7 @@ func (s *Store) ValidatePartitions(name string, total int32) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.room(int(total - rec.Partitions))
+	return s.room(int(total-rec.Partitions), mappedBy(total-rec.Partitions, &t.Config))
 }
 
 // activeTopic finds a topic with its record and the condition that the record has not changed; under admin.

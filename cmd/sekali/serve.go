@@ -130,6 +130,7 @@ func (c *serveCmd) Run(io streams) error {
 	conf.Socket = filepath.Join(conf.Store.Dir, store.SocketFile)
 	proc.LimitMemory(log)
 	conf.Store.FilesMax, conf.Store.MapsMax = proc.OpenFiles(log), proc.Mappings(log)
+	conf.Store.AddressMax = proc.AddressSpace()
 
 	// Caught before the first file is touched: a stop during recovery is an orderly one too.
 	signals := make(chan os.Signal, 2)
