@@ -23,6 +23,8 @@ var table = map[string]row{
 
 	"internal/proc": {},
 
+	"internal/kafkaconf": {project: []string{"internal/units"}, third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
+
 	"internal/units": {third: []string{"github.com/dustin/go-humanize"}},
 
 	"internal/actor": {project: []string{"internal/check"}},
@@ -117,7 +119,7 @@ var table = map[string]row{
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
-			"internal/units",
+			"internal/kafkaconf", "internal/units",
 		},
 		third: []string{
 			"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr",
@@ -128,7 +130,7 @@ var table = map[string]row{
 	"internal/tlsconf":  {project: []string{"internal/textfile"}},
 	"internal/config": {
 		project: []string{
-			"broker", "store",
+			"internal/kafkaconf", "broker", "store",
 			"auth", "internal/textfile", "internal/tlsconf",
 		},
 		third: []string{"github.com/magiconair/properties"},
