@@ -129,10 +129,13 @@ func (e *Engine) Confirm(in coord.Part, add bool, durable func(*kerr.Error)) []*
 	return e.confirm(in, add, false, durable)
 }
 
+// SetVerifyOff replaces Config.VerifyOff for the appends that follow.
+func (e *Engine) SetVerifyOff(off bool) { e.verifyOff.Store(off) }
+
 // confirm is Confirm. follows: after a registration the caller appends at once, then calls Store.Arrived.
 func (e *Engine) confirm(in coord.Part, add, follows bool, durable func(*kerr.Error)) []*kerr.Error {
 	if !add {
-		if e.c.VerifyOff {
+		if e.verifyOff.Load() {
 			return make([]*kerr.Error, len(in.TPs))
 		}
 		answer := make(chan []*kerr.Error, 1)

@@ -66,6 +66,7 @@ type Engine struct {
 
 	txnParts, offsetsParts atomic.Pointer[[]*partition] // nil until the topic exists
 	loaded                 atomic.Bool
+	verifyOff              atomic.Bool
 
 	making sync.Mutex // one creation and loading at a time
 
@@ -78,6 +79,7 @@ type Engine struct {
 func New(c Config) *Engine {
 	c.fill()
 	e := &Engine{c: c, st: c.Store, clk: c.Clock}
+	e.SetVerifyOff(c.VerifyOff)
 	e.stopping, e.stop = context.WithCancel(context.Background())
 	e.pids = coord.NewProducerIDs(pidBlocks{c.Meta, c.Clock}, c.PIDBlock)
 	e.pids.Above(e.usedPIDs())

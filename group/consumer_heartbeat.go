@@ -386,7 +386,7 @@ func (d *draft) retarget() {
 		}
 	}
 	d.do(targetEpochChange{epoch: d.state.epoch})
-	d.c.assignAt = d.c.g.s.now() + time.Duration(d.c.g.s.m.cfg.AssignIntervalMs)*time.Millisecond
+	d.c.assignAt = d.c.g.s.now() + time.Duration(d.c.g.s.m.assignMs.Load())*time.Millisecond
 }
 
 // reconcile takes a member a step towards its target.

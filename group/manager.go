@@ -28,6 +28,8 @@ type Manager struct {
 	closed atomic.Bool
 	mu     sync.Mutex // replacing shards
 	wg     sync.WaitGroup
+
+	assignMs atomic.Int32 // Config.AssignIntervalMs as it is now
 }
 
 // New makes a Manager without partitions; they come with Load.
@@ -35,8 +37,13 @@ func New(c Config, topics Topics, snaps Snapshots, clk clock.Clock) *Manager {
 	if c.Aged == nil {
 		c.Aged = clk.Wall
 	}
-	return &Manager{cfg: c, topics: topics, snaps: snaps, clk: clk}
+	m := &Manager{cfg: c, topics: topics, snaps: snaps, clk: clk}
+	m.SetAssignInterval(c.AssignIntervalMs)
+	return m
 }
+
+// SetAssignInterval replaces Config.AssignIntervalMs from each group's next assignment on.
+func (m *Manager) SetAssignInterval(ms int32) { m.assignMs.Store(ms) }
 
 // Load replays the journals, one per partition of __consumer_offsets and in their order, and begins to serve. It is
 // called once and returns when every partition has been replayed or failed, with the first error; a partition whose

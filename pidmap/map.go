@@ -56,10 +56,15 @@ func newMap(o Options, mod uint64) *Map {
 	if m.max <= 0 || m.max > ProducersLimit {
 		m.max = ProducersLimit
 	}
-	if o.ExpireAfter > 0 {
-		m.expire = max(1, tenths(o.ExpireAfter.Milliseconds()))
-	}
+	m.SetExpireAfter(o.ExpireAfter)
 	return m
+}
+
+// SetExpireAfter replaces Options.ExpireAfter, for the producers that the map holds too.
+func (m *Map) SetExpireAfter(d time.Duration) {
+	if m.expire = 0; d > 0 {
+		m.expire = max(1, tenths(d.Milliseconds()))
+	}
 }
 
 // Len is the number of producers held, those left by Refuse included.

@@ -42,7 +42,7 @@ func (c CleanConfig) WithDefaults() CleanConfig {
 
 // cleanLoop compacts one log after the other until the store closes.
 func (s *Store) cleanLoop() {
-	for busy := false; busy || s.idle(s.c.Clean.Every); {
+	for busy := false; busy || s.backOff(); {
 		busy = s.cleanRound(busy)
 	}
 }
@@ -91,10 +91,10 @@ func (s *Store) CleanDirtiest() bool {
 	if l == nil {
 		return false
 	}
-	pace := pacer{s: s, began: s.c.Clock.Mono()}
+	pace := pacer{s: s, rate: s.tuning.Load().clean.Rate, began: s.c.Clock.Mono()}
 	before := l.Dirt(s.calm.Wall())
 	out, err := l.Clean(plog.CleanIn{
-		Now: s.calm.Wall(), Keys: int(s.c.Clean.Bytes / clean.KeyBytes), Pace: pace.wait,
+		Now: s.calm.Wall(), Keys: int(s.tuning.Load().clean.Bytes / clean.KeyBytes), Pace: pace.wait,
 	})
 	if err != nil { // told by the log
 		p.cleanAfter = s.c.Clock.Mono() + cleanAgain
@@ -128,6 +128,7 @@ func (s *Store) dirtiest() (p *part, l *plog.Log) {
 // pacer keeps one call of Clean below the rate.
 type pacer struct {
 	s     *Store
+	rate  int64 // bytes a second
 	began time.Duration
 	bytes int64
 }
@@ -135,7 +136,7 @@ type pacer struct {
 // wait returns when the bytes so far may have passed; false: the store closes.
 func (p *pacer) wait(n int64) bool {
 	p.bytes += n
-	due := p.began + time.Duration(float64(p.bytes)/float64(p.s.c.Clean.Rate)*float64(time.Second))
+	due := p.began + time.Duration(float64(p.bytes)/float64(p.rate)*float64(time.Second))
 	if ahead := due - p.s.c.Clock.Mono(); ahead > 0 && !clock.Simulated(p.s.c.Clock) {
 		return p.s.idle(ahead)
 	}

@@ -34,6 +34,8 @@ func Open(c Config) (*Store, error) {
 		servers: map[string]map[string]string{}, prepared: map[TopicID][]*part{},
 		leaving: map[TopicID]*leaving{},
 	}
+	s.retuned = make(chan struct{}, 1)
+	s.tuning.Store(&tuning{c.Clean, c.ProducerExpire})
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
 	s.calm = clock.NewCalm(c.Clock, func(ahead time.Duration) {
 		s.c.notice(Notice{Kind: NoticeClock, Path: c.Dir,
@@ -332,7 +334,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		Recovery: p.recovery.Load(), LogStart: p.start.Load(), Mark: p.durable.Load(), FirstDirty: p.cleaned.Load(),
 		Clean: clean, Adopt: s.adopting, Gaps: s.gaps, Persist: p.persist,
 	}
-	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.c.ProducerExpire
+	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}
@@ -409,6 +411,9 @@ func (s *Store) identify() error {
 	}
 	if id.NodeID < 0 {
 		id.NodeID = max(s.c.NodeID, 1)
+		if s.c.NodeID == 0 && s.c.NewNodeID != nil {
+			id.NodeID = max(*s.c.NewNodeID, 0)
+		}
 	}
 	if s.c.NodeID != 0 && s.c.NodeID != id.NodeID {
 		return fmt.Errorf("%w: %s is of node %d, the settings say %d", ErrIdentity, s.c.Dir, id.NodeID, s.c.NodeID)

@@ -44,6 +44,7 @@ type Config struct {
 
 	HoldTxns        bool          // who hears NoticeReopened reconciles, then plog.Log.HoldTxns(false)
 	NodeID          int32         // 0: as meta.properties says, else 1
+	NewNodeID       *int32        // with NodeID 0: the id of a directory that has none, in place of 1
 	ProducersMax    int           // per partition; of pidmap.Options
 	ProducerExpire  time.Duration // producer.id.expiration.ms; of pidmap.Options
 	RecoveryThreads int           // partitions opened at a time; 0: 2
@@ -147,6 +148,8 @@ type Store struct {
 	gaps     bool // some topic was: its compaction left holes between segments
 	clean    bool // the last stop was clean
 	renewed  int64
+	tuning   atomic.Pointer[tuning]
+	retuned  chan struct{} // wakes the cleaner
 	recovery Recovery
 
 	recoveryFile, startFile, cleanerFile *offsetFile

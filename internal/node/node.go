@@ -40,6 +40,8 @@ type Config struct {
 	// MetaOpened, if set, runs when the directory is locked and the metadata open, before the start epoch is raised.
 	// Its error fails Open.
 	MetaOpened func(context.Context, meta.MetadataStore) error
+	// TuneStore, if set, runs next and may adjust what the store is opened with. Its error fails Open.
+	TuneStore func(context.Context, meta.MetadataStore, *store.Config) error
 	// StoreOpened, if set, runs when the logs are recovered, before the coordinators load. Its error fails Open.
 	StoreOpened func(*store.Store) error
 	// AfterTick, if set, runs after each round of the store's housekeeping, on its goroutine.
@@ -113,6 +115,11 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 	}
 	if f := n.cfg.MetaOpened; f != nil {
 		if err := f(ctx, n.cfg.Meta); err != nil {
+			return err
+		}
+	}
+	if f := n.cfg.TuneStore; f != nil {
+		if err := f(ctx, n.cfg.Meta, &c); err != nil {
 			return err
 		}
 	}
