@@ -256,7 +256,7 @@ func TestAlterRefusals(t *testing.T) {
 		{brokerKind, "", add("log.segment.bytes", "1"), 40},
 		{brokerKind, "", add("log.cleanup.policy", "nonsense"), 40},
 		{brokerKind, "", add("nope", "1"), 40},
-		{brokerKind, "", set("log.retention.hours", "1"), 40},
+		{brokerKind, "", set("log.retention.hours", "1"), 42},
 		{loggerKind, self, set("nolog", "DEBUG"), 40},
 		{loggerKind, self, set("root", "LOUD"), 40},
 		{loggerKind, self, unset("root"), 42},

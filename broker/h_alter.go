@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/kafkaconf"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -233,7 +234,12 @@ func (s *Server) serverList(name string) (string, bool) {
 			return s.store.Defaults().Value(t.Name), kmsg.ConfigType(t.Type) == kmsg.ConfigTypeList
 		}
 	}
-	return "", false
+	kafka, _ := kafkaconf.Lookup(name)
+	value, given := s.settings.conf().idle[name]
+	if !given {
+		value = kafka.Default
+	}
+	return value, kafka.Type == kmsg.ConfigTypeList
 }
 
 // refused says that one item of an administrative request is not done: the code, and where the version has room, why.

@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"strings"
 
 	"sekali/store"
 
@@ -66,7 +65,16 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 }
 
 func unknownResource(t kmsg.ConfigResourceType) *refused {
-	return refuse(kerr.InvalidRequest, "Unsupported resource type "+strconv.Itoa(int(t)))
+	why := "Unsupported resource type " + strconv.Itoa(int(t))
+	switch t {
+	case kmsg.ConfigResourceTypeGroupConfig:
+		why += ": group settings are not supported. The broker's group.* settings apply to every group."
+	case kmsg.ConfigResourceTypeClientMetrics:
+		why += ": client metrics subscriptions (KIP-714) are not supported."
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		why += ": a log level is changed with IncrementalAlterConfigs."
+	}
+	return refuse(kerr.InvalidRequest, why)
 }
 
 // topicResource finds the topic a resource names.
@@ -129,41 +137,6 @@ func described(name, value string, kind kmsg.ConfigType, doc string, chain []sou
 		}
 	}
 	return d
-}
-
-// describeNode tells the server-wide settings: of this node all of them, of all nodes only what was changed at run
-// time.
-func (s *Server) describeNode(names []string, all, synonyms, docs bool) []describedConfig {
-	changed := s.settings.changes(true)
-	defaults := s.store.Defaults()
-	var out []describedConfig
-	add := func(name, value string, kind kmsg.ConfigType, doc string, dynamic bool, chain []sourced) {
-		if !asked(names, name) {
-			return
-		}
-		if all {
-			v, ok := changed[name]
-			if !ok {
-				return
-			}
-			value, chain = v, []sourced{{name, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig}}
-		}
-		d := described(name, value, kind, doc, chain, synonyms, docs)
-		d.ReadOnly = !dynamic
-		out = append(out, d)
-	}
-	conf := s.settings.conf()
-	for _, t := range serverSettings {
-		add(t.Name, t.get(conf), t.Type, t.Doc, t.Dynamic, s.settings.chain(t.Name, nil, ""))
-	}
-	for _, t := range store.Settings() {
-		if t.Server != "" && !t.Hidden {
-			add(t.Server, defaults.Value(t.Name), kmsg.ConfigType(t.Type), t.Doc, true,
-				s.settings.chain(t.Server, t.Synonyms, t.Default))
-		}
-	}
-	slices.SortFunc(out, func(a, b describedConfig) int { return strings.Compare(a.Name, b.Name) })
-	return out
 }
 
 func (s *Server) describeLogger(names []string) []describedConfig {

@@ -29,7 +29,7 @@ func (s *Server) handleMetadata(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	host, port := r.conn.advertised()
-	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: s.nodeID, Host: host, Port: port}}
+	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.rack()}}
 	resp.ClusterID = &s.clusterID
 	resp.ControllerID = s.nodeID
 	resp.AuthorizedOperations = noOperations
@@ -171,7 +171,7 @@ func (s *Server) handleDescribeCluster(r *request) kmsg.Response {
 	host, port := r.conn.advertised()
 	resp.ClusterID = s.clusterID
 	resp.ControllerID = s.nodeID
-	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: s.nodeID, Host: host, Port: port}}
+	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.rack()}}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}

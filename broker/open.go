@@ -32,7 +32,10 @@ func Defaults() Config {
 }
 
 // fill sets what is zero and may not be.
-func (c *Config) fill() {
+func (c *Config) fill() { c.keepZeros(c.fillZeros) }
+
+func (c *Config) fillZeros() {
+	setDefault(&c.acceptRate, connsPerIPDefault)
 	setDefault(&c.InFlightBytesMax, inFlightDefault)
 	setDefault(&c.ConnsMax, connsDefault)
 	setDefault(&c.ConnsMaxPerIP, connsPerIPDefault)
@@ -127,6 +130,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 		return nil, errors.Join(err, s.release(context.WithoutCancel(ctx)))
 	}
 	s.tellLimits()
+	s.warnOfNodeID()
 	s.tellUnguarded()
 	s.warnUnenforced()
 	return s, nil
@@ -145,6 +149,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	c := &s.cfg.Store
 	c.Clock, c.Events, c.Notice, c.NodeID = s.clk, s.events, s.notice, s.cfg.NodeID
 	c.Conns, c.Import = s.door.count, s.importKafka
+	c.NewNodeID, s.settings.tls = new(s.cfg.NewNodeID()), s.tlsChanges
 	if err := s.secureAll(); err != nil {
 		return err
 	}
@@ -154,13 +159,14 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Txns.Events = s.metrics.txnEvents(s.log, s.complaints.warn)
 	s.cfg.Groups.Events = s.metrics.groupEvents(s.complaints.warn)
 	s.core, err = corenode.Open(ctx, corenode.Config{
-		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log,
+		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.look() },
 	})
 	if err != nil {
 		return err
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
+	s.settings.attachEngine(s.engine)
 	s.metrics.watchTxns(s.engine.Txns())
 	s.metrics.watchKept(ofTxns, s.engine.Txns().Kept)
 	s.metrics.watchKept(ofGroups, s.engine.Groups().Kept)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -102,11 +103,11 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 		if len(sec.mechanisms) == 0 {
 			return sec, fmt.Errorf("broker: listener %s: sasl.enabled.mechanisms is empty", name)
 		}
-		ms, err := parseBetween(get("connections.max.reauth.ms"), 0, maxMillis)
+		ms, err := parseBetween(get("connections.max.reauth.ms"), 0, math.MaxInt64)
 		if err != nil {
 			return sec, fmt.Errorf("broker: listener %s: connections.max.reauth.ms: %w", name, err)
 		}
-		sec.renew = time.Duration(ms) * time.Millisecond
+		sec.renew = time.Duration(min(ms, longestMs)) * time.Millisecond
 	}
 	if protocol != protocolTLS && protocol != protocolSASLTLS {
 		return sec, nil

@@ -21,6 +21,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
 	corenode "sekali/internal/node"
+	"sekali/internal/vfs"
 	"sekali/internal/web/admin"
 	"sekali/meta"
 	"sekali/store"
@@ -66,6 +67,14 @@ type Config struct {
 	Clock                 clock.Clock
 	Log                   *slog.Logger
 	LogLevel              *slog.LevelVar
+
+	// What only Set can reach. A map is replaced, never changed: copies of a Config share it.
+	given      map[string]given
+	idle       map[string]string // Kafka's settings that have no effect here
+	hostLimits map[string]int    // by address: the limits of the host names in ConnsMaxPerIPOf
+	brokerID   *int32
+	rack       string
+	acceptRate int
 }
 
 // listener is a Listener that is open.
@@ -110,6 +119,7 @@ type Server struct {
 	listeners  []*listener
 
 	door       door
+	acceptRate acceptRate
 	complaints complaints
 	creations  creations
 	goroutines sync.WaitGroup // acceptors and connections
@@ -175,6 +185,7 @@ func (s *Server) acceptAll(l *listener) {
 		switch {
 		case err == nil:
 			pause = acceptPause
+			s.paceAccept()
 			s.admit(l, nc)
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -331,7 +342,8 @@ func (s *Server) release(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// advertise splits a listener's advertised address. A wildcard is refused: a client cannot connect to it.
+// advertise splits a listener's advertised address. An empty host is the machine's name, as in Kafka. A wildcard is
+// refused: a client cannot connect to it.
 func (l *listener) advertise() error {
 	if l.cfg.Advertise == "" {
 		return nil
@@ -344,7 +356,12 @@ func (l *listener) advertise() error {
 	if err != nil {
 		return fmt.Errorf("broker: listener %s: advertised port: %w", l.cfg.Name, err)
 	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+	if host == "" {
+		if host, err = vfs.Hostname(); err != nil {
+			return fmt.Errorf("broker: listener %s: no advertised host, and no name of this machine: %w", l.cfg.Name, err)
+		}
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		return fmt.Errorf("broker: listener %s: a wildcard cannot be advertised", l.cfg.Name)
 	}
 	l.host, l.port = host, int32(n)

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 
+	"sekali/engine"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,9 +24,12 @@ type settings struct {
 	level    *slog.LevelVar
 	log      *slog.Logger
 	store    *store.Store
+	engine   *engine.Engine                // nil until attachEngine
+	tls      func(*Config) (func(), error) // reads the TLS files that a change names; the result switches to them
 
-	mu  sync.Mutex // held while a change is stored and applied
-	now atomic.Pointer[liveSettings]
+	mu    sync.Mutex // held while a change is stored and applied
+	hosts hosts
+	now   atomic.Pointer[liveSettings]
 }
 
 // liveSettings is one immutable state of the settings.
@@ -57,11 +60,21 @@ func (st *settings) attach(s *store.Store) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.store = s
-	st.static.NodeID = s.NodeID()
-	usable := func(stored map[string]string) map[string]string {
+	id := strconv.Itoa(int(s.NodeID()))
+	if err := errors.Join(st.static.Set("node.id", id), st.static.Set("broker.id", id)); err != nil {
+		return err
+	}
+	if _, err := st.resolve(nil, nil); err != nil {
+		return err
+	}
+	usable := func(resource string) map[string]string {
 		kept := map[string]string{}
-		for name, value := range stored {
-			if _, err := st.resolve(map[string]string{name: value}, nil); err != nil {
+		for name, value := range s.BrokerConfig(resource) {
+			cluster, node := map[string]string{name: value}, map[string]string(nil)
+			if resource != "" {
+				cluster, node = node, cluster
+			}
+			if _, err := st.resolve(cluster, node); err != nil {
 				st.log.Error("stored setting ignored", "setting", ShownName(name), "err", err)
 				continue
 			}
@@ -69,12 +82,31 @@ func (st *settings) attach(s *store.Store) error {
 		}
 		return kept
 	}
-	live, err := st.resolve(usable(s.BrokerConfig("")), usable(s.BrokerConfig(st.nodeName())))
+	live, err := st.resolve(usable(""), usable(st.nodeName()))
 	if err != nil {
 		return fmt.Errorf("broker: stored settings: %w", err)
 	}
+	// The files of the configuration may trust more clients than the stored ones, so there is no falling back to them.
+	switchTLS, err := st.tls(&live.conf)
+	if err != nil {
+		return fmt.Errorf("%w (set at run time; restore the file, start, then change or delete the setting)", err)
+	}
+	switchTLS()
 	st.apply(live)
 	return nil
+}
+
+// attachEngine applies the settings in force to the coordinators, and later changes too.
+func (st *settings) attachEngine(e *engine.Engine) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.engine = e
+	tuneEngine(e, st.conf())
+}
+
+func tuneEngine(e *engine.Engine, c *Config) {
+	e.SetVerifyOff(c.VerifyOff)
+	e.Groups().SetAssignInterval(c.Groups.AssignIntervalMs)
 }
 
 // nodeName is the resource name of this node.
@@ -83,49 +115,17 @@ func (st *settings) nodeName() string { return strconv.Itoa(int(st.static.NodeID
 // errReadOnly is wrapped by the *SettingError of a setting that cannot change while the server runs.
 var errReadOnly = errors.New("broker: setting cannot change at run time")
 
-// resolve computes what holds with these changes; the error is a *SettingError, or wraps errReadOnly.
-func (st *settings) resolve(cluster, node map[string]string) (*liveSettings, error) {
-	live := &liveSettings{conf: st.static, cluster: cluster, node: node}
-	for _, changes := range []map[string]string{cluster, node} {
-		for _, name := range slices.Sorted(maps.Keys(changes)) {
-			if !isDynamic(name) {
-				if _, known := settingNamed(name); known {
-					return nil, fmt.Errorf("%w: %s", errReadOnly, name)
-				}
-				return nil, &SettingError{Name: name, Value: changes[name], Reason: unknownSetting}
-			}
-			if err := live.conf.Set(name, changes[name]); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return live, nil
-}
-
-// isDynamic reports whether a setting may change at run time: those of the table that say so, and the defaults of topic
-// settings by their first name.
-func isDynamic(name string) bool {
-	if s, ok := settingNamed(name); ok {
-		return s.Dynamic
-	}
-	return slices.ContainsFunc(store.Settings(), func(t store.Setting) bool { return t.Server == name && name != "" })
-}
-
 // apply makes a state hold: topic defaults reach the running logs, the log level changes, and readers of conf see it.
 func (st *settings) apply(live *liveSettings) {
 	st.store.SetDefaults(live.conf.Store.Topic)
+	st.store.Tune(live.conf.Store.Clean, live.conf.Store.ProducerExpire)
+	if st.engine != nil {
+		tuneEngine(st.engine, &live.conf)
+	}
 	old := st.now.Swap(live)
 	if st.level != nil && getLevel(&old.conf) != getLevel(&live.conf) {
 		st.level.Set(live.conf.LogLevel.Level())
 	}
-}
-
-// changes returns the run-time changes for this node, or with all those for all nodes. The map is not to be changed.
-func (st *settings) changes(all bool) map[string]string {
-	if all {
-		return st.now.Load().cluster
-	}
-	return st.now.Load().node
 }
 
 // change replaces the run-time changes for this node, or with all those for all nodes, by what fn makes of them. They
@@ -146,10 +146,15 @@ func (st *settings) change(all, validateOnly bool, fn func(map[string]string) er
 	if err := fn(*set); err != nil {
 		return err
 	}
+	plainValues(*set)
 	live, err := st.resolve(cluster, node)
 	if err == nil {
 		err = live.conf.validate()
 	}
+	if err != nil {
+		return err
+	}
+	switchTLS, err := st.tls(&live.conf)
 	if err != nil || validateOnly {
 		return err
 	}
@@ -157,6 +162,7 @@ func (st *settings) change(all, validateOnly bool, fn func(map[string]string) er
 	if err := st.store.UpdateBroker(resource, put); err != nil {
 		return fmt.Errorf("broker: store settings: %w", err)
 	}
+	switchTLS()
 	st.apply(live)
 	return nil
 }
@@ -167,9 +173,8 @@ type sourced struct {
 	source      kmsg.ConfigSource
 }
 
-// chain lists where the value of a server-wide setting comes from, the one that holds first: changed for this node,
-// changed for all, set at start, built in. text is the built-in default of a topic setting.
-func (st *settings) chain(name string, synonyms []string, text string) []sourced {
+// changed lists the run-time changes of a setting: that for this node, then that for all.
+func (st *settings) changed(name string) []sourced {
 	live := st.now.Load()
 	var all []sourced
 	if v, ok := live.node[name]; ok {
@@ -178,9 +183,17 @@ func (st *settings) chain(name string, synonyms []string, text string) []sourced
 	if v, ok := live.cluster[name]; ok {
 		all = append(all, sourced{name, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
+	return all
+}
+
+// chain lists where the value of a server-wide setting comes from, the one that holds first: changed for this node,
+// changed for all, set at start, built in. text is the built-in default of a topic setting.
+func (st *settings) chain(name string, synonyms []string, text string) []sourced {
+	all := st.changed(name)
 	if s, ok := settingNamed(name); ok {
-		at, def := s.get(&st.static), s.get(&st.defaults)
-		if at != def {
+		at, given := s.value(&st.static)
+		def := s.get(&st.defaults)
+		if given || at != def {
 			all = append(all, sourced{name, at, kmsg.ConfigSourceStaticBrokerConfig})
 		}
 		return append(all, sourced{name, def, kmsg.ConfigSourceDefaultConfig})

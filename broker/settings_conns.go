@@ -15,6 +15,9 @@ func (c *Config) connsMaxFrom(ip string) int {
 	if n, ok := c.ConnsMaxPerIPOf[ip]; ok {
 		return n
 	}
+	if n, ok := c.hostLimits[ip]; ok {
+		return n
+	}
 	return c.ConnsMaxPerIP
 }
 
@@ -38,9 +41,8 @@ func getPerIPOf(c *Config) string {
 	return strings.Join(all, ",")
 }
 
-// setPerIPOf reads ADDRESS:NUMBER,... and splits at the last colon, as Kafka does, so that IPv6 needs no brackets. Host
-// names, which Kafka looks up once, are refused: what they stand for may change, and a start must not wait for a
-// name server.
+// setPerIPOf reads HOST:NUMBER,... and splits at the last colon, as Kafka does, so that IPv6 needs no brackets. Host
+// names are kept as they are; hosts.resolve looks them up.
 func setPerIPOf(c *Config, v string) error {
 	limits := map[string]int{}
 	for part := range strings.SplitSeq(v, ",") {
@@ -49,17 +51,19 @@ func setPerIPOf(c *Config, v string) error {
 		}
 		at := strings.LastIndexByte(part, ':')
 		if at < 0 {
-			return fmt.Errorf("%q is not ADDRESS:NUMBER", part)
+			return fmt.Errorf("%q is not HOST:NUMBER", part)
 		}
-		ip, err := netip.ParseAddr(strings.TrimSpace(part[:at]))
-		if err != nil {
-			return fmt.Errorf("%q is not an address", part[:at])
+		host := strings.TrimSpace(part[:at])
+		if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+			host = ip.Unmap().String()
+		} else if !hostName.MatchString(host) {
+			return fmt.Errorf("%q is neither an address nor a host name", host)
 		}
 		n, err := parseBetween(part[at+1:], 0, math.MaxInt32)
 		if err != nil {
-			return fmt.Errorf("%s: %w", ip, err)
+			return fmt.Errorf("%s: %w", host, err)
 		}
-		limits[ip.Unmap().String()] = int(n)
+		limits[host] = int(n)
 	}
 	c.ConnsMaxPerIPOf = limits
 	return nil

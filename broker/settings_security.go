@@ -15,8 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const maxMillis = int64(math.MaxInt64 / time.Millisecond)
-
 // listenerSetting is a setting that each listener may have of its own.
 type listenerSetting struct {
 	doc, value string // value: the default
@@ -26,16 +24,16 @@ type listenerSetting struct {
 
 // listenerSettings by name; a listener's own are listener.name.<name in small letters>.<setting>.
 var listenerSettings = map[string]listenerSetting{
-	"connections.max.reauth.ms": {"How long a login holds before the client has to renew it; 0: for ever.", "0",
+	"connections.max.reauth.ms": {"How long until a SASL client must authenticate again; 0: never.", "0",
 		kmsg.ConfigTypeLong, func(v string) error {
-			_, err := parseBetween(v, 0, maxMillis)
+			_, err := parseBetween(v, 0, math.MaxInt64)
 			return err
 		}},
-	"sasl.enabled.mechanisms": {"Mechanisms of login on listeners with SASL: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512.",
+	"sasl.enabled.mechanisms": {"Mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512.",
 		auth.ScramSHA256 + "," + auth.ScramSHA512, kmsg.ConfigTypeList, func(v string) error {
 			return allOf(splitList(v), auth.Mechanisms)
 		}},
-	"ssl.client.auth": {"Whether clients show a certificate: none, requested or required.", "none",
+	"ssl.client.auth": {"Whether clients present a certificate: none, requested or required.", "none",
 		kmsg.ConfigTypeString, func(v string) error {
 			return allOf([]string{v}, []string{"none", "requested",
 				"required"})
@@ -47,15 +45,15 @@ var listenerSettings = map[string]listenerSetting{
 		}},
 	"ssl.keystore.location": {"PEM file with the private key and the certificates of this node; it is read again when " +
 		"it has changed.", "", kmsg.ConfigTypeString, nil},
-	"ssl.keystore.type": {"Form of the file in ssl.keystore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
+	"ssl.keystore.type": {"Format of the file in ssl.keystore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
 	"ssl.principal.mapping.rules": {"How a client certificate's distinguished name becomes a user's name: DEFAULT, or " +
 		"RULE:pattern/replacement/[LU].", "DEFAULT", kmsg.ConfigTypeString, func(v string) error {
 		_, err := auth.ParseNameRules(v)
 		return err
 	}},
-	"ssl.truststore.location": {"PEM file with the certificates of those who sign clients' certificates; it is read " +
+	"ssl.truststore.location": {"PEM file with the CAs that sign clients' certificates; it is read " +
 		"again when it has changed.", "", kmsg.ConfigTypeString, nil},
-	"ssl.truststore.type": {"Form of the file in ssl.truststore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
+	"ssl.truststore.type": {"Format of the file in ssl.truststore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
 }
 
 // listenerCase gives the values that may be written in any letter case their stored form.
@@ -86,10 +84,10 @@ func allOf(words, known []string) error {
 // securitySettings are the rows of the table of settings about who may come in and what they may do.
 func securitySettings() []Setting {
 	all := []Setting{
-		boolean("allow.everyone.if.no.acl.found", "With an authorizer: everybody may do what no rule is about.",
+		boolean("allow.everyone.if.no.acl.found", "With an authorizer: a resource without ACLs is open to everybody.",
 			func(c *Config) *bool { return &c.Security.Open }),
 		{Name: "authorizer.class.name", Type: kmsg.ConfigTypeString,
-			Doc: "Access control by rules (sekali acl): acl, or Kafka's class name; empty: everybody may do everything.",
+			Doc: "acl, or Kafka's class name, switches ACLs on; empty: everybody may do everything.",
 			get: func(c *Config) string { return c.Security.Authorizer },
 			set: func(c *Config, v string) error {
 				if v = strings.TrimSpace(v); v != "" && !slices.Contains(authorizers, v) {
@@ -98,15 +96,15 @@ func securitySettings() []Setting {
 				c.Security.Authorizer = v
 				return nil
 			}},
-		millis("connection.failed.authentication.delay.ms", "How long a failed login waits for its answer.",
-			func(c *Config) *time.Duration { return &c.Security.FailDelay }),
+		duration("connection.failed.authentication.delay.ms", "How long the response to a failed authentication is delayed.",
+			0, func(c *Config) *time.Duration { return &c.Security.FailDelay }),
 		{Name: "listener.security.protocol.map", Type: kmsg.ConfigTypeList,
 			Doc: "Protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; without one, that of its name.",
 			get: getProtocols, set: setProtocols},
-		integer("sasl.server.max.receive.size", "The largest request before login.",
-			1<<10, 1<<30, func(c *Config) *int { return &c.Limits.BeforeLogin }),
+		clamped("sasl.server.max.receive.size", "The largest request before authentication.",
+			1<<10, math.MaxInt32, func(c *Config) *int { return &c.Limits.BeforeLogin }),
 		{Name: "super.users", Type: kmsg.ConfigTypeString,
-			Doc: "Principals that may do everything, whatever the rules say, as User:NAME;User:NAME.",
+			Doc: "Principals that may do everything, whatever the ACLs say, as User:NAME;User:NAME.",
 			get: func(c *Config) string { return c.Security.Supers },
 			set: func(c *Config, v string) error {
 				if _, err := auth.ParseSupers(v); err != nil {

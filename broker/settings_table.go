@@ -24,6 +24,8 @@ type Setting struct {
 
 	get func(*Config) string
 	set func(*Config, string) error
+
+	special func(*Config, string) bool // stores a value that set does not read, and reports whether it was one
 }
 
 // Settings lists every server-wide setting that is not a default of the topic settings (store.Settings lists those),
@@ -34,36 +36,31 @@ func Settings() []Setting { return slices.Clone(serverSettings) }
 // server-wide names too.
 func (c *Config) Get(name string) string {
 	if s, ok := settingNamed(name); ok {
-		return s.get(c)
+		v, _ := s.value(c)
+		return v
+	}
+	if v, ok := c.idle[name]; ok {
+		return v
 	}
 	return c.Store.Topic.Set[name]
 }
 
 // Set parses value and stores it in the configuration; the server itself is not told. The error is a *SettingError that
 // names the setting: it is unknown, or the value is malformed or out of range. Topic defaults are known by their
-// server-wide names too.
+// server-wide names too. Sizes and durations may have a unit (512MiB, 7d). Settings of Kafka that have no effect here
+// are kept for DescribeConfigs, unless they ask for a protection.
 func (c *Config) Set(name, value string) error {
-	s, ok := settingNamed(name)
-	if ok {
-		if err := s.set(c, value); err != nil {
-			return &SettingError{Name: name, Value: value, Reason: err.Error()}
-		}
-		return nil
+	var err error
+	if s, ok := settingNamed(name); ok {
+		err = s.assign(c, value)
+	} else if store.IsServerSetting(name) {
+		err = c.setTopicDefault(name, value)
+	} else {
+		err = c.setIdle(name, value)
 	}
-	if !store.IsServerSetting(name) {
-		return &SettingError{Name: name, Value: value, Reason: unknownSetting}
-	}
-	props := map[string]string{name: value}
-	for k, v := range c.Store.Topic.Set {
-		if k != name {
-			props[k] = v
-		}
-	}
-	topic, err := store.ParseServer(props)
 	if err != nil {
 		return &SettingError{Name: name, Value: value, Reason: err.Error()}
 	}
-	c.Store.Topic = topic
 	return nil
 }
 
@@ -77,6 +74,8 @@ func (e *SettingError) Error() string { return "broker: setting " + e.told() }
 func (e *SettingError) told() string {
 	switch {
 	case e.Reason == unknownSetting:
+		return ShownName(e.Name) + ": " + e.Reason
+	case isSecret(e.Name):
 		return ShownName(e.Name) + ": " + e.Reason
 	case HoldsSecret(e.Value):
 		return e.Name + "=" + Hidden + ": the value seems to hold a secret" // the reason may quote it
@@ -102,14 +101,14 @@ func settingNamed(name string) (Setting, bool) {
 }
 
 // serverSettings is the one table of server-wide settings, sorted by name.
-var serverSettings = sorted(append(append(engineSettings(), securitySettings()...), []Setting{
+var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), nodeSettings(), []Setting{
 	{Name: "advertised.listeners", Type: kmsg.ConfigTypeList,
-		Doc: "Addresses told to clients, by listener; a listener without one is told as the address a client came in on.",
+		Doc: "Addresses that clients get, by listener. Not set: the address connected to; no host: the machine's name.",
 		get: getAdvertised, set: setAdvertised},
 	boolean("auto.create.topics.enable", "Create a topic when a client that allows it asks for its metadata.",
 		func(c *Config) *bool { return &c.AutoCreate }),
-	millis("connections.max.idle.ms", "A connection that does nothing for this long is closed.",
-		func(c *Config) *time.Duration { return &c.IdleMax }),
+	unlimited(duration("connections.max.idle.ms", "A connection that is idle for this long is closed; -1: never.",
+		1, func(c *Config) *time.Duration { return &c.IdleMax }), -1, func(c *Config) { c.IdleMax = math.MaxInt64 }),
 	{Name: "delete.topic.enable", Type: kmsg.ConfigTypeBoolean, Doc: "Topics may be deleted by clients.",
 		get: func(c *Config) string { return strconv.FormatBool(!c.KeepTopics) },
 		set: func(c *Config, v string) error {
@@ -117,39 +116,40 @@ var serverSettings = sorted(append(append(engineSettings(), securitySettings()..
 			c.KeepTopics = err == nil && !on
 			return err
 		}},
-	integer("fetch.max.bytes", "The most bytes of batches in one Fetch answer; the first batch may be larger.",
+	integer("fetch.max.bytes", "The most bytes of batches in one Fetch response; the first batch may be larger.",
 		1024, math.MaxInt32, func(c *Config) *int32 { return &c.FetchBytesMax }),
 	{Name: "listeners", Type: kmsg.ConfigTypeList, Doc: "Addresses to serve, as NAME://HOST:PORT.",
 		get: getListeners, set: setListeners},
-	millis("log.cleaner.backoff.ms", "How long compaction waits where no log is dirty enough.",
-		func(c *Config) *time.Duration { return &c.Store.Clean.Every }),
-	integer("log.cleaner.dedupe.buffer.size", "Bytes of memory for keys while a log is compacted.",
-		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.Store.Clean.Bytes }),
+	dynamic(duration("log.cleaner.backoff.ms", "How long compaction waits where no log is dirty enough.",
+		0, func(c *Config) *time.Duration { return &c.Store.Clean.Every })),
+	dynamic(clamped("log.cleaner.dedupe.buffer.size", "Bytes of memory for keys while a log is compacted.",
+		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.Store.Clean.Bytes })),
 	unless("log.cleaner.enable", "Compact topics with cleanup.policy=compact.",
 		func(c *Config) *bool { return &c.Store.Clean.Off }),
-	integer("log.cleaner.io.max.bytes.per.second", "Bytes a second that compaction reads and writes.",
-		1<<16, math.MaxInt64, func(c *Config) *int64 { return &c.Store.Clean.Rate }),
+	dynamic(cleanerRate()),
 	{Name: "log.dir", Type: kmsg.ConfigTypeString, Doc: "The data directory.",
 		get: func(c *Config) string { return c.Store.Dir },
 		set: func(c *Config, v string) error { c.Store.Dir = v; return nil }},
 	dynamic(integer("max.connections", "Connections open at one time; beyond it new ones are closed at once.",
-		1, math.MaxInt32, func(c *Config) *int { return &c.ConnsMax })),
+		0, math.MaxInt32, func(c *Config) *int { return &c.ConnsMax })),
+	dynamic(integer("max.connection.creation.rate", "New connections a second; further ones wait.",
+		0, math.MaxInt32, func(c *Config) *int { return &c.acceptRate })),
 	{Name: "max.connections.per.ip", Type: kmsg.ConfigTypeInt, Dynamic: true,
-		Doc: "Connections open at one time from one address; 0: none but from those of max.connections.per.ip.overrides.",
+		Doc: "Connections open at one time from one address; 0: only the hosts in max.connections.per.ip.overrides.",
 		get: func(c *Config) string { return strconv.Itoa(max(0, c.ConnsMaxPerIP)) }, set: setPerIP},
 	{Name: "max.connections.per.ip.overrides", Type: kmsg.ConfigTypeString, Dynamic: true,
-		Doc: "Limits of single addresses in place of max.connections.per.ip, as ADDRESS:NUMBER,...",
+		Doc: "Limits of single hosts in place of max.connections.per.ip, as HOST:NUMBER,...",
 		get: getPerIPOf, set: setPerIPOf},
-	integer("node.id", "The number of this node.", 0, math.MaxInt32, func(c *Config) *int32 { return &c.NodeID }),
 	integer("num.partitions", "Partitions of a topic whose creator does not say how many.",
 		1, partitionsPerRequestMax, func(c *Config) *int32 { return &c.NumPartitions }),
-	integer("num.recovery.threads.per.data.dir", "Logs opened and recovered at the same time.",
-		1, 1024, func(c *Config) *int { return &c.Store.RecoveryThreads }),
-	millis("producer.id.expiration.ms",
+	dynamic(clamped("num.recovery.threads.per.data.dir", "Logs opened and recovered at the same time during a start.",
+		1, 1024, func(c *Config) *int { return &c.Store.RecoveryThreads })),
+	dynamic(duration("producer.id.expiration.ms",
 		"A producer idle for this long is forgotten, unless a transaction of it is open.",
-		func(c *Config) *time.Duration { return &c.Store.ProducerExpire }),
-	integer("queued.max.request.bytes", "Bytes of requests held at one time; beyond it reading pauses.",
+		1, func(c *Config) *time.Duration { return &c.Store.ProducerExpire })),
+	unlimited(clamped("queued.max.request.bytes", "Bytes of requests held at one time, then reading pauses; -1: no limit.",
 		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.InFlightBytesMax }),
+		0, func(c *Config) { c.InFlightBytesMax = stateBytesMax }),
 	{Name: "sekali.admin", Type: kmsg.ConfigTypeString,
 		Doc: "Address of metrics, health and profiles; none or empty: off.",
 		get: func(c *Config) string { return c.Admin },
@@ -160,7 +160,7 @@ var serverSettings = sorted(append(append(engineSettings(), securitySettings()..
 			return nil
 		}},
 	{Name: "sekali.durability", Type: kmsg.ConfigTypeString,
-		Doc: "fsync: a write is acknowledged and shown when it is on the device; written: when it is in the page cache.",
+		Doc: "fsync: a write is acknowledged and visible once it is on the device; written: once it is in the page cache.",
 		get: func(c *Config) string { return choice(c.Store.Written, "written", "fsync") },
 		set: func(c *Config, v string) (err error) {
 			c.Store.Written, err = parseChoice(v, "written", "fsync")
@@ -179,9 +179,9 @@ var serverSettings = sorted(append(append(engineSettings(), securitySettings()..
 		Doc: "The least severe log lines written: debug, info, warn or error.",
 		get: getLevel, set: setLevel},
 	integer("sekali.metrics.partitions.max",
-		"Partitions above which watermarks are not shown as metrics; negative: always shown.",
+		"With more partitions than this, watermarks are not exported as metrics; -1: always.",
 		-1, math.MaxInt32, func(c *Config) *int { return &c.WatermarksMax }),
-	integer("sekali.pipeline.max", "Requests of one connection read ahead of their answers.",
+	integer("sekali.pipeline.max", "Requests of one connection read ahead of their responses.",
 		1, 1<<16, func(c *Config) *int { return &c.PipelineMax }),
 	integer("sekali.producer.id.block", "Producer ids reserved at a time.",
 		1, 1<<32, func(c *Config) *int64 { return &c.PIDBlock }),
@@ -191,20 +191,20 @@ var serverSettings = sorted(append(append(engineSettings(), securitySettings()..
 		1<<10, 1<<30, func(c *Config) *int { return &c.Limits.Other }),
 	millis("sekali.scrub.interval.ms", "Checksums of full segments are verified again after this long.",
 		func(c *Config) *time.Duration { return &c.Store.Scrub.Every }),
-	integer("sekali.scrub.io.max.bytes.per.second", "Bytes a second read to verify what no client came to.",
+	integer("sekali.scrub.io.max.bytes.per.second", "Bytes a second read to verify checksums in the background.",
 		1<<16, math.MaxInt64, func(c *Config) *int64 { return &c.Store.Scrub.Rate }),
 	integer("sekali.syncers", "Workers that flush logs to the device.",
 		1, 1024, func(c *Config) *int { return &c.Store.Syncers }),
 	boolean("sekali.unsafe.fs", "Serve a data directory on a network or user-space file system.",
 		func(c *Config) *bool { return &c.Store.UnsafeFS }),
-	millis("sekali.write.timeout.ms", "A client that takes no byte of an answer for this long loses its connection.",
+	millis("sekali.write.timeout.ms", "A client that reads no byte of a response for this long is disconnected.",
 		func(c *Config) *time.Duration { return &c.WriteTimeout }),
 	unless("sekali.zeros.ahead",
-		"Write zeros ahead of small appends: each flush is quicker, for twice the bytes written at the most.",
+		"Write zeros ahead of small appends: each flush is quicker, at up to twice the bytes written.",
 		func(c *Config) *bool { return &c.Store.NoZeros }),
 	integer("socket.request.max.bytes", "The largest Produce request.",
-		1<<10, 1<<30, func(c *Config) *int { return &c.Limits.Produce }),
-}...))
+		1, math.MaxInt32, func(c *Config) *int { return &c.Limits.Produce }),
+}))
 
 func sorted(s []Setting) []Setting {
 	slices.SortFunc(s, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
@@ -269,7 +269,7 @@ func parseBetween(v string, least, most int64) (int64, error) {
 		return 0, fmt.Errorf("not a whole number")
 	}
 	if n < least || n > most {
-		return 0, fmt.Errorf("not between %d and %d", least, most)
+		return 0, rangeError{least, most}
 	}
 	return n, nil
 }
@@ -292,7 +292,7 @@ func choice(is bool, yes, no string) string {
 }
 
 func parseChoice(v, yes, no string) (bool, error) {
-	switch v = strings.TrimSpace(v); v {
+	switch v = strings.ToLower(strings.TrimSpace(v)); v {
 	case yes, no:
 		return v == yes, nil
 	}
@@ -383,6 +383,9 @@ func setAdvertised(c *Config, v string) error {
 	}
 	for _, a := range addrs {
 		i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return listenerName(l.Name) == a.name })
+		if i < 0 { // Kafka ignores the case of listener names
+			i = slices.IndexFunc(c.Listeners, func(l Listener) bool { return strings.EqualFold(listenerName(l.Name), a.name) })
+		}
 		if i < 0 {
 			return fmt.Errorf("no listener is named %s", a.name)
 		}
@@ -396,8 +399,12 @@ type listenerAddr struct{ name, addr string }
 // parseListeners reads NAME://HOST:PORT,... with each name once.
 func parseListeners(v string) ([]listenerAddr, error) {
 	var all []listenerAddr
-	for part := range strings.SplitSeq(v, ",") {
-		name, addr, ok := strings.Cut(strings.TrimSpace(part), "://")
+	parts := splitList(v)
+	if len(parts) == 0 {
+		return nil, fmt.Errorf("expected NAME://HOST:PORT")
+	}
+	for _, part := range parts {
+		name, addr, ok := strings.Cut(part, "://")
 		if !ok || name == "" || addr == "" {
 			return nil, fmt.Errorf("%q is not NAME://HOST:PORT", part)
 		}

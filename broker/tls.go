@@ -36,6 +36,8 @@ type tlsSource struct {
 	clk   clock.Clock
 	log   *slog.Logger
 
+	replacement atomic.Pointer[tlsSource] // of other files, named at run time; nil: none
+
 	outer *tls.Config // what every connection begins with: it asks for the one below
 	now   atomic.Pointer[tls.Config]
 	next  atomic.Int64 // Mono from which the files are looked at again
@@ -54,7 +56,7 @@ func newTLSSource(f tlsFiles, fs vfs.FS, clk clock.Clock, log *slog.Logger) (*tl
 	// The files are read by the goroutine of the connection that shakes hands, not by the one that accepts.
 	s.outer = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		f.policy.Steer(hello)
-		return s.config(), nil
+		return s.inUse().config(), nil
 	}}
 	return s, nil
 }

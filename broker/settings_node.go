@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// rackBytesMax keeps the rack well inside what a string of the protocol can hold.
+const rackBytesMax = 1024
+
+// nodeSettings are the rows of serverSettings about the identity of the node.
+func nodeSettings() []Setting {
+	return []Setting{
+		integer("node.id", "The id of this node. Not set: the id in the data directory, or 1 for a new one.",
+			0, math.MaxInt32, func(c *Config) *int32 { return &c.NodeID }),
+		{Name: "broker.id", Type: kmsg.ConfigTypeInt, Doc: "The older name of node.id; -1: not set.",
+			get: func(c *Config) string {
+				if c.brokerID == nil {
+					return "-1"
+				}
+				return strconv.Itoa(int(*c.brokerID))
+			},
+			set: func(c *Config, v string) error {
+				n, err := parseBetween(v, -1, math.MaxInt32)
+				if err != nil {
+					return err
+				}
+				if c.brokerID = nil; n >= 0 {
+					c.brokerID = new(int32(n))
+				}
+				return nil
+			}},
+		{Name: "broker.rack", Type: kmsg.ConfigTypeString, Doc: "The rack that clients see in the metadata.",
+			get: func(c *Config) string { return c.rack },
+			set: func(c *Config, v string) error {
+				if len(v) > rackBytesMax {
+					return errors.New("longer than " + strconv.Itoa(rackBytesMax) + " bytes")
+				}
+				c.rack = strings.TrimSpace(v)
+				return nil
+			}},
+	}
+}
+
+// NewNodeID returns the id that a new data directory gets: node.id, else broker.id, else 1. A NodeID of 0 counts only
+// if Set gave it.
+func (c *Config) NewNodeID() int32 {
+	switch {
+	case c.NodeID != 0 || c.isGiven("node.id"):
+		return c.NodeID
+	case c.brokerID != nil:
+		return *c.brokerID
+	}
+	return 1
+}
+
+// warnOfNodeID logs an id that was asked for and is not in force. Directories exist that were given id 1 under
+// node.id=0 or under broker.id, so these two do not stop the start.
+func (s *Server) warnOfNodeID() {
+	for _, name := range []string{"node.id", "broker.id"} {
+		asked := s.cfg.Get(name)
+		if s.cfg.isGiven(name) && asked != "-1" && asked != strconv.Itoa(int(s.nodeID)) {
+			s.log.Warn("the node keeps the id of its data directory", "id", s.nodeID, "setting", name, "value", asked,
+				"help", "set "+name+"="+strconv.Itoa(int(s.nodeID))+", or leave it out")
+		}
+	}
+}
+
+// rack returns broker.rack as responses carry it: nil if there is none.
+func (s *Server) rack() *string {
+	if s.cfg.rack == "" {
+		return nil
+	}
+	return &s.cfg.rack
+}
