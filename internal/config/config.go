@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sekali/broker"
+	"sekali/internal/kafkaconf"
 	"sekali/store"
 )
 
@@ -36,6 +37,9 @@ func apply(layers ...Layer) (*Resolved, error) {
 	c := &Resolved{Config: broker.Defaults(), From: map[string]string{}}
 	values := map[string]string{}
 	var idle []string
+	if err := unknownNames(layers); err != nil {
+		return nil, err
+	}
 	for _, l := range layers {
 		if err := MisplacedSecret(l.Values, isOurs); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Source, err)
@@ -47,10 +51,8 @@ func apply(layers ...Layer) (*Resolved, error) {
 			if refusal := unsafeToIgnore(name, l.Values[name]); refusal != "" {
 				return nil, fmt.Errorf("%s: %s: %s", l.Source, broker.ShownName(name), refusal)
 			}
-			if !isSetting(name) {
-				if !kafkaKnows(name) {
-					return nil, fmt.Errorf("%s: unknown setting %s%s", l.Source, broker.ShownName(name), nearest(name))
-				}
+			if isIdle(name, l.Values[name]) {
+				_ = c.Set(name, l.Values[name]) // kept for DescribeConfigs; a malformed value has no effect either
 				idle = append(idle, name)
 				continue
 			}
@@ -125,7 +127,7 @@ func KnownSettings() []string {
 // nearest names a setting that differs little from a mistyped one.
 func nearest(name string) string {
 	best, at := "", len(name)/3+1
-	for _, known := range KnownSettings() {
+	for _, known := range slices.Concat(KnownSettings(), kafkaconf.Names()) {
 		if near(name, known, at-1) {
 			best, at = known, distance(name, known)
 		}

@@ -89,8 +89,8 @@ func TestUnknownAndForeignSettings(t *testing.T) {
 	c, err := Resolve(Layer{Source: "f", Values: map[string]string{
 		"zookeeper.connect": "x", "num.io.threads": "8",
 	}})
-	if err == nil {
-		t.Errorf("zookeeper.connect is no setting of Kafka 4: %v", c.Warnings)
+	if err != nil || len(c.Warnings) != 1 {
+		t.Errorf("a setting that Kafka once had gives one warning: %v, %v", c, err)
 	}
 	c, err = Resolve(Layer{Source: "f", Values: map[string]string{"num.network.threads": "3", "num.io.threads": "8"}})
 	if err != nil || len(c.Warnings) != 1 || !strings.HasSuffix(c.Warnings[0], "num.io.threads, num.network.threads") {

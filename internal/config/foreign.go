@@ -1,33 +1,15 @@
 package config
 
 import (
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
+
+	"sekali/internal/kafkaconf"
 )
 
-// kafkaSettings names the broker settings of Apache Kafka 4.4, a line each.
-//
-//go:embed kafka-settings.txt
-var kafkaSettings string
-
-var kafkaNames = sync.OnceValue(func() map[string]bool {
-	all := map[string]bool{}
-	for name := range strings.FieldsSeq(kafkaSettings) {
-		all[name] = true
-	}
-	return all
-})
-
-// kafkaKnows reports whether Kafka has a broker setting of that name; settings of one listener bear its name in front.
-func kafkaKnows(name string) bool {
-	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
-		_, name, _ = strings.Cut(rest, ".")
-	}
-	return kafkaNames()[name]
-}
+// kafkaKnows reports whether Kafka has, or once had, a broker setting of that name.
+func kafkaKnows(name string) bool { return kafkaconf.Known(name) }
 
 // dropControllers takes the listeners of Kafka's controller out of settings for a node that was one: other nodes came
 // in there, often without a login, and clients must not.
@@ -36,9 +18,9 @@ func dropControllers(values map[string]string) {
 	for _, name := range []string{"listeners", "advertised.listeners"} {
 		kept := slices.DeleteFunc(strings.Split(values[name], ","), func(l string) bool {
 			listener, _, _ := strings.Cut(strings.TrimSpace(l), "://")
-			return slices.Contains(controllers, listener)
+			return slices.ContainsFunc(controllers, func(c string) bool { return strings.EqualFold(c, listener) })
 		})
-		if text, set := values[name]; set && len(kept) > 0 && text != "" {
+		if text, set := values[name]; set && text != "" && (len(kept) > 0 || name != "listeners") {
 			values[name] = strings.Join(kept, ",")
 		}
 	}
@@ -67,8 +49,12 @@ func unsafeToIgnore(name, value string) string {
 	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
 		_, base, _ = strings.Cut(rest, ".")
 	}
+	kafka, present := kafkaconf.Lookup(name)
 	switch {
-	case isSetting(name) || safelyIdle[base]:
+	case isSetting(name) || safelyIdle[base] || present && kafka.IsDefault(value):
+	case present && strings.HasSuffix(base, ".policy.class.name"):
+		return "Java policies cannot be run, so nothing would be checked; restrict the operation with ACLs (sekali acl) " +
+			"and leave this out"
 	case strings.HasSuffix(base, "sasl.jaas.config") && set:
 		return "users are not kept in the configuration; make them with: sekali user set NAME"
 	case strings.HasPrefix(base, "ssl.") && strings.Contains(base, "store.") && set, base == "ssl.key.password" && set:

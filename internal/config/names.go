@@ -1,0 +1,48 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"sekali/broker"
+	"sekali/internal/kafkaconf"
+)
+
+// unknownShown bounds the names in one error: a file of another program has no known name at all.
+const unknownShown = 20
+
+// unknownNames returns one error for all names that neither this broker nor any release of Kafka has, so that one
+// attempt shows every typo.
+func unknownNames(layers []Layer) error {
+	var lines []string
+	count := 0
+	for _, l := range layers {
+		for _, name := range slices.Sorted(maps.Keys(l.Values)) {
+			if isSetting(name) || kafkaconf.Known(name) || unsafeToIgnore(name, l.Values[name]) != "" {
+				continue
+			}
+			if count++; count <= unknownShown {
+				lines = append(lines, fmt.Sprintf("%s: unknown setting %s%s", l.Source, broker.ShownName(name), nearest(name)))
+			}
+		}
+	}
+	if count > unknownShown {
+		lines = append(lines, fmt.Sprintf("and %d more unknown settings", count-unknownShown))
+	}
+	if count == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(lines, "\n"))
+}
+
+// isIdle reports whether a setting of Kafka has no effect here. A malformed broker.id or broker.rack counts as that:
+// files with one have always started.
+func isIdle(name, value string) bool {
+	if name == "broker.id" || name == "broker.rack" {
+		return broker.HoldsSecret(value) || new(broker.Config).Set(name, value) != nil
+	}
+	return !isSetting(name)
+}
