@@ -25,7 +25,9 @@ var (
 func NamesSecret(text string) bool { return secretName.MatchString(text) }
 
 // HoldsSecret reports whether a value holds a private key, or a secret setting that has run into it.
-func HoldsSecret(value string) bool { return secretInside.MatchString(value) }
+func HoldsSecret(value string) bool {
+	return (strings.Contains(value, "=") || strings.Contains(value, "-----")) && secretInside.MatchString(value)
+}
 
 // ShownName is what a message may show of a word that was to be the name of a setting: Hidden takes the place of what
 // follows a separator, or the name of a secret. Long names are cut and invisible characters escaped.

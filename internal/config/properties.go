@@ -18,7 +18,8 @@ import (
 // Limits of a properties file, beside its size.
 const (
 	maxSettings = 10_000
-	maxName     = 1024 // bytes
+	maxName     = 1024    // bytes
+	maxLine     = 1 << 20 // bytes, with its continuations
 )
 
 // blanks are Java's white space within a line.
@@ -109,22 +110,26 @@ var nameForm = regexp.MustCompile(`^([a-z]+|[A-Za-z]+\.[\w.-]+)$`)
 // logicalLines drops comments and joins continued lines. The library reports neither line numbers nor duplicates, and
 // does not continue a line that ends in CRLF or within a name, so it gets one logical line at a time.
 func logicalLines(b []byte) ([]logicalLine, error) {
-	natural, err := textfile.Lines(b)
+	natural, err := textfile.Decode(b)
 	if err != nil {
 		return nil, err
 	}
 	var lines []logicalLine
 	var whole strings.Builder
-	begun := 0
-	for i, text := range append(natural, "") { // the empty line ends a last one with a backslash
+	number, begun := 0, 0
+	for text := range strings.SplitSeq(natural+"\n", "\n") { // the empty line ends a last one with a backslash
+		number++
 		text = strings.TrimLeft(text, blanks)
 		if whole.Len() == 0 {
-			if begun = i + 1; text == "" || text[0] == '#' || text[0] == '!' {
+			if begun = number; text == "" || text[0] == '#' || text[0] == '!' {
 				continue
 			}
 		}
 		if strings.Contains(text, "\x00") {
-			return nil, fmt.Errorf("line %d: a zero byte: the file is not text, or partly UTF-16; save it as UTF-8", i+1)
+			return nil, fmt.Errorf("line %d: a zero byte: the file is not text, or partly UTF-16; save it as UTF-8", number)
+		}
+		if whole.Len()+len(text) > maxLine {
+			return nil, fmt.Errorf("line %d: longer than the limit of %d MiB for one setting", begun, maxLine>>20)
 		}
 		if backslashes := len(text) - len(strings.TrimRight(text, `\`)); backslashes%2 == 1 {
 			whole.WriteString(text[:len(text)-1])

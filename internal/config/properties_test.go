@@ -68,9 +68,11 @@ func TestPropertiesRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"a=1\n=1\n": "line 2: no name", "a=1\nb\x00=\x002\x00": "line 2: a zero byte",
 		strings.Repeat("name\\\n", 100_000): "line 1: the name namename", strings.Repeat("a\n", 20_000): "more than 10000",
-		"\u00a0num.partitions=1": `\u00a0num.partitions`,
+		"\u00a0num.partitions=1":                        `\u00a0num.partitions`,
+		"\na=" + strings.Repeat("7", maxLine):           "line 2: longer than the limit",
+		"num.partitions=" + strings.Repeat("x", 50_000): "num.partitions",
 	} {
-		if _, err := resolveText(t, text); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 500 {
+		if _, err := resolveText(t, text); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 5000 {
 			t.Errorf("%.30q: %.600v, want %q", text, err, want)
 		}
 	}

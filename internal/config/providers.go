@@ -71,8 +71,8 @@ func (p *providers) lookup(provider, path, key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	lines, err := textfile.Lines(b)
-	return strings.TrimRight(textfile.Latin1(strings.Join(lines, "\n")), "\n"), err
+	text, err := textfile.Decode(b)
+	return strings.TrimRight(textfile.Latin1(text), "\n"), err
 }
 
 func lookupEnv(path, name, allowlist string) (string, error) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,11 +28,15 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 				err = fmt.Errorf("%w\n%s", err, w)
 			}
 		}
-		return nil, refs.Hide(err)
+		return nil, shorten(refs.Hide(err))
 	}
 	if strings.HasPrefix(c.Store.Dir, "~") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q is below the working directory: ~ is not expanded; "+
 			"write the full path for the home directory", c.Store.Dir))
+	}
+	if strings.IndexAny(c.Store.Dir, `"'`) == 0 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q has quotes in its name; write it without them",
+			c.Store.Dir))
 	}
 	if refs["log.dirs"].written != "" && refs["log.dirs"].value == c.Store.Dir {
 		refs["log.dir"] = refs["log.dirs"]
@@ -41,6 +46,16 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	}
 	c.Warnings, c.References = warnings, refs
 	return c, nil
+}
+
+// shorten cuts the middle out of a message that quotes a very long value: the setting comes first and the reason last.
+func shorten(err error) error {
+	const keep = 2000
+	text := err.Error()
+	if len(text) <= 2*keep {
+		return err
+	}
+	return errors.New(strings.ToValidUTF8(text[:keep]+" ... "+text[len(text)-keep:], ""))
 }
 
 func firstSetting(message string) (string, bool) {

@@ -30,22 +30,16 @@ func Read(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// Lines splits a file at LF, CRLF and CR, without byte order marks. UTF-16 is converted to UTF-8; other bytes are kept,
-// so that Latin1 can be applied line by line.
-func Lines(b []byte) ([]string, error) {
-	text, err := decode(b)
-	if err != nil {
-		return nil, err
-	}
-	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), "\n")
-	for i, line := range lines {
-		lines[i] = strings.TrimPrefix(line, bom)
-	}
-	return lines, nil
+// Decode returns a file's text with LF line ends and without byte order marks. UTF-16 is converted to UTF-8; other
+// bytes are kept, so that Latin1 can be applied line by line.
+func Decode(b []byte) (string, error) {
+	text, err := fromUTF16(b)
+	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+	return strings.ReplaceAll(strings.TrimPrefix(text, bom), "\n"+bom, "\n"), err
 }
 
-// decode recognises UTF-16 by its byte order mark, or by the zero byte of an ASCII character at the start.
-func decode(b []byte) (string, error) {
+// fromUTF16 recognises UTF-16 by its byte order mark, or by the zero byte of an ASCII character at the start.
+func fromUTF16(b []byte) (string, error) {
 	var order binary.ByteOrder
 	switch {
 	case len(b) < 2:

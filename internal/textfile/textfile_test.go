@@ -3,7 +3,6 @@ package textfile
 import (
 	"crypto/rand"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -15,16 +14,12 @@ func TestEncodings(t *testing.T) {
 		"UTF-16BE": "\xfe\xff\x00a\x00\xfc\x00\n\x00b", "UTF-16LE without BOM": "a\x00\xfc\x00\n\x00b\x00",
 		"UTF-16BE without BOM": "\x00a\x00\xfc\x00\n\x00b",
 	} {
-		lines, err := Lines([]byte(text))
-		for i := range lines {
-			lines[i] = Latin1(lines[i])
-		}
-		if err != nil || !slices.Equal(lines, []string{"aü", "b"}) {
-			t.Errorf("%s: %q, %v", name, lines, err)
+		if got, err := Decode([]byte(text)); err != nil || Latin1(got) != "aü\nb" {
+			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
 	for text, want := range map[string]string{"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32", "\xff\xfea\x00b": "UTF-16"} {
-		if _, err := Lines([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Decode([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}

@@ -4,6 +4,7 @@ package tlsconf
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -85,13 +86,13 @@ var (
 // normalize returns a file as encoding/pem reads it: UTF-8, LF, and each marker on a line of its own. Blocks lose their
 // line ends when they are concatenated or written into a properties file.
 func normalize(file []byte) ([]byte, error) {
-	lines, err := textfile.Lines(file)
-	for i, line := range lines {
-		lines[i] = strings.TrimSpace(line)
+	decoded, err := textfile.Decode(file)
+	if !strings.Contains(decoded, "-----BEGIN ") {
+		return nil, cmp.Or(binaryFormat(file), err)
 	}
-	text := []byte(strings.Join(lines, "\n"))
-	if !bytes.Contains(text, []byte("-----BEGIN ")) {
-		return nil, errors.Join(binaryFormat(file), err)
+	var text []byte
+	for line := range strings.Lines(decoded) {
+		text = append(append(text, strings.TrimSpace(line)...), '\n')
 	}
 	return beginMarker.ReplaceAll(endMarker.ReplaceAll(text, []byte("\n$1\n")), []byte("$1\n")), nil
 }
