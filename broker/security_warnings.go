@@ -28,9 +28,8 @@ func (s *Server) warnSecurity() {
 	s.warnUnused("", c.Set, used)
 	acls := s.auth.Find(auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
 		Permission: auth.AnyPermission})
-	if c.Authorizer == "" && (c.Supers != "" || len(acls) > 0) {
-		s.log.Warn("super.users and ACLs have no effect without an authorizer", "acls", len(acls),
-			"help", "set authorizer.class.name=acl")
+	if c.Authorizer == "" && c.Supers != "" {
+		s.log.Warn("super.users has no effect without an authorizer", "help", "set authorizer.class.name=acl")
 	}
 	for _, b := range acls {
 		if auth.CheckHost(b.Host) != nil {
