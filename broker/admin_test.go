@@ -1,41 +1,23 @@
 package broker
 
 import (
-	"bufio"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"sekali/internal/metrics"
+	"sekali/internal/metrics/metricstest"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // scrape returns the samples of a server by their names in text form.
-func scrape(t *testing.T, m *metrics) map[string]float64 {
+func scrape(t *testing.T, m *metrics.Metrics) map[string]float64 {
 	t.Helper()
-	rec := httptest.NewRecorder()
-	promhttp.HandlerFor(m.reg, promhttp.HandlerOpts{}).ServeHTTP(rec, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	if rec.Code != http.StatusOK {
-		t.Fatalf("metrics: %d %s", rec.Code, rec.Body)
-	}
-	samples := map[string]float64{}
-	for sc := bufio.NewScanner(rec.Body); sc.Scan(); {
-		name, value, ok := strings.Cut(sc.Text(), "} ")
-		if ok {
-			name += "}"
-		} else if name, value, ok = strings.Cut(sc.Text(), " "); !ok {
-			continue
-		}
-		if v, err := strconv.ParseFloat(value, 64); err == nil && !strings.HasPrefix(name, "#") {
-			samples[name] = v
-		}
-	}
-	return samples
+	return metricstest.Scrape(t, m.Registry())
 }
 
 func get(t *testing.T, url string) (int, string) {
@@ -91,7 +73,7 @@ func TestMetricNames(t *testing.T) {
 	n := startNode(t)
 	c := n.dial()
 	c.makeTopic("t", 2)
-	families, err := n.metrics.reg.Gather()
+	families, err := n.metrics.Registry().Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ func (s *Server) startAdmin() error {
 	if s.cfg.Admin == "" {
 		return nil
 	}
-	a, err := admin.Open(s.cfg.Admin, s.metrics.reg)
+	a, err := admin.Open(s.cfg.Admin, s.metrics.Registry())
 	if err != nil {
 		return fmt.Errorf("broker: %w", err)
 	}

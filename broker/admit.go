@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"sekali/internal/buf"
+	"sekali/internal/metrics"
 )
 
 // door counts connections and refuses those beyond a limit. Owner: the Server; any goroutine may call it.
@@ -17,17 +18,17 @@ type door struct {
 
 // enter admits one connection from ip, or says which limit is reached. What was admitted must leave once. files is how
 // many connections the limit of open files allows, 0: any number.
-func (d *door) enter(ip string, total, perIP, files int) (refusal, bool) {
+func (d *door) enter(ip string, total, perIP, files int) (metrics.Refusal, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.total >= total {
-		return refusedTotal, false
+		return metrics.RefusedTotal, false
 	}
 	if files > 0 && d.total >= files {
-		return refusedFiles, false
+		return metrics.RefusedFiles, false
 	}
 	if d.perIP[ip] >= perIP {
-		return refusedPerIP, false
+		return metrics.RefusedPerIP, false
 	}
 	if d.perIP == nil {
 		d.perIP = map[string]int{}

@@ -16,6 +16,7 @@ import (
 
 	"sekali/internal/check"
 	"sekali/internal/clock"
+	"sekali/internal/metrics"
 	"sekali/internal/vfs"
 	"sekali/wire"
 
@@ -275,7 +276,7 @@ func (c *conn) accept(p *pending, now time.Duration) error {
 		c.s.pool.Put(p.frame)
 		p.frame = nil
 	}
-	c.s.metrics.request(h.Key)
+	c.s.metrics.Request(h.Key)
 	p.slot = c.slots.reserve(h, now, answerParts(p.msg))
 	c.mu.Lock()
 	c.queue.add(p)
@@ -332,25 +333,25 @@ func (c *conn) waitRoom() error {
 
 // complain counts and logs why a connection is closed, if the peer is to blame.
 func (c *conn) complain(err error) {
-	var reason badReason
+	var reason metrics.BadReason
 	switch {
 	case errors.Is(err, wire.ErrFrameSize), errors.Is(err, wire.ErrTooLarge):
-		reason = badFrame
+		reason = metrics.BadFrame
 	case errors.Is(err, wire.ErrHeader):
-		reason = badHeader
+		reason = metrics.BadHeader
 	case errors.Is(err, wire.ErrVersion):
-		reason = badVersion
+		reason = metrics.BadVersion
 	case errors.Is(err, wire.ErrBody):
-		reason = badBody
+		reason = metrics.BadBody
 	case errors.Is(err, errLoginFirst), errors.Is(err, errExpired):
-		reason = badLogin
+		reason = metrics.BadLogin
 	case errors.Is(err, io.EOF), c.closed.Load():
 		return
 	default:
 		c.s.log.Debug("connection ended", "remote", c.remote, "err", err)
 		return
 	}
-	c.s.metrics.badRequest(reason)
+	c.s.metrics.BadRequest(reason)
 	about := []any{"client", clip(c.clientID)}
 	if u, ok := errors.AsType[*unservedError](err); ok {
 		about = u.logAttrs()
@@ -451,7 +452,7 @@ func (c *conn) catch() {
 	if v == nil {
 		return
 	}
-	c.s.metrics.panicked()
+	c.s.metrics.Panicked()
 	c.s.log.Error("panic while handling a request", "remote", c.remote, "panic", v, "stack", string(debug.Stack()))
 	if broken, ok := v.(*check.Violation); ok {
 		check.Fail("%s", broken.Text)

@@ -38,7 +38,7 @@ func busyMetrics(t *testing.T) exposed {
 		t.Fatal(err)
 	}
 	n.openTxn("t", 0, 7, 1)
-	n.openAges.look()
+	n.openAges.Look()
 	committed := make(chan *kerr.Error, 1)
 	n.engine.Groups().Commit(group.CommitIn{Member: group.Member{Group: "g", Generation: -1}, Version: 8, PID: -1,
 		RetainMs: -1, TPs: []group.TP{{Topic: "t", ID: made.TopicID}}, Offsets: []group.Offset{{Offset: 1, LeaderEpoch: -1}},

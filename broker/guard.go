@@ -102,7 +102,7 @@ func (s *Server) may(c *conn, op auth.Operation, kind auth.ResourceType, name st
 	if s.authorizer.May(who, op, kind, name) {
 		return true
 	}
-	s.metrics.denied(op)
+	s.metrics.Denied(op)
 	s.log.Debug("denied", "principal", who.Name, "host", who.Host, "operation", op.String(), "resource", kind.String(),
 		"name", clip(name))
 	return false

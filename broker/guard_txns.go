@@ -16,7 +16,7 @@ func guardInitProducerID(g *guarded) kmsg.Response {
 			g.s.authorizer.MaySomewhere(g.who, auth.Write, auth.Topic) {
 			return nil
 		}
-		g.s.metrics.denied(auth.IdempotentWrite)
+		g.s.metrics.Denied(auth.IdempotentWrite)
 		code = noCluster.Code
 	} else if g.txn(auth.Write, *req.TransactionalID) {
 		return nil

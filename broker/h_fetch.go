@@ -278,8 +278,8 @@ func (f *fetch) send(code int16, session int32) {
 	for i := range f.parts {
 		total += f.parts[i].bytes
 	}
-	c.s.metrics.fetched(total)
-	c.s.metrics.fetchLatency(c.s.clk.Mono() - slot.read)
+	c.s.metrics.Fetched(total)
+	c.s.metrics.FetchLatency(c.s.clk.Mono() - slot.read)
 	slot.frame = wire.EncodeFetch(slot.hdr, &f.answer, f.giveBack)
 	c.complete(slot)
 	c.slots.flush()

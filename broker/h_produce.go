@@ -8,6 +8,7 @@ import (
 
 	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/metrics"
 	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"
@@ -233,9 +234,9 @@ func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err
 		return
 	}
 	if !q.out.Duplicate {
-		s.metrics.appended(len(v), int(v.Count()))
+		s.metrics.Appended(len(v), int(v.Count()))
 	} else if q.out.Mismatch {
-		s.metrics.mismatched()
+		s.metrics.Mismatched()
 		s.complaints.warn("a producer used the sequence numbers of a stored batch for other bytes", "remote",
 			q.p.c.remote,
 			"client", clip(q.p.slot.hdr.ClientID), "topic", tp.Topic, "partition", tp.Partition, "offset", q.out.Base)
@@ -348,7 +349,7 @@ func (q *part) refuse(code int16, start int64) {
 // invalid answers a batch that validation refused, with the record to blame where there is one (KIP-467, Produce 8
 // on).
 func (q *part) invalid(err error, log *plog.Log) {
-	q.p.c.s.metrics.badRequest(badRecords)
+	q.p.c.s.metrics.BadRequest(metrics.BadRecords)
 	text := err.Error()
 	q.answer.ErrorMessage = &text
 	if r, ok := errors.AsType[*batch.RecordError](err); ok && q.answer.ErrorRecords == nil {
@@ -371,10 +372,10 @@ func (p *produce) finish() {
 	s := p.c.s
 	for i := range p.parts {
 		if code := p.parts[i].answer.ErrorCode; code != 0 {
-			s.metrics.produceError(code)
+			s.metrics.ProduceError(code)
 		}
 	}
-	s.metrics.produceLatency(s.clk.Mono() - p.slot.read)
+	s.metrics.ProduceLatency(s.clk.Mono() - p.slot.read)
 	p.c.complete(p.slot)
 }
 

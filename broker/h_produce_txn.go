@@ -86,7 +86,7 @@ func (q *part) unconfirmed(t *txnPart, code int16) {
 	if code == kerr.NotEnoughReplicas.Code || code == kerr.ConcurrentTransactions.Code {
 		t.b.Log.Refuse(t.view)
 	} else {
-		q.p.c.s.metrics.unconfirmed()
+		q.p.c.s.metrics.Unconfirmed()
 	}
 	q.refuse(code, t.b.Log.Offsets().Start)
 }

@@ -102,9 +102,6 @@ const (
 	// complaintsPerSecond bounds the log lines about bad requests and refused connections.
 	complaintsPerSecond = 10
 
-	// fullToldEvery: that a disk is full is logged once in so long for each partition and operation.
-	fullToldEvery = time.Second
-
 	// clientTextMax is how much of a text that a client chose goes into a log line, in bytes.
 	clientTextMax = 100
 )
@@ -127,13 +124,6 @@ const (
 
 	// watermarksDefault is the number of partitions above which watermarks are not shown as metrics.
 	watermarksDefault = 1000
-
-	// groupSeriesMax is the number of groups whose lag is told one by one; labelTextMax cuts what a client chose, bytes.
-	groupSeriesMax = 500
-	labelTextMax   = 256
-
-	// openSeriesMax is the number of partitions whose open transactions are told one by one.
-	openSeriesMax = 200
 
 	// copyStallMax is how long whoever takes a copy of the data directory may read nothing.
 	copyStallMax = time.Minute

@@ -144,7 +144,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 		err = auth.ErrLogin
 	}
 	if err != nil {
-		c.s.metrics.authFailed(c.login.mechanism)
+		c.s.metrics.AuthFailed(c.login.mechanism)
 		c.s.complaints.warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
 			"mechanism", c.login.mechanism, "err", loginFault(c.login.mechanism, in))
 		return nil, 0, err

@@ -11,6 +11,7 @@ import (
 	"sekali/group"
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
+	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -122,7 +123,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	}
 	s.complaints.log, s.complaints.clk = c.Log, c.Clock
 	s.pool = s.budget.all
-	s.metrics.watchInFlight(func() int64 { return s.pool.Usage().InFlight })
+	s.metrics.WatchInFlight(func() int64 { return s.pool.Usage().InFlight })
 	if err := s.assemble(ctx); err != nil {
 		for _, l := range s.listeners {
 			err = errors.Join(err, l.ln.Close())
@@ -156,22 +157,22 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	if err := s.startAdmin(); err != nil {
 		return err
 	}
-	s.cfg.Txns.Events = s.metrics.txnEvents(s.log, s.complaints.warn)
-	s.cfg.Groups.Events = s.metrics.groupEvents(s.complaints.warn)
+	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.warn)
+	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.warn)
 	s.core, err = corenode.Open(ctx, corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.preload,
-		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.look() },
+		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
 	})
 	if err != nil {
 		return err
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
 	s.settings.attachEngine(s.engine)
-	s.metrics.watchTxns(s.engine.Txns())
-	s.metrics.watchKept(ofTxns, s.engine.Txns().Kept)
-	s.metrics.watchKept(ofGroups, s.engine.Groups().Kept)
-	s.metrics.watchGroups(s.engine.Groups(), s.store)
-	s.metrics.watchStore(s.store, s.cfg.WatermarksMax)
+	s.metrics.WatchTxns(s.engine.Txns())
+	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
+	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
+	s.metrics.WatchGroups(s.engine.Groups(), s.store)
+	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax)
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
@@ -188,7 +189,7 @@ func (s *Server) metaOpened(ctx context.Context, m meta.MetadataStore) error {
 // storeOpened attaches what must know the store before the coordinators load and housekeeping starts.
 func (s *Server) storeOpened(st *store.Store) error {
 	s.store, s.clusterID, s.nodeID = st, st.ClusterID(), st.NodeID()
-	s.openAges = s.metrics.watchOpenAges(st, s.clk)
+	s.openAges = s.metrics.WatchOpenAges(st, s.clk)
 	return s.settings.attach(st)
 }
 
@@ -200,7 +201,7 @@ func (s *Server) engineConfig() engine.Config {
 		TxnPartitions: c.TxnPartitions, TxnSegmentBytes: c.TxnSegmentBytes,
 		OffsetsPartitions: c.OffsetsPartitions, OffsetsSegmentBytes: c.OffsetsSegmentBytes, VerifyOff: c.VerifyOff,
 		Fault: func(what string, err error) {
-			s.metrics.faults.WithLabelValues("coordinator").Inc()
+			s.metrics.Fault("coordinator")
 			s.log.Error("coordinator fault", "what", what, "err", err)
 		},
 	}

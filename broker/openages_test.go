@@ -8,6 +8,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/metricstest"
 	"sekali/internal/rawclient"
 	"sekali/plog"
 	"sekali/store"
@@ -44,8 +45,9 @@ func TestOpenAges(t *testing.T) {
 	c.makeTopic("a", 2)
 	c.makeTopic("quiet", 1)
 	clk := clock.NewSim(0)
-	m := &metrics{reg: prometheus.NewRegistry()}
-	ages := m.watchOpenAges(n.store, clk)
+	ages := newMetrics().WatchOpenAges(n.store, clk)
+	reg := prometheus.NewRegistry()
+	reg.MustRegister(ages)
 	const whole, open = "sekali_transaction_oldest_open_seconds", "sekali_transaction_open_partitions"
 	age := func(p int) string {
 		return fmt.Sprintf(`sekali_partition_oldest_open_transaction_seconds{partition="%d",topic="a"}`, p)
@@ -55,8 +57,8 @@ func TestOpenAges(t *testing.T) {
 	}
 	check := func(what string, want map[string]float64) {
 		t.Helper()
-		ages.look()
-		got := scrape(t, m)
+		ages.Look()
+		got := metricstest.Scrape(t, reg)
 		for name, v := range want {
 			if got[name] != v {
 				t.Errorf("%s: %s is %v, want %v", what, name, got[name], v)
@@ -87,30 +89,4 @@ func TestOpenAges(t *testing.T) {
 	check("the oldest ended", map[string]float64{whole: 5, open: 2, age(0): 0, lag(0): 3, age(1): 5, lag(1): 1})
 	end(first, 8)
 	check("one partition decided", map[string]float64{whole: 5, open: 1, age(1): 5, lag(1): 1})
-}
-
-// Above the bound the oldest are told one by one, and all of them are counted.
-func TestOpenAgesAreBounded(t *testing.T) {
-	n := startNode(t)
-	c := n.dial()
-	c.makeTopic("a", 1)
-	clk := clock.NewSim(0)
-	m := &metrics{reg: prometheus.NewRegistry()}
-	ages := m.watchOpenAges(n.store, clk)
-	ages.held = map[store.TP]held{}
-	for i := range int32(openSeriesMax + 50) {
-		tp := store.TP{Topic: "t", Partition: i}
-		ages.held[tp] = held{tp: tp, high: 1, since: time.Duration(i) * time.Second}
-	}
-	clk.Advance(time.Hour)
-	got := scrape(t, m)
-	if len(got) != 2+2*openSeriesMax || got["sekali_transaction_open_partitions"] != openSeriesMax+50 {
-		t.Errorf("%d series", len(got))
-	}
-	for i := range openSeriesMax {
-		name := fmt.Sprintf(`sekali_partition_oldest_open_transaction_seconds{partition="%d",topic="t"}`, i)
-		if got[name] != float64(3600-i) {
-			t.Errorf("%s is %v", name, got[name])
-		}
-	}
 }

@@ -20,6 +20,7 @@ import (
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
+	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
 	"sekali/internal/vfs"
 	"sekali/internal/web/admin"
@@ -99,8 +100,8 @@ type Server struct {
 	clusterID  string
 	nodeID     int32
 	epoch      int32 // of this start, told by Metadata for every partition
-	metrics    *metrics
-	openAges   *openAges
+	metrics    *metrics.Metrics
+	openAges   *metrics.OpenAges
 	settings   *settings
 	admin      *admin.Server
 	copies     *copyServer // nil: none can be taken
@@ -209,7 +210,7 @@ func (s *Server) admit(l *listener, nc net.Conn) {
 	conf := s.settings.conf()
 	why, ok := s.door.enter(ip, conf.ConnsMax, conf.connsMaxFrom(ip), s.store.ConnsMax())
 	if !ok {
-		s.metrics.connRefused(why)
+		s.metrics.ConnRefused(why)
 		s.complaints.warn("connection refused", "remote", ip, "listener", l.cfg.Name, "limit", string(why))
 		s.hangUp(nc)
 		return
@@ -223,7 +224,7 @@ func (s *Server) admit(l *listener, nc net.Conn) {
 		return
 	}
 	s.conns[c] = struct{}{}
-	s.metrics.connOpened()
+	s.metrics.ConnOpened()
 	s.goroutines.Go(c.read)
 	s.goroutines.Go(c.write)
 	s.mu.Unlock()
@@ -241,7 +242,7 @@ func (s *Server) forget(c *conn) {
 	delete(s.conns, c)
 	s.mu.Unlock()
 	s.door.leave(c.ip)
-	s.metrics.connClosed()
+	s.metrics.ConnClosed()
 }
 
 // open lists the connections there are.

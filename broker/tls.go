@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"sekali/internal/clock"
+	"sekali/internal/metrics"
 	"sekali/internal/textfile"
 	"sekali/internal/tlsconf"
 	"sekali/internal/vfs"
@@ -156,7 +157,7 @@ func (c *conn) handshake() error {
 		return io.EOF // closed before its hello, as a TCP health probe does: no failed authentication
 	}
 	if err != nil {
-		c.s.metrics.authFailed(authTLS)
+		c.s.metrics.AuthFailed(metrics.AuthTLS)
 		c.s.complaints.warn("TLS handshake failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
 			"err", err)
 		return fmt.Errorf("broker: TLS handshake: %w", err)

@@ -46,7 +46,7 @@ func TestTCPProbeIsNoFailedAuthentication(t *testing.T) {
 	send("plain text")
 	send("\x16\x03")
 	var counted float64
-	families, err := s.metrics.reg.Gather()
+	families, err := s.metrics.Registry().Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

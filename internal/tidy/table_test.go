@@ -106,7 +106,12 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
-	"internal/web/admin": {third: []string{"github.com/prometheus/client_golang"}},
+	"internal/metrics": {
+		project: []string{"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg", "github.com/prometheus/client_golang"},
+	},
+	"internal/metrics/metricstest": {third: []string{"github.com/prometheus/client_golang"}},
+	"internal/web/admin":           {third: []string{"github.com/prometheus/client_golang"}},
 	"internal/fetchsession": {
 		project: []string{"store", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
@@ -115,7 +120,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/fetchsession",
 			"internal/textfile", "internal/tlsconf",
-			"internal/node", "internal/web/admin",
+			"internal/node", "internal/metrics", "internal/web/admin",
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
@@ -192,6 +197,7 @@ var prefixRows = []string{"fuzz", "bench"}
 
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
+	"internal/metrics/metricstest",
 	"internal/storetest", "internal/fsck",
 	"internal/kraft/krafttest",
 	"internal/rawclient", "internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",

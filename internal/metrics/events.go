@@ -1,7 +1,6 @@
-package broker
+package metrics
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +21,7 @@ import (
 // events turns what one log tells into counters and, where an operator must know, into one structured log line. It is
 // called outside Log.mu by any goroutine and does not block. It implements plog.Events.
 type events struct {
-	m   *metrics
+	m   *Metrics
 	log *slog.Logger // names the partition
 	tp  store.TP
 	clk clock.Clock
@@ -33,10 +32,9 @@ type events struct {
 
 var _ plog.Events = (*events)(nil)
 
-// events returns what the store hands to the log of tp. It needs s.metrics and s.log alone, so it may be used while
-// the store is being opened.
-func (s *Server) events(tp store.TP) plog.Events {
-	return &events{m: s.metrics, log: s.log.With("topic", tp.Topic, "partition", tp.Partition), tp: tp, clk: s.clk}
+// Events returns what the store hands to the log of tp.
+func (m *Metrics) Events(tp store.TP, log *slog.Logger, clk clock.Clock) plog.Events {
+	return &events{m: m, log: log.With("topic", tp.Topic, "partition", tp.Partition), tp: tp, clk: clk}
 }
 
 // again reports whether that operation met the full disk a moment ago too: clients try again and again, and a log of it
@@ -146,59 +144,4 @@ func (e *events) Cleaned(c plog.Cleaned) {
 	e.m.cleanedRecords.Add(float64(c.Removed))
 	e.log.Debug("compacted", "read", c.Read, "written", c.Written, "removed", c.Removed, "segments", c.Segments,
 		"first_dirty", c.FirstDirty)
-}
-
-// noticeKinds says what each kind of notice of the data directory is called and how loud it is.
-var noticeKinds = map[store.NoticeKind]struct {
-	name  string
-	level slog.Level
-}{
-	store.NoticeFileSystem: {"unsafe file system", slog.LevelWarn},
-	store.NoticeForeign:    {"a name that is not ours was left alone", slog.LevelWarn},
-	store.NoticeStray:      {"stray partition", slog.LevelWarn},
-	store.NoticeRemoved:    {"leftover removed", slog.LevelInfo},
-	store.NoticeAdopted:    {"topic adopted", slog.LevelInfo},
-	store.NoticeCheckpoint: {"offset file unreadable or not written", slog.LevelWarn},
-	store.NoticeSetting:    {"stored setting left out", slog.LevelWarn},
-	store.NoticeLoss:       {"data loss", slog.LevelError},
-	store.NoticeOffline:    {"partition offline", slog.LevelError},
-	store.NoticeReopened:   {"partition serves again", slog.LevelInfo},
-	store.NoticeFault:      {"housekeeping failed and will be tried again", slog.LevelError},
-	store.NoticeClock:      {"the wall clock jumped ahead", slog.LevelWarn},
-
-	store.NoticeNoEffect:    {"setting accepted without effect", slog.LevelWarn},
-	store.NoticeImported:    {"setting imported from Kafka", slog.LevelInfo},
-	store.NoticeKept:        {"imported records are kept until you decide", slog.LevelWarn},
-	store.NoticeNotImported: {"not imported from Kafka", slog.LevelWarn},
-}
-
-// notice logs what the data directory wants an operator to read, one line each. It needs s.log and s.metrics alone, so
-// it may be used while the store is being opened.
-func (s *Server) notice(n store.Notice) {
-	switch n.Kind {
-	case store.NoticeCheckpoint:
-		s.metrics.faults.WithLabelValues("offset file").Inc()
-	case store.NoticeNoEffect:
-		if _, ok := s.creations.noEffect.allow(s.clk); !ok {
-			return
-		}
-	}
-	kind := noticeKinds[n.Kind]
-	attrs := make([]slog.Attr, 0, 6)
-	if n.Text != "" {
-		attrs = append(attrs, slog.String("what", n.Text))
-	}
-	if n.TP.Topic != "" {
-		attrs = append(attrs, slog.String("topic", n.TP.Topic), slog.Int("partition", int(n.TP.Partition)))
-	}
-	if n.Path != "" {
-		attrs = append(attrs, slog.String("path", n.Path))
-	}
-	if n.Kind == store.NoticeLoss {
-		attrs = append(attrs, slog.Int64("records", n.N))
-	}
-	if n.Err != nil {
-		attrs = append(attrs, slog.Any("err", n.Err))
-	}
-	s.log.LogAttrs(context.Background(), kind.level, kind.name, attrs...)
 }

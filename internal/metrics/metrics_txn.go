@@ -1,4 +1,4 @@
-package broker
+package metrics
 
 import (
 	"log/slog"
@@ -36,7 +36,7 @@ var abortCauses = [...]string{coord.ByClient: "client", coord.ByTimeout: "timeou
 var rebalanceBuckets = prometheus.ExponentialBuckets(1e-3, 2, 20)
 
 // registerTxns makes the series about transactions and groups.
-func (m *metrics) registerTxns() {
+func (m *Metrics) registerTxns() {
 	t := &m.txns
 	t.commit = m.histogram("sekali_transaction_commit_seconds",
 		"Time from an EndTxn that commits being read to its answer; its count is the number of commits answered.")
@@ -57,7 +57,7 @@ func (m *metrics) registerTxns() {
 	t.failed = m.counter("sekali_transaction_log_failures_total",
 		"Times a partition of the transaction log went offline; its transactional ids are not served until it is back.")
 	t.full = m.vec("sekali_coordinator_full_total",
-		"Requests refused for "+groupBytesSetting+" or "+txnBytesSetting+".", "of")
+		"Requests refused for "+m.groupBytesSetting+" or "+m.txnBytesSetting+".", "of")
 
 	t.rebalances = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "sekali_group_rebalance_seconds",
 		Help: "Time a group took to rebalance; its count is the number of rebalances.", Buckets: rebalanceBuckets},
@@ -79,8 +79,8 @@ func (m *metrics) registerTxns() {
 		"Offsets forgotten after offsets.retention.minutes without a member.")
 }
 
-// txnEvents is what the coordinator tells; warn logs what may come often, within bounds.
-func (m *metrics) txnEvents(log *slog.Logger, warn func(msg string, args ...any)) coord.Events {
+// TxnEvents is what the coordinator tells; warn logs what may come often, within bounds.
+func (m *Metrics) TxnEvents(log *slog.Logger, warn func(msg string, args ...any)) coord.Events {
 	t := &m.txns
 	return coord.Events{
 		Aborted: func(c coord.Cause) {
@@ -88,7 +88,7 @@ func (m *metrics) txnEvents(log *slog.Logger, warn func(msg string, args ...any)
 				t.byCause[c].Inc()
 			}
 		},
-		Full:      m.fullEvent(ofTxns, txnBytesSetting, warn),
+		Full:      m.fullEvent(OfTxns, m.txnBytesSetting, warn),
 		Fenced:    t.fenced.Inc,
 		Busy:      t.busy.Inc,
 		Committed: t.commit.Observe,
@@ -111,14 +111,14 @@ func (m *metrics) txnEvents(log *slog.Logger, warn func(msg string, args ...any)
 	}
 }
 
-// groupEvents is what the groups tell.
-func (m *metrics) groupEvents(warn func(msg string, args ...any)) group.Events {
+// GroupEvents is what the groups tell.
+func (m *Metrics) GroupEvents(warn func(msg string, args ...any)) group.Events {
 	t := &m.txns
 	return group.Events{
 		Rebalanced: func(kind string, took time.Duration, _ int) {
 			t.rebalances.WithLabelValues(kind).Observe(took.Seconds())
 		},
-		Full:           m.fullEvent(ofGroups, groupBytesSetting, warn),
+		Full:           m.fullEvent(OfGroups, m.groupBytesSetting, warn),
 		SessionExpired: func(kind string) { t.expired.WithLabelValues(kind).Inc() },
 		Committed: func(offsets int, transactional bool) {
 			if transactional {
@@ -140,12 +140,12 @@ func (m *metrics) groupEvents(warn func(msg string, args ...any)) group.Events {
 
 // The values of the label "of".
 const (
-	ofGroups = "groups"
-	ofTxns   = "transactions"
+	OfGroups = "groups"
+	OfTxns   = "transactions"
 )
 
 // fullEvent counts and logs that a coordinator had no room for a request.
-func (m *metrics) fullEvent(of, setting string, warn func(msg string, args ...any)) func() {
+func (m *Metrics) fullEvent(of, setting string, warn func(msg string, args ...any)) func() {
 	refused := m.txns.full.WithLabelValues(of)
 	return func() {
 		refused.Inc()
@@ -153,15 +153,15 @@ func (m *metrics) fullEvent(of, setting string, warn func(msg string, args ...an
 	}
 }
 
-// watchKept shows what a coordinator keeps from now on; it is called once for each.
-func (m *metrics) watchKept(of string, kept func() int64) {
+// WatchKept shows what a coordinator keeps from now on; it is called once for each.
+func (m *Metrics) WatchKept(of string, kept func() int64) {
 	m.reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "sekali_coordinator_bytes",
 		Help: "Bytes kept of groups and of transactional ids, about.", ConstLabels: prometheus.Labels{"of": of}},
 		func() float64 { return float64(kept()) }))
 }
 
-// watchTxns shows the transactional ids by state from now on; it is called once.
-func (m *metrics) watchTxns(c *coord.Coordinator) { m.reg.MustRegister(&txnCollector{c}) }
+// WatchTxns shows the transactional ids by state from now on; it is called once.
+func (m *Metrics) WatchTxns(c *coord.Coordinator) { m.reg.MustRegister(&txnCollector{c}) }
 
 // txnCollector asks a coordinator at the time of a scrape. It implements prometheus.Collector.
 type txnCollector struct{ txns *coord.Coordinator }

@@ -1,4 +1,4 @@
-package broker
+package metrics
 
 import (
 	"strconv"
@@ -20,9 +20,9 @@ type storeCollector struct {
 	recCutBytes, recCutBatches, recSeconds        *prometheus.Desc
 }
 
-// watchStore shows the store's figures from now on; it is called once. partitionsMax bounds the series of watermarks:
+// WatchStore shows the store's figures from now on; it is called once. partitionsMax bounds the series of watermarks:
 // with more partitions than that they are left out, a negative number means that they always show.
-func (m *metrics) watchStore(s *store.Store, partitionsMax int) {
+func (m *Metrics) WatchStore(s *store.Store, partitionsMax int) {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}

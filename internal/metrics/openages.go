@@ -1,4 +1,4 @@
-package broker
+package metrics
 
 import (
 	"cmp"
@@ -13,11 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// openAges tells how long the oldest open transaction of each partition has held the last stable offset where it is. It
+// OpenAges tells how long the oldest open transaction of each partition has held the last stable offset where it is. It
 // looks at the offsets of the logs alone, so it also sees a transaction that no coordinator knows. What it tells is
 // exact to the time between two looks, and counts from the start of the process at the earliest. It implements
-// prometheus.Collector. Owner: the Server; look is called by its housekeeping, the rest by any goroutine.
-type openAges struct {
+// prometheus.Collector. Owner: the Server; Look is called by its housekeeping, the rest by any goroutine.
+type OpenAges struct {
 	store *store.Store
 	clk   clock.Clock
 
@@ -34,12 +34,12 @@ type held struct {
 	since        time.Duration // of the clock
 }
 
-// watchOpenAges shows open transactions from now on; it is called once.
-func (m *metrics) watchOpenAges(s *store.Store, clk clock.Clock) *openAges {
+// WatchOpenAges shows open transactions from now on; it is called once.
+func (m *Metrics) WatchOpenAges(s *store.Store, clk clock.Clock) *OpenAges {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
-	a := &openAges{
+	a := &OpenAges{
 		store: s, clk: clk,
 		oldest: desc("sekali_transaction_oldest_open_seconds",
 			"Age of the oldest open transaction found in any partition; 0: none is open."),
@@ -54,8 +54,8 @@ func (m *metrics) watchOpenAges(s *store.Store, clk clock.Clock) *openAges {
 	return a
 }
 
-// look notes where each last stable offset is.
-func (a *openAges) look() {
+// Look notes where each last stable offset is.
+func (a *OpenAges) Look() {
 	now := a.clk.Mono()
 	a.mu.Lock()
 	was := a.held
@@ -83,14 +83,14 @@ func (a *openAges) look() {
 }
 
 // Describe implements prometheus.Collector.
-func (a *openAges) Describe(ch chan<- *prometheus.Desc) {
+func (a *OpenAges) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{a.oldest, a.partitions, a.age, a.lag} {
 		ch <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (a *openAges) Collect(ch chan<- prometheus.Metric) {
+func (a *OpenAges) Collect(ch chan<- prometheus.Metric) {
 	now := a.clk.Mono()
 	a.mu.Lock()
 	all := make([]held, 0, len(a.held))

@@ -1,4 +1,6 @@
-package broker
+// Package metrics defines the Prometheus series of a node: counters that its parts feed, and collectors that read the
+// store and the coordinators at each scrape. It also logs the storage events that it counts.
+package metrics
 
 import (
 	"time"
@@ -13,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// metrics holds every counter and histogram of a server and the registry that shows them. Its owner is the Server; any
+// Metrics holds every counter and histogram of a server and the registry that shows them. Its owner is the Server; any
 // goroutine may call any method at any time, and no method blocks or allocates once its label is known.
-type metrics struct {
+type Metrics struct {
 	reg *prometheus.Registry
 
 	appendedBytes, appendedRecords, appendedBatches prometheus.Counter
@@ -44,37 +46,40 @@ type metrics struct {
 	refused       *prometheus.CounterVec
 
 	txns txnMetrics
+
+	groupBytesSetting, txnBytesSetting string
 }
 
-// badReason says why bytes from the wire were no request that could be served.
-type badReason string
+// BadReason says why bytes from the wire were no request that could be served.
+type BadReason string
 
 // The reasons told by sekali_bad_requests_total.
 const (
-	badFrame   badReason = "frame"   // length negative, zero or above the limit of its key
-	badHeader  badReason = "header"  // request header does not parse
-	badVersion badReason = "version" // key or version that is not advertised
-	badBody    badReason = "body"    // body does not parse, or a count exceeds what is left
-	badRecords badReason = "records" // records of a Produce refused by validation
-	badLogin   badReason = "login"   // before a login, or after it had expired
+	BadFrame   BadReason = "frame"   // length negative, zero or above the limit of its key
+	BadHeader  BadReason = "header"  // request header does not parse
+	BadVersion BadReason = "version" // key or version that is not advertised
+	BadBody    BadReason = "body"    // body does not parse, or a count exceeds what is left
+	BadRecords BadReason = "records" // records of a Produce refused by validation
+	BadLogin   BadReason = "login"   // before a login, or after it had expired
 )
 
-// refusal says why a connection was not kept.
-type refusal string
+// Refusal says why a connection was not kept.
+type Refusal string
 
 // The reasons told by sekali_connections_refused_total.
 const (
-	refusedTotal refusal = "max.connections"
-	refusedPerIP refusal = "max.connections.per.ip"
-	refusedFiles refusal = "open files"
+	RefusedTotal Refusal = "max.connections"
+	RefusedPerIP Refusal = "max.connections.per.ip"
+	RefusedFiles Refusal = "open files"
 )
 
 // latencyBuckets run from 100 µs to 6.6 s, each twice the one before.
 var latencyBuckets = prometheus.ExponentialBuckets(100e-6, 2, 17)
 
-// newMetrics returns metrics over a registry of their own, which also shows the Go runtime and the process.
-func newMetrics() *metrics {
-	m := &metrics{reg: prometheus.NewRegistry()}
+// New returns metrics over a registry of their own, which also shows the Go runtime and the process.
+// The arguments name the settings that limit what the coordinators keep, for help texts and warnings.
+func New(groupBytesSetting, txnBytesSetting string) *Metrics {
+	m := &Metrics{reg: prometheus.NewRegistry(), groupBytesSetting: groupBytesSetting, txnBytesSetting: txnBytesSetting}
 	m.reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.registerLog()
 	m.registerWire()
@@ -82,26 +87,32 @@ func newMetrics() *metrics {
 	return m
 }
 
-func (m *metrics) counter(name, help string) prometheus.Counter {
+// Registry holds all series.
+func (m *Metrics) Registry() *prometheus.Registry { return m.reg }
+
+// Fault counts a failed operation on storage.
+func (m *Metrics) Fault(op string) { m.faults.WithLabelValues(op).Inc() }
+
+func (m *Metrics) counter(name, help string) prometheus.Counter {
 	c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	m.reg.MustRegister(c)
 	return c
 }
 
-func (m *metrics) vec(name, help string, labels ...string) *prometheus.CounterVec {
+func (m *Metrics) vec(name, help string, labels ...string) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	m.reg.MustRegister(v)
 	return v
 }
 
-func (m *metrics) histogram(name, help string) prometheus.Histogram {
+func (m *Metrics) histogram(name, help string) prometheus.Histogram {
 	h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: latencyBuckets})
 	m.reg.MustRegister(h)
 	return h
 }
 
 // registerLog makes the series about what is in the logs.
-func (m *metrics) registerLog() {
+func (m *Metrics) registerLog() {
 	m.appendedBytes = m.counter("sekali_appended_bytes_total", "Bytes of client batches written to logs.")
 	m.appendedRecords = m.counter("sekali_appended_records_total", "Records of client batches written to logs.")
 	m.appendedBatches = m.counter("sekali_appended_batches_total", "Client batches written to logs.")
@@ -139,7 +150,7 @@ func (m *metrics) registerLog() {
 }
 
 // registerWire makes the series about connections and requests.
-func (m *metrics) registerWire() {
+func (m *Metrics) registerWire() {
 	m.produce = m.histogram("sekali_produce_seconds",
 		"Time from a Produce request being read to its answer being ready; waiting for the flush included.")
 	m.produceErrors = m.vec("sekali_produce_errors_total",
@@ -158,12 +169,12 @@ func (m *metrics) registerWire() {
 		m.requests[r.Key] = requests.WithLabelValues(kmsg.NameForKey(r.Key))
 	}
 	m.badRequests = m.vec("sekali_bad_requests_total", "Requests that could not be served as sent, by reason.", "reason")
-	for _, r := range []badReason{badFrame, badHeader, badVersion, badBody, badRecords, badLogin} {
+	for _, r := range []BadReason{BadFrame, BadHeader, BadVersion, BadBody, BadRecords, BadLogin} {
 		m.badRequests.WithLabelValues(string(r))
 	}
 	m.authFailures = m.vec("sekali_authentication_failures_total",
 		"Logins and TLS handshakes that failed, by mechanism.", "mechanism")
-	for _, name := range append([]string{authTLS}, auth.Mechanisms...) {
+	for _, name := range append([]string{AuthTLS}, auth.Mechanisms...) {
 		m.authFailures.WithLabelValues(name)
 	}
 	m.denials = m.vec("sekali_authorization_denials_total", "What somebody asked for and may not do, by operation.",
@@ -176,35 +187,35 @@ func (m *metrics) registerWire() {
 	m.accepted = m.counter("sekali_connections_accepted_total", "Client connections accepted and kept.")
 	m.refused = m.vec("sekali_connections_refused_total",
 		"Client connections closed at once because a limit was reached, by the setting of the limit.", "limit")
-	for _, r := range []refusal{refusedTotal, refusedPerIP, refusedFiles} {
+	for _, r := range []Refusal{RefusedTotal, RefusedPerIP, RefusedFiles} {
 		m.refused.WithLabelValues(string(r))
 	}
 }
 
-// appended counts one batch of a client that was written to a log; duplicates do not count.
-func (m *metrics) appended(bytes, records int) {
+// Appended counts one batch of a client that was written to a log; duplicates do not count.
+func (m *Metrics) Appended(bytes, records int) {
 	m.appendedBytes.Add(float64(bytes))
 	m.appendedRecords.Add(float64(records))
 	m.appendedBatches.Inc()
 }
 
-// mismatched counts a duplicate whose bytes are not those that were stored.
-func (m *metrics) mismatched() { m.mismatches.Inc() }
+// Mismatched counts a duplicate whose bytes are not those that were stored.
+func (m *Metrics) Mismatched() { m.mismatches.Inc() }
 
-// produceLatency counts one answered Produce request, d after it was read.
-func (m *metrics) produceLatency(d time.Duration) { m.produce.Observe(d.Seconds()) }
+// ProduceLatency counts one answered Produce request, d after it was read.
+func (m *Metrics) ProduceLatency(d time.Duration) { m.produce.Observe(d.Seconds()) }
 
-// produceError counts one partition of a Produce request that was answered with an error code.
-func (m *metrics) produceError(code int16) { m.produceErrors.WithLabelValues(codeName(code)).Inc() }
+// ProduceError counts one partition of a Produce request that was answered with an error code.
+func (m *Metrics) ProduceError(code int16) { m.produceErrors.WithLabelValues(codeName(code)).Inc() }
 
-// fetchLatency counts one answered Fetch request, d after it was read.
-func (m *metrics) fetchLatency(d time.Duration) { m.fetch.Observe(d.Seconds()) }
+// FetchLatency counts one answered Fetch request, d after it was read.
+func (m *Metrics) FetchLatency(d time.Duration) { m.fetch.Observe(d.Seconds()) }
 
-// fetched counts bytes of batches handed out in a Fetch answer.
-func (m *metrics) fetched(bytes int) { m.fetchedBytes.Add(float64(bytes)) }
+// Fetched counts bytes of batches handed out in a Fetch answer.
+func (m *Metrics) Fetched(bytes int) { m.fetchedBytes.Add(float64(bytes)) }
 
-// panicked counts a request whose handling broke an invariant and cost its connection.
-func (m *metrics) panicked() { m.panics.Inc() }
+// Panicked counts a request whose handling broke an invariant and cost its connection.
+func (m *Metrics) Panicked() { m.panics.Inc() }
 
 // codeName is the protocol's name of an error code, one of a bounded set.
 func codeName(code int16) string {
@@ -214,47 +225,48 @@ func codeName(code int16) string {
 	return "NONE"
 }
 
-// request counts one decoded request of an advertised key.
-func (m *metrics) request(key int16) {
+// Request counts one decoded request of an advertised key.
+func (m *Metrics) Request(key int16) {
 	if key >= 0 && int(key) < len(m.requests) && m.requests[key] != nil {
 		m.requests[key].Inc()
 	}
 }
 
-// badRequest counts bytes from the wire that could not be served.
-func (m *metrics) badRequest(r badReason) { m.badRequests.WithLabelValues(string(r)).Inc() }
+// BadRequest counts bytes from the wire that could not be served.
+func (m *Metrics) BadRequest(r BadReason) { m.badRequests.WithLabelValues(string(r)).Inc() }
 
-// authTLS stands for a failed handshake where the mechanism of a login is told.
-const authTLS = "TLS"
+// AuthTLS stands for a failed handshake where the mechanism of a login is told.
+const AuthTLS = "TLS"
 
-// authFailed counts a login that failed, or a TLS handshake.
-func (m *metrics) authFailed(mechanism string) { m.authFailures.WithLabelValues(mechanism).Inc() }
+// AuthFailed counts a login that failed, or a TLS handshake.
+func (m *Metrics) AuthFailed(mechanism string) { m.authFailures.WithLabelValues(mechanism).Inc() }
 
-// denied counts what somebody may not do.
-func (m *metrics) denied(op auth.Operation) { m.denials.WithLabelValues(op.String()).Inc() }
+// Denied counts what somebody may not do.
+func (m *Metrics) Denied(op auth.Operation) { m.denials.WithLabelValues(op.String()).Inc() }
 
-// connOpened counts a connection that is kept; connClosed follows once for each.
-func (m *metrics) connOpened() {
+// ConnOpened counts a connection that is kept; ConnClosed follows once for each.
+func (m *Metrics) ConnOpened() {
 	m.connections.Inc()
 	m.accepted.Inc()
 }
 
-func (m *metrics) connClosed() { m.connections.Dec() }
+// ConnClosed counts the end of a connection that was kept.
+func (m *Metrics) ConnClosed() { m.connections.Dec() }
 
-// connRefused counts a connection closed at once.
-func (m *metrics) connRefused(r refusal) { m.refused.WithLabelValues(string(r)).Inc() }
+// ConnRefused counts a connection closed at once.
+func (m *Metrics) ConnRefused(r Refusal) { m.refused.WithLabelValues(string(r)).Inc() }
 
-// watchInFlight shows what fn returns as the bytes of requests held now. It is called once, before the first scrape;
+// WatchInFlight shows what fn returns as the bytes of requests held now. It is called once, before the first scrape;
 // fn must be safe for any goroutine.
-func (m *metrics) watchInFlight(fn func() int64) {
+func (m *Metrics) WatchInFlight(fn func() int64) {
 	m.reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "sekali_in_flight_bytes", Help: "Bytes of requests charged to the in-flight budget now.",
 	}, func() float64 { return float64(fn()) }))
 }
 
 // rejected counts a batch that producer state refused. One that is not verified yet is a question to the coordinator;
-// unconfirmed counts it if the answer is no.
-func (m *metrics) rejected(v pidmap.Verdict) {
+// Unconfirmed counts it if the answer is no.
+func (m *Metrics) rejected(v pidmap.Verdict) {
 	switch v {
 	case pidmap.OutOfOrder:
 		m.outOfOrder.Inc()
@@ -265,5 +277,5 @@ func (m *metrics) rejected(v pidmap.Verdict) {
 	}
 }
 
-// unconfirmed counts a batch that the coordinator did not let into its transaction.
-func (m *metrics) unconfirmed() { m.txnState.Inc() }
+// Unconfirmed counts a batch that the coordinator did not let into its transaction.
+func (m *Metrics) Unconfirmed() { m.txnState.Inc() }

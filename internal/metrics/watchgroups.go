@@ -1,4 +1,4 @@
-package broker
+package metrics
 
 import (
 	"cmp"
@@ -25,8 +25,8 @@ type groupCollector struct {
 	states, members, lag, behind *prometheus.Desc
 }
 
-// watchGroups shows the groups from now on; it is called once.
-func (m *metrics) watchGroups(g *group.Manager, s *store.Store) {
+// WatchGroups shows the groups from now on; it is called once.
+func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store) {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
