@@ -47,6 +47,8 @@ var helpTexts = kong.Vars{
 		"a time (2026-01-31T12:00:00Z, 2026-01-31; UTC unless it says otherwise) or a time ago (-1h).",
 	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +
 		"--from then counts only where the group has committed nothing.",
+	"produce_line": "The longest line that is read, such as 64MiB. By default it follows from the topic's " +
+		"max.message.bytes, or is 8MiB (JSON: 16MiB) where that is unknown or batches are compressed.",
 	"produce_separator":   `What is before this in a line is the record's key; '\t' is a tab.`,
 	"produce_raw":         "Keep every byte but the line feed: a byte order mark, UTF-16, a carriage return.",
 	"produce_transaction": "Write all lines in one transaction; a bad line or a signal aborts it.",

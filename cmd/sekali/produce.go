@@ -28,6 +28,7 @@ type produceCmd struct {
 	JSON        bool     `name:"json" xor:"form" help:"Each line is a JSON object as consume --json writes it."`
 	Any         bool     `name:"any-partition" help:"With --json: ignore the partition that a line names."`
 	Raw         bool     `name:"raw" xor:"form" help:"${produce_raw}"`
+	LineMax     int      `name:"max-line" type:"size" placeholder:"SIZE" help:"${produce_line}"`
 	Quiet       bool     `name:"quiet" short:"q" help:"Only warnings and errors on standard error."`
 
 	Txn        bool          `name:"transaction" aliases:"txn,transactional" help:"${produce_transaction}"`
@@ -44,6 +45,8 @@ func (c *produceCmd) Validate() error {
 		return errors.New("--transactional-id is empty")
 	case (c.Txn || c.TxnID != nil) && produceAcks[c.Acks] != -1:
 		return errors.New("a transaction needs --acks all")
+	case c.LineMax < 0 || c.LineMax > 1<<30:
+		return errors.New("--max-line is a size of at most 1GiB")
 	case c.TxnTimeout < time.Millisecond:
 		return errors.New("--transaction-timeout must be at least 1ms")
 	}
@@ -62,7 +65,7 @@ func (c *produceCmd) config(n *notices) (produce.Config, error) {
 		Topic: c.Topic + c.TopicFlag, Acks: produceAcks[c.Acks], Codec: produceCodecs[c.Compression], Timeout: c.Timeout,
 		Input: recordio.Input{JSON: c.JSON, Raw: c.Raw, KeySeparator: c.KeySep, Partition: c.Partition,
 			AnyPartition: c.Any},
-		TransactionTimeout: c.TxnTimeout, Notice: n.say,
+		TransactionTimeout: c.TxnTimeout, LineMax: c.LineMax, Notice: n.say,
 	}
 	conf.Created = func(partitions int) {
 		if !c.Quiet {

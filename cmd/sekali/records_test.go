@@ -105,6 +105,7 @@ func TestProduceHasTheTopicsLimit(t *testing.T) {
 	x.feeds(large, exitFailed, "produce usual", "line 2: longer than 1048588 bytes", "max.message.bytes")
 	x.prints("consume usual -e --from 1", "a")
 	x.feeds(large, exitOK, "produce usual -z zstd", "3 records")
+	x.feeds(large, exitFailed, "produce usual -z zstd --max-line 1KiB", "line 2: longer than 1024 bytes", "--max-line")
 	x.feeds("x", exitFailed, "produce usual -p 7", "usual has no partition 7")
 	x.feeds("x", exitFailed, "produce no/name", "a topic name has")
 	x.feeds("", exitOK, "produce unused")

@@ -115,7 +115,10 @@ func (r *Reader) end() int {
 // fill reads once. Buffers are never reused, since returned lines point into them.
 func (r *Reader) fill() {
 	if n := len(r.buf); cap(r.buf)-n < readMin {
-		size := min(max(bufferSize, 4*n), r.max+bufferSize)
+		size := max(bufferSize, 4*n)
+		if 8*n > r.max { // the last step
+			size = r.max + bufferSize
+		}
 		r.buf = append(make([]byte, 0, size), r.buf...)
 	}
 	n, err := r.src.Read(r.buf[len(r.buf):cap(r.buf)])
@@ -139,14 +142,14 @@ func (r *Reader) take(n, skip int) ([]byte, error) {
 
 func (r *Reader) plain(line []byte) []byte {
 	line, crlf := bytes.CutSuffix(line, []byte("\r"))
-	if crlf {
-		r.once(&r.sawCRLF, "ends in CRLF; a carriage return at the end of a line is left out (--raw keeps it)")
-	}
 	if !r.sawBinary && !utf8.Valid(line) {
 		r.once(&r.sawBinary, "is not UTF-8 (Latin-1, or binary?); its bytes are kept as they are")
 	}
 	if !r.sawCR && bytes.IndexByte(line, '\r') >= 0 {
 		r.once(&r.sawCR, "holds a carriage return, which is kept: only a line feed ends a line")
+	}
+	if crlf {
+		r.once(&r.sawCRLF, "ends in CRLF or CR; a carriage return at the end of a line is left out (--raw keeps it)")
 	}
 	return line
 }

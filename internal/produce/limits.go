@@ -19,6 +19,8 @@ const (
 	roundRecords = 16 << 10
 	// batchTarget is the size up to which batches are filled, if the topic allows it.
 	batchTarget = 1 << 20
+	// recordGuess stands in for the topic's limit where that is unknown, or applies only after compression.
+	recordGuess = 8 << 20
 	// deltasMax is what a record can grow by when it is not the first of its batch: its time, offset and length.
 	deltasMax = 9 + 2 + 1
 	// clockMargin is how far, in milliseconds, the broker's clock may differ from ours when it checks a timestamp.
@@ -84,12 +86,19 @@ func (p *producer) describe(ctx context.Context) limits {
 	return l
 }
 
-// recordMax is the size above which a record cannot be stored.
-func (l *limits) recordMax(codec uint8) int {
-	if l.known && codec == batch.None {
-		return l.batchMax
+// lineMax is the length above which a line is rejected without being read to its end, and what to do about that.
+func (p *producer) lineMax() (limit int, remedy string) {
+	l := &p.limits
+	limit, remedy = p.Input.LineMax(max(l.batchMax, recordGuess)), "the most that is read as one line; see --max-line"
+	switch {
+	case p.LineMax > 0:
+		return p.LineMax, remedy
+	case !l.known || p.Codec != batch.None:
+		return limit, remedy
+	case p.Input.JSON:
+		return p.Input.LineMax(l.batchMax), remedy + " and the topic's max.message.bytes"
 	}
-	return max(l.batchMax, batch.DecodedMax)
+	return l.batchMax, p.limitText()
 }
 
 func (p *producer) limitText() string {

@@ -33,6 +33,7 @@ var ErrInterrupted = errors.New("interrupted")
 type Config struct {
 	Topic   string
 	Input   recordio.Input
+	LineMax int           // bytes; 0: by the topic's limit
 	Acks    int16         // -1 (all), 1 or 0; only -1 lets the broker recognise a retry
 	Codec   uint8         // of package batch
 	Timeout time.Duration // for each round and each other request, retries included
@@ -84,13 +85,13 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 	err := p.open(ctx, false)
 	if err == nil {
 		src = &guardedInput{ctx: ctx, src: src, whole: c.TransactionalID != ""}
-		reader := recordio.NewReader(src, c.Input, p.limits.recordMax(c.Codec), c.Notice)
-		q := newQueue(reader)
+		limit, remedy := p.lineMax()
+		q := newQueue(recordio.NewReader(src, c.Input, limit, c.Notice))
 		err = p.pump(ctx, q)
 		q.close()
-	}
-	if long, ok := errors.AsType[*lines.TooLongError](err); ok && p.limits.known && long.Max == p.limits.batchMax {
-		err = fmt.Errorf("%w, %s", err, p.limitText())
+		if _, long := errors.AsType[*lines.TooLongError](err); long {
+			err = fmt.Errorf("%w, %s", err, remedy)
+		}
 	}
 	if c.TransactionalID != "" {
 		err = p.endTransaction(context.WithoutCancel(ctx), err)

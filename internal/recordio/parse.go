@@ -173,17 +173,30 @@ func (p *jsonParser) integer(name string, bits int) (n int64, given bool, err er
 	return n, true, nil
 }
 
+// tooManyHeaders counts the elements of an array, given what follows its bracket, before any memory is spent on them.
+func tooManyHeaders(rest []byte) bool {
+	if len(rest) < len("{},")*headersMax {
+		return false
+	}
+	dec := jsontext.NewDecoder(io.MultiReader(strings.NewReader("["), bytes.NewReader(rest)))
+	_, err := dec.ReadToken()
+	for n := 0; err == nil && n <= headersMax; n++ {
+		err = dec.SkipValue()
+	}
+	return err == nil
+}
+
 func (p *jsonParser) headers() ([]batch.Header, error) {
 	if t, err := p.dec.ReadToken(); err != nil || t.Kind() == 'n' {
 		return nil, err
 	} else if t.Kind() != '[' {
 		return nil, fmt.Errorf(`headers is an array such as [{"key":"k","value":"v"}], not %s`, kindName(t.Kind()))
 	}
+	if tooManyHeaders(p.dec.UnreadBuffer()) {
+		return nil, fmt.Errorf("more than %d headers", headersMax)
+	}
 	var all []batch.Header
 	for p.dec.PeekKind() != ']' {
-		if len(all) == headersMax {
-			return nil, fmt.Errorf("more than %d headers", headersMax)
-		}
 		var key, value field
 		err := p.object("a header", headerFields, func(name string) error {
 			if strings.HasPrefix(name, "key") {

@@ -60,12 +60,20 @@ func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e
 // Unwrap returns the fault.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// JSON takes up to jsonGrowth times the bytes of a record: an empty header is 2 bytes there and 22 here. Lines above
-// jsonLineMax are accepted only as far as base64 needs them.
+// JSON takes up to jsonGrowth times the bytes of a record: an empty header is 2 bytes there and 22 here. Beyond
+// jsonLineMax only twice the bytes are allowed for, so that a line that is no record does not exhaust the memory.
 const (
 	jsonGrowth  = 11
-	jsonLineMax = 100 << 20
+	jsonLineMax = 16 << 20
 )
+
+// LineMax is the length of the longest line to expect for records of up to recordMax bytes.
+func (in *Input) LineMax(recordMax int) int {
+	if !in.JSON {
+		return recordMax
+	}
+	return min(jsonGrowth*recordMax+4096, max(jsonLineMax, 2*recordMax))
+}
 
 // readMax bounds the records of one Read.
 const readMax = 4096
@@ -76,30 +84,32 @@ type Reader struct {
 	lines     *lines.Reader
 	json      jsonParser
 	separator []byte
+	records   []Record
 }
 
-// NewReader returns a Reader that rejects lines too long to be a record of recordMax bytes. notice is told once of each
+// NewReader returns a Reader that rejects lines of more than lineMax bytes. notice is told once of each
 // peculiarity of plain input, such as its encoding.
-func NewReader(src io.Reader, in Input, recordMax int, notice func(string)) *Reader {
-	mode, limit := lines.Plain, recordMax
+func NewReader(src io.Reader, in Input, lineMax int, notice func(string)) *Reader {
+	mode := lines.Plain
 	if in.JSON {
-		mode, limit = lines.Text, max(min(jsonGrowth*recordMax, jsonLineMax), recordMax+recordMax/2)+4096
+		mode = lines.Text
 	} else if in.Raw {
 		mode = lines.Raw
 	}
-	return &Reader{in: in, lines: lines.NewReader(src, mode, limit, notice)}
+	return &Reader{in: in, lines: lines.NewReader(src, mode, lineMax, notice)}
 }
 
 // Read waits for one line and returns the records of all lines that have arrived with it. The error, io.EOF or a
-// LineError, comes after those records and is final.
+// LineError, comes after those records and is final. The next Read reuses the slice, but not what the records hold.
 func (r *Reader) Read() ([]Record, error) {
-	var all []Record
+	all := r.records[:0]
+	defer func() { r.records = all }()
 	for {
 		line, err := r.lines.Next()
 		if errors.Is(err, io.EOF) {
 			return all, io.EOF
 		}
-		if err == nil && (!r.in.JSON || len(bytes.TrimSpace(line)) > 0) {
+		if err == nil && !r.blank(line) {
 			var rec Record
 			if rec, err = r.record(line); err == nil {
 				all = append(all, rec)
@@ -112,6 +122,14 @@ func (r *Reader) Read() ([]Record, error) {
 			return all, nil
 		}
 	}
+}
+
+// blank reports whether a line is white space that cannot be a record. In plain input without keys, every line is one.
+func (r *Reader) blank(line []byte) bool {
+	if !r.in.JSON && r.in.KeySeparator == "" || len(bytes.TrimSpace(line)) > 0 {
+		return false
+	}
+	return r.in.JSON || !bytes.Contains(line, separator(r.in.KeySeparator, line))
 }
 
 func (r *Reader) record(line []byte) (rec Record, err error) {

@@ -17,7 +17,7 @@ import (
 
 func readAll(text string, in Input) (all []Record, err error) {
 	in.Partition = -1
-	for r := NewReader(strings.NewReader(text), in, 1<<20, func(string) {}); err == nil; {
+	for r := NewReader(strings.NewReader(text), in, in.LineMax(1<<20), func(string) {}); err == nil; {
 		var some []Record
 		some, err = r.Read()
 		all = append(all, some...)
@@ -108,9 +108,10 @@ func TestKeySeparator(t *testing.T) {
 	for _, c := range [][4]string{
 		{`\t`, "k\tC:\\temp", "k", `C:\temp`}, {`\t`, `k\tv`, "k", "v"}, {`\`, `k\v`, "k", "v"}, {`"`, `k"v`, "k", "v"},
 		{`\x1f`, "k\x1fv", "k", "v"}, {":", "\xef\xbb\xbfk:v:w", "k", "v:w"},
+		{":", "\nk:v\n \n\n", "k", "v"}, {`\t`, "\t", "", ""},
 	} {
 		got, err := readAll(c[1], Input{KeySeparator: c[0]})
-		if err != nil || string(got[0].Key) != c[2] || string(got[0].Value) != c[3] {
+		if err != nil || len(got) != 1 || string(got[0].Key) != c[2] || string(got[0].Value) != c[3] {
 			t.Errorf("%q: %+v, %v", c, got, err)
 		}
 	}
