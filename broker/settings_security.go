@@ -43,6 +43,21 @@ var listenerSettings = map[string]listenerSetting{
 			_, err := tlsconf.NewPolicy(v, "")
 			return errors.Unwrap(err) // without the name of the setting
 		}},
+	"ssl.cipher.suites": {"Cipher suites by their standard names; empty: Go's defaults. A TLS version without a listed " +
+		"suite is disabled.", "", kmsg.ConfigTypeList, func(v string) error {
+		_, err := tlsconf.NewPolicy("", v)
+		return errors.Unwrap(err) // without the name of the setting
+	}},
+	"ssl.protocol": {"TLSv1.3, TLSv1.2 or TLS. As in Kafka, a listener's versions are those of ssl.enabled.protocols.",
+		"TLSv1.3", kmsg.ConfigTypeString, tlsconf.CheckProtocol},
+	"principal.builder.class": {"How a connection gets its principal: only Kafka's default, the SASL user or the " +
+		"certificate's name.", defaultPrincipalBuilder, kmsg.ConfigTypeClass, func(v string) error {
+		if v != "" && v != defaultPrincipalBuilder {
+			return fmt.Errorf("only %s is supported; ssl.principal.mapping.rules maps the names of certificates",
+				defaultPrincipalBuilder)
+		}
+		return nil
+	}},
 	"ssl.keystore.location": {"PEM file with the private key and the certificates of this node; it is read again when " +
 		"it has changed.", "", kmsg.ConfigTypeString, nil},
 	"ssl.keystore.type": {"Format of the file in ssl.keystore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
@@ -55,6 +70,8 @@ var listenerSettings = map[string]listenerSetting{
 		"again when it has changed.", "", kmsg.ConfigTypeString, nil},
 	"ssl.truststore.type": {"Format of the file in ssl.truststore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
 }
+
+const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
 // listenerCase gives the values that may be written in any letter case their stored form.
 var listenerCase = map[string]func(string) string{

@@ -29,6 +29,8 @@ type checkCmd struct {
 	Repair bool     `name:"repair" help:"${check_repair}"`
 	Yes    bool     `name:"yes" short:"y" help:"Repair without asking."`
 	JSON   bool     `name:"json" help:"JSON instead of a table."`
+
+	KafkaEnv bool `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
 }
 
 // Run checks the directory. Its exit codes are 0 clean, 1 damage, 2 could not run.
@@ -96,12 +98,16 @@ func (c *checkCmd) settings() (*config.Resolved, error) {
 	if err != nil {
 		return nil, err
 	}
+	var kafkaEnv config.Layer
+	if c.KafkaEnv {
+		kafkaEnv = config.KafkaEnv(os.Environ())
+	}
 	env, _ := config.Env(os.Environ())
 	set, err := pairs(c.Set)
 	if err != nil {
 		return nil, fmt.Errorf("--set: %w", err)
 	}
-	return config.Resolve(file, env, config.Layer{Source: "--set", Values: set})
+	return config.Resolve(file, kafkaEnv, env, config.Layer{Source: "--set", Values: set})
 }
 
 // confirmed asks for a yes on the input; the end of the input is a no.

@@ -54,6 +54,8 @@ log.segment.bytes=1073741824
 // Only the directory and the ports are replaced, since the test must not use the machine's own.
 func TestStockServerProperties(t *testing.T) {
 	for version, text := range map[string]string{
+		"3.9 with ZooKeeper": stockCommon + "broker.id=0\nzookeeper.connect=localhost:2181\n" +
+			"zookeeper.connection.timeout.ms=18000\ngroup.initial.rebalance.delay.ms=0\n",
 		"3.9 with KRaft": stockKRaft + "controller.quorum.voters=1@localhost:9093\n",
 		"4.x": stockKRaft + "controller.quorum.bootstrap.servers=localhost:9093\n" +
 			"share.coordinator.state.topic.replication.factor=1\nshare.coordinator.state.topic.min.isr=1\n",
