@@ -36,6 +36,7 @@ type propertyFile struct {
 type logicalLine struct {
 	number int
 	text   string
+	joined int // number of a continuation that looks like a setting of its own; 0: none
 }
 
 // readProperties reads every properties file: the daemon's, a client's and a provider's. Errors and warnings name it.
@@ -92,6 +93,10 @@ func parseProperties(b []byte) (*propertyFile, error) {
 			f.warnf(line, `%s has \u without four hexadecimal digits, which is read as u; write \\ for a backslash`,
 				broker.ShownName(name))
 		}
+		if line.joined > 0 {
+			f.warnf(line, "%s goes on into line %d, which looks like a setting; remove the backslash before that line",
+				broker.ShownName(name), line.joined)
+		}
 		if before, twice := f.lines[name]; twice {
 			f.warnf(line, "%s is set twice; this value replaces that of line %d", broker.ShownName(name), before.number)
 		}
@@ -107,6 +112,8 @@ func (f *propertyFile) warnf(line logicalLine, format string, args ...any) {
 // nameForm is what the names of Kafka's settings look like, those of its clients too.
 var nameForm = regexp.MustCompile(`^([a-z]+|[A-Za-z]+\.[\w.-]+)$`)
 
+var settingStart = regexp.MustCompile(`^(listeners|[a-z]+\.[\w.-]+)\s*=`)
+
 // logicalLines drops comments and joins continued lines. The library reports neither line numbers nor duplicates, and
 // does not continue a line that ends in CRLF or within a name, so it gets one logical line at a time.
 func logicalLines(b []byte) ([]logicalLine, error) {
@@ -116,7 +123,7 @@ func logicalLines(b []byte) ([]logicalLine, error) {
 	}
 	var lines []logicalLine
 	var whole strings.Builder
-	number, begun := 0, 0
+	number, begun, joined := 0, 0, 0
 	for text := range strings.SplitSeq(natural+"\n", "\n") { // the empty line ends a last one with a backslash
 		number++
 		text = strings.TrimLeft(text, blanks)
@@ -124,6 +131,8 @@ func logicalLines(b []byte) ([]logicalLine, error) {
 			if begun = number; text == "" || text[0] == '#' || text[0] == '!' {
 				continue
 			}
+		} else if settingStart.MatchString(text) {
+			joined = number
 		}
 		if strings.Contains(text, "\x00") {
 			return nil, fmt.Errorf("line %d: a zero byte: the file is not text, or partly UTF-16; save it as UTF-8", number)
@@ -139,7 +148,8 @@ func logicalLines(b []byte) ([]logicalLine, error) {
 			return nil, fmt.Errorf("line %d: more than %d settings; check that it is the right file", begun, maxSettings)
 		}
 		whole.WriteString(text)
-		lines = append(lines, logicalLine{begun, whole.String()})
+		lines = append(lines, logicalLine{begun, whole.String(), joined})
+		joined = 0
 		whole.Reset()
 	}
 	return lines, nil

@@ -52,6 +52,7 @@ func TestPropertiesSyntax(t *testing.T) {
 		{"Latin-1 beside UTF-8", "a=\xfc\nb=ü", m{"a": "ü", "b": "ü"}, ""},
 		{"long line", "a=" + long, m{"a": long}, ""},
 		{"twice", "a=1\nb=2\na=3\n", m{"a": "3", "b": "2"}, "line 3: a is set twice; this value replaces that of line 1"},
+		{"swallowed", "a=C:\\\nsuper.users=b", m{"a": "C:super.users=b"}, "line 1: a goes on into line 2"},
 		{"malformed escape", `a=C:\users`, m{"a": "C:users"}, `line 1: a has \u without four`},
 	} {
 		l, err := File(saved(t, c.text))
