@@ -28,6 +28,8 @@ type clientFlags struct {
 
 	Timeout  time.Duration `name:"timeout" default:"15s" help:"How long to try before giving up."`
 	Security string        `name:"command-config" placeholder:"FILE" env:"SEKALI_COMMAND_CONFIG" help:"${client_security}"`
+
+	fileOpts func() ([]kgo.Opt, error) // of --command-config
 }
 
 // defaultBootstrap is where a daemon listens unless it is told otherwise.
@@ -67,7 +69,7 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	secure, err := securityOpts(f.Security)
+	secure, err := f.secure()
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 
 	"sekali/auth"
 	"sekali/internal/config"
@@ -13,13 +14,28 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
+// AfterApply is called by the parser. The client file is read once for all clients of a command: it may be a pipe,
+// which a second reader would find empty.
+func (f *clientFlags) AfterApply(io streams) error {
+	f.fileOpts = sync.OnceValues(func() ([]kgo.Opt, error) { return securityOpts(f.Security, io.err) })
+	return nil
+}
+
+// secure returns the options of the client file.
+func (f *clientFlags) secure() ([]kgo.Opt, error) {
+	if f.fileOpts == nil {
+		return securityOpts(f.Security, os.Stderr)
+	}
+	return f.fileOpts()
+}
+
 // securityOpts are what a client needs to come in, from a file in the form of Kafka's client properties.
-func securityOpts(path string) ([]kgo.Opt, error) {
+func securityOpts(path string, warnings io.Writer) ([]kgo.Opt, error) {
 	c, err := config.ClientFile(path)
 	if err != nil {
 		return nil, err
 	}
-	printWarnings(os.Stderr, c.Warnings)
+	printWarnings(warnings, c.Warnings)
 	var opts []kgo.Opt
 	if len(c.Bootstrap) > 0 {
 		opts = append(opts, kgo.SeedBrokers(c.Bootstrap...))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -15,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func savedFile(t *testing.T, text string) string {
@@ -151,6 +154,40 @@ func TestClientFilesOverTLS(t *testing.T) {
 		code, _, errs := command("", "topic", "list", "--command-config", savedFile(t, common+c.text))
 		if (code == exitOK) != (c.fails == "") || !strings.Contains(errs, c.fails) {
 			t.Errorf("%s: status %d, %s", c.name, code, errs)
+		}
+	}
+}
+
+// A pipe can be read once, and a command may make several clients.
+func TestClientFileIsReadOnce(t *testing.T) {
+	flags := &clientFlags{Timeout: time.Second, Security: savedFile(t, "security.protocol=SSL\nsasl.mechanism=PLAIN")}
+	var errs bytes.Buffer
+	ok(t, flags.AfterApply(streams{err: &errs}))
+	for range 2 {
+		cl, err := flags.client()
+		ok(t, err)
+		if conf, _ := cl.OptValue(kgo.DialTLSConfig).(*tls.Config); conf == nil {
+			t.Error("a client has no TLS")
+		}
+		cl.Close()
+		ok(t, os.Truncate(flags.Security, 0))
+	}
+	if strings.Count(errs.String(), "warning") != 1 {
+		t.Errorf("want one warning: %s", &errs)
+	}
+}
+
+func TestEveryClientCommandWarns(t *testing.T) {
+	d := startDaemon(t, "--data", t.TempDir(), "--admin", "none", "--listen", "127.0.0.1:0")
+	defer d.stop(t)
+	file := savedFile(t, "tls.enabled=true\nbootstrap.servers=:")
+	for _, words := range []string{
+		"topic create t", "produce t", "consume t -e", "group list", "txn list", "user list", "acl list",
+		"bench produce --records 1",
+	} {
+		_, _, errs := command("a\n", append(strings.Fields(words), "-b", d.addr, "--command-config", file)...)
+		if strings.Count(errs, "tls.enabled is ignored") != 1 {
+			t.Errorf("%s: want the warning once: %s", words, errs)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,7 @@ func TestSecretsAreNotShown(t *testing.T) {
 		ok(t, os.WriteFile(file, []byte(text+"\n"), 0o600))
 		refused(text, append(serve, "--config", file)...)
 		refused(text, append(serve, "--set", text)...)
-		if _, err := securityOpts(file); err != nil && strings.Contains(err.Error(), secret) {
+		if _, err := securityOpts(file, io.Discard); err != nil && strings.Contains(err.Error(), secret) {
 			t.Errorf("%q to --command-config: %v", text, err)
 		}
 	}
