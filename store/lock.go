@@ -68,7 +68,7 @@ func checkOurs(c Config) error {
 		return err
 	}
 	version, err := readFormat(c.FS, c.Dir)
-	if err != nil || version == 0 {
+	if err != nil || version == 0 || c.MetaElsewhere {
 		return err
 	}
 	ok, err := vfs.Exists(c.FS, path.Join(c.Dir, meta.LogName))

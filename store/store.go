@@ -42,6 +42,7 @@ type Config struct {
 	Events   func(tp TP) plog.Events // may be called before Open returns
 	Notice   func(Notice)            // nil: none; must not block, nor call the store
 
+	MetaElsewhere   bool          // the metadata store is not in Dir: Lock does not look for its file
 	HoldTxns        bool          // who hears NoticeReopened reconciles, then plog.Log.HoldTxns(false)
 	NodeID          int32         // 0: as meta.properties says, else 1
 	NewNodeID       *int32        // with NodeID 0: the id of a directory that has none, in place of 1

@@ -26,8 +26,8 @@ const (
 
 // Config is what Open needs.
 type Config struct {
-	// Store configures the data directory. A nil FS or Clock is the machine's. Open sets Epoch, Meta, Shared and
-	// HoldTxns.
+	// Store configures the data directory. A nil FS or Clock is the machine's. Open sets Epoch, Meta, MetaElsewhere,
+	// Shared and HoldTxns.
 	Store store.Config
 	// Engine configures the coordinators. Open sets Store, Meta, FS and Clock.
 	Engine engine.Config
@@ -104,7 +104,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 // assemble opens the parts in the order in which they need one another.
 func (n *Node) assemble(ctx context.Context) (err error) {
 	c := n.cfg.Store
-	c.HoldTxns, c.Notice = true, n.notice
+	c.HoldTxns, c.Notice, c.MetaElsewhere = true, n.notice, n.cfg.Meta != nil
 	if n.lock, err = store.Lock(c); err != nil {
 		return err
 	}

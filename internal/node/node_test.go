@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"sekali/coord"
 	"sekali/engine"
 	"sekali/group"
+	"sekali/internal/clock"
 	"sekali/internal/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -80,6 +82,31 @@ func appendsAndReopens(t *testing.T, c Config) {
 
 func TestAppendAndReopen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { appendsAndReopens(t, testConfig(vfs.NewMem())) })
+}
+
+// The caller's metadata store is used and stays open, and the data directory gets none. One that does not know the
+// directory is rejected.
+func TestMetadataStoreOfTheCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testConfig(vfs.NewMem())
+		m, closer, err := meta.Open("/", vfs.NewMem(), clock.Real())
+		must(t, err)
+		c.Meta = m
+		appendsAndReopens(t, c)
+		must(t, closer.Close())
+		if c.Meta, closer, err = meta.Open("/", vfs.NewMem(), clock.Real()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(t.Context(), c); !errors.Is(err, store.ErrBehind) {
+			t.Errorf("Open with an empty metadata store: %v, want ErrBehind", err)
+		}
+		must(t, closer.Close())
+		names, err := c.Store.FS.ReadDir("/data")
+		must(t, err)
+		if slices.Contains(names, "sekali.meta") || !slices.Contains(names, "orders-0") {
+			t.Errorf("the data directory holds %v", names)
+		}
+	})
 }
 
 // The node's own timers abort a transaction, also after Drain has ended the housekeeping.
