@@ -2,7 +2,7 @@ package broker
 
 import (
 	"errors"
-	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,7 +106,6 @@ func TestGroupLag(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.openTxn("t", 1, 7, 4) // is not there to be read yet
-	odd := "g\xff"
 	commit := func(id string, partition int32, offset int64) {
 		t.Helper()
 		done := make(chan *kerr.Error, 1)
@@ -122,15 +121,26 @@ func TestGroupLag(t *testing.T) {
 	commit("half", 0, 4)
 	commit("half", 1, 2)
 	commit("done", 0, 10)
-	commit(odd, 1, 0)
+	commit("bad\xff\xfe", 1, 0)
+	commit("bad\xff\xfd", 1, 1)
 	got := scrape(t, n.metrics)
+	for prefix, want := range map[string]float64{`bad\\xff\\xfe#`: 5, `bad\\xff\\xfd#`: 4} {
+		var lag float64
+		for name, v := range got {
+			if strings.HasPrefix(name, `sekali_group_lag{group="`+prefix) {
+				lag += v
+			}
+		}
+		if lag != want {
+			t.Errorf("the lag of %s is %v, want %v", prefix, lag, want)
+		}
+	}
 	for name, want := range map[string]float64{
-		`sekali_group_lag{group="half"}`:                           6 + 3,
-		`sekali_group_lag{group="done"}`:                           0,
-		`sekali_group_lag{group=` + strconv.Quote(`"g\xff"`) + `}`: 5,
-		"sekali_groups_behind":                                     2,
-		`sekali_groups{state="Empty",type="classic"}`:              3,
-		`sekali_last_stable_offset{partition="1",topic="t"}`:       5,
+		`sekali_group_lag{group="half"}`:                     6 + 3,
+		`sekali_group_lag{group="done"}`:                     0,
+		"sekali_groups_behind":                               3,
+		`sekali_groups{state="Empty",type="classic"}`:        4,
+		`sekali_last_stable_offset{partition="1",topic="t"}`: 5,
 	} {
 		if got[name] != want {
 			t.Errorf("%s is %v, want %v", name, got[name], want)

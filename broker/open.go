@@ -168,11 +168,11 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
 	s.settings.attachEngine(s.engine)
-	s.metrics.WatchTxns(s.engine.Txns())
+	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
-	s.metrics.WatchGroups(s.engine.Groups(), s.store)
-	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax)
+	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
+	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
 	if err := s.listen(ctx); err != nil {
 		return err
 	}

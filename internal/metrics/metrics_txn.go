@@ -6,8 +6,10 @@ import (
 
 	"sekali/coord"
 	"sekali/group"
+	"sekali/internal/clock"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // txnMetrics counts what coordinator and groups tell. Its owner is the metrics; any goroutine may call any method, and
@@ -101,6 +103,11 @@ func (m *Metrics) TxnEvents(log *slog.Logger, warn func(msg string, args ...any)
 			t.markerGone.Inc()
 			warn("a transaction marker was given up", "topic", tp.Topic, "partition", tp.Partition, "err", err)
 		},
+		TimeoutFailed: func(txnID string, code *kerr.Error) {
+			warn("a timed-out transaction could not be aborted and blocks read_committed consumers until a retry succeeds",
+				"transactional_id", labelText(txnID), "err", code.Message,
+				"help", "check free space and the storage faults of __transaction_state")
+		},
 		Failed: func(shard int, err error) {
 			t.failed.Inc()
 			log.Error("a partition of the transaction log is offline", "partition", shard, "err", err)
@@ -161,7 +168,9 @@ func (m *Metrics) WatchKept(of string, kept func() int64) {
 }
 
 // WatchTxns shows the transactional ids by state from now on; it is called once.
-func (m *Metrics) WatchTxns(c *coord.Coordinator) { m.reg.MustRegister(&txnCollector{c}) }
+func (m *Metrics) WatchTxns(c *coord.Coordinator, clk clock.Clock) {
+	m.registerDeadlined(OfTxns, &txnCollector{c}, clk)
+}
 
 // txnCollector asks a coordinator at the time of a scrape. It implements prometheus.Collector.
 type txnCollector struct{ txns *coord.Coordinator }

@@ -3,6 +3,7 @@ package metrics
 import (
 	"strconv"
 
+	"sekali/internal/clock"
 	"sekali/store"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,16 +14,16 @@ type storeCollector struct {
 	store         *store.Store
 	partitionsMax int // above it watermarks are not shown; negative: always shown
 
-	topics, partitions, offline, producers, bytes *prometheus.Desc
-	unverified, damaged                           *prometheus.Desc
-	start, stable, high, end                      *prometheus.Desc
-	recLogs, recBytes, recBatches                 *prometheus.Desc
-	recCutBytes, recCutBatches, recSeconds        *prometheus.Desc
+	topics, partitions, offline, bytes     *prometheus.Desc
+	unverified, damaged                    *prometheus.Desc
+	start, stable, high, end               *prometheus.Desc
+	recLogs, recBytes, recBatches          *prometheus.Desc
+	recCutBytes, recCutBatches, recSeconds *prometheus.Desc
 }
 
 // WatchStore shows the store's figures from now on; it is called once. partitionsMax bounds the series of watermarks:
 // with more partitions than that they are left out, a negative number means that they always show.
-func (m *Metrics) WatchStore(s *store.Store, partitionsMax int) {
+func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock) {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
@@ -32,7 +33,6 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int) {
 		topics:     desc("sekali_topics", "Topics that exist."),
 		partitions: desc("sekali_partitions", "Partitions that exist."),
 		offline:    desc("sekali_partitions_offline", "Partitions that serve nothing because their storage failed."),
-		producers:  desc("sekali_producers", "Producers known, summed over partitions."),
 		bytes:      desc("sekali_log_bytes", "Bytes of all segments of all logs."),
 		unverified: desc("sekali_log_unverified_bytes",
 			"Stored bytes whose checksums neither a reader nor the scrub has verified since the start, or for "+
@@ -51,11 +51,27 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int) {
 			"Whole batches among the bytes removed when the process began."),
 		recSeconds: desc("sekali_recovery_seconds", "Time to open and recover all logs when the process began."),
 	})
+	// Only this figure takes the lock of each log, which a stalled write holds.
+	m.registerDeadlined("producers", eagerGauge{
+		desc("sekali_producers", "Producers known, summed over partitions."),
+		func() float64 { return float64(countProducers(s.Catalog())) },
+	}, clk)
+}
+
+func countProducers(c *store.Catalog) (n int) {
+	for _, t := range c.ByName {
+		for _, l := range t.Partitions {
+			if l != nil && l.Err() == nil {
+				n += l.ProducerCount()
+			}
+		}
+	}
+	return n
 }
 
 // Describe implements prometheus.Collector.
 func (c *storeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.topics, c.partitions, c.offline, c.producers, c.bytes, c.unverified,
+	for _, d := range []*prometheus.Desc{c.topics, c.partitions, c.offline, c.bytes, c.unverified,
 		c.damaged, c.start, c.stable, c.high, c.end, c.recLogs, c.recBytes, c.recBatches,
 		c.recCutBytes, c.recCutBatches, c.recSeconds} {
 		ch <- d
@@ -73,7 +89,7 @@ func (c *storeCollector) Collect(ch chan<- prometheus.Metric) {
 		partitions += len(t.Partitions)
 	}
 	watermarks := c.partitionsMax < 0 || partitions <= c.partitionsMax
-	var offlineCount, producers int
+	var offlineCount int
 	var bytes, unverified, damaged int64
 	for _, t := range catalog.ByName {
 		for i, l := range t.Partitions {
@@ -81,7 +97,6 @@ func (c *storeCollector) Collect(ch chan<- prometheus.Metric) {
 				offlineCount++
 				continue
 			}
-			producers += l.ProducerCount()
 			bytes += l.Size()
 			u, d := l.Unverified()
 			unverified, damaged = unverified+u, damaged+d
@@ -98,7 +113,6 @@ func (c *storeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(c.topics, float64(len(catalog.ByName)))
 	gauge(c.partitions, float64(partitions))
 	gauge(c.offline, float64(offlineCount))
-	gauge(c.producers, float64(producers))
 	gauge(c.bytes, float64(bytes))
 	gauge(c.unverified, float64(unverified))
 	gauge(c.damaged, float64(damaged))

@@ -2,14 +2,11 @@ package metrics
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"sekali/group"
+	"sekali/internal/clock"
 	"sekali/store"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,18 +23,18 @@ type groupCollector struct {
 }
 
 // WatchGroups shows the groups from now on; it is called once.
-func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store) {
+func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, clk clock.Clock) {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, nil)
 	}
-	m.reg.MustRegister(&groupCollector{
+	m.registerDeadlined(OfGroups, &groupCollector{
 		groups: g, store: s,
 		states:  desc("sekali_groups", "Groups by protocol and state.", "type", "state"),
 		members: desc("sekali_group_members", "Members of all groups, by protocol.", "type"),
 		lag: desc("sekali_group_lag", "Offsets between what a group committed and the last stable offset, summed over "+
 			"the partitions it committed for; told for the 500 groups of the largest lag.", "group"),
 		behind: desc("sekali_groups_behind", "Groups whose committed offsets lie below the last stable offset."),
-	})
+	}, clk)
 }
 
 // Describe implements prometheus.Collector.
@@ -139,18 +136,4 @@ func behind(c *store.Catalog, tp group.TP, offset int64) int64 {
 	}
 	at := l.Offsets()
 	return max(at.Stable-max(offset, at.Start), 0)
-}
-
-// labelText makes a label of a text that a client chose: printable, not too long, and different for different texts.
-// What is not printable UTF-8 is quoted as in Go; what is too long is cut and ends in a checksum of the whole.
-func labelText(s string) string {
-	label := s
-	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsGraphic(r) }) {
-		label = strconv.Quote(s)
-	}
-	if len(label) <= labelTextMax {
-		return label
-	}
-	sum := sha256.Sum256([]byte(s))
-	return strings.ToValidUTF8(label[:labelTextMax], "") + "…" + hex.EncodeToString(sum[:4])
 }

@@ -1,0 +1,40 @@
+package metrics
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"sekali/internal/clock"
+	"sekali/internal/metrics/metricstest"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Any number of scrapes share one stalled collection and its deadline; the series is back once the stall ends.
+func TestStalledCollectorIsCalledOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stalled = `sekali_collector_stalled{collector="slow"}`
+		var calls atomic.Int32
+		m, clk, free := &Metrics{reg: prometheus.NewRegistry()}, clock.Real(), make(chan struct{})
+		m.counter("other_total", "Never blocks.").Inc()
+		m.registerDeadlined("slow", eagerGauge{prometheus.NewDesc("slow", "", nil, nil), func() float64 {
+			n := calls.Add(1)
+			<-free
+			return float64(n)
+		}}, clk)
+		for range 20 {
+			if got := metricstest.Scrape(t, m.reg); len(got) != 2 || got[stalled] != 1 || got["other_total"] != 1 {
+				t.Errorf("during the stall: %v", got)
+			}
+		}
+		if calls.Load() != 1 || clk.Mono() != collectMax {
+			t.Errorf("20 scrapes made %d calls and took %v", calls.Load(), clk.Mono())
+		}
+		close(free)
+		synctest.Wait()
+		if got := metricstest.Scrape(t, m.reg); len(got) != 3 || got[stalled] != 0 || got["slow"] != 2 {
+			t.Errorf("after the stall: %v", got)
+		}
+	})
+}
