@@ -20,7 +20,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]
 export RAPID_SEED ?= 1
 
 .PHONY: properties compat-part compat-ecosystem cases-part build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
-	bench-compare bench-peers cover clean
+	bench-compare bench-peers cover clean test-portable
 
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
@@ -33,7 +33,11 @@ test: ## all ordinary tests
 	$(GO) test ./...
 	$(GO) test -C internal/released -count=1 .
 
-race: ## the same under the race detector, costly invariant checks on
+test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
+	$(GO) vet -tags sekali_portable ./internal/vfs
+	$(GO) test -tags sekali_portable ./internal/vfs ./store ./broker
+
+race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
 check: ## the rules of the house and the module file
