@@ -30,6 +30,7 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 		return nil, err
 	}
 	conf := c.Config
+	conf.NodeID = nodeID(&conf)
 	source := func(names ...string) string {
 		for _, n := range names {
 			if _, ok := changed[n]; ok {
@@ -74,6 +75,14 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 	return all, nil
 }
 
+// nodeID is the id that a start with these settings would have.
+func nodeID(c *broker.Config) int32 {
+	if id, err := store.ReadIdentity(vfs.OS(), c.Store.Dir); err == nil && id.NodeID >= 0 && c.NodeID == 0 {
+		return id.NodeID
+	}
+	return c.NewNodeID()
+}
+
 // storedChanges are the settings changed at run time that the data directory remembers, those for this node over those
 // for all. It needs no daemon and changes nothing; a directory that does not exist remembers none.
 func storedChanges(c *broker.Config) (map[string]string, error) {
@@ -89,17 +98,11 @@ func storedChanges(c *broker.Config) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	node := c.NodeID
-	if node == 0 {
-		if id, err := store.ReadIdentity(fs, c.Store.Dir); err == nil {
-			node = id.NodeID
-		}
-	}
 	changed := maps.Clone(servers[""])
 	if changed == nil {
 		changed = map[string]string{}
 	}
-	maps.Copy(changed, servers[strconv.Itoa(int(node))])
+	maps.Copy(changed, servers[strconv.Itoa(int(nodeID(c)))])
 	return changed, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -63,8 +64,9 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 		return nil, err
 	}
 	if c.Advertise != "" {
-		// The short form speaks of the first listener, whatever its name is.
-		conf.Listeners[0].Advertise = c.Advertise
+		if err := advertise(&conf.Config, c.Advertise); err != nil {
+			return nil, fmt.Errorf("--advertise: %w", err)
+		}
 		conf.From["advertised.listeners"] = "flag"
 	}
 	if len(unknown) > 0 {
@@ -83,6 +85,23 @@ func checkHostPort(flag, addr string) error {
 		example = "127.0.0.1:" + addr + " for this machine, or 0.0.0.0:" + addr + " for all interfaces"
 	}
 	return fmt.Errorf("%s %q is not HOST:PORT; write %s", flag, addr, example)
+}
+
+// advertise applies --advertise. HOST:PORT is for the first listener, whatever its name is, and NAME://HOST:PORT for
+// the one named. Other listeners keep their addresses.
+func advertise(c *broker.Config, value string) error {
+	if !strings.Contains(value, "://") {
+		c.Listeners[0].Advertise = value
+		return nil
+	}
+	before := slices.Clone(c.Listeners)
+	if err := c.Set("advertised.listeners", value); err != nil {
+		return err
+	}
+	for i, l := range before {
+		c.Listeners[i].Advertise = cmp.Or(c.Listeners[i].Advertise, l.Advertise)
+	}
+	return nil
 }
 
 // flags are the settings given by their short forms.
