@@ -45,7 +45,9 @@ func describing(s *side) {
 		"message.max.bytes", "num.partitions", "auto.create.topics.enable", "delete.topic.enable", "listeners",
 		"producer.id.expiration.ms", "socket.request.max.bytes", "queued.max.request.bytes", "connections.max.idle.ms",
 		"max.connections", "max.connections.per.ip", "fetch.max.bytes", "log.message.timestamp.type", "log.cleanup.policy",
-		"compression.type", "min.insync.replicas", "num.recovery.threads.per.data.dir", "node.id"} {
+		"compression.type", "min.insync.replicas", "num.recovery.threads.per.data.dir", "node.id", "broker.id",
+		"broker.rack", "default.replication.factor", "offsets.topic.replication.factor", "log.retention.hours",
+		"transaction.state.log.replication.factor", "log.cleaner.threads", "delegation.token.secret.key"} {
 		got, _ := s.describeConfigs(4, resourceBroker, "1", false, name)
 		if len(got.Configs) != 1 {
 			s.see("broker "+name, "code %d, %d settings", got.ErrorCode, len(got.Configs))
@@ -182,6 +184,11 @@ func altering(s *side) {
 		{"broker, listeners", resourceBroker, "1", change{opSet, "node.id", "5"}},
 		{"broker, unknown", resourceBroker, "1", change{opSet, "no.such", "5"}},
 		{"broker, bad value", resourceBroker, "1", change{opSet, "log.segment.bytes", "5"}},
+		{"broker, weaker name", resourceBroker, "1", change{opSet, "log.retention.hours", "1"}},
+		{"broker, cleaner threads", resourceBroker, "1", change{opSet, "log.cleaner.threads", "2"}},
+		{"broker, cleaner backoff", resourceBroker, "1", change{opSet, "log.cleaner.backoff.ms", "15001"}},
+		{"broker, producer expiry", resourceBroker, "1", change{opSet, "producer.id.expiration.ms", "86400001"}},
+		{"all brokers, per-broker setting", resourceBroker, "", change{opSet, "ssl.client.auth", "none"}},
 		{"resource type 99", 99, "x", change{opSet, "a", "5"}},
 	} {
 		resp, ok := ask[*kmsg.IncrementalAlterConfigsResponse](s, incremental(q.kind, q.name, false, q.c))
