@@ -205,6 +205,7 @@ func (m *move) export() (err error) {
 func (m *move) made() (bool, error) {
 	all, _ := filepath.Glob(filepath.Join(m.kafka.data, "*", "partition.metadata"))
 	wanted, _ := filepath.Glob(filepath.Join(m.home, "*", "partition.metadata"))
+	wanted = slices.DeleteFunc(wanted, func(p string) bool { return strings.HasSuffix(filepath.Dir(p), "-delete") })
 	return len(all) == len(wanted), nil
 }
 
