@@ -78,6 +78,9 @@ type Engine struct {
 // are loading, while producer ids are given out, above all that partitions remember.
 func New(c Config) *Engine {
 	c.fill()
+	if c.Store.AwaitsKafkaSettings() && c.Groups.RetainMs == group.Defaults().RetainMs {
+		c.Groups.RetainMs = -1 // Kafka's offsets.retention.minutes is not known
+	}
 	e := &Engine{c: c, st: c.Store, clk: c.Clock}
 	e.SetVerifyOff(c.VerifyOff)
 	e.stopping, e.stop = context.WithCancel(context.Background())
@@ -86,9 +89,6 @@ func New(c Config) *Engine {
 	snaps := func(prefix string, of *atomic.Pointer[[]*partition]) *snapshots {
 		return &snapshots{fs: c.FS, dir: c.Store.Dir(), prefix: prefix, fault: c.Fault,
 			journal: func(shard int) *partition { return nth(of.Load(), shard) }}
-	}
-	if c.Store.AwaitsKafkaSettings() && c.Groups.RetainMs == group.Defaults().RetainMs {
-		c.Groups.RetainMs = -1 // Kafka's offsets.retention.minutes is not known
 	}
 	c.Groups.Aged = clock.NewCalm(c.Clock, nil).Wall
 	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), c.Clock)
