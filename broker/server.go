@@ -1,6 +1,9 @@
 // Package broker is the Kafka front end: it opens a node and serves the protocol. Requests of one connection
 // are executed in order and answered in order (I13); limits of bytes, connections and time hold before anything is
 // believed; storage and decode errors become codes in one place (errmap.go).
+//
+// Other programs may import this package to run a broker in their own process: take Defaults, change what is needed,
+// then call Open, Server.Serve and Server.Shutdown.
 package broker
 
 import (
