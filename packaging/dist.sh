@@ -18,6 +18,7 @@ done
 PACKAGE_VERSION=$(tr - '~' <<<"$version")
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(packaging/version.sh time)}
 export PACKAGE_VERSION SOURCE_DATE_EPOCH
+stamp=$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M.%S 2>/dev/null || date -u -r "$SOURCE_DATE_EPOCH" +%Y%m%d%H%M.%S)
 
 top=$PWD
 umask 022
@@ -29,7 +30,7 @@ build() { CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/} $GO build -trimpath -ldflags
 tarball() {
   local fixed=()
   if [[ $(tar --version) == *GNU* ]]; then
-    fixed=(--sort=name --owner=0 --group=0 --numeric-owner "--mtime=@$SOURCE_DATE_EPOCH")
+    fixed=(--sort=name --owner=0 --group=0 --numeric-owner)
   fi
   tar -C "$work" ${fixed[@]+"${fixed[@]}"} -cf - "$1" | gzip -n >"$work/out/$1.tar.gz"
 }
@@ -53,6 +54,7 @@ for target in $TARGETS; do
   cp -R "$work/completions" LICENSE README.md CHANGELOG.md docs packaging/server.properties "$work/$name/"
   [[ $target != linux/* ]] || cp packaging/sekali.service "$work/$name/"
   chmod -R u=rwX,go=rX "$work/$name"
+  TZ=UTC0 find "$work/$name" -exec touch -t "$stamp" {} +
   for format in $FORMATS; do
     if [ "$format" = tar.gz ]; then
       tarball "$name"
