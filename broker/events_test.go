@@ -49,8 +49,9 @@ func TestNotices(t *testing.T) {
 	s.notice(store.Notice{Kind: store.NoticeForeign, Path: "/data/odd"})
 	s.notice(store.Notice{Kind: store.NoticeLoss, TP: store.TP{Topic: "t", Partition: 3}, Text: "at least", N: 7})
 	s.notice(store.Notice{Kind: store.NoticeOffline, TP: store.TP{Topic: "t"}, Err: errors.New("crc")})
-	got := lines.with("msg", "a name that is not ours was left alone")
-	if len(got) != 1 || got[0]["level"] != "WARN" || got[0]["path"] != "/data/odd" {
+	s.warnForeignFiles()
+	got := lines.with("msg", "the data directory holds other files; they are left alone")
+	if len(got) != 1 || got[0]["level"] != "WARN" || got[0]["first"] != "odd" {
 		t.Errorf("foreign: %v", got)
 	}
 	if got := lines.with("msg", "data loss"); len(got) != 1 || got[0]["level"] != "ERROR" || got[0]["records"] != 7.0 ||

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"log/slog"
+	"path"
+	"strings"
 
 	"sekali/internal/metrics"
 	"sekali/plog"
@@ -22,7 +24,7 @@ var noticeKinds = map[store.NoticeKind]struct {
 	level slog.Level
 }{
 	store.NoticeFileSystem: {"unsafe file system", slog.LevelWarn},
-	store.NoticeForeign:    {"a name that is not ours was left alone", slog.LevelWarn},
+	store.NoticeForeign:    {"a name that is not ours was left alone", slog.LevelDebug},
 	store.NoticeStray:      {"stray partition", slog.LevelWarn},
 	store.NoticeRemoved:    {"leftover removed", slog.LevelInfo},
 	store.NoticeAdopted:    {"topic adopted", slog.LevelInfo},
@@ -44,6 +46,8 @@ var noticeKinds = map[store.NoticeKind]struct {
 // it may be used while the store is being opened.
 func (s *Server) notice(n store.Notice) {
 	switch n.Kind {
+	case store.NoticeForeign:
+		s.foreign.add(n.Path)
 	case store.NoticeCheckpoint:
 		s.metrics.Fault("offset file")
 	case store.NoticeNoEffect:
@@ -69,4 +73,26 @@ func (s *Server) notice(n store.Notice) {
 		attrs = append(attrs, slog.Any("err", n.Err))
 	}
 	s.log.LogAttrs(context.Background(), kind.level, kind.name, attrs...)
+}
+
+// foreignFiles are the names in the data directory that are not the daemon's. They are found while the store opens.
+type foreignFiles struct {
+	count int
+	first []string
+}
+
+func (f *foreignFiles) add(name string) {
+	const shown = 10
+	if f.count++; f.count <= shown {
+		f.first = append(f.first, path.Base(name))
+	}
+}
+
+// warnForeignFiles logs one line for all of them: many of them usually mean that the wrong folder was named.
+func (s *Server) warnForeignFiles() {
+	if s.foreign.count > 0 {
+		s.log.Warn("the data directory holds other files; they are left alone", "path", s.cfg.Store.Dir,
+			"files", s.foreign.count, "first", strings.Join(s.foreign.first, ", "),
+			"help", "if this is the wrong folder, stop and give --data (log.dir) a folder of its own")
+	}
 }

@@ -130,6 +130,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 		}
 		return nil, errors.Join(err, s.release(context.WithoutCancel(ctx)))
 	}
+	s.warnForeignFiles()
 	s.tellLimits()
 	s.warnOfNodeID()
 	s.tellUnguarded()

@@ -125,6 +125,7 @@ type Server struct {
 	door       door
 	acceptRate acceptRate
 	complaints complaints
+	foreign    foreignFiles
 	creations  creations
 	goroutines sync.WaitGroup // acceptors and connections
 

@@ -191,3 +191,16 @@ func TestEveryClientCommandWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestFolderOfOtherFiles(t *testing.T) {
+	dir := t.TempDir()
+	for i := range 12 {
+		ok(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("page%02d.md", i)), nil, 0o600))
+	}
+	d := startDaemon(t, "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none")
+	d.stop(t)
+	logged := d.log.String()
+	if strings.Count(logged, "left alone") != 1 || !strings.Contains(logged, "files=12") {
+		t.Errorf("want one warning that counts the files:\n%s", logged)
+	}
+}
