@@ -91,6 +91,7 @@ func TestWhereTheDaemonIs(t *testing.T) {
 		{"env:1", "-bflag:1 --timeout 1m topic list", "[flag:1]"},
 		{"env:1", "topic list --bootstrap-server PLAINTEXT://flag:1", "[flag:1]"},
 		{"env:1", "topic list --command-config " + file, "[env:1]"},
+		{"", "--command-config " + file + " topic list", "[file:1]"},
 	} {
 		t.Setenv("SEKALI_BOOTSTRAP", c[0])
 		if got, err := seeds(t, c[1]); err != nil || got != c[2] {

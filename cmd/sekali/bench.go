@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/consume"
 	"sekali/internal/loadgen"
 )
 
@@ -52,6 +53,23 @@ func (w *benchWrites) options() []kgo.Opt {
 	return opts
 }
 
+// codecs are those of batches by Kafka's names.
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
+// ackOpts are the options of a producer for a value of --acks. Only all lets the broker recognise a retry.
+func ackOpts(acks string) []kgo.Opt {
+	switch acks {
+	case "1":
+		return []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()}
+	case "0":
+		return []kgo.Opt{kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite()}
+	}
+	return nil
+}
+
 // benchSizeMax is more bytes than a broker takes in one request, unless it is told otherwise.
 const benchSizeMax = 100 << 20
 
@@ -70,8 +88,12 @@ func (f *benchFlags) check(rate float64) error {
 
 // offsets are the first ones of the topic's partitions and those behind the last committed record.
 func (f *benchFlags) offsets(ctx context.Context, cl *kgo.Client) (starts, ends map[int32]int64, err error) {
-	c := consumeCmd{clientFlags: f.clientFlags, Topic: f.Topic, From: "start", Isolation: "read_committed"}
-	return c.bounds(ctx, cl)
+	first, last, err := (&consume.Config{Topics: []string{f.Topic}, Timeout: f.Timeout}).Bounds(ctx, cl)
+	starts, ends = map[int32]int64{}, map[int32]int64{}
+	for p := range first {
+		starts[p.Number], ends[p.Number] = first[p], last[p]
+	}
+	return starts, ends, err
 }
 
 // withTopic runs fn once the broker is reached, with the topic that is named or with one that is there for fn alone.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,14 +11,11 @@ import (
 
 	"sekali/internal/consume"
 	"sekali/internal/recordio"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // consumeCmd writes the records of topics to standard output.
 type consumeCmd struct {
 	clientFlags
-	Topic     string   `kong:"-"` // of bounds
 	Topics    []string `arg:"" optional:"" name:"topic"`
 	TopicFlag []string `name:"topic" short:"t" placeholder:"TOPIC" help:"A topic, as other tools name it."`
 	Group     *string  `name:"group" short:"g" aliases:"G" placeholder:"GROUP" help:"${consume_group}"`
@@ -82,14 +78,4 @@ func (c *consumeCmd) Run(io streams) error {
 		return exitError{128 + int(syscall.SIGPIPE)}
 	}
 	return unwrapShards(err)
-}
-
-// bounds are the first offsets of Topic and those after its last committed record, for bench.
-func (c *consumeCmd) bounds(ctx context.Context, cl *kgo.Client) (starts, ends map[int32]int64, err error) {
-	first, last, err := (&consume.Config{Topics: []string{c.Topic}, Timeout: c.Timeout}).Bounds(ctx, cl)
-	starts, ends = map[int32]int64{}, map[int32]int64{}
-	for p := range first {
-		starts[p.Number], ends[p.Number] = first[p], last[p]
-	}
-	return starts, ends, err
 }

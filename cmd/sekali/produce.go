@@ -10,8 +10,6 @@ import (
 	"sekali/batch"
 	"sekali/internal/produce"
 	"sekali/internal/recordio"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // produceCmd writes standard input to a topic.
@@ -130,21 +128,4 @@ func closingLine(r *produce.Result, acks int16, took time.Duration) string {
 		line += ", committed in one transaction"
 	}
 	return line
-}
-
-// codecs are those of batches by Kafka's names.
-var codecs = map[string]kgo.CompressionCodec{
-	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
-	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
-}
-
-// ackOpts are the options of a producer for a value of --acks. Only all lets the broker recognise a retry.
-func ackOpts(acks string) []kgo.Opt {
-	switch acks {
-	case "1":
-		return []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()}
-	case "0":
-		return []kgo.Opt{kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite()}
-	}
-	return nil
 }
