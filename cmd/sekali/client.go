@@ -11,11 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode/utf8"
 
 	"sekali/broker"
+	"sekali/internal/render"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -123,13 +122,6 @@ func softwareVersion(v string) string {
 	return keep
 }
 
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 // ping asks for the versions the daemon serves, so that a wrong address is told as such and not as a timed-out request.
 func (f *clientFlags) ping(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
@@ -218,32 +210,11 @@ func printDescribed[T any](io streams, asJSON bool, all []T, err error, show fun
 	return err
 }
 
-// cellMax is how much of one name a table shows, in letters; JSON shows all of it.
-const cellMax = 256
+// cell is a name as the terminal is shown it.
+func cell(s string) string { return render.Cell(s) }
 
-// cell is a name as a table shows it: on one line, without what a terminal would take for a command.
-func cell(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) || r == utf8.RuneError }) {
-		s = strconv.Quote(s)
-	}
-	if r := []rune(s); len(r) > cellMax {
-		s = string(r[:cellMax]) + "…"
-	}
-	return s
-}
-
-// printTable writes rows under a head, columns aligned.
 func printTable(w io.Writer, head []string, rows [][]string) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, strings.Join(head, "\t"))
-	for _, r := range rows {
-		cells := make([]string, len(r))
-		for i, s := range r {
-			cells[i] = cell(s)
-		}
-		fmt.Fprintln(t, strings.Join(cells, "\t"))
-	}
-	return t.Flush()
+	return render.Table(w, head, rows)
 }
 
 // pairs reads NAME=VALUE words.
