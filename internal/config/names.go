@@ -38,11 +38,15 @@ func unknownNames(layers []Layer) error {
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// isIdle reports whether a setting of Kafka has no effect here. A malformed broker.id or broker.rack counts as that:
-// files with one have always started.
+// lenient are settings that the first release ignored, whatever their value: a malformed one must not stop a start.
+var lenient = []string{
+	"broker.id", "broker.rack", "group.consumer.assignment.interval.ms", "max.connection.creation.rate",
+}
+
+// isIdle reports whether a setting of Kafka, with this value, has no effect here.
 func isIdle(name, value string) bool {
-	if name == "broker.id" || name == "broker.rack" {
-		return broker.HoldsSecret(value) || new(broker.Config).Set(name, value) != nil
+	if slices.Contains(lenient, name) {
+		return new(broker.Config).Set(name, value) != nil
 	}
 	return !isSetting(name)
 }
