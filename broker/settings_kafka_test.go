@@ -145,7 +145,7 @@ func TestErrorsNameTheSettingOnceAndTheUnit(t *testing.T) {
 	for _, tc := range [][3]string{
 		{"log.retention.ms", "7x", "milliseconds"}, {"log.retention.hours", "90m", "hours"},
 		{"fetch.max.bytes", "7d", "bytes"}, {"fetch.max.bytes", "3GiB", "2147483647 bytes"},
-		{"log.segment.bytes", "17", "1048576"}, {"log.cleanup.policy", "shred", "compact"},
+		{"log.segment.bytes", "17", "2147483647 bytes"}, {"log.cleanup.policy", "shred", "compact"},
 	} {
 		c := Defaults()
 		err := c.Set(tc[0], tc[1])

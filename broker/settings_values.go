@@ -181,7 +181,12 @@ func (c *Config) setTopicDefault(name, value string) error {
 	}
 	topic, err := store.ParseServer(with(c.Store.Topic.Set, name, value))
 	if bad, ok := errors.AsType[*store.InvalidConfigError](err); ok && bad.Name == name {
-		return errors.New(strings.TrimPrefix(bad.Reason, strconv.Quote(value)+": "))
+		reason := strings.TrimPrefix(bad.Reason, strconv.Quote(value)+": ")
+		if t, _ := topicDefault(name); strings.Contains(reason, "between") {
+			bounds := units.Of(t.Server).String() // in the unit of the topic setting, whichever name was used
+			reason = strings.TrimSpace(strings.TrimSuffix(reason, " "+bounds) + " " + bounds)
+		}
+		return errors.New(reason)
 	} else if ok {
 		return errors.New(bad.Name + ": " + bad.Reason)
 	}
