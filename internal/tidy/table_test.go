@@ -135,7 +135,7 @@ var table = map[string]row{
 	"internal/tlsconf":  {project: []string{"internal/textfile"}},
 	"internal/config": {
 		project: []string{
-			"internal/kafkaconf", "broker", "store",
+			"internal/units", "internal/kafkaconf", "broker", "store",
 			"auth", "internal/textfile", "internal/tlsconf",
 		},
 		third: []string{"github.com/magiconair/properties"},
