@@ -218,7 +218,7 @@ func TestProduceRequestCodes(t *testing.T) {
 		{"acks 2", two("t", 2, nil, 0, 0), [2]int16{21, 21}},
 		{"transactional without id", two("t", -1, nil, 0, batch.AttrTransactional), [2]int16{53, 53}},
 		{"two epochs", two("t", -1, x, 1, batch.AttrTransactional), [2]int16{49, 49}},
-		{"no coordinator yet", early, [2]int16{19, 19}},
+		{"before any FindCoordinator", early, [2]int16{49, 49}},
 		{"no transaction", two("t", -1, x, 0, batch.AttrTransactional), [2]int16{49, 49}},
 		{"one replica of two", two("two", -1, nil, 0, 0), [2]int16{0, 3}},
 		{"one replica of two, acks 1", two("two", 1, nil, 0, 0), [2]int16{0, 3}},

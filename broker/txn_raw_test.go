@@ -403,8 +403,8 @@ func TestTxnOffsetsPartition(t *testing.T) {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	r.Version, r.TransactionalID, r.Group = 3, "x", "g"
 	c := n.dial()
-	if resp := call[*kmsg.AddOffsetsToTxnResponse](t, c, r); resp.ErrorCode != kerr.CoordinatorNotAvailable.Code {
-		t.Errorf("without coordinators: %d", resp.ErrorCode)
+	if resp := call[*kmsg.AddOffsetsToTxnResponse](t, c, r); resp.ErrorCode != kerr.InvalidProducerIDMapping.Code {
+		t.Errorf("unknown id, before any FindCoordinator: %d", resp.ErrorCode)
 	}
 	n.coordinate()
 	x := n.transact("x")
