@@ -1,4 +1,4 @@
-# Alert rules for Prometheus about sekali. docs/operating.md says what each metric means and what to do about it.
+# Alert rules for Prometheus about sekali. docs/monitoring.md says what each metric means and what to do about it.
 # A test of package broker holds every metric named here against the /metrics of a running node.
 groups:
   - name: sekali-storage
@@ -50,7 +50,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "producers of {{ $labels.instance }} leave gaps in their sequences"
-          action: Compare record-error-rate of the clients. docs/operating.md lists the causes.
+          action: Compare record-error-rate of the clients. docs/monitoring.md lists the causes.
       - alert: SekaliProducersForgottenEarly
         expr: increase(sekali_producers_evicted_total{early="true"}[1h]) > 0
         labels: {severity: warning}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Marks around the table in docs/protocol.md.
+// Marks around the table in docs/kafka-differences.md.
 const (
 	tableBegin = "<!-- differences: written by compat/kafka -table -->"
 	tableEnd   = "<!-- end of differences -->"

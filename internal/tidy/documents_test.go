@@ -20,12 +20,12 @@ func lines(t *testing.T, name string) []string {
 	return strings.Split(string(b), "\n")
 }
 
-// TestReadmePrograms: the programs of the README stand in the files it names, line by line and in that order, but for
+// TestManualPrograms: the programs of the manual stand in the files it names, line by line and in that order, but for
 // indentation and for lines that begin with dots.
-func TestReadmePrograms(t *testing.T) {
-	heading := regexp.MustCompile(`^[A-Z].*\]\((compat/loop/[^)]+)\)\):$`)
+func TestManualPrograms(t *testing.T) {
+	heading := regexp.MustCompile(`^[A-Z].*\]\(\.\./(compat/loop/[^)]+)\)\):$`)
 	programs, at, name := 0, []string(nil), ""
-	for _, l := range lines(t, "README.md") {
+	for _, l := range lines(t, "docs/transactions.md") {
 		code := strings.TrimSpace(l)
 		switch m := heading.FindStringSubmatch(l); {
 		case m != nil:
@@ -39,13 +39,13 @@ func TestReadmePrograms(t *testing.T) {
 				at = at[1:]
 			}
 			if len(at) == 0 {
-				t.Fatalf("README.md: %q does not follow in %s", code, name)
+				t.Fatalf("docs/transactions.md: %q does not follow in %s", code, name)
 			}
 			at = at[1:]
 		}
 	}
 	if programs != 3 {
-		t.Errorf("the README shows %d programs, want Java, Go and JavaScript", programs)
+		t.Errorf("the manual shows %d programs, want Java, Go and JavaScript", programs)
 	}
 }
 
