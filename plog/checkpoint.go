@@ -42,6 +42,9 @@ func (l *Log) checkpoint() {
 	if l.ck.prune && l.ck.held == 0 && l.persistPoint() == nil {
 		l.pruneSnapshots()
 	}
+	if l.saveEpochs(l.ck.recovery) != nil && l.down.Load() != nil { // a write only if recovery found the file lost
+		return
+	}
 	l.beginSnapshot()
 	if err := l.writeSnapshot(); err != nil {
 		l.o.Events.Fault("producer snapshot", err)
@@ -176,7 +179,7 @@ func (l *Log) sealRolled() error {
 }
 
 // vouch raises the recovery point to the newest snapshot, once everything below it is durable: the log, the indexes of
-// the segments before, the index entries of the active one.
+// the segments before, the index entries of the active one, the leader epochs.
 func (l *Log) vouch() error {
 	if err := l.sealRolled(); err != nil {
 		return err
@@ -200,7 +203,7 @@ func (l *Log) vouch() error {
 	if err := l.vouchAborted(l.view.Load().segs, to); err != nil {
 		return err
 	}
-	if l.persist(MarkRecovery, to) == nil {
+	if l.saveEpochs(to) == nil && l.persist(MarkRecovery, to) == nil {
 		l.ck.recovery, l.ck.prune = to, true
 	}
 	return nil

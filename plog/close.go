@@ -44,6 +44,8 @@ func (l *Log) shut(d *down) {
 	segs := l.segs
 	l.segs = nil
 	l.unlock()
+	l.epochWriter.Lock() // a DeleteBefore that is writing ends first: the directory may go to another log
+	defer l.epochWriter.Unlock()
 	for _, s := range segs {
 		s.Retire(false)
 	}
@@ -69,6 +71,9 @@ func (l *Log) finish() error {
 		return err
 	}
 	if err := l.vouchAborted(l.view.Load().segs, end); err != nil {
+		return err
+	}
+	if err := l.saveEpochs(end); err != nil {
 		return err
 	}
 	if err := l.o.FS.SyncDir(l.o.Dir); err != nil {

@@ -80,9 +80,8 @@ func (l *Log) EpochAt(offset int64) int32 {
 	return list[i-1].epoch
 }
 
-// enter puts this start's epoch into the cache and on disk before the first append; later calls cost one load. It runs
-// in the appender, without Log.mu; no append of this start can have moved the end meanwhile, as each comes through
-// here.
+// enter puts this start's epoch into the cache before the first append; later calls cost one load. It runs in the
+// appender, without Log.mu; no append of this start can have moved the end meanwhile, as each comes through here.
 func (l *Log) enter() error {
 	if l.entered.Load() {
 		return nil
@@ -92,28 +91,29 @@ func (l *Log) enter() error {
 	if d := l.down.Load(); d != nil {
 		return d.err
 	}
-	if l.entered.Load() {
-		return nil
+	if !l.entered.Load() {
+		l.beginEpoch(l.epoch, l.end.Load())
+		l.entered.Store(true)
 	}
-	list := *l.epochs.Load()
-	if n := len(list); n == 0 || list[n-1].epoch < l.epoch {
-		if err := l.storeEpochs(addEpoch(list, l.epoch, l.end.Load())); err != nil {
-			return err
-		}
-	}
-	l.entered.Store(true)
 	return nil
 }
 
-// follow enters the epoch of a replicated batch that begins at start, synced, before the batch is appended.
-func (l *Log) follow(epoch int32, start int64) error {
+// follow enters the epoch of a replicated batch that begins at start, before the batch is appended.
+func (l *Log) follow(epoch int32, start int64) {
 	l.epochMu.Lock()
 	defer l.epochMu.Unlock()
+	l.beginEpoch(epoch, start)
+}
+
+// beginEpoch adds an epoch to the cache, unless it is there; under epochMu. The file follows with saveEpochs.
+func (l *Log) beginEpoch(epoch int32, start int64) {
 	list := *l.epochs.Load()
 	if n := len(list); n > 0 && list[n-1].epoch >= epoch {
-		return nil
+		return
 	}
-	return l.storeEpochs(addEpoch(list, epoch, start))
+	list = cutEpochs(addEpoch(list, epoch, start), l.lim.start.Load(), math.MaxInt64)
+	l.epochs.Store(&list)
+	l.epochsSaved = min(l.epochsSaved, start)
 }
 
 // cutEpochHead takes out the epochs that ended below a new log start. The file follows with the next entry: a start
@@ -128,25 +128,57 @@ func (l *Log) cutEpochHead(start int64) {
 // cutEpochCache takes back the epochs that began at or above a new end of the log, durably.
 func (l *Log) cutEpochCache(end int64) error {
 	l.epochMu.Lock()
-	defer l.epochMu.Unlock()
 	l.entered.Store(false)
-	return l.storeEpochs(cutEpochs(*l.epochs.Load(), l.lim.start.Load(), end))
+	list := cutEpochs(*l.epochs.Load(), l.lim.start.Load(), end)
+	l.epochs.Store(&list)
+	l.epochsSaved = min(l.epochsSaved, end)
+	l.epochMu.Unlock()
+	return l.saveEpochs(math.MaxInt64)
 }
 
-// storeEpochs makes a list durable, then publishes it; under epochMu. A full disk leaves the log as it was; any other
-// failure takes it offline, as every failed write does.
-func (l *Log) storeEpochs(list []epochStart) error {
-	list = cutEpochs(list, l.lim.start.Load(), math.MaxInt64)
+// saveEpochs returns when the file is right, durably, about all offsets below the given one; mostly it is already.
+// The file must cover what is below the recovery point. Above it recovery reads the epochs from the batches, so no
+// append waits for this write. A full disk gives ErrFull; any other failure takes the log offline, as every failed
+// write does.
+func (l *Log) saveEpochs(below int64) error {
+	l.epochWriter.Lock()
+	defer l.epochWriter.Unlock()
+	if d := l.down.Load(); d != nil {
+		return d.err
+	}
+	l.epochMu.Lock()
+	list, saved := *l.epochs.Load(), l.epochsSaved
+	if saved < below {
+		l.epochsSaved = math.MaxInt64 // an epoch that begins during the write lowers it again
+	}
+	l.epochMu.Unlock()
+	if saved >= below {
+		return nil
+	}
 	err := vfs.WriteFileAtomic(l.o.FS, l.o.Dir, epochFile, encodeEpochs(list))
+	if err == nil {
+		return nil
+	}
+	l.epochMu.Lock()
+	l.epochsSaved = min(l.epochsSaved, saved)
+	l.epochMu.Unlock()
 	if vfs.IsNoSpace(err) {
 		l.o.Events.Fault("leader epoch", err)
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
-	if err != nil {
-		return l.fail("leader epoch", err)
+	return l.fail("leader epoch", err)
+}
+
+// epochsSaved is the offset below which the file agrees with the epochs that recovery has found.
+func (r *recovery) epochsSaved(found []epochStart, start int64) int64 {
+	cached := cutEpochs(r.cached, start, math.MaxInt64)
+	switch {
+	case r.lost:
+		return 0
+	case slices.Equal(cached, found):
+		return math.MaxInt64
 	}
-	l.epochs.Store(&list)
-	return nil
+	return r.from
 }
 
 func encodeEpochs(list []epochStart) []byte {

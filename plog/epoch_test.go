@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -67,53 +65,89 @@ func TestEpochListRules(t *testing.T) {
 	}
 }
 
-// TestEpochIsOnDiskBeforeTheFirstAppend: cache file renamed and directory synced, then the first byte of the batch.
-func TestEpochIsOnDiskBeforeTheFirstAppend(t *testing.T) {
+// secondStart is a log with offset 0 of epoch 1, opened again under the next epoch.
+func secondStart(t *testing.T) (*rig, *vfs.Injector) {
 	r := newRig(t)
 	r.p(1, 0, 0, 1)
 	inj := r.inject()
-	r.o.Epoch++
 	r.restart()
-	var order []string
-	note := func(op, match, what string) {
-		inj.Add(vfs.Rule{Op: op, Match: match, Do: func() { order = append(order, what) }})
-	}
-	note("datasync", epochFile+".tmp", "sync")
-	note("rename", epochFile, "rename")
-	note("syncdir", "", "syncdir")
-	note("writeat", "*.log", "write")
-	r.log.Append(in(numbered(1, 0, 1, 1)))
-	r.log.Append(in(numbered(1, 0, 2, 1)))
-	if !slices.Equal(order[:4], []string{"sync", "rename", "syncdir", "write"}) || slices.Contains(order[4:], "sync") {
-		t.Fatalf("%v", order)
-	}
-	if got := strings.Fields(string(r.file(epochFile))); !slices.Equal(got, []string{"0", "2", "1", "0",
-		strconv.Itoa(int(r.log.Epoch())), "1"}) {
-		t.Fatalf("file %q", got)
-	}
-	if r.log.EpochAt(0) != 1 || r.log.EpochAt(2) != r.log.Epoch() {
-		t.Fatalf("epochs at 0 and 2: %d, %d", r.log.EpochAt(0), r.log.EpochAt(2))
+	return r, inj
+}
+
+func (r *rig) wantEpochFile(want string) {
+	r.t.Helper()
+	if got := strings.Join(strings.Fields(string(r.file(epochFile)))[2:], " "); got != want {
+		r.t.Fatalf("the file has %q, want %q", got, want)
 	}
 }
 
-// TestEpochCannotBeStored: a full disk refuses the first append with a retriable error, and producers wait in order.
+// TestFirstAppendFlushesNothing: the epoch file may lag, over any number of crashes; the scan rebuilds the rest.
+func TestFirstAppendFlushesNothing(t *testing.T) {
+	r, inj := secondStart(t)
+	flushes := 0
+	for _, op := range []string{"datasync", "syncdir", "rename"} {
+		inj.Add(vfs.Rule{Op: op, Do: func() { flushes++ }})
+	}
+	if _, err := r.log.Append(in(numbered(1, 0, 1, 1))); err != nil || flushes != 0 {
+		t.Fatalf("%d flushes, %v", flushes, err)
+	}
+	for seq := int32(2); seq < 4; seq++ {
+		r.sync()
+		r.kill()
+		r.open(false)
+		r.p(1, 0, seq, 1)
+	}
+	r.wantEpochFile("1 0")
+	if got := fmt.Sprint(*r.log.epochs.Load()); got != "[{1 0} {2 1} {3 2} {4 3}]" {
+		t.Fatalf("epochs %s", got)
+	}
+	r.kill()
+	r.open(false)
+	r.close() // without an append: what the scan has found is saved too
+	r.wantEpochFile("1 0 2 1 3 2 4 3")
+}
+
+// TestEpochIsOnDiskBeforeTheMarks: neither the recovery point nor the log start passes an epoch that the file lacks.
+func TestEpochIsOnDiskBeforeTheMarks(t *testing.T) {
+	for name, raise := range map[string]func(r *rig){
+		"checkpoint": func(r *rig) { r.log.ck.wanted = true; r.log.Tick(testWall) },
+		"close":      func(r *rig) { r.close() },
+		"log start":  func(r *rig) { r.log.DeleteBefore(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := secondStart(t)
+			r.p(1, 0, 1, 1)
+			raised := false
+			r.marks.fn = func(kind MarkKind, offset int64) error {
+				if offset == 2 && kind != MarkDurable && !raised {
+					raised = true
+					r.wantEpochFile("1 0 2 1")
+				}
+				return nil
+			}
+			if raise(r); !raised {
+				t.Fatal("no mark was raised")
+			}
+		})
+	}
+}
+
+// TestEpochCannotBeStored: on a full disk the recovery point waits, appends and deletions do not.
 func TestEpochCannotBeStored(t *testing.T) {
-	r := newRig(t)
-	r.p(7, 0, 0, 1)
-	inj := r.inject()
-	r.o.Epoch++
-	r.restart()
-	inj.Add(vfs.Rule{Op: "writeat", Match: epochFile + ".tmp", Nth: 1, Err: errNoSpace})
-	if _, err := r.p(1, 0, 0, 1); !errors.Is(err, ErrFull) || r.log.Err() != nil {
-		t.Fatalf("%v, log %v", err, r.log.Err())
+	r, inj := secondStart(t)
+	full := inj.Add(vfs.Rule{Op: "writeat", Match: epochFile + ".tmp", Err: errNoSpace})
+	r.run(1, []step{{"1", 0, 1, 1, 1, false, ok}, {"2", 0, 2, 1, 2, false, ok}})
+	r.log.ck.wanted = true
+	r.log.Tick(testWall)
+	if err := errors.Join(r.log.DeleteBefore(2), r.log.Err()); err != nil || r.marks.get(MarkRecovery) != 1 {
+		t.Fatalf("recovery point %d, %v", r.marks.get(MarkRecovery), err)
 	}
-	if _, err := r.p(1, 0, 1, 1); err == nil {
-		t.Fatal("1 overtook 0")
+	full.Remove()
+	r.log.Tick(testWall)
+	if got := r.marks.get(MarkRecovery); got != 3 {
+		t.Fatalf("recovery point %d", got)
 	}
-	r.run(1, []step{{"0", 0, 0, 1, 1, false, ok}, {"1", 0, 1, 1, 2, false, ok}})
-	if e, end := r.log.EpochEnd(1); e != 1 || end != 1 {
-		t.Fatalf("epoch 1 ends at %d, %d", e, end)
-	}
+	r.wantEpochFile("2 2")
 }
 
 // TestEpochFileDamage: a checkpoint that is missing or damaged is made anew from the batches.
@@ -165,5 +199,20 @@ func TestACopiedLogKeepsItsHigherEpoch(t *testing.T) {
 	r.open(false)
 	if got := r.stored(); len(got) != 2 {
 		t.Fatalf("%v", got)
+	}
+}
+
+// TestEmptyEpochFileOfAnEmptiedLog: where every batch is below the log start, a file without entries is right.
+func TestEmptyEpochFileOfAnEmptiedLog(t *testing.T) {
+	r := newRig(t)
+	r.p(1, 0, 0, 1)
+	if err := r.log.DeleteBefore(1); err != nil {
+		t.Fatal(err)
+	}
+	r.close()
+	r.write(epochFile, encodeEpochs(nil))
+	r.open(true)
+	if len(r.ev.faults) != 0 {
+		t.Fatal(r.ev.faults)
 	}
 }

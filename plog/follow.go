@@ -50,9 +50,7 @@ func (l *Log) followOne(v batch.View) error {
 			return err
 		}
 	}
-	if err := l.follow(v.LeaderEpoch(), v.BaseOffset()); err != nil {
-		return err
-	}
+	l.follow(v.LeaderEpoch(), v.BaseOffset())
 	if err := l.lockForWrite(); err != nil {
 		return err
 	}

@@ -139,7 +139,7 @@ type Log struct {
 	view    atomic.Pointer[view]
 	down    atomic.Pointer[down] // nil while the log serves
 	epochs  atomic.Pointer[[]epochStart]
-	entered atomic.Bool   // the epoch of this start is in the cache and on disk
+	entered atomic.Bool   // the epoch of this start is in the cache
 	readers atomic.Int64  // fetches not yet released
 	drained chan struct{} // told when there are none any more, once the log is down
 
@@ -159,11 +159,14 @@ type Log struct {
 	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped
 
 	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, TruncateTo), one Persist,
-	// one writer of the epoch checkpoint.
-	cleaner sync.Mutex
-	chore   sync.Mutex
-	marks   sync.Mutex
-	epochMu sync.Mutex
+	// one writer of the epoch checkpoint, one change of the epoch cache.
+	cleaner     sync.Mutex
+	chore       sync.Mutex
+	marks       sync.Mutex
+	epochWriter sync.Mutex
+	epochMu     sync.Mutex
+
+	epochsSaved int64 // below this offset the epoch checkpoint agrees with the cache; under epochMu
 
 	mu      sync.Mutex
 	stopped bool // Close has begun: no more writes

@@ -58,7 +58,7 @@ func (r *recovery) epochsAgree() bool {
 	agree := true
 	r.before(r.from, func(h batch.View) {
 		n := sort.Search(len(r.cached), func(i int) bool { return r.cached[i].start > h.BaseOffset() })
-		if n > 0 || len(r.cached) == 0 || h.BaseOffset() >= r.start {
+		if n > 0 || len(r.cached) == 0 && r.from > r.start || h.BaseOffset() >= r.start {
 			agree = agree && n > 0 && r.cached[n-1].epoch == h.LeaderEpoch()
 		}
 	})

@@ -471,6 +471,7 @@ func (l *Log) beginMarks(r *recovery, start int64) {
 		l.epoch = max(l.epoch, epochs[n-1].epoch)
 	}
 	l.epochs.Store(&epochs)
+	l.epochsSaved = r.epochsSaved(epochs, start)
 	l.grown = r.rep.Scanned
 	l.ck = checkpoint{written: -1, recovery: r.from, when: l.born, wanted: r.rep.Batches > 0 || r.rep.Cut.Bytes > 0}
 	for i := len(r.snaps) - 1; i >= 0 && r.snaps[i] > r.o.Recovery; i-- {

@@ -1,6 +1,7 @@
 package plog
 
 import (
+	"errors"
 	"path"
 
 	"sekali/segment"
@@ -163,6 +164,10 @@ func (l *Log) DeleteBefore(offset int64) error {
 		return nil
 	}
 	if err := l.flushBelow(offset); err != nil {
+		return err
+	}
+	// A full disk must not prevent what frees it. The file may wait: no segment goes before the recovery point passes it.
+	if err := l.saveEpochs(offset); err != nil && !errors.Is(err, ErrFull) {
 		return err
 	}
 	if err := l.persistLocked(MarkStart, offset); err != nil {

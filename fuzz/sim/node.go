@@ -173,9 +173,10 @@ func (n *node) config(s *Setup, dice *rand.Rand) store.Config {
 // listener is told what the logs tell an operator.
 type listener struct{}
 
-// Fault ends the run if a transaction index is distrusted: nothing here damages one, and a crash must not look as if.
-func (listener) Fault(_ string, err error) {
-	if errors.Is(err, plog.ErrAborted) {
+// Fault ends the run if a transaction index or a leader epoch checkpoint is distrusted: nothing here damages one, and a
+// crash must not look as if.
+func (listener) Fault(op string, err error) {
+	if errors.Is(err, plog.ErrAborted) || op == "leader epoch" && strings.Contains(err.Error(), "is damaged") {
 		panic(err)
 	}
 }

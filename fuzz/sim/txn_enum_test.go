@@ -12,7 +12,7 @@ import (
 
 // enumerated is the number of points at which TestEveryCrash ends the process, over all four transactions. Whoever
 // changes what a transaction writes changes it, and says why.
-const enumerated = 180
+const enumerated = 116
 
 var waysFlag = flag.Int("ways", 2, "in how many ways TestEveryCrash ends a process at each point, at most 5")
 

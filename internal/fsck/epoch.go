@@ -22,6 +22,7 @@ type epochCheck struct {
 	doubt  *epochDoubt
 	blind  bool // offsets before could not be read: where an epoch began is not known
 	found  []checkpoint.Epoch
+	begun  *spot // batch for which learnEpoch added the last entry of list, if it is the last one read
 }
 
 func (e *epochCheck) lose() { e.blind = true }
@@ -59,7 +60,7 @@ func (p *partCheck) loadEpochs() error {
 	if errors.Is(err, iofs.ErrNotExist) {
 		e.told = -1
 		for _, s := range p.segs {
-			if s.size > 0 && p.k.ours {
+			if s.size > 0 && p.k.ours && !p.unsaved(s.base) {
 				p.damage(epochName, -1, -1, ruleEpoch, "there is none", "the next start makes it anew from the batches")
 				p.plan().epochs = true
 				break
@@ -82,6 +83,7 @@ func (p *partCheck) loadEpochs() error {
 // leaderEpoch checks the epoch of one batch.
 func (p *partCheck) leaderEpoch(pos int64, v batch.View) {
 	e, base, epoch := &p.epochs, v.BaseOffset(), v.LeaderEpoch()
+	e.begun = nil
 	if p.k.ours && p.k.epoch >= 0 && int64(epoch) > p.k.epoch { // an adoption begins above what partitions know
 		if p.newer == nil {
 			p.segDamage(pos, base, ruleEpoch, fmt.Sprintf("leader epoch %d, but the metadata has handed out no more than %d",
@@ -108,6 +110,7 @@ func (p *partCheck) leaderEpoch(pos int64, v batch.View) {
 		}
 	}
 	e.blind = false
+	p.learnEpoch(pos, v)
 	switch {
 	case base < p.start || e.told == e.i:
 	case e.i < 0:

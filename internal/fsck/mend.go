@@ -109,6 +109,7 @@ func (p *partCheck) falls(pos int64, v batch.View, r *segment.Reader, ix *indexe
 	says := p.epochs.at(v.BaseOffset())
 	switch {
 	case p.below():
+	case p.blameUnsaved(v):
 	case says >= 0 && says != v.LeaderEpoch():
 		at := p.placeOf(pos, v)
 		p.plan().misstamped(at, says)
