@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"sekali/internal/kraft"
 	"sekali/internal/retention"
@@ -115,6 +116,10 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 	for _, node := range slices.Sorted(maps.Keys(k.Brokers)) {
 		if set := im.broker(node); len(set) > 0 {
 			ops = append(ops, meta.Op{Key: serverPrefix + node, Value: encodeSet(set)})
+			// The logs are opened before the caller can apply this one, and would forget producers that Kafka knew.
+			if ms, err := strconv.ParseUint(strings.TrimSpace(set["producer.id.expiration.ms"]), 10, 31); err == nil {
+				im.s.Tune(im.s.c.Clean, time.Duration(ms)*time.Millisecond)
+			}
 		}
 	}
 	return ops, nil

@@ -7,7 +7,9 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
+	"sekali/internal/kraft"
 	kt "sekali/internal/kraft/krafttest"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -228,5 +230,17 @@ func TestImportTieredServesTheLocalRecords(t *testing.T) {
 			t.Errorf("log start %d, records %v", start, got)
 		}
 		mustClose(t, n)
+	}
+}
+
+// The logs are first opened with the producer expiry that Kafka had.
+func TestImportProducerExpiry(t *testing.T) {
+	const name = "producer.id.expiration.ms"
+	n := mustStart(t, oldKafka(t, [][]byte{kt.Broker("0", name, "604800000"), kt.Broker("", name, "1")}), func(c *Config) {
+		c.ProducerExpire, c.Import = time.Hour, func(*kraft.Metadata) error { return nil }
+	})
+	defer mustClose(t, n)
+	if got := n.s.tuning.Load().producerExpire; got != 7*24*time.Hour {
+		t.Errorf("producers expire after %v", got)
 	}
 }
