@@ -30,6 +30,11 @@ type AppendIn struct {
 	Guard   uint64 // from RejectError.Decision after a TxnUnverified answer
 	Lazy    bool   // nobody waits for its flush: it comes with the next one of the log, or after Options.Lazy
 	Needed  bool   // it is one of those for which room is kept on a full disk (Load.Full)
+
+	// Of a replicated log: the leader epoch under which the caller appends, and whether the response goes out before the
+	// batch is committed (acks=0 or 1).
+	Epoch      int32
+	LeaderOnly bool
 }
 
 // AppendOut is what became of a batch. Base and Last are -1 where nothing is known to be stored, Time is -1 unless the
@@ -41,6 +46,7 @@ type AppendOut struct {
 	Mismatch                bool  // of a duplicate: the numbers agree, the checksum does not
 	Unproven                bool  // an unknown producer went on where it says it stood
 	Err                     error // of this batch, in AppendAll
+	Epoch                   int32 // of a replicated log: the leader epoch in which Until holds (AfterCommitted)
 }
 
 // pending is a batch that was accepted and waits for its write.
@@ -53,7 +59,8 @@ type pending struct {
 
 // Append stores one batch at the end of the log and returns when its bytes are written, not when they are durable.
 // Errors: *RejectError (after DuplicateOld with Until set: that answer waits too), ErrTooLarge, ErrFull, ErrOffline,
-// ErrClosed, ErrDeleted. After ErrOffline the batch may be found by recovery, else it is not stored.
+// ErrClosed, ErrDeleted. After ErrOffline the batch may be found by recovery, else it is not stored. A
+// replicated log also returns ErrNotLeader and ErrBacklog.
 func (l *Log) Append(in AppendIn) (AppendOut, error) {
 	var out AppendOut
 	if err := l.enter(); err != nil {
@@ -99,6 +106,9 @@ func (l *Log) judge(in *AppendIn, p *pending, out *AppendOut, next, touch int64)
 		return false
 	}
 	l.describe(in, p, next, touch)
+	if l.rep != nil && !l.admit(in, p, out) {
+		return false
+	}
 	if l.holding && p.dedup && p.b.Txn {
 		l.pids.Refuse(&p.b)
 		out.Err = ErrUnsettled
@@ -214,6 +224,9 @@ func (l *Log) wrote(n, last, time int64) {
 	l.unflushed += n
 	l.grown += n
 	l.o.Load.Bytes.Add(n)
+	if l.rep != nil {
+		l.enqueue(n, last)
+	}
 	l.end.Store(last + 1)
 }
 

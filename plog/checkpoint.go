@@ -185,6 +185,9 @@ func (l *Log) vouch() error {
 		return err
 	}
 	to := l.ck.written
+	if l.rep != nil {
+		to = l.committedSnapshot(to)
+	}
 	l.mu.Lock()
 	ready := to > l.ck.recovery && to <= l.durable
 	for _, s := range l.unsealed {

@@ -67,6 +67,9 @@ func (l *Log) cleanable(now int64) (segs []*segment.Segment, cfg Config) {
 		return nil, cfg
 	}
 	bound = min(bound, l.durable, l.lim.stable.Load())
+	if l.rep != nil {
+		bound = min(bound, l.rep.denseFrom)
+	}
 	n := 0
 	for _, s := range l.segs[:len(l.segs)-1] {
 		if s.NextOffset() > bound || !s.Sealed() || slices.Contains(l.unsynced, s) || l.tooYoung(s, now) {

@@ -61,6 +61,9 @@ func (l *Log) finish() error {
 		return d.err
 	}
 	end := l.end.Load()
+	if high := l.lim.high.Load(); l.rep != nil && high < end {
+		return l.finishUncommitted(high)
+	}
 	if err := l.finishSnapshot(end); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func epochEnd(list []epochStart, latest int32, end int64, epoch int32) (int32, i
 // -1 and -1 if that is not defined. For the present epoch it is the end of the log.
 func (l *Log) EpochEnd(epoch int32) (int32, int64) {
 	list := *l.epochs.Load()
-	return epochEnd(list, l.epoch, l.end.Load(), epoch)
+	return epochEnd(list, l.Epoch(), l.end.Load(), epoch)
 }
 
 // EpochAt is the leader epoch of the batch that holds offset, -1 if no entry covers it.

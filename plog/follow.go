@@ -10,8 +10,12 @@ import (
 
 // AppendAsFollower stores whole batches as their leader stored them: nothing is stamped, the producer state takes them
 // as recovery does, and so do epochs and the index of aborted transactions. raw holds one or more batches. What is in
-// front of a faulty batch is stored. Errors: ErrFollow (wrapping what is wrong), else those of Append.
+// front of a faulty batch is stored. Errors: ErrFollow (wrapping what is wrong), else those of Append. A replicated
+// log has Replicate instead.
 func (l *Log) AppendAsFollower(raw []byte) error {
+	if l.rep != nil {
+		return ErrNotFollower
+	}
 	wrote := false
 	defer func() {
 		if wrote {

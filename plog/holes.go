@@ -179,6 +179,9 @@ func (r *recovery) sizesAgree() error {
 // fails, as on a full disk, what is there stays true, and compaction changes nothing before it has written the file.
 func (l *Log) beginHoles(r *recovery) {
 	l.holes.Store(min(r.left.Below, l.end.Load()))
+	if l.rep != nil { // nothing uncommitted was ever compacted
+		l.holes.Store(min(r.left.Below, l.lim.high.Load()))
+	}
 	if h := l.holesNow(0); h.Below != r.left.Below || !slices.Equal(h.Sizes, r.left.Sizes) {
 		if err := l.storeHoles(h); err != nil {
 			l.fault("index", err)

@@ -16,7 +16,7 @@ type PutFile func(name string, size int64, content io.Reader) error
 
 // Image is a log as it was at one moment, to be copied while the log goes on: everything that had been written, and
 // nothing after it. Segments that retention removes meanwhile stay readable, producer snapshots stay, and nothing is
-// compacted until Release. One goroutine uses it.
+// compacted until Release. One goroutine uses it. The image of a replicated log ends at the high watermark.
 type Image struct {
 	Start, End int64 // offsets: log start, and behind the last record
 	FirstDirty int64 // of compaction; 0: there are no holes
@@ -59,6 +59,15 @@ func Images(logs []*Log) ([]*Image, error) {
 	return all, nil
 }
 
+// Image is Images for this log alone. Calls may overlap.
+func (l *Log) Image() (*Image, error) {
+	all, err := Images([]*Log{l})
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
 // hold ends a compaction that runs, and keeps compaction and the removal of snapshots away until letGo.
 func (l *Log) hold() {
 	l.quit.Add(1)
@@ -85,6 +94,11 @@ func (m *Image) take() error {
 	m.Start, m.End, m.FirstDirty = l.lim.start.Load(), l.end.Load(), l.firstDirty.Load()
 	m.epochs, m.size = *l.epochs.Load(), l.active.Size()
 	m.segs = l.segs // never changed in place
+	if l.rep != nil {
+		high, _, _ := l.lim.get()
+		m.End, m.size, m.segs = high.offset, high.pos, l.segs[:l.view.Load().floor(high.base)+1]
+		m.epochs = cutEpochs(m.epochs, m.Start, m.End)
+	}
 	for _, s := range m.segs {
 		pinned(s)
 	}
@@ -185,7 +199,9 @@ func (m *Image) segment(i int, put PutFile, small func(name string, b []byte) er
 	if err := put(name(segment.LogSuffix), size, m.read(s, size)); err != nil {
 		return err
 	}
+	gate := m.l.rep.enterRead()
 	offsets, times, txns, err := s.IndexImage(size, end) // the headers are in the page cache now
+	gate.leaveRead()
 	if err != nil {
 		return err
 	}
@@ -213,18 +229,20 @@ func (m *Image) snapshots() (list []int64) {
 
 // read gives the first size bytes of a segment, each batch checked, again if it was: a copy may be all that is left.
 func (m *Image) read(s *segment.Segment, size int64) io.Reader {
+	defer m.l.rep.enterRead().leaveRead()
 	if _, damaged := s.Unverified(); damaged == 0 {
 		s.Doubt(m.l.known())
 	}
 	r := segment.NewReader(s, s.ID().Base, size)
 	r.Holes, r.Epoch = math.MaxInt64, math.MinInt32
-	return &batches{s: s, r: r, path: path.Join(m.l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix))}
+	return &batches{s: s, r: r, rep: m.l.rep, path: path.Join(m.l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix))}
 }
 
 // batches is the bytes of a segment as an io.Reader.
 type batches struct {
 	s    *segment.Segment
 	r    *segment.Reader
+	rep  *replication
 	rest []byte
 	path string
 }
@@ -232,6 +250,7 @@ type batches struct {
 // Read implements io.Reader.
 func (b *batches) Read(p []byte) (int, error) {
 	if len(b.rest) == 0 {
+		defer b.rep.enterRead().leaveRead()
 		pos := b.r.Pos
 		v, err := nextVerified(b.s, b.r)
 		if errors.Is(err, io.EOF) {

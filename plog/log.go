@@ -8,6 +8,9 @@
 //
 // Offsets are record offsets; "end" offsets are exclusive. Positions and sizes are bytes. Times named ms are wall clock
 // milliseconds since 1970, touch is monotonic milliseconds. Invariants I1 to I15 are those of docs/INVARIANTS.md.
+//
+// This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
+// compatible all the same.
 package plog
 
 import (
@@ -114,6 +117,12 @@ type Options struct {
 	// is flushed, so the log should have a round now. Also each time the log has grown by 2 MiB. Nil: none.
 	Hurry func()
 
+	// Replicated makes the log one replica of a partition. It opens without a role (Lead, Follow), Epoch is ignored, the
+	// high watermark moves by Commit alone, and no offset above it is told to Persist (R9). It excludes Written.
+	Replicated bool
+	LeadFrom   int32 // the lowest epoch that Lead accepts: above the last role of a log that is opened anew (R4)
+	Needed     bool  // what Replicate writes may use the room that is kept on a full disk, as AppendIn.Needed may
+
 	// What the data directory knows; the files are the caller's. Unknown offsets are 0, an unknown LogStart is -1: the
 	// first segment then begins the log. A known one is exact, and a first segment above it is corruption.
 	Recovery, LogStart, Mark, FirstDirty int64
@@ -134,7 +143,8 @@ type Options struct {
 // EndSync) by one syncer at a time. Log.mu owns everything below it; the fields above are read without it.
 type Log struct {
 	o     Options
-	epoch int32
+	epoch int32        // of a replicated log: under mu
+	rep   *replication // nil unless Options.Replicated
 
 	view    atomic.Pointer[view]
 	down    atomic.Pointer[down] // nil while the log serves
@@ -159,7 +169,8 @@ type Log struct {
 	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped
 
 	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, TruncateTo), one Persist,
-	// one writer of the epoch checkpoint, one change of the epoch cache.
+	// one writer of the epoch checkpoint, one change of the epoch cache. The last is never held while mu is taken: a
+	// replicated log takes it under mu.
 	cleaner     sync.Mutex
 	chore       sync.Mutex
 	marks       sync.Mutex
@@ -185,7 +196,7 @@ type Log struct {
 
 	inRound   bool  // between BeginSync and EndSync
 	owed      int   // rolled segments not flushed
-	durable   int64 // fsynced end; equals high unless Options.Written
+	durable   int64 // fsynced end; equals high unless Options.Written or Options.Replicated
 	unflushed int64 // bytes written and not flushed
 	tail      peak  // largest timestamp of active
 	top       peak  // the same below high
@@ -209,8 +220,9 @@ type todo struct {
 	err     error
 	fault   string // op of err, to be told
 	rolled  []int64
-	hurry   bool // Options.Hurry
-	dirty   bool // Options.Dirty, of what no append has written
+	hurry   bool   // Options.Hurry
+	dirty   bool   // Options.Dirty, of what no append has written
+	changes Change // for the watcher of a replicated log
 }
 
 // unlock gives mu back and does what was put off until now.
@@ -236,6 +248,9 @@ func (l *Log) do(t *todo) {
 	if t.dirty {
 		l.o.Dirty()
 	}
+	if t.changes != 0 {
+		l.rep.notify(t.changes)
+	}
 	if t.hurry {
 		l.o.Hurry()
 	}
@@ -255,12 +270,9 @@ func (l *Log) takeDown(d *down, op string) {
 	} else {
 		d, op = old, ""
 	}
-	for _, q := range []*list{&l.waiting, &l.highWait, &l.stableWait} {
-		for q.first != nil {
-			l.detach(q, q.first, &l.todo.fail)
-		}
-	}
-	l.todo.any, l.todo.err, l.todo.fault = true, d.err, op
+	l.failWaiters(d.err)
+	l.todo.fault = op
+	l.changed(Down)
 	l.o.Load.Bytes.Add(-l.unflushed)
 	l.unflushed = 0
 }
@@ -352,7 +364,13 @@ func (l *Log) fault(op string, err error) { l.o.Events.Fault(op, err) }
 func (l *Log) touch() int64 { return l.o.Clock.Mono().Milliseconds() }
 
 // Epoch is the leader epoch stamped into batches: that of this start, or a larger one a copied directory brought along.
-func (l *Log) Epoch() int32 { return l.epoch }
+// Of a replicated log it is that of the latest role.
+func (l *Log) Epoch() int32 {
+	if l.rep != nil {
+		return l.rep.role.Load().Epoch
+	}
+	return l.epoch
+}
 
 // Size is the published bytes of all segments.
 func (l *Log) Size() (n int64) {

@@ -12,12 +12,25 @@ import (
 // the answer is a duplicate that waits for all there is. Errors: ErrMarker with pidmap.ErrFenced (47),
 // pidmap.ErrCoordFenced (52) or pidmap.ErrFull, else those of Append. The outcome is visible once it is durable (I11).
 func (l *Log) AppendMarker(m batch.Marker, redo bool) (AppendOut, error) {
+	return l.AppendMarkerAt(noEpoch, m, redo)
+}
+
+// AppendMarkerAt is AppendMarker under a leader epoch, which a replicated log must lead (ErrNotLeader) and any other
+// log ignores.
+func (l *Log) AppendMarkerAt(epoch int32, m batch.Marker, redo bool) (AppendOut, error) {
 	out := l.nothing()
 	if err := l.enter(); err != nil {
 		return out, err
 	}
 	if err := l.lockForWrite(); err != nil {
 		return out, err
+	}
+	if l.rep != nil {
+		if !l.rep.role.Load().leads(epoch) {
+			l.unlock()
+			return out, ErrNotLeader
+		}
+		out.Epoch = epoch
 	}
 	err := l.appendMarker(m, redo, &out)
 	l.unlock()

@@ -34,6 +34,7 @@ type origin struct{ base, last, time int64 }
 // segments, by strides that double: within a stride headers can only be read forwards. It gives up after 4096 headers
 // or 2 ms (spec: producer state, 5.1). The walk is for the exact batch: same producer, epoch, first and last sequence.
 func (l *Log) findOlder(seek *pidmap.Seek) (o origin, found bool, err error) {
+	defer l.rep.enterRead().leaveRead()
 	budget := olderBudget{headers: olderHeadersMax, l: l, until: l.o.Clock.Mono() + olderTimeMax}
 	v := l.view.Load()
 	top := v.floor(seek.Before)

@@ -74,7 +74,9 @@ func (f *Fetch) Release() {
 func (f *Fetch) Read(b []byte) (int, error) {
 	for ; f.read < len(f.later); f.read++ {
 		if at := &f.later[f.read]; at.pos < at.to {
+			gate := f.log.rep.enterRead()
 			n, err := at.s.ReadAt(b[:min(int64(len(b)), at.to-at.pos)], at.pos)
+			gate.leaveRead()
 			at.pos += int64(n)
 			if err != nil {
 				err = f.log.readFailed(err)
@@ -101,6 +103,7 @@ func (l *Log) released() {
 // others are served; out is empty then, but for ErrRange its watermarks are filled. It takes no lock and allocates
 // nothing once out has grown to the size of the answers and what it reads was verified (segment.Segment.Verify).
 func (l *Log) Read(in ReadIn, out *Fetch) error {
+	defer l.rep.enterRead().leaveRead()
 	err := l.read(&in, out)
 	if err != nil && l.distrust(err) {
 		err = l.read(&in, out)

@@ -29,6 +29,12 @@ type Report struct {
 // LogStart); what the scan found above it is dirty, and the caller runs a round over the log before it serves it (I7).
 func Open(o Options) (*Log, Report, error) {
 	l := newLog(o)
+	if o.Replicated {
+		if o.Written {
+			return nil, Report{}, errWrittenReplica
+		}
+		l.replicate()
+	}
 	r := recovery{l: l, o: &l.o, mark: max(o.Mark, o.Recovery, o.LogStart), start: max(o.LogStart, 0)}
 	if err := r.run(); err != nil {
 		r.release()
@@ -417,6 +423,12 @@ func (l *Log) begin(r *recovery) error {
 		}
 		high = spot{offset: r.mark, base: s.ID().Base, pos: pos}
 	}
+	if l.rep != nil {
+		var err error
+		if high, err = l.queueRecovered(high); err != nil {
+			return err
+		}
+	}
 	l.end.Store(end)
 	if r.o.FirstDirty > 0 {
 		l.firstDirty.Store(max(min(r.o.FirstDirty, end), 1))
@@ -454,6 +466,8 @@ func (l *Log) beginTail(r *recovery, high spot) {
 	l.top = peak{base: high.base, time: -1, last: -1}
 	if high.offset == l.end.Load() {
 		l.top = l.tail
+	} else if l.rep != nil {
+		l.top.time = l.peakBelow(high.offset)
 	}
 	l.born = l.o.Clock.Mono()
 }

@@ -19,6 +19,7 @@ func (l *Log) Tick(now int64) {
 	l.expire()
 	l.rollByAge(now)
 	l.checkpoint()
+	_ = l.StoreStart() // a failure was reported, and the next Tick tries again
 	if l.down.Load() == nil {
 		l.retain(now)
 	}
@@ -59,6 +60,7 @@ func (l *Log) rollIdle() {
 // later must not have lost its first records.
 func (l *Log) retain(now int64) {
 	cfg := l.config()
+	cfg.Delete = cfg.Delete && l.leading() // a follower removes only what lies below its leader's log start
 	segs := l.view.Load().segs
 	start, stable := l.lim.start.Load(), l.lim.stable.Load()
 	n, base := 0, segs[0].ID().Base
@@ -151,7 +153,15 @@ func (l *Log) drop(gone []*segment.Segment, base int64) {
 // DeleteBefore raises the log start to offset, at most to the high watermark, and returns when the new start is
 // durable; segments below it go later. An offset at or below the present start changes nothing. Errors: ErrRange,
 // ErrOffline, ErrClosed, ErrDeleted, or that of Persist, after which the new start may still come true at a restart.
+// A replicated log must lead (ErrNotLeader).
 func (l *Log) DeleteBefore(offset int64) error {
+	if !l.leading() && l.down.Load() == nil && offset > l.lim.start.Load() {
+		return ErrNotLeader
+	}
+	return l.deleteBefore(offset)
+}
+
+func (l *Log) deleteBefore(offset int64) error {
 	l.marks.Lock()
 	defer l.marks.Unlock()
 	if d := l.down.Load(); d != nil {
@@ -175,6 +185,7 @@ func (l *Log) DeleteBefore(offset int64) error {
 	}
 	l.mu.Lock()
 	l.raiseStart(offset)
+	l.changed(Started)
 	l.unlock()
 	l.cutEpochHead(offset)
 	return nil

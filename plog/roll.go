@@ -43,6 +43,9 @@ func (l *Log) roll() error {
 	l.setSegs(append(slices.Clone(keep), s))
 	l.from, l.dirDirty, l.born = 0, true, l.o.Clock.Mono()
 	l.tail = peak{base: base, time: -1, last: -1}
+	if l.rep != nil {
+		l.advance(0) // a high watermark at the end moves over to the new segment
+	}
 	l.todo.any = true
 	l.todo.rolled = append(l.todo.rolled, base)
 	return nil

@@ -12,6 +12,7 @@ import (
 // were. Open calls it. What was scanned just now, and what this process writes, counts as verified until its segment is
 // full and the next call comes: the page cache holds the bytes that were checked. Any goroutine.
 func (l *Log) VerifyAnew() {
+	defer l.rep.enterRead().leaveRead()
 	for _, s := range l.view.Load().segs {
 		s.Doubt(l.known())
 	}
@@ -58,13 +59,17 @@ func nextVerified(s *segment.Segment, r *segment.Reader) (batch.View, error) {
 // meanwhile is passed over. An error kept it from reading: what is left is done by the next call.
 func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
 	for _, s := range l.view.Load().segs {
+		gate := l.rep.enterRead()
 		s.Retry()
+		gate.leaveRead()
 		for n := int64(1); n > 0; {
 			if l.down.Load() != nil || !s.TryPin() {
 				break
 			}
 			var err error
+			gate.enterRead()
 			n, err = s.VerifyNext()
+			gate.leaveRead()
 			s.Unpin()
 			if err != nil {
 				errs = errors.Join(errs, err)

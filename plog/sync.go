@@ -40,6 +40,13 @@ func (l *Log) BeginSync(r *Round) {
 	if l.down.Load() != nil {
 		return
 	}
+	if l.rep != nil {
+		if l.rep.cutting {
+			r.End = l.durable // Truncate asks for another round
+			return
+		}
+		l.rep.flushing = true
+	}
 	r.seg, r.from, r.size = l.active, l.from, l.active.Size()
 	r.dir, l.dirDirty = l.dirDirty, false
 	r.top, r.bytes = l.tail, l.unflushed
@@ -101,20 +108,25 @@ func (r *Round) Datasync() error {
 
 // EndSync ends the round. Without an error everything below r.End is durable: the high watermark moves there (I7), the
 // stable offset follows, and the waiters up to both are fired before it returns; fired counts those of AfterDurable.
-// Any error takes the log offline, and only this log (I15).
+// Any error takes the log offline, and only this log (I15). A round over a replicated log moves the durable end
+// and commits nothing by itself: see Commit.
 func (l *Log) EndSync(r *Round, err error) (fired int) {
 	check.That(r.log == l, "plog: round of another log")
 	rolled := len(r.sealed) > 0
 	l.mu.Lock()
 	l.inRound = false
+	if l.rep != nil && l.rep.flushing {
+		l.rep.flushing = false
+		l.rep.idle.Broadcast()
+	}
 	switch {
 	case l.down.Load() != nil:
 	case err != nil:
 		l.takeDown(offline("flush", err), "flush")
-	default:
+	case r.seg != nil:
 		l.flushed(r)
 	}
-	durable := l.durable
+	durable := l.markLimit()
 	alive := l.down.Load() == nil
 	fired = l.todo.durable
 	l.unlock()
@@ -135,6 +147,7 @@ func (l *Log) EndSync(r *Round, err error) (fired int) {
 // flushed publishes what a round made durable; under mu.
 func (l *Log) flushed(r *Round) {
 	check.AtMost(l.durable, r.End, "I7: durable end goes back")
+	moved := r.End > l.durable
 	l.durable = r.End
 	l.unflushed -= r.bytes
 	l.owed -= len(r.sealed)
@@ -142,7 +155,12 @@ func (l *Log) flushed(r *Round) {
 	if l.active == r.seg {
 		l.from = r.size
 	}
-	if l.o.Written && l.owed == 0 {
+	if l.rep != nil {
+		if moved {
+			l.advance(l.rep.leaderHigh)
+			l.changed(Flushed)
+		}
+	} else if l.o.Written && l.owed == 0 {
 		l.raiseWritten()
 	} else if r.End >= l.lim.high.Load() {
 		l.top = r.top

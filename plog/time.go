@@ -9,6 +9,7 @@ import (
 // that timestamp; -1 and -1 if there is none. The caller compares the offset with the limit of its isolation level.
 // Batches that may hold it are read and, where compressed, decompressed.
 func (l *Log) OffsetForTime(ms int64) (offset, time int64, err error) {
+	defer l.rep.enterRead().leaveRead()
 	for at := int64(0); ; {
 		high, _, start := l.lim.get()
 		at = max(at, start)
@@ -37,6 +38,7 @@ func (l *Log) OffsetForTime(ms int64) (offset, time int64, err error) {
 // OffsetOfMaxTime returns the first visible record, at or above the log start, with the largest timestamp, and that
 // timestamp; -1 and -1 if no record has one.
 func (l *Log) OffsetOfMaxTime() (offset, time int64, err error) {
+	defer l.rep.enterRead().leaveRead()
 	high, top, start := l.visiblePeak()
 	best, from := int64(-1), start
 	for at := start; at < high; {
@@ -48,8 +50,8 @@ func (l *Log) OffsetOfMaxTime() (offset, time int64, err error) {
 		if s.ID().Base != top.base {
 			ms, _ = s.MaxTime()
 		}
-		if s.ID().Base < start && ms > best {
-			ms, err = l.maxTimeFrom(s, start, high)
+		if ms == unknownTime || s.ID().Base < start && ms > best {
+			ms, err = l.maxTimeFrom(s, at, high)
 		}
 		if ms > best {
 			best, from = ms, at

@@ -12,8 +12,12 @@ import (
 // TruncateTo removes everything from offset on, a batch border, for a replica that diverged from its leader. The caller
 // has drained all readers, waiters and rounds, or not yet published the log. The marks are lowered durably before
 // anything is cut; producer state, leader epochs and watermarks become what they were at offset. Below the log start
-// nothing is cut: ErrRange. An error after the cut began takes the log offline, and recovery ends the work.
+// nothing is cut: ErrRange. An error after the cut began takes the log offline, and recovery ends the work. A
+// replicated log has Truncate instead.
 func (l *Log) TruncateTo(offset int64) error {
+	if l.rep != nil {
+		return ErrNotFollower
+	}
 	defer l.endCleaning()()
 	l.chore.Lock()
 	defer l.chore.Unlock()

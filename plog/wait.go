@@ -100,6 +100,16 @@ func (l *Log) detach(q *list, w *Waiter, to *list) {
 	}
 }
 
+// failWaiters detaches all waiters; they are fired with err when mu is given back.
+func (l *Log) failWaiters(err error) {
+	for _, q := range []*list{&l.waiting, &l.highWait, &l.stableWait} {
+		for q.first != nil {
+			l.detach(q, q.first, &l.todo.fail)
+		}
+	}
+	l.todo.any, l.todo.err = true, err
+}
+
 // fireAll runs what was detached; outside mu. A waiter may be used again the moment its Fn runs.
 func fireAll(q list, err error) {
 	for w := q.first; w != nil; {
@@ -113,7 +123,13 @@ func fireAll(q list, err error) {
 // AfterDurable fires w once everything below end is durable (in written mode: written), at once if it is already. A
 // duplicate waits here for its original (D3). The error of the log is given instead if it serves no more; what was
 // written may be found by recovery then, so the answer to a client must not be a definite "not stored".
+//
+// On a replicated log it is AfterCommitted under the present epoch, which need not be that of the append any more.
 func (l *Log) AfterDurable(end int64, w *Waiter) {
+	if l.rep != nil {
+		l.AfterCommitted(l.Epoch(), end, w)
+		return
+	}
 	if l.down.Load() == nil && l.lim.high.Load() >= end {
 		w.Fn(nil)
 		return
@@ -136,20 +152,21 @@ func (l *Log) AfterDurable(end int64, w *Waiter) {
 
 // AfterReadable fires w once the high watermark (committed: the stable offset) lies above an offset, at once if it
 // does, or with the log's error. cancel takes it back: when it returns, Fn has run, is about to run, or never will. It
-// may be called any number of times and from any goroutine, until w is armed again.
+// may be called any number of times and from any goroutine, until w is armed again. A replicated log that does not
+// lead gives ErrDeposed.
 func (l *Log) AfterReadable(above int64, committed bool, w *Waiter) (cancel func()) {
 	q, limit := &l.highWait, &l.lim.high
 	if committed {
 		q, limit = &l.stableWait, &l.lim.stable
 	}
 	l.mu.Lock()
-	if d := l.down.Load(); d != nil || limit.Load() > above {
+	err := l.Err()
+	if err == nil && !l.leading() {
+		err = ErrDeposed
+	}
+	if err != nil || limit.Load() > above {
 		l.mu.Unlock()
-		if d != nil {
-			w.Fn(d.err)
-		} else {
-			w.Fn(nil)
-		}
+		w.Fn(err)
 		return func() {}
 	}
 	l.arm(q, above, w)

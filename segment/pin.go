@@ -76,6 +76,9 @@ func (s *Segment) drain() {
 	if h != nil {
 		s.fault("close", h.close())
 	}
+	for _, m := range s.outgrown {
+		s.fault("close", m.Unmap())
+	}
 	if key := s.key.Load(); key != 0 {
 		s.o.Cache.Drop(key)
 	}

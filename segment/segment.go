@@ -100,6 +100,8 @@ type Segment struct {
 
 	w writer // owner
 
+	outgrown []*vfs.Mapping // replaced by a truncation while readers held slices of them; they go with the last pin
+
 	mu     sync.Mutex // guards suffix, and opening and loading against renames
 	suffix string     // of the stage: "", ".cleaned", ".swap", ".<key>.deleted"
 	remove bool       // the files go with the last pin; written before the owner's is given back

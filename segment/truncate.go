@@ -2,14 +2,18 @@ package segment
 
 import (
 	"math"
+
 	"sekali/index"
+	"sekali/internal/check"
 )
 
 // TruncateTo removes every batch from the one that holds offset on, and makes that durable. The caller chooses offset
-// on a batch border. The segment is active afterwards, also if it was sealed. Owner, before the log is published or
-// with all readers drained (design 6); the recovery point has been lowered durably before. An error leaves a segment
-// that must not be used any more.
+// on a batch border. The segment is active afterwards, also if it was sealed. Owner, while no reader is in a call;
+// what Bytes has returned below the cut stays valid. The recovery point has been lowered durably before. An error
+// leaves a segment that must not be used any more.
 func (s *Segment) TruncateTo(offset int64) error {
+	check.That(s.TryPin(), "segment: truncation of a retired segment") // or the LRU might take the handle
+	defer s.Unpin()
 	h, err := s.open(false)
 	if err != nil {
 		return err
@@ -91,7 +95,9 @@ func (s *Segment) thaw(h *handle) error {
 			s.handle.Store(nil)
 			return err
 		}
-		if old != nil {
+		if old != nil && s.pins.Load() > 2 { // the owner's and that of TruncateTo
+			s.outgrown = append(s.outgrown, old)
+		} else if old != nil {
 			if err := old.Unmap(); err != nil {
 				return err
 			}

@@ -1,0 +1,56 @@
+package plog
+
+// Change is a set of things that happened to a replicated log.
+type Change uint8
+
+// What a watcher is notified of.
+const (
+	Appended Change = 1 << iota // a leader wrote a batch that somebody waits for; a lazy one shows as Flushed
+	Flushed                     // a commit round moved the durable end, and perhaps a follower's high watermark
+	Started                     // the log start rose
+	Damaged                     // see Log.Damaged
+	Down                        // see Log.Err
+)
+
+// Watch sets the one function that is notified of changes of a replicated log; nil removes it. fn runs outside Log.mu
+// in the goroutine that caused the change. It must neither block nor call the log.
+func (l *Log) Watch(fn func(Change)) {
+	switch {
+	case l.rep == nil:
+	case fn == nil:
+		l.rep.watcher.Store(nil)
+	default:
+		l.rep.watcher.Store(&fn)
+	}
+}
+
+// Damaged reports whether stored batches of a replicated log were found damaged since Open: the copy must be replaced.
+func (l *Log) Damaged() bool { return l.rep != nil && (l.rep.damaged.Load() || Corrupt(l.Err())) }
+
+func (r *replication) notify(c Change) {
+	if fn := r.watcher.Load(); fn != nil {
+		(*fn)(c)
+	}
+}
+
+// changed notes a change, of which the watcher is notified once mu is free; under mu.
+func (l *Log) changed(c Change) {
+	if l.rep != nil {
+		l.todo.any = true
+		l.todo.changes |= c
+	}
+}
+
+// watchDamage notes the damage that readers, the scrubber and compaction report. A damaged index is rebuilt.
+type watchDamage struct {
+	Events
+	rep *replication
+}
+
+// Fault implements Events.
+func (e watchDamage) Fault(op string, err error) {
+	if op != "index" && (damaged(err) || Corrupt(err)) && !e.rep.damaged.Swap(true) {
+		e.rep.notify(Damaged)
+	}
+	e.Events.Fault(op, err)
+}

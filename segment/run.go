@@ -1,0 +1,29 @@
+package segment
+
+import "sekali/batch"
+
+// AppendRun writes the batches vs, which lie one behind the other at the beginning of raw, with one write, all or
+// nothing, and returns how many bytes they are. Owner. Errors as those of Append.
+func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
+	pos, next := s.w.end, s.next.Load()
+	for _, v := range vs {
+		size += len(v)
+		if err := s.admit(v, next, pos+int64(size)); err != nil {
+			return 0, err
+		}
+		next = v.LastOffset() + 1
+	}
+	if err := s.ready(pos + int64(size)); err != nil {
+		return 0, err
+	}
+	if n, err := s.w.f.WriteAt(raw[:size], pos); err != nil || n != size {
+		return 0, s.unwritten(pos, err)
+	}
+	for _, v := range vs {
+		s.track(pos, v, int64(len(v)))
+		pos += int64(len(v))
+	}
+	s.publish(pos)
+	s.fill()
+	return size, nil
+}
