@@ -33,7 +33,7 @@ func TestReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"| write records of 10 B | records/s |", "| 66.0 (5.00–1,234) |", " – |", "up to 1.5",
-		"| K4 | transactions a second against Kafka, one producer | ≥ 5 | – | **not measured** |",
+		"| transactions | transactions a second against Kafka, one producer | ≥ 5 | – | **not measured** |",
 		"| ≥ 1.3 | 2.00 (0.50–3.00) | met |",
 		"commit.svg"} {
 		if !strings.Contains(string(text), want) {

@@ -52,7 +52,7 @@ func run(rounds int) (err error) {
 		results = append(results, r)
 	}
 	r := goal.NewRun(fmt.Sprint("make bench ROUNDS=", rounds), "./sekali", results)
-	page := bytes.NewBufferString("# sekali beside the floors of the machine\n\n")
+	page := bytes.NewBufferString("# sekali beside the baselines of the machine\n\n")
 	r.Table(io.MultiWriter(page, os.Stdout))
 	return errors.Join(err, os.WriteFile("bench/results/floors.md", page.Bytes(), 0o644),
 		r.Remember("bench/history.jsonl"))
