@@ -15,8 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/prometheus/procfs"
 )
 
 // Bound is what a median should be, the value included. The zero Bound judges nothing.
@@ -116,15 +114,7 @@ type Run struct {
 func NewRun(command, sekali string, results []Result) Run {
 	version, _ := exec.Command(sekali, "version").Output()
 	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	cpu, memory := "an unknown processor", uint64(0)
-	if fs, err := procfs.NewDefaultFS(); err == nil {
-		if all, err := fs.CPUInfo(); err == nil && len(all) > 0 {
-			cpu = all[0].ModelName
-		}
-		if m, err := fs.Meminfo(); err == nil && m.MemTotal != nil {
-			memory = *m.MemTotal
-		}
-	}
+	cpu, memory := hardware()
 	machine := fmt.Sprintf("%s; %d cores of %s, %d GiB, Linux %s", strings.TrimSpace(string(version)), runtime.NumCPU(),
 		cpu, memory>>20, strings.TrimSpace(string(kernel)))
 	return Run{command, time.Now().UTC().Truncate(time.Second), machine, results}

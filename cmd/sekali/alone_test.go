@@ -9,13 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"sekali/store"
-
-	"golang.org/x/sys/unix"
 )
 
 // aloneVar holds the words of a command that this test binary runs in place of its tests, as a process of its own.
@@ -47,37 +44,6 @@ func serveAlone(t *testing.T, dir string, errs io.Writer) *exec.Cmd {
 		t.Errorf("no ready line: %q, %v", line, err)
 	}
 	return d
-}
-
-// TestLogWithoutReader: whoever reads the log may die or stand still; clients are served and a stop is orderly.
-func TestLogWithoutReader(t *testing.T) {
-	for name, reader := range map[string]func(r, w *os.File) error{
-		"dead": func(r, _ *os.File) error { return r.Close() },
-		"standing still": func(_, w *os.File) error {
-			n, err := unix.FcntlInt(w.Fd(), unix.F_SETPIPE_SZ, os.Getpagesize())
-			if err == nil {
-				_, err = w.Write(make([]byte, n))
-			}
-			return err
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r, w, err := os.Pipe()
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer r.Close()
-			if err := reader(r, w); err != nil {
-				t.Fatal(err)
-			}
-			d := serveAlone(t, t.TempDir(), w)
-			w.Close()
-			_ = d.Process.Signal(syscall.SIGTERM)
-			if err := d.Wait(); err != nil {
-				t.Errorf("the daemon ended with %v", err)
-			}
-		})
-	}
 }
 
 // TestDirectoryLost: a daemon whose directory or lock is taken away ends, and writes nothing more where it was: what it

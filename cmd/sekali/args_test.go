@@ -15,7 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sys/unix"
 )
 
 func TestUsualSpellings(t *testing.T) {
@@ -165,46 +164,6 @@ func TestPasswordAsSaved(t *testing.T) {
 		}
 		if got != want[0] || !strings.Contains(said.String(), want[1]) || want[1] == "" && said.Len() > 0 {
 			t.Errorf("%.20q: %q, said %q; want %q", text, got, &said, want)
-		}
-	}
-}
-
-// terminal returns both ends of a new pseudo-terminal.
-func terminal(t *testing.T) (keyboard, tty *os.File) {
-	t.Helper()
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	ok(t, err)
-	ok(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
-	n, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
-	ok(t, err)
-	tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	ok(t, err)
-	t.Cleanup(func() { _, _ = keyboard.Close(), tty.Close() })
-	return keyboard, tty
-}
-
-func TestPasswordPrompt(t *testing.T) {
-	for second, want := range map[string]string{"pencil": "pencil", "pencils": ""} {
-		keyboard, tty := terminal(t)
-		echoes := func() bool {
-			state, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS)
-			ok(t, err)
-			return state.Lflag&unix.ECHO != 0
-		}
-		prompts, result := &lockedBuffer{}, make(chan string)
-		go func() {
-			password, _ := readPassword(streams{in: tty, err: prompts}, "", "joe")
-			result <- password
-		}()
-		for _, step := range [][2]string{{"New password for joe: ", "pencil"}, {"Repeat the password: ", second}} {
-			for !strings.HasSuffix(prompts.String(), step[0]) || echoes() {
-				time.Sleep(time.Millisecond)
-			}
-			_, err := keyboard.WriteString(step[1] + "\n")
-			ok(t, err)
-		}
-		if got := <-result; got != want || !echoes() {
-			t.Errorf("pencil and %s: %q, echo afterwards %v", second, got, echoes())
 		}
 	}
 }
