@@ -95,6 +95,12 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
+
+	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
+	"internal/cluster/peer/peertest": {
+		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
+	},
+
 	"internal/node": {project: []string{
 		"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
 	}},
@@ -197,6 +203,7 @@ var prefixRows = []string{"fuzz", "bench"}
 
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
+	"internal/cluster/peer", "internal/cluster/peer/peertest",
 	"internal/metrics/metricstest",
 	"internal/storetest", "internal/fsck",
 	"internal/kraft/krafttest",

@@ -1,0 +1,206 @@
+package peer
+
+import "time"
+
+// TP names a partition by its topic's id.
+type TP struct {
+	Topic     [16]byte
+	Partition int32
+}
+
+// Message is what one frame carries: a *Heartbeat or a *Replication.
+type Message interface {
+	kind() kind
+	fields(c *codec)
+}
+
+// Heartbeat is sent to every other node at a fixed interval, on a connection of its own.
+type Heartbeat struct {
+	NodeEpoch int64   // the sender's; 0 until it has registered
+	Revision  int64   // of the metadata that the sender has applied
+	Unheard   []int32 // the nodes that the sender does not hear
+	Suspects  []int32 // the nodes that the sender would fence
+	NoEtcd    bool    // the sender does not reach etcd
+
+	// Sent is the sender's monotonic time. Echo is the latest Sent that it got from the receiver, and EchoEpoch the
+	// NodeEpoch of that heartbeat: a recent Echo under the receiver's own epoch shows that heartbeats pass both ways.
+	Sent, Echo time.Duration
+	EchoEpoch  int64
+}
+
+func (*Heartbeat) kind() kind { return kindHeartbeat }
+
+func (h *Heartbeat) fields(c *codec) {
+	integer(c, 1, &h.NodeEpoch)
+	integer(c, 2, &h.Revision)
+	c.ids(3, &h.Unheard)
+	c.ids(4, &h.Suspects)
+	c.flag(5, &h.NoEtcd)
+	integer(c, 6, &h.Sent)
+	integer(c, 7, &h.Echo)
+	integer(c, 8, &h.EchoEpoch)
+}
+
+// Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose
+// order matters across lists belong in separate messages.
+type Replication struct {
+	Revision int64 // of the sender's view; the receiver catches up first (R14)
+
+	Follows      []Follow
+	Refused      []Refused
+	Diverged     []Diverged
+	Seeds        []Seed
+	Batches      []Batches
+	Acks         []Ack
+	Confirms     []Confirm
+	Confirmed    []Confirmed
+	SeedRequests []SeedRequest
+	SeedChunks   []SeedChunk
+	SeedAcks     []SeedAck
+	SeedEnds     []SeedEnd
+
+	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
+	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
+	Release func()
+}
+
+// Done ends the use of a received message's payloads. Further calls do nothing.
+func (r *Replication) Done() {
+	if release := r.Release; release != nil {
+		r.Release = nil
+		release()
+	}
+}
+
+func (*Replication) kind() kind { return kindReplication }
+
+func (r *Replication) fields(c *codec) {
+	integer(c, 1, &r.Revision)
+	list(c, 2, &r.Follows)
+	list(c, 3, &r.Refused)
+	list(c, 4, &r.Diverged)
+	list(c, 5, &r.Seeds)
+	list(c, 6, &r.Batches)
+	list(c, 7, &r.Acks)
+	list(c, 8, &r.Confirms)
+	list(c, 9, &r.Confirmed)
+	list(c, 10, &r.SeedRequests)
+	list(c, 11, &r.SeedChunks)
+	list(c, 12, &r.SeedAcks)
+	list(c, 13, &r.SeedEnds)
+}
+
+// Follow asks the leader for everything from End on, until the link breaks or the epoch ends.
+type Follow struct {
+	TP        TP
+	Epoch     int32 // the leader epoch, as in every entry
+	Session   int64 // chosen by the follower and repeated in every entry that belongs to this request
+	NodeEpoch int64 // the follower's
+	End       int64
+	LastEpoch int32 // of the follower's last batch; -1: none
+	High      int64
+}
+
+func (e *Follow) fields(c *codec) {
+	c.address(&e.TP, &e.Epoch, &e.Session)
+	integer(c, 4, &e.NodeEpoch)
+	integer(c, 5, &e.End)
+	integer(c, 6, &e.LastEpoch)
+	integer(c, 7, &e.High)
+}
+
+// Reason says why a leader rejects a follower. A receiver treats one that it does not know as Unavailable.
+type Reason int32
+
+// The reasons, in the order in which a leader tests them.
+const (
+	UnknownTopic Reason = iota + 1
+	NotLeader
+	OtherEpoch
+	NotReplica
+	StaleNodeEpoch
+	Unavailable // the leader cannot serve now; ask again later
+)
+
+// Refused rejects a Follow or a SeedRequest, or ends what one began.
+type Refused struct {
+	TP      TP
+	Epoch   int32 // of the request
+	Session int64
+	Reason  Reason
+}
+
+func (e *Refused) fields(c *codec) {
+	c.address(&e.TP, &e.Epoch, &e.Session)
+	integer(c, 4, &e.Reason)
+}
+
+// Diverged responds to a Follow whose log is no prefix of the leader's.
+type Diverged struct {
+	TP        TP
+	Epoch     int32
+	Session   int64
+	LastEpoch int32 // the leader's largest epoch not above the follower's last
+	End       int64 // where that epoch ends
+}
+
+func (e *Diverged) fields(c *codec) {
+	c.address(&e.TP, &e.Epoch, &e.Session)
+	integer(c, 4, &e.LastEpoch)
+	integer(c, 5, &e.End)
+}
+
+// Batches carries whole batches from offset From to before Next, or none if only High or Start moved.
+type Batches struct {
+	TP          TP
+	Epoch       int32
+	Session     int64
+	From, Next  int64
+	High, Start int64    // the leader's high watermark and log start
+	Parts       [][]byte // sent without a copy; received joined, as one part or none
+}
+
+func (e *Batches) fields(c *codec) {
+	c.address(&e.TP, &e.Epoch, &e.Session)
+	integer(c, 4, &e.From)
+	integer(c, 5, &e.Next)
+	integer(c, 6, &e.High)
+	integer(c, 7, &e.Start)
+	c.parts(8, &e.Parts)
+}
+
+// Ack reports what a follower has flushed.
+type Ack struct {
+	TP             TP
+	Epoch          int32
+	Session        int64
+	Durable, Start int64
+}
+
+func (e *Ack) fields(c *codec) {
+	c.address(&e.TP, &e.Epoch, &e.Session)
+	integer(c, 4, &e.Durable)
+	integer(c, 5, &e.Start)
+}
+
+// Confirm asks a replica whether it still follows Epoch.
+type Confirm struct {
+	TP    TP
+	Epoch int32
+	Round int64
+}
+
+func (e *Confirm) fields(c *codec) { c.address(&e.TP, &e.Epoch, &e.Round) }
+
+// Confirmed responds to the Confirm of the same Round.
+type Confirmed struct {
+	TP        TP
+	Epoch     int32
+	Round     int64
+	Following bool
+}
+
+func (e *Confirmed) fields(c *codec) {
+	c.address(&e.TP, &e.Epoch, &e.Round)
+	c.flag(4, &e.Following)
+}
