@@ -96,6 +96,10 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 
+	"internal/cluster": {
+		project: []string{"meta", "internal/cluster/peer", "internal/clock", "internal/check"},
+		third:   []string{"github.com/go-json-experiment/json"},
+	},
 	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},

@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"sekali/meta"
+)
+
+const (
+	// preferredPerTick bounds how many preferred leaders are restored in one controllerTick.
+	preferredPerTick = 100
+	// settleTime is how long a node is live before it gets its partitions back.
+	settleTime = 10 * time.Second
+	// sweepInterval is how long an orphan is left at least, since its topic may be about to appear.
+	sweepInterval = time.Minute
+)
+
+// controller compares a view with what should be. It remembers only what paces its work, so any node can take over.
+type controller struct {
+	self   int32
+	policy policy
+	timers Timers
+	log    *slog.Logger
+
+	clean   *View // the last view in which nothing was to be done
+	invalid map[string]error
+
+	returns   map[int32]*comeback
+	nextRound time.Duration
+	inRound   bool // all preferred leaders are being restored
+	// restored has the leader epochs that were to be ended in this interval. A partition that has moved on since is left
+	// alone, so a node that resigns is not given it again and again.
+	restored map[TP]int32
+	nextTick time.Duration
+
+	nextSweep time.Duration
+	orphans   map[string]meta.Rev // at the last sweep
+	doomed    map[string]meta.Rev // at the last two
+}
+
+// comeback is when a node's present live key was first seen.
+type comeback struct {
+	liveRev meta.Rev
+	since   time.Duration
+}
+
+func newController(self int32, y policy, timers Timers, log *slog.Logger) *controller {
+	return &controller{self: self, policy: y, timers: timers, log: log, returns: map[int32]*comeback{},
+		restored: map[TP]int32{}}
+}
+
+// plan returns nothing unless this process, of that node epoch, is the controller.
+func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
+	c.observe(v, now)
+	if v.Controller() != c.self || v.Node(c.self).Epoch != epoch {
+		return nil
+	}
+	if v != c.clean {
+		if changes := c.policy.converge(v); len(changes) > 0 {
+			return changes
+		}
+		c.clean = v
+	}
+	return append(c.rebalance(v, now), c.sweep(v, now)...)
+}
+
+func (c *controller) observe(v *View, now time.Duration) {
+	for _, n := range v.nodes {
+		if r := c.returns[n.ID]; n.Live && (r == nil || r.liveRev != n.liveRev) {
+			c.returns[n.ID] = &comeback{liveRev: n.liveRev, since: now}
+			clear(c.restored)
+		}
+	}
+	for key, err := range v.invalid {
+		if c.invalid[key] == nil {
+			c.log.Error("a key of the cluster's metadata cannot be decoded and counts as absent", "key", key, "err", err)
+		}
+	}
+	c.invalid = v.invalid
+}
+
+// converge returns all that the view itself calls for, elections first.
+func (y policy) converge(v *View) []*change {
+	var elections, rest []*change
+	var deleting []*Topic
+	for t := range v.Topics() {
+		if t.Deleting {
+			deleting = append(deleting, t)
+		}
+		s := y.settingsOf(v, t.settings)
+		for _, p := range t.Partitions {
+			if p == nil {
+				continue
+			}
+			c := reconcile(v, p, s.floor(len(p.Replicas)), s.unclean == "true" && !t.Internal)
+			if c != nil && p.Leader == NoNode {
+				elections = append(elections, c)
+			} else if c != nil {
+				rest = append(rest, c)
+			}
+		}
+		if slices.Contains(t.Partitions, nil) {
+			rest = append(rest, y.replace(v, t)...)
+		}
+	}
+	for _, c := range []*change{free(v, deleting), raiseLevel(v, y.nodes)} {
+		if c != nil {
+			rest = append(rest, c)
+		}
+	}
+	return append(elections, rest...)
+}
+
+// replace places the partitions whose keys were swept before their topic appeared. They have never been visible.
+func (y policy) replace(v *View, t *Topic) []*change {
+	var changes []*change
+	rows := y.assign(v, preferredLeads(v), len(t.Partitions), y.factorOf(t))
+	for n, replicas := range rows {
+		tp := TP{Topic: t.ID, Partition: int32(n)}
+		if _, exists := v.state.Get(partKey(tp)); !exists {
+			r := firstRecord(v, t.Name, replicas, y.settingsOf(v, t.settings))
+			changes = append(changes, create(v, tp, &r))
+		}
+	}
+	return changes
+}
+
+// rebalance restores preferred leaders: all of them once in each interval, and during the first interval after a
+// node's return those of that node, as it catches up.
+func (c *controller) rebalance(v *View, now time.Duration) []*change {
+	if now < c.nextTick {
+		return nil
+	}
+	c.nextTick = now + controllerTick
+	if now >= c.nextRound {
+		c.nextRound, c.inRound = now+c.timers.Rebalance, true
+		clear(c.restored)
+	}
+	settle := min(settleTime, c.timers.Rebalance)
+	due := map[int32]bool{}
+	for id, r := range c.returns {
+		if age := now - r.since; age >= settle && (c.inRound || age < settle+c.timers.Rebalance) {
+			due[id] = true
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	var changes []*change
+	for p := range v.Partitions() {
+		if p.Leader == p.Replicas[0] || !due[p.Replicas[0]] {
+			continue
+		}
+		if epoch, ok := c.restored[p.TP]; ok && epoch != p.LeaderEpoch {
+			continue
+		}
+		if change, err := prefer(v, p); err == nil {
+			c.restored[p.TP] = p.LeaderEpoch
+			if changes = append(changes, change); len(changes) == preferredPerTick {
+				break
+			}
+		}
+	}
+	c.inRound = c.inRound && len(changes) > 0
+	return changes
+}
+
+// sweep removes the keys that were orphans at two sweeps in a row.
+func (c *controller) sweep(v *View, now time.Duration) []*change {
+	if now >= c.nextSweep {
+		c.nextSweep = now + sweepInterval
+		c.doomed, c.orphans = c.orphans, orphans(v)
+	}
+	var changes []*change
+	for key, rev := range c.doomed {
+		if change := sweep(v, key, rev); change != nil {
+			changes = append(changes, change)
+		} else {
+			delete(c.doomed, key)
+		}
+	}
+	return changes
+}

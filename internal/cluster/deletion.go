@@ -1,0 +1,100 @@
+package cluster
+
+import (
+	"strconv"
+	"strings"
+
+	"sekali/meta"
+)
+
+// markGone returns nil if the mark exists or is not needed.
+func markGone(v *View, topic [16]byte, shard int32) *change {
+	t := v.TopicByID(topic)
+	if t == nil || !t.Deleting || v.Gone(topic, shard) {
+		return nil
+	}
+	return v.put(goneKey(topic, shard), []byte("{}"), topicPrefix+t.Name)
+}
+
+// free removes those topics in deletion that every group shard has forgotten, and raises the epoch key over their
+// leader epochs; nil if there are none. Keys that do not fit into one transaction are left to the sweep.
+func free(v *View, topics []*Topic) *change {
+	var shards int32
+	if offsets := v.Topic(OffsetsTopic); offsets != nil {
+		shards = int32(len(offsets.Partitions))
+	}
+	c := &change{}
+	epoch := v.epochBase()
+	for _, t := range topics {
+		if len(c.ops) >= opsMax || !allGone(v, t, shards) {
+			continue
+		}
+		c.conds = append(c.conds, v.unchanged(topicPrefix+t.Name))
+		c.ops = append(c.ops, meta.Op{Key: topicPrefix + t.Name}, meta.Op{Key: configPrefix + t.Name})
+		for _, prefix := range []string{partPrefix, gonePrefix} {
+			v.state.Range(prefix+formatID(t.ID)+"/", func(it meta.Item) bool {
+				if r, err := decodePart(it.Value); err == nil {
+					// An election that was decided before the deletion may still land.
+					epoch = max(epoch, r.LeaderEpoch+1)
+				}
+				if len(c.ops) < opsMax {
+					c.ops = append(c.ops, meta.Op{Key: it.Key})
+				}
+				return true
+			})
+		}
+	}
+	if len(c.ops) == 0 {
+		return nil
+	}
+	c.conds = append(c.conds, v.unchanged(epochKey), v.unchanged(topicPrefix+OffsetsTopic))
+	c.ops = append(c.ops, meta.Op{Key: epochKey, Value: strconv.AppendInt(nil, int64(epoch), 10)})
+	return c
+}
+
+func allGone(v *View, t *Topic, shards int32) bool {
+	for shard := range shards {
+		if !v.Gone(t.ID, shard) {
+			return false
+		}
+	}
+	return true
+}
+
+// orphans returns the revisions of the part and gone keys that belong to no topic.
+func orphans(v *View) map[string]meta.Rev {
+	found := map[string]meta.Rev{}
+	for _, prefix := range []string{partPrefix, gonePrefix} {
+		v.state.Range(prefix, func(it meta.Item) bool {
+			if tp, ok := parseTP(it.Key[len(prefix):]); ok && orphaned(v, tp) {
+				found[it.Key] = it.Rev
+			}
+			return true
+		})
+	}
+	return found
+}
+
+func orphaned(v *View, tp TP) bool {
+	t := v.TopicByID(tp.Topic)
+	return t == nil || !t.Deleting && int(tp.Partition) >= len(t.Partitions)
+}
+
+// sweep removes a key that is still an orphan at that revision, or returns nil. The condition on the topic's record
+// keeps it from removing a key that has become visible.
+func sweep(v *View, key string, rev meta.Rev) *change {
+	it, _ := v.state.Get(key)
+	if it.Rev != rev {
+		return nil
+	}
+	name, isPart := strings.CutPrefix(key, partPrefix)
+	if !isPart {
+		return v.put(key, nil)
+	}
+	tp, _ := parseTP(name)
+	r, err := decodePart(it.Value)
+	if err != nil || !orphaned(v, tp) || v.invalid[topicPrefix+r.Topic] != nil {
+		return nil
+	}
+	return v.put(key, nil, topicPrefix+r.Topic)
+}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/peer"
+)
+
+// controllerTick is how often the controller looks at its timers.
+const controllerTick = time.Second
+
+// Heartbeat takes a heartbeat from another node.
+func (a *Agent) Heartbeat(from int32, h *peer.Heartbeat) {
+	a.mu.Lock()
+	a.detector.receive(a.now(), a.Epoch(), from, h)
+	a.mu.Unlock()
+	a.wakeMember.send()
+}
+
+// Broke says that the link to a node broke. If its process is known to have ended, the others are told at once.
+func (a *Agent) Broke(node int32, gone bool) {
+	if !gone {
+		return
+	}
+	a.mu.Lock()
+	a.detector.gone(a.now(), node)
+	a.mu.Unlock()
+	a.wakeBeat.send()
+	a.wakeMember.send()
+}
+
+// beat sends the heartbeats, and is the timer of the other goroutines.
+func (a *Agent) beat() {
+	timer := a.cfg.Clock.AfterFunc(a.cfg.Timers.Heartbeat, a.wakeBeat.send)
+	defer timer.Stop()
+	var ticked time.Duration
+	for {
+		a.mu.Lock()
+		now, v, d := a.now(), a.view(), a.detector
+		d.observe(now, v)
+		beats := d.heartbeats(now, a.Epoch(), v)
+		a.updateCurrent(now)
+		a.mu.Unlock()
+		for i := range beats {
+			a.cfg.Net.Send(d.peers[i].id, &beats[i])
+		}
+		a.wakeMember.send()
+		if now-ticked >= controllerTick {
+			ticked = now
+			a.wakeController.send()
+		}
+		select {
+		case <-a.wakeBeat:
+			timer.Reset(a.cfg.Timers.Heartbeat)
+		case <-a.ctx.Done():
+			return
+		}
+	}
+}
+
+// updateCurrent needs a.mu.
+func (a *Agent) updateCurrent(now time.Duration) {
+	select {
+	case <-a.ready:
+		a.current.Store(a.ctx.Err() == nil && now-a.detector.reached < 2*a.cfg.Timers.MetaSilence)
+	default:
+	}
+}
+
+// probe finds out whether the metadata store responds and the view follows it.
+func (a *Agent) probe() {
+	lag := a.detector.metaLag()
+	for {
+		ctx, cancel := withTimeout(a.ctx, a.cfg.Clock, lag)
+		rev, err := a.cfg.Meta.Barrier(ctx)
+		if err == nil {
+			err = a.await(ctx, func(v *View) bool { return v.rev >= rev })
+		}
+		cancel()
+		pause := lag / 16
+		if err == nil {
+			a.mu.Lock()
+			a.detector.reach(a.now())
+			a.mu.Unlock()
+			a.wakeMember.send()
+			pause = lag / 4
+		}
+		if !clock.SleepUnless(a.cfg.Clock, pause, a.ctx.Done()) {
+			return
+		}
+	}
+}

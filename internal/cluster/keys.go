@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"sekali/internal/check"
+	"sekali/internal/cluster/peer"
+)
+
+// TP names a partition by its topic's id.
+type TP = peer.TP
+
+const (
+	// NoNode stands where there is no leader or controller.
+	NoNode int32 = -1
+	// Level is the highest feature level of this program.
+	Level = 1
+	// OffsetsTopic has one partition for each group shard.
+	OffsetsTopic = "__consumer_offsets"
+
+	levelMin = 1 // the lowest feature level of this program
+)
+
+// The keys of this package. Their values are JSON objects, and a rewrite keeps the members that it does not know.
+const (
+	nodePrefix  = "node/"  // node/<id>: nodeRecord; its revision is the node epoch
+	livePrefix  = "live/"  // live/<id>: epochRecord; present while the node is not fenced
+	drainPrefix = "drain/" // drain/<id>: epochRecord; present while the node stops
+	partPrefix  = "part/"  // part/<topic id>/<partition>: partRecord
+	gonePrefix  = "gone/"  // gone/<topic id>/<shard>: the shard has committed the topic's tombstones
+	levelKey    = "level"  // levelRecord
+)
+
+// Keys of package store that are read here. The controller removes a deleted topic's and raises the epoch.
+const (
+	topicPrefix     = "topic/"
+	configPrefix    = "config/topic/"
+	serverConfigKey = "config/broker/"
+	epochKey        = "epoch"
+)
+
+// partitionsMax bounds what a topic's record can make a View allocate.
+const partitionsMax = 1 << 20
+
+// Listener is an address that a node advertises to clients.
+type Listener struct {
+	Name string `json:"name"`
+	Host string `json:"host"`
+	Port int32  `json:"port"`
+}
+
+type nodeRecord struct {
+	Directory   string     `json:"directory"`
+	Incarnation string     `json:"incarnation"`
+	Listeners   []Listener `json:"listeners"`
+	Peer        string     `json:"peer"`
+	Rack        string     `json:"rack,omitempty"`
+	LevelMin    int        `json:"level_min"`
+	LevelMax    int        `json:"level_max"`
+	// Emptied is set from the first start on another directory until the node has left every ISR.
+	Emptied bool `json:"emptied,omitzero"`
+	// Cut lists, as <topic id>/<partition>, the copies from which this start cut whole batches.
+	Cut     []string       `json:"cut,omitempty"`
+	Unknown jsontext.Value `json:",embed"`
+}
+
+type epochRecord struct {
+	NodeEpoch int64 `json:"node_epoch"`
+}
+
+type levelRecord struct {
+	Level   int            `json:"level"`
+	Unknown jsontext.Value `json:",embed"`
+}
+
+type partRecord struct {
+	Topic           string  `json:"topic"` // the name under which the key becomes visible
+	Replicas        []int32 `json:"replicas"`
+	ISR             []int32 `json:"isr"`
+	Floor           int     `json:"floor"`
+	Leader          int32   `json:"leader"`
+	LeaderEpoch     int32   `json:"leader_epoch"`
+	LeaderNodeEpoch int64   `json:"leader_node_epoch"`
+	// LeaderLive is the revision of the leader's live key at its election, so that a fence ends the term for good.
+	LeaderLive int64          `json:"leader_live"`
+	Recovering bool           `json:"recovering,omitzero"`
+	Damaged    []int32        `json:"damaged,omitempty"`
+	Unknown    jsontext.Value `json:",embed"`
+}
+
+type topicRecord struct {
+	ID         string `json:"id"`
+	Partitions int32  `json:"partitions"`
+	State      string `json:"state"`
+	Internal   bool   `json:"internal"`
+}
+
+// encode cannot fail: records hold numbers, strings, and unknown members that were decoded under the same options.
+func encode(record any) []byte {
+	b, err := json.Marshal(record, jsontext.AllowInvalidUTF8(true))
+	check.That(err == nil, "cluster: a record cannot be encoded")
+	return b
+}
+
+func decodePart(value []byte) (r partRecord, err error) {
+	if err := json.Unmarshal(value, &r); err != nil {
+		return r, err
+	}
+	switch {
+	case len(r.Replicas) == 0 || !distinct(r.Replicas) || slices.Min(r.Replicas) < 1:
+		return r, fmt.Errorf("replicas %v", r.Replicas)
+	case !distinct(r.ISR) || len(among(r.Replicas, r.ISR)) != len(r.ISR):
+		return r, fmt.Errorf("ISR %v of replicas %v", r.ISR, r.Replicas)
+	case r.Leader != NoNode && !slices.Contains(r.ISR, r.Leader):
+		return r, fmt.Errorf("leader %d outside the ISR %v", r.Leader, r.ISR)
+	case r.Floor < 1 || r.LeaderEpoch < 0:
+		return r, errors.New("floor or leader epoch out of range")
+	}
+	return r, nil
+}
+
+func decodeTopic(value []byte) (r topicRecord, id [16]byte, err error) {
+	if err := json.Unmarshal(value, &r); err != nil {
+		return r, id, err
+	}
+	id, ok := parseID(r.ID)
+	if !ok || r.Partitions < 1 || r.Partitions > partitionsMax {
+		return r, id, fmt.Errorf("id %q with %d partitions", r.ID, r.Partitions)
+	}
+	return r, id, nil
+}
+
+func nodeKey(prefix string, id int32) string { return prefix + strconv.Itoa(int(id)) }
+
+func formatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+func parseID(s string) (id [16]byte, ok bool) {
+	b, err := base64.RawURLEncoding.DecodeString(s)
+	if err != nil || len(b) != len(id) {
+		return id, false
+	}
+	return [16]byte(b), formatID([16]byte(b)) == s
+}
+
+// formatTP is what follows the prefix in a part or gone key.
+func formatTP(tp TP) string { return formatID(tp.Topic) + "/" + strconv.Itoa(int(tp.Partition)) }
+
+func parseTP(s string) (tp TP, ok bool) {
+	id, number, _ := strings.Cut(s, "/")
+	if tp.Topic, ok = parseID(id); ok {
+		tp.Partition, ok = parseNumber(number)
+	}
+	return tp, ok
+}
+
+// parseNumber accepts only the one spelling that this package writes.
+func parseNumber(s string) (int32, bool) {
+	n, err := strconv.ParseInt(s, 10, 32)
+	return int32(n), err == nil && n >= 0 && strconv.Itoa(int(n)) == s
+}
+
+func partKey(tp TP) string { return partPrefix + formatTP(tp) }
+
+func goneKey(topic [16]byte, shard int32) string {
+	return gonePrefix + formatTP(TP{Topic: topic, Partition: shard})
+}
+
+// among returns a new list of the ids that are also in set.
+func among(ids, set []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(set, id) })
+}
+
+// except returns a new list without one id.
+func except(ids []int32, id int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(other int32) bool { return other == id })
+}
+
+// including returns a list that has id; ids is not written to.
+func including(ids []int32, id int32) []int32 {
+	if slices.Contains(ids, id) {
+		return ids
+	}
+	return append(slices.Clip(ids), id)
+}
+
+func distinct(ids []int32) bool {
+	for i, id := range ids {
+		if slices.Contains(ids[:i], id) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,121 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"sekali/meta"
+)
+
+const (
+	// A fenced node pauses before it returns, twice as long each time, until it has stayed live for steadyAfter.
+	returnPauseMin = 500 * time.Millisecond
+	returnPauseMax = 30 * time.Second
+	steadyAfter    = 2 * returnPauseMax
+
+	// cutMax keeps a registration well below the size limit of a value.
+	cutMax = 10_000
+)
+
+// member keeps its node registered and live, and fences others.
+type member struct {
+	*Agent
+	record     nodeRecord
+	registered bool // the view has shown this incarnation
+
+	liveRev   meta.Rev // of the own live key; 0 while fenced
+	liveSince time.Duration
+	wasLive   bool
+	pause     time.Duration
+	returnAt  time.Duration
+}
+
+func newMember(a *Agent, cut []TP) *member {
+	c := &a.cfg
+	m := &member{Agent: a, record: nodeRecord{Directory: c.Directory, Incarnation: c.Incarnation,
+		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: Level}}
+	for _, tp := range cut[:min(len(cut), cutMax)] {
+		m.record.Cut = append(m.record.Cut, formatTP(tp))
+	}
+	return m
+}
+
+func (m *member) plan(v *View) []*change {
+	id := m.cfg.ID
+	n := v.Node(id)
+	mine := n != nil && n.Incarnation == m.record.Incarnation
+	switch {
+	case v.Level() > Level:
+		m.fail(fmt.Errorf("%w: it is %d, and this program supports up to %d; run a newer release", ErrLevel,
+			v.Level(), Level))
+		return nil
+	case !mine && m.registered:
+		m.fail(fmt.Errorf("%w (%d); give every node an id of its own", ErrSuperseded, id))
+		return nil
+	case !mine:
+		return []*change{register(v, id, m.record, false)}
+	}
+	if n.record.Emptied && !m.registered {
+		m.cfg.Log.Warn("this node has a new data directory; it leaves every ISR and copies its partitions again")
+	}
+	m.registered = true
+	if n.record.Emptied {
+		if changes := abandon(v, id); len(changes) > 0 {
+			return changes
+		}
+		return []*change{register(v, id, m.record, true)}
+	}
+	if m.epoch.Swap(n.Epoch) != n.Epoch {
+		m.wakeBeat.send()
+	}
+	return m.planLiveness(v, n)
+}
+
+func (m *member) planLiveness(v *View, n *Node) []*change {
+	m.mu.Lock()
+	now, d, stopping := m.now(), m.detector, m.stopping
+	d.observe(now, v)
+	suspect := d.accused(now, v)
+	fit := d.hearsMajority(now) && d.reachesMeta(now) && (m.wasLive || m.givingUp == 0)
+	m.mu.Unlock()
+	m.track(now, n, stopping)
+	switch {
+	case !n.Live && stopping == running && fit && now >= m.returnAt:
+		return []*change{unfence(v, n)}
+	case !n.Live:
+		return nil
+	case stopping == leaving:
+		return fence(v, n.ID, n.ID)
+	case suspect != NoNode:
+		return fence(v, n.ID, suspect)
+	case stopping == draining && !n.Draining:
+		return []*change{drain(v, n)}
+	}
+	return nil
+}
+
+// track follows the node's own liveness.
+func (m *member) track(now time.Duration, n *Node, stopping stage) {
+	if n.liveRev == m.liveRev {
+		return
+	}
+	m.liveRev = n.liveRev
+	switch {
+	case n.Live:
+		m.liveSince = now
+		m.cfg.Log.Info("this node is live in the cluster", "node", n.ID, "node_epoch", n.Epoch)
+		if !m.wasLive {
+			m.wasLive = true
+			m.current.Store(true)
+			close(m.ready)
+		}
+	case stopping != leaving:
+		if now-m.liveSince >= steadyAfter {
+			m.pause = 0
+		}
+		m.pause = min(max(2*m.pause, returnPauseMin), returnPauseMax)
+		m.returnAt = now + m.pause
+		m.counters.fenced.Add(1)
+		m.cfg.Log.Warn("this node was fenced; it returns when it hears a majority of the nodes", "pause", m.pause)
+	}
+}

@@ -1,0 +1,95 @@
+package cluster
+
+import (
+	"slices"
+
+	"sekali/meta"
+)
+
+// register begins a new node epoch, fenced (T1). A node that comes with another directory stays marked as emptied over
+// any number of starts; only cleared, once it has left every ISR, takes the mark away.
+func register(v *View, id int32, r nodeRecord, cleared bool) *change {
+	if old := v.Node(id); old != nil {
+		r.Unknown = old.record.Unknown
+		r.Emptied = !cleared && (old.record.Emptied || old.Directory != r.Directory)
+	}
+	c := v.put(nodeKey(nodePrefix, id), encode(&r), levelKey)
+	c.ops = append(c.ops, meta.Op{Key: nodeKey(livePrefix, id)}, meta.Op{Key: nodeKey(drainPrefix, id)})
+	return c
+}
+
+// abandon gives up every copy of an emptied node that an ISR lists (T2).
+func abandon(v *View, id int32) []*change {
+	var changes []*change
+	for p := range v.Partitions() {
+		if !p.InISR(id) {
+			continue
+		}
+		if c, err := giveUp(v, p, id, true); err == nil {
+			c.conds = append(c.conds, v.unchanged(nodeKey(nodePrefix, id)))
+			changes = append(changes, c)
+		}
+	}
+	return changes
+}
+
+// unfence makes a node live under its present epoch (T3).
+func unfence(v *View, n *Node) *change {
+	return v.put(nodeKey(livePrefix, n.ID), encode(epochRecord{n.Epoch}), nodeKey(nodePrefix, n.ID))
+}
+
+// drain says that a node is about to stop.
+func drain(v *View, n *Node) *change {
+	return v.put(nodeKey(drainPrefix, n.ID), encode(epochRecord{n.Epoch}), nodeKey(nodePrefix, n.ID))
+}
+
+// fence ends a node's liveness (T9). The elections that fit into the same transaction come with it, which saves a
+// failover one round trip and the wait for a new controller. They share its conditions, so none happens without it.
+func fence(v *View, accuser, suspect int32) []*change {
+	c := v.put(nodeKey(livePrefix, suspect), nil, nodeKey(livePrefix, accuser))
+	if accuser != suspect {
+		c.events = fenced
+	}
+	after := *v
+	after.nodes = slices.Clone(v.nodes)
+	for i, n := range after.nodes {
+		if n.ID == suspect {
+			down := *n
+			down.Live, down.liveRev = false, 0
+			after.nodes[i] = &down
+		}
+	}
+	changes := []*change{c}
+	for p := range v.Partitions() {
+		if p.Leader != suspect {
+			continue
+		}
+		if len(changes) == opsMax {
+			break
+		}
+		if election := reconcile(&after, p, p.Floor, false); election != nil {
+			election.conds = append(election.conds, c.conds...)
+			changes = append(changes, election)
+		}
+	}
+	return changes
+}
+
+// raiseLevel returns nil unless all nodes support a higher feature level than the present one.
+func raiseLevel(v *View, nodes int) *change {
+	next := v.level
+	next.Level = Level
+	var keys []string
+	for id := int32(1); int(id) <= nodes; id++ {
+		n := v.Node(id)
+		if n == nil {
+			return nil
+		}
+		next.Level = min(next.Level, n.record.LevelMax)
+		keys = append(keys, nodeKey(nodePrefix, id))
+	}
+	if next.Level <= v.Level() || v.invalid[levelKey] != nil {
+		return nil
+	}
+	return v.put(levelKey, encode(&next), keys...)
+}

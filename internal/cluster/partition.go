@@ -1,0 +1,255 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+
+	"sekali/meta"
+)
+
+// Reasons why a partition's key is left as it is.
+var (
+	ErrNoCandidate      = errors.New("no other replica can be elected")
+	ErrLastCopy         = errors.New("no other copy is known to be whole")
+	ErrNotNeeded        = errors.New("the election is not needed")
+	ErrUnknownPartition = errors.New("unknown partition")
+)
+
+func (r *partRecord) lead(n *Node) {
+	r.Leader, r.LeaderNodeEpoch, r.LeaderLive = n.ID, n.Epoch, int64(n.liveRev)
+}
+
+// remove takes a follower out of the ISR unless that is at its floor (R8).
+func (r *partRecord) remove(id int32) {
+	if len(r.ISR) > r.Floor && id != r.Leader && slices.Contains(r.ISR, id) {
+		r.ISR = except(r.ISR, id)
+	}
+}
+
+// shrink removes fenced followers and then draining ones. One that is damaged goes before one that is whole.
+func (r *partRecord) shrink(v *View) {
+	for _, stays := range []func(int32) bool{v.Live, v.eligible} {
+		for _, ids := range [][]int32{r.Damaged, r.ISR} {
+			for _, id := range slices.Backward(ids) {
+				if !stays(id) {
+					r.remove(id)
+				}
+			}
+		}
+	}
+}
+
+// edit is a change of one partition's key in the making. Its lists are shared with the view: they are replaced, never
+// written to.
+type edit struct {
+	partRecord
+	v      *View
+	p      *Partition
+	guards []string // other keys that must be unchanged
+	events event
+}
+
+func (v *View) edit(p *Partition) edit { return edit{partRecord: p.record, v: v, p: p} }
+
+// change compares the key's revision (R5).
+func (e *edit) change() *change {
+	record := e.partRecord
+	c := e.v.put(partKey(e.p.TP), encode(&record), e.guards...)
+	c.events = e.events
+	if len(among(e.p.ISR, e.ISR)) < len(e.p.ISR) {
+		c.events |= shrunk
+	}
+	if len(among(e.ISR, e.p.ISR)) < len(e.ISR) && e.events&electedUnclean == 0 {
+		c.events |= expanded
+	}
+	return c
+}
+
+func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
+
+// candidate returns the first eligible node of ids but skip, or NoNode. One whose start cut whole batches comes after
+// the others, and a damaged one last.
+func (e *edit) candidate(ids []int32, skip int32) int32 {
+	best, bestRank := NoNode, 0
+	for _, id := range ids {
+		if id == skip || !e.v.eligible(id) {
+			continue
+		}
+		if rank := 2*one(e.damaged(id)) + one(e.v.Node(id).cut[e.p.TP]); best == NoNode || rank < bestRank {
+			best, bestRank = id, rank
+		}
+	}
+	return best
+}
+
+// elect begins the term of a live ISR member (T5).
+func (e *edit) elect(id int32) {
+	e.lead(e.v.Node(id))
+	e.LeaderEpoch++
+	e.guards = append(e.guards, nodeKey(livePrefix, id))
+	e.events |= elected
+	e.shrink(e.v)
+}
+
+// electUnclean elects a replica outside the ISR, provided that no member is live and none returns meanwhile.
+func (e *edit) electUnclean() bool {
+	id := e.candidate(e.Replicas, NoNode)
+	if id == NoNode || slices.ContainsFunc(e.ISR, e.v.Live) {
+		return false
+	}
+	for _, member := range e.ISR {
+		e.guards = append(e.guards, nodeKey(livePrefix, member))
+	}
+	e.ISR, e.Damaged, e.Recovering = []int32{id}, except(e.Damaged, id), len(e.Replicas) > 1
+	e.events |= electedUnclean
+	e.elect(id)
+	return true
+}
+
+// reconcile returns what brings a partition in line with the nodes and the floor, or nil. The ISR of a partition
+// without a leader is left alone: each member is one more chance to elect.
+func reconcile(v *View, p *Partition, floor int, unclean bool) *change {
+	e := v.edit(p)
+	e.Floor = floor
+	leader := v.leaderOf(&p.record)
+	if leader == NoNode || !v.eligible(leader) || e.damaged(leader) {
+		next := e.candidate(e.ISR, leader)
+		switch {
+		case next != NoNode && (leader == NoNode || !v.eligible(leader) || !e.damaged(next)):
+			e.elect(next)
+		case leader == NoNode && unclean:
+			e.electUnclean()
+		}
+	}
+	if leader != NoNode && slices.ContainsFunc(e.ISR, func(id int32) bool { return !v.eligible(id) }) {
+		e.shrink(v)
+	}
+	if e.events == 0 && e.Floor == p.Floor && len(e.ISR) == len(p.ISR) {
+		return nil
+	}
+	return e.change()
+}
+
+// prefer gives a partition to its first replica (T8).
+func prefer(v *View, p *Partition) (*change, error) {
+	e, id := v.edit(p), p.Replicas[0]
+	switch {
+	case p.Leader == id:
+		return nil, ErrNotNeeded
+	case !p.InISR(id) || !v.eligible(id) || e.damaged(id):
+		return nil, ErrNoCandidate
+	}
+	e.events |= electedPreferred
+	e.elect(id)
+	return e.change(), nil
+}
+
+// force gives a partition without a leader to any live replica, if possible to an ISR member.
+func force(v *View, p *Partition) (*change, error) {
+	if p.Leader != NoNode {
+		return nil, ErrNotNeeded
+	}
+	if c := reconcile(v, p, p.Floor, true); c != nil {
+		return c, nil
+	}
+	return nil, ErrNoCandidate
+}
+
+// Proposal is a leader's change of its ISR (T4).
+type Proposal struct {
+	TP  TP
+	Rev meta.Rev // of the partition's key that it is based on
+	ISR []int32
+	// Epochs has, for each added member, the node epoch under which it caught up (R6).
+	Epochs map[int32]int64
+}
+
+// alterISR returns nil once the key has a newer revision. Until then the proposal is in force at its leader (R2), so
+// the key is rewritten even if nothing of the proposal can be granted.
+func alterISR(v *View, proposal *Proposal) *change {
+	p := v.Partition(proposal.TP)
+	if p == nil || p.Rev != proposal.Rev {
+		return nil
+	}
+	e := v.edit(p)
+	for _, id := range among(p.Replicas, proposal.ISR) {
+		if !p.InISR(id) && v.eligible(id) && v.Node(id).Epoch == proposal.Epochs[id] {
+			e.ISR, e.Damaged = among(p.Replicas, including(e.ISR, id)), except(e.Damaged, id)
+			e.guards = append(e.guards, nodeKey(livePrefix, id), nodeKey(drainPrefix, id))
+		}
+	}
+	for _, id := range slices.Backward(p.ISR) {
+		if !slices.Contains(proposal.ISR, id) {
+			e.remove(id)
+		}
+	}
+	e.Recovering = e.Recovering && len(e.ISR) < len(e.Replicas)
+	return e.change()
+}
+
+// Reason says why a leader resigns.
+type Reason int
+
+const (
+	// Reopened is for a log that was opened anew and must not resume its epoch (R4). If there is no other candidate,
+	// the same node is elected again.
+	Reopened Reason = iota
+	// Unable is for a log that is offline, full or slow.
+	Unable
+	// Damaged also marks the replica, leader or not, so that it is elected last.
+	Damaged
+)
+
+// resign returns the next step that ends a node's term (T8), or nil when there is none.
+func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change, error) {
+	e := v.edit(p)
+	mark := why == Damaged && p.HasReplica(self) && !e.damaged(self)
+	if mark {
+		e.Damaged = including(e.Damaged, self)
+	}
+	var err error
+	if p.Leader == self && p.LeaderEpoch == leaderEpoch {
+		next := e.candidate(e.ISR, self)
+		if why != Unable && e.damaged(next) {
+			next = NoNode
+		}
+		if next == NoNode && why == Reopened {
+			next = self
+		}
+		if next != NoNode {
+			e.events |= resigned
+			e.elect(next)
+			e.remove(self)
+			return e.change(), nil
+		}
+		err = ErrNoCandidate
+	}
+	if mark {
+		return e.change(), nil
+	}
+	return nil, err
+}
+
+// giveUp takes a copy out of the ISR and raises the leader epoch, which voids its acknowledgements (T2, R6). Unless the
+// copy is lost already, another one must be left to restore it from.
+func giveUp(v *View, p *Partition, self int32, lost bool) (*change, error) {
+	e := v.edit(p)
+	e.ISR = except(p.ISR, self)
+	if !lost {
+		whole := len(among(e.ISR, e.Damaged)) < len(e.ISR)
+		if len(e.ISR) == 0 || !whole && (p.InISR(self) || e.damaged(self)) {
+			return nil, ErrLastCopy
+		}
+	}
+	e.Damaged = including(e.Damaged, self)
+	e.events |= gaveUp
+	if e.Leader == self {
+		e.Leader, e.LeaderNodeEpoch, e.LeaderLive = NoNode, 0, 0
+	}
+	if next := e.candidate(e.ISR, self); next != NoNode && v.leaderOf(&e.partRecord) == NoNode {
+		e.elect(next)
+	} else {
+		e.LeaderEpoch++
+	}
+	return e.change(), nil
+}

@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+)
+
+// settings are the two that elections depend on, as one source gives them. Zero values are not set.
+type settings struct {
+	minISR  int
+	unclean string // "true" or "false"
+}
+
+func parseSettings(set map[string]string) settings {
+	s := settings{unclean: strings.ToLower(strings.TrimSpace(set["unclean.leader.election.enable"]))}
+	if n, err := strconv.Atoi(strings.TrimSpace(set["min.insync.replicas"])); err == nil && n > 0 {
+		s.minISR = n
+	}
+	return s
+}
+
+// over fills what is not set from a weaker source.
+func (s settings) over(weaker settings) settings {
+	return settings{minISR: cmp.Or(s.minISR, weaker.minISR), unclean: cmp.Or(s.unclean, weaker.unclean)}
+}
+
+// floor is min.insync.replicas, capped at the replica count; where that is not set, a majority of the replicas.
+func (s settings) floor(replicas int) int {
+	if s.minISR == 0 {
+		return replicas/2 + 1
+	}
+	return min(s.minISR, replicas)
+}
+
+// policy is what decisions take from a node's own configuration.
+type policy struct {
+	nodes    int // ids are 1 to nodes
+	defaults settings
+}
+
+// settingsOf resolves a topic's own settings. Those stored for a single node do not count: a partition has one floor.
+func (y policy) settingsOf(v *View, own settings) settings {
+	return own.over(v.settings).over(y.defaults)
+}

@@ -1,0 +1,173 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"sekali/internal/cluster/peer"
+	"sekali/meta"
+)
+
+// detector decides whom a node hears and whom it suspects. It has no clock and no goroutine: callers pass the time.
+//
+// A node hears another while that one echoes its recent heartbeats, so hearing is mutual and a one-way cut looks the
+// same from both ends. A suspect is fenced only if every node that the accuser hears agrees, so a node that can still
+// talk to one member of the majority stays live, and nothing flaps.
+type detector struct {
+	self   int32
+	timers Timers
+	peers  []*contact
+
+	awake    time.Duration // when this process began to run without a pause; silence before that proves nothing
+	observed time.Duration // the last call of observe
+
+	reached      time.Duration // when the view was last known to be current; 0: never
+	reachedSince time.Duration // the first such moment of the present run
+}
+
+// contact is what is known of one other node.
+type contact struct {
+	id   int32
+	last peer.Heartbeat // the latest received
+	echo time.Duration  // when the latest heartbeat that it echoed was sent; 0: none
+
+	goneAt    time.Duration // when its process was found to have ended; 0: it was not
+	goneEpoch int64         // of that process
+
+	noMetaSince time.Duration // since when it reports that it cannot reach the metadata store; 0: it can
+
+	liveRev   meta.Rev
+	liveSince time.Duration // when its present live key was first seen
+}
+
+func newDetector(self int32, nodes int, timers Timers, now time.Duration) *detector {
+	d := &detector{self: self, timers: timers, awake: now, observed: now}
+	for id := int32(1); int(id) <= nodes; id++ {
+		if id != self {
+			d.peers = append(d.peers, &contact{id: id})
+		}
+	}
+	return d
+}
+
+func (d *detector) contact(id int32) *contact {
+	if i := slices.IndexFunc(d.peers, func(c *contact) bool { return c.id == id }); i >= 0 {
+		return d.peers[i]
+	}
+	return nil
+}
+
+// receive takes a heartbeat; epoch is this node's.
+func (d *detector) receive(now time.Duration, epoch int64, from int32, h *peer.Heartbeat) {
+	c := d.contact(from)
+	if c == nil {
+		return
+	}
+	c.last = *h
+	if h.EchoEpoch == epoch && h.Echo <= now && h.Echo > c.goneAt {
+		c.echo = max(c.echo, h.Echo)
+		if h.NodeEpoch >= c.goneEpoch {
+			c.goneAt, c.goneEpoch = 0, 0
+		}
+	}
+	if !h.NoEtcd {
+		c.noMetaSince = 0
+	} else if c.noMetaSince == 0 {
+		c.noMetaSince = now
+	}
+}
+
+// gone notes that the process last heard from a node has ended.
+func (d *detector) gone(now time.Duration, id int32) {
+	if c := d.contact(id); c != nil {
+		c.goneAt, c.goneEpoch, c.echo = now, max(c.goneEpoch, c.last.NodeEpoch), 0
+	}
+}
+
+// metaLag is how long a node may be without the metadata store before it says so.
+func (d *detector) metaLag() time.Duration { return d.timers.MetaSilence / 3 }
+
+// reach notes that the view has caught up with the metadata store.
+func (d *detector) reach(now time.Duration) {
+	if !d.reachesMeta(now) {
+		d.reachedSince = now
+	}
+	d.reached = now
+}
+
+func (d *detector) reachesMeta(now time.Duration) bool {
+	return d.reached > 0 && now-d.reached <= d.metaLag()
+}
+
+// observe must come before every verdict.
+func (d *detector) observe(now time.Duration, v *View) {
+	if now-d.observed > max(d.timers.Silence/2, 2*d.timers.Heartbeat) {
+		d.awake = now
+	}
+	d.observed = now
+	for _, c := range d.peers {
+		if n := v.Node(c.id); n != nil && n.Live && n.liveRev != c.liveRev {
+			c.liveRev, c.liveSince = n.liveRev, now
+		}
+	}
+}
+
+func (d *detector) hears(now time.Duration, c *contact) bool {
+	return c.echo > 0 && now-c.echo < d.timers.Silence
+}
+
+// hearsMajority counts this node too. One that is cut off may neither fence others nor return.
+func (d *detector) hearsMajority(now time.Duration) bool {
+	heard := 1
+	for _, c := range d.peers {
+		heard += one(d.hears(now, c))
+	}
+	return 2*heard > len(d.peers)+1
+}
+
+func (d *detector) suspects(now time.Duration, v *View, c *contact) bool {
+	if n := v.Node(c.id); n != nil && n.Epoch <= c.goneEpoch {
+		return true
+	}
+	if now-max(c.echo, c.liveSince, d.awake) >= d.timers.Silence {
+		return true
+	}
+	// Only time in which this node did reach the store counts: after an outage of the store, all return a moment apart.
+	return c.noMetaSince > 0 && d.reachesMeta(now) &&
+		now-max(c.noMetaSince, c.liveSince, d.reachedSince) >= d.timers.MetaSilence-d.metaLag()
+}
+
+// accused returns a live node that is to be fenced (T9), or NoNode.
+func (d *detector) accused(now time.Duration, v *View) int32 {
+	if !d.hearsMajority(now) {
+		return NoNode
+	}
+	for _, c := range d.peers {
+		objects := func(witness *contact) bool {
+			return witness != c && d.hears(now, witness) && !slices.Contains(witness.last.Suspects, c.id)
+		}
+		if v.Live(c.id) && d.suspects(now, v, c) && !slices.ContainsFunc(d.peers, objects) {
+			return c.id
+		}
+	}
+	return NoNode
+}
+
+// heartbeats returns one for each of d.peers.
+func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.Heartbeat {
+	h := peer.Heartbeat{NodeEpoch: epoch, Revision: int64(v.rev), NoEtcd: !d.reachesMeta(now), Sent: now}
+	for _, c := range d.peers {
+		if !d.hears(now, c) {
+			h.Unheard = append(h.Unheard, c.id)
+		}
+		if d.suspects(now, v, c) {
+			h.Suspects = append(h.Suspects, c.id)
+		}
+	}
+	all := make([]peer.Heartbeat, len(d.peers))
+	for i, c := range d.peers {
+		all[i] = h
+		all[i].Echo, all[i].EchoEpoch = c.last.Sent, c.last.NodeEpoch
+	}
+	return all
+}
