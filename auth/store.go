@@ -37,6 +37,8 @@ type Store struct {
 type snapshot struct {
 	rules *rules
 	users map[string]Credentials // by user
+	rev   meta.Rev               // of the state that it was read from
+	keys  keySummary
 }
 
 // Open reads what the metadata store holds.
@@ -46,13 +48,18 @@ func Open(ctx context.Context, m meta.MetadataStore) (*Store, error) {
 }
 
 // load takes what the metadata store holds now.
-func (s *Store) load(ctx context.Context) (err error) {
-	state, _, err := s.m.Snapshot(ctx)
+func (s *Store) load(ctx context.Context) error {
+	state, rev, err := s.m.Snapshot(ctx)
 	if err != nil {
 		return fmt.Errorf("auth: read rules and credentials: %w", err)
 	}
+	return s.Follow(state, rev)
+}
+
+// read fills the snapshot with the rules and users of a state.
+func (n *snapshot) read(state *meta.State) (err error) {
 	var all []Binding
-	next := &snapshot{users: map[string]Credentials{}}
+	n.users = map[string]Credentials{}
 	state.Range(aclPrefix, func(it meta.Item) bool {
 		var b storedBinding
 		if err = json.Unmarshal(it.Value, &b); err == nil {
@@ -69,14 +76,13 @@ func (s *Store) load(ctx context.Context) (err error) {
 		return err
 	}
 	state.Range(scramPrefix, func(it meta.Item) bool {
-		err = next.addUser(it)
+		err = n.addUser(it)
 		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	next.rules = newRules(all)
-	s.now.Store(next)
+	n.rules = newRules(all)
 	return nil
 }
 

@@ -20,6 +20,8 @@ type FetchPart struct {
 	Records             [][]byte
 	Later               io.Reader
 	LaterBytes          int
+	Diverging           *EpochEnd // from version 12 on; nil: the client's log does not diverge
+	Leader              *Leader   // from version 12 on; nil: no hint
 }
 
 // FetchAnswer is a Fetch response. Parts that follow one another and belong to one topic share its entry.
@@ -27,6 +29,7 @@ type FetchAnswer struct {
 	Code    int16 // from version 7 on
 	Session int32 // from version 7 on
 	Parts   []FetchPart
+	Nodes   []Endpoint // from version 16 on: the nodes that Parts name as leaders
 }
 
 // EncodeFetch makes the frame of a Fetch answer in any version from 4 to 18. Records are not copied: release runs
@@ -47,7 +50,7 @@ func EncodeFetch(h Header, a *FetchAnswer, release func()) *Frame {
 		e.topic(a.Parts, i, i+n)
 		i += n
 	}
-	e.noTags()
+	e.responseTags(a)
 	size := len(f.head)
 	last := 0
 	for _, c := range f.cuts {
@@ -168,5 +171,5 @@ func (e *fetchEncoder) part(p *FetchPart, i int) {
 	if n > 0 {
 		e.f.cuts = append(e.f.cuts, cut{len(e.f.head), i})
 	}
-	e.noTags()
+	e.partTags(p)
 }

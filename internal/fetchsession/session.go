@@ -43,6 +43,7 @@ type Want struct {
 	Offset      int64
 	BytesMax    int32
 	LeaderEpoch int32  // -1: not to be checked
+	LastEpoch   int32  // of the last batch that the client has; -1: not to be checked
 	Name        string // last known name of a topic that is named by id
 }
 
@@ -154,10 +155,13 @@ func wants(dst []Want, req *kmsg.FetchRequest) []Want {
 }
 
 func wantOf(version int16, t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) Want {
-	w := Want{Offset: p.FetchOffset, BytesMax: p.PartitionMaxBytes, LeaderEpoch: -1}
+	w := Want{Offset: p.FetchOffset, BytesMax: p.PartitionMaxBytes, LeaderEpoch: -1, LastEpoch: -1}
 	w.Topic, w.ID, w.Partition = t.Topic, t.TopicID, p.Partition
 	if version >= 9 {
 		w.LeaderEpoch = p.CurrentLeaderEpoch
+	}
+	if version >= 12 {
+		w.LastEpoch = p.LastFetchedEpoch
 	}
 	return w
 }
@@ -224,6 +228,7 @@ type Answered struct {
 	Code        int16
 	High, Start int64
 	Bytes       int
+	Diverged    bool // it carries a diverging epoch
 }
 
 // Changed calls add with the index of each partition that the response to an incremental request has to carry, and
@@ -248,9 +253,9 @@ func (cx Context) Changed(answered []Answered, add func(i int)) (id int32, ok bo
 func (s *Session) told(a *Answered) bool {
 	p := s.parts[a.Key]
 	if p == nil {
-		return a.Code != 0 || a.Bytes > 0
+		return a.Code != 0 || a.Bytes > 0 || a.Diverged
 	}
-	send := a.Bytes > 0 || a.Code != 0 || a.High != p.high || a.Start != p.start
+	send := a.Bytes > 0 || a.Code != 0 || a.Diverged || a.High != p.high || a.Start != p.start
 	p.high, p.start = a.High, a.Start
 	if a.Name != "" {
 		p.Name = a.Name
