@@ -20,6 +20,8 @@ const (
 	FieldsMax  = 32 << 20                       // bytes of fields
 	PayloadMax = min(2<<30+64<<20, math.MaxInt) // the largest batch of any topic, and room for others beside it
 
+	callMax = 1 << 20
+
 	// trusted is how much is allocated on a header's word; more only as the bytes arrive.
 	trusted = 4 << 20
 )
@@ -40,7 +42,7 @@ type limits struct{ fields, payload int64 }
 
 var (
 	linkLimits  = limits{fields: FieldsMax, payload: PayloadMax}
-	smallLimits = limits{fields: 1<<20 + 16} // hellos, calls and heartbeats
+	smallLimits = limits{fields: callMax + 16} // hellos, calls and heartbeats
 )
 
 // ErrFrame is a frame that is malformed or past a limit.
@@ -89,6 +91,7 @@ type decoder struct {
 	limits limits
 	header [headerSize]byte
 	codec  codec
+	size   int64 // of the last frame
 }
 
 func (d *decoder) next() (Message, error) {
@@ -101,6 +104,7 @@ func (d *decoder) next() (Message, error) {
 		if fields > d.limits.fields || payload > d.limits.payload {
 			return nil, fmt.Errorf("%w: %d bytes of fields and %d of payload are past the limits", ErrFrame, fields, payload)
 		}
+		d.size = headerSize + fields + payload
 		if m := blank(kind(d.header[0])); m != nil {
 			if err := d.fill(m, int(fields), int(payload)); err != nil {
 				return nil, err
@@ -121,6 +125,10 @@ func blank(k kind) Message {
 		return new(Heartbeat)
 	case kindReplication:
 		return new(Replication)
+	case kindHello:
+		return new(hello)
+	case kindCall:
+		return new(call)
 	}
 	return nil
 }

@@ -6,9 +6,9 @@ package peer
 // travel apart from it, so that they never wait behind batches. Links are dialed and redialed by the Net.
 type Net interface {
 	// Send never blocks and may be called from any goroutine, a Handler included. Messages arrive in order and at
-	// most once. One is lost only if the link is down or breaks, so an Up follows every loss before anything else
-	// passes; heartbeats are lost without notice. Only the payloads of m are used after Send returns, until its
-	// Release is called. A message past the limits of a frame, or a backlog past QueueMax, breaks the link.
+	// most once. One is lost only if the link is down or breaks, so both ends see an Up after every loss; heartbeats
+	// are lost without notice. Only the payloads of m are used after Send returns, until its Release is called. A
+	// message past the limits of a frame, or a backlog past QueueMax, breaks the link.
 	Send(to int32, m Message)
 	// Listen starts the links. It is called once.
 	Listen(h Handler)
@@ -27,5 +27,5 @@ type Handler struct {
 	Broke func(peer int32, gone bool)
 }
 
-// QueueMax is how many bytes may wait for one peer when another message is sent. Senders' windows must stay below it.
+// QueueMax is how many bytes may wait for one peer beside the largest message. Senders' windows must stay below it.
 const QueueMax = 256 << 20

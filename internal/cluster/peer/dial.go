@@ -1,0 +1,172 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+)
+
+const (
+	// connectTimeout ends an attempt before the system's backoff begins: a new one finds a healed network sooner.
+	connectTimeout = 500 * time.Millisecond
+	lookupTimeout  = 10 * time.Second
+	helloTimeout   = 3 * time.Second
+
+	pauseMin = 2 * time.Millisecond // between attempts, doubling
+	pauseMax = 200 * time.Millisecond
+
+	// hangupsMax connections closed before their hello count as rejected: that is how a port forwarder shows that
+	// nothing listens behind it.
+	hangupsMax = 3
+)
+
+// keepDialed keeps one connection to the peer established, and finds out when its process has ended.
+func (r *remote) keepDialed(why purpose, l lane) {
+	t := r.t
+	pause, hangups := time.Duration(0), 0
+	for t.ctx.Err() == nil {
+		before := r.known.Load()
+		c, theirs, err := r.dial(t.ctx, why)
+		if hangups++; !hungUp(err) {
+			hangups = 0
+		}
+		switch {
+		case err == nil:
+			r.meet(before, theirs.incarnation)
+			began := t.cfg.Clock.Mono()
+			r.carry(c, l, theirs.incarnation)
+			c.finish()
+			if t.cfg.Clock.Mono()-began > pause {
+				pause = 0
+			}
+		case theirs != nil && theirs.incarnation != before,
+			errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, ErrSecret),
+			hangups >= hangupsMax && !r.connected():
+			r.meet(before, 0)
+		}
+		t.warn(r.id, err)
+		if pause > 0 {
+			r.wait(l, pause)
+		}
+		pause = min(max(2*pause, pauseMin), pauseMax)
+	}
+}
+
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// wait pauses the dialer of a lane, until a new incarnation of the peer is met at the latest.
+func (r *remote) wait(l lane, d time.Duration) {
+	ctx, cancel := r.t.within(r.t.ctx, d)
+	defer cancel()
+	select {
+	case <-ctx.Done():
+	case <-r.hurried[l]:
+	}
+}
+
+// within is context.WithTimeout by the node's clock.
+func (t *TCP) within(ctx context.Context, d time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	timer := t.cfg.Clock.AfterFunc(d, cancel)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// dial connects and exchanges hellos. The peer's hello is returned with an error too, if it came.
+func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
+	raw, err := r.connect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	c := r.t.wrap(raw, tls.Client)
+	ctx, cancel := r.t.within(ctx, helloTimeout)
+	defer cancel()
+	stop := context.AfterFunc(ctx, c.sock.abort)
+	mine := r.t.hello(r.id)
+	mine.purpose = why
+	var theirs *hello
+	if err = c.write(mine); err == nil {
+		theirs, err = expect[*hello](c)
+	}
+	switch {
+	case !stop():
+		err = fmt.Errorf("the node at %s accepts connections but does not respond", r.addr)
+	case otherSecret(err):
+		err = secretError(r.addr)
+	case err != nil:
+		err = fmt.Errorf("%s does not respond as the peer port of a sekali node: %w", r.addr, err)
+	default:
+		err = r.judge(mine, theirs)
+	}
+	if err != nil {
+		c.finish()
+		return nil, theirs, err
+	}
+	return c, theirs, nil
+}
+
+func (r *remote) judge(mine, theirs *hello) error {
+	if err := mine.match(theirs, r.addr); err != nil {
+		return err
+	}
+	switch theirs.verdict {
+	case accepted:
+		return nil
+	case duplicate:
+		return duplicateError(mine.from, r.t.cfg.Nodes[mine.from-1])
+	}
+	return fmt.Errorf("%s: %w", r.addr, ErrNotReady)
+}
+
+// connect tries each address of the peer's host, looked up anew. It reports a rejection only if all of them reject.
+func (r *remote) connect(ctx context.Context) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(r.addr)
+	if err != nil {
+		return nil, err
+	}
+	lookup, cancel := r.t.within(ctx, lookupTimeout)
+	ips, err := net.DefaultResolver.LookupIPAddr(lookup, host)
+	cancel()
+	if err != nil {
+		return nil, err
+	}
+	// IPv4 first, as net.Listen chooses.
+	slices.SortStableFunc(ips, func(a, b net.IPAddr) int { return len(b.IP.To4()) - len(a.IP.To4()) })
+	for _, ip := range ips {
+		attempt, cancel := r.t.within(ctx, connectTimeout)
+		dialer := net.Dialer{LocalAddr: r.t.source(ip.IP), KeepAlive: -1}
+		raw, failed := dialer.DialContext(attempt, "tcp", net.JoinHostPort(ip.String(), port))
+		if failed != nil && attempt.Err() != nil {
+			failed = fmt.Errorf("no connection to %s within %v", r.addr, connectTimeout)
+		}
+		cancel()
+		if failed == nil {
+			return raw, nil
+		}
+		if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+			err = failed
+		}
+	}
+	return nil, err
+}
+
+// source is the node's own address, so that firewalls and routes see the one that is listed; nil where that cannot
+// reach target.
+func (t *TCP) source(target net.IP) net.Addr {
+	own, ok := t.cfg.Listener.Addr().(*net.TCPAddr)
+	if !ok || own.IP.IsUnspecified() || (own.IP.To4() == nil) != (target.To4() == nil) ||
+		own.IP.IsLoopback() && !target.IsLoopback() {
+		return nil
+	}
+	return &net.TCPAddr{IP: own.IP, Zone: own.Zone}
+}

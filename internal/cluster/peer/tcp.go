@@ -1,0 +1,265 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/buf"
+	"sekali/internal/clock"
+)
+
+// Config describes one node's end of the network.
+type Config struct {
+	NodeID int32
+	Nodes  []string // host:port of every node, node 1 first; all nodes must have the same text
+	Keys   *Keys
+
+	// Listener is closed with the TCP; nil listens at the node's own entry of Nodes. Its IP address is the source of
+	// outgoing connections.
+	Listener net.Listener
+	Clock    clock.Clock   // nil: the real one
+	Pool     *buf.Pool     // for what is received; nil: one of its own
+	Logger   *slog.Logger  // nil: none
+	Silence  time.Duration // a connection on which nothing arrives for so long is broken; 0: 2 s
+}
+
+// TCP is the Net between processes.
+type TCP struct {
+	cfg         Config
+	tls         *tls.Config
+	list        string
+	incarnation int64
+	remotes     []*remote // by id - 1; nil for this node
+	ctx         context.Context
+	cancel      context.CancelFunc
+	wg          sync.WaitGroup
+
+	handler atomic.Pointer[Handler]
+	serve   atomic.Pointer[func(context.Context, int32, []byte) []byte]
+
+	mu        sync.Mutex
+	strangers []net.Conn // accepted and not yet authenticated, oldest first
+	warned    map[warning]time.Duration
+}
+
+var _ Net = (*TCP)(nil)
+
+// Open listens on the peer port. It responds to hellos at once, to calls after Serve, and has links after Listen.
+func Open(cfg Config) (*TCP, error) {
+	if cfg.NodeID < 1 || int(cfg.NodeID) > len(cfg.Nodes) {
+		return nil, fmt.Errorf("%w: %d is no position in a list of %d nodes; --node counts from 1",
+			ErrNodeID, cfg.NodeID, len(cfg.Nodes))
+	}
+	if cfg.Keys.public {
+		if err := onlyLoopback(cfg); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.Listener == nil {
+		var err error
+		if cfg.Listener, err = net.Listen("tcp", cfg.Nodes[cfg.NodeID-1]); err != nil {
+			return nil, fmt.Errorf("opening the peer port of node %d: %w; check that --node is this machine's position "+
+				"in --cluster, and that no other process runs as that node", cfg.NodeID, err)
+		}
+	}
+	if cfg.Clock == nil {
+		cfg.Clock = clock.Real()
+	}
+	if cfg.Pool == nil {
+		cfg.Pool = buf.New(32 << 20)
+	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Silence = cmp.Or(cfg.Silence, 2*time.Second)
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // never fails
+	t := &TCP{
+		cfg: cfg, tls: cfg.Keys.TLS(), list: strings.Join(cfg.Nodes, ","), warned: map[warning]time.Duration{},
+		incarnation: int64(binary.BigEndian.Uint64(random[:])>>1 | 1), remotes: make([]*remote, len(cfg.Nodes)),
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	for i, addr := range cfg.Nodes {
+		if id := int32(i + 1); id != cfg.NodeID {
+			t.remotes[i] = newRemote(t, id, addr)
+		}
+	}
+	t.wg.Go(t.accept)
+	return t, nil
+}
+
+func onlyLoopback(cfg Config) error {
+	addrs := slices.Clone(cfg.Nodes)
+	if cfg.Listener != nil {
+		addrs = append(addrs, cfg.Listener.Addr().String())
+	}
+	for _, addr := range addrs {
+		host, _, _ := net.SplitHostPort(addr)
+		ips, err := net.LookupIP(host)
+		if err != nil || slices.ContainsFunc(ips, func(ip net.IP) bool { return !ip.IsLoopback() }) {
+			return fmt.Errorf("%q is not a loopback address, so the cluster needs a secret: make one with `sekali cluster "+
+				"secret` and give it to every node in SEKALI_CLUSTER_SECRET or --cluster-secret-file", addr)
+		}
+	}
+	return nil
+}
+
+// Close ends all connections and waits for the Handler and the calls that are running.
+func (t *TCP) Close() error {
+	t.mu.Lock()
+	t.cancel()
+	t.mu.Unlock()
+	err := t.cfg.Listener.Close()
+	t.wg.Wait()
+	if errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}
+
+// Incarnation tells this process from others that had or will have its node id.
+func (t *TCP) Incarnation() int64 { return t.incarnation }
+
+func (t *TCP) remote(id int32) *remote {
+	if id < 1 || int(id) > len(t.remotes) {
+		return nil
+	}
+	return t.remotes[id-1]
+}
+
+// Listen starts the links. Each node dials the connection that carries its heartbeats; the lower id dials the link.
+func (t *TCP) Listen(h Handler) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() != nil || !t.handler.CompareAndSwap(nil, &h) {
+		return
+	}
+	for _, r := range t.remotes {
+		if r == nil {
+			continue
+		}
+		t.wg.Go(func() { r.keepDialed(forHeartbeats, beatsOut) })
+		if t.cfg.NodeID < r.id {
+			t.wg.Go(func() { r.keepDialed(forLink, link) })
+		}
+	}
+}
+
+// Send implements Net.
+func (t *TCP) Send(to int32, m Message) {
+	lane, release := beatsOut, (func())(nil)
+	if r, ok := m.(*Replication); ok {
+		lane, release = link, r.Release
+	}
+	if r := t.remote(to); r != nil {
+		if c := r.conns[lane].Load(); c != nil && c.send(m, release) {
+			return
+		}
+	}
+	if release != nil {
+		release()
+	}
+}
+
+// Serve sets the function that responds to other nodes' calls. It may block; its context ends at Close.
+func (t *TCP) Serve(fn func(ctx context.Context, from int32, request []byte) (response []byte)) {
+	t.serve.Store(&fn)
+}
+
+// Call sends a request of up to 1 MiB to another node, on a connection of its own, and waits for the response until
+// ctx ends. The error wraps ErrSecret, ErrList, ErrNodeID, ErrLevel or ErrNotReady, or else is the network's.
+func (t *TCP) Call(ctx context.Context, to int32, request []byte) ([]byte, error) {
+	r := t.remote(to)
+	if r == nil {
+		return nil, fmt.Errorf("%w: %d is not another node of this cluster", ErrNodeID, to)
+	}
+	if len(request) > callMax {
+		return nil, fmt.Errorf("%w: a request of %d bytes is past the limit of %d", ErrFrame, len(request), callMax)
+	}
+	c, _, err := r.dial(ctx, forCall)
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	defer c.finish()
+	defer context.AfterFunc(ctx, c.sock.abort)()
+	var response *call
+	if err = c.write(&call{string(request)}); err == nil {
+		response, err = expect[*call](c)
+	}
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return []byte(response.body), nil
+}
+
+// LinkStats describes the link to one peer. Sent, Received and Queued are bytes.
+type LinkStats struct {
+	Peer                           int32
+	Up                             bool
+	Breaks, Sent, Received, Queued int64
+}
+
+// Stats describes the links, by peer.
+func (t *TCP) Stats() []LinkStats {
+	var all []LinkStats
+	for _, r := range t.remotes {
+		if r == nil {
+			continue
+		}
+		s := LinkStats{Peer: r.id, Breaks: r.breaks.Load(), Sent: r.traffic.sent.Load(), Received: r.traffic.received.Load()}
+		if c := r.conns[link].Load(); c != nil {
+			c.mu.Lock()
+			s.Up, s.Queued = c.err == nil, c.queued
+			c.mu.Unlock()
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+type warning struct {
+	peer  int32 // 0: unknown
+	cause error
+}
+
+// warn logs a mismatch, at most once a minute for each peer and cause.
+func (t *TCP) warn(peer int32, err error) {
+	key, now := warning{peer, mismatch(err)}, t.cfg.Clock.Mono()
+	if key.cause == nil {
+		return
+	}
+	t.mu.Lock()
+	due := now >= t.warned[key]
+	if due {
+		t.warned[key] = now + time.Minute
+	}
+	t.mu.Unlock()
+	if due {
+		t.cfg.Logger.Warn("peer rejected", "error", err)
+	}
+}
+
+// wrap makes a conn that ends with t.
+func (t *TCP) wrap(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) *conn {
+	c := &conn{
+		sock: &socket{Conn: raw}, wake: make(chan struct{}, 1), closed: make(chan struct{}), done: make(chan struct{}),
+	}
+	c.tls = side(c.sock, t.tls)
+	c.decoder = decoder{r: c.tls, pool: t.cfg.Pool, limits: smallLimits}
+	c.unhook = context.AfterFunc(t.ctx, func() { _ = raw.Close() })
+	return c
+}
+
+func (t *TCP) hello(to int32) *hello {
+	return &hello{level: Level, levelMin: levelMin, from: t.cfg.NodeID, to: to, incarnation: t.incarnation, list: t.list}
+}
