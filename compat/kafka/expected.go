@@ -18,38 +18,41 @@ type expectation struct {
 
 // The reasons that several expectations share.
 const (
-	whyPermanent = "Kafka answers -1 (unknown server error) for bytes that can never be right. Some clients retry -1 for " +
-		"ever; 87 (invalid record) tells them that the batch itself is at fault."
-	whyStart = "The log start is told with every refusal for what is in a batch. Kafka leaves it out where the request " +
-		"parser finds the fault before the log does. Clients look at it with 45 and 59 only."
+	whyPermanent = "Kafka returns UNKNOWN_SERVER_ERROR for bytes that can never be right. Some clients retry that " +
+		"for ever; INVALID_RECORD tells them that the batch itself is at fault."
+	whyStart = "The log start is returned with every rejection of a batch. Kafka leaves it out where the request " +
+		"parser finds the fault before the log does. Clients look at it only with OUT_OF_ORDER_SEQUENCE_NUMBER and " +
+		"UNKNOWN_PRODUCER_ID."
 	whyBlame = "The record at fault is named where one is (KIP-467). Kafka names records for faults of keys, timestamps " +
 		"and offsets only."
 	whyMalformed = "The records are walked to the end whatever the codec, and lengths, counts and offset deltas have to " +
 		"be exact. Kafka stores these bytes as they are; a consumer that reads them stops at this offset for good, or " +
 		"sees offsets twice."
-	whyReencode = "A batch whose offset deltas do not count up from 0 would have to be written anew, and stored batches " +
-		"are the bytes that were sent."
+	whyReencode = "A batch whose offset deltas do not count up from 0 would have to be rewritten, and stored " +
+		"batches are the bytes that were sent."
 	whySecond = "One batch and nothing else for a partition (KIP-98). Kafka drops a part of a second one silently."
-	whyHeader = "Bits and ids that no client may set are refused before they are stored: they would reach consumers, or " +
-		"the producer state, with a meaning the producer did not intend."
-	whyDuplicate = "On a topic with CreateTime a duplicate is answered like its original, with -1: the response field " +
-		"is the append time of LogAppendTime topics. Clients that get a time there take it for the record's."
-	whyCovered = "Proven duplicates that lie behind the five remembered batches, or have other borders, are said to be " +
-		"duplicates: 0 with the true offset where the original batch is found, else 46. On 45 modern clients raise their " +
-		"epoch and send the same records again, so that they are stored twice; librdkafka gives up."
+	whyHeader = "Bits and ids that no client may set are rejected before they are stored: they would reach " +
+		"consumers, or the producer state, with a meaning the producer did not intend."
+	whyDuplicate = "On a topic with CreateTime a duplicate gets its original's time, -1: the response field is the " +
+		"append time of LogAppendTime topics. Clients that get a time there take it for the record's."
+	whyCovered = "Proven duplicates older than the five remembered batches, or with other boundaries, succeed with " +
+		"the true offset if the original is found, and else get DUPLICATE_SEQUENCE_NUMBER. On " +
+		"OUT_OF_ORDER_SEQUENCE_NUMBER modern clients raise their epoch and send the same records again, so that " +
+		"they are stored twice; librdkafka gives up."
 	whyEmpty = "An empty log has lost nothing, so a producer that begins above 0 has lost its first batches on the way; " +
 		"they come first. Kafka takes any first number from a producer it does not know."
-	whyTwice  = "Every element of the request is executed and answered in its order. Kafka's hash tables drop repetitions."
+	whyTwice = "Every element of the request is executed and gets a response, in order. Kafka's hash tables drop " +
+		"repetitions."
 	whyCodecs = "A stream that only some readers can read is rejected: a second gzip member or snappy-java header, bytes " +
 		"after a gzip member or an LZ4 frame, and a wrong content checksum. librdkafka skips the records of a second member."
 	whyShare  = "Share groups and streams groups are not served."
 	whyNode   = "A request between nodes or controllers; there is one node."
 	whySecure = "There are no delegation tokens."
-	whyBomb   = "A batch may not unfold without bound in memory: 64 MiB unless the topic says otherwise."
+	whyBomb   = "A batch may not decompress without bound in memory: 64 MiB unless the topic says otherwise."
 	whySyn    = "Synonyms of a setting are those server settings that can give its value, with their values."
 )
 
-// expectations is the list of every difference in codes and bytes. docs/protocol.md has the same list.
+// expectations is the list of every difference in codes and bytes. docs/kafka-differences.md has the same list.
 func expectations() []expectation {
 	var all []expectation
 	all = append(all, produceExpectations()...)
@@ -74,7 +77,7 @@ func produceExpectations() []expectation {
 		{"headers", []string{"one batch and *"}, ok, "code 87, *", 2, whySecond},
 		{"headers", []string{"one batch and *: stored"}, stored, nothing, 2, whySecond},
 		{"headers", []string{"length 49"}, "code 2, *", "code 87, *", 1,
-			"The length says that the batch ends before its records do, so bytes are left behind it. " + whySecond},
+			"The length says that the batch ends before its records do, so bytes are left after it. " + whySecond},
 		{"headers", []string{"length 2147483647", "codec 5", "codec 6", "codec 7"}, "code -1, *", "code 87, *", 4,
 			whyPermanent},
 		{"headers", bits, ok, "code *", 4, whyHeader},
@@ -88,7 +91,7 @@ func produceExpectations() []expectation {
 			1, whyTwice},
 		{"requests", []string{"stored in 0"}, "3 batches, *", "4 batches, *", 1, whyTwice},
 		{"requests", []string{"records null: connection"}, "stays open", "answers", 1,
-			"Kafka never answers a Produce request whose records are null; here it is 87."},
+			"Kafka never responds to a Produce whose records are null; here it is INVALID_RECORD."},
 		{"append-time", []string{"append time bit"}, "code 32, *, records 0", "code 32, *", 1,
 			"The bit is a fault of the batch, not of a record."},
 		{"append-time", []string{"offset deltas 0, 0"}, "code 0, *", "code 87, *", 1, whyReencode},
@@ -137,11 +140,11 @@ func readExpectations() []expectation {
 	return []expectation{
 		{"list-offsets", []string{"a partition twice"}, "code 42, *", "code 42, *; code 42, *", 1, whyTwice},
 		{"list-offsets", []string{"all deleted, timestamp -3"}, "code 0, offset 16, *", "code 0, offset -1, time -1, epoch -1", 1,
-			"Kafka tells a place below the log start; what was deleted has no largest timestamp."},
+			"Kafka returns an offset below the log start; what was deleted has no largest timestamp."},
 		{"fetch-places", []string{"list of aborted transactions with an error"}, "0", "null", 1,
 			"Both mean none; an error has no list."},
 		{"fetch-places", []string{"as a follower"}, "*code 6, *", "*code 29, *", 1,
-			"Replication is not served, and no client may ask for it; Kafka finds that the asker is no replica."},
+			"Replication is not served, and no client may ask for it; Kafka finds that the sender is not a replica."},
 		{"fetch-places", []string{"isolation 2"}, "code -1, *", "code 0, *", 1,
 			"Levels other than 0 and 1 do not exist; Kafka fails on them."},
 		{"fetch-places", []string{"a partition twice"}, "*places 0: *", "*places 0: *places 0: *", 1, whyTwice},
@@ -150,9 +153,10 @@ func readExpectations() []expectation {
 		{"fetch-sizes", []string{"negative", "negative a partition"}, "*code -1, *", "*code 0, *", 2,
 			"A negative limit is taken as 0; Kafka fails on it."},
 		{"fetch-sizes", []string{"an error ends the wait: waited"}, "true", "false", 1,
-			"An error is told at once. Kafka lets the client wait for the other partitions where the partition is unknown."},
+			"An error is returned at once. Kafka lets the client wait for the other partitions where the partition is " +
+				"unknown."},
 		{"topic-made-again", []string{"after its deletion"}, "*code 3, *", "*code 100, *", 1,
-			"A session that knows the topic by id is answered by id."},
+			"A session that knows the topic by id gets it by id."},
 	}
 }
 
@@ -160,9 +164,9 @@ func adminExpectations() []expectation {
 	const made = "*: code 0, 1 partitions, *"
 	return []expectation{
 		{"internal-topics", []string{"create *"}, made, "*: code 42, *", 2,
-			"The coordinators make their topics themselves, with the settings they need."},
+			"The coordinators create their topics themselves, with the settings they need."},
 		{"create-topics", []string{"validate only, good"}, "*, id true", "*, id false", 1,
-			"A topic that was not made has no id."},
+			"A topic that was not created has no id."},
 		{"create-topics", []string{"told max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1, whyBomb},
 		{"describe-configs", []string{"topic max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1,
 			whyBomb},
@@ -177,7 +181,8 @@ func adminExpectations() []expectation {
 			"*, synonyms retention.ms=\"5000\"(1) log.retention.ms=\"604800000\"(5)", 1, whySyn},
 		{"describe-configs", []string{"version *"}, "*, 1 synonyms, *", "*, 2 synonyms, *", 4, whySyn},
 		{"describe-configs", []string{"broker log.retention.ms", "broker log.roll.ms"}, "null, *", "\"604800000\", *", 2,
-			"The value in force is told under its strongest name. Kafka has it under log.retention.hours and log.roll.hours."},
+			"The value in force is reported under its strongest name. Kafka has it under log.retention.hours and " +
+				"log.roll.hours."},
 		{"describe-configs", []string{"broker listeners"}, "*read only false*", "*read only true*", 1,
 			"Listeners are added and removed by a restart."},
 		{"describe-configs", []string{"broker producer.id.expiration.ms"}, "*, type 3, *", "*, type 5, *", 1,
@@ -191,10 +196,10 @@ func adminExpectations() []expectation {
 		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "The request is invalid, not the server."},
 		{"alter-configs", []string{"empty topic name"}, "code 42", "code 17", 1, "As any other bad name."},
 		{"alter-configs", []string{"broker, unknown"}, "code 0", "code 40", 1,
-			"A setting that nobody knows has no effect; saying so helps who misspelt it."},
+			"A setting that nobody knows has no effect; saying so reveals a misspelling."},
 		{"alter-configs", []string{"broker, bad value"}, "code 42", "code 40", 1, "As with a bad value for a topic."},
 		{"metadata", []string{"by id, version 11", "neither name nor id"}, "no broker, controller -1, *", "broker 1 at *", 2,
-			"A refused topic does not make the rest of the answer unknown."},
+			"A rejected topic does not make the rest of the response unknown."},
 	}
 }
 

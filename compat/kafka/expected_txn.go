@@ -2,19 +2,19 @@ package main
 
 // The reasons of differences in transactions.
 const (
-	whyRepeat = "A repetition of a batch that is stored is answered with its offset, also when its transaction is over, and " +
-		"the coordinator is not asked: the client has lost the answer and must not be told that nothing was written. Kafka " +
-		"verifies first, and a Produce of version 12 opens a new transaction for the repetition."
+	whyRepeat = "A retry of a stored batch gets its offset, also when its transaction is over, and the coordinator " +
+		"is not asked: the client has lost the response and must not be told that nothing was written. Kafka " +
+		"verifies first, and a Produce of version 12 opens a new transaction for the retry."
 	whyOwner = "A pair that has been replaced belongs to an instance that is fenced; it may not abort the transaction of the " +
 		"one that fenced it. Kafka looks at the pair only when no transaction is open."
 	whyAborted = "The list of aborted transactions is in the order of their first offsets, which clients that do not sort " +
 		"need, and has those that reach into the records sent. Kafka has the order of the markers and all up to the next " +
 		"index entry."
 	whyIsolation = "Levels other than 0 and 1 do not exist; whoever asks for one sees what is committed. Kafka fails on them."
-	whyAgain     = "An id that a request names again is refused with 42: an answer for each time could be thousands of times as " +
-		"large as the request. Kafka answers each."
-	whyTimedOut = "The client committed, and the coordinator had aborted before: the client has been fenced (KAFKA-20785). " +
-		"Kafka 4.4.0 answers 48, which is fatal to clients in another way."
+	whyAgain     = "An id that a request names again is rejected with INVALID_REQUEST: a response for each time " +
+		"could be thousands of times as large as the request. Kafka responds to each."
+	whyTimedOut = "The client committed, and the coordinator had aborted before: the client has been fenced " +
+		"(KAFKA-20785). Kafka 4.4.0 returns INVALID_TXN_STATE, which is fatal to clients in another way."
 )
 
 func transactionExpectations() []expectation {
@@ -50,8 +50,8 @@ func transactionExpectations() []expectation {
 		{"txn-end-2", []string{"CompleteAbort, commit, retry: *. commit *"}, "code 48, -1/-1", "code 90, -1/-1", 1, whyTimedOut},
 		{"txn-markers", []string{"retry of the aborted *. write *"}, dup, plain, 1, whyDuplicate},
 		{"txn-markers", []string{"retry of the aborted *. write *, 1 from 1"}, "code 45, *", "code 0, base 2, *", 1,
-			"The repetition before it did not ask the coordinator, so nothing lies between the two batches. In Kafka it began " +
-				"a verification, and the batch is behind the lowest number seen by that."},
+			"The retry before it did not ask the coordinator, so nothing lies between the two batches. In Kafka it began " +
+				"a verification, and the batch is above the lowest number seen by that."},
 		{"txn-markers", []string{"retry of the aborted *. log"}, "*; 1..1 *", "*; 2..2 *", 1,
 			"The batch of the row above is stored."},
 		{"txn-markers", []string{"two transactions, *. log"}, "*, P12 aborted from 1, P11 aborted from 0; *",
