@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/auth"
 	"sekali/group"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,6 +40,7 @@ func busyMetrics(t *testing.T) exposed {
 	}
 	n.openTxn("t", 0, 7, 1)
 	n.openAges.Look()
+	n.metrics.Denied(auth.Write)
 	committed := make(chan *kerr.Error, 1)
 	n.engine.Groups().Commit(group.CommitIn{Member: group.Member{Group: "g", Generation: -1}, Version: 8, PID: -1,
 		RetainMs: -1, TPs: []group.TP{{Topic: "t", ID: made.TopicID}}, Offsets: []group.Offset{{Offset: 1, LeaderEpoch: -1}},

@@ -122,7 +122,8 @@ func NewRun(command, sekali string, results []Result) Run {
 
 // Table writes the run in Markdown; errors are w's to keep.
 func (r Run) Table(w io.Writer) {
-	fmt.Fprintf(w, "Written by `%s` on %s.\n%s.\n\n| # | what | goal | median (least–most) | |\n|---|---|---|---:|---|\n",
+	fmt.Fprintf(w, "Written by `%s` on %s.\n%s.\n\n"+
+		"| area | what | target | median (least–most) | |\n|---|---|---|---:|---|\n",
 		r.Command, r.Time.Format("2006-01-02 15:04 UTC"), r.Machine)
 	for _, x := range r.Results {
 		fmt.Fprintf(w, "| %s | %s | %s | %s | %s |\n", x.ID, x.What, x.Goal, Cell(x.Values), x.Verdict)

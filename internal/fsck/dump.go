@@ -2,6 +2,7 @@ package fsck
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -204,7 +205,7 @@ func (d *dumper) faulty(fault *checkpoint.Fault) error {
 // metaLog shows each change with the position of its record.
 func (d *dumper) metaLog(b []byte) error {
 	log, err := meta.DecodeLog(d.name, b)
-	if damage, ok := err.(*meta.CorruptError); ok && len(log.Changes) == 0 {
+	if damage, ok := errors.AsType[*meta.CorruptError](err); ok && len(log.Changes) == 0 {
 		return d.damage(damage.Pos, damage.Err.Error())
 	}
 	if lerr := d.line(field{"base_revision", log.Base}); lerr != nil {
@@ -229,7 +230,7 @@ func (d *dumper) metaLog(b []byte) error {
 		}
 		pos += 12 + int64(b[pos+4])<<24 + int64(b[pos+5])<<16 + int64(b[pos+6])<<8 + int64(b[pos+7])
 	}
-	if damage, ok := err.(*meta.CorruptError); ok {
+	if damage, ok := errors.AsType[*meta.CorruptError](err); ok {
 		return d.damage(damage.Pos, damage.Err.Error())
 	}
 	if log.Torn != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // wholeSync is empty: SyncAll keeps nothing from call to call.
-type wholeSync struct{}
+type wholeSync struct{} //nolint:unused // embedded in osFS, where only the Linux build reads it
 
 // Walks implements walker.
 func (*osFS) Walks() bool { return true }

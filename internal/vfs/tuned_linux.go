@@ -10,7 +10,7 @@ import (
 )
 
 // flushState is empty: the kernel itself reports a failed write-back to every descriptor of the file.
-type flushState struct{}
+type flushState struct{} //nolint:unused // the type of a field that only the portable build reads
 
 func (*osFile) opened() {}
 
@@ -26,7 +26,7 @@ func (f *osFile) Allocate(size int64) error {
 		return nil
 	}
 	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, 0, size) })
-	if err != nil && err != unix.EOPNOTSUPP && err != unix.ENOSYS {
+	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.ENOSYS) {
 		return pathErr("allocate", f.name, err)
 	}
 	return nil
