@@ -52,7 +52,9 @@ func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 	t := &Topic{ID: r.id, Name: name, Internal: r.Internal, Config: s.configOf(name), parts: parts,
 		Partitions: make([]*plog.Log, len(parts)), Faults: make([]error, len(parts))}
 	for i, p := range parts {
-		t.Partitions[i], t.Faults[i] = p.log.Load(), p.fault
+		if t.Faults[i] = p.fault; p.fault == nil { // else a log that is there is still being opened
+			t.Partitions[i] = p.log.Load()
+		}
 	}
 	return t
 }
@@ -134,11 +136,10 @@ func (s *Store) reload(ctx context.Context) (meta.Rev, error) {
 	return rev, nil
 }
 
-// apply shows one revision in the catalog: settings first, then topics, then what changed settings mean for topics
-// that were there already.
-func (s *Store) apply(c meta.Change) {
-	changed := map[string]map[string]string{}
-	topics := map[string]*record{}
+// decode takes in the server settings of one revision and returns its topic settings and records, nil for a topic that
+// is gone.
+func (s *Store) decode(c meta.Change) (changed map[string]map[string]string, topics map[string]*record) {
+	changed, topics = map[string]map[string]string{}, map[string]*record{}
 	for _, op := range c.Ops {
 		it := meta.Item{Key: op.Key, Value: op.Value, Rev: c.Rev}
 		var err error
@@ -153,13 +154,22 @@ func (s *Store) apply(c meta.Change) {
 			if op.Value != nil {
 				var r record
 				r, err = decodeRecord(it)
-				topics[name] = &r
+				if topics[name] = &r; err != nil && s.cl != nil {
+					delete(topics, name) // it would pass for a deletion
+				}
 			}
 		} else if node, ok := strings.CutPrefix(op.Key, serverPrefix); ok {
 			err = s.applyServer(node, it)
 		}
 		s.report("metadata", err)
 	}
+	return changed, topics
+}
+
+// apply shows one revision in the catalog: settings first, then topics, then what changed settings mean for topics
+// that were there already.
+func (s *Store) apply(c meta.Change) {
+	changed, topics := s.decode(c)
 	s.openForeign(topics)
 	s.mu.Lock()
 	for name, set := range changed {
@@ -355,6 +365,9 @@ func (s *Store) BrokerConfig(node string) map[string]string {
 // UpdateBroker replaces the stored server settings of a node, "" those of all nodes, by what fn makes of the present
 // ones. It returns when they are durable and BrokerConfig shows them; putting them into effect is the caller's work.
 func (s *Store) UpdateBroker(node string, fn func(old map[string]string) (map[string]string, error)) error {
+	if s.cl != nil {
+		return s.updateBrokerShared(node, fn)
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	set, err := fn(s.BrokerConfig(node))

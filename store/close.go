@@ -28,6 +28,9 @@ func (s *Store) Close(ctx context.Context) error {
 
 func (s *Store) close() error {
 	s.stopWatch()
+	if s.cl != nil {
+		s.cl.end()
+	}
 	close(s.stop)
 	s.admin.Lock() // an administrative call at work ends first
 	defer s.admin.Unlock()
@@ -38,6 +41,9 @@ func (s *Store) close() error {
 		defer s.takeBack()
 	}
 
+	if s.cl != nil {
+		s.leave()
+	}
 	var all []*part
 	s.parts(func(p *part) { all = append(all, p) })
 	s.sync.keepOut(all...)

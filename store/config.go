@@ -27,6 +27,7 @@ type TopicConfig struct {
 	segmentOverride int64             // internal.segment.bytes, 0: not set
 	jitterMs        int64
 	compactionHeld  bool // see holdImported
+	serverMinISR    bool // the defaults set min.insync.replicas
 }
 
 // builtin is the configuration of a topic and a server that set nothing.
@@ -117,7 +118,7 @@ func ParseServer(props map[string]string) (TopicConfig, error) {
 		}
 	}
 	c := resolve(base)
-	c.Set = set
+	c.Set, c.serverMinISR = set, states(set, "min.insync.replicas")
 	return c, c.consistent()
 }
 

@@ -23,6 +23,9 @@ const pidsFoundBelow = 1 << 62
 // RaiseEpoch makes the start epoch one larger, durably, and returns it; the first is 1. It is called once per start,
 // after Lock and before Open. In a directory that Apache Kafka wrote the epoch lies above those its partitions know.
 func RaiseEpoch(ctx context.Context, c Config, m meta.MetadataStore) (int32, error) {
+	if c.Cluster != nil {
+		return 0, nil // each partition has its own
+	}
 	floor := int64(0)
 	version, err := readFormat(c.FS, c.Dir)
 	if err != nil {

@@ -20,7 +20,12 @@ import (
 // An error after the first step leaves the topic in deletion: DeleteTopic with the same id goes on, as it does for
 // those in Interrupted. Errors: ErrUnknownTopicID, also while another call works on the same topic;
 // ErrImaged.
+//
+// In a cluster it is BeginDelete and a bounded wait for the name to be free; before is not called.
 func (s *Store) DeleteTopic(id TopicID, before func(Topic) error) error {
+	if s.cl != nil {
+		return s.deleteShared(id)
+	}
 	l, err := s.beginDelete(id)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ const (
 	LockFile       = ".lock"
 )
 
-// FormatVersion is the newest format of a data directory this program reads and the one it writes. It only rises.
+// FormatVersion is the format of a single node's data directory; that of a cluster node is FormatFeatures.
 const FormatVersion = 1
 
 const formatMagic = "sekali-format"
@@ -42,8 +42,17 @@ func WriteFormat(fs vfs.FS, dir string) error {
 }
 
 // readFormat returns the version of the directory, 0 if there is no marker. A newer or damaged one is an error that
-// wraps ErrFormat.
+// wraps ErrFormat, and so is a cluster node's directory.
 func readFormat(fs vfs.FS, dir string) (int, error) {
+	if err := RejectClusterNode(fs, dir, "on its own it may lack acknowledged records and hold others that were never "+
+		"committed; start it with the --cluster option that it was started with before"); err != nil {
+		return 0, err
+	}
+	return readMarker(fs, dir)
+}
+
+// readMarker is readFormat for a directory that is not of format 2.
+func readMarker(fs vfs.FS, dir string) (int, error) {
 	b, err := vfs.ReadFile(fs, path.Join(dir, FormatFile))
 	if errors.Is(err, iofs.ErrNotExist) {
 		return 0, nil
@@ -58,7 +67,7 @@ func readFormat(fs vfs.FS, dir string) (int, error) {
 			path.Join(dir, FormatFile), dir)
 	case v > FormatVersion:
 		return v, fmt.Errorf("%w: %s is of format %d, this program knows formats up to %d: use a newer one",
-			ErrFormat, dir, v, FormatVersion)
+			ErrFormat, dir, v, FormatFeatures)
 	}
 	return v, nil
 }

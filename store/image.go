@@ -41,6 +41,10 @@ type Image struct {
 // Image takes an image. A partition that is offline is an *OfflineError: a copy without it would not hold what was
 // acknowledged. Other errors: ErrImaged, ErrClosed. Close ends it.
 func (s *Store) Image() (*Image, error) {
+	if s.cl != nil {
+		return nil, &clusterNodeError{s.c.Dir, "the logs of one node are no consistent copy of the cluster's data, " +
+			"so it cannot be backed up"}
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	if s.closing.Load() {

@@ -67,6 +67,10 @@ func checkOurs(c Config) error {
 	if err := checkNoBackup(c); err != nil {
 		return err
 	}
+	if c.Cluster != nil {
+		_, err := checkClusterDir(c)
+		return err
+	}
 	version, err := readFormat(c.FS, c.Dir)
 	if err != nil || version == 0 || c.MetaElsewhere {
 		return err

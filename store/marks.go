@@ -116,6 +116,9 @@ func (s *Store) fileMarks() error {
 	if moved {
 		err = s.writeMarks()
 	}
+	if s.cl != nil {
+		s.parts((*part).noteCommitted)
+	}
 	s.parts(func(p *part) { p.seen = p.durable.Load() })
 	return err
 }
@@ -124,6 +127,9 @@ func (s *Store) fileMarks() error {
 func (s *Store) writeMarks() error {
 	rev := s.metaRev()
 	o := Offsets{MetaPlace: rev}
+	if s.cl != nil {
+		clear(o) // the metadata is not in this directory
+	}
 	var held []*part
 	s.parts(func(p *part) {
 		o[p.place()] = p.seen
@@ -145,6 +151,9 @@ var MetaPlace = Place{Topic: kraftTopic, Partition: math.MaxInt32}
 
 // metaRev is the present revision of the metadata; under marks.
 func (s *Store) metaRev() int64 {
+	if s.cl != nil {
+		return 0
+	}
 	_, rev, err := s.c.Meta.Snapshot(context.Background())
 	if err != nil {
 		return s.filedRev // closed: what is filed still holds

@@ -26,7 +26,7 @@ func Open(c Config) (*Store, error) {
 	}
 	c.Clean, c.Scrub = c.Clean.WithDefaults(), c.Scrub.WithDefaults()
 	s := &Store{
-		c: c, stop: make(chan struct{}), moved: make(chan struct{}), defaults: c.Topic,
+		c: c, cl: newMember(c.Cluster), stop: make(chan struct{}), moved: make(chan struct{}), defaults: c.Topic,
 		recoveryFile: newOffsetFile(c.FS, c.Dir, RecoveryFile),
 		startFile:    newOffsetFile(c.FS, c.Dir, StartFile),
 		cleanerFile:  newOffsetFile(c.FS, c.Dir, CleanerFile),
@@ -57,7 +57,12 @@ func Open(c Config) (*Store, error) {
 	s.reserve.mu.Lock()
 	s.report(ReserveFile, s.hold())
 	s.reserve.mu.Unlock()
-	s.loops.Go(func() { s.watch(ctx, rev) })
+	if s.cl != nil {
+		s.loops.Go(func() { s.follow(ctx) })
+		s.loops.Go(s.keepReplicas)
+	} else {
+		s.loops.Go(func() { s.watch(ctx, rev) })
+	}
 	s.loops.Go(func() { s.sync.run(s.stop) })
 	if !c.Clean.Off && !clock.Simulated(c.Clock) {
 		s.loops.Go(s.cleanLoop)
@@ -83,6 +88,9 @@ func (s *Store) abandon() {
 }
 
 func (s *Store) recover() (meta.Rev, error) {
+	if s.cl != nil {
+		return 0, s.join()
+	}
 	began := s.c.Clock.Mono()
 	version, err := readFormat(s.c.FS, s.c.Dir)
 	if err != nil {
@@ -301,6 +309,9 @@ func (s *Store) showAll() {
 
 // openLog opens the log of a partition whose directory must be there and bear the topic's id.
 func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
+	if s.cl != nil {
+		return s.openCopy(p, clean)
+	}
 	there, err := vfs.Exists(s.c.FS, p.dir)
 	if err == nil && !there {
 		err = fmt.Errorf("%w: %s: put it back from a copy, or accept the loss; run: sekali check --repair %s", ErrMissing,
@@ -335,6 +346,9 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		Clean: clean, Adopt: s.adopting, Gaps: s.gaps, Persist: p.persist,
 	}
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire
+	if s.cl != nil {
+		o.Replicated, o.LeadFrom, o.Needed = true, p.leadFrom, IsInternalName(p.tp.Topic)
+	}
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}
@@ -437,6 +451,9 @@ func (s *Store) identify() error {
 
 // clusterID agrees on the cluster's id between file and metadata; whichever is there first decides.
 func (s *Store) clusterID(file string) (string, error) {
+	if s.cl != nil {
+		return s.id.ClusterID, nil // see meet
+	}
 	ctx := context.Background()
 	state, _, err := s.c.Meta.Snapshot(ctx)
 	if err != nil {

@@ -54,6 +54,10 @@ func (s *Store) Tick() {
 	s.repeat("recovery points", s.filePoints())
 	s.watchFaults(now)
 	s.repeat("deleted directories", s.purgeSome(purgePerTick))
+	if s.cl != nil {
+		s.repeat("copy of the metadata", s.copyView(false))
+		s.wakeKeeper()
+	}
 	s.sync.due()
 	s.sync.kick()
 }
@@ -144,7 +148,7 @@ func (s *Store) watchFaults(now time.Duration) {
 	var due []*part
 	s.parts(func(p *part) {
 		err := s.faultOf(p)
-		if err == nil {
+		if err == nil || errors.Is(err, ErrPending) {
 			p.told = false
 			if now-p.badAt >= reopenMax { // it has kept well since
 				p.retries = 0
@@ -201,7 +205,7 @@ func (s *Store) faultOf(p *part) error {
 // hopeless is true for what time alone does not heal: damaged or missing data waits for an administrator.
 func hopeless(err error) bool {
 	var damage *plog.CorruptError
-	return errors.As(err, &damage) || errors.Is(err, ErrMissing)
+	return errors.As(err, &damage) || errors.Is(err, ErrMissing) || errors.Is(err, errMarked)
 }
 
 func (s *Store) reopenAll(parts []*part) {
@@ -262,6 +266,15 @@ func (s *Store) Reopen(tp TP) error {
 // reopen closes what is left of the log and opens it again through recovery, which does not trust the page cache
 // (I15). The partition is invisible until its first flush has returned.
 func (s *Store) reopen(p *part) error {
+	if s.cl != nil {
+		if !s.lockDisk() {
+			return ErrClosed
+		}
+		defer s.unlockDisk()
+		if p.away.Load() {
+			return ErrNotHosted
+		}
+	}
 	p.chore.Lock()
 	defer p.chore.Unlock()
 	if p.gone || s.closing.Load() {
@@ -277,6 +290,10 @@ func (s *Store) reopen(p *part) error {
 		p.log.Store(nil)
 		if err := l.Close(); err != nil {
 			s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: p.dir, Text: "closing an offline partition", Err: err})
+		}
+		if s.cl != nil {
+			p.noteRole(l)
+			raise(&p.durable, l.Offsets().High)
 		}
 	}
 	l, _, err := s.openLog(p, false)
@@ -305,6 +322,9 @@ func (s *Store) reopen(p *part) error {
 
 // show puts a log, or the reason for its absence, into the catalog.
 func (s *Store) show(p *part, l *plog.Log, fault error) {
+	if s.cl != nil {
+		defer s.announce([]*part{p})
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.fault = fault

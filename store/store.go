@@ -13,6 +13,7 @@
 package store
 
 import (
+	"errors"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,9 @@ type Config struct {
 	// the ACLs and users, and removes from the broker settings those that are not to be stored. With nil only the
 	// defaults of topic settings are imported.
 	Import func(*kraft.Metadata) error
+
+	// Cluster makes the store a node of a cluster; nil: a single node. Epoch is then ignored and Written rejected.
+	Cluster *Cluster
 }
 
 func (c *Config) threads() int {
@@ -138,6 +142,7 @@ type Recovery struct {
 // Store is one open data directory. All methods may be called from any goroutine; Tick from one at a time.
 type Store struct {
 	c        Config
+	cl       *member // nil on a single node
 	id       Identity
 	cat      atomic.Pointer[Catalog]
 	load     plog.Load
@@ -218,6 +223,13 @@ type part struct {
 	gone  bool       // deleted; under chore
 	laid  bool       // its directory was made by this process, for a topic that is not yet there
 
+	// On a cluster node.
+	away      atomic.Bool // no copy of it is here, and none was: not hosted, or not yet created
+	hosted    bool        // of the watch
+	marked    bool        // as lost, by a repair; under member.disk
+	shortened bool        // its last opening cut whole batches; under member.disk
+	leadFrom  int32       // plog.Options.LeadFrom; under member.disk
+
 	fault   error         // why log is nil; under Store.mu
 	told    bool          // NoticeOffline was given; of the ticker
 	retries int           // of the ticker
@@ -260,13 +272,17 @@ func (s *Store) Partition(tp TP) (*plog.Log, error) {
 	return t.Partition(tp.Partition)
 }
 
-// Partition returns the log of one partition. Errors: ErrUnknownPartition, *OfflineError.
+// Partition returns the log of one partition. Errors: ErrUnknownPartition, *OfflineError, and on a cluster node
+// ErrNotHosted.
 func (t *Topic) Partition(n int32) (*plog.Log, error) {
 	if n < 0 || int(n) >= len(t.Partitions) {
 		return nil, ErrUnknownPartition
 	}
 	l := t.Partitions[n]
 	if l == nil {
+		if errors.Is(t.Faults[n], ErrNotHosted) {
+			return nil, t.Faults[n]
+		}
 		return nil, &OfflineError{TP: TP{t.Name, t.ID, n}, Err: t.Faults[n]}
 	}
 	return l, nil
@@ -307,6 +323,9 @@ func (s *Store) Sizes() []PartitionSize {
 	var out []PartitionSize
 	for _, t := range s.cat.Load().ByID {
 		for _, p := range t.parts {
+			if p.away.Load() {
+				continue
+			}
 			size := PartitionSize{TP: p.tp}
 			if l := p.log.Load(); l != nil {
 				size.Bytes = l.Size()
@@ -317,11 +336,13 @@ func (s *Store) Sizes() []PartitionSize {
 	return out
 }
 
-// parts calls fn with every partition of the catalog.
+// parts calls fn with every partition of the catalog; on a cluster node with those that have or had a copy here.
 func (s *Store) parts(fn func(*part)) {
 	for _, t := range s.cat.Load().ByID {
 		for _, p := range t.parts {
-			fn(p)
+			if !p.away.Load() {
+				fn(p)
+			}
 		}
 	}
 }

@@ -330,7 +330,7 @@ func (y *syncer) end(p *part, err error) {
 	end := p.round.End
 	l := p.log.Load()
 	y.fired.Add(int64(l.EndSync(&p.round, err)))
-	if err == nil && l.Err() == nil {
+	if err == nil && l.Err() == nil && y.s.cl == nil { // a replica's mark follows its high watermark
 		raise(&p.durable, end)
 	}
 	p.picked = false

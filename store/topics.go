@@ -18,6 +18,8 @@ type NewTopic struct {
 	Partitions int32
 	Internal   bool
 	Config     TopicConfig
+	Factor     int16     // in a cluster: replicas of each partition; 0 or less: the default
+	Assignment [][]int32 // in a cluster: the nodes of each partition; nil: any
 }
 
 // CreateTopics makes topics, all or none: one metadata transaction and one SyncAll. When it returns the catalog
@@ -25,6 +27,9 @@ type NewTopic struct {
 // topic, with ErrInvalidName, ErrTopicExists, ErrTwice, ErrPartitions, ErrTooMany or an *InvalidConfigError below
 // it. An error that wraps meta.ErrUnknown leaves open whether the topics exist.
 func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
+	if s.cl != nil {
+		return s.createShared(in, false)
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	if err := s.validate(in); err != nil {
@@ -177,6 +182,10 @@ func writePlain(fs vfs.FS, name string, b []byte) error {
 
 // Validate makes every check of CreateTopics and nothing else.
 func (s *Store) Validate(in ...NewTopic) error {
+	if s.cl != nil {
+		_, err := s.createShared(in, true)
+		return err
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	return s.validate(in)
@@ -242,6 +251,9 @@ func (s *Store) nameFree(name string, others map[string]bool) error {
 // AddPartitions raises the number of partitions of a topic to total. Errors: ErrUnknownTopic, ErrPartitions,
 // ErrTooMany.
 func (s *Store) AddPartitions(name string, total int32) error {
+	if s.cl != nil {
+		return s.AddPartitionsTo(name, total, nil, false)
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	t, rec, cond, err := s.activeTopic(name)
@@ -272,6 +284,9 @@ func (s *Store) AddPartitions(name string, total int32) error {
 
 // ValidatePartitions makes every check of AddPartitions and nothing else.
 func (s *Store) ValidatePartitions(name string, total int32) error {
+	if s.cl != nil {
+		return s.AddPartitionsTo(name, total, nil, true)
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	t, rec, _, err := s.activeTopic(name)
@@ -319,6 +334,9 @@ func (s *Store) Alter(id TopicID, set map[string]string) error {
 // Update is Alter with what fn makes of the present settings, one call at a time. fn may change the map it is
 // given; an error of fn is returned as it is.
 func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]string, error)) error {
+	if s.cl != nil {
+		return s.updateShared(id, fn, false)
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	t, set, err := s.resolveUpdate(id, fn)
@@ -345,6 +363,9 @@ func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]st
 
 // ValidateUpdate makes every check of Update and nothing else.
 func (s *Store) ValidateUpdate(id TopicID, fn func(old map[string]string) (map[string]string, error)) error {
+	if s.cl != nil {
+		return s.updateShared(id, fn, true)
+	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
 	_, _, err := s.resolveUpdate(id, fn)

@@ -1,0 +1,105 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path"
+
+	"sekali/internal/vfs"
+	"sekali/meta"
+)
+
+// Replicas is the content of ReplicasFile. A replica is entered before its log acknowledges anything, so an entry
+// without its directory is a lost copy, and a hosted partition without an entry is merely new. Unlike the offset files
+// it goes by topic id, which tells a topic from an earlier one of the same name.
+type Replicas struct {
+	ClusterID string
+	Rev       meta.Rev         // of the metadata when it was written
+	Copies    map[Replica]bool // true: marked as lost by a repair
+}
+
+// Replica names one copy in Replicas.
+type Replica struct {
+	ID        TopicID
+	Partition int32
+}
+
+func (p *part) replica() Replica { return Replica{p.tp.ID, p.tp.Partition} }
+
+// clusterEntry is the partition number of the entry that holds cluster id and revision; no topic has so many.
+const clusterEntry = math.MaxInt32
+
+// ReadReplicas reads ReplicasFile; the error of a missing one is fs.ErrNotExist.
+func ReadReplicas(fs vfs.FS, dir string) (Replicas, error) {
+	name := path.Join(dir, ReplicasFile)
+	b, err := vfs.ReadFile(fs, name)
+	if err != nil {
+		return Replicas{}, fmt.Errorf("store: %w", err)
+	}
+	r, err := decodeReplicas(b)
+	if err != nil {
+		return Replicas{}, fmt.Errorf("store: %s: %w", name, err)
+	}
+	return r, nil
+}
+
+func decodeReplicas(b []byte) (Replicas, error) {
+	o, err := DecodeOffsets(b)
+	if err != nil {
+		return Replicas{}, err
+	}
+	r := Replicas{Copies: make(map[Replica]bool, len(o))}
+	for at, value := range o {
+		if at.Partition == clusterEntry {
+			r.ClusterID, r.Rev = at.Topic, meta.Rev(value)
+			continue
+		}
+		id, err := ParseTopicID(at.Topic)
+		if err != nil {
+			return Replicas{}, err
+		}
+		r.Copies[Replica{id, at.Partition}] = value != 0
+	}
+	if r.ClusterID == "" {
+		return Replicas{}, errors.New("it names no cluster")
+	}
+	// The form of the offset files lets a checksum be left out; here it is not.
+	if string(b) != string(EncodeOffsets(r.entries())) {
+		return Replicas{}, errors.New("checksum missing")
+	}
+	return r, nil
+}
+
+func (r Replicas) entries() Offsets {
+	o := Offsets{{r.ClusterID, clusterEntry}: int64(r.Rev)}
+	for c, lost := range r.Copies {
+		at := Place{c.ID.String(), c.Partition}
+		if o[at] = 0; lost {
+			o[at] = 1
+		}
+	}
+	return o
+}
+
+// WriteReplicas replaces ReplicasFile; it returns when the new one is durable.
+func WriteReplicas(fs vfs.FS, dir string, r Replicas) error {
+	return WriteOffsets(fs, dir, ReplicasFile, r.entries())
+}
+
+// fileReplicas enters the copies that there are or should be, those of deleted topics until they are removed; under
+// member.disk.
+func (s *Store) fileReplicas() error {
+	r := Replicas{ClusterID: s.id.ClusterID, Copies: map[Replica]bool{}}
+	enter := func(p *part) { r.Copies[p.replica()] = p.marked }
+	s.mu.Lock()
+	r.Rev = s.cl.rev
+	s.parts(enter)
+	for _, p := range s.cl.doomed {
+		if !p.away.Load() {
+			enter(p)
+		}
+	}
+	s.mu.Unlock()
+	return WriteReplicas(s.c.FS, s.c.Dir, r)
+}

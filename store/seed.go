@@ -1,0 +1,125 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+
+	"sekali/internal/vfs"
+	"sekali/plog"
+)
+
+// Marks is what the offset files are to say about a seeded copy: the fields of its plog.Image, and the recovery point
+// that Image.Files returned.
+type Marks struct{ Start, End, Recovery, FirstDirty int64 }
+
+const seedBufferBytes = 256 << 10
+
+// Seed replaces a copy, lost or not, by the files of another replica's plog.Image. The node must be outside the
+// partition's in-sync set (R6). fill puts the files into a directory of a temporary name, a name that comes again
+// starting over; no lock is held meanwhile, and it must return before Close. If it fails nothing has changed; after a
+// later error the copy is in Lost.
+func (s *Store) Seed(tp TP, fill func(put plog.PutFile) (Marks, error)) error {
+	p, err := s.copyOf(tp)
+	if err != nil {
+		return err
+	}
+	id, err := newID(s.c.Rand)
+	if err != nil {
+		return err
+	}
+	dir := path.Join(s.c.Dir, movedName(p.tp.Topic, p.tp.Partition, id, dirFuture))
+	marks, err := s.build(p, dir, fill)
+	if err == nil {
+		err = s.install(p, dir, marks)
+	}
+	if err != nil {
+		s.report("removing an unfinished copy", vfs.RemoveAll(s.c.FS, dir))
+	}
+	return err
+}
+
+// build makes a whole partition directory, durably.
+func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error)) (Marks, error) {
+	if err := s.c.FS.MkdirAll(dir, 0o755); err != nil {
+		return Marks{}, fmt.Errorf("store: %w", err)
+	}
+	buffer := make([]byte, seedBufferBytes)
+	m, err := fill(func(name string, size int64, content io.Reader) error {
+		if strings.ContainsAny(name, `/\`) || !ourFile(name) || name == TopicIDFile || size < 0 {
+			return fmt.Errorf("store: %q of %d bytes is no file of a partition's image", name, size)
+		}
+		return s.receive(path.Join(dir, name), size, content, buffer)
+	})
+	if err != nil {
+		return m, err
+	}
+	if min(m.Start, m.Recovery, m.FirstDirty) < 0 || max(m.Start, m.Recovery) > m.End {
+		return m, fmt.Errorf("store: the image of %s has impossible offsets: %+v", p.tp, m)
+	}
+	if err := WritePartitionID(s.c.FS, dir, p.tp.ID); err != nil { // flushes the directory too
+		return m, fmt.Errorf("store: %w", err)
+	}
+	return m, nil
+}
+
+// receive writes one file and flushes it. It leaves the blocks alone that are reserved for a full disk.
+func (s *Store) receive(name string, size int64, content io.Reader, buffer []byte) (err error) {
+	f, err := s.c.FS.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return fmt.Errorf("store: %w", err)
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	for at := int64(0); at < size && err == nil; at += int64(len(buffer)) {
+		piece := buffer[:min(size-at, int64(len(buffer)))]
+		if _, err = io.ReadFull(content, piece); err == nil {
+			err = s.MayGrow()
+		}
+		if err == nil {
+			_, err = f.WriteAt(piece, at)
+		}
+	}
+	if err == nil {
+		err = f.Datasync()
+	}
+	if err != nil {
+		return fmt.Errorf("store: copying to %s: %w", name, err)
+	}
+	return nil
+}
+
+// install puts a directory that build made in the place of the present copy, and opens it.
+func (s *Store) install(p *part, dir string, marks Marks) error {
+	if !s.lockDisk() {
+		return ErrClosed
+	}
+	if now, _ := s.copyOf(p.tp); now != p {
+		s.unlockDisk()
+		return ErrUnknownTopicID
+	}
+	parts := []*part{p}
+	err := s.vacate(parts, marks)
+	if err == nil {
+		err = s.c.FS.Rename(dir, p.dir)
+	}
+	if err == nil {
+		err = s.c.FS.SyncDir(s.c.Dir)
+	}
+	var l *plog.Log
+	if err == nil {
+		l, _, err = s.openCopy(p, false)
+	}
+	if err == nil {
+		p.log.Store(l)
+		_ = s.sync.flush(parts, false) // a log whose flush failed says so
+		s.sync.bringBack(p)
+		err = l.Err()
+	}
+	err = s.reveal(parts, []error{err}, nil)
+	s.unlockDisk()
+	s.announce(parts)
+	return err
+}
