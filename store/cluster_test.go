@@ -193,8 +193,7 @@ func TestTopicRecreatedWhileAway(t *testing.T) {
 				a, c := w.nodes[1], w.nodes[3]
 				old, other := a.create("pay", 2), a.create("other", 1)
 				ok(t, a.s.Alter(old.ID, map[string]string{"retention.bytes": "1000000"}))
-				_, err := c.write("pay", 5, 3, "x", "y", "z").DeleteBefore(2)
-				ok(t, err)
+				ok(t, c.write("pay", 5, 3, "x", "y", "z").DeleteBefore(2))
 				c.write("other", 5, 1, "x")
 				c.tick(3)
 				switch away {

@@ -46,7 +46,8 @@ func WriteFormat(fs vfs.FS, dir string) error {
 func readFormat(fs vfs.FS, dir string) (int, error) {
 	if err := RejectClusterNode(fs, dir, "on its own it may lack acknowledged records and hold others that were never "+
 		"committed; start it with the --cluster option that it was started with before"); err != nil {
-		return 0, err
+		version, _ := markedVersion(fs, dir)
+		return version, err
 	}
 	return readMarker(fs, dir)
 }
