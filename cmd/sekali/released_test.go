@@ -1,0 +1,55 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"sekali/internal/config"
+
+	"github.com/alecthomas/kong"
+)
+
+// spellings lists a command and those below it, each alone and with every flag.
+func spellings(prefix string, n *kong.Node) []string {
+	words := []string{prefix}
+	for _, f := range slices.Concat(n.AllFlags(false)...) {
+		words = append(words, prefix+" --"+f.Name)
+		for _, alias := range f.Aliases {
+			words = append(words, prefix+" --"+alias)
+		}
+		if f.Short != 0 {
+			words = append(words, prefix+" -"+string(f.Short))
+		}
+	}
+	for _, child := range n.Children {
+		words = append(words, spellings(prefix+" "+child.Name, child)...)
+	}
+	return words
+}
+
+// TestReleasedWords: every command, flag and setting of the release is still there.
+func TestReleasedWords(t *testing.T) {
+	parser, err := newParser(&cli{}, streams{}, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	have := spellings("sekali", parser.Model.Node)
+	for _, name := range config.KnownSettings() {
+		have = append(have, "setting "+name)
+	}
+	text, err := os.ReadFile("testdata/10ec83b-words.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := strings.Split(strings.TrimSpace(string(text)), "\n")
+	if !slices.Contains(released, "sekali serve --data") || !slices.Contains(released, "setting sekali.durability") {
+		t.Fatalf("the list of %d words is not whole", len(released))
+	}
+	for _, word := range released {
+		if !slices.Contains(have, word) {
+			t.Errorf("%s is gone", word)
+		}
+	}
+}
