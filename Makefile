@@ -19,8 +19,9 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
 
-.PHONY: properties compat-part compat-ecosystem cases-part build run test race check lint fuzz-smoke fuzz sim cases damage power soak compat compat-kafka bench bench-kafka \
-	bench-compare bench-peers cover clean test-portable
+.PHONY: bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
+	compat-kafka compat-part cover damage fuzz fuzz-smoke lint power properties race run sim soak test \
+	test-portable
 
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
