@@ -116,7 +116,7 @@ func (y policy) converge(v *View) []*change {
 // replace places the partitions whose keys were swept before their topic appeared. They have never been visible.
 func (y policy) replace(v *View, t *Topic) []*change {
 	var changes []*change
-	rows := y.assign(v, preferredLeads(v), len(t.Partitions), y.factorOf(t))
+	rows := y.assign(v, takenSeats(v), len(t.Partitions), y.factorOf(t))
 	for n, replicas := range rows {
 		tp := TP{Topic: t.ID, Partition: int32(n)}
 		if _, exists := v.state.Get(partKey(tp)); !exists {

@@ -30,10 +30,10 @@ type newKey struct {
 
 // newKeys places several topics so that their leaders are even together.
 func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor int, err error) {
-	leads := preferredLeads(v)
+	taken := takenSeats(v)
 	for i := range placements {
 		p := &placements[i]
-		records, err := y.place(v, p, leads)
+		records, err := y.place(v, p, taken)
 		if err != nil {
 			return nil, 0, &PlacementError{Topic: p.Name, Err: err}
 		}

@@ -41,17 +41,33 @@ func (p *Placement) current(v *View) (*Topic, error) {
 	return nil, fmt.Errorf("topic %q: %w", p.Name, ErrTopicChanged)
 }
 
-// preferredLeads counts the partitions that each node is the preferred leader of.
-func preferredLeads(v *View) map[int32]int {
-	leads := map[int32]int{}
-	for p := range v.Partitions() {
-		leads[p.Replicas[0]]++
-	}
-	return leads
+// seat is a node's position in the replica lists that begin with a preferred leader.
+type seat struct {
+	leader, node int32
+	position     int
 }
 
-// place returns the first records of new partitions (T6), and adds them to leads.
-func (y policy) place(v *View, p *Placement, leads map[int32]int) ([]partRecord, error) {
+// seats counts how often each seat is taken.
+type seats map[seat]int
+
+func (s seats) add(replicas []int32) {
+	for position, id := range replicas {
+		s[seat{replicas[0], id, position}]++
+	}
+}
+
+func (s seats) leads(id int32) int { return s[seat{id, id, 0}] }
+
+func takenSeats(v *View) seats {
+	taken := seats{}
+	for p := range v.Partitions() {
+		taken.add(p.Replicas)
+	}
+	return taken
+}
+
+// place returns the first records of new partitions (T6), and adds them to taken.
+func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) {
 	t, err := p.current(v)
 	if err != nil {
 		return nil, err
@@ -77,15 +93,17 @@ func (y policy) place(v *View, p *Placement, leads map[int32]int) ([]partRecord,
 		if err := y.checkAssignment(rows, int(p.Count), factor); err != nil {
 			return nil, err
 		}
+		for _, row := range rows {
+			taken.add(row)
+		}
 	case factor > y.nodes:
 		return nil, fmt.Errorf("%w: %d replicas need as many nodes, and the cluster has %d", ErrFactor, factor, y.nodes)
 	default:
-		rows = y.assign(v, leads, int(p.Count), factor)
+		rows = y.assign(v, taken, int(p.Count), factor)
 	}
 	records := make([]partRecord, len(rows))
 	for i, replicas := range rows {
 		records[i] = firstRecord(v, p.Name, replicas, y.settingsOf(v, own))
-		leads[replicas[0]]++
 	}
 	return records, nil
 }
@@ -117,10 +135,10 @@ func (y policy) checkAssignment(rows [][]int32, count, factor int) error {
 	return nil
 }
 
-// assign deals preferred leaders in turn, beginning with the node that has the fewest. The followers shift with every
-// turn, so that a failed node's partitions spread over the others. Nodes that are down are used only if the factor
-// needs them.
-func (y policy) assign(v *View, leads map[int32]int, count, factor int) [][]int32 {
+// assign deals preferred leaders in turn, beginning with the node that has the fewest. Each leader's followers take
+// turns, so that a failed node's partitions spread over the others. Nodes that are down are used only if the
+// factor needs them.
+func (y policy) assign(v *View, taken seats, count, factor int) [][]int32 {
 	var ring, down []int32
 	for id := int32(1); int(id) <= y.nodes; id++ {
 		if v.eligible(id) {
@@ -130,14 +148,21 @@ func (y policy) assign(v *View, leads map[int32]int, count, factor int) [][]int3
 		}
 	}
 	ring = append(ring, down[:max(factor-len(ring), 0)]...)
-	slices.SortFunc(ring, func(a, b int32) int { return cmp.Or(cmp.Compare(leads[a], leads[b]), cmp.Compare(a, b)) })
+	slices.SortFunc(ring, func(a, b int32) int { return cmp.Or(taken.leads(a)-taken.leads(b), int(a-b)) })
 	rows := make([][]int32, count)
 	for i := range rows {
-		shift := leads[ring[0]] + i/len(ring)
-		rows[i] = append(make([]int32, 0, factor), ring[i%len(ring)])
-		for j := range factor - 1 {
-			rows[i] = append(rows[i], ring[(i+1+(shift+j)%(len(ring)-1))%len(ring)])
+		leader := ring[i%len(ring)]
+		row, free := append(make([]int32, 0, factor), leader), except(ring, leader)
+		for position := 1; position < factor; position++ {
+			// Among equals, the next id after the leader's wins.
+			cost := func(id int32) int {
+				return taken[seat{leader, id, position}]*y.nodes + (int(id-leader)+y.nodes)%y.nodes
+			}
+			id := slices.MinFunc(free, func(a, b int32) int { return cost(a) - cost(b) })
+			row, free = append(row, id), except(free, id)
 		}
+		taken.add(row)
+		rows[i] = row
 	}
 	return rows
 }

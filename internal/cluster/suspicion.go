@@ -18,8 +18,9 @@ type detector struct {
 	timers Timers
 	peers  []*contact
 
-	awake    time.Duration // when this process began to run without a pause; silence before that proves nothing
-	observed time.Duration // the last call of observe
+	// connected is since when a majority has been heard without a gap. Silence before that proves nothing: this node
+	// was paused or cut off, or all links failed, and they do not all fail or return at the same instant.
+	connected time.Duration
 
 	reached      time.Duration // when the view was last known to be current; 0: never
 	reachedSince time.Duration // the first such moment of the present run
@@ -41,7 +42,7 @@ type contact struct {
 }
 
 func newDetector(self int32, nodes int, timers Timers, now time.Duration) *detector {
-	d := &detector{self: self, timers: timers, awake: now, observed: now}
+	d := &detector{self: self, timers: timers, connected: now}
 	for id := int32(1); int(id) <= nodes; id++ {
 		if id != self {
 			d.peers = append(d.peers, &contact{id: id})
@@ -101,10 +102,10 @@ func (d *detector) reachesMeta(now time.Duration) bool {
 
 // observe must come before every verdict.
 func (d *detector) observe(now time.Duration, v *View) {
-	if now-d.observed > max(d.timers.Silence/2, 2*d.timers.Heartbeat) {
-		d.awake = now
+	// Heard even half a Silence from now means heard within the last half.
+	if !d.hearsMajority(now + d.timers.Silence/2) {
+		d.connected = now
 	}
-	d.observed = now
 	for _, c := range d.peers {
 		if n := v.Node(c.id); n != nil && n.Live && n.liveRev != c.liveRev {
 			c.liveRev, c.liveSince = n.liveRev, now
@@ -129,7 +130,7 @@ func (d *detector) suspects(now time.Duration, v *View, c *contact) bool {
 	if n := v.Node(c.id); n != nil && n.Epoch <= c.goneEpoch {
 		return true
 	}
-	if now-max(c.echo, c.liveSince, d.awake) >= d.timers.Silence {
+	if now-max(c.echo, c.liveSince, d.connected) >= d.timers.Silence {
 		return true
 	}
 	// Only time in which this node did reach the store counts: after an outage of the store, all return a moment apart.
