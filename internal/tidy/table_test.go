@@ -100,6 +100,16 @@ var table = map[string]row{
 		project: []string{"meta", "internal/cluster/peer", "internal/clock", "internal/check"},
 		third:   []string{"github.com/go-json-experiment/json"},
 	},
+	"internal/cluster/etcdmeta": {
+		project: []string{"meta", "internal/vfs", "internal/clock"},
+		third:   []string{"go.etcd.io", "go.uber.org/zap"},
+	},
+	"internal/cluster/bootstrap": {project: []string{
+		"internal/cluster/etcdmeta", "internal/cluster/peer", "store", "meta",
+		"internal/textfile", "internal/vfs", "internal/clock",
+	}},
+	"internal/cluster/porttest": {},
+
 	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
@@ -183,7 +193,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
-			"internal/config",
+			"internal/config", "internal/cluster/bootstrap",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
@@ -208,6 +218,7 @@ var prefixRows = []string{"fuzz", "bench"}
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
 	"internal/cluster/peer", "internal/cluster/peer/peertest",
+	"internal/cluster/porttest",
 	"internal/metrics/metricstest",
 	"internal/storetest", "internal/fsck",
 	"internal/kraft/krafttest",

@@ -1,0 +1,151 @@
+package etcdmeta
+
+import (
+	"bytes"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+
+	"sekali/meta"
+)
+
+// The store's keys lie below keyPrefix in etcd, and the hidden ones below slotPrefix.
+const (
+	keyPrefix  = "k/"
+	keyEnd     = "k0"
+	slotPrefix = "w/"
+	slotEnd    = "w0"
+)
+
+// keyOverhead is about what etcd stores with each version of a key.
+const keyOverhead = 64
+
+func revOf(etcd int64) meta.Rev { return meta.Rev(etcd - 1) }
+
+func etcdRev(rev meta.Rev) int64 { return int64(rev) + 1 }
+
+// itemOf copies kv, whose value may be part of a whole raft entry.
+func itemOf(kv *mvccpb.KeyValue) meta.Item {
+	value := append([]byte{}, kv.Value...)
+	return meta.Item{Key: string(kv.Key[len(keyPrefix):]), Value: value, Rev: revOf(kv.ModRevision)}
+}
+
+// load fills the cache from the member's database.
+func (s *Store) load() error {
+	listing, err := s.srv.KV().Range(s.life, []byte(keyPrefix), []byte(keyEnd), mvcc.RangeOptions{})
+	if err != nil {
+		return err
+	}
+	v := &version{rev: revOf(listing.Rev)}
+	items := make([]meta.Item, len(listing.KVs))
+	for i, kv := range listing.KVs {
+		items[i] = itemOf(kv)
+		v.bytes += int64(len(items[i].Key) + len(items[i].Value))
+	}
+	v.state = meta.NewState(items)
+	s.cache.reset(v)
+	return nil
+}
+
+// follow keeps the cache current. After a gap, or when the audit distrusts the cache, it loads everything again.
+func (s *Store) follow() {
+	written := s.srv.Backend().SizeInUse() - 2*s.cache.now.Load().bytes
+	for s.life.Err() == nil {
+		s.applyEvents(&written)
+		if s.life.Err() != nil {
+			return
+		}
+		s.distrust.Store(false)
+		if err := s.load(); err != nil && s.life.Err() == nil {
+			s.fail(s.damaged(err))
+		}
+	}
+}
+
+// applyEvents returns when the member's events no longer continue the cache. written counts the bytes of history.
+func (s *Store) applyEvents(written *int64) {
+	stream := s.srv.KV().NewWatchStream()
+	defer stream.Close()
+	from := etcdRev(s.cache.now.Load().rev) + 1
+	if _, err := stream.Watch(s.life, 0, []byte(keyPrefix), []byte(slotEnd), from); err != nil {
+		s.fail(s.damaged(err))
+		return
+	}
+	for {
+		var got mvcc.WatchResponse
+		select {
+		case got = <-stream.Chan():
+		case <-s.recheck:
+		case <-s.life.Done():
+			return
+		}
+		// Watchers notice a reload only as a gap, so it needs a revision that they have not seen.
+		if got.CompactRevision != 0 || s.distrust.Load() && revOf(s.srv.KV().Rev()) > s.cache.now.Load().rev {
+			return
+		}
+		for events := got.Events; len(events) > 0; {
+			var change meta.Change
+			change, events = firstChange(events)
+			if change.Rev != s.cache.now.Load().rev+1 {
+				return
+			}
+			s.cache.apply(change)
+			*written += sizeOf(change.Ops) + int64(len(change.Ops)+1)*keyOverhead
+			s.planCompaction(change.Rev, written)
+		}
+	}
+}
+
+// firstChange takes one revision off events. etcd never splits a revision between two responses.
+func firstChange(events []*mvccpb.Event) (meta.Change, []*mvccpb.Event) {
+	rev := events[0].Kv.ModRevision
+	change := meta.Change{Rev: revOf(rev)}
+	for ; len(events) > 0 && events[0].Kv.ModRevision == rev; events = events[1:] {
+		if !bytes.HasPrefix(events[0].Kv.Key, []byte(keyPrefix)) {
+			continue
+		}
+		it := itemOf(events[0].Kv)
+		if events[0].Type == mvccpb.DELETE {
+			it.Value = nil
+		}
+		change.Ops = append(change.Ops, meta.Op{Key: it.Key, Value: it.Value})
+	}
+	return change, events
+}
+
+// planCompaction bounds history by revisions and by bytes. Every member does so, whoever leads.
+func (s *Store) planCompaction(rev meta.Rev, written *int64) {
+	at := etcdRev(rev)
+	switch {
+	case *written > min(historyBytesMax, s.cfg.Quota):
+		*written = 0
+	case at > s.cfg.keep && at%(s.cfg.keep/10) == 0:
+		at -= s.cfg.keep
+	default:
+		return
+	}
+	select {
+	case waiting := <-s.compactAt:
+		at = max(at, waiting)
+	default:
+	}
+	s.compactAt <- at
+}
+
+func (s *Store) compact() {
+	for {
+		select {
+		case <-s.life.Done():
+			return
+		case at := <-s.compactAt:
+			for s.srv.KV().FirstRev() < at {
+				_, err := s.srv.Compact(s.life, &pb.CompactionRequest{Revision: at})
+				if err != nil && !errors.Is(err, mvcc.ErrCompacted) && !s.sleep(s.life, s.cfg.Election) {
+					return
+				}
+			}
+		}
+	}
+}

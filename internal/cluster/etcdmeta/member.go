@@ -1,0 +1,282 @@
+package etcdmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
+	"go.uber.org/zap"
+
+	"sekali/internal/clock"
+	"sekali/meta"
+)
+
+const (
+	// pause separates attempts that failed at once.
+	pause = 5 * time.Millisecond
+	// stopWait bounds Close. etcd may be waiting seconds for a silent peer, and its files are safe at any moment.
+	stopWait = 2 * time.Second
+)
+
+// ErrJoin wraps a failed attempt to join. Nothing was sent under the member's id: remove Dir and try again.
+var ErrJoin = errors.New("etcd did not join")
+
+// Store is a running member.
+type Store struct {
+	cfg     Config
+	srv     *etcdserver.EtcdServer
+	tls     transport.TLSInfo
+	port    *http.Server
+	handler atomic.Pointer[http.Handler] // nil until the member runs
+	cache   cache
+	slots   slots
+
+	nodes         sync.Map // member id -> node id
+	leaderChanges atomic.Int64
+	distrust      atomic.Bool   // the cache is to be loaded again
+	recheck       chan struct{} // wakes follow to look at distrust
+	compactAt     chan int64
+
+	life     context.Context // ends at Close or failure; its cause is what methods return
+	end      context.CancelCauseFunc
+	failed   chan struct{}
+	failOnce sync.Once
+	failure  error
+
+	mu     sync.Mutex // the start of calls against Close
+	calls  sync.WaitGroup
+	closed sync.Once
+}
+
+var _ meta.MetadataStore = (*Store)(nil)
+
+// Open starts the member and returns without waiting for a quorum.
+func Open(ctx context.Context, cfg Config) (*Store, error) {
+	if cfg.NodeID < 1 || int(cfg.NodeID) > len(cfg.Peers) {
+		return nil, fmt.Errorf("etcd: node %d of %d", cfg.NodeID, len(cfg.Peers))
+	}
+	if err := CheckTimers(cfg.Heartbeat, cfg.Election); err != nil {
+		return nil, err
+	}
+	s := &Store{
+		cfg: cfg.withDefaults(), failed: make(chan struct{}),
+		recheck: make(chan struct{}, 1), compactAt: make(chan int64, 1),
+	}
+	s.life, s.end = context.WithCancelCause(context.Background())
+	lg := s.newLogger()
+	if err := s.listen(lg); err != nil {
+		s.end(meta.ErrClosed)
+		return nil, err
+	}
+	// etcd's start takes no context, and a fatal error parks the goroutine that meets it.
+	done := make(chan error, 1)
+	go func() { done <- s.start(lg) }()
+	var err error
+	select {
+	case err = <-done:
+	case <-s.failed:
+		err = s.failure
+	case <-ctx.Done():
+		err = ctx.Err()
+		s.end(meta.ErrClosed)
+		s.awaitStop(done)
+	}
+	if err != nil {
+		s.end(meta.ErrClosed)
+		_ = s.port.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// listen opens the peer port. It responds from the start, so that members which start together do not wait for
+// each other's timeouts.
+func (s *Store) listen(lg *zap.Logger) (err error) {
+	if s.tls, err = s.cfg.writeTLS(lg); err != nil {
+		return fmt.Errorf("etcd's directory: %w", err)
+	}
+	info := s.tls
+	ln, err := rafthttp.NewListener(peerURL(s.cfg.Listen), &info)
+	if err != nil {
+		return fmt.Errorf("etcd's port, the one after the peer port: %w", err)
+	}
+	s.port = &http.Server{
+		ReadTimeout: 5 * time.Minute, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if h := s.handler.Load(); h != nil {
+				(*h).ServeHTTP(w, r)
+			} else {
+				http.Error(w, "starting", http.StatusServiceUnavailable)
+			}
+		}),
+	}
+	go func() {
+		if err := s.port.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+			s.fail(fmt.Errorf("etcd's port: %w", err))
+		}
+	}()
+	return nil
+}
+
+// start runs the server, or leaves nothing running.
+func (s *Store) start(lg *zap.Logger) error {
+	fresh := !Exists(s.cfg.Dir)
+	srv, err := etcdserver.NewServer(s.cfg.server(lg, s.tls))
+	if err != nil && fresh && s.cfg.Member != 0 {
+		return fmt.Errorf("%w: %w", ErrJoin, err)
+	} else if err != nil {
+		return s.damaged(err)
+	}
+	s.srv = srv
+	srv.PauseSending()
+	if err = s.load(); err != nil {
+		err = s.damaged(err)
+	}
+	srv.Start()
+	if err == nil && fresh {
+		err = s.admit()
+	}
+	if err = errors.Join(err, context.Cause(s.life)); err != nil {
+		srv.HardStop()
+		return err
+	}
+	handler := etcdhttp.NewPeerHandler(lg, srv)
+	s.handler.Store(&handler)
+	srv.ResumeSending()
+	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders} {
+		srv.GoAttach(loop)
+	}
+	go s.watchServer()
+	return nil
+}
+
+// admit decides whether a new member may send. One that sends under an id and then loses its files would break raft.
+func (s *Store) admit() error {
+	if s.cfg.Member != 0 {
+		if got := uint64(s.srv.MemberID()); got != s.cfg.Member {
+			return fmt.Errorf("%w: a peer still lists member %x in place of %x", ErrJoin, got, s.cfg.Member)
+		}
+		return nil
+	}
+	// The first entries add the founders. etcd flushes them before it applies them.
+	for s.srv.AppliedIndex() < uint64(len(s.cfg.Peers)) {
+		if !s.sleep(s.life, time.Millisecond) {
+			return context.Cause(s.life)
+		}
+	}
+	s.srv.Backend().ForceCommit()
+	if s.cfg.Created == nil {
+		return nil
+	}
+	return s.cfg.Created()
+}
+
+// watchServer notices a server that stops by itself, which it does only when its member was removed.
+func (s *Store) watchServer() {
+	select {
+	case <-s.life.Done():
+	case <-s.srv.StoppingNotify():
+		if s.life.Err() == nil {
+			s.fail(s.outdated("its etcd member was replaced"))
+		}
+	}
+}
+
+// outdated is the error of a directory that was put back from a copy. Its logs lack acknowledged records too.
+func (s *Store) outdated(sign string) error {
+	return fmt.Errorf("the data directory is an outdated copy of node %d (%s); empty it and start the node again to "+
+		"copy everything from the others", s.cfg.NodeID, sign)
+}
+
+// damaged adds the remedy to an error of the member's files.
+func (s *Store) damaged(err error) error {
+	return fmt.Errorf("etcd: %w; if the disk has room and the other nodes are healthy, remove %s and start this node "+
+		"again to copy the metadata from them", err, s.cfg.Dir)
+}
+
+func (s *Store) fail(err error) {
+	s.failOnce.Do(func() {
+		s.failure = err
+		s.end(fmt.Errorf("%w: %w", meta.ErrFailed, err))
+		close(s.failed)
+	})
+}
+
+// Failed is closed when the member can no longer work. The process must then stop.
+func (s *Store) Failed() <-chan struct{} { return s.failed }
+
+// Err is the reason of Failed, or nil.
+func (s *Store) Err() error {
+	select {
+	case <-s.failed:
+		return s.failure
+	default:
+		return nil
+	}
+}
+
+// Close stops the member without moving its leadership. It may be called more than once.
+func (s *Store) Close() error {
+	s.closed.Do(func() {
+		s.mu.Lock()
+		s.end(meta.ErrClosed)
+		s.mu.Unlock()
+		_ = s.port.Close()
+		done := make(chan error, 1)
+		go func() {
+			s.calls.Wait()
+			s.srv.HardStop()
+			done <- nil
+		}()
+		s.awaitStop(done)
+	})
+	return nil
+}
+
+func (s *Store) awaitStop(done <-chan error) {
+	late := make(chan struct{})
+	defer s.cfg.Clock.AfterFunc(stopWait, func() { close(late) }).Stop()
+	select {
+	case <-done:
+	case <-late:
+		s.cfg.Log.Debug("etcd is still stopping")
+	}
+}
+
+// enter begins a call that Close waits for. The context it returns also ends with the store.
+func (s *Store) enter(ctx context.Context) (context.Context, func(), error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.ended(ctx); err != nil {
+		return nil, nil, err
+	}
+	s.calls.Add(1)
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(s.life, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+		s.calls.Done()
+	}, nil
+}
+
+// ended is why a call cannot go on, or nil.
+func (s *Store) ended(ctx context.Context) error {
+	if err := context.Cause(s.life); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+func (s *Store) sleep(ctx context.Context, d time.Duration) bool {
+	return clock.SleepUnless(s.cfg.Clock, d, ctx.Done())
+}

@@ -1,0 +1,53 @@
+// Package porttest finds ports for the nodes of a test's cluster, which must know each other's before they listen.
+package porttest
+
+import (
+	"io"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"testing"
+)
+
+// Ports come in blocks from below the range that systems hand out to outgoing connections.
+const (
+	first  = 12_000
+	block  = 4
+	blocks = 4_000
+)
+
+// Peers returns n loopback addresses, each free like the two ports after it. The third port after it stays open until
+// the test ends, which keeps other tests off the block, also those of other processes.
+func Peers(t testing.TB, n int) []string {
+	t.Helper()
+	var addrs []string
+	for tries := 0; len(addrs) < n; tries++ {
+		if tries == blocks {
+			t.Fatal("no free ports on loopback")
+		}
+		port := first + block*rand.IntN(blocks)
+		if claim := reserve(port); claim != nil {
+			t.Cleanup(func() { _ = claim.Close() })
+			addrs = append(addrs, address(port))
+		}
+	}
+	return addrs
+}
+
+func reserve(port int) io.Closer {
+	claim, err := net.Listen("tcp", address(port+block-1))
+	if err != nil {
+		return nil
+	}
+	for i := range block - 1 {
+		ln, err := net.Listen("tcp", address(port+i))
+		if err != nil {
+			_ = claim.Close()
+			return nil
+		}
+		_ = ln.Close()
+	}
+	return claim
+}
+
+func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
