@@ -1,0 +1,111 @@
+package bootstrap
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sekali/internal/cluster/peer"
+)
+
+// errOtherCluster is a peer whose directory comes from another founding.
+var errOtherCluster = errors.New("its data directory and this node's belong to different clusters; start the node " +
+	"that differs from the others with its own directory, or with an empty one")
+
+// reply is what asking one other node gave.
+type reply struct {
+	node int32
+	status
+	err error
+}
+
+// action is what a node does next.
+type action int
+
+const (
+	wait    action = iota
+	prepare        // become ready
+	found          // node 1 alone: choose the cluster's name and its founders
+	adopt          // start as one of the founders that a peer has named
+	replace        // have a peer replace this node's etcd member
+	run            // start the etcd member that the directory has
+)
+
+// step is a decision. from is the peer that adopt and replace rest on, and why is what wait waits for.
+type step struct {
+	action action
+	from   []reply
+	why    string
+}
+
+// conflict is the reason why the peer and this node can never be in one cluster, or nil.
+func (r reply) conflict(own record) error {
+	for _, known := range []error{peer.ErrSecret, peer.ErrList, peer.ErrNodeID, peer.ErrLevel} {
+		if errors.Is(r.err, known) {
+			return r.err
+		}
+	}
+	if r.err == nil && own.Cluster != "" && r.Cluster != "" && r.Cluster != own.Cluster {
+		return errOtherCluster
+	}
+	return nil
+}
+
+// decide is the next step of the process called instance. Its error ends the start: this node is the one that is wrong.
+// A conflict with a minority is the other side's to resolve.
+func decide(own record, instance string, replies []reply) (step, error) {
+	var conflicts, missing []string
+	var up []reply
+	for _, r := range replies {
+		who := fmt.Sprintf("node %d (%s)", r.node, own.Nodes[r.node-1])
+		switch err := r.conflict(own); {
+		case err != nil:
+			conflicts = append(conflicts, fmt.Sprintf("%s: %v", who, err))
+		case r.err != nil:
+			missing = append(missing, who+" does not respond")
+		case r.Seen != "" && r.Seen != instance:
+			return step{}, fmt.Errorf("node id %d is used twice: %s finds another process at %s; give each node its "+
+				"own position in the list with --node", own.Node, who, own.Nodes[own.Node-1])
+		case r.Seen == "":
+			missing = append(missing, who+" cannot connect to this node at "+own.Nodes[own.Node-1])
+		default:
+			up = append(up, r)
+		}
+	}
+	if len(conflicts) > len(own.Nodes)/2 {
+		return step{}, fmt.Errorf("this node cannot join the cluster: %s", strings.Join(conflicts, "; "))
+	}
+	s := next(own, up)
+	s.why = strings.Join(slices.Concat([]string{s.why}, conflicts, missing), "; ")
+	return s, nil
+}
+
+// next decides by the peers that are up and agree with this node.
+func next(own record, up []reply) step {
+	if own.Phase == founding || own.Phase == member {
+		return step{action: run, why: "a majority of the nodes must be up with their data"}
+	}
+	joined := slices.DeleteFunc(slices.Clone(up), func(r reply) bool { return r.Cluster == "" })
+	switch {
+	case slices.ContainsFunc(joined, func(r reply) bool { return r.Cluster != joined[0].Cluster }):
+		return step{why: "the other nodes belong to different clusters; empty the directory that is out of place"}
+	case len(joined) > 0 && own.Phase == ready && slices.Contains(joined[0].Founders, own.Nonce):
+		return step{action: adopt, from: joined}
+	case len(joined) > 0:
+		return step{action: replace, from: joined, why: "the cluster exists and this node has lost its place, which " +
+			"only a majority with their data can give back; to found a new cluster, empty every node's directory"}
+	case !own.unused() || slices.ContainsFunc(up, func(r reply) bool { return !r.unused() }):
+		return step{why: "a node has data of a cluster, but none that is up has its metadata; to found a new " +
+			"cluster, empty every node's directory"}
+	}
+	s := step{why: "a new cluster is founded when all its nodes are up"}
+	switch {
+	case len(up) < len(own.Nodes)-1:
+	case own.Phase == blank:
+		s.action = prepare
+	case own.Node == 1 && !slices.ContainsFunc(up, func(r reply) bool { return r.Phase != ready }):
+		s.action, s.from = found, up
+	}
+	return s
+}

@@ -1,0 +1,180 @@
+package bootstrap
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	mathrand "math/rand/v2"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/vfs"
+)
+
+const (
+	// Surveys repeat after a pause that grows from pollMin to pollMax.
+	pollMin, pollMax = 10 * time.Millisecond, 250 * time.Millisecond
+	// restartTimeout bounds the survey before a member's restart, which a silent peer must not hold up.
+	restartTimeout = 300 * time.Millisecond
+	// logEvery repeats the line that says whom the node waits for.
+	logEvery = 30 * time.Second
+)
+
+// join takes the steps that decide gives until the etcd member runs, and then waits for a quorum.
+func (m *Member) join(ctx context.Context) error {
+	id := mathrand.Uint64() | 1 // of the etcd member that this process asks for, if it needs one
+	for pause := pollMin; m.etcd.Load() == nil; {
+		own, timeout := *m.record.Load(), callTimeout
+		if own.Phase == member || own.Phase == founding {
+			timeout = restartTimeout
+		}
+		s, err := decide(own, m.instance, m.survey(ctx, timeout))
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err == nil {
+			err = m.take(ctx, own, s, id)
+		}
+		if err != nil {
+			return err
+		}
+		if m.etcd.Load() == nil && m.record.Load().Phase == own.Phase {
+			m.logWait(s.why)
+			clock.SleepUnless(m.clock, pause, ctx.Done())
+			pause = min(2*pause, pollMax)
+		}
+	}
+	if err := m.awaitQuorum(ctx); err != nil {
+		return err
+	}
+	if m.record.Load().Phase == joining {
+		return m.becomeMember()
+	}
+	return nil
+}
+
+// becomeMember records that the etcd member's files are to be kept from now on.
+func (m *Member) becomeMember() error {
+	// etcd does not flush the entries of all the directories that it makes.
+	for _, below := range []string{"/member/snap", "/member", ""} {
+		if err := m.cfg.Store.FS.SyncDir(m.etcdCfg.Dir + below); err != nil {
+			return err
+		}
+	}
+	own := *m.record.Load()
+	own.Phase = member
+	return m.save(own)
+}
+
+func (m *Member) take(ctx context.Context, own record, s step, id uint64) error {
+	switch s.action {
+	case prepare:
+		own.Phase, own.Nonce = ready, rand.Text()
+		return m.save(own)
+	case found:
+		own.Phase, own.Cluster, own.Founders = founding, rand.Text(), []string{own.Nonce}
+		for _, r := range s.from {
+			own.Founders = append(own.Founders, r.Nonce)
+		}
+		return m.save(own)
+	case adopt:
+		own.Phase, own.Cluster, own.Founders = founding, s.from[0].Cluster, s.from[0].Founders
+		return m.save(own)
+	case replace:
+		return m.rejoin(ctx, own, s.from, id)
+	case run:
+		return m.startEtcd(ctx, own, 0)
+	}
+	return nil
+}
+
+// rejoin asks the peers to replace this node's etcd member by id, and starts that. If none can, it changes nothing.
+func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint64) error {
+	for _, p := range peers {
+		ask := request{Instance: m.instance, Member: id, Cluster: p.Cluster}
+		if !m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout).Replaced {
+			continue
+		}
+		own.Phase, own.Nonce, own.Cluster, own.Founders = joining, "", p.Cluster, p.Founders
+		if err := m.save(own); err != nil {
+			return err
+		}
+		err := m.startEtcd(ctx, own, id)
+		if errors.Is(err, etcdmeta.ErrJoin) {
+			m.log.Debug("joining again", "err", err)
+			return nil
+		}
+		return err
+	}
+	return nil
+}
+
+// startEtcd starts the directory's member, or a new one in place of what an interrupted start has left.
+func (m *Member) startEtcd(ctx context.Context, own record, id uint64) error {
+	cfg := m.etcdCfg
+	cfg.Token, cfg.Member = own.Cluster, id
+	if own.Phase != member {
+		if err := vfs.IgnoreMissing(vfs.RemoveAll(m.cfg.Store.FS, cfg.Dir)); err != nil {
+			return err
+		}
+	}
+	cfg.Created = m.becomeMember
+	etcd, err := etcdmeta.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	m.etcd.Store(etcd)
+	switch {
+	case id != 0:
+		m.log.Info("returning to the cluster with a new etcd member", "node", m.NodeID)
+	case own.Phase == founding:
+		m.log.Info("founding the cluster", "node", m.NodeID)
+	}
+	return nil
+}
+
+// awaitQuorum keeps surveying meanwhile: peers that start later may show that this node is out of place.
+func (m *Member) awaitQuorum(ctx context.Context) error {
+	ctx, end := context.WithCancelCause(ctx)
+	surveyed := make(chan struct{})
+	go func() {
+		defer close(surveyed)
+		for clock.SleepUnless(m.clock, time.Second, ctx.Done()) {
+			own := *m.record.Load()
+			own.Phase = member
+			if s, err := decide(own, m.instance, m.survey(ctx, callTimeout)); err != nil {
+				end(err)
+			} else if ctx.Err() == nil {
+				m.logWait(s.why)
+			}
+		}
+	}()
+	etcd := m.etcd.Load()
+	_, err := etcd.Barrier(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	end(nil)
+	<-surveyed
+	if failure := etcd.Err(); failure != nil {
+		return failure
+	}
+	return err
+}
+
+func (m *Member) save(r record) error {
+	if err := r.write(m.cfg.Store.FS, m.cfg.Store.Dir); err != nil {
+		return err
+	}
+	m.record.Store(&r)
+	return nil
+}
+
+// logWait logs a new reason at once and an old one now and then.
+func (m *Member) logWait(why string) {
+	if now := m.clock.Mono(); why != m.waitingFor || now-m.loggedAt >= logEvery {
+		m.waitingFor, m.loggedAt = why, now
+		m.log.Warn("waiting for the cluster", "node", m.NodeID, "reason", why)
+	}
+}

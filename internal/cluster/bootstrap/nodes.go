@@ -1,0 +1,179 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"sekali/internal/vfs"
+)
+
+const (
+	// DefaultPort is the peer port of a host that is listed without one. etcd takes the port after a peer port.
+	DefaultPort = 9192
+	// NodesMax bounds the list: every node is a voter of etcd.
+	NodesMax = 9
+)
+
+// ParseNodes turns HOST[:PORT],... into the form in which nodes compare their lists.
+func ParseNodes(list string) ([]string, error) {
+	entries := strings.Split(strings.TrimSuffix(strings.TrimSpace(list), ","), ",")
+	if len(entries) > NodesMax {
+		return nil, fmt.Errorf("%d nodes are listed; a cluster has at most %d", len(entries), NodesMax)
+	}
+	var nodes []string
+	for _, entry := range entries {
+		addr, err := parseNode(strings.TrimSpace(entry))
+		if err != nil {
+			return nil, fmt.Errorf("%.100q: %w", entry, err)
+		}
+		for _, other := range nodes {
+			if other == addr {
+				return nil, fmt.Errorf("%s is listed twice; nodes on one host need ports of their own, "+
+					"such as HOST:9192,HOST:9194,HOST:9196", addr)
+			}
+			if other == etcdAddr(addr) || etcdAddr(other) == addr {
+				return nil, fmt.Errorf("%s and %s overlap: each node also uses the next port, so keep them two apart",
+					other, addr)
+			}
+		}
+		nodes = append(nodes, addr)
+	}
+	if len(nodes) == 2 {
+		return nil, errors.New("a cluster of two stops when either node does; list three")
+	}
+	return nodes, nil
+}
+
+func parseNode(entry string) (string, error) {
+	host, port, err := net.SplitHostPort(entry)
+	if err != nil {
+		host, port = strings.TrimSuffix(strings.TrimPrefix(entry, "["), "]"), strconv.Itoa(DefaultPort)
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		if ip.IsUnspecified() {
+			return "", errors.New("list the address at which the other nodes reach this one")
+		}
+		host = ip.Unmap().String()
+	} else if host = strings.ToLower(host); !isHostName(host) || strings.Contains(entry, "/") {
+		return "", errors.New("write HOST or HOST:PORT, with commas between the nodes")
+	}
+	n, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || n < 1 || n > 65534 {
+		return "", errors.New("the peer port must be a number from 1 to 65534")
+	}
+	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), nil
+}
+
+func isHostName(host string) bool {
+	return len(host) <= 254 && strings.Trim(host, "0123456789.") != "" &&
+		strings.Trim(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
+}
+
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
+
+// etcdAddr is the address after a well-formed peer address.
+func etcdAddr(addr string) string {
+	host, port, _ := net.SplitHostPort(addr)
+	n, _ := strconv.Atoi(port)
+	return net.JoinHostPort(host, strconv.Itoa(n+1))
+}
+
+// IsLoopback reports whether HOST:PORT is, by its text, an address that only this machine reaches.
+func IsLoopback(addr string) bool {
+	ip, err := netip.ParseAddr(hostOf(addr))
+	return err == nil && ip.IsLoopback() || strings.EqualFold(hostOf(addr), "localhost")
+}
+
+// machine is what a node knows about where it runs.
+type machine struct {
+	name   string
+	addrs  []netip.Addr
+	lookup func(ctx context.Context, host string) []netip.Addr
+}
+
+// thisMachine leaves out what it cannot learn; the operator is then asked for --node.
+func thisMachine() machine {
+	m := machine{lookup: func(ctx context.Context, host string) []netip.Addr {
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		for i := range ips {
+			ips[i] = ips[i].Unmap()
+		}
+		return ips
+	}}
+	m.name, _ = vfs.Hostname()
+	addrs, _ := net.InterfaceAddrs()
+	for _, a := range addrs {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			m.addrs = append(m.addrs, prefix.Addr())
+		}
+	}
+	return m
+}
+
+func (m machine) has(ip netip.Addr) bool {
+	return ip.IsLoopback() || slices.Contains(m.addrs, ip.WithZone(""))
+}
+
+// locate finds this node in the list: by the host that clients are served at, by the machine's addresses, or by its
+// name. It fails unless one of them singles out an entry.
+func (m machine) locate(ctx context.Context, nodes []string, clientAddr string) (int32, error) {
+	only := func(is func(i int, host string) bool) (id int32, n int) {
+		for i, addr := range nodes {
+			if is(i, hostOf(addr)) {
+				id, n = int32(i+1), n+1
+			}
+		}
+		return id, n
+	}
+	if id, n := only(func(_ int, host string) bool { return strings.EqualFold(host, hostOf(clientAddr)) }); n == 1 {
+		return id, nil
+	}
+	local := make([]bool, len(nodes))
+	var lookups sync.WaitGroup
+	for i, addr := range nodes {
+		lookups.Go(func() { local[i] = slices.ContainsFunc(m.lookup(ctx, hostOf(addr)), m.has) })
+	}
+	lookups.Wait()
+	id, here := only(func(i int, _ string) bool { return local[i] })
+	if here == 1 {
+		return id, nil
+	}
+	name := strings.ToLower(m.name)
+	id, n := only(func(_ int, host string) bool {
+		return name != "" && (host == name || strings.HasPrefix(host, name+".") || strings.HasPrefix(name, host+"."))
+	})
+	if n == 1 {
+		return id, nil
+	}
+	problem := fmt.Sprintf("none of the nodes in --cluster has an address of this machine or its name %q", m.name)
+	if here > 1 {
+		problem = "several of the nodes in --cluster are on this machine"
+	}
+	return 0, fmt.Errorf("%s; give this node's position in the list with --node (1 to %d)", problem, len(nodes))
+}
+
+// bindAddr is where the node listed as addr listens: at that address if it is this machine's, and otherwise, as behind
+// address translation, on all interfaces. A name that resolves to loopback here may be a real address elsewhere.
+func (m machine) bindAddr(ctx context.Context, addr string) string {
+	host, port, _ := net.SplitHostPort(addr)
+	if IsLoopback(addr) {
+		return addr
+	}
+	if ips := m.lookup(ctx, host); len(ips) == 1 && m.has(ips[0]) && !ips[0].IsLoopback() {
+		return net.JoinHostPort(ips[0].String(), port)
+	}
+	return net.JoinHostPort("", port)
+}
