@@ -11,7 +11,7 @@ import (
 // offsets, also those staged by transactions, go with it; done runs when that is durable.
 func (m *Manager) Delete(id string, done func(*kerr.Error)) {
 	m.on(id, done, func(s *shard) {
-		g := s.groups[id]
+		g, done := s.groups[id], s.vouchCode(bounded, done)
 		switch {
 		case g == nil:
 			done(kerr.GroupIDNotFound)
@@ -95,6 +95,9 @@ func (s *shard) close(code *kerr.Error) {
 		return
 	}
 	s.closing = true
+	if s.replies != nil {
+		s.replies.failAll(code)
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
 		if g.consumer != nil {

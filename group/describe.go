@@ -13,9 +13,9 @@ import (
 func (m *Manager) Describe(id string, done func(Info, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(Info{Group: id, State: stateDead.String()}, code) }
 	m.on(id, refuse, func(s *shard) {
-		g := s.groups[id]
+		g, done := s.groups[id], vouch(s, confirmSuccess, refuse, done)
 		if g == nil {
-			refuse(kerr.GroupIDNotFound)
+			done(Info{Group: id, State: stateDead.String()}, kerr.GroupIDNotFound)
 			return
 		}
 		done(g.info(true), nil)
@@ -55,7 +55,7 @@ func (m *Manager) List(states, types []string, done func([]Info, *kerr.Error)) {
 				return
 			}
 			found[i] = s.list(states, types)
-			g.one(nil)
+			s.confirmList(g)
 		})
 		if !posted {
 			g.one(ErrClosed)

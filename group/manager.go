@@ -61,7 +61,7 @@ func (m *Manager) Load(ctx context.Context, journals []Journal) error {
 	}
 	m.shards.Store(&shards)
 	for _, s := range shards {
-		m.start(s, loaded)
+		m.start(s, func(err error) { loaded <- err })
 	}
 	m.mu.Unlock()
 	m.topics.Watch(m.topicsChanged)
@@ -94,19 +94,19 @@ func (m *Manager) Reload(partition int, j Journal) error {
 	shards[partition] = s
 	m.shards.Store(&shards)
 	old.post(func() { old.close(kerr.NotCoordinator) })
-	m.start(s, loaded)
+	m.start(s, func(err error) { loaded <- err })
 	m.mu.Unlock()
 	return <-loaded
 }
 
 // start runs the shard and posts its load. The caller holds m.mu.
-func (m *Manager) start(s *shard, loaded chan<- error) {
+func (m *Manager) start(s *shard, loaded func(error)) {
 	if !m.cfg.Inline {
 		m.wg.Go(s.queue.Run)
 	}
 	s.post(func() {
 		if s.closing {
-			loaded <- ErrClosed
+			loaded(ErrClosed)
 			return
 		}
 		begin := s.now()
@@ -120,7 +120,7 @@ func (m *Manager) start(s *shard, loaded chan<- error) {
 			s.broken.Store(true)
 			s.clear()
 		}
-		loaded <- err
+		loaded(err)
 	})
 }
 
@@ -186,13 +186,13 @@ func (m *Manager) on(id string, refuse codeDone, fn func(s *shard)) {
 	}
 	posted := s.post(func() {
 		if g := s.groups[id]; s.closing || g != nil && g.dead {
-			refuse(kerr.CoordinatorNotAvailable)
+			refuse(s.unavailable())
 			return
 		}
 		fn(s)
 	})
 	if !posted {
-		refuse(kerr.CoordinatorNotAvailable)
+		refuse(s.unavailable())
 	}
 }
 
@@ -205,7 +205,7 @@ func (m *Manager) Join(in JoinIn, done func(JoinOut, *kerr.Error)) {
 	case in.SessionMs < m.cfg.SessionMinMs || in.SessionMs > m.cfg.SessionMaxMs:
 		refuse(kerr.InvalidSessionTimeout)
 	default:
-		m.on(in.Group, refuse, func(s *shard) { s.join(in, done) })
+		m.on(in.Group, refuse, func(s *shard) { s.join(in, vouch(s, confirmSuccess, refuse, done)) })
 	}
 }
 
@@ -216,7 +216,7 @@ func (m *Manager) Sync(in SyncIn, done func(SyncOut, *kerr.Error)) {
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	m.on(in.Group, refuse, func(s *shard) { s.sync(in, done) })
+	m.on(in.Group, refuse, func(s *shard) { s.sync(in, vouch(s, confirmSuccess, refuse, done)) })
 }
 
 // Heartbeat is a Heartbeat of the classic protocol.
@@ -231,7 +231,7 @@ func (m *Manager) Heartbeat(in Member, done func(*kerr.Error)) {
 		}
 		done(code)
 	}
-	m.on(in.Group, refuse, func(s *shard) { done(s.heartbeat(in)) })
+	m.on(in.Group, refuse, func(s *shard) { s.vouchCode(bounded, done)(s.heartbeat(in)) })
 }
 
 // Leave is a LeaveGroup; Generation of the members is not looked at. codes[i] is that of members[i].
@@ -241,13 +241,13 @@ func (m *Manager) Leave(group string, members []Member, done func(codes []*kerr.
 		return
 	}
 	refuse := func(code *kerr.Error) { done(nil, code) }
-	m.on(group, refuse, func(s *shard) { done(s.leave(group, members), nil) })
+	m.on(group, refuse, func(s *shard) { vouch(s, confirmSuccess, refuse, done)(s.leave(group, members), nil) })
 }
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat (KIP-848). done runs when what it changed is durable.
 func (m *Manager) ConsumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(ConsumerOut{Member: in.Member.Member}, code) }
-	m.on(in.Group, refuse, func(s *shard) { s.consumerHeartbeat(in, done) })
+	m.on(in.Group, refuse, func(s *shard) { s.consumerHeartbeat(in, vouch(s, bounded, refuse, done)) })
 }
 
 // Commit is an OffsetCommit or, with a PID, a TxnOffsetCommit; codes are in the order of in.TPs. A guard in done means
@@ -255,19 +255,19 @@ func (m *Manager) ConsumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.
 // durable.
 func (m *Manager) Commit(in CommitIn, done func(codes []*kerr.Error, guard uint64)) {
 	refuse := func(code *kerr.Error) { done(repeat(code, len(in.TPs)), 0) }
-	m.on(in.Group, refuse, func(s *shard) { s.commit(in, done) })
+	m.on(in.Group, refuse, func(s *shard) { s.commit(in, s.vouchCommit(refuse, done)) })
 }
 
 // Fetch is an OffsetFetch of one group. A partition without an offset has Offset -1.
 func (m *Manager) Fetch(in FetchIn, done func(map[TP]Fetched, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(nil, code) }
-	m.on(in.Group, refuse, func(s *shard) { s.fetch(in, done) })
+	m.on(in.Group, refuse, func(s *shard) { s.fetch(in, vouch(s, bounded|confirmSuccess, refuse, done)) })
 }
 
 // OffsetDelete removes committed offsets; codes are in the order of tps.
 func (m *Manager) OffsetDelete(group string, tps []TP, done func(codes []*kerr.Error, code *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(nil, code) }
-	m.on(group, refuse, func(s *shard) { s.offsetDelete(group, tps, done) })
+	m.on(group, refuse, func(s *shard) { s.offsetDelete(group, tps, vouch(s, bounded|confirmSuccess, refuse, done)) })
 }
 
 // OnMarker tells that a marker of a transaction was appended to a partition of __consumer_offsets at offset and is

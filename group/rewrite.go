@@ -55,7 +55,7 @@ func (s *shard) beginMaintenance(stale bool) error {
 	s.rewrite.floor = s.journal.Start()
 	if stale {
 		asOf := s.firstStaged(s.applied)
-		if err := s.m.snaps.Save(int(s.id), asOf, s.encodeSnapshot(asOf)); err != nil {
+		if err := s.snaps.Save(int(s.id), asOf, s.encodeSnapshot(asOf)); err != nil {
 			return fmt.Errorf("group: partition %d, replacing a snapshot that does not fit: %w", s.id, err)
 		}
 		s.snapshot.asOf = s.applied

@@ -20,10 +20,14 @@ type shard struct {
 	broken atomic.Bool  // the replay failed
 	kept   atomic.Int64 // its part of Manager.Kept
 
+	resigned atomic.Bool // of a cluster: its term has ended
+
 	queue *actor.Queue
 
 	// Owned by the shard from here on.
 	journal  Journal
+	snaps    Snapshots
+	replies  *replies // nil on a single node
 	groups   map[string]*group
 	timers   actor.Timers
 	inflight int  // appends whose done has not run
@@ -32,10 +36,11 @@ type shard struct {
 }
 
 func newShard(m *Manager, id int32, j Journal) *shard {
-	s := &shard{m: m, id: id, journal: j, groups: map[string]*group{}}
+	s := &shard{m: m, id: id, journal: j, snaps: m.snaps, groups: map[string]*group{}}
 	s.queue = actor.NewQueue(actor.Options{
 		Inline: m.cfg.Inline, AfterStep: s.publishKept,
-		Finished: func() bool { return s.closing && s.inflight == 0 }, // every append gets its done
+		// Every append gets its done; but in a cluster that may take for ever, and no request waits for it any more.
+		Finished: func() bool { return s.closing && (s.inflight == 0 || s.replies != nil) },
 	})
 	return s
 }

@@ -36,7 +36,7 @@ type snapshot struct {
 func (s *shard) takeSnapshot() {
 	asOf := s.firstStaged(s.applied)
 	b := s.encodeSnapshot(asOf)
-	snaps, id := s.m.snaps, int(s.id)
+	snaps, id := s.snaps, int(s.id)
 	s.aside(func() func() {
 		err := snaps.Save(id, asOf, b)
 		return func() { s.snapshotTaken(asOf, err) }
@@ -80,10 +80,10 @@ func (s *shard) encodeSnapshot(asOf int64) []byte {
 // loadSnapshot applies the snapshot and moves from to the journal offset it stands for. stale: there is one that must
 // not be used.
 func (s *shard) loadSnapshot(j Journal, from *int64) (stale bool) {
-	if s.m.snaps == nil {
+	if s.snaps == nil {
 		return false
 	}
-	asOf, b, err := s.m.snaps.Load(int(s.id))
+	asOf, b, err := s.snaps.Load(int(s.id))
 	if err != nil || len(b) == 0 {
 		return false
 	}
