@@ -50,6 +50,8 @@ type Config struct {
 	VerifyOff bool          // transaction.partition.verification.enable=false
 	RetryFor  time.Duration // an Add that meets a transaction about to end is repeated so long; negative: not at all
 
+	Cluster *Cluster // nil: a single node
+
 	// Fault is told of what failed and is not answered to anybody. It must not block.
 	Fault func(what string, err error)
 }
@@ -63,6 +65,8 @@ type Engine struct {
 	pids   *coord.ProducerIDs
 	txns   *coord.Coordinator
 	groups *group.Manager
+
+	cluster *shards // nil on a single node
 
 	txnParts, offsetsParts atomic.Pointer[[]*partition] // nil until the topic exists
 	loaded                 atomic.Bool
@@ -84,7 +88,12 @@ func New(c Config) *Engine {
 	e := &Engine{c: c, st: c.Store, clk: c.Clock}
 	e.SetVerifyOff(c.VerifyOff)
 	e.stopping, e.stop = context.WithCancel(context.Background())
-	e.pids = coord.NewProducerIDs(pidBlocks{c.Meta, c.Clock}, c.PIDBlock)
+	var blocks coord.PIDs = pidBlocks{c.Meta, c.Clock}
+	if c.Cluster != nil {
+		e.cluster = newShards(e, *c.Cluster)
+		blocks = quorumBlocks{e}
+	}
+	e.pids = coord.NewProducerIDs(blocks, c.PIDBlock)
 	e.pids.Above(e.usedPIDs())
 	snaps := func(prefix string, of *atomic.Pointer[[]*partition]) *snapshots {
 		return &snapshots{fs: c.FS, dir: c.Store.Dir(), prefix: prefix, fault: c.Fault,
@@ -117,10 +126,11 @@ func (e *Engine) Groups() *group.Manager { return e.groups }
 // answered that the coordinator is loading.
 func (e *Engine) Loaded() bool { return e.loaded.Load() }
 
-// Idle reports that there are no internal topics yet, so that no transaction and no group can exist.
+// Idle reports that there are no internal topics yet, so that no transaction and no group can exist. A cluster node
+// cannot know that.
 func (e *Engine) Idle() bool {
 	byName := e.st.Catalog().ByName
-	return byName[TxnTopic] == nil && byName[OffsetsTopic] == nil
+	return e.cluster == nil && byName[TxnTopic] == nil && byName[OffsetsTopic] == nil
 }
 
 // Tick lets time pass: timeouts, sessions, expiry, steps of rewriting. It is called about every 100 ms and costs what
@@ -130,6 +140,10 @@ func (e *Engine) Tick() {
 		return
 	}
 	e.groups.Tick()
+	if e.cluster != nil {
+		e.cluster.tick()
+		return
+	}
 	e.txns.Tick()
 }
 
@@ -149,6 +163,9 @@ func (e *Engine) Close() {
 // (store.DeleteTopic): no marker and no offset of it will reach a topic that is made under its name later. An error
 // leaves the deletion to be tried again.
 func (e *Engine) BeforeDelete(t store.Topic) error {
+	if e.cluster != nil {
+		return nil // each shard's leader writes its tombstones, see Cluster.Gone
+	}
 	if e.Idle() {
 		return nil // nobody knows any topic
 	}

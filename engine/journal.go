@@ -23,6 +23,8 @@ type partition struct {
 	clk clock.Clock
 	tp  store.TP
 
+	term *term // on a cluster node: the log and the leader epoch that it belongs to
+
 	bound    atomic.Pointer[plog.Log]
 	unloaded atomic.Bool // the last replay failed
 
@@ -48,6 +50,9 @@ var errTooLarge = errors.New("engine: batch larger than the internal topic takes
 
 // log is the partition's log, or why it does not serve.
 func (p *partition) log() (*plog.Log, error) {
+	if p.term != nil {
+		return p.term.log, p.term.check()
+	}
 	l, err := p.st.Partition(p.tp)
 	if err != nil {
 		return nil, err
@@ -101,6 +106,9 @@ func (p *partition) append(
 	}
 	in := plog.AppendIn{
 		Batch: v, Checked: batch.Checked{MaxTime: v.MaxTime()}, Origin: plog.Coordinator, Guard: guard, Lazy: lazy}
+	if p.term != nil {
+		in.Epoch = p.term.epoch
+	}
 	out, err := l.Append(in)
 	if errors.Is(err, plog.ErrFull) && needed != nil && needed() {
 		in.Needed = true
@@ -119,7 +127,7 @@ func (p *partition) append(
 	p.queue = append(p.queue, w)
 	p.mu.Unlock()
 	written(out.Base, nil)
-	l.AfterDurable(out.Until, &w.waiter)
+	l.AfterCommitted(in.Epoch, out.Until, &w.waiter)
 }
 
 // tell notes what became of one batch and calls the done of all at the head of the queue that are decided. A flush
@@ -189,6 +197,9 @@ func (p *partition) start() int64 { return p.offsets().Start }
 func (p *partition) end() int64   { return p.offsets().End }
 
 func (p *partition) offsets() plog.Offsets {
+	if p.term != nil {
+		return p.term.log.Offsets()
+	}
 	l, err := p.log()
 	if err != nil {
 		return plog.Offsets{}
@@ -216,7 +227,7 @@ const (
 	passing  trouble = iota // try again: no room, or anything not known
 	tooLarge                // never fits
 	closed                  // the log was closed
-	storage                 // the log is offline
+	storage                 // the log is offline, or led elsewhere
 	fenced                  // a newer epoch of the producer is known
 	unproven                // the transaction is not open here and the guard, if any, is void
 )
@@ -237,7 +248,7 @@ func troubleOf(err error) trouble {
 		return tooLarge
 	case errors.Is(err, plog.ErrClosed), errors.Is(err, plog.ErrDeleted), errors.Is(err, store.ErrClosed):
 		return closed
-	case offline, errors.Is(err, plog.ErrOffline):
+	case offline, errors.Is(err, plog.ErrOffline), errors.Is(err, plog.ErrDeposed), errors.Is(err, plog.ErrNotLeader):
 		return storage
 	}
 	return passing

@@ -13,7 +13,11 @@ import (
 
 // Load reads the journals if the internal topics exist, as a start does: groups first, then transactions, whose
 // reconciliation may write markers that the groups must see (spec: transactions, 8). Without topics it does nothing.
+// On a cluster node it reads no journal, and must come before any log is given a role.
 func (e *Engine) Load(ctx context.Context) error {
+	if e.cluster != nil {
+		return e.cluster.open()
+	}
 	e.making.Lock()
 	defer e.making.Unlock()
 	byName := e.st.Catalog().ByName
@@ -25,7 +29,11 @@ func (e *Engine) Load(ctx context.Context) error {
 
 // Ensure makes the internal topics that are missing, in one metadata transaction and one flush, and loads them. When it
 // returns nil the coordinators take requests. A caller that finds another one at it waits for that.
+// On a cluster node it only creates __consumer_offsets, whose leaders load it.
 func (e *Engine) Ensure(ctx context.Context) error {
+	if e.cluster != nil {
+		return e.cluster.ensure()
+	}
 	if e.loaded.Load() {
 		return nil
 	}
@@ -81,7 +89,7 @@ func (e *Engine) create() error {
 		{OffsetsTopic, e.c.OffsetsPartitions, e.c.OffsetsSegmentBytes},
 		{TxnTopic, e.c.TxnPartitions, e.c.TxnSegmentBytes},
 	} {
-		if e.st.Catalog().ByName[t.name] != nil {
+		if e.st.Catalog().ByName[t.name] != nil || e.cluster != nil && t.name == TxnTopic {
 			continue
 		}
 		c, err := store.ParseTopic(map[string]string{

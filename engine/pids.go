@@ -29,3 +29,22 @@ func (p pidBlocks) Reserve(n int64) (int64, error) {
 	}
 	return first, nil
 }
+
+// quorumBlocks is pidBlocks on a cluster node, where the metadata store may not respond: a reservation ends at
+// Cluster.Timeout, and when the engine closes.
+type quorumBlocks struct{ e *Engine }
+
+// Reserve implements coord.PIDs.
+func (q quorumBlocks) Reserve(n int64) (int64, error) {
+	ctx, cancel := context.WithCancel(q.e.stopping)
+	defer cancel()
+	defer q.e.clk.AfterFunc(q.e.cluster.Timeout, cancel).Stop()
+	first, err := store.ReservePIDs(ctx, q.e.c.Meta, q.e.clk.Wall(), n)
+	if err != nil && ctx.Err() != nil {
+		err = store.ErrNoQuorum
+	}
+	if err != nil {
+		return 0, fmt.Errorf("engine: reserve %d producer ids: %w", n, err)
+	}
+	return first, nil
+}

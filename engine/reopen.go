@@ -28,6 +28,13 @@ func (e *Engine) Reopened(tp store.TP) error {
 			l.HoldTxns(false)
 		}
 	}
+	if e.cluster != nil { // a transaction that is unknown here could be known elsewhere: nothing is reconciled
+		release()
+		if tp.Topic != OffsetsTopic {
+			return nil
+		}
+		return e.cluster.checkSnapshot(int(tp.Partition), l)
+	}
 	if !e.loaded.Load() {
 		release()
 		return nil
