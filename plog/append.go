@@ -262,6 +262,9 @@ func (l *Log) refused(p *pending, out *AppendOut) {
 	if p.dedup {
 		l.pids.Refuse(&p.b)
 	}
+	if errors.Is(err, ErrFull) {
+		l.changed(Full)
+	}
 }
 
 // unborn answers a batch whose log could not begin this start's epoch. It is a retriable refusal like any other.

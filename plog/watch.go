@@ -10,6 +10,7 @@ const (
 	Started                     // the log start rose
 	Damaged                     // see Log.Damaged
 	Down                        // see Log.Err
+	Full                        // an append was rejected with ErrFull
 )
 
 // Watch sets the one function that is notified of changes of a replicated log; nil removes it. fn runs outside Log.mu

@@ -20,8 +20,8 @@ const seedBufferBytes = 256 << 10
 
 // Seed replaces a copy, lost or not, by the files of another replica's plog.Image. The node must be outside the
 // partition's in-sync set (R6). fill puts the files into a directory of a temporary name, a name that comes again
-// starting over; no lock is held meanwhile, and it must return before Close. If it fails nothing has changed; after a
-// later error the copy is in Lost.
+// starting over, and one without content being removed; no lock is held meanwhile, and it must return before Close. If
+// it fails nothing has changed; after a later error the copy is in Lost.
 func (s *Store) Seed(tp TP, fill func(put plog.PutFile) (Marks, error)) error {
 	p, err := s.copyOf(tp)
 	if err != nil {
@@ -51,6 +51,9 @@ func (s *Store) build(p *part, dir string, fill func(plog.PutFile) (Marks, error
 	m, err := fill(func(name string, size int64, content io.Reader) error {
 		if strings.ContainsAny(name, `/\`) || !ourFile(name) || name == TopicIDFile || size < 0 {
 			return fmt.Errorf("store: %q of %d bytes is no file of a partition's image", name, size)
+		}
+		if content == nil {
+			return vfs.IgnoreMissing(s.c.FS.Remove(path.Join(dir, name)))
 		}
 		return s.receive(path.Join(dir, name), size, content, buffer)
 	})
