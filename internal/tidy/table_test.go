@@ -110,6 +110,11 @@ var table = map[string]row{
 	}},
 	"internal/cluster/porttest": {},
 
+	"internal/cluster/replica": {
+		project: []string{"internal/cluster", "internal/cluster/peer", "store", "plog", "internal/clock", "internal/vfs"},
+		third:   []string{"github.com/cespare/xxhash"},
+	},
+
 	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},

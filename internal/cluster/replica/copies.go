@@ -1,0 +1,206 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"sekali/internal/cluster"
+	"sekali/internal/vfs"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// fault is why a copy has to be replaced.
+type fault int
+
+const (
+	whole      fault = iota
+	outrun           // its leader cannot continue it (R13)
+	damaged          // it serves, but not all of its batches
+	unreadable       // it does not serve, but may be the best there is
+	missing
+)
+
+func (f fault) String() string {
+	return [...]string{"whole", "its leader cannot continue it", "damaged", "unreadable", "missing"}[f]
+}
+
+// copyState is where a partition stands in replacing its copy.
+type copyState struct {
+	outrun   bool
+	corrupt  bool // an image of it met damage
+	crowding bool // the disk has no room for an image beside it
+	released bool // the node has given the copy up (T2), and acknowledged nothing since
+	retry    backoff
+}
+
+// copies is the replacements that are under way or wait for their turn.
+type copies struct {
+	discards   []*partition
+	discarding bool
+	queued     []*partition // whose fetch has not begun
+	fetching   int
+}
+
+// diagnose returns the fault of a copy, given why its log does not serve.
+func (p *partition) diagnose(err error) fault {
+	switch {
+	case errors.Is(err, store.ErrLost) && errors.Is(err, store.ErrMissing):
+		return missing
+	case errors.Is(err, store.ErrLost):
+		return unreadable
+	case p.log == nil:
+		return whole
+	case (p.log.Damaged() || p.copy.corrupt) && err != nil:
+		return unreadable
+	case p.log.Damaged() || p.copy.corrupt:
+		return damaged
+	case p.copy.outrun:
+		return outrun
+	}
+	return whole
+}
+
+// tendCopy takes the next step towards a whole copy, and reports whether the present one may have a role meanwhile.
+// Nothing is discarded or replaced before the node has left the ISR and raised the leader epoch, and nothing is
+// acknowledged in between (R6).
+func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
+	c, self := &p.copy, m.cfg.ID
+	if p.key.InISR(self) {
+		c.released = false // an unclean election has called on it
+	}
+	if p.key.Leader == self {
+		c.outrun = false
+	}
+	f := p.diagnose(err)
+	if p.fetch != nil {
+		if !c.released || f == whole && err == nil {
+			m.cancelFetch(p)
+		}
+		if p.fetch != nil {
+			return false
+		}
+	}
+	switch {
+	case f == whole:
+		return true
+	case c.released:
+		m.replace(p, f)
+		return false
+	case f == damaged && !spared(p.key, self):
+		if p.key.Leader == self || !slices.Contains(p.key.Damaged, self) {
+			m.resignFrom(p, cluster.Damaged, "its log is damaged")
+		}
+		return true
+	case !m.mayRetry(p, &c.retry):
+		c.outrun = false // the leader will say so again
+		return f <= damaged
+	}
+	m.endRole(p)
+	m.giveUp(p, f)
+	return false
+}
+
+// spared reports whether a partition can do without a node's damaged copy: another one that is not known to be damaged
+// leads.
+func spared(key *cluster.Partition, node int32) bool {
+	return key.Leader != cluster.NoNode && key.Leader != node && !slices.Contains(key.Damaged, key.Leader)
+}
+
+func (m *Manager) giveUp(p *partition, f fault) {
+	if p.copy.retry.pause == 0 {
+		m.warn("replica has to be replaced", p, "reason", f.String())
+	}
+	p.busy = true
+	m.cfg.Agent.GiveUp(p.tp, f == missing, func(err error) {
+		m.call(func() {
+			if p.copy.released = err == nil; errors.Is(err, cluster.ErrLastCopy) && p.log == nil && !p.dropped {
+				m.keep(p)
+				return
+			}
+			m.resume(p, err)
+		})
+	})
+}
+
+// keep opens a lost copy as it is, for there is no better one.
+func (m *Manager) keep(p *partition) {
+	m.beside(&m.cuts, func() error { return m.cfg.Store.Keep(p.place) }, func(err error) {
+		if err != nil && p.copy.retry.pause == 0 {
+			m.log.Error("the last in-sync copy of a partition does not open; it stays offline",
+				"partition", p.place.String(), "error", err)
+		}
+		m.resume(p, err)
+	})
+}
+
+// resume goes on with a partition after a step of replacing its copy; after a failure, with a pause.
+func (m *Manager) resume(p *partition, err error) {
+	if p.busy = false; err != nil {
+		p.copy.retry.fail(m.now, troubleMin, troubleMax)
+	} else {
+		p.copy.retry = backoff{}
+	}
+	m.assign(p.tp)
+}
+
+// replace replaces a copy that was given up. Where nothing is left of it, an empty log takes its place and follows,
+// which costs one flush for any number of partitions. Any other stays until an image has arrived whole.
+func (m *Manager) replace(p *partition, f fault) {
+	switch {
+	case !m.mayRetry(p, &p.copy.retry):
+	case f == missing || p.copy.crowding:
+		p.busy, p.copy.crowding = true, false
+		m.copies.discards = append(m.copies.discards, p)
+	default:
+		p.fetch = newFetch()
+		m.count.seeding.Add(1)
+	}
+}
+
+// replaceCopies starts the replacements that wait.
+func (m *Manager) replaceCopies() {
+	c := &m.copies
+	for n := c.fetching; n < fetchesMax && len(c.queued) > 0; c.queued = c.queued[1:] {
+		if p := c.queued[0]; p.fetch != nil && p.fetch.queued {
+			p.fetch.queued = false
+			m.touch(p)
+			n++
+		}
+	}
+	if c.discarding || len(c.discards) == 0 {
+		return
+	}
+	list, places := c.discards, make([]store.TP, len(c.discards))
+	for i, p := range list {
+		places[i] = p.place
+	}
+	c.discarding, c.discards = true, nil
+	m.beside(&m.cuts, func() error { return m.cfg.Store.Discard(places...) }, func(err error) {
+		if c.discarding = false; err != nil {
+			m.log.Error("cannot lay empty replicas in place of lost ones", "error", err)
+		}
+		for _, p := range list {
+			m.resume(p, err)
+		}
+	})
+}
+
+// seeded takes the outcome of a fetch.
+func (m *Manager) seeded(p *partition, err error) {
+	m.copies.fetching--
+	m.endFetch(p)
+	switch {
+	case p.dropped:
+		return
+	case err == nil:
+		m.count.seeds.Add(1)
+		m.log.Info("replica was seeded", "partition", p.place.String())
+	case vfs.IsNoSpace(err) || errors.Is(err, plog.ErrFull):
+		p.copy.crowding = p.log == nil || p.log.Offsets().End > 0
+		fallthrough
+	default:
+		m.warn("seeding failed and will be repeated", p, "error", err)
+	}
+	m.resume(p, err)
+}

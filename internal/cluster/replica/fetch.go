@@ -1,0 +1,277 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/plog"
+	"sekali/store"
+)
+
+const (
+	fetchesMax    = 4                // images that a node receives at a time
+	fetchPatience = 30 * time.Second // for a leader to fetch from; then the files so far are dropped
+)
+
+// Why a session of a fetch ends without a whole image.
+var (
+	errInterrupted = errors.New("the link to the leader broke")
+	errRejected    = errors.New("the leader cannot send an image")
+	errCanceled    = errors.New("the transfer was canceled")
+	errImage       = errors.New("the leader's image is malformed")
+)
+
+// fetch is the receiving end of seeding. An image holds committed batches only, so its transfer outlasts changes of
+// leader. If the link breaks, the next session keeps the segments that have arrived whole.
+type fetch struct {
+	// The manager's goroutine owns these.
+	from, epoch     int32
+	session         int64 // 0: none
+	running, queued bool
+	canceled        bool
+	idleSince       time.Duration
+	retry           backoff
+
+	mu      sync.Mutex
+	parcels []parcel
+	arrived signal
+}
+
+// parcel is what the manager hands to the worker of a fetch: one of its fields.
+type parcel struct {
+	begin *request
+	chunk *peer.SeedChunk
+	end   *peer.SeedEnd
+	err   error
+}
+
+// request is a session of a fetch.
+type request struct {
+	to       int32
+	revision int64
+	peer.SeedRequest
+}
+
+func newFetch() *fetch { return &fetch{arrived: newSignal(), idleSince: never} }
+
+// expects reports whether an entry belongs to the present session. f may be nil.
+func (f *fetch) expects(from int32, session int64) bool {
+	return f != nil && session != 0 && from == f.from && session == f.session
+}
+
+func (f *fetch) deliver(p parcel) {
+	f.mu.Lock()
+	f.parcels = append(f.parcels, p)
+	f.mu.Unlock()
+	f.arrived.send()
+}
+
+// next waits for a parcel.
+func (f *fetch) next(stop <-chan struct{}) parcel {
+	for {
+		f.mu.Lock()
+		if len(f.parcels) > 0 {
+			p := f.parcels[0]
+			f.parcels[0], f.parcels = parcel{}, f.parcels[1:]
+			f.mu.Unlock()
+			return p
+		}
+		f.mu.Unlock()
+		select {
+		case <-f.arrived:
+		case <-stop:
+			return parcel{err: errCanceled}
+		}
+	}
+}
+
+// stepFetch begins a session when there is a leader to ask and a worker to receive.
+func (m *Manager) stepFetch(p *partition) {
+	f, leader := p.fetch, p.key.Leader
+	switch {
+	case f.session != 0 || f.canceled || f.queued:
+	case f.running && m.now-f.idleSince >= fetchPatience:
+		m.cancelFetch(p)
+	case leader == cluster.NoNode || leader == m.cfg.ID || m.nodeEpoch == 0 || !m.link(leader).up:
+		if f.running {
+			m.wakeAt(p, f.idleSince+fetchPatience)
+		}
+	case m.now < f.retry.until:
+		m.wakeAt(p, f.retry.until)
+	case !f.running && m.copies.fetching >= fetchesMax:
+		f.queued, m.copies.queued = true, append(m.copies.queued, p)
+	default:
+		f.from, f.epoch, f.session = leader, p.key.LeaderEpoch, m.newSession()
+		f.deliver(parcel{begin: &request{leader, int64(m.view.Rev()), peer.SeedRequest{
+			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
+		}}})
+		if !f.running {
+			f.running, f.idleSince = true, never
+			m.copies.fetching++
+			m.running.Go(func() {
+				err := m.cfg.Store.Seed(p.place, (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).fill)
+				m.call(func() { m.seeded(p, err) })
+			})
+		}
+	}
+}
+
+// interrupt ends the session of a fetch.
+func (m *Manager) interrupt(p *partition, why error) {
+	if f := p.fetch; f.session != 0 {
+		f.session, f.idleSince = 0, min(f.idleSince, m.now)
+		f.retry.fail(m.now, retryMin, troubleMax)
+		f.deliver(parcel{err: why})
+	}
+}
+
+// cancelFetch ends a fetch: at once, or when its worker has.
+func (m *Manager) cancelFetch(p *partition) {
+	if f := p.fetch; !f.running {
+		m.endFetch(p)
+	} else if !f.canceled {
+		f.canceled = true
+		f.deliver(parcel{err: errCanceled})
+	}
+}
+
+func (m *Manager) endFetch(p *partition) {
+	if f := p.fetch; f.session != 0 {
+		m.link(f.from).cancelRemote(p.tp, f.epoch, f.session)
+	}
+	p.fetch = nil
+	m.count.seeding.Add(-1)
+}
+
+func (k *link) cancelRemote(tp TP, epoch int32, session int64) {
+	k.out.SeedAcks = append(k.out.SeedAcks, peer.SeedAck{TP: tp, Epoch: epoch, Session: session, Cancel: true})
+}
+
+// receiveImages handles the entries of a message that belong to seeding.
+func (m *Manager) receiveImages(k *link, r *peer.Replication) {
+	for _, req := range r.SeedRequests {
+		m.onSeedRequest(k, req)
+	}
+	for _, a := range r.SeedAcks {
+		k.onSeedAck(a)
+	}
+	for _, c := range r.SeedChunks {
+		if p := m.partitions[c.TP]; p != nil && p.fetch.expects(k.id, c.Session) {
+			c.Data = bytes.Clone(c.Data)
+			p.fetch.idleSince = never
+			p.fetch.deliver(parcel{chunk: &c})
+		} else {
+			k.cancelRemote(c.TP, c.Epoch, c.Session)
+		}
+	}
+	for _, e := range r.SeedEnds {
+		if p := m.partitions[e.TP]; p != nil && p.fetch.expects(k.id, e.Session) {
+			p.fetch.deliver(parcel{end: &e})
+		}
+	}
+}
+
+// receiver is the worker of a fetch.
+type receiver struct {
+	m     *Manager
+	fetch *fetch
+	files map[string]peer.SeedFile // all that were put; Size is unknown unless the file can be kept
+
+	request         *request
+	received, acked int64
+	file            *peer.SeedChunk // the latest chunk; Data is what has not been read of it
+	sum             *xxhash.Digest
+}
+
+// fill receives sessions until one has brought a whole image.
+func (r *receiver) fill(put plog.PutFile) (store.Marks, error) {
+	for {
+		p := r.fetch.next(r.m.stop)
+		if p.begin == nil {
+			return store.Marks{}, errors.Join(errCanceled, p.err)
+		}
+		marks, err := r.session(p.begin, put)
+		if errors.Is(err, errRejected) { // perhaps because a file differs from its namesake
+			for name := range r.files {
+				r.files[name] = peer.SeedFile{Size: unknown}
+			}
+		} else if !errors.Is(err, errInterrupted) {
+			return marks, err
+		}
+	}
+}
+
+func (r *receiver) session(req *request, put plog.PutFile) (store.Marks, error) {
+	r.request, r.received, r.acked = req, 0, 0
+	left := maps.Clone(r.files)
+	for _, name := range slices.Sorted(maps.Keys(left)) {
+		if left[name].Size > 0 && strings.HasSuffix(name, ".log") {
+			req.Have = append(req.Have, left[name])
+		}
+	}
+	r.m.cfg.Net.Send(req.to, &peer.Replication{Revision: req.revision, SeedRequests: []peer.SeedRequest{req.SeedRequest}})
+	for {
+		p := r.fetch.next(r.m.stop)
+		switch c, e := p.chunk, p.end; {
+		case e != nil:
+			for name := range left {
+				if err := put(name, 0, nil); err != nil { // it belonged to an earlier image
+					return store.Marks{}, err
+				}
+			}
+			return store.Marks{Start: e.Start, End: e.End, Recovery: e.Recovery, FirstDirty: e.FirstDirty}, nil
+		case c == nil:
+			return store.Marks{}, p.err
+		case c.Offset != 0 || c.Size < 0 || c.Keep && r.files[c.Name].Size != c.Size:
+			return store.Marks{}, fmt.Errorf("%w: file %q", errImage, c.Name)
+		case !c.Keep:
+			r.file, r.sum, r.files[c.Name] = c, xxhash.New(), peer.SeedFile{Size: unknown}
+			if err := put(c.Name, c.Size, r); err != nil {
+				return store.Marks{}, err
+			}
+			r.files[c.Name] = peer.SeedFile{Name: c.Name, Size: c.Size, Sum: int64(r.sum.Sum64())}
+		}
+		delete(left, p.chunk.Name)
+	}
+}
+
+// Read gives the content of the file whose first chunk has arrived.
+func (r *receiver) Read(b []byte) (int, error) {
+	c := r.file
+	if c.Offset >= c.Size {
+		return 0, io.EOF
+	}
+	if len(c.Data) == 0 {
+		p := r.fetch.next(r.m.stop)
+		if p.err != nil {
+			return 0, p.err
+		}
+		if p.chunk == nil || p.chunk.Name != c.Name || p.chunk.Offset != c.Offset || len(p.chunk.Data) == 0 {
+			return 0, fmt.Errorf("%w: file %q at %d", errImage, c.Name, c.Offset)
+		}
+		c.Data = p.chunk.Data
+	}
+	n := copy(b, c.Data)
+	_, _ = r.sum.Write(b[:n]) // never fails
+	c.Data, c.Offset = c.Data[n:], c.Offset+int64(n)
+	r.m.count.seedBytesReceived.Add(int64(n))
+	if r.received += int64(n); r.received-r.acked >= seedWindow/4 {
+		r.acked = r.received
+		req := r.request
+		r.m.cfg.Net.Send(req.to, &peer.Replication{Revision: req.revision, SeedAcks: []peer.SeedAck{
+			{TP: req.TP, Epoch: req.Epoch, Session: req.Session, Received: r.received},
+		}})
+	}
+	return n, nil
+}

@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"sekali/internal/cluster/peer"
+	"sekali/plog"
+)
+
+// newSession returns a number that no other session of this node has, of an earlier incarnation either.
+func (m *Manager) newSession() int64 {
+	m.sessions++
+	return m.nodeEpoch<<32 + m.sessions
+}
+
+// stepFollower asks the leader for batches, or acknowledges those that are flushed, and no others (R7).
+func (m *Manager) stepFollower(p *partition) {
+	f, k := p.follow, m.link(p.follow.leader)
+	switch {
+	case p.busy || !k.up:
+	case f.phase == idle && m.now < f.retry.until:
+		m.wakeAt(p, f.retry.until)
+	case f.phase == idle:
+		at := p.log.Position()
+		f.ask(m.newSession())
+		k.out.Follows = append(k.out.Follows, peer.Follow{
+			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
+			End: at.End, LastEpoch: at.LastEpoch, High: at.High,
+		})
+	case f.phase == streaming:
+		durable, start := p.log.Durable(), p.log.Offsets().Start
+		if f.acknowledge(durable, start) {
+			p.copy.released = false // it may be admitted from here on
+			k.out.Acks = append(k.out.Acks, peer.Ack{
+				TP: p.tp, Epoch: f.epoch, Session: f.session, Durable: durable, Start: start,
+			})
+		}
+		if f.leaderStart > start {
+			m.storeStart(p)
+		}
+	}
+	m.sendFull(k)
+}
+
+// storeStart follows the leader's log start. After a failure the store's housekeeping tries again.
+func (m *Manager) storeStart(p *partition) {
+	if !p.log.FollowStart(p.follow.epoch, p.follow.leaderStart) || p.storing {
+		return
+	}
+	p.storing = true
+	m.beside(&m.starts, p.log.StoreStart, func(err error) {
+		if p.storing = false; err == nil {
+			m.touch(p)
+		}
+	})
+}
+
+// following returns the partition to whose session an entry belongs, or nil.
+func (m *Manager) following(k *link, tp TP, epoch int32, session int64) *partition {
+	if p := m.partitions[tp]; p != nil && p.follow.expects(k.id, epoch, session) {
+		m.touch(p)
+		return p
+	}
+	return nil
+}
+
+func (m *Manager) onBatches(k *link, b *peer.Batches) {
+	p := m.following(k, b.TP, b.Epoch, b.Session)
+	if p == nil {
+		return
+	}
+	var err error
+	if end := p.log.Offsets().End; p.follow.accept(b, end) {
+		for i := 0; i < len(b.Parts) && err == nil; i++ {
+			err = p.log.Replicate(b.Epoch, b.Parts[i])
+			m.count.bytesReceived.Add(int64(len(b.Parts[i])))
+		}
+		p.log.Commit(b.Epoch, b.High)
+	} else {
+		err = fmt.Errorf("batches begin at offset %d, the log ends at %d", b.From, end)
+	}
+	if err != nil {
+		m.warn("follower cannot store batches", p, "error", err)
+		m.storeStart(p) // on a full disk this is what makes room
+		m.withdraw(p)
+		p.follow.fail(m.now, retryMax)
+	}
+}
+
+// withdraw tells the leader that a follower has ended its session, so that nothing more is sent.
+func (m *Manager) withdraw(p *partition) {
+	if f := p.follow; f.session != 0 {
+		m.link(f.leader).reject(p.tp, f.epoch, f.session, peer.Unavailable)
+	}
+}
+
+func (m *Manager) onConfirm(k *link, c peer.Confirm) {
+	p := m.partitions[c.TP]
+	k.out.Confirmed = append(k.out.Confirmed, peer.Confirmed{
+		TP: c.TP, Epoch: c.Epoch, Round: c.Round, Following: p != nil && p.follow.follows(k.id, c.Epoch),
+	})
+}
+
+func (m *Manager) onDiverged(k *link, d peer.Diverged) {
+	p := m.following(k, d.TP, d.Epoch, d.Session)
+	if p == nil {
+		return
+	}
+	log := p.log
+	end, offset := log.Offsets().End, log.DivergedAt(d.LastEpoch, d.End)
+	if offset >= end { // asking again at once would get the same verdict
+		p.follow.fail(m.now, retryMin)
+		return
+	}
+	p.follow.end()
+	p.busy = true
+	m.beside(&m.cuts, func() error { return log.Truncate(d.Epoch, offset) }, func(err error) {
+		if p.busy = false; !p.dropped {
+			m.truncated(p, offset, end, err)
+			m.assign(p.tp)
+		}
+	})
+}
+
+// truncated takes the outcome of a truncation. What is committed is never cut (R9); only after an unclean election may
+// a copy that holds more than its leader be replaced.
+func (m *Manager) truncated(p *partition, offset, end int64, err error) {
+	switch {
+	case err == nil:
+		m.count.truncations.Add(1)
+		m.log.Info("follower truncated its log", "partition", p.place.String(), "from", end, "to", offset)
+	case !errors.Is(err, plog.ErrCommitted):
+		m.warn("follower cannot truncate its log", p, "error", err)
+		p.follow.fail(m.now, retryMax)
+	case p.key.Recovering:
+		m.outrun(p)
+	default:
+		m.count.truncationsRejected.Add(1)
+		m.log.Error("the leader lacks records that are committed here; this replica keeps them and stops following. "+
+			"Was the leader's directory restored from a copy?",
+			"partition", p.place.String(), "leader", p.follow.leader, "error", err)
+		p.follow.phase = halted
+	}
+}
+
+func (m *Manager) onSeed(k *link, s peer.Seed) {
+	if p := m.following(k, s.TP, s.Epoch, s.Session); p != nil {
+		m.outrun(p)
+		m.assign(p.tp)
+	}
+}
+
+// outrun notes that a follower's copy cannot be continued.
+func (m *Manager) outrun(p *partition) {
+	p.follow.fail(m.now, retryMax)
+	p.copy.outrun = true
+}

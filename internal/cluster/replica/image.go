@@ -1,0 +1,210 @@
+package replica
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/peer"
+	"sekali/plog"
+)
+
+const (
+	seedRate   = 64 << 20  // bytes a second, unless configured
+	seedChunk  = 256 << 10 // bytes in one message
+	seedWindow = 2 << 20   // bytes of one image that may be unacknowledged; small, for batches share the link
+)
+
+var errNamesake = errors.New("a file kept from an earlier transfer differs from the image's")
+
+// image is the sending end of seeding.
+type image struct {
+	m        *Manager
+	to       int32
+	request  peer.SeedRequest
+	revision int64
+	cancel   chan struct{}
+	received atomic.Int64
+	acked    signal
+
+	have map[string]peer.SeedFile // its worker owns the rest
+	sent int64
+}
+
+// onSeedRequest begins to send an image. A request that is rejected is repeated, so none waits for the view.
+func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
+	k.cancelImage(req.TP)
+	p, f, _ := m.screen(k.id, req.TP, req.Epoch, req.NodeEpoch)
+	if f == nil {
+		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
+		return
+	}
+	m.closeSession(f)
+	f.present = m.now // compaction waits until it has caught up from the image
+	m.touch(p)
+	s := &image{
+		m: m, to: k.id, request: req, revision: int64(m.view.Rev()), cancel: make(chan struct{}), acked: newSignal(),
+		have: map[string]peer.SeedFile{},
+	}
+	for _, file := range req.Have {
+		s.have[file.Name] = file
+	}
+	k.images[req.TP] = s
+	log := p.log
+	m.running.Go(func() {
+		err := s.send(log)
+		m.call(func() { m.imageSent(k, p, log, s, err) })
+	})
+}
+
+func (m *Manager) imageSent(k *link, p *partition, log *plog.Log, s *image, err error) {
+	if plog.Corrupt(err) && p.log == log {
+		p.copy.corrupt = true
+		m.assign(p.tp)
+	}
+	if k.images[p.tp] != s {
+		return
+	}
+	delete(k.images, p.tp)
+	if err != nil {
+		m.warn("cannot send an image", p, "node", k.id, "error", err)
+		k.reject(p.tp, s.request.Epoch, s.request.Session, peer.Unavailable)
+	}
+	if p.lead != nil && p.lead.follower(k.id) != nil {
+		p.lead.follower(k.id).present = m.now
+		m.touch(p)
+	}
+}
+
+func (k *link) onSeedAck(a peer.SeedAck) {
+	switch s := k.images[a.TP]; {
+	case s == nil || s.request.Session != a.Session:
+	case a.Cancel:
+		k.cancelImage(a.TP)
+	default:
+		s.received.Store(a.Received)
+		s.acked.send()
+	}
+}
+
+func (k *link) cancelImage(tp TP) {
+	if s := k.images[tp]; s != nil {
+		close(s.cancel)
+		delete(k.images, tp)
+	}
+}
+
+// cancelImages ends the transfers of a partition, in both directions.
+func (m *Manager) cancelImages(p *partition) {
+	for _, k := range m.links {
+		if s := k.images[p.tp]; s != nil {
+			k.reject(p.tp, s.request.Epoch, s.request.Session, peer.Unavailable)
+			k.cancelImage(p.tp)
+		}
+	}
+	if p.fetch != nil {
+		m.cancelFetch(p)
+	}
+}
+
+func (s *image) send(log *plog.Log) error {
+	img, err := log.Image()
+	if err != nil {
+		return err
+	}
+	defer img.Release()
+	recovery, err := img.Files(s.put)
+	if err != nil {
+		return err
+	}
+	req := &s.request
+	s.m.cfg.Net.Send(s.to, &peer.Replication{Revision: s.revision, SeedEnds: []peer.SeedEnd{{
+		TP: req.TP, Epoch: req.Epoch, Session: req.Session,
+		Start: img.Start, End: img.End, Recovery: recovery, FirstDirty: img.FirstDirty,
+	}}})
+	return nil
+}
+
+// put sends one file, or says that the receiver has it.
+func (s *image) put(name string, size int64, content io.Reader) error {
+	req := &s.request
+	chunk := peer.SeedChunk{TP: req.TP, Epoch: req.Epoch, Session: req.Session, Name: name, Size: size}
+	if kept, ok := s.have[name]; ok && kept.Size == size {
+		if err := s.compare(kept, content); err != nil {
+			return err
+		}
+		chunk.Keep, size = true, 0
+	}
+	for first := true; first || chunk.Offset < size; first = false {
+		chunk.Data = make([]byte, min(size-chunk.Offset, seedChunk))
+		if _, err := io.ReadFull(content, chunk.Data); err != nil {
+			return err
+		}
+		n := int64(len(chunk.Data))
+		if err := s.admit(n); err != nil {
+			return err
+		}
+		s.m.cfg.Net.Send(s.to, &peer.Replication{Revision: s.revision, SeedChunks: []peer.SeedChunk{chunk}})
+		s.m.count.seedBytesSent.Add(n)
+		chunk.Offset, s.sent = chunk.Offset+n, s.sent+n
+	}
+	return nil
+}
+
+func (s *image) compare(kept peer.SeedFile, content io.Reader) error {
+	sum := xxhash.New()
+	for left := kept.Size; left > 0; left -= seedChunk {
+		if _, err := io.CopyN(sum, content, min(left, seedChunk)); err != nil {
+			return err
+		}
+		if err := s.admit(0); err != nil {
+			return err
+		}
+	}
+	if int64(sum.Sum64()) != kept.Sum {
+		return errNamesake
+	}
+	return nil
+}
+
+// admit waits until the window and the rate allow n more bytes.
+func (s *image) admit(n int64) error {
+	for s.sent-s.received.Load() >= seedWindow {
+		select {
+		case <-s.acked:
+		case <-s.cancel:
+			return errCanceled
+		}
+	}
+	clk := s.m.cfg.Clock
+	if wait := s.m.pace.reserve(n, clk.Mono()); wait > 0 {
+		clock.SleepUnless(clk, wait, s.cancel)
+	}
+	select {
+	case <-s.cancel:
+		return errCanceled
+	default:
+		return nil
+	}
+}
+
+// pacer spreads the bytes of all images over time.
+type pacer struct {
+	rate int64 // bytes a second
+	mu   sync.Mutex
+	free time.Duration // when what was reserved will have been sent
+}
+
+// reserve returns how long to wait before sending n bytes. Small files pass without a pause.
+func (p *pacer) reserve(n int64, now time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := max(p.free, now-tick)
+	p.free = at + time.Duration(n*int64(time.Second)/p.rate)
+	return at - now
+}

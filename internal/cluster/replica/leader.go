@@ -1,0 +1,275 @@
+package replica
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/plog"
+)
+
+// unknown is a position that a follower has not reported in its session. It lies below every offset.
+const unknown = -1
+
+// standing is what is known of another node, for all partitions alike.
+type standing struct {
+	id             int32
+	epoch          int64 // its node epoch in the view
+	live, draining bool
+	broken         bool          // the link broke and is not up again
+	heard          time.Duration // when it last acknowledged anything; never: not yet
+}
+
+// leader decides for one partition during one leader epoch.
+type leader struct {
+	self      int32
+	start     int64 // where the epoch begins
+	timers    Timers
+	key       *cluster.Partition
+	proposed  []int32 // the ISR that was proposed on key.Rev; nil: none
+	followers []*progress
+
+	round, passed    int64    // the latest confirm round, and the latest that was completed
+	flushed, settled timeline // the offset and the confirm round that floor members have reached
+
+	awaited    int64         // the end of the appends that somebody waits for
+	flushing   int64         // awaited, as it was at flushSince
+	flushSince time.Duration // never: the leader has flushed all that is awaited
+}
+
+// progress is what a leader knows of one follower.
+type progress struct {
+	node      *standing
+	session   int64 // 0: none
+	nodeEpoch int64 // of the session
+
+	acked, start, confirmed int64 // as reported in the session, or unknown
+	needs                   int64 // the latest acked of any session
+	present                 time.Duration
+
+	// A follower is behind from a time on until it has the end and the log start that the leader had then.
+	behindSince        time.Duration
+	owedEnd, owedStart int64
+
+	joining     bool          // the high watermark waits for it, so that it can meet it under load
+	silent      bool          // removed for lag, and not heard since
+	probation   time.Duration // how long it must keep up before it is admitted
+	penalty     time.Duration // its latest probation
+	struck      time.Duration // when that was imposed
+	steadySince time.Duration
+
+	feed feed
+}
+
+func newLeader(self int32, start int64, timers Timers) *leader {
+	return &leader{self: self, start: start, timers: timers, flushSince: never}
+}
+
+// update takes the partition's key as a view shows it under this leader's epoch, and returns the followers that are no
+// replicas any more. A proposal stays in force until the key has a newer revision (R2).
+func (l *leader) update(key *cluster.Partition, now time.Duration, node func(int32) *standing) (gone []*progress) {
+	if l.key == nil || key.Rev > l.key.Rev {
+		l.proposed = nil
+	}
+	l.key = key
+	l.followers = slices.DeleteFunc(l.followers, func(f *progress) bool {
+		if !key.HasReplica(f.node.id) {
+			gone = append(gone, f)
+		}
+		return !key.HasReplica(f.node.id)
+	})
+	for _, id := range key.Replicas {
+		if id != l.self && l.follower(id) == nil {
+			f := &progress{node: node(id), present: now, behindSince: never}
+			f.open(0, 0)
+			l.followers = append(l.followers, f)
+		}
+	}
+	return gone
+}
+
+func (l *leader) follower(id int32) *progress {
+	for _, f := range l.followers {
+		if f.node.id == id {
+			return f
+		}
+	}
+	return nil
+}
+
+// screen returns the follower that a request comes from, or why it is rejected (R1).
+func (l *leader) screen(from, epoch int32, nodeEpoch int64) (*progress, peer.Reason) {
+	f := l.follower(from)
+	switch {
+	case epoch != l.key.LeaderEpoch:
+		return nil, peer.OtherEpoch
+	case f == nil:
+		return nil, peer.NotReplica
+	case nodeEpoch != f.node.epoch:
+		return nil, peer.StaleNodeEpoch
+	}
+	return f, 0
+}
+
+// open begins the session of a follower whose log has passed the prefix test; session 0 ends the present one.
+func (f *progress) open(session, nodeEpoch int64) {
+	f.session, f.nodeEpoch = session, nodeEpoch
+	f.acked, f.start, f.confirmed = unknown, unknown, unknown
+	f.joining, f.steadySince = false, never
+}
+
+// inSession returns the follower that has this session under this epoch, or nil.
+func (l *leader) inSession(from, epoch int32, session int64) *progress {
+	if f := l.follower(from); f != nil && epoch == l.key.LeaderEpoch && session != 0 && session == f.session {
+		return f
+	}
+	return nil
+}
+
+// acknowledged counts an acknowledgement, but only within a session (R1). It returns the follower if it did.
+func (l *leader) acknowledged(from int32, a *peer.Ack) *progress {
+	f := l.inSession(from, a.Epoch, a.Session)
+	if f == nil || a.Durable > f.feed.next {
+		return nil
+	}
+	f.acked, f.start, f.silent = max(f.acked, a.Durable), max(f.start, a.Start), false
+	f.needs = f.acked
+	return f
+}
+
+// answered counts a response to a confirm round.
+func (l *leader) answered(from int32, c *peer.Confirmed) {
+	if f := l.follower(from); f != nil && c.Following && c.Epoch == l.key.LeaderEpoch && c.Round <= f.feed.asked {
+		f.confirmed = max(f.confirmed, c.Round)
+	}
+}
+
+// counts reports whether a follower is in the maximal ISR: stored or proposed (R2).
+func (l *leader) counts(f *progress) bool {
+	return l.key.InISR(f.node.id) || slices.Contains(l.proposed, f.node.id)
+}
+
+// committable returns the offset up to which the high watermark may rise, given the leader's durable end.
+func (l *leader) committable(durable int64) int64 {
+	if len(l.key.ISR) < l.key.Floor { // R8
+		return unknown
+	}
+	for _, f := range l.followers {
+		if l.counts(f) || f.joining {
+			durable = min(durable, f.acked)
+		}
+	}
+	return durable
+}
+
+// confirmedRound returns the latest confirm round that the whole maximal ISR has passed (R12).
+func (l *leader) confirmedRound() int64 {
+	round := l.round
+	for _, f := range l.followers {
+		if l.counts(f) {
+			round = min(round, f.confirmed)
+		}
+	}
+	return round
+}
+
+// storedStart returns the log start that the whole maximal ISR has stored, given the leader's.
+func (l *leader) storedStart(start int64) int64 {
+	for _, f := range l.followers {
+		if l.counts(f) {
+			start = min(start, f.start)
+		}
+	}
+	return start
+}
+
+// verdict is the outcome of a step.
+type verdict struct {
+	proposal *cluster.Proposal // to be written
+	removed  []removal         // by the proposal
+	writable bool              // floor members are live and caught up
+	slow     bool              // the leader's flush holds commits back
+	hold     int64             // compaction stays below it
+	due      time.Duration     // when to step again if nothing happens, or never
+}
+
+// step judges the followers at a time and a position of the leader's log. It comes after the high watermark was raised
+// to committable, and before it is raised again.
+func (l *leader) step(now time.Duration, at plog.Position) verdict {
+	a := alarm{now, never}
+	grain := l.timers.Stall / 8
+	l.flushed.note(l.floorth(at.Durable, func(f *progress) int64 { return f.acked }), now, grain)
+	l.settled.note(l.floorth(l.round, func(f *progress) int64 { return f.confirmed }), now, grain)
+	l.passed = max(l.passed, l.confirmedRound())
+	v := verdict{hold: math.MaxInt64}
+	healthy, prompt := 1, 1
+	for _, f := range l.followers {
+		f.track(now, at)
+		if f.session != 0 || l.counts(f) {
+			f.present = now
+		}
+		switch {
+		case !l.key.InISR(f.node.id):
+			if !a.elapsed(f.present, l.timers.Hold) {
+				// One below: a log that ends just where compaction stopped may have to be seeded.
+				v.hold = min(v.hold, max(f.needs-1, 0))
+			}
+		case f.reachable() && !a.elapsed(f.behindSince, l.timers.Lag):
+			if healthy++; !a.elapsed(f.behindSince, l.timers.Stall) {
+				prompt++
+			}
+		}
+	}
+	v.writable = healthy >= l.key.Floor
+	v.slow = l.flushSlow(&a, at.Durable)
+	added := l.admissions(&a, at, prompt < l.key.Floor)
+	if l.proposed == nil {
+		v.removed = l.removals(&a, at)
+		v.proposal = l.propose(now, added, v.removed)
+	}
+	v.due = a.due
+	return v
+}
+
+// floorth returns the highest value that floor members of the ISR have reached, the leader having own.
+func (l *leader) floorth(own int64, of func(*progress) int64) int64 {
+	values := append(make([]int64, 0, 8), own)
+	for _, f := range l.followers {
+		if l.key.InISR(f.node.id) {
+			values = append(values, of(f))
+		}
+	}
+	if len(values) < l.key.Floor {
+		return unknown
+	}
+	slices.Sort(values)
+	return values[len(values)-max(l.key.Floor, 1)]
+}
+
+func (f *progress) reachable() bool { return f.node.live && !f.node.broken }
+
+func (f *progress) track(now time.Duration, at plog.Position) {
+	if f.behindSince != never && (f.acked < f.owedEnd || f.start < f.owedStart) {
+		return
+	}
+	f.behindSince, f.owedEnd, f.owedStart = never, at.End, at.Start
+	if f.acked < at.End || f.start < at.Start {
+		f.behindSince = now
+	}
+}
+
+// flushSlow reports whether the leader's flush is overdue while an ISR member is ahead of it. Where all disks are
+// slow, another leader would be no better.
+func (l *leader) flushSlow(a *alarm, durable int64) bool {
+	if l.flushSince == never || durable >= l.flushing {
+		l.flushing, l.flushSince = l.awaited, never
+		if durable < l.awaited {
+			l.flushSince = a.now
+		}
+	}
+	return a.elapsed(l.flushSince, l.timers.SlowFlush) && slices.ContainsFunc(l.followers, func(f *progress) bool {
+		return l.key.InISR(f.node.id) && f.acked > durable
+	})
+}

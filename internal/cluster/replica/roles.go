@@ -1,0 +1,287 @@
+package replica
+
+import (
+	"errors"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// The pauses between the attempts to resign, or to replace a copy.
+const (
+	troubleMin = time.Second
+	troubleMax = 16 * time.Second
+)
+
+// partition is one hosted replica. It has at most one of lead, follow and fetch.
+type partition struct {
+	tp      TP
+	place   store.TP
+	key     *cluster.Partition
+	log     *plog.Log     // nil: the store has none
+	changes atomic.Uint32 // plog.Changes that the manager has yet to see
+
+	lead   *term
+	follow *follower
+	fetch  *fetch
+	led    int32 // the highest epoch that it has led, with any log; -1: none
+
+	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
+	storing   bool // a new log start
+	resigning bool
+	troubled  bool // something is to be tried again at the deadline
+	resign    backoff
+	copy      copyState
+	yielded   struct {
+		backoff
+		epoch int32
+	}
+
+	touched, expired, dropped bool
+	due                       time.Duration
+}
+
+// observe takes the step to a view.
+func (m *Manager) observe(v *cluster.View) {
+	old, epoch := m.view, m.cfg.Agent.Epoch()
+	if n := v.Node(m.cfg.ID); n == nil || n.Epoch != epoch {
+		epoch = 0
+	}
+	if v == old && epoch == m.nodeEpoch {
+		return
+	}
+	m.view, m.recheck = v, true
+	for _, k := range m.links {
+		if k.observe(v) {
+			for _, p := range m.partitions {
+				m.touch(p)
+			}
+		}
+	}
+	changed := v.Diff(old)
+	if epoch != m.nodeEpoch {
+		m.nodeEpoch, changed = epoch, append(changed, v.Diff(nil)...)
+	}
+	for _, tp := range changed {
+		m.assign(tp)
+	}
+}
+
+// assign brings a partition in line with the view and the store.
+func (m *Manager) assign(tp TP) {
+	p, key := m.partitions[tp], m.view.Partition(tp)
+	switch {
+	case p != nil && p.busy || m.stopped():
+		return
+	case key == nil || !key.HasReplica(m.cfg.ID):
+		if p != nil {
+			m.drop(p)
+		}
+		return
+	case p == nil:
+		place := store.TP{Topic: m.view.TopicByID(tp.Topic).Name, ID: tp.Topic, Partition: tp.Partition}
+		p = &partition{tp: tp, place: place, led: -1, due: never}
+		m.partitions[tp] = p
+	}
+	if p.key != nil && p.key.LeaderEpoch != key.LeaderEpoch {
+		p.resign = backoff{}
+	}
+	p.key, p.troubled, m.recheck = key, false, true
+	log, err := m.cfg.Store.Partition(p.place)
+	m.attach(p, log)
+	if log != nil {
+		err = log.Err()
+	}
+	m.touch(p)
+	switch {
+	case !m.tendCopy(p, err):
+		m.endRole(p)
+	case m.nodeEpoch == 0 || key.Leader == cluster.NoNode:
+		m.endRole(p)
+	case err != nil:
+		m.endRole(p)
+		if key.Leader == m.cfg.ID && (errors.Is(err, plog.ErrOffline) || errors.As(err, new(*store.OfflineError))) {
+			m.resignFrom(p, cluster.Unable, err.Error())
+		}
+	case key.Leader == m.cfg.ID:
+		m.lead(p)
+	default:
+		m.follow(p)
+	}
+}
+
+// mayLead reports whether a log may begin to lead the epoch of the key (R4). A node that has restarted has another node
+// epoch, and a log that was opened anew finds the epoch spent.
+func (p *partition) mayLead(nodeEpoch int64) bool {
+	return p.key.LeaderNodeEpoch == nodeEpoch && p.key.LeaderEpoch > p.led
+}
+
+func (m *Manager) lead(p *partition) {
+	epoch := p.key.LeaderEpoch
+	if p.lead == nil || p.lead.shown.Epoch != epoch {
+		m.endRole(p)
+		if !p.mayLead(m.nodeEpoch) {
+			m.resignFrom(p, cluster.Reopened, "its log was opened anew")
+			return
+		}
+		start, err := p.log.Lead(epoch)
+		if err != nil {
+			m.resignFrom(p, cluster.Unable, err.Error())
+			return
+		}
+		p.led, p.copy.released = epoch, false
+		p.lead = newTerm(m.cfg.ID, &Leader{Log: p.log, Epoch: epoch, Start: start}, m.cfg.Timers)
+		m.count.leaders.Add(1)
+		m.report(p, Gained)
+		defer m.stepLeader(p) // at once: it must be judged writable, and compaction held, before anybody sees it
+	}
+	for _, f := range p.lead.update(p.key, m.now, func(id int32) *standing { return &m.link(id).standing }) {
+		m.closeSession(f)
+	}
+}
+
+func (m *Manager) follow(p *partition) {
+	leader, epoch := p.key.Leader, p.key.LeaderEpoch
+	if p.follow.follows(leader, epoch) {
+		return
+	}
+	m.endRole(p)
+	p.follow = &follower{leader: leader, epoch: epoch}
+	m.count.followers.Add(1)
+	if err := p.log.Follow(epoch); err != nil {
+		p.follow.phase = halted
+		m.log.Error("replica cannot follow its leader", "partition", p.place.String(), "error", err)
+	}
+}
+
+// endRole leaves a partition without a role. Its waiters fail, and it acknowledges nothing more.
+func (m *Manager) endRole(p *partition) {
+	if p.lead == nil && p.follow == nil {
+		return
+	}
+	p.log.Resign()
+	if t := p.lead; t != nil {
+		for _, f := range t.followers {
+			m.closeSession(f)
+		}
+		m.report(p, Lost)
+		m.count.leaders.Add(-1)
+		p.lead = nil
+		t.depose()
+		return
+	}
+	if p.follow.follows(p.key.Leader, p.key.LeaderEpoch) {
+		m.withdraw(p)
+	}
+	m.count.followers.Add(-1)
+	p.follow = nil
+}
+
+func (m *Manager) drop(p *partition) {
+	m.attach(p, nil)
+	m.cancelImages(p)
+	p.dropped = true
+	delete(m.partitions, p.tp)
+}
+
+// attach makes a log, or none, the partition's. No role passes from one log to the next.
+func (m *Manager) attach(p *partition, log *plog.Log) {
+	if log == p.log {
+		return
+	}
+	m.endRole(p)
+	if p.log != nil {
+		p.log.Watch(nil)
+	}
+	p.log, p.copy.outrun, p.copy.corrupt = log, false, false
+	if log == nil {
+		return
+	}
+	log.Watch(func(c plog.Change) {
+		if p.changes.Or(uint32(c)) == 0 {
+			m.mu.Lock()
+			m.noticed = append(m.noticed, p)
+			m.mu.Unlock()
+			m.wake.send()
+		}
+	})
+}
+
+// notice takes up what a log has reported.
+func (m *Manager) notice(p *partition) {
+	c := plog.Change(p.changes.Swap(0))
+	if p.dropped {
+		return
+	}
+	if m.touch(p); c&(plog.Damaged|plog.Down) != 0 {
+		m.assign(p.tp)
+	}
+	if t := p.lead; t != nil {
+		t.appended = t.appended || c&plog.Appended != 0
+		t.full = t.full || c&plog.Full != 0
+	}
+}
+
+// resignFrom asks for another leader (T8), or marks a follower as damaged, unless that was tried a moment ago. The
+// partition keeps its role until the view changes.
+func (m *Manager) resignFrom(p *partition, why cluster.Reason, because string) {
+	if p.resigning || !m.mayRetry(p, &p.resign) {
+		return
+	}
+	epoch, leads := p.key.LeaderEpoch, p.key.Leader == m.cfg.ID
+	if leads && p.resign.pause == 0 {
+		m.log.Warn("leader resigns", "partition", p.place.String(), "epoch", epoch, "reason", because)
+	}
+	p.resigning = true
+	m.cfg.Agent.Resign(p.tp, epoch, why, func(err error) {
+		m.call(func() {
+			if p.resigning = false; err == nil && leads {
+				m.count.resignations.Add(1)
+			}
+			if p.key.LeaderEpoch == epoch {
+				p.resign.fail(m.now, troubleMin, troubleMax)
+			}
+			m.assign(p.tp)
+		})
+	})
+}
+
+// mayRetry reports whether a pause is over. If not, the partition is assigned again when it is.
+func (m *Manager) mayRetry(p *partition, b *backoff) bool {
+	if m.now >= b.until {
+		return true
+	}
+	p.troubled = true
+	m.wakeAt(p, b.until)
+	return false
+}
+
+func (m *Manager) report(p *partition, kind EventKind) {
+	l := p.lead.shown
+	m.events = append(m.events, Event{Kind: kind, TP: p.tp, Topic: p.place.Topic, Epoch: l.Epoch, Log: l.Log})
+	m.reshuffled = m.reshuffled || kind != Settled
+}
+
+// publish shows the changes of leadership in this pass, and then reports them.
+func (m *Manager) publish() {
+	if m.reshuffled {
+		leaders := map[TP]*Leader{}
+		maps.Copy(leaders, *m.leaders.Load())
+		for _, e := range m.events {
+			if p := m.partitions[e.TP]; p != nil && p.lead != nil {
+				leaders[e.TP] = p.lead.shown
+			} else {
+				delete(leaders, e.TP)
+			}
+		}
+		m.leaders.Store(&leaders)
+	}
+	if len(m.events) > 0 && m.cfg.Leadership != nil {
+		m.cfg.Leadership(m.events)
+	}
+	m.events, m.reshuffled = nil, false
+}

@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Stats is the gauges and counters of a Manager.
+type Stats struct {
+	Leaders, Followers, Seeding int64 // replicas in each role at present
+
+	BytesSent, BytesReceived, FramesSent    int64 // of batches
+	Truncations, TruncationsRejected        int64 // rejected: it would have cut committed records
+	Seeds, SeedBytesSent, SeedBytesReceived int64 // seeds: images received whole
+	ShrinksLink, ShrinksStall, ShrinksLag   int64 // removals from an ISR that were proposed, by cause
+	Expands                                 int64 // admissions that were proposed
+	Resignations, ConfirmRounds             int64
+}
+
+type counters struct {
+	leaders, followers, seeding             atomic.Int64
+	bytesSent, bytesReceived, framesSent    atomic.Int64
+	truncations, truncationsRejected        atomic.Int64
+	seeds, seedBytesSent, seedBytesReceived atomic.Int64
+	shrinks                                 [causes]atomic.Int64
+	expands, resignations, confirmRounds    atomic.Int64
+}
+
+// Stats returns the present values.
+func (m *Manager) Stats() Stats {
+	c := &m.count
+	return Stats{
+		Leaders: c.leaders.Load(), Followers: c.followers.Load(), Seeding: c.seeding.Load(),
+		BytesSent: c.bytesSent.Load(), BytesReceived: c.bytesReceived.Load(), FramesSent: c.framesSent.Load(),
+		Truncations: c.truncations.Load(), TruncationsRejected: c.truncationsRejected.Load(),
+		Seeds: c.seeds.Load(), SeedBytesSent: c.seedBytesSent.Load(), SeedBytesReceived: c.seedBytesReceived.Load(),
+		ShrinksLink: c.shrinks[unreachable].Load(), ShrinksStall: c.shrinks[stalled].Load(),
+		ShrinksLag: c.shrinks[lagging].Load(), Expands: c.expands.Load(),
+		Resignations: c.resignations.Load(), ConfirmRounds: c.confirmRounds.Load(),
+	}
+}
+
+// Lag is how far one follower of a partition trails this node.
+type Lag struct {
+	TP      TP
+	Topic   string
+	Node    int32
+	InSync  bool
+	Offsets int64         // the leader's end less the follower's latest acknowledgement in this epoch
+	Behind  time.Duration // for how long it has lacked what the leader had
+}
+
+// Lags lists the followers of all partitions that the node leads, by topic, partition and node. It waits for the
+// manager's goroutine, and returns nil if that does not run.
+func (m *Manager) Lags() []Lag {
+	m.mu.Lock()
+	started := m.started
+	m.mu.Unlock()
+	result := make(chan []Lag, 1)
+	if !started || !m.call(func() { result <- m.lags() }) {
+		return nil
+	}
+	out := <-result
+	slices.SortFunc(out, func(a, b Lag) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.TP.Partition, b.TP.Partition), cmp.Compare(a.Node, b.Node))
+	})
+	return out
+}
+
+func (m *Manager) lags() (out []Lag) {
+	for _, p := range m.partitions {
+		if p.lead == nil {
+			continue
+		}
+		at := p.log.Offsets()
+		for _, f := range p.lead.followers {
+			lag := Lag{TP: p.tp, Topic: p.place.Topic, Node: f.node.id, InSync: p.key.InISR(f.node.id)}
+			has := max(f.needs, at.Start)
+			if lag.InSync {
+				has = max(has, at.High)
+			}
+			lag.Offsets, lag.Behind = at.End-has, m.now-min(f.behindSince, m.now)
+			out = append(out, lag)
+		}
+	}
+	return out
+}
+
+// warnEvery is the least time between two warnings of one kind.
+const warnEvery = time.Second
+
+// warning counts the warnings of one kind that were left out since the last.
+type warning struct {
+	next    time.Duration
+	omitted int
+}
+
+// warn logs what may happen to all partitions at once, without flooding the log.
+func (m *Manager) warn(text string, p *partition, args ...any) {
+	w := m.warnings[text]
+	if m.now < w.next {
+		m.warnings[text] = warning{w.next, w.omitted + 1}
+		return
+	}
+	if args = append([]any{"partition", p.place.String()}, args...); w.omitted > 0 {
+		args = append(args, "omitted", w.omitted)
+	}
+	m.warnings[text] = warning{next: m.now + warnEvery}
+	m.log.Warn(text, args...)
+}
