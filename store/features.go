@@ -114,8 +114,8 @@ func checkFeatures(fs vfs.FS, dir string) error {
 	}
 	unknown, err := UnknownFeatures(b)
 	if err != nil {
-		return fmt.Errorf("%w: %s is of format %d, but %s is missing or damaged: put it back from a copy or from "+
-			"another node of the cluster", ErrFormat, dir, FormatFeatures, name)
+		return fmt.Errorf("%w: %s is of format %d, but %s is missing or damaged: put it back from a copy, or run: "+
+			"sekali check --repair %s", ErrFormat, dir, FormatFeatures, name, dir)
 	}
 	if len(unknown) > 0 {
 		return fmt.Errorf("%w: %s uses the features %q, which this program does not know: use a newer one", ErrFormat,

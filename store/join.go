@@ -57,9 +57,11 @@ func (s *Store) join() error {
 // it its id.
 func (s *Store) meet(ledger Replicas) (*meta.State, meta.Rev, error) {
 	id, err := ReadIdentity(s.c.FS, s.c.Dir)
-	switch missing := errors.Is(err, errNotExist); {
-	case missing:
-		id.ClusterID, s.cl.fresh = ledger.ClusterID, ledger.ClusterID == ""
+	if errors.Is(err, errNotExist) { // a new directory id would make the cluster take every copy here for lost
+		id, s.id.DirectoryID, s.cl.fresh, err = ledger.Identity, ledger.DirectoryID, ledger.Copies == nil, nil
+	}
+	switch {
+	case s.cl.fresh:
 	case err != nil:
 		return nil, 0, fmt.Errorf("%w (without the file it is written again)", err)
 	case s.c.NodeID != 0 && id.NodeID != s.c.NodeID:

@@ -14,9 +14,9 @@ import (
 // without its directory is a lost copy, and a hosted partition without an entry is merely new. Unlike the offset files
 // it goes by topic id, which tells a topic from an earlier one of the same name.
 type Replicas struct {
-	ClusterID string
-	Rev       meta.Rev         // of the metadata when it was written
-	Copies    map[Replica]bool // true: marked as lost by a repair
+	Identity                  // as meta.properties has it, which is restored from here
+	Rev      meta.Rev         // of the metadata when it was written
+	Copies   map[Replica]bool // true: marked as lost by a repair
 }
 
 // Replica names one copy in Replicas.
@@ -27,8 +27,11 @@ type Replica struct {
 
 func (p *part) replica() Replica { return Replica{p.tp.ID, p.tp.Partition} }
 
-// clusterEntry is the partition number of the entry that holds cluster id and revision; no topic has so many.
-const clusterEntry = math.MaxInt32
+// The partition numbers of the entries that are about the node; no topic has so many.
+const (
+	clusterEntry   = math.MaxInt32     // cluster id and revision
+	directoryEntry = math.MaxInt32 - 1 // directory id and node id
+)
 
 // ReadReplicas reads ReplicasFile; the error of a missing one is fs.ErrNotExist.
 func ReadReplicas(fs vfs.FS, dir string) (Replicas, error) {
@@ -55,14 +58,18 @@ func decodeReplicas(b []byte) (Replicas, error) {
 			r.ClusterID, r.Rev = at.Topic, meta.Rev(value)
 			continue
 		}
+		if at.Partition == directoryEntry {
+			r.DirectoryID, r.NodeID = at.Topic, int32(value)
+			continue
+		}
 		id, err := ParseTopicID(at.Topic)
 		if err != nil {
 			return Replicas{}, err
 		}
 		r.Copies[Replica{id, at.Partition}] = value != 0
 	}
-	if r.ClusterID == "" {
-		return Replicas{}, errors.New("it names no cluster")
+	if r.ClusterID == "" || r.DirectoryID == "" {
+		return Replicas{}, errors.New("it names no node")
 	}
 	// The form of the offset files lets a checksum be left out; here it is not.
 	if string(b) != string(EncodeOffsets(r.entries())) {
@@ -72,7 +79,7 @@ func decodeReplicas(b []byte) (Replicas, error) {
 }
 
 func (r Replicas) entries() Offsets {
-	o := Offsets{{r.ClusterID, clusterEntry}: int64(r.Rev)}
+	o := Offsets{{r.ClusterID, clusterEntry}: int64(r.Rev), {r.DirectoryID, directoryEntry}: int64(r.NodeID)}
 	for c, lost := range r.Copies {
 		at := Place{c.ID.String(), c.Partition}
 		if o[at] = 0; lost {
@@ -90,7 +97,7 @@ func WriteReplicas(fs vfs.FS, dir string, r Replicas) error {
 // fileReplicas enters the copies that there are or should be, those of deleted topics until they are removed; under
 // member.disk.
 func (s *Store) fileReplicas() error {
-	r := Replicas{ClusterID: s.id.ClusterID, Copies: map[Replica]bool{}}
+	r := Replicas{Identity: s.id, Copies: map[Replica]bool{}}
 	enter := func(p *part) { r.Copies[p.replica()] = p.marked }
 	s.mu.Lock()
 	r.Rev = s.cl.rev

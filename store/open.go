@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -432,7 +433,7 @@ func (s *Store) identify() error {
 	if s.c.NodeID != 0 && s.c.NodeID != id.NodeID {
 		return fmt.Errorf("%w: %s is of node %d, the settings say %d", ErrIdentity, s.c.Dir, id.NodeID, s.c.NodeID)
 	}
-	if id.DirectoryID == "" {
+	if id.DirectoryID = cmp.Or(id.DirectoryID, s.id.DirectoryID); id.DirectoryID == "" {
 		dir, err := newID(s.c.Rand)
 		if err != nil {
 			return err
