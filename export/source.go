@@ -38,6 +38,10 @@ type source struct {
 // where they should, and every transaction that is decided has its markers, but for those that openSource finds.
 func openSource(o *Options) (*source, error) {
 	s := &source{fs: o.FS, dir: o.From, buf: make([]byte, 1<<20), read: o.Read}
+	if err := store.RejectClusterNode(s.fs, s.dir, "the logs of one node are no consistent copy of the cluster's data, "+
+		"so it cannot be exported; copy the topics from the running cluster with a client"); err != nil {
+		return nil, fmt.Errorf("export: %w", err)
+	}
 	for name, want := range map[string]string{
 		store.FormatFile: "is no data directory of this program",
 		store.CleanFile:  "was not stopped in order: start the daemon on it, wait until it is ready, and stop it",

@@ -33,6 +33,11 @@ func (c *backupCmd) Run(io streams) error {
 	if within(c.Target, c.Dir) {
 		return fmt.Errorf("%s lies in the data directory: a backup belongs elsewhere, best on another disk", c.Target)
 	}
+	err := store.RejectClusterNode(fs, c.Dir, "the logs of one node are no consistent copy of the cluster's data, so it "+
+		"cannot be backed up; copy the topics from the running cluster with a client")
+	if errors.Is(err, store.ErrFormat) { // whatever else is wrong, the request to the daemon names it
+		return err
+	}
 	if err := backup.Vacant(fs, c.Target); err != nil {
 		return err
 	}

@@ -156,6 +156,10 @@ func changeOffline(dir string, fn func(context.Context, *auth.Store) error) erro
 	if err := refuseBackup(fs, dir); err != nil {
 		return err
 	}
+	if err := store.RejectClusterNode(fs, dir, "its users are kept by the cluster; leave --data out to change them "+
+		"through a running node"); errors.Is(err, store.ErrFormat) {
+		return err
+	}
 	lock, err := store.Lock(store.Config{Dir: dir, FS: fs})
 	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("the data directory is in use; leave --data out to change a running daemon: %w", err)

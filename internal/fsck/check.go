@@ -65,10 +65,15 @@ func (p progress) end() {
 }
 
 // Repair carries out the repairs of rep, which Check(o) returned. It describes them on say, changes nothing unless
-// confirm returns true, and checks again. ok means that no repair was declined and no damage is left.
+// confirm returns true, and checks again. ok means that no repair was declined and no damage is left,
+// but in copies that a cluster node will replace.
 func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool, err error) {
 	plans := rep.plans()
 	if len(plans) == 0 && rep.fix == nil {
+		if rep.onlyMarked() {
+			fmt.Fprintln(say, "\n"+startToReplace)
+			return true, nil
+		}
 		if rep.Damage > 0 {
 			fmt.Fprintln(say, "\nNothing that a repair could do: see the help of each finding.")
 		}
@@ -100,6 +105,10 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 	}
 	if rep, err = Check(o); err != nil {
 		return false, err
+	}
+	if rep.onlyMarked() {
+		fmt.Fprintln(say, startToReplace)
+		return true, nil
 	}
 	if rep.Damage > 0 {
 		fmt.Fprintln(say, "\nWhat is left:")
@@ -141,6 +150,9 @@ type checker struct {
 	epoch   int64      // start epoch that the metadata says; -1: unknown
 	topics  []store.TopicInfo
 
+	node     bool           // the directory is a cluster node's
+	replicas store.Replicas // of that node; without copies: cannot be read
+
 	metaLost bool // the metadata is damaged or ends too early: a start is refused
 
 	// As the next start will read them; nil: cannot be read.
@@ -156,6 +168,9 @@ func (k *checker) check() (*Report, error) {
 	}
 	if !k.recognised(names) {
 		return nil, fmt.Errorf("%s does not look like a data directory", k.dir)
+	}
+	if k.node, err = store.IsClusterNode(k.fs, k.dir); err != nil {
+		return nil, err
 	}
 	if err := k.ownFiles(names); err != nil {
 		return nil, err
@@ -178,7 +193,8 @@ func (k *checker) check() (*Report, error) {
 		return nil, err
 	}
 	k.transactions(parts)
-	rep := &Report{fix: k.fix, Dir: k.dir, CleanStop: k.clean, Partitions: []*Partition{}}
+	rep := &Report{fix: k.fix, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
+		Partitions: []*Partition{}}
 	for _, p := range parts {
 		if p.fix != nil {
 			p.fix.endOpen()

@@ -60,6 +60,9 @@ func (k *checker) read(name string) (b []byte, found bool, err error) {
 // ownFiles checks the files at the top of the directory and learns from them what the next start would.
 func (k *checker) ownFiles(names []string) error {
 	k.ours, k.clean = slices.Contains(names, store.FormatFile), slices.Contains(names, store.CleanFile)
+	if k.node {
+		k.ours, k.clean = true, false
+	}
 	node, cluster, err := k.identity()
 	if err != nil {
 		return err
@@ -94,6 +97,9 @@ func (k *checker) ownFiles(names []string) error {
 }
 
 func (k *checker) format() error {
+	if k.node {
+		return k.nodeFormat()
+	}
 	b, found, err := k.read(store.FormatFile)
 	if err != nil {
 		return err
@@ -114,7 +120,7 @@ func (k *checker) format() error {
 		k.mendFormat()
 	} else if v > store.FormatVersion {
 		return fmt.Errorf("%s is of format %d, this program knows formats up to %d: use a newer one", k.dir, v,
-			store.FormatVersion)
+			store.FormatFeatures)
 	}
 	return nil
 }
@@ -175,6 +181,10 @@ var cleanTexts = []string{`{"version":0,"brokerEpoch":-1}`}
 
 // metadata checks sekali.meta and its snapshot, and reads the catalog.
 func (k *checker) metadata(names []string, node int32, cluster string) error {
+	if k.node {
+		k.nodeMetadata(node)
+		return nil
+	}
 	k.epoch = -1
 	raw, found, err := k.read(meta.LogName)
 	if err != nil {
@@ -300,6 +310,9 @@ func (k *checker) partitions(names []string) ([]*partCheck, error) {
 		}
 		for n := range t.Partitions {
 			tp := store.TP{Topic: t.Name, ID: t.ID, Partition: n}
+			if !k.hosts(tp) {
+				continue
+			}
 			known[tp.String()] = true
 			if k.chosen(tp.String()) {
 				p := k.part(tp, t.Set)
@@ -337,7 +350,7 @@ func (k *checker) partitions(names []string) ([]*partCheck, error) {
 
 // strangers tells of entries in the offset files for partitions that do not exist.
 func (k *checker) strangers(known, gone map[string]bool) {
-	if !k.catalog || !k.ours {
+	if !k.catalog || !k.ours || k.node {
 		return
 	}
 	level := levelNote
@@ -367,6 +380,8 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 		return nil, err
 	}
 	switch {
+	case k.node && !isPart && nodeFile(strings.TrimSuffix(name, ".tmp")):
+		return nil, nil
 	case topFile(name) && !st.IsDir:
 		k.strangeSnapshot(name)
 		return nil, nil
@@ -379,11 +394,16 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 	case moved == "-delete":
 		k.note(name, ruleCatalog, "a deleted partition, the next start removes it", "")
 		return nil, nil
+	case moved == "-future" && k.node:
+		k.note(name, ruleCatalog, "an unfinished copy from another replica, the next start removes it", "")
+		return nil, nil
 	case moved != "":
 		k.note(name, ruleCatalog, "a partition that was set aside", "remove it when nobody needs it any more")
 		return nil, nil
 	case gone[tp.Topic]:
 		return nil, nil
+	case k.node:
+		return k.unlistedReplica(tp), nil
 	}
 	taken := k.catalog && k.takenOver(tp, full)
 	if taken {

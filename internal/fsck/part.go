@@ -150,6 +150,9 @@ func (p *partCheck) run() error {
 		p.fix.list, p.fix.newEnd = p.epochs.found, p.next
 		p.out.fix = p.fix
 	}
+	if p.k.node {
+		p.spareRecords()
+	}
 	p.out.Damage, p.out.Notes, p.out.Findings = p.finds.damage, p.finds.notes, p.finds.list
 	return nil
 }

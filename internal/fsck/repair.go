@@ -28,6 +28,7 @@ import (
 type repair struct {
 	part *Partition
 	dir  string
+	lost *store.Replica // on a cluster node: this copy is marked, and of the rest only id counts
 
 	segs  []segFile
 	snaps []int64
@@ -193,6 +194,10 @@ func (r *repair) snapshotBelow(limit int64) int64 {
 // describe says exactly what apply will do.
 func (r *repair) describe(w io.Writer) {
 	fmt.Fprintf(w, "\n%s\n", r.part.name())
+	if r.lost != nil {
+		r.describeLost(w)
+		return
+	}
 	switch {
 	case r.gone:
 		fmt.Fprintf(w, "  make %s anew, without records\n", r.dir)
@@ -274,6 +279,9 @@ func (r *repair) goneIndexes() []int64 {
 
 // apply does it. After an error the directory is as described at repair; it may be called for again by another check.
 func (r *repair) apply(fs vfs.FS, dir string) error {
+	if r.lost != nil {
+		return r.markLost(fs, dir)
+	}
 	if err := errors.Join(vfs.IgnoreMissing(fs.Remove(path.Join(dir, store.CleanFile))), fs.SyncDir(dir)); err != nil {
 		return err
 	}

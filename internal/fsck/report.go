@@ -77,6 +77,8 @@ type Partition struct {
 	Findings  []Finding `json:"findings,omitempty"`
 
 	fix *repair // what --repair would do; nil: nothing
+
+	marked bool // as a lost copy of a cluster node
 }
 
 func (p *Partition) name() string { return p.Topic + "-" + strconv.Itoa(int(p.Partition)) }

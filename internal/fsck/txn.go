@@ -86,7 +86,7 @@ func (p *partCheck) ended(m marked, ofEpoch int16) {
 // transactions holds what the partitions tell about transactions against each other and against the coordinator's
 // records. It runs when all partitions were read.
 func (k *checker) transactions(parts []*partCheck) {
-	if len(k.only) > 0 {
+	if len(k.only) > 0 || k.node { // the logs of one node are no consistent cut of a cluster
 		return
 	}
 	x := &crossCheck{k: k, parts: parts, byTP: map[coord.TP]*partCheck{}, byPair: map[pair]marked{},
