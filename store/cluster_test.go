@@ -136,7 +136,7 @@ func TestClusterWithoutQuorum(t *testing.T) {
 	inTrio(t, func(t *testing.T, w *trio) {
 		a := w.nodes[1]
 		id := a.create("pay", 1).ID
-		ok(t, a.s.Alter(id, map[string]string{"retention.ms": "1"}))
+		ok(t, a.s.Alter(id, map[string]string{"internal.segment.bytes": "100", "retention.bytes": "1"}))
 		a.link.cut.Store(true)
 		began := time.Now()
 		var wg sync.WaitGroup
@@ -161,9 +161,9 @@ func TestClusterWithoutQuorum(t *testing.T) {
 		ok(t, a.s.Discard(TP{Topic: "pay"}))
 		began = time.Now()
 		l := a.write("pay", 1, 2, "a", "b")
-		a.tick(3)
+		a.tick(10)
 		marks, err := ReadOffsets(a.fs, dataDir, MarkFile)
-		if err != nil || len(marks) != 1 || marks[Place{"pay", 0}] != 2 || l.Offsets().High != 2 {
+		if err != nil || len(marks) != 1 || marks[Place{"pay", 0}] != 2 || l.Offsets().Start == 0 {
 			t.Fatalf("marks %v, %v; %+v", marks, err, l.Offsets())
 		}
 		wg.Go(func() {
@@ -174,7 +174,7 @@ func TestClusterWithoutQuorum(t *testing.T) {
 		synctest.Wait()
 		ok(t, a.s.Close(context.Background()))
 		wg.Wait()
-		if waited := time.Since(began); waited != 3*time.Second {
+		if waited := time.Since(began); waited != 10*time.Second {
 			t.Fatalf("housekeeping and the stop waited: %v", waited)
 		}
 		a.stop()
@@ -259,6 +259,21 @@ func TestClusterDeletion(t *testing.T) {
 		}
 		ok(t, <-done)
 		a.create("pay", 1)
+	})
+}
+
+func TestClusterDeletionOnFullDisk(t *testing.T) {
+	inTrio(t, func(t *testing.T, w *trio) {
+		a, c := w.nodes[1], w.nodes[3]
+		topic := a.create("pay", 1)
+		c.write("pay", 1, 1, strings.Repeat("x", 200_000))
+		c.tick(2)
+		c.fs.SetCapacity(c.fs.Used())
+		a.remove(topic)
+		a.create("pay", 1)
+		c.tick(2)
+		same(t, "directories", c.dirs(), "pay-0")
+		same(t, "records", readAll(c.write("pay", 1, 1, "new")), "new")
 	})
 }
 

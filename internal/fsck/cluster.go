@@ -157,4 +157,4 @@ func (r *Report) onlyMarked() bool {
 	return n > 0 && n == r.Damage
 }
 
-const startToReplace = "What is damaged is marked as lost. Start the node: it replaces those copies from other replicas."
+const startToReplace = "What is damaged is marked as lost. Start the node: it replaces those copies from others."
