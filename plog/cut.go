@@ -38,8 +38,6 @@ func (l *Log) Truncate(epoch int32, offset int64) error {
 	defer l.endCleaning()()
 	l.chore.Lock()
 	defer l.chore.Unlock()
-	l.marks.Lock()
-	defer l.marks.Unlock()
 	if err := l.lockFollower(epoch); err != nil {
 		return err
 	}

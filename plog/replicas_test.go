@@ -84,7 +84,9 @@ type replicaSet struct {
 	seen      map[string]int
 }
 
-func (s *replicaSet) any(t *rapid.T) *member { return rapid.SampledFrom(s.members).Draw(t, "replica") }
+func (s *replicaSet) any(t *rapid.T) *member {
+	return s.members[rapid.IntRange(0, 2).Draw(t, "replica")]
+}
 
 func (s *replicaSet) elect(t *rapid.T) {
 	m := s.any(t)
@@ -206,7 +208,8 @@ func (s *replicaSet) seed(t *rapid.T, m *member) {
 	defer image.Release()
 	m.log.shut(&down{ErrClosed})
 	m.rig = copyImage(t, s.leader.rig, image)
-	m.crash(vfs.CrashPlan{KeepUnsynced: 100})
+	m.log.shut(&down{ErrClosed})
+	m.crash(vfs.CrashPlan{KeepUnsynced: 100}) // all files of the copy are durable before it serves
 	m.open(false)
 	m.list, m.inSync, m.matched, m.acked, m.high = s.leader.list.below(image.End), false, false, 0, 0
 	succeeds(t, m.log.Follow(s.epoch))
@@ -275,6 +278,13 @@ func (s *replicaSet) shrink(t *rapid.T) {
 	}
 }
 
+// replace gives a replica that is out of sync a new copy.
+func (s *replicaSet) replace(t *rapid.T) {
+	if m := s.any(t); !m.inSync {
+		s.seed(t, m)
+	}
+}
+
 func (s *replicaSet) tick(t *rapid.T) {
 	m := s.any(t)
 	m.log.ck.wanted = m.log.ck.wanted || rapid.Bool().Draw(t, "snapshot")
@@ -289,6 +299,7 @@ func (s *replicaSet) deleteRecords(t *rapid.T) {
 func (s *replicaSet) stop(t *rapid.T) {
 	m := s.any(t)
 	kept, how := m.list.end(), rapid.IntRange(0, 2).Draw(t, "how")
+	before := m.ev.faulted()
 	switch how {
 	case 0:
 		m.close()
@@ -304,6 +315,10 @@ func (s *replicaSet) stop(t *rapid.T) {
 	}
 	succeeds(t, m.tryOpen(how == 0))
 	succeeds(t, m.sync())
+	// The files of a dead process cannot be closed, and indexes that it left incomplete or too long are rebuilt.
+	m.ev.faults = append(before, slices.DeleteFunc(m.ev.faulted()[len(before):], func(f string) bool {
+		return how > 0 && (strings.HasPrefix(f, "close:") || strings.HasPrefix(f, "index:"))
+	})...)
 	at := m.log.Position()
 	if at.End < kept || at.High > m.high || m.log.Role() != (Role{Epoch: -1}) {
 		t.Fatalf("opened at %+v as %+v; it had %d, high watermark %d", at, m.log.Role(), kept, m.high)
@@ -408,11 +423,10 @@ func TestReplicasAgainstLists(t *testing.T) {
 			"": s.check, "burst": burst, "burst 2": burst, "produce": s.produce, "retry": s.retry, "copy": s.copy,
 			"flush": s.flush, "commit": s.commit, "round": s.round, "round 2": s.round, "elect": s.elect,
 			"shrink": s.shrink, "tick": s.tick, "tick 2": s.tick, "delete": s.deleteRecords, "stop": s.stop,
+			"replace": s.replace,
 		})
 		for _, m := range s.members {
-			// The files of a dead process cannot be closed.
-			faults := slices.DeleteFunc(m.ev.faulted(), func(f string) bool { return strings.HasPrefix(f, "close:") })
-			if len(faults) > 0 {
+			if faults := m.ev.faulted(); len(faults) > 0 {
 				rt.Fatalf("faults: %v", faults)
 			}
 			m.close()

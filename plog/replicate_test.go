@@ -1,11 +1,15 @@
 package plog
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"sekali/batch"
 	"sekali/internal/vfs"
@@ -188,6 +192,51 @@ func TestCompactionWaitsForFollowers(t *testing.T) {
 	}
 	r.log.HoldCompaction(1, math.MaxInt64)
 	compacts(16)
+}
+
+// A follower that was away while markers were compacted is seeded, and then reads as its leader does.
+func TestSeedFromACompactedLog(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		leader := newLeader(t, smallSegments, func(o *Options) { o.Config.Compact, o.Config.Delete = true, false })
+		for seq := range int32(12) {
+			b := batch.Builder{BaseTime: testWall}
+			b.Add(batch.Record{Key: []byte{byte(seq % 3)}, Value: []byte(itoa(int64(seq)))})
+			leader.put(b.Done(batch.AttrTransactional, 1, 0, seq))
+			mk := batch.Marker{PID: 1, Commit: rapid.Bool().Draw(rt, "commit"), Time: testWall}
+			_, err := leader.log.AppendMarkerAt(1, mk, false)
+			succeeds(rt, err)
+		}
+		high := rapid.Int64Range(10, 24).Draw(rt, "high watermark")
+		succeeds(rt, leader.sync())
+		leader.log.Commit(1, high)
+		leader.ticks(2)
+		_, err := leader.log.Clean(CleanIn{Now: leader.clk.Wall(), Keys: 100})
+		succeeds(rt, err)
+		if p, err := leader.log.CheckPrefix(1, 1, 1, 1); err != nil || !p.Seed {
+			rt.Fatalf("%+v, %v", p, err)
+		}
+
+		image, err := leader.log.Image()
+		succeeds(rt, err)
+		follower := copyImage(rt, leader, image)
+		image.Release()
+		follower.standsAt(high, high, high)
+		if p, err := leader.log.CheckPrefix(1, high, 1, high); err != nil || p != (Prefix{}) {
+			rt.Fatalf("%+v, %v", p, err)
+		}
+		var f Fetch
+		_, err = leader.log.ReadTail(1, high, 1<<20, &f)
+		succeeds(rt, errors.Join(err, follower.log.Follow(1), follower.log.Replicate(1, bytes.Join(f.Parts, nil))))
+		f.Release()
+		reads := func(r *rig) string {
+			r.commitAll()
+			b := readBytes(rt, r.log, ReadIn{Committed: true}, &f)
+			return fmt.Sprint(b, f.Aborted, r.log.Offsets(), r.log.DenseFrom(), listProducers(r.log.Producers))
+		}
+		if got, want := reads(follower), reads(leader); got != want {
+			rt.Fatalf("the copy reads\n%s\nthe leader\n%s", got, want)
+		}
+	})
 }
 
 func TestDamageIsReported(t *testing.T) {

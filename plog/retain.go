@@ -206,6 +206,7 @@ func (l *Log) Flush(offset int64) error {
 // not tell what is missing there, and the producers of what is gone would be forgotten. Only written mode shows what is
 // not flushed. The durable end itself moves with the next round.
 func (l *Log) flushBelow(offset int64) error {
+	defer l.rep.enterRead().leaveRead()
 	l.mu.Lock()
 	var late []*segment.Segment
 	if offset > l.durable {

@@ -94,7 +94,7 @@ func appendVerified(l *Log, epoch int32, v batch.View) (AppendOut, error) {
 // readBytes returns all that one read finds. f keeps the aborted transactions.
 func readBytes(t fataler, l *Log, in ReadIn, f *Fetch) []byte {
 	t.Helper()
-	in.BytesMax = 1 << 30
+	in.BytesMax, in.AtLeast1, in.Copy = 1<<30, true, true // pins on many segments would cut the read short
 	succeeds(t, l.Read(in, f))
 	b, aborted := bytes.Join(f.Parts, nil), slices.Clone(f.Aborted)
 	f.Release()
