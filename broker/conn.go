@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/batch"
 	"sekali/internal/check"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
@@ -75,7 +76,8 @@ type conn struct {
 
 	ident atomic.Pointer[identity] // nil before login
 	login login
-	owned ownership // of the execution turn
+	owned ownership                 // of the execution turn
+	early map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
 
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64

@@ -150,6 +150,9 @@ func (c *creations) wasRejected(name string) bool {
 // delete what its own was meant to keep.
 func (s *Server) autoCreate(name string) error {
 	fresh := store.NewTopic{Name: name, Partitions: s.settings.conf().NumPartitions}
+	if s.clustered {
+		fresh.Factor = int16(s.cfg.defaultFactor())
+	}
 	level, reason := slog.LevelInfo, "first use with auto.create.topics.enable=true; it has the default settings"
 	if s.creations.wasRejected(name) {
 		fresh.Config.Set = retention.KeepAll()

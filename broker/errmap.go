@@ -30,6 +30,9 @@ func codeOf(err error) int16 {
 	if code := catalogCode(err); code != 0 {
 		return code
 	}
+	if code := clusterCode(err); code != 0 {
+		return code
+	}
 	switch {
 	case errors.Is(err, plog.ErrRange):
 		return kerr.OffsetOutOfRange.Code

@@ -68,7 +68,8 @@ func (q *queue) take() pending {
 // mayRun: everything before it is complete and flushed, or it is a Produce and all that is not complete are, too: they
 // only wait for a flush. A parked Fetch is looked at before.
 func (c *conn) mayRun(p *pending) bool {
-	return p.slot.hdr.Key == wire.KeyProduce || c.waiting.Load() == 0 && c.unflushed.Load() == 0
+	return p.slot.hdr.Key == wire.KeyProduce ||
+		c.waiting.Load() == 0 && (c.unflushed.Load() == 0 || c.s.clustered && c.mayPass(p))
 }
 
 // execute runs one request under the execution turn.
@@ -82,6 +83,10 @@ func (c *conn) execute(p *pending) {
 		c.s.fetch(c, p)
 	default:
 		r := &request{hdr: p.slot.hdr, msg: p.msg, conn: c, slot: p.slot}
+		if c.s.clustered {
+			c.s.catchUp(r)
+			c.s.awaitRolesOf(r.msg)
+		}
 		resp := c.s.refusal(r)
 		if resp == nil {
 			if needsCoordinator(r.msg) {
@@ -92,7 +97,7 @@ func (c *conn) execute(p *pending) {
 			}
 			resp = r.amended(resp)
 		}
-		p.slot.msg, p.slot.hangup = resp, resp == nil
+		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.clustered && c.s.sendsAway(resp)
 		c.complete(p.slot)
 		c.slots.flush()
 	}

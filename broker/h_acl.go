@@ -70,7 +70,7 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 	}
 	err := s.store.MayGrow()
 	if err == nil {
-		err = s.auth.Add(context.Background(), bs)
+		err = r.changeErr(func() error { return s.auth.Add(context.Background(), bs) })
 	}
 	if err != nil {
 		s.log.Error("rules were not stored", "err", err)
@@ -111,9 +111,11 @@ func (s *Server) handleDeleteACLs(r *request) kmsg.Response {
 		return resp
 	}
 	var removed [][]auth.Binding
-	err := s.store.Needed(func() (err error) { // a right has to go on a full disk, too
-		removed, err = s.auth.Remove(context.Background(), fs)
-		return err
+	err := r.changeErr(func() error {
+		return s.store.Needed(func() (err error) { // a right has to go on a full disk, too
+			removed, err = s.auth.Remove(context.Background(), fs)
+			return err
+		})
 	})
 	for n, i := range at {
 		out := &resp.Results[i]

@@ -31,7 +31,7 @@ func (s *Server) handleAlterConfigs(r *request) kmsg.Response {
 		out := kmsg.AlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
 		if no == nil {
-			no = s.replaceConfigs(at, res.Configs, req.ValidateOnly)
+			no = r.change(func() *refused { return s.replaceConfigs(at, res.Configs, req.ValidateOnly) })
 		}
 		if no != nil {
 			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
@@ -78,8 +78,11 @@ func (s *Server) handleIncrementalAlterConfigs(r *request) kmsg.Response {
 		at := resource{res.ResourceType, res.ResourceName}
 		out := kmsg.IncrementalAlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
-		if no == nil {
-			no = s.changeConfigs(at, res.Configs, req.ValidateOnly)
+		change := func() *refused { return s.changeConfigs(at, res.Configs, req.ValidateOnly) }
+		if no == nil && at.kind == kmsg.ConfigResourceTypeBrokerLogger { // not stored, so it needs no quorum
+			no = change()
+		} else if no == nil {
+			no = r.change(change)
 		}
 		if no != nil {
 			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)

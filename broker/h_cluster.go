@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -13,7 +14,7 @@ import (
 )
 
 // What administration tools ask of a cluster, answered by a cluster of one node: nothing moves, nothing is elected, and
-// there is one directory.
+// there is one directory. What differs on a cluster of several is in member_admin.go.
 
 // handleAlterReplicaLogDirs answers 0 for a partition that is to move where it is, into the one data directory there
 // is, and 57 for any other directory.
@@ -43,6 +44,8 @@ func (s *Server) movable(c *store.Catalog, topic string, partition int32) int16 
 	switch t := c.ByName[topic]; {
 	case t == nil || partition < 0 || int(partition) >= len(t.Partitions):
 		return kerr.UnknownTopicOrPartition.Code
+	case t.Partitions[partition] == nil && errors.Is(t.Faults[partition], store.ErrNotHosted):
+		return kerr.ReplicaNotAvailable.Code
 	case offline(t, partition):
 		return kerr.KafkaStorageError.Code
 	}
@@ -65,6 +68,10 @@ func (s *Server) handleElectLeaders(r *request) kmsg.Response {
 		return resp
 	}
 	unclean := req.Version >= 1 && req.ElectionType == electUnclean
+	if s.clustered {
+		s.electOnCluster(r, req, resp, unclean)
+		return resp
+	}
 	catalog := s.store.Catalog()
 	if req.Topics == nil {
 		for _, name := range slices.Sorted(maps.Keys(catalog.ByName)) {
@@ -137,6 +144,8 @@ func (s *Server) reassign(c *store.Catalog, topic string,
 		return refuse(kerr.UnknownTopicOrPartition, "Unable to find this partition.")
 	case p.Replicas == nil:
 		return refuse(kerr.NoReassignmentInProgress, kerr.NoReassignmentInProgress.Description)
+	case s.clustered:
+		return s.keepsReplicas(t, p)
 	case len(p.Replicas) != 1 || p.Replicas[0] != s.nodeID:
 		return refuse(kerr.InvalidReplicaAssignment, "The only possible assignment is this node alone.")
 	}
@@ -180,5 +189,8 @@ func (s *Server) handleDescribeQuorum(r *request) kmsg.Response {
 	resp.Nodes = []kmsg.DescribeQuorumResponseNode{{NodeID: s.nodeID,
 		Listeners: []kmsg.DescribeQuorumResponseNodeListener{{
 			Name: r.conn.lis.cfg.Name, Host: host, Port: uint16(port)}}}}
+	if s.clustered {
+		s.describeVoters(r, resp)
+	}
 	return resp
 }

@@ -46,7 +46,7 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 		if no != nil {
 			return nil, no
 		}
-		return s.describeTopic(t.Config, res.ConfigNames, synonyms, docs), nil
+		return showFloor(s.describeTopic(t.Config, res.ConfigNames, synonyms, docs), s.factorOf(t)), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if res.ResourceName == "" {
 			return s.describeNode(res.ConfigNames, true, synonyms, docs), nil
@@ -54,7 +54,11 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 		if no := s.nodeResource(res.ResourceName); no != nil {
 			return nil, no
 		}
-		return s.describeNode(res.ConfigNames, false, synonyms, docs), nil
+		configs := s.describeNode(res.ConfigNames, false, synonyms, docs)
+		if s.clustered {
+			configs = showFloor(configs, s.cfg.defaultFactor())
+		}
+		return configs, nil
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		if no := s.nodeResource(res.ResourceName); no != nil {
 			return nil, no
@@ -172,7 +176,13 @@ func (s *Server) handleListConfigResources(r *request) kmsg.Response {
 				add(name, t)
 			}
 		case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
-			add(s.settings.nodeName(), t)
+			if !s.clustered {
+				add(s.settings.nodeName(), t)
+				continue
+			}
+			for _, n := range s.core.View().Nodes() {
+				add(nodeName(n.ID), t)
+			}
 		case kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
 			// none are kept
 		default:

@@ -74,6 +74,8 @@ func (s *Server) nodeSetting(name string, conf *Config) (kmsg.ConfigType, string
 		return kmsg.ConfigType(t.Type), t.Doc, inForce(s.settings.chain(name, t.Synonyms, t.Default), t, conf)
 	} else if ok {
 		doc = "Used where " + t.Server + " is not set."
+	} else if _, meaning, ok := conf.clusterValue(name); ok {
+		doc = meaning
 	} else if _, fixed := conf.fixedValue(name); fixed {
 		doc = "Fixed on this broker."
 	}

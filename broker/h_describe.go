@@ -47,7 +47,7 @@ func wholeTopic(t *store.Topic) []int32 {
 	return all
 }
 
-// logSizes tells the sizes of the named partitions whose logs are open. Nothing lags: this node is the leader.
+// logSizes tells the sizes of the named partitions whose logs are open here.
 func logSizes(t *store.Topic, partitions []int32) kmsg.DescribeLogDirsResponseDirTopic {
 	out := kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name}
 	for _, i := range partitions {
@@ -87,6 +87,12 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 	if !topicNameValid(topic) {
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidTopicException.Code, text(kerr.InvalidTopicException.Description)
 		return out
+	}
+	if s.clustered {
+		if _, code := s.ledLog(topic, partition, -1); code != 0 {
+			out.ErrorCode, out.ErrorMessage = code, text(kerr.TypedErrorForCode(code).Description)
+			return out
+		}
 	}
 	l, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
 	if err == nil {
@@ -155,12 +161,16 @@ func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
 		}
 		t := catalog.ByName[name]
 		if t == nil {
-			resp.Topics = append(resp.Topics, unknownTopicPartitions(name))
+			unknown := unknownTopicPartitions(name)
+			if r.unsure() && topicNameValid(name) {
+				unknown.ErrorCode = kerr.LeaderNotAvailable.Code
+			}
+			resp.Topics = append(resp.Topics, unknown)
 			continue
 		}
-		out, next := s.topicPartitions(t, first, left)
+		out, next := describedPartitions(s.describeTopicTo(r, t), first, left)
 		resp.Topics = append(resp.Topics, out)
-		if next < len(t.Partitions) {
+		if out.ErrorCode == 0 && len(out.Partitions) == left && next < len(t.Partitions) {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: int32(next)}
 			return resp
 		}
@@ -178,11 +188,11 @@ func unknownTopicPartitions(name string) kmsg.DescribeTopicPartitionsResponseTop
 		IsInternal: store.IsInternalName(name), AuthorizedOperations: topicOperations}
 }
 
-// topicPartitions tells at most most partitions of a topic from first on, and where to go on.
-func (s *Server) topicPartitions(t *store.Topic, first, most int) (kmsg.DescribeTopicPartitionsResponseTopic, int) {
-	meta := s.topicMetadata(t)
+// describedPartitions tells at most most partitions of a topic from first on, and where to go on.
+func describedPartitions(meta kmsg.MetadataResponseTopic, first, most int) (
+	kmsg.DescribeTopicPartitionsResponseTopic, int) {
 	out := kmsg.DescribeTopicPartitionsResponseTopic{Topic: meta.Topic, TopicID: meta.TopicID,
-		IsInternal: meta.IsInternal, AuthorizedOperations: topicOperations}
+		ErrorCode: meta.ErrorCode, IsInternal: meta.IsInternal, AuthorizedOperations: topicOperations}
 	first = min(first, len(meta.Partitions))
 	next := min(first+most, len(meta.Partitions))
 	for _, p := range meta.Partitions[first:next] {

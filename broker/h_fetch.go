@@ -50,6 +50,8 @@ type fetchPart struct {
 	bytes   int
 	read    plog.Fetch
 	aborted []wire.Aborted
+
+	diverging *wire.EpochEnd // on a cluster node: nothing was read, since the client's records end in another history
 }
 
 // fetches keeps fetches for reuse.
@@ -88,7 +90,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	f.attempt()
 }
 
-// follower reports whether a replica asks: replication between nodes is not served.
+// follower reports whether a replica asks: nodes do not replicate through Fetch.
 func follower(req *kmsg.FetchRequest) bool {
 	id := req.ReplicaID
 	if req.Version >= 15 {
@@ -114,6 +116,9 @@ func (f *fetch) refuseAll(code int16) {
 // attempt reads, and answers if that is enough, if a partition has an error, if the time is up, if there is nothing to
 // wait for or if too many others wait; else it parks. Nothing stays pinned while it is parked.
 func (f *fetch) attempt() {
+	if f.c.s.clustered {
+		f.awaitRoles()
+	}
 	total, more, failed := f.read()
 	done := failed || more || total >= f.minBytes || len(f.parts) == 0 || f.c.s.clk.Mono() >= f.ends
 	if done || f.c.draining.Load() || !f.c.s.parkings.enter(len(f.parts)) {
@@ -137,12 +142,12 @@ func (f *fetch) read() (total int, more, failed bool) {
 	cat := f.c.s.store.Catalog()
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
-		p.bytes, p.aborted = 0, nil
-		if p.resolve(cat, w, f); p.code == 0 {
+		p.bytes, p.aborted, p.diverging = 0, nil, nil
+		if p.resolve(cat, w, f); p.code == 0 && p.diverging == nil {
 			p.read1(w, f, total)
 		}
 		total += p.bytes
-		failed = failed || p.code != 0
+		failed = failed || p.code != 0 || p.diverging != nil
 		more = more || p.code == 0 && p.read.More
 	}
 	return total, more, failed
@@ -162,6 +167,10 @@ func (p *fetchPart) resolve(cat *store.Catalog, w *fetchsession.Want, f *fetch) 
 	}
 	if !f.c.s.mayTopic(f.c, auth.Read, p.topic, w.Topic) {
 		p.code = kerr.TopicAuthorizationFailed.Code
+		return
+	}
+	if f.c.s.clustered {
+		p.resolveLed(w, f)
 		return
 	}
 	if p.log, p.code = logOf(p.topic, w.Partition, f.cx.IDs); p.code != 0 {
@@ -198,7 +207,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		SkipEmpty: f.version < emptyBatchVersion,
 	}
 	if err := p.log.Read(in, &p.read); err != nil {
-		p.code = old(byID(codeOf(err), f.cx.IDs), f.version)
+		p.code = old(byID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)
 		return
 	}
 	p.bytes = p.read.Size
@@ -228,7 +237,7 @@ func (f *fetch) finish() {
 		a := fetchsession.Answered{Key: w.PartKey, Name: w.Name, Code: p.code, High: -1, Start: -1}
 		if p.code == 0 {
 			a.High, _ = p.watermarks(w)
-			a.Start, a.Bytes = p.read.Start, p.bytes
+			a.Start, a.Bytes, a.Diverged = p.read.Start, p.bytes, p.diverging != nil
 		}
 		f.answered = append(f.answered, a)
 	}
@@ -260,11 +269,15 @@ func (f *fetch) add(i int) {
 	a.High, a.Stable, a.Start = -1, -1, -1
 	if p.code == 0 {
 		a.High, a.Stable = p.watermarks(w)
-		a.Start = p.read.Start
+		a.Start, a.Diverging = p.read.Start, p.diverging
 		a.Aborted, a.Records = p.aborted, p.read.Parts
 		if len(a.Records) == 0 {
 			a.Later, a.LaterBytes = &p.read, p.bytes
 		}
+	} else if f.c.s.clustered {
+		h := hints{f.answer.Nodes}
+		a.Leader = h.leader(f.c, p.topic, w.Partition, p.code)
+		f.answer.Nodes = h.nodes
 	}
 	f.answer.Parts = append(f.answer.Parts, a)
 }
@@ -290,10 +303,10 @@ func (f *fetch) release() {
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.read.Release()
-		p.log, p.topic, p.code, p.aborted, p.bytes = nil, nil, 0, nil, 0
+		p.log, p.topic, p.code, p.aborted, p.bytes, p.diverging = nil, nil, 0, nil, 0, nil
 	}
 	clear(f.answer.Parts)
-	f.answer.Parts = f.answer.Parts[:0]
+	f.answer.Parts, f.answer.Nodes = f.answer.Parts[:0], nil
 	f.c, f.slot, f.cx, f.park = nil, nil, fetchsession.Context{}, nil
 	clear(f.wants)
 	f.wants, f.parts = f.wants[:0], f.parts[:0]

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"maps"
 	"slices"
 
@@ -32,11 +33,14 @@ func (s *Server) handleMetadata(r *request) kmsg.Response {
 	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.rack()}}
 	resp.ClusterID = &s.clusterID
 	resp.ControllerID = s.nodeID
+	if s.clustered {
+		resp.Brokers, resp.ControllerID = r.picture().metadataBrokers(), r.picture().controller()
+	}
 	resp.AuthorizedOperations = noOperations
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = clusterOperations
 	}
-	resp.Topics = s.metadataTopics(req)
+	resp.Topics = s.metadataTopics(r, req)
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
 			resp.Topics[i].AuthorizedOperations = topicOperations
@@ -45,9 +49,9 @@ func (s *Server) handleMetadata(r *request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) metadataTopics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
+func (s *Server) metadataTopics(r *request, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
-		return s.allTopics()
+		return s.allTopics(r)
 	}
 	if req.Version < 12 && slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
 		return t.Topic == nil || t.TopicID != store.TopicID{}
@@ -61,7 +65,7 @@ func (s *Server) metadataTopics(req *kmsg.MetadataRequest) []kmsg.MetadataRespon
 		if id := store.TopicID(t.TopicID); id != (store.TopicID{}) {
 			if !ids[id] {
 				ids[id] = true
-				topics = append(topics, s.topicByID(id))
+				topics = append(topics, s.topicByID(r, id))
 			}
 			continue
 		}
@@ -69,7 +73,7 @@ func (s *Server) metadataTopics(req *kmsg.MetadataRequest) []kmsg.MetadataRespon
 			topics = append(topics, topicError(nil, kerr.InvalidRequest.Code))
 		} else if !names[*t.Topic] {
 			names[*t.Topic] = true
-			topics = append(topics, s.topicByName(*t.Topic, create))
+			topics = append(topics, s.topicByName(r, *t.Topic, create))
 		}
 	}
 	return topics
@@ -88,11 +92,11 @@ func refusedTopics(asked []kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTop
 	return topics
 }
 
-func (s *Server) allTopics() []kmsg.MetadataResponseTopic {
+func (s *Server) allTopics(r *request) []kmsg.MetadataResponseTopic {
 	byName := s.store.Catalog().ByName
 	topics := make([]kmsg.MetadataResponseTopic, 0, len(byName))
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		topics = append(topics, s.topicMetadata(byName[name]))
+		topics = append(topics, s.describeTopicTo(r, byName[name]))
 	}
 	return topics
 }
@@ -101,18 +105,24 @@ func topicError(name *string, code int16) kmsg.MetadataResponseTopic {
 	return kmsg.MetadataResponseTopic{Topic: name, ErrorCode: code, AuthorizedOperations: noOperations}
 }
 
-func (s *Server) topicByID(id store.TopicID) kmsg.MetadataResponseTopic {
+func (s *Server) topicByID(r *request, id store.TopicID) kmsg.MetadataResponseTopic {
 	if t := s.store.Catalog().ByID[id]; t != nil {
-		return s.topicMetadata(t)
+		return s.describeTopicTo(r, t)
 	}
 	unknown := topicError(nil, kerr.UnknownTopicID.Code)
+	if r.unsure() {
+		unknown.ErrorCode = kerr.LeaderNotAvailable.Code
+	}
 	unknown.TopicID = id
 	return unknown
 }
 
-func (s *Server) topicByName(name string, create bool) kmsg.MetadataResponseTopic {
+func (s *Server) topicByName(r *request, name string, create bool) kmsg.MetadataResponseTopic {
 	if t := s.store.Catalog().ByName[name]; t != nil {
-		return s.topicMetadata(t)
+		return s.describeTopicTo(r, t)
+	}
+	if r.unsure() && topicNameValid(name) {
+		return topicError(&name, kerr.LeaderNotAvailable.Code)
 	}
 	if reserved(name) || !create {
 		code := kerr.UnknownTopicOrPartition.Code
@@ -123,7 +133,10 @@ func (s *Server) topicByName(name string, create bool) kmsg.MetadataResponseTopi
 		unknown.IsInternal = store.IsInternalName(name)
 		return unknown
 	}
-	if err := s.autoCreate(name); err != nil {
+	if err := s.autoCreate(name); errors.Is(err, store.ErrNoQuorum) {
+		r.stale = true
+		return topicError(&name, kerr.LeaderNotAvailable.Code)
+	} else if err != nil {
 		return topicError(&name, codeOf(err))
 	}
 	return topicError(&name, kerr.UnknownTopicOrPartition.Code)
@@ -172,6 +185,10 @@ func (s *Server) handleDescribeCluster(r *request) kmsg.Response {
 	resp.ClusterID = s.clusterID
 	resp.ControllerID = s.nodeID
 	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.rack()}}
+	if s.clustered {
+		resp.Brokers = r.picture().clusterBrokers(r.conn.lis, req.IncludeFencedBrokers)
+		resp.ControllerID = r.picture().controller()
+	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}

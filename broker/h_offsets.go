@@ -52,6 +52,9 @@ func (s *Server) handleListOffsets(r *request) kmsg.Response {
 			default:
 				s.listOffset(&out, t.Topic, &p, req.IsolationLevel != 0)
 			}
+			if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableVersion {
+				out.ErrorCode = kerr.LeaderNotAvailable.Code
+			}
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, topic)
@@ -62,6 +65,9 @@ func (s *Server) handleListOffsets(r *request) kmsg.Response {
 // leaderLog finds the log of a partition and holds the leader epoch a client believes in against ours: 74 below it, 75
 // above it, -1 is not tested (KIP-320).
 func (s *Server) leaderLog(topic string, partition, epoch int32) (*plog.Log, int16) {
+	if s.clustered {
+		return s.ledLog(topic, partition, epoch)
+	}
 	l, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
 	switch {
 	case err != nil:
@@ -86,6 +92,7 @@ func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic s
 		out.ErrorCode = codeOf(err)
 		return
 	}
+	lags := s.clustered && !settled(l) // a new leader's end of what is visible may lie below the last one's
 	at := l.Offsets()
 	limit := at.High
 	if committed {
@@ -95,7 +102,11 @@ func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic s
 	var err error
 	switch p.Timestamp {
 	case latestOffset:
-		out.Offset, out.LeaderEpoch = limit, s.epoch
+		if lags {
+			out.ErrorCode = kerr.OffsetNotAvailable.Code
+			return
+		}
+		out.Offset, out.LeaderEpoch = limit, s.epochOf(l, at.End, at.End)
 		return
 	case earliestOffset, earliestLocal:
 		// Nothing is tiered: all that there is, is local.
@@ -112,7 +123,10 @@ func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic s
 		out.ErrorCode = codeOf(err)
 		return
 	}
-	if offset >= 0 && offset < limit {
+	switch found := offset >= 0 && offset < limit; {
+	case lags && (!found || p.Timestamp == maxTimestamp):
+		out.ErrorCode = kerr.OffsetNotAvailable.Code
+	case found:
 		out.Offset, out.Timestamp, out.LeaderEpoch = offset, ms, s.epochOf(l, offset, at.End)
 	}
 }
@@ -121,6 +135,9 @@ func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic s
 func (s *Server) epochOf(l *plog.Log, offset, end int64) int32 {
 	if offset < end {
 		return l.EpochAt(offset)
+	}
+	if s.clustered {
+		return l.Epoch()
 	}
 	return s.epoch
 }
@@ -140,6 +157,9 @@ func (s *Server) handleOffsetForLeaderEpoch(r *request) kmsg.Response {
 			}
 			if out.ErrorCode = code; code == 0 {
 				out.LeaderEpoch, out.EndOffset = l.EpochEnd(p.LeaderEpoch)
+				if s.clustered && !l.Role().Leader { // it may have been truncated meanwhile
+					out.ErrorCode, out.LeaderEpoch, out.EndOffset = kerr.NotLeaderForPartition.Code, -1, -1
+				}
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}
@@ -167,6 +187,9 @@ func (s *Server) handleDeleteRecords(r *request) kmsg.Response {
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+	if s.clustered {
+		s.awaitStarts(resp, req.TimeoutMillis)
+	}
 	return resp
 }
 
@@ -186,7 +209,11 @@ func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low
 	case l.Err() != nil:
 		return 0, codeOf(l.Err())
 	}
+	lags := s.clustered && !settled(l)
 	at := l.Offsets()
+	if lags && (offset == deleteToHigh || offset > at.High) {
+		return 0, kerr.LeaderNotAvailable.Code
+	}
 	if offset == deleteToHigh {
 		offset = at.High
 	}

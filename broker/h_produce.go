@@ -8,6 +8,7 @@ import (
 
 	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/cluster/replica"
 	"sekali/internal/metrics"
 	"sekali/plog"
 	"sekali/store"
@@ -60,6 +61,7 @@ type part struct {
 	ids    bool // the request names topics by id
 	code   int16
 	out    plog.AppendOut
+	leader *replica.Leader // on a cluster node
 	answer *kmsg.ProduceResponseTopicPartition
 }
 
@@ -72,6 +74,9 @@ func (s *Server) produce(c *conn, r *pending) {
 	if code == 0 && req.TransactionID != nil && transactional(req) &&
 		!s.may(c, auth.Write, auth.TransactionalID, *req.TransactionID) {
 		code = kerr.TransactionalIDAuthorizationFailed.Code
+	}
+	if s.clustered && code == 0 {
+		s.awaitProduceRoles(req)
 	}
 	n := 0
 	for i := range req.Topics {
@@ -87,7 +92,7 @@ func (s *Server) produce(c *conn, r *pending) {
 			if code != 0 {
 				q.refuse(code, -1)
 			} else {
-				q.append(s, r.slot.hdr, topic, &t.Partitions[j])
+				q.append(s, r.slot.hdr, topic, t, &t.Partitions[j])
 			}
 		}
 	}
@@ -192,8 +197,12 @@ func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) *store
 }
 
 // append validates and appends one partition's batch; checks come in the order of spec/batch.md 7.
-func (q *part) append(s *Server, h wire.Header, t *store.Topic, in *kmsg.ProduceRequestTopicPartition) {
+func (q *part) append(s *Server, h wire.Header, t *store.Topic, named *kmsg.ProduceRequestTopic,
+	in *kmsg.ProduceRequestTopicPartition) {
 	log, code := logOf(t, in.Partition, q.ids)
+	if s.clustered {
+		log, code = q.leaderLog(s, store.TP{Topic: named.Topic, ID: named.TopicID, Partition: in.Partition}, t, in.Records)
+	}
 	if code != 0 {
 		q.refuse(code, -1)
 		return
@@ -217,8 +226,11 @@ func (q *part) append(s *Server, h wire.Header, t *store.Topic, in *kmsg.Produce
 		q.invalid(err, log)
 		return
 	}
-	// min.insync.replicas is not checked: as in Kafka it counts for no more than the replicas there are, which is one.
+	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
 	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: h.Version}
+	if q.leader != nil && !q.replicable(&ai) {
+		return
+	}
 	if v.Attrs().Transactional() {
 		q.p.txn = append(q.p.txn, newTxnPart(q, log, t, in.Partition, ai))
 		return
@@ -277,12 +289,12 @@ func (q *part) rejected(log *plog.Log, err error) {
 func (q *part) settle(log *plog.Log) {
 	if q.p.acks == acksAll {
 		q.waiter.Fn = q.durable
-		log.AfterDurable(q.out.Until, &q.waiter)
+		log.AfterCommitted(q.out.Epoch, q.out.Until, &q.waiter)
 		return
 	}
 	q.p.c.unflushed.Add(1)
 	q.waiter.Fn = q.flushed
-	log.AfterDurable(q.out.Until, &q.waiter)
+	log.AfterCommitted(q.out.Epoch, q.out.Until, &q.waiter)
 	q.landed()
 }
 
@@ -321,7 +333,14 @@ func (q *part) fail(code int16) {
 }
 
 // expire answers 7 for a part that is still open: the batch may become durable yet, and its retry is then a duplicate.
-func (q *part) expire() { q.fail(kerr.RequestTimedOut.Code) }
+// On a cluster it is 20 if too few replicas are in sync.
+func (q *part) expire() {
+	if q.leader != nil && !q.leader.Writable() {
+		q.fail(kerr.NotEnoughReplicasAfterAppend.Code)
+		return
+	}
+	q.fail(kerr.RequestTimedOut.Code)
+}
 
 // fill writes the answer from what the append gave.
 func (q *part) fill() {
@@ -374,6 +393,9 @@ func (p *produce) finish() {
 		if code := p.parts[i].answer.ErrorCode; code != 0 {
 			s.metrics.ProduceError(code)
 		}
+	}
+	if s.clustered {
+		p.nameLeaders()
 	}
 	s.metrics.ProduceLatency(s.clk.Mono() - p.slot.read)
 	p.c.complete(p.slot)
@@ -430,6 +452,9 @@ func (c *conn) expire() {
 		for i := range p.parts {
 			p.parts[i].expire()
 		}
+	}
+	if c.s.clustered {
+		c.signal() // a request may have waited enough: see mayPass
 	}
 }
 

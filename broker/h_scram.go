@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -59,6 +60,7 @@ func (s *Server) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResp
 func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
+	noQuorum := r.change(func() *refused { return nil }) // brings a cluster node's users up to date
 	var order []string
 	changes := map[string][]auth.Change{}
 	refusals := map[string]*refused{}
@@ -100,9 +102,9 @@ func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
 	}
 	for _, user := range order {
 		out := kmsg.AlterUserSCRAMCredentialsResponseResult{User: user}
-		if no := refusals[user]; no != nil {
+		if no := cmp.Or(noQuorum, refusals[user]); no != nil {
 			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
-		} else if err := s.applyTo(changes[user]); err != nil {
+		} else if err := r.changeErr(func() error { return s.applyTo(changes[user]) }); err != nil {
 			s.log.Error("credentials were not stored", "user", clip(user), "err", err)
 			out.ErrorCode, out.ErrorMessage = authCode(err)
 		} else {

@@ -23,7 +23,7 @@ type plannedTopic struct {
 func (s *Server) handleCreateTopics(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.CreateTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-	plans := s.planTopics(req)
+	plans := s.planTopics(r, req)
 	if !req.ValidateOnly {
 		s.createPlanned(plans)
 	}
@@ -39,7 +39,7 @@ func (s *Server) handleCreateTopics(r *request) kmsg.Response {
 }
 
 // planTopics checks every topic of the request. A name that occurs more than once is refused, and told once.
-func (s *Server) planTopics(req *kmsg.CreateTopicsRequest) []plannedTopic {
+func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []plannedTopic {
 	count := map[string]int{}
 	for _, t := range req.Topics {
 		count[t.Topic]++
@@ -55,7 +55,10 @@ func (s *Server) planTopics(req *kmsg.CreateTopicsRequest) []plannedTopic {
 			count[t.Topic] = 0
 			plan.no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
 		} else {
-			plan.spec, plan.no = s.planTopic(&t)
+			plan.no = r.change(func() (no *refused) {
+				plan.spec, no = s.planTopic(&t)
+				return no
+			})
 		}
 		if plan.no == nil {
 			if total += int64(plan.spec.Partitions); total > partitionsPerRequestMax {
@@ -78,7 +81,8 @@ func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *r
 	if reserved(t.Topic) {
 		return spec, refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal and made by the node alone.")
 	}
-	if err := s.store.Validate(spec); errors.Is(err, store.ErrInvalidName) || errors.Is(err, store.ErrTopicExists) {
+	if err := s.store.Validate(spec); errors.Is(err, store.ErrInvalidName) || errors.Is(err, store.ErrTopicExists) ||
+		errors.Is(err, store.ErrNoQuorum) {
 		return spec, refuseErr(err)
 	}
 	set := map[string]string{}
@@ -100,6 +104,9 @@ func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *r
 	if spec.Partitions > partitionsPerRequestMax {
 		return spec, tooMany()
 	}
+	if s.clustered {
+		s.planReplicas(&spec, t)
+	}
 	if err := s.store.Validate(spec); err != nil {
 		return spec, refuseErr(err)
 	}
@@ -117,7 +124,7 @@ func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *re
 			"Replication factor must be larger than 0, or -1 to use the default value.")
 	case t.NumPartitions == 0 || t.NumPartitions < -1:
 		return 0, refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
-	case t.ReplicationFactor > 1:
+	case t.ReplicationFactor > 1 && !s.clustered:
 		return 0, refuse(kerr.InvalidReplicationFactor,
 			fmt.Sprintf("Replication factor %d on one node: only 1 can be had.", t.ReplicationFactor))
 	case t.NumPartitions == -1:
@@ -152,7 +159,7 @@ func (s *Server) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *r
 }
 
 func (s *Server) checkReplicas(replicas []int32) *refused {
-	if len(replicas) != 1 || replicas[0] != s.nodeID {
+	if !s.clustered && (len(replicas) != 1 || replicas[0] != s.nodeID) {
 		return refuse(kerr.InvalidReplicaAssignment,
 			fmt.Sprintf("Replicas %v: the only possible assignment is [%d].", replicas, s.nodeID))
 	}
@@ -204,8 +211,8 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 	if p.made != nil {
 		t.TopicID = p.made.ID
 	}
-	t.NumPartitions, t.ReplicationFactor = p.spec.Partitions, 1
-	for _, c := range s.describeTopic(p.spec.Config, nil, false, false) {
+	t.NumPartitions, t.ReplicationFactor = p.spec.Partitions, max(p.spec.Factor, 1)
+	for _, c := range showFloor(s.describeTopic(p.spec.Config, nil, false, false), int(t.ReplicationFactor)) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{
 			Name: c.Name, Value: c.Value, ReadOnly: c.ReadOnly, Source: int8(c.Source), IsSensitive: c.IsSensitive})
 	}
@@ -224,6 +231,7 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: text(name)})
 		}
 	}
+	_ = r.change(func() *refused { return nil }) // brings a cluster node's catalog up to date
 	catalog := s.store.Catalog()
 	names, ids, targets := map[string]int{}, map[store.TopicID]int{}, map[store.TopicID]int{}
 	for _, t := range asked {
@@ -250,7 +258,11 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 			no = refuse(kerr.InvalidRequest, "Duplicate topic id.")
 		default:
 			var gone *store.Topic
-			if gone, no = s.deleteTopic(catalog, t, targets); gone != nil {
+			no = r.change(func() (no *refused) {
+				gone, no = s.deleteTopic(catalog, t, targets)
+				return no
+			})
+			if gone != nil {
 				out.Topic, out.TopicID = text(gone.Name), gone.ID
 			}
 		}
@@ -261,6 +273,9 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 			}
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	if s.clustered {
+		s.awaitFreed(resp)
 	}
 	return resp
 }
@@ -295,7 +310,13 @@ func (s *Server) deleteTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic, 
 	case found.Internal:
 		return found, refuse(kerr.InvalidRequest, "Topic "+found.Name+" is internal and cannot be deleted.")
 	}
-	if err := s.store.DeleteTopic(found.ID, s.engine.BeforeDelete); err != nil {
+	var err error
+	if s.clustered {
+		err = s.store.BeginDelete(found.ID)
+	} else {
+		err = s.store.DeleteTopic(found.ID, s.engine.BeforeDelete)
+	}
+	if err != nil {
 		s.complaints.warn("topic was not deleted", "topic", found.Name, "err", err)
 		return found, refuseErr(err)
 	}
@@ -318,7 +339,7 @@ func (s *Server) handleCreatePartitions(r *request) kmsg.Response {
 		case 0:
 			continue // told already
 		case 1:
-			no = s.createPartitions(&t, req.ValidateOnly)
+			no = r.change(func() *refused { return s.createPartitions(&t, req.ValidateOnly) })
 		default:
 			count[t.Topic] = 0
 			no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
@@ -360,6 +381,9 @@ func (s *Server) createPartitions(t *kmsg.CreatePartitionsRequestTopic, validate
 	add := s.store.AddPartitions
 	if validateOnly {
 		add = s.store.ValidatePartitions
+	}
+	if s.clustered {
+		add = func(string, int32) error { return s.addPartitionsOnCluster(t, validateOnly) }
 	}
 	if err := add(t.Topic, t.Count); err != nil {
 		s.complaints.warn("partitions were not added", "topic", t.Topic, "total", t.Count, "err", err)

@@ -37,6 +37,8 @@ func (c *Config) fill() { c.keepZeros(c.fillZeros) }
 
 func (c *Config) fillZeros() {
 	setDefault(&c.acceptRate, connsPerIPDefault)
+	setDefault(&c.silence, silenceDefault)
+	setDefault(&c.stall, stallDefault)
 	setDefault(&c.InFlightBytesMax, inFlightDefault)
 	setDefault(&c.ConnsMax, connsDefault)
 	setDefault(&c.ConnsMaxPerIP, connsPerIPDefault)
@@ -105,6 +107,12 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
+	if c.Cluster != nil {
+		if err := c.validateCluster(); err != nil {
+			return nil, err
+		}
+		c.joinCluster()
+	}
 	if c.Clock == nil {
 		c.Clock = clock.Real()
 	}
@@ -115,7 +123,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 		c.Store.FS = vfs.OS()
 	}
 	s := &Server{
-		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(),
+		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(), clustered: c.Cluster != nil,
 		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
 		sessions: fetchsession.New(c.Clock), settings: newSettings(c, Defaults()),
 		budget: newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
@@ -160,11 +168,14 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.warn)
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.warn)
-	s.core, err = corenode.Open(ctx, corenode.Config{
+	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
-	})
-	if err != nil {
+	}
+	if s.clustered {
+		s.configureMember(ctx, &core)
+	}
+	if s.core, err = corenode.Open(ctx, core); err != nil {
 		return err
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
@@ -174,7 +185,9 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
 	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
-	if err := s.listen(ctx); err != nil {
+	if s.clustered {
+		s.viewApplied(s.core.View())
+	} else if err := s.listen(ctx); err != nil {
 		return err
 	}
 	s.startCopies()

@@ -15,6 +15,11 @@ type request struct {
 	slot     *slot
 	deferred bool // the answer comes by the function that later gave
 	amends   []func(kmsg.Response)
+
+	// On a cluster node.
+	stale    bool     // the view could not be brought up to date for this request
+	noQuorum *refused // the verdict on its remaining changes
+	seen     *picture
 }
 
 // later says that the answer comes by another way than the handler's return value, perhaps minutes later: the handler

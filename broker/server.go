@@ -71,14 +71,16 @@ type Config struct {
 	Clock                 clock.Clock
 	Log                   *slog.Logger
 	LogLevel              *slog.LevelVar
+	Cluster               *Cluster // nil: a single node
 
 	// What only Set can reach. A map is replaced, never changed: copies of a Config share it.
-	given      map[string]given
-	idle       map[string]string // Kafka's settings that have no effect here
-	hostLimits map[string]int    // by address: the limits of the host names in ConnsMaxPerIPOf
-	brokerID   *int32
-	rack       string
-	acceptRate int
+	given          map[string]given
+	idle           map[string]string // Kafka's settings that have no effect here
+	hostLimits     map[string]int    // by address: the limits of the host names in ConnsMaxPerIPOf
+	brokerID       *int32
+	rack           string
+	acceptRate     int
+	silence, stall time.Duration
 }
 
 // listener is a Listener that is open.
@@ -102,6 +104,7 @@ type Server struct {
 
 	clusterID  string
 	nodeID     int32
+	clustered  bool
 	epoch      int32 // of this start, told by Metadata for every partition
 	metrics    *metrics.Metrics
 	openAges   *metrics.OpenAges
@@ -127,6 +130,7 @@ type Server struct {
 	complaints complaints
 	foreign    foreignFiles
 	creations  creations
+	sameness   sameness
 	goroutines sync.WaitGroup // acceptors and connections
 
 	mu       sync.Mutex
@@ -145,7 +149,7 @@ func (s *Server) Addrs() []net.Addr {
 	return out
 }
 
-// Epoch is the leader epoch of this start.
+// Epoch is the leader epoch of this start; 0 on a cluster node.
 func (s *Server) Epoch() int32 { return s.epoch }
 
 // AdminAddr is where the admin port listens, nil without one.
@@ -178,6 +182,9 @@ func (s *Server) Serve() error {
 	case <-ended:
 		return nil
 	case <-s.core.Lost():
+		if err := s.core.Err(); err != nil {
+			return fmt.Errorf("broker: %w", err)
+		}
 		return fmt.Errorf("%w: %s", ErrDirectoryLost, s.cfg.Store.Dir)
 	}
 }
@@ -281,9 +288,17 @@ var ErrDirectoryLost = errors.New("broker: the data directory or the lock in it 
 // that were read are answered, then the store is closed with everything flushed, and the next start is told that it
 // was. Connections that are not done after five seconds are cut off. When ctx ends before all this Shutdown returns
 // its error, and the closing goes on: the directory stays locked meanwhile and is in no worse state than after a
-// crash. It is called once.
+// crash. A cluster node first hands its leaderships to others, for 30 seconds at most. It is called once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.adminStopping()
+	if err := s.core.Handover(ctx); err != nil {
+		s.log.Warn("stopping without handing over all leaderships", "err", err)
+	}
+	return s.stopServing(ctx)
+}
+
+// stopServing is Shutdown after the handover.
+func (s *Server) stopServing(ctx context.Context) error {
 	s.mu.Lock()
 	s.stopping = true
 	close(s.stopped)

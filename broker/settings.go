@@ -30,6 +30,8 @@ type settings struct {
 	mu    sync.Mutex // held while a change is stored and applied
 	hosts hosts
 	now   atomic.Pointer[liveSettings]
+
+	followed atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
 }
 
 // liveSettings is one immutable state of the settings.
@@ -67,9 +69,16 @@ func (st *settings) attach(s *store.Store) error {
 	if _, err := st.resolve(nil, nil); err != nil {
 		return err
 	}
-	usable := func(resource string) map[string]string {
+	return st.reload()
+}
+
+// reload applies the stored changes; under mu.
+func (st *settings) reload() error {
+	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.nodeName())}
+	defer st.followed.Store(&stored)
+	usable := func(resource string, changes map[string]string) map[string]string {
 		kept := map[string]string{}
-		for name, value := range s.BrokerConfig(resource) {
+		for name, value := range changes {
 			cluster, node := map[string]string{name: value}, map[string]string(nil)
 			if resource != "" {
 				cluster, node = node, cluster
@@ -82,7 +91,7 @@ func (st *settings) attach(s *store.Store) error {
 		}
 		return kept
 	}
-	live, err := st.resolve(usable(""), usable(st.nodeName()))
+	live, err := st.resolve(usable("", stored[0]), usable(st.nodeName(), stored[1]))
 	if err != nil {
 		return fmt.Errorf("broker: stored settings: %w", err)
 	}
@@ -134,6 +143,9 @@ func (st *settings) apply(live *liveSettings) {
 func (st *settings) change(all, validateOnly bool, fn func(map[string]string) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	if st.static.Cluster != nil {
+		return st.changeOnCluster(all, validateOnly, fn)
+	}
 	was := st.now.Load()
 	cluster, node, resource := maps.Clone(was.cluster), maps.Clone(was.node), st.nodeName()
 	set := &node

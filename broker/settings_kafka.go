@@ -55,6 +55,9 @@ func isSecret(name string) bool {
 
 // fixedValue returns the value of one of Kafka's settings that describes this broker and that nobody can choose.
 func (c *Config) fixedValue(name string) (string, bool) {
+	if value, _, ok := c.clusterValue(name); ok {
+		return value, true
+	}
 	switch name {
 	case "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
 		"transaction.state.log.min.isr", "share.coordinator.state.topic.replication.factor",

@@ -14,7 +14,7 @@ const rackBytesMax = 1024
 
 // nodeSettings are the rows of serverSettings about the identity of the node.
 func nodeSettings() []Setting {
-	return []Setting{
+	return append(memberSettings(), []Setting{
 		integer("node.id", "The id of this node. Not set: the id in the data directory, or 1 for a new one.",
 			0, math.MaxInt32, func(c *Config) *int32 { return &c.NodeID }),
 		{Name: "broker.id", Type: kmsg.ConfigTypeInt, Doc: "The older name of node.id; -1: not set.",
@@ -43,7 +43,7 @@ func nodeSettings() []Setting {
 				c.rack = strings.TrimSpace(v)
 				return nil
 			}},
-	}
+	}...)
 }
 
 // NewNodeID returns the id that a new data directory gets: node.id, else broker.id, else 1. A NodeID of 0 counts only

@@ -13,6 +13,7 @@ import (
 	"sekali/engine"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/cluster"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -34,8 +35,11 @@ type Config struct {
 	// Meta holds topics, epochs and producer ids. The caller closes it, after the node. Nil: the node opens and closes
 	// the metadata store in the data directory.
 	Meta meta.MetadataStore
-	Pool *buf.Pool    // nil: one of its own
-	Log  *slog.Logger // nil: slog.Default
+	// Cluster, if set, makes the node one of several. Meta is not used then, and the hooks get a metadata store whose
+	// calls end after Cluster.Timeout; MetaOpened and TuneStore run again if that happens.
+	Cluster *Cluster
+	Pool    *buf.Pool    // nil: one of its own
+	Log     *slog.Logger // nil: slog.Default
 
 	// MetaOpened, if set, runs when the directory is locked and the metadata open, before the start epoch is raised.
 	// Its error fails Open.
@@ -46,6 +50,9 @@ type Config struct {
 	StoreOpened func(*store.Store) error
 	// AfterTick, if set, runs after each round of the store's housekeeping, on its goroutine.
 	AfterTick func()
+	// ViewApplied, if set, runs on a goroutine of its own with the first view of a cluster node and after later ones.
+	// It may miss some, but never the latest.
+	ViewApplied func(*cluster.View)
 }
 
 // Node is an open data directory with its coordinators. Any goroutine may use it; the caller of Open calls Close once.
@@ -60,6 +67,7 @@ type Node struct {
 	shared    *plog.Shared
 	store     *store.Store
 	engine    *engine.Engine
+	member    *member // nil on a single node
 
 	reopened    reopened
 	tickers     sync.WaitGroup
@@ -68,10 +76,13 @@ type Node struct {
 	draining    chan struct{} // closed by Drain
 	closing     chan struct{} // closed by Close
 	lost        chan struct{}
+	lose        sync.Once
+	cause       error // set before lost is closed
 }
 
 // Open locks the data directory, raises the start epoch, recovers the store, loads the coordinators and starts their
-// timers. An error leaves nothing open.
+// timers. A cluster node waits for the quorum of the metadata store until ctx ends, and returns before it is Ready. An
+// error leaves nothing open.
 func Open(ctx context.Context, c Config) (*Node, error) {
 	if c.Store.FS == nil {
 		c.Store.FS = vfs.OS()
@@ -105,6 +116,9 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 func (n *Node) assemble(ctx context.Context) (err error) {
 	c := n.cfg.Store
 	c.HoldTxns, c.Notice, c.MetaElsewhere = true, n.notice, n.cfg.Meta != nil
+	if n.cfg.Cluster != nil {
+		return n.assembleMember(ctx, c)
+	}
 	if n.lock, err = store.Lock(c); err != nil {
 		return err
 	}
@@ -113,23 +127,16 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if f := n.cfg.MetaOpened; f != nil {
-		if err := f(ctx, n.cfg.Meta); err != nil {
-			return err
-		}
-	}
-	if f := n.cfg.TuneStore; f != nil {
-		if err := f(ctx, n.cfg.Meta, &c); err != nil {
-			return err
-		}
+	if err := n.prepareStore(ctx, &c); err != nil {
+		return err
 	}
 	if n.epoch, err = store.RaiseEpoch(ctx, c, n.cfg.Meta); err != nil {
 		return err
 	}
-	if n.shared, err = plog.NewShared(indexCacheBytes, store.SealedMax(c.FilesMax), n.cfg.Pool); err != nil {
+	if err := n.share(&c); err != nil {
 		return err
 	}
-	c.Epoch, c.Meta, c.Shared = n.epoch, n.cfg.Meta, n.shared
+	c.Epoch, c.Meta = n.epoch, n.cfg.Meta
 	if n.store, err = store.Open(c); err != nil {
 		return err
 	}
@@ -138,15 +145,39 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	return n.loadEngine(ctx, c)
+}
+
+// prepareStore runs the hooks that come before the store is opened.
+func (n *Node) prepareStore(ctx context.Context, c *store.Config) error {
+	if f := n.cfg.MetaOpened; f != nil {
+		if err := f(ctx, n.cfg.Meta); err != nil {
+			return err
+		}
+	}
+	if f := n.cfg.TuneStore; f != nil {
+		return f(ctx, n.cfg.Meta, c)
+	}
+	return nil
+}
+
+// share creates what all logs have in common.
+func (n *Node) share(c *store.Config) (err error) {
+	n.shared, err = plog.NewShared(indexCacheBytes, store.SealedMax(c.FilesMax), n.cfg.Pool)
+	c.Shared = n.shared
+	return err
+}
+
+func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e := n.cfg.Engine
-	e.Store, e.Meta, e.FS, e.Clock = n.store, c.Meta, c.FS, n.clk
+	e.Store, e.Meta, e.FS, e.Clock = n.store, n.cfg.Meta, c.FS, n.clk
 	n.engine = engine.New(e)
 	return n.engine.Load(ctx)
 }
 
 // notice passes a notice of the store on, and queues a partition that serves again for the engine.
 func (n *Node) notice(notice store.Notice) {
-	if notice.Kind == store.NoticeReopened {
+	if notice.Kind == store.NoticeReopened && n.cfg.Cluster == nil {
 		n.reopened.put(notice.TP)
 	}
 	if f := n.cfg.Store.Notice; f != nil {
@@ -160,12 +191,29 @@ func (n *Node) Store() *store.Store { return n.store }
 // Engine holds the coordinators and appends transactional batches.
 func (n *Node) Engine() *engine.Engine { return n.engine }
 
-// Epoch is the leader epoch of this start.
+// Epoch is the leader epoch of this start; 0 on a cluster node, where each partition has its own.
 func (n *Node) Epoch() int32 { return n.epoch }
 
-// Lost is closed when the data directory or its lock was removed, moved or replaced. The process must then end without
-// Close, which would write to that directory.
+// Lost is closed when the data directory or its lock was removed, moved or replaced, or the cluster has no place for
+// this process any more. The process must then end without Close, which would write to that directory.
 func (n *Node) Lost() <-chan struct{} { return n.lost }
+
+// Err says why the cluster has no place for this process. It is nil until Lost is closed, and for a lost directory.
+func (n *Node) Err() error {
+	select {
+	case <-n.lost:
+		return n.cause
+	default:
+		return nil
+	}
+}
+
+func (n *Node) fail(cause error) {
+	n.lose.Do(func() {
+		n.cause = cause
+		close(n.lost)
+	})
+}
 
 // Drain ends the store's housekeeping without waiting for it. The coordinators keep their timers until Close, so that
 // requests under way get their responses.
@@ -179,6 +227,7 @@ func (n *Node) CloseEngine() { n.closeEngine.Do(n.engine.Close) }
 // if ctx is cancelled.
 func (n *Node) Close(ctx context.Context) error {
 	n.Drain()
+	n.leave(ctx)
 	close(n.closing)
 	n.tickers.Wait()
 	var errs []error

@@ -27,10 +27,13 @@ const (
 
 // housekeep gives the store its turn once a second until Drain.
 func (n *Node) housekeep() {
-	told := map[store.TopicID]bool{}
+	told, lock := map[store.TopicID]bool{}, n.lock
+	if lock == nil {
+		lock = n.member.Lock
+	}
 	for clock.SleepUnless(n.clk, TickEvery, n.draining) {
-		if vfs.Lost(n.lock) {
-			close(n.lost)
+		if vfs.Lost(lock) {
+			n.fail(nil)
 			return
 		}
 		n.endDeletions(told)

@@ -120,9 +120,13 @@ var table = map[string]row{
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
 	},
 
-	"internal/node": {project: []string{
-		"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
-	}},
+	"internal/node": {
+		project: []string{
+			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
+			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
+	},
 	"export": {
 		project: []string{
 			"internal/kraft", "internal/retention",
@@ -145,7 +149,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/fetchsession",
 			"internal/textfile", "internal/tlsconf",
-			"internal/node", "internal/metrics", "internal/web/admin",
+			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",

@@ -1,0 +1,323 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/cluster"
+	"sekali/internal/fetchsession"
+	"sekali/plog"
+	"sekali/store"
+	"sekali/wire"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// What requests about one partition's log need on a cluster node: its leadership, and hints at the true leader.
+
+const (
+	// offsetNotAvailableVersion is the first version of ListOffsets that knows that code (KIP-207).
+	offsetNotAvailableVersion = 5
+
+	// earlyMax bounds the first batches that a connection remembers as rejected for want of a log.
+	earlyMax = 4096
+
+	// deleteRecordsWaitMax bounds the wait of DeleteRecords, whatever timeout it asks for.
+	deleteRecordsWaitMax = 30 * time.Second
+)
+
+// hints collects the leaders that a response names (KIP-951).
+type hints struct {
+	nodes []wire.Endpoint
+}
+
+// leader returns the leader to name with an error, nil if the code takes no hint or the client could not reach one.
+func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wire.Leader {
+	switch code {
+	case kerr.NotLeaderForPartition.Code, kerr.FencedLeaderEpoch.Code, kerr.RequestTimedOut.Code:
+	default:
+		return nil
+	}
+	if t == nil {
+		return nil
+	}
+	v := c.s.core.View()
+	p := v.Partition(cluster.TP{Topic: t.ID, Partition: partition})
+	if p == nil {
+		return nil
+	}
+	e, ok := endpointIn(v, c.lis, p.Leader)
+	if !ok {
+		return nil
+	}
+	if !slices.ContainsFunc(h.nodes, func(n wire.Endpoint) bool { return n.ID == e.ID }) {
+		h.nodes = append(h.nodes, e)
+	}
+	return &wire.Leader{ID: p.Leader, Epoch: p.LeaderEpoch}
+}
+
+// awaitProduceRoles waits briefly for partitions of a request that are not led here.
+func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) {
+	var missing []store.TP
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		topic := s.produceTopic(req.Version, t)
+		for j := range t.Partitions {
+			if p := t.Partitions[j].Partition; !s.core.Leads(topic, p) {
+				missing = append(missing, store.TP{Topic: t.Topic, ID: t.TopicID, Partition: p})
+			}
+		}
+	}
+	s.core.AwaitRoles(missing)
+}
+
+// earlyBatch identifies the first batch of a producer for a partition, as its request names it.
+type earlyBatch struct {
+	tp  store.TP
+	pid int64
+}
+
+// leaderLog is logOf on a cluster node. A rejected first batch must hold back those that are pipelined behind it: the
+// node may lead by the time they come, and would take one of them for the producer's first.
+func (q *part) leaderLog(s *Server, named store.TP, t *store.Topic, records []byte) (*plog.Log, int16) {
+	log, code := logOf(t, named.Partition, q.ids)
+	if code == 0 || code == kerr.KafkaStorageError.Code {
+		var no *kerr.Error
+		if q.leader, no = s.core.Led(t, named.Partition); no == nil {
+			log, code = q.leader.Log, 0
+		} else {
+			code = no.Code
+		}
+	}
+	c := q.p.c
+	if code == 0 && len(c.early) == 0 {
+		return log, 0
+	}
+	v, _, err := batch.Next(records)
+	if err != nil {
+		return log, code
+	}
+	pid, _ := v.Producer()
+	key := earlyBatch{named, pid}
+	if header, ok := c.early[key]; ok && log != nil {
+		delete(c.early, key)
+		log.Refuse(header)
+	}
+	switch first, _ := v.Sequence(); {
+	case code == 0 || pid < 0 || first != 0:
+	case log != nil:
+		log.Refuse(v)
+	case len(c.early) < earlyMax && len(named.Topic) <= store.NameBytesMax:
+		if c.early == nil {
+			c.early = map[earlyBatch]batch.View{}
+		}
+		key.tp.Topic = strings.Clone(named.Topic)
+		c.early[key] = slices.Clone(v[:batch.HeaderLen])
+	}
+	return log, code
+}
+
+// replicable completes an append for a replicated log, or rejects the batch.
+func (q *part) replicable(in *plog.AppendIn) bool {
+	log := q.leader.Log
+	switch {
+	case in.Batch.Attrs().Transactional():
+		q.answer.ErrorMessage = text("transactions are not supported on a cluster yet")
+		q.refuse(kerr.TransactionalIDAuthorizationFailed.Code, -1)
+		return false
+	case q.p.acks == acksAll && !q.leader.Writable():
+		log.Refuse(in.Batch)
+		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
+		return false
+	}
+	in.Epoch, in.LeaderOnly = q.leader.Epoch, q.p.acks != acksAll
+	return true
+}
+
+// nameLeaders adds hints to a complete response.
+func (p *produce) nameLeaders() {
+	var h hints
+	for i := range p.resp.Topics {
+		t := &p.resp.Topics[i]
+		for j := range t.Partitions {
+			a := &t.Partitions[j]
+			if a.ErrorCode == 0 {
+				continue
+			}
+			topic := topicOf(p.c.s.store.Catalog(), p.version >= 13, t.Topic, t.TopicID)
+			if l := h.leader(p.c, topic, a.Partition, a.ErrorCode); l != nil {
+				a.CurrentLeader.LeaderID, a.CurrentLeader.LeaderEpoch = l.ID, l.Epoch
+			}
+		}
+	}
+	for _, n := range h.nodes {
+		p.resp.Brokers = append(p.resp.Brokers,
+			kmsg.ProduceResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
+	}
+}
+
+// awaitRoles waits briefly for partitions of a Fetch that are not led here, or not yet under the client's epoch.
+func (f *fetch) awaitRoles() {
+	s := f.c.s
+	catalog := s.store.Catalog()
+	var missing []store.TP
+	for i := range f.wants {
+		w := &f.wants[i]
+		t := topicOf(catalog, f.cx.IDs, w.Topic, w.ID)
+		if !s.core.Leads(t, w.Partition) {
+			missing = append(missing, store.TP{Topic: w.Topic, ID: w.ID, Partition: w.Partition})
+		}
+	}
+	s.core.AwaitRoles(missing)
+}
+
+// resolveLed is the part of resolve that differs on a cluster node.
+func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
+	if p.topic == nil {
+		p.code = byID(kerr.UnknownTopicOrPartition.Code, f.cx.IDs)
+		return
+	}
+	log, _, no := f.c.s.core.Leader(store.TP{ID: p.topic.ID, Partition: w.Partition}, w.LeaderEpoch)
+	if no != nil {
+		p.code = old(no.Code, f.version)
+		if no == kerr.UnknownTopicID && !f.cx.IDs { // deleted meanwhile
+			p.code = kerr.UnknownTopicOrPartition.Code
+		}
+		return
+	}
+	p.log, p.code, w.Name = log, 0, p.topic.Name
+	if w.LastEpoch < 0 {
+		return
+	}
+	switch epoch, end := log.EpochEnd(w.LastEpoch); {
+	case epoch < 0 || w.Offset < log.Offsets().Start:
+		p.code = kerr.OffsetOutOfRange.Code
+	case epoch < w.LastEpoch || end < w.Offset:
+		at := log.Offsets()
+		p.diverging = &wire.EpochEnd{Epoch: epoch, End: end}
+		p.read.Release()
+		p.read = plog.Fetch{Start: at.Start, Stable: at.Stable, High: at.High}
+	}
+}
+
+// rangeCode is the code for a failed read. A log that has lost its role meanwhile may have been truncated, and its end
+// must not make a consumer reset its offset.
+func (s *Server) rangeCode(log *plog.Log, err error) int16 {
+	if s.clustered && errors.Is(err, plog.ErrRange) && !log.Role().Leader {
+		return kerr.NotLeaderForPartition.Code
+	}
+	return codeOf(err)
+}
+
+// ledLog is leaderLog on a cluster node.
+func (s *Server) ledLog(topic string, partition, epoch int32) (*plog.Log, int16) {
+	log, _, no := s.core.Leader(store.TP{Topic: topic, Partition: partition}, epoch)
+	if no != nil {
+		return nil, no.Code
+	}
+	return log, 0
+}
+
+// awaitRolesOf waits briefly for the partitions of a request about offsets or producers that are not led here.
+func (s *Server) awaitRolesOf(req kmsg.Request) {
+	var missing []store.TP
+	catalog := s.store.Catalog()
+	want := func(topic string, partition int32) {
+		if !s.core.Leads(catalog.ByName[topic], partition) {
+			missing = append(missing, store.TP{Topic: topic, Partition: partition})
+		}
+	}
+	switch req := req.(type) {
+	case *kmsg.ListOffsetsRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				want(t.Topic, p.Partition)
+			}
+		}
+	case *kmsg.OffsetForLeaderEpochRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				want(t.Topic, p.Partition)
+			}
+		}
+	case *kmsg.DeleteRecordsRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				want(t.Topic, p.Partition)
+			}
+		}
+	case *kmsg.DescribeProducersRequest:
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				want(t.Topic, p)
+			}
+		}
+	}
+	s.core.AwaitRoles(missing)
+}
+
+// settled reports whether a log's high watermark is at least what any earlier leader has shown. Ask before reading it.
+func settled(log *plog.Log) bool {
+	role := log.Role()
+	return role.Leader && log.Offsets().High >= role.Start
+}
+
+// awaitStarts holds a DeleteRecords response back until every in-sync replica has stored the new log starts.
+func (s *Server) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32) {
+	type result struct {
+		out *kmsg.DeleteRecordsResponseTopicPartition
+		err error
+	}
+	total := 0
+	for _, t := range resp.Topics {
+		total += len(t.Partitions)
+	}
+	results, open := make(chan result, total), map[*kmsg.DeleteRecordsResponseTopicPartition]bool{}
+	for _, t := range resp.Topics {
+		topic := s.store.Catalog().ByName[t.Topic]
+		for i := range t.Partitions {
+			out := &t.Partitions[i]
+			if out.ErrorCode != 0 || topic == nil {
+				continue
+			}
+			open[out] = true
+			if epoch, ok := s.startEpoch(topic, out); ok {
+				s.core.Replicas().AfterStart(cluster.TP{Topic: topic.ID, Partition: out.Partition}, epoch, out.LowWatermark,
+					func(err error) { results <- result{out, err} })
+			} else {
+				results <- result{out, plog.ErrDeposed}
+			}
+		}
+	}
+	late := make(chan struct{})
+	wait := min(max(time.Duration(timeoutMs)*time.Millisecond, catchUpPatient), deleteRecordsWaitMax)
+	defer s.clk.AfterFunc(wait, func() { close(late) }).Stop()
+	for len(open) > 0 {
+		select {
+		case r := <-results:
+			if delete(open, r.out); r.err != nil {
+				r.out.ErrorCode, r.out.LowWatermark = kerr.NotLeaderForPartition.Code, -1
+			}
+			continue
+		case <-late:
+		case <-s.stopped:
+		}
+		for out := range open {
+			out.ErrorCode, out.LowWatermark = kerr.RequestTimedOut.Code, -1
+		}
+		return
+	}
+}
+
+// startEpoch returns the epoch under which this node leads a partition whose log has the start that out reports.
+func (s *Server) startEpoch(t *store.Topic, out *kmsg.DeleteRecordsResponseTopicPartition) (int32, bool) {
+	l, no := s.core.Led(t, out.Partition)
+	if no != nil || l.Log.Offsets().Start < out.LowWatermark {
+		return 0, false
+	}
+	return l.Epoch, true
+}

@@ -1,0 +1,215 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/meta"
+	"sekali/store"
+)
+
+// Kafka's settings that have an effect only on a cluster.
+const (
+	factorSetting = "default.replication.factor"
+	lagSetting    = "replica.lag.time.max.ms"
+	minISRSetting = "min.insync.replicas"
+)
+
+const (
+	factorDefault  = 3
+	silenceDefault = 3 * time.Second
+	stallDefault   = 250 * time.Millisecond
+	lagDefault     = 10 * time.Second
+
+	// sharedPrefix is followed by a node id; the value has that node's sharedSettings as JSON.
+	sharedPrefix = "settings/"
+)
+
+// memberSettings are the rows of serverSettings that only a cluster node uses.
+func memberSettings() []Setting {
+	return []Setting{
+		millis("sekali.cluster.silence.ms", "On a cluster: a node that is silent for this long loses its leaderships.",
+			func(c *Config) *time.Duration { return &c.silence }),
+		millis("sekali.replica.stall.ms",
+			"On a cluster: a follower that holds acknowledgements back for this long leaves the in-sync replicas.",
+			func(c *Config) *time.Duration { return &c.stall }),
+	}
+}
+
+// defaultFactor is the replication factor of a cluster's topics that name none.
+func (c *Config) defaultFactor() int {
+	if n, err := strconv.Atoi(c.idle[factorSetting]); err == nil {
+		return n
+	}
+	return min(factorDefault, len(c.Cluster.Nodes))
+}
+
+func (c *Config) lag() time.Duration {
+	if ms, err := strconv.ParseInt(c.idle[lagSetting], 10, 64); err == nil && ms > 0 {
+		return time.Duration(min(ms, longestMs)) * time.Millisecond
+	}
+	return lagDefault
+}
+
+// joinCluster gives the configuration a copy of its Cluster, completed from the settings.
+func (c *Config) joinCluster() {
+	own := *c.Cluster
+	own.Timers.Silence, own.Stall = cmp.Or(own.Timers.Silence, c.silence), cmp.Or(own.Stall, c.stall)
+	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
+	c.Cluster, c.NodeID = &own, own.NodeID
+}
+
+// clusterValue returns the value and the meaning of one of Kafka's settings that differ on a cluster.
+func (c *Config) clusterValue(name string) (value, doc string, ok bool) {
+	if c.Cluster == nil {
+		return "", "", false
+	}
+	switch name {
+	case factorSetting:
+		return strconv.Itoa(c.defaultFactor()), "Replicas of a topic whose creator does not say how many.", true
+	case lagSetting:
+		return strconv.FormatInt(c.lag().Milliseconds(), 10),
+			"A follower that has not caught up for this long leaves the in-sync replicas.", true
+	case "offsets.topic.replication.factor":
+		return strconv.Itoa(min(factorDefault, len(c.Cluster.Nodes))), "Fixed on this broker.", true
+	}
+	return "", "", false
+}
+
+// sharedSettings must be equal on all nodes, besides the defaults of topic settings: otherwise what a client gets, or
+// what a replica keeps, depends on which node leads.
+var sharedSettings = []string{
+	"authorizer.class.name", "allow.everyone.if.no.acl.found", "super.users",
+	"auto.create.topics.enable", "delete.topic.enable", "num.partitions",
+	"offsets.retention.minutes", "offsets.topic.num.partitions",
+	"producer.id.expiration.ms", "sekali.producers.max", "sekali.cluster.silence.ms",
+}
+
+// isShared reports whether a setting must be equal on all nodes.
+func isShared(name string) bool {
+	return slices.Contains(sharedSettings, name) || store.IsServerSetting(name)
+}
+
+// shared returns the values, as configured at start, of the settings that must be equal on all nodes.
+func (c *Config) shared() map[string]string {
+	values := map[string]string{factorSetting: strconv.Itoa(c.defaultFactor())}
+	for _, name := range sharedSettings {
+		values[name] = c.Get(name)
+	}
+	for _, t := range store.Settings() {
+		if t.Server != "" {
+			values[t.Server] = c.Store.Topic.Value(t.Name)
+		}
+	}
+	values[minISRSetting] = strconv.Itoa(int(c.Store.Topic.StatedMinISR()))
+	return values
+}
+
+// sameness finds shared settings that differ between nodes. That is logged and does not stop a node, since a setting
+// is changed by restarting one node after the other.
+type sameness struct {
+	mu   sync.Mutex
+	own  map[string]string
+	seen map[int32]meta.Rev
+}
+
+// publish stores this node's values for the others.
+func (a *sameness) publish(ctx context.Context, s *Server) error {
+	a.own, a.seen = s.cfg.shared(), map[int32]meta.Rev{}
+	value, err := json.Marshal(a.own)
+	if err == nil {
+		_, err = s.meta.Txn(ctx, nil, []meta.Op{{Key: sharedPrefix + nodeName(s.cfg.NodeID), Value: value}})
+	}
+	if err != nil {
+		return fmt.Errorf("broker: store this node's settings: %w", err)
+	}
+	return nil
+}
+
+// compare logs once for each start of another node in what its values differ.
+func (a *sameness) compare(s *Server, v *cluster.View) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, n := range v.Nodes() {
+		it, ok := v.State().Get(sharedPrefix + nodeName(n.ID))
+		if !ok || !n.Live || n.ID == s.nodeID || a.seen[n.ID] >= it.Rev {
+			continue
+		}
+		a.seen[n.ID] = it.Rev
+		var theirs map[string]string
+		if json.Unmarshal(it.Value, &theirs) != nil {
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(a.own)) {
+			if value, ok := theirs[name]; ok && value != a.own[name] {
+				s.log.Warn("a setting differs between nodes", "setting", name, "here", a.own[name], "node", n.ID,
+					"there", value, "help", "give it the same value on every node")
+			}
+		}
+	}
+}
+
+// follow applies run-time changes that were stored through any node.
+func (st *settings) follow() {
+	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.nodeName())}
+	if was := st.followed.Load(); was != nil && maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
+		return
+	}
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if err := st.reload(); err != nil {
+		st.log.Error("changed settings were not applied", "err", err)
+	}
+}
+
+// changeOnCluster is change where another node may change the same settings at the same time; under mu.
+func (st *settings) changeOnCluster(all, validateOnly bool, fn func(map[string]string) error) error {
+	resource := choice(all, "", st.nodeName())
+	edit := func(old map[string]string) (map[string]string, error) {
+		set := map[string]string{}
+		maps.Copy(set, old)
+		if err := fn(set); err != nil {
+			return nil, err
+		}
+		plainValues(set)
+		return set, st.check(all, set)
+	}
+	if validateOnly {
+		_, err := edit(st.store.BrokerConfig(resource))
+		return err
+	}
+	if err := st.store.UpdateBroker(resource, edit); err != nil {
+		return err
+	}
+	return st.reload()
+}
+
+// check tests the run-time changes for all nodes, or those for this one, beside the others that are in force.
+func (st *settings) check(all bool, set map[string]string) error {
+	was := st.now.Load()
+	forAll, forNode := set, was.node
+	if !all {
+		forAll, forNode = was.cluster, set
+		for _, name := range slices.Sorted(maps.Keys(set)) {
+			if isShared(name) && isDynamic(name) {
+				return fmt.Errorf("%w for one node: %s; change the default for all brokers", errReadOnly, name)
+			}
+		}
+	}
+	live, err := st.resolve(forAll, forNode)
+	if err == nil {
+		err = live.conf.validate()
+	}
+	if err == nil {
+		_, err = st.tls(&live.conf)
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/meta"
+	"sekali/store"
+)
+
+// withTimeout is context.WithTimeout on an injected clock; the cause is context.DeadlineExceeded.
+func withTimeout(parent context.Context, clk clock.Clock, d time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	timer := clk.AfterFunc(d, func() { cancel(context.DeadlineExceeded) })
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
+// boundedMeta ends each call after a timeout with an error that wraps store.ErrNoQuorum, for users of the metadata
+// store that set no deadline of their own.
+type boundedMeta struct {
+	meta.MetadataStore
+	clk     clock.Clock
+	timeout time.Duration
+}
+
+func (b boundedMeta) call(parent context.Context, fn func(context.Context) error) error {
+	ctx, cancel := withTimeout(parent, b.clk, b.timeout)
+	defer cancel()
+	switch err := fn(ctx); {
+	case err == nil || ctx.Err() == nil || parent.Err() != nil:
+		return err
+	case errors.Is(err, meta.ErrUnknown):
+		return fmt.Errorf("%w: %w", store.ErrNoQuorum, meta.ErrUnknown)
+	}
+	return store.ErrNoQuorum
+}
+
+func (b boundedMeta) Snapshot(ctx context.Context) (state *meta.State, rev meta.Rev, err error) {
+	err = b.call(ctx, func(ctx context.Context) error {
+		state, rev, err = b.MetadataStore.Snapshot(ctx)
+		return err
+	})
+	return state, rev, err
+}
+
+func (b boundedMeta) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (out meta.Outcome, err error) {
+	err = b.call(ctx, func(ctx context.Context) error {
+		out, err = b.MetadataStore.Txn(ctx, conds, then)
+		return err
+	})
+	return out, err
+}
+
+func (b boundedMeta) Barrier(ctx context.Context) (rev meta.Rev, err error) {
+	err = b.call(ctx, func(ctx context.Context) error {
+		rev, err = b.MetadataStore.Barrier(ctx)
+		return err
+	})
+	return rev, err
+}

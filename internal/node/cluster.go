@@ -1,0 +1,282 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/replica"
+	"sekali/meta"
+	"sekali/store"
+)
+
+const (
+	timeoutDefault = 5 * time.Second
+	handoverMax    = 30 * time.Second
+	leaveMax       = 2 * time.Second
+)
+
+// Cluster makes a node one of several. The caller closes Meta, Net and Lock, after the node.
+type Cluster struct {
+	NodeID int32    // 1 to len(Nodes)
+	Nodes  []string // the peer address of every node, by id
+	Meta   meta.MetadataStore
+	Net    peer.Net  // Open calls Listen
+	Lock   io.Closer // the result of store.Lock, if the caller holds it; nil: Open locks the directory
+
+	// These three concern this node's member of the metadata store, and may be nil.
+	MetaLeader     func() int32 // the node that leads it; 0: none is known
+	Quorum         func() Quorum
+	MoveLeadership func(context.Context) error
+
+	// Zero durations mean the defaults.
+	Timers     cluster.Timers
+	Stall, Lag time.Duration // see replica.Timers
+	Timeout    time.Duration // of each call that needs the metadata store
+
+	// Listeners and Rack are what the node registers. They are read after Config.StoreOpened has run.
+	Listeners   []cluster.Listener
+	Rack        string
+	Incarnation string // differs at every start; empty: random
+}
+
+// Quorum is the health of the metadata store as one member sees it.
+type Quorum struct {
+	Leader        int32 // 0: none is known
+	Term          uint64
+	Voters        []int32
+	Rev           meta.Rev
+	Bytes, Quota  int64 // of live keys and values, and their limit
+	FileBytes     int64
+	LeaderChanges int64
+	Alarms        []string
+}
+
+// member is what a node has only in a cluster.
+type member struct {
+	*Cluster
+	timeout time.Duration
+
+	next atomic.Pointer[cluster.View] // never older than the store's catalog
+	view atomic.Pointer[cluster.View] // never newer
+
+	agent    *cluster.Agent
+	replicas *replica.Manager
+	joined   atomic.Bool // agent and replicas are set
+
+	changed    broadcast // a view was published, or a log took or lost a role
+	outage     outage
+	handedOver atomic.Bool
+}
+
+func newMember(c *Cluster) (*member, error) {
+	if c.NodeID < 1 || int(c.NodeID) > len(c.Nodes) || c.Meta == nil || c.Net == nil {
+		return nil, fmt.Errorf("a cluster node needs an id from 1 to %d, a metadata store and a network", len(c.Nodes))
+	}
+	m := &member{Cluster: c, timeout: cmp.Or(c.Timeout, timeoutDefault)}
+	m.outage.reported = make([]time.Duration, len(c.Nodes)+1)
+	return m, nil
+}
+
+// assembleMember is assemble for a cluster node.
+func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
+	m, err := newMember(n.cfg.Cluster)
+	if err != nil {
+		return err
+	}
+	n.member, n.cfg.Meta = m, boundedMeta{m.Meta, n.clk, m.timeout}
+	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
+	c.Cluster = &store.Cluster{
+		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
+	}
+	if m.Lock == nil {
+		if n.lock, err = store.Lock(c); err != nil {
+			return err
+		}
+	}
+	if err := n.share(&c); err != nil {
+		return err
+	}
+	for {
+		if err = n.openReplicas(ctx, c); !errors.Is(err, store.ErrNoQuorum) {
+			break
+		}
+		n.log.Warn("waiting for a majority of the nodes; nothing is served until then",
+			"nodes", strings.Join(m.Nodes, ","), "help", "start the other nodes, and check that they reach each other")
+	}
+	if err != nil {
+		return err
+	}
+	if f := n.cfg.StoreOpened; f != nil {
+		if err := f(n.store); err != nil {
+			return err
+		}
+	}
+	return n.join(ctx, c)
+}
+
+// openReplicas changes nothing if it fails for lack of a quorum.
+func (n *Node) openReplicas(ctx context.Context, c store.Config) (err error) {
+	if _, err := n.cfg.Meta.Barrier(ctx); err != nil {
+		return err
+	}
+	if err := n.prepareStore(ctx, &c); err != nil {
+		return err
+	}
+	n.store, err = store.Open(c)
+	return err
+}
+
+// join starts the parts that talk to the other nodes.
+func (n *Node) join(ctx context.Context, c store.Config) error {
+	m := n.member
+	identity, err := store.ReadIdentity(c.FS, c.Dir)
+	if err != nil {
+		return err
+	}
+	m.agent = cluster.NewAgent(cluster.Config{
+		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: cmp.Or(m.Incarnation, rand.Text()),
+		Listeners: m.Listeners, Peer: m.Nodes[m.NodeID-1], Rack: m.Rack,
+		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
+		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
+		Timers: m.Timers, Fatal: n.fail,
+	})
+	m.replicas = replica.New(replica.Config{
+		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
+		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag}, Leadership: n.leadership,
+	})
+	m.joined.Store(true)
+	n.cfg.Engine.Cluster = m.engineHooks()
+	if err := n.loadEngine(ctx, c); err != nil {
+		return err
+	}
+	var cut []cluster.TP
+	for _, tp := range n.store.Shortened() {
+		cut = append(cut, keyOf(tp))
+	}
+	m.agent.Start(cut)
+	m.replicas.Start()
+	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.replicas.Up, Broke: m.broke})
+	n.tickers.Go(n.followViews)
+	n.tickers.Go(n.reservePIDs)
+	return nil
+}
+
+const uncleanSetting = "unclean.leader.election.enable"
+
+func (n *Node) receive(from int32, msg peer.Message) {
+	switch m := n.member; msg := msg.(type) {
+	case *peer.Heartbeat:
+		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
+		m.agent.Heartbeat(from, msg)
+	case *peer.Replication:
+		m.replicas.Receive(from, msg)
+	}
+}
+
+func (m *member) broke(node int32, gone bool) {
+	m.agent.Broke(node, gone)
+	m.replicas.Broke(node, gone)
+}
+
+// reservePIDs takes the first block of producer ids early, so that producers can start while the metadata store is out
+// of reach. After a failure the first producer reserves it.
+func (n *Node) reservePIDs() {
+	select {
+	case <-n.Ready():
+		_, _ = n.engine.PIDs().Next()
+	case <-n.closing:
+	}
+}
+
+// Handover is the first step of an orderly stop, while the node still serves: its leaderships, that of the metadata
+// store too, move to other nodes. It does nothing on a single node. The stop may go on after an error.
+func (n *Node) Handover(ctx context.Context) error {
+	m := n.member
+	if m == nil {
+		return nil
+	}
+	m.handedOver.Store(true)
+	ctx, cancel := withTimeout(ctx, n.clk, handoverMax)
+	defer cancel()
+	if m.MoveLeadership != nil {
+		moving, cancel := withTimeout(ctx, n.clk, leaveMax)
+		if err := m.MoveLeadership(moving); err != nil {
+			n.log.Info("leadership of the metadata store was not moved", "err", err)
+		}
+		cancel()
+	}
+	return m.agent.Drain(ctx)
+}
+
+// leave fences the node if it has handed over, and ends every role, which fails all who wait for a commit.
+func (n *Node) leave(ctx context.Context) {
+	m := n.member
+	if m == nil || !m.joined.Load() {
+		return
+	}
+	if m.handedOver.Load() {
+		ctx, cancel := withTimeout(context.WithoutCancel(ctx), n.clk, leaveMax)
+		defer cancel()
+		if err := m.agent.Leave(ctx); err != nil {
+			n.log.Info("the node stops without leaving the cluster; the others will fence it", "err", err)
+		}
+	}
+	m.replicas.Close()
+	m.agent.Close()
+}
+
+// Timeout is how long a call of a cluster node waits for the metadata store.
+func (n *Node) Timeout() time.Duration { return n.member.timeout }
+
+// Elect is cluster.Agent.Elect within the Timeout.
+func (n *Node) Elect(tps []cluster.TP, unclean bool) []error {
+	ctx, cancel := withTimeout(context.Background(), n.clk, n.member.timeout)
+	defer cancel()
+	return n.member.agent.Elect(ctx, tps, unclean)
+}
+
+// Clustered reports whether the node is one of several.
+func (n *Node) Clustered() bool { return n.member != nil }
+
+// Agent is the node's part in the cluster's decisions; nil on a single node.
+func (n *Node) Agent() *cluster.Agent {
+	if n.member == nil {
+		return nil
+	}
+	return n.member.agent
+}
+
+// Replicas leads and follows the hosted logs; nil on a single node.
+func (n *Node) Replicas() *replica.Manager {
+	if n.member == nil {
+		return nil
+	}
+	return n.member.replicas
+}
+
+// Quorum is the health of the metadata store; zero without Cluster.Quorum.
+func (n *Node) Quorum() Quorum {
+	if n.member == nil || n.member.Quorum == nil {
+		return Quorum{}
+	}
+	return n.member.Quorum()
+}
+
+// Ready is closed once the cluster counts this node as live; on a single node it always is.
+func (n *Node) Ready() <-chan struct{} {
+	if n.member == nil {
+		ready := make(chan struct{})
+		close(ready)
+		return ready
+	}
+	return n.member.agent.Ready()
+}

@@ -1,0 +1,37 @@
+package node
+
+import (
+	"sekali/engine"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/replica"
+	"sekali/store"
+)
+
+func keyOf(tp store.TP) cluster.TP { return cluster.TP{Topic: tp.ID, Partition: tp.Partition} }
+
+// engineHooks is what the coordinators need of the cluster.
+func (m *member) engineHooks() *engine.Cluster {
+	return &engine.Cluster{
+		Confirm: func(tp store.TP, epoch int32, done func(error)) { m.replicas.Confirm(keyOf(tp), epoch, done) },
+		Leads: func(tp store.TP, epoch int32) bool {
+			p := m.next.Load().Partition(keyOf(tp))
+			return p != nil && p.Leader == m.NodeID && p.LeaderEpoch == epoch
+		},
+		Gone:    m.agent.MarkGone,
+		Timeout: m.timeout,
+	}
+}
+
+// leadership passes changes of role on to the coordinators and to requests that wait for one.
+func (n *Node) leadership(events []replica.Event) {
+	for _, e := range events {
+		tp := store.TP{Topic: e.Topic, ID: e.TP.Topic, Partition: e.TP.Partition}
+		switch e.Kind {
+		case replica.Gained:
+			n.engine.Lead(tp, e.Log, e.Epoch)
+		case replica.Lost:
+			n.engine.Resign(tp, e.Epoch)
+		}
+	}
+	n.member.changed.send()
+}

@@ -1,0 +1,177 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/meta"
+	"sekali/store"
+)
+
+// View is the latest metadata that the node has applied (R14); nil on a single node.
+func (n *Node) View() *cluster.View {
+	if n.member == nil {
+		return nil
+	}
+	return n.member.view.Load()
+}
+
+func (m *member) prepare(state *meta.State, c meta.Change) {
+	m.next.Store(m.next.Load().Next(state, c))
+}
+
+func (m *member) hosts(tp store.TP) bool {
+	return m.next.Load().Hosts(m.NodeID, keyOf(tp))
+}
+
+func (m *member) publish() {
+	m.view.Store(m.next.Load())
+	if m.joined.Load() {
+		m.replicas.Wake()
+		m.agent.Wake()
+	}
+	m.changed.send()
+}
+
+func (m *member) logsChanged(tps []store.TP) {
+	if m.joined.Load() {
+		m.replicas.Changed(tps)
+	}
+	m.changed.send()
+}
+
+// place gives new partitions their replicas (T6).
+func (m *member) place(ctx context.Context, in []store.Placement, _ []meta.Cond, dry bool) (
+	[]meta.Cond, []meta.Op, error) {
+	placements := make([]cluster.Placement, len(in))
+	for i, p := range in {
+		placements[i] = cluster.Placement{Name: p.Topic, ID: p.ID, Internal: p.Internal, First: p.First, Count: p.Count,
+			Factor: int(p.Factor), Assignment: p.Assignment, MinISR: int(p.MinISR), ValidateOnly: dry}
+	}
+	ops, err := m.agent.PlaceAll(ctx, placements)
+	if bad, ok := errors.AsType[*cluster.PlacementError](err); ok {
+		err = &store.TopicError{Topic: bad.Topic, Err: bad.Err}
+	}
+	return nil, ops, err
+}
+
+// followViews calls Config.ViewApplied until Close.
+func (n *Node) followViews() {
+	if n.cfg.ViewApplied == nil {
+		return
+	}
+	for last := (*cluster.View)(nil); ; {
+		changed := n.member.changed.next()
+		if v := n.View(); v != last {
+			last = v
+			n.cfg.ViewApplied(v)
+		}
+		select {
+		case <-changed:
+		case <-n.closing:
+			return
+		}
+	}
+}
+
+// CatchUp waits at most so long until the view has every change that was acknowledged before the call, and reports
+// whether it has. It is for cluster nodes, as is the rest of this file.
+func (n *Node) CatchUp(limit time.Duration) bool {
+	ctx, cancel := withTimeout(context.Background(), n.clk, limit)
+	defer cancel()
+	return n.store.CatchUp(ctx) == nil
+}
+
+// Await waits at most so long until ok holds, and reports whether it does. It tests ok again whenever the view or the
+// role of a log changes.
+func (n *Node) Await(limit time.Duration, ok func(*cluster.View) bool) bool {
+	ctx, cancel := withTimeout(context.Background(), n.clk, limit)
+	defer cancel()
+	for {
+		changed := n.member.changed.next()
+		if ok(n.View()) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		case <-n.draining:
+			return false
+		}
+	}
+}
+
+// Current reports whether the view is fit to be shown to clients. One that has not been confirmed for long still is
+// while a majority of the nodes lacks the metadata store, since nothing can change then.
+func (n *Node) Current() bool {
+	select {
+	case <-n.Ready():
+		return n.member.agent.Current() || n.member.outage.general(n.clk.Mono())
+	default:
+		return false
+	}
+}
+
+// outageFresh is how long another node's report of an outage counts.
+const outageFresh = 3 * time.Second
+
+// outage collects the other nodes' reports that they do not reach the metadata store.
+type outage struct {
+	mu       sync.Mutex
+	reported []time.Duration // by node id: when it last did, with a view no newer than this one; 0: it does not
+}
+
+func (o *outage) note(from int32, h *peer.Heartbeat, own meta.Rev, now time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if from < 1 || int(from) >= len(o.reported) {
+		return
+	}
+	o.reported[from] = 0
+	if h.NoEtcd && h.Revision <= int64(own) {
+		o.reported[from] = max(now, 1)
+	}
+}
+
+// general reports whether this node and those that share its outage are a majority.
+func (o *outage) general(now time.Duration) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	affected := 1
+	for _, at := range o.reported {
+		if at > 0 && now-at < outageFresh {
+			affected++
+		}
+	}
+	return 2*affected > len(o.reported)-1
+}
+
+// broadcast wakes everybody who waits. The zero value is ready for use.
+type broadcast struct {
+	mu sync.Mutex
+	ch chan struct{}
+}
+
+// next returns a channel that the next send closes.
+func (b *broadcast) next() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ch == nil {
+		b.ch = make(chan struct{})
+	}
+	return b.ch
+}
+
+func (b *broadcast) send() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ch != nil {
+		close(b.ch)
+		b.ch = nil
+	}
+}
