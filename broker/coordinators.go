@@ -22,7 +22,11 @@ func needsCoordinator(req kmsg.Request) bool {
 
 // startCoordinators creates and loads the internal topics unless that is done. A client that remembers its coordinator
 // sends no FindCoordinator first. After a failure the request gets a retriable error, and its retry tries again.
+// A cluster node responds NOT_COORDINATOR instead, which makes the client send one.
 func (s *Server) startCoordinators() {
+	if s.clustered {
+		return
+	}
 	if err := s.engine.Ensure(context.Background()); err != nil {
 		s.complaints.warn("coordinators are not available", "err", err)
 	}

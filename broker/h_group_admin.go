@@ -86,6 +86,10 @@ func (s *Server) handleListGroups(r *request) kmsg.Response {
 	if s.engine.Idle() {
 		return resp
 	}
+	if s.clustered && s.adoptsShards() {
+		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+		return resp
+	}
 	all, code := await(func(done func([]group.Info, *kerr.Error)) {
 		s.engine.Groups().List(req.StatesFilter, req.TypesFilter, done)
 	})

@@ -21,6 +21,11 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	at := map[int64]int{} // producer id to its place in the answer
 	var wait sync.WaitGroup
+	write := s.writeMarker
+	if s.clustered {
+		code := s.rejectTxn(r, "")
+		write = func(_ *kmsg.WriteTxnMarkersRequestMarker, _ string, _ int32, done func(int16)) { done(code) }
+	}
 	for i := range req.Markers {
 		m := &req.Markers[i]
 		n, ok := at[m.ProducerID]
@@ -35,7 +40,7 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 			for j, p := range t.Partitions {
 				out.Partitions[j].Partition = p
 				wait.Add(1)
-				s.writeMarker(m, t.Topic, p, func(code int16) {
+				write(m, t.Topic, p, func(code int16) {
 					out.Partitions[j].ErrorCode = code
 					wait.Done()
 				})
@@ -91,6 +96,8 @@ func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
 		switch {
 		case id == "":
 			code = kerr.InvalidRequest
+		case s.clustered:
+			code = kerr.TypedErrorForCode(s.rejectTxn(r, id))
 		case !s.engine.Idle():
 			info, code = await(func(done func(coord.Info, *kerr.Error)) { s.engine.Txns().Describe(id, done) })
 		}
@@ -133,7 +140,7 @@ func (s *Server) handleListTransactions(r *request) kmsg.Response {
 	if req.Version >= 2 && req.TransactionalIDPattern != nil {
 		f.Pattern = *req.TransactionalIDPattern
 	}
-	if s.engine.Idle() || len(req.StateFilters) > 0 && len(f.States) == 0 {
+	if s.clustered || s.engine.Idle() || len(req.StateFilters) > 0 && len(f.States) == 0 {
 		return resp
 	}
 	all, code := await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(f, done) })

@@ -167,6 +167,10 @@ func (s *Server) catchUp(r *request) {
 		}
 	case *kmsg.DescribeClusterRequest:
 		s.awaitReady()
+	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest:
+		if s.namesUnknownOffsets(req) {
+			r.stale = !s.core.CatchUp(catchUpPatient)
+		}
 	default:
 		if readsMetadata(req) {
 			s.awaitReady()

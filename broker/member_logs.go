@@ -126,8 +126,9 @@ func (q *part) replicable(in *plog.AppendIn) bool {
 	log := q.leader.Log
 	switch {
 	case in.Batch.Attrs().Transactional():
-		q.answer.ErrorMessage = text("transactions are not supported on a cluster yet")
-		q.refuse(kerr.TransactionalIDAuthorizationFailed.Code, -1)
+		q.p.c.s.complaints.warn(noTxnsLog, "remote", q.p.c.remote, "request", "Produce", "err", noTxnsText)
+		q.answer.ErrorMessage = text(noTxnsText)
+		q.refuse(codeNoTxns.Code, -1)
 		return false
 	case q.p.acks == acksAll && !q.leader.Writable():
 		log.Refuse(in.Batch)

@@ -147,6 +147,17 @@ func (e *Engine) Resign(tp store.TP, epoch int32) {
 	}
 }
 
+// Coordinates reports whether Lead was called for a partition of __consumer_offsets and this epoch, and Resign was not.
+func (e *Engine) Coordinates(partition, epoch int32) bool {
+	c := e.cluster
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int(partition) < len(c.terms) && c.terms[partition] != nil && c.terms[partition].epoch == epoch
+}
+
 // load hands a term to the groups, under mu.
 func (c *shards) load(t *term) {
 	if t.ended.Load() {
