@@ -50,8 +50,12 @@ type groupLag struct {
 	lag int64
 }
 
-// Collect implements prometheus.Collector. While the groups are being loaded it tells nothing.
-func (c *groupCollector) Collect(ch chan<- prometheus.Metric) {
+// survey lists the groups and their lags, the largest first; false while they are being loaded.
+func (c *groupCollector) survey() (infos []group.Info, lags []groupLag, ok bool) {
+	if c.store.Clustered() {
+		infos, lags = c.surveyShards()
+		return infos, lags, true
+	}
 	type answer struct {
 		infos []group.Info
 		code  *kerr.Error
@@ -60,6 +64,15 @@ func (c *groupCollector) Collect(ch chan<- prometheus.Metric) {
 	c.groups.List(nil, nil, func(infos []group.Info, code *kerr.Error) { listed <- answer{infos, code} })
 	a := <-listed
 	if a.code != nil {
+		return nil, nil, false
+	}
+	return a.infos, c.lags(a.infos), true
+}
+
+// Collect implements prometheus.Collector. While the groups are being loaded it tells nothing.
+func (c *groupCollector) Collect(ch chan<- prometheus.Metric) {
+	infos, lags, ok := c.survey()
+	if !ok {
 		return
 	}
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
@@ -67,7 +80,7 @@ func (c *groupCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	states := map[[2]string]int{}
 	members := map[string]int{group.TypeClassic: 0, group.TypeConsumer: 0}
-	for _, in := range a.infos {
+	for _, in := range infos {
 		states[[2]string{in.Type, in.State}]++
 		members[in.Type] += in.Size
 	}
@@ -77,7 +90,6 @@ func (c *groupCollector) Collect(ch chan<- prometheus.Metric) {
 	for kind, n := range members {
 		gauge(c.members, float64(n), kind)
 	}
-	lags := c.lags(a.infos)
 	behind := 0
 	for _, g := range lags {
 		if g.lag > 0 {
@@ -112,16 +124,24 @@ func (c *groupCollector) lags(infos []group.Info) []groupLag {
 		if len(f.all) == 0 {
 			continue
 		}
-		g := groupLag{id: f.id}
-		for tp, at := range f.all {
-			g.lag += behind(catalog, tp, at.Offset.Offset)
-		}
-		out = append(out, g)
+		out = append(out, lagOf(catalog, f.id, f.all))
 	}
-	slices.SortFunc(out, func(a, b groupLag) int {
+	sortLags(out)
+	return out
+}
+
+func lagOf(c *store.Catalog, id string, offsets map[group.TP]group.Fetched) groupLag {
+	g := groupLag{id: id}
+	for tp, at := range offsets {
+		g.lag += behind(c, tp, at.Offset.Offset)
+	}
+	return g
+}
+
+func sortLags(lags []groupLag) {
+	slices.SortFunc(lags, func(a, b groupLag) int {
 		return cmp.Or(cmp.Compare(b.lag, a.lag), strings.Compare(a.id, b.id))
 	})
-	return out
 }
 
 // behind is how many offsets a reader at this one has yet to read; what lies below the log start is gone.
