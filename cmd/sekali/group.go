@@ -40,7 +40,7 @@ func (c *groupListCmd) Run(io streams) error {
 		return err
 	}
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		listed, err := adm.ListGroupsByType(ctx, c.Types, c.States...)
+		listed, err := groupQuery{types: c.Types, states: c.States}.list(ctx, adm)
 		if err != nil {
 			return err
 		}

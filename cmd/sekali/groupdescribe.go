@@ -63,7 +63,7 @@ func (c *groupDescribeCmd) Run(io streams) error {
 
 // describeGroups gathers what is known of groups.
 func describeGroups(ctx context.Context, adm *kadm.Client, names []string) ([]*describedGroup, error) {
-	listed, err := adm.ListGroups(ctx)
+	listed, err := groupQuery{names: names}.list(ctx, adm)
 	if err != nil {
 		return nil, err
 	}

@@ -89,7 +89,7 @@ func (c *groupResetCmd) print(io streams, plan []resetOffset) error {
 
 // idle refuses a group with members: their next commits would overwrite what is set here.
 func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
-	listed, err := adm.ListGroups(ctx)
+	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, adm)
 	if err != nil {
 		return err
 	}
