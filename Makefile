@@ -19,7 +19,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
 
-.PHONY: bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
+.PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	compat-kafka compat-part cover damage fuzz fuzz-smoke lint power properties race run sim soak test \
 	test-portable
 
@@ -28,6 +28,9 @@ build: ## the one binary, ./sekali, statically linked
 
 run: build ## build and serve on $(LISTEN), data in $(DATA)
 	./sekali serve --listen $(LISTEN) --data $(DATA)
+
+cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in $(DATA)-cluster
+	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
 test: ## all ordinary tests
 	$(GO) vet ./...

@@ -38,6 +38,8 @@ type serveCmd struct {
 	LogFormat   string        `name:"log-format" enum:"text,json" default:"text" help:"${serve_log_format}"`
 	PrintConfig bool          `name:"print-config" help:"Print every setting with its source, and exit."`
 	JSON        bool          `name:"json" help:"With --print-config: JSON."`
+
+	ClusterFlags clusterFlags `embed:""`
 }
 
 // config lays flags over --set over environment over file over defaults.
@@ -58,8 +60,12 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--set: %w", err)
 	}
+	flags := c.flags()
+	if err := c.ClusterFlags.addSettings(flags); err != nil {
+		return nil, err
+	}
 	conf, err := config.Resolve(file, kafkaEnv, env, config.Layer{Source: "--set", Values: set},
-		config.Layer{Source: "flag", Values: c.flags()})
+		config.Layer{Source: "flag", Values: flags})
 	if err != nil {
 		return nil, err
 	}
@@ -130,6 +136,10 @@ func (c *serveCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+	cluster, err := c.ClusterFlags.clusterConfig(conf)
+	if err != nil {
+		return conf.References.Hide(err)
+	}
 	if c.PrintConfig {
 		printWarnings(io.err, conf.Warnings)
 		return printConfig(io.out, conf, c.JSON)
@@ -172,12 +182,18 @@ func (c *serveCmd) Run(io streams) error {
 		os.Exit(exitFailed)
 	}()
 
-	server, err := broker.Open(ctx, conf.Config)
-	if err != nil {
-		return conf.References.Hide(err)
+	run := func(fatal <-chan error) error {
+		server, err := broker.Open(ctx, conf.Config)
+		if err != nil {
+			return conf.References.Hide(err)
+		}
+		close(opened)
+		return c.serve(io, conf, server, stopped, fatal)
 	}
-	close(opened)
-	return c.serve(io, log, conf, server, stopped)
+	if cluster != nil {
+		return serveCluster(ctx, conf, *cluster, run)
+	}
+	return run(nil)
 }
 
 // awaitInsistence returns at a signal that comes a second or more after the one before the call. timeout(1) and others
@@ -191,14 +207,15 @@ func awaitInsistence(signals <-chan os.Signal) {
 	}
 }
 
-// serve runs an opened server until a signal comes or it fails by itself.
+// serve runs an opened server until a signal comes or it fails, by itself or through fatal.
 func (c *serveCmd) serve(
-	io streams, log *slog.Logger, conf *config.Resolved, server *broker.Server, stop <-chan os.Signal,
+	io streams, conf *config.Resolved, server *broker.Server, stop <-chan os.Signal, fatal <-chan error,
 ) error {
+	log := conf.Log
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve() }()
-	fmt.Fprintf(io.out, "sekali %s is ready on %s (data %s, durability %s, epoch %d)\n", thisBuild().Version,
-		addresses(server.Addrs()), conf.Store.Dir, conf.Get("sekali.durability"), server.Epoch())
+	fmt.Fprintf(io.out, "sekali %s is ready on %s (data %s, durability %s, %s)\n", thisBuild().Version,
+		addresses(server.Addrs()), conf.Store.Dir, conf.Get("sekali.durability"), readyAs(conf, server))
 	r := server.Recovery()
 	log.Info("serving", "clients", addresses(server.Addrs()), "admin", adminText(server), "logs", r.Logs,
 		"recovery", r.Took, "scanned_bytes", r.ScannedBytes, "cut_bytes", r.CutBytes)
@@ -209,6 +226,9 @@ func (c *serveCmd) serve(
 		log.Info("stopping", "signal", s.String(), "timeout", c.StopTimeout)
 	case err = <-failed:
 		log.Error("serving failed", "err", err)
+	case err = <-fatal:
+		// Without metadata nothing can be handed over, and the other nodes take over soonest from a process that ends.
+		return err
 	}
 	if errors.Is(err, broker.ErrDirectoryLost) {
 		return err

@@ -185,7 +185,7 @@ func Env(environ []string) (l Layer, unknown []string) {
 		}
 		if s, ok := names[name]; ok {
 			l.Values[s] = value
-		} else if !slices.Contains(clientVariables, name) {
+		} else if !slices.Contains(clientVariables, name) && name != ClusterSecretVariable {
 			unknown = append(unknown, name)
 		}
 	}

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// joinSettings are the rows of serverSettings by which `sekali serve` fills Config.Cluster. The server only
+// keeps and reports them.
+func joinSettings() []Setting {
+	return []Setting{
+		kept("sekali.cluster.nodes", "", kmsg.ConfigTypeList,
+			"All nodes of the cluster as HOST[:PEER_PORT],..., the same on each; node.id is the position. "+
+				"Not set: a single node."),
+		kept("sekali.cluster.secret.file", "", kmsg.ConfigTypeString,
+			"File with the secret that the nodes of a cluster share, in place of SEKALI_CLUSTER_SECRET."),
+		keptNumber("sekali.cluster.etcd.heartbeat.ms", 50, 1, 10_000, "How often etcd's leader sends a heartbeat."),
+		keptNumber("sekali.cluster.etcd.election.ms", 500, 5, 50_000,
+			"After one to two times this without a leader, etcd elects one; at least five heartbeats."),
+		keptNumber("sekali.cluster.etcd.quota.bytes", 256<<20, 1, 8<<30,
+			"With this much metadata, new topics, partitions, users and ACLs are rejected."),
+	}
+}
+
+// kept is a setting without a field in Config.
+func kept(name, byDefault string, kind kmsg.ConfigType, doc string) Setting {
+	return Setting{Name: name, Type: kind, Doc: doc,
+		get: func(c *Config) string { return cmp.Or(c.given[name].stored, byDefault) },
+		set: func(c *Config, v string) error {
+			v = strings.TrimSpace(v)
+			c.given = with(c.given, name, given{text: v, stored: v})
+			return nil
+		}}
+}
+
+func keptNumber(name string, byDefault, least, most int64, doc string) Setting {
+	s := kept(name, strconv.FormatInt(byDefault, 10), kmsg.ConfigTypeInt, doc)
+	if most > math.MaxInt32 {
+		s.Type = kmsg.ConfigTypeLong
+	}
+	keep := s.set
+	s.set = func(c *Config, v string) error {
+		n, err := parseBetween(v, least, most)
+		if err != nil {
+			return err
+		}
+		return keep(c, strconv.FormatInt(n, 10))
+	}
+	return s
+}
