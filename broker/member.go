@@ -160,11 +160,15 @@ func (s *Server) catchUp(r *request) {
 	switch req := r.msg.(type) {
 	case *kmsg.MetadataRequest:
 		s.awaitReady()
+		s.core.AwaitFailover()
 		if s.namesUnknownTopic(req) {
 			r.stale = !s.core.CatchUp(catchUpPatient)
 		} else if leader := s.cfg.Cluster.MetaLeader; leader == nil || leader() != 0 {
 			r.stale = !s.core.CatchUp(catchUpBrief)
 		}
+	case *kmsg.FindCoordinatorRequest:
+		s.awaitReady()
+		s.core.AwaitFailover()
 	case *kmsg.DescribeClusterRequest:
 		s.awaitReady()
 	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest:

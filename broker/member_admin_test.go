@@ -312,6 +312,27 @@ func TestCutOffNodeSendsClientsAway(t *testing.T) {
 	}
 }
 
+// TestMetadataWaitsForAFailover: the request arrives while the metadata store still shows the dead leader.
+func TestMetadataWaitsForAFailover(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	c.create("t", 1, 1, 2, 3)
+	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 1), 0)
+	conn := c.node(2).dial()
+	c.gate(2).shut()
+	c.gate(3).shut()
+	c.kill(1)
+	req := &kmsg.MetadataRequest{Version: 12}
+	if err := conn.Send(req); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(2 * catchUpBrief)
+	c.heal()
+	if p := receive[*kmsg.MetadataResponse](t, conn, req).Topics[0].Partitions[0]; p.Leader < 2 {
+		t.Fatalf("partition %+v", p)
+	}
+}
+
 func TestStartingNodeGuessesNothing(t *testing.T) {
 	t.Parallel()
 	c := startTrio(t, nil)

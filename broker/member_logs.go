@@ -161,7 +161,7 @@ func (p *produce) nameLeaders() {
 	}
 }
 
-// awaitRoles waits briefly for partitions of a Fetch that are not led here, or not yet under the client's epoch.
+// awaitRoles waits briefly for partitions of a Fetch that are not led here.
 func (f *fetch) awaitRoles() {
 	s := f.c.s
 	catalog := s.store.Catalog()

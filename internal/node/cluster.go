@@ -74,6 +74,7 @@ type member struct {
 
 	changed    broadcast // a view was published, or a log took or lost a role
 	outage     outage
+	breaks     breaks
 	handedOver atomic.Bool
 }
 
@@ -83,6 +84,7 @@ func newMember(c *Cluster) (*member, error) {
 	}
 	m := &member{Cluster: c, timeout: cmp.Or(c.Timeout, timeoutDefault)}
 	m.outage.reported = make([]time.Duration, len(c.Nodes)+1)
+	m.breaks.down = map[int32]int64{}
 	return m, nil
 }
 
@@ -164,7 +166,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	}
 	m.agent.Start(cut)
 	m.replicas.Start()
-	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.replicas.Up, Broke: m.broke})
+	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
 	n.tickers.Go(n.followViews)
 	n.tickers.Go(n.reservePIDs)
 	return nil
@@ -180,11 +182,6 @@ func (n *Node) receive(from int32, msg peer.Message) {
 	case *peer.Replication:
 		m.replicas.Receive(from, msg)
 	}
-}
-
-func (m *member) broke(node int32, gone bool) {
-	m.agent.Broke(node, gone)
-	m.replicas.Broke(node, gone)
 }
 
 // reservePIDs takes the first block of producer ids early, so that producers can start while the metadata store is out
