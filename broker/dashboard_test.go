@@ -28,7 +28,8 @@ var (
 // exposed is what one scrape shows: the labels of every sample, by the name of its metric.
 type exposed map[string][]map[string]string
 
-// busyMetrics scrapes the admin port of a node that has stored batches, an open transaction and a group.
+// busyMetrics scrapes the admin port of a node that has stored batches, an open transaction and a group,
+// and that of a cluster's node.
 func busyMetrics(t *testing.T) exposed {
 	t.Helper()
 	n := startNode(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
@@ -50,9 +51,10 @@ func busyMetrics(t *testing.T) exposed {
 	}
 	ask[*kmsg.ApiVersionsResponse](c, minimal(18, 3))
 	status, body := get(t, "http://"+n.adminAddr().String()+"/metrics")
-	if status != 200 {
-		t.Fatalf("metrics: %d", status)
+	if status != 200 || strings.Contains(body, "sekali_cluster_") {
+		t.Fatalf("metrics of a single node: %d %s", status, body)
 	}
+	body += adminPage(startTrio(t, watched).node(1), "/metrics")
 	all := exposed{}
 	for _, m := range sampleLine.FindAllStringSubmatch(body, -1) {
 		labels := map[string]string{}

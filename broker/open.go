@@ -186,6 +186,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
 	if s.clustered {
+		s.watchCluster()
 		s.viewApplied(s.core.View())
 	} else if err := s.listen(ctx); err != nil {
 		return err

@@ -86,7 +86,7 @@ var handlers = map[int16]handler{
 	49: (*Server).handleAlterClientQuotas,
 	50: (*Server).handleDescribeUserScram,
 	51: (*Server).handleAlterUserScram,
-	55: (*Server).handleDescribeQuorum,
+	55: (*Server).handleQuorumOrStatus,
 	57: (*Server).handleUpdateFeatures,
 	60: (*Server).handleDescribeCluster,
 	61: (*Server).handleDescribeProducers,

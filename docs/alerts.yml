@@ -129,3 +129,111 @@ groups:
         annotations:
           summary: "a request broke {{ $labels.instance }}'s handling of it"
           action: Its connection was closed. The log has the stack; please report it.
+  - name: sekali-cluster
+    rules:
+      - alert: SekaliClusterPartitionsOffline
+        expr: sekali_cluster_partitions_offline > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader, as {{ $labels.instance }} sees it"
+          action: No in-sync replica is live. `sekali cluster status` names the partitions and their ISR; start one of those nodes.
+      - alert: SekaliClusterBelowMinISR
+        expr: sekali_cluster_partitions_below_min_isr > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions reject acks=all, as {{ $labels.instance }} sees it"
+          action: Fewer replicas than min.insync.replicas are live and in sync. Start the missing nodes; nothing acknowledged is lost.
+      - alert: SekaliClusterUnderReplicated
+        expr: sekali_cluster_partitions_under_replicated > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions lack a replica, as {{ $labels.instance }} sees it"
+          action: Stop no further node. `sekali cluster status` shows which node is behind, and whether it catches up.
+      - alert: SekaliClusterNodeDown
+        expr: sekali_cluster_nodes - sekali_cluster_nodes_live > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes are fenced, as {{ $labels.instance }} sees it"
+          action: Start the node, or repair its network. Of three nodes, the loss of a second stops writes.
+      - alert: SekaliClusterNodeNotReady
+        expr: sekali_cluster_node_ready == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs but is not part of its cluster"
+          action: Its /readyz gives the reason. Check that it reaches the other nodes' peer and etcd ports.
+      - alert: SekaliClusterNodeFlaps
+        expr: increase(sekali_cluster_fenced_total[30m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} was fenced {{ $value }} times while it ran"
+          action: Look for packet loss, pauses of the machine, or lack of processor time. If they cannot be avoided, raise sekali.cluster.silence.ms.
+      - alert: SekaliClusterUncleanElection
+        expr: increase(sekali_cluster_unclean_elections_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} elected a replica outside the ISR"
+          action: Acknowledged records may be lost. The log names the partitions.
+      - alert: SekaliReplicaTruncationRejected
+        expr: increase(sekali_replication_truncations_rejected_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a leader lacks records that are committed on {{ $labels.instance }}"
+          action: A data directory may have been put back to an earlier state. Keep a copy of this node's directory; its log names the partitions.
+      - alert: SekaliReplicaRebuilt
+        expr: increase(sekali_cluster_copies_given_up_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lost or discarded {{ $value }} replicas"
+          action: They are copied again from their leaders. Unless the node was emptied or away for long, look at its disk.
+      - alert: SekaliReplicationLags
+        expr: sekali_replication_lag_seconds > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.follower }} is {{ $value }} s behind {{ $labels.instance }}"
+          action: Look at that node's disk, and at the network between the two.
+      - alert: SekaliISRFlaps
+        expr: increase(sekali_replication_removals_total{cause="stall"}[10m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "followers of {{ $labels.instance }} stall again and again"
+          action: Compare sekali_fsync_seconds of the followers with sekali.replica.stall.ms. Use a faster disk, or raise that limit.
+      - alert: SekaliPeerLinkDown
+        expr: sekali_peer_link_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no link to node {{ $labels.peer }}"
+          action: If both run, check the network between their peer ports, and look for `peer rejected` in their logs.
+      - alert: SekaliEtcdNoLeader
+        expr: sekali_etcd_has_leader == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "the etcd member of {{ $labels.instance }} knows no leader"
+          action: If all nodes say so, nothing fails over and no topic can be changed. A majority of the nodes must run and reach each other.
+      - alert: SekaliEtcdElectsOften
+        expr: increase(sekali_etcd_leader_changes_total[30m]) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "etcd's leader changed {{ $value }} times, as {{ $labels.instance }} sees it"
+          action: Its disk or the network is slow. Put sekali.quorum on a device of its own, or raise etcd's timers.
+      - alert: SekaliEtcdFillsUp
+        expr: sekali_etcd_bytes > 0.8 * sekali_etcd_quota_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "etcd on {{ $labels.instance }} holds {{ $value }} bytes, near its quota"
+          action: At the quota new topics are rejected. Delete topics, or raise the quota.
+      - alert: SekaliEtcdAlarm
+        expr: sekali_etcd_alarms > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "etcd on {{ $labels.instance }} has raised an alarm"
+          action: "`sekali cluster status` names it, and the log gives the cause."

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"errors"
 	"strconv"
 
 	"sekali/internal/clock"
@@ -94,7 +95,9 @@ func (c *storeCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, t := range catalog.ByName {
 		for i, l := range t.Partitions {
 			if l == nil || l.Err() != nil {
-				offlineCount++
+				if !errors.Is(t.Faults[i], store.ErrNotHosted) {
+					offlineCount++
+				}
 				continue
 			}
 			bytes += l.Size()

@@ -109,6 +109,7 @@ var table = map[string]row{
 		"internal/textfile", "internal/vfs", "internal/clock",
 	}},
 	"internal/cluster/porttest": {},
+	"internal/cluster/status":   {project: []string{"internal/cluster"}},
 
 	"internal/cluster/replica": {
 		project: []string{"internal/cluster", "internal/cluster/peer", "store", "plog", "internal/clock", "internal/vfs"},
@@ -136,8 +137,11 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/metrics": {
-		project: []string{"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock"},
-		third:   []string{"github.com/twmb/franz-go/pkg", "github.com/prometheus/client_golang"},
+		project: []string{
+			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
+			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg", "github.com/prometheus/client_golang"},
 	},
 	"internal/metrics/metricstest": {third: []string{"github.com/prometheus/client_golang"}},
 	"internal/web/admin":           {third: []string{"github.com/prometheus/client_golang"}},
@@ -150,6 +154,7 @@ var table = map[string]row{
 			"internal/fetchsession",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",
+			"internal/cluster/peer", "internal/cluster/status",
 			"internal/kraft", "internal/retention",
 			"auth", "backup", "engine", "store", "meta", "coord", "group", "wire", "plog", "segment", "index", "pidmap",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
@@ -202,7 +207,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
-			"internal/config", "internal/cluster/bootstrap",
+			"internal/config", "internal/cluster/bootstrap", "internal/cluster/peer", "internal/cluster/status",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
@@ -210,7 +215,7 @@ var table = map[string]row{
 			"internal/units",
 		},
 		third: []string{
-			"github.com/willabides/kongplete", "golang.org/x/term",
+			"github.com/willabides/kongplete", "golang.org/x/term", "github.com/dustin/go-humanize",
 			"github.com/alecthomas/kong", "github.com/twmb/franz-go", "github.com/prometheus/client_golang",
 			"github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "github.com/schollz/progressbar",
 		},

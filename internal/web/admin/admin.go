@@ -30,6 +30,7 @@ type Server struct {
 	srv   *http.Server
 	wg    sync.WaitGroup
 	phase atomic.Int32
+	check atomic.Pointer[func(inSync bool) string]
 }
 
 // The phases of a node as /readyz tells them.
@@ -70,12 +71,22 @@ func (a *Server) Ready() { a.phase.CompareAndSwap(phaseStarting, phaseReady) }
 // Stopping makes /readyz report that clients are no longer served.
 func (a *Server) Stopping() { a.phase.Store(phaseStopping) }
 
+// SetCheck adds a condition to /readyz: notReady returns why the node is not ready, or nothing. inSync is true for
+// /readyz?in-sync, which also asks that the node's replicas have caught up.
+func (a *Server) SetCheck(notReady func(inSync bool) string) { a.check.Store(&notReady) }
+
 // Addr is where the port listens.
 func (a *Server) Addr() net.Addr { return a.ln.Addr() }
 
-func (a *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+func (a *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	switch a.phase.Load() {
 	case phaseReady:
+		if check := a.check.Load(); check != nil {
+			if why := (*check)(r.URL.Query().Has("in-sync")); why != "" {
+				say(w, http.StatusServiceUnavailable, why)
+				return
+			}
+		}
 		say(w, http.StatusOK, "ready")
 	case phaseStopping:
 		say(w, http.StatusServiceUnavailable, "stopping")

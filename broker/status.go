@@ -1,0 +1,170 @@
+package broker
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/replica"
+	"sekali/internal/cluster/status"
+	"sekali/internal/metrics"
+	"sekali/store"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// lagWait is how long a status report waits for replication, which a stalled disk can hold.
+const lagWait = time.Second
+
+// handleQuorumOrStatus responds to DescribeQuorum. With status.Tag it is the request of `sekali cluster status`, which
+// thus passes the listener's TLS, SASL and the ACL to describe the cluster.
+func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
+	req, asked := r.msg.(*kmsg.DescribeQuorumRequest), false
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == status.Tag })
+	if !asked {
+		return s.handleDescribeQuorum(r)
+	}
+	report := &status.Report{ClusterID: s.clusterID, Node: s.nodeID}
+	if s.clustered {
+		s.reportCluster(report, r.conn.lis.cfg.Name)
+	} else {
+		host, port := r.conn.advertised()
+		s.reportAlone(report, net.JoinHostPort(host, strconv.Itoa(int(port))))
+	}
+	report.Trim()
+	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	body, err := json.Marshal(report)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, text(err.Error())
+		return resp
+	}
+	resp.UnknownTags.Set(status.Tag, body)
+	return resp
+}
+
+func (s *Server) reportAlone(report *status.Report, address string) {
+	self := []int32{s.nodeID}
+	for name, t := range s.store.Catalog().ByName {
+		report.Counts.Total += len(t.Partitions)
+		for i := range int32(len(t.Partitions)) {
+			if offline(t, i) {
+				report.Unhealthy = append(report.Unhealthy, status.Partition{
+					Topic: name, Partition: i, Condition: status.Offline, Leader: cluster.NoNode, Replicas: self, ISR: self,
+					MinISR: 1,
+				})
+			}
+		}
+	}
+	report.Controller, report.Counts.Offline = s.nodeID, len(report.Unhealthy)
+	served := report.Counts.Total - report.Counts.Offline
+	report.Members = []status.Member{{
+		ID: s.nodeID, Address: address, State: status.Live, Leaders: served, Replicas: report.Counts.Total, InSync: served,
+	}}
+}
+
+func (s *Server) reportCluster(report *status.Report, listener string) {
+	view := s.core.View()
+	report.SetView(view, s.cfg.Cluster.Nodes, listener)
+	report.NotReady, report.Seeding, report.Failed = s.notReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
+	q := s.core.Quorum()
+	report.Etcd = &status.Etcd{
+		Leader: cmp.Or(q.Leader, cluster.NoNode), Term: q.Term, Voters: append([]int32{}, q.Voters...),
+		Bytes: q.Bytes, Quota: q.Quota, Alarms: append([]string{}, q.Alarms...),
+	}
+	for _, l := range s.links() {
+		if !l.Up {
+			report.Unlinked = append(report.Unlinked, l.Peer)
+		}
+	}
+	var lags []replica.Lag
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		lags = s.core.Replicas().Lags()
+	}()
+	if report.Stalled = clock.SleepUnless(s.clk, lagWait, done); report.Stalled {
+		return
+	}
+	for _, l := range lags {
+		if l.Offsets > 0 {
+			report.Lags = append(report.Lags, status.Lag{
+				Topic: l.Topic, Partition: l.TP.Partition, Node: l.Node, Records: l.Offsets, Ms: l.Behind.Milliseconds(),
+			})
+		}
+	}
+}
+
+// failedLogs counts this node's replicas whose storage has failed. The view does not show one that is the last of
+// its ISR.
+func (s *Server) failedLogs() (n int) {
+	for _, t := range s.store.Catalog().ByName {
+		for i, l := range t.Partitions {
+			if (l == nil || l.Err() != nil) && !errors.Is(t.Faults[i], store.ErrNotHosted) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// notReady says why a cluster's node should get no new clients, or nothing. With inSync, a replica of this node that
+// is outside its ISR is a reason too.
+func (s *Server) notReady(inSync bool) string {
+	agent, view := s.core.Agent(), s.core.View()
+	select {
+	case <-agent.Ready():
+	default:
+		return "joining the cluster"
+	}
+	switch self := view.Node(s.nodeID); {
+	case !agent.Current():
+		return "no contact with a majority of etcd's members"
+	case self == nil || !self.Live:
+		return "fenced"
+	case self.Draining:
+		return "draining"
+	case !inSync:
+		return ""
+	}
+	behind := 0
+	for p := range view.Partitions() {
+		if p.HasReplica(s.nodeID) && !p.InISR(s.nodeID) {
+			behind++
+		}
+	}
+	if behind > 0 {
+		return fmt.Sprintf("%d replicas are not in sync", behind)
+	}
+	return ""
+}
+
+func (s *Server) links() []peer.LinkStats {
+	if n, ok := s.cfg.Cluster.Net.(interface{ Stats() []peer.LinkStats }); ok {
+		return n.Stats()
+	}
+	return nil
+}
+
+// watchCluster makes the metrics and /readyz of a cluster's node cover the cluster.
+func (s *Server) watchCluster() {
+	if s.admin != nil {
+		s.admin.SetCheck(s.notReady)
+	}
+	s.metrics.WatchCluster(func() metrics.Cluster {
+		q := s.core.Quorum()
+		return metrics.Cluster{
+			NodeID: s.nodeID, Nodes: int32(len(s.cfg.Cluster.Nodes)), Ready: s.notReady(false) == "", View: s.core.View(),
+			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.links(),
+			EtcdLeader: q.Leader, EtcdLeaderChanges: q.LeaderChanges, EtcdAlarms: len(q.Alarms),
+			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes,
+		}
+	}, s.core.Replicas().Lags, s.clk)
+}

@@ -1,0 +1,271 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
+
+	"github.com/dustin/go-humanize"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// statusNodeTimeout bounds the wait for the other nodes once one has responded: a silent one is a finding.
+	statusNodeTimeout = 3 * time.Second
+	statusPause       = 250 * time.Millisecond // between the rounds of --wait
+	statusRows        = 20                     // partitions in the table without --all
+)
+
+// clusterCmd groups the commands for a cluster's operator.
+type clusterCmd struct {
+	Status clusterStatusCmd `cmd:"" help:"Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status."`
+	Secret clusterSecretCmd `cmd:"" help:"Print a new random secret for the nodes of a cluster."`
+}
+
+type clusterSecretCmd struct{}
+
+// Run prints the secret and nothing else.
+func (clusterSecretCmd) Run(io streams) error {
+	_, err := fmt.Fprintln(io.out, peer.NewSecret())
+	return err
+}
+
+type clusterStatusCmd struct {
+	clientFlags
+	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most for the cluster to be healthy."`
+	All  bool          `name:"all" help:"List every unhealthy partition, not only the worst 20."`
+	JSON bool          `name:"json" help:"JSON instead of tables."`
+}
+
+// Run asks every node and prints the verdict.
+func (c *clusterStatusCmd) Run(io streams) error {
+	s, err := c.await()
+	if err == nil && c.JSON {
+		err = printJSON(io.out, s)
+	} else if err == nil {
+		err = c.print(io.out, s)
+	}
+	switch {
+	case err != nil:
+		fmt.Fprintln(io.err, "sekali:", printable(err.Error()))
+		return exitError{exitUsage}
+	case s.Health != status.Healthy:
+		return exitError{exitFailed}
+	}
+	return nil
+}
+
+// await gathers the status, again and again until it is healthy or --wait is over.
+func (c *clusterStatusCmd) await() (*status.Status, error) {
+	if c.Wait < 0 {
+		return nil, errors.New("--wait must not be negative")
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	cl, err := c.client()
+	if err != nil {
+		return nil, err
+	}
+	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
+	cl.Close()
+	for clk := clock.Real(); ; {
+		s, err := c.gather(ctx, seeds)
+		if ctx.Err() != nil {
+			return nil, errors.New("interrupted")
+		}
+		_, rejected := errors.AsType[*kerr.Error](err)
+		if err == nil && s.Health == status.Healthy || rejected || errors.Is(err, errNoStatus) || clk.Mono() >= c.Wait {
+			return s, err
+		}
+		clock.SleepUnless(clk, statusPause, ctx.Done())
+	}
+}
+
+// gather needs no Metadata response, which a node without a quorum does not give: each report names the other nodes.
+func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) (*status.Status, error) {
+	first, err := c.askAny(ctx, seeds)
+	if err != nil {
+		return nil, err
+	}
+	timeout := min(c.Timeout, statusNodeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reports, failures := []*status.Report{first}, map[int32]error{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range first.Members {
+		if m.ID == first.Node {
+			continue
+		}
+		wg.Go(func() {
+			r, err := c.askMember(ctx, m, first.ClusterID)
+			if errors.Is(err, context.DeadlineExceeded) {
+				err = fmt.Errorf("no response from %s within %v", m.Address, timeout)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if failures[m.ID] = err; err == nil {
+				reports = append(reports, r)
+			}
+		})
+	}
+	wg.Wait()
+	return status.Merge(reports, failures), nil
+}
+
+// askAny returns the first report that any of the addresses sends.
+func (c *clusterStatusCmd) askAny(ctx context.Context, addrs []string) (*status.Report, error) {
+	var wg sync.WaitGroup
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	reports, errs := make([]*status.Report, len(addrs)), make([]error, len(addrs))
+	for i, addr := range addrs {
+		wg.Go(func() {
+			if reports[i], errs[i] = c.ask(ctx, addr); errs[i] == nil {
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	for _, r := range reports {
+		if r != nil {
+			return r, nil
+		}
+	}
+	for _, err := range errs {
+		if errors.Is(err, errNoStatus) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			return nil, err
+		}
+	}
+	return nil, c.unreachable(strings.Join(addrs, ","), errs[0])
+}
+
+func (c *clusterStatusCmd) askMember(ctx context.Context, m status.Member, cluster string) (*status.Report, error) {
+	if m.Address == "" {
+		return nil, errors.New("it has not registered this listener")
+	}
+	r, err := c.ask(ctx, m.Address)
+	if err == nil && (r.Node != m.ID || r.ClusterID != cluster) {
+		return nil, fmt.Errorf("its address %s leads to node %d of cluster %s; check its advertised listener",
+			m.Address, r.Node, r.ClusterID)
+	}
+	return r, err
+}
+
+var errNoStatus = errors.New("reports no status: it is not sekali, or a version without `sekali cluster`")
+
+func (c *clusterStatusCmd) ask(ctx context.Context, addr string) (*status.Report, error) {
+	cl, err := c.client(kgo.SeedBrokers(addr), kgo.WithContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.UnknownTags.Set(status.Tag, nil)
+	resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		return nil, err
+	}
+	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return nil, explain(kerr.ClusterAuthorizationFailed, "the status needs the ACL to describe the cluster")
+	}
+	var body []byte
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == status.Tag {
+			body = value
+		}
+	})
+	r := new(status.Report)
+	if json.Unmarshal(body, r) != nil || len(r.Members) == 0 {
+		return nil, fmt.Errorf("%s %w", addr, errNoStatus)
+	}
+	return r, nil
+}
+
+func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
+	p := s.Partitions
+	fmt.Fprintf(w, "cluster     %s\nhealth      %s\n", cell(s.ClusterID), s.Health)
+	if e := s.Etcd; e == nil {
+		fmt.Fprintln(w, "etcd        not used by a single node")
+	} else {
+		fmt.Fprintf(w, "controller  %s\netcd        leader %s, term %d, %d members, revision %d, %s of %s\n",
+			nodeCell(s.Controller), nodeCell(e.Leader), e.Term, len(e.Voters), s.Revision,
+			humanize.IBytes(uint64(e.Bytes)), humanize.IBytes(uint64(e.Quota)))
+	}
+	fmt.Fprintf(w, "partitions  %d: %d offline, %d below min.insync.replicas, %d under-replicated\n\n",
+		p.Total, p.Offline, p.BelowMinISR, p.UnderReplicated)
+	var rows [][]string
+	for _, n := range s.Nodes {
+		rows = append(rows, []string{
+			nodeCell(n.ID), orDash(cell(n.Address)), cell(string(n.State)), orDash(cell(n.Etcd)),
+			strconv.Itoa(n.Leaders), fmt.Sprintf("%d/%d", n.InSync, n.Replicas), fmt.Sprint(n.Seeding), fmt.Sprint(n.Lag),
+		})
+	}
+	head := []string{"NODE", "ADDRESS", "STATE", "ETCD", "LEADERS", "IN-SYNC", "SEEDING", "LAG"}
+	if err := printTable(w, head, rows); err != nil {
+		return err
+	}
+	if err := c.printPartitions(w, s.Unhealthy); err != nil {
+		return err
+	}
+	if len(s.Problems) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintln(w, "!", printable(problem))
+	}
+	return nil
+}
+
+func (c *clusterStatusCmd) printPartitions(w io.Writer, all []status.Partition) error {
+	if len(all) == 0 {
+		return nil
+	}
+	shown := all
+	if !c.All {
+		shown = all[:min(len(all), statusRows)]
+	}
+	var rows [][]string
+	for _, p := range shown {
+		rows = append(rows, []string{
+			cell(p.Topic), fmt.Sprint(p.Partition), cell(string(p.Condition)), nodeCell(p.Leader), nodesCell(p.Replicas),
+			nodesCell(p.ISR), fmt.Sprint(p.Lag),
+		})
+	}
+	fmt.Fprintln(w)
+	err := printTable(w, []string{"TOPIC", "PARTITION", "CONDITION", "LEADER", "REPLICAS", "ISR", "LAG"}, rows)
+	if more := len(all) - len(shown); more > 0 {
+		fmt.Fprintf(w, "and %d more (--all)\n", more)
+	}
+	return err
+}
+
+func nodeCell(id int32) string {
+	if id < 0 {
+		return "none"
+	}
+	return strconv.Itoa(int(id))
+}
+
+func nodesCell(ids []int32) string {
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = nodeCell(id)
+	}
+	return orDash(strings.Join(words, ","))
+}

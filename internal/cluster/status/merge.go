@@ -1,0 +1,183 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Health is the verdict on a cluster.
+type Health string
+
+// The verdicts.
+const (
+	Healthy     Health = "healthy"
+	Degraded    Health = "degraded"    // everything is served, but no further node should stop
+	Unavailable Health = "unavailable" // a partition takes no acks=all write, or etcd has no leader
+)
+
+// Status is the whole cluster, from the reports of its nodes.
+type Status struct {
+	ClusterID  string      `json:"cluster_id"`
+	Health     Health      `json:"health"`
+	Problems   []string    `json:"problems"`
+	Revision   int64       `json:"revision"`
+	Controller int32       `json:"controller"` // -1: none
+	Etcd       *Etcd       `json:"etcd"`       // null on a single node
+	Nodes      []Node      `json:"nodes"`
+	Partitions Counts      `json:"partitions"`
+	Unhealthy  []Partition `json:"unhealthy_partitions"`
+}
+
+// Node is a Member with what it reported, and what its leaders reported about it.
+type Node struct {
+	Member
+	Responds bool   `json:"responds"`
+	Error    string `json:"error,omitempty"` // why it did not
+	Ready    bool   `json:"ready"`
+	Etcd     string `json:"etcd,omitempty"` // leader, follower or no-leader
+	Seeding  int64  `json:"seeding"`
+	Lag      int64  `json:"lag"`    // records that its replicas lack, together
+	LagMs    int64  `json:"lag_ms"` // the longest that one of them has been behind
+}
+
+// Merge judges a cluster by at least one report, each of another node. The latest view counts. failures says why a
+// node sent none.
+func Merge(reports []*Report, failures map[int32]error) *Status {
+	latest := slices.MaxFunc(reports, func(a, b *Report) int { return cmp.Compare(a.Revision, b.Revision) })
+	s := &Status{
+		ClusterID: latest.ClusterID, Health: Healthy, Problems: []string{}, Revision: latest.Revision,
+		Controller: latest.Controller, Partitions: latest.Counts, Unhealthy: append([]Partition{}, latest.Unhealthy...),
+	}
+	byID := map[int32]*Report{}
+	for _, r := range reports {
+		byID[r.Node] = r
+	}
+	s.judgeEtcd(reports)
+	s.judgePartitions()
+	for _, m := range latest.Members {
+		s.addNode(m, byID, failures[m.ID])
+	}
+	s.addLags(reports)
+	return s
+}
+
+func (s *Status) problem(h Health, format string, args ...any) {
+	if s.Health != Unavailable {
+		s.Health = h
+	}
+	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
+}
+
+// judgeEtcd goes by the member of the latest term that knows a leader.
+func (s *Status) judgeEtcd(reports []*Report) {
+	for _, r := range reports {
+		if e := r.Etcd; e != nil && (s.Etcd == nil || e.Leader > 0 && (s.Etcd.Leader <= 0 || e.Term > s.Etcd.Term)) {
+			s.Etcd = e
+		}
+	}
+	e := s.Etcd
+	if e == nil {
+		return
+	}
+	if e.Leader <= 0 {
+		s.problem(Unavailable, "etcd has no leader, so nothing fails over and this view may be old: %d of its %d members "+
+			"must run and reach each other", len(e.Voters)/2+1, len(e.Voters))
+	}
+	if len(e.Alarms) > 0 {
+		s.problem(Degraded, "etcd raises an alarm (%s): read the nodes' logs", strings.Join(e.Alarms, ", "))
+	}
+	if e.Quota > 0 && e.Bytes > e.Quota/10*9 {
+		s.problem(Degraded, "etcd holds %d of at most %d bytes: delete topics, or raise its quota", e.Bytes, e.Quota)
+	}
+}
+
+func (s *Status) judgePartitions() {
+	c := s.Partitions
+	if c.Offline > 0 {
+		next := "start a node of their ISR"
+		if s.Etcd == nil {
+			next = "read the node's log"
+		}
+		s.problem(Unavailable, "%d of %d partitions are offline: %s", c.Offline, c.Total, next)
+	}
+	if c.BelowMinISR > 0 {
+		s.problem(Unavailable, "%d of %d partitions are below min.insync.replicas and reject acks=all", c.BelowMinISR,
+			c.Total)
+	}
+	if c.UnderReplicated > 0 {
+		s.problem(Degraded, "%d of %d partitions are under-replicated: stop no further node", c.UnderReplicated, c.Total)
+	}
+}
+
+func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
+	n, r := Node{Member: m}, reports[m.ID]
+	if failure != nil {
+		n.Error = failure.Error()
+	}
+	switch {
+	case m.State == Unregistered:
+		s.problem(Degraded, "node %d has never joined: start it at %s", m.ID, m.Peer)
+	case r == nil && m.State == Fenced:
+		s.problem(Degraded, "node %d is fenced and does not respond: start it", m.ID)
+	case r == nil:
+		n.State = Unreachable
+		s.problem(Degraded, "node %d does not respond, and leads %d partitions: %s", m.ID, m.Leaders, n.Error)
+	case m.State != Live:
+		s.problem(Degraded, "node %d is %s", m.ID, m.State)
+	case r.NotReady != "":
+		s.problem(Degraded, "node %d is not ready: %s", m.ID, r.NotReady)
+	}
+	if r != nil {
+		n.Responds, n.Ready, n.Seeding = true, r.NotReady == "", r.Seeding
+		n.Etcd = s.etcdRole(r)
+		for _, other := range r.Unlinked {
+			if o := reports[other]; o != nil && (m.ID < other || !slices.Contains(o.Unlinked, m.ID)) {
+				s.problem(Degraded, "nodes %d and %d have no link: check the network between their peer ports", m.ID, other)
+			}
+		}
+		if r.Failed > 0 {
+			s.problem(Degraded, "the storage of %d replicas on node %d has failed: read its log", r.Failed, m.ID)
+		}
+		if r.Stalled {
+			s.problem(Degraded, "node %d does not report its followers' lag: look at its disk", m.ID)
+		}
+	}
+	s.Nodes = append(s.Nodes, n)
+}
+
+func (s *Status) etcdRole(r *Report) string {
+	switch {
+	case r.Etcd == nil:
+		return ""
+	case r.Etcd.Leader == r.Node:
+		return "leader"
+	case r.Etcd.Leader > 0:
+		return "follower"
+	case s.Etcd.Leader > 0:
+		s.problem(Degraded, "node %d does not reach etcd's leader", r.Node)
+	}
+	return "no-leader"
+}
+
+func (s *Status) addLags(reports []*Report) {
+	type name struct {
+		topic     string
+		partition int32
+	}
+	slowest := map[name]int64{}
+	for _, r := range reports {
+		for _, l := range r.Lags {
+			key := name{l.Topic, l.Partition}
+			slowest[key] = max(slowest[key], l.Records)
+			if i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == l.Node }); i >= 0 {
+				s.Nodes[i].Lag += l.Records
+				s.Nodes[i].LagMs = max(s.Nodes[i].LagMs, l.Ms)
+			}
+		}
+	}
+	for i, p := range s.Unhealthy {
+		s.Unhealthy[i].Lag = slowest[name{p.Topic, p.Partition}]
+	}
+}

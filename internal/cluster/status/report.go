@@ -1,0 +1,194 @@
+// Package status describes a cluster to its operator: what each node reports about itself and its view, and the
+// verdict that follows from all reports together.
+package status
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+
+	"sekali/internal/cluster"
+)
+
+// Tag is the tagged field that asks for a Report in a DescribeQuorum request, and carries it as JSON in the response.
+// It lies far above the tags that Kafka assigns.
+const Tag = 0x534b
+
+// ListedMax is how many partitions a Report lists, the worst first. Its counts cover all.
+const ListedMax = 10_000
+
+// Report is what one node knows without asking any other, so it can be had without a quorum.
+type Report struct {
+	ClusterID string `json:"cluster_id"`
+	Node      int32  `json:"node"`
+	NotReady  string `json:"not_ready,omitempty"` // why /readyz says no
+
+	// The node's view.
+	Revision   int64       `json:"revision"`
+	Controller int32       `json:"controller"` // -1: none
+	Members    []Member    `json:"members"`
+	Counts     Counts      `json:"counts"`
+	Unhealthy  []Partition `json:"unhealthy"`
+
+	Etcd     *Etcd   `json:"etcd,omitempty"`     // nil on a single node
+	Unlinked []int32 `json:"unlinked,omitempty"` // the nodes to which its link is down
+	Seeding  int64   `json:"seeding,omitempty"`  // replicas that it is receiving
+	Failed   int     `json:"failed,omitempty"`   // replicas whose storage has failed
+	Lags     []Lag   `json:"lags,omitempty"`     // of the followers of what it leads, the largest first
+	Stalled  bool    `json:"stalled,omitempty"`  // replication did not report its lag in time
+}
+
+// State is where a node stands.
+type State string
+
+// The states of a node. All but Unreachable come from the view.
+const (
+	Live         State = "live"
+	Draining     State = "draining"
+	Fenced       State = "fenced"
+	Unregistered State = "unregistered"
+	Unreachable  State = "unreachable" // not fenced, but it sent no report
+)
+
+// Member is a node as the view shows it.
+type Member struct {
+	ID       int32  `json:"id"`
+	Address  string `json:"address"` // for clients; empty if the node has no listener of the name asked
+	Peer     string `json:"peer_address"`
+	State    State  `json:"state"`
+	Leaders  int    `json:"leaders"`
+	Replicas int    `json:"replicas"`
+	InSync   int    `json:"in_sync"`
+}
+
+// Counts are partitions of the whole cluster.
+type Counts struct {
+	Total           int `json:"total"`
+	Offline         int `json:"offline"`
+	BelowMinISR     int `json:"below_min_isr"`
+	UnderReplicated int `json:"under_replicated"`
+	NotPreferred    int `json:"not_on_preferred_leader"`
+}
+
+// Condition is the worst that is wrong with a partition.
+type Condition string
+
+// The conditions, the worst first.
+const (
+	Offline         Condition = "offline"
+	BelowMinISR     Condition = "below-min-isr"
+	UnderReplicated Condition = "under-replicated"
+)
+
+var conditions = []Condition{Offline, BelowMinISR, UnderReplicated}
+
+// Partition is one that needs attention.
+type Partition struct {
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"`
+	Condition Condition `json:"condition"`
+	Leader    int32     `json:"leader"` // -1: none
+	Replicas  []int32   `json:"replicas"`
+	ISR       []int32   `json:"isr"`
+	MinISR    int       `json:"min_isr"`
+	Lag       int64     `json:"lag"` // records that its slowest follower lacks; set by Merge
+}
+
+// Etcd is the metadata store as one member sees it.
+type Etcd struct {
+	Leader int32    `json:"leader"` // -1: none
+	Term   uint64   `json:"term"`
+	Voters []int32  `json:"voters"`
+	Bytes  int64    `json:"bytes"`
+	Quota  int64    `json:"quota_bytes"`
+	Alarms []string `json:"alarms"`
+}
+
+// Lag is how far one follower is behind its leader.
+type Lag struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Node      int32  `json:"node"`
+	Records   int64  `json:"records"`
+	Ms        int64  `json:"ms"`
+}
+
+// SetView fills in what v shows. peers are the peer addresses of all nodes, and listener is the name of the one whose
+// addresses are wanted.
+func (r *Report) SetView(v *cluster.View, peers []string, listener string) {
+	r.Revision, r.Controller = int64(v.Rev()), v.Controller()
+	r.Members = make([]Member, len(peers))
+	for i, peer := range peers {
+		r.Members[i] = member(v, int32(i+1), peer, listener)
+	}
+	c := v.Census()
+	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred}
+	for t := range v.Topics() {
+		for _, p := range t.Partitions {
+			if p != nil {
+				r.addPartition(v, t.Name, p)
+			}
+		}
+	}
+}
+
+func member(v *cluster.View, id int32, peer, listener string) Member {
+	m, n := Member{ID: id, Peer: peer, State: Unregistered}, v.Node(id)
+	switch {
+	case n == nil:
+		return m
+	case !n.Live:
+		m.State = Fenced
+	case n.Draining:
+		m.State = Draining
+	default:
+		m.State = Live
+	}
+	if l, ok := n.Listener(listener); ok {
+		m.Address = net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+	}
+	return m
+}
+
+func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partition) {
+	live := 0
+	for i := range r.Members {
+		m := &r.Members[i]
+		if p.HasReplica(m.ID) {
+			m.Replicas++
+		}
+		if p.InISR(m.ID) && v.Live(m.ID) {
+			m.InSync++
+			live++
+		}
+		if p.Leader == m.ID {
+			m.Leaders++
+		}
+	}
+	var condition Condition
+	switch {
+	case p.Leader == cluster.NoNode:
+		condition = Offline
+	case live < p.Floor:
+		condition = BelowMinISR
+	case live < len(p.Replicas):
+		condition = UnderReplicated
+	default:
+		return
+	}
+	r.Unhealthy = append(r.Unhealthy, Partition{
+		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
+		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
+	})
+}
+
+// Trim sorts the lists, the worst first, and cuts them to ListedMax.
+func (r *Report) Trim() {
+	slices.SortFunc(r.Unhealthy, func(a, b Partition) int {
+		return cmp.Or(slices.Index(conditions, a.Condition)-slices.Index(conditions, b.Condition),
+			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	slices.SortFunc(r.Lags, func(a, b Lag) int { return cmp.Compare(b.Records, a.Records) })
+	r.Unhealthy, r.Lags = r.Unhealthy[:min(len(r.Unhealthy), ListedMax)], r.Lags[:min(len(r.Lags), ListedMax)]
+}
