@@ -1,0 +1,120 @@
+package trio
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"sekali/meta"
+)
+
+// metaAccess is one process's way to the metadata store, with the faults of its machine.
+type metaAccess struct {
+	meta.MetadataStore
+	p *process
+}
+
+// reach waits until the process may use the store.
+func (a metaAccess) reach(ctx context.Context) error {
+	for {
+		a.p.awake()
+		left := max(a.p.metaCut.left(), a.p.w.noQuorum.left())
+		if err := a.wait(ctx, left); err != nil || left == 0 {
+			return err
+		}
+	}
+}
+
+func (a metaAccess) wait(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		case <-a.p.ctx.Done():
+		}
+	}
+	if a.p.dead() {
+		return meta.ErrClosed
+	}
+	return ctx.Err()
+}
+
+func (a metaAccess) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
+	if err := a.reach(ctx); err != nil {
+		return nil, 0, err
+	}
+	return a.MetadataStore.Snapshot(ctx)
+}
+
+func (a metaAccess) Barrier(ctx context.Context) (meta.Rev, error) {
+	if err := a.reach(ctx); err != nil {
+		return 0, err
+	}
+	return a.MetadataStore.Barrier(ctx)
+}
+
+// Txn sends a transaction on its way. It arrives even if its caller has given up or died by then.
+func (a metaAccess) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
+	if err := a.reach(ctx); err != nil {
+		return meta.Outcome{}, err
+	}
+	w, done := a.p.w, make(chan struct{})
+	var out meta.Outcome
+	var err error
+	w.running.Go(func() {
+		defer close(done)
+		w.sleep(upTo(w.rand, 3*ms) + a.p.txnsHeld.left() + upTo(w.rand, a.p.txnsHeld.left()/8))
+		out, err = a.MetadataStore.Txn(context.Background(), conds, ops)
+		if out.Applied && (ctx.Err() != nil || a.p.dead()) {
+			w.count(lateTransactions)
+		}
+	})
+	select {
+	case <-done:
+	case <-ctx.Done():
+		return meta.Outcome{}, fmt.Errorf("%w: %w", meta.ErrUnknown, ctx.Err())
+	case <-a.p.ctx.Done():
+		return meta.Outcome{}, meta.ErrUnknown
+	}
+	if a.p.awake(); a.p.outcomesHidden.left() > 0 {
+		w.count(hiddenOutcomes)
+		return meta.Outcome{}, meta.ErrUnknown
+	}
+	return out, err
+}
+
+// Watch passes changes on when the process may have them. A compaction ends it, and fails the next one.
+func (a metaAccess) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, error) {
+	if err := a.reach(ctx); err != nil {
+		return nil, err
+	}
+	if a.p.compacted.Swap(false) {
+		a.p.w.count(reloads)
+		return nil, meta.ErrCompacted
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	in, err := a.MetadataStore.Watch(ctx, after)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	out := make(chan meta.Change)
+	a.p.w.running.Go(func() {
+		defer close(out)
+		defer cancel()
+		for c := range in {
+			lag := upTo(a.p.w.rand, 2*ms) + a.p.viewHeld.left()
+			if a.wait(ctx, lag) != nil || a.reach(ctx) != nil || a.p.compacted.Load() {
+				return
+			}
+			select {
+			case out <- c:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return out, nil
+}

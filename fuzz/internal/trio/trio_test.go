@@ -1,0 +1,82 @@
+package trio
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/pprof"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	seedsFlag = flag.Uint64("seeds", 40, "how many seeds TestCluster plays")
+	firstFlag = flag.Uint64("first", 1, "the first of the seeds")
+	seedFlag  = flag.Uint64("seed", 0, "the one seed to play, -seeds times: its interleavings differ")
+	showFlag  = flag.Bool("show", false, "print the trace of every run, not only of one that fails")
+)
+
+// stuckAfter is far more real time than a run takes on a busy machine.
+const stuckAfter = time.Minute
+
+func TestMain(m *testing.M) {
+	// Each seed makes and drops several nodes: at its usual pace the collector would take half of the time.
+	debug.SetGCPercent(1000)
+	debug.SetMemoryLimit(2 << 30)
+	debug.SetTraceback("all")
+	_ = os.Setenv("GODEBUG", "tracebacklabels=1") // a panic in a node ends the process: show its seed
+	os.Exit(m.Run())
+}
+
+func play(t *testing.T, s script) (out outcome) {
+	watchdog := time.AfterFunc(stuckAfter, func() {
+		panic(fmt.Sprintf("seed %d does not end: a deadlock that the bubble cannot see", s.seed))
+	})
+	defer watchdog.Stop()
+	pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("seed", strconv.FormatUint(s.seed, 10))))
+	synctest.Test(t, func(*testing.T) { out = run(s) })
+	return out
+}
+
+// TestCluster plays seeds on all processors until one finds a violation.
+func TestCluster(t *testing.T) {
+	var mu sync.Mutex
+	var begun atomic.Uint64
+	total, played, began := stats{}, 0, time.Now()
+	t.Run("seeds", func(group *testing.T) {
+		for worker := range runtime.GOMAXPROCS(0) {
+			group.Run(strconv.Itoa(worker), func(t *testing.T) {
+				t.Parallel()
+				for n := begun.Add(1); n <= *seedsFlag && !group.Failed(); n = begun.Add(1) {
+					seed := *firstFlag + n - 1
+					if *seedFlag > 0 {
+						seed = *seedFlag
+					}
+					out := play(t, newScript(seed))
+					mu.Lock()
+					played++
+					total.add(out.stats)
+					mu.Unlock()
+					if out.violation != nil {
+						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run TestCluster -args -seed=%d\n%v",
+							seed, out.violation, seed, out.trace)
+					} else if *showFlag {
+						fmt.Print(out.trace)
+					}
+				}
+			})
+		}
+	})
+	t.Logf("%d seeds in %.1f s met:\n%v", played, time.Since(began).Seconds(), total)
+	if !t.Failed() && *seedFlag == 0 {
+		for _, name := range total.missing() {
+			t.Errorf("%d seeds met no %s", played, name)
+		}
+	}
+}

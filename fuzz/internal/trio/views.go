@@ -1,0 +1,131 @@
+package trio
+
+import (
+	"slices"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/meta"
+)
+
+// watch builds the true view of every revision from scratch, and checks each change of a partition's key.
+func (w *world) watch() {
+	changes, err := w.meta.Watch(w.ctx, 0)
+	if err != nil {
+		w.failf("the metadata store fails: %v", err)
+		return
+	}
+	state := new(meta.State)
+	for c := range changes {
+		state = state.With(c)
+		old, v := w.truth(), cluster.NewView(state, c.Rev)
+		for _, n := range v.Nodes() {
+			if was := old.Node(n.ID); was == nil || was.Epoch != n.Epoch || was.Live != n.Live {
+				w.trace.printf("revision %d: node %d has epoch %d; live: %v", c.Rev, n.ID, n.Epoch, n.Live)
+			}
+		}
+		w.mu.Lock()
+		w.views = append(w.views, v)
+		for key := range v.Partitions() {
+			w.compareKeys(place{v.TopicByID(key.TP.Topic).Name, key.TP.Partition}, old.Partition(key.TP), key)
+		}
+		w.mu.Unlock()
+		if w.missingTopic() != "" && len(w.altered) == 0 {
+			w.altered <- struct{}{}
+		}
+	}
+}
+
+// compareKeys needs world.mu.
+func (w *world) compareKeys(at place, old, key *cluster.Partition) {
+	if old != nil && old.Rev == key.Rev {
+		return
+	}
+	w.trace.printf("revision %d: %v has leader %d, epoch %d, ISR %v, damaged %v", key.Rev, at, key.Leader,
+		key.LeaderEpoch, key.ISR, key.Damaged)
+	if old == nil {
+		if len(w.histories) >= len(places) && at.partition == 0 {
+			w.count(recreations)
+		}
+		w.histories[key.TP] = newHistory(w, at)
+		return
+	}
+	h := w.histories[key.TP]
+	switch {
+	case key.LeaderEpoch < old.LeaderEpoch:
+		h.failf("the leader epoch falls from %d to %d", old.LeaderEpoch, key.LeaderEpoch)
+	case key.Leader == cluster.NoNode:
+	case key.LeaderEpoch == old.LeaderEpoch && key.Leader != old.Leader:
+		h.failf("node %d becomes the leader without a new epoch", key.Leader)
+	case !key.InISR(key.Leader) || !old.InISR(key.Leader):
+		h.failf("node %d leads from outside the ISR", key.Leader)
+	case key.LeaderEpoch > old.LeaderEpoch:
+		w.count(elections)
+	}
+	for id := int32(1); id <= nodes; id++ {
+		switch was, is := old.InISR(id), key.InISR(id); {
+		case is && !was:
+			w.count(expansions)
+		case is || !was:
+		case len(key.ISR) >= floor:
+			w.count(shrinks)
+		case slices.Contains(key.Damaged, id):
+			w.count(belowFloor)
+		default:
+			h.failf("node %d leaves the ISR below the floor with its copy", id)
+		}
+	}
+}
+
+// auditView checks that a node's view and catalog are the truth of their revision (R14); under world.mu.
+func (w *world) auditView(p *process) {
+	v := p.node.View()
+	if v == p.audited {
+		return
+	}
+	p.audited = v
+	truth, catalog := w.views[v.Rev()], p.node.Store().Catalog()
+	for _, at := range places {
+		got, want := at.in(v), at.in(truth)
+		topic := catalog.ByName[at.topic]
+		if (got == nil) != (want == nil) || (topic == nil) != (want == nil) || want != nil &&
+			(got.TP != want.TP || got.Rev != want.Rev || got.Leader != want.Leader || topic.ID != want.TP.Topic) {
+			w.failf("the view of node %d at revision %d has %v as %+v, not %+v", p.id, v.Rev(), at, got, want)
+		}
+	}
+	for _, want := range truth.Nodes() {
+		if got := v.Node(want.ID); got == nil || got.Epoch != want.Epoch || got.Live != want.Live {
+			w.failf("the view of node %d at revision %d has node %d as %+v, not %+v", p.id, v.Rev(), want.ID, got, want)
+		}
+	}
+}
+
+// overhear checks that no follower is rejected by a view older than its own (R14), and gives messages their latency.
+func (w *world) overhear(from, to int32, m peer.Message) time.Duration {
+	r, ok := m.(*peer.Replication)
+	if !ok {
+		return 0
+	}
+	w.tally.Lock()
+	for _, f := range r.Follows {
+		w.follows[request{from, f.Session}] = r.Revision
+	}
+	var needed int64
+	for _, f := range r.Refused {
+		if f.Reason != peer.Unavailable {
+			needed = max(needed, w.follows[request{to, f.Session}])
+		}
+	}
+	w.tally.Unlock()
+	if r.Revision < needed {
+		w.failf("node %d rejects a request of revision %d by revision %d", from, needed, r.Revision)
+	}
+	return upTo(w.rand, 2*ms)
+}
+
+// request identifies a follower's session.
+type request struct {
+	node    int32
+	session int64
+}
