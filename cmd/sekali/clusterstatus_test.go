@@ -1,9 +1,12 @@
 package main
 
 import (
+	"encoding/json"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
@@ -40,6 +43,30 @@ func TestStatusOfASingleNode(t *testing.T) {
 	code, out, errs := command("", "cluster", "status", "-b", silent.Addr().String(), "--timeout", "50ms")
 	if code != exitUsage || out != "" || !strings.Contains(errs, "no response from") {
 		t.Errorf("with no response: status %d, printed %q, said %q", code, out, errs)
+	}
+}
+
+func TestStatusOfThreeProcesses(t *testing.T) {
+	nodes, _ := threeNodes(t)
+	for _, n := range nodes {
+		n.start()
+	}
+	if out := nodes[0].run("", "cluster", "status", "--wait", "1m"); strings.Count(out, " live ") != 3 ||
+		strings.Count(out, " follower ") != 2 {
+		t.Error(out)
+	}
+	nodes[0].signal(syscall.SIGKILL)
+	nodes[1].signal(syscall.SIGKILL)
+	var s status.Status
+	for deadline := time.Now().Add(time.Minute); s.Health != status.Unavailable; time.Sleep(50 * time.Millisecond) {
+		code, out, errs := command("", "cluster", "status", "--json", "-b", nodes[0].addr+","+nodes[2].addr)
+		if code != exitFailed || time.Now().After(deadline) {
+			t.Fatalf("without a quorum: status %d: %s%s", code, out, errs)
+		}
+		ok(t, json.Unmarshal([]byte(out), &s))
+	}
+	if s.Etcd.Leader != -1 || s.Nodes[0].Error == "" || s.Nodes[1].Responds || !s.Nodes[2].Responds {
+		t.Errorf("%+v", s)
 	}
 }
 

@@ -123,7 +123,7 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 		s.problem(Degraded, "node %d is fenced and does not respond: start it", m.ID)
 	case r == nil:
 		n.State = Unreachable
-		s.problem(Degraded, "node %d does not respond, and leads %d partitions: %s", m.ID, m.Leaders, n.Error)
+		s.problem(Degraded, "node %d does not respond: %s", m.ID, n.Error)
 	case m.State != Live:
 		s.problem(Degraded, "node %d is %s", m.ID, m.State)
 	case r.NotReady != "":

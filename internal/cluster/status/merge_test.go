@@ -11,7 +11,7 @@ func three() []*Report {
 	for id := range int32(3) {
 		all = append(all, &Report{
 			Node: id + 1, Revision: 10, Counts: Counts{Total: 6},
-			Members: []Member{{ID: 1, State: Live}, {ID: 2, State: Live}, {ID: 3, State: Live, Leaders: 2}},
+			Members: []Member{{ID: 1, State: Live}, {ID: 2, State: Live}, {ID: 3, State: Live}},
 			Etcd:    &Etcd{Leader: 1, Term: 2, Voters: []int32{1, 2, 3}, Quota: 1000},
 		})
 	}
@@ -28,7 +28,7 @@ func TestVerdicts(t *testing.T) {
 		"all well":              {3, func([]*Report) {}, Healthy, nil},
 		"an old view is no ill": {3, func(r []*Report) { r[0].Revision, r[0].Counts.Offline = 9, 1 }, Healthy, nil},
 		"not yet fenced": {2, func([]*Report) {}, Degraded,
-			[]string{"node 3 does not respond, and leads 2 partitions: no"}},
+			[]string{"node 3 does not respond: no"}},
 		"fenced": {2, func(r []*Report) {
 			r[1].Revision, r[1].Members[2].State, r[1].Counts.UnderReplicated = 11, Fenced, 6
 			r[0].Unlinked, r[1].Unlinked = []int32{3}, []int32{3}
