@@ -8,6 +8,7 @@ import java.util.Comparator;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
+import org.apache.flink.api.common.serialization.SerializationSchema;
 import org.apache.flink.api.common.typeinfo.Types;
 import org.apache.flink.api.connector.source.util.ratelimit.RateLimiterStrategy;
 import org.apache.flink.configuration.Configuration;
@@ -39,8 +40,8 @@ public final class Sink {
 
         KafkaRecordSerializationSchema<Long> format = KafkaRecordSerializationSchema.<Long>builder()
             .setTopic(topic)
-            .setKeySerializationSchema((Long n) -> text(n / STREAM))
-            .setValueSerializationSchema((Long n) -> text(n % STREAM))
+            .setKeySerializationSchema(new Key())
+            .setValueSerializationSchema(new Value())
             .build();
         KafkaSink<Long> sink = KafkaSink.<Long>builder()
             .setBootstrapServers(args[0])
@@ -54,6 +55,15 @@ public final class Sink {
         env.fromSource(new DataGeneratorSource<>(n -> n, 2 * STREAM, RateLimiterStrategy.perSecond(2000), Types.LONG),
             WatermarkStrategy.noWatermarks(), "numbers").uid("numbers").sinkTo(sink).uid("sink");
         env.execute(topic);
+    }
+
+    // Classes, because Flink cannot infer the type of a lambda here.
+    private static final class Key implements SerializationSchema<Long> {
+        @Override public byte[] serialize(Long n) { return text(n / STREAM); }
+    }
+
+    private static final class Value implements SerializationSchema<Long> {
+        @Override public byte[] serialize(Long n) { return text(n % STREAM); }
     }
 
     private static byte[] text(long n) { return Long.toString(n).getBytes(StandardCharsets.UTF_8); }
