@@ -257,6 +257,20 @@ func TestLeaderResignsForItsDisk(t *testing.T) {
 			w.produce(2, "b")
 		})
 	})
+	t.Run("writes hang", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			other := w.create("other", 1, nil)[0]
+			w.moveTo(2)
+			w.awaitISR(1, 2, 3)
+			w.nodes[1].noTicks.Store(true)
+			w.nodes[1].fs.Add(vfs.Rule{Op: "writeat", Match: "*.log", Nth: 1, Delay: 10 * time.Second})
+			w.produce(2, "holds up node 1")
+			w.tp = other
+			within(t, "the resignation", w.awaitLeader(2), 3*time.Second)
+			w.produce(2, "a")
+			w.sleep(10 * time.Second)
+		})
+	})
 	t.Run("all are slow", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			for id := int32(1); id <= 3; id++ {

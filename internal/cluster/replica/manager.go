@@ -31,6 +31,7 @@ type Manager struct {
 	pace    pacer
 
 	cuts, starts workers
+	watchdog     watchdog
 
 	mu              sync.Mutex
 	inbox           []input
@@ -151,8 +152,15 @@ func (m *Manager) Receive(from int32, r *peer.Replication) {
 // Up reports that the link to a node is established.
 func (m *Manager) Up(node int32) { m.call(func() { m.linkChanged(m.link(node), true) }) }
 
-// Broke reports that the link to a node is down, whether or not its process is known to be gone.
-func (m *Manager) Broke(node int32, _ bool) { m.call(func() { m.linkChanged(m.link(node), false) }) }
+// Broke reports that the link to a node is down; with gone, that its process has ended, which says nothing of a link
+// to the next one.
+func (m *Manager) Broke(node int32, gone bool) {
+	m.call(func() {
+		if k := m.link(node); !gone || !k.up {
+			m.linkChanged(k, false)
+		}
+	})
+}
 
 // call has the manager's goroutine run fn, or Close if it comes first. It returns false after Close.
 func (m *Manager) call(fn func()) bool { return m.post(input{fn: fn}) }
@@ -178,7 +186,8 @@ func (m *Manager) stopped() bool {
 }
 
 func (m *Manager) run() {
-	for m.pass(); ; m.pass() {
+	for {
+		m.watchedPass()
 		select {
 		case <-m.wake:
 		case <-m.stop:
@@ -188,8 +197,9 @@ func (m *Manager) run() {
 	}
 }
 
-// halt stops the timer, and the workers that wait for other nodes.
+// halt stops the timers, and the workers that wait for other nodes.
 func (m *Manager) halt() {
+	m.watchdog.stop()
 	if m.timer != nil {
 		m.timer.Stop()
 	}

@@ -95,13 +95,20 @@ func TestLeaderSteps(t *testing.T) {
 	}{
 		{"nothing is known of a follower at first", all, func(b *bench) { b.ack(2, 10) }, 4, nil, false},
 		{"the least acknowledgement commits", all, func(b *bench) { b.write(20, 2); b.ack(3, 15) }, 15, nil, false},
-		{"the leader's flush counts too", all, func(b *bench) { b.at.End = 20; b.ack(2, 20); b.ack(3, 20) }, 10, nil, false},
+		{"the leader's flush counts too", all, func(b *bench) {
+			b.at.End = 20
+			b.ack(2, 20)
+			b.ack(3, 20)
+		}, 10, nil, false},
 		{"another session does not count", two, func(b *bench) {
 			b.acknowledged(2, &peer.Ack{Epoch: testEpoch, Session: 9, Durable: 10})
 			b.acknowledged(2, &peer.Ack{Epoch: testEpoch - 1, Session: 2, Durable: 10})
 			b.settle()
 		}, 4, nil, false},
-		{"what was not sent does not count", two, func(b *bench) { b.follower(2).feed.next = 8; b.ack(2, 10) }, 4, nil, false},
+		{"what was not sent does not count", two, func(b *bench) {
+			b.follower(2).feed.next = 8
+			b.ack(2, 10)
+		}, 4, nil, false},
 		{"nothing commits below the floor", []int32{1}, func(b *bench) { b.write(20, 2) }, 4, two, true},
 
 		{"a stall just under the limit", all, func(b *bench) {
@@ -109,7 +116,10 @@ func TestLeaderSteps(t *testing.T) {
 			b.write(20, 2)
 			b.wait(249 * ms)
 		}, 10, nil, false},
-		{"a removed member counts until the key changes", all, func(b *bench) { stall(b); b.see(1, all...) }, 10, two, false},
+		{"a removed member counts until the key changes", all, func(b *bench) {
+			stall(b)
+			b.see(1, all...)
+		}, 10, two, false},
 		{"and no longer", all, func(b *bench) { stall(b); b.see(2, 1, 2) }, 20, two, false},
 		{"a busy node gets more time", all, func(b *bench) {
 			b.write(20, 2)
@@ -117,7 +127,12 @@ func TestLeaderSteps(t *testing.T) {
 			b.ack(3, 10)
 			b.wait(174 * ms)
 		}, 10, nil, false},
-		{"but not much", all, func(b *bench) { b.write(20, 2); b.wait(200 * ms); b.ack(3, 10); b.wait(175 * ms) }, 10, two, false},
+		{"but not much", all, func(b *bench) {
+			b.write(20, 2)
+			b.wait(200 * ms)
+			b.ack(3, 10)
+			b.wait(175 * ms)
+		}, 10, two, false},
 		{"a follower that trails steadily stays", all, func(b *bench) {
 			for end := int64(11); end <= 1000; end++ {
 				b.write(end, 2)
@@ -131,15 +146,27 @@ func TestLeaderSteps(t *testing.T) {
 			b.nodes[2].broken, b.nodes[3].broken = true, true
 			b.settle()
 		}, 4, []int32{1, 3}, true},
-		{"at the floor nobody leaves", two, func(b *bench) { b.nodes[2].live = false; b.write(20); b.wait(time.Hour) }, 4, nil, true},
+		{"at the floor nobody leaves", two, func(b *bench) {
+			b.nodes[2].live = false
+			b.write(20)
+			b.wait(time.Hour)
+		}, 4, nil, true},
 		{"without a quorum there is no stall", all, func(b *bench) { b.write(20); b.wait(9 * sec) }, 4, nil, false},
 		{"but lag", all, func(b *bench) { b.ack(2, 8); b.wait(10 * sec) }, 4, two, true},
 
 		{"a new leader's high watermark admits nobody", two, func(b *bench) { b.ack(3, 9) }, 4, nil, false},
 		{"the start of its epoch does", two, func(b *bench) { b.ack(3, 10) }, 4, all, false},
 		{"a proposed member counts", two, func(b *bench) { b.write(10, 2, 3); b.write(20, 2) }, 10, all, false},
-		{"below the high watermark nobody enters", two, func(b *bench) { b.write(20, 2); b.wait(sec); b.ack(3, 19) }, 20, nil, false},
-		{"commits wait for one that is close", two, func(b *bench) { b.write(20, 2); b.ack(3, 19); b.write(30, 2) }, 20, nil, false},
+		{"below the high watermark nobody enters", two, func(b *bench) {
+			b.write(20, 2)
+			b.wait(sec)
+			b.ack(3, 19)
+		}, 20, nil, false},
+		{"commits wait for one that is close", two, func(b *bench) {
+			b.write(20, 2)
+			b.ack(3, 19)
+			b.write(30, 2)
+		}, 20, nil, false},
 		{"but not for long", two, func(b *bench) {
 			b.write(20, 2)
 			b.ack(3, 19)
@@ -159,7 +186,11 @@ func TestLeaderSteps(t *testing.T) {
 			b.ack(3, 30)
 			b.wait(1999 * ms)
 		}, 30, two, false},
-		{"is waived in need", all, func(b *bench) { stalledAndBack(b); b.nodes[2].broken = true; b.settle() }, 20, all, true},
+		{"is waived in need", all, func(b *bench) {
+			stalledAndBack(b)
+			b.nodes[2].broken = true
+			b.settle()
+		}, 20, all, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBench(c.isr...)
@@ -175,7 +206,8 @@ func TestProposalNamesRevisionAndIncarnation(t *testing.T) {
 	b := newBench(1, 2)
 	b.see(7, 1, 2)
 	b.ack(3, 10)
-	equal(t, "proposal", b.last.proposal, &cluster.Proposal{Rev: 7, ISR: []int32{1, 2, 3}, Epochs: map[int32]int64{3: 103}})
+	equal(t, "proposal", b.last.proposal,
+		&cluster.Proposal{Rev: 7, ISR: []int32{1, 2, 3}, Epochs: map[int32]int64{3: 103}})
 	b.nodes[2].broken = true
 	b.wait(time.Minute)
 	equal(t, "the proposal in force", b.proposed, []int32{1, 2, 3})

@@ -219,6 +219,7 @@ func (n *node) storeConfig(shared *plog.Shared) store.Config {
 }
 
 func (w *world) start(id int32) *node {
+	w.t.Helper()
 	w.starts++
 	n := &node{w: w, id: id, fs: vfs.Inject(w.disks[id])}
 	n.fs.SetSleep(time.Sleep)
@@ -513,8 +514,8 @@ func (w *world) batches(id int32, tp TP) (all []batch.View) {
 	return all
 }
 
-// converge heals everything. Then the ISRs must fill, and dense replicas be equal and hold all that was acknowledged.
-func (w *world) converge() {
+// refill heals everything, and waits for full ISRs.
+func (w *world) refill() {
 	w.t.Helper()
 	w.heal()
 	for id := int32(1); id <= 3; id++ {
@@ -522,11 +523,18 @@ func (w *world) converge() {
 			w.start(id)
 		}
 	}
+	w.sleep(3 * time.Second) // the view takes in the faults so far
 	w.until("all partitions are led and fully replicated", 3*time.Minute, func() bool {
 		c := w.view().Census()
 		return c.Offline == 0 && c.UnderReplicated == 0 && c.LiveNodes == 3
 	})
-	w.sleep(100 * ms)
+	w.sleep(time.Second)
+}
+
+// converge is refill, after which dense replicas must be equal and hold all that was acknowledged.
+func (w *world) converge() {
+	w.t.Helper()
+	w.refill()
 	for key := range w.view().Partitions() {
 		leader := w.log(key.Leader, key.TP)
 		at, want := leader.Offsets(), w.batches(key.Leader, key.TP)
