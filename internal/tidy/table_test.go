@@ -112,8 +112,10 @@ var table = map[string]row{
 	"internal/cluster/status":   {project: []string{"internal/cluster"}},
 
 	"internal/cluster/replica": {
-		project: []string{"internal/cluster", "internal/cluster/peer", "store", "plog", "internal/clock", "internal/vfs"},
-		third:   []string{"github.com/cespare/xxhash"},
+		project: []string{
+			"internal/cluster", "internal/cluster/peer", "store", "plog", "meta", "batch", "internal/clock", "internal/vfs",
+		},
+		third: []string{"github.com/cespare/xxhash"},
 	},
 
 	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
