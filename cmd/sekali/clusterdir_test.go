@@ -48,7 +48,12 @@ func TestFormatOfReplicas(t *testing.T) {
 func TestCommandsRejectClusterNode(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	ok(t, unpack(replicaSample, dir))
-	before := storetest.Sum(storetest.Files(t, vfs.OS(), dir))
+	sum := func() [32]byte {
+		files := storetest.Files(t, vfs.OS(), dir)
+		delete(files, filepath.Join(dir, store.LockFile)) // it names the last process that held it
+		return storetest.Sum(files)
+	}
+	before := sum()
 	for says, words := range map[string][]string{
 		"--cluster":        {"serve", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none"},
 		"backed up":        {"backup", dir, filepath.Join(elsewhere, "backup")},
@@ -60,7 +65,7 @@ func TestCommandsRejectClusterNode(t *testing.T) {
 			t.Errorf("%v: status %d, %s%s", words, code, out, errs)
 		}
 	}
-	if storetest.Sum(storetest.Files(t, vfs.OS(), dir)) != before {
+	if sum() != before {
 		t.Error("the directory has changed")
 	}
 }
