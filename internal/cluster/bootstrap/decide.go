@@ -99,13 +99,13 @@ func next(own record, up []reply) step {
 		return step{why: "a node has data of a cluster, but none that is up has its metadata; to found a new " +
 			"cluster, empty every node's directory"}
 	}
-	s := step{why: "a new cluster is founded when all its nodes are up"}
 	switch {
 	case len(up) < len(own.Nodes)-1:
+		return step{why: "a new cluster is founded when all its nodes are up"}
 	case own.Phase == blank:
-		s.action = prepare
+		return step{action: prepare}
 	case own.Node == 1 && !slices.ContainsFunc(up, func(r reply) bool { return r.Phase != ready }):
-		s.action, s.from = found, up
+		return step{action: found, from: up}
 	}
-	return s
+	return step{} // it is another node's turn, and that one logs what holds it up
 }

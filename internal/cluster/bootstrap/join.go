@@ -36,7 +36,9 @@ func (m *Member) join(ctx context.Context) error {
 		if err == nil {
 			err = m.take(ctx, own, s, id)
 		}
-		if err != nil {
+		if errors.Is(err, etcdmeta.ErrJoin) {
+			s.why = "trying again: " + err.Error()
+		} else if err != nil {
 			return err
 		}
 		if m.etcd.Load() == nil && m.record.Load().Phase == own.Phase {
@@ -100,12 +102,7 @@ func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint6
 		if err := m.save(own); err != nil {
 			return err
 		}
-		err := m.startEtcd(ctx, own, id)
-		if errors.Is(err, etcdmeta.ErrJoin) {
-			m.log.Debug("joining again", "err", err)
-			return nil
-		}
-		return err
+		return m.startEtcd(ctx, own, id)
 	}
 	return nil
 }
@@ -173,7 +170,7 @@ func (m *Member) save(r record) error {
 
 // logWait logs a new reason at once and an old one now and then.
 func (m *Member) logWait(why string) {
-	if now := m.clock.Mono(); why != m.waitingFor || now-m.loggedAt >= logEvery {
+	if now := m.clock.Mono(); why != "" && (why != m.waitingFor || now-m.loggedAt >= logEvery) {
 		m.waitingFor, m.loggedAt = why, now
 		m.log.Warn("waiting for the cluster", "node", m.NodeID, "reason", why)
 	}
