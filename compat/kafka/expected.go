@@ -46,7 +46,7 @@ const (
 	whyCodecs = "A stream that only some readers can read is rejected: a second gzip member or snappy-java header, bytes " +
 		"after a gzip member or an LZ4 frame, and a wrong content checksum. librdkafka skips the records of a second member."
 	whyShare  = "Share groups and streams groups are not served."
-	whyNode   = "A request between nodes or controllers; there is one node."
+	whyNode   = "Requests between Kafka's brokers and controllers are not served."
 	whySecure = "There are no delegation tokens."
 	whyBomb   = "A batch may not decompress without bound in memory: 64 MiB unless the topic says otherwise."
 	whySyn    = "Synonyms of a setting are those server settings that can give its value, with their values."
@@ -93,7 +93,7 @@ func produceExpectations() []expectation {
 		{"requests", []string{"records null: connection"}, "stays open", "answers", 1,
 			"Kafka never responds to a Produce whose records are null; here it is INVALID_RECORD."},
 		{"append-time", []string{"append time bit"}, "code 32, *, records 0", "code 32, *", 1,
-			"The bit is a fault of the batch, not of a record."},
+			"A client's LogAppendTime bit is a fault of the batch, so no record is named."},
 		{"append-time", []string{"offset deltas 0, 0"}, "code 0, *", "code 87, *", 1, whyReencode},
 		{"append-time", []string{"offset deltas 0, 0, gzip"}, "code -1, *", "code 87, *", 1, whyPermanent},
 		{"append-time", []string{"stored"}, "8 batches, *", "7 batches, *", 1, whyReencode},
@@ -142,21 +142,21 @@ func readExpectations() []expectation {
 		{"list-offsets", []string{"all deleted, timestamp -3"}, "code 0, offset 16, *", "code 0, offset -1, time -1, epoch -1", 1,
 			"Kafka returns an offset below the log start; what was deleted has no largest timestamp."},
 		{"fetch-places", []string{"list of aborted transactions with an error"}, "0", "null", 1,
-			"Both mean none; an error has no list."},
+			"With an error, the list of aborted transactions is null, not empty."},
 		{"fetch-places", []string{"as a follower"}, "*code 6, *", "*code 29, *", 1,
 			"Replication is not served, and no client may ask for it; Kafka finds that the sender is not a replica."},
 		{"fetch-places", []string{"isolation 2"}, "code -1, *", "code 0, *", 1,
-			"Levels other than 0 and 1 do not exist; Kafka fails on them."},
+			"Isolation levels other than 0 and 1 do not exist; Kafka fails on them."},
 		{"fetch-places", []string{"a partition twice"}, "*places 0: *", "*places 0: *places 0: *", 1, whyTwice},
 		{"fetch-sizes", []string{"two and a half batches a partition"}, "*a torn batch*", "*[0..0 1..1 *", 1,
 			"Batches are sent whole. Kafka cuts the last one at the byte limit, and clients throw that part away."},
 		{"fetch-sizes", []string{"negative", "negative a partition"}, "*code -1, *", "*code 0, *", 2,
-			"A negative limit is taken as 0; Kafka fails on it."},
+			"A negative byte limit is taken as 0; Kafka fails on it."},
 		{"fetch-sizes", []string{"an error ends the wait: waited"}, "true", "false", 1,
 			"An error is returned at once. Kafka lets the client wait for the other partitions where the partition is " +
 				"unknown."},
 		{"topic-made-again", []string{"after its deletion"}, "*code 3, *", "*code 100, *", 1,
-			"A session that knows the topic by id gets it by id."},
+			"A fetch session that knows a deleted topic by id gets the error for an id."},
 	}
 }
 
@@ -186,18 +186,21 @@ func adminExpectations() []expectation {
 		{"describe-configs", []string{"broker listeners"}, "*read only false*", "*read only true*", 1,
 			"Listeners are added and removed by a restart."},
 		{"describe-configs", []string{"broker producer.id.expiration.ms"}, "*, type 3, *", "*, type 5, *", 1,
-			"It may be longer than 24 days."},
+			"producer.id.expiration.ms is a long, so it may exceed 24 days."},
 		{"describe-configs", []string{"broker queued.max.request.bytes", "broker max.connections"}, "\"*\", *", "\"*\", *", 2,
 			"Bounds on memory and connections are on by default."},
 		{"describe-configs", []string{"all brokers"}, "code 0, 1 settings", "code 0, 0 settings", 1,
 			"Kafka stores min.insync.replicas when it is formatted; nothing is stored here."},
 		{"describe-configs", []string{"client metrics", "group"}, "code 0, *", "code 42, *", 2,
 			"There are no client metrics (KIP-714) and no group settings yet."},
-		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "The request is invalid, not the server."},
-		{"alter-configs", []string{"empty topic name"}, "code 42", "code 17", 1, "As any other bad name."},
+		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "An unknown config operation is the " +
+			"request's fault, not the server's."},
+		{"alter-configs", []string{"empty topic name"}, "code 42", "code 17", 1, "An empty topic name is rejected like " +
+			"any other invalid name."},
 		{"alter-configs", []string{"broker, unknown"}, "code 0", "code 40", 1,
 			"A setting that nobody knows has no effect; saying so reveals a misspelling."},
-		{"alter-configs", []string{"broker, bad value"}, "code 42", "code 40", 1, "As with a bad value for a topic."},
+		{"alter-configs", []string{"broker, bad value"}, "code 42", "code 40", 1, "A bad value for a broker is " +
+			"rejected like one for a topic."},
 		{"metadata", []string{"by id, version 11", "neither name nor id"}, "no broker, controller -1, *", "broker 1 at *", 2,
 			"A rejected topic does not make the rest of the response unknown."},
 	}

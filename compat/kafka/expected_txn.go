@@ -10,8 +10,9 @@ const (
 	whyAborted = "The list of aborted transactions is in the order of their first offsets, which clients that do not sort " +
 		"need, and has those that reach into the records sent. Kafka has the order of the markers and all up to the next " +
 		"index entry."
-	whyIsolation = "Levels other than 0 and 1 do not exist; whoever asks for one sees what is committed. Kafka fails on them."
-	whyAgain     = "An id that a request names again is rejected with INVALID_REQUEST: a response for each time " +
+	whyIsolation = "Isolation levels other than 0 and 1 do not exist; whoever asks for one sees what is committed. " +
+		"Kafka fails on them."
+	whyAgain = "An id that a request names again is rejected with INVALID_REQUEST: a response for each time " +
 		"could be thousands of times as large as the request. Kafka responds to each."
 	whyTimedOut = "The client committed, and the coordinator had aborted before: the client has been fenced " +
 		"(KAFKA-20785). Kafka 4.4.0 returns INVALID_TXN_STATE, which is fatal to clients in another way."
@@ -50,10 +51,10 @@ func transactionExpectations() []expectation {
 		{"txn-end-2", []string{"CompleteAbort, commit, retry: *. commit *"}, "code 48, -1/-1", "code 90, -1/-1", 1, whyTimedOut},
 		{"txn-markers", []string{"retry of the aborted *. write *"}, dup, plain, 1, whyDuplicate},
 		{"txn-markers", []string{"retry of the aborted *. write *, 1 from 1"}, "code 45, *", "code 0, base 2, *", 1,
-			"The retry before it did not ask the coordinator, so nothing lies between the two batches. In Kafka it began " +
-				"a verification, and the batch is above the lowest number seen by that."},
+			"The retry of an aborted batch does not ask the coordinator, so the next batch is in sequence. In Kafka the " +
+				"retry begins a verification, which rejects that batch."},
 		{"txn-markers", []string{"retry of the aborted *. log"}, "*; 1..1 *", "*; 2..2 *", 1,
-			"The batch of the row above is stored."},
+			"The batch that follows such a retry is stored."},
 		{"txn-markers", []string{"two transactions, *. log"}, "*, P12 aborted from 1, P11 aborted from 0; *",
 			"*, P11 aborted from 0, P12 aborted from 1; *", 1, whyAborted},
 		{"txn-isolation", []string{"open: isolation 1, *", "decided: isolation 1, *", "*: one byte from 3"},

@@ -2,7 +2,12 @@ package main
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Marks around the table in docs/kafka-differences.md.
@@ -11,7 +16,7 @@ const (
 	tableEnd   = "<!-- end of differences -->"
 )
 
-// differencesTable is the list of expectations as a table, in groups of one reason.
+// differencesTable is the list of expectations as a table, with a row for each reason.
 func differencesTable() string {
 	var b strings.Builder
 	var order []string
@@ -22,22 +27,51 @@ func differencesTable() string {
 		}
 		groups[e.reason] = append(groups[e.reason], e)
 	}
-	b.WriteString(tableBegin + "\n")
+	b.WriteString(tableBegin + "\n\n| | area | difference | Kafka returns | sekali returns |\n|---|---|---|---|---|\n")
 	for i, reason := range order {
-		fmt.Fprintf(&b, "\n**%d.** %s\n\n| script: steps | Apache Kafka 4.4.0 | sekali | steps |\n|---|---|---|---|\n", i+1, reason)
+		var areas, kafka, sekali []string
 		for _, e := range groups[reason] {
-			fmt.Fprintf(&b, "| %s: %s | %s | %s | %d |\n", e.script, cell(strings.Join(e.steps, "; ")), cell(e.kafka),
-				cell(e.sekali), e.count)
+			areas = append(areas, area(e.script))
+			if k, s := errorName(e.kafka), errorName(e.sekali); k != s && k != "" && s != "" {
+				kafka, sekali = append(kafka, k), append(sekali, s)
+			}
 		}
+		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, cell(areas), reason, cell(kafka), cell(sekali))
 	}
 	b.WriteString("\n" + tableEnd + "\n")
 	return b.String()
 }
 
-// cell escapes what has a meaning in a table.
-func cell(s string) string {
-	if s == "" {
-		return "(none)"
+// area names what a script is about.
+func area(script string) string {
+	for _, a := range [][2]string{
+		{"^txn-", "transactions"}, {"^group-", "groups"}, {"-configs$", "settings"}, {"^fetch-", "fetch"},
+		{"topic|^metadata$|^delete-records$", "topics"}, {"^api-versions$", "requests"}, {"^list-offsets$", "offsets"},
+	} {
+		if regexp.MustCompile(a[0]).MatchString(script) {
+			return a[1]
+		}
 	}
-	return strings.NewReplacer("|", `\|`, "*", `\*`).Replace(s)
+	return "produce"
+}
+
+var firstCode = regexp.MustCompile(`code (-?\d+)`)
+
+// errorName names the first error code in the text of a response; empty if it has none.
+func errorName(response string) string {
+	m := firstCode.FindStringSubmatch(response)
+	if m == nil {
+		return ""
+	}
+	code, _ := strconv.ParseInt(m[1], 10, 16) // digits, by the pattern
+	if code == 0 {
+		return "success"
+	}
+	return "`" + kerr.TypedErrorForCode(int16(code)).Message + "`"
+}
+
+// cell lists each of the words once.
+func cell(words []string) string {
+	slices.Sort(words)
+	return strings.Join(slices.Compact(words), ", ")
 }
