@@ -1,5 +1,5 @@
 // Package batch reads, checks and stamps Kafka record batches of format version 2 in place, on the bytes that travel on
-// the wire and lie on the disk alike (spec/batch.md). It makes no objects of records unless asked, knows no file, no
+// the wire and on disk alike (docs/format/log.md). It makes no objects of records unless asked, knows no file, no
 // socket and no lock, and keeps no state but pools of decompressors.
 //
 // The checksum covers byte 21 to the end: base offset, length, leader epoch, magic and the checksum itself are not

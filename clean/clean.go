@@ -1,4 +1,4 @@
-// Package clean decides what compaction leaves of a log (spec/on-disk.md 9, spec/producer-state.md 8): Keys learns
+// Package clean decides what compaction leaves of a log: Keys learns
 // which record of each key is the newest; Filter takes batch after batch and gives back what stays of each. It knows no
 // file and no lock; plog reads the batches, writes what stays and puts it into place.
 //

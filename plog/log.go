@@ -1,4 +1,4 @@
-// Package plog is one partition: the only place where a batch becomes part of history. It joins segments, producer
+// Package plog is one partition: the only place where a batch is appended to the log. It joins segments, producer
 // state, leader epochs and watermarks, and decides order, deduplication, visibility and waiting.
 //
 // One mutex per log, Log.mu, is the single writer: check, stamp, write, commit, publish. Nothing that waits for the

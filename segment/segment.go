@@ -1,8 +1,8 @@
-// Package segment keeps one file of a partition's log: it appends batches with pwritev behind a tracked end, serves
+// Package segment keeps one file of a partition's log: it appends batches at a tracked end, serves
 // byte ranges from a read-only mapping of the same file, seals a full segment and recovers one after a crash.
 //
 // Nothing here decides what is durable or visible; the package says what is written (Size) and flushes when told
-// (Sync). Formats: spec/on-disk.md 3, 4, 7 and 11. Invariants kept: I2 (bytes below a published size never change and
+// (Sync). Formats: docs/format/log.md, indexes.md. Invariants kept: I2 (bytes below a published size never change and
 // are never unmapped while pinned) and, in Recover, I4 (offsets are dense; only compaction leaves holes).
 //
 // Three kinds of callers: the owner (holder of Log.mu, or who opens the log) appends and retires; any goroutine syncs

@@ -119,7 +119,7 @@ func (s *Store) adopt(names []string) error {
 	}
 	for topic, rec := range found {
 		s.c.notice(Notice{Kind: NoticeAdopted, TP: TP{Topic: topic, ID: rec.id, Partition: rec.Partitions}, Path: s.c.Dir,
-			Text: "a topic written by Apache Kafka"})
+			Text: "a topic found in the directory: imported from Apache Kafka, or recovered after a repair"})
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Package sim runs the storage of a broker, from metadata to partitions, through a life made from one number: clients
+// Package sim runs the storage of a broker, from metadata to partitions, through a script made from one seed: clients
 // that pipeline, repeat, lose answers, skip and renumber; readers; retention and deletion; process deaths and power
 // cuts, between two operations, in the middle of one, and during the recovery from the last; failing flushes, full
 // disks, clock jumps. After every step it compares each partition with fuzz/model.

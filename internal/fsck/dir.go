@@ -115,8 +115,7 @@ func (k *checker) format() error {
 	}
 	v, err := store.DecodeFormat(b)
 	if err != nil {
-		k.damage(store.FormatFile, 0, ruleFormat, err.Error(), "put it back from a copy; this program writes: "+
-			"sekali dump shows its form, or write it anew: "+k.repairCommand())
+		k.damage(store.FormatFile, 0, ruleFormat, err.Error(), "put it back from a copy, or rewrite it: "+k.repairCommand())
 		k.mendFormat()
 	} else if v > store.FormatVersion {
 		return fmt.Errorf("%s is of format %d, this program knows formats up to %d: use a newer one", k.dir, v,
@@ -412,7 +411,7 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 			when = "the first start after the repair"
 		}
 		k.note(name, ruleCatalog, "the metadata does not know this partition: "+when+" takes it over with its records",
-			"the daemon's log calls a topic that it takes over one written by Apache Kafka, whoever wrote it")
+			"its settings may be lost: review them after the start")
 	}
 	if !k.catalog || taken {
 		if id, err := store.ReadPartitionID(k.fs, full); err == nil {

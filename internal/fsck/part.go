@@ -413,7 +413,7 @@ func (p *partCheck) lastName() string {
 // short is the finding of a log that ends below what was acknowledged. After a clean stop two files and a producer
 // snapshot say where the log was closed; if two of them agree with the log, the third is wrong.
 func (p *partCheck) short() error {
-	help := "put the file back from a copy, or accept the loss: " + p.k.repairCommand()
+	help := "put the file back from a copy that has all its records, or accept the loss: " + p.k.repairCommand()
 	end := p.next
 	name, at := p.whoSays()
 	other := p.k.recovery

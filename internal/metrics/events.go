@@ -88,7 +88,7 @@ func (e *events) damaged(d *segment.DamageError) {
 	}
 	e.log.Error("stored records are damaged and not served; all others are", "path", d.Path, "position", d.Pos,
 		"bytes", d.To-d.Pos, "first_offset", d.First, "next_offset", d.Next, "reason", d.Err,
-		"help", "put the file back from a copy while the daemon is stopped, or "+or)
+		"help", "put the file back from a copy that has all its records while the daemon is stopped, or "+or)
 }
 
 // Cut counts what recovery removed from the end of a log and says so, if it was anything.

@@ -1,4 +1,4 @@
-// Package vfs is the only door to files: OS for the machine's, Mem for tests and the simulator, Inject for faults
+// Package vfs is the only access to files: OS for the machine's, Mem for tests and the simulator, Inject for faults
 // around either. Nothing here retries a failed flush, and no error is swallowed.
 //
 // # Implementations of OS
