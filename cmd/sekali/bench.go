@@ -13,6 +13,7 @@ import (
 
 	"sekali/internal/consume"
 	"sekali/internal/loadgen"
+	"sekali/internal/proc"
 )
 
 // benchCmd groups the loads that measure a broker, which may be any that speaks the Kafka protocol.
@@ -73,6 +74,12 @@ func ackOpts(acks string) []kgo.Opt {
 // benchSizeMax is more bytes than a broker takes in one request, unless it is told otherwise.
 const benchSizeMax = 100 << 20
 
+// Each client needs a local port, and about benchClientBytes for its histogram and buffers.
+const (
+	benchClientsMax  = 65535
+	benchClientBytes = 1 << 20
+)
+
 // check refuses numbers that cannot be meant.
 func (f *benchFlags) check(rate float64) error {
 	switch {
@@ -82,6 +89,12 @@ func (f *benchFlags) check(rate float64) error {
 		return errors.New("--size, --clients and --partitions are at least 1")
 	case f.Size > benchSizeMax:
 		return fmt.Errorf("--size is at most %d", benchSizeMax)
+	case f.Clients > benchClientsMax:
+		return fmt.Errorf("--clients is at most %d", benchClientsMax)
+	}
+	if memory := proc.Memory(); memory > 0 && int64(f.Clients) > memory/benchClientBytes {
+		return fmt.Errorf("--clients is at most %d under this process's memory limit of %d MiB",
+			memory/benchClientBytes, memory>>20)
 	}
 	return nil
 }

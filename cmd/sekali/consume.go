@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -57,6 +58,10 @@ func (c *consumeCmd) Run(io streams) error {
 		Uncommitted: c.Isolation == "read_uncommitted", Dial: c.client, Notice: (&notices{w: io.err}).say,
 	}
 	if c.Group != nil {
+		if f, ok := io.out.(*os.File); ok && wasClosed(f) {
+			return errors.New("standard output is closed, so the records would be committed and lost; " +
+				"to discard them on purpose, write to >/dev/null")
+		}
 		conf.Group = *c.Group
 		// SIGPIPE would end the process before it has left the group, and the next member would have to wait.
 		broken := make(chan os.Signal, 1)
@@ -78,4 +83,16 @@ func (c *consumeCmd) Run(io streams) error {
 		return exitError{128 + int(syscall.SIGPIPE)}
 	}
 	return unwrapShards(err)
+}
+
+// wasClosed reports whether a standard stream was closed when the process started. The Go runtime then opens the null
+// device in its place for reading and writing, whereas a shell's > opens it for writing only.
+func wasClosed(f *os.File) bool {
+	info, err := f.Stat()
+	null, nullErr := os.Stat(os.DevNull)
+	if err != nil || nullErr != nil || !os.SameFile(info, null) {
+		return false
+	}
+	_, err = f.Read(make([]byte, 1))
+	return errors.Is(err, io.EOF)
 }

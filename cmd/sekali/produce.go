@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/proc"
 	"sekali/internal/produce"
 	"sekali/internal/recordio"
 )
@@ -39,6 +40,8 @@ func (c *produceCmd) Validate() error {
 	switch {
 	case (c.Topic == "") == (c.TopicFlag == ""):
 		return errors.New(`expected one "<topic>"`)
+	case c.Key != "" && c.KeySep != "":
+		return errors.New("--key would discard the keys that --key-separator reads; leave out one of the two")
 	case c.TxnID != nil && *c.TxnID == "":
 		return errors.New("--transactional-id is empty")
 	case (c.Txn || c.TxnID != nil) && produceAcks[c.Acks] != -1:
@@ -63,7 +66,7 @@ func (c *produceCmd) config(n *notices) (produce.Config, error) {
 		Topic: c.Topic + c.TopicFlag, Acks: produceAcks[c.Acks], Codec: produceCodecs[c.Compression], Timeout: c.Timeout,
 		Input: recordio.Input{JSON: c.JSON, Raw: c.Raw, KeySeparator: c.KeySep, Partition: c.Partition,
 			AnyPartition: c.Any},
-		TransactionTimeout: c.TxnTimeout, LineMax: c.LineMax, Notice: n.say,
+		TransactionTimeout: c.TxnTimeout, LineMax: c.LineMax, Memory: proc.Memory(), Notice: n.say,
 	}
 	conf.Created = func(partitions int) {
 		if !c.Quiet {

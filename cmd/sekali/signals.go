@@ -11,10 +11,16 @@ import (
 // sameSignal is the time within which two signals count as one: timeout(1) signals the process and then its group.
 const sameSignal = 50 * time.Millisecond
 
-// interruptible is a context that ends with SIGINT or SIGTERM. A second signal ends the process.
+var hangupIgnored = signal.Ignored(syscall.SIGHUP)
+
+// interruptible is a context that ends with SIGINT, SIGTERM or, unless it is ignored as under nohup, SIGHUP. A second
+// signal ends the process, but not SIGHUP: a closing terminal and its shell each send one.
 func interruptible() (context.Context, context.CancelFunc) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	if !hangupIgnored {
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	ctx, interrupt := context.WithCancel(context.Background())
 	done, stop := context.WithCancel(context.Background())
 	go func() {
@@ -27,7 +33,7 @@ func interruptible() (context.Context, context.CancelFunc) {
 				if first.IsZero() {
 					first = time.Now()
 					interrupt()
-				} else if n, ok := s.(syscall.Signal); ok && time.Since(first) > sameSignal {
+				} else if n, ok := s.(syscall.Signal); ok && n != syscall.SIGHUP && time.Since(first) > sameSignal {
 					os.Exit(128 + int(n)) // without a word: a blocked standard error may be why it was sent
 				}
 			}

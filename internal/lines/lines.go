@@ -1,5 +1,5 @@
 // Package lines splits a stream into lines of bounded length, as editors and shells of any system save them: with a
-// byte order mark, in UTF-16, or with CRLF line ends. No byte is ever replaced.
+// byte order mark, in UTF-16 or UTF-32, or with CRLF line ends. No byte is ever replaced.
 package lines
 
 import (
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"unicode/utf8"
 )
 
@@ -51,6 +52,9 @@ type Reader struct {
 	number  int64
 
 	sawCRLF, sawCR, sawBinary bool
+
+	converted atomic.Pointer[encoding]
+	loneCR    atomic.Bool // a carriage return alone has ended a line
 }
 
 // NewReader returns a Reader of lines of at most limit bytes. notice is called in mode Plain only.
@@ -92,6 +96,9 @@ func (r *Reader) Next() ([]byte, error) {
 // end is the position of the first line end in buf, or -1.
 func (r *Reader) end() int {
 	if r.afterCR && len(r.buf) > 0 {
+		if r.buf[0] != '\n' {
+			r.loneCR.Store(true)
+		}
 		r.buf, r.afterCR = bytes.TrimPrefix(r.buf, []byte("\n")), false
 	}
 	rest := r.buf[r.scanned:]
@@ -143,7 +150,11 @@ func (r *Reader) take(n, skip int) ([]byte, error) {
 func (r *Reader) plain(line []byte) []byte {
 	line, crlf := bytes.CutSuffix(line, []byte("\r"))
 	if !r.sawBinary && !utf8.Valid(line) {
-		r.once(&r.sawBinary, "is not UTF-8 (Latin-1, or binary?); its bytes are kept as they are")
+		r.once(&r.sawBinary, "is not UTF-8 (Latin-1, UTF-16 or binary?); its bytes are kept as they are")
+	}
+	if !r.sawBinary && bytes.IndexByte(line, 0) >= 0 {
+		r.once(&r.sawBinary, "holds a zero byte (UTF-16 or UTF-32 without a byte order mark, or binary?); its bytes are "+
+			"kept as they are; iconv converts text to UTF-8")
 	}
 	if !r.sawCR && bytes.IndexByte(line, '\r') >= 0 {
 		r.once(&r.sawCR, "holds a carriage return, which is kept: only a line feed ends a line")

@@ -6,6 +6,7 @@ import "syscall"
 
 func openFilesLimit() (uint64, error) { return softLimit(syscall.RLIMIT_NOFILE) }
 func addressLimit() (uint64, error)   { return softLimit(syscall.RLIMIT_AS) }
+func dataLimit() (uint64, error)      { return softLimit(syscall.RLIMIT_DATA) }
 
 func softLimit(resource int) (uint64, error) {
 	var lim syscall.Rlimit

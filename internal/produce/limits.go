@@ -21,6 +21,10 @@ const (
 	batchTarget = 1 << 20
 	// recordGuess stands in for the topic's limit where that is unknown, or applies only after compression.
 	recordGuess = 8 << 20
+	// A line takes up to lineCopies times its size while it is read, parsed, batched, sent and collected. Lines up to
+	// lineFloor are tried under any memory limit.
+	lineCopies = 16
+	lineFloor  = 16 << 20
 	// deltasMax is what a record can grow by when it is not the first of its batch: its time, offset and length.
 	deltasMax = 9 + 2 + 1
 	// clockMargin is how far, in milliseconds, the broker's clock may differ from ours when it checks a timestamp.

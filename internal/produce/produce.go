@@ -34,6 +34,7 @@ type Config struct {
 	Topic   string
 	Input   recordio.Input
 	LineMax int           // bytes; 0: by the topic's limit
+	Memory  int64         // bytes that the process may use; 0: unknown
 	Acks    int16         // -1 (all), 1 or 0; only -1 lets the broker recognise a retry
 	Codec   uint8         // of package batch
 	Timeout time.Duration // for each round and each other request, retries included
@@ -86,9 +87,15 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 	if err == nil {
 		src = &guardedInput{ctx: ctx, src: src, whole: c.TransactionalID != ""}
 		limit, remedy := p.lineMax()
-		q := newQueue(recordio.NewReader(src, c.Input, limit, c.Notice))
+		if most := max(c.Memory/lineCopies, lineFloor); c.Memory > 0 && int64(limit) > most {
+			limit, remedy = int(most), fmt.Sprintf("the most that this process's memory limit of %d MiB allows; "+
+				"raise that (ulimit -d, ulimit -v or the container's)", c.Memory>>20)
+		}
+		reader := recordio.NewReader(src, c.Input, limit, c.Notice)
+		q := newQueue(reader)
 		err = p.pump(ctx, q)
 		q.close()
+		p.result.filters = reader.Filters()
 		if _, long := errors.AsType[*lines.TooLongError](err); long {
 			err = fmt.Errorf("%w, %s", err, remedy)
 		}

@@ -2,6 +2,7 @@ package produce
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"sekali/internal/recordio"
@@ -30,6 +31,7 @@ type Result struct {
 	Transaction    Outcome
 
 	partitions map[int32]bool
+	filters    []string // shell commands that the input needs before its lines can be counted
 }
 
 // Partitions is the number of partitions that got a record.
@@ -78,8 +80,8 @@ func (r *Result) Report(stored string) string {
 	case r.Next == 1:
 		return "no line is " + stored
 	case len(r.Missing)+len(r.Unknown) == 0:
-		return fmt.Sprintf("%s %s, no later line is; to resume: tail -n +%d INPUT | sekali produce ...",
-			linesAre([]Span{{1, r.Next - 1}}), stored, r.Next)
+		return fmt.Sprintf("%s %s, no later line is; to resume: %s",
+			linesAre([]Span{{1, r.Next - 1}}), stored, r.pipeline(fmt.Sprintf("tail -n +%d", r.Next)))
 	}
 	var parts []string
 	if len(r.Unknown) > 0 {
@@ -96,8 +98,15 @@ func (r *Result) Report(stored string) string {
 	for _, s := range r.Missing {
 		script.WriteString(s.text(",") + "p;")
 	}
-	return strings.Join(append(parts, fmt.Sprintf("no line from %d on is %s; to send all that are not: "+
-		"sed -n '%s%d,$p' INPUT | sekali produce ...", r.Next, stored, &script, r.Next)), "\n")
+	return strings.Join(append(parts, fmt.Sprintf("no line from %d on is %s; to send all that are not: %s",
+		r.Next, stored, r.pipeline(fmt.Sprintf("sed -n '%s%d,$p'", &script, r.Next)))), "\n")
+}
+
+// pipeline is the shell command that produces the lines which selection picks.
+func (r *Result) pipeline(selection string) string {
+	commands := slices.Concat(r.filters, []string{selection, "sekali produce ..."})
+	commands[0] += " INPUT"
+	return strings.Join(commands, " | ")
 }
 
 func (s Span) text(between string) string {

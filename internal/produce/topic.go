@@ -42,6 +42,8 @@ func (p *producer) open(ctx context.Context, create bool) error {
 			kerr.InvalidTopicException.Message)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return fmt.Errorf("%w It takes an ACL that allows writing, and creating if it is new; see: sekali acl list", err)
+	case missing && create && err != nil && !transient(err):
+		return p.creationFailure(ctx, err)
 	case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
 		return err
 	case p.leaders == nil && create:
@@ -56,6 +58,22 @@ func (p *producer) open(ctx context.Context, create bool) error {
 	p.sticky = rand.Int32N(int32(len(p.leaders)))
 	p.rotate()
 	return p.hasPartition(p.Input.Partition)
+}
+
+// creationFailure explains a rejected automatic creation. Metadata has only an error code, whose general text can
+// mislead, so the broker is asked for its reason with a request that creates nothing.
+func (p *producer) creationFailure(ctx context.Context, cause error) error {
+	code, _ := errors.AsType[*kerr.Error](cause)
+	reason := "its log has the reason"
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.ValidateOnly = true
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: p.Topic, NumPartitions: -1, ReplicationFactor: -1}}
+	if resp, err := req.RequestWith(ctx, p.cl); err == nil && len(resp.Topics) == 1 {
+		if t := resp.Topics[0]; t.ErrorCode == code.Code && t.ErrorMessage != nil {
+			reason = *t.ErrorMessage
+		}
+	}
+	return fmt.Errorf("the broker did not create the topic: %w", &rejection{code, reason})
 }
 
 // refresh reads the topic's partitions and their leaders.

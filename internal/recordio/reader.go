@@ -42,7 +42,7 @@ type Input struct {
 	JSON         bool
 	Raw          bool           // plain lines keep every byte but the line feed
 	KeySeparator string         // plain lines: what is before it is the key; escapes such as \t are understood
-	Key          []byte         // replaces the key of every record, unless nil
+	Key          []byte         // the key of every record, unless nil; a line with another key is rejected
 	Headers      []batch.Header // appended to those of every record
 	Partition    int32          // replaces the partition of every record, unless negative
 	AnyPartition bool           // the partition in a JSON line is ignored
@@ -124,6 +124,9 @@ func (r *Reader) Read() ([]Record, error) {
 	}
 }
 
+// Filters are those of the lines.Reader. Any goroutine may call it.
+func (r *Reader) Filters() []string { return r.lines.Filters() }
+
 // blank reports whether a line is white space that cannot be a record. In plain input without keys, every line is one.
 func (r *Reader) blank(line []byte) bool {
 	if !r.in.JSON && r.in.KeySeparator == "" || len(bytes.TrimSpace(line)) > 0 {
@@ -149,6 +152,9 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 	}
 	rec.Line = r.lines.Number()
 	if r.in.Key != nil {
+		if rec.Key != nil && !bytes.Equal(rec.Key, r.in.Key) {
+			return rec, errors.New("it has a key of its own, which --key would discard; leave out one of the two")
+		}
 		rec.Key = r.in.Key
 	}
 	if r.in.Partition >= 0 || r.in.AnyPartition {
