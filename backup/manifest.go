@@ -117,7 +117,7 @@ func plain(name string) bool {
 
 // ReadManifest reads the manifest of a backup. An error that is ErrNone: there is none, or not a whole one.
 func ReadManifest(fs vfs.FS, dir string) (*Manifest, error) {
-	b, err := vfs.ReadFile(fs, path.Join(dir, store.ManifestFile))
+	b, err := vfs.ReadFileMax(fs, path.Join(dir, store.ManifestFile), vfs.ListFileMax)
 	if errors.Is(err, iofs.ErrNotExist) {
 		return nil, fmt.Errorf("backup: %s: %w", dir, ErrNone)
 	}

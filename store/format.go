@@ -54,7 +54,7 @@ func readFormat(fs vfs.FS, dir string) (int, error) {
 
 // readMarker is readFormat for a directory that is not of format 2.
 func readMarker(fs vfs.FS, dir string) (int, error) {
-	b, err := vfs.ReadFile(fs, path.Join(dir, FormatFile))
+	b, err := vfs.ReadFileMax(fs, path.Join(dir, FormatFile), vfs.SettingsFileMax)
 	if errors.Is(err, iofs.ErrNotExist) {
 		return 0, nil
 	}
@@ -153,7 +153,7 @@ func decodeProperties(b []byte) (id Identity, err error) {
 
 // ReadIdentity reads the identity of a data directory; an error that is fs.ErrNotExist: it has none yet.
 func ReadIdentity(fs vfs.FS, dir string) (Identity, error) {
-	b, err := vfs.ReadFile(fs, path.Join(dir, PropertiesFile))
+	b, err := vfs.ReadFileMax(fs, path.Join(dir, PropertiesFile), vfs.SettingsFileMax)
 	if err != nil {
 		return Identity{}, fmt.Errorf("store: %w", err)
 	}

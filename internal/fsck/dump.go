@@ -113,11 +113,22 @@ func (d *dumper) dump() error {
 	if !ok {
 		return fmt.Errorf("%s is no file of a data directory by its name", d.name)
 	}
-	b, err := vfs.ReadFile(d.fs, d.name)
+	b, err := d.readWhole(strings.TrimSuffix(base, ".tmp"))
 	if err != nil {
 		return err
 	}
 	return show(b)
+}
+
+// readWhole reads the file under the limit of its kind.
+func (d *dumper) readWhole(kind string) ([]byte, error) {
+	switch kind {
+	case store.FormatFile, store.PropertiesFile, store.TopicIDFile, store.CleanFile, store.LockFile:
+		return vfs.ReadFileMax(d.fs, d.name, vfs.SettingsFileMax)
+	case store.ManifestFile:
+		return vfs.ReadFileMax(d.fs, d.name, vfs.ListFileMax)
+	}
+	return vfs.ReadFile(d.fs, d.name)
 }
 
 // text shows a file that is one line of text, or nothing.

@@ -85,6 +85,11 @@ func (d *dumper) log(f vfs.File, base, size int64) error {
 	r := segment.NewReader(f, base, size)
 	r.Holes, r.Epoch, r.Ahead = math.MaxInt64, math.MinInt32, true
 	var first error
+	if size > segment.SizeMax {
+		r.Ahead = false // its batches are shown, but gigabytes of zeros are not searched
+		first = d.damage(segment.SizeMax, fmt.Sprintf("the file has %d bytes, more than a segment's limit of %d", size,
+			int64(segment.SizeMax)))
+	}
 	for {
 		pos := r.Pos
 		v, err := r.Read()

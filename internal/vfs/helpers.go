@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -18,25 +19,38 @@ func badFlags(flag int) bool {
 }
 
 // ReadFile reads a whole file. One above 1 GiB is refused with io.ErrShortBuffer.
-func ReadFile(fsys FS, name string) ([]byte, error) {
+func ReadFile(fsys FS, name string) ([]byte, error) { return ReadFileMax(fsys, name, readFileMax) }
+
+// ReadFileMax is ReadFile with another limit, in whole MiB, for files that are known to be small.
+func ReadFileMax(fsys FS, name string, limit int64) ([]byte, error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
-	b, err := readAll(f, name)
+	b, err := readAll(f, name, limit)
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	return b, nil
 }
 
-func readAll(f File, name string) ([]byte, error) {
+// tooLargeError is an io.ErrShortBuffer that names the limit.
+type tooLargeError struct{ size, limit int64 }
+
+func (e tooLargeError) Error() string {
+	return fmt.Sprintf("the file has %d bytes, more than the limit of %d MiB; check that it is the right file", e.size,
+		e.limit>>20)
+}
+
+func (tooLargeError) Unwrap() error { return io.ErrShortBuffer }
+
+func readAll(f File, name string, limit int64) ([]byte, error) {
 	size, err := f.Size()
 	if err != nil {
 		return nil, err
 	}
-	if size > readFileMax {
-		return nil, pathErr("read", name, io.ErrShortBuffer)
+	if size > limit {
+		return nil, pathErr("read", name, tooLargeError{size, limit})
 	}
 	b := make([]byte, size)
 	n, err := f.ReadAt(b, 0)

@@ -11,3 +11,9 @@ const (
 
 	writevBytesMax = 1 << 30 // bytes of one pwritev; the kernel takes less than 2 GiB
 )
+
+// Limits for ReadFileMax: a file of a few settings, and one with a line for each file of a data directory.
+const (
+	SettingsFileMax = 8 << 20
+	ListFileMax     = 256 << 20
+)
