@@ -79,6 +79,7 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 		}
 		return resp
 	}
+	s.warnIdleACLs(bs)
 	for _, b := range bs {
 		s.log.Info("rule added", "by", r.conn.who().Name, "resource", b.Type.String(), "name", clip(b.Name),
 			"pattern", b.Pattern.String(), "principal", clip(b.Principal), "host", clip(b.Host),

@@ -83,6 +83,9 @@ type foreignFiles struct {
 
 func (f *foreignFiles) add(name string) {
 	const shown = 10
+	if base := path.Base(name); base == metadataTopic+"-0" || base == "bootstrap.checkpoint" {
+		return // Kafka's, and expected after an import
+	}
 	if f.count++; f.count <= shown {
 		f.first = append(f.first, path.Base(name))
 	}

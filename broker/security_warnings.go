@@ -31,10 +31,15 @@ func (s *Server) warnSecurity() {
 	if c.Authorizer == "" && c.Supers != "" {
 		s.log.Warn("super.users has no effect without an authorizer", "help", "set authorizer.class.name=acl")
 	}
+	s.warnIdleACLs(acls)
+}
+
+// warnIdleACLs logs the ACLs that can match no request.
+func (s *Server) warnIdleACLs(acls []auth.Binding) {
 	for _, b := range acls {
-		if auth.CheckHost(b.Host) != nil {
-			s.complaints.warn("an ACL matches no client: its host is not a valid CIDR range", "host", clip(b.Host),
-				"principal", clip(b.Principal), "permission", b.Permission.String(), "help", "see: sekali acl list")
+		if err := b.CheckEffect(); err != nil {
+			s.complaints.warn("an ACL has no effect", "err", err, "host", clip(b.Host), "principal", clip(b.Principal),
+				"name", clip(b.Name), "permission", b.Permission.String(), "help", "see: sekali acl list")
 		}
 	}
 }

@@ -95,6 +95,11 @@ func (s *tlsSource) read() (changed bool, err error) {
 	if err != nil {
 		return true, err
 	}
+	for i, name := range []string{s.files.keyStore, s.files.trustStore} {
+		if err := tlsconf.Damage([][]byte{key, trust}[i]); err != nil {
+			s.log.Warn("a TLS file is damaged in part", "path", name, "err", err)
+		}
+	}
 	s.now.Store(conf)
 	return true, nil
 }

@@ -179,6 +179,15 @@ func (c *aclAddCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+	var warnings []string
+	for _, b := range bs {
+		if err := b.CheckEffect(); err != nil && c.Deny {
+			return fmt.Errorf("this would deny nothing: %w", err)
+		} else if err != nil && !slices.Contains(warnings, err.Error()) {
+			warnings = append(warnings, err.Error())
+		}
+	}
+	printWarnings(io.err, warnings)
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		r := kmsg.NewPtrCreateACLsRequest()
 		for _, b := range bs {

@@ -126,7 +126,7 @@ func softwareVersion(v string) string {
 func (f *clientFlags) ping(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	err := cl.Ping(ctx)
+	err := logIn(ctx, cl)
 	if err == nil {
 		return nil
 	}

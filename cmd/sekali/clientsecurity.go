@@ -6,12 +6,9 @@ import (
 	"os"
 	"sync"
 
-	"sekali/auth"
 	"sekali/internal/config"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 // AfterApply is called by the parser. The client file is read once for all clients of a command: it may be a pipe,
@@ -43,13 +40,8 @@ func securityOpts(path string, warnings io.Writer) ([]kgo.Opt, error) {
 	if c.TLS != nil {
 		opts = append(opts, kgo.DialTLSConfig(c.TLS))
 	}
-	switch c.Mechanism {
-	case auth.Plain:
-		opts = append(opts, kgo.SASL(plain.Auth{User: c.User, Pass: c.Password}.AsMechanism()))
-	case auth.ScramSHA256:
-		opts = append(opts, kgo.SASL(scram.Auth{User: c.User, Pass: c.Password}.AsSha256Mechanism()))
-	case auth.ScramSHA512:
-		opts = append(opts, kgo.SASL(scram.Auth{User: c.User, Pass: c.Password}.AsSha512Mechanism()))
+	if c.Mechanism != "" {
+		opts = append(opts, kgo.SASL(&fileLogin{file: c, warnings: warnings}))
 	}
 	return opts, nil
 }

@@ -18,15 +18,34 @@ type Client struct {
 	Mechanism      string      // one of auth.Mechanisms; empty: no SASL
 	User, Password string
 	Warnings       []string
+
+	// Former is the login as the first release read it, if that differs: Latin-1 as bytes, \u without its backslash.
+	Former *Login
+}
+
+// Login is a user name with its password.
+type Login struct{ User, Password string }
+
+// formerLogin returns the value for Client.Former. file is the layer before references are replaced.
+func formerLogin(file Layer, lines map[string]logicalLine) *Login {
+	const name = "sasl.jaas.config"
+	var now, former Login
+	now.User, now.Password, _ = parseJAAS(file.Values[name])
+	former.User, former.Password, _ = parseJAAS(formerValue(name, lines[name].text))
+	if former == now || former.User == "" {
+		return nil
+	}
+	return &former
 }
 
 // ClientFile reads a client file with the names of Kafka's Java client or of librdkafka. A setting that asks for
 // protection takes effect, or gives an error or a warning.
 func ClientFile(path string) (*Client, error) {
-	file, err := File(path)
+	file, lines, err := fileWithLines(path)
 	if err != nil {
 		return nil, err
 	}
+	former := formerLogin(file, lines)
 	layers, refs, err := expand([]Layer{file}, clientUses)
 	if err != nil {
 		return nil, err
@@ -35,13 +54,13 @@ func ClientFile(path string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, refs.Hide(err))
 	}
-	c.Warnings = layers[0].Warnings
+	c.Warnings, c.Former = layers[0].Warnings, former
 	return c, nil
 }
 
 func newClient(l *Layer) (c *Client, err error) {
 	set := l.Values
-	if err := cmp.Or(MisplacedSecret(set, mayShow), checkClientNames(l)); err != nil {
+	if err := cmp.Or(MisplacedSecret(set, mayShow), checkClientForm(l), checkClientNames(l)); err != nil {
 		return nil, err
 	}
 	protocol := strings.ToUpper(set[securityProtocol])
@@ -62,7 +81,7 @@ func newClient(l *Layer) (c *Client, err error) {
 		c.Bootstrap = append(c.Bootstrap, server)
 	}
 	if strings.HasSuffix(protocol, "SSL") {
-		if c.TLS, err = clientTLS(set); err != nil {
+		if c.TLS, err = clientTLS(l); err != nil {
 			return nil, err
 		}
 	}

@@ -36,6 +36,10 @@ func TestClientProtectionIsNotDropped(t *testing.T) {
 		"producer.security.protocol=SSL": meant, "protocol=SASL_SSL": meant, "security.protocol\u00a0=SSL": meant,
 		"client.id=a\\\nsecurity.protocol=SSL": "part of the value of client.id", "export security.protocol=SSL": "part of",
 		"security.protocol=SSL # on": "none of", "ssl.truststore.location=/ca.pem": "no effect without security.protocol",
+		"security protocol=SSL": meant, "export KAFKA_SECURITY_PROTOCOL=SSL": "part of the value of export",
+		"kafka_api:\n  tls:\n    enabled: true": "YAML", "kafka_api:\n  tls: {}": "YAML",
+		"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n": "PEM file",
+
 		"sasl.username=a\nsasl.password=hunter2":                  "no effect without security.protocol",
 		"security.protocol=SSL\nsl.truststore.location=/ca.pem":   "did you mean ssl.truststore.location?",
 		"security.protocol=SSL\nssl.crl.location=/crl":            "not understood",
@@ -60,6 +64,9 @@ func TestClientWarnings(t *testing.T) {
 		"security.protocol=SSL\nsasl.mechanism=PLAIN":                  "security.protocol=SSL: sasl.mechanism",
 		"security.protocol=SSL\nsecurity.protocol=PLAINTEXT":           "set twice",
 		"security.protocl=PLAINTEXT":                                   "did you mean",
+		"security.protocol=":                                           "is empty",
+		"export KAFKA_TLS_ENABLED=true":                                "begins with export is ignored",
+		"tls:\n  ca_file: ca.pem":                                      "begins with tls is ignored",
 		"tls.enabled=true":                                             "tls.enabled is ignored",
 		"bootstrap.servers=SSL://a:1":                                  "in bootstrap.servers is ignored",
 	} {

@@ -39,7 +39,7 @@ func mayShow(name string) bool {
 var (
 	notInName = regexp.MustCompile(`[^a-z0-9]`)
 	// protocolInside finds the setting where a stray backslash or a missing line end has made it part of a value.
-	protocolInside = regexp.MustCompile(`(?i)security\.protocol["']?\s*[=: ]\s*["']?(ssl|sasl)`)
+	protocolInside = regexp.MustCompile(`(?i)security[\W_]*protocol["']?\s*[=: ]\s*["']?(ssl|sasl)`)
 	protocolName   = regexp.MustCompile(`(?i)secur|proto`)
 	protectedValue = regexp.MustCompile(`(?i)^\W*(ssl|tls|sasl_\w+)\W*$`)
 	layerInName    = regexp.MustCompile(`(?i)ssl|tls|sasl|[^ -~]`)
@@ -60,7 +60,8 @@ func checkClientNames(l *Layer) error {
 			continue
 		}
 		meant := nearClientSetting(name)
-		if meant == "" && protocol == "" && protocolName.MatchString(name) && protectedValue.MatchString(value) {
+		if meant == "" && protocol == "" && (protocolInside.MatchString(name+" "+value) ||
+			protocolName.MatchString(name) && protectedValue.MatchString(value)) {
 			meant = securityProtocol
 		}
 		ofLayer := strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")

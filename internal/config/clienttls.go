@@ -12,7 +12,8 @@ import (
 	"sekali/internal/tlsconf"
 )
 
-func clientTLS(set map[string]string) (*tls.Config, error) {
+func clientTLS(l *Layer) (*tls.Config, error) {
+	set := l.Values
 	for _, name := range []string{"ssl.truststore.type", "ssl.keystore.type"} {
 		if v := set[name]; v != "" && !strings.EqualFold(v, "PEM") {
 			return nil, fmt.Errorf("%s=%.40q: only PEM is read; make one with: "+
@@ -28,10 +29,10 @@ func clientTLS(set map[string]string) (*tls.Config, error) {
 	}
 	c := &tls.Config{}
 	policy.Apply(c)
-	if c.RootCAs, err = clientRoots(set); err != nil {
+	if c.RootCAs, err = clientRoots(l); err != nil {
 		return nil, err
 	}
-	if c.Certificates, err = clientCertificates(set); err != nil {
+	if c.Certificates, err = clientCertificates(l); err != nil {
 		return nil, err
 	}
 	if v, ok := set["ssl.endpoint.identification.algorithm"]; ok && (v == "" || strings.EqualFold(v, "none")) {
@@ -57,7 +58,8 @@ func skipHostName(c *tls.Config) {
 }
 
 // clientRoots returns the certificates to trust; nil stands for those of the system.
-func clientRoots(set map[string]string) (*x509.CertPool, error) {
+func clientRoots(l *Layer) (*x509.CertPool, error) {
+	set := l.Values
 	name, err := oneOf(set, "ssl.truststore.location", "ssl.truststore.certificates", "ssl.ca.location", "ssl.ca.pem")
 	if err != nil || name == "" || name == "ssl.ca.location" && set[name] == "probe" {
 		return nil, err
@@ -81,10 +83,14 @@ func clientRoots(set map[string]string) (*x509.CertPool, error) {
 	if err := tlsconf.Trust(pool, b); err != nil {
 		return nil, fmt.Errorf("%s: %w", describePEM(set, name), err)
 	}
+	if err := tlsconf.Damage(b); err != nil {
+		l.warnf("%s: %v", describePEM(set, name), err)
+	}
 	return pool, nil
 }
 
-func clientCertificates(set map[string]string) ([]tls.Certificate, error) {
+func clientCertificates(l *Layer) ([]tls.Certificate, error) {
+	set := l.Values
 	const both = "ssl.keystore.location"
 	keyName, keyErr := oneOf(set, both, "ssl.keystore.key", "ssl.key.location", "ssl.key.pem")
 	chainName, chainErr := oneOf(set, both, "ssl.keystore.certificate.chain", "ssl.certificate.location",
@@ -108,6 +114,9 @@ func clientCertificates(set map[string]string) ([]tls.Certificate, error) {
 	pair, err := tlsconf.KeyPair(chain, key)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	if err := tlsconf.Damage(chain); err != nil {
+		l.warnf("%s: %v", describePEM(set, chainName), err)
 	}
 	return []tls.Certificate{pair}, nil
 }

@@ -12,13 +12,19 @@ import (
 
 // File reads a properties file. As in Kafka, white space around a value does not count. No path gives an empty layer.
 func File(path string) (Layer, error) {
+	l, _, err := fileWithLines(path)
+	return l, err
+}
+
+// fileWithLines is File, and also returns the line of each setting.
+func fileWithLines(path string) (Layer, map[string]logicalLine, error) {
 	l := Layer{Source: path, fromKafka: true}
 	if path == "" {
-		return l, nil
+		return l, nil, nil
 	}
 	f, err := readProperties(path)
 	if err != nil {
-		return l, err
+		return l, nil, err
 	}
 	l.Values = f.values
 	l.Warnings = f.warnings
@@ -31,19 +37,27 @@ func File(path string) (Layer, error) {
 		}
 		l.Values[name] = value
 	}
-	return l, nil
+	return l, f.lines, nil
 }
 
 // formerEscapes are all that the first release knew: it dropped the backslash of \uXXXX, and kept Latin-1 as bytes.
 var formerEscapes = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\t`, "\t", `\r`, "\r", `\`, "")
 
+// formerValue returns the value that the first release read from a line; empty if that is not known.
+func formerValue(name, line string) string {
+	rest, ok := strings.CutPrefix(line, name)
+	if !ok {
+		return ""
+	}
+	rest = strings.TrimPrefix(strings.TrimPrefix(strings.TrimLeft(rest, blanks), "="), ":")
+	return formerEscapes.Replace(strings.TrimSpace(rest))
+}
+
 // formerPath returns the path that the first release read from a line, if that is another one and still in use.
 func formerPath(name, value, line string) (string, bool) {
-	rest, ok := strings.CutPrefix(line, name)
-	rest = strings.TrimPrefix(strings.TrimPrefix(strings.TrimLeft(rest, blanks), "="), ":")
-	old := formerEscapes.Replace(strings.TrimSpace(rest))
+	old := formerValue(name, line)
 	switch {
-	case !ok || old == value || old == "":
+	case old == value || old == "":
 		return "", false
 	case name == "log.dir" || name == "log.dirs":
 		return old, exists(filepath.Join(old, store.FormatFile))

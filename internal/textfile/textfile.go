@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -38,6 +39,9 @@ func Decode(b []byte) (string, error) {
 	return strings.ReplaceAll(strings.TrimPrefix(text, bom), "\n"+bom, "\n"), err
 }
 
+// narrowText matches a setting or a PEM block with one byte a character, which would pass for Chinese in UTF-16.
+var narrowText = regexp.MustCompile(`[A-Za-z_.-]{7} *[=:]|[a-z]{3}\.[a-z.]{5}|-----BEGIN`)
+
 // fromUTF16 recognises UTF-16 by its byte order mark, or by the zero byte of an ASCII character at the start.
 func fromUTF16(b []byte) (string, error) {
 	var order binary.ByteOrder
@@ -55,6 +59,11 @@ func fromUTF16(b []byte) (string, error) {
 	}
 	if len(b)%2 != 0 {
 		return "", errors.New("the file begins as UTF-16 and ends in the middle of a character; save all of it as UTF-8")
+	}
+	for run := range bytes.SplitSeq(b, []byte{0}) {
+		if len(run) >= 8 && narrowText.Match(run) {
+			return "", errors.New("the file begins as UTF-16 and has lines in ASCII or UTF-8; save all of it as UTF-8")
+		}
 	}
 	units := make([]uint16, len(b)/2)
 	for i := range units {

@@ -33,3 +33,15 @@ func TestSizeLimit(t *testing.T) {
 		t.Errorf("input at the limit: %d bytes, %v", len(b), err)
 	}
 }
+
+func TestASCIIAppendedToUTF16(t *testing.T) {
+	const start = "\xff\xfe#\x00\x2d\x4e\x87\x65\x4d\x91\x6e\x7f\x87\x65\xf6\x4e\n\x00"
+	if got, err := Decode([]byte(start)); err != nil || got != "#中文配置文件\n" {
+		t.Errorf("%q, %v", got, err)
+	}
+	for _, line := range []string{"security.protocol=SSL\n", "listeners=SSL://:9093\n", "security.protocol SSL\n"} {
+		if _, err := Decode([]byte(start + line)); err == nil || !strings.Contains(err.Error(), "lines in ASCII") {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}

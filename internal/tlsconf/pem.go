@@ -55,6 +55,36 @@ func Trust(pool *x509.CertPool, file []byte) error {
 	return missing("certificate", "CERTIFICATE", text)
 }
 
+// Damage describes the certificates of a usable file that KeyPair or Trust skip or cannot parse; nil if there are none.
+func Damage(file []byte) error {
+	text, err := normalize(file)
+	if err != nil {
+		return err
+	}
+	begun, whole := 0, 0
+	for line := range strings.Lines(string(text)) {
+		isOther := beginMarker.MatchString(line) && !strings.Contains(line, " CERTIFICATE-----")
+		if strings.HasPrefix(line, "-----B") && !isOther {
+			begun++
+		}
+	}
+	headless := bytes.Count(text, []byte("END CERTIFICATE-----")) - bytes.Count(text, []byte("BEGIN CERTIFICATE-----"))
+	begun += max(headless, 0)
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+			whole++
+		}
+	}
+	switch {
+	case whole < begun:
+		return fmt.Errorf("only %d of its %d certificates can be used; copy the others again with their BEGIN and END "+
+			"lines", whole, begun)
+	case bytes.Contains(text, []byte("-\x00-\x00-\x00B\x00")):
+		return errors.New("a part of the file is UTF-16 and is skipped; save all of it as UTF-8")
+	}
+	return nil
+}
+
 // missing explains why text has no block with that label.
 func missing(what, label string, text []byte) error {
 	switch {

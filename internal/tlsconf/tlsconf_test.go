@@ -100,3 +100,18 @@ func TestPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestDamagedSecondCertificate(t *testing.T) {
+	key, cert, _ := selfSigned(t)
+	const end = "\n-----END CERTIFICATE-----\n"
+	for _, second := range []string{cert[:8], cert[:100], cert[100:], cert[:92] + end} {
+		if err := Damage([]byte(key + cert + second)); err == nil || !strings.Contains(err.Error(), "1 of its 2") {
+			t.Errorf("%q: %v", second, err)
+		}
+	}
+	for _, second := range []string{"", cert, "# " + cert} {
+		if err := Damage([]byte(key + cert + second)); err != nil {
+			t.Errorf("%q: %v", second, err)
+		}
+	}
+}
