@@ -21,7 +21,7 @@ export RAPID_SEED ?= 1
 
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	compat-kafka compat-part cover damage fuzz fuzz-smoke lint power properties race run sim soak test \
-	test-portable
+	test-portable cluster-test bench-cluster
 
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
@@ -79,6 +79,9 @@ cases-part: build ## a part of that: the quicker cases of every kind at full siz
 	SEKALI_SIZE=full $(GO) test -count=1 -timeout 10m -v ./fuzz/cases -run '$(CASES_PART)'
 	./fuzz/power/run.sh -cuts=2
 
+cluster-test: build ## three daemons under producers and a group, through kills, pauses, restarts and an emptied node
+	$(GO) test -count=1 -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
+
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)
 
@@ -112,6 +115,9 @@ bench-kafka: build ## commits per second beside Apache Kafka 4.4.0 with one Java
 
 bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and plots in bench/results; or ROUNDS=1 SCALE=small
 	./bench/peers/run.sh $(ROUNDS) $(SCALE) $(TURN)
+
+bench-cluster: build ## failover, throughput and memory of three nodes beside Apache Kafka 4.4.0; or ARGS='-sides sekali'
+	./bench/cluster/run.sh $(ARGS)
 
 cover:
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1

@@ -109,7 +109,11 @@ var table = map[string]row{
 		"internal/textfile", "internal/vfs", "internal/clock",
 	}},
 	"internal/cluster/porttest": {},
-	"internal/cluster/status":   {project: []string{"internal/cluster"}},
+	"internal/localcluster": {
+		project: []string{"internal/cluster/porttest"},
+		third:   []string{"github.com/twmb/franz-go"},
+	},
+	"internal/cluster/status": {project: []string{"internal/cluster"}},
 
 	"internal/cluster/replica": {
 		project: []string{
@@ -243,7 +247,7 @@ var testOnly = []string{
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
 var exempt = []string{
-	"internal/loadgen",
+	"internal/loadgen", "internal/localcluster",
 	"cmd", "fuzz", "bench", "internal/tidy", "internal/rawclient", "meta/metatest",
 	"internal/proc", "internal/config",
 }

@@ -2,6 +2,7 @@
 package porttest
 
 import (
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -20,18 +21,33 @@ const (
 // the test ends, which keeps other tests off the block, also those of other processes.
 func Peers(t testing.TB, n int) []string {
 	t.Helper()
-	var addrs []string
+	addrs, release, err := Reserve(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	return addrs
+}
+
+// Reserve is Peers for a program; the blocks are held until release is called.
+func Reserve(n int) (addrs []string, release func(), err error) {
+	var claims []io.Closer
+	release = func() {
+		for _, claim := range claims {
+			_ = claim.Close()
+		}
+	}
 	for tries := 0; len(addrs) < n; tries++ {
 		if tries == blocks {
-			t.Fatal("no free ports on loopback")
+			release()
+			return nil, nil, errors.New("no free ports on loopback")
 		}
 		port := first + block*rand.IntN(blocks)
 		if claim := reserve(port); claim != nil {
-			t.Cleanup(func() { _ = claim.Close() })
-			addrs = append(addrs, address(port))
+			claims, addrs = append(claims, claim), append(addrs, address(port))
 		}
 	}
-	return addrs
+	return addrs, release, nil
 }
 
 func reserve(port int) io.Closer {

@@ -1,0 +1,104 @@
+// Package localcluster runs three brokers as processes on loopback, for tests and benchmarks that kill, pause and
+// restart them. It observes them through the Kafka protocol alone, so they can be sekali's or Apache Kafka's.
+package localcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/cluster/porttest"
+)
+
+// Size is the number of nodes, and of the replicas of a topic.
+const Size = 3
+
+// Cluster belongs to one goroutine.
+type Cluster struct {
+	Nodes   []*Node // by id - 1
+	release func()
+}
+
+// Program prepares what a node needs and returns the command line that runs it.
+type Program func(c *Cluster, n *Node) ([]string, error)
+
+// Sekali runs the daemon at the path binary with a cluster secret and these settings.
+func Sekali(binary string, settings ...string) Program {
+	return func(c *Cluster, n *Node) ([]string, error) {
+		var peers []string
+		for _, n := range c.Nodes {
+			peers = append(peers, n.Peer)
+		}
+		secret := filepath.Join(filepath.Dir(n.Dir), "secret")
+		command := []string{binary, "serve", "--data", n.Dir, "--listen", n.Addr, "--admin", "none",
+			"--cluster", strings.Join(peers, ","), "--node", strconv.Itoa(int(n.ID)), "--cluster-secret-file", secret}
+		for _, setting := range settings {
+			command = append(command, "--set", setting)
+		}
+		return command, os.WriteFile(secret, []byte("for three nodes on loopback"), 0o600)
+	}
+}
+
+// Start runs the nodes with their data and logs in dir, and returns when each lists all three.
+func Start(ctx context.Context, dir string, program Program) (*Cluster, error) {
+	peers, release, err := porttest.Reserve(Size)
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{release: release}
+	if err := c.start(ctx, dir, peers, program); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+func (c *Cluster) start(ctx context.Context, dir string, peers []string, program Program) error {
+	for i, peer := range peers {
+		at, home := netip.MustParseAddrPort(peer), filepath.Join(dir, fmt.Sprint("node", i+1))
+		n := &Node{ID: int32(i + 1), Peer: peer, Addr: netip.AddrPortFrom(at.Addr(), at.Port()+2).String(),
+			Dir: home, Log: home + ".log"}
+		var err error
+		if n.client, err = kgo.NewClient(kgo.SeedBrokers(n.Addr)); err != nil {
+			return err
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	for _, n := range c.Nodes {
+		var err error
+		if n.command, err = program(c, n); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.Nodes {
+		if err := n.Start(); err != nil {
+			return err
+		}
+	}
+	return c.AwaitInSync(ctx)
+}
+
+// Addrs are the nodes' addresses for clients.
+func (c *Cluster) Addrs() []string {
+	var addrs []string
+	for _, n := range c.Nodes {
+		addrs = append(addrs, n.Addr)
+	}
+	return addrs
+}
+
+// Close kills the nodes and reports those that had ended by themselves. Their files stay.
+func (c *Cluster) Close() (err error) {
+	for _, n := range c.Nodes {
+		err = errors.Join(err, n.Kill())
+		n.client.Close()
+	}
+	c.release()
+	return err
+}
