@@ -1,0 +1,19 @@
+package config
+
+import "strings"
+
+// clustered reports whether the layers make a cluster node; the last one that speaks decides.
+func clustered(layers []Layer) bool {
+	nodes := ""
+	for _, l := range layers {
+		if v, ok := l.Values["sekali.cluster.nodes"]; ok {
+			nodes = v
+		}
+	}
+	return strings.TrimSpace(nodes) != ""
+}
+
+// needsCluster reports whether one of Kafka's settings has an effect on a cluster node and none on a single node.
+func needsCluster(name string) bool {
+	return name == "default.replication.factor" || name == "replica.lag.time.max.ms"
+}
