@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	corenode "sekali/internal/node"
 	"sekali/store"
@@ -108,6 +109,18 @@ func (l *listener) advertiseBound(own string) error {
 }
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+// handOver moves the node's leaderships. It leaves half of ctx's time for closing the logs.
+func (s *Server) handOver(ctx context.Context) {
+	if ends, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, ends.Sub(time.UnixMilli(clock.Real().Wall()))/2)
+		defer cancel()
+	}
+	if err := s.core.Handover(ctx); err != nil {
+		s.log.Warn("stopping without handing over all leaderships", "err", err)
+	}
+}
 
 // endpoint is where clients of a listener reach a node. It has none unless it is live and has a listener of that name.
 func (s *Server) endpoint(l *listener, id int32) (host string, port int32, ok bool) {

@@ -94,12 +94,14 @@ func TestEveryNodeDescribesTheCluster(t *testing.T) {
 	if len(dirs[0].Partitions) != 0 || len(dirs[1].Partitions) != 1 {
 		t.Fatalf("logs of node 2: %+v", dirs)
 	}
-	quorum := call[*kmsg.DescribeQuorumResponse](t, conn, &kmsg.DescribeQuorumRequest{Version: 2,
-		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: metadataTopic,
-			Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
-	if len(quorum.Topics[0].Partitions[0].CurrentVoters) != 3 || len(quorum.Nodes) != 2 {
-		t.Fatalf("quorum %+v", quorum)
-	}
+	eventually(t, "a quorum in which only node 3 lags", func() bool {
+		quorum := call[*kmsg.DescribeQuorumResponse](t, conn, &kmsg.DescribeQuorumRequest{Version: 2,
+			Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: metadataTopic,
+				Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
+		p := quorum.Topics[0].Partitions[0]
+		return len(quorum.Nodes) == 2 && len(p.CurrentVoters) == 3 &&
+			p.CurrentVoters[0].LogEndOffset == p.HighWatermark && p.CurrentVoters[2].LogEndOffset < p.HighWatermark
+	})
 }
 
 func TestReplicasOfNewPartitions(t *testing.T) {

@@ -147,8 +147,8 @@ func (p *picture) clusterBrokers(l *listener, fenced bool) []kmsg.DescribeCluste
 	return out
 }
 
-// describeVoters puts the members of the metadata store into a DescribeQuorum response. How far the others have come is
-// not known here, and is reported as -1.
+// describeVoters puts the members of the metadata store into a DescribeQuorum response. The others' positions are those
+// of their latest heartbeats, or -1 without one.
 func (s *Server) describeVoters(r *request, resp *kmsg.DescribeQuorumResponse) {
 	part, health := &resp.Topics[0].Partitions[0], s.core.Quorum()
 	own, v := part.CurrentVoters[0], s.core.View()
@@ -162,7 +162,12 @@ func (s *Server) describeVoters(r *request, resp *kmsg.DescribeQuorumResponse) {
 		}
 		voter := own
 		if voter.ReplicaID = id; id != s.nodeID && id != health.Leader {
-			voter.LogEndOffset, voter.LastFetchTimestamp, voter.LastCaughtUpTimestamp = -1, -1, -1
+			voter.LogEndOffset, voter.LastFetchTimestamp = -1, -1
+			if p, ok := s.core.Progress(id); ok {
+				voter.LogEndOffset = min(int64(p.Rev), own.LogEndOffset)
+				voter.LastFetchTimestamp = own.LastFetchTimestamp - (s.clk.Mono() - p.At).Milliseconds()
+			}
+			voter.LastCaughtUpTimestamp = voter.LastFetchTimestamp
 		}
 		part.CurrentVoters = append(part.CurrentVoters, voter)
 		if e, ok := endpointIn(v, r.conn.lis, id); ok {

@@ -288,11 +288,12 @@ var ErrDirectoryLost = errors.New("broker: the data directory or the lock in it 
 // that were read are answered, then the store is closed with everything flushed, and the next start is told that it
 // was. Connections that are not done after five seconds are cut off. When ctx ends before all this Shutdown returns
 // its error, and the closing goes on: the directory stays locked meanwhile and is in no worse state than after a
-// crash. A cluster node first hands its leaderships to others, for 30 seconds at most. It is called once.
+// crash. A cluster node first hands its leaderships to others, for half of ctx's time and 30 seconds at most. It is
+// called once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.adminStopping()
-	if err := s.core.Handover(ctx); err != nil {
-		s.log.Warn("stopping without handing over all leaderships", "err", err)
+	if s.clustered {
+		s.handOver(ctx)
 	}
 	return s.stopServing(ctx)
 }

@@ -120,10 +120,26 @@ func (n *Node) Current() bool {
 // outageFresh is how long another node's report of an outage counts.
 const outageFresh = 3 * time.Second
 
-// outage collects the other nodes' reports that they do not reach the metadata store.
+// Progress is how far another node has applied the metadata.
+type Progress struct {
+	Rev meta.Rev
+	At  time.Duration // on the node's clock, when it was reported
+}
+
+// Progress returns another node's latest report; false: it has sent none.
+func (n *Node) Progress(id int32) (Progress, bool) {
+	o := &n.member.outage
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	p, ok := o.progress[id]
+	return p, ok
+}
+
+// outage collects the other nodes' reports on the metadata store: how far they are, and that they do not reach it.
 type outage struct {
 	mu       sync.Mutex
-	reported []time.Duration // by node id: when it last did, with a view no newer than this one; 0: it does not
+	reported []time.Duration // by node id: when it last lacked it, with a view no newer than this one; 0: it has it
+	progress map[int32]Progress
 }
 
 func (o *outage) note(from int32, h *peer.Heartbeat, own meta.Rev, now time.Duration) {
@@ -132,7 +148,10 @@ func (o *outage) note(from int32, h *peer.Heartbeat, own meta.Rev, now time.Dura
 	if from < 1 || int(from) >= len(o.reported) {
 		return
 	}
-	o.reported[from] = 0
+	if o.progress == nil {
+		o.progress = map[int32]Progress{}
+	}
+	o.reported[from], o.progress[from] = 0, Progress{Rev: meta.Rev(h.Revision), At: now}
 	if h.NoEtcd && h.Revision <= int64(own) {
 		o.reported[from] = max(now, 1)
 	}
