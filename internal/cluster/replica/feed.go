@@ -20,8 +20,11 @@ const (
 	lanes
 )
 
-// windows is how many bytes of each lane may be unacknowledged. Together they stay well below peer.QueueMax.
-var windows = [lanes]int64{live: 64 << 20, bulk: 16 << 20}
+// How many bytes of each lane may be unacknowledged. Together they stay well below peer.QueueMax.
+const (
+	liveWindow = 64 << 20
+	bulkWindow = 16 << 20
+)
 
 // readsMax is how many logs a worker reads in one go.
 const readsMax = 64
@@ -137,7 +140,7 @@ func (m *Manager) feedBatches(p *partition, f *progress, at plog.Position, last 
 	if p.lead.counts(f) || f.joining {
 		on = live
 	}
-	switch open := k.unacked[on] < windows[on]; {
+	switch open := k.unacked[on] < m.windows[on]; {
 	case on == live && !open:
 		d.waiting, k.blocked = true, append(k.blocked, backlog{p: p, f: f, session: f.session})
 		return last
@@ -208,7 +211,7 @@ func (b *backlog) void() bool { return b.f.session != b.session }
 
 // catchUp serves a link's queues as far as its windows allow.
 func (m *Manager) catchUp(k *link) {
-	if k.unacked[live] < windows[live] {
+	if k.unacked[live] < m.windows[live] {
 		for _, b := range k.blocked {
 			if !b.void() {
 				b.f.feed.waiting = false
@@ -217,7 +220,7 @@ func (m *Manager) catchUp(k *link) {
 		}
 		k.blocked = nil
 	}
-	if k.reading || k.unacked[bulk] >= windows[bulk] {
+	if k.reading || k.unacked[bulk] >= m.windows[bulk] {
 		return
 	}
 	var reads []backlog

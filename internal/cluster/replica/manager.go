@@ -44,6 +44,7 @@ type Manager struct {
 	sessions   int64
 	partitions map[TP]*partition
 	links      []*link
+	windows    [lanes]int64
 	touched    []*partition // to be stepped in this pass
 	events     []Event
 	reshuffled bool // the published leaders are out of date
@@ -78,6 +79,7 @@ func New(c Config) *Manager {
 		partitions: map[TP]*partition{}, warnings: map[string]warning{},
 		view: c.View(), now: c.Clock.Mono(), due: never, armed: never,
 	}
+	m.windows = [lanes]int64{live: liveWindow, bulk: bulkWindow}
 	m.pace.rate = cmp.Or(c.SeedRate, seedRate)
 	m.cuts.limit, m.cuts.running = diskWorkers, &m.running
 	m.starts.limit, m.starts.running = diskWorkers, &m.running

@@ -15,6 +15,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/vfs"
 	"sekali/plog"
+	"sekali/store"
 )
 
 func seeds(s Stats) int64 { return s.Seeds }
@@ -338,6 +339,43 @@ func TestUncleanElectionReplacesLongerCopies(t *testing.T) {
 		delete(w.acked, w.tp)
 		w.awaitLeader(2)
 		w.produce(2, "b", "c")
+		w.converge()
+		equal(t, "seeds", w.total(seeds), 1)
+	})
+}
+
+func TestLastCopyThatDoesNotOpenIsKept(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		topics, err := w.nodes[1].store.CreateTopics(store.NewTopic{Name: "one", Partitions: 1, Assignment: [][]int32{{3}}})
+		ok(t, err)
+		w.tp = TP{Topic: topics[0].ID}
+		w.awaitLeader(3)
+		w.produce(3, "a")
+		w.kill(3)
+		dir := path.Join(dataDir, "one-0")
+		ok(t, store.WritePartitionID(w.disks[3], dir, store.TopicID{1}))
+		w.start(3)
+		w.sleep(time.Minute)
+		equal(t, "ISR", w.key().ISR, []int32{3})
+		equal(t, "lost copies", len(w.nodes[3].store.Lost()), 1)
+		ok(t, store.WritePartitionID(w.disks[3], dir, w.tp.Topic))
+		w.sleep(troubleMax)
+		w.awaitLeader(3)
+	})
+}
+
+func TestFollowerOutrunInItsSessionIsSeeded(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m := w.nodes[1].m
+		m.call(func() { m.windows = [lanes]int64{live: 1, bulk: 1} })
+		w.sleep(ms)
+		w.net.Delay(1, 2, 10*ms)
+		w.send(1, "a")
+		w.sleep(ms)
+		equal(t, "time of a commit that waits for the window", w.await(w.send(1, "b"), nil), 19*ms)
+		w.nodes[3].inbound.set(true)
+		w.produce(1, "sent", "sent in the other lane", "waits for the window", "c")
+		w.await(w.deleteBefore(1, 6), nil)
 		w.converge()
 		equal(t, "seeds", w.total(seeds), 1)
 	})
