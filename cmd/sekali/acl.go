@@ -17,9 +17,9 @@ import (
 
 // aclCmd groups what is done with the rules of who may do what.
 type aclCmd struct {
-	List   aclListCmd   `cmd:"" help:"List rules."`
-	Add    aclAddCmd    `cmd:"" help:"Add rules."`
-	Delete aclDeleteCmd `cmd:"" help:"Delete rules; only shows them without --execute."`
+	List   aclListCmd   `cmd:"" help:"List ACLs."`
+	Add    aclAddCmd    `cmd:"" help:"Add ACLs."`
+	Delete aclDeleteCmd `cmd:"" help:"Delete ACLs; only shows them without --execute."`
 }
 
 // aclResources say what rules are about.
@@ -89,7 +89,7 @@ var errNoRules = errors.New("the daemon has no access control; start it with: --
 // aclFilter finds rules.
 type aclFilter struct {
 	aclResources
-	Principal string `name:"principal" help:"Only rules about this principal, such as User:alice."`
+	Principal string `name:"principal" help:"Only ACLs about this principal, such as User:alice."`
 }
 
 // filters are one for each resource, or one for all.
@@ -321,7 +321,7 @@ func operations(names []string) (ops []auth.Operation, err error) {
 type aclDeleteCmd struct {
 	clientFlags
 	aclFilter
-	All     bool `name:"all" help:"Every rule there is."`
+	All     bool `name:"all" help:"Every ACL there is."`
 	Execute bool `name:"execute" help:"Delete what is shown."`
 }
 

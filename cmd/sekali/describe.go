@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"sekali/internal/consume"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -79,6 +82,9 @@ func describeTopics(ctx context.Context, adm *kadm.Client, names []string) ([]de
 		return all, errors.Join(errs...)
 	}
 	starts, err := adm.ListStartOffsets(ctx, known...)
+	if errors.Is(err, kerr.LeaderNotAvailable) {
+		err = cmp.Or(consume.Offline(details), err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -89,3 +89,10 @@ func TestLatin1Login(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingWithoutItsPrefix(t *testing.T) {
+	_, _, errs := command("", "serve", "--print-config", "--set", "durability=written")
+	if !strings.Contains(errs, "did you mean sekali.durability?") {
+		t.Error(errs)
+	}
+}

@@ -39,7 +39,7 @@ type cli struct {
 	Cluster clusterCmd `cmd:"" help:"Show the health of a cluster, or make its secret."`
 	Bench   benchCmd   `cmd:"" help:"Measure a broker: records a second, latency, processor time."`
 	User    userCmd    `cmd:"" help:"List, make and delete those who may log in."`
-	ACL     aclCmd     `cmd:"" name:"acl" help:"List, add and delete rules of who may do what."`
+	ACL     aclCmd     `cmd:"" name:"acl" help:"List, add and delete ACLs: who may do what."`
 	Backup  backupCmd  `cmd:"" help:"Copy the data directory of a running daemon, as it is at one moment."`
 	Restore restoreCmd `cmd:"" help:"Make a data directory of a backup."`
 	Check   checkCmd   `cmd:"" help:"Verify the data directory of a stopped daemon; exit 0 clean, 1 damage, 2 not done."`

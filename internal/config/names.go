@@ -25,7 +25,11 @@ func unknownNames(layers []Layer) error {
 				continue
 			}
 			if count++; count <= unknownShown {
-				lines = append(lines, fmt.Sprintf("%s: unknown setting %s%s", l.Source, broker.ShownName(name), nearest(name)))
+				hint := nearest(name)
+				if isSetting("sekali." + name) {
+					hint = ", did you mean sekali." + name + "?"
+				}
+				lines = append(lines, fmt.Sprintf("%s: unknown setting %s%s", l.Source, broker.ShownName(name), hint))
 			}
 		}
 	}

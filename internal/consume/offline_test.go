@@ -1,0 +1,20 @@
+package consume
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func TestOfflinePartitionIsNamed(t *testing.T) {
+	partitions := kadm.PartitionDetails{0: {}}
+	topics := kadm.TopicDetails{"t": {Topic: "t", Partitions: partitions}}
+	if err := Offline(topics); err != nil {
+		t.Error(err)
+	}
+	partitions[1] = kadm.PartitionDetail{Partition: 1, Leader: -1}
+	if err := Offline(topics); err == nil || !strings.Contains(err.Error(), "leader: t-1;") {
+		t.Error(err)
+	}
+}
