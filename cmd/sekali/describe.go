@@ -82,7 +82,7 @@ func describeTopics(ctx context.Context, adm *kadm.Client, names []string) ([]de
 		return all, errors.Join(errs...)
 	}
 	starts, err := adm.ListStartOffsets(ctx, known...)
-	if errors.Is(err, kerr.LeaderNotAvailable) {
+	if consume.NoLeader(err) {
 		err = cmp.Or(consume.Offline(details), err)
 	}
 	if err != nil {

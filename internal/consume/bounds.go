@@ -30,7 +30,7 @@ type Offsets map[Partition]int64
 func (c *Config) Bounds(ctx context.Context, cl *kgo.Client) (starts, ends Offsets, err error) {
 	adm := kadm.NewClient(cl)
 	if starts, err = c.list(ctx, adm.ListStartOffsets); err != nil {
-		if errors.Is(err, kerr.LeaderNotAvailable) {
+		if NoLeader(err) {
 			ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 			defer cancel()
 			topics, _ := adm.ListTopics(ctx, c.Topics...) // without them the first error stands
