@@ -38,9 +38,9 @@ type Cluster struct {
 	MoveLeadership func(context.Context) error
 
 	// Zero durations mean the defaults.
-	Timers     cluster.Timers
-	Stall, Lag time.Duration // see replica.Timers
-	Timeout    time.Duration // of each call that needs the metadata store
+	Timers           cluster.Timers
+	Stall, Lag, Hold time.Duration // see replica.Timers
+	Timeout          time.Duration // of each call that needs the metadata store
 
 	// Listeners and Rack are what the node registers. They are read after Config.StoreOpened has run.
 	Listeners   []cluster.Listener
@@ -153,7 +153,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	})
 	m.replicas = replica.New(replica.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
-		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag}, Leadership: n.leadership,
+		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
 	})
 	m.joined.Store(true)
 	n.cfg.Engine.Cluster = m.engineHooks()

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,8 @@ type Config struct {
 	Cluster *Cluster
 	Pool    *buf.Pool    // nil: one of its own
 	Log     *slog.Logger // nil: slog.Default
+
+	IndexCacheBytes int64 // sealed indexes in memory, of all logs; 0: 64 MiB
 
 	// MetaOpened, if set, runs when the directory is locked and the metadata open, before the start epoch is raised.
 	// Its error fails Open.
@@ -163,7 +166,7 @@ func (n *Node) prepareStore(ctx context.Context, c *store.Config) error {
 
 // share creates what all logs have in common.
 func (n *Node) share(c *store.Config) (err error) {
-	n.shared, err = plog.NewShared(indexCacheBytes, store.SealedMax(c.FilesMax), n.cfg.Pool)
+	n.shared, err = plog.NewShared(cmp.Or(n.cfg.IndexCacheBytes, indexCacheBytes), store.SealedMax(c.FilesMax), n.cfg.Pool)
 	c.Shared = n.shared
 	return err
 }

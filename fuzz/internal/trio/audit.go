@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"sekali/internal/cluster"
 	"sekali/plog"
@@ -111,7 +112,7 @@ func (h *history) auditISR(key *cluster.Partition) {
 		if !key.InISR(m.id) || m.blank || end == 0 {
 			continue
 		}
-		if errors.Is(err, store.ErrLost) {
+		if errors.Is(err, store.ErrLost) && !errors.Is(err, syscall.EIO) { // a failed flush may keep it from opening
 			h.failf("ISR member %d has lost its copy: %v", m.id, err)
 		}
 		if err != nil {

@@ -24,9 +24,10 @@ type place struct {
 }
 
 var (
-	offsetsPlace = place{engine.OffsetsTopic, 0}
-	userPlaces   = []place{{denseTopic, 0}, {denseTopic, 1}, {compactedTopic, 0}}
-	places       = append([]place{offsetsPlace}, userPlaces...)
+	offsetsPlace   = place{engine.OffsetsTopic, 0}
+	compactedPlace = place{compactedTopic, 0}
+	userPlaces     = []place{{denseTopic, 0}, {denseTopic, 1}, compactedPlace}
+	places         = append([]place{offsetsPlace}, userPlaces...)
 )
 
 func (p place) String() string { return fmt.Sprint(p.topic, "-", p.partition) }

@@ -21,9 +21,9 @@ type processClock struct {
 	skew int64
 }
 
-func (c processClock) Wall() int64 { return c.Clock.Wall() + c.skew }
+func (c *processClock) Wall() int64 { return c.Clock.Wall() + c.skew }
 
-func (c processClock) Mono() time.Duration {
+func (c *processClock) Mono() time.Duration {
 	var pc [1]uintptr
 	if runtime.Callers(2, pc[:]); gathers(pc[0]) {
 		c.p.sleep(c.p.flushTime() / 2) // it reads the clock twice
@@ -31,7 +31,7 @@ func (c processClock) Mono() time.Duration {
 	return c.Clock.Mono()
 }
 
-func (c processClock) AfterFunc(d time.Duration, fn func()) clock.Timer {
+func (c *processClock) AfterFunc(d time.Duration, fn func()) clock.Timer {
 	return c.Clock.AfterFunc(d, func() {
 		c.p.awake()
 		fn()

@@ -57,8 +57,10 @@ var faults = []fault{
 	{"topic deletions", (*scene).deleteTopic},
 	{"unaware leaders", (*scene).unawareLeader},
 	{"lost tails", (*scene).lostTail},
+	{"stranded tails", (*scene).strandedTail},
 	{"held shrinks", (*scene).heldShrink},
 	{"held admissions", (*scene).heldAdmission},
+	{"long absences", (*scene).longAbsence},
 	{"trailing successors", (*scene).trailingSuccessor},
 }
 

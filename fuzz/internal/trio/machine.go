@@ -97,7 +97,7 @@ func (p *process) config(net peer.Net) node.Config {
 	return node.Config{
 		Store: store.Config{
 			Dir: "/data", FS: p.files, Syncers: 2, SyncFS: w.script.syncFS, Notice: p.notice,
-			Clock: processClock{clock.Real(), p, w.rand.Int64N(200)},
+			Clock: &processClock{clock.Real(), p, w.rand.Int64N(200)},
 			// Pacing would sleep under a mutex.
 			Clean: store.CleanConfig{Every: 700 * ms, Bytes: 4 << 10, Rate: math.MaxInt64},
 			Scrub: store.ScrubConfig{Rate: math.MaxInt64},
@@ -108,9 +108,9 @@ func (p *process) config(net peer.Net) node.Config {
 			NodeID: p.id, Nodes: []string{"one", "two", "three"}, Incarnation: p.incarnation,
 			Meta: metaAccess{w.meta, p}, Net: pausableNet{net, p},
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
-			Lag:    3 * time.Second, Timeout: 2 * time.Second,
+			Lag:    3 * time.Second, Hold: w.script.hold, Timeout: 2 * time.Second,
 		},
-		Pool: w.pool, Log: slog.New(nodeLog{p}),
+		Pool: w.pool, IndexCacheBytes: 64 << 10, Log: slog.New(nodeLog{p}),
 	}
 }
 

@@ -81,3 +81,24 @@ func (s *scene) trailingSuccessor() {
 		n.Agent().Resign(s.key.TP, s.key.LeaderEpoch, cluster.Unable, nil)
 	})
 }
+
+// longAbsence keeps a node down while the compacted topic moves on, until tombstones that it lacks are gone (R13).
+func (s *scene) longAbsence() {
+	s.crash(s.victim, nil, 2500*ms)
+	for range 10 {
+		s.pass(250 * ms)
+		if key := compactedPlace.in(s.truth()); key != nil && key.Leader != cluster.NoNode {
+			for range 3 {
+				s.produceLeaderOnly(s.machines[key.Leader-1].current(), key.TP)
+			}
+		}
+	}
+}
+
+// strandedTail restarts a leader that has filed its marks while it alone had its tail (R9).
+func (s *scene) strandedTail() {
+	old := s.cast[leader]
+	s.cutOff(old, 2200*ms)
+	s.busy()
+	s.after(2100*ms, func() { s.crash(old, pick(s.r, nil, s.powerCut()), 0) })
+}

@@ -13,6 +13,7 @@ type script struct {
 	segmentBytes int
 	syncFS       bool
 	pace         time.Duration // the longest pause of a client between two requests
+	hold         time.Duration // how long compaction waits for an absent replica
 	steps        []step
 }
 
@@ -39,14 +40,15 @@ func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 func upTo(r *rand.Rand, d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d) + 1)) }
 
 // newScript draws a few kinds of fault and uses only those, so that rare combinations come up often in some seeds.
-func newScript(seed uint64) script {
+func newScript(seed uint64, from []fault) script {
 	r := rand.New(rand.NewPCG(seed, 1))
 	s := script{
-		seed: seed, segmentBytes: pick(r, 1024, 2048, 8192), syncFS: r.IntN(5) == 0, pace: pick(r, 250*ms, 500*ms),
+		seed: seed, segmentBytes: pick(r, 1024, 2048, 8192), syncFS: r.IntN(5) == 0, pace: pick(r, 300*ms, 500*ms),
+		hold: pick(r, 100*ms, 100*ms, time.Hour),
 	}
 	kinds := make([]*fault, 3+r.IntN(6))
 	for i := range kinds {
-		kinds[i] = &faults[r.IntN(len(faults))]
+		kinds[i] = &from[r.IntN(len(from))]
 	}
 	favourite := r.IntN(len(places))
 	for range 6 + r.IntN(8) {

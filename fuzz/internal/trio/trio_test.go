@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,8 @@ var (
 	seedsFlag = flag.Uint64("seeds", 40, "how many seeds TestCluster plays")
 	firstFlag = flag.Uint64("first", 1, "the first of the seeds")
 	seedFlag  = flag.Uint64("seed", 0, "the one seed to play, -seeds times: its interleavings differ")
+	faultFlag = flag.String("fault", "", "the one kind of fault that scripts are made of")
+	findFlag  = flag.Int64("find", 1, "after how many violations to stop")
 	showFlag  = flag.Bool("show", false, "print the trace of every run, not only of one that fails")
 )
 
@@ -27,7 +30,7 @@ const stuckAfter = time.Minute
 
 func TestMain(m *testing.M) {
 	// Each seed makes and drops several nodes: at its usual pace the collector would take half of the time.
-	debug.SetGCPercent(1000)
+	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(2 << 30)
 	debug.SetTraceback("all")
 	_ = os.Setenv("GODEBUG", "tracebacklabels=1") // a panic in a node ends the process: show its seed
@@ -44,26 +47,34 @@ func play(t *testing.T, s script) (out outcome) {
 	return out
 }
 
-// TestCluster plays seeds on all processors until one finds a violation.
+// TestCluster plays seeds on all processors until it has found a violation.
 func TestCluster(t *testing.T) {
 	var mu sync.Mutex
 	var begun atomic.Uint64
+	var found atomic.Int64
 	total, played, began := stats{}, 0, time.Now()
+	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		return *faultFlag != "" && f.name != *faultFlag
+	})
+	if len(kinds) == 0 {
+		t.Fatalf("no fault is named %q", *faultFlag)
+	}
 	t.Run("seeds", func(group *testing.T) {
 		for worker := range runtime.GOMAXPROCS(0) {
 			group.Run(strconv.Itoa(worker), func(t *testing.T) {
 				t.Parallel()
-				for n := begun.Add(1); n <= *seedsFlag && !group.Failed(); n = begun.Add(1) {
+				for n := begun.Add(1); n <= *seedsFlag && found.Load() < *findFlag; n = begun.Add(1) {
 					seed := *firstFlag + n - 1
 					if *seedFlag > 0 {
 						seed = *seedFlag
 					}
-					out := play(t, newScript(seed))
+					out := play(t, newScript(seed, kinds))
 					mu.Lock()
 					played++
 					total.add(out.stats)
 					mu.Unlock()
 					if out.violation != nil {
+						found.Add(1)
 						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run TestCluster -args -seed=%d\n%v",
 							seed, out.violation, seed, out.trace)
 					} else if *showFlag {
@@ -74,7 +85,7 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Logf("%d seeds in %.1f s met:\n%v", played, time.Since(began).Seconds(), total)
-	if !t.Failed() && *seedFlag == 0 {
+	if !t.Failed() && *seedFlag == 0 && *faultFlag == "" {
 		for _, name := range total.missing() {
 			t.Errorf("%d seeds met no %s", played, name)
 		}
