@@ -20,7 +20,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]
 export RAPID_SEED ?= 1
 
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
-	compat-kafka compat-part cover damage fuzz fuzz-smoke lint power properties race run sim soak test \
+	compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race run sim soak test \
 	test-portable cluster-test bench-cluster
 
 build: ## the one binary, ./sekali, statically linked
@@ -58,15 +58,20 @@ fuzz-smoke: ## every fuzz target for FUZZTIME, one after the other
 fuzz: ## every fuzz target for ten minutes
 	./fuzz/smoke.sh 10m
 
-sim: ## SEEDS seeds of the simulator, a tenth with small sequence numbers, all planted faults; or make sim SEED=4711
+sim: ## SEEDS seeds of one node, a tenth with small sequences, half as many of a cluster, planted faults; or SEED=4711
 ifeq ($(SEED),)
 	$(GO) test -v ./fuzz/sim -count=1 -timeout 120m -run '^(TestSimulation|TestTransactions|TestEveryCrash.*|TestCanary)$$' \
 		-args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -ways=5 -plants=99
 	$(GO) test -v -tags sekali_smallseq ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
 		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))
+	$(GO) test -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) -plants
 else
 	$(GO) test -v ./fuzz/sim -count=1 -run '^TestSimulation$$' -args -seed=$(SEED)
+	$(GO) test -v ./fuzz/internal/trio -count=1 -run '^TestCluster$$' -args -seed=$(SEED)
 endif
+
+model: ## the explicit-state model of replication: its deep searches, and SEEDS random walks
+	$(GO) test -v ./fuzz/internal/replication -args -deep -walks=$(SEEDS)
 
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100

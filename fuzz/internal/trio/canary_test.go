@@ -101,8 +101,8 @@ var plants = []plant{
 	}},
 }
 
-// TestCanary checks that every plant still fits the source. With -plants it builds the simulator once over a copy of the
-// product that holds them all, switches on one at a time, and requires that the oracle catches it.
+// TestCanary checks that every plant still fits the source. With -plants it builds the simulator once over a copy of
+// the product that holds them all, switches on one at a time, and requires that the oracle catches it.
 func TestCanary(t *testing.T) {
 	overlay := writeOverlay(t)
 	if !*plantsFlag {
