@@ -48,6 +48,9 @@ type describedPartition struct {
 	HighWatermark int64  `json:"high_watermark"`
 	Bytes         int64  `json:"bytes"`
 	Error         string `json:"error,omitempty"`
+
+	Replicas []int32 `json:"replicas"`
+	ISR      []int32 `json:"isr"`
 }
 
 // Run prints settings, offsets and sizes.
@@ -129,7 +132,7 @@ func settingsOf(configs kadm.ResourceConfigs, topic string) map[string]string {
 func describePartition(p kadm.PartitionDetail, starts, ends kadm.ListedOffsets,
 	sizes kadm.DescribedAllLogDirs) describedPartition {
 	d := describedPartition{Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-		LogStart: -1, HighWatermark: -1, Bytes: -1}
+		LogStart: -1, HighWatermark: -1, Bytes: -1, Replicas: p.Replicas, ISR: p.ISR}
 	if p.Err != nil {
 		d.Error = p.Err.Error()
 	}
@@ -142,10 +145,8 @@ func describePartition(p kadm.PartitionDetail, starts, ends kadm.ListedOffsets,
 			d.HighWatermark, d.Error = -1, o.Err.Error()
 		}
 	}
-	for _, dirs := range sizes {
-		if r, ok := dirs.LookupPartition(p.Topic, p.Partition); ok {
-			d.Bytes = r.Size
-		}
+	if r, ok := sizes[p.Leader].LookupPartition(p.Topic, p.Partition); ok {
+		d.Bytes = r.Size
 	}
 	return d
 }
@@ -160,12 +161,24 @@ func printTopic(io streams, t describedTopic) error {
 		slices.Sort(set)
 		fmt.Fprintf(io.out, "settings: %s\n", strings.Join(set, " "))
 	}
+	// Nodes are shown unless one holds everything, as on a single node.
+	spread := slices.ContainsFunc(t.Partitions, func(p describedPartition) bool {
+		return len(p.Replicas) > 1 || p.Leader != t.Partitions[0].Leader
+	})
+	withNodes := func(row []string, nodes ...string) []string {
+		if spread {
+			return slices.Insert(row, 1, nodes...)
+		}
+		return row
+	}
+	list := func(ids ...int32) string { return strings.Trim(strings.ReplaceAll(fmt.Sprint(ids), " ", ","), "[]") }
 	var rows [][]string
 	for _, p := range t.Partitions {
-		rows = append(rows, []string{
+		rows = append(rows, withNodes([]string{
 			strconv.Itoa(int(p.Partition)), strconv.Itoa(int(p.LeaderEpoch)), strconv.FormatInt(p.LogStart, 10),
 			strconv.FormatInt(p.HighWatermark, 10), strconv.FormatInt(p.Bytes, 10), p.Error,
-		})
+		}, list(p.Leader), list(p.Replicas...), list(p.ISR...)))
 	}
-	return printTable(io.out, []string{"PARTITION", "LEADER-EPOCH", "LOG-START", "HIGH-WATERMARK", "BYTES", "ERROR"}, rows)
+	head := []string{"PARTITION", "LEADER-EPOCH", "LOG-START", "HIGH-WATERMARK", "BYTES", "ERROR"}
+	return printTable(io.out, withNodes(head, "LEADER", "REPLICAS", "ISR"), rows)
 }
