@@ -63,7 +63,7 @@ var plants = []plant{
 			if ON { c := e.change(); c.conds[0] = meta.Cond{Key: "absent"}; return c }
 			`},
 	}},
-	{"R6 replaces a lost copy inside the ISR", "wipes", notHeld + `|has changed from|truncate below`, []edit{
+	{"R6 replaces a lost copy inside the ISR", "wipes at the floor", changed, []edit{
 		{"internal/cluster/membership.go", "if !p.InISR(id) {", "if ON || !p.InISR(id) {"},
 		{replicaDir + "copies.go", "case c.released:", "case c.released || ON && f == missing:"},
 	}},

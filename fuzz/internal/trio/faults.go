@@ -61,6 +61,7 @@ var faults = []fault{
 	{"held shrinks", (*scene).heldShrink},
 	{"held admissions", (*scene).heldAdmission},
 	{"long absences", (*scene).longAbsence},
+	{"wipes at the floor", (*scene).wipeAtFloor},
 	{"trailing successors", (*scene).trailingSuccessor},
 }
 

@@ -102,3 +102,13 @@ func (s *scene) strandedTail() {
 	s.busy()
 	s.after(2100*ms, func() { s.crash(old, pick(s.r, nil, s.powerCut()), 0) })
 }
+
+// wipeAtFloor empties a follower that the ISR cannot shed, and lets it catch up only slowly (R6).
+func (s *scene) wipeAtFloor() {
+	head, follower, third := s.cast[leader], s.cast[firstFollower], s.cast[secondFollower]
+	s.cut(head, third, 700*ms)
+	s.net.Reset(head.id, third.id)
+	s.pass(50 * ms)
+	s.cut(head, follower, 650*ms)
+	s.omitted = !s.wipe(follower, 0)
+}

@@ -22,6 +22,7 @@ var (
 	seedFlag  = flag.Uint64("seed", 0, "the one seed to play, -seeds times: its interleavings differ")
 	faultFlag = flag.String("fault", "", "the one kind of fault that scripts are made of")
 	findFlag  = flag.Int64("find", 1, "after how many violations to stop")
+	forFlag   = flag.Duration("for", 24*time.Hour, "after how long to begin no further seed")
 	showFlag  = flag.Bool("show", false, "print the trace of every run, not only of one that fails")
 )
 
@@ -63,7 +64,11 @@ func TestCluster(t *testing.T) {
 		for worker := range runtime.GOMAXPROCS(0) {
 			group.Run(strconv.Itoa(worker), func(t *testing.T) {
 				t.Parallel()
-				for n := begun.Add(1); n <= *seedsFlag && found.Load() < *findFlag; n = begun.Add(1) {
+				for found.Load() < *findFlag && time.Since(began) < *forFlag {
+					n := begun.Add(1)
+					if n > *seedsFlag {
+						return
+					}
 					seed := *firstFlag + n - 1
 					if *seedFlag > 0 {
 						seed = *seedFlag
