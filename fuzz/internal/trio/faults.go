@@ -229,9 +229,13 @@ func (s *scene) elect() {
 	})
 }
 
+// compactWatch makes a node miss changes. Sometimes it sees to it that there are many.
 func (s *scene) compactWatch() {
 	s.victim.viewHeld.extend(s.lasts)
 	s.victim.current().compacted.Store(true)
+	if s.r.IntN(2) == 0 {
+		s.fence(s.other())
+	}
 }
 
 func (s *scene) deleteTopic() {
