@@ -76,7 +76,7 @@ type Session struct {
 // likes.
 func (w *Want) weight() int { return 1 + len(w.Topic)/(store.NameBytesMax+1) }
 
-// Cache holds the fetch sessions of a server (spec/api.md 8.4): at most 1,000, and 262,144 partitions together, each
+// Cache holds the fetch sessions of a server (KIP-227): at most 1,000, and 262,144 partitions together, each
 // counted by its weight.
 // Owner: the Server; lock order Cache.mu after Session.mu.
 type Cache struct {
