@@ -102,7 +102,7 @@ func (s *Store) adopt(names []string) error {
 	if err := s.adoptPartitions(state, names); err != nil {
 		return err
 	}
-	k, err := s.adoptedMetadata(names, found)
+	k, err := s.adoptedMetadata(state, names, found)
 	if err != nil || k == nil && len(found) == 0 {
 		return err
 	}
@@ -159,22 +159,26 @@ func (s *Store) adoptPartitions(state *meta.State, names []string) error {
 
 // adoptedMetadata reads Kafka's metadata, nil where there is none, and gives the topics found as many partitions as
 // they had there. It is an error if this directory lacks some of them.
-func (s *Store) adoptedMetadata(names []string, found map[string]record) (*kraft.Metadata, error) {
+func (s *Store) adoptedMetadata(state *meta.State, names []string, found map[string]record) (*kraft.Metadata, error) {
 	k, err := kraft.Read(s.c.FS, s.c.Dir, s.id.NodeID)
 	if err != nil {
 		return nil, fmt.Errorf("%w; put a whole copy of %s-0 there, from any node of the cluster, or move it away: "+
 			"topics then keep every record, but their settings, ACLs and users are not imported", err, kraftTopic)
-	}
-	if !slices.Contains(names, ReserveFile) { // else it has served here, and Kafka's metadata is of long ago
-		if err := elsewhere(names, found, k); err != nil {
-			return nil, fmt.Errorf("%w: %s", err, s.c.Dir)
-		}
 	}
 	if k != nil {
 		for topic, rec := range found {
 			rec.Partitions = max(rec.Partitions, int32(len(k.Held[rec.id])))
 			found[topic] = rec
 		}
+	}
+	// Once the directory has been opened here, Kafka's metadata may name topics that were deleted since: only gaps count.
+	held := k
+	marks, _ := ReadOffsets(s.c.FS, s.c.Dir, MarkFile) // a damaged file proves nothing
+	if _, opened := marks[MetaPlace]; opened || hasServed(state, names) {
+		held = nil
+	}
+	if err := elsewhere(names, found, held); err != nil {
+		return nil, fmt.Errorf("%w: %s", err, s.c.Dir)
 	}
 	return k, nil
 }
