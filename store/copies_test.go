@@ -61,6 +61,9 @@ func TestEmptiedNode(t *testing.T) {
 			t.Fatalf("fresh %v, directory id %s", c.s.Fresh(), directory)
 		}
 		c.tick(10)
+		if slices.ContainsFunc(c.notices, func(n Notice) bool { return n.Kind == NoticeOffline }) {
+			t.Errorf("copies that a new directory cannot have are reported as offline: %v", c.notices[0])
+		}
 		after := c.fs.Crash(vfs.CrashPlan{})
 		c.stop()
 		a.create("later", 1)
@@ -170,8 +173,8 @@ func TestUncommittedTail(t *testing.T) {
 		same(t, "shortened", n.s.Shortened(), TP{"pay", id, 0})
 		l := n.log("pay", 0)
 		ok(t, l.Follow(2))
-		ok(t, n.s.Cut(pay0, 2, 1))
-		if err := n.s.Cut(pay0, 2, 0); !errors.Is(err, plog.ErrCommitted) || l.Offsets().End != 1 {
+		ok(t, l.Truncate(2, 1))
+		if err := l.Truncate(2, 0); !errors.Is(err, plog.ErrCommitted) || l.Offsets().End != 1 {
 			t.Fatalf("%v, %+v", err, l.Offsets())
 		}
 	})

@@ -140,6 +140,9 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	opened := s.openAll()
 	_ = s.sync.flush(opened, false) // a log whose flush failed is offline and says so
 	s.showAll()
+	if s.cl.fresh { // it has yet to copy them, which is no fault
+		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
+	}
 	for _, p := range opened {
 		if p.shortened {
 			s.cl.shortened = append(s.cl.shortened, p.tp)

@@ -254,11 +254,18 @@ func (a *Agent) applied(c *change) {
 		a.cfg.Log.Warn("fenced a node; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
-	if c.events&electedUnclean != 0 {
-		r, _ := decodePart(c.ops[0].Value) // written here
-		tp, _ := parseTP(strings.TrimPrefix(c.ops[0].Key, partPrefix))
+	if c.events&(electedUnclean|gaveUp) == 0 {
+		return
+	}
+	r, _ := decodePart(c.ops[0].Value) // written here
+	tp, _ := parseTP(strings.TrimPrefix(c.ops[0].Key, partPrefix))
+	switch {
+	case c.events&electedUnclean != 0:
 		a.cfg.Log.Warn("unclean leader election: acknowledged records that the new leader lacks are lost",
 			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
+	case len(r.ISR) == 0:
+		a.cfg.Log.Error("partition offline: every in-sync copy is lost", "topic", r.Topic, "partition", tp.Partition,
+			"help", "delete the topic, or accept the loss with an unclean election")
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -183,6 +185,20 @@ func TestLostCopiesGoBeforeUnfencing(t *testing.T) {
 			equal(w.t, "ISRs that list it", listed, want)
 		})
 	}
+}
+
+func TestLossOfTheLastCopyIsLogged(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.create("t", 1)
+		for _, id := range []int32{1, 2, 3} {
+			var lines strings.Builder
+			w.nodes[id].end()
+			p := w.start(id, "new", func(p *process) { p.cfg.Log = slog.New(slog.NewTextHandler(&lines, nil)) })
+			<-p.Ready()
+			w.sleep(time.Second)
+			equal(w.t, "errors", strings.Count(lines.String(), "level=ERROR"), one(id == 3))
+		}
+	})
 }
 
 func TestUncleanElectionIsCounted(t *testing.T) {
