@@ -220,6 +220,9 @@ func (c *serveCmd) serve(
 	log.Info("serving", "clients", addresses(server.Addrs()), "admin", adminText(server), "logs", r.Logs,
 		"recovery", r.Took, "scanned_bytes", r.ScannedBytes, "cut_bytes", r.CutBytes)
 	notifySystemd(log, "READY=1")
+	if err := proc.ReleaseStartupPages(); err != nil {
+		log.Debug("the executable's pages stay resident", "err", err)
+	}
 	var err error
 	select {
 	case s := <-stop:
