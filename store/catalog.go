@@ -319,21 +319,7 @@ func (s *Store) openForeign(topics map[string]*record) {
 }
 
 // await returns when the catalog shows a revision.
-func (s *Store) await(rev meta.Rev) error {
-	for {
-		s.mu.Lock()
-		done, moved := s.applied >= rev, s.moved
-		s.mu.Unlock()
-		if done {
-			return nil
-		}
-		select {
-		case <-moved:
-		case <-s.stop:
-			return ErrClosed
-		}
-	}
-}
+func (s *Store) await(rev meta.Rev) error { return s.Await(context.Background(), rev) }
 
 // Defaults are the settings of topics that set nothing themselves.
 func (s *Store) Defaults() TopicConfig {

@@ -241,7 +241,7 @@ func (n *peerNode) remove(topic *Topic) {
 	n.w.t.Helper()
 	ok(n.w.t, n.s.BeginDelete(topic.ID))
 	state, _ := n.s.State()
-	cond, ops, deleting := FreeTopic(state, topic.Name)
+	cond, ops, deleting := freeTopic(state, topic.Name)
 	out, err := n.w.meta.Txn(context.Background(), []meta.Cond{cond}, ops)
 	if err != nil || !deleting || !out.Applied {
 		n.w.t.Fatalf("freeing the name: %v, %+v, %v", deleting, out, err)
@@ -305,4 +305,13 @@ func appendAt(l *plog.Log, epoch, seq int32, value string) (plog.AppendOut, erro
 		return plog.AppendOut{}, err
 	}
 	return l.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9, Epoch: epoch})
+}
+
+// freeTopic is how the controller frees the name of a topic in deletion; false if state has no such topic.
+func freeTopic(state *meta.State, name string) (meta.Cond, []meta.Op, bool) {
+	it, _ := state.Get(topicPrefix + name)
+	if rec, err := decodeRecord(it); err != nil || rec.State != stateDeleting {
+		return meta.Cond{}, nil, false
+	}
+	return asRead(state, it.Key), []meta.Op{{Key: it.Key}, {Key: configPrefix + name}}, true
 }

@@ -250,7 +250,7 @@ func TestClusterDeletion(t *testing.T) {
 			t.Fatal(err)
 		}
 		state, _ := c.s.State()
-		cond, ops, _ := FreeTopic(state, "pay")
+		cond, ops, _ := freeTopic(state, "pay")
 		_, err := w.meta.Txn(context.Background(), []meta.Cond{cond}, ops)
 		ok(t, err)
 		synctest.Wait()

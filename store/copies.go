@@ -111,15 +111,6 @@ func (s *Store) copyOf(tp TP) (*part, error) {
 	return p, nil
 }
 
-// Cut truncates the log of a follower of epoch to offset: see plog.Log.Truncate. No offset file changes (R9).
-func (s *Store) Cut(tp TP, epoch int32, offset int64) error {
-	l, err := s.Partition(tp)
-	if err != nil {
-		return err
-	}
-	return l.Truncate(epoch, offset)
-}
-
 // Keep opens a lost copy as it is, and takes the mark of a repair off it: for the last member of an in-sync set, which
 // never gives up its copy. After an error the copy is still lost.
 func (s *Store) Keep(tp TP) error {

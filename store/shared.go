@@ -11,13 +11,6 @@ import (
 	"sekali/meta"
 )
 
-// The keys of the metadata store that the controller of a cluster needs to free the name of a deleted topic.
-const (
-	TopicKeyPrefix       = topicPrefix
-	TopicConfigKeyPrefix = configPrefix
-	EpochKey             = epochKey
-)
-
 // createdKey is written by every creation of topics in a cluster, so that two nodes cannot each pass the tests of
 // names and limits without seeing the other's topics.
 const createdKey = "created"
@@ -297,13 +290,4 @@ func (s *Store) deleteShared(id TopicID) error {
 		}
 	}
 	return nil
-}
-
-// FreeTopic returns the transaction that frees the name of a topic in deletion; false if state has no such topic.
-func FreeTopic(state *meta.State, name string) (meta.Cond, []meta.Op, bool) {
-	it, _ := state.Get(topicPrefix + name)
-	if rec, err := decodeRecord(it); err != nil || rec.State != stateDeleting {
-		return meta.Cond{}, nil, false
-	}
-	return asRead(state, it.Key), []meta.Op{{Key: it.Key}, {Key: configPrefix + name}}, true
 }

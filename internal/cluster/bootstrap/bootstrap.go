@@ -138,7 +138,7 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 	for _, node := range m.Nodes {
 		m.etcdCfg.Peers = append(m.etcdCfg.Peers, etcdAddr(node))
 	}
-	ca, cert, key, err := keys.PEM(nil)
+	ca, cert, key, err := keys.PEM()
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func tlsOf(t *testing.T, secret string) TLS {
 	t.Helper()
 	keys, err := peer.Derive([]byte(secret))
 	must(t, err)
-	ca, cert, key, err := keys.PEM(nil)
+	ca, cert, key, err := keys.PEM()
 	must(t, err)
 	return TLS{CA: ca, Cert: cert, Key: key, ServerName: peer.ServerName}
 }

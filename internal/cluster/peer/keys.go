@@ -13,7 +13,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
-	"net"
 	"strings"
 	"time"
 )
@@ -79,7 +78,7 @@ func Derive(secret []byte) (*Keys, error) {
 		k.authority, err = x509.ParseCertificate(der)
 	}
 	if err == nil {
-		k.leaf, err = k.certify(nil)
+		k.leaf, err = k.certify()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("making the cluster's certificates: %w", err)
@@ -101,18 +100,11 @@ func stretch(secret string) ([]byte, error) {
 	return hkdf.Key(sha256.New, master, []byte(salt), "authority and node", 2*ed25519.SeedSize)
 }
 
-func (k *Keys) certify(hosts []string) ([]byte, error) {
+func (k *Keys) certify() ([]byte, error) {
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: ServerName}, DNSNames: []string{ServerName},
 		NotBefore: validFrom, NotAfter: validUntil, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, host)
-		}
 	}
 	return x509.CreateCertificate(rand.Reader, template, k.authority, k.key.Public(), k.signer)
 }
@@ -131,16 +123,13 @@ func (k *Keys) TLS() *tls.Config {
 	}
 }
 
-// PEM returns the authority's certificate, a node's certificate that also names hosts, and its key, for a server
-// that takes its TLS settings from files.
-func (k *Keys) PEM(hosts []string) (ca, cert, key []byte, err error) {
-	if cert, err = k.certify(hosts); err != nil {
-		return nil, nil, nil, fmt.Errorf("making a certificate for %q: %w", hosts, err)
-	}
+// PEM returns the authority's certificate, the node's certificate and its key, for a server that takes its TLS
+// settings from files.
+func (k *Keys) PEM() (ca, cert, key []byte, err error) {
 	if key, err = x509.MarshalPKCS8PrivateKey(k.key); err != nil {
 		return nil, nil, nil, err
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.authority.Raw}),
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.leaf}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), nil
 }

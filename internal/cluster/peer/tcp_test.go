@@ -437,14 +437,14 @@ func TestKeysAreStableAndAlwaysValid(t *testing.T) {
 		if got := fmt.Sprintf("%x", sha256.Sum256(keys.signer.Seed()))[:16]; got != want {
 			t.Errorf("%q gives the key %s, want %s", secret, got, want)
 		}
-		ca, cert, key, err := keys.PEM([]string{"192.0.2.1", "kafka-1.example"})
+		ca, cert, key, err := keys.PEM()
 		pair, roots := must(tls.X509KeyPair(cert, key))(t), x509.NewCertPool()
 		if err != nil || !roots.AppendCertsFromPEM(ca) {
 			t.Fatal(err)
 		}
-		for name, year := range map[string]int{"192.0.2.1": 1970, "kafka-1.example": 2026, ServerName: 9000} {
+		for _, year := range []int{1970, 2026, 9000} {
 			at := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)
-			must(pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: name, CurrentTime: at}))(t)
+			must(pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: ServerName, CurrentTime: at}))(t)
 		}
 	}
 }
