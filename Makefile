@@ -20,7 +20,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]
 export RAPID_SEED ?= 1
 
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
-	compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race run sim soak test \
+	compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
 	test-portable cluster-test bench-cluster
 
 build: ## the one binary, ./sekali, statically linked
@@ -43,6 +43,10 @@ test-portable: ## the tests of vfs, store and broker on the portable file layer,
 
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
+
+race-part: ## that for the packages whose goroutines share the daemon's state
+	$(GO) test -race -tags sekali_check -timeout 15m ./broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
+		$(addprefix ./internal/,actor buf cluster cluster/peer/... cluster/replica consume metrics node produce)
 
 check: ## the rules of the house and the module file
 	$(GO) test ./internal/tidy
