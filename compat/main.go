@@ -130,6 +130,14 @@ func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]stri
 		names = append(names, "compacted")
 		scenarios["compacted"] = func() (string, error) { return b.compacted(ctx, c) }
 	}
+	if b.daemon != nil && c.member {
+		names = append(names, "failover")
+		scenarios["failover"] = func() (string, error) { return b.failover(ctx, c) }
+	}
+	if b.daemon != nil && c.topics {
+		names = append(names, "describe")
+		scenarios["describe"] = func() (string, error) { return b.describe(ctx, c) }
+	}
 	if b.guarded != nil && !c.onlyLoops {
 		for _, w := range ways {
 			names = append(names, w.name)
@@ -182,7 +190,8 @@ func (b *bench) all(ctx context.Context, clients []client, home string, chosen f
 				continue
 			}
 			passed++
-			if c.note != "" && !strings.HasPrefix(name, "loop") && name != "denied" && name != "compacted" {
+			if c.note != "" && !strings.HasPrefix(name, "loop") && name != "denied" && name != "compacted" &&
+				name != "failover" {
 				note += "; " + c.note
 			}
 			fmt.Printf("ok   %s (%.1f s) %s\n", full, took, note)

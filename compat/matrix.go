@@ -13,6 +13,7 @@ import (
 //	produce BOOTSTRAP TOPIC CODEC IN OUT PACE
 //	plain BOOTSTRAP TOPIC CODEC IN OUT PACE (not idempotent)
 //	consume BOOTSTRAP TOPIC ENDS OUT
+//	group BOOTSTRAP TOPIC ENDS OUT (if it is a member)
 type client struct {
 	name       string
 	command    []string
@@ -35,6 +36,10 @@ type client struct {
 	endsAtOnce bool   // it commits offsets together with the transaction's end
 	dynamic    bool   // it cannot be a static member of a group
 	protocol   string // of the group, if not the classic one
+
+	member  bool // it has the job group, and so the scenario failover
+	rejoins bool // it goes back to its last commit when its coordinator is lost
+	topics  bool // it is kafka-topics.sh
 }
 
 // clients gives all seven; self is this program, home the folder with java/ and node/.
@@ -47,29 +52,31 @@ func clients(self, home string) []client {
 		{name: "franz-go", refused: refusals{
 			password: "SASL_AUTHENTICATION_FAILED", topic: "TOPIC_AUTHORIZATION_FAILED"},
 			command: golang("franz-go"), idempotent: true, loops: true, second: true, endsAtOnce: true,
-			shares: true},
+			shares: true, member: true},
 		{name: "sarama", refused: refusals{
 			password: "SASL Authentication failed", topic: "not authorized to access this topic"},
-			command: golang("sarama"), idempotent: true, loops: true},
+			command: golang("sarama"), idempotent: true, loops: true, member: true, rejoins: true},
 		{name: "kafka-go", refused: refusals{
 			password: "SASL Authentication Failed", topic: "Topic Authorization Failed",
 			unseen: "Unknown Topic Or Partition"},
 			command: golang("kafka-go"), blur: emptyIsNull,
 			note: "acks=all, the library has no idempotent producer; it reads empty as null"},
 		{name: "librdkafka", refused: rdkafka,
-			command: golang("librdkafka"), idempotent: true, loops: true, shares: true},
+			command: golang("librdkafka"), idempotent: true, loops: true, shares: true, member: true},
 		{name: "java", refused: refusals{
 			password: "SaslAuthenticationException", topic: "TopicAuthorizationException"},
-			command: java, idempotent: true, loops: true, second: true, shares: true},
+			command: java, idempotent: true, loops: true, second: true, shares: true, member: true},
 		{name: "java-3.9", command: before4, onlyLoops: true, loops: true},
 		{name: "java-consumer", command: java, onlyLoops: true, loops: true, second: true, dynamic: true,
 			protocol: "consumer", shares: true},
 		{name: "readme", onlyLoops: true, readme: true},
 		{name: "kafka-streams", command: java, onlyLoops: true, streams: true},
 		{name: "kafka-connect", command: java, onlyLoops: true, connect: true},
+		{name: "kafka-topics", command: topicsCommand(home), onlyLoops: true, topics: true},
 		{name: "kafkajs", refused: refusals{
 			password: "KafkaJSSASLAuthenticationError", topic: "Not authorized to access topics"},
 			command: node("kafkajs"), idempotent: true, groupsOnly: true, loops: true, dynamic: true,
+			member: true, rejoins: true,
 			cannot: corpus.NullHeader | corpus.MixedHeaders,
 			note:   "read by franz-go: the library reads only in a group; it cannot write null or interleaved headers"},
 		{name: "confluent-js", refused: refusals{

@@ -90,6 +90,7 @@ go test .
 go build -o "$work/compat" .
 go build -o loop/target/loop ./loop
 java_program >"$work/mvn.log" 2>&1 || { cat "$work/mvn.log" >&2; exit 2; }
+./kafka/libraries.sh # for kafka-topics
 wait $node || { cat "$work/npm.log" >&2; exit 2; }
 echo "compat: ready after $((SECONDS - began)) s"
 [ "${1:-}" != -prepare ] || exit 0

@@ -90,13 +90,16 @@ func Main(ctx context.Context, args []string) error {
 		}
 		j.codec = args[4]
 		return produce(ctx, lib, j, args[5], args[6])
-	case lib != nil && args[1] == "consume" && len(args) == 6:
+	case lib != nil && (args[1] == "consume" || args[1] == "group" && members[args[0]] != nil) && len(args) == 6:
 		for s := range strings.SplitSeq(args[4], ",") {
 			end, err := strconv.ParseInt(s, 10, 64)
 			if err != nil {
 				return err
 			}
 			j.ends = append(j.ends, end)
+		}
+		if args[1] == "group" {
+			return consumeInGroup(ctx, args[0], j, args[5])
 		}
 		return consume(ctx, lib, j, args[5])
 	case loopers[args[0]] != nil && args[1] == "loop" && len(args) == 9:

@@ -1,5 +1,5 @@
 // The two JavaScript clients: node client.js NAME produce BOOTSTRAP TOPIC CODEC IN OUT PACE (or plain: not idempotent)
-//                             node client.js NAME consume BOOTSTRAP TOPIC ENDS OUT
+//                             node client.js NAME consume BOOTSTRAP TOPIC ENDS OUT (or group: kafkajs, committing)
 //                         and node client.js NAME loop BOOTSTRAP IN OUT GROUP ID INSTANCE PROTOCOL
 'use strict'
 const fs = require('node:fs')
@@ -36,10 +36,10 @@ async function main ([name, job, bootstrap, topic, ...rest]) {
       acknowledge: (i, offset) => put({ i, o: offset }),
       fail: (i, error) => put({ i, o: -1, e: String(error) }),
     })
-  } else if (job === 'consume') {
+  } else if (job === 'consume' || job === 'group') {
     const [ends, output] = rest
     const put = writer(output)
-    await library.consume({
+    await library[job]({
       bootstrap, topic, ends: ends.split(',').map(Number),
       record: (r) => put({
         p: r.partition, o: r.offset, t: r.time, k: base64(r.key), v: base64(r.value),

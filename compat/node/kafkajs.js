@@ -95,6 +95,35 @@ exports.consume = async ({ bootstrap, topic, ends, record }) => {
   await consumer.disconnect()
 }
 
+// Reads in the group of the topic's name until it has committed the ends.
+exports.group = async ({ bootstrap, topic, ends, record }) => {
+  const kafka = new Kafka({
+    clientId: 'compat', brokers: [bootstrap], logLevel: logLevel.NOTHING,
+    retry: { initialRetryTime: 100, maxRetryTime: 500, retries: 100 },
+  })
+  // It may come back as a new member, and then waits for the end of its old session.
+  const consumer = kafka.consumer({
+    groupId: topic, sessionTimeout: 6000, heartbeatInterval: beatTime, maxWaitTimeInMs: pollTime,
+  })
+  await consumer.connect()
+  await consumer.subscribe({ topics: [topic], fromBeginning: true })
+  const committed = ends.map(() => 0)
+  await new Promise((resolve, reject) => {
+    consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || reject(payload.error))
+    consumer.on(consumer.events.COMMIT_OFFSETS, ({ payload }) => {
+      for (const { partition, offset } of payload.topics.flatMap((t) => t.partitions)) committed[partition] = Number(offset)
+      if (ends.every((end, partition) => committed[partition] === end)) resolve()
+    })
+    consumer.run({
+      eachMessage: async ({ partition, message: m }) => {
+        const headers = Object.entries(m.headers).map(([key, value]) => ({ key, value }))
+        record({ partition, offset: Number(m.offset), time: Number(m.timestamp), key: m.key, value: m.value, headers })
+      },
+    }).catch(reject)
+  })
+  await consumer.disconnect()
+}
+
 const fenced = new Set(['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH', 'FENCED_INSTANCE_ID'])
 
 // The cause of an error that the library has wrapped.

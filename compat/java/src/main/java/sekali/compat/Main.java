@@ -54,6 +54,8 @@ public final class Main {
             produce(args[1], args[2], args[3], idempotent, Path.of(args[4]), Path.of(args[5]), Integer.parseInt(args[6]));
         } else if (args.length == 5 && args[0].equals("consume")) {
             consume(args[1], args[2], args[3], Path.of(args[4]));
+        } else if (args.length == 5 && args[0].equals("group")) {
+            Member.consume(args[1], args[2], args[3], Path.of(args[4]));
         } else if (args.length == 8 && args[0].equals("loop")) {
             Loop.main(args);
         } else if (args.length == 6 && args[0].equals("words")) {
@@ -146,7 +148,7 @@ public final class Main {
     }
 
     /** Writes one line at once, so that others see acknowledgements arrive. */
-    private static synchronized void put(OutputStream out, Object line) {
+    static synchronized void put(OutputStream out, Object line) {
         try {
             out.write((JSON.writeValueAsString(line) + "\n").getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
