@@ -11,6 +11,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/rawclient"
+	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -149,6 +150,11 @@ func TestRejectedFirstBatchHoldsBackTheNext(t *testing.T) {
 	conn := c.node(2).dial()
 	wantError(t, "no topic", produced(t, conn, idempotent(7, 0, 1)).ErrorCode, kerr.UnknownTopicOrPartition)
 	c.create("t", 1, 1, 2, 3)
+	// Until the replica exists, only the connection remembers a rejected batch, and this one is not used again.
+	eventually(t, "node 2 hosts the replica", func() bool {
+		_, ok := c.node(2).store.Log(store.TP{Topic: "t"})
+		return ok
+	})
 	wantError(t, "follower", produced(t, c.node(2).dial(), idempotent(8, 0, 1)).ErrorCode, kerr.NotLeaderForPartition)
 	acknowledged(t, c.node(1).dial(), idempotent(9, 0, 1), 0)
 	c.awaitISR("t", 3)
