@@ -120,15 +120,17 @@ func TestCanary(t *testing.T) {
 	}
 	for _, p := range plants {
 		t.Run(p.name, func(t *testing.T) {
-			run := exec.Command(bin, "-test.run=^TestCluster$", "-fault="+p.fault, fmt.Sprint("-seeds=", plantSeeds))
+			// Which symptom shows first depends on the scheduling, so one of a few must be the expected one.
+			run := exec.Command(bin, "-test.run=^TestCluster$", "-find=3", "-fault="+p.fault,
+				fmt.Sprint("-seeds=", plantSeeds))
 			run.Env = append(os.Environ(), plantVariable+"="+p.name)
 			out, err := run.CombinedOutput()
-			found := regexp.MustCompile(`seed \d+: .*`).Find(out)
+			found := regexp.MustCompile(`seed \d+: .*(` + p.finds + `).*`).Find(out)
 			switch {
 			case err == nil:
 				t.Fatalf("not caught within %d seeds", plantSeeds)
-			case !regexp.MustCompile(p.finds).Match(found):
-				t.Fatalf("found something else:\n%s\n%.1000s", found, out)
+			case found == nil:
+				t.Fatalf("found something else:\n%.2000s", out)
 			}
 			t.Logf("%.200s", found)
 		})
