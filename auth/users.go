@@ -184,17 +184,24 @@ func (s *Store) Apply(ctx context.Context, changes []Change) error {
 			ops = append(ops, op)
 			continue
 		}
-		value, err := json.Marshal(storedCredential{
-			Salt:      base64.StdEncoding.EncodeToString(c.Credential.Salt),
-			StoredKey: base64.StdEncoding.EncodeToString(c.Credential.StoredKey),
-			ServerKey: base64.StdEncoding.EncodeToString(c.Credential.ServerKey), Iterations: c.Credential.Iterations})
+		value, err := c.Credential.marshal()
 		if err != nil {
-			return fmt.Errorf("auth: store: %w", err)
+			return err
 		}
 		op.Value = value
 		ops = append(ops, op)
 	}
 	return s.change(ctx, ops)
+}
+
+func (c Credential) marshal() ([]byte, error) {
+	text := base64.StdEncoding.EncodeToString
+	value, err := json.Marshal(storedCredential{
+		Salt: text(c.Salt), StoredKey: text(c.StoredKey), ServerKey: text(c.ServerKey), Iterations: c.Iterations})
+	if err != nil {
+		return nil, fmt.Errorf("auth: store: %w", err)
+	}
+	return value, nil
 }
 
 // HasCredential reports whether a user can log in by a mechanism.

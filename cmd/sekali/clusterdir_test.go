@@ -58,6 +58,7 @@ func TestCommandsRejectClusterNode(t *testing.T) {
 		"--cluster":        {"serve", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none"},
 		"backed up":        {"backup", dir, filepath.Join(elsewhere, "backup")},
 		"exported":         {"export", dir, elsewhere},
+		"--initial-user":   {"user", "set", "admin", "--data", dir},
 		"leave --data out": {"user", "set", "admin", "--data", dir},
 	} {
 		code, out, errs := command("a long password\n", words...)

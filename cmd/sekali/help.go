@@ -39,6 +39,7 @@ var helpTexts = kong.Vars{
 	"serve_cluster":       "All nodes of a cluster as HOST or HOST:PEER_PORT (9192), the same list on each.",
 	"serve_node":          "This node's position in --cluster, from 1; by default found by address or host name.",
 	"serve_secret_file":   "File with the secret that the nodes share; by default $$SEKALI_CLUSTER_SECRET.",
+	"serve_password":      "Its first line is the password of --initial-user.",
 	"serve_config":        "Settings in the form of Kafka's server.properties.",
 	"serve_log_format":    "Form of the log on standard error: text or json.",
 	"topic_partitions":    "Number of partitions; -1: the daemon's num.partitions.",

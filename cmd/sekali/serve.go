@@ -39,6 +39,9 @@ type serveCmd struct {
 	PrintConfig bool          `name:"print-config" help:"Print every setting with its source, and exit."`
 	JSON        bool          `name:"json" help:"With --print-config: JSON."`
 
+	InitialUser         string `name:"initial-user" placeholder:"NAME" help:"Create this user if no user exists."`
+	InitialPasswordFile string `name:"initial-password-file" placeholder:"FILE" help:"${serve_password}"`
+
 	ClusterFlags clusterFlags `embed:""`
 }
 
@@ -74,6 +77,9 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 			return nil, fmt.Errorf("--advertise: %w", err)
 		}
 		conf.From["advertised.listeners"] = "flag"
+	}
+	if err := checkInitialUser(conf); err != nil {
+		return nil, err
 	}
 	if len(unknown) > 0 {
 		conf.Warnings = append(conf.Warnings, "variables that name no setting: "+strings.Join(unknown, ", "))
@@ -121,6 +127,8 @@ func (c *serveCmd) flags() map[string]string {
 	put("log.dir", c.Data)
 	put("sekali.durability", c.Durability)
 	put("sekali.admin", c.Admin)
+	put(initialUserSetting, c.InitialUser)
+	put(initialPasswordSetting, c.InitialPasswordFile)
 	if c.Listen != "" {
 		all["listeners"] = c.Listen
 		if !strings.Contains(c.Listen, "://") {
@@ -183,7 +191,7 @@ func (c *serveCmd) Run(io streams) error {
 	}()
 
 	run := func(fatal <-chan error) error {
-		server, err := broker.Open(ctx, conf.Config)
+		server, err := c.open(ctx, conf)
 		if err != nil {
 			return conf.References.Hide(err)
 		}
@@ -194,6 +202,20 @@ func (c *serveCmd) Run(io streams) error {
 		return serveCluster(ctx, conf, *cluster, run)
 	}
 	return run(nil)
+}
+
+// open returns a server that is ready to serve.
+func (c *serveCmd) open(ctx context.Context, conf *config.Resolved) (*broker.Server, error) {
+	server, err := broker.Open(ctx, conf.Config)
+	if err != nil {
+		return nil, err
+	}
+	if err := createInitialUser(ctx, conf, server); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.StopTimeout)
+		defer cancel()
+		return nil, errors.Join(err, server.Shutdown(ctx))
+	}
+	return server, nil
 }
 
 // awaitInsistence returns at a signal that comes a second or more after the one before the call. timeout(1) and others

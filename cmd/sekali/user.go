@@ -157,7 +157,8 @@ func changeOffline(dir string, fn func(context.Context, *auth.Store) error) erro
 		return err
 	}
 	if err := store.RejectClusterNode(fs, dir, "its users are kept by the cluster; leave --data out to change them "+
-		"through a running node"); errors.Is(err, store.ErrFormat) {
+		"through a running node, or create the first one with: sekali serve --initial-user NAME "+
+		"--initial-password-file FILE"); errors.Is(err, store.ErrFormat) {
 		return err
 	}
 	lock, err := store.Lock(store.Config{Dir: dir, FS: fs})
