@@ -201,7 +201,7 @@ func (c *benchTxnCmd) Run(io streams) error {
 	if c.Each < 1 {
 		return fmt.Errorf("--records-per-transaction %d: at least 1", c.Each)
 	}
-	return c.writing(io, c.Rate, loadgen.Txn{Rate: c.Rate, Each: c.Each})
+	return c.explainTxn(c.writing(io, c.Rate, loadgen.Txn{Rate: c.Rate, Each: c.Each}), loadgen.Name())
 }
 
 // benchConsumeCmd measures reading.

@@ -131,7 +131,7 @@ func (c *txnDescribeCmd) Run(io streams) error {
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		described, err := adm.DescribeTransactions(ctx, c.IDs...)
 		if err != nil {
-			return err
+			return c.explainTxn(unwrapShards(err), c.IDs[0])
 		}
 		all, errs := []describedTxn{}, []error(nil)
 		for _, t := range described.Sorted() {
@@ -139,7 +139,7 @@ func (c *txnDescribeCmd) Run(io streams) error {
 			case errors.Is(t.Err, kerr.TransactionalIDNotFound):
 				errs = append(errs, fmt.Errorf("%s: no such transactional id; see: sekali txn list", cell(t.TxnID)))
 			case t.Err != nil:
-				errs = append(errs, fmt.Errorf("describe %s: %w", cell(t.TxnID), t.Err))
+				errs = append(errs, fmt.Errorf("describe %s: %w", cell(t.TxnID), c.explainTxn(t.Err, t.TxnID)))
 			default:
 				all = append(all, describedTxn{ID: t.TxnID, State: t.State, ProducerID: t.ProducerID,
 					ProducerEpoch: t.ProducerEpoch, TimeoutMs: t.TimeoutMillis, Started: t.StartTimestamp,
