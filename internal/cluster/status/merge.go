@@ -95,12 +95,22 @@ func (s *Status) judgeEtcd(reports []*Report) {
 
 func (s *Status) judgePartitions() {
 	c := s.Partitions
-	if c.Offline > 0 {
+	lost := 0
+	for _, p := range s.Unhealthy {
+		if s.Etcd != nil && p.Condition == Offline && len(p.ISR) == 0 {
+			lost++
+		}
+	}
+	if lost > 0 {
+		s.problem(Unavailable, "%d of %d partitions are offline with an empty ISR, because every in-sync copy is lost: "+
+			"accept the loss with kafka-leader-election.sh --election-type unclean, or delete the topic", lost, c.Total)
+	}
+	if c.Offline > lost {
 		next := "start a node of their ISR"
 		if s.Etcd == nil {
 			next = "read the node's log"
 		}
-		s.problem(Unavailable, "%d of %d partitions are offline: %s", c.Offline, c.Total, next)
+		s.problem(Unavailable, "%d of %d partitions are offline: %s", c.Offline-lost, c.Total, next)
 	}
 	if c.BelowMinISR > 0 {
 		s.problem(Unavailable, "%d of %d partitions are below min.insync.replicas and reject acks=all", c.BelowMinISR,
