@@ -16,7 +16,12 @@ func newMetrics() *metrics.Metrics { return metrics.New(groupBytesSetting, txnBy
 
 // events returns what the store hands to the log of tp. It needs s.metrics and s.log alone, so it may be used while
 // the store is being opened.
-func (s *Server) events(tp store.TP) plog.Events { return s.metrics.Events(tp, s.log, s.clk) }
+func (s *Server) events(tp store.TP) plog.Events {
+	if s.clustered {
+		return s.metrics.ReplicaEvents(tp, s.log, s.clk)
+	}
+	return s.metrics.Events(tp, s.log, s.clk)
+}
 
 // noticeKinds says what each kind of notice of the data directory is called and how loud it is.
 var noticeKinds = map[store.NoticeKind]struct {

@@ -176,8 +176,8 @@ func (p *partition) replay(from int64, fn func(v batch.View) error) (err error) 
 					_, err = v.Validate(batch.Limits{})
 				}
 				if err != nil {
-					return fmt.Errorf("engine: replay of %s at offset %d: %w; put its log back from a copy, or run: "+
-						"sekali check --repair %s", p.tp, from, err, p.st.Dir())
+					return fmt.Errorf("engine: replay of %s at offset %d: %w; %s", p.tp, from, err,
+						replayHelp(p.st.Dir(), p.st.Clustered()))
 				}
 				if err := fn(v); err != nil {
 					return fmt.Errorf("engine: replay of %s at offset %d: %w", p.tp, from, err)
@@ -190,6 +190,14 @@ func (p *partition) replay(from int64, fn func(v batch.View) error) (err error) 
 		}
 	}
 	return nil
+}
+
+// replayHelp is the next step after an invalid batch. An old copy must never be put on a cluster node.
+func replayHelp(dir string, clustered bool) string {
+	if clustered {
+		return "stop this node and run: sekali check --repair " + dir
+	}
+	return "put its log back from a copy, or run: sekali check --repair " + dir
 }
 
 // start and end are the first offset kept and the one after the last record; 0 and 0 of a log that does not serve.

@@ -390,7 +390,12 @@ func (r *recovery) short(end int64) error {
 	return e
 }
 
-func (r *recovery) help() string { return "sekali check --repair " + path.Dir(r.o.Dir) }
+func (r *recovery) help() string {
+	if r.o.Replicated {
+		return "sekali cluster status (the replica is replaced from another automatically, unless it is the last in sync)"
+	}
+	return "sekali check --repair " + path.Dir(r.o.Dir)
+}
 
 // explain adds to damage found in a segment what the whole log knows.
 func (r *recovery) explain(err error) error {

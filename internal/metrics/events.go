@@ -26,6 +26,8 @@ type events struct {
 	tp  store.TP
 	clk clock.Clock
 
+	replica bool // the log is on a cluster node
+
 	mu   sync.Mutex
 	full map[string]time.Duration // by operation: when a full disk was last told
 }
@@ -35,6 +37,11 @@ var _ plog.Events = (*events)(nil)
 // Events returns what the store hands to the log of tp.
 func (m *Metrics) Events(tp store.TP, log *slog.Logger, clk clock.Clock) plog.Events {
 	return &events{m: m, log: log.With("topic", tp.Topic, "partition", tp.Partition), tp: tp, clk: clk}
+}
+
+// ReplicaEvents is Events on a cluster node.
+func (m *Metrics) ReplicaEvents(tp store.TP, log *slog.Logger, clk clock.Clock) plog.Events {
+	return &events{m: m, log: log.With("topic", tp.Topic, "partition", tp.Partition), tp: tp, clk: clk, replica: true}
 }
 
 // again reports whether that operation met the full disk a moment ago too: clients try again and again, and a log of it
@@ -81,14 +88,21 @@ func (e *events) Fault(op string, err error) {
 // damaged logs stored batches that fail their checks. Whoever reads there gets errors until they are given up, or he is
 // moved behind them; the coordinators cannot be, they need every record at the next start.
 func (e *events) damaged(d *segment.DamageError) {
+	e.log.Error("stored records are damaged and not served; all others are", "path", d.Path, "position", d.Pos,
+		"bytes", d.To-d.Pos, "first_offset", d.First, "next_offset", d.Next, "reason", d.Err, "help", e.damageHelp(d))
+}
+
+func (e *events) damageHelp(d *segment.DamageError) string {
+	if e.replica {
+		return "leave the files as they are and check the disk: this replica is replaced from another automatically; " +
+			"while no undamaged one is in sync, it is kept and these records cannot be read; see: sekali cluster status"
+	}
 	or := "give up these records alone: sekali check --repair " + path.Dir(path.Dir(d.Path))
 	if e.tp.Topic != engine.TxnTopic && e.tp.Topic != engine.OffsetsTopic {
 		or += fmt.Sprintf("; without a stop, move groups behind the damage: "+
 			"sekali group reset-offsets GROUP --topic %s:%d --to-offset %d --execute", e.tp.Topic, e.tp.Partition, d.Next)
 	}
-	e.log.Error("stored records are damaged and not served; all others are", "path", d.Path, "position", d.Pos,
-		"bytes", d.To-d.Pos, "first_offset", d.First, "next_offset", d.Next, "reason", d.Err,
-		"help", "put the file back from a copy that has all its records while the daemon is stopped, or "+or)
+	return "put the file back from a copy that has all its records while the daemon is stopped, or " + or
 }
 
 // Cut counts what recovery removed from the end of a log and says so, if it was anything.
