@@ -3,6 +3,7 @@ package plog
 import (
 	"errors"
 	"fmt"
+	"path"
 
 	"sekali/pidmap"
 	"sekali/segment"
@@ -77,6 +78,14 @@ func (e *CorruptError) Error() string {
 
 // Unwrap is what the segment found.
 func (e *CorruptError) Unwrap() error { return e.Err }
+
+// help is the HelpCommand for a log that does not open.
+func (r *recovery) help() string {
+	if r.o.Replicated {
+		return "sekali cluster status (the replica is replaced from another automatically, unless it is the last in sync)"
+	}
+	return "sekali check --repair " + path.Dir(r.o.Dir)
+}
 
 // down is why a log serves no more: its error wraps ErrOffline, ErrClosed or ErrDeleted.
 type down struct{ err error }

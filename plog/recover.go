@@ -390,13 +390,6 @@ func (r *recovery) short(end int64) error {
 	return e
 }
 
-func (r *recovery) help() string {
-	if r.o.Replicated {
-		return "sekali cluster status (the replica is replaced from another automatically, unless it is the last in sync)"
-	}
-	return "sekali check --repair " + path.Dir(r.o.Dir)
-}
-
 // explain adds to damage found in a segment what the whole log knows.
 func (r *recovery) explain(err error) error {
 	var c *segment.CorruptError
