@@ -42,6 +42,7 @@ type trial struct {
 	ctx     context.Context
 	traffic *traffic
 	admin   *kadm.Client
+	mark    int64 // the offset that the idle groups have committed
 }
 
 var faults = []struct {
@@ -114,16 +115,32 @@ func (t *trial) flows() {
 	ok(t.T, errors.Join(t.Await(t.ctx, t.traffic.progress()), t.traffic.err()))
 }
 
+// idleGroups commit once before each fault, so no later commit hides a lost one. Each has its own partition of
+// __consumer_offsets.
+var idleGroups = []string{"idle-0", "idle-1", "idle-2"}
+
+func (t *trial) commitIdleGroups() {
+	t.Helper()
+	t.mark = time.Now().UnixNano()
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, 0, t.mark, -1)
+	for _, id := range idleGroups {
+		ok(t.T, t.Await(t.ctx, func() error { return t.admin.CommitAllOffsets(t.ctx, id, offsets) }))
+	}
+}
+
 // recovered waits for full ISRs and progress, and checks that no acknowledged commit is lost.
 func (t *trial) recovered() {
 	t.Helper()
-	commits := t.traffic.commits()
 	ok(t.T, t.Rebalance(t.ctx))
-	stored, err := t.admin.FetchOffsets(t.ctx, group)
-	ok(t.T, err)
-	for p, want := range commits {
-		if got, _ := stored.Lookup(topic, int32(p)); got.Err != nil || got.At < want {
-			t.Fatalf("partition %d: the group has committed %d, but the cluster has %+v", p, want, got)
+	for _, id := range idleGroups {
+		var stored kadm.OffsetResponses
+		ok(t.T, t.Await(t.ctx, func() (err error) {
+			stored, err = t.admin.FetchOffsets(t.ctx, id)
+			return errors.Join(err, stored.Error())
+		}))
+		if got, _ := stored.Lookup(topic, 0); got.At != t.mark {
+			t.Fatalf("group %s has committed %d, but the cluster has %+v", id, t.mark, got)
 		}
 	}
 	t.flows()
@@ -156,8 +173,9 @@ func TestFaults(t *testing.T) {
 		if !t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
+			this := &trial{T: t, Cluster: c, ctx: ctx, traffic: tr, admin: admin}
 			for _, f := range do {
-				f(&trial{T: t, Cluster: c, ctx: ctx, traffic: tr, admin: admin})
+				f(this)
 			}
 		}) {
 			t.FailNow()
@@ -166,7 +184,7 @@ func TestFaults(t *testing.T) {
 	step("start", (*trial).flows)
 	for range *rounds {
 		for _, fault := range faults {
-			step(fault.name, fault.inject, (*trial).recovered)
+			step(fault.name, (*trial).commitIdleGroups, fault.inject, (*trial).recovered)
 		}
 	}
 	step("every record once on every replica", (*trial).drain, (*trial).compareReplicas)

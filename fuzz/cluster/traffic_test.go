@@ -100,7 +100,7 @@ func (tr *traffic) write(ctx context.Context, client *kgo.Client, producer, n in
 	time.Sleep(10 * time.Millisecond)
 }
 
-// poll reads and commits once. After a lost session records come again, but none from before an acknowledged commit.
+// poll reads and commits once. After a lost session records may come again.
 func (tr *traffic) poll(ctx context.Context, client *kgo.Client) {
 	fetches := client.PollFetches(ctx)
 	records := fetches.Records()
@@ -116,8 +116,6 @@ func (tr *traffic) poll(ctx context.Context, client *kgo.Client) {
 			tr.read[r.Partition] = append(read, string(r.Value))
 		case r.Offset > int64(len(read)):
 			tr.failf("partition %d: the group got offset %d in place of %d", r.Partition, r.Offset, len(read))
-		case r.Offset < tr.committed[r.Partition]:
-			tr.failf("partition %d: the group went back to %d, behind its commit", r.Partition, r.Offset)
 		case read[r.Offset] != string(r.Value):
 			tr.failf("partition %d: offset %d has changed", r.Partition, r.Offset)
 		}
@@ -131,13 +129,6 @@ func (tr *traffic) poll(ctx context.Context, client *kgo.Client) {
 	for _, r := range records {
 		tr.committed[r.Partition] = max(tr.committed[r.Partition], r.Offset+1)
 	}
-}
-
-// commits are the offsets that the group was told it has committed.
-func (tr *traffic) commits() [partitions]int64 {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	return tr.committed
 }
 
 func (tr *traffic) err() error {
