@@ -18,6 +18,8 @@ const (
 	ReplicasFile = "sekali.replicas" // the copies that this node answers for
 	ClusterFile  = "sekali.cluster"  // the node's place in its cluster
 	QuorumDir    = "sekali.quorum"   // the node's member of the metadata store
+
+	IncarnationsFile = "sekali.incarnations" // the node's latest starts, by which an old copy is noticed
 )
 
 // FormatFeatures is the format of a directory that lists its features in FeaturesFile and is otherwise of format 1.
@@ -162,5 +164,5 @@ func checkClusterDir(c Config) (marked bool, err error) {
 // clusterName knows the files that only a cluster node has at the top of its directory.
 func clusterName(name string) bool {
 	return name == FeaturesFile || name == ReplicasFile || strings.HasPrefix(name, ClusterFile) ||
-		strings.HasPrefix(name, QuorumDir)
+		strings.HasPrefix(name, QuorumDir) || strings.HasPrefix(name, IncarnationsFile)
 }

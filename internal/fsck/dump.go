@@ -107,7 +107,7 @@ func (d *dumper) dump() error {
 		epochName: d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets,
-		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets,
+		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets, store.IncarnationsFile: d.text,
 		meta.LogName: d.metaLog, meta.SnapshotName: d.metaSnapshot,
 	}[strings.TrimSuffix(base, ".tmp")]
 	if !ok {

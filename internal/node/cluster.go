@@ -64,6 +64,7 @@ type Quorum struct {
 type member struct {
 	*Cluster
 	timeout time.Duration
+	known   incarnations // before this start
 
 	next atomic.Pointer[cluster.View] // never older than the store's catalog
 	view atomic.Pointer[cluster.View] // never newer
@@ -130,6 +131,9 @@ func (n *Node) openReplicas(ctx context.Context, c store.Config) (err error) {
 	if _, err := n.cfg.Meta.Barrier(ctx); err != nil {
 		return err
 	}
+	if err := n.checkIncarnations(ctx, c); err != nil {
+		return err
+	}
 	if err := n.prepareStore(ctx, &c); err != nil {
 		return err
 	}
@@ -144,8 +148,9 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	if err != nil {
 		return err
 	}
+	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	m.agent = cluster.NewAgent(cluster.Config{
-		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: cmp.Or(m.Incarnation, rand.Text()),
+		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Listeners: m.Listeners, Peer: m.Nodes[m.NodeID-1], Rack: m.Rack,
 		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
@@ -163,6 +168,9 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	var cut []cluster.TP
 	for _, tp := range n.store.Shortened() {
 		cut = append(cut, keyOf(tp))
+	}
+	if err := n.recordIncarnation(c, incarnation); err != nil {
+		return err
 	}
 	m.agent.Start(cut)
 	m.replicas.Start()

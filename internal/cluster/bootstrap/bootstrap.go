@@ -118,13 +118,15 @@ func (m *Member) identify(ctx context.Context, here machine) error {
 		}
 	}
 	if r.Cluster != "" && r.Node != m.NodeID {
-		return fmt.Errorf("%s belongs to node %d, but this is node %d; start each node with its own directory, "+
-			"or with an empty one", dir, r.Node, m.NodeID)
+		return otherNodeError(dir, r.Node, m.NodeID)
+	}
+	if err := m.checkData(); err != nil {
+		return err
 	}
 	if r.Phase == ready && (r.Node != m.NodeID || !slices.Equal(r.Nodes, m.Nodes)) {
 		r = record{} // its nonce was given for another place
 	}
-	r.Node, r.Nodes = m.NodeID, m.Nodes
+	r.Node, r.Nodes, r.clusterID = m.NodeID, m.Nodes, m.clusterID()
 	m.record.Store(&r)
 	return nil
 }

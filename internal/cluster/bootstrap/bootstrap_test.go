@@ -153,7 +153,7 @@ func TestNodeOutOfPlaceChangesNothing(t *testing.T) {
 		change func(*Config)
 	}{
 		{"wrong cluster secret", func(c *Config) { c.Secret = []byte(peer.NewSecret()) }},
-		{"wrong cluster secret", func(c *Config) { c.Secret, c.Store.Dir = nil, t.TempDir() }},
+		{"no cluster secret was given", func(c *Config) { c.Secret, c.Store.Dir = nil, t.TempDir() }},
 		{"at least 16", func(c *Config) { c.Secret = []byte("short") }},
 		{"needs a secret", func(c *Config) { c.Secret, c.Nodes = nil, []string{"a:1", "b:1", "c:1"} }},
 		{"belongs to a cluster of", func(c *Config) { c.Nodes = swapped }},

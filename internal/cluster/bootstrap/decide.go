@@ -46,11 +46,14 @@ func (r reply) conflict(own record) error {
 			return r.err
 		}
 	}
-	if r.err == nil && own.Cluster != "" && r.Cluster != "" && r.Cluster != own.Cluster {
+	if r.err == nil && (differ(own.Cluster, r.Cluster) || differ(own.clusterID, r.ClusterID)) {
 		return errOtherCluster
 	}
 	return nil
 }
+
+// differ reports whether two names are both known and not the same.
+func differ(a, b string) bool { return a != "" && b != "" && a != b }
 
 // decide is the next step of the process called instance. Its error ends the start: this node is the one that is wrong.
 // A conflict with a minority is the other side's to resolve.

@@ -23,6 +23,8 @@ type request struct {
 	// Member, if set, asks it to make that the sender's etcd member in Cluster.
 	Member  uint64 `json:"member,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
+	// ClusterID is that of the sender's data, if it has any.
+	ClusterID string `json:"cluster_id,omitempty"`
 }
 
 // status is the response to every request.
@@ -31,6 +33,8 @@ type status struct {
 	Instance string `json:"instance"`       // random for each process
 	Seen     string `json:"seen,omitempty"` // the instance at the sender's address
 	Replaced bool   `json:"replaced,omitempty"`
+
+	ClusterID string `json:"cluster_id,omitempty"` // of the node's data, if it has any
 }
 
 func (m *Member) call(ctx context.Context, to int32, r request, timeout time.Duration) reply {
@@ -69,7 +73,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	if json.Unmarshal(text, &r) != nil {
 		return nil
 	}
-	out := status{Instance: m.instance}
+	out := status{Instance: m.instance, ClusterID: m.clusterID()}
 	if r.Member != 0 {
 		err := m.replaceFor(ctx, from, r)
 		if out.Replaced = err == nil; err != nil {
@@ -89,6 +93,9 @@ func (m *Member) replaceFor(ctx context.Context, from int32, r request) error {
 	etcd := m.etcd.Load()
 	if etcd == nil || r.Cluster != m.record.Load().Cluster {
 		return errors.New("this node runs no member of that cluster")
+	}
+	if r.ClusterID != "" && r.ClusterID != m.clusterID() {
+		return errors.New("the sender's data is not known to be of this cluster")
 	}
 	quorum, cancel := context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()

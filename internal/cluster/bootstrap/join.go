@@ -94,7 +94,7 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 // rejoin asks the peers to replace this node's etcd member by id, and starts that. If none can, it changes nothing.
 func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint64) error {
 	for _, p := range peers {
-		ask := request{Instance: m.instance, Member: id, Cluster: p.Cluster}
+		ask := request{Instance: m.instance, Member: id, Cluster: p.Cluster, ClusterID: own.clusterID}
 		if !m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout).Replaced {
 			continue
 		}

@@ -34,6 +34,8 @@ type record struct {
 	Nonce    string   `json:"nonce,omitempty"`
 	Cluster  string   `json:"cluster,omitempty"`  // names one founding
 	Founders []string `json:"founders,omitempty"` // the nonces of the directories that took part in it
+
+	clusterID string // of the directory's data at this start; not stored here
 }
 
 // unused reports whether the directory was never part of a cluster.

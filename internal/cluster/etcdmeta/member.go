@@ -186,9 +186,16 @@ func (s *Store) watchServer() {
 	case <-s.life.Done():
 	case <-s.srv.StoppingNotify():
 		if s.life.Err() == nil {
-			s.fail(s.outdated("its etcd member was replaced"))
+			s.fail(s.replaced())
 		}
 	}
+}
+
+// replaced is the error of a member whose place another directory has taken. The logs beside it may be whole: the next
+// start finds out by the node's registration.
+func (s *Store) replaced() error {
+	return fmt.Errorf("the etcd member of node %d was replaced when the node was started on another directory; remove "+
+		"%s and start the node again, which keeps its logs if they are current", s.cfg.NodeID, s.cfg.Dir)
 }
 
 // outdated is the error of a directory that was put back from a copy. Its logs lack acknowledged records too.

@@ -50,7 +50,7 @@ func (t *TCP) welcome(raw net.Conn) {
 	t.mu.Unlock()
 	if err != nil {
 		if otherSecret(err) {
-			t.warn(0, secretError(hostOf(raw.RemoteAddr())))
+			t.warn(0, t.cfg.Keys.secretError(hostOf(raw.RemoteAddr())))
 		}
 		return
 	}

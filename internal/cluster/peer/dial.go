@@ -102,7 +102,7 @@ func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
 	case !stop():
 		err = fmt.Errorf("the node at %s accepts connections but does not respond", r.addr)
 	case otherSecret(err):
-		err = secretError(r.addr)
+		err = r.t.cfg.Keys.secretError(r.addr)
 	case err != nil:
 		err = fmt.Errorf("%s does not respond as the peer port of a sekali node: %w", r.addr, err)
 	default:

@@ -100,7 +100,20 @@ func (h *hello) match(theirs *hello, addr string) error {
 	return nil
 }
 
-func secretError(addr string) error {
+// noSecretError is ErrSecret on a node that was given none.
+type noSecretError struct{ addr string }
+
+func (e noSecretError) Error() string {
+	return "no cluster secret was given to this node, but the one at " + e.addr + " has one; give every node the " +
+		"same SEKALI_CLUSTER_SECRET or --cluster-secret-file"
+}
+
+func (noSecretError) Unwrap() error { return ErrSecret }
+
+func (k *Keys) secretError(addr string) error {
+	if k.public {
+		return noSecretError{addr}
+	}
 	return fmt.Errorf("%w: this node and the one at %s have different secrets; give every node the same "+
 		"SEKALI_CLUSTER_SECRET or --cluster-secret-file", ErrSecret, addr)
 }

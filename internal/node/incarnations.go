@@ -1,0 +1,123 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"sekali/internal/cluster"
+	"sekali/internal/vfs"
+	"sekali/store"
+)
+
+// errOldCopy is a directory on which the node has run since it was copied.
+var errOldCopy = errors.New("the data directory is an old copy")
+
+// incarnations lists, oldest first, the starts of a directory that the cluster may have as the node's registration.
+// Nil means that the directory does not know them.
+type incarnations []string
+
+// incarnationsFile is the content of store.IncarnationsFile.
+type incarnationsFile struct {
+	List incarnations `json:"incarnations"`
+	CRC  uint32       `json:"crc"`
+}
+
+func (l incarnations) checksum() uint32 {
+	return crc32.Checksum([]byte(strings.Join(l, "\n")), crc32.MakeTable(crc32.Castagnoli))
+}
+
+func (l incarnations) write(c store.Config) error {
+	text, err := json.Marshal(incarnationsFile{l, l.checksum()})
+	if err == nil {
+		err = vfs.WriteFileAtomic(c.FS, c.Dir, store.IncarnationsFile, append(text, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("writing %s: %w", store.IncarnationsFile, err)
+	}
+	return nil
+}
+
+// readIncarnations returns nil for a missing or damaged file, which says nothing about the directory's age.
+func (n *Node) readIncarnations(c store.Config) (incarnations, error) {
+	name := path.Join(c.Dir, store.IncarnationsFile)
+	text, err := vfs.ReadFile(c.FS, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	var f incarnationsFile
+	if json.Unmarshal(text, &f) != nil || len(f.List) == 0 || f.CRC != f.List.checksum() {
+		n.log.Warn("a damaged file is rebuilt; this start cannot notice an old copy of the directory", "path", name)
+		return nil, nil
+	}
+	return f.List, nil
+}
+
+// checkIncarnations rejects an old copy of the directory, and changes no file. It keeps the registered incarnation and
+// all later ones, whose registrations may still be applied; an earlier one would fail its comparison.
+func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error) {
+	m := n.member
+	if m.known, err = n.readIncarnations(c); m.known == nil {
+		return err
+	}
+	state, rev, err := n.cfg.Meta.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	registered := cluster.NewView(state, rev).Node(m.NodeID)
+	if registered == nil {
+		return nil
+	}
+	if i := slices.Index(m.known, registered.Incarnation); i >= 0 {
+		m.known = m.known[i:]
+		return nil
+	}
+	ledger, _ := store.ReadReplicas(c.FS, c.Dir) // the store reports what is wrong with these two files
+	id, err := store.ReadIdentity(c.FS, c.Dir)
+	if err != nil {
+		id = ledger.Identity
+	}
+	// Another directory than the registered one leaves every ISR or is rejected by the store. One that has seen the
+	// registration's revision is not older than it.
+	if id.DirectoryID != registered.Directory || int64(ledger.Rev) >= registered.Epoch {
+		return nil
+	}
+	return fmt.Errorf("%w: node %d has run since %s was copied, so it may lack acknowledged records; put the current "+
+		"directory back, or empty this one and start the node again to copy everything from the others",
+		errOldCopy, m.NodeID, c.Dir)
+}
+
+// recordIncarnation makes this start's incarnation durable before it is registered. A directory without a list cannot
+// know which earlier registration is still under way, so it begins one only after its own.
+func (n *Node) recordIncarnation(c store.Config, own string) error {
+	if known := n.member.known; known != nil {
+		err := append(known, own).write(c)
+		if err == nil {
+			return nil
+		}
+		// A full disk must not stop the start, and a list without this start would reject the next one.
+		gone := vfs.IgnoreMissing(c.FS.Remove(path.Join(c.Dir, store.IncarnationsFile)))
+		if gone = errors.Join(gone, c.FS.SyncDir(c.Dir)); gone != nil {
+			return errors.Join(err, gone)
+		}
+	}
+	n.tickers.Go(func() {
+		select {
+		case <-n.Ready():
+		case <-n.closing:
+			return
+		}
+		if err := (incarnations{own}).write(c); err != nil {
+			n.log.Warn("an old copy of the directory cannot be noticed until the next start", "err", err)
+		}
+	})
+	return nil
+}
