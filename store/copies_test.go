@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -291,10 +292,10 @@ func TestClusterCrashAtEveryStep(t *testing.T) {
 			leader := a.write("pay", 1, 2, "a", "b")
 			may := map[string][]string{"pay": {"lost"}, "again": {"lost"}}
 			fs := vfs.Inject(c.fs)
-			seen := 0
+			var seen atomic.Int64 // logs close side by side
 			for _, op := range []string{"rename", "syncdir", "syncall"} {
 				fs.Add(vfs.Rule{Op: op, Do: func() {
-					if seen++; seen == step {
+					if seen.Add(1) == int64(step) {
 						fs.Add(vfs.Rule{Err: errDead})
 					}
 				}})
@@ -303,7 +304,7 @@ func TestClusterCrashAtEveryStep(t *testing.T) {
 				c.live(a, leader, again, may)
 			}
 			c.stop()
-			done = seen < step
+			done = seen.Load() < int64(step)
 			c.fs = c.fs.Crash(vfs.CrashPlan{Seed: uint64(step), KeepUnsynced: step % 2 * 50})
 			c.start()
 			for topic, allowed := range may {
