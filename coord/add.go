@@ -32,6 +32,10 @@ func (s *shard) add(in Part, a *ask, written, done func(*kerr.Error)) {
 		a.refuse(kerr.InvalidProducerIDMapping)
 		return
 	}
+	if s.replacedByRestore(e, in.PID) {
+		a.refuse(kerr.ProducerFenced)
+		return
+	}
 	st := e.next(event{
 		kind: evAdd, pid: in.PID, epoch: in.Epoch, tv: in.TV, tps: in.TPs, nowMs: s.c.clk.Wall(), fresh: -1,
 	})

@@ -28,6 +28,10 @@ func (s *shard) end(in EndIn, a *ask, done func(InitOut)) {
 		a.refuse(kerr.InvalidProducerIDMapping)
 		return
 	}
+	if s.replacedByRestore(e, in.PID) {
+		a.refuse(kerr.ProducerFenced)
+		return
+	}
 	st := e.next(event{
 		kind: evEnd, pid: in.PID, epoch: in.Epoch, tv: in.TV, commit: in.Commit,
 		nowMs: s.c.clk.Wall(), fresh: s.spare,

@@ -51,6 +51,14 @@ func TestRenewed(t *testing.T) {
 			if !aborts[open.PID] || !aborts[late.PID] || len(aborts) != 2 {
 				t.Errorf("aborted %v, want %d and %d", aborts, open.PID, late.PID)
 			}
+			_, added := n.add("late", late, tv, tp("b", 0))
+			added.want(t, kerr.ProducerFenced)
+			n.end("late", late, tv, true).want(t, kerr.ProducerFenced)
+			n.c.Verify(Part{"late", late.PID, late.Epoch, tv, []TP{tp("a", 0)}}, func(codes []*kerr.Error) {
+				if codes[0] != kerr.ProducerFenced {
+					t.Errorf("after the abort: verified with %v", codes[0])
+				}
+			})
 			for _, id := range []string{"idle", "open", "late", "decided"} {
 				at := n.fresh(id)
 				if at.PID < 9000 {

@@ -329,6 +329,12 @@ func (s *shard) tell(e *entry, seq uint64, code *kerr.Error) {
 	}
 }
 
+// replacedByRestore reports whether pid is the producer id that the entry had before a restore. That producer stays
+// fenced when the abort of its transaction has given the entry a new id.
+func (s *shard) replacedByRestore(e *entry, pid int64) bool {
+	return pid >= 0 && pid == e.t.prevPID && pid < s.c.cfg.RenewedBelow
+}
+
 // next decides about a request; an id that is held back does not move, and a producer of a life before a restore is
 // fenced.
 func (e *entry) next(ev event) step {

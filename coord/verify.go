@@ -18,6 +18,10 @@ func (c *Coordinator) Verify(in Part, done func([]*kerr.Error)) {
 
 func (s *shard) verify(in Part, a *ask, done func([]*kerr.Error)) {
 	e := s.entries[in.TxnID]
+	if e != nil && s.replacedByRestore(e, in.PID) {
+		a.refuse(kerr.ProducerFenced)
+		return
+	}
 	var t txn
 	if e != nil {
 		t = e.t
