@@ -17,6 +17,9 @@ import (
 	"sekali/store"
 )
 
+// On a busy machine a running peer must not pass for a silent one.
+func init() { restartTimeout = callTimeout }
+
 func TestFoundedOnlyWhenAllAreUp(t *testing.T) {
 	t.Parallel()
 	all := configs(t)

@@ -15,11 +15,12 @@ import (
 const (
 	// Surveys repeat after a pause that grows from pollMin to pollMax.
 	pollMin, pollMax = 10 * time.Millisecond, 250 * time.Millisecond
-	// restartTimeout bounds the survey before a member's restart, which a silent peer must not hold up.
-	restartTimeout = 300 * time.Millisecond
 	// logEvery repeats the line that says whom the node waits for.
 	logEvery = 30 * time.Second
 )
+
+// restartTimeout bounds the survey before a member's restart, which a silent peer must not hold up.
+var restartTimeout = 300 * time.Millisecond
 
 // join takes the steps that decide gives until the etcd member runs, and then waits for a quorum.
 func (m *Member) join(ctx context.Context) error {
