@@ -231,7 +231,7 @@ func TestSeedFromACompactedLog(t *testing.T) {
 		reads := func(r *rig) string {
 			r.commitAll()
 			b := readBytes(rt, r.log, ReadIn{Committed: true}, &f)
-			return fmt.Sprint(b, f.Aborted, r.log.Offsets(), r.log.DenseFrom(), listProducers(r.log.Producers))
+			return fmt.Sprint(string(b), f.Aborted, r.log.Offsets(), r.log.DenseFrom(), listProducers(r.log.Producers))
 		}
 		if got, want := reads(follower), reads(leader); got != want {
 			rt.Fatalf("the copy reads\n%s\nthe leader\n%s", got, want)

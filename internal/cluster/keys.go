@@ -69,7 +69,7 @@ type nodeRecord struct {
 	Emptied bool `json:"emptied,omitzero"`
 	// Cut lists, as <topic id>/<partition>, the copies from which this start cut whole batches.
 	Cut     []string       `json:"cut,omitempty"`
-	Unknown jsontext.Value `json:",embed"`
+	Unknown jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
 }
 
 type epochRecord struct {
@@ -78,7 +78,7 @@ type epochRecord struct {
 
 type levelRecord struct {
 	Level   int            `json:"level"`
-	Unknown jsontext.Value `json:",embed"`
+	Unknown jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
 }
 
 type partRecord struct {
@@ -93,7 +93,7 @@ type partRecord struct {
 	LeaderLive int64          `json:"leader_live"`
 	Recovering bool           `json:"recovering,omitzero"`
 	Damaged    []int32        `json:"damaged,omitempty"`
-	Unknown    jsontext.Value `json:",embed"`
+	Unknown    jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
 }
 
 type topicRecord struct {
