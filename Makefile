@@ -44,9 +44,8 @@ test-portable: ## the tests of vfs, store and broker on the portable file layer,
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
-race-part: ## that for the packages whose goroutines share the daemon's state, with a tenth of the property cases
-	RAPID_CHECKS=10 $(GO) test -race -tags sekali_check -timeout 15m \
-		./broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
+race-part: ## that for the packages whose goroutines share the daemon's state
+	$(GO) test -race -tags sekali_check -timeout 15m ./broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,actor buf cluster cluster/peer/... cluster/replica consume metrics node produce)
 
 check: ## the rules of the house and the module file
