@@ -14,7 +14,7 @@ REF       ?= HEAD
 VERSION   ?= $(shell ./packaging/version.sh)
 LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/version.sh commit)
 
-CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4|6|8)|G[135]|H4|I[45])[A-Z]
+CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[135]|H4|I[45])[A-Z]
 
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
