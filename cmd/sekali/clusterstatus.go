@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
 
 	"github.com/dustin/go-humanize"
@@ -27,20 +26,6 @@ const (
 	statusPause       = 250 * time.Millisecond // between the rounds of --wait
 	statusRows        = 20                     // partitions in the table without --all
 )
-
-// clusterCmd groups the commands for a cluster's operator.
-type clusterCmd struct {
-	Status clusterStatusCmd `cmd:"" help:"Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status."`
-	Secret clusterSecretCmd `cmd:"" help:"Print a new random secret for the nodes of a cluster."`
-}
-
-type clusterSecretCmd struct{}
-
-// Run prints the secret and nothing else.
-func (clusterSecretCmd) Run(io streams) error {
-	_, err := fmt.Fprintln(io.out, peer.NewSecret())
-	return err
-}
 
 type clusterStatusCmd struct {
 	clientFlags

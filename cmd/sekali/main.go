@@ -36,7 +36,7 @@ type cli struct {
 	Consume consumeCmd `cmd:"" help:"Write records to standard output."`
 	Group   groupCmd   `cmd:"" help:"List, describe and delete consumer groups, and set their offsets."`
 	Txn     txnCmd     `cmd:"" help:"List, describe and abort transactions."`
-	Cluster clusterCmd `cmd:"" help:"Show the health of a cluster, or make its secret."`
+	Cluster clusterCmd `cmd:"" help:"Show the health of a cluster, and change its nodes."`
 	Bench   benchCmd   `cmd:"" help:"Measure a broker: records a second, latency, processor time."`
 	User    userCmd    `cmd:"" help:"List, make and delete those who may log in."`
 	ACL     aclCmd     `cmd:"" name:"acl" help:"List, add and delete ACLs: who may do what."`
