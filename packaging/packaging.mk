@@ -5,7 +5,7 @@ TARGETS ?= linux/amd64 linux/arm64 darwin/arm64
 FORMATS ?= tar.gz deb rpm
 NFPM    ?= $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
-.PHONY: install uninstall dist dist-check cross
+.PHONY: install uninstall dist dist-check cross deploy-check
 
 # sudo often hides Go. Then `make build && sudo make install` installs the binary that is there.
 install: $(if $(shell command -v $(GO)),build) ## binary, completions and samples under $(DESTDIR)$(PREFIX)
@@ -20,6 +20,9 @@ dist: ## tarballs, .deb, .rpm and checksums in dist/; or TARGETS=linux/amd64 FOR
 
 dist-check: ## the last commit serves a record after make install, from the tarball and from the .deb
 	./packaging/check.sh
+
+deploy-check: ## the Helm chart and the Compose file, by helm and Docker Compose
+	./deploy/check.sh
 
 cross: ## compile for the systems that are not tested: the binary for arm64 and macOS, the libraries for Windows
 	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -trimpath -o /dev/null ./cmd/sekali
