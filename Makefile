@@ -74,8 +74,8 @@ else
 	$(GO) test -v ./fuzz/internal/trio -count=1 -run '^TestCluster$$' -args -seed=$(SEED)
 endif
 
-model: ## the explicit-state model of replication: its deep searches, and SEEDS random walks
-	$(GO) test -v ./fuzz/internal/replication -args -deep -walks=$(SEEDS)
+model: ## the explicit-state models of replication and transactions: their deep searches, and SEEDS random walks
+	$(GO) test -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
 
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100
