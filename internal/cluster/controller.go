@@ -94,7 +94,10 @@ func (y policy) converge(v *View) []*change {
 			if p == nil {
 				continue
 			}
-			c := reconcile(v, p, s.floor(len(p.Replicas)), s.unclean == "true" && !t.Internal)
+			c := reconcile(v, p, s.floor(p.Factor()), s.unclean == "true" && !t.Internal)
+			if c == nil && p.Reassigning() {
+				c = finish(v, p, s)
+			}
 			if c != nil && p.Leader == NoNode {
 				elections = append(elections, c)
 			} else if c != nil {
@@ -110,13 +113,16 @@ func (y policy) converge(v *View) []*change {
 			rest = append(rest, c)
 		}
 	}
+	if len(elections)+len(rest) == 0 {
+		return y.vacate(v)
+	}
 	return append(elections, rest...)
 }
 
 // replace places the partitions whose keys were swept before their topic appeared. They have never been visible.
 func (y policy) replace(v *View, t *Topic) []*change {
 	var changes []*change
-	rows := y.assign(v, takenSeats(v), len(t.Partitions), y.factorOf(t))
+	rows := y.assign(v, takenSeats(v), len(t.Partitions), y.factorOf(v, t))
 	for n, replicas := range rows {
 		tp := TP{Topic: t.ID, Partition: int32(n)}
 		if _, exists := v.state.Get(partKey(tp)); !exists {
@@ -130,7 +136,7 @@ func (y policy) replace(v *View, t *Topic) []*change {
 // rebalance restores preferred leaders: all of them once in each interval, and during the first interval after a
 // node's return those of that node, as it catches up.
 func (c *controller) rebalance(v *View, now time.Duration) []*change {
-	if now < c.nextTick {
+	if now < c.nextTick || c.timers.Rebalance < 0 {
 		return nil
 	}
 	c.nextTick = now + controllerTick
@@ -149,14 +155,15 @@ func (c *controller) rebalance(v *View, now time.Duration) []*change {
 		return nil
 	}
 	var changes []*change
-	for p := range v.Partitions() {
+	for u := range v.units() {
+		p := u[0]
 		if p.Leader == p.Replicas[0] || !due[p.Replicas[0]] {
 			continue
 		}
 		if epoch, ok := c.restored[p.TP]; ok && epoch != p.LeaderEpoch {
 			continue
 		}
-		if change, err := prefer(v, p); err == nil {
+		if change, err := u.decide(v, prefer); err == nil {
 			c.restored[p.TP] = p.LeaderEpoch
 			if changes = append(changes, change); len(changes) == preferredPerTick {
 				break

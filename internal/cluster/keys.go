@@ -37,6 +37,8 @@ const (
 	partPrefix  = "part/"  // part/<topic id>/<partition>: partRecord
 	gonePrefix  = "gone/"  // gone/<topic id>/<shard>: the shard has committed the topic's tombstones
 	levelKey    = "level"  // levelRecord
+
+	vacatePrefix = "vacate/" // vacate/<id>: present while the node's replicas are being moved away
 )
 
 // Keys of package store that are read here. The controller removes a deleted topic's and raises the epoch.
@@ -90,10 +92,14 @@ type partRecord struct {
 	LeaderEpoch     int32   `json:"leader_epoch"`
 	LeaderNodeEpoch int64   `json:"leader_node_epoch"`
 	// LeaderLive is the revision of the leader's live key at its election, so that a fence ends the term for good.
-	LeaderLive int64          `json:"leader_live"`
-	Recovering bool           `json:"recovering,omitzero"`
-	Damaged    []int32        `json:"damaged,omitempty"`
-	Unknown    jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
+	LeaderLive int64   `json:"leader_live"`
+	Recovering bool    `json:"recovering,omitzero"`
+	Damaged    []int32 `json:"damaged,omitempty"`
+	// Origin is the replicas before a reassignment, and empty unless one is under way.
+	Origin   []int32        `json:"origin,omitempty"`
+	Adding   []int32        `json:"adding,omitempty"`
+	Removing []int32        `json:"removing,omitempty"`
+	Unknown  jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
 }
 
 type topicRecord struct {
@@ -123,6 +129,8 @@ func decodePart(value []byte) (r partRecord, err error) {
 		return r, fmt.Errorf("leader %d outside the ISR %v", r.Leader, r.ISR)
 	case r.Floor < 1 || r.LeaderEpoch < 0:
 		return r, errors.New("floor or leader epoch out of range")
+	case !r.movesSoundly():
+		return r, fmt.Errorf("replicas %v: from %v, adding %v, removing %v", r.Replicas, r.Origin, r.Adding, r.Removing)
 	}
 	return r, nil
 }
@@ -181,6 +189,16 @@ func among(ids, set []int32) []int32 {
 // except returns a new list without one id.
 func except(ids []int32, id int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(other int32) bool { return other == id })
+}
+
+// without returns the ids that are not in set, or nil.
+func without(ids, set []int32) (rest []int32) {
+	for _, id := range ids {
+		if !slices.Contains(set, id) {
+			rest = append(rest, id)
+		}
+	}
+	return rest
 }
 
 // including returns a list that has id; ids is not written to.

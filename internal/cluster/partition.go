@@ -91,9 +91,10 @@ func (e *edit) elect(id int32) {
 	e.shrink(e.v)
 }
 
-// electUnclean elects a replica outside the ISR, provided that no member is live and none returns meanwhile.
+// electUnclean elects a replica outside the ISR, provided that no member is live and none returns meanwhile. One that
+// is being added may have nothing yet, and comes after the others.
 func (e *edit) electUnclean() bool {
-	id := e.candidate(e.Replicas, NoNode)
+	id := e.candidate(append(without(e.Replicas, e.Adding), e.Adding...), NoNode)
 	if id == NoNode || slices.ContainsFunc(e.ISR, e.v.Live) {
 		return false
 	}

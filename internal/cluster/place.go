@@ -53,15 +53,18 @@ type seats map[seat]int
 func (s seats) add(replicas []int32) {
 	for position, id := range replicas {
 		s[seat{replicas[0], id, position}]++
+		s[seat{leader: NoNode, node: id}]++
 	}
 }
+
+func (s seats) holds(id int32) int { return s[seat{leader: NoNode, node: id}] }
 
 func (s seats) leads(id int32) int { return s[seat{id, id, 0}] }
 
 func takenSeats(v *View) seats {
 	taken := seats{}
 	for p := range v.Partitions() {
-		taken.add(p.Replicas)
+		taken.add(p.Target())
 	}
 	return taken
 }
@@ -82,7 +85,7 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 		own.minISR = p.MinISR
 	}
 	if factor <= 0 || p.Internal {
-		factor = y.factorOf(t)
+		factor = y.factorOf(v, t)
 	}
 	rows := p.Assignment
 	switch {
@@ -90,14 +93,14 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 		if t == nil {
 			factor = len(rows[0])
 		}
-		if err := y.checkAssignment(rows, int(p.Count), factor); err != nil {
+		if err := y.checkAssignment(v, rows, int(p.Count), factor); err != nil {
 			return nil, err
 		}
 		for _, row := range rows {
 			taken.add(row)
 		}
-	case factor > y.nodes:
-		return nil, fmt.Errorf("%w: %d replicas need as many nodes, and the cluster has %d", ErrFactor, factor, y.nodes)
+	case factor > len(y.hosts(v)):
+		return nil, tooFewNodes(factor, len(y.hosts(v)))
 	default:
 		rows = y.assign(v, taken, int(p.Count), factor)
 	}
@@ -108,57 +111,83 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 	return records, nil
 }
 
-// factorOf is the replication factor of further partitions of a topic, which may be nil.
-func (y policy) factorOf(t *Topic) int {
-	if first := t.partition(0); first != nil {
-		return min(len(first.Replicas), y.nodes)
-	}
-	return min(factorDefault, y.nodes)
+func tooFewNodes(factor, nodes int) error {
+	return fmt.Errorf("%w: %d replicas need as many nodes, and the cluster has %d", ErrFactor, factor, nodes)
 }
 
-func (y policy) checkAssignment(rows [][]int32, count, factor int) error {
+// factorOf is the replication factor of further partitions of a topic, which may be nil.
+func (y policy) factorOf(v *View, t *Topic) int {
+	factor := factorDefault
+	if first := t.partition(0); first != nil {
+		factor = len(first.Target())
+	}
+	return max(min(factor, len(y.hosts(v))), 1)
+}
+
+func (y policy) checkAssignment(v *View, rows [][]int32, count, factor int) error {
 	if len(rows) != count {
 		return fmt.Errorf("%w: %d lists of replicas for %d partitions", ErrAssignment, len(rows), count)
 	}
+	members := y.members(v)
 	for _, row := range rows {
-		switch {
-		case len(row) == 0 || len(row) > y.nodes:
-			return fmt.Errorf("%w: a partition has 1 to %d replicas, not %d", ErrAssignment, y.nodes, len(row))
-		case len(row) != factor:
+		if err := checkReplicas(v, members, row, nil); err != nil {
+			return err
+		}
+		if len(row) != factor {
 			return fmt.Errorf("%w: %v does not have %d replicas, as the other partitions do", ErrAssignment, row, factor)
-		case !distinct(row):
-			return fmt.Errorf("%w: %v names a node twice", ErrAssignment, row)
-		case slices.Min(row) < 1 || int(slices.Max(row)) > y.nodes:
-			return fmt.Errorf("%w: %v names an unknown node; ids are 1 to %d", ErrAssignment, row, y.nodes)
 		}
 	}
 	return nil
 }
 
-// assign deals preferred leaders in turn, beginning with the node that has the fewest. Each leader's followers take
-// turns, so that a failed node's partitions spread over the others. Nodes that are down are used only if the
-// factor needs them.
-func (y policy) assign(v *View, taken seats, count, factor int) [][]int32 {
-	var ring, down []int32
-	for id := int32(1); int(id) <= y.nodes; id++ {
-		if v.eligible(id) {
-			ring = append(ring, id)
-		} else {
-			down = append(down, id)
+// checkReplicas tests a list for a partition that has the present replicas.
+func checkReplicas(v *View, members, row, present []int32) error {
+	switch {
+	case len(row) == 0 || len(row) > len(members):
+		return fmt.Errorf("%w: a partition has 1 to %d replicas, not %d", ErrAssignment, len(members), len(row))
+	case !distinct(row):
+		return fmt.Errorf("%w: %v names a node twice", ErrAssignment, row)
+	case len(without(row, members)) > 0:
+		return fmt.Errorf("%w: %v names an unknown node; the ids are %v", ErrAssignment, row, members)
+	case slices.ContainsFunc(without(row, present), v.Vacating):
+		return fmt.Errorf("%w: %v names a node that is being removed", ErrAssignment, row)
+	}
+	return nil
+}
+
+// rackmates counts the other nodes of a list that are in a node's rack. A node without a rack shares none.
+func (v *View) rackmates(ids []int32, id int32) (mates int) {
+	if n := v.Node(id); n != nil && n.Rack != "" {
+		for _, other := range ids {
+			if o := v.Node(other); o != nil && other != id && o.Rack == n.Rack {
+				mates++
+			}
 		}
 	}
-	ring = append(ring, down[:max(factor-len(ring), 0)]...)
+	return mates
+}
+
+// assign deals preferred leaders in turn, beginning with the node that has the fewest. Each leader's followers take
+// turns, so that a failed node's partitions spread over the others, and come from as many racks as there are. Nodes
+// that are down are used only if the factor needs them.
+func (y policy) assign(v *View, taken seats, count, factor int) [][]int32 {
+	hosts := y.hosts(v)
+	ring := slices.DeleteFunc(slices.Clone(hosts), func(id int32) bool { return !v.eligible(id) })
+	ring = append(ring, without(hosts, ring)[:max(factor-len(ring), 0)]...)
 	slices.SortFunc(ring, func(a, b int32) int { return cmp.Or(taken.leads(a)-taken.leads(b), int(a-b)) })
+	// Racks keep followers from taking turns, so their load has to be compared.
+	racked := one(slices.ContainsFunc(ring, func(id int32) bool { return v.rackmates(ring, id) > 0 }))
 	rows := make([][]int32, count)
 	for i := range rows {
 		leader := ring[i%len(ring)]
 		row, free := append(make([]int32, 0, factor), leader), except(ring, leader)
 		for position := 1; position < factor; position++ {
-			// Among equals, the next id after the leader's wins.
-			cost := func(id int32) int {
-				return taken[seat{leader, id, position}]*y.nodes + (int(id-leader)+y.nodes)%y.nodes
-			}
-			id := slices.MinFunc(free, func(a, b int32) int { return cost(a) - cost(b) })
+			id := slices.MinFunc(free, func(a, b int32) int {
+				return cmp.Or(v.rackmates(row, a)-v.rackmates(row, b),
+					racked*(taken.holds(a)-taken.leads(a)-taken.holds(b)+taken.leads(b)),
+					taken[seat{leader, a, position}]-taken[seat{leader, b, position}],
+					one(a < leader)-one(b < leader), int(a-b)) // the next id after the leader's
+			})
 			row, free = append(row, id), except(free, id)
 		}
 		taken.add(row)

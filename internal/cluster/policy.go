@@ -2,18 +2,23 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// settings are the two that elections depend on, as one source gives them. Zero values are not set.
+// settings are those that elections and throttles depend on, as one source gives them. Zero values are not set.
 type settings struct {
 	minISR  int
 	unclean string // "true" or "false"
+
+	throttledLeaders, throttledFollowers string // of a topic: "*", or a list of partition:node
 }
 
 func parseSettings(set map[string]string) settings {
 	s := settings{unclean: strings.ToLower(strings.TrimSpace(set["unclean.leader.election.enable"]))}
+	s.throttledLeaders = set["leader.replication.throttled.replicas"]
+	s.throttledFollowers = set["follower.replication.throttled.replicas"]
 	if n, err := strconv.Atoi(strings.TrimSpace(set["min.insync.replicas"])); err == nil && n > 0 {
 		s.minISR = n
 	}
@@ -38,6 +43,18 @@ type policy struct {
 	nodes    int // ids are 1 to nodes
 	defaults settings
 }
+
+// members returns the ids of the nodes that may hold replicas, ascending.
+func (y policy) members(*View) []int32 {
+	ids := make([]int32, y.nodes)
+	for i := range ids {
+		ids[i] = int32(i + 1)
+	}
+	return ids
+}
+
+// hosts returns the members that take new replicas.
+func (y policy) hosts(v *View) []int32 { return slices.DeleteFunc(y.members(v), v.Vacating) }
 
 // settingsOf resolves a topic's own settings. Those stored for a single node do not count: a partition has one floor.
 func (y policy) settingsOf(v *View, own settings) settings {

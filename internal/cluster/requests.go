@@ -140,36 +140,17 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 	if unclean {
 		decide = force
 	}
-	results := make([]chan error, len(tps))
+	steps := make([]step, len(tps))
 	for i, tp := range tps {
-		results[i] = make(chan error, 1)
 		tried := false
-		a.enqueue(func(v *View) (*change, error) {
-			p := v.Partition(tp)
-			if p == nil {
-				return nil, ErrUnknownPartition
-			}
-			c, err := decide(v, p)
+		steps[i] = func(v *View) (*change, error) {
+			c, err := v.decide(tp, decide)
 			if tried && errors.Is(err, ErrNotNeeded) {
 				return nil, nil
 			}
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
 			tried = true
 			return c, err
-		}, func(err error) { results[i] <- err })
-	}
-	errs := make([]error, len(tps))
-	for i, result := range results {
-		select {
-		case errs[i] = <-result:
-		case <-ctx.Done():
-			errs[i] = ctx.Err()
-			if len(result) > 0 {
-				errs[i] = <-result
-			}
 		}
 	}
-	return errs
+	return a.submit(ctx, steps...)
 }

@@ -235,7 +235,7 @@ func (b *builder) readPartition(tp TP) *Partition {
 	}
 	return &Partition{TP: tp, Rev: it.Rev, Replicas: r.Replicas, ISR: r.ISR, Leader: b.leaderOf(&r),
 		LeaderEpoch: r.LeaderEpoch, LeaderNodeEpoch: r.LeaderNodeEpoch, Floor: r.Floor, Recovering: r.Recovering,
-		Damaged: r.Damaged, record: r}
+		Damaged: r.Damaged, Origin: r.Origin, Adding: r.Adding, Removing: r.Removing, record: r}
 }
 
 // reviseLeaders ends the terms of nodes that were fenced or registered again.

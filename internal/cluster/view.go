@@ -92,6 +92,8 @@ type Partition struct {
 	Floor           int     // the high watermark moves only while the ISR has so many members (R8)
 	Recovering      bool    // from an unclean election until the ISR is full again
 	Damaged         []int32 // replicas that reported damage or lost their copy, until they are admitted again
+	// During a reassignment Replicas is the target followed by Removing, and Origin is what a cancel returns to.
+	Origin, Adding, Removing []int32
 
 	record partRecord
 }
@@ -251,9 +253,10 @@ type Census struct {
 	Nodes, LiveNodes int
 	Partitions       int
 	Offline          int // without a leader
-	UnderReplicated  int // a replica is fenced or outside the ISR
+	UnderReplicated  int // fewer live ISR members than the replication factor
 	BelowFloor       int // too few live ISR members to commit
 	NotPreferred     int // led by another replica than the first
+	Reassigning      int
 }
 
 // Census visits every partition.
@@ -269,7 +272,8 @@ func (v *View) Census() Census {
 		}
 		c.Partitions++
 		c.Offline += one(p.Leader == NoNode)
-		c.UnderReplicated += one(live < len(p.Replicas))
+		c.UnderReplicated += one(live < p.Factor())
+		c.Reassigning += one(p.Reassigning())
 		c.BelowFloor += one(live < p.Floor)
 		c.NotPreferred += one(p.Leader != NoNode && p.Leader != p.Replicas[0])
 	}
