@@ -2,98 +2,42 @@ package main
 
 import (
 	"context"
-	cryptorand "crypto/rand"
-	"errors"
 	"fmt"
-	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/prometheus/procfs"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/bench/shape"
 	"sekali/internal/localcluster"
 )
 
 const (
-	clients     = 16
-	turnRecords = 8
-	recordBytes = 1024
-	warmUp      = 10 * time.Second // for the compiler of a JVM
-	idleTime    = 10 * time.Second
-	watchEvery  = 200 * time.Millisecond
+	idleTime   = 10 * time.Second
+	watchEvery = 200 * time.Millisecond
 )
 
-// load is clients that each write a few records to random partitions and wait for their acknowledgement.
-type load struct {
-	clients    []*kgo.Client
-	partitions int32
-}
+// The loads, without their partitions.
+var (
+	writers       = shape.Shape{Clients: 16, Records: 8}
+	loneCommitter = shape.Shape{Clients: 1, Records: 1, Txn: true}
+	committers    = shape.Shape{Clients: 16, Records: 1, Txn: true}
+)
 
-func newLoad(c *localcluster.Cluster, partitions int32) (*load, error) {
-	l := &load{partitions: partitions}
-	for range clients {
-		client, err := newProducer(c)
-		if err != nil {
-			l.close()
-			return nil, err
-		}
-		l.clients = append(l.clients, client)
-	}
-	return l, nil
-}
-
-func (l *load) close() {
-	for _, client := range l.clients {
-		client.Close()
-	}
-}
-
-// run returns the records a second.
-func (l *load) run(ctx context.Context, d time.Duration) (float64, error) {
-	value := make([]byte, recordBytes)
-	_, _ = cryptorand.Read(value) // never fails
-	var wg sync.WaitGroup
-	began, turns, errs := time.Now(), make([]int, clients), make([]error, clients)
-	for i, client := range l.clients {
-		wg.Go(func() {
-			records := make([]*kgo.Record, turnRecords)
-			for ; errs[i] == nil && time.Since(began) < d; turns[i]++ {
-				for r := range records {
-					records[r] = &kgo.Record{Partition: rand.Int32N(l.partitions), Value: value}
-				}
-				errs[i] = client.ProduceSync(ctx, records...).FirstErr()
+// throughput measures the records a second of a load; with one record in each, they are transactions.
+func throughput(s shape.Shape, unit string) func(context.Context, *localcluster.Cluster, int32) (*result, error) {
+	return func(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
+		r := &result{}
+		for range *rounds {
+			got, err := s.Over(partitions).Run(ctx, c, topic, *turn)
+			if err != nil {
+				return nil, err
 			}
-		})
-	}
-	wg.Wait()
-	records := 0
-	for _, n := range turns {
-		records += n * turnRecords
-	}
-	return float64(records) / time.Since(began).Seconds(), errors.Join(errs...)
-}
-
-func throughput(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
-	l, err := newLoad(c, partitions)
-	if err != nil {
-		return nil, err
-	}
-	defer l.close()
-	if _, err := l.run(ctx, warmUp); err != nil {
-		return nil, err
-	}
-	r := &result{}
-	for range *rounds {
-		rate, err := l.run(ctx, *turn)
-		if err != nil {
-			return nil, err
+			r.values = append(r.values, got.RecordsPS)
 		}
-		r.values = append(r.values, rate)
+		r.text = fmt.Sprintf("%.0f %s/s", r.median(), unit)
+		return r, nil
 	}
-	r.text = fmt.Sprintf("%.0f records/s", r.median())
-	return r, nil
 }
 
 func idleMemory(ctx context.Context, c *localcluster.Cluster, _ int32) (*result, error) {
@@ -142,11 +86,6 @@ func (c *changes) see(m *kmsg.MetadataResponse) {
 
 // stability counts elections by leader epochs and the quorum's term, and fencings by the brokers that Metadata lists.
 func stability(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
-	l, err := newLoad(c, partitions)
-	if err != nil {
-		return nil, err
-	}
-	defer l.close()
 	_, firstTerm, err := c.QuorumLeader(ctx)
 	if err != nil {
 		return nil, err
@@ -154,8 +93,10 @@ func stability(ctx context.Context, c *localcluster.Cluster, partitions int32) (
 	var rate float64
 	done := make(chan error, 1)
 	go func() {
-		var err error
-		rate, err = l.run(ctx, *steady)
+		got, err := writers.Over(partitions).Run(ctx, c, topic, *steady)
+		if err == nil {
+			rate = got.RecordsPS
+		}
 		done <- err
 	}()
 	var seen changes

@@ -28,9 +28,10 @@ var (
 	dir    = flag.String("dir", "", "where data are kept meanwhile; default: the temporary directory")
 	sides  = flag.String("sides", ours+","+apache, "what to measure")
 	only   = flag.String("rows", "", "regular expression for rows: "+
-		"kill, kill-1000, pause, follower, rolling, throughput, memory, steady")
+		"kill, kill-1000, pause, follower, rolling, throughput, memory, steady, coordinator, txn-1, txn-16")
 	rounds = flag.Int("rounds", 3, "of each fault, and of the throughput")
 	turn   = flag.Duration("turn", 3*time.Second, "of one round of the throughput")
+	warm   = flag.Duration("warm", 45*time.Second, "of load before Kafka's throughput is measured, for its JIT compiler")
 	steady = flag.Duration("steady", 20*time.Second, "of full load, in which nothing may be elected or fenced")
 	logs   = flag.Bool("logs", false, "print the end of each node's log after every row, not only after an error")
 )
@@ -61,8 +62,8 @@ func run(ctx context.Context) (met bool, err error) {
 		return false, errors.New("-rows matches no row; -h lists them")
 	case slices.ContainsFunc(names, func(side string) bool { return side != ours && side != apache }):
 		return false, fmt.Errorf("-sides takes %s, %s or both", ours, apache)
-	case *rounds < 1 || *turn <= 0 || *steady <= 0:
-		return false, errors.New("-rounds, -turn and -steady must be above 0")
+	case *rounds < 1 || *turn <= 0 || *warm <= 0 || *steady <= 0:
+		return false, errors.New("-rounds, -turn, -warm and -steady must be above 0")
 	}
 	results := map[cell]*result{}
 	for _, r := range chosen {
@@ -85,7 +86,7 @@ func run(ctx context.Context) (met bool, err error) {
 
 // measure runs one row on a new cluster.
 func measure(ctx context.Context, side string, r row) (got *result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(*rounds+1)*(3*time.Minute+*turn)+*steady)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(*rounds+1)*(3*time.Minute+*turn)+*warm+*steady)
 	defer cancel()
 	home, err := os.MkdirTemp(*dir, side)
 	if err != nil {
@@ -94,7 +95,7 @@ func measure(ctx context.Context, side string, r row) (got *result, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(home)) }()
 	program := localcluster.Sekali(*binary, r.settings...)
 	if side == apache {
-		if program, err = apacheKafka(ctx, r.settings); err != nil {
+		if program, err = localcluster.Kafka(ctx, *kafka, r.settings...); err != nil {
 			return nil, err
 		}
 	}
@@ -102,7 +103,11 @@ func measure(ctx context.Context, side string, r row) (got *result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = c.CreateTopic(ctx, topic, r.partitions, r.topicSettings); err == nil {
+	err = c.CreateTopic(ctx, topic, r.partitions, r.topicSettings)
+	if err == nil && side == apache && r.warmUp.Clients > 0 {
+		_, err = r.warmUp.Over(r.partitions).Run(ctx, c, topic, *warm)
+	}
+	if err == nil {
 		got, err = r.measure(ctx, c, r.partitions)
 	}
 	for _, n := range c.Nodes {

@@ -17,14 +17,17 @@ const (
 	settle     = time.Second // before a fault, and after the acknowledgements have resumed
 )
 
+// newProducer has short timeouts and backoff, so that it shows the brokers' pause and not its own.
 func newProducer(c *localcluster.Cluster, opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addrs()...), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond))...)
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond), kgo.ProduceRequestTimeout(time.Second),
+		kgo.UnknownTopicRetries(-1), kgo.RequestTimeoutOverhead(500*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))...)
 }
 
 // probe is an idempotent producer that writes to one partition after the other, and keeps the longest time that a
-// record waited for its acknowledgement. Its timeouts and backoff are short, so that it shows the brokers' pause.
+// record waited for its acknowledgement.
 type probe struct {
 	client     *kgo.Client
 	partitions int32
@@ -143,9 +146,7 @@ func restart(ctx context.Context, c *localcluster.Cluster, _ int) (func() error,
 // pauses measures the longest wait for an acknowledgement in each round of a fault. A record that fails is an error.
 func pauses(inject fault) func(context.Context, *localcluster.Cluster, int32) (*result, error) {
 	return func(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
-		client, err := newProducer(c, kgo.ProduceRequestTimeout(time.Second), kgo.UnknownTopicRetries(-1),
-			kgo.RequestTimeoutOverhead(500*time.Millisecond), kgo.MaxBufferedRecords(1<<20),
-			kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
+		client, err := newProducer(c, kgo.MaxBufferedRecords(1<<20))
 		if err != nil {
 			return nil, err
 		}
@@ -170,10 +171,14 @@ func pauses(inject fault) func(context.Context, *localcluster.Cluster, int32) (*
 				return nil, err
 			}
 		}
-		pause.text = fmt.Sprintf("median %.2f s, worst %.2f s of %d (no fault: %.2f s)",
-			pause.median(), pause.worst(), *rounds, healthy.median())
+		pause.text = pauseText(pause, healthy)
 		return pause, nil
 	}
+}
+
+func pauseText(pause, healthy *result) string {
+	return fmt.Sprintf("median %.2f s, worst %.2f s of %d (no fault: %.2f s)",
+		pause.median(), pause.worst(), *rounds, healthy.median())
 }
 
 // note adds the longest wait up to the end of a sweep to r.

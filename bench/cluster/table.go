@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"sekali/bench/shape"
 	"sekali/internal/localcluster"
 )
 
@@ -17,6 +18,7 @@ type row struct {
 	partitions          int32
 	settings            []string // of the nodes
 	topicSettings       map[string]string
+	warmUp              shape.Shape // that Kafka gets beforehand
 	measure             func(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error)
 	met                 func(ours, theirs *result) bool
 	relative            bool // met needs theirs
@@ -37,6 +39,10 @@ func (r *result) median() float64 {
 
 func atMost(limit float64) func(_, _ *result) bool {
 	return func(r, _ *result) bool { return r.worst() <= limit }
+}
+
+func timesKafka(factor float64) func(_, _ *result) bool {
+	return func(ours, theirs *result) bool { return ours.median() >= factor*theirs.median() }
 }
 
 func failsOver(r, _ *result) bool { return r.median() <= 1 && r.worst() <= 2 }
@@ -61,12 +67,18 @@ var rows = []row{
 	{name: "rolling", title: "pause in a rolling restart", target: "≤ 0.5 s",
 		partitions: 3, measure: pauses(restart), met: atMost(0.5)},
 	{name: "throughput", title: "16 clients that each write 8 records of 1 KiB and wait", target: "≥ 0.8 × Kafka",
-		partitions: 1, measure: throughput, relative: true,
-		met: func(ours, theirs *result) bool { return ours.median() >= 0.8*theirs.median() }},
+		partitions: 1, warmUp: writers, measure: throughput(writers, "records"), relative: true, met: timesKafka(0.8)},
 	{name: "memory", title: "resident memory of an idle node", target: "≤ 80 MiB",
 		partitions: 3, measure: idleMemory, met: atMost(80)},
 	{name: "steady", title: "elections and fencings under full load", target: "none",
 		partitions: 6, settings: checkOften, topicSettings: keepLittle, measure: stability, met: atMost(0)},
+	{name: "coordinator", title: "pause in commits after `kill -9` of the transaction coordinator",
+		target: "median ≤ 1.5 s, worst ≤ 3 s", partitions: 3, measure: commitPauses,
+		met: func(r, _ *result) bool { return r.median() <= 1.5 && r.worst() <= 3 }},
+	{name: "txn-1", title: "transactions of one record, one client", target: "≥ 5 × Kafka", partitions: 1,
+		warmUp: committers, measure: throughput(loneCommitter, "transactions"), relative: true, met: timesKafka(5)},
+	{name: "txn-16", title: "the same with 16 clients", target: "≥ 1.5 × Kafka", partitions: 1,
+		warmUp: committers, measure: throughput(committers, "transactions"), relative: true, met: timesKafka(1.5)},
 }
 
 type cell struct{ row, side string }

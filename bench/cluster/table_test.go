@@ -20,6 +20,10 @@ func TestTableJudgesTargets(t *testing.T) {
 		{"throughput", []float64{79}, []float64{100}, "no"},
 		{"throughput", []float64{79}, nil, "unknown"},
 		{"steady", []float64{0, 1, 0}, nil, "no"},
+		{"coordinator", []float64{0.1, 1.5, 3}, nil, "yes"},
+		{"coordinator", []float64{0.1, 0.1, 3.1}, nil, "no"},
+		{"txn-1", []float64{499}, []float64{100}, "no"},
+		{"txn-16", []float64{150}, []float64{100}, "yes"},
 	} {
 		results := map[cell]*result{}
 		for side, values := range map[string][]float64{ours: c.ours, apache: c.theirs} {

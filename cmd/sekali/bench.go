@@ -38,6 +38,12 @@ type benchFlags struct {
 	JSON        bool          `name:"json" help:"One JSON object instead of tables."`
 }
 
+// benchShape are the flags that produce and txn share.
+type benchShape struct {
+	Spread bool          `name:"spread" help:"Send each record to a partition drawn at random, as keys would."`
+	WarmUp time.Duration `name:"warm-up" help:"Run the load for so long before the measurement begins."`
+}
+
 // benchWrites are the flags of the loads that write without transactions.
 type benchWrites struct {
 	Rate       float64       `name:"rate" help:"${bench_rate}"`
@@ -73,6 +79,9 @@ func ackOpts(acks string) []kgo.Opt {
 
 // benchSizeMax is more bytes than a broker takes in one request, unless it is told otherwise.
 const benchSizeMax = 100 << 20
+
+// benchEachMax bounds the records that a client holds in memory for one write.
+const benchEachMax = 1_000_000
 
 // Each client needs a local port, and about benchClientBytes for its histogram and buffers.
 const (
@@ -154,16 +163,37 @@ func (f *benchFlags) known(ctx context.Context, cl *kgo.Client) error {
 }
 
 // writing measures a load that writes, and prints what came of it.
-func (f *benchFlags) writing(io streams, rate float64, load loadgen.Load) error {
+func (f *benchFlags) writing(io streams, rate float64, shape benchShape, load loadgen.Load) error {
 	if err := f.check(rate); err != nil {
 		return err
 	}
-	return f.withTopic(func(ctx context.Context, _ bool) error { return f.measure(ctx, io, load) })
+	if shape.WarmUp < 0 {
+		return fmt.Errorf("--warm-up %v: at least 0s", shape.WarmUp)
+	}
+	return f.withTopic(func(ctx context.Context, _ bool) error { return f.measure(ctx, io, shape, load) })
+}
+
+// partitionCount is that of the topic, which --partitions does not give if the topic was named.
+func (f *benchFlags) partitionCount(ctx context.Context) (int32, error) {
+	cl, err := f.client()
+	if err != nil {
+		return 0, err
+	}
+	defer cl.Close()
+	starts, _, err := f.offsets(ctx, cl)
+	return int32(len(starts)), err
 }
 
 // measure runs a load against the topic and prints the result.
-func (f *benchFlags) measure(ctx context.Context, io streams, load loadgen.Load) error {
+func (f *benchFlags) measure(ctx context.Context, io streams, shape benchShape, load loadgen.Load) (err error) {
+	var spread int32
+	if shape.Spread {
+		if spread, err = f.partitionCount(ctx); err != nil {
+			return err
+		}
+	}
 	r, err := loadgen.Run(ctx, load, loadgen.Options{
+		Spread: spread, WarmUp: shape.WarmUp,
 		NewClient: f.client, Offsets: f.offsets, Topic: f.Topic, Records: f.Records, Duration: f.Duration, Size: f.Size,
 		Clients: f.Clients, Compression: codecs[f.Compression], Timeout: f.Timeout, ServerPID: f.ServerPID,
 		Progress: func(what string, total int64) (func(int64), func()) {
@@ -182,16 +212,22 @@ func (f *benchFlags) measure(ctx context.Context, io streams, load loadgen.Load)
 type benchProduceCmd struct {
 	benchFlags
 	benchWrites
+	benchShape
+	Each int64 `name:"records-per-write" help:"Each client sends so many records, then waits for them. 0: no waiting."`
 }
 
 // Run writes until the end asked for.
 func (c *benchProduceCmd) Run(io streams) error {
-	return c.writing(io, c.Rate, loadgen.Produce{Rate: c.Rate, Producer: c.options()})
+	if c.Each < 0 || c.Each > benchEachMax {
+		return fmt.Errorf("--records-per-write %d: from 0 to %d", c.Each, benchEachMax)
+	}
+	return c.writing(io, c.Rate, c.benchShape, loadgen.Produce{Rate: c.Rate, Each: c.Each, Producer: c.options()})
 }
 
 // benchTxnCmd measures transactions.
 type benchTxnCmd struct {
 	benchFlags
+	benchShape
 	Rate float64 `name:"rate" help:"${bench_txn_rate}"`
 	Each int64   `name:"records-per-transaction" default:"1" help:"Records written in each transaction."`
 }
@@ -201,7 +237,7 @@ func (c *benchTxnCmd) Run(io streams) error {
 	if c.Each < 1 {
 		return fmt.Errorf("--records-per-transaction %d: at least 1", c.Each)
 	}
-	return c.explainTxn(c.writing(io, c.Rate, loadgen.Txn{Rate: c.Rate, Each: c.Each}), loadgen.Name())
+	return c.explainTxn(c.writing(io, c.Rate, c.benchShape, loadgen.Txn{Rate: c.Rate, Each: c.Each}), loadgen.Name())
 }
 
 // benchConsumeCmd measures reading.
@@ -215,7 +251,7 @@ func (c *benchConsumeCmd) Run(io streams) error {
 		return err
 	}
 	return c.withTopic(func(ctx context.Context, made bool) error {
-		return c.measure(ctx, io, loadgen.Consume{Fill: made})
+		return c.measure(ctx, io, benchShape{}, loadgen.Consume{Fill: made})
 	})
 }
 
@@ -227,7 +263,7 @@ type benchRoundtripCmd struct {
 
 // Run sends records around. Without a rate each client waits for a record before it sends the next.
 func (c *benchRoundtripCmd) Run(io streams) error {
-	return c.writing(io, c.Rate, loadgen.Roundtrip{Rate: c.Rate, Producer: c.options()})
+	return c.writing(io, c.Rate, benchShape{}, loadgen.Roundtrip{Rate: c.Rate, Producer: c.options()})
 }
 
 // printBench writes one JSON object, or tables for people.

@@ -31,6 +31,8 @@ func TestBench(t *testing.T) {
 		{"produce -n 50 --rate 1000 --acks 1", "record", 50, 50, 50 * 1024},
 		{"produce -n 2 --size 2KiB", "record", 2, 2, 4096},
 		{"produce -n 50 --no-idempotent --linger 1ms", "record", 50, 50, 50 * 1024},
+		{"produce -n 20 --records-per-write 8 --size 10 --warm-up 20ms", "write", 24, 3, 240},
+		{"txn -n 32 --records-per-transaction 16 --size 10 --partitions 4 --spread", "transaction", 32, 2, 320},
 		{"consume -n 500 --size 10 --partitions 3 --clients 2", "fetch", 500, 1, 5_000},
 		{"txn -n 95 --records-per-transaction 10 --size 10", "transaction", 100, 10, 1_000},
 		{"roundtrip -n 20 --size 10 --clients 3 --partitions 2", "round trip", 20, 20, 20 * 26},
@@ -62,6 +64,18 @@ func TestBench(t *testing.T) {
 	}
 	if r := read[loadgen.Result](x, "bench", "consume", "--topic", "orders", "-n", "4"); r.Records != 4 {
 		t.Errorf("read %d records, want 4", r.Records)
+	}
+}
+
+// TestBenchSpreads: --spread reaches every partition of a named topic, whatever --partitions says.
+func TestBenchSpreads(t *testing.T) {
+	x := withDaemon(t)
+	x.must("topic", "create", "orders", "--partitions", "5")
+	x.must("bench", "produce", "--topic", "orders", "-n", "200", "--size", "3", "--spread", "--records-per-write", "200")
+	for p := range 5 {
+		if x.must("consume", "orders", "-e", "--partition", strconv.Itoa(p)) == "" {
+			t.Errorf("partition %d got no record", p)
+		}
 	}
 }
 

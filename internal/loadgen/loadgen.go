@@ -23,6 +23,8 @@ type Options struct {
 	Topic       string
 	Records     int64         // of all clients; 0: no limit
 	Duration    time.Duration // 0: no limit; a load that writes runs for 10 s if it has neither limit
+	WarmUp      time.Duration // Produce and Txn run for so long before the measurement begins
+	Spread      int32         // Produce and Txn send each record to one of so many partitions at random; 0: off
 	Size        int           // bytes of a value
 	Clients     int
 	Compression kgo.CompressionCodec
@@ -38,6 +40,7 @@ type Load interface {
 // Produce writes records.
 type Produce struct {
 	Rate     float64   // records per second of all clients; 0: no limit
+	Each     int64     // each client sends so many records and waits for their acknowledgement; 0: it does not wait
 	Producer []kgo.Opt // acks, idempotence, linger
 }
 
@@ -72,7 +75,7 @@ func Name() string { return fmt.Sprintf("sekali-bench-%08x", rand.Uint32()) }
 // writing measures a load that writes, in turns of so many records.
 func (f *Options) writing(ctx context.Context, of string, turn int64, rate float64, load benchLoad) (*Result, error) {
 	limits := benchLimits{of: of, turns: (f.Records + turn - 1) / turn, duration: f.Duration, clients: f.Clients,
-		rate: rate, bytes: turn * int64(f.Size)}
+		rate: rate, bytes: turn * int64(f.Size), warmUp: f.WarmUp}
 	if f.Records == 0 && f.Duration == 0 {
 		limits.duration = 10 * time.Second
 	}

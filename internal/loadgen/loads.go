@@ -34,6 +34,9 @@ type produceLoad struct {
 }
 
 func (l Produce) run(ctx context.Context, o *Options) (*Result, error) {
+	if l.Each > 0 {
+		return o.writing(ctx, "write", l.Each, l.Rate/float64(l.Each), &produceLoad{o, l})
+	}
 	return o.writing(ctx, "record", 1, l.Rate, &produceLoad{o, l})
 }
 
@@ -44,6 +47,9 @@ func (c *produceLoad) open(ctx context.Context, x *benchClient) error {
 }
 
 func (c *produceLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
+	if c.Each > 0 {
+		return c.workInStep(ctx, x, turns)
+	}
 	for due := range turns {
 		x.Produce(ctx, x.record(), func(r *kgo.Record, err error) {
 			if err != nil {
@@ -54,6 +60,18 @@ func (c *produceLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[t
 		})
 	}
 	return x.Flush(ctx)
+}
+
+// workInStep sends the records of a turn and waits for them before the next turn.
+func (c *produceLoad) workInStep(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
+	records := make([]*kgo.Record, c.Each)
+	for due := range turns {
+		if err := x.write(ctx, records); err != nil {
+			return fmt.Errorf("produce to %s: %w", c.Topic, err)
+		}
+		x.done(due, len(records), len(records)*c.Size)
+	}
+	return nil
 }
 
 // txnLoad is Txn with its options.
@@ -78,10 +96,7 @@ func (c *txnLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.
 		if err := x.BeginTransaction(); err != nil {
 			return err
 		}
-		for i := range records {
-			records[i] = x.record()
-		}
-		if err := x.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		if err := x.write(ctx, records); err != nil {
 			return fmt.Errorf("produce to %s: %w", c.Topic, err)
 		}
 		if err := x.EndTransaction(ctx, kgo.TryCommit); err != nil {

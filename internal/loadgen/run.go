@@ -25,6 +25,7 @@ type benchLimits struct {
 	clients  int
 	rate     float64 // turns a second of all clients; 0: each when the one before is taken
 	bytes    int64   // of a turn
+	warmUp   time.Duration
 }
 
 // total is how many bytes the run will write, -1 if that cannot be told.
@@ -83,6 +84,7 @@ type benchClient struct {
 	values []byte                  // of records, cut from here; shared, never changed
 	size   int
 	at     int
+	spread int32 // Options.Spread
 
 	from, to  map[int32]int64 // offsets to read between
 	partition int32
@@ -123,7 +125,19 @@ func (x *benchClient) reset() {
 // record is the next to be written.
 func (x *benchClient) record() *kgo.Record {
 	x.at = (x.at + x.size) % benchText
-	return &kgo.Record{Value: x.values[x.at : x.at+x.size]}
+	r := &kgo.Record{Value: x.values[x.at : x.at+x.size]}
+	if x.spread > 0 {
+		r.Partition = rand.Int32N(x.spread)
+	}
+	return r
+}
+
+// write fills records with the next ones, sends them and waits for their acknowledgement.
+func (x *benchClient) write(ctx context.Context, records []*kgo.Record) error {
+	for i := range records {
+		records[i] = x.record()
+	}
+	return x.ProduceSync(ctx, records...).FirstErr()
 }
 
 // done counts a turn.
@@ -149,18 +163,30 @@ func (f *Options) measure(ctx context.Context, l benchLimits, load benchLoad) (*
 	values := benchValues(f.Size)
 	for i := range f.Clients {
 		// With the usual age a client that has to look for its broker again may wait for itself, up to five seconds.
-		cl, err := f.NewClient(append(load.options(), kgo.MetadataMinAge(100*time.Millisecond),
-			kgo.DefaultProduceTopic(f.Topic), kgo.ProducerBatchCompression(f.Compression))...)
+		opts := append(load.options(), kgo.MetadataMinAge(100*time.Millisecond),
+			kgo.DefaultProduceTopic(f.Topic), kgo.ProducerBatchCompression(f.Compression))
+		if f.Spread > 0 {
+			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		}
+		cl, err := f.NewClient(opts...)
 		if err != nil {
 			return nil, err
 		}
 		x := newBenchClient(cl, i, f.Size, values)
+		x.spread = f.Spread
 		defer x.close()
 		all = append(all, x)
 	}
 	open := func(ctx context.Context, x *benchClient, _ iter.Seq[time.Time]) error { return load.open(ctx, x) }
 	if err := f.together(ctx, all, l, func(int64) {}, open); err != nil {
 		return nil, err
+	}
+	if l.warmUp > 0 {
+		warm := l
+		warm.turns, warm.duration = 0, l.warmUp
+		if err := f.together(ctx, all, warm, func(int64) {}, load.work); err != nil {
+			return nil, err
+		}
 	}
 	for _, x := range all {
 		x.reset()

@@ -1,4 +1,4 @@
-// Package localcluster runs three brokers as processes on loopback, for tests and benchmarks that kill, pause and
+// Package localcluster runs brokers as processes on loopback, for tests and benchmarks that kill, pause and
 // restart them. It observes them through the Kafka protocol alone, so they can be sekali's or Apache Kafka's.
 package localcluster
 
@@ -17,7 +17,7 @@ import (
 	"sekali/internal/cluster/porttest"
 )
 
-// Size is the number of nodes, and of the replicas of a topic.
+// Size is the number of nodes that Start runs, and the most replicas of a topic.
 const Size = 3
 
 // Cluster belongs to one goroutine.
@@ -29,7 +29,8 @@ type Cluster struct {
 // Program prepares what a node needs and returns the command line that runs it.
 type Program func(c *Cluster, n *Node) ([]string, error)
 
-// Sekali runs the daemon at the path binary with a cluster secret and these settings.
+// Sekali runs the daemon at the path binary with these settings. The only node of a Cluster is a single node; several
+// share a cluster secret.
 func Sekali(binary string, settings ...string) Program {
 	return func(c *Cluster, n *Node) ([]string, error) {
 		var peers []string
@@ -37,8 +38,11 @@ func Sekali(binary string, settings ...string) Program {
 			peers = append(peers, n.Peer)
 		}
 		secret := filepath.Join(filepath.Dir(n.Dir), "secret")
-		command := []string{binary, "serve", "--data", n.Dir, "--listen", n.Addr, "--admin", "none",
-			"--cluster", strings.Join(peers, ","), "--node", strconv.Itoa(int(n.ID)), "--cluster-secret-file", secret}
+		command := []string{binary, "serve", "--data", n.Dir, "--listen", n.Addr, "--admin", "none"}
+		if len(peers) > 1 {
+			command = append(command,
+				"--cluster", strings.Join(peers, ","), "--node", strconv.Itoa(int(n.ID)), "--cluster-secret-file", secret)
+		}
 		for _, setting := range settings {
 			command = append(command, "--set", setting)
 		}
@@ -46,9 +50,14 @@ func Sekali(binary string, settings ...string) Program {
 	}
 }
 
-// Start runs the nodes with their data and logs in dir, and returns when each lists all three.
+// Start runs Size nodes with their data and logs in dir, and returns when each lists all.
 func Start(ctx context.Context, dir string, program Program) (*Cluster, error) {
-	peers, release, err := porttest.Reserve(Size)
+	return StartNodes(ctx, dir, Size, program)
+}
+
+// StartNodes is Start with another number of nodes.
+func StartNodes(ctx context.Context, dir string, nodes int, program Program) (*Cluster, error) {
+	peers, release, err := porttest.Reserve(nodes)
 	if err != nil {
 		return nil, err
 	}

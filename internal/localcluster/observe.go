@@ -70,7 +70,7 @@ func (c *Cluster) awaitPartitions(
 			if err != nil {
 				return err
 			}
-			if len(m.Brokers) != Size || topic != "" && partitionsOf(m, topic) == nil {
+			if len(m.Brokers) != len(c.Nodes) || topic != "" && partitionsOf(m, topic) == nil {
 				return fmt.Errorf("node %d lists %d nodes and %d topics", n.ID, len(m.Brokers), len(m.Topics))
 			}
 			for _, t := range m.Topics {
@@ -98,10 +98,12 @@ func partitionsOf(m *kmsg.MetadataResponse, topic string) []kmsg.MetadataRespons
 	return nil
 }
 
-// CreateTopic creates a topic with three replicas, of which two must be in sync, and waits until all are.
+// CreateTopic creates a topic with three replicas, of which two must be in sync, and waits until all are. On a
+// single node it has one.
 func (c *Cluster) CreateTopic(ctx context.Context, name string, partitions int32, settings map[string]string) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: Size,
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}}}
+	replicas := min(Size, len(c.Nodes))
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: int16(replicas),
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new(fmt.Sprint(replicas/2 + 1))}}}
 	for setting, value := range settings {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: setting, Value: &value})
 	}
@@ -167,9 +169,18 @@ func (c *Cluster) Leader(ctx context.Context, topic string, partition int32) (*N
 
 // Coordinator waits for a running coordinator of the group.
 func (c *Cluster) Coordinator(ctx context.Context, group string) (*Node, error) {
-	return c.await(ctx, "the coordinator of "+group, func(ask *Node) (int32, error) {
+	return c.coordinator(ctx, 0, group)
+}
+
+// TxnCoordinator waits for a running coordinator of the transactional id.
+func (c *Cluster) TxnCoordinator(ctx context.Context, id string) (*Node, error) {
+	return c.coordinator(ctx, 1, id)
+}
+
+func (c *Cluster) coordinator(ctx context.Context, keyType int8, key string) (*Node, error) {
+	return c.await(ctx, "the coordinator of "+key, func(ask *Node) (int32, error) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.CoordinatorKeys = []string{group}
+		req.CoordinatorType, req.CoordinatorKeys = keyType, []string{key}
 		resp, err := request[*kmsg.FindCoordinatorResponse](ctx, ask, req)
 		if err != nil {
 			return 0, err

@@ -1,4 +1,4 @@
-package main
+package localcluster
 
 import (
 	"context"
@@ -7,18 +7,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-
-	"sekali/internal/localcluster"
 )
 
-// apacheKafka runs brokers that are controllers too, with default settings and the JVM options of
-// kafka-server-start.sh.
-func apacheKafka(ctx context.Context, settings []string) (localcluster.Program, error) {
-	if out, err := exec.CommandContext(ctx, filepath.Join(*kafka, "libraries.sh")).CombinedOutput(); err != nil {
+// Kafka runs brokers of Apache Kafka that are controllers too, with these settings and the JVM options of
+// kafka-server-start.sh. The script libraries.sh in folder fetches them into its target/lib.
+func Kafka(ctx context.Context, folder string, settings ...string) (Program, error) {
+	if out, err := exec.CommandContext(ctx, filepath.Join(folder, "libraries.sh")).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("fetch Apache Kafka: %w: %s", err, out)
 	}
-	classes := filepath.Join(*kafka, "target", "lib", "*")
-	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+	classes := filepath.Join(folder, "target", "lib", "*")
+	return func(c *Cluster, n *Node) ([]string, error) {
 		var voters []string
 		for _, n := range c.Nodes {
 			voters = append(voters, fmt.Sprint(n.ID, "@", n.Peer))
@@ -28,6 +26,10 @@ func apacheKafka(ctx context.Context, settings []string) (localcluster.Program, 
 			"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
 			"listeners=PLAINTEXT://" + n.Addr + ",CONTROLLER://" + n.Peer, "advertised.listeners=PLAINTEXT://" + n.Addr,
 		}, settings...)
+		if len(voters) == 1 {
+			lines = append(lines, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
+				"transaction.state.log.min.isr=1")
+		}
 		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
 			return nil, err
 		}
