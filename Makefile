@@ -21,7 +21,7 @@ export RAPID_SEED ?= 1
 
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
-	test-portable cluster-test bench-cluster
+	test-portable cluster-test bench-cluster bench-partitions
 
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
@@ -115,6 +115,7 @@ compat-kafka: build ## the same and a raw differential against Apache Kafka 4.4.
 
 bench: build ## each layer beside its floor, held against its goal: a table in bench/results; or ROUNDS=1
 	$(GO) run ./bench/report -rounds $(ROUNDS)
+	-./bench/partitions/run.sh -rounds $(ROUNDS) -turn $(TURN) -sides sekali,written,baseline
 
 bench-compare: build ## this tree against the commit REF, in turn; fails if it is more than 5 % worse
 	./bench/compare/run.sh $(REF)
@@ -124,6 +125,10 @@ bench-kafka: build ## commits per second beside Apache Kafka 4.4.0 with one Java
 
 bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and plots in bench/results; or ROUNDS=1 SCALE=small
 	./bench/peers/run.sh $(ROUNDS) $(SCALE) $(TURN)
+	-./bench/partitions/run.sh -rounds $(ROUNDS) -turn $(TURN)
+
+bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
+	./bench/partitions/run.sh $(ARGS)
 
 bench-cluster: build ## failover, throughput and memory of three nodes beside Apache Kafka 4.4.0; or ARGS='-sides sekali'
 	./bench/cluster/run.sh $(ARGS)

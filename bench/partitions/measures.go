@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"sekali/bench/shape"
+)
+
+// The units of the figures, in the order of the table. A turn is a write or a transaction.
+const (
+	turnsPerSecond = "turns/s"
+	cpuPerTurn     = "server CPU µs/turn"
+	flushesPerTxn  = "flush calls/transaction"
+	megabytes      = "MB/s"
+	amplification  = "device bytes/byte"
+	startLoaded    = "s, killed under load"
+	startIdle      = "s, killed with an empty ring"
+	resident       = "MiB"
+	anonymous      = "MiB without files"
+)
+
+var units = []string{
+	turnsPerSecond, cpuPerTurn, flushesPerTxn, megabytes, amplification, startLoaded, startIdle, resident, anonymous,
+}
+
+func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]float64{turnsPerSecond: got.TurnsPS}
+	if got.Server != nil {
+		values[cpuPerTurn] = got.Server.CPU / float64(got.Turns) * 1e6
+	}
+	return values, nil
+}
+
+// flushCall matches the line of a trace on which a call begins; one that another thread interrupts has a second line.
+var flushCall = regexp.MustCompile(`(?m)^\d+ +\w+\(`)
+
+// flushCalls counts all of the daemon's, those in the background too.
+func flushCalls(ctx context.Context, b *broker, r row) (map[string]float64, error) {
+	file := traceFile(b.Nodes[0])
+	earlier, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	r.shape.Total = 1 << 40 // no lead-in, whose transactions would not be counted
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	if err != nil {
+		return nil, err
+	}
+	trace, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	calls := len(flushCall.FindAllIndex(trace[len(earlier):], -1))
+	return map[string]float64{flushesPerTxn: float64(calls) / float64(got.Turns+1)}, nil // one opens the client
+}
+
+// deviceBytes counts the writes of the whole device, so the machine must be otherwise idle.
+func deviceBytes(ctx context.Context, b *broker, r row) (map[string]float64, error) {
+	earlier, err := writtenToDevice(b.home)
+	if err != nil {
+		return nil, err
+	}
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	if err != nil {
+		return nil, err
+	}
+	syscall.Sync()
+	later, err := writtenToDevice(b.home)
+	return map[string]float64{megabytes: got.MBPS, amplification: float64(later-earlier) / float64(got.Bytes)}, err
+}
+
+// writtenToDevice is the bytes that Linux has written to the block device that holds path.
+func writtenToDevice(path string) (int64, error) {
+	const sectorsWritten, sectorBytes = 6, 512
+	var st unix.Stat_t
+	if err := unix.Stat(path, &st); err != nil {
+		return 0, fmt.Errorf("stat %s: %w", path, err)
+	}
+	device := uint64(st.Dev)
+	stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
+	fields := strings.Fields(string(stat))
+	if len(fields) <= sectorsWritten {
+		return 0, errors.Join(fmt.Errorf("%s is on no block device of Linux; choose another -dir", path), err)
+	}
+	sectors, err := strconv.ParseInt(fields[sectorsWritten], 10, 64)
+	return sectors * sectorBytes, err
+}
+
+// restarts kills the daemon the moment that a load ends, when the write-ahead log is as full as that load keeps it, and
+// again after the start that has emptied it.
+func restarts(ctx context.Context, b *broker, r row) (map[string]float64, error) {
+	if _, err := r.shape.Run(ctx, b.Cluster, r.name, *turn); err != nil {
+		return nil, err
+	}
+	values := map[string]float64{}
+	for _, unit := range []string{startLoaded, startIdle} {
+		if err := b.Nodes[0].Kill(); err != nil {
+			return nil, err
+		}
+		began := time.Now()
+		if err := errors.Join(b.Nodes[0].Start(), b.AwaitInSync(ctx)); err != nil {
+			return nil, err
+		}
+		first := shape.Shape{Clients: 1, Records: 1, Partitions: r.shape.Partitions, Total: 1}
+		if _, err := first.Run(ctx, b.Cluster, r.name, 0); err != nil {
+			return nil, err
+		}
+		values[unit] = time.Since(began).Seconds()
+	}
+	return values, nil
+}
+
+func memory(ctx context.Context, b *broker, r row) (map[string]float64, error) {
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	if err != nil {
+		return nil, err
+	}
+	if got.Server == nil {
+		return nil, errors.New("memory can be measured on Linux only")
+	}
+	return map[string]float64{
+		resident: float64(got.Server.Resident) / (1 << 20), anonymous: float64(got.Server.Own) / (1 << 20),
+	}, nil
+}
