@@ -52,7 +52,7 @@ func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 	t := &Topic{ID: r.id, Name: name, Internal: r.Internal, Config: s.configOf(name), parts: parts,
 		Partitions: make([]*plog.Log, len(parts)), Faults: make([]error, len(parts))}
 	for i, p := range parts {
-		if t.Faults[i] = p.fault; p.fault == nil { // else a log that is there is still being opened
+		if t.Faults[i] = p.shownFault(); t.Faults[i] == nil { // else a log that is there is still being opened
 			t.Partitions[i] = p.log.Load()
 		}
 	}

@@ -17,8 +17,11 @@ type Cluster struct {
 	// comes from Open and carries every key; after a gap c is the whole difference.
 	Prepare func(state *meta.State, c meta.Change)
 	// Hosts reports whether this node has a replica of the partition in the state last prepared. It is called between
-	// Prepare and Applied, by the same goroutine. A replica stays until its topic is deleted.
+	// Prepare and Applied, by the same goroutine. A replica stays until its topic is deleted or it is Removed.
 	Hosts func(TP) bool
+	// Removed is called as Hosts is, and reports whether the partition is known to have its replicas on other nodes; the
+	// copy here is then deleted. It may be nil.
+	Removed func(TP) bool
 	// Applied says that the catalog shows the state last prepared.
 	Applied func()
 	// Changed names partitions whose log appeared, was replaced or went away, or whose copy is lost. It is called from
@@ -88,6 +91,7 @@ type member struct {
 	topicsMoved meta.Rev // the last revision that changed a topic
 	due         []*part  // hosted and still to be created
 	doomed      []*part  // of deleted topics, still to be removed
+	evicted     []*part  // moved to other nodes, still to be removed
 
 	// Of the copy of the view; under Store.marks.
 	copied   meta.Rev

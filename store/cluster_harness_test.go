@@ -179,6 +179,10 @@ func (n *peerNode) config(fs vfs.FS) Config {
 				it, _ := n.state.Get(placeKey(tp.ID, tp.Partition))
 				return slices.Contains(it.Value, byte(n.id))
 			},
+			Removed: func(tp TP) bool {
+				it, known := n.state.Get(placeKey(tp.ID, tp.Partition))
+				return known && !slices.Contains(it.Value, byte(n.id))
+			},
 			Applied: func() {},
 			Changed: func(tps []TP) { locked(func() { n.changed = append(n.changed, tps...) }) },
 			Place:   placeAll,

@@ -154,6 +154,7 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	if err := s.fileReplicas(); err != nil {
 		return err
 	}
+	s.evict(s.newlyRemoved())
 	s.host(s.newlyHosted())
 	_, err = s.createDue()
 	s.report("replicas", err) // tried again by each Tick

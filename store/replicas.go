@@ -9,7 +9,7 @@ import (
 	"sekali/internal/vfs"
 )
 
-// keepReplicas removes the replicas of deleted topics and creates new ones, beside the watch, until the store closes.
+// keepReplicas removes deleted and evicted replicas and creates new ones, beside the watch, until the store closes.
 func (s *Store) keepReplicas() {
 	for {
 		select {
@@ -33,7 +33,7 @@ func (s *Store) keepReplicas() {
 // wakeKeeper starts keepReplicas if it has work.
 func (s *Store) wakeKeeper() {
 	s.mu.Lock()
-	work := len(s.cl.due)+len(s.cl.doomed) > 0
+	work := len(s.cl.due)+len(s.cl.doomed)+len(s.cl.evicted) > 0
 	s.mu.Unlock()
 	if work {
 		select {
@@ -70,9 +70,10 @@ func (s *Store) announce(parts []*part) {
 	s.cl.Changed(tps)
 }
 
-// createDue creates the replicas that are due, after those of deleted topics have made way. What fails is offline and
+// createDue creates the replicas that are due, after evicted and deleted ones have made way. What fails is offline and
 // stays due. It returns the partitions that have changed; under member.disk.
 func (s *Store) createDue() (changed []*part, err error) {
+	unremoved := s.removeEvicted()
 	s.mu.Lock()
 	doomed, due := slices.Clone(s.cl.doomed), slices.Clone(s.cl.due)
 	s.mu.Unlock()
@@ -98,7 +99,7 @@ func (s *Store) createDue() (changed []*part, err error) {
 	}
 	s.cl.due = slices.DeleteFunc(s.cl.due, func(p *part) bool { return p.fault == nil })
 	s.refresh(due)
-	return append(changed, doomed...), err
+	return append(changed, doomed...), errors.Join(unremoved, err)
 }
 
 // createEntered creates empty logs and enters them in the ledger. After an error there is none of them.

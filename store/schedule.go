@@ -329,7 +329,7 @@ func (s *Store) show(p *part, l *plog.Log, fault error) {
 	defer s.mu.Unlock()
 	p.fault = fault
 	t, ok := s.cat.Load().ByID[p.tp.ID]
-	if !ok {
+	if !ok || p.evicted {
 		return
 	}
 	n := *t

@@ -16,7 +16,12 @@ import (
 // that Image.Files returned.
 type Marks struct{ Start, End, Recovery, FirstDirty int64 }
 
-const seedBufferBytes = 256 << 10
+// A copy is written in pieces that go to the disk at once, and waits for them every so often: dirty pages that pile up
+// would hold up the flushes that acknowledgements wait for.
+const (
+	seedBufferBytes = 256 << 10
+	seedFlushBytes  = 32 * seedBufferBytes
+)
 
 // Seed replaces a copy, lost or not, by the files of another replica's plog.Image. The node must be outside the
 // partition's in-sync set (R6). fill puts the files into a directory of a temporary name, a name that comes again
@@ -32,9 +37,10 @@ func (s *Store) Seed(tp TP, fill func(put plog.PutFile) (Marks, error)) error {
 		return err
 	}
 	dir := path.Join(s.c.Dir, movedName(p.tp.Topic, p.tp.Partition, id, dirFuture))
+	evictions := p.evictions.Load()
 	marks, err := s.build(p, dir, fill)
 	if err == nil {
-		err = s.install(p, dir, marks)
+		err = s.install(p, evictions, dir, marks)
 	}
 	if err != nil {
 		s.report("removing an unfinished copy", vfs.RemoveAll(s.c.FS, dir))
@@ -84,6 +90,13 @@ func (s *Store) receive(name string, size int64, content io.Reader, buffer []byt
 		if err == nil {
 			_, err = f.WriteAt(piece, at)
 		}
+		switch end := at + int64(len(piece)); {
+		case err != nil || end == size:
+		case end%seedFlushBytes == 0:
+			err = f.Datasync()
+		default:
+			err = f.StartWriteback(at, end-at)
+		}
 	}
 	if err == nil {
 		err = f.Datasync()
@@ -95,13 +108,17 @@ func (s *Store) receive(name string, size int64, content io.Reader, buffer []byt
 }
 
 // install puts a directory that build made in the place of the present copy, and opens it.
-func (s *Store) install(p *part, dir string, marks Marks) error {
+func (s *Store) install(p *part, evictions int64, dir string, marks Marks) error {
 	if !s.lockDisk() {
 		return ErrClosed
 	}
 	if now, _ := s.copyOf(p.tp); now != p {
 		s.unlockDisk()
 		return ErrUnknownTopicID
+	}
+	if p.evictions.Load() != evictions { // a log that has come since may have acknowledged more than the image holds
+		s.unlockDisk()
+		return ErrNotHosted
 	}
 	parts := []*part{p}
 	err := s.vacate(parts, marks)

@@ -225,10 +225,13 @@ type part struct {
 
 	// On a cluster node.
 	away      atomic.Bool // no copy of it is here, and none was: not hosted, or not yet created
-	hosted    bool        // of the watch
+	hosted    bool        // written by the watch, under Store.mu
 	marked    bool        // as lost, by a repair; under member.disk
 	shortened bool        // its last opening cut whole batches; under member.disk
 	leadFrom  int32       // plog.Options.LeadFrom; under member.disk
+
+	evicted   bool         // its copy is to be removed; under Store.mu
+	evictions atomic.Int64 // how often it was
 
 	fault   error         // why log is nil; under Store.mu
 	told    bool          // NoticeOffline was given; of the ticker

@@ -121,6 +121,7 @@ func (s *Store) followOnce(ctx context.Context, after meta.Rev) error {
 // advance takes the node to the next state (R14). The disk follows beside it.
 func (s *Store) advance(state *meta.State, c meta.Change) {
 	names := s.absorb(state, c)
+	s.evict(s.newlyRemoved())
 	s.host(s.newlyHosted())
 	s.cl.Applied()
 	s.mu.Lock()
@@ -161,10 +162,11 @@ func (s *Store) absorbTopic(name string, r *record) {
 	} else if t != nil {
 		s.drop(t)
 		for _, p := range t.parts {
-			if p.hosted {
-				s.cl.doomed = append(s.cl.doomed, p)
+			if p.hosted || p.evicted {
+				s.cl.doomed, p.evicted = append(s.cl.doomed, p), false
 			}
 		}
+		s.cl.evicted = slices.DeleteFunc(s.cl.evicted, func(p *part) bool { return !p.evicted })
 		s.cl.due = slices.DeleteFunc(s.cl.due, func(p *part) bool { return p.tp.ID == t.ID })
 	}
 	for n := int32(have); active && n < r.Partitions; n++ {
@@ -198,9 +200,10 @@ func (s *Store) host(parts []*part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range parts {
-		p.hosted, p.fault = true, ErrPending
+		if p.hosted = true; !p.evicted { // else it is due once its old copy is gone
+			p.fault, s.cl.due = ErrPending, append(s.cl.due, p)
+		}
 	}
-	s.cl.due = append(s.cl.due, parts...)
 	s.refresh(parts)
 }
 

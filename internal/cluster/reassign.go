@@ -23,6 +23,13 @@ func (p *Partition) Reassigning() bool { return len(p.Origin) > 0 }
 // Adds reports whether a reassignment is giving the node a copy.
 func (p *Partition) Adds(id int32) bool { return slices.Contains(p.Adding, id) }
 
+// Removed reports whether a partition is known to have its replicas on other nodes. That is not so if its key is
+// missing or cannot be decoded.
+func (v *View) Removed(node int32, tp TP) bool {
+	p := v.Partition(tp)
+	return p != nil && !p.HasReplica(node)
+}
+
 // Target is the replicas once any reassignment has finished.
 func (p *Partition) Target() []int32 { return p.record.target() }
 

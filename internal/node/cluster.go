@@ -41,6 +41,7 @@ type Cluster struct {
 	Timers           cluster.Timers
 	Stall, Lag, Hold time.Duration // see replica.Timers
 	Timeout          time.Duration // of each call that needs the metadata store
+	MoveRate         func() int64  // see replica.Config; may be nil
 
 	// Listeners and Rack are what the node registers. They are read after Config.StoreOpened has run.
 	Listeners   []cluster.Listener
@@ -99,6 +100,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
+		Removed: m.removed,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {
@@ -159,6 +161,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.replicas = replica.New(replica.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
 		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
+		MoveRate: m.MoveRate,
 	})
 	m.joined.Store(true)
 	n.cfg.Engine.Cluster = m.engineHooks()

@@ -54,7 +54,9 @@ type Config struct {
 	View  func() *cluster.View // the latest view that Store has applied
 
 	Timers   Timers
-	SeedRate int64 // bytes a second that the node sends as images; 0: 64 MiB
+	SeedRate int64 // bytes a second that the node sends as images to replace copies; 0: 64 MiB
+	// MoveRate gives the present rate for the replicas that reassignments add; nil or 0 mean the constant of that name.
+	MoveRate func() int64
 
 	// Leadership, unless nil, receives events in order on the manager's goroutine. It must neither block nor keep the
 	// slice.

@@ -73,6 +73,9 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 		c.outrun = false
 	}
 	f := p.diagnose(err)
+	if f == outrun && p.key.Adds(self) && !p.key.InISR(self) && p.log.Offsets().End == 0 {
+		c.released = true // it has nothing to give up, and another epoch would fail the leader's waiters
+	}
 	if p.fetch != nil {
 		if !c.released || f == whole && err == nil {
 			m.cancelFetch(p)

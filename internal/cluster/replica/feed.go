@@ -33,6 +33,7 @@ const readsMax = 64
 type feed struct {
 	link        *link
 	next        int64 // the offset to send next
+	credited    int64 // the appends below it have been set off against the throttle
 	high, start int64
 	asked       int64    // the latest confirm round
 	flights     []flight // batches not yet acknowledged
@@ -224,11 +225,21 @@ func (m *Manager) catchUp(k *link) {
 		return
 	}
 	var reads []backlog
+	if m.now >= k.pausedUntil {
+		k.behind, k.paused = append(k.behind, k.paused...), nil
+	}
 	for ; len(k.behind) > 0 && len(reads) < readsMax; k.behind = k.behind[1:] {
-		if b := k.behind[0]; !b.void() {
+		switch b := k.behind[0]; {
+		case b.void():
+		case m.pause(k, b.p):
+			k.paused = append(k.paused, b)
+		default:
 			b.leader, b.from = b.p.lead.shown, b.f.feed.next
 			reads = append(reads, b)
 		}
+	}
+	if len(k.paused) > 0 {
+		m.due = min(m.due, k.pausedUntil)
 	}
 	if len(reads) > 0 {
 		k.reading = true
@@ -264,6 +275,7 @@ func (m *Manager) sendBehind(k *link, read, unread []backlog) {
 			m.readFailed(b.p, b.f, b.err)
 		default:
 			b.f.feed.waiting = false
+			m.chargeRead(k, &b)
 			b.f.feed.carry(b.p, b.session, b.tail, bulk)
 			m.touch(b.p)
 		}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -54,6 +53,8 @@ type parcel struct {
 	chunk *peer.SeedChunk
 	end   *peer.SeedEnd
 	err   error
+
+	buffer *chunkBuffer // that the chunk's data lies in; may be nil
 }
 
 // request is a session of a fetch.
@@ -168,9 +169,10 @@ func (m *Manager) receiveImages(k *link, r *peer.Replication) {
 	}
 	for _, c := range r.SeedChunks {
 		if p := m.partitions[c.TP]; p != nil && p.fetch.expects(k.id, c.Session) {
-			c.Data = bytes.Clone(c.Data)
+			buffer := newChunkBuffer()
+			c.Data = append(buffer[:0], c.Data...)
 			p.fetch.idleSince = never
-			p.fetch.deliver(parcel{chunk: &c})
+			p.fetch.deliver(parcel{chunk: &c, buffer: buffer})
 		} else {
 			k.cancelRemote(c.TP, c.Epoch, c.Session)
 		}
@@ -191,13 +193,22 @@ type receiver struct {
 	request         *request
 	received, acked int64
 	file            *peer.SeedChunk // the latest chunk; Data is what has not been read of it
+	buffer          *chunkBuffer    // of that chunk
 	sum             *xxhash.Digest
+}
+
+// next waits for a parcel, and is done with the one before.
+func (r *receiver) next() parcel {
+	p := r.fetch.next(r.m.stop)
+	r.buffer.release()
+	r.buffer = p.buffer
+	return p
 }
 
 // fill receives sessions until one has brought a whole image.
 func (r *receiver) fill(put plog.PutFile) (store.Marks, error) {
 	for {
-		p := r.fetch.next(r.m.stop)
+		p := r.next()
 		if p.begin == nil {
 			return store.Marks{}, errors.Join(errCanceled, p.err)
 		}
@@ -222,7 +233,7 @@ func (r *receiver) session(req *request, put plog.PutFile) (store.Marks, error) 
 	}
 	r.m.cfg.Net.Send(req.to, &peer.Replication{Revision: req.revision, SeedRequests: []peer.SeedRequest{req.SeedRequest}})
 	for {
-		p := r.fetch.next(r.m.stop)
+		p := r.next()
 		switch c, e := p.chunk, p.end; {
 		case e != nil:
 			for name := range left {
@@ -253,7 +264,7 @@ func (r *receiver) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if len(c.Data) == 0 {
-		p := r.fetch.next(r.m.stop)
+		p := r.next()
 		if p.err != nil {
 			return 0, p.err
 		}

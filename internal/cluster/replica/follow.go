@@ -133,7 +133,7 @@ func (m *Manager) truncated(p *partition, offset, end int64, err error) {
 	case !errors.Is(err, plog.ErrCommitted):
 		m.warn("follower cannot truncate its log", p, "error", err)
 		p.follow.fail(m.now, retryMax)
-	case p.key.Recovering:
+	case p.key.Recovering || p.key.Adds(m.cfg.ID) && !p.key.InISR(m.cfg.ID): // the copy of an earlier stay may be older
 		m.outrun(p)
 	default:
 		m.count.truncationsRejected.Add(1)

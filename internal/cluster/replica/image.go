@@ -3,9 +3,7 @@ package replica
 import (
 	"errors"
 	"io"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -15,9 +13,11 @@ import (
 )
 
 const (
-	seedRate   = 64 << 20  // bytes a second, unless configured
-	seedChunk  = 256 << 10 // bytes in one message
+	seedChunk  = 128 << 10 // bytes in one message, behind which a batch may have to wait
 	seedWindow = 2 << 20   // bytes of one image that may be unacknowledged; small, for batches share the link
+	// seedAbove is the size from which a replica that is being added gets an image. That is written beside the commit
+	// rounds, while batches would be flushed in them; but it costs several flushes of its own.
+	seedAbove = 4 << 20
 )
 
 var errNamesake = errors.New("a file kept from an earlier transfer differs from the image's")
@@ -30,11 +30,15 @@ type image struct {
 	revision int64
 	cancel   chan struct{}
 	received atomic.Int64
+	kept     atomic.Int64 // bytes of the files that the receiver had
 	acked    signal
 
 	have map[string]peer.SeedFile // its worker owns the rest
 	sent int64
 }
+
+// worthAnImage reports whether a log is large, and an image of it would not be empty.
+func worthAnImage(log *plog.Log) bool { return log.Offsets().High > 0 && log.Size() > seedAbove }
 
 // onSeedRequest begins to send an image. A request that is rejected is repeated, so none waits for the view.
 func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
@@ -138,10 +142,12 @@ func (s *image) put(name string, size int64, content io.Reader) error {
 		if err := s.compare(kept, content); err != nil {
 			return err
 		}
+		s.kept.Add(size)
 		chunk.Keep, size = true, 0
 	}
 	for first := true; first || chunk.Offset < size; first = false {
-		chunk.Data = make([]byte, min(size-chunk.Offset, seedChunk))
+		buffer := newChunkBuffer()
+		chunk.Data = buffer[:min(size-chunk.Offset, seedChunk)]
 		if _, err := io.ReadFull(content, chunk.Data); err != nil {
 			return err
 		}
@@ -149,7 +155,9 @@ func (s *image) put(name string, size int64, content io.Reader) error {
 		if err := s.admit(n); err != nil {
 			return err
 		}
-		s.m.cfg.Net.Send(s.to, &peer.Replication{Revision: s.revision, SeedChunks: []peer.SeedChunk{chunk}})
+		s.m.cfg.Net.Send(s.to, &peer.Replication{
+			Revision: s.revision, SeedChunks: []peer.SeedChunk{chunk}, Release: buffer.release,
+		})
 		s.m.count.seedBytesSent.Add(n)
 		chunk.Offset, s.sent = chunk.Offset+n, s.sent+n
 	}
@@ -181,9 +189,15 @@ func (s *image) admit(n int64) error {
 			return errCanceled
 		}
 	}
-	clk := s.m.cfg.Clock
-	if wait := s.m.pace.reserve(n, clk.Mono()); wait > 0 {
-		clock.SleepUnless(clk, wait, s.cancel)
+	for clk := s.m.cfg.Clock; n > 0; {
+		wait := s.m.throttle.charge(s.request.TP, s.to, true, 0, clk.Mono())
+		if wait == 0 {
+			s.m.throttle.charge(s.request.TP, s.to, true, n, clk.Mono())
+			break
+		}
+		if !clock.SleepUnless(clk, wait, s.cancel) {
+			break
+		}
 	}
 	select {
 	case <-s.cancel:
@@ -191,20 +205,4 @@ func (s *image) admit(n int64) error {
 	default:
 		return nil
 	}
-}
-
-// pacer spreads the bytes of all images over time.
-type pacer struct {
-	rate int64 // bytes a second
-	mu   sync.Mutex
-	free time.Duration // when what was reserved will have been sent
-}
-
-// reserve returns how long to wait before sending n bytes. Small files pass without a pause.
-func (p *pacer) reserve(n int64, now time.Duration) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	at := max(p.free, now-tick)
-	p.free = at + time.Duration(n*int64(time.Second)/p.rate)
-	return at - now
 }

@@ -150,7 +150,7 @@ func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow) {
 	switch {
 	case err != nil:
 		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
-	case prefix.Seed:
+	case prefix.Seed, req.End == 0 && p.key.Adds(k.id) && !p.key.InISR(k.id) && worthAnImage(p.log):
 		k.out.Seeds = append(k.out.Seeds, peer.Seed{TP: req.TP, Epoch: req.Epoch, Session: req.Session})
 	case prefix.Diverged:
 		k.out.Diverged = append(k.out.Diverged, peer.Diverged{
@@ -158,7 +158,7 @@ func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow) {
 		})
 	default:
 		f.open(req.Session, req.NodeEpoch)
-		f.feed = feed{link: k, next: req.End, high: unknown, start: unknown}
+		f.feed = feed{link: k, next: req.End, credited: p.log.Offsets().End, high: unknown, start: unknown}
 	}
 }
 

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 )
@@ -25,6 +27,9 @@ type link struct {
 	blocked []backlog    // followers in the ISR that wait for the window
 	behind  []backlog    // followers that wait for a worker to read for them
 	reading bool         // that worker runs
+
+	paused      []backlog // followers that are behind and wait for the throttle
+	pausedUntil time.Duration
 }
 
 // link returns the link to a node. Nodes are few, and a slice keeps the order of sending the same from run to run.

@@ -28,8 +28,8 @@ type Manager struct {
 	running sync.WaitGroup
 	leaders atomic.Pointer[map[TP]*Leader]
 	count   counters
-	pace    pacer
 
+	throttle     *throttle
 	cuts, starts workers
 	watchdog     watchdog
 
@@ -80,7 +80,7 @@ func New(c Config) *Manager {
 		view: c.View(), now: c.Clock.Mono(), due: never, armed: never,
 	}
 	m.windows = [lanes]int64{live: liveWindow, bulk: bulkWindow}
-	m.pace.rate = cmp.Or(c.SeedRate, seedRate)
+	m.throttle = newThrottle(&c)
 	m.cuts.limit, m.cuts.running = diskWorkers, &m.running
 	m.starts.limit, m.starts.running = diskWorkers, &m.running
 	m.leaders.Store(new(map[TP]*Leader))

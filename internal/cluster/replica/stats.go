@@ -50,6 +50,8 @@ type Lag struct {
 	InSync  bool
 	Offsets int64         // the leader's end less the follower's latest acknowledgement in this epoch
 	Behind  time.Duration // for how long it has lacked what the leader had
+	// For a replica that a reassignment adds: the bytes of the leader's log, and an estimate of those still to be copied.
+	Size, Left int64
 }
 
 // Lags lists the followers of all partitions that the node leads, by topic, partition and node. It waits for the
@@ -82,6 +84,13 @@ func (m *Manager) lags() (out []Lag) {
 				has = max(has, at.High)
 			}
 			lag.Offsets, lag.Behind = at.End-has, m.now-min(f.behindSince, m.now)
+			if p.key.Adds(lag.Node) {
+				lag.Size = p.log.Size()
+				lag.Left = int64(float64(lag.Size) * float64(lag.Offsets) / float64(max(at.End-at.Start, 1)))
+				if s := m.link(lag.Node).images[p.tp]; s != nil {
+					lag.Left = max(lag.Size-s.received.Load()-s.kept.Load(), 0)
+				}
+			}
 			out = append(out, lag)
 		}
 	}
