@@ -210,11 +210,15 @@ func (l *Log) commit(p *pending, pos int64) {
 	if p.dedup {
 		l.pids.Commit(&p.b, pidmap.At{Base: base, Last: last, Time: time, Pos: pos})
 	}
-	l.wrote(int64(len(v)), last, time)
+	l.wrote(v, last, time)
 }
 
 // wrote accounts for bytes in the file and publishes the end that follows: bytes, size, end; under mu.
-func (l *Log) wrote(n, last, time int64) {
+func (l *Log) wrote(v batch.View, last, time int64) {
+	n := int64(len(v))
+	if l.o.Void != nil {
+		l.keep(v)
+	}
 	if time > l.tail.time {
 		l.tail.time, l.tail.last = time, last
 	}

@@ -162,7 +162,7 @@ func (l *Log) sealRolled() error {
 	l.mu.Lock()
 	var ready []*segment.Segment
 	for _, s := range l.unsealed {
-		if s.NextOffset() <= l.durable {
+		if s.NextOffset() <= l.filedEnd() {
 			ready = append(ready, s)
 		}
 	}
@@ -184,12 +184,12 @@ func (l *Log) vouch() error {
 	if err := l.sealRolled(); err != nil {
 		return err
 	}
-	to := l.ck.written
+	to := l.filedSnapshot(l.ck.written)
 	if l.rep != nil {
 		to = l.committedSnapshot(to)
 	}
 	l.mu.Lock()
-	ready := to > l.ck.recovery && to <= l.durable
+	ready := to > l.ck.recovery && to <= l.filedEnd()
 	for _, s := range l.unsealed {
 		ready = ready && s.ID().Base >= to
 	}

@@ -157,6 +157,10 @@ func (c *cleaning) swap(to *segment.Segment, from []*segment.Segment) error {
 		to.Retire(true)
 		return c.unwritten(err)
 	}
+	if err := l.voidEntries(); err != nil {
+		to.Retire(true)
+		return c.unwritten(err)
+	}
 	if err := to.Promote(segment.Swap); err != nil {
 		to.Retire(false)
 		return l.fail("compaction", err)

@@ -57,8 +57,8 @@ func (l *Log) finish() error {
 	var r Round
 	l.BeginSync(&r)
 	l.EndSync(&r, r.Datasync())
-	if d := l.down.Load(); d != nil {
-		return d.err
+	if err := l.SyncFiles(); err != nil {
+		return err
 	}
 	end := l.end.Load()
 	if high := l.lim.high.Load(); l.rep != nil && high < end {

@@ -65,6 +65,11 @@ func (l *Log) Truncate(epoch int32, offset int64) error {
 
 // cutTail is Truncate with writers, rounds, readers and housekeeping kept out.
 func (l *Log) cutTail(offset int64) error {
+	if err := l.voidEntries(); vfs.IsNoSpace(err) && l.Err() == nil {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	} else if err != nil {
+		return l.fail("truncate", err)
+	}
 	// Holes end below the high watermark, but not always on a segment border.
 	if v := l.view.Load(); v.segs[max(v.floor(offset), 0)].ID().Base < l.holes.Load() && offset >= l.lim.high.Load() {
 		if err := l.allowCut(offset); vfs.IsNoSpace(err) {

@@ -76,7 +76,7 @@ func (l *Log) followOne(v batch.View) error {
 		l.todo.any, l.todo.fault, l.todo.err = true, "replicate", err
 	}
 	l.foreignEnd.Store(v.LastOffset() + 1)
-	l.wrote(int64(len(v)), v.LastOffset(), v.MaxTime())
+	l.wrote(v, v.LastOffset(), v.MaxTime())
 	l.publish()
 	return nil
 }

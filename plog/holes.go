@@ -83,7 +83,7 @@ func holesOf(full []*segment.Segment, below int64) Holes {
 func (l *Log) holesNow(below int64) Holes {
 	l.mu.Lock()
 	segs, n := l.segs, 0 // never changed in place
-	for n+1 < len(segs) && segs[n].NextOffset() <= l.durable && !slices.Contains(l.unsynced, segs[n]) {
+	for n+1 < len(segs) && segs[n].NextOffset() <= l.filedEnd() && !slices.Contains(l.unsynced, segs[n]) {
 		n++
 	}
 	l.mu.Unlock()

@@ -116,6 +116,10 @@ type Options struct {
 	// Hurry, in written mode, is called like Dirty after a roll: the high watermark stands still until the rolled segment
 	// is flushed, so the log should have a round now. Also each time the log has grown by 2 MiB. Nil: none.
 	Hurry func()
+	// Void, if set, says that rounds may go through a write-ahead log (Round.Staged). It is called, without Log.mu, before
+	// bytes of segments are cut or replaced, and returns when the log's files are flushed (SyncFiles) and no entry from
+	// before the call can be replayed. It excludes Written.
+	Void func(*Log) error
 
 	// Replicated makes the log one replica of a partition. It opens without a role (Lead, Follow), Epoch is ignored, the
 	// high watermark moves by Commit alone, and no offset above it is told to Persist (R9). It excludes Written.
@@ -177,6 +181,8 @@ type Log struct {
 	epochWriter sync.Mutex
 	epochMu     sync.Mutex
 
+	filing sync.Mutex // one SyncFiles; after chore, before mu
+
 	epochsSaved int64 // below this offset the epoch checkpoint agrees with the cache; under epochMu
 
 	mu      sync.Mutex
@@ -201,6 +207,8 @@ type Log struct {
 	tail      peak  // largest timestamp of active
 	top       peak  // the same below high
 	grown     int64 // bytes appended since the last checkpoint began
+
+	staging staging
 
 	waiting    list // AfterDurable, by offset
 	highWait   list // AfterReadable, read_uncommitted

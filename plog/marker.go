@@ -71,7 +71,7 @@ func (l *Log) appendMarker(m batch.Marker, redo bool, out *AppendOut) error {
 		l.active.AddAborted(abortedTxn(m.PID, &ended, base))
 	}
 	l.pids.CommitMarker(&k, pidmap.At{Base: base, Last: base, Time: m.Time, Pos: pos})
-	l.wrote(int64(len(v)), base, m.Time)
+	l.wrote(v, base, m.Time)
 	l.publish()
 	out.Base, out.Last, out.Until = base, base, base+1
 	return nil

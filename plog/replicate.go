@@ -146,7 +146,7 @@ func (l *Log) replicated(v batch.View, pos, touch int64) {
 			time = -1
 		}
 	}
-	l.wrote(int64(len(v)), v.LastOffset(), time)
+	l.wrote(v, v.LastOffset(), time)
 }
 
 // FollowStart notes the log start of the leader of the epoch that the log follows. The own start goes there, but no

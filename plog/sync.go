@@ -19,6 +19,8 @@ type Round struct {
 	top        peak
 	bytes      int64
 	took       time.Duration
+	staged     *stage // a copy of the bytes of seg, if they are all that is to be flushed
+	logged     bool
 }
 
 // peak is the largest timestamp of a segment, and the last offset of the first batch that holds it.
@@ -56,6 +58,9 @@ func (l *Log) BeginSync(r *Round) {
 		r.sealed = append(r.sealed, s)
 	}
 	l.unsynced = l.unsynced[:0]
+	if l.o.Void != nil {
+		l.offer(r)
+	}
 }
 
 // pinned pins a segment the caller's lock keeps alive.
@@ -155,6 +160,9 @@ func (l *Log) flushed(r *Round) {
 	if l.active == r.seg {
 		l.from = r.size
 	}
+	if l.o.Void != nil {
+		l.chooseZeros(r)
+	}
 	if l.rep != nil {
 		if moved {
 			l.advance(l.rep.leaderHigh)
@@ -183,5 +191,6 @@ func (r *Round) done() {
 	if r.seg != nil {
 		r.seg.Unpin()
 	}
+	r.staged.free()
 	*r = Round{sealed: r.sealed[:0]}
 }

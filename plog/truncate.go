@@ -27,6 +27,9 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.Err(); err != nil || offset == l.end.Load() {
 		return err
 	}
+	if err := l.voidEntries(); err != nil {
+		return err
+	}
 	l.dropSnapshot()
 	if err := l.allowCut(offset); err != nil {
 		return err

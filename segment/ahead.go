@@ -23,6 +23,9 @@ func (s *Segment) fill() {
 	if end <= s.w.filled || !s.o.Ahead || s.w.spent || s.w.exact || end-s.synced.Load() > aheadGroup {
 		return
 	}
+	if s.w.noZeros {
+		return
+	}
 	to := end + min(max(end, aheadMin), aheadMax)
 	to = min(to-to%aheadMin, s.w.limit)
 	if to <= end {

@@ -129,6 +129,7 @@ type writer struct {
 	spent    bool  // no more zeros for this segment: the disk was full
 	torn     bool  // a failed write may have left bytes behind end
 	exact    bool  // neither blocks nor zeros ahead
+	noZeros  bool  // SkipZeros
 	iov      [][]byte
 
 	unreserved int64 // space was short: no reservation is tried up to here

@@ -62,9 +62,10 @@ var table = map[string]row{
 		"clean", "segment", "index", "pidmap", "batch",
 		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
+	"internal/wal": {project: []string{"internal/vfs"}},
 	"store": {
 		project: []string{
-			"internal/retention",
+			"internal/retention", "internal/wal",
 			"internal/kraft",
 			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
 			"internal/units",

@@ -1,0 +1,180 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"os"
+	"path"
+	"sync"
+
+	"sekali/internal/vfs"
+)
+
+// windowBytes is how much data a replay collects before it writes, each file with one call.
+const windowBytes = 4 << 20
+
+// Outcome is what a replay did for one partition.
+type Outcome struct {
+	// End is the offset that the partition's log must reach, damaged rounds included; 0 if Err is set.
+	End int64
+	// Err says why the ring may still hold the only copy.
+	Err error
+}
+
+// Replayed is the result of Replay.
+type Replayed struct {
+	Report
+	Partitions map[Key]Outcome // those that have entries and were not skipped
+}
+
+// Locate returns the directory of a partition: "" to skip it, or an error that becomes its Outcome.
+type Locate func(Key) (string, error)
+
+// target is a segment file, and the entries that are still to be written to it.
+type target struct {
+	key     Key
+	name    string
+	entries []Entry
+	missing bool
+	err     error
+}
+
+type segmentID struct {
+	Key
+	base int64
+}
+
+type replay struct {
+	fs      vfs.FS
+	locate  Locate
+	dirs    map[Key]string
+	out     map[Key]Outcome
+	byID    map[segmentID]*target
+	targets []*target
+	window  []byte
+}
+
+// Replay writes the entries into the segment files and flushes those, workers at a time. It writes bytes that a file
+// seems to have too: after a failed flush the page cache shows what the disk lacks (I15). It creates no file, since a
+// segment's name is durable before its first entry: a missing one was removed by retention, or is a loss that the
+// recovery of its log reports. The error is that of Scan; those of segment files are in the outcomes.
+func (r *Reader) Replay(locate Locate, workers int) (Replayed, error) {
+	p := replay{
+		fs: r.fs, locate: locate, dirs: map[Key]string{}, out: map[Key]Outcome{}, byID: map[segmentID]*target{},
+	}
+	rep, err := r.Scan(p.add)
+	if err != nil {
+		return Replayed{}, err
+	}
+	p.writeWindow()
+	p.each(workers, func(f vfs.File) error { return f.StartWriteback(0, 1<<31) }) // so that the flushes overlap
+	p.each(workers, vfs.File.Datasync)
+	for _, t := range p.targets {
+		if t.err != nil {
+			p.out[t.key] = Outcome{Err: fmt.Errorf("replaying the write-ahead log: %w", t.err)}
+		}
+	}
+	return Replayed{rep, p.out}, nil
+}
+
+func (p *replay) add(e Entry) error {
+	dir, known := p.dirs[e.Key]
+	if !known {
+		var err error
+		if dir, err = p.locate(e.Key); err != nil {
+			dir, p.out[e.Key] = "", Outcome{Err: err}
+		}
+		p.dirs[e.Key] = dir
+	}
+	if dir == "" {
+		return nil
+	}
+	p.out[e.Key] = Outcome{End: e.End}
+	t := p.byID[segmentID{e.Key, e.Base}]
+	if t == nil {
+		t = &target{key: e.Key, name: SegmentPath(dir, e.Base)}
+		p.byID[segmentID{e.Key, e.Base}], p.targets = t, append(p.targets, t)
+	}
+	if e.Data == nil {
+		return nil
+	}
+	if len(p.window)+len(e.Data) > windowBytes {
+		p.writeWindow()
+	}
+	at := len(p.window)
+	p.window = append(p.window, e.Data...)
+	e.Data = p.window[at:]
+	t.entries = append(t.entries, e)
+	return nil
+}
+
+// SegmentPath is the .log file of the segment with this base offset in a partition's directory.
+func SegmentPath(dir string, base int64) string {
+	return path.Join(dir, fmt.Sprintf("%020d.log", base))
+}
+
+func (p *replay) writeWindow() {
+	for _, t := range p.targets {
+		if len(t.entries) > 0 {
+			p.use(t, t.write)
+			t.entries = t.entries[:0]
+		}
+	}
+	p.window = p.window[:0]
+}
+
+// write stores each run of adjacent entries with one call.
+func (t *target) write(f vfs.File) error {
+	var run [][]byte
+	length := int64(0)
+	for i, e := range t.entries {
+		run, length = append(run, e.Data), length+int64(len(e.Data))
+		end := e.Pos + int64(len(e.Data))
+		if i+1 < len(t.entries) && t.entries[i+1].Pos == end {
+			continue
+		}
+		if _, err := f.WritevAt(run, end-length); err != nil {
+			return err
+		}
+		run, length = run[:0], 0
+	}
+	return nil
+}
+
+// use calls fn with a target's file, unless that is missing or has failed.
+func (p *replay) use(t *target, fn func(vfs.File) error) {
+	if t.missing || t.err != nil {
+		return
+	}
+	f, err := p.fs.OpenFile(t.name, os.O_RDWR, 0)
+	if err == nil {
+		t.err = errors.Join(fn(f), f.Close())
+	} else if t.missing = errors.Is(err, iofs.ErrNotExist); !t.missing {
+		t.err = err
+	}
+}
+
+func (p *replay) each(workers int, fn func(vfs.File) error) {
+	share := func(first int) {
+		for i := first; i < len(p.targets); i += max(workers, 1) {
+			p.use(p.targets[i], fn)
+		}
+	}
+	var wg sync.WaitGroup
+	for first := 1; first < min(workers, len(p.targets)); first++ {
+		wg.Go(func() { share(first) })
+	}
+	share(0)
+	wg.Wait()
+}
+
+// Resume returns the ring of a replay that skipped no partition. It takes no rounds, since its last one may be in the
+// page cache alone, but its entries can be voided or replayed again.
+func (r *Reader) Resume(done Replayed) *Ring {
+	ring := &Ring{fs: r.fs, dir: r.dir, c: r.Control, next: done.next, last: map[Key]uint64{}}
+	for k := range done.Partitions {
+		ring.last[k] = done.next - 1
+	}
+	return ring
+}

@@ -1,0 +1,207 @@
+package plog
+
+import (
+	"math/bits"
+	"sync"
+	"time"
+
+	"sekali/segment"
+)
+
+// A log with Options.Void copies what it appends, so that a round can put the copy into a write-ahead log instead of
+// flushing the segment file. Only bytes of the active segment go that way, and only once its name and all segments
+// before it are flushed: at most one file of a log is ever behind.
+
+const (
+	// StagedBytesMax is the most that a round offers of one log. More is cheaper to flush than to write twice.
+	StagedBytesMax = 128 << 10
+	// stagedLoadMax bounds the memory of the copies: none are made while more bytes wait for a flush on the device.
+	stagedLoadMax = 3 << 20
+
+	stageShift = 11 // of the smallest buffer
+)
+
+// stage is a copy of the last bytes of a log.
+type stage struct{ b []byte }
+
+// stagePools holds idle stages by capacity, each class twice the one before.
+var stagePools [7]sync.Pool
+
+func stageClass(n int) int { return bits.Len(uint(n-1) >> stageShift) }
+
+// with returns a stage that holds the bytes of s, which may be nil, and then b.
+func (s *stage) with(b []byte) *stage {
+	if n := s.len() + len(b); s == nil || n > cap(s.b) {
+		class := stageClass(n)
+		next, _ := stagePools[class].Get().(*stage)
+		if next == nil {
+			next = &stage{make([]byte, 0, 1<<(stageShift+class))}
+		}
+		if s != nil {
+			next.b = append(next.b, s.b...)
+			s.free()
+		}
+		s = next
+	}
+	s.b = append(s.b, b...)
+	return s
+}
+
+func (s *stage) len() int {
+	if s == nil {
+		return 0
+	}
+	return len(s.b)
+}
+
+func (s *stage) free() {
+	if s != nil {
+		s.b = s.b[:0]
+		stagePools[stageClass(cap(s.b))].Put(s)
+	}
+}
+
+// staging is a log's state towards the write-ahead log; under Log.mu.
+type staging struct {
+	copy    *stage // of the appends since the last round began
+	skipped bool   // one of them was not copied
+	zeros   bool   // the last round flushed a few bytes in the file itself: zeros ahead pay
+
+	seg  *segment.Segment // the last one that a round offered
+	size int64            // its size then
+	from int64            // while it is behind: the files are flushed below this offset
+}
+
+// behind reports whether the write-ahead log may hold the only durable copy of some bytes.
+func (g *staging) behind() bool { return g.seg != nil && g.seg.Synced() < g.size }
+
+func (g *staging) skip() {
+	g.copy.free()
+	g.copy, g.skipped = nil, true
+}
+
+// keep copies a batch that was written; under mu.
+func (l *Log) keep(b []byte) {
+	switch g := &l.staging; {
+	case g.skipped:
+	case g.copy.len()+len(b) > StagedBytesMax || l.o.Load.Bytes.Load() > stagedLoadMax:
+		g.skip()
+	default:
+		g.copy = g.copy.with(b)
+	}
+}
+
+// offer hands the copy to a round if it is all that the round has to make durable; under mu.
+func (l *Log) offer(r *Round) {
+	g := &l.staging
+	if g.copy != nil && int64(g.copy.len()) == r.size-r.from && len(r.sealed) == 0 && !r.dir {
+		if !g.behind() {
+			g.from = l.durable
+		}
+		r.staged, g.copy, g.seg, g.size = g.copy, nil, r.seg, r.size
+	}
+	g.copy.free()
+	g.copy, g.skipped = nil, false
+}
+
+// Staged returns the bytes that the round has to make durable, with the base offset of their segment and their position
+// in it. They are valid until EndSync. Without data the round needs Datasync.
+func (r *Round) Staged() (base, pos int64, data []byte) {
+	if r.staged == nil {
+		return 0, 0, nil
+	}
+	return r.seg.ID().Base, r.from, r.staged.b
+}
+
+// Logged takes the place of Datasync: the staged bytes are durable in the write-ahead log, whose flush took so long.
+func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
+
+// chooseZeros has zeros written ahead only of a log whose rounds flush its own file; under mu.
+func (l *Log) chooseZeros(r *Round) {
+	if r.from < r.size {
+		l.staging.zeros = r.staged != nil && !r.logged
+	}
+	l.active.SkipZeros(!l.staging.zeros)
+}
+
+// filedEnd is the offset below which the segment files themselves are flushed; under mu.
+func (l *Log) filedEnd() int64 {
+	if l.staging.behind() {
+		return min(l.staging.from, l.durable)
+	}
+	return l.durable
+}
+
+// lagging returns the segment that is behind, pinned, or nil, and the durable end.
+func (l *Log) lagging() (*segment.Segment, int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.down.Load() != nil || !l.staging.behind() || !l.staging.seg.TryPin() {
+		return nil, 0
+	}
+	return l.staging.seg, l.durable
+}
+
+// StartFiles begins the write-back that SyncFiles will wait for. An error takes the log offline.
+func (l *Log) StartFiles() {
+	l.filing.Lock()
+	defer l.filing.Unlock()
+	if s, _ := l.lagging(); s != nil {
+		defer s.Unpin()
+		if err := s.StartWrite(s.Synced(), s.Size()); err != nil {
+			_ = l.fail("flush", err) // SyncFiles returns it
+		}
+	}
+}
+
+// SyncFiles flushes the bytes that rounds have offered before the call in their segment file. Any goroutine. After an
+// error the log is down (I15), and the write-ahead log may hold the only copy.
+func (l *Log) SyncFiles() error {
+	l.filing.Lock() // a cut comes through here first, and so cannot overlap the flush
+	defer l.filing.Unlock()
+	s, durable := l.lagging()
+	if s == nil {
+		return l.Err()
+	}
+	defer s.Unpin()
+	if err := s.Sync(); err != nil {
+		return l.fail("flush", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.staging.from = max(l.staging.from, durable)
+	return nil
+}
+
+// voidEntries keeps a replay of the write-ahead log from undoing what the caller is about to remove or replace; chore
+// is held.
+func (l *Log) voidEntries() error {
+	if l.o.Void == nil {
+		return nil
+	}
+	if err := l.o.Void(l); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.staging.skip(); !l.staging.behind() {
+		l.staging.seg = nil
+	}
+	return nil
+}
+
+// filedSnapshot is the newest producer snapshot at or below an offset that the flushed files reach; chore is held.
+func (l *Log) filedSnapshot(offset int64) int64 {
+	l.mu.Lock()
+	behind, end := l.staging.behind(), l.filedEnd()
+	l.mu.Unlock()
+	if !behind {
+		return offset
+	}
+	for i := len(l.ck.files) - 1; i >= 0; i-- {
+		if at := l.ck.files[i]; at <= min(offset, end) {
+			return at
+		}
+	}
+	return -1
+}
