@@ -23,6 +23,8 @@ type Coordinator struct {
 	shards atomic.Pointer[[]*shard] // nil before Recover
 	closed atomic.Bool
 	wg     sync.WaitGroup
+
+	replacing sync.Mutex // held while a shard of a cluster is replaced, and while closed is set
 }
 
 // New returns a coordinator that answers COORDINATOR_LOAD_IN_PROGRESS until Recover has loaded its journals. ids is
@@ -34,7 +36,9 @@ func New(c Config, ids *ProducerIDs, sink Sink, snaps Snapshots, clk clock.Clock
 // Close answers what waits with COORDINATOR_NOT_AVAILABLE and ends the goroutines. Decided transactions go on at the
 // next start. It may be called more than once, but not from a callback.
 func (c *Coordinator) Close() {
+	c.replacing.Lock()
 	c.closed.Store(true)
+	c.replacing.Unlock()
 	for _, s := range c.all() {
 		s.stop(kerr.CoordinatorNotAvailable)
 	}

@@ -56,7 +56,7 @@ func (s *shard) end(in EndIn, a *ask, done func(InitOut)) {
 	case st.code != nil:
 		a.refuse(st.code)
 	case st.do&write == 0:
-		answer()
+		s.confirmed(a, answer)
 	default:
 		s.change(e, st, nothing, func(code *kerr.Error) {
 			if code != nil {

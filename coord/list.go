@@ -17,14 +17,20 @@ func (c *Coordinator) Describe(txnID string, done func(Info, *kerr.Error)) {
 		done(Info{}, kerr.TransactionalIDNotFound)
 		return
 	}
+	fail := func(code *kerr.Error) { done(Info{}, code) }
 	c.to(txnID, func(s *shard) {
-		e := s.entries[txnID]
+		e, a := s.entries[txnID], s.newAsk(fail)
 		if e == nil || !e.visible() {
-			done(Info{}, kerr.TransactionalIDNotFound)
+			a.refuse(kerr.TransactionalIDNotFound)
 			return
 		}
-		done(e.info(), nil)
-	}, func(code *kerr.Error) { done(Info{}, code) })
+		info := e.info()
+		s.confirmed(a, func() {
+			if a.close() {
+				done(info, nil)
+			}
+		})
+	}, fail)
 }
 
 // visible: an id that is going away, or whose first record is not in the log, is not there.
@@ -48,7 +54,8 @@ func (e *entry) info() Info {
 
 // List tells about all transactional ids that f selects, in no promised order. Codes: INVALID_REGULAR_EXPRESSION for a
 // bad pattern; COORDINATOR_LOAD_IN_PROGRESS while any shard is loading, and the code of one that does not serve: a list
-// with a part missing would be taken for the whole. Before Recover the list is empty.
+// with a part missing would be taken for the whole. Before Recover the list is empty. A cluster node lists the
+// shards that it leads.
 func (c *Coordinator) List(f Filter, done func([]Info, *kerr.Error)) {
 	var pattern *regexp.Regexp
 	if f.Pattern != "" {
@@ -67,11 +74,20 @@ func (c *Coordinator) List(f Filter, done func([]Info, *kerr.Error)) {
 	now := c.clk.Wall()
 	for _, s := range shards {
 		ok := s.post(func() {
+			if s.foreign {
+				g.add(nil, nil)
+				return
+			}
 			if code := s.refusal(); code != nil {
 				g.add(nil, code)
 				return
 			}
-			g.add(s.list(&f, pattern, now), nil)
+			infos, a := s.list(&f, pattern, now), s.newAsk(func(code *kerr.Error) { g.add(nil, code) })
+			s.confirmed(a, func() {
+				if a.close() {
+					g.add(infos, nil)
+				}
+			})
 		})
 		if !ok {
 			g.add(nil, kerr.CoordinatorNotAvailable)

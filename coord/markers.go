@@ -16,6 +16,7 @@ type completion struct {
 	finishing bool            // all are; the Complete record is on its way or will be tried again
 	answer    func()          // nil: nobody waits, or it was answered
 	answerAt  time.Duration
+	prepare   int64 // journal offset of the decision
 }
 
 // waits reports whether the marker of a partition is still to come.
@@ -38,7 +39,7 @@ func (comp *completion) reply() {
 // not nil, runs when the transaction is complete, or when it has waited long enough.
 func (s *shard) complete(e *entry, redo bool, answer func()) {
 	comp := &completion{
-		e: e, waiting: make(map[TP]struct{}, len(e.t.tps)), answer: answer,
+		e: e, waiting: make(map[TP]struct{}, len(e.t.tps)), answer: answer, prepare: e.committed,
 		marker: batch.Marker{
 			PID: e.t.pid, Epoch: e.t.epoch, CoordEpoch: s.epoch, Version: int8(e.t.clientTV),
 			Commit: e.t.state == PrepareCommit, Time: s.c.clk.Wall(),
@@ -62,6 +63,10 @@ func (s *shard) complete(e *entry, redo bool, answer func()) {
 // sendAll sends the first markers of a completion, some at a time: what else the shard has to do goes on between them.
 // The first marker of a start costs a partition a flush, and ten thousand of them would let every other id wait.
 func (s *shard) sendAll(comp *completion, tps []TP, redo bool) {
+	if s.term != nil {
+		s.sendOrdered(comp, tps, 0)
+		return
+	}
 	n := min(len(tps), markersAtOnce)
 	for _, tp := range tps[:n] {
 		if _, waits := comp.waiting[tp]; waits { // else its topic was deleted meanwhile
@@ -75,6 +80,10 @@ func (s *shard) sendAll(comp *completion, tps []TP, redo bool) {
 
 // send writes one marker; pause is what was waited before it, 0 for the first.
 func (s *shard) send(comp *completion, tp TP, redo bool, pause time.Duration) {
+	if s.term != nil {
+		s.sendOrdered(comp, []TP{tp}, pause)
+		return
+	}
 	s.c.sink.Marker(tp, comp.marker, redo, func(err error) {
 		s.post(func() { s.marked(comp, tp, err, pause) })
 	})

@@ -209,10 +209,10 @@ func (s *shard) skipped(offset int64, err error) {
 // snapshot from before the log start may hold ids whose tombstone is gone, one from behind the end records that are.
 func (s *shard) snapshot() (f *fold, from int64) {
 	start := s.journal.Start()
-	if s.c.snaps == nil {
+	if s.snapshots() == nil {
 		return newFold(), start
 	}
-	asOf, b, err := s.c.snaps.Load(s.index)
+	asOf, b, err := s.snapshots().Load(s.index)
 	if err != nil || b == nil || asOf < start || asOf > s.journal.End() {
 		return newFold(), start
 	}

@@ -20,6 +20,8 @@ type shard struct {
 	index   int
 	journal Journal
 	epoch   int32 // coordinator epoch of this start
+	term    *Term // nil on a single node
+	foreign bool  // another node coordinates it
 
 	queue   *actor.Queue
 	ticking atomic.Bool // a tick is in the queue
@@ -48,6 +50,7 @@ type entry struct {
 	held   int   // open transactions found at start that must be settled before the id moves on
 
 	seq, durable uint64 // records written, records durable
+	committed    int64  // journal offset of record durable, or of the one that was loaded
 	waits        []wait
 	later        []func() // run when flight is 0 again
 	behind       []func() // run when the decided transaction is complete
@@ -96,7 +99,7 @@ func (s *shard) stop(code *kerr.Error) {
 		s.offline = true
 		s.queue.Stop()
 		for s.asks.next != &s.asks {
-			s.asks.next.refuse(code)
+			s.asks.next.reject(code)
 		}
 	})
 }
@@ -105,10 +108,15 @@ func (s *shard) stop(code *kerr.Error) {
 type ask struct {
 	fail       func(*kerr.Error)
 	prev, next *ask
+	s          *shard
+	arrived    time.Duration // on a cluster
 }
 
 func (s *shard) newAsk(fail func(*kerr.Error)) *ask {
-	a := &ask{fail: fail, prev: s.asks.prev, next: &s.asks}
+	a := &ask{fail: fail, prev: s.asks.prev, next: &s.asks, s: s}
+	if s.term != nil {
+		a.arrived = s.c.clk.Mono()
+	}
 	a.prev.next, a.next.prev = a, a
 	return a
 }
@@ -124,6 +132,15 @@ func (a *ask) close() bool {
 }
 
 func (a *ask) refuse(code *kerr.Error) {
+	if a.s.term != nil && a.next != nil && !redirects(code) {
+		a.s.confirmed(a, func() { a.reject(code) })
+		return
+	}
+	a.reject(code)
+}
+
+// reject is refuse without a confirm round.
+func (a *ask) reject(code *kerr.Error) {
 	if a.close() {
 		a.fail(code)
 	}
@@ -158,7 +175,7 @@ func (s *shard) fail(err error) {
 		return
 	}
 	s.offline = true
-	if s.c.cfg.Events.Failed != nil {
+	if s.c.cfg.Events.Failed != nil && s.term == nil { // a term ends with its log's role
 		s.c.cfg.Events.Failed(s.index, err)
 	}
 }
@@ -200,6 +217,7 @@ func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
 		rec = s.record(e.id, &st.txn, s.remainingOf(e, &st.txn))
 	}
 	var seq uint64
+	var offset int64
 	s.append([]Record{rec}, st.do&lazy != 0, func(base int64, err error) {
 		if err != nil {
 			s.refused(e, st, before)
@@ -210,7 +228,7 @@ func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
 			return
 		}
 		e.seq++
-		seq = e.seq
+		seq, offset = e.seq, base
 		e.offset = base
 		s.appended(e, base, recordSize(rec))
 		if st.do&early != 0 {
@@ -228,7 +246,7 @@ func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
 		if st.do&early == 0 {
 			s.install(e, st)
 		}
-		e.durable = seq
+		e.durable, e.committed = seq, offset
 		done(nil)
 		s.tell(e, seq, nil)
 		s.settle(e)
@@ -365,7 +383,7 @@ func (s *shard) load(id string, t txn, remainingMs, offset int64) *entry {
 		t.startMs = max(t.updateMs, 0) // Kafka writes none such; Complete must have one
 	}
 	t.pending, t.fenceFailed, t.past = afterInstall(t.state), false, t.pid < s.c.cfg.RenewedBelow
-	e.t, e.offset = t, offset
+	e.t, e.offset, e.committed = t, offset, offset
 	s.sort(e)
 	s.armRemaining(e, s.since(&t, remainingMs))
 	if e.slot >= 0 && t.state == Ongoing {

@@ -55,7 +55,7 @@ func (c *Config) snapshotDistance(live int64) int64 {
 // snapshotStep begins a snapshot when enough was written since the last, or goes on with one.
 func (s *shard) snapshotStep() {
 	sn, every := &s.rw.snap, s.c.cfg.snapshotDistance(s.rw.live)
-	if sn.saving || every <= 0 || s.c.snaps == nil {
+	if sn.saving || every <= 0 || s.snapshots() == nil {
 		return
 	}
 	if sn.buf == nil {
@@ -80,7 +80,7 @@ func (s *shard) snapshotStep() {
 	b, asOf := sealSnapshot(sn.buf, sn.count), sn.asOf
 	sn.buf, sn.ready, sn.saving = nil, false, true
 	s.c.background(func() {
-		_ = s.c.snaps.Save(s.index, asOf, b) // without it the next start reads more of the journal
+		_ = s.snapshots().Save(s.index, asOf, b) // without it the next start reads more of the journal
 		s.post(func() { sn.saving = false })
 	})
 }

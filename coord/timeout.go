@@ -15,6 +15,7 @@ func (s *shard) tick() {
 	}
 	now := s.c.clk.Mono()
 	s.answerDue(now)
+	s.expireAsks(now)
 	for s.timers.FireNext(now) {
 	}
 	if s.offline {
