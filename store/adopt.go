@@ -301,7 +301,7 @@ func (s *Store) settle(names []string) error {
 func ownName(name string) bool {
 	switch name {
 	case FormatFile, PropertiesFile, CleanFile, LockFile, RecoveryFile, StartFile, MarkFile, CleanerFile, HighFile,
-		ReserveFile, SocketFile, meta.LogName, meta.SnapshotName:
+		ReserveFile, SocketFile, FeaturesFile, meta.LogName, meta.SnapshotName:
 		return true
 	}
 	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||

@@ -12,7 +12,7 @@ import (
 	"sekali/meta"
 )
 
-// The names that only a cluster node's directory has.
+// The names of format 2. All but the first are a cluster node's.
 const (
 	FeaturesFile = "sekali.features" // format 2: the features that the directory uses
 	ReplicasFile = "sekali.replicas" // the copies that this node answers for
@@ -40,32 +40,44 @@ func encodeFeatures(names ...string) []byte {
 // UnknownFeatures reads the bytes of FeaturesFile and returns the features that this program does not know. The error
 // of a damaged file wraps ErrFormat.
 func UnknownFeatures(b []byte) ([]string, error) {
+	names, err := decodeFeatures(b)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return name == featureCluster || slices.Contains(optionalFeatures, name)
+	}), err
+}
+
+func decodeFeatures(b []byte) ([]string, error) {
 	f := strings.Fields(string(b))
 	if len(f) < 3 || string(b) != string(encodeFeatures(f[1:len(f)-1]...)) {
 		return nil, fmt.Errorf("%w: the list of features is damaged", ErrFormat)
 	}
-	return slices.DeleteFunc(f[1:len(f)-1], func(name string) bool { return name == featureCluster }), nil
+	return f[1 : len(f)-1], nil
 }
 
-// WriteClusterFormat marks a directory as a cluster node's, durably: for tools, beside a stopped process.
+// WriteClusterFormat marks a directory as a cluster node's, durably: for tools, beside a stopped process. Its other
+// features stay, as far as they can be read.
 func WriteClusterFormat(fs vfs.FS, dir string) error {
-	if err := vfs.WriteFileAtomic(fs, dir, FeaturesFile, encodeFeatures(featureCluster)); err != nil {
-		return err
+	names, _ := listedFeatures(fs, dir)
+	if !slices.Contains(names, featureCluster) {
+		names = append(names, featureCluster)
 	}
-	return vfs.WriteFileAtomic(fs, dir, FormatFile, encodeFormat(FormatFeatures))
+	return WriteFeatures(fs, dir, names...)
 }
 
-// IsClusterNode reports whether a directory is a cluster node's. Where the format marker is missing or damaged, as it
-// is until the node has first joined, the other files decide.
+// IsClusterNode reports whether a directory is a cluster node's. Where the list of features is missing or damaged, as
+// it is until the node has first joined, the other files decide.
 func IsClusterNode(fs vfs.FS, dir string) (bool, error) {
 	b, err := vfs.ReadFile(fs, path.Join(dir, FormatFile))
 	if err != nil && !errors.Is(err, errNotExist) {
 		return false, fmt.Errorf("store: %w", err)
 	}
-	if version, err := DecodeFormat(b); err == nil {
-		return version == FormatFeatures, nil
+	if version, err := DecodeFormat(b); err == nil && version != FormatFeatures {
+		return false, nil
 	}
-	for _, name := range []string{FeaturesFile, ReplicasFile, ClusterFile, QuorumDir} {
+	if names, err := listedFeatures(fs, dir); err == nil {
+		return slices.Contains(names, featureCluster), nil
+	}
+	for _, name := range []string{ReplicasFile, ClusterFile, QuorumDir} {
 		there, err := vfs.Exists(fs, path.Join(dir, name))
 		if err != nil {
 			return false, fmt.Errorf("store: %w", err)
@@ -133,12 +145,14 @@ func checkClusterDir(c Config) (marked bool, err error) {
 		return false, errors.New("store: durability=written cannot be used in a cluster, where an acknowledgement " +
 			"means that every in-sync replica has flushed the record: remove the setting")
 	}
-	if version, _ := markedVersion(c.FS, c.Dir); version == FormatFeatures {
-		return true, checkFeatures(c.FS, c.Dir)
-	}
 	version, err := readMarker(c.FS, c.Dir)
 	if err != nil {
 		return false, err
+	}
+	features, listErr := listedFeatures(c.FS, c.Dir)
+	single := listErr == nil && !slices.Contains(features, featureCluster)
+	if version == FormatFeatures && !single {
+		return true, nil
 	}
 	names, err := c.FS.ReadDir(c.Dir)
 	if err != nil {
@@ -152,7 +166,7 @@ func checkClusterDir(c Config) (marked bool, err error) {
 		}
 	}
 	switch {
-	case version == 0 && slices.Contains(names, FeaturesFile): // the marker is still to be written, or was lost
+	case version == 0 && !single && slices.Contains(names, FeaturesFile): // the marker is still to be written, or was lost
 		return false, checkFeatures(c.FS, c.Dir)
 	case version == 0 && !used:
 		return false, nil

@@ -24,7 +24,7 @@ const (
 	LockFile       = ".lock"
 )
 
-// FormatVersion is the format of a single node's data directory; that of a cluster node is FormatFeatures.
+// FormatVersion is the format of a data directory that uses no feature; see FormatFeatures.
 const FormatVersion = 1
 
 const formatMagic = "sekali-format"
@@ -52,7 +52,7 @@ func readFormat(fs vfs.FS, dir string) (int, error) {
 	return readMarker(fs, dir)
 }
 
-// readMarker is readFormat for a directory that is not of format 2.
+// readMarker is readFormat for any kind of node.
 func readMarker(fs vfs.FS, dir string) (int, error) {
 	b, err := vfs.ReadFileMax(fs, path.Join(dir, FormatFile), vfs.SettingsFileMax)
 	if errors.Is(err, iofs.ErrNotExist) {
@@ -66,6 +66,8 @@ func readMarker(fs vfs.FS, dir string) (int, error) {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %s is damaged: put it back from a copy, or run: sekali check --repair %s", ErrFormat,
 			path.Join(dir, FormatFile), dir)
+	case v == FormatFeatures:
+		return v, checkFeatures(fs, dir)
 	case v > FormatVersion:
 		return v, fmt.Errorf("%w: %s is of format %d, this program knows formats up to %d: use a newer one",
 			ErrFormat, dir, v, FormatFeatures)

@@ -128,13 +128,12 @@ func (m *Image) Files(put plog.PutFile) error {
 		{meta.SnapshotName, snapshot},
 		{meta.LogName, log},
 		{PropertiesFile, encodeProperties(m.s.id)},
-		{FormatFile, encodeFormat(FormatVersion)},
 	} {
 		if err := put(f.name, int64(len(f.b)), bytes.NewReader(f.b)); err != nil {
 			return err
 		}
 	}
-	return nil
+	return m.s.formatFiles(func(name string, b []byte) error { return put(name, int64(len(b)), bytes.NewReader(b)) })
 }
 
 func (m *Image) partition(i int, p *part, put plog.PutFile) error {

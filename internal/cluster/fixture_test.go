@@ -94,7 +94,7 @@ func (f *fixture) set(key, value string) { f.write(meta.Op{Key: key, Value: []by
 
 func (f *fixture) record(directory string) nodeRecord {
 	f.starts++
-	return nodeRecord{Directory: directory, Incarnation: fmt.Sprint(f.starts), LevelMin: 1, LevelMax: 1}
+	return nodeRecord{Directory: directory, Incarnation: fmt.Sprint(f.starts), LevelMin: 1, LevelMax: Level}
 }
 
 func (f *fixture) restart(id int32, cut ...string) {

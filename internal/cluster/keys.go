@@ -22,7 +22,9 @@ const (
 	// NoNode stands where there is no leader or controller.
 	NoNode int32 = -1
 	// Level is the highest feature level of this program.
-	Level = 1
+	Level = 2
+	// LevelBeyondKafka is the feature level that message ids and prepared transactions need.
+	LevelBeyondKafka = 2
 	// OffsetsTopic has one partition for each group shard.
 	OffsetsTopic = "__consumer_offsets"
 

@@ -17,27 +17,20 @@ import (
 
 // nodeFormat checks the marker and the features of a cluster node.
 func (k *checker) nodeFormat() error {
-	broken := func(name, what string) {
-		k.damage(name, 0, ruleFormat, what, "write it anew: "+k.repairCommand())
+	mend := func() {
 		k.mend(fmt.Sprintf("write %s and %s anew, for a cluster node", store.FormatFile, store.FeaturesFile),
 			store.WriteClusterFormat)
 	}
-	b, _, err := k.read(store.FeaturesFile)
-	if err != nil {
+	if err := k.features(mend); err != nil {
 		return err
 	}
-	unknown, err := store.UnknownFeatures(b)
-	if len(unknown) > 0 {
-		return fmt.Errorf("%s uses the features %q, which this program does not know: use a newer one", k.dir, unknown)
-	}
+	b, _, err := k.read(store.FormatFile)
 	if err != nil {
-		broken(store.FeaturesFile, "it is missing or damaged")
-	}
-	if b, _, err = k.read(store.FormatFile); err != nil {
 		return err
 	}
 	if _, err := store.DecodeFormat(b); err != nil {
-		broken(store.FormatFile, "it is missing or damaged")
+		k.damage(store.FormatFile, 0, ruleFormat, "it is missing or damaged", "write it anew: "+k.repairCommand())
+		mend()
 	}
 	return nil
 }

@@ -117,6 +117,8 @@ func (k *checker) format() error {
 	if err != nil {
 		k.damage(store.FormatFile, 0, ruleFormat, err.Error(), "put it back from a copy, or rewrite it: "+k.repairCommand())
 		k.mendFormat()
+	} else if v == store.FormatFeatures {
+		return k.features(k.mendFeatures)
 	} else if v > store.FormatVersion {
 		return fmt.Errorf("%s is of format %d, this program knows formats up to %d: use a newer one", k.dir, v,
 			store.FormatFeatures)
@@ -481,7 +483,7 @@ func topFile(name string) bool {
 	switch name {
 	case store.FormatFile, store.PropertiesFile, store.CleanFile, store.LockFile, store.RecoveryFile, store.StartFile,
 		store.MarkFile, store.CleanerFile, store.HighFile, store.SocketFile, store.ManifestFile, meta.LogName,
-		meta.SnapshotName, reserveName:
+		meta.SnapshotName, reserveName, store.FeaturesFile:
 		return true
 	}
 	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||

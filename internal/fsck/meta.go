@@ -60,8 +60,12 @@ func (r *dirRepair) apply(fs vfs.FS) error {
 	return err
 }
 
-// mendFormat writes a damaged marker anew: there has been one version only.
+// mendFormat writes a damaged marker anew.
 func (k *checker) mendFormat() {
+	if _, listed, _ := k.read(store.FeaturesFile); listed {
+		k.mendFeatures()
+		return
+	}
 	k.mend(fmt.Sprintf("write %s anew, for format %d", store.FormatFile, store.FormatVersion), store.WriteFormat)
 }
 
