@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	pieceSize  = 16 << 10 // content is kept in pieces that come into being when they are written
-	sectorUnit = 512      // smallest unit that a crash keeps or loses
-	blockSize  = 4096     // unit of space
-	spareMax   = 64       // pieces made at once
+	pieceSize  = 4 << 10 // content is kept in pieces that come into being when they are written
+	sectorUnit = 512     // smallest unit that a crash keeps or loses
+	blockSize  = 4096    // unit of space
+	spareMax   = 256     // pieces made at once
 )
 
 // piece is 16 KiB of content. Only with a bit set in dirty or lost may cur differ from old, what the disk holds;
