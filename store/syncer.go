@@ -192,6 +192,7 @@ func (s *Store) Arrived() { s.sync.arrived.Add(1) }
 // rounds does one round after the other until nothing is queued; in written mode one.
 func (y *syncer) rounds() {
 	for {
+		clock.BeforeRound(y.s.c.Clock)
 		y.gather()
 		y.turn.Lock()
 		y.take()

@@ -66,3 +66,11 @@ func Simulated(c Clock) bool {
 	_, ok := c.(*Sim)
 	return ok
 }
+
+// BeforeRound lets the time of a commit round pass, if c belongs to a simulation whose disk takes none. The caller
+// holds no lock.
+func BeforeRound(c Clock) {
+	if slow, ok := c.(interface{ BeforeRound() }); ok {
+		slow.BeforeRound()
+	}
+}

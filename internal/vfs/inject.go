@@ -103,7 +103,7 @@ func (in *Injector) at(op string, names ...string) fault {
 	if quiet {
 		return fault{}
 	}
-	var fired []Rule
+	fired := make([]Rule, 0, 2)
 	in.mu.Lock()
 	for _, a := range in.rules {
 		if a.r.Op != "" && a.r.Op != op ||

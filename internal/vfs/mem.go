@@ -85,7 +85,12 @@ func (m *Mem) enter(op, name string) error {
 	return nil
 }
 
-func clean(name string) string { return path.Clean("/" + name) }
+func clean(name string) string {
+	if !path.IsAbs(name) {
+		name = "/" + name
+	}
+	return path.Clean(name)
+}
 
 // dirOf finds the directory that holds name's last element; under mu.
 func (d *disk) dirOf(name string) (*node, string, error) {
