@@ -5,7 +5,6 @@ package bench
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
 	"os"
@@ -274,80 +273,6 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendGathered is the same with AppendAll and one pwritev for 8 and 64 batches of as many producers.
-func BenchmarkAppendGathered(b *testing.B) {
-	for _, c := range [][2]int{{8, 16}, {64, 16}, {64, 1}} {
-		group, records := c[0], c[1]
-		b.Run(fmt.Sprintf("%dx%dKiB", group, records), func(b *testing.B) {
-			shared := newBenchShared(b)
-			p := newPayload(64, records, 1024)
-			var times pairs
-			for range b.N {
-				e, f := newEngine(b, shared, 64), newFloor(b)
-				next := 0
-				pick := func() int { next++; return next % 64 }
-				for k := range 64 {
-					if k%2 == 0 {
-						te := e.gathered(b, p, group, pick)
-						times.add(f.gathered(b, p, group), te, len(p.views))
-					} else {
-						tf := f.gathered(b, p, group)
-						times.add(tf, e.gathered(b, p, group, pick), len(p.views))
-					}
-				}
-				e.remove(b)
-				f.remove(b)
-			}
-			times.report(b, "floor-ns/batch", "engine-ns/batch", "of-floor")
-		})
-	}
-}
-
-func (e *engine) gathered(b *testing.B, p *payload, group int, pick func() int) time.Duration {
-	for i := range p.views {
-		pid := pick()
-		p.address(i, int64(pid), e.seq[pid])
-		e.seq[pid] = batch.SeqAdd(e.seq[pid], int32(p.records))
-	}
-	in, out := make([]plog.AppendIn, group), make([]plog.AppendOut, group)
-	began := time.Now()
-	for at := 0; at < len(p.views); at += group {
-		for i, v := range p.views[at : at+group] {
-			checked, err := v.Validate(batch.Limits{BytesMax: 2 << 20, AllowZstd: true, Deep: true})
-			if err != nil {
-				b.Fatal(err)
-			}
-			in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9}
-		}
-		if err := e.log.AppendAll(in, out); err != nil || out[group-1].Err != nil {
-			b.Fatal(err, out[group-1].Err)
-		}
-	}
-	took := time.Since(began)
-	e.settle()
-	return took
-}
-
-func (f *floor) gathered(b *testing.B, p *payload, group int) time.Duration {
-	iov := make([][]byte, 0, group)
-	began := time.Now()
-	for at := 0; at < len(p.views); at += group {
-		iov = iov[:0]
-		n := int64(0)
-		for _, v := range p.views[at : at+group] {
-			f.sum ^= crc32.Checksum(v[21:], castagnoli)
-			iov = append(iov, v)
-			n += int64(len(v))
-		}
-		f.reserve(b, n)
-		if _, err := f.f.WritevAt(iov, f.end); err != nil {
-			b.Fatal(err)
-		}
-		f.end += n
-	}
-	return time.Since(began)
-}
-
 // BenchmarkAppendProducers is the whole append of 16 KiB by a uniformly random one of 1,000,000 live producers against
 // the same with 1,000, in turn. "million-of-thousand" is the median ratio of the times.
 func BenchmarkAppendProducers(b *testing.B) {
@@ -373,16 +298,12 @@ func BenchmarkAppendProducers(b *testing.B) {
 func prefilled(b *testing.B, shared *plog.Shared, producers int) *engine {
 	e := newEngine(b, shared, producers)
 	b.Cleanup(func() { e.remove(b) })
-	p := newPayload(64, 1, 8)
-	in, out := make([]plog.AppendIn, 64), make([]plog.AppendOut, 64)
-	for pid := 0; pid < producers; pid += 64 {
-		n := min(64, producers-pid)
-		for i := range n {
-			p.address(i, int64(pid+i), 0)
-			e.seq[pid+i] = 1
-			in[i] = plog.AppendIn{Batch: p.views[i], Checked: batch.Checked{MaxTime: p.views[i].MaxTime()}, Version: 9}
-		}
-		if err := e.log.AppendAll(in[:n], out[:n]); err != nil {
+	p := newPayload(1, 1, 8)
+	for pid := range producers {
+		p.address(0, int64(pid), 0)
+		e.seq[pid] = 1
+		in := plog.AppendIn{Batch: p.views[0], Checked: batch.Checked{MaxTime: p.views[0].MaxTime()}, Version: 9}
+		if _, err := e.log.Append(in); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -391,7 +312,7 @@ func prefilled(b *testing.B, shared *plog.Shared, producers int) *engine {
 	return e
 }
 
-// BenchmarkAppendRolling is 256 MiB gathered into segments of 32 MiB against the same into one file, a MiB of each in
+// BenchmarkAppendRolling is 256 MiB appended to segments of 32 MiB against the same into one file, a MiB of each in
 // turn. The times are summed up, so that every roll counts.
 func BenchmarkAppendRolling(b *testing.B) {
 	shared, p := newBenchShared(b), newPayload(64, 16, 1024)
@@ -403,9 +324,9 @@ func BenchmarkAppendRolling(b *testing.B) {
 		pick := func() int { next++; return next % 64 }
 		var te, tf time.Duration
 		for range 128 {
-			te += e.gathered(b, p, 64, pick)
-			tf += f.gathered(b, p, 64) + f.gathered(b, p, 64)
-			te += e.gathered(b, p, 64, pick)
+			te += e.run(b, p, pick)
+			tf += f.run(b, p) + f.run(b, p)
+			te += e.run(b, p, pick)
 		}
 		times.add(tf, te, 256*len(p.views))
 		f.remove(b)
