@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"sekali/bench/shape"
@@ -20,6 +21,7 @@ import (
 const (
 	turnsPerSecond = "turns/s"
 	cpuPerTurn     = "server CPU µs/turn"
+	compiling      = "% of a core in the JIT compiler"
 	flushesPerTxn  = "flush calls/transaction"
 	megabytes      = "MB/s"
 	amplification  = "device bytes/byte"
@@ -30,19 +32,37 @@ const (
 )
 
 var units = []string{
-	turnsPerSecond, cpuPerTurn, flushesPerTxn, megabytes, amplification, startLoaded, startIdle, resident, anonymous,
+	turnsPerSecond, cpuPerTurn, compiling, flushesPerTxn, megabytes, amplification,
+	startLoaded, startIdle, resident, anonymous,
 }
 
 func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
+	began, compiled := time.Now(), b.compilerSeconds()
 	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
 	if err != nil {
 		return nil, err
 	}
 	values := map[string]float64{turnsPerSecond: got.TurnsPS}
+	if compiled > 0 {
+		values[compiling] = 100 * max(b.compilerSeconds()-compiled, 0) / time.Since(began).Seconds()
+	}
 	if got.Server != nil {
 		values[cpuPerTurn] = got.Server.CPU / float64(got.Turns) * 1e6
 	}
 	return values, nil
+}
+
+// compilerSeconds is the CPU time of the nodes' JIT compiler threads so far. While it grows, a JVM is not warm.
+func (b *broker) compilerSeconds() (seconds float64) {
+	for _, n := range b.Nodes {
+		threads, _ := procfs.AllThreads(n.PID()) // none where there is no /proc
+		for _, thread := range threads {
+			if stat, err := thread.Stat(); err == nil && strings.Contains(stat.Comm, "CompilerThre") {
+				seconds += stat.CPUTime()
+			}
+		}
+	}
+	return seconds
 }
 
 // flushCall matches the line of a trace on which a call begins; one that another thread interrupts has a second line.

@@ -88,7 +88,7 @@ var rows = []row{
 	{"p1000", "1,000 partitions", oneNode, writers.Over(1000), withWritten, flushedKafka, rate},
 	{"txn-record", "transactions: 1 client, 1 record", oneNode, loneRecord, nil, withWritten, rate},
 	{"txn-1", "1 client, 16 records over 64 partitions", oneNode, loneTxn, nil, withWritten, rate},
-	{"txn-16", "16 clients, the same", oneNode, committers, withKafka, others, rate},
+	{"txn-16", "16 clients, such transactions", oneNode, committers, withKafka, others, rate},
 	{"slow-16", "slow disk, 16 partitions", slowDisk, writers.Over(16), alone, bothKafkas, rate},
 	{"slow-1000", "slow disk, 1,000 partitions", slowDisk, writers.Over(1000), alone, bothKafkas, rate},
 	{"three-128", "three nodes, 128 partitions", threeNodes, writers.Over(128), withKafka, flushedKafka, rate},
