@@ -13,7 +13,7 @@ var goals = []struct {
 		goal.Bound{}},
 	{"append", "the same into fresh pages, as a log would", "Mapped/fresh", "of-engine", goal.Bound{}},
 	{"append", "append 1 KiB, rate against CRC-32C and `pwrite`", "Append/1x1KiB", "of-floor", goal.AtLeast(0.6)},
-	{"append", "16 KiB across rolls, rate against `pwrite` into one file", "AppendRolling", "of-floor", goal.AtLeast(0.75)},
+	{"append", "16 KiB across rolls, rate against one file", "AppendRolling", "of-floor", goal.AtLeast(0.75)},
 	{"duplicate", "a duplicate recognised by the log, µs", "Duplicate", "log-us", goal.Bound{}},
 	{"duplicate", "the same with its validation, µs beyond the CRC", "Duplicate", "beyond-us", goal.AtMost(0.2)},
 	{"duplicate", "its allocations", "Duplicate", "allocations", goal.AtMost(0)},
