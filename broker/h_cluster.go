@@ -14,7 +14,7 @@ import (
 )
 
 // What administration tools ask of a cluster, answered by a cluster of one node: nothing moves, nothing is elected, and
-// there is one directory. What differs on a cluster of several is in member_admin.go.
+// there is one directory. What differs on a cluster of several is in member_admin.go and member_moves.go.
 
 // handleAlterReplicaLogDirs answers 0 for a partition that is to move where it is, into the one data directory there
 // is, and 57 for any other directory.
@@ -120,6 +120,10 @@ func (s *Server) handleAlterPartitionReassignments(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+	if s.clustered {
+		s.reassignOnCluster(r, req, resp)
+		return resp
+	}
 	catalog := s.store.Catalog()
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
@@ -144,8 +148,6 @@ func (s *Server) reassign(c *store.Catalog, topic string,
 		return refuse(kerr.UnknownTopicOrPartition, "Unable to find this partition.")
 	case p.Replicas == nil:
 		return refuse(kerr.NoReassignmentInProgress, kerr.NoReassignmentInProgress.Description)
-	case s.clustered:
-		return s.keepsReplicas(t, p)
 	case len(p.Replicas) != 1 || p.Replicas[0] != s.nodeID:
 		return refuse(kerr.InvalidReplicaAssignment, "The only possible assignment is this node alone.")
 	}

@@ -76,6 +76,8 @@ func (s *Server) nodeSetting(name string, conf *Config) (kmsg.ConfigType, string
 		doc = "Used where " + t.Server + " is not set."
 	} else if _, meaning, ok := conf.clusterValue(name); ok {
 		doc = meaning
+	} else if meaning, ok := conf.clusterDoc(name); ok {
+		doc = meaning
 	} else if _, fixed := conf.fixedValue(name); fixed {
 		doc = "Fixed on this broker."
 	}

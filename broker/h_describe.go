@@ -115,9 +115,13 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 	return out
 }
 
-// handleListPartitionReassignments answers that nothing moves: partitions have one place.
+// handleListPartitionReassignments answers that nothing moves on a single node: partitions have one place.
 func (s *Server) handleListPartitionReassignments(r *request) kmsg.Response {
-	return r.msg.ResponseKind()
+	resp := r.msg.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	if s.clustered {
+		s.listOnCluster(r, r.msg.(*kmsg.ListPartitionReassignmentsRequest), resp)
+	}
+	return resp
 }
 
 // handleDescribeTopicPartitions tells topics and partitions in pieces (KIP-966): topics sorted by name, at most so many

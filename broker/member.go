@@ -54,6 +54,7 @@ func (c *Config) validateCluster() error {
 // node registers their addresses.
 func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
 	c.Cluster, c.ViewApplied = s.cfg.Cluster, s.viewApplied
+	c.Cluster.MoveRate = func() int64 { return s.settings.now.Load().conf.moveRate }
 	c.StoreOpened = func(st *store.Store) error {
 		if err := s.storeOpened(st); err != nil {
 			return err
@@ -161,7 +162,7 @@ func readsMetadata(req kmsg.Request) bool {
 		*kmsg.DescribeACLsRequest, *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest,
 		*kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.AlterUserSCRAMCredentialsRequest,
 		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest, *kmsg.ElectLeadersRequest,
-		*kmsg.AlterPartitionAssignmentsRequest:
+		*kmsg.AlterPartitionAssignmentsRequest, *kmsg.ListPartitionReassignmentsRequest:
 		return true
 	}
 	return false

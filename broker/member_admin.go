@@ -2,7 +2,6 @@ package broker
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -70,7 +69,7 @@ func (s *Server) factorOf(t *store.Topic) int {
 		return 1
 	}
 	if p := s.core.View().Partition(cluster.TP{Topic: t.ID}); p != nil {
-		return len(p.Replicas)
+		return p.Factor()
 	}
 	return s.cfg.defaultFactor()
 }
@@ -131,19 +130,6 @@ func electionResult(err error, unclean bool) *refused {
 		code = kerr.PreferredLeaderNotAvailable
 	}
 	return refuse(code, code.Description)
-}
-
-// keepsReplicas accepts only the assignment that a partition has.
-func (s *Server) keepsReplicas(t *store.Topic, p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *refused {
-	part := s.core.View().Partition(cluster.TP{Topic: t.ID, Partition: p.Partition})
-	if part == nil {
-		return refuse(kerr.UnknownTopicOrPartition, "Unable to find this partition.")
-	}
-	if slices.Equal(part.Replicas, p.Replicas) {
-		return nil
-	}
-	return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("Reassignment is not supported yet: the replicas stay %v. "+
-		"Choose the replicas when you create a topic.", part.Replicas))
 }
 
 // clusterCode is the code of an error that only a cluster node has; 0 for any other.

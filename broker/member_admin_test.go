@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -142,13 +141,6 @@ func TestReplicasOfNewPartitions(t *testing.T) {
 	if !slices.Equal(got[0].Replicas, []int32{3, 1}) || !slices.Equal(got[1].Replicas, []int32{2, 3}) ||
 		len(got[2].Replicas) != 2 {
 		t.Fatalf("partitions %+v", got)
-	}
-	move := &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "t",
-		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
-			{Partition: 0, Replicas: []int32{3, 1}}, {Partition: 1, Replicas: []int32{1, 2}}}}}}
-	moved := call[*kmsg.AlterPartitionAssignmentsResponse](t, c.node(1).dial(), move).Topics[0].Partitions
-	if moved[0].ErrorCode != 0 || !strings.Contains(*moved[1].ErrorMessage, "not supported") {
-		t.Fatalf("reassignment: %+v", moved)
 	}
 }
 

@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/replica"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -21,6 +23,9 @@ const (
 	factorSetting = "default.replication.factor"
 	lagSetting    = "replica.lag.time.max.ms"
 	minISRSetting = "min.insync.replicas"
+
+	rebalanceSetting         = "auto.leader.rebalance.enable"
+	rebalanceIntervalSetting = "leader.imbalance.check.interval.seconds"
 )
 
 const (
@@ -28,6 +33,9 @@ const (
 	silenceDefault = 3 * time.Second
 	stallDefault   = 250 * time.Millisecond
 	lagDefault     = 10 * time.Second
+
+	moveRateSetting = "sekali.replica.move.bytes.per.second"
+	moveRateDefault = replica.MoveRate
 
 	// sharedPrefix is followed by a node id; the value has that node's sharedSettings as JSON.
 	sharedPrefix = "settings/"
@@ -41,6 +49,8 @@ func memberSettings() []Setting {
 		millis("sekali.replica.stall.ms",
 			"On a cluster: a follower that holds acknowledgements back for this long leaves the in-sync replicas.",
 			func(c *Config) *time.Duration { return &c.stall }),
+		dynamic(integer(moveRateSetting, "On a cluster: how fast each node sends, and receives, partitions that move.",
+			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate })),
 	}
 }
 
@@ -59,11 +69,36 @@ func (c *Config) lag() time.Duration {
 	return lagDefault
 }
 
+// rebalance is cluster.Timers.Rebalance as the settings give it.
+func (c *Config) rebalance() time.Duration {
+	if c.idle[rebalanceSetting] == "false" {
+		return -1
+	}
+	seconds, _ := strconv.ParseInt(c.idle[rebalanceIntervalSetting], 10, 64) // 0 if it is not set
+	return time.Duration(min(seconds, longestMs/1000)) * time.Second
+}
+
+// clusterDoc returns the meaning of one of Kafka's settings that only a cluster uses, with Kafka's default.
+func (c *Config) clusterDoc(name string) (doc string, ok bool) {
+	switch name {
+	case rebalanceSetting:
+		doc = "Give partitions back to their preferred leaders."
+	case rebalanceIntervalSetting:
+		doc = "How often all partitions are given back to their preferred leaders."
+	case cluster.LeaderRateSetting:
+		doc = "Bytes a second sent for the replicas in leader.replication.throttled.replicas; set at run time only."
+	case cluster.FollowerRateSetting:
+		doc = "Bytes a second received for the replicas in follower.replication.throttled.replicas; set at run time only."
+	}
+	return doc, doc != "" && c.Cluster != nil
+}
+
 // joinCluster gives the configuration a copy of its Cluster, completed from the settings.
 func (c *Config) joinCluster() {
 	own := *c.Cluster
 	own.Timers.Silence, own.Stall = cmp.Or(own.Timers.Silence, c.silence), cmp.Or(own.Stall, c.stall)
 	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
+	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
 	c.Cluster, c.NodeID = &own, own.NodeID
 }
 
@@ -91,6 +126,7 @@ var sharedSettings = []string{
 	"auto.create.topics.enable", "delete.topic.enable", "num.partitions",
 	"offsets.retention.minutes", "offsets.topic.num.partitions",
 	"producer.id.expiration.ms", "sekali.producers.max", "sekali.cluster.silence.ms",
+	moveRateSetting, rebalanceSetting, rebalanceIntervalSetting,
 }
 
 // isShared reports whether a setting must be equal on all nodes.

@@ -39,6 +39,7 @@ func (c *Config) fillZeros() {
 	setDefault(&c.acceptRate, connsPerIPDefault)
 	setDefault(&c.silence, silenceDefault)
 	setDefault(&c.stall, stallDefault)
+	setDefault(&c.moveRate, moveRateDefault)
 	setDefault(&c.InFlightBytesMax, inFlightDefault)
 	setDefault(&c.ConnsMax, connsDefault)
 	setDefault(&c.ConnsMaxPerIP, connsPerIPDefault)

@@ -81,6 +81,7 @@ type Config struct {
 	rack           string
 	acceptRate     int
 	silence, stall time.Duration
+	moveRate       int64
 }
 
 // listener is a Listener that is open.

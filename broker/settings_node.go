@@ -34,7 +34,8 @@ func nodeSettings() []Setting {
 				}
 				return nil
 			}},
-		{Name: "broker.rack", Type: kmsg.ConfigTypeString, Doc: "The rack that clients see in the metadata.",
+		{Name: "broker.rack", Type: kmsg.ConfigTypeString,
+			Doc: "The rack that clients see in the metadata. A cluster puts the replicas of a partition in different racks.",
 			get: func(c *Config) string { return c.rack },
 			set: func(c *Config, v string) error {
 				if len(v) > rackBytesMax {

@@ -94,9 +94,10 @@ func (s *Server) reportCluster(report *status.Report, listener string) {
 		return
 	}
 	for _, l := range lags {
-		if l.Offsets > 0 {
+		if l.Offsets > 0 || l.Size > 0 {
 			report.Lags = append(report.Lags, status.Lag{
 				Topic: l.Topic, Partition: l.TP.Partition, Node: l.Node, Records: l.Offsets, Ms: l.Behind.Milliseconds(),
+				Bytes: l.Size, Left: l.Left,
 			})
 		}
 	}
@@ -136,7 +137,7 @@ func (s *Server) notReady(inSync bool) string {
 	}
 	behind := 0
 	for p := range view.Partitions() {
-		if p.HasReplica(s.nodeID) && !p.InISR(s.nodeID) {
+		if p.HasReplica(s.nodeID) && !p.InISR(s.nodeID) && !p.Adds(s.nodeID) {
 			behind++
 		}
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// trio is a cluster of three servers with real client sockets. They share a network in memory and one metadata store,
-// which each reaches through a gate.
+// trio is a cluster of three servers, or up to five, with real client sockets. They share a network in memory and one
+// metadata store, which each reaches through a gate.
 type trio struct {
 	t      *testing.T
 	net    *peertest.Network
@@ -33,9 +33,9 @@ type trio struct {
 	addrs  sync.Map // from the advertised address of a running node to its socket, which changes at a restart
 
 	// By node id.
-	disks [4]vfs.FS
-	gates [4]*metaGate
-	nodes [4]*node
+	disks [6]vfs.FS
+	gates [6]*metaGate
+	nodes [6]*node
 }
 
 // transcript is a log that tests read while servers write it.
@@ -170,8 +170,10 @@ func (c *trio) isolate(id int32) {
 
 func (c *trio) heal() {
 	c.net.HealAll()
-	for _, g := range c.gates[1:] {
-		g.open()
+	for _, g := range c.gates {
+		if g != nil {
+			g.open()
+		}
 	}
 }
 

@@ -19,6 +19,9 @@ func (s *Store) warnNoEffect(topic string, old, set map[string]string) {
 		if strings.HasPrefix(name, "flush.") && !s.c.Written {
 			continue // every acknowledged batch is flushed, which is all that the setting can ask for
 		}
+		if s.cl != nil && strings.HasSuffix(name, ".replication.throttled.replicas") {
+			continue
+		}
 		if v, err := r.parse(name, set[name]); err == nil && v.text != r.def {
 			_, why, _ := strings.Cut(strings.TrimSuffix(r.doc, "."), ": ")
 			if r.typ != TypeList { // a list may be long

@@ -30,7 +30,7 @@ const (
 type clusterStatusCmd struct {
 	clientFlags
 	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most for the cluster to be healthy."`
-	All  bool          `name:"all" help:"List every unhealthy partition, not only the worst 20."`
+	All  bool          `name:"all" help:"List every unhealthy or moving partition, not only 20."`
 	JSON bool          `name:"json" help:"JSON instead of tables."`
 }
 
@@ -206,6 +206,9 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 		return err
 	}
 	if err := c.printPartitions(w, s.Unhealthy); err != nil {
+		return err
+	}
+	if err := c.printMoves(w, s); err != nil {
 		return err
 	}
 	if len(s.Problems) > 0 {

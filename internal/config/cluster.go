@@ -15,5 +15,6 @@ func clustered(layers []Layer) bool {
 
 // needsCluster reports whether one of Kafka's settings has an effect on a cluster node and none on a single node.
 func needsCluster(name string) bool {
-	return name == "default.replication.factor" || name == "replica.lag.time.max.ms"
+	return name == "default.replication.factor" || name == "replica.lag.time.max.ms" ||
+		name == "auto.leader.rebalance.enable" || name == "leader.imbalance.check.interval.seconds"
 }

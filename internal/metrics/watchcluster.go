@@ -97,6 +97,8 @@ func (s samples) view(c Cluster) {
 		"Partitions of the cluster with a replica that is fenced or not in sync.", int64(census.UnderReplicated))
 	s.gauge("sekali_cluster_partitions_not_preferred",
 		"Partitions of the cluster led by another replica than their first.", int64(census.NotPreferred))
+	s.gauge("sekali_cluster_partitions_reassigning", "Partitions of the cluster that are moving to other replicas.",
+		int64(census.Reassigning))
 }
 
 func (s samples) decisions(a cluster.Stats) {
@@ -133,10 +135,13 @@ func (s samples) replication(r replica.Stats) {
 
 func (s samples) lags(c Cluster, all []replica.Lag) {
 	records, seconds := map[int32]int64{}, map[int32]float64{}
+	var left int64
 	for _, l := range all {
+		left += l.Left
 		records[l.Node] += l.Offsets
 		seconds[l.Node] = max(seconds[l.Node], l.Behind.Seconds())
 	}
+	s.gauge("sekali_reassignment_remaining_bytes", "Bytes of the partitions led here that added replicas still lack.", left)
 	for id := int32(1); id <= c.Nodes; id++ {
 		if id == c.NodeID {
 			continue

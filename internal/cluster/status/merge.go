@@ -28,6 +28,7 @@ type Status struct {
 	Nodes      []Node      `json:"nodes"`
 	Partitions Counts      `json:"partitions"`
 	Unhealthy  []Partition `json:"unhealthy_partitions"`
+	Moves      []Move      `json:"moves"`
 }
 
 // Node is a Member with what it reported, and what its leaders reported about it.
@@ -60,6 +61,7 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 		s.addNode(m, byID, failures[m.ID])
 	}
 	s.addLags(reports)
+	s.addMoves(latest, reports)
 	return s
 }
 
@@ -103,7 +105,7 @@ func (s *Status) judgePartitions() {
 	}
 	if lost > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline with an empty ISR, because every in-sync copy is lost: "+
-			"accept the loss with kafka-leader-election.sh --election-type unclean, or delete the topic", lost, c.Total)
+			"accept the loss with `sekali cluster elect --unclean TOPIC`, or delete the topic", lost, c.Total)
 	}
 	if c.Offline > lost {
 		next := "start a node of their ISR"

@@ -30,6 +30,7 @@ type Report struct {
 	Members    []Member    `json:"members"`
 	Counts     Counts      `json:"counts"`
 	Unhealthy  []Partition `json:"unhealthy"`
+	Moves      []Move      `json:"moves,omitempty"`
 
 	Etcd     *Etcd   `json:"etcd,omitempty"`     // nil on a single node
 	Unlinked []int32 `json:"unlinked,omitempty"` // the nodes to which its link is down
@@ -56,6 +57,7 @@ type Member struct {
 	ID       int32  `json:"id"`
 	Address  string `json:"address"` // for clients; empty if the node has no listener of the name asked
 	Peer     string `json:"peer_address"`
+	Rack     string `json:"rack,omitempty"`
 	State    State  `json:"state"`
 	Leaders  int    `json:"leaders"`
 	Replicas int    `json:"replicas"`
@@ -69,6 +71,7 @@ type Counts struct {
 	BelowMinISR     int `json:"below_min_isr"`
 	UnderReplicated int `json:"under_replicated"`
 	NotPreferred    int `json:"not_on_preferred_leader"`
+	Reassigning     int `json:"reassigning"`
 }
 
 // Condition is the worst that is wrong with a partition.
@@ -112,6 +115,9 @@ type Lag struct {
 	Node      int32  `json:"node"`
 	Records   int64  `json:"records"`
 	Ms        int64  `json:"ms"`
+	// Of a replica that is being added: the size of the log, and what is still to be copied.
+	Bytes int64 `json:"bytes,omitempty"`
+	Left  int64 `json:"bytes_left,omitempty"`
 }
 
 // SetView fills in what v shows. peers are the peer addresses of all nodes, and listener is the name of the one whose
@@ -123,11 +129,14 @@ func (r *Report) SetView(v *cluster.View, peers []string, listener string) {
 		r.Members[i] = member(v, int32(i+1), peer, listener)
 	}
 	c := v.Census()
-	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred}
+	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
 			if p != nil {
 				r.addPartition(v, t.Name, p)
+			}
+			if p != nil && p.Reassigning() {
+				r.addMove(v, t, p)
 			}
 		}
 	}
@@ -145,6 +154,7 @@ func member(v *cluster.View, id int32, peer, listener string) Member {
 	default:
 		m.State = Live
 	}
+	m.Rack = n.Rack
 	if l, ok := n.Listener(listener); ok {
 		m.Address = net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
 	}
@@ -172,7 +182,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 		condition = Offline
 	case live < p.Floor:
 		condition = BelowMinISR
-	case live < len(p.Replicas):
+	case live < p.Factor():
 		condition = UnderReplicated
 	default:
 		return
@@ -185,6 +195,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 
 // Trim sorts the lists, the worst first, and cuts them to ListedMax.
 func (r *Report) Trim() {
+	r.trimMoves()
 	slices.SortFunc(r.Unhealthy, func(a, b Partition) int {
 		return cmp.Or(slices.Index(conditions, a.Condition)-slices.Index(conditions, b.Condition),
 			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+type clusterElectCmd struct {
+	clientFlags
+	Topic      string  `arg:"" optional:"" help:"By default all topics."`
+	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
+	Unclean    bool    `name:"unclean" help:"Give partitions without a leader to any live replica. Can lose records."`
+}
+
+// election is the outcome for a partition that needed one.
+type election = kadm.ElectLeadersResult
+
+// Run fails if a partition needed an election and could not have it.
+func (c *clusterElectCmd) Run(io streams) error {
+	how := kadm.ElectPreferredReplica
+	if c.Unclean {
+		how = kadm.ElectLiveReplica
+	}
+	if c.Topic == "" && (c.Unclean || len(c.Partitions) > 0) {
+		return errors.New("--unclean and --partition need the name of a topic")
+	}
+	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+		var set kadm.TopicsSet
+		if c.Topic != "" {
+			topics, err := adm.ListTopicsWithInternal(ctx, c.Topic)
+			if err = cmp.Or(err, explain(topics.Error(), "")); err != nil {
+				return fmt.Errorf("%s: %w", cell(c.Topic), err)
+			}
+			if set = topics.TopicsSet(); len(c.Partitions) > 0 {
+				set = kadm.TopicsSet{}
+				set.Add(c.Topic, c.Partitions...)
+			}
+		}
+		elections, err := electLeaders(ctx, adm, how, set)
+		if err != nil {
+			return err
+		}
+		return printElections(io.out, elections)
+	})
+}
+
+// electLeaders covers all partitions if set is nil.
+func electLeaders(ctx context.Context, adm *kadm.Client, how kadm.ElectLeadersHow, set kadm.TopicsSet) (
+	all []election, _ error) {
+	results, err := adm.ElectLeaders(ctx, how, set)
+	for _, partitions := range results {
+		for _, e := range partitions {
+			if !errors.Is(e.Err, kerr.ElectionNotNeeded) {
+				all = append(all, e)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b election) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all, err
+}
+
+func printElections(w io.Writer, all []election) error {
+	failed := slices.DeleteFunc(slices.Clone(all), func(e election) bool { return e.Err == nil })
+	fmt.Fprintf(w, "%d leaders elected\n", len(all)-len(failed))
+	for _, e := range failed[:min(len(failed), statusRows)] {
+		why := printable(e.Err.Error())
+		switch {
+		case errors.Is(e.Err, kerr.PreferredLeaderNotAvailable):
+			why = "its first replica is down or not in sync"
+		case errors.Is(e.Err, kerr.EligibleLeadersNotAvailable):
+			why = "none of its replicas is live"
+		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
+			why = "no such partition"
+		}
+		fmt.Fprintf(w, "partition %d of %s: %s\n", e.Partition, cell(e.Topic), why)
+	}
+	if len(failed) > 0 {
+		return fmt.Errorf("%d partitions kept their leader, or have none; see `sekali cluster status`", len(failed))
+	}
+	return nil
+}

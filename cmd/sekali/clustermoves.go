@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"sekali/internal/cluster/status"
+
+	"github.com/dustin/go-humanize"
+)
+
+func copiedCell(bytes, left int64) string {
+	return humanize.IBytes(uint64(max(bytes-left, 0))) + " of " + humanize.IBytes(uint64(max(bytes, 0)))
+}
+
+// movesSummary continues a line about the moves that are under way.
+func movesSummary(s *status.Status) string {
+	var bytes, left int64
+	for _, m := range s.Moves {
+		bytes, left = bytes+m.Bytes, left+m.Left
+	}
+	text := ", " + copiedCell(bytes, left) + " copied"
+	for _, n := range s.Nodes {
+		awaited := slices.ContainsFunc(s.Moves, func(m status.Move) bool { return slices.Contains(m.Waiting, n.ID) })
+		if awaited && n.State != status.Live {
+			text += fmt.Sprintf(", node %d is %s", n.ID, cell(string(n.State)))
+		}
+	}
+	return text
+}
+
+func (c *clusterStatusCmd) printMoves(w io.Writer, s *status.Status) error {
+	if len(s.Moves) == 0 {
+		return nil
+	}
+	fmt.Fprintf(w, "\n%d partitions are moving%s\n", s.Partitions.Reassigning, movesSummary(s))
+	var rows [][]string
+	for _, m := range s.Moves {
+		if c.All || len(rows) < statusRows {
+			rows = append(rows, []string{cell(m.Topic), fmt.Sprint(m.Partition), nodesCell(m.From), nodesCell(m.To),
+				nodesCell(m.Waiting), copiedCell(m.Bytes, m.Left)})
+		}
+	}
+	err := printTable(w, []string{"TOPIC", "PARTITION", "FROM", "TO", "WAITING-FOR", "COPIED"}, rows)
+	if more := len(s.Moves) - len(rows); more > 0 {
+		fmt.Fprintf(w, "and %d more (--all)\n", more)
+	}
+	return err
+}
