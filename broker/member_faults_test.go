@@ -161,7 +161,8 @@ func TestLastWriteBeforeSilenceIsCommitted(t *testing.T) {
 		t.Fatalf("produce: %+v", got)
 	}
 	got := receive[*kmsg.FetchResponse](t, reading, parked).Topics[0].Partitions[0]
-	if v := c.node(1).core.View(); len(batches(t, got.RecordBatches)) != 1 || partitionIn(v, "t", 0).InISR(3) || !v.Live(3) {
+	v := c.node(1).core.View()
+	if len(batches(t, got.RecordBatches)) != 1 || partitionIn(v, "t", 0).InISR(3) || !v.Live(3) {
 		t.Fatalf("fetch: %+v; the partition is %+v", got, partitionIn(v, "t", 0))
 	}
 	release()

@@ -26,7 +26,7 @@ const (
 
 type clusterSpreadCmd struct {
 	clientFlags
-	Replicas *int `name:"replicas" placeholder:"N" help:"Give every topic so many replicas; by default each keeps its own."`
+	Replicas *int `name:"replicas" placeholder:"N" help:"Give every topic so many replicas; default: as it has."`
 	Parallel int  `name:"parallel" default:"32" help:"Partitions that move at a time."`
 	DryRun   bool `name:"dry-run" help:"Print the whole plan and change nothing."`
 }

@@ -141,7 +141,8 @@ func (s samples) lags(c Cluster, all []replica.Lag) {
 		records[l.Node] += l.Offsets
 		seconds[l.Node] = max(seconds[l.Node], l.Behind.Seconds())
 	}
-	s.gauge("sekali_reassignment_remaining_bytes", "Bytes of the partitions led here that added replicas still lack.", left)
+	s.gauge("sekali_reassignment_remaining_bytes", "Bytes of the partitions led here that added replicas still lack.",
+		left)
 	for id := int32(1); id <= c.Nodes; id++ {
 		if id == c.NodeID {
 			continue
