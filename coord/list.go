@@ -41,6 +41,8 @@ func (e *entry) info() Info {
 	in := Info{
 		TxnID: e.id, State: e.t.state, PID: e.t.pid, Epoch: e.t.epoch, TimeoutMs: e.t.timeoutMs, StartedMs: e.t.startMs,
 		TPs: e.t.tps, // never changed in place
+
+		Prepared: e.t.mark(),
 	}
 	if e.comp != nil {
 		in.TPs = make([]TP, 0, len(e.comp.waiting))

@@ -21,6 +21,7 @@ const (
 	evComplete                  // every marker is durable
 	evExpire                    // the id was not used for too long
 	evDrop                      // topics were deleted
+	evCall                      // recover, prepare or complete
 )
 
 // event is one input of next.
@@ -87,6 +88,9 @@ func next(t txn, ev event) step {
 	}
 	if st.do&write != 0 {
 		verify(t, st.txn, ev.kind)
+		if t.two != nil {
+			st.txn.two = t.after(&ev, &st.txn)
+		}
 	}
 	return st
 }
@@ -204,6 +208,8 @@ func nextAdd(t txn, ev event) step {
 // way does not matter to it.
 func verifyAdd(t txn, known bool, pid int64, epoch int16, tp TP) *kerr.Error {
 	switch {
+	case t.fencedOut(pid):
+		return kerr.ProducerFenced
 	case !known || pid != t.pid:
 		return kerr.InvalidProducerIDMapping
 	case epoch != t.epoch || t.past:
@@ -337,7 +343,7 @@ func prepare2(t txn, ev event) step {
 
 // nextTimeout aborts an Ongoing transaction; in any other state somebody else moved it.
 func nextTimeout(t txn, ev event) step {
-	if t.pending != noState || t.state != Ongoing {
+	if t.pending != noState || t.state != Ongoing || t.isPrepared() {
 		return step{txn: t, out: noOut}
 	}
 	return fence(t, ev)
@@ -348,7 +354,8 @@ func nextComplete(t txn, ev event) step {
 	n := t
 	n.state, n.tps, n.updateMs = completed(t.state == PrepareCommit), nil, ev.nowMs
 	if t.nextPID != -1 {
-		n.prevPID, n.pid, n.epoch, n.nextPID, n.past = t.pid, t.nextPID, 0, -1, false
+		n.prevPID, n.pid, n.epoch, n.nextPID, n.past = t.pid, t.nextPID, max(t.nextEpoch, 0), -1, false
+		n.nextEpoch = -1
 	}
 	return step{txn: n, do: write | early | lazy, out: InitOut{PID: n.pid, Epoch: n.epoch}}
 }
@@ -408,8 +415,10 @@ func verify(old, n txn, kind eventKind) {
 		return
 	}
 	check.That(slices.Contains(legal[n.state], old.state), "transition: illegal edge")
-	check.That(n.pid == old.pid && (n.epoch == old.epoch || n.epoch == old.epoch+1) || n.pid != old.pid && n.epoch == 0,
+	check.That(n.pid == old.pid && (n.epoch == old.epoch || n.epoch == old.epoch+1) ||
+		n.pid != old.pid && (n.epoch == 0 || n.epoch == old.nextEpoch),
 		"transition: epoch neither kept nor raised by one nor of a new producer id")
+	check.That(!old.isPrepared() || n.state != PrepareAbort || kind == evCall, "transition: abort of a prepared one")
 	check.That(n.epoch >= 0, "transition: epoch below 0")
 	check.That(n.state == Empty || n.timeoutMs == old.timeoutMs, "transition: timeout changed outside Empty")
 	switch n.state {

@@ -36,6 +36,9 @@ func reconcile(o OpenTxn, t *txn, whole bool) finding {
 		}
 		return hanging(o, t)
 	}
+	if t.completedByCall(o) {
+		return finding{do: mark, commit: t.two.lastCommit, epoch: o.Epoch + 1, version: 2}
+	}
 	current := t.pid == o.PID
 	belongs := current && t.epoch == o.Epoch
 	registered := hasTP(t.tps, o.TP)

@@ -159,6 +159,9 @@ func appendTags(dst []byte, t *txn, remainingMs int64) []byte {
 		ids = topicIDs(t.tps)
 	}
 	count := t.unknown.Len()
+	if t.two != nil {
+		count += t.two.tagCount()
+	}
 	for _, there := range [...]bool{
 		t.prevPID != -1, t.nextPID != -1, t.clientTV != 0, t.nextEpoch != -1,
 		t.lastEpoch != -1, ids != nil, remainingMs >= 0,
@@ -172,7 +175,7 @@ func appendTags(dst []byte, t *txn, remainingMs int64) []byte {
 	dst = appendTag64(dst, tagNextPID, t.nextPID, t.nextPID != -1)
 	dst = appendTag16(dst, tagClientTV, t.clientTV, t.clientTV != 0)
 	dst = appendTag16(dst, tagNextEpoch, t.nextEpoch, t.nextEpoch != -1)
-	if t.unknown.Len() > 0 { // tags ascend, and theirs may lie on either side of ours
+	if t.unknown.Len() > 0 || t.two != nil { // tags ascend, and theirs may lie on either side of ours
 		tags := privateTags(t, ids, remainingMs)
 		return tags.AppendEach(dst)
 	}
@@ -218,6 +221,9 @@ func topicIDs(tps []TP) (ids []byte) {
 func privateTags(t *txn, ids []byte, remainingMs int64) kmsg.Tags {
 	var tags kmsg.Tags
 	t.unknown.Each(tags.Set)
+	if t.two != nil {
+		t.two.setTags(&tags)
+	}
 	if t.lastEpoch != -1 {
 		tags.Set(tagLastEpoch, binary.BigEndian.AppendUint16(nil, uint16(t.lastEpoch)))
 	}
@@ -240,7 +246,7 @@ func (r Record) Ends() bool {
 	case PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort:
 		return true
 	}
-	return false
+	return t.isPrepared() && t.nextPID != -1 // a recovery, without which no program completes it
 }
 
 // decodeValue reads a value of version 0 or 1, which must not be a tombstone's. remainingMs is noRemaining if the
@@ -273,12 +279,16 @@ func decodeValue(b []byte) (t txn, remainingMs int64, err error) {
 			ids = val
 		case tag == tagRemaining && len(val) == 8 && val[0] < 0x80:
 			remainingMs = int64(binary.BigEndian.Uint64(val))
-		case tag >= tagLastEpoch && tag <= tagRemaining:
+		case tag >= tagClaim && tag <= tagOutcome && t.readTwoPhase(tag, val):
+		case tag >= tagLastEpoch && tag <= tagOutcome:
 			err = fmt.Errorf("%w: tag %d of %d bytes", ErrRecord, tag, len(val))
 		default:
 			t.unknown.Set(tag, append([]byte(nil), val...))
 		}
 	})
+	if err == nil && t.two != nil {
+		err = t.checkTwoPhase()
+	}
 	if err == nil && (t.state == Ongoing || t.state == PrepareCommit || t.state == PrepareAbort) {
 		t.tps = participants(v.Topics, ids)
 	}
@@ -317,6 +327,7 @@ type Logged struct {
 	UpdatedMs   int64 // wall clock
 	RemainingMs int64 // -1: none
 
+	two     *twoPhase
 	unknown kmsg.Tags
 }
 
@@ -335,9 +346,10 @@ func DecodeRecord(r Record) (Logged, error) {
 	}
 	return Logged{
 		Info: Info{TxnID: id, State: t.state, PID: t.pid, Epoch: t.epoch, TimeoutMs: t.timeoutMs, StartedMs: t.startMs,
-			TPs: t.tps},
+			TPs: t.tps, Prepared: t.mark()},
 		Deleted: r.Value == nil, PrevPID: t.prevPID, NextPID: t.nextPID, LastEpoch: t.lastEpoch,
 		NextEpoch: t.nextEpoch, ClientTV: t.clientTV, UpdatedMs: t.updateMs, RemainingMs: remaining, unknown: t.unknown,
+		two: t.two,
 	}, nil
 }
 
@@ -357,6 +369,6 @@ func (l *Logged) txn() *txn {
 	return &txn{
 		pid: l.PID, prevPID: l.PrevPID, nextPID: l.NextPID, epoch: l.Epoch, lastEpoch: l.LastEpoch,
 		nextEpoch: l.NextEpoch, timeoutMs: l.TimeoutMs, state: l.State, tps: l.TPs, startMs: l.StartedMs,
-		updateMs: l.UpdatedMs, clientTV: l.ClientTV, unknown: l.unknown, pending: noState,
+		updateMs: l.UpdatedMs, clientTV: l.ClientTV, unknown: l.unknown, two: l.two, pending: noState,
 	}
 }

@@ -273,6 +273,7 @@ func (s *shard) install(e *entry, st step) {
 		from = Dead
 	}
 	e.t = st.txn
+	e.t.past = e.t.pid < s.c.cfg.RenewedBelow // a producer id that was reserved before a restore counts too
 	if st.do&tombstone != 0 {
 		s.unload(e.id)
 		s.forgot(e)
@@ -361,6 +362,11 @@ func (e *entry) next(ev event) step {
 	}
 	if e.held > 0 {
 		return refuse(e.t, kerr.ConcurrentTransactions)
+	}
+	if e.t.two != nil {
+		if code := e.t.forbids(&ev); code != nil {
+			return refuse(e.t, code)
+		}
 	}
 	return next(e.t, ev)
 }

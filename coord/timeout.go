@@ -77,7 +77,7 @@ func (s *shard) timeout(e *entry) {
 	if st.do&needPID != 0 {
 		s.withPID(func(code *kerr.Error) {
 			switch {
-			case e.t.state != Ongoing || s.entries[e.id] != e:
+			case e.t.state != Ongoing || s.entries[e.id] != e || e.t.isPrepared():
 				return // somebody else moved it meanwhile, and armed what is due next
 			case e.t.pending != noState || e.held > 0:
 				s.armAt(e, s.c.clk.Mono()+retryFirst) // a partition more, or a decision that may be refused yet
@@ -112,6 +112,8 @@ func (s *shard) expire(e *entry) {
 // full is the time a state has from its beginning, false if it has no end.
 func (s *shard) full(t *txn) (time.Duration, bool) {
 	switch {
+	case t.isPrepared():
+		return 0, false
 	case t.state == Ongoing && t.past:
 		return 0, true // its producer was fenced by the restore, so nobody can commit it
 	case t.state == Ongoing && t.timeoutMs != neverMs:
@@ -124,7 +126,7 @@ func (s *shard) full(t *txn) (time.Duration, bool) {
 
 // arm sets the deadline of a state just entered from another; more partitions do not prolong a transaction.
 func (s *shard) arm(e *entry, from State) {
-	if from == Ongoing && e.t.state == Ongoing {
+	if from == Ongoing && e.t.state == Ongoing && !e.t.isPrepared() {
 		return
 	}
 	e.overdue = false
@@ -180,7 +182,7 @@ func (s *shard) remaining(e *entry) int64 {
 
 // remainingOf is the same for the metadata e is about to get.
 func (s *shard) remainingOf(e *entry, n *txn) int64 {
-	if n.state == Ongoing && e.t.state == Ongoing {
+	if n.state == Ongoing && e.t.state == Ongoing && !n.isPrepared() {
 		return s.remaining(e)
 	}
 	d, ends := s.full(n)

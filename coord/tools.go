@@ -53,7 +53,8 @@ func Judge(o OpenTxn, owner *Logged) Fate {
 		return Registered
 	case f.do == join:
 		return Joined
-	case t != nil && (t.state == CompleteCommit || t.state == CompleteAbort) && ended(o, t):
+	case t != nil && t.completedByCall(o),
+		t != nil && (t.state == CompleteCommit || t.state == CompleteAbort) && ended(o, t):
 		return Finished
 	}
 	return Hanging

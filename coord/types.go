@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"sekali/batch"
+	"sekali/internal/twophase"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -65,7 +66,7 @@ type txn struct {
 	nextPID   int64 // -1: none; reserved at Prepare when the epoch is exhausted
 	epoch     int16 // -1: created in memory, nothing written yet
 	lastEpoch int16 // -1: none (private tag 1000)
-	nextEpoch int16 // -1; KIP-939 only, kept as read
+	nextEpoch int16 // -1: none; the epoch that comes with nextPID, after a prepared transaction
 	timeoutMs int32
 	state     State
 	tps       []TP  // ordered by sortTPs, without repetition; nil in Empty and Complete*
@@ -73,6 +74,7 @@ type txn struct {
 	updateMs  int64 // wall clock
 	clientTV  int16 // 0 or 2
 
+	two     *twoPhase // nil: recover was never called
 	unknown kmsg.Tags // tags of a record that this version does not know; written back as read
 
 	pending     State // in memory: target of the transition under way, noState: none
@@ -188,6 +190,9 @@ type Config struct {
 	RenewedBelow int64
 	Inline       bool // no goroutines: whoever posts to an idle shard runs it (simulator, tests)
 	Events       Events
+	// TwoPhase: recover and prepare are served. Complete always is, so that what was prepared earlier can end.
+	TwoPhase bool
+	Random   func() uint64 // draws claims, on any goroutine; nil: the runtime's generator
 }
 
 // OpenTxn is an open transaction found in a partition at start. First is its first offset there.
@@ -251,4 +256,5 @@ type Info struct {
 	TimeoutMs int32
 	StartedMs int64 // wall clock; -1: none
 	TPs       []TP
+	Prepared  twophase.Mark // zero unless the Ongoing transaction is prepared
 }

@@ -73,8 +73,13 @@ var table = map[string]row{
 		third: []string{"github.com/cespare/xxhash"},
 	},
 	"backup": {project: []string{"store", "plog", "internal/vfs"}},
+	"internal/twophase": {
+		project: []string{"internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
+	},
 	"coord": {
 		project: []string{
+			"internal/twophase",
 			"batch", "internal/actor", "internal/clock", "internal/check", "internal/javahash", "internal/match",
 		},
 		third: []string{
@@ -91,6 +96,7 @@ var table = map[string]row{
 	},
 	"engine": {
 		project: []string{
+			"internal/twophase",
 			"store", "meta", "coord", "group", "plog", "pidmap", "batch",
 			"internal/vfs", "internal/clock", "internal/check",
 		},
@@ -158,7 +164,7 @@ var table = map[string]row{
 	},
 	"broker": {
 		project: []string{
-			"internal/fetchsession",
+			"internal/fetchsession", "internal/twophase",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",
 			"internal/cluster/peer", "internal/cluster/status",
@@ -218,7 +224,7 @@ var table = map[string]row{
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
-			"internal/proc",
+			"internal/proc", "internal/twophase",
 			"internal/units",
 		},
 		third: []string{

@@ -1,0 +1,148 @@
+package coord
+
+import (
+	"math/rand/v2"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/twophase"
+)
+
+// TwoPhase performs recover, prepare or complete. done runs when the call's record is durable; after a decision it
+// waits for the markers as End does. A rejection changes nothing, and its result may give a reason.
+func (c *Coordinator) TwoPhase(txnID string, call twophase.Call, done func(twophase.Result, *kerr.Error)) {
+	switch err := call.Check(); {
+	case err != nil:
+		done(twophase.Result{Reason: err.Error()}, kerr.InvalidRequest)
+		return
+	case txnID == "":
+		done(twophase.Result{Reason: "the transactional id is empty"}, kerr.InvalidRequest)
+		return
+	case !c.cfg.TwoPhase && call.Op != twophase.Complete:
+		done(twophase.Result{Reason: "prepared transactions are off; start the broker with " +
+			"transaction.two.phase.commit.enable=true and durability=fsync"}, kerr.TransactionalIDAuthorizationFailed)
+		return
+	case c.cfg.TV < 2:
+		done(twophase.Result{Reason: "prepared transactions need transaction.version 2"}, kerr.UnsupportedVersion)
+		return
+	}
+	for call.Op == twophase.Recover && call.Claim == 0 {
+		call.Claim = twophase.Claim(c.random())
+	}
+	fail := func(code *kerr.Error) { done(twophase.Result{}, c.told(code)) }
+	c.to(txnID, func(s *shard) { s.twoPhase(txnID, call, s.newAsk(fail), done) }, fail)
+}
+
+func (c *Coordinator) random() uint64 {
+	if c.cfg.Random != nil {
+		return c.cfg.Random()
+	}
+	return rand.Uint64()
+}
+
+func (s *shard) twoPhase(id string, call twophase.Call, a *ask, done func(twophase.Result, *kerr.Error)) {
+	again := func(code *kerr.Error) {
+		if code != nil {
+			a.refuse(code)
+			return
+		}
+		s.twoPhase(id, call, a, done)
+	}
+	e := s.entries[id]
+	if e == nil {
+		switch {
+		case call.Op != twophase.Recover:
+		case !s.c.admit(weight{}, weigh(id, nil)):
+			a.refuse(codeFull)
+			return
+		case s.spare < 0:
+			s.withPID(again)
+			return
+		}
+		e = &entry{id: id, t: newTxn(s.spare), offset: -1, slot: -1}
+		e.t.timeoutMs = int32(s.c.cfg.TimeoutMaxMs) // until a producer names its own
+	}
+	if e.held > 0 {
+		a.refuse(kerr.ConcurrentTransactions)
+		return
+	}
+	st, res := nextCall(e.t, call, event{timeoutMs: e.t.timeoutMs, tv: 2, nowMs: s.c.clk.Wall(), fresh: s.spare})
+	respond := func() {
+		if a.close() {
+			done(res, s.c.told(st.code))
+		}
+	}
+	switch {
+	case st.do&needPID != 0:
+		s.withPID(again)
+	case st.do&write == 0:
+		s.confirmed(a, respond)
+	default:
+		s.perform(e, st, call.Op, a, respond)
+	}
+}
+
+// perform writes the step of a call, and the markers if it decides a transaction.
+func (s *shard) perform(e *entry, st step, op twophase.Op, a *ask, respond func()) {
+	s.took(st)
+	if e.t.epoch == -1 {
+		s.entries[e.id] = e
+		s.charge(e, weigh(e.id, nil))
+		s.spare = -1
+	}
+	s.change(e, st, nothing, func(code *kerr.Error) {
+		switch state := st.txn.state; {
+		case code != nil:
+			a.refuse(code)
+			return
+		case state == PrepareAbort && op == twophase.Recover:
+			s.aborted(ByFence)
+		case state == PrepareAbort:
+			s.aborted(ByClient)
+		case state != PrepareCommit:
+			respond()
+			return
+		}
+		s.complete(e, false, respond)
+	})
+}
+
+// Prepared lists the prepared transactions of this node's shards; whole is false if one does not serve. Its cost is
+// that of the open transactions. done runs once, on any goroutine, also before Prepared returns.
+func (c *Coordinator) Prepared(done func(all []Info, whole bool)) {
+	shards := c.all()
+	var (
+		mu    sync.Mutex
+		all   []Info
+		whole = true
+		left  = len(shards) + 1
+	)
+	add := func(infos []Info, served bool) {
+		mu.Lock()
+		all, whole, left = append(all, infos...), whole && served, left-1
+		last := left == 0
+		mu.Unlock()
+		if last {
+			done(all, whole)
+		}
+	}
+	for _, s := range shards {
+		if !s.post(func() { add(s.preparedInfos()) }) {
+			add(nil, false)
+		}
+	}
+	add(nil, true)
+}
+
+func (s *shard) preparedInfos() (infos []Info, served bool) {
+	if s.refusal() != nil {
+		return nil, s.foreign
+	}
+	for e := range s.open {
+		if e.t.isPrepared() {
+			infos = append(infos, e.info())
+		}
+	}
+	return infos, true
+}
