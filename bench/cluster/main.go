@@ -28,7 +28,7 @@ var (
 	dir    = flag.String("dir", "", "where data are kept meanwhile; default: the temporary directory")
 	sides  = flag.String("sides", ours+","+apache, "what to measure")
 	only   = flag.String("rows", "", "regular expression for rows: "+
-		"kill, kill-1000, pause, follower, rolling, throughput, memory, steady, coordinator, txn-1, txn-16")
+		"kill, kill-1000, pause, follower, rolling, throughput, memory, steady, coordinator, txn-1, txn-16, move")
 	rounds = flag.Int("rounds", 3, "of each fault, and of the throughput")
 	turn   = flag.Duration("turn", 3*time.Second, "of one round of the throughput")
 	warm   = flag.Duration("warm", 45*time.Second, "of load before Kafka's throughput is measured, for its JIT compiler")

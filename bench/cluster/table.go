@@ -79,6 +79,7 @@ var rows = []row{
 		warmUp: committers, measure: throughput(loneCommitter, "transactions"), relative: true, met: timesKafka(5)},
 	{name: "txn-16", title: "the same with 16 clients", target: "≥ 1.5 × Kafka", partitions: 1,
 		warmUp: committers, measure: throughput(committers, "transactions"), relative: true, met: timesKafka(1.5)},
+	moveRow,
 }
 
 type cell struct{ row, side string }
