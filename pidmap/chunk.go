@@ -29,6 +29,9 @@ func (m *Map) take() uint32 {
 	no := m.used
 	i := no >> chunkBits
 	if int(i) == len(m.chunks) {
+		if i == 0 {
+			m.chunks = m.small.chunks[:0]
+		}
 		m.chunks = append(m.chunks, chunk{entries: m.carve(), touch: nothing, last: math.MaxInt64, gen: m.gen})
 		m.unsorted = true
 	}

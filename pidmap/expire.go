@@ -52,7 +52,7 @@ func (m *Map) expireChunk(i uint32) (removed int) {
 
 // drop gives back the memory of a map that has become empty. Verifications and the clock stay.
 func (m *Map) drop() {
-	m.dir, m.shift = nil, 0
+	m.dir, m.shift, m.small = nil, 0, small{}
 	m.chunks, m.used, m.free, m.cursor = nil, 0, 0, 0
 	m.order, m.unsorted = nil, false
 	m.slab, m.shards, m.slots = nil, nil, nil

@@ -23,6 +23,7 @@ type Map struct {
 	seenNo uint32 // and its number + 1; 0: none. It may be out of date: the entry tells
 
 	chunks []chunk
+	small  small
 	txns   txns
 	guards map[int64]guard
 	doubts map[int64]struct{} // producers whose open transaction here the coordinator may not know
@@ -46,6 +47,14 @@ type Map struct {
 	slots  []uint32
 
 	snap snapshot
+}
+
+// small is where dir and chunks of a map with few producers lie. With many partitions every map is out of the cache
+// when its next batch comes, and each object on the way to the entry costs a wait for memory.
+type small struct {
+	dir    [1]*shard
+	shard  shard
+	chunks [1]chunk
 }
 
 // New returns an empty Map.

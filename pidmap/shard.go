@@ -58,7 +58,8 @@ func (m *Map) lookup(pid int64, h uint64) (uint32, *entry) {
 // link enters the number of a PID that is not in the index.
 func (m *Map) link(h uint64, no uint32) {
 	if len(m.dir) == 0 {
-		m.dir, m.shift = []*shard{{slots: make([]uint32, shardMin)}}, 64
+		m.small.shard, m.small.dir[0] = shard{slots: make([]uint32, shardMin)}, &m.small.shard
+		m.dir, m.shift = m.small.dir[:], 64
 	}
 	for {
 		s := m.dir[h>>m.shift]
