@@ -12,7 +12,6 @@ import (
 	"sekali/internal/metrics"
 	"sekali/plog"
 	"sekali/store"
-	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -41,7 +40,7 @@ type produce struct {
 	ends    time.Duration
 	left    atomic.Int32
 	parts   []part
-	txn     []*txnPart // transactional batches, appended when all parts were looked at; executor only
+	txn     []txnPart // transactional batches, appended when all parts were looked at; executor only
 	resp    kmsg.ProduceResponse
 
 	// Room for the common case, so that it takes one allocation.
@@ -70,9 +69,8 @@ type part struct {
 func (s *Server) produce(c *conn, r *pending) {
 	req := r.msg.(*kmsg.ProduceRequest)
 	p := newProduce(c, r.slot, req)
-	code := s.requestCode(req)
-	if code == 0 && req.TransactionID != nil && transactional(req) &&
-		!s.may(c, auth.Write, auth.TransactionalID, *req.TransactionID) {
+	code, transactional := s.requestCode(req)
+	if transactional && !s.may(c, auth.Write, auth.TransactionalID, *req.TransactionID) {
 		code = kerr.TransactionalIDAuthorizationFailed.Code
 	}
 	if s.clustered && code == 0 {
@@ -86,13 +84,17 @@ func (s *Server) produce(c *conn, r *pending) {
 		if code == 0 && !s.mayTopic(c, auth.Write, topic, t.Topic) {
 			code = kerr.TopicAuthorizationFailed.Code
 		}
+		var limits batch.Limits
+		if topic != nil {
+			limits = s.limitsOf(req.Version, &topic.Config)
+		}
 		for j := range t.Partitions {
 			q := &p.parts[n]
 			n++
 			if code != 0 {
 				q.refuse(code, -1)
 			} else {
-				q.append(s, r.slot.hdr, topic, t, &t.Partitions[j])
+				q.append(s, &limits, topic, t, &t.Partitions[j])
 			}
 		}
 	}
@@ -150,10 +152,11 @@ func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
 	return p
 }
 
-// requestCode is what refuses the whole request (spec/batch.md 7, rows 1, 2 and 8).
-func (s *Server) requestCode(req *kmsg.ProduceRequest) int16 {
+// requestCode is what refuses the whole request (spec/batch.md 7, rows 1, 2 and 8). If nothing does,
+// transactional reports whether it has a transactional id and a batch that is part of a transaction.
+func (s *Server) requestCode(req *kmsg.ProduceRequest) (code int16, transactional bool) {
 	if req.Acks < acksAll || req.Acks > acksLeader {
-		return kerr.InvalidRequiredAcks.Code
+		return kerr.InvalidRequiredAcks.Code, false
 	}
 	pid, epoch, seen := int64(-1), int16(-1), false
 	for i := range req.Topics {
@@ -172,24 +175,12 @@ func (s *Server) requestCode(req *kmsg.ProduceRequest) int16 {
 				continue // damaged: what its header says is not believed, and the batch is refused by itself
 			}
 			if req.TransactionID == nil {
-				return kerr.TransactionalIDAuthorizationFailed.Code
+				return kerr.TransactionalIDAuthorizationFailed.Code, false
 			}
-			return kerr.InvalidProducerIDMapping.Code
+			return kerr.InvalidProducerIDMapping.Code, false
 		}
 	}
-	return 0
-}
-
-// transactional reports whether a batch of the request is part of a transaction.
-func transactional(req *kmsg.ProduceRequest) bool {
-	for i := range req.Topics {
-		for j := range req.Topics[i].Partitions {
-			if v, _, err := batch.Next(req.Topics[i].Partitions[j].Records); err == nil && v.Attrs().Transactional() {
-				return true
-			}
-		}
-	}
-	return false
+	return 0, seen
 }
 
 func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) *store.Topic {
@@ -197,7 +188,7 @@ func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) *store
 }
 
 // append validates and appends one partition's batch; checks come in the order of spec/batch.md 7.
-func (q *part) append(s *Server, h wire.Header, t *store.Topic, named *kmsg.ProduceRequestTopic,
+func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *kmsg.ProduceRequestTopic,
 	in *kmsg.ProduceRequestTopicPartition) {
 	log, code := logOf(t, in.Partition, q.ids)
 	if s.clustered {
@@ -219,20 +210,19 @@ func (q *part) append(s *Server, h wire.Header, t *store.Topic, named *kmsg.Prod
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
 	}
-	limits := s.limitsOf(h.Version, &t.Config)
-	checked, err := v.Validate(limits)
+	checked, err := v.Validate(*limits)
 	if err != nil {
-		q.nameRecords(v, limits, err)
+		q.nameRecords(v, *limits, err)
 		q.invalid(err, log)
 		return
 	}
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
-	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: h.Version}
+	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version}
 	if q.leader != nil && !q.replicable(&ai) {
 		return
 	}
 	if v.Attrs().Transactional() {
-		q.p.txn = append(q.p.txn, newTxnPart(q, log, t, in.Partition, ai))
+		q.addTxn(log, t, in.Partition, &ai)
 		return
 	}
 	q.out, err = log.Append(ai)

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"sekali/batch"
 	"sekali/coord"
 	"sekali/engine"
 	"sekali/plog"
@@ -17,18 +16,25 @@ const implicitAddVersion = 12
 // abortableVersion is the Produce version from which on clients know that a transaction can be aborted (KIP-890).
 const abortableVersion = 11
 
+// txnPartsAtOnce bounds the room made for batches that a request lists and that may yet be invalid.
+const txnPartsAtOnce = 64
+
 // txnPart is one transactional batch of a Produce request. It belongs to the execution of the request.
 type txnPart struct {
-	q    *part
-	b    engine.Batch
-	view batch.View
+	q *part
+	b engine.Batch
 }
 
-func newTxnPart(q *part, log *plog.Log, t *store.Topic, partition int32, in plog.AppendIn) *txnPart {
-	p := &txnPart{q: q, view: in.Batch}
-	p.b.Log, p.b.In, p.b.TP = log, in, coord.TP{Topic: t.Name, ID: t.ID, Partition: partition}
+// addTxn keeps a transactional batch for produceTxn.
+func (q *part) addTxn(log *plog.Log, t *store.Topic, partition int32, in *plog.AppendIn) {
+	p := q.p
+	if p.txn == nil {
+		p.txn = make([]txnPart, 0, min(len(p.parts), txnPartsAtOnce))
+	}
+	p.txn = append(p.txn, txnPart{q: q, b: engine.Batch{
+		Log: log, In: *in, TP: coord.TP{Topic: t.Name, ID: t.ID, Partition: partition},
+	}})
 	q.waits.Add(1) // taken back below where nothing was registered
-	return p
 }
 
 // produceTxn appends the transactional batches of a request (spec/transactions.md 5.4). They are of one producer. The
@@ -36,27 +42,29 @@ func newTxnPart(q *part, log *plog.Log, t *store.Topic, partition int32, in plog
 // durable is waited for by the answer alone.
 func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 	s.startCoordinators()
-	pid, epoch := p.txn[0].view.Producer()
+	pid, epoch := p.txn[0].b.In.Batch.Producer()
 	in := coord.Part{TxnID: *req.TransactionID, PID: pid, Epoch: epoch}
 	if code := s.owns(p.c, in.TxnID, pid); code != nil {
-		for _, t := range p.txn {
+		for i := range p.txn {
+			t := &p.txn[i]
 			t.q.unconfirmed(t, produceTxnCode(req.Version, code))
 		}
 		return
 	}
 	bs := make([]*engine.Batch, len(p.txn))
-	for i, t := range p.txn {
-		bs[i] = &t.b
+	for i := range p.txn {
+		bs[i] = &p.txn[i].b
 	}
 	txn := p.txn
 	s.engine.AppendTxn(in, req.Version >= implicitAddVersion, bs, func(code *kerr.Error) {
-		for _, t := range txn {
-			if t.b.Registering {
+		for i := range txn {
+			if t := &txn[i]; t.b.Registering {
 				t.q.registered(code)
 			}
 		}
 	})
-	for _, t := range p.txn {
+	for i := range p.txn {
+		t := &p.txn[i]
 		q := t.q
 		if !t.b.Registering {
 			q.waits.Add(-1)
@@ -66,7 +74,7 @@ func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 			continue
 		}
 		q.out = t.b.Out
-		q.appended(s, t.b.Log, t.view, store.TP{Topic: t.b.TP.Topic, Partition: t.b.TP.Partition}, t.b.Err)
+		q.appended(s, t.b.Log, t.b.In.Batch, store.TP{Topic: t.b.TP.Topic, Partition: t.b.TP.Partition}, t.b.Err)
 	}
 }
 
@@ -84,7 +92,7 @@ func (q *part) registered(code *kerr.Error) {
 // behind it must not be taken for the producer's first.
 func (q *part) unconfirmed(t *txnPart, code int16) {
 	if code == kerr.NotEnoughReplicas.Code || code == kerr.ConcurrentTransactions.Code {
-		t.b.Log.Refuse(t.view)
+		t.b.Log.Refuse(t.b.In.Batch)
 	} else {
 		q.p.c.s.metrics.Unconfirmed()
 	}

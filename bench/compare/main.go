@@ -24,9 +24,12 @@ var (
 	rounds     = flag.Int("rounds", 9, fmt.Sprint("turns of each side at each load, at least ", roundsMin))
 	duration   = flag.Duration("duration", time.Second, "of a turn")
 	durability = flag.String("durability", "fsync", "of the builds")
-	loads      = flag.String("loads", "produce,produce --size 100,consume --records 500000,txn,txn --clients 64,roundtrip",
-		"arguments of `sekali bench`, with commas between the loads")
+	loads      = flag.String("loads", usualLoads, "arguments of `sekali bench`, with commas between the loads")
 )
+
+const usualLoads = "produce,produce --size 100,consume --records 500000,txn,txn --clients 64,roundtrip," +
+	"produce --clients 16 --records-per-write 8 --partitions 128 --spread --warm-up 300ms," +
+	"txn --clients 16 --records-per-transaction 16 --partitions 64 --spread --warm-up 300ms"
 
 func main() {
 	if flag.Parse(); flag.NArg() != 2 || *rounds < roundsMin {
