@@ -57,6 +57,11 @@ func (s *Store) removeEvicted() error {
 		return nil
 	}
 	held := slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.away.Load() })
+	for _, p := range held {
+		if l := p.log.Load(); l != nil {
+			l.Resign() // its waiters must not hear that the topic is deleted: the next leader may commit their batches
+		}
+	}
 	if err := s.vacate(held, Marks{}); err != nil {
 		return err
 	}

@@ -21,7 +21,8 @@ func TestEvictedCopyIsRemovedForGood(t *testing.T) {
 	inTrio(t, func(t *testing.T, w *trio) {
 		n := w.nodes[1]
 		topic := n.create("pay", 1)
-		n.write("pay", 1, 2, "a", "b")
+		var uncommitted error
+		n.write("pay", 1, 2, "a", "b", "c").AfterCommitted(1, 3, &plog.Waiter{Fn: func(err error) { uncommitted = err }})
 		n.tick(3)
 		w.assign(topic)
 		n.tick(1)
@@ -29,6 +30,9 @@ func TestEvictedCopyIsRemovedForGood(t *testing.T) {
 		w.assign(topic, 2, 3)
 		n.tick(1)
 		same(t, "moved", n.dirs())
+		if !errors.Is(uncommitted, plog.ErrDeposed) {
+			t.Errorf("a waiter got %v", uncommitted)
+		}
 		n.stop()
 		w.assign(topic, 1, 2, 3)
 		n.start()
