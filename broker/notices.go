@@ -45,6 +45,7 @@ var noticeKinds = map[store.NoticeKind]struct {
 	store.NoticeImported:    {"setting imported from Kafka", slog.LevelInfo},
 	store.NoticeKept:        {"imported records are kept until you decide", slog.LevelWarn},
 	store.NoticeNotImported: {"not imported from Kafka", slog.LevelWarn},
+	store.NoticeWAL:         {"write-ahead log", slog.LevelWarn},
 }
 
 // notice logs what the data directory wants an operator to read, one line each. It needs s.log and s.metrics alone, so

@@ -304,7 +304,8 @@ func ownName(name string) bool {
 		ReserveFile, SocketFile, FeaturesFile, meta.LogName, meta.SnapshotName:
 		return true
 	}
-	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||
+	return walName(name) || strings.HasPrefix(name, meta.LogName+".") ||
+		strings.HasPrefix(name, "sekali.coord-") ||
 		strings.HasPrefix(name, "sekali.group-")
 }
 

@@ -47,7 +47,7 @@ func (s *Store) close() error {
 	var all []*part
 	s.parts(func(p *part) { all = append(all, p) })
 	s.sync.keepOut(all...)
-	err := s.closeAll(all)
+	err := errors.Join(s.wal.end(), s.closeAll(all))
 	s.closeHidden()
 	close(s.sync.work)
 	s.helpers.Wait()

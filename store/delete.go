@@ -87,6 +87,7 @@ func (s *Store) finishDelete(t *Topic, before func(Topic) error) error {
 		}
 	}
 	s.sync.keepOut(t.parts...)
+	s.wal.disown(t.parts)
 	// Answers on their way to clients hold mappings, which outlive the files: a client that takes none of its answer
 	// does not keep the name of the topic.
 	ctx, enough := context.WithCancel(context.Background())

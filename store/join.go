@@ -42,6 +42,9 @@ func (s *Store) join() error {
 	if err := s.takeCleanFile(); err != nil {
 		return err
 	}
+	if err := s.wal.recover(); err != nil {
+		return err
+	}
 	s.absorb(state, meta.Change{Rev: rev, Ops: state.Since(&meta.State{})})
 	s.gaps, s.applied, s.defaults = Adopted(state), rev, s.storedDefaults()
 	if err := s.openReplicas(ledger); err != nil {
@@ -144,7 +147,7 @@ func (s *Store) openReplicas(ledger Replicas) error {
 		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
 	}
 	for _, p := range opened {
-		if p.shortened {
+		if p.shortened || s.wal.doubtful {
 			s.cl.shortened = append(s.cl.shortened, p.tp)
 		}
 	}
@@ -152,6 +155,9 @@ func (s *Store) openReplicas(ledger Replicas) error {
 		return err
 	}
 	if err := s.fileReplicas(); err != nil {
+		return err
+	}
+	if err := s.wal.begin(); err != nil {
 		return err
 	}
 	s.evict(s.newlyRemoved())

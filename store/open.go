@@ -46,6 +46,7 @@ func Open(c Config) (*Store, error) {
 		roomy, _ := s.roomy() // an error leaves the refusal standing; replenish tells it
 		return roomy
 	}
+	s.wal.init(s)
 	s.sync = newSyncer(s)
 	s.sync.start(&s.helpers)
 	rev, err := s.recover()
@@ -70,6 +71,7 @@ func Open(c Config) (*Store, error) {
 	}
 	if !clock.Simulated(c.Clock) {
 		s.loops.Go(s.scrubLoop)
+		s.loops.Go(func() { s.wal.run(s.stop) })
 	}
 	now := c.Clock.Mono()
 	s.sched.marks, s.sched.sweep, s.sched.told = now, now, map[string]string{}
@@ -84,6 +86,9 @@ func (s *Store) abandon() {
 			s.report("closing a partition", l.Close())
 		}
 	})
+	if r := s.wal.ring.Load(); r != nil {
+		s.report("closing the write-ahead log", r.Close())
+	}
 	close(s.sync.work)
 	s.helpers.Wait()
 }
@@ -102,6 +107,9 @@ func (s *Store) recover() (meta.Rev, error) {
 		return 0, err
 	}
 	if err := s.takeCleanFile(); err != nil {
+		return 0, err
+	}
+	if err := s.wal.recover(); err != nil {
 		return 0, err
 	}
 	names, err := s.c.FS.ReadDir(s.c.Dir)
@@ -137,6 +145,9 @@ func (s *Store) recover() (meta.Rev, error) {
 			return 0, err
 		}
 		s.adopting = false // what is opened from here on is ours: a file that lacks is one that was lost
+	}
+	if err := s.wal.begin(); err != nil {
+		return 0, err
 	}
 	s.recovery.Clean, s.recovery.Took = s.clean, s.c.Clock.Mono()-began
 	return rev, nil
@@ -353,7 +364,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}
-	l, report, err := plog.Open(o)
+	l, report, err := s.wal.open(p, o)
 	if err != nil {
 		return nil, report, fmt.Errorf("store: partition %s: %w", p.tp, err)
 	}

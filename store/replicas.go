@@ -219,7 +219,7 @@ func (s *Store) retire(parts []*part) error {
 	if err := s.c.FS.SyncDir(s.c.Dir); err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	return nil
+	return s.wal.forget(parts)
 }
 
 // leave ends what only a cluster node does, once its loops have stopped. It keeps member.disk.

@@ -5,8 +5,8 @@
 // when the catalog shows it. What must be on disk before a topic can be seen (directories, ids) is on disk before
 // the transaction; what must be gone before a name is free is gone before the transaction that frees it.
 //
-// Lock order: Store.admin, part.chore, syncer.turn, Store.mu, then the locks of plog. No lock of the store is held
-// while a callback runs.
+// Lock order: Store.admin, part.chore, syncer.turn, Store.mu, then the locks of plog; writeAhead.files comes after
+// a log's housekeeper and before Store.marks and Store.mu. No lock of the store is held while a callback runs.
 //
 // This package is a part of the daemon and is not meant to be imported by other programs. Its exported names stay
 // compatible all the same.
@@ -58,6 +58,11 @@ type Config struct {
 	Clean           CleanConfig
 	Scrub           ScrubConfig
 
+	// WAL lets the logs of a commit round share one flush through a write-ahead log of WALBytes (0: WALBytesDefault),
+	// unless Written or SyncFS is set. Open replays the one that it finds either way.
+	WAL      bool
+	WALBytes int64
+
 	// Import is called before a directory of Apache Kafka is first opened, again after a crash during that. It stores
 	// the ACLs and users, and removes from the broker settings those that are not to be stored. With nil only the
 	// defaults of topic settings are imported.
@@ -100,6 +105,7 @@ const (
 	NoticeImported                      // a run-time setting of Apache Kafka was imported
 	NoticeKept                          // imported records are kept because Kafka's settings for them are not known
 	NoticeNotImported                   // something that Apache Kafka had does not come along
+	NoticeWAL                           // the write-ahead log is damaged or out of use
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.
@@ -137,6 +143,7 @@ type Recovery struct {
 	CutBytes, CutBatches  int64
 	Clean                 bool // the last stop was clean
 	Took                  time.Duration
+	ReplayedBytes         int64 // from the write-ahead log
 }
 
 // Store is one open data directory. All methods may be called from any goroutine; Tick from one at a time.
@@ -150,6 +157,7 @@ type Store struct {
 	rooms    rooms
 	calm     *clock.Calm
 	sync     *syncer
+	wal      writeAhead
 	adopting bool // written by Apache Kafka, not yet ours
 	gaps     bool // some topic was: its compaction left holes between segments
 	clean    bool // the last stop was clean
@@ -203,6 +211,7 @@ type part struct {
 	lazy atomic.Bool              // in the syncer's lazy
 
 	imaged atomic.Bool // an Image needs its directory
+	logged atomic.Bool // it is among the owners of the write-ahead log
 
 	round  plog.Round // of the syncer
 	begun  error      // of StartWrite, for EndSync

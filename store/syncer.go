@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 )
 
 // States of part.flag. An appender moves idle to queued and puts the part into the queue, or queued to again; the
@@ -42,6 +43,9 @@ type syncer struct {
 	fired atomic.Int64
 	work  chan struct{}
 	ended sync.WaitGroup
+
+	shared  []*part     // of the round, those that go through the write-ahead log
+	entries []wal.Entry // theirs
 
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round
@@ -257,24 +261,32 @@ func (y *syncer) round(whole bool) (err error) {
 		p.since = y.bad
 		p.log.Load().BeginSync(&p.round)
 	}
+	ring := y.divide()
+	y.startWrites()
+	began := y.s.c.Clock.Mono()
+	y.fired.Store(0)
+	if whole {
+		err = y.endCovered()
+	}
+	y.flushAll(ring)
+	if len(y.shared) > 0 { // the ring has not taken them
+		y.batch, y.shared = y.shared, y.batch[:0]
+		y.startWrites()
+		y.flushAll(nil)
+	}
+	y.mean += (y.s.c.Clock.Mono() - began - y.mean) >> flushMeanShift
+	y.crowds[y.number%crowdRounds] = y.fired.Load() + y.s.load.Waiting.Load()
+	y.number++
+	return err
+}
+
+func (y *syncer) startWrites() {
 	for _, p := range y.batch {
 		p.begun = nil
 		if len(y.batch) > 1 { // alone it would only be a call more before the flush
 			p.begun = p.round.StartWrite()
 		}
 	}
-	began := y.s.c.Clock.Mono()
-	y.fired.Store(0)
-	if whole {
-		err = y.endCovered()
-	}
-	y.flushAll()
-	y.mean += (y.s.c.Clock.Mono() - began - y.mean) >> flushMeanShift
-	y.crowds[y.number%crowdRounds] = y.fired.Load() + y.s.load.Waiting.Load()
-	y.number++
-	clear(y.batch)
-	y.batch = y.batch[:0]
-	return err
 }
 
 // endCovered flushes the whole file system and ends the logs that it covers. A SyncAll that failed covers none:
@@ -295,16 +307,21 @@ func (y *syncer) endCovered() error {
 	return nil
 }
 
-// flushAll shares what is left of the batch among the helpers and the caller.
-func (y *syncer) flushAll() {
+// flushAll shares what is left of the batch among the helpers and the caller, who writes the ring first.
+func (y *syncer) flushAll(ring *wal.Ring) {
 	y.next.Store(0)
-	helpers := max(min(len(y.batch), y.workers)-1, 0)
+	helpers := max(min(len(y.batch)+min(len(y.shared), 1), y.workers)-1, 0)
 	y.ended.Add(helpers)
 	for range helpers {
 		y.work <- struct{}{}
 	}
+	if ring != nil {
+		y.flushShared(ring)
+	}
 	y.drain()
 	y.ended.Wait()
+	clear(y.batch)
+	y.batch = y.batch[:0]
 }
 
 func (y *syncer) drain() {

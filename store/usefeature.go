@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 )
 
 // FeatureMessageIDs is the feature of a directory in which a topic has, or once had, message ids.
@@ -14,6 +15,7 @@ const FeatureMessageIDs = "message-ids"
 // optionalFeatures are the features that this program knows, besides that of a cluster node.
 var optionalFeatures = []string{
 	FeatureMessageIDs,
+	featureWAL,
 }
 
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
@@ -73,6 +75,9 @@ func MendFormat(fs vfs.FS, dir string) error {
 	names, err := listedFeatures(fs, dir)
 	if version, _ := markedVersion(fs, dir); vfs.IgnoreMissing(err) != nil || err != nil && version == FormatFeatures {
 		names = optionalFeatures
+		if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); !there {
+			names = withoutWAL(names)
+		}
 	}
 	return WriteFeatures(fs, dir, names...)
 }
@@ -83,7 +88,7 @@ func (s *Store) formatFiles(put func(name string, b []byte) error) error {
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
+	if names = withoutWAL(names); len(names) == 0 { // a copy is read from the segments, which have every byte
 		return put(FormatFile, encodeFormat(FormatVersion))
 	}
 	if err := put(FeaturesFile, encodeFeatures(names...)); err != nil {

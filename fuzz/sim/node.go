@@ -8,12 +8,14 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 	"sekali/meta"
 	"sekali/pidmap"
 	"sekali/plog"
@@ -35,7 +37,8 @@ type node struct {
 	shared *plog.Shared
 	store  *store.Store
 
-	goOn chan struct{} // lets the flush at the gate go on
+	goOn   chan struct{} // lets the flush at the gate go on
+	atRing atomic.Bool   // that flush is the write-ahead log's, and holds no segment
 
 	mu     sync.Mutex // everything below
 	open   bool       // the gate lets everything through
@@ -53,6 +56,11 @@ var changes = []string{
 func newNode(m *vfs.Mem, wall int64) *node {
 	n := &node{mem: m, inj: vfs.Inject(m), clk: clock.NewSim(wall), goOn: make(chan struct{}), open: true}
 	n.inj.Add(vfs.Rule{Op: "datasync", Match: "*.log", Do: n.gate})
+	n.inj.Add(vfs.Rule{Op: "datasync", Match: wal.RingFile, Do: func() {
+		n.atRing.Store(true)
+		defer n.atRing.Store(false)
+		n.gate()
+	}})
 	n.inj.Add(vfs.Rule{Op: "syncall", Do: n.gate})
 	for _, op := range changes {
 		n.inj.Add(vfs.Rule{Op: op, Do: n.change})
@@ -166,6 +174,7 @@ func (n *node) through(fn func()) {
 func (n *node) config(s *Setup, dice *rand.Rand) store.Config {
 	return store.Config{
 		Dir: dataDir, Syncers: 1, SyncFS: s.SyncFS, Written: s.Written, FS: n.inj, Clock: n.clk, RecoveryThreads: 1,
+		WAL: s.WALBytes > 0, WALBytes: s.WALBytes,
 		ProducerExpire: s.Expire, Rand: &source{dice}, Events: func(store.TP) plog.Events { return listener{} },
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"sekali/fuzz/model"
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 )
 
 // do plays one operation.
@@ -209,9 +210,9 @@ func (w *world) tick(r *rand.Rand) {
 
 // reopens reports whether a Tick may flush logs in its own goroutine, where it would meet the round that stands at the
 // gate: it reopens a partition that is offline, or was since the last Tick, and retention flushes what is only written
-// under durability=written.
+// under durability=written, as a checkpoint does what is only in the write-ahead log.
 func (w *world) reopens() bool {
-	sick := w.setup.Written
+	sick := w.setup.Written || w.setup.WALBytes > 0 && w.node.atGate() > 0 && !w.node.atRing.Load()
 	for _, p := range w.parts {
 		sick = sick || p.away || p.sick || w.log(p) == nil
 		p.sick = p.away || w.log(p) == nil
@@ -281,6 +282,9 @@ func (w *world) delete(p *part, r *rand.Rand) {
 func (w *world) badFlush(r *rand.Rand) {
 	match := pick(r, "*.log", "*.log", "*.log", "*.index", "*.timeindex", "*.snapshot.tmp", topicName+"-0", "data",
 		"*checkpoint*")
+	if w.setup.WALBytes > 0 && r.IntN(4) == 0 {
+		match = pick(r, wal.RingFile, wal.RingFile, wal.ControlFile+".tmp")
+	}
 	w.faulty = true
 	w.losing = w.losing || match == "*.log"
 	w.badFlushes = append(w.badFlushes, w.node.mem.FailSync(match, 1+r.IntN(4), syscall.EIO))

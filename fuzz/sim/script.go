@@ -14,16 +14,17 @@ type Setup struct {
 	RetainMs, RetainBytes         int64
 	Expire                        time.Duration
 	Written, SyncFS, AppendTime   bool
-	Compact                       bool // records have keys, and the partitions are compacted
-	Deaths, Disk, Space, Patience int  // weights
+	Compact                       bool  // records have keys, and the partitions are compacted
+	WALBytes                      int64 // of the ring; 0: there is no write-ahead log
+	Deaths, Disk, Space, Patience int   // weights
 }
 
 // String is the setup as the report of a violation shows it.
 func (s Setup) String() string {
 	return fmt.Sprintf("%d partitions, %d clients, segments of %d bytes and %d ms, index every %d bytes, "+
-		"retention %d ms %d bytes, expiry %v, written %v, syncfs %v, append time %v, compact %v", s.Partitions, s.Clients,
-		s.SegmentBytes, s.SegmentMs, s.IndexInterval, s.RetainMs, s.RetainBytes, s.Expire, s.Written, s.SyncFS,
-		s.AppendTime, s.Compact)
+		"retention %d ms %d bytes, expiry %v, written %v, syncfs %v, append time %v, compact %v, ring of %d bytes",
+		s.Partitions, s.Clients, s.SegmentBytes, s.SegmentMs, s.IndexInterval, s.RetainMs, s.RetainBytes, s.Expire,
+		s.Written, s.SyncFS, s.AppendTime, s.Compact, s.WALBytes)
 }
 
 // Kind is what an operation does.
@@ -85,6 +86,7 @@ func (o Op) String() string { return fmt.Sprintf("%4d %-9s %d %d %d", o.N, o.Kin
 func Script(seed uint64) (Setup, []Op) {
 	r := rand.New(rand.NewPCG(seed, 0x5e4a11))
 	s := setup(r)
+	s.WALBytes = ringBytes(seed)
 	s.Compact = seed%4 == 0 // drawn by r it would change the scripts of all seeds
 	w := weights(&s)
 	total := 0
@@ -104,6 +106,12 @@ func Script(seed uint64) (Setup, []Op) {
 }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
+
+// ringBytes gives most seeds a write-ahead log, most of them one that wraps and fills within a run.
+// Those of TestSeedsThatFound get none, as when they found something.
+func ringBytes(seed uint64) int64 {
+	return pick[int64](rand.New(rand.NewPCG(seed, 296)), 0, 16<<10, 32<<10, 64<<10, 1<<20)
+}
 
 func setup(r *rand.Rand) Setup {
 	s := Setup{

@@ -7,6 +7,7 @@ import (
 
 	"sekali/coord"
 	"sekali/engine"
+	"sekali/internal/wal"
 	"sekali/store"
 )
 
@@ -26,6 +27,7 @@ func (w *txnWorld) sick(id *txnID, r *rand.Rand) {
 	n := coord.Partition(id.name, 2)
 	heal := w.node.mem.FailSync(fmt.Sprintf("%s/%s-%d/*.log", dataDir, engine.TxnTopic, n), 1, syscall.EIO)
 	defer heal()
+	defer w.node.mem.FailSync(wal.RingFile, 1, syscall.EIO)() // or the journal's file is not flushed
 	for range 1 + r.IntN(3) {
 		if w.node.dead() {
 			return

@@ -198,7 +198,7 @@ func (w *txnWorld) boot(r *rand.Rand) {
 
 // start opens store and engine, as a broker does.
 func (w *txnWorld) start() error {
-	s := &Setup{Expire: 24 * time.Hour}
+	s := &Setup{Expire: 24 * time.Hour, WALBytes: ringBytes(w.seed)}
 	if err := w.node.start(w.node.config(s, rand.New(rand.NewPCG(w.seed, 100+w.starts)))); err != nil {
 		return err
 	}

@@ -52,6 +52,7 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock)
 			"Whole batches among the bytes removed when the process began."),
 		recSeconds: desc("sekali_recovery_seconds", "Time to open and recover all logs when the process began."),
 	})
+	m.reg.MustRegister(sampler(func(out samples) { out.wal(s) }))
 	// Only this figure takes the lock of each log, which a stalled write holds.
 	m.registerDeadlined("producers", eagerGauge{
 		desc("sekali_producers", "Producers known, summed over partitions."),

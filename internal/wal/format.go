@@ -63,6 +63,7 @@ type Entry struct {
 	End  int64  // the offset behind the last batch
 	Data []byte // from a Reader: nil if the round is damaged
 	Seq  uint64 // from a Reader: the number of the round
+	At   int64  // from a Reader: the position of Data in RingFile
 }
 
 // header begins a round. The table of its entries follows, then their data, then zeros up to a block border.
@@ -109,7 +110,7 @@ func decodeHeader(b []byte, salt Salt) (h header, ok bool) {
 
 // decodeEntries appends the entries of the round in b to dst; none if its table is damaged. Unless the round is whole
 // they have no data.
-func decodeEntries(dst []Entry, h *header, b []byte) (entries []Entry, whole bool) {
+func decodeEntries(dst []Entry, h *located, b []byte) (entries []Entry, whole bool) {
 	if int64(len(b)) < h.dataAt() || sum(b[headerLen:h.dataAt()]) != h.tableSum {
 		return dst, false
 	}
@@ -119,7 +120,7 @@ func decodeEntries(dst []Entry, h *header, b []byte) (entries []Entry, whole boo
 	for t := b[headerLen:at]; len(t) > 0; t = t[entryLen:] {
 		e := Entry{
 			Key: decodeKey(t), Base: int64(be.Uint64(t[20:])), End: int64(be.Uint64(t[28:])),
-			Pos: int64(be.Uint32(t[36:])), Seq: h.seq,
+			Pos: int64(be.Uint32(t[36:])), Seq: h.seq, At: h.pos + at,
 		}
 		n := int64(be.Uint32(t[40:]))
 		if e.Partition < 0 || e.Base < 0 || e.End <= e.Base || n == 0 || e.Pos+n > math.MaxInt32 || at+n > h.length() {

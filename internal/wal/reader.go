@@ -106,7 +106,7 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 			return rep, err
 		}
 		var whole bool
-		switch entries, whole = decodeEntries(entries[:0], &h.header, b[:n]); {
+		switch entries, whole = decodeEntries(entries[:0], &h, b[:n]); {
 		case whole:
 			rep.Rounds++
 		case i == len(rounds)-1:

@@ -55,14 +55,16 @@ type replay struct {
 	window  []byte
 }
 
+func newReplay(fs vfs.FS, locate Locate) *replay {
+	return &replay{fs: fs, locate: locate, dirs: map[Key]string{}, out: map[Key]Outcome{}, byID: map[segmentID]*target{}}
+}
+
 // Replay writes the entries into the segment files and flushes those, workers at a time. It writes bytes that a file
 // seems to have too: after a failed flush the page cache shows what the disk lacks (I15). It creates no file, since a
 // segment's name is durable before its first entry: a missing one was removed by retention, or is a loss that the
 // recovery of its log reports. The error is that of Scan; those of segment files are in the outcomes.
 func (r *Reader) Replay(locate Locate, workers int) (Replayed, error) {
-	p := replay{
-		fs: r.fs, locate: locate, dirs: map[Key]string{}, out: map[Key]Outcome{}, byID: map[segmentID]*target{},
-	}
+	p := newReplay(r.fs, locate)
 	rep, err := r.Scan(p.add)
 	if err != nil {
 		return Replayed{}, err
@@ -78,7 +80,8 @@ func (r *Reader) Replay(locate Locate, workers int) (Replayed, error) {
 	return Replayed{rep, p.out}, nil
 }
 
-func (p *replay) add(e Entry) error {
+// targetOf notes an entry in the outcome of its partition and returns its file; nil if it has none.
+func (p *replay) targetOf(e Entry) *target {
 	dir, known := p.dirs[e.Key]
 	if !known {
 		var err error
@@ -96,7 +99,12 @@ func (p *replay) add(e Entry) error {
 		t = &target{key: e.Key, name: SegmentPath(dir, e.Base)}
 		p.byID[segmentID{e.Key, e.Base}], p.targets = t, append(p.targets, t)
 	}
-	if e.Data == nil {
+	return t
+}
+
+func (p *replay) add(e Entry) error {
+	t := p.targetOf(e)
+	if t == nil || e.Data == nil {
 		return nil
 	}
 	if len(p.window)+len(e.Data) > windowBytes {
