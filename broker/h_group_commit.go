@@ -130,9 +130,6 @@ func (s *Server) handleTxnOffsetCommit(r *request) kmsg.Response {
 			c.offer(topic, ids, p.Partition, o)
 		}
 	}
-	if s.clustered {
-		return txnCommitAnswer(req, slices.Repeat([]int16{s.rejectTxn(r, req.TransactionalID)}, len(c.codes)))
-	}
 	if len(c.in.TPs) > 0 {
 		c.settle(s.commitTxn(r.conn, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
 			return byID(txnCode(req.Key(), req.Version, code), ids)

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 
 	"sekali/coord"
 	"sekali/store"
@@ -38,10 +37,6 @@ func (s *Server) handleInitProducerID(r *request) kmsg.Response {
 		return resp
 	}
 	in.TxnID = *req.TransactionalID
-	if s.clustered {
-		resp.ErrorCode = s.rejectTxn(r, in.TxnID)
-		return resp
-	}
 	out, code := await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
 	if code != nil {
 		resp.ErrorCode = txnCode(req.Key(), req.Version, code)
@@ -81,7 +76,7 @@ func (s *Server) handleAddPartitionsToTxn(r *request) kmsg.Response {
 	for i := range txns {
 		t := &txns[i]
 		out := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
-		codes := s.addPartitions(r, req.Version, t)
+		codes := s.addPartitions(req.Version, t)
 		for _, topic := range t.Topics {
 			o := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
 			for _, p := range topic.Partitions {
@@ -113,7 +108,7 @@ func oneTransaction(in []kmsg.AddPartitionsToTxnResponseTransactionTopic) []kmsg
 }
 
 // addPartitions answers one transaction of the request: a code for every partition in its order.
-func (s *Server) addPartitions(r *request, version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) []int16 {
+func (s *Server) addPartitions(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) []int16 {
 	var codes []int16
 	in := coord.Part{TxnID: t.TransactionalID, PID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if version >= 4 {
@@ -130,8 +125,6 @@ func (s *Server) addPartitions(r *request, version int16, t *kmsg.AddPartitionsT
 	}
 	const key = 24
 	switch {
-	case s.clustered:
-		codes = slices.Repeat([]int16{s.rejectTxn(r, t.TransactionalID)}, len(codes))
 	case failed:
 		for i := range codes {
 			if codes[i] == 0 {
@@ -170,10 +163,6 @@ func participant(t *store.Topic, partition int32, version int16) (coord.TP, int1
 func (s *Server) handleAddOffsetsToTxn(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.AddOffsetsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
-	if s.clustered {
-		resp.ErrorCode = s.rejectTxn(r, req.TransactionalID)
-		return resp
-	}
 	tp, ok := s.engine.OffsetsTP(req.Group)
 	if !ok {
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
@@ -190,10 +179,6 @@ func (s *Server) handleEndTxn(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.EndTxnRequest)
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if s.clustered {
-		resp.ErrorCode = s.rejectTxn(r, req.TransactionalID)
-		return resp
-	}
 	in := coord.EndIn{TxnID: req.TransactionalID, PID: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit}
 	if req.Version >= 5 {
 		in.TV = 2

@@ -21,11 +21,6 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	at := map[int64]int{} // producer id to its place in the answer
 	var wait sync.WaitGroup
-	write := s.writeMarker
-	if s.clustered {
-		code := s.rejectTxn(r, "")
-		write = func(_ *kmsg.WriteTxnMarkersRequestMarker, _ string, _ int32, done func(int16)) { done(code) }
-	}
 	for i := range req.Markers {
 		m := &req.Markers[i]
 		n, ok := at[m.ProducerID]
@@ -40,7 +35,7 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 			for j, p := range t.Partitions {
 				out.Partitions[j].Partition = p
 				wait.Add(1)
-				write(m, t.Topic, p, func(code int16) {
+				s.writeMarker(m, t.Topic, p, func(code int16) {
 					out.Partitions[j].ErrorCode = code
 					wait.Done()
 				})
@@ -96,8 +91,6 @@ func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
 		switch {
 		case id == "":
 			code = kerr.InvalidRequest
-		case s.clustered:
-			code = kerr.TypedErrorForCode(s.rejectTxn(r, id))
 		case !s.engine.Idle():
 			info, code = await(func(done func(coord.Info, *kerr.Error)) { s.engine.Txns().Describe(id, done) })
 		}
@@ -109,6 +102,9 @@ func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
 		out.State, out.TimeoutMillis, out.StartTimestamp = info.State.String(), info.TimeoutMs, info.StartedMs
 		out.ProducerID, out.ProducerEpoch = info.PID, info.Epoch
 		for _, tp := range info.TPs {
+			if s.clustered && s.deleted(tp) {
+				continue
+			}
 			n := len(out.Topics)
 			if n == 0 || out.Topics[n-1].Topic != tp.Topic {
 				out.Topics = append(out.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: tp.Topic})
@@ -140,7 +136,11 @@ func (s *Server) handleListTransactions(r *request) kmsg.Response {
 	if req.Version >= 2 && req.TransactionalIDPattern != nil {
 		f.Pattern = *req.TransactionalIDPattern
 	}
-	if s.clustered || s.engine.Idle() || len(req.StateFilters) > 0 && len(f.States) == 0 {
+	if s.engine.Idle() || len(req.StateFilters) > 0 && len(f.States) == 0 {
+		return resp
+	}
+	if s.clustered && s.adoptsTxnShards() {
+		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp
 	}
 	all, code := await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(f, done) })

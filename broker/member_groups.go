@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"sekali/coord"
 	"sekali/engine"
 	"sekali/group"
 	"sekali/internal/cluster"
@@ -12,22 +13,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// findInCluster is FindCoordinator on a cluster node. The coordinator of a group is the leader of its partition of the
-// offsets topic, which the first request to any node creates.
+// findInCluster is FindCoordinator on a cluster node. The coordinator of a group or a transactional id is the leader
+// of its partition of an internal topic, which the first request to any node creates.
 func (s *Server) findInCluster(r *request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
-	find := func(id string) kmsg.FindCoordinatorResponseCoordinator {
-		s.rejectTxn(r, id)
-		return noCoordinator(codeNoTxnCoordinator, noTxnsText)
+	name, partition := engine.OffsetsTopic, group.Partition
+	if req.Version >= 1 && req.CoordinatorType == coordinatorTxn {
+		name, partition = engine.TxnTopic, coord.Partition
 	}
-	if req.Version == 0 || req.CoordinatorType == coordinatorGroup {
-		topic, why := s.offsetsTopic()
-		find = func(id string) kmsg.FindCoordinatorResponseCoordinator {
-			if topic == nil {
-				return noCoordinator(kerr.CoordinatorNotAvailable, why)
-			}
-			return s.coordinatorOf(r.conn.lis, topic, id)
+	topic, why := s.internalTopic(name)
+	find := func(id string) kmsg.FindCoordinatorResponseCoordinator {
+		if topic == nil {
+			return noCoordinator(kerr.CoordinatorNotAvailable, why)
 		}
+		return s.coordinatorOf(r.conn.lis, topic, partition(id, int32(len(topic.Partitions))))
 	}
 	if req.Version < 4 {
 		found := find(req.CoordinatorKey)
@@ -47,19 +46,22 @@ func noCoordinator(code *kerr.Error, why string) kmsg.FindCoordinatorResponseCoo
 	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: code.Code, ErrorMessage: &why}
 }
 
-// offsetsTopic returns the offsets topic, after creating it if need be, or why this node cannot name its leaders.
-func (s *Server) offsetsTopic() (_ *cluster.Topic, why string) {
+// internalTopic returns an internal topic, after creating it if need be, or why this node cannot name its leaders.
+func (s *Server) internalTopic(name string) (_ *cluster.Topic, why string) {
 	if s.awaitReady(); !s.core.Current() {
 		return nil, "this node is not in contact with a majority of the cluster"
 	}
-	if err := s.engine.Ensure(context.Background()); err != nil {
+	err := s.engine.Ensure(context.Background())
+	if err == nil && name == engine.TxnTopic {
+		err = s.engine.EnsureTxns()
+	}
+	if err != nil {
 		s.complaints.warn("coordinators are not available", "err", err)
 	}
-	return s.core.View().Topic(engine.OffsetsTopic), engine.OffsetsTopic + " is not created yet"
+	return s.core.View().Topic(name), name + " is not created yet"
 }
 
-func (s *Server) coordinatorOf(l *listener, topic *cluster.Topic, id string) kmsg.FindCoordinatorResponseCoordinator {
-	n := group.Partition(id, int32(len(topic.Partitions)))
+func (s *Server) coordinatorOf(l *listener, topic *cluster.Topic, n int32) kmsg.FindCoordinatorResponseCoordinator {
 	p := topic.Partitions[n]
 	if p == nil || p.Leader == cluster.NoNode {
 		return noCoordinator(kerr.CoordinatorNotAvailable, fmt.Sprintf("partition %d of %s has no leader", n, topic.Name))

@@ -16,7 +16,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -265,58 +264,6 @@ func TestFollowersTakeOverTheShortenedOffsetsLog(t *testing.T) {
 	c.kill(first.nodeID)
 	wantOffsetOn(c.coordinator(idle), idle, 7)
 	wantOffsetOn(c.coordinator(busy), busy, 19)
-}
-
-func TestClusterRejectsTransactions(t *testing.T) {
-	c := startTrio(t, nil)
-	c.create("t1", 1)
-	conn := c.coordinator("g").dial()
-	for _, version := range []int16{1, 4} {
-		got := call[*kmsg.FindCoordinatorResponse](t, conn, &kmsg.FindCoordinatorRequest{Version: version,
-			CoordinatorType: coordinatorTxn, CoordinatorKey: "pay", CoordinatorKeys: []string{"pay"}})
-		if version >= 4 {
-			got.ErrorCode, got.ErrorMessage = got.Coordinators[0].ErrorCode, got.Coordinators[0].ErrorMessage
-		}
-		if got.ErrorCode != kerr.ClusterAuthorizationFailed.Code || orEmpty(got.ErrorMessage) != noTxnsText {
-			t.Errorf("FindCoordinator %d: %+v", version, got)
-		}
-	}
-	one := []int32{0}
-	for what, code := range map[string]int16{
-		"InitProducerId": call[*kmsg.InitProducerIDResponse](t, conn, &kmsg.InitProducerIDRequest{Version: 2,
-			TransactionalID: new("pay"), TransactionTimeoutMillis: 1000}).ErrorCode,
-		"AddPartitionsToTxn": call[*kmsg.AddPartitionsToTxnResponse](t, conn, &kmsg.AddPartitionsToTxnRequest{
-			TransactionalID: "pay", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t1", Partitions: one}},
-		}).Topics[0].Partitions[0].ErrorCode,
-		"AddOffsetsToTxn": call[*kmsg.AddOffsetsToTxnResponse](t, conn,
-			&kmsg.AddOffsetsToTxnRequest{TransactionalID: "pay", Group: "g"}).ErrorCode,
-		"EndTxn": call[*kmsg.EndTxnResponse](t, conn, &kmsg.EndTxnRequest{TransactionalID: "pay"}).ErrorCode,
-		"TxnOffsetCommit": call[*kmsg.TxnOffsetCommitResponse](t, conn, &kmsg.TxnOffsetCommitRequest{
-			TransactionalID: "pay", Group: "g", Topics: []kmsg.TxnOffsetCommitRequestTopic{
-				{Topic: "t1", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}},
-		}).Topics[0].Partitions[0].ErrorCode,
-		"WriteTxnMarkers": call[*kmsg.WriteTxnMarkersResponse](t, conn, &kmsg.WriteTxnMarkersRequest{Version: 1,
-			Markers: []kmsg.WriteTxnMarkersRequestMarker{
-				{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t1", Partitions: one}}}},
-		}).Markers[0].Topics[0].Partitions[0].ErrorCode,
-		"DescribeTransactions": call[*kmsg.DescribeTransactionsResponse](t, conn,
-			&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"pay"}}).TransactionStates[0].ErrorCode,
-	} {
-		if code != kerr.TransactionalIDAuthorizationFailed.Code {
-			t.Errorf("%s: code %d", what, code)
-		}
-	}
-	listed := call[*kmsg.ListTransactionsResponse](t, conn, &kmsg.ListTransactionsRequest{})
-	if listed.ErrorCode != 0 || len(listed.TransactionStates) > 0 {
-		t.Errorf("ListTransactions: %+v", listed)
-	}
-	if !c.log.has(noTxnsText) || c.node(1).store.Catalog().ByName[engine.TxnTopic] != nil {
-		t.Errorf("the reason is not logged, or %s exists", engine.TxnTopic)
-	}
-
-	if err := c.client(kgo.TransactionalID("pay")).BeginTransaction(); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		t.Errorf("franz-go: %v", err)
-	}
 }
 
 func TestEveryNodeGivesIdempotentProducersAnID(t *testing.T) {

@@ -123,14 +123,7 @@ func (q *part) leaderLog(s *Server, named store.TP, t *store.Topic, records []by
 
 // replicable completes an append for a replicated log, or rejects the batch.
 func (q *part) replicable(in *plog.AppendIn) bool {
-	log := q.leader.Log
-	switch {
-	case in.Batch.Attrs().Transactional():
-		q.p.c.s.complaints.warn(noTxnsLog, "remote", q.p.c.remote, "request", "Produce", "err", noTxnsText)
-		q.answer.ErrorMessage = text(noTxnsText)
-		q.refuse(codeNoTxns.Code, -1)
-		return false
-	case q.p.acks == acksAll && !q.leader.Writable():
+	if log := q.leader.Log; q.p.acks == acksAll && !q.leader.Writable() {
 		log.Refuse(in.Batch)
 		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
 		return false
@@ -223,7 +216,8 @@ func (s *Server) ledLog(topic string, partition, epoch int32) (*plog.Log, int16)
 	return log, 0
 }
 
-// awaitRolesOf waits briefly for the partitions of a request about offsets or producers that are not led here.
+// awaitRolesOf waits briefly for the partitions and shards of a request about offsets, producers or transactions that
+// are not led here.
 func (s *Server) awaitRolesOf(req kmsg.Request) {
 	var missing []store.TP
 	catalog := s.store.Catalog()
@@ -257,6 +251,16 @@ func (s *Server) awaitRolesOf(req kmsg.Request) {
 				want(t.Topic, p)
 			}
 		}
+	case *kmsg.WriteTxnMarkersRequest:
+		for _, m := range req.Markers {
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					want(t.Topic, p)
+				}
+			}
+		}
+	default:
+		s.awaitTxnRoles(req)
 	}
 	s.core.AwaitRoles(missing)
 }

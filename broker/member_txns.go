@@ -1,29 +1,70 @@
 package broker
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
+	"slices"
+
+	"sekali/coord"
+	"sekali/engine"
+	"sekali/internal/cluster"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// noTxnsText is why a cluster node rejects transactional requests.
-const noTxnsText = "transactions are not supported on a cluster yet; leave transactional.id unset " +
-	"(idempotent producers work), or use a single node"
+// awaitTxnRoles lets a transactional request see topics that were created through another node a moment ago, and waits
+// briefly for a shard that this node is about to load.
+func (s *Server) awaitTxnRoles(req kmsg.Request) {
+	switch req := req.(type) {
+	case *kmsg.InitProducerIDRequest:
+		if req.TransactionalID != nil {
+			s.core.AwaitTxnCoordinator(*req.TransactionalID)
+		}
+	case *kmsg.AddPartitionsToTxnRequest:
+		if slices.ContainsFunc(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) bool {
+			topic := s.store.Catalog().ByName[t.Topic]
+			return topic == nil || len(t.Partitions) > 0 && int(slices.Max(t.Partitions)) >= len(topic.Partitions)
+		}) {
+			s.core.CatchUp(catchUpPatient)
+		}
+		if req.Version < 4 {
+			s.core.AwaitTxnCoordinator(req.TransactionalID)
+		}
+	case *kmsg.AddOffsetsToTxnRequest:
+		s.core.AwaitTxnCoordinator(req.TransactionalID)
+	case *kmsg.EndTxnRequest:
+		s.core.AwaitTxnCoordinator(req.TransactionalID)
+	case *kmsg.DescribeTransactionsRequest:
+		if len(req.TransactionalIDs) > 0 {
+			s.core.AwaitTxnCoordinator(req.TransactionalIDs[0])
+		}
+	case *kmsg.TxnOffsetCommitRequest:
+		if slices.ContainsFunc(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) bool {
+			topic := topicOf(s.store.Catalog(), req.Version >= txnCommitByID, t.Topic, t.TopicID)
+			return topic == nil || slices.ContainsFunc(t.Partitions, func(p kmsg.TxnOffsetCommitRequestTopicPartition) bool {
+				return int(p.Partition) >= len(topic.Partitions)
+			})
+		}) {
+			s.core.CatchUp(catchUpPatient)
+		}
+		s.core.AwaitGroupCoordinator(req.Group)
+	}
+}
 
-const noTxnsLog = "transactional request rejected"
+// adoptsTxnShards waits briefly for the shards of transactions that the view gives this node, and reports whether one
+// is still not loaded. A list would lack its ids, and so would that of every other node.
+func (s *Server) adoptsTxnShards() bool {
+	return !s.core.Await(catchUpPatient, func(v *cluster.View) bool {
+		topic := v.Topic(engine.TxnTopic)
+		return topic == nil || !slices.ContainsFunc(topic.Partitions, func(p *cluster.Partition) bool {
+			if p == nil || p.Leader != s.nodeID {
+				return false
+			}
+			epoch, loaded := s.engine.TxnEpoch(p.TP.Partition)
+			return !loaded || epoch != p.LeaderEpoch
+		})
+	})
+}
 
-// The protocol has no code for that. These are the ones that clients take as final.
-var (
-	codeNoTxns = kerr.TransactionalIDAuthorizationFailed
-
-	// librdkafka repeats FindCoordinator after all but the two authorization errors, and Java shows the response's
-	// message with all but codeNoTxns.
-	codeNoTxnCoordinator = kerr.ClusterAuthorizationFailed
-)
-
-// rejectTxn logs the rejection of a transactional request, since most responses have no room for the reason, and
-// returns its code.
-func (s *Server) rejectTxn(r *request, txnID string) int16 {
-	s.complaints.warn(noTxnsLog, "remote", r.conn.remote, "client", clip(r.hdr.ClientID),
-		"request", kmsg.NameForKey(r.hdr.Key), "transactional_id", clip(txnID), "err", noTxnsText)
-	return codeNoTxns.Code
+// deleted reports whether the topic of a participant is gone. On a cluster it stays in its transaction until the end.
+func (s *Server) deleted(tp coord.TP) bool {
+	return tp.ID != [16]byte{} && s.store.Catalog().ByID[tp.ID] == nil
 }

@@ -39,14 +39,7 @@ func (s *Server) owns(c *conn, txnID string, pid int64) *kerr.Error {
 	if s.authorizer == nil || txnID != "" && c.owned == claim {
 		return nil
 	}
-	answer := make(chan *kerr.Error, 1)
-	s.engine.Txns().Describe(txnID, func(in coord.Info, code *kerr.Error) {
-		if code == kerr.TransactionalIDNotFound || code == nil && in.PID != pid {
-			code = kerr.InvalidProducerIDMapping
-		}
-		answer <- code
-	})
-	code := <-answer
+	code := s.engine.Owns(txnID, pid)
 	if code == nil {
 		c.owned = ownership{strings.Clone(txnID), pid} // it may lie in a frame
 	}

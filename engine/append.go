@@ -31,7 +31,8 @@ type Batch struct {
 // AppendTxn appends transactional batches of one producer to different partitions. A batch that its log takes for the
 // first one of the transaction there is only appended with the coordinator's consent: verified to be registered, or,
 // with add, registered by this very call (KIP-890), all of them with one question (I8). It returns when everything is
-// written or refused, and waits for nothing that is to become durable.
+// written or refused, and waits for nothing that is to become durable, but on a cluster node for the
+// registration (R10).
 //
 // durable is called once, at any time and on any goroutine, if and only if add registered something: when that is
 // durable, or with why it never will be. Batches with Registering set may be acknowledged after it only. Between the
@@ -86,7 +87,7 @@ func (e *Engine) admit(in coord.Part, add bool, bs []*Batch, durable func(*kerr.
 			doubt()
 		}
 	}()
-	if add && codes[0] == nil {
+	if add && codes[0] == nil && e.cluster == nil {
 		defer e.st.Arrived()
 	}
 	for i, b := range bs {
@@ -134,10 +135,13 @@ func (e *Engine) SetVerifyOff(off bool) { e.verifyOff.Store(off) }
 
 // confirm is Confirm. follows: after a registration the caller appends at once, then calls Store.Arrived.
 func (e *Engine) confirm(in coord.Part, add, follows bool, durable func(*kerr.Error)) []*kerr.Error {
+	if !add && e.verifyOff.Load() {
+		return make([]*kerr.Error, len(in.TPs))
+	}
+	if e.cluster != nil {
+		return e.cluster.verify(in, add, durable)
+	}
 	if !add {
-		if e.verifyOff.Load() {
-			return make([]*kerr.Error, len(in.TPs))
-		}
 		answer := make(chan []*kerr.Error, 1)
 		e.txns.Verify(in, func(codes []*kerr.Error) { answer <- codes })
 		return <-answer

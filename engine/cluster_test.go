@@ -362,7 +362,7 @@ func TestSnapshotHoldsCommittedHistoryOnly(t *testing.T) {
 		a.commit("g", 1)
 		a.beginCommit("g", 2)
 		a.pass(time.Second)
-		first := a.e.cluster.terms[0]
+		first := a.e.cluster.groups.terms[0]
 		if err := first.Save(0, 2, []byte("state")); err == nil || exists() {
 			t.Fatal("saved what is not committed")
 		}

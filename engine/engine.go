@@ -142,7 +142,6 @@ func (e *Engine) Tick() {
 	e.groups.Tick()
 	if e.cluster != nil {
 		e.cluster.tick()
-		return
 	}
 	e.txns.Tick()
 }
@@ -164,7 +163,7 @@ func (e *Engine) Close() {
 // leaves the deletion to be tried again.
 func (e *Engine) BeforeDelete(t store.Topic) error {
 	if e.cluster != nil {
-		return nil // each shard's leader writes its tombstones, see Cluster.Gone
+		return nil // each group shard writes its tombstones (Cluster.Gone), and markers go by the topic's id
 	}
 	if e.Idle() {
 		return nil // nobody knows any topic

@@ -32,7 +32,7 @@ func (e *Engine) Load(ctx context.Context) error {
 // On a cluster node it only creates __consumer_offsets, whose leaders load it.
 func (e *Engine) Ensure(ctx context.Context) error {
 	if e.cluster != nil {
-		return e.cluster.ensure()
+		return e.cluster.ensure(OffsetsTopic)
 	}
 	if e.loaded.Load() {
 		return nil
@@ -42,12 +42,20 @@ func (e *Engine) Ensure(ctx context.Context) error {
 	return e.ensure(ctx)
 }
 
+// EnsureTxns is Ensure, but creates __transaction_state on a cluster node too.
+func (e *Engine) EnsureTxns() error {
+	if e.cluster != nil {
+		return e.cluster.ensure(TxnTopic)
+	}
+	return e.Ensure(context.Background())
+}
+
 // ensure is Ensure under making.
 func (e *Engine) ensure(ctx context.Context) error {
 	if e.loaded.Load() {
 		return nil
 	}
-	if err := e.create(); err != nil {
+	if err := e.create(true); err != nil {
 		return err
 	}
 	byName := e.st.Catalog().ByName
@@ -78,8 +86,8 @@ func (e *Engine) ensure(ctx context.Context) error {
 	return nil
 }
 
-// create makes the internal topics that do not exist.
-func (e *Engine) create() error {
+// create makes the internal topics that do not exist, that of transactions only with txns.
+func (e *Engine) create(txns bool) error {
 	var fresh []store.NewTopic
 	for _, t := range []struct {
 		name       string
@@ -89,7 +97,7 @@ func (e *Engine) create() error {
 		{OffsetsTopic, e.c.OffsetsPartitions, e.c.OffsetsSegmentBytes},
 		{TxnTopic, e.c.TxnPartitions, e.c.TxnSegmentBytes},
 	} {
-		if e.st.Catalog().ByName[t.name] != nil || e.cluster != nil && t.name == TxnTopic {
+		if e.st.Catalog().ByName[t.name] != nil || !txns && t.name == TxnTopic {
 			continue
 		}
 		c, err := store.ParseTopic(map[string]string{
@@ -123,6 +131,13 @@ func (e *Engine) partition(tp store.TP) *partition { return &partition{st: e.st,
 // OffsetsTP is the partition of __consumer_offsets that keeps a group: what a transaction registers that commits
 // offsets of it. ok is false while the topic does not exist.
 func (e *Engine) OffsetsTP(groupID string) (tp coord.TP, ok bool) {
+	if e.cluster != nil {
+		t := e.st.Catalog().ByName[OffsetsTopic]
+		if t == nil {
+			return tp, false
+		}
+		return coord.TP{Topic: OffsetsTopic, ID: t.ID, Partition: group.Partition(groupID, int32(len(t.Partitions)))}, true
+	}
 	ps := e.offsetsParts.Load()
 	if ps == nil {
 		return tp, false

@@ -30,10 +30,11 @@ func (e *Engine) Reopened(tp store.TP) error {
 	}
 	if e.cluster != nil { // a transaction that is unknown here could be known elsewhere: nothing is reconciled
 		release()
-		if tp.Topic != OffsetsTopic {
+		j := e.cluster.journalsOf(tp.Topic)
+		if j == nil {
 			return nil
 		}
-		return e.cluster.checkSnapshot(int(tp.Partition), l)
+		return e.cluster.checkSnapshot(j, int(tp.Partition), l)
 	}
 	if !e.loaded.Load() {
 		release()

@@ -74,9 +74,16 @@ func (e *Engine) WriteMarker(tp coord.TP, m batch.Marker, redo bool, done func(e
 		done(err)
 		return
 	}
+	epoch := l.Role().Epoch
+	if c := e.cluster; c != nil && tp.Topic == OffsetsTopic {
+		if serving, loaded := c.loaded(&c.groups, tp.Partition); !loaded || serving != epoch {
+			done(plog.ErrNotLeader)
+			return
+		}
+	}
 	var out plog.AppendOut
 	err = e.st.Needed(func() (err error) {
-		out, err = l.AppendMarker(m, redo)
+		out, err = l.AppendMarkerAt(epoch, m, redo)
 		return err
 	})
 	if err != nil {
@@ -85,7 +92,7 @@ func (e *Engine) WriteMarker(tp coord.TP, m batch.Marker, redo bool, done func(e
 	}
 	k := &marking{e: e, tp: tp, m: m, at: out.Until - 1, done: done}
 	k.waiter.Fn = k.durable
-	l.AfterDurable(out.Until, &k.waiter)
+	l.AfterCommitted(out.Epoch, out.Until, &k.waiter)
 }
 
 // durable is the end of the wait.

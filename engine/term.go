@@ -13,10 +13,11 @@ import (
 	"sekali/store"
 )
 
-// term is one leader epoch of a partition of __consumer_offsets on this node. A log outlives its roles, so the shard is
+// term is one leader epoch of a partition of an internal topic on this node. A log outlives its roles, so the shard is
 // bound to log and epoch: once deposed it never writes again, even if the node is re-elected.
 type term struct {
 	c       *shards
+	of      *journals
 	log     *plog.Log
 	epoch   int32
 	journal *partition
@@ -41,7 +42,7 @@ func (t *term) check() error {
 	return nil
 }
 
-// confirm implements group.Term.Confirm.
+// confirm implements the Confirm of group.Term and coord.Term.
 func (t *term) confirm(done func(error)) {
 	if err := t.check(); err != nil {
 		done(err)
@@ -50,15 +51,15 @@ func (t *term) confirm(done func(error)) {
 	t.c.Confirm(t.journal.tp, t.epoch, done)
 }
 
-// Save implements group.Snapshots. A snapshot holds committed records only. One that is finished after the term's end
-// is removed: the log may have been seeded meanwhile, and that removes only the file it finds.
+// Save implements the coordinators' Snapshots. A snapshot holds committed records only. One that is finished after the
+// term's end is removed: the log may have been seeded meanwhile, and that removes only the file it finds.
 func (t *term) Save(shard int, asOf int64, b []byte) error {
 	t.file <- struct{}{}
 	defer func() { <-t.file }()
 	if err := t.check(); err != nil {
 		return err
 	}
-	files := t.c.snapshots(t.journal)
+	files := t.c.snapshots(t.of, t.journal)
 	err := files.Save(shard, asOf, b)
 	if over := t.check(); over != nil {
 		return errors.Join(over, files.remove(shard))
@@ -66,42 +67,42 @@ func (t *term) Save(shard int, asOf int64, b []byte) error {
 	return err
 }
 
-// Load implements group.Snapshots.
+// Load implements the coordinators' Snapshots.
 func (t *term) Load(shard int) (asOf int64, b []byte, err error) {
 	t.file <- struct{}{}
 	defer func() { <-t.file }()
 	if err := t.check(); err != nil {
 		return -1, nil, err
 	}
-	return t.c.snapshots(t.journal).Load(shard)
+	return t.c.snapshots(t.of, t.journal).Load(shard)
 }
 
-func (c *shards) snapshots(journal *partition) *snapshots {
-	return &snapshots{fs: c.e.c.FS, dir: c.e.st.Dir(), prefix: GroupSnapshotPrefix, fault: c.e.c.Fault,
+func (c *shards) snapshots(of *journals, journal *partition) *snapshots {
+	return &snapshots{fs: c.e.c.FS, dir: c.e.st.Dir(), prefix: of.prefix, fault: c.e.c.Fault,
 		journal: func(int) *partition { return journal }}
 }
 
-// file returns the turn to use a partition's snapshot file, under mu.
-func (c *shards) file(partition int) chan struct{} {
-	for len(c.files) <= partition {
-		c.files = append(c.files, make(chan struct{}, 1))
+// file returns the turn to use a partition's snapshot file, under shards.mu.
+func (j *journals) file(partition int) chan struct{} {
+	for len(j.files) <= partition {
+		j.files = append(j.files, make(chan struct{}, 1))
 	}
-	return c.files[partition]
+	return j.files[partition]
 }
 
 // checkSnapshot removes a snapshot that reaches past the high watermark of a log that has just been opened. Only that
 // part of a log can be truncated, after an unclean election, and the snapshot would fit again once the log has grown.
-func (c *shards) checkSnapshot(partition int, l *plog.Log) error {
+func (c *shards) checkSnapshot(of *journals, partition int, l *plog.Log) error {
 	if l == nil {
 		return nil
 	}
 	high := l.Offsets().High
 	c.mu.Lock()
-	turn := c.file(partition)
+	turn := of.file(partition)
 	c.mu.Unlock()
 	turn <- struct{}{}
 	defer func() { <-turn }()
-	files := c.snapshots(nil)
+	files := c.snapshots(of, nil)
 	file, err := vfs.ReadFile(files.fs, path.Join(files.dir, files.name(partition)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -52,14 +52,14 @@ func TestClusterWithInitialUser(t *testing.T) {
 		}
 	}
 
-	t.Run("transactional commands give the reason", func(t *testing.T) {
-		nodes[0].run("", "topic", "create", "orders", "--command-config", client)
+	t.Run("transactional commands work", func(t *testing.T) {
+		nodes[0].run("", "topic", "create", "orders", "--partitions", "3", "--command-config", client)
 		for _, words := range [][]string{
-			{"produce", "orders", "--transaction"}, {"txn", "describe", "pay"},
-			{"bench", "txn", "--topic", "orders", "-n", "1"},
+			{"produce", "orders", "--transaction"}, {"txn", "list"}, {"txn", "find-hanging"},
+			{"bench", "txn", "--topic", "orders", "-n", "3"},
 		} {
 			code, _, errs := command("one\n", append(words, "-b", nodes[0].addr, "--command-config", client)...)
-			if code != exitFailed || !strings.Contains(errs, "transactions are not supported on a cluster") {
+			if code != 0 {
 				t.Errorf("%v: status %d, said %q", words, code, errs)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/cluster/txnroute"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -72,7 +73,8 @@ type member struct {
 
 	agent    *cluster.Agent
 	replicas *replica.Manager
-	joined   atomic.Bool // agent and replicas are set
+	txns     *txnroute.Router
+	joined   atomic.Bool // these three are set
 
 	changed    broadcast // a view was published, or a log took or lost a role
 	outage     outage
@@ -163,6 +165,9 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
 		MoveRate: m.MoveRate,
 	})
+	m.txns = txnroute.New(txnroute.Config{
+		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
+	})
 	m.joined.Store(true)
 	n.cfg.Engine.Cluster = m.engineHooks()
 	if err := n.loadEngine(ctx, c); err != nil {
@@ -176,6 +181,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 	m.agent.Start(cut)
+	m.txns.Start(n.engine)
 	m.replicas.Start()
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
 	n.tickers.Go(n.followViews)
@@ -191,6 +197,11 @@ func (n *Node) receive(from int32, msg peer.Message) {
 		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
 		m.agent.Heartbeat(from, msg)
 	case *peer.Replication:
+		if msg.HasTxn() {
+			msg.Done()
+			m.txns.Receive(from, msg)
+			return
+		}
 		m.replicas.Receive(from, msg)
 	}
 }
@@ -239,6 +250,7 @@ func (n *Node) leave(ctx context.Context) {
 		}
 	}
 	m.replicas.Close()
+	m.txns.Close()
 	m.agent.Close()
 }
 

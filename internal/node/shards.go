@@ -1,6 +1,8 @@
 package node
 
 import (
+	"sekali/batch"
+	"sekali/coord"
 	"sekali/engine"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/replica"
@@ -17,7 +19,12 @@ func (m *member) engineHooks() *engine.Cluster {
 			p := m.next.Load().Partition(keyOf(tp))
 			return p != nil && p.Leader == m.NodeID && p.LeaderEpoch == epoch
 		},
-		Gone:    m.agent.MarkGone,
+		Gone:   m.agent.MarkGone,
+		Verify: m.txns.Verify,
+		Markers: func(shard store.TP, tps []coord.TP, mk batch.Marker, prepare int64, done func(coord.TP, error)) {
+			m.txns.Markers(keyOf(shard), tps, mk, prepare, done)
+		},
+		Loaded:  m.rolesChanged,
 		Timeout: m.timeout,
 	}
 }
@@ -33,5 +40,10 @@ func (n *Node) leadership(events []replica.Event) {
 			n.engine.Resign(tp, e.Epoch)
 		}
 	}
-	n.member.changed.send()
+	n.member.rolesChanged()
+}
+
+func (m *member) rolesChanged() {
+	m.txns.Wake()
+	m.changed.send()
 }

@@ -58,5 +58,8 @@ func (n *Node) noteHighs() {
 func (n *Node) tickEngine() {
 	for clock.SleepUnless(n.clk, engineTickEvery, n.closing) {
 		n.engine.Tick()
+		if n.member != nil {
+			n.member.txns.Tick()
+		}
 	}
 }

@@ -33,6 +33,7 @@ func (m *member) publish() {
 	if m.joined.Load() {
 		m.replicas.Wake()
 		m.agent.Wake()
+		m.txns.Wake()
 	}
 	m.changed.send()
 }

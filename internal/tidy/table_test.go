@@ -129,6 +129,13 @@ var table = map[string]row{
 		third: []string{"github.com/cespare/xxhash"},
 	},
 
+	"internal/cluster/txnroute": {
+		project: []string{
+			"internal/cluster", "internal/cluster/peer", "coord", "plog", "batch", "internal/actor", "internal/clock",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
+	},
+
 	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
@@ -136,7 +143,7 @@ var table = map[string]row{
 
 	"internal/node": {
 		project: []string{
-			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
+			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},

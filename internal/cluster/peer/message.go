@@ -59,6 +59,11 @@ type Replication struct {
 	SeedAcks     []SeedAck
 	SeedEnds     []SeedEnd
 
+	Verifies []Verify
+	Verified []Verified
+	Markers  []Marker
+	Marked   []Marked
+
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
 	Release func()
@@ -88,6 +93,10 @@ func (r *Replication) fields(c *codec) {
 	list(c, 11, &r.SeedChunks)
 	list(c, 12, &r.SeedAcks)
 	list(c, 13, &r.SeedEnds)
+	list(c, 14, &r.Verifies)
+	list(c, 15, &r.Verified)
+	list(c, 16, &r.Markers)
+	list(c, 17, &r.Marked)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.
