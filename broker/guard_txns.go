@@ -2,6 +2,7 @@ package broker
 
 import (
 	"sekali/auth"
+	"sekali/internal/twophase"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,7 +78,8 @@ func guardAddOffsetsToTxn(g *guarded) kmsg.Response {
 
 func guardEndTxn(g *guarded) kmsg.Response {
 	req := g.msg.(*kmsg.EndTxnRequest)
-	if g.txn(auth.Write, req.TransactionalID) {
+	_, isCall := twophase.CallOf(req)
+	if g.txn(auth.Write, req.TransactionalID) && (!isCall || g.txn(auth.TwoPhaseCommit, req.TransactionalID)) {
 		return nil
 	}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)

@@ -37,6 +37,13 @@ func engineSettings() []Setting {
 				c.VerifyOff = err == nil && !on
 				return err
 			}},
+		{Name: "transaction.two.phase.commit.enable", Type: kmsg.ConfigTypeBoolean,
+			Doc: "Serve prepared transactions (sekali txn recover and prepare); has no effect with durability=written.",
+			get: func(c *Config) string { return strconv.FormatBool(c.Txns.TwoPhase) },
+			set: func(c *Config, v string) (err error) {
+				c.Txns.TwoPhase, err = parseBool(v)
+				return err
+			}},
 		integer("offsets.topic.num.partitions",
 			"Partitions of __consumer_offsets when it is created.",
 			1, partitionsPerRequestMax, func(c *Config) *int32 { return &c.OffsetsPartitions }),

@@ -73,7 +73,7 @@ func (c *Config) fixedValue(name string) (string, bool) {
 		return "uniform,range", true
 	case "group.consumer.migration.policy":
 		return "disabled", true
-	case "remote.log.storage.system.enable", "transaction.two.phase.commit.enable":
+	case "remote.log.storage.system.enable":
 		return "false", true
 	case "offsets.topic.compression.codec":
 		return "0", true

@@ -2,7 +2,6 @@ package coord
 
 import (
 	"math/rand/v2"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -108,41 +107,42 @@ func (s *shard) perform(e *entry, st step, op twophase.Op, a *ask, respond func(
 	})
 }
 
-// Prepared lists the prepared transactions of this node's shards; whole is false if one does not serve. Its cost is
-// that of the open transactions. done runs once, on any goroutine, also before Prepared returns.
-func (c *Coordinator) Prepared(done func(all []Info, whole bool)) {
-	shards := c.all()
-	var (
-		mu    sync.Mutex
-		all   []Info
-		whole = true
-		left  = len(shards) + 1
-	)
-	add := func(infos []Info, served bool) {
-		mu.Lock()
-		all, whole, left = append(all, infos...), whole && served, left-1
-		last := left == 0
-		mu.Unlock()
-		if last {
-			done(all, whole)
+// checkNotPrepared counts a transaction as prepared while any record of an id that was recovered is on its way.
+func (s *shard) checkNotPrepared(pid int64, a *ask, done func(Registration)) {
+	for e := range s.open {
+		if e.t.pid == pid && (e.t.isPrepared() || e.t.two != nil && e.t.pending == Ongoing) {
+			a.refuse(kerr.InvalidTxnState)
+			return
 		}
 	}
-	for _, s := range shards {
-		if !s.post(func() { add(s.preparedInfos()) }) {
-			add(nil, false)
+	s.confirmed(a, func() {
+		if a.close() {
+			done(Registration{})
 		}
-	}
-	add(nil, true)
+	})
 }
 
-func (s *shard) preparedInfos() (infos []Info, served bool) {
+// Prepared lists the prepared transactions of the shards that serve. Its cost is that of the open transactions. done
+// runs once, on any goroutine, also before Prepared returns.
+func (c *Coordinator) Prepared(done func([]Info)) {
+	shards := c.all()
+	g := &gathering{left: len(shards) + 1, done: func(all []Info, _ *kerr.Error) { done(all) }}
+	for _, s := range shards {
+		if !s.post(func() { g.add(s.preparedInfos(), nil) }) {
+			g.add(nil, nil)
+		}
+	}
+	g.add(nil, nil)
+}
+
+func (s *shard) preparedInfos() (infos []Info) {
 	if s.refusal() != nil {
-		return nil, s.foreign
+		return nil
 	}
 	for e := range s.open {
 		if e.t.isPrepared() {
 			infos = append(infos, e.info())
 		}
 	}
-	return infos, true
+	return infos
 }

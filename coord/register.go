@@ -14,9 +14,10 @@ type Check uint8
 
 // The checks.
 const (
-	CheckRegistered Check = iota // the partitions belong to the open transaction, as by Verify
-	CheckAndAdd                  // they are added to it, as by Add
-	CheckOwner                   // the producer id is that of the transactional id; epoch and partitions do not matter
+	CheckRegistered  Check = iota // the partitions belong to the open transaction, as by Verify
+	CheckAndAdd                   // they are added to it, as by Add
+	CheckOwner                    // the producer id is that of the transactional id; epoch and partitions do not matter
+	CheckNotPrepared              // the shard of the transactional id knows no prepared transaction of the producer id
 )
 
 // Registration is the outcome of Register.
@@ -43,6 +44,8 @@ func (c *Coordinator) Register(in Part, check Check, done func(Registration)) {
 			s.checkAndAdd(in, a, done)
 		case CheckOwner:
 			s.checkOwner(in, a, done)
+		case CheckNotPrepared:
+			s.checkNotPrepared(in.PID, a, done)
 		default:
 			a.refuse(kerr.InvalidRequest)
 		}

@@ -65,6 +65,12 @@ groups:
         annotations:
           summary: "a transaction on {{ $labels.instance }} has been open for {{ $value }} s"
           action: read_committed readers of its partition stand still. `sekali txn find-hanging` names it, `sekali txn abort` ends it. The longest transaction.max.timeout.ms is 900 s unless set.
+      - alert: SekaliTransactionStaysPrepared
+        expr: sekali_transaction_oldest_prepared_seconds > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "a transaction on {{ $labels.instance }} has been prepared for {{ $value }} s"
+          action: read_committed readers of its partitions stall, and no timeout ends it. Start its program. `sekali txn list --prepared` names it; `sekali txn terminate` ends it, as its database has decided.
       - alert: SekaliTransactionsTimeOut
         expr: rate(sekali_transactions_aborted_total{cause="timeout"}[10m]) > 0
         for: 10m

@@ -250,7 +250,7 @@ func (s *source) journal(topic string, fn func(p planned, v batch.View) error) e
 }
 
 // settled refuses a directory with transactions that are decided and whose markers may lack in some partition: only the
-// daemon can end them.
+// daemon can end them. The same holds for prepared ones.
 func (s *source) settled() error {
 	undecided := map[string]coord.State{}
 	err := s.journal("__transaction_state", func(p planned, v batch.View) error {
@@ -262,7 +262,7 @@ func (s *source) settled() error {
 			if errors.Is(err, coord.ErrKey) {
 				return nil
 			}
-			if err == nil && (l.State == coord.PrepareCommit || l.State == coord.PrepareAbort) {
+			if err == nil && (l.State == coord.PrepareCommit || l.State == coord.PrepareAbort || !l.Prepared.Token.IsZero()) {
 				undecided[l.TxnID] = l.State
 			} else {
 				delete(undecided, l.TxnID)
@@ -271,6 +271,11 @@ func (s *source) settled() error {
 		})
 	})
 	for id, state := range undecided {
+		if state == coord.Ongoing {
+			return errors.Join(err, fmt.Errorf("the transaction of %q is prepared, and the copy would abort it whatever its "+
+				"database has decided: start the daemon, let its program complete it (sekali txn list --prepared), and stop "+
+				"the daemon", id))
+		}
 		return errors.Join(err, fmt.Errorf("the last transaction of %q is in %s, not all of its markers are written: start "+
 			"the daemon until sekali txn describe shows it complete, and stop it", id, state))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // txnCmd groups what is asked of transactions and done to them (KIP-664).
@@ -19,6 +20,11 @@ type txnCmd struct {
 	Describe    txnDescribeCmd `cmd:"" help:"Show transactional ids and their open transactions."`
 	FindHanging txnHangingCmd  `cmd:"" help:"Find open transactions that nobody will end; exit 1 if there are any."`
 	Abort       txnAbortCmd    `cmd:"" help:"Abort an open transaction in one partition."`
+
+	Recover   txnRecoverCmd   `cmd:"" help:"Fence an id's producer; print a claim and any prepared token."`
+	Prepare   txnPrepareCmd   `cmd:"" help:"Take the timeout from an id's open transaction; print its token."`
+	Complete  txnCompleteCmd  `cmd:"" help:"Commit or abort a prepared transaction."`
+	Terminate txnTerminateCmd `cmd:"" help:"End a prepared transaction by hand; a dry run without --execute."`
 }
 
 // txnListCmd lists transactional ids.
@@ -27,6 +33,7 @@ type txnListCmd struct {
 	States    []string      `name:"state" help:"${txn_state}"`
 	Producers []int64       `name:"producer-id" help:"Only this producer id; may be repeated."`
 	Longer    time.Duration `name:"longer-than" help:"Only transactions that have been open for longer."`
+	Prepared  bool          `name:"prepared" help:"Only prepared transactions, with token, age and partitions."`
 	JSON      bool          `name:"json" help:"JSON instead of a table."`
 }
 
@@ -42,6 +49,9 @@ func (c *txnListCmd) Run(io streams) error {
 	if err := oneOf("--state", c.States, "Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit",
 		"CompleteAbort", "Dead", "PrepareEpochFence"); err != nil {
 		return err
+	}
+	if c.Prepared {
+		return c.listPrepared(io)
 	}
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		listed, err := adm.ListTransactions(ctx, c.Producers, c.States)
@@ -110,6 +120,7 @@ type describedTxn struct {
 	Started       int64             `json:"started_ms"`
 	Partitions    []topicPartitions `json:"partitions"`
 	Coordinator   int32             `json:"coordinator"`
+	Token         string            `json:"token,omitempty"` // of a prepared transaction
 }
 
 // topicPartitions is a topic with some of its partitions.
@@ -128,8 +139,8 @@ func topicsOf(set kadm.TopicsSet) []topicPartitions {
 
 // Run prints each id; one that is not known is told in the error beside the others.
 func (c *txnDescribeCmd) Run(io streams) error {
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		described, err := adm.DescribeTransactions(ctx, c.IDs...)
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		described, err := kadm.NewClient(cl).DescribeTransactions(ctx, c.IDs...)
 		if err != nil {
 			return c.explainTxn(unwrapShards(err), c.IDs[0])
 		}
@@ -146,6 +157,7 @@ func (c *txnDescribeCmd) Run(io streams) error {
 					Partitions: topicsOf(t.Topics), Coordinator: t.Coordinator, Base64: exactName(t.TxnID)})
 			}
 		}
+		errs = append(errs, addTokens(ctx, cl, all))
 		if c.JSON {
 			return errors.Join(append([]error{printJSON(io.out, all)}, errs...)...)
 		}
@@ -165,6 +177,9 @@ func (t *describedTxn) print(io streams) {
 		time.Duration(t.TimeoutMs)*time.Millisecond)
 	if t.Started >= 0 && len(t.Partitions) > 0 {
 		fmt.Fprintf(io.out, "open since %s (%v)\n", timeOf(t.Started), age(t.Started))
+	}
+	if t.Token != "" {
+		fmt.Fprintf(io.out, "prepared as %s: the timeout does not apply\n", t.Token)
 	}
 	for _, p := range t.Partitions {
 		fmt.Fprintf(io.out, "  %s: %s\n", p.Name, joinInts(p.Partitions))
@@ -197,7 +212,9 @@ type txnAbortCmd struct {
 // Run writes an ABORT marker for the transaction that starts at the offset. A transaction whose coordinator still knows
 // it is left alone: its producer or its timeout ends it, in all of its partitions.
 func (c *txnAbortCmd) Run(io streams) error {
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) (err error) {
+		defer func() { err = unwrapShards(err) }()
+		adm := kadm.NewClient(cl)
 		producers, err := openTransactions(ctx, adm, kadm.TopicsSet{c.Topic: {c.Partition: {}}})
 		if err != nil {
 			return fmt.Errorf("open transactions of %s-%d: %w", c.Topic, c.Partition, unwrapShards(err))
@@ -209,6 +226,9 @@ func (c *txnAbortCmd) Run(io streams) error {
 		p := producers[at]
 		known, err := knownTransactions(ctx, adm, []int64{p.ProducerID})
 		if err != nil {
+			return err
+		}
+		if err := rejectPrepared(ctx, cl, known[p.ProducerID]); err != nil {
 			return err
 		}
 		if t := known[p.ProducerID]; t != nil && !hanging(p, t) && !c.Force {

@@ -169,17 +169,24 @@ func (m *Metrics) WatchKept(of string, kept func() int64) {
 
 // WatchTxns shows the transactional ids by state from now on; it is called once.
 func (m *Metrics) WatchTxns(c *coord.Coordinator, clk clock.Clock) {
-	m.registerDeadlined(OfTxns, &txnCollector{c}, clk)
+	m.registerDeadlined(OfTxns, &txnCollector{c, clk}, clk)
 }
 
 // txnCollector asks a coordinator at the time of a scrape. It implements prometheus.Collector.
-type txnCollector struct{ txns *coord.Coordinator }
+type txnCollector struct {
+	txns *coord.Coordinator
+	clk  clock.Clock
+}
 
 var txnStates = prometheus.NewDesc("sekali_transactional_ids",
 	"Transactional ids by the state of their last transaction.", []string{"state"}, nil)
 
 // Describe implements prometheus.Collector.
-func (c *txnCollector) Describe(ch chan<- *prometheus.Desc) { ch <- txnStates }
+func (c *txnCollector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- txnStates
+	ch <- preparedCount
+	ch <- preparedOldest
+}
 
 // Collect implements prometheus.Collector.
 func (c *txnCollector) Collect(ch chan<- prometheus.Metric) {
@@ -189,4 +196,5 @@ func (c *txnCollector) Collect(ch chan<- prometheus.Metric) {
 	for state := coord.Empty; state <= coord.CompleteAbort; state++ {
 		ch <- prometheus.MustNewConstMetric(txnStates, prometheus.GaugeValue, float64(n[state]), state.String())
 	}
+	collectPrepared(ch, c.txns, c.clk)
 }
