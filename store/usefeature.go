@@ -12,9 +12,13 @@ import (
 // FeatureMessageIDs is the feature of a directory in which a topic has, or once had, message ids.
 const FeatureMessageIDs = "message-ids"
 
+// FeaturePrepared is the feature of a directory whose transaction log may hold prepared transactions.
+const FeaturePrepared = "prepared-transactions"
+
 // optionalFeatures are the features that this program knows, besides that of a cluster node.
 var optionalFeatures = []string{
 	FeatureMessageIDs,
+	FeaturePrepared,
 	featureWAL,
 }
 

@@ -35,7 +35,7 @@ type cli struct {
 	Produce produceCmd `cmd:"" help:"Write lines of standard input as records, each exactly once."`
 	Consume consumeCmd `cmd:"" help:"Write records to standard output."`
 	Group   groupCmd   `cmd:"" help:"List, describe and delete consumer groups, and set their offsets."`
-	Txn     txnCmd     `cmd:"" help:"List, describe and abort transactions."`
+	Txn     txnCmd     `cmd:"" help:"List, describe, prepare and end transactions."`
 	Cluster clusterCmd `cmd:"" help:"Show the health of a cluster, and change its nodes."`
 	Bench   benchCmd   `cmd:"" help:"Measure a broker: records a second, latency, processor time."`
 	User    userCmd    `cmd:"" help:"List, make and delete those who may log in."`

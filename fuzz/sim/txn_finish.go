@@ -13,6 +13,9 @@ func (w *txnWorld) finish() {
 	w.idle()
 	w.look()
 	w.late, w.setup.Timeout = nil, 15*time.Minute
+	if w.recipe != nil {
+		w.recipe.finish()
+	}
 	for _, id := range w.ids {
 		w.succession(id)
 		w.lastTransaction(id)

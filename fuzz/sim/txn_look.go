@@ -30,6 +30,9 @@ func (w *txnWorld) look() {
 			w.lookAt(p, l)
 		}
 	}
+	if w.recipe != nil {
+		w.recipe.look()
+	}
 	for _, t := range w.all {
 		if t.committed && t.denied {
 			w.fail("transaction %d is committed in one partition and aborted in another (I10)", t.n)

@@ -93,6 +93,9 @@ func (w *txnWorld) do(o *TxnOp) {
 	r := rand.New(rand.NewPCG(o.Dice, 11))
 	id := w.ids[r.IntN(len(w.ids))]
 	lose := r.IntN(8) == 0
+	if w.recipe != nil && w.recipe.do(o.Kind, r, lose) {
+		return
+	}
 	switch o.Kind {
 	case TxnAct:
 		w.act(id, r, lose)
@@ -142,6 +145,10 @@ func (w *txnWorld) do(o *TxnOp) {
 
 // act lets the owner of an id do what a client would do next.
 func (w *txnWorld) act(id *txnID, r *rand.Rand, lose bool) {
+	if w.recipe != nil {
+		w.recipe.act(r, lose)
+		return
+	}
 	if id.contender != nil {
 		id.contender.init()
 		if id.owner == nil || r.IntN(2) == 0 {

@@ -20,7 +20,7 @@ func (w *txnWorld) sick(id *txnID, r *rand.Rand) {
 	if w.node.dead() || c == nil || !c.ready || c.fenced || c.waiting > 0 {
 		return
 	}
-	if c.v2 && c.cur != nil && !c.cur.failed && c.unresolved == nil && c.begun() && r.IntN(4) != 0 {
+	if w.recipe == nil && c.v2 && c.cur != nil && !c.cur.failed && c.unresolved == nil && c.begun() && r.IntN(4) != 0 {
 		c.end(true, false)
 		w.idle()
 	}

@@ -4,6 +4,8 @@ package sim
 type TxnStats struct {
 	Steps, Begun, Committed, Aborted, Fenced, Refused, Kills, Cuts, Mines, Timeouts, Zombies, Late, Deleted,
 	Fetched, Unstable, Restarts, Sick, Compacted, Interrupted, Retried, Copies int
+
+	Recipe RecipeStats
 }
 
 func (s *TxnStats) all() map[string]*int {

@@ -28,6 +28,7 @@ type TxnSetup struct {
 	Deaths       int           // weight
 	Rewrite      int64         // bytes or records of a journal before it is written anew
 	Compact      bool          // the topics are compacted, and every record has a key
+	Recipe       bool          // the clients are programs with a database, which prepare their transactions
 }
 
 // String is the setup as a report shows it.
@@ -62,6 +63,7 @@ type txnWorld struct {
 	topics  map[string]*txnTopic
 	parts   []*txnPart // partitions of all topics that exist
 	cleaner *txnCleaner
+	recipe  *recipe
 	calls   txnCalls
 	step    int
 	stats   TxnStats
@@ -163,6 +165,9 @@ func newTxnWorld(seed uint64, s TxnSetup) *txnWorld {
 	for i := range s.Groups {
 		w.groups = append(w.groups, &txnGroup{name: fmt.Sprint("group", i)})
 	}
+	if s.Recipe {
+		w.recipe = newRecipe(w.ids[0])
+	}
 	w.node = newNode(vfs.NewMem(), w.wall)
 	return w
 }
@@ -214,6 +219,7 @@ func (w *txnWorld) start() error {
 		Txns: coord.Config{
 			TimeoutMaxMs: 900_000, IDExpireMs: 7 * 24 * 3600 * 1000, SnapshotEvery: 60 * w.setup.Rewrite,
 			RewriteEvery: 60 * w.setup.Rewrite, TV: 2, Inline: true, Events: coord.Events{Aborted: w.aborted},
+			Random: rand.New(rand.NewPCG(w.seed, 200+w.starts)).Uint64, TwoPhase: w.setup.Recipe,
 		},
 		Groups: groups, TxnPartitions: 2, OffsetsPartitions: 2, TxnSegmentBytes: 1 << 20, OffsetsSegmentBytes: 1 << 20,
 		RetryFor: -1, Fault: func(what string, err error) { w.tell("fault: %s: %v", what, err) },

@@ -51,12 +51,14 @@ func txnFields(key, value []byte) ([]field, error) {
 	for _, tp := range l.TPs {
 		parts = append(parts, tp.Topic+"-"+strconv.Itoa(int(tp.Partition)))
 	}
-	return append(fields, field{"state", l.State.String()}, field{"producer_id", l.PID}, field{"producer_epoch", l.Epoch},
+	fields = append(fields, field{"state", l.State.String()}, field{"producer_id", l.PID},
+		field{"producer_epoch", l.Epoch},
 		field{"partitions", parts}, field{"timeout_ms", l.TimeoutMs}, field{"start_timestamp", l.StartedMs},
 		field{"update_timestamp", l.UpdatedMs}, field{"client_transaction_version", l.ClientTV},
 		field{"previous_producer_id", l.PrevPID}, field{"next_producer_id", l.NextPID},
 		field{"last_producer_epoch", l.LastEpoch}, field{"next_producer_epoch", l.NextEpoch},
-		field{"remaining_ms", l.RemainingMs}), nil
+		field{"remaining_ms", l.RemainingMs})
+	return append(fields, twoPhaseFields(&l)...), nil
 }
 
 var groupTypes = map[int16]string{0: "offset", 1: "offset", 2: "group", 3: "epoch", 4: "partition_metadata",

@@ -144,7 +144,9 @@ func sumOf(l *coord.Logged) uint64 {
 	for _, tp := range l.TPs {
 		names = append(names, tp.Topic+"-"+strconv.Itoa(int(tp.Partition)))
 	}
-	return maphash.String(sumSeed, fmt.Sprint(l.PID, l.Epoch, l.State, l.TimeoutMs, l.StartedMs, names))
+	claim, last, committed := l.TwoPhase()
+	return maphash.String(sumSeed, fmt.Sprint(l.PID, l.Epoch, l.State, l.TimeoutMs, l.StartedMs, names, l.Prepared, claim,
+		last, committed))
 }
 
 // batch takes the records of one batch that lies at pos.
