@@ -184,6 +184,9 @@ func (s *spreading) carryOut(ctx context.Context, moves []status.Move) error {
 		if running == 0 && len(moves) == 0 {
 			return nil
 		}
+		if others := running - s.begun; others > 0 { // of an earlier run
+			s.total, s.begun = s.total+others, running
+		}
 		s.showProgress(ctx, running)
 		n := min(len(moves), max(s.Parallel-running, 0))
 		if err := s.retry(ctx, func(ctx context.Context) error { return s.begin(ctx, moves[:n]) }); err != nil {
@@ -215,7 +218,7 @@ func (s *spreading) showProgress(ctx context.Context, running int) {
 	if running == 0 || s.clk.Mono() < s.shownAt+spreadProgress {
 		return
 	}
-	line := fmt.Sprintf("%d of %d done, %d moving", max(s.begun-running, 0), s.total, running)
+	line := fmt.Sprintf("%d of %d done, %d moving", s.begun-running, s.total, running)
 	seeds, _ := s.cl.OptValue(kgo.SeedBrokers).([]string)
 	if now, err := (&clusterStatusCmd{clientFlags: s.clientFlags}).gather(ctx, seeds); err == nil {
 		line += movesSummary(now)
