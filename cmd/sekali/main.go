@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"sekali/broker"
+	"sekali/internal/proc"
 
 	"github.com/alecthomas/kong"
 )
@@ -74,6 +75,9 @@ type exitError struct{ code int }
 func (e exitError) Error() string { return fmt.Sprintf("exit %d", e.code) }
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "serve" {
+		proc.RelaxCollector() // before the command line is parsed, which would begin a collection
+	}
 	os.Exit(run(os.Args[1:], streams{in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }
 

@@ -15,13 +15,27 @@ const (
 	percentStep  = 25       // to change the pace stops the world, so it is seldom done
 )
 
-// PaceCollector keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
+// A collection has a fixed cost, too, and a busy daemon with a small heap would run dozens a second.
+const (
+	smallHeap        = 6 << 20 // live bytes
+	smallHeapPercent = 200
+)
+
+// RelaxCollector sets the pace for a small heap, unless GOGC is set. A start that calls it first needs no collection.
+func RelaxCollector() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(smallHeapPercent)
+	}
+}
+
+// PaceCollector follows RelaxCollector.
+// It keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
 func PaceCollector(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
-	for was, tick := 100, time.Tick(time.Second); ; {
+	for was, tick := smallHeapPercent, time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -37,6 +51,9 @@ func PaceCollector(ctx context.Context) {
 
 // garbagePercent is GOGC for a heap of so many live bytes, of which so many hold pointers.
 func garbagePercent(live, scanned uint64) int {
+	if live < smallHeap {
+		return smallHeapPercent
+	}
 	percent := percentStep
 	for percent < 100 && live*uint64(percent)/100 < max(scanned, garbageLeast) {
 		percent += percentStep

@@ -7,7 +7,8 @@ func TestGarbagePercent(t *testing.T) {
 		liveMiB, scannedMiB uint64
 		want                int
 	}{
-		"before the first collection": {0, 0, 100},
+		"before the first collection": {0, 0, 200},
+		"a few partitions":            {5, 3, 200},
 		"a small heap":                {20, 1, 100},
 		"a million producers":         {180, 8, 25},
 		"transactional ids":           {180, 150, 100},
