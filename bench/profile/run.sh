@@ -29,7 +29,7 @@ row() {
   [[ $name =~ $only ]] || return 0
   serve "$durability"
   local load=(--bootstrap "$address" --topic profile --records "$records" --json)
-  ./sekali topic create profile --partitions 4 --bootstrap "$address" >/dev/null
+  ./sekali topic create profile --partitions "${partitions:-4}" --bootstrap "$address" >/dev/null
   [ "$kind" != consume ] || ./sekali bench produce "${load[@]}" >/dev/null
   # Memory that was just freed, as in `make bench-peers`: see pages.sh.
   [ "$kind" = consume ] || dd if=/dev/zero of=/dev/null bs=$((records * 1024)) count=1 iflag=fullblock status=none
@@ -53,4 +53,8 @@ row 'transactions of 40,000' written txn 2000000 --records-per-transaction 40000
 row 'transactions of 100' written txn 500000 --records-per-transaction 100
 row 'transactions of 1' written txn 10000
 row 'transactions of 1, flushed' fsync txn 4000
+spread=(--clients 16 --spread)
+partitions=128 row '128 partitions' written produce 400000 "${spread[@]}" --records-per-write 8
+partitions=128 row '128 partitions, flushed' fsync produce 400000 "${spread[@]}" --records-per-write 8
+partitions=64 row 'transactions over 64 partitions, flushed' fsync txn 200000 "${spread[@]}" --records-per-transaction 16
 row 'read' written consume 2000000

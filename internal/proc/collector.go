@@ -28,14 +28,13 @@ func RelaxCollector() {
 	}
 }
 
-// PaceCollector follows RelaxCollector.
-// It keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
+// PaceCollector keeps the garbage near what a collection has to scan, until ctx ends, unless GOGC says otherwise.
 func PaceCollector(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
-	for was, tick := smallHeapPercent, time.Tick(time.Second); ; {
+	for was, tick := 0, time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return
