@@ -179,7 +179,7 @@ func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
 
 func TestMoveRateChangesAtRunTime(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, func(c *Config) { c.moveRate = 1 })
+	c := startTrio(t, func(c *Config) { watched(c); c.moveRate = 1 })
 	c.create("t", 1, 1)
 	conn := c.node(1).dial()
 	for i := range int64(10) {
@@ -187,9 +187,9 @@ func TestMoveRateChangesAtRunTime(t *testing.T) {
 	}
 	c.beginMove(2)
 	eventually(t, "a transfer", func() bool { return c.node(2).core.Replicas().Stats().SeedBytesReceived > 0 })
-	if movesOn(c.node(3)) == "" {
-		t.Fatal("the move is not held up")
-	}
+	size := c.node(1).store.Catalog().ByName["t"].Partitions[0].Size() // the first chunk is not acknowledged by itself
+	awaitPage(c.node(1), "/metrics", fmt.Sprint("sekali_reassignment_remaining_bytes ", float64(size)),
+		"sekali_cluster_partitions_reassigning 1", "sekali_cluster_partitions_under_replicated 0")
 	if code := alterOn(c.node(3), kmsg.ConfigResourceTypeBroker, "", moveRateSetting, "1GiB"); code != 0 {
 		t.Fatalf("code %d", code)
 	}
