@@ -3,7 +3,6 @@ package broker
 import (
 	"slices"
 
-	"sekali/coord"
 	"sekali/group"
 	"sekali/store"
 
@@ -152,9 +151,7 @@ func txnCommitAnswer(req *kmsg.TxnOffsetCommitRequest, codes []int16) kmsg.Respo
 	return resp
 }
 
-// commitTxn stages the offsets, with the coordinator's consent where the transaction is not open in the group's
-// partition yet (I8). Kafka asks the coordinator before it looks at the group; so its refusal goes before the group's,
-// which is told by the first attempt.
+// commitTxn checks who asks, and stages the offsets.
 func (s *Server) commitTxn(c *conn, in *group.CommitIn, txnID string) []*kerr.Error {
 	switch {
 	case in.Group == "":
@@ -165,51 +162,5 @@ func (s *Server) commitTxn(c *conn, in *group.CommitIn, txnID string) []*kerr.Er
 	if code := s.owns(c, txnID, in.PID); code != nil {
 		return slices.Repeat([]*kerr.Error{code}, len(in.TPs))
 	}
-	codes, guard := s.commitOnce(in)
-	if guard == 0 && !slices.ContainsFunc(codes, refusesMember) {
-		return codes
-	}
-	registered := make(chan *kerr.Error, 1)
-	add := in.Version >= txnCommitAdds
-	part := coord.Part{TxnID: txnID, PID: in.PID, Epoch: in.Epoch, TPs: []coord.TP{s.offsetsTP(in.Group)}}
-	asked := s.verifyTxn(part, add, func(code *kerr.Error) { registered <- code })
-	if asked[0] != nil {
-		return slices.Repeat(asked, len(in.TPs))
-	}
-	if guard != 0 {
-		in.Guard = guard
-		codes, guard = s.commitOnce(in)
-		if guard != 0 && add { // void, though registered: the marker of the transaction before came between
-			codes = slices.Repeat([]*kerr.Error{kerr.ConcurrentTransactions}, len(in.TPs))
-		}
-	}
-	if !add {
-		return codes
-	}
-	if code := <-registered; code != nil {
-		s.engine.Doubt(part)
-		return slices.Repeat([]*kerr.Error{code}, len(in.TPs))
-	}
-	return codes
-}
-
-func (s *Server) commitOnce(in *group.CommitIn) ([]*kerr.Error, uint64) {
-	type answer struct {
-		codes []*kerr.Error
-		guard uint64
-	}
-	ch := make(chan answer, 1)
-	s.engine.Groups().Commit(*in, func(codes []*kerr.Error, guard uint64) { ch <- answer{codes, guard} })
-	a := <-ch
-	return a.codes, a.guard
-}
-
-// refusesMember reports that the group does not take the sender of a transactional commit for a member of its present
-// generation.
-func refusesMember(code *kerr.Error) bool {
-	switch code {
-	case kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.GroupIDNotFound, kerr.FencedInstanceID, kerr.StaleMemberEpoch:
-		return true
-	}
-	return false
+	return s.engine.CommitTxn(*in, txnID, in.Version >= txnCommitAdds)
 }

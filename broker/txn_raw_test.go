@@ -413,7 +413,7 @@ func TestTxnOffsetsPartition(t *testing.T) {
 		t.Fatalf("code %d", resp.ErrorCode)
 	}
 	d := describeTxn(t, c, "x")
-	want := n.offsetsTP("g")
+	want, _ := n.engine.OffsetsTP("g")
 	if len(d.Topics) != 1 || d.Topics[0].Topic != want.Topic ||
 		!slices.Equal(d.Topics[0].Partitions, []int32{want.Partition}) {
 		t.Errorf("registered %+v, want %+v", d.Topics, want)

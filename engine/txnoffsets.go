@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"slices"
+
+	"sekali/coord"
+	"sekali/group"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// CommitTxn stages the offsets of a TxnOffsetCommit and returns a code for each. Where the transaction is not open in
+// the group's partition yet, the coordinator first verifies that partition or, with add, registers it (I8). Kafka asks
+// the coordinator before it looks at the group, so its rejection goes before the group's.
+func (e *Engine) CommitTxn(in group.CommitIn, txnID string, add bool) []*kerr.Error {
+	all := func(code *kerr.Error) []*kerr.Error { return slices.Repeat([]*kerr.Error{code}, len(in.TPs)) }
+	codes, guard := e.commitOnce(in)
+	if guard == 0 && !slices.ContainsFunc(codes, rejectsMember) {
+		return codes
+	}
+	tp, _ := e.OffsetsTP(in.Group) // zero while there are no internal topics; the coordinator rejects everything then
+	part := coord.Part{TxnID: txnID, PID: in.PID, Epoch: in.Epoch, TPs: []coord.TP{tp}}
+	registered := make(chan *kerr.Error, 1)
+	if code := e.Confirm(part, add, func(code *kerr.Error) { registered <- code })[0]; code != nil {
+		return all(code)
+	}
+	if guard != 0 {
+		in.Guard = guard
+		switch codes, _ = e.commitOnce(in); {
+		case !slices.Contains(codes, kerr.InvalidTxnState): // which stands for a void guard here
+		case add: // registered, but the marker of the transaction before came between
+			codes = all(kerr.ConcurrentTransactions)
+		case e.cluster != nil: // a re-election or a late marker voids a guard too; the retry is verified again
+			codes = all(kerr.CoordinatorNotAvailable)
+		}
+	}
+	if !add {
+		return codes
+	}
+	if code := <-registered; code != nil {
+		e.Doubt(part)
+		return all(code)
+	}
+	return codes
+}
+
+// commitOnce returns a guard if the log wants the coordinator asked.
+func (e *Engine) commitOnce(in group.CommitIn) (codes []*kerr.Error, guard uint64) {
+	done := make(chan struct{})
+	e.groups.Commit(in, func(c []*kerr.Error, g uint64) {
+		codes, guard = c, g
+		close(done)
+	})
+	<-done
+	return codes, guard
+}
+
+// rejectsMember reports that the group does not take the sender of a transactional commit for a member of its present
+// generation.
+func rejectsMember(code *kerr.Error) bool {
+	switch code {
+	case kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.GroupIDNotFound, kerr.FencedInstanceID, kerr.StaleMemberEpoch:
+		return true
+	}
+	return false
+}
