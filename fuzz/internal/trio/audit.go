@@ -77,13 +77,13 @@ func (h *history) auditLogs(key *cluster.Partition) {
 			leaders++
 		}
 		at := l.Offsets()
-		if h.place != offsetsPlace && at.Start > h.deletable {
+		if !h.place.internal() && at.Start > h.deletable {
 			h.failf("node %d starts at %d, but only offsets below %d were deleted", m.id, at.Start, h.deletable)
 		}
 		if at.High < h.audited[l] {
 			h.failf("the high watermark of node %d falls from %d to %d", m.id, h.audited[l], at.High)
 		} else if at.High > h.audited[l] {
-			h.audited[l] = h.read(m, l, h.audited[l]).high
+			h.audited[l] = h.read(m, l, h.audited[l], false).high
 		}
 	}
 	if leaders > 1 {
@@ -91,8 +91,8 @@ func (h *history) auditLogs(key *cluster.Partition) {
 	}
 }
 
-func (h *history) read(m *machine, l *plog.Log, from int64) extract {
-	x, err := readLog(l, from)
+func (h *history) read(m *machine, l *plog.Log, from int64, isolated bool) extract {
+	x, err := readLog(l, from, isolated)
 	if err != nil {
 		h.failf("node %d cannot read from %d: %v", m.id, from, err)
 	}
@@ -106,7 +106,7 @@ func (h *history) auditISR(key *cluster.Partition) {
 	end, holders := h.end(), 0
 	for _, m := range h.w.machines {
 		l, err := m.log(key.TP)
-		if err != nil || m.blank || l.Durable() >= end {
+		if (err != nil || m.blank) && slices.Contains(key.Replicas, m.id) || err == nil && l.Durable() >= end {
 			holders++
 		}
 		if !key.InISR(m.id) || m.blank || end == 0 {
@@ -142,17 +142,26 @@ func (w *world) unsettled() string {
 	truth := w.views[len(w.views)-1]
 	for _, at := range places {
 		key := at.in(truth)
-		if key == nil || key.Leader == cluster.NoNode || len(key.ISR) < nodes {
+		if key == nil || key.Leader == cluster.NoNode || len(key.ISR) < len(key.Replicas) || key.Reassigning() {
 			return fmt.Sprintf("%v is %+v", at, key)
 		}
 		for _, m := range w.machines {
 			l, err := m.log(key.TP)
+			if !slices.Contains(key.Replicas, m.id) && m.serving() != nil {
+				if l == nil {
+					continue
+				}
+				err = errors.New("it keeps a copy that has moved away")
+			}
 			if err != nil {
 				return fmt.Sprintf("%v on node %d: %v", at, m.id, err)
 			}
 			pos, role, end := l.Offsets(), l.Role(), w.histories[key.TP].end()
 			if pos.High != end || pos.End != end || role.Epoch != key.LeaderEpoch || !role.Leader && !role.Follower {
 				return fmt.Sprintf("%v on node %d is at %+v as %+v; %d is committed", at, m.id, pos, role, end)
+			}
+			if pos.Stable != end {
+				return fmt.Sprintf("a transaction hangs at offset %d of %v on node %d", pos.Stable, at, m.id)
 			}
 		}
 	}
@@ -162,25 +171,26 @@ func (w *world) unsettled() string {
 	return ""
 }
 
-// compareReplicas reads every replica whole. Dense ones must be equal byte for byte.
+// compareReplicas reads every replica whole, as a read_committed consumer does. Dense ones must be equal byte for byte.
 func (w *world) compareReplicas() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for key := range w.views[len(w.views)-1].Partitions() {
 		h := w.histories[key.TP]
 		var copies [][]byte
-		for _, m := range w.machines {
+		hosts := w.hosts(key)
+		for _, m := range hosts {
 			l, err := m.log(key.TP)
 			if err != nil {
 				h.failf("node %d: %v", m.id, err)
 				return
 			}
-			copies = append(copies, h.read(m, l, 0).raw)
+			copies = append(copies, h.read(m, l, 0, !h.place.internal()).raw)
 		}
 		longest := slices.MaxFunc(copies, func(a, b []byte) int { return len(a) - len(b) })
 		for i, raw := range copies {
 			if h.place.topic != compactedTopic && !bytes.HasSuffix(longest, raw) {
-				h.failf("the batches of node %d differ from another replica's", i+1)
+				h.failf("the batches of node %d differ from another replica's", hosts[i].id)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -39,7 +40,9 @@ const (
 	changed    = `has changed from|truncate below|` + notHeld
 )
 
-var plants = []plant{
+var plants = slices.Concat(replicationPlants, movePlants)
+
+var replicationPlants = []plant{
 	{"R1 serves a diverged follower", "unaware leaders", changed, []edit{
 		{replicaDir + "lead.go", "case prefix.Diverged:", "case prefix.Diverged && !ON:"},
 	}},

@@ -3,9 +3,11 @@ package trio
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"sekali/engine"
+	"sekali/index"
 	"sekali/internal/cluster"
 	"sekali/internal/node"
 	"sekali/plog"
@@ -25,12 +27,15 @@ type place struct {
 
 var (
 	offsetsPlace   = place{engine.OffsetsTopic, 0}
+	txnPlace       = place{engine.TxnTopic, 0}
 	compactedPlace = place{compactedTopic, 0}
 	userPlaces     = []place{{denseTopic, 0}, {denseTopic, 1}, compactedPlace}
-	places         = append([]place{offsetsPlace}, userPlaces...)
+	places         = append([]place{offsetsPlace, txnPlace}, userPlaces...)
 )
 
 func (p place) String() string { return fmt.Sprint(p.topic, "-", p.partition) }
+
+func (p place) internal() bool { return p == offsetsPlace || p == txnPlace }
 
 // in returns the partition as a view has it, or nil.
 func (p place) in(v *cluster.View) *cluster.Partition {
@@ -42,23 +47,15 @@ func (p place) in(v *cluster.View) *cluster.Partition {
 
 func storeTP(tp cluster.TP) store.TP { return store.TP{ID: tp.Topic, Partition: tp.Partition} }
 
-func (w *world) startClients() {
-	start := func(client func()) {
-		w.clients.Add(1)
-		w.running.Go(func() {
-			defer w.clients.Add(-1)
-			client()
-		})
-	}
+// startPlain starts idempotent producers and readers of every partition, and a client that meddles.
+func startPlain(w *world) func() {
 	for _, at := range userPlaces {
-		start(func() { w.produce(at) })
-		start(func() { w.read(at) })
+		w.client(func() { w.produce(at) })
+		w.client(func() { w.read(at) })
 	}
-	start(func() { w.produce(userPlaces[w.script.seed%uint64(len(userPlaces))]) })
-	start(w.meddle)
-	g := &consumerGroup{w: w, owners: map[int64]cluster.TP{}, floors: map[cluster.TP]int64{}}
-	start(func() { g.repeat(g.commit) })
-	start(func() { g.repeat(g.fetch) })
+	w.client(func() { w.produce(userPlaces[w.script.seed%uint64(len(userPlaces))]) })
+	w.client(w.meddle)
+	return nil
 }
 
 func (w *world) anyProcess() *process { return pick(w.rand, w.machines...).current() }
@@ -76,6 +73,7 @@ func (w *world) route(tp cluster.TP) (p *process) {
 // reader is a consumer of one partition.
 type reader struct {
 	tp       cluster.TP
+	isolated bool  // read_committed
 	epoch    int32 // it does not read from the leader of an earlier one
 	position int64
 	latest   int64 // the highest end that a leader has reported
@@ -90,7 +88,7 @@ func (w *world) read(at place) {
 			continue
 		}
 		if key.TP != r.tp {
-			r = reader{tp: key.TP}
+			r = reader{tp: key.TP, isolated: w.rand.IntN(2) == 0}
 		} else if w.rand.IntN(10) == 0 {
 			r.position = 0
 		}
@@ -106,7 +104,7 @@ func (r *reader) fetch(p *process, n *node.Node) {
 		return
 	}
 	settled := l.Settled()
-	got, err := readLog(l.Log, r.position)
+	got, err := readLog(l.Log, r.position, r.isolated)
 	if role := l.Log.Role(); p.dead() || !role.Leader || role.Epoch != l.Epoch {
 		return
 	}
@@ -145,7 +143,7 @@ func (w *world) meddle() {
 func (w *world) deleteRecords(p *process, tp cluster.TP) {
 	w.mu.Lock()
 	h := w.histories[tp]
-	before := pick(w.rand, h.end(), w.rand.Int64N(h.end()+1))
+	before := pick(w.rand, h.judged, w.rand.Int64N(h.judged+1))
 	h.deletable = max(h.deletable, before)
 	w.mu.Unlock()
 	done := make(chan error, 1)
@@ -205,7 +203,7 @@ func (w *world) create(n *node.Node, name string) {
 	t := store.NewTopic{Name: name, Partitions: 2}
 	settings := map[string]string{"internal.segment.bytes": strconv.Itoa(w.script.segmentBytes), "retention.ms": "-1"}
 	switch name {
-	case engine.OffsetsTopic: // the engine would give it large segments
+	case engine.OffsetsTopic, engine.TxnTopic: // the engine would give them large segments
 		t.Partitions, t.Internal, settings["cleanup.policy"] = 1, true, "compact"
 	case compactedTopic:
 		t.Partitions = 1
@@ -221,27 +219,30 @@ func (w *world) create(n *node.Node, name string) {
 	w.trace.printf("creation of %s: %v", name, err)
 }
 
-// extract is what a log holds from one offset up to its high watermark.
+// extract is what a log holds from one offset up to its high watermark or, if isolated, its stable offset.
 type extract struct {
 	from, high int64
+	isolated   bool
+	aborted    []index.AbortedTxn
 	records    []record
 	raw        []byte
 }
 
 // readLog reads from an offset, or from the log start if that is higher.
-func readLog(l *plog.Log, from int64) (extract, error) {
+func readLog(l *plog.Log, from int64, isolated bool) (extract, error) {
 	var f plog.Fetch
 	defer f.Release()
 	for {
 		from = max(from, l.Offsets().Start)
-		err := l.Read(plog.ReadIn{From: from, BytesMax: 1 << 30, AtLeast1: true}, &f)
+		err := l.Read(plog.ReadIn{From: from, BytesMax: 1 << 30, AtLeast1: true, Committed: isolated}, &f)
 		if errors.Is(err, plog.ErrRange) && from < f.Start {
 			continue
 		}
-		x := extract{from: from, high: f.High}
-		for _, part := range f.Parts {
-			x.raw = append(x.raw, part...)
+		x := extract{from: from, high: f.High, isolated: isolated}
+		if isolated {
+			x.high, x.aborted = f.Stable, slices.Clone(f.Aborted)
 		}
+		x.raw = slices.Concat(f.Parts...)
 		if err == nil && f.More {
 			err = errors.New("the read ends early")
 		}

@@ -31,7 +31,9 @@ type scene struct {
 	omitted bool // the fault was not possible
 }
 
-var faults = []fault{
+var faults = slices.Concat(replicationFaults, txnFaults, moveFaults)
+
+var replicationFaults = []fault{
 	{"kills", func(s *scene) { s.crash(s.victim, nil, s.lasts) }},
 	{"power cuts", func(s *scene) { s.crash(s.victim, s.powerCut(), s.lasts) }},
 	{"power cuts of all", (*scene).blackout},
@@ -49,7 +51,7 @@ var faults = []fault{
 	{"false fences", func(s *scene) { s.fence(s.victim) }},
 	{"forced elections", (*scene).elect},
 	{"held views", func(s *scene) { s.victim.viewHeld.extend(s.lasts) }},
-	{"held transactions", func(s *scene) { s.victim.txnsHeld.extend(s.lasts) }},
+	{"held metadata writes", func(s *scene) { s.victim.txnsHeld.extend(s.lasts) }},
 	{"spells of hidden outcomes", func(s *scene) { s.victim.outcomesHidden.extend(s.lasts) }},
 	{"compacted watches", (*scene).compactWatch},
 	{"cuts from the metadata store", func(s *scene) { s.victim.metaCut.extend(s.lasts) }},
@@ -67,11 +69,8 @@ var faults = []fault{
 
 func (w *world) inject(step step) {
 	s := &scene{world: w, r: rand.New(rand.NewPCG(step.dice, 3)), lasts: step.lasts, cast: slices.Clone(w.machines)}
-	s.r.Shuffle(nodes, func(i, j int) { s.cast[i], s.cast[j] = s.cast[j], s.cast[i] })
-	if s.key = places[step.partition].in(w.truth()); s.key != nil && s.key.Leader != cluster.NoNode {
-		i := slices.Index(s.cast, w.machines[s.key.Leader-1])
-		s.cast[leader], s.cast[i] = s.cast[i], s.cast[leader]
-	}
+	s.r.Shuffle(len(s.cast), func(i, j int) { s.cast[i], s.cast[j] = s.cast[j], s.cast[i] })
+	s.aim(places[step.partition])
 	s.victim = s.cast[step.role]
 	w.trace.printf("FAULT %s: node %d, for %v; %v has the cast %d %d %d", step.fault.name, s.victim.id, s.lasts,
 		places[step.partition], s.cast[0].id, s.cast[1].id, s.cast[2].id)
@@ -80,8 +79,27 @@ func (w *world) inject(step step) {
 	}
 }
 
+// aim casts the machines by their roles for a partition: its leader, its followers, the others.
+func (s *scene) aim(at place) {
+	if s.key = at.in(s.truth()); s.key == nil {
+		return
+	}
+	rank := func(m *machine) int {
+		switch {
+		case m.id == s.key.Leader:
+			return 0
+		case slices.Contains(s.key.Replicas, m.id):
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(s.cast, func(a, b *machine) int { return rank(a) - rank(b) })
+}
+
 // other returns a machine that is not the victim.
-func (s *scene) other() *machine { return s.machines[(int(s.victim.id)+s.r.IntN(nodes-1))%nodes] }
+func (s *scene) other() *machine {
+	return s.machines[(int(s.victim.id)+s.r.IntN(len(s.machines)-1))%len(s.machines)]
+}
 
 func (s *scene) powerCut() *vfs.CrashPlan {
 	return &vfs.CrashPlan{Seed: s.r.Uint64(), KeepUnsynced: pick(s.r, 0, 0, 50, 90), Garble: s.r.IntN(2) == 0}

@@ -19,6 +19,13 @@ type consumerGroup struct {
 
 var member = group.Member{Group: "payments", Generation: -1}
 
+func startGroup(w *world) func() {
+	g := &consumerGroup{w: w, owners: map[int64]cluster.TP{}, floors: map[cluster.TP]int64{}}
+	w.client(func() { g.repeat(g.commit) })
+	w.client(func() { g.repeat(g.fetch) })
+	return nil
+}
+
 // repeat makes requests until one has succeeded after the faults have ended.
 func (g *consumerGroup) repeat(request func(*process, cluster.TP) bool) {
 	w := g.w

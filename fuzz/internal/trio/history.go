@@ -19,29 +19,45 @@ type content struct {
 	origin
 	key, value string
 	tombstone  bool
+
+	transactional bool
+	ends          verdict // of a marker
 }
 
 type origin struct {
-	producer int64 // -1: none
-	sequence int32
+	producer      int64 // -1: none
+	producerEpoch int16
+	sequence      int32 // below 0: none
 }
 
 func (c content) String() string {
-	return fmt.Sprintf("{producer %d, sequence %d, %q=%q}", c.producer, c.sequence, c.key, c.value)
+	return fmt.Sprintf("{producer %d/%d, sequence %d, %q=%q}", c.producer, c.producerEpoch, c.sequence, c.key, c.value)
 }
 
 // decode returns the records of whole batches from an offset on.
 func decode(raw []byte, from int64) (records []record, err error) {
+	records = make([]record, 0, len(raw)/64)
 	for len(raw) > 0 && err == nil {
 		var v batch.View
 		if v, raw, err = batch.Next(raw); err != nil {
 			break
 		}
-		producer, _ := v.Producer()
+		c := content{transactional: v.Attrs().Transactional()}
+		c.producer, c.producerEpoch = v.Producer()
 		first, _ := v.Sequence()
+		if v.Attrs().Control() && v.Count() > 0 {
+			m, err := batch.ParseMarker(v)
+			if err != nil {
+				return nil, err
+			}
+			c.ends = verdictOf(m.Commit)
+		}
 		err = v.Records(func(r batch.Record) error {
 			if offset := v.BaseOffset() + int64(r.OffsetDelta); offset >= from {
-				c := content{origin{producer, first + r.OffsetDelta}, string(r.Key), string(r.Value), r.Value == nil}
+				if c.sequence = first; first >= 0 {
+					c.sequence += r.OffsetDelta
+				}
+				c.key, c.value, c.tombstone = string(r.Key), string(r.Value), r.Value == nil
 				records = append(records, record{c, offset, v.LeaderEpoch()})
 			}
 			return nil
@@ -56,7 +72,11 @@ type history struct {
 	place   place
 	records []*record // by offset; nil: nobody has seen it
 	offsets map[origin]int64
-	newest  map[string]int64 // offset by key
+	newest  map[string]int64 // offset by key, of the records that consumers get
+
+	transactions map[origin]*transaction // of all that was sent
+	judged       int64                   // up to where the markers are applied
+	open         map[int64][]*record     // by producer: below judged, and not ended
 
 	deletable, deleted int64 // the highest log start that was requested, and acknowledged
 
@@ -67,6 +87,7 @@ type history struct {
 
 func newHistory(w *world, at place) *history {
 	return &history{w: w, place: at, offsets: map[origin]int64{}, newest: map[string]int64{},
+		transactions: map[origin]*transaction{}, open: map[int64][]*record{},
 		audited: map[*plog.Log]int64{}, leaders: map[int32]*plog.Log{}}
 }
 
@@ -94,17 +115,19 @@ func (h *history) commit(r record, witness string) {
 		old.epoch = max(old.epoch, r.epoch)
 		return
 	}
-	h.records[r.offset] = &r
-	h.newest[r.key] = max(h.newest[r.key], r.offset)
-	if r.producer < 0 {
+	h.records[r.offset] = new(r)
+	if !r.transactional {
+		h.newest[r.key] = max(h.newest[r.key], r.offset)
+	}
+	if r.producer < 0 || r.sequence < 0 {
 		return
 	}
 	if at, ok := h.offsets[r.origin]; ok {
 		h.failf("%v is doubled, at %d and %d, says %s", r.content, at, r.offset, witness)
 	}
 	h.offsets[r.origin] = r.offset
-	before, hasBefore := h.offsets[origin{r.producer, r.sequence - 1}]
-	behind, hasBehind := h.offsets[origin{r.producer, r.sequence + 1}]
+	before, hasBefore := h.offsets[origin{r.producer, r.producerEpoch, r.sequence - 1}]
+	behind, hasBehind := h.offsets[origin{r.producer, r.producerEpoch, r.sequence + 1}]
 	if hasBefore && before > r.offset || hasBehind && behind < r.offset {
 		h.failf("%v at %d is out of its producer's order, says %s", r.content, r.offset, witness)
 	}
@@ -117,14 +140,21 @@ func (h *history) admit(x extract, witness string) {
 		h.commit(r, witness)
 	}
 	h.extend(x.high)
+	if h.judge(x.high); x.isolated {
+		h.isolate(x.records, x.aborted, witness)
+	}
 	rest, present := x.records, map[string]bool{}
 	for offset := x.from; offset < x.high; offset++ {
 		switch r := h.records[offset]; {
 		case len(rest) > 0 && rest[0].offset == offset:
-			present[r.key], rest = !r.tombstone, rest[1:]
+			if rest = rest[1:]; h.place.topic == compactedTopic && !h.dispensable(r) {
+				present[r.key] = !r.tombstone
+			}
 		case h.place.topic != compactedTopic:
 			h.failf("committed offset %d is missing, says %s", offset, witness)
 		case r == nil:
+		case h.dispensable(r):
+			h.w.count(compactedTxns)
 		case h.newest[r.key] > offset:
 			h.w.count(compactedRecords)
 		case r.tombstone && !present[r.key]:

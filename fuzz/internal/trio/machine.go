@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/coord"
 	"sekali/engine"
 	"sekali/group"
 	"sekali/internal/clock"
@@ -57,12 +58,16 @@ type process struct {
 	paused      span
 	compacted   atomic.Bool  // the changes that its watch has not passed on are gone
 	changesLeft atomic.Int32 // of files, until it dies; below 1: it does not
+	markersLeft atomic.Int32 // messages with markers, likewise
+	muted       atomic.Bool  // its replication has stalled, and it is about to die
 	deathPlan   atomic.Pointer[vfs.CrashPlan]
 
 	// world.mu guards the rest.
 	node    *node.Node // nil unless it serves
 	audited *cluster.View
 }
+
+var addresses = []string{"one", "two", "three", "four", "five"}
 
 // fileChanges are the operations after which a disk may look different.
 var fileChanges = []string{"rename", "remove", "mkdirall", "syncdir", "syncall", "writeat", "writevat", "truncate",
@@ -97,16 +102,19 @@ func (p *process) config(net peer.Net) node.Config {
 	return node.Config{
 		Store: store.Config{
 			Dir: "/data", FS: p.files, Syncers: 2, SyncFS: w.script.syncFS, Notice: p.notice,
-			Clock: &processClock{clock.Real(), p, w.rand.Int64N(200)},
+			WAL: w.script.seed%5 != 0, WALBytes: 16 << 10 << (w.script.seed % 4 * 2),
+			Clock: &processClock{clock.Real(), p, w.rand.Int64N(skewMax.Milliseconds())},
 			// Pacing would sleep under a mutex.
 			Clean: store.CleanConfig{Every: 700 * ms, Bytes: 4 << 10, Rate: math.MaxInt64},
 			Scrub: store.ScrubConfig{Rate: math.MaxInt64},
 		},
 		Engine: engine.Config{Groups: groups,
+			Txns: coord.Config{TimeoutMaxMs: longTimeout.Milliseconds(), IDExpireMs: time.Hour.Milliseconds(),
+				SnapshotEvery: 1500, RewriteEvery: int64(w.script.segmentBytes), TV: w.script.tv},
 			Fault: func(what string, err error) { p.tracef("%s: %v", what, err) }},
 		Cluster: &node.Cluster{
-			NodeID: p.id, Nodes: []string{"one", "two", "three"}, Incarnation: p.incarnation,
-			Meta: metaAccess{w.meta, p}, Net: pausableNet{net, p},
+			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation,
+			Meta: metaAccess{w.meta, p}, Net: processNet{net, p},
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
 			Lag:    3 * time.Second, Hold: w.script.hold, Timeout: 2 * time.Second,
 		},
@@ -218,13 +226,13 @@ func (p *process) flushTime() time.Duration {
 	return d
 }
 
-// pausableNet tells a process nothing while it is paused.
-type pausableNet struct {
+// processNet tells a process nothing while it is paused.
+type processNet struct {
 	peer.Net
 	p *process
 }
 
-func (n pausableNet) Listen(h peer.Handler) {
+func (n processNet) Listen(h peer.Handler) {
 	n.Net.Listen(peer.Handler{
 		Message: func(from int32, m peer.Message) { n.p.awake(); h.Message(from, m) },
 		Up:      func(id int32) { n.p.awake(); h.Up(id) },
@@ -241,17 +249,24 @@ func (m *machine) current() *process {
 
 // call runs a client's request if the process serves, and reports whether it lived to respond.
 func (p *process) call(request func(*node.Node)) bool {
-	p.w.mu.Lock()
-	n := p.node
-	if n == nil || p.dead() || p.paused.left() > 0 {
-		p.w.mu.Unlock()
+	n := p.enter()
+	if n == nil {
 		return false
 	}
-	p.calls.Add(1)
-	p.w.mu.Unlock()
 	defer p.calls.Done()
 	request(n)
 	return !p.dead()
+}
+
+// enter returns the node if the process serves, and keeps it open until calls.Done.
+func (p *process) enter() *node.Node {
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	if p.node == nil || p.dead() || p.paused.left() > 0 {
+		return nil
+	}
+	p.calls.Add(1)
+	return p.node
 }
 
 // await returns the response of a process, unless it dies first or a client's patience ends.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/coord"
 	"sekali/internal/cluster"
 	"sekali/internal/node"
 	"sekali/plog"
@@ -49,7 +50,7 @@ func (w *world) produce(at place) {
 			continue
 		}
 		if key.TP != c.tp || len(c.pending) == 0 && w.rand.IntN(8) == 0 {
-			*c = producer{w: w, place: at, tp: key.TP, id: w.rand.Int64N(1 << 60)}
+			*c = producer{w: w, place: at, tp: key.TP, id: coord.FoundPIDsBelow + w.rand.Int64N(1<<60)}
 		}
 		for n := pick(w.rand, 1, 1, 2, inFlightMax); n > 0 && len(c.pending) < inFlightMax && !w.healing.Load(); n-- {
 			v := w.newBatch(c.id, c.next)
@@ -64,9 +65,8 @@ func (w *world) produce(at place) {
 	}
 }
 
-// newBatch has a few keys, so that compaction finds work, and values that no other record has.
-func (w *world) newBatch(producer int64, sequence int32) batch.View {
-	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
+// addRecords uses a few keys, so that compaction finds work, and values that no other record has.
+func (w *world) addRecords(b *batch.Builder) {
 	for i := range 1 + w.rand.Int32N(3) {
 		r := batch.Record{OffsetDelta: i, Key: []byte{'A' + byte(w.rand.IntN(pick(w.rand, 4, 50)))}}
 		if w.rand.IntN(4) > 0 {
@@ -74,6 +74,11 @@ func (w *world) newBatch(producer int64, sequence int32) batch.View {
 		}
 		b.Add(r)
 	}
+}
+
+func (w *world) newBatch(producer int64, sequence int32) batch.View {
+	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
+	w.addRecords(&b)
 	if producer < 0 {
 		return b.Done(0, -1, -1, -1)
 	}
@@ -115,9 +120,8 @@ func (c *producer) exchange(conn *connection) {
 // abandon loses the responses of a connection. A copy of its first request still arrives, late.
 func (c *producer) abandon(conn *connection) {
 	w, v := c.w, c.pending[0]
-	w.running.Go(func() {
-		if w.sleep(upTo(w.rand, 2*time.Second)) && !w.healing.Load() &&
-			conn.p.call(func(n *node.Node) { conn.handle(n, v, false, make(chan response, 1)) }) {
+	w.later(2*time.Second, func() {
+		if conn.p.call(func(n *node.Node) { conn.handle(n, v, false, make(chan response, 1)) }) {
 			w.count(lateCopies)
 		}
 	})

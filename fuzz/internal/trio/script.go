@@ -2,6 +2,7 @@ package trio
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -10,9 +11,12 @@ const ms = time.Millisecond
 // script is what a seed decides.
 type script struct {
 	seed         uint64
+	nodes        int32
 	segmentBytes int
 	syncFS       bool
 	pace         time.Duration // the longest pause of a client between two requests
+	txnPace      time.Duration // and between two transactions
+	tv           int8          // transaction.version
 	hold         time.Duration // how long compaction waits for an absent replica
 	steps        []step
 }
@@ -40,15 +44,23 @@ func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 func upTo(r *rand.Rand, d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d) + 1)) }
 
 // newScript draws a few kinds of fault and uses only those, so that rare combinations come up often in some seeds.
+// The seeds take turns to begin with each kind.
 func newScript(seed uint64, from []fault) script {
 	r := rand.New(rand.NewPCG(seed, 1))
 	s := script{
-		seed: seed, segmentBytes: pick(r, 1024, 2048, 8192), syncFS: r.IntN(5) == 0, pace: pick(r, 300*ms, 500*ms),
-		hold: pick(r, 100*ms, 100*ms, time.Hour),
+		seed: seed, segmentBytes: pick(r, 1024, 2048, 8192), syncFS: r.IntN(5) == 0, pace: pick(r, 500*ms, 900*ms),
+		hold: pick(r, 100*ms, 100*ms, time.Hour), txnPace: pick(r, 300*ms, 600*ms), tv: pick[int8](r, 1, 2, 2),
 	}
 	kinds := make([]*fault, 3+r.IntN(6))
 	for i := range kinds {
 		kinds[i] = &from[r.IntN(len(from))]
+	}
+	kinds[0] = &from[seed%uint64(len(from))]
+	s.nodes = 3
+	if slices.ContainsFunc(moveFaults, func(f fault) bool {
+		return slices.ContainsFunc(kinds, func(kind *fault) bool { return kind.name == f.name })
+	}) {
+		s.nodes = pick[int32](r, 3, 4, 4, 4, 4, 5)
 	}
 	favourite := r.IntN(len(places))
 	for range 6 + r.IntN(8) {
@@ -61,5 +73,6 @@ func newScript(seed uint64, from []fault) script {
 			dice:      r.Uint64(),
 		})
 	}
+	s.steps[0].fault = kinds[0]
 	return s
 }

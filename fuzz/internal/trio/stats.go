@@ -8,41 +8,43 @@ import (
 )
 
 // Events that runs must meet, beside every fault.
-const (
-	acknowledged     = "acknowledged batches"
-	duplicates       = "retries acknowledged as duplicates"
-	lateCopies       = "late copies of requests"
-	leaderOnly       = "acks=1 batches"
-	notLeader        = "rejections by a non-leader"
-	notEnough        = "rejections for too few replicas"
-	deposed          = "waits ended by a lost leadership"
-	outOfOrder       = "batches held back behind a rejected one"
-	recordsRead      = "records read"
-	deletions        = "acknowledged DeleteRecords"
-	compactedRecords = "records found compacted"
-	droppedTombs     = "tombstones found removed"
-	offsetCommits    = "offset commits"
-	offsetFetches    = "offset fetches"
-	recreations      = "topics recreated"
-	elections        = "elections"
-	shrinks          = "ISR shrinks"
-	expansions       = "ISR expansions"
-	belowFloor       = "ISRs below the floor"
-	twoLeaders       = "audits with two leaders"
-	truncations      = "truncations"
-	seedings         = "replicas seeded"
-	reopenings       = "logs reopened"
-	deathsInWrite    = "deaths amid file changes"
-	slowRounds       = "slow commit rounds"
-	hiddenOutcomes   = "hidden transaction outcomes"
-	lateTransactions = "transactions applied after their caller left"
-	reloads          = "views reloaded after compaction"
+var (
+	acknowledged     = event("acknowledged batches")
+	duplicates       = event("retries acknowledged as duplicates")
+	lateCopies       = event("late copies of requests")
+	leaderOnly       = event("acks=1 batches")
+	notLeader        = event("rejections by a non-leader")
+	notEnough        = event("rejections for too few replicas")
+	deposed          = event("waits ended by a lost leadership")
+	outOfOrder       = event("batches held back behind a rejected one")
+	recordsRead      = event("records read")
+	deletions        = event("acknowledged DeleteRecords")
+	compactedRecords = event("records found compacted")
+	droppedTombs     = event("tombstones found removed")
+	offsetCommits    = event("offset commits")
+	offsetFetches    = event("offset fetches")
+	recreations      = event("topics recreated")
+	elections        = event("elections")
+	shrinks          = event("ISR shrinks")
+	expansions       = event("ISR expansions")
+	belowFloor       = event("ISRs below the floor")
+	twoLeaders       = event("audits with two leaders")
+	truncations      = event("truncations")
+	seedings         = event("replicas seeded")
+	reopenings       = event("logs reopened")
+	deathsInWrite    = event("deaths amid file changes")
+	slowRounds       = event("slow commit rounds")
+	hiddenOutcomes   = event("hidden outcomes of metadata writes")
+	lateTransactions = event("metadata writes applied after their caller left")
+	reloads          = event("views reloaded after compaction")
 )
 
-var events = []string{
-	acknowledged, duplicates, lateCopies, leaderOnly, notLeader, notEnough, deposed, outOfOrder, recordsRead, deletions,
-	compactedRecords, droppedTombs, offsetCommits, offsetFetches, recreations, elections, shrinks, expansions, belowFloor,
-	twoLeaders, truncations, seedings, reopenings, deathsInWrite, slowRounds, hiddenOutcomes, lateTransactions, reloads,
+var events []string
+
+// event declares an event, in the initializer of a package's variable.
+func event(name string) string {
+	events = append(events, name)
+	return name
 }
 
 // stats counts events and faults by name.

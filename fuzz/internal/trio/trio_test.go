@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	seedsFlag = flag.Uint64("seeds", 40, "how many seeds TestCluster plays")
+	seedsFlag = flag.Uint64("seeds", uint64(len(faults)), "how many seeds TestCluster plays")
 	firstFlag = flag.Uint64("first", 1, "the first of the seeds")
 	seedFlag  = flag.Uint64("seed", 0, "the one seed to play, -seeds times: its interleavings differ")
 	faultFlag = flag.String("fault", "", "the one kind of fault that scripts are made of")
@@ -30,12 +30,15 @@ var (
 const stuckAfter = time.Minute
 
 func TestMain(m *testing.M) {
-	// Each seed makes and drops several nodes: at its usual pace the collector would take half of the time.
-	debug.SetGCPercent(800)
+	// Each seed makes and drops several nodes. With a small live heap the collector would run all the time, and memory
+	// would go back to the system only to be faulted in again. The ballast is never touched.
+	ballast := make([]byte, 64<<20)
 	debug.SetMemoryLimit(2 << 30)
 	debug.SetTraceback("all")
 	_ = os.Setenv("GODEBUG", "tracebacklabels=1") // a panic in a node ends the process: show its seed
-	os.Exit(m.Run())
+	code := m.Run()
+	runtime.KeepAlive(ballast)
+	os.Exit(code)
 }
 
 func play(t *testing.T, s script) (out outcome) {

@@ -9,7 +9,8 @@ import (
 	"sekali/meta"
 )
 
-// watch builds the true view of every revision from scratch, and checks each change of a partition's key.
+// watch builds the true view of every revision, and checks each change of a partition's key. In some seeds it builds
+// each from scratch, so that the nodes' way to update a view is checked too.
 func (w *world) watch() {
 	changes, err := w.meta.Watch(w.ctx, 0)
 	if err != nil {
@@ -19,7 +20,11 @@ func (w *world) watch() {
 	state := new(meta.State)
 	for c := range changes {
 		state = state.With(c)
-		old, v := w.truth(), cluster.NewView(state, c.Rev)
+		old := w.truth()
+		v := old.Next(state, c)
+		if w.script.seed%8 == 0 {
+			v = cluster.NewView(state, c.Rev)
+		}
 		for _, n := range v.Nodes() {
 			if was := old.Node(n.ID); was == nil || was.Epoch != n.Epoch || was.Live != n.Live {
 				w.trace.printf("revision %d: node %d has epoch %d; live: %v", c.Rev, n.ID, n.Epoch, n.Live)
@@ -42,8 +47,8 @@ func (w *world) compareKeys(at place, old, key *cluster.Partition) {
 	if old != nil && old.Rev == key.Rev {
 		return
 	}
-	w.trace.printf("revision %d: %v has leader %d, epoch %d, ISR %v, damaged %v", key.Rev, at, key.Leader,
-		key.LeaderEpoch, key.ISR, key.Damaged)
+	w.trace.printf("revision %d: %v has leader %d, epoch %d, ISR %v of %v, damaged %v", key.Rev, at, key.Leader,
+		key.LeaderEpoch, key.ISR, key.Replicas, key.Damaged)
 	if old == nil {
 		if len(w.histories) >= len(places) && at.partition == 0 {
 			w.count(recreations)
@@ -51,6 +56,7 @@ func (w *world) compareKeys(at place, old, key *cluster.Partition) {
 		w.histories[key.TP] = newHistory(w, at)
 		return
 	}
+	w.compareReplicaLists(old, key)
 	h := w.histories[key.TP]
 	switch {
 	case key.LeaderEpoch < old.LeaderEpoch:
@@ -63,7 +69,7 @@ func (w *world) compareKeys(at place, old, key *cluster.Partition) {
 	case key.LeaderEpoch > old.LeaderEpoch:
 		w.count(elections)
 	}
-	for id := int32(1); id <= nodes; id++ {
+	for id := int32(1); id <= w.script.nodes; id++ {
 		switch was, is := old.InISR(id), key.InISR(id); {
 		case is && !was:
 			w.count(expansions)
@@ -109,12 +115,12 @@ func (w *world) overhear(from, to int32, m peer.Message) time.Duration {
 	}
 	w.tally.Lock()
 	for _, f := range r.Follows {
-		w.follows[request{from, f.Session}] = r.Revision
+		w.follows[followRequest{from, f.Session}] = r.Revision
 	}
 	var needed int64
 	for _, f := range r.Refused {
 		if f.Reason != peer.Unavailable {
-			needed = max(needed, w.follows[request{to, f.Session}])
+			needed = max(needed, w.follows[followRequest{to, f.Session}])
 		}
 	}
 	w.tally.Unlock()
@@ -124,8 +130,8 @@ func (w *world) overhear(from, to int32, m peer.Message) time.Duration {
 	return upTo(w.rand, 2*ms)
 }
 
-// request identifies a follower's session.
-type request struct {
+// followRequest identifies a follower's session.
+type followRequest struct {
 	node    int32
 	session int64
 }

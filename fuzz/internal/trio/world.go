@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	nodes      = 3
 	auditEvery = 50 * ms
 	patience   = 700 * ms // of a client
 
@@ -40,6 +39,8 @@ type world struct {
 	machines []*machine
 
 	noQuorum span
+	lateTxns span          // messages about transactions are late
+	serial   atomic.Int64  // of transactions
 	healing  atomic.Bool   // clients finish what they have begun
 	clients  atomic.Int32  // that have not finished
 	doomed   chan string   // topics to delete and create again
@@ -48,6 +49,8 @@ type world struct {
 	agenda []appointment // of the driver, by time
 	cuts   map[[2]int32]int
 
+	conclusions []func() // of the workloads
+
 	mu        sync.Mutex      // never held while a node is called, but by an audit, when the nodes are at rest
 	views     []*cluster.View // the true ones, by revision
 	histories map[cluster.TP]*history
@@ -55,7 +58,7 @@ type world struct {
 	tally     sync.Mutex
 	stats     stats
 	violation error
-	follows   map[request]int64 // the revision under which each was sent
+	follows   map[followRequest]int64 // the revision under which each was sent
 }
 
 type appointment struct {
@@ -89,7 +92,7 @@ func run(s script) outcome {
 		script: s, rand: rand.New(&lockedSource{Source: rand.NewPCG(s.seed, 2)}), trace: &trace{began: time.Now()},
 		ctx: ctx, pool: buf.New(64 << 20), doomed: make(chan string, 1), cuts: map[[2]int32]int{},
 		views: []*cluster.View{cluster.NewView(nil, 0)}, histories: map[cluster.TP]*history{},
-		follows: map[request]int64{}, altered: make(chan struct{}, 1), stats: stats{},
+		follows: map[followRequest]int64{}, altered: make(chan struct{}, 1), stats: stats{},
 	}
 	store, closer, err := meta.Open("/", vfs.NewMem(), clock.Real())
 	if err != nil {
@@ -98,7 +101,7 @@ func run(s script) outcome {
 	w.meta, w.net = store, peertest.New(clock.Real())
 	w.net.Filter(w.overhear)
 	w.running.Go(w.watch)
-	for id := int32(1); id <= nodes; id++ {
+	for id := int32(1); id <= s.nodes; id++ {
 		w.machines = append(w.machines, &machine{w: w, id: id, disk: vfs.NewMem()})
 	}
 	w.play()
@@ -131,6 +134,7 @@ func (w *world) play() {
 	w.heal()
 	if w.settle("heal"); !w.failed() {
 		w.compareReplicas()
+		w.conclude()
 	}
 }
 
@@ -178,11 +182,13 @@ func (w *world) heal() {
 		w.keepAppointment()
 	}
 	w.noQuorum.end()
+	w.lateTxns.end()
 	for _, m := range w.machines {
 		for _, s := range []*span{&m.down, &m.slowDisk, &m.metaCut, &m.viewHeld, &m.txnsHeld, &m.outcomesHidden} {
 			s.end()
 		}
 		m.current().changesLeft.Store(0)
+		m.current().markersLeft.Store(0)
 	}
 	w.healing.Store(true)
 }
