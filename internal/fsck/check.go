@@ -96,6 +96,11 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 		}
 		fmt.Fprintf(say, "repaired %s\n", rep.Dir)
 	}
+	if len(plans) > 0 {
+		if err := replayWAL(o.FS, path.Clean(o.Dir), say); err != nil {
+			return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
+		}
+	}
 	for i, r := range plans {
 		if err := r.apply(o.FS, path.Clean(o.Dir)); err != nil {
 			return false, fmt.Errorf("repair of %s (%d of %d, those before are done): %w", r.part.name(), i+1, len(plans),
@@ -173,6 +178,9 @@ func (k *checker) check() (*Report, error) {
 		return nil, err
 	}
 	if err := k.ownFiles(names); err != nil {
+		return nil, err
+	}
+	if err := k.writeAhead(); err != nil {
 		return nil, err
 	}
 	parts, err := k.partitions(names)

@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -483,7 +484,7 @@ func topFile(name string) bool {
 	switch name {
 	case store.FormatFile, store.PropertiesFile, store.CleanFile, store.LockFile, store.RecoveryFile, store.StartFile,
 		store.MarkFile, store.CleanerFile, store.HighFile, store.SocketFile, store.ManifestFile, meta.LogName,
-		meta.SnapshotName, reserveName, store.FeaturesFile:
+		meta.SnapshotName, reserveName, store.FeaturesFile, wal.ControlFile, wal.RingFile:
 		return true
 	}
 	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||

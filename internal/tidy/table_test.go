@@ -198,7 +198,7 @@ var table = map[string]row{
 	"internal/fsck": {
 		project: []string{
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
-			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf",
+			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
