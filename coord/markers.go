@@ -67,14 +67,30 @@ func (s *shard) sendAll(comp *completion, tps []TP, redo bool) {
 		s.sendOrdered(comp, tps, 0)
 		return
 	}
+	sent := func() {}
+	if g, ok := s.c.sink.(grouper); ok && len(tps) > 1 {
+		g.Expect()
+		sent = g.Arrived
+	}
+	s.sendSome(comp, tps, redo, sent)
+}
+
+// grouper is a Sink that can have the markers between the two calls flushed together.
+type grouper interface {
+	Expect()
+	Arrived()
+}
+
+func (s *shard) sendSome(comp *completion, tps []TP, redo bool, sent func()) {
 	n := min(len(tps), markersAtOnce)
 	for _, tp := range tps[:n] {
 		if _, waits := comp.waiting[tp]; waits { // else its topic was deleted meanwhile
 			s.send(comp, tp, redo, 0)
 		}
 	}
-	if rest := tps[n:]; len(rest) > 0 {
-		s.post(func() { s.sendAll(comp, rest, redo) }) // a shard that stops drops them: Prepare sends all again
+	// A shard that stops drops the rest: Prepare sends all again.
+	if rest := tps[n:]; len(rest) == 0 || !s.post(func() { s.sendSome(comp, rest, redo, sent) }) {
+		sent()
 	}
 }
 

@@ -39,12 +39,7 @@ type Batch struct {
 // coordinator's answer and the append a marker may end the transaction; the guard of the log notices, and the batch
 // comes back with the log's verdict.
 func (e *Engine) AppendTxn(in coord.Part, add bool, bs []*Batch, durable func(*kerr.Error)) {
-	var left []*Batch
-	for _, b := range bs {
-		if b.append() {
-			left = append(left, b)
-		}
-	}
+	left := e.appendTogether(bs)
 	for try := 0; len(left) > 0 && try < admitTries; try++ {
 		if try > 0 && add {
 			// Registered, and a marker since the guard was given: it ended the transaction before this one, which the
@@ -57,6 +52,18 @@ func (e *Engine) AppendTxn(in coord.Part, add bool, bs []*Batch, durable func(*k
 		}
 		left = e.admit(in, add, left, durable)
 	}
+}
+
+// appendTogether tries the batches within one commit round, and returns those that need the coordinator's consent.
+func (e *Engine) appendTogether(bs []*Batch) (left []*Batch) {
+	e.st.Expect()
+	defer e.st.Arrived()
+	for _, b := range bs {
+		if b.append() {
+			left = append(left, b)
+		}
+	}
+	return left
 }
 
 // admit asks once for all batches and appends those that may go on; it returns those that must be asked for again.
@@ -87,9 +94,10 @@ func (e *Engine) admit(in coord.Part, add bool, bs []*Batch, durable func(*kerr.
 			doubt()
 		}
 	}()
-	if add && codes[0] == nil && e.cluster == nil {
-		defer e.st.Arrived()
+	if !add || codes[0] != nil || e.cluster != nil { // else since before the registration
+		e.st.Expect()
 	}
+	defer e.st.Arrived()
 	for i, b := range bs {
 		if b.Code = codes[i]; b.Code != nil {
 			b.Registering = false

@@ -32,6 +32,12 @@ func (k sink) Marker(tp coord.TP, m batch.Marker, redo bool, done func(error)) {
 	})
 }
 
+// Expect has the markers that follow, up to Arrived, share a commit round.
+func (k sink) Expect() { k.e.st.Expect() }
+
+// Arrived ends an Expect.
+func (k sink) Arrived() { k.e.st.Arrived() }
+
 // coordEpoch is the coordinator epoch that the partition asks for.
 func (k sink) coordEpoch(tp coord.TP, m batch.Marker) int32 {
 	l, err := k.e.st.Partition(store.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})

@@ -20,31 +20,23 @@ func (c *steppingClock) Mono() time.Duration {
 	return c.now
 }
 
-// The wait for an append that never comes is a part of the mean flush, bounded after a stall, and mostly asleep.
+// The wait for a crowd that never comes is a part of the mean flush, bounded after a stall, and asleep. Where flushes
+// are quick there is none.
 func TestGatherSleepsAndIsBounded(t *testing.T) {
 	for mean, want := range map[time.Duration]time.Duration{
-		100 * time.Microsecond: 50 * time.Microsecond,
-		4 * time.Millisecond:   2 * time.Millisecond,
+		200 * time.Microsecond: 0,
+		4 * time.Millisecond:   time.Millisecond,
 		time.Minute:            gatherMax,
 	} {
 		clk := &steppingClock{}
 		s := &Store{c: Config{Clock: clk}}
 		s.sync = newSyncer(s)
-		s.sync.mean = mean
-		firstNap := time.Duration(0)
-		s.sync.nap = func(d time.Duration) {
-			if firstNap == 0 {
-				firstNap = clk.now
-			}
-			clk.now += d
-		}
-		s.Expect()
+		s.sync.mean, s.sync.crowds = mean, [crowdRounds]int64{8, 8, 8}
+		slept := time.Duration(0)
+		s.sync.nap = func(d time.Duration) { clk.now, slept = clk.now+d, slept+d }
 		s.sync.gather()
-		if clk.now < want || clk.now > want+2*gatherNap {
-			t.Errorf("mean %v: waited %v, want %v", mean, clk.now, want)
-		}
-		if (firstNap > 0) != (want > gatherSpin) || firstNap > gatherSpin+gatherNap {
-			t.Errorf("mean %v: first sleep after %v", mean, firstNap)
+		if clk.now < want || clk.now > want+2*gatherNap || slept < want*3/4 {
+			t.Errorf("mean %v: waited %v, %v of it asleep; want %v", mean, clk.now, slept, want)
 		}
 	}
 }

@@ -61,12 +61,12 @@ const (
 // Gathering before a commit round.
 const (
 	gatherShare    = 4         // the wait for a crowd is at most this part of the mean flush time
-	expectShare    = 2         // and that for an append that was announced this part
 	crowdRounds    = 3         // rounds that had a crowd before one waits for it
 	gatherBytesMax = 256 << 10 // no wait above this many unflushed bytes
 	flushMeanShift = 3         // the mean moves by an eighth of the difference each round
 
-	gatherSpin = 100 * time.Microsecond // of yielding, before the wait sleeps
-	gatherNap  = 50 * time.Microsecond  // one sleep
-	gatherMax  = 10 * time.Millisecond  // the whole wait, however long a stalled flush has made the mean
+	gatherLeast = 100 * time.Microsecond // a shorter wait for a crowd is not begun
+	gatherNap   = 50 * time.Microsecond  // one sleep
+	gatherMax   = 10 * time.Millisecond  // the wait for a crowd, however long a stalled flush has made the mean
+	expectMax   = 2 * time.Millisecond   // the wait for appends that were announced
 )

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,9 +48,11 @@ type syncer struct {
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round
 	mean   time.Duration      // of the flushes of a round, moving
-	most   time.Duration      // the longest gather waits
+	most   time.Duration      // the longest that gather waits for what is expected
 
-	expected, arrived atomic.Int64 // Expect, and its ends
+	expected, arrived atomic.Int64  // Expect, and its ends
+	awaited           atomic.Int64  // the count of arrived that gather waits for; 0: none
+	came              chan struct{} // of one place: gather has to look again
 }
 
 func newSyncer(s *Store) *syncer {
@@ -61,8 +61,8 @@ func newSyncer(s *Store) *syncer {
 		n = syncersDefault
 	}
 	return &syncer{
-		s: s, written: s.c.Written, workers: n, syncFS: useSyncFS(&s.c), nap: vfs.Nap, most: gatherMax,
-		wake: make(chan struct{}, 1), work: make(chan struct{}, n),
+		s: s, written: s.c.Written, workers: n, syncFS: useSyncFS(&s.c), nap: vfs.Nap, most: expectMax,
+		wake: make(chan struct{}, 1), came: make(chan struct{}, 1), work: make(chan struct{}, n),
 	}
 }
 
@@ -158,57 +158,27 @@ func (y *syncer) kick() {
 	}
 }
 
-// gather waits until about as many appenders wait as each of the last rounds had, so that half a crowd does
-// not miss the round, and until those have appended who were expected to when it began. It takes a part of a flush at
-// the most, and never more than gatherMax; it yields at first, then sleeps. A lone writer never waits, nor does one
-// that appends to several logs in turn; and nobody does under a simulated clock.
-func (y *syncer) gather() {
-	clk := y.s.c.Clock
-	if clock.Simulated(clk) {
-		return
-	}
-	y.turn.Lock()
-	want, mean, most := slices.Min(y.crowds[:]), y.mean, y.most
-	y.turn.Unlock()
-	began, coming := clk.Mono(), y.expected.Load()
-	for y.s.load.Bytes.Load() < gatherBytesMax {
-		waited := clk.Mono() - began
-		crowd := want > 1 && y.s.load.Waiting.Load() < want && waited < mean/gatherShare
-		late := y.arrived.Load() < coming && waited < mean/expectShare
-		if !crowd && !late || waited >= most {
-			return
-		}
-		runtime.Gosched() // before a nap too: it keeps the processor from the goroutines queued on it
-		if waited >= gatherSpin {
-			y.nap(gatherNap)
-		}
-	}
-}
-
-// Expect announces an append that follows within microseconds on one that was or is about to be made, so that both
-// share a commit round: one that has not begun waits for it, a part of a flush at the most. Every Expect is followed by
-// one Arrived, from any goroutine, when the append was made or will not be.
-func (s *Store) Expect() { s.sync.expected.Add(1) }
-
-// Arrived ends an Expect.
-func (s *Store) Arrived() { s.sync.arrived.Add(1) }
-
 // rounds does one round after the other until nothing is queued; in written mode one.
 func (y *syncer) rounds() {
-	for {
+	for y.anyQueued() {
 		clock.BeforeRound(y.s.c.Clock)
 		y.gather()
 		y.turn.Lock()
 		y.take()
-		n := len(y.batch)
-		if n > 0 {
+		if n := len(y.batch); n > 0 {
 			_ = y.round(y.syncFS && n > 1) // told by the logs that go offline
 		}
 		y.turn.Unlock()
-		if n == 0 || y.written {
+		if y.written {
 			return
 		}
 	}
+}
+
+func (y *syncer) anyQueued() bool {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	return len(y.queue) > 0
 }
 
 // take moves the queue into the batch, each part once, without those that are to be left alone.

@@ -106,7 +106,7 @@ func TestGather(t *testing.T) {
 			n := mustStart(t, vfs.NewMem(), func(c *Config) { c.Clock = clock.Real() })
 			defer mustClose(t, n)
 			y := newSyncer(n.s)
-			y.crowds, y.mean = c.crowds, 40*time.Millisecond
+			y.crowds, y.mean, y.most = c.crowds, 40*time.Millisecond, 10*time.Millisecond
 			y.expected.Store(c.announced)
 			y.arrived.Store(c.came)
 			n.s.load.Waiting.Store(c.waiting)
