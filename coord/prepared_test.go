@@ -315,6 +315,9 @@ func TestPreparedAtTheLastEpoch(t *testing.T) {
 			r.completeID(in.token, true).want(t, nil)
 			r.wantFenced(in.at)
 		}
+		if x := r.state("a"); x.epoch != 0 {
+			t.Fatalf("%s: %+v", end, x)
+		}
 		r.wantMarker(in.at, true)
 		if next := r.preparedOne(2); next.at.PID == in.at.PID || next.token.N != 2 {
 			t.Fatalf("%s: then %+v", end, next)
