@@ -104,7 +104,7 @@ func produceTxnCode(version int16, code *kerr.Error) int16 {
 	switch code {
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch:
 		return kerr.InvalidProducerEpoch.Code
-	case kerr.TransactionAbortable, kerr.InvalidTxnState, kerr.MessageTooLarge:
+	case kerr.TransactionAbortable, kerr.MessageTooLarge:
 		// The last: the record of the transaction does not fit the transaction log with one partition more.
 		if version < abortableVersion {
 			return kerr.InvalidTxnState.Code

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"sekali/coord"
+	"sekali/internal/twophase"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -179,6 +180,10 @@ func (s *Server) handleEndTxn(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.EndTxnRequest)
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
+	if call, ok := twophase.CallOf(req); ok {
+		s.handleTwoPhase(r, req.TransactionalID, call, resp)
+		return resp
+	}
 	in := coord.EndIn{TxnID: req.TransactionalID, PID: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit}
 	if req.Version >= 5 {
 		in.TV = 2

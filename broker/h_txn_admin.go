@@ -21,8 +21,12 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	at := map[int64]int{} // producer id to its place in the answer
 	var wait sync.WaitGroup
+	var no *kerr.Error
 	for i := range req.Markers {
 		m := &req.Markers[i]
+		if no != kerr.CoordinatorNotAvailable { // that one is not waited for twice
+			no = s.engine.CheckNotPrepared(m.ProducerID)
+		}
 		n, ok := at[m.ProducerID]
 		if !ok {
 			n = len(resp.Markers)
@@ -34,6 +38,10 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 				Partitions: make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))}
 			for j, p := range t.Partitions {
 				out.Partitions[j].Partition = p
+				if no != nil {
+					out.Partitions[j].ErrorCode = no.Code
+					continue
+				}
 				wait.Add(1)
 				s.writeMarker(m, t.Topic, p, func(code int16) {
 					out.Partitions[j].ErrorCode = code
@@ -101,6 +109,7 @@ func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
 		}
 		out.State, out.TimeoutMillis, out.StartTimestamp = info.State.String(), info.TimeoutMs, info.StartedMs
 		out.ProducerID, out.ProducerEpoch = info.PID, info.Epoch
+		info.Prepared.Attach(&out.UnknownTags)
 		for _, tp := range info.TPs {
 			if s.clustered && s.deleted(tp) {
 				continue

@@ -82,6 +82,9 @@ type Engine struct {
 // are loading, while producer ids are given out, above all that partitions remember.
 func New(c Config) *Engine {
 	c.fill()
+	if c.Store.Written() {
+		c.Txns.TwoPhase = false // a power cut could lose the mark of a prepared transaction
+	}
 	if c.Store.AwaitsKafkaSettings() && c.Groups.RetainMs == group.Defaults().RetainMs {
 		c.Groups.RetainMs = -1 // Kafka's offsets.retention.minutes is not known
 	}

@@ -16,6 +16,9 @@ import (
 // On a cluster node it reads no journal, and must come before any log is given a role.
 func (e *Engine) Load(ctx context.Context) error {
 	if e.cluster != nil {
+		if err := e.useTwoPhase(); err != nil { // a follower stores prepared transactions without any call
+			return err
+		}
 		return e.cluster.open()
 	}
 	e.making.Lock()

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/coord"
 	"sekali/internal/twophase"
 	"sekali/store"
 )
@@ -27,4 +30,33 @@ func (e *Engine) useTwoPhase() error {
 		return nil
 	}
 	return e.st.UseFeature(store.FeaturePrepared)
+}
+
+// CheckNotPrepared is asked before an administrator's marker is written. It returns INVALID_TXN_STATE if the producer
+// has a prepared transaction, which the marker would tear, and COORDINATOR_NOT_AVAILABLE while that cannot be known. It
+// waits for every coordinator, unless the directory does not use the feature.
+func (e *Engine) CheckNotPrepared(pid int64) *kerr.Error {
+	log := e.st.Catalog().ByName[TxnTopic]
+	names, err := store.Features(e.c.FS, e.st.Dir())
+	if log == nil || err == nil && !slices.Contains(names, store.FeaturePrepared) {
+		return nil
+	}
+	register := e.txns.Register
+	if e.cluster != nil {
+		register = func(in coord.Part, check coord.Check, done func(coord.Registration)) {
+			done(e.cluster.ask(in, check))
+		}
+	}
+	verdict := make(chan *kerr.Error, 1)
+	for shard := range log.Partitions {
+		// Requests are routed by the hash of their id, and that of one character is its code.
+		in := coord.Part{TxnID: string(rune(len(log.Partitions) + shard)), PID: pid}
+		register(in, coord.CheckNotPrepared, func(out coord.Registration) { verdict <- out.Err })
+		if code := <-verdict; code == kerr.InvalidTxnState {
+			return code
+		} else if code != nil {
+			return kerr.CoordinatorNotAvailable
+		}
+	}
+	return nil
 }
