@@ -49,14 +49,16 @@ func (s *Server) awaitTxnRoles(req kmsg.Request) {
 	}
 }
 
-// adoptsTxnShards waits briefly for the shards of transactions that the view gives this node, and reports whether one
-// is still not loaded. A list would lack its ids, and so would that of every other node.
+// adoptsTxnShards waits briefly until every shard of transactions has a leader and those of this node are loaded, and
+// reports whether that failed. No node would list the ids of such a shard, and tools would take its transactions for
+// hanging.
 func (s *Server) adoptsTxnShards() bool {
+	s.core.CatchUp(catchUpBrief)
 	return !s.core.Await(catchUpPatient, func(v *cluster.View) bool {
 		topic := v.Topic(engine.TxnTopic)
 		return topic == nil || !slices.ContainsFunc(topic.Partitions, func(p *cluster.Partition) bool {
 			if p == nil || p.Leader != s.nodeID {
-				return false
+				return p == nil || p.Leader == cluster.NoNode
 			}
 			epoch, loaded := s.engine.TxnEpoch(p.TP.Partition)
 			return !loaded || epoch != p.LeaderEpoch

@@ -37,6 +37,9 @@ type shard struct {
 	asks      ask           // list head of requests not answered yet
 	spare     int64         // a fresh producer id, -1: none
 
+	holds     []*Hold
+	postponed []func() // the decisions that wait for their end
+
 	rw   rewriteState
 	kept tally
 }
@@ -60,7 +63,8 @@ type entry struct {
 	slot     int           // in the heap, -1: not armed
 	overdue  bool          // Events.TimeoutFailed was called for this transaction
 
-	comp *completion // markers under way
+	comp      *completion // markers under way
+	postponed bool        // its record in flight waits for the end of a Hold
 
 	link   rewriteLink
 	weight weight
@@ -98,6 +102,7 @@ func (s *shard) stop(code *kerr.Error) {
 	s.post(func() {
 		s.offline = true
 		s.queue.Stop()
+		s.endHolds()
 		for s.asks.next != &s.asks {
 			s.asks.next.reject(code)
 		}
@@ -212,6 +217,16 @@ func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
 		e.t.pending = st.txn.state
 	}
 	e.flight++
+	if len(s.holds) > 0 && decides(&e.t, &st.txn) {
+		held := st
+		s.postpone(e, func() { s.write(e, held, before, written, done) })
+		return
+	}
+	s.write(e, st, before, written, done)
+}
+
+// write is change from the record on. before is what was pending.
+func (s *shard) write(e *entry, st step, before State, written, done func(*kerr.Error)) {
 	rec := Record{Key: encodeKey(e.id)}
 	if st.do&tombstone == 0 {
 		rec = s.record(e.id, &st.txn, s.remainingOf(e, &st.txn))

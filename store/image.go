@@ -1,12 +1,9 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"path"
 	"slices"
 
 	"sekali/meta"
@@ -34,16 +31,13 @@ type Image struct {
 	size  int64
 	state *meta.State
 	rev   meta.Rev
-
-	recovery, starts, marks, cleaned Offsets
 }
 
 // Image takes an image. A partition that is offline is an *OfflineError: a copy without it would not hold what was
 // acknowledged. Other errors: ErrImaged, ErrClosed. Close ends it.
 func (s *Store) Image() (*Image, error) {
 	if s.cl != nil {
-		return nil, &clusterNodeError{s.c.Dir, "the logs of one node are no consistent copy of the cluster's data, " +
-			"so it cannot be backed up"}
+		return nil, &clusterNodeError{s.c.Dir, "the logs of one node are no consistent copy of the cluster's data"}
 	}
 	s.admin.Lock()
 	defer s.admin.Unlock()
@@ -53,7 +47,7 @@ func (s *Store) Image() (*Image, error) {
 	if !s.imaged.CompareAndSwap(false, true) {
 		return nil, ErrImaged
 	}
-	m := &Image{s: s, recovery: Offsets{}, starts: Offsets{}, marks: Offsets{}, cleaned: Offsets{}}
+	m := &Image{s: s}
 	if err := m.take(); err != nil {
 		m.Close()
 		return nil, err
@@ -110,52 +104,21 @@ func (m *Image) Size() int64 { return m.size }
 // Files calls put for every file of the copy, whose names are relative to the data directory, partitions first. It is
 // called once. What it puts is a whole data directory once all of it is durable; after an error it is none.
 func (m *Image) Files(put plog.PutFile) error {
+	into := m.s.Collect(put)
 	for i, p := range m.parts {
-		if err := m.partition(i, p, put); err != nil {
+		l := m.logs[i]
+		err := into.Partition(p.tp, func(put plog.PutFile) (Marks, error) {
+			recovery, err := l.Files(put)
+			return Marks{Start: l.Start, End: l.End, Recovery: recovery, FirstDirty: l.FirstDirty}, err
+		})
+		if err != nil {
 			return fmt.Errorf("store: copying %s: %w", p.tp, err)
 		}
 		m.release(i)
 	}
-	log, snapshot := meta.Image(m.state, m.rev)
-	for _, f := range []struct {
-		name string
-		b    []byte
-	}{
-		{RecoveryFile, EncodeOffsets(m.recovery)},
-		{StartFile, EncodeOffsets(m.starts)},
-		{MarkFile, EncodeOffsets(m.marks)},
-		{CleanerFile, EncodeOffsets(m.cleaned)},
-		{meta.SnapshotName, snapshot},
-		{meta.LogName, log},
-		{PropertiesFile, encodeProperties(m.s.id)},
-	} {
-		if err := put(f.name, int64(len(f.b)), bytes.NewReader(f.b)); err != nil {
-			return err
-		}
-	}
-	return m.s.formatFiles(func(name string, b []byte) error { return put(name, int64(len(b)), bytes.NewReader(b)) })
-}
-
-func (m *Image) partition(i int, p *part, put plog.PutFile) error {
-	dir := p.tp.String()
-	id := encodeTopicID(p.tp.ID)
-	if err := put(path.Join(dir, TopicIDFile), int64(len(id)), bytes.NewReader(id)); err != nil {
-		return err
-	}
-	l := m.logs[i]
-	recovery, err := l.Files(func(name string, size int64, content io.Reader) error {
-		return put(path.Join(dir, name), size, content)
-	})
+	features, err := m.s.Features()
 	if err != nil {
 		return err
 	}
-	at := p.place()
-	m.recovery[at], m.marks[at] = recovery, l.End
-	if l.Start > 0 {
-		m.starts[at] = l.Start
-	}
-	if l.FirstDirty > 0 {
-		m.cleaned[at] = l.FirstDirty
-	}
-	return nil
+	return into.Finish(m.state, m.rev, features)
 }

@@ -85,18 +85,3 @@ func MendFormat(fs vfs.FS, dir string) error {
 	}
 	return WriteFeatures(fs, dir, names...)
 }
-
-// formatFiles calls put with the files that give a copy of the directory its format, the marker last.
-func (s *Store) formatFiles(put func(name string, b []byte) error) error {
-	names, err := Features(s.c.FS, s.c.Dir)
-	if err != nil {
-		return err
-	}
-	if names = withoutWAL(names); len(names) == 0 { // a copy is read from the segments, which have every byte
-		return put(FormatFile, encodeFormat(FormatVersion))
-	}
-	if err := put(FeaturesFile, encodeFeatures(names...)); err != nil {
-		return err
-	}
-	return put(FormatFile, encodeFormat(FormatFeatures))
-}

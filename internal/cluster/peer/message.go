@@ -64,6 +64,9 @@ type Replication struct {
 	Markers  []Marker
 	Marked   []Marked
 
+	BackupRequests  []BackupRequest
+	BackupResponses []BackupResponse
+
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
 	Release func()
@@ -97,6 +100,8 @@ func (r *Replication) fields(c *codec) {
 	list(c, 15, &r.Verified)
 	list(c, 16, &r.Markers)
 	list(c, 17, &r.Marked)
+	list(c, 18, &r.BackupRequests)
+	list(c, 19, &r.BackupResponses)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.

@@ -20,9 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// txnTopic is the transaction log.
-const txnTopic = "__transaction_state"
-
 // Local is this node's coordinator shards and led partitions. No method waits for another node.
 type Local interface {
 	// TxnEpoch returns the coordinator epoch of a partition of the transaction log that is loaded here.
@@ -170,7 +167,7 @@ func (a *addressee) moveTo(p *cluster.Partition, again int32) bool {
 
 // shardOf returns the partition of the transaction log that keeps a transactional id, or nil.
 func shardOf(v *cluster.View, txnID string) *cluster.Partition {
-	t := v.Topic(txnTopic)
+	t := v.Topic(cluster.TxnTopic)
 	if t == nil || len(t.Partitions) == 0 {
 		return nil
 	}
