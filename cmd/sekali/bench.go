@@ -237,7 +237,7 @@ func (c *benchTxnCmd) Run(io streams) error {
 	if c.Each < 1 {
 		return fmt.Errorf("--records-per-transaction %d: at least 1", c.Each)
 	}
-	return c.explainTxn(c.writing(io, c.Rate, c.benchShape, loadgen.Txn{Rate: c.Rate, Each: c.Each}), loadgen.Name())
+	return c.writing(io, c.Rate, c.benchShape, loadgen.Txn{Rate: c.Rate, Each: c.Each})
 }
 
 // benchConsumeCmd measures reading.

@@ -118,7 +118,6 @@ func (c *produceCmd) Run(io streams) error {
 	if conf.Acks == 0 {
 		stored = "sent"
 	}
-	err = c.explainTxn(err, conf.TransactionalID)
 	return fmt.Errorf("produce to %s: %w\n%s", cell(conf.Topic), err, result.Report(stored))
 }
 

@@ -142,7 +142,7 @@ func (c *txnDescribeCmd) Run(io streams) error {
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		described, err := kadm.NewClient(cl).DescribeTransactions(ctx, c.IDs...)
 		if err != nil {
-			return c.explainTxn(unwrapShards(err), c.IDs[0])
+			return unwrapShards(err)
 		}
 		all, errs := []describedTxn{}, []error(nil)
 		for _, t := range described.Sorted() {
@@ -150,7 +150,7 @@ func (c *txnDescribeCmd) Run(io streams) error {
 			case errors.Is(t.Err, kerr.TransactionalIDNotFound):
 				errs = append(errs, fmt.Errorf("%s: no such transactional id; see: sekali txn list", cell(t.TxnID)))
 			case t.Err != nil:
-				errs = append(errs, fmt.Errorf("describe %s: %w", cell(t.TxnID), c.explainTxn(t.Err, t.TxnID)))
+				errs = append(errs, fmt.Errorf("describe %s: %w", cell(t.TxnID), t.Err))
 			default:
 				all = append(all, describedTxn{ID: t.TxnID, State: t.State, ProducerID: t.ProducerID,
 					ProducerEpoch: t.ProducerEpoch, TimeoutMs: t.TimeoutMillis, Started: t.StartTimestamp,

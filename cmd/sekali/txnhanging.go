@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -177,7 +178,13 @@ func knownTransactions(ctx context.Context, adm *kadm.Client,
 		return known, nil
 	}
 	slices.Sort(ids)
-	listed, err := adm.ListTransactions(ctx, slices.Compact(ids), nil)
+	ids = slices.Compact(ids)
+	listed, err := adm.ListTransactions(ctx, ids, nil)
+	if err == nil && len(listed) < len(ids) { // a shard that moves between two nodes' responses is in neither
+		var again kadm.ListedTransactions
+		again, err = adm.ListTransactions(ctx, ids, nil)
+		maps.Copy(listed, again)
+	}
 	if err != nil || len(listed) == 0 {
 		return known, err
 	}
@@ -188,6 +195,8 @@ func knownTransactions(ctx context.Context, adm *kadm.Client,
 	for _, t := range described {
 		if t.Err == nil {
 			known[t.ProducerID] = &t
+		} else if kerr.IsRetriable(t.Err) {
+			return nil, fmt.Errorf("the coordinator of %s cannot be asked now; try again: %w", cell(t.TxnID), t.Err)
 		}
 	}
 	return known, nil
