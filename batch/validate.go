@@ -21,6 +21,7 @@ type Limits struct {
 
 	timed            bool
 	timeMin, timeMax int64
+	observer         Observer
 }
 
 // Times returns l with bounds for the time of every record that has one (is not -1), in milliseconds:

@@ -49,7 +49,7 @@ func (v View) walkFrom(s *stream, l *Limits) (Checked, error) {
 	w := walker{
 		buf: v[HeaderLen:], src: s, last: true,
 		limits: *l, baseTime: v.BaseTime(), top: int64(v.LastOffsetDelta()), exact: !l.Stored,
-		picky: l.Stored || l.RequireKey, calm: math.MinInt64,
+		picky: l.Stored || l.RequireKey || l.observer != nil, calm: math.MinInt64,
 		found: Checked{-1, 0}, noKey: -1,
 	}
 	if l.timed {
@@ -113,6 +113,9 @@ func (w *walker) run(count int32) error {
 		}
 		// A record in its place that is no later than those before it needs no further look.
 		if t := w.baseTime + f.time; f.offset != i || t > w.found.MaxTime || t < w.calm || w.picky {
+			if w.limits.observer != nil {
+				w.observe(buf[at:pos], &f)
+			}
 			if err := w.check(i, f.offset, f.time, f.part[0].n); err != nil {
 				return err
 			}
@@ -185,6 +188,9 @@ func (w *walker) refill() bool {
 
 // big checks a record of n bytes that is larger than the window, at pos, without ever holding all of it.
 func (w *walker) big(n int, i int32) error {
+	if w.limits.observer != nil {
+		return w.observeBig(n, i)
+	}
 	b := bigRecord{w: w, left: n}
 	b.skip(1) // attributes
 	delta := b.vlong()

@@ -35,6 +35,9 @@ func busyMetrics(t *testing.T) exposed {
 	n := startNode(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
 	c := n.dial()
 	made := c.makeTopic("t", 1)
+	if err := n.store.Alter(made.TopicID, dedupFor(10)); err != nil {
+		t.Fatal(err)
+	}
 	c.produce("t", 0, -1, -1, 1000, 3)
 	if err := n.engine.Ensure(t.Context()); err != nil {
 		t.Fatal(err)

@@ -27,6 +27,9 @@ func codeOf(err error) int16 {
 	if code := batch.Code(err); code != kerr.UnknownServerError.Code {
 		return code
 	}
+	if code := idCode(err); code != 0 {
+		return code
+	}
 	if code := catalogCode(err); code != 0 {
 		return code
 	}

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
+	"strings"
 
 	"sekali/store"
 
@@ -111,6 +112,10 @@ func (s *Server) describeTopic(c store.TopicConfig, names []string, synonyms, do
 	for _, t := range store.Settings() {
 		if t.Hidden || !asked(names, t.Name) {
 			continue
+		}
+		_, set := c.Set[t.Name]
+		if strings.HasPrefix(t.Name, store.IDSettingPrefix) && !set && !c.IDs.On() && len(names) == 0 {
+			continue // tools that copy all settings of a topic to Kafka would be rejected there
 		}
 		var chain []sourced
 		if v, ok := c.Set[t.Name]; ok {

@@ -100,6 +100,9 @@ func (s *Server) produce(c *conn, r *pending) {
 	}
 	if len(p.txn) > 0 {
 		s.produceTxn(p, req)
+		for i := range p.txn {
+			p.txn[i].b.In.IDs.Release()
+		}
 	}
 	c.drop(r)
 	if p.acks == acksNone {
@@ -210,14 +213,14 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
 	}
-	checked, err := v.Validate(*limits)
+	ids, checked, err := validate(v, limits, &t.Config.IDs)
 	if err != nil {
 		q.nameRecords(v, *limits, err)
 		q.invalid(err, log)
 		return
 	}
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
-	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version}
+	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids}
 	if q.leader != nil && !q.replicable(&ai) {
 		return
 	}
@@ -226,6 +229,7 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		return
 	}
 	q.out, err = log.Append(ai)
+	ids.Release()
 	q.appended(s, log, v, store.TP{Topic: t.Name, Partition: in.Partition}, err)
 }
 
@@ -236,7 +240,7 @@ func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err
 		return
 	}
 	if !q.out.Duplicate {
-		s.metrics.Appended(len(v), int(v.Count()))
+		s.metrics.Appended(len(v), keptRecords(v, &q.out))
 	} else if q.out.Mismatch {
 		s.metrics.Mismatched()
 		s.complaints.warn("a producer used the sequence numbers of a stored batch for other bytes", "remote",
@@ -266,6 +270,7 @@ func (s *Server) limitsOf(version int16, c *store.TopicConfig) batch.Limits {
 func (q *part) rejected(log *plog.Log, err error) {
 	code := byID(codeOf(err), q.ids)
 	if code != kerr.DuplicateSequenceNumber.Code {
+		q.explainIDs(err)
 		q.refuse(code, log.Offsets().Start)
 		return
 	}

@@ -55,6 +55,7 @@ func (c *Config) fillZeros() {
 	setDefault(&c.Store.Syncers, syncersDefault)
 	setDefault(&c.Store.RecoveryThreads, recoveryDefault)
 	setDefault(&c.Store.ProducersMax, producersDefault)
+	setDefault(&c.Store.IDBytesMax, store.IDBytesDefault)
 	setDefault(&c.Store.ProducerExpire, producerExpireDefault)
 	c.Store.Clean, c.Store.Scrub = c.Store.Clean.WithDefaults(), c.Store.Scrub.WithDefaults()
 	setDefault(&c.Txns.TimeoutMaxMs, txnTimeoutMaxDefault)

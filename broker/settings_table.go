@@ -159,6 +159,8 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 			}
 			return nil
 		}},
+	integer("sekali.dedup.memory.bytes", "Memory that the tables of message ids may reserve on this node.",
+		1, math.MaxInt64, func(c *Config) *int64 { return &c.Store.IDBytesMax }),
 	{Name: "sekali.durability", Type: kmsg.ConfigTypeString,
 		Doc: "fsync: a write is acknowledged and visible once it is on the device; written: once it is in the page cache.",
 		get: func(c *Config) string { return choice(c.Store.Written, "written", "fsync") },

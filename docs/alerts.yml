@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} forgot producers that were idle for less than a day"
           action: Raise sekali.producers.max, or find the client that makes a producer for every record.
+      - alert: SekaliMessageIDsFillUp
+        expr: sekali_dedup_fill_ratio > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A partition of {{ $labels.topic }} holds over 80 % of sekali.dedup.max.ids"
+          action: When it is full, new message ids are rejected or old ones forgotten early. Raise the setting, or shorten the window.
   - name: sekali-transactions
     rules:
       - alert: SekaliTransactionHangs

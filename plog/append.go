@@ -6,6 +6,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/check"
+	"sekali/internal/idmap"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 )
@@ -35,6 +36,8 @@ type AppendIn struct {
 	// batch is committed (acks=0 or 1).
 	Epoch      int32
 	LeaderOnly bool
+
+	IDs *idmap.Batch // the batch's message ids; nil: Append takes them itself if the log has a window
 }
 
 // AppendOut is what became of a batch. Base and Last are -1 where nothing is known to be stored, Time is -1 unless the
@@ -47,6 +50,8 @@ type AppendOut struct {
 	Unproven                bool  // an unknown producer went on where it says it stood
 	Err                     error // of this batch, in AppendAll
 	Epoch                   int32 // of a replicated log: the leader epoch in which Until holds (AfterCommitted)
+
+	Drops *Drops // the records dropped by their message ids; nil: none. If all were, Base may be that of the originals
 }
 
 // pending is a batch that was accepted and waits for its write.
@@ -60,7 +65,8 @@ type pending struct {
 // Append stores one batch at the end of the log and returns when its bytes are written, not when they are durable.
 // Errors: *RejectError (after DuplicateOld with Until set: that answer waits too), ErrTooLarge, ErrFull, ErrOffline,
 // ErrClosed, ErrDeleted. After ErrOffline the batch may be found by recovery, else it is not stored. A
-// replicated log also returns ErrNotLeader and ErrBacklog.
+// replicated log also returns ErrNotLeader and ErrBacklog; one with message ids a *batch.RecordError, ErrIDPending,
+// ErrIDsUnavailable, ErrIDsFull and ErrIDsTooMany.
 func (l *Log) Append(in AppendIn) (AppendOut, error) {
 	var out AppendOut
 	if err := l.enter(); err != nil {
@@ -72,6 +78,10 @@ func (l *Log) Append(in AppendIn) (AppendOut, error) {
 	if err := l.lockForWrite(); err != nil {
 		return l.nothing(), err
 	}
+	if l.ids.state.Load() != nil {
+		l.mu.Unlock()
+		return l.appendWithIDs(in)
+	}
 	wrote := false
 	if l.judge(&in, &p, &out, l.end.Load(), touch) {
 		out.Err = l.write(&p)
@@ -80,15 +90,21 @@ func (l *Log) Append(in AppendIn) (AppendOut, error) {
 		}
 	}
 	l.unlock()
-	switch {
-	case !wrote:
+	if wrote {
+		l.announce(&in)
+	} else {
 		l.settle(&out)
-	case in.Lazy:
-		l.o.Lazy()
-	default:
-		l.o.Dirty()
 	}
 	return out, out.Err
+}
+
+// announce asks for the flush of a batch that was written; mu is free.
+func (l *Log) announce(in *AppendIn) {
+	if in.Lazy {
+		l.o.Lazy()
+	} else {
+		l.o.Dirty()
+	}
 }
 
 // nothing is the answer for a batch that was not looked at.
@@ -99,6 +115,15 @@ func (l *Log) nothing() AppendOut {
 // judge decides about a batch that would get offset next, and stamps it if it is accepted; under mu. If not, out says
 // what it is instead.
 func (l *Log) judge(in *AppendIn, p *pending, out *AppendOut, next, touch int64) bool {
+	if !l.screen(in, p, out, next, touch) {
+		return false
+	}
+	l.place(in, out, next)
+	return true
+}
+
+// screen is the decision of judge; it leaves the batch as it is.
+func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64) bool {
 	*out = l.nothing()
 	v := in.Batch
 	if int64(len(v)) > l.cfg.SegmentBytes {
@@ -122,13 +147,18 @@ func (l *Log) judge(in *AppendIn, p *pending, out *AppendOut, next, touch int64)
 		}
 		out.Unproven = d.Unproven
 	}
+	return true
+}
+
+// place gives an accepted batch its offsets.
+func (l *Log) place(in *AppendIn, out *AppendOut, next int64) {
+	v := in.Batch
 	l.stamp(in, next)
 	out.Base, out.Last = next, v.LastOffset()
 	out.Until = out.Last + 1
 	if l.cfg.AppendTime {
 		out.Time = v.MaxTime()
 	}
-	return true
 }
 
 // describe fills p with what the producer state asks about a batch as received.
@@ -219,7 +249,7 @@ func (l *Log) wrote(v batch.View, last, time int64) {
 	if l.o.Void != nil {
 		l.keep(v)
 	}
-	if time > l.tail.time {
+	if time > l.tail.time && v.Count() > 0 {
 		l.tail.time, l.tail.last = time, last
 	}
 	if size := l.active.Size(); l.o.Written && size/hurryBytes != (size-n)/hurryBytes {

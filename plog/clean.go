@@ -66,7 +66,7 @@ func (l *Log) cleanable(now int64) (segs []*segment.Segment, cfg Config) {
 	if l.down.Load() != nil || l.stopped || !cfg.Compact || l.quit.Load() > 0 {
 		return nil, cfg
 	}
-	bound = min(bound, l.durable, l.lim.stable.Load())
+	bound = l.belowIDFiles(min(bound, l.durable, l.lim.stable.Load()))
 	if l.rep != nil {
 		bound = min(bound, l.rep.denseFrom)
 	}

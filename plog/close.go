@@ -39,6 +39,7 @@ func (l *Log) endCleaning() func() {
 
 // shut ends the service whatever its state, and lets go of the segments; chore is held.
 func (l *Log) shut(d *down) {
+	l.stopIDs()
 	l.mu.Lock()
 	l.takeDown(d, "")
 	segs := l.segs
@@ -60,6 +61,7 @@ func (l *Log) finish() error {
 	if err := l.SyncFiles(); err != nil {
 		return err
 	}
+	l.closeIDs()
 	end := l.end.Load()
 	if high := l.lim.high.Load(); l.rep != nil && high < end {
 		return l.finishUncommitted(high)

@@ -38,6 +38,11 @@ func (l *Log) Truncate(epoch int32, offset int64) error {
 	defer l.endCleaning()()
 	l.chore.Lock()
 	defer l.chore.Unlock()
+	resume, err := l.suspendIDs(max(offset, l.lim.high.Load()))
+	defer resume()
+	if err != nil {
+		return l.fail("truncate", err)
+	}
 	if err := l.lockFollower(epoch); err != nil {
 		return err
 	}
@@ -52,7 +57,7 @@ func (l *Log) Truncate(epoch int32, offset int64) error {
 	l.mu.Unlock()
 
 	r.gate.Lock()
-	err := l.cutTail(offset)
+	err = l.cutTail(offset)
 	r.gate.Unlock()
 
 	l.mu.Lock()

@@ -55,10 +55,11 @@ func (l *Log) followOne(v batch.View) error {
 		}
 	}
 	l.follow(v.LeaderEpoch(), v.BaseOffset())
-	if err := l.lockForWrite(); err != nil {
+	d, now, err := l.lockWithIDs(l.lockForWrite)
+	if err != nil {
 		return err
 	}
-	defer l.unlock()
+	defer l.unlockWithIDs(d, func() { d.follow(v, l.end.Load(), now) })
 	if !l.active.Fits(v) {
 		if err := l.roll(); err != nil {
 			return err

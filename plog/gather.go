@@ -67,6 +67,10 @@ func (l *Log) AppendAll(in []AppendIn, out []AppendOut) error {
 		}
 		return err
 	}
+	if l.ids.state.Load() != nil {
+		l.mu.Unlock()
+		return l.appendEach(in, out)
+	}
 	before := l.end.Load()
 	err := l.appendAll(in, out, touch)
 	wrote := l.end.Load() != before

@@ -159,6 +159,9 @@ func (m *Image) files(put PutFile) (recovery int64, err error) {
 			return 0, err
 		}
 	}
+	if err := m.idFiles(small); err != nil {
+		return 0, err
+	}
 	snapshots := m.snapshots()
 	if n := len(snapshots); n > 0 {
 		recovery = snapshots[n-1]

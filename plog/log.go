@@ -22,6 +22,7 @@ import (
 	"sekali/index"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/idmap"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"
@@ -45,6 +46,8 @@ type Config struct {
 	AppendTime bool // message.timestamp.type=LogAppendTime
 	Compact    bool // cleanup.policy has compact
 	Delete     bool // cleanup.policy has delete: retention by time and size
+
+	IDs idmap.Config // sekali.dedup.*
 }
 
 // MarkKind names one of the offsets the data directory keeps per log.
@@ -127,6 +130,11 @@ type Options struct {
 	LeadFrom   int32 // the lowest epoch that Lead accepts: above the last role of a log that is opened anew (R4)
 	Needed     bool  // what Replicate writes may use the room that is kept on a full disk, as AppendIn.Needed may
 
+	// For message ids. IDGroup is called, under Log.mu, when the log gets a window; nil: its ids count for itself alone.
+	Partition int32
+	IDGroup   func() *IDGroup
+	Calm      *clock.Calm // by which ids age; nil: Clock
+
 	// What the data directory knows; the files are the caller's. Unknown offsets are 0, an unknown LogStart is -1: the
 	// first segment then begins the log. A known one is exact, and a first segment above it is corruption.
 	Recovery, LogStart, Mark, FirstDirty int64
@@ -164,6 +172,7 @@ type Log struct {
 	_   [cacheLine]byte
 
 	late lateFaults
+	ids  idSlot
 
 	firstDirty atomic.Int64 // of compaction; above 0 there may be holes. The holder of cleaner stores
 	holes      atomic.Int64 // Holes.Below: from here on offsets are dense. The holder of chore stores
@@ -309,7 +318,11 @@ func (l *Log) Configure(c Config) {
 	if l.down.Load() == nil {
 		l.active.Limit(c.SegmentBytes, c.SegmentMs)
 	}
+	load := l.configureIDs(c.IDs)
 	l.mu.Unlock()
+	if load {
+		l.loadIDs()
+	}
 }
 
 // config is the present settings.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"sekali/batch"
+	"sekali/internal/idmap"
 	"sekali/pidmap"
 )
 
@@ -22,18 +23,23 @@ func (l *Log) AppendMarkerAt(epoch int32, m batch.Marker, redo bool) (AppendOut,
 	if err := l.enter(); err != nil {
 		return out, err
 	}
-	if err := l.lockForWrite(); err != nil {
+	d, now, err := l.lockWithIDs(l.lockForWrite)
+	if err != nil {
 		return out, err
 	}
 	if l.rep != nil {
 		if !l.rep.role.Load().leads(epoch) {
-			l.unlock()
+			l.unlockWithIDs(d, func() {})
 			return out, ErrNotLeader
 		}
 		out.Epoch = epoch
 	}
-	err := l.appendMarker(m, redo, &out)
-	l.unlock()
+	err = l.appendMarker(m, redo, &out)
+	l.unlockWithIDs(d, func() {
+		if err == nil && !out.Duplicate {
+			endTxn(d.table, m.PID, m.Commit, out.Base, idmap.StampAt(now))
+		}
+	})
 	if err == nil && !out.Duplicate {
 		l.o.Dirty()
 	}

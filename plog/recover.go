@@ -52,6 +52,7 @@ func Open(o Options) (*Log, Report, error) {
 	if r.rep.Cut.Bytes > 0 {
 		l.o.Events.Cut(r.rep.Cut)
 	}
+	l.openIDs(r.found)
 	return l, r.rep, nil
 }
 

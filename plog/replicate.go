@@ -16,16 +16,22 @@ var errFollowAhead = errors.New("leader epoch above the one that is followed")
 func (l *Log) Replicate(epoch int32, raw []byte) error {
 	markers, invalid := checkRun(epoch, raw)
 	touch := l.touch()
-	if err := l.lockFollower(epoch); err != nil {
+	d, now, err := l.lockWithIDs(func() error { return l.lockFollower(epoch) })
+	if err != nil {
 		return err
 	}
 	before, err := l.end.Load(), invalid
 	if err == nil && len(raw) > 0 {
 		err = l.replicateRun(raw, markers || l.o.Needed, touch)
 	}
-	wrote := l.end.Load() != before
+	end := l.end.Load()
+	wrote := end != before
 	l.gather.reset()
-	l.unlock()
+	l.unlockWithIDs(d, func() {
+		if wrote {
+			d.follow(raw, end, now)
+		}
+	})
 	if wrote {
 		l.rep.dirty()
 	}

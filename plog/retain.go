@@ -19,6 +19,7 @@ func (l *Log) Tick(now int64) {
 	l.expire()
 	l.rollByAge(now)
 	l.checkpoint()
+	l.tickIDs(now)
 	_ = l.StoreStart() // a failure was reported, and the next Tick tries again
 	if l.down.Load() == nil {
 		l.retain(now)
@@ -62,7 +63,7 @@ func (l *Log) retain(now int64) {
 	cfg := l.config()
 	cfg.Delete = cfg.Delete && l.leading() // a follower removes only what lies below its leader's log start
 	segs := l.view.Load().segs
-	start, stable := l.lim.start.Load(), l.lim.stable.Load()
+	start, stable := l.lim.start.Load(), l.belowIDs(l.lim.stable.Load())
 	n, base := 0, segs[0].ID().Base
 	total := l.Size()
 	for n < min(len(segs), dropMax) {
@@ -188,6 +189,7 @@ func (l *Log) deleteBefore(offset int64) error {
 	l.changed(Started)
 	l.unlock()
 	l.cutEpochHead(offset)
+	l.forgetIDsBelow(offset)
 	return nil
 }
 

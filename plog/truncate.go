@@ -30,6 +30,11 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.voidEntries(); err != nil {
 		return err
 	}
+	resume, err := l.suspendIDs(offset)
+	defer resume()
+	if err != nil {
+		return err
+	}
 	l.dropSnapshot()
 	if err := l.allowCut(offset); err != nil {
 		return err

@@ -11,6 +11,7 @@ const (
 	Damaged                     // see Log.Damaged
 	Down                        // see Log.Err
 	Full                        // an append was rejected with ErrFull
+	Forgot                      // a leader's floor of message ids moved (Log.IDProgress)
 )
 
 // Watch sets the one function that is notified of changes of a replicated log; nil removes it. fn runs outside Log.mu

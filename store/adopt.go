@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/idmap"
 	"sekali/internal/kraft"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -51,7 +52,7 @@ func (s *Store) look(name string) (content, error) {
 // ourFile knows the files of a partition directory by their names.
 func ourFile(name string) bool {
 	if name == TopicIDFile || strings.HasPrefix(name, "leader-epoch-checkpoint") ||
-		strings.HasPrefix(name, plog.HolesFile) {
+		strings.HasPrefix(name, plog.HolesFile) || strings.HasPrefix(name, idmap.FilePrefix) {
 		return true
 	}
 	digits, suffix, _ := strings.Cut(name, ".")

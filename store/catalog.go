@@ -26,6 +26,7 @@ func (s *Store) swap(topics ...*Topic) {
 	n := &Catalog{ByName: maps.Clone(old.ByName), ByID: maps.Clone(old.ByID)}
 	for _, t := range topics {
 		n.ByName[t.Name], n.ByID[t.ID] = t, t
+		s.ids.show(t)
 	}
 	s.cat.Store(n)
 }
@@ -35,6 +36,7 @@ func (s *Store) drop(t *Topic) {
 	old := s.cat.Load()
 	n := &Catalog{ByName: maps.Clone(old.ByName), ByID: maps.Clone(old.ByID)}
 	delete(n.ByID, t.ID)
+	s.ids.drop(t.ID)
 	if n.ByName[t.Name] == t {
 		delete(n.ByName, t.Name)
 	}

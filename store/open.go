@@ -195,6 +195,7 @@ func (s *Store) loadCatalog() (meta.Rev, error) {
 	s.defaults = s.storedDefaults()
 	for _, t := range topics {
 		r := record{id: t.ID, Partitions: t.Partitions, State: stateActive, Internal: t.Internal, Imported: t.Imported}
+		r.IDs = t.HadIDs
 		if t.Deleting {
 			r.State = stateDeleting
 		}
@@ -357,6 +358,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		Recovery: p.recovery.Load(), LogStart: p.start.Load(), Mark: p.durable.Load(), FirstDirty: p.cleaned.Load(),
 		Clean: clean, Adopt: s.adopting, Gaps: s.gaps, Persist: p.persist,
 	}
+	o.Partition, o.Calm, o.IDGroup = p.tp.Partition, s.calm, func() *plog.IDGroup { return s.ids.join(p.tp.ID) }
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire
 	if s.cl != nil {
 		o.Replicated, o.LeadFrom, o.Needed = true, p.leadFrom, IsInternalName(p.tp.Topic)

@@ -34,6 +34,7 @@ type record struct {
 	State      string `json:"state"`
 	Internal   bool   `json:"internal,omitempty"`
 	Imported   bool   `json:"imported,omitempty"` // from Apache Kafka; see holdImported
+	IDs        bool   `json:"ids,omitempty"`      // it has, or once had, message ids
 
 	id TopicID
 }
@@ -87,6 +88,7 @@ type TopicInfo struct {
 	Deleting   bool
 	Set        map[string]string // settings, never nil
 	Imported   bool              // from a directory of Apache Kafka
+	HadIDs     bool              // it has, or once had, message ids: its batches may lack records
 }
 
 // Adopted reports whether some topic was written by Apache Kafka, whose compaction leaves holes between segments too.
@@ -106,7 +108,7 @@ func ReadCatalog(st *meta.State) (topics []TopicInfo, servers map[string]map[str
 				return false
 			}
 			info := TopicInfo{Name: name, ID: r.id, Partitions: r.Partitions, Internal: r.Internal,
-				Deleting: r.State == stateDeleting, Set: map[string]string{}, Imported: r.Imported}
+				Deleting: r.State == stateDeleting, Set: map[string]string{}, Imported: r.Imported, HadIDs: r.IDs}
 			if c, ok := st.Get(configPrefix + name); ok {
 				info.Set, err = decodeSet(c)
 			}

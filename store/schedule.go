@@ -51,6 +51,7 @@ func (s *Store) Tick() {
 		s.sched.sweep = now
 		s.c.Shared.Sweep()
 	}
+	s.repeat(FeaturesFile, s.noticeIDs())
 	s.tickLogs()
 	s.repeat("recovery points", s.filePoints())
 	s.watchFaults(now)
@@ -332,6 +333,9 @@ func (s *Store) show(p *part, l *plog.Log, fault error) {
 	t, ok := s.cat.Load().ByID[p.tp.ID]
 	if !ok || p.evicted {
 		return
+	}
+	if l != nil {
+		l.Configure(t.Config.forLog(p.tp)) // the settings may have changed while it was being opened
 	}
 	n := *t
 	n.Partitions, n.Faults = append([]*plog.Log{}, t.Partitions...), append([]error{}, t.Faults...)

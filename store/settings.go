@@ -81,7 +81,7 @@ const (
 
 // table is the one place that knows topic settings: parsing, checks, defaults, description and effect. Names, types,
 // defaults and bounds are those of Kafka 4.4 (its LogConfig class); "no effect" is said where it is true.
-var table = []rule{
+var table = withIDRules([]rule{
 	{name: "cleanup.policy", typ: TypeList, def: "delete", server: byName("log.cleanup.policy"),
 		valid: oneOf("compact", "delete"),
 		doc: "What happens to old data: 'delete' drops segments by retention.ms and retention.bytes; with 'compact' " +
@@ -212,7 +212,7 @@ var table = []rule{
 		apply: func(c *TopicConfig, v value) { c.SegmentMs = v.n }},
 	{name: "unclean.leader.election.enable", typ: TypeBool, def: "false",
 		server: byName("unclean.leader.election.enable"), doc: "No effect on one node: there is no election."},
-}
+})
 
 // replicaPair is an element of a list of throttled replicas.
 var replicaPair = regexp.MustCompile(`^(\*|[0-9]+:[0-9]+|)$`)

@@ -55,6 +55,7 @@ type Config struct {
 	AddressMax      int64         // bytes of address space that are free before Open; 0: unknown
 	Conns           func() int    // connections there are, which take files too; nil: none. It must not call the store
 	Rand            io.Reader     // source of ids; nil: crypto/rand
+	IDBytesMax      int64         // sekali.dedup.memory.bytes; 0: IDBytesDefault
 	Clean           CleanConfig
 	Scrub           ScrubConfig
 
@@ -155,6 +156,7 @@ type Store struct {
 	load     plog.Load
 	reserve  reserve
 	rooms    rooms
+	ids      idTopics
 	calm     *clock.Calm
 	sync     *syncer
 	wal      writeAhead

@@ -50,6 +50,11 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 		}
 		conds = append(conds, meta.Cond{Key: topicPrefix + n.Name})
 		rec := record{id: id, Partitions: n.Partitions, State: stateActive, Internal: n.Internal}
+		if rec.IDs = s.overDefaults(n.Config).IDs.On(); rec.IDs {
+			if err := s.useIDs(); err != nil {
+				return nil, err
+			}
+		}
 		ops = append(ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 		if len(n.Config.Set) > 0 {
 			ops = append(ops, meta.Op{Key: configPrefix + n.Name, Value: encodeSet(s.overDefaults(n.Config).Set)})
@@ -121,6 +126,9 @@ func (s *Store) unlay(all []*part) {
 		if l := p.log.Load(); l != nil {
 			p.log.Store(nil)
 			s.report("closing a new partition", l.Close())
+		}
+		if p.tp.Partition == 0 {
+			s.ids.drop(p.tp.ID)
 		}
 		if p.laid {
 			s.report("removing a new partition", vfs.RemoveAll(s.c.FS, p.dir))
@@ -198,7 +206,7 @@ func (s *Store) validate(in []NewTopic) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen := map[string]bool{}
-	total, mapped := 0, int64(0)
+	total, mapped, reserved := 0, int64(0), int64(0)
 	for _, n := range in {
 		err := CheckName(n.Name)
 		if err == nil && seen[n.Name] {
@@ -217,6 +225,10 @@ func (s *Store) validate(in []NewTopic) error {
 		total, mapped = total+int(n.Partitions), mapped+mappedBy(n.Partitions, &config)
 		if err == nil {
 			err = s.room(total, mapped)
+		}
+		if err == nil {
+			err = s.admitIDs(builtin.IDs, config.IDs, n.Partitions, n.Internal, reserved)
+			reserved += config.IDs.Reserved(int(n.Partitions))
 		}
 		if err != nil {
 			return &TopicError{n.Name, err}
@@ -263,6 +275,9 @@ func (s *Store) AddPartitions(name string, total int32) error {
 	if total <= rec.Partitions || total > PartitionsMax {
 		return fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, rec.Partitions, total)
 	}
+	if err := s.admitIDPartitions(t, total); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	err = s.room(int(total-rec.Partitions), mappedBy(total-rec.Partitions, &t.Config))
 	s.mu.Unlock()
@@ -295,6 +310,9 @@ func (s *Store) ValidatePartitions(name string, total int32) error {
 	}
 	if total <= rec.Partitions || total > PartitionsMax {
 		return fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, rec.Partitions, total)
+	}
+	if err := s.admitIDPartitions(t, total); err != nil {
+		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -343,7 +361,7 @@ func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]st
 	if err != nil {
 		return err
 	}
-	_, _, cond, err := s.activeTopic(t.Name)
+	_, rec, cond, err := s.activeTopic(t.Name)
 	if err != nil {
 		return ErrUnknownTopicID
 	}
@@ -351,7 +369,15 @@ func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]st
 	if len(set) > 0 {
 		op.Value = encodeSet(set)
 	}
-	err = s.commit([]meta.Cond{cond}, []meta.Op{op})
+	ops := []meta.Op{op}
+	if !rec.IDs && s.overDefaults(TopicConfig{Set: set}).IDs.On() {
+		if err := s.useIDs(); err != nil {
+			return err
+		}
+		rec.IDs = true
+		ops = append(ops, meta.Op{Key: cond.Key, Value: encodeRecord(rec)})
+	}
+	err = s.commit([]meta.Cond{cond}, ops)
 	if errors.Is(err, errConflict) {
 		return ErrUnknownTopicID
 	}
@@ -390,6 +416,9 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 	if err == nil && t.Internal && (c.Delete || !c.Compact) {
 		err = &InvalidConfigError{"cleanup.policy", "this topic must stay compact: committed offsets and transactions are " +
 			"read from it at each start, however old they are"}
+	}
+	if err == nil {
+		err = s.admitIDs(t.Config.IDs, c.IDs, int32(len(t.parts)), t.Internal, 0)
 	}
 	return t, c.Set, err
 }

@@ -53,6 +53,7 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock)
 		recSeconds: desc("sekali_recovery_seconds", "Time to open and recover all logs when the process began."),
 	})
 	m.reg.MustRegister(sampler(func(out samples) { out.wal(s) }))
+	m.reg.MustRegister(newIDCollector(s))
 	// Only this figure takes the lock of each log, which a stalled write holds.
 	m.registerDeadlined("producers", eagerGauge{
 		desc("sekali_producers", "Producers known, summed over partitions."),

@@ -42,6 +42,8 @@ var table = map[string]row{
 	"pidmap": {project: []string{"internal/check"}, third: []string{"github.com/cespare/xxhash"}},
 	"wire":   {project: []string{"internal/buf"}, third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
 
+	"internal/idmap": {project: []string{"batch", "internal/check"}, third: []string{"github.com/cespare/xxhash"}},
+
 	"segment": {project: []string{"batch", "index", "internal/vfs", "internal/buf", "internal/check"}},
 	"meta":    {project: []string{"internal/vfs", "internal/clock", "internal/check"}},
 
@@ -59,13 +61,13 @@ var table = map[string]row{
 	"internal/kraft/krafttest": {project: []string{"batch", "internal/vfs"}},
 
 	"plog": {project: []string{
-		"clean", "segment", "index", "pidmap", "batch",
+		"clean", "segment", "index", "pidmap", "internal/idmap", "batch",
 		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
 	"internal/wal": {project: []string{"internal/vfs"}},
 	"store": {
 		project: []string{
-			"internal/retention", "internal/wal",
+			"internal/retention", "internal/idmap", "internal/wal",
 			"internal/kraft",
 			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
 			"internal/units",
@@ -171,6 +173,7 @@ var table = map[string]row{
 	},
 	"broker": {
 		project: []string{
+			"internal/idmap",
 			"internal/fetchsession", "internal/twophase",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",

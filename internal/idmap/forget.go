@@ -1,0 +1,131 @@
+package idmap
+
+import (
+	"math"
+	"sort"
+)
+
+// Expire forgets the oldest ids as long as they were settled by cutoffMs, at most budget of them. It reports whether
+// more are due.
+func (t *Table) Expire(cutoffMs int64, budget int) (more bool) {
+	for limit := t.head + int64(budget); t.head < t.tail; {
+		when, end := t.stampAt(t.head)
+		if when.Ms() > cutoffMs {
+			return false
+		}
+		if t.head >= limit {
+			return true
+		}
+		t.forgetUpTo(min(end, limit))
+	}
+	return false
+}
+
+// CanSpare reports whether the oldest n entries may go when room is needed: each was settled by cutoffMs, or its age
+// is a guess.
+func (t *Table) CanSpare(n int, cutoffMs int64) bool {
+	for at := t.head; at < t.head+int64(n); {
+		if at >= t.tail {
+			return false
+		}
+		when, end := t.stampAt(at)
+		if when.Ms() > cutoffMs && !when.Guessed {
+			return false
+		}
+		at = end
+	}
+	return true
+}
+
+// Shrink forgets the oldest settled ids until Held is at most limit or none is left. It returns how many of them were
+// settled after cutoffMs.
+func (t *Table) Shrink(limit int, cutoffMs int64) (early int) {
+	for t.Held() > limit && t.head < t.tail {
+		when, end := t.stampAt(t.head)
+		before := t.n
+		t.forgetUpTo(min(end, t.head+int64(t.Held()-limit)))
+		if when.Ms() > cutoffMs {
+			early += before - t.n
+		}
+	}
+	return early
+}
+
+// forgetUpTo forgets the ids from the head up to a position in the head's chunk.
+func (t *Table) forgetUpTo(position int64) {
+	c, from := t.settledAt(t.head)
+	for to := int(position - c.first); from < to; from += touchAhead {
+		sum, end := uint64(0), min(from+touchAhead, to)
+		for i := from; i < end; i++ {
+			hash := c.entries[i].Digest.hash()
+			sum += t.shardOf(hash).touch(tag(hash))
+		}
+		t.touched = sum
+		for i := from; i < end; i++ {
+			t.forget(c, i)
+		}
+	}
+	t.skipForgotten()
+}
+
+// ForgetBelow forgets the ids of the records below an offset, pending ones too.
+func (t *Table) ForgetBelow(offset int64) {
+	for _, c := range t.chunks {
+		if c == nil || c.low >= offset {
+			continue
+		}
+		for i := range c.entries {
+			if c.entries[i].Offset < offset {
+				t.forget(c, i)
+			}
+		}
+		c.findLow()
+	}
+	t.skipForgotten()
+}
+
+func (c *chunk) findLow() {
+	c.low = math.MaxInt64
+	for i := range c.entries {
+		if e := &c.entries[i]; !e.forgotten() {
+			c.low = min(c.low, e.Offset)
+		}
+	}
+}
+
+// Floor returns an offset below which no id is remembered or pending: as a rule the lowest one, and end if the table
+// is empty.
+func (t *Table) Floor(end int64) int64 {
+	if len(t.queue) > 0 {
+		t.queue[0].findLow()
+	}
+	for _, c := range t.chunks {
+		if c != nil {
+			end = min(end, c.low)
+		}
+	}
+	return end
+}
+
+// Oldest returns the date of the oldest settled id, or false if there is none.
+func (t *Table) Oldest() (Stamp, bool) {
+	if t.head == t.tail {
+		return Stamp{}, false
+	}
+	when, _ := t.stampAt(t.head)
+	return when, true
+}
+
+// SettledBy returns a date by which every id was settled whose batch or commit marker lies below an offset, or false
+// if the table is empty. An entry at or above the offset was settled after all of those, wherever the search meets it.
+func (t *Table) SettledBy(offset int64) (Stamp, bool) {
+	if t.head == t.tail {
+		return Stamp{}, false
+	}
+	n := sort.Search(int(t.tail-t.head), func(i int) bool {
+		c, at := t.settledAt(t.head + int64(i))
+		return max(c.entries[at].Offset, ^c.entries[at].Offset) >= offset
+	})
+	when, _ := t.stampAt(t.head + int64(max(n-1, 0)))
+	return when, true
+}

@@ -1,0 +1,205 @@
+package idmap
+
+import (
+	"math"
+	"sort"
+)
+
+const (
+	chunkBits = 10
+	chunkLen  = 1 << chunkBits
+
+	// touchAhead is how many ids have their slots loaded before the first of them is looked at.
+	touchAhead = 32
+)
+
+// chunk holds up to chunkLen entries: settled ones, or pending ones of one transaction.
+type chunk struct {
+	entries []Entry
+	marks   []mark // of settled entries
+	txn     *txn   // of pending entries
+	first   int64  // the position of entries[0] among all settled ones
+	low     int64  // no remembered entry has a lower offset
+	number  uint32
+}
+
+// mark dates the entries of a chunk from the mark before it up to end.
+type mark struct {
+	second  uint32
+	end     uint16
+	guessed bool
+}
+
+func (m mark) stamp() Stamp { return Stamp{m.second, m.guessed} }
+
+// Table is the ids of one partition. Settled ones stand in a queue in the order of settling and leave from its head; a
+// position counts them from the table's creation. The zero value is empty.
+type Table struct {
+	shards [shardCount]shard
+	chunks []*chunk // by number
+	unused []uint32 // numbers
+
+	queue      []*chunk
+	head, tail int64 // positions; the entry at head is never a forgotten one
+	txns       map[int64]*txn
+	commits    []commit
+	pending    int // entries in txns
+	n          int // remembered ids
+
+	touched uint64 // keeps the loads of touch from being optimised away
+}
+
+// Len is the number of ids that are remembered or pending.
+func (t *Table) Len() int { return t.n }
+
+// Held is the number of entries that take memory: Len, and forgotten ones that have not reached the head.
+func (t *Table) Held() int { return int(t.tail-t.head) + t.pending }
+
+// Positions returns the position of the oldest settled id and the one after the newest.
+func (t *Table) Positions() (head, tail int64) { return t.head, t.tail }
+
+func (t *Table) shardOf(hash uint64) *shard { return &t.shards[hash%shardCount] }
+
+func (t *Table) at(r ref) (*chunk, *Entry) {
+	c := t.chunks[r>>chunkBits]
+	return c, &c.entries[r%chunkLen]
+}
+
+func (c *chunk) ref(i int) ref { return ref(c.number<<chunkBits) | ref(i) }
+
+// settledAt returns the chunk of a position between head and tail, and the place in it.
+func (t *Table) settledAt(position int64) (*chunk, int) {
+	i := int(position - t.queue[0].first)
+	return t.queue[i/chunkLen], i % chunkLen
+}
+
+func (t *Table) newChunk() *chunk {
+	c := &chunk{low: math.MaxInt64, number: uint32(len(t.chunks))}
+	if n := len(t.unused); n > 0 {
+		c.number, t.unused = t.unused[n-1], t.unused[:n-1]
+		t.chunks[c.number] = c
+	} else {
+		t.chunks = append(t.chunks, c)
+	}
+	return c
+}
+
+func (t *Table) freeChunk(c *chunk) {
+	t.chunks[c.number] = nil
+	t.unused = append(t.unused, c.number)
+}
+
+func (c *chunk) add(e Entry) ref {
+	c.entries, c.low = append(c.entries, e), min(c.low, e.Offset)
+	return c.ref(len(c.entries) - 1)
+}
+
+// touch loads the slots of the ids from i on, each time that i has used up those loaded before.
+func (t *Table) touch(ids []ID, i int) {
+	if i%touchAhead != 0 {
+		return
+	}
+	sum := uint64(0)
+	for j := i; j < min(i+touchAhead, len(ids)); j++ {
+		sum += t.shardOf(ids[j].hash).touch(tag(ids[j].hash))
+	}
+	t.touched = sum
+}
+
+// Hit is a stored copy of an id.
+type Hit struct {
+	Entry
+	Pending bool // in the open transaction of Producer
+	Producer
+	// Needs is the offset that the high watermark must have passed before the copy is safe: that of the record, or of
+	// its commit marker.
+	Needs int64
+}
+
+// Find calls fn for each copy of each id, with the id's place in ids. There are several only where the log had
+// duplicates before ids were switched on, or where this table remembers an id longer than the leader's did.
+func (t *Table) Find(ids []ID, fn func(i int, h Hit)) {
+	if t.n == 0 {
+		return
+	}
+	for i := range ids {
+		t.touch(ids, i)
+		s, tag := t.shardOf(ids[i].hash), tag(ids[i].hash)
+		for j := s.seek(tag); j < len(s.slots) && sameTag(s.slots[j], tag); j++ {
+			r := ref(s.slots[j])
+			switch c, e := t.at(r); {
+			case e.Digest != ids[i].Digest:
+			case c.txn != nil:
+				fn(i, Hit{Entry: *e, Pending: true, Producer: c.txn.Producer, Needs: e.Offset})
+			default:
+				fn(i, Hit{Entry: *e, Needs: max(e.Offset, t.markerOf(c.first+int64(r%chunkLen)))})
+			}
+		}
+	}
+}
+
+// Add settles the ids of a batch outside transactions that is stored at a base offset.
+func (t *Table) Add(ids []ID, base int64, when Stamp) {
+	for i := range ids {
+		t.touch(ids, i)
+		t.settle(ids[i].entry(base), ids[i].hash, when)
+	}
+}
+
+func (id *ID) entry(base int64) Entry { return Entry{id.Digest, id.Content, base + int64(id.Delta)} }
+
+// settle puts an entry at the tail. It takes the place of an older settled copy.
+func (t *Table) settle(e Entry, hash uint64, when Stamp) {
+	if t.tail%chunkLen == 0 {
+		c := t.newChunk()
+		c.first, c.entries = t.tail, make([]Entry, 0, chunkLen)
+		t.queue = append(t.queue, c)
+	}
+	c := t.queue[len(t.queue)-1]
+	r := c.add(e)
+	t.tail++
+	if n := len(c.marks); n == 0 || c.marks[n-1].stamp() != when {
+		c.marks = append(c.marks, mark{second: when.Second, guessed: when.Guessed})
+	}
+	c.marks[len(c.marks)-1].end = uint16(len(c.entries))
+
+	s, tag := t.shardOf(hash), tag(hash)
+	s.makeRoom()
+	i := s.seek(tag)
+	for ; i < len(s.slots) && sameTag(s.slots[i], tag); i++ {
+		if in, old := t.at(ref(s.slots[i])); in.txn == nil && old.Digest == e.Digest {
+			old.Offset, s.slots[i] = ^old.Offset, tag|uint64(r)
+			t.skipForgotten()
+			return
+		}
+	}
+	s.insert(i, tag|uint64(r))
+	t.n++
+}
+
+// forget takes the entry at place i of a chunk out of the index, unless it is out already.
+func (t *Table) forget(c *chunk, i int) {
+	if e := &c.entries[i]; !e.forgotten() {
+		hash := e.Digest.hash()
+		t.shardOf(hash).remove(tag(hash), c.ref(i))
+		e.Offset = ^e.Offset
+		t.n--
+	}
+}
+
+// skipForgotten moves the head to the oldest id that is remembered.
+func (t *Table) skipForgotten() {
+	for t.head < t.tail && t.queue[0].entries[t.head%chunkLen].forgotten() {
+		if t.head++; t.head%chunkLen == 0 {
+			t.freeChunk(t.queue[0])
+			t.queue[0], t.queue = nil, t.queue[1:]
+		}
+	}
+}
+
+// stampAt returns the date of a settled position, and the position up to which its chunk has that date.
+func (t *Table) stampAt(position int64) (when Stamp, end int64) {
+	c, i := t.settledAt(position)
+	m := c.marks[sort.Search(len(c.marks), func(j int) bool { return int(c.marks[j].end) > i })]
+	return m.stamp(), c.first + int64(m.end)
+}

@@ -1,0 +1,277 @@
+package plog
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/idmap"
+)
+
+// Message ids (docs/message-ids.md). A log with a window has a dedup, whose table follows from the batches and markers
+// of the log. Whoever writes either takes the id lock first, then Log.mu, and changes the table after the bytes are
+// written (I5).
+
+const (
+	// idGraceMax bounds the time after a start or an election in which no id expires: senders could not retry.
+	idGraceMax = 5 * time.Minute
+	// idExpireBudget is how many ids expire under one hold of the id lock.
+	idExpireBudget = 4096
+)
+
+// IDRejection is a reason for which a batch is rejected by its ids.
+type IDRejection int
+
+// The reasons.
+const (
+	IDInvalid IDRejection = iota
+	IDUnavailable
+	IDPending
+	IDConflict
+	IDFull
+	IDRejections // how many there are
+)
+
+// String returns the reason as a metric's label.
+func (r IDRejection) String() string {
+	return [IDRejections]string{"invalid", "unavailable", "pending", "conflict", "full"}[r]
+}
+
+// IDGroup is what the logs of one topic with message ids share. It outlives a log that is opened again. The zero value
+// is a group without logs.
+type IDGroup struct {
+	ByID, BySequence atomic.Int64               // duplicate records
+	Forgotten        atomic.Int64               // ids that gave way within their window
+	Rejected         [IDRejections]atomic.Int64 // batches
+
+	mu   sync.Mutex // the id lock of a topic whose ids count across partitions
+	logs atomic.Pointer[[]*Log]
+}
+
+// SetLogs names the log of every partition of the topic, nil where there is none. logs must not change afterwards.
+func (g *IDGroup) SetLogs(logs []*Log) { g.logs.Store(&logs) }
+
+// idSlot is a log's place for its dedup.
+type idSlot struct {
+	state  atomic.Pointer[dedup] // stored under Log.mu; nil: no window
+	gate   atomic.Pointer[int32] // the leader epoch in which the gate is open
+	litter atomic.Bool           // there may be id files although there is no window
+	halt   atomic.Int32          // how many want no table to load
+	loader sync.Mutex            // held while a table loads; after Log.chore, before the id lock
+}
+
+// dedup is one life of a log's id table. It is replaced when the header or the scope changes, and by a truncation.
+type dedup struct {
+	l         *Log
+	group     *IDGroup
+	mu        *sync.Mutex // the id lock
+	header    string
+	wide      bool // the ids of the group's other logs count too
+	fromFiles bool // the window was on before this life
+
+	cfg    atomic.Pointer[idmap.Config]
+	ready  atomic.Bool // the table is loaded
+	unfile atomic.Bool // a checkpoint is wanted
+
+	floor, filed  atomic.Int64 // offsets: see Table.Floor; the End of the newest file. 0 until ready
+	count, oldest atomic.Int64 // Table.Len; wall milliseconds, 0: no id is settled
+	held          atomic.Int64
+
+	// Under mu.
+	table       *idmap.Table
+	leader      IDProgress
+	leaderEpoch int32
+
+	// Of the loader until ready, then of the holder of Log.chore.
+	graceFrom time.Duration
+	led       int32 // the leader epoch in which graceFrom was set
+	disk      idFiles
+}
+
+func (l *Log) newDedup(c idmap.Config, fromFiles bool) *dedup {
+	d := &dedup{l: l, mu: new(sync.Mutex), header: c.Header, fromFiles: fromFiles, leaderEpoch: noEpoch, led: noEpoch}
+	d.cfg.Store(&c)
+	if l.o.IDGroup == nil {
+		d.group = new(IDGroup)
+	} else if d.group = l.o.IDGroup(); c.TopicWide() {
+		d.mu, d.wide = &d.group.mu, true
+	}
+	return d
+}
+
+// configureIDs takes the settings of ids; under mu. It reports whether there is a table to load.
+func (l *Log) configureIDs(c idmap.Config) (load bool) {
+	switch d := l.ids.state.Load(); {
+	case !c.On():
+		if d != nil {
+			l.ids.state.Store(nil)
+			l.ids.litter.Store(true)
+		}
+	case d == nil || d.header != c.Header || d.cfg.Load().PerPartition != c.PerPartition:
+		l.ids.state.Store(l.newDedup(c, false))
+		return true
+	case *d.cfg.Load() != c:
+		changed := c
+		d.cfg.Store(&changed)
+		d.unfile.Store(true)
+	}
+	return false
+}
+
+// idNow is the wall time by which ids age, in milliseconds. No lock may be held: the clock may log a jump.
+func (l *Log) idNow() int64 {
+	if l.o.Calm != nil {
+		return l.o.Calm.Wall()
+	}
+	return l.o.Clock.Wall()
+}
+
+// lockWithIDs takes the id lock, if the log has a window, and then Log.mu through lock. Without an error the caller
+// ends with unlockWithIDs.
+func (l *Log) lockWithIDs(lock func() error) (d *dedup, now int64, err error) {
+	for {
+		if d = l.ids.state.Load(); d != nil {
+			now = l.idNow()
+			d.mu.Lock()
+		}
+		if err = lock(); err == nil {
+			if l.ids.state.Load() == d {
+				return d, now, nil
+			}
+			l.mu.Unlock()
+		}
+		if d != nil {
+			d.mu.Unlock()
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+}
+
+// unlockWithIDs gives back both locks, and between them lets update change a loaded table. Waiters fire after that:
+// they may write markers.
+func (l *Log) unlockWithIDs(d *dedup, update func()) {
+	if d != nil {
+		l.mu.Unlock()
+		if d.ready.Load() {
+			update()
+			d.publish()
+		}
+		d.mu.Unlock()
+		l.mu.Lock()
+	}
+	l.unlock()
+}
+
+// publish shows the size of the table to those who take no lock; under the id lock.
+func (d *dedup) publish() {
+	when, _ := d.table.Oldest()
+	d.count.Store(int64(d.table.Len()))
+	d.held.Store(int64(d.table.Held()))
+	d.oldest.Store(when.Ms())
+}
+
+// endTxn settles or frees the ids of the transaction that the marker at an offset ends.
+func endTxn(t *idmap.Table, pid int64, commit bool, offset int64, when idmap.Stamp) {
+	if commit {
+		t.Commit(pid, offset, when)
+	} else {
+		t.Abort(pid)
+	}
+}
+
+// IDStats is the state of one log's id table.
+type IDStats struct {
+	IDs    int64 // remembered or pending
+	Age    time.Duration
+	Loaded bool
+}
+
+// IDStats returns the number of ids and the age of the oldest. It takes no lock of the log.
+func (l *Log) IDStats() IDStats {
+	d := l.ids.state.Load()
+	if d == nil {
+		return IDStats{}
+	}
+	s := IDStats{IDs: d.count.Load(), Loaded: d.ready.Load()}
+	if oldest := d.oldest.Load(); oldest > 0 {
+		s.Age = time.Duration(max(l.idNow()-oldest, 0)) * time.Millisecond
+	}
+	return s
+}
+
+// tickIDs is the housekeeping of ids; chore is held.
+func (l *Log) tickIDs(now int64) {
+	d := l.ids.state.Load()
+	switch {
+	case d == nil:
+		if l.ids.litter.Load() && l.ck.held == 0 {
+			l.ids.litter.Store(false)
+			l.removeIDFiles(func(string) bool { return true })
+		}
+	case !d.ready.Load():
+		l.loadIDs()
+	default:
+		d.expire(now)
+		d.checkpoint(false)
+	}
+}
+
+// expire forgets what is older than the window, or on a follower what its leader has forgotten, and moves the floor.
+func (d *dedup) expire(now int64) {
+	l, window := d.l, d.cfg.Load().WindowMs
+	role, mono := l.Role(), l.o.Clock.Mono()
+	if role.Leader && role.Epoch != d.led {
+		d.led, d.graceFrom = role.Epoch, mono
+	}
+	ages := (l.rep == nil || role.Leader) && mono-d.graceFrom >= min(time.Duration(window)*time.Millisecond, idGraceMax)
+	for more := ages; more; {
+		d.mu.Lock()
+		more = d.table.Expire(now-window, idExpireBudget)
+		d.mu.Unlock()
+	}
+	d.mu.Lock()
+	high := l.lim.high.Load()
+	if role.follows(d.leaderEpoch) {
+		d.table.ForgetBelow(min(d.leader.Floor, high))
+	}
+	d.table.Passed(high)
+	floor := d.table.Floor(l.end.Load())
+	moved := d.floor.Swap(floor) != floor
+	d.publish()
+	d.mu.Unlock()
+	if moved && role.Leader {
+		l.rep.notify(Forgot)
+	}
+}
+
+// forgetIDsBelow forgets the ids below a new log start; mu is free.
+func (l *Log) forgetIDsBelow(start int64) {
+	d := l.ids.state.Load()
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ready.Load() {
+		d.table.ForgetBelow(start)
+		d.publish()
+	}
+}
+
+// belowIDs lowers an offset up to which retention would delete, so that the log can always rebuild the table.
+func (l *Log) belowIDs(offset int64) int64 {
+	if d := l.ids.state.Load(); d != nil {
+		return min(offset, max(d.floor.Load(), l.lim.start.Load()))
+	}
+	return offset
+}
+
+// belowIDFiles is belowIDs for compaction, which must also leave the markers that a start replays after the files.
+func (l *Log) belowIDFiles(offset int64) int64 {
+	if d := l.ids.state.Load(); d != nil {
+		return min(offset, d.floor.Load(), d.filed.Load())
+	}
+	return offset
+}

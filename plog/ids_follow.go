@@ -1,0 +1,128 @@
+package plog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sekali/batch"
+	"sekali/internal/idmap"
+)
+
+// OpenIDGate lets the leader of an epoch take batches whose ids count across partitions, once the gates of all the
+// topic's logs are open. Call it only when every replica that could be elected has fetched in that epoch: until then a
+// copy of an id that this log does not have may come back with an election. Any other role closes the gate.
+func (l *Log) OpenIDGate(epoch int32) { l.ids.gate.Store(&epoch) }
+
+// CloseIDGate takes OpenIDGate back.
+func (l *Log) CloseIDGate() { l.ids.gate.Store(nil) }
+
+func (l *Log) idGateOpen() bool {
+	if l.rep == nil {
+		return true
+	}
+	epoch := l.ids.gate.Load()
+	return epoch != nil && l.rep.role.Load().leads(*epoch)
+}
+
+// IDProgress is what a leader tells its followers of its id table. It is zero for a log without a window.
+type IDProgress struct {
+	Floor int64 // it remembers no id below this offset
+	Held  int64 // how many it holds, which may be above a limit that was lowered
+	AgeMs int64 // of the last batch that is sent along, at least
+}
+
+// IDProgress returns what goes to a follower with the batches from offset from to before next.
+func (l *Log) IDProgress(from, next int64) IDProgress {
+	d := l.ids.state.Load()
+	if d == nil || !d.ready.Load() {
+		return IDProgress{}
+	}
+	p := IDProgress{Floor: d.floor.Load(), Held: d.held.Load()}
+	if from < min(next, l.lim.high.Load()) { // what is uncommitted is taken for new
+		now := l.idNow()
+		d.mu.Lock()
+		if when, ok := d.table.SettledBy(next); ok {
+			p.AgeMs = max(now-when.Ms(), 0)
+		}
+		d.mu.Unlock()
+	}
+	return p
+}
+
+// FollowIDs notes the progress of the leader of an epoch, before the batches that came with it are replicated.
+func (l *Log) FollowIDs(epoch int32, p IDProgress) {
+	if d := l.ids.state.Load(); d != nil {
+		d.mu.Lock()
+		d.leader, d.leaderEpoch = p, epoch
+		d.mu.Unlock()
+	}
+}
+
+// follow enters the ids of the leader's batches that lie below end; under the id lock. A follower judges nothing.
+func (d *dedup) follow(raw []byte, end, now int64) {
+	l, limit := d.l, d.cfg.Load().MaxIDs
+	if role := l.Role(); role.follows(d.leaderEpoch) {
+		now, limit = now-max(d.leader.AgeMs, 0), max(limit, int(d.leader.Held))
+	}
+	for len(raw) > 0 {
+		v, rest, err := batch.Next(raw)
+		if err != nil || v.LastOffset() >= end {
+			break
+		}
+		if err := takeIDs(d.table, d.header, v, idmap.StampAt(now)); err != nil {
+			l.late.put(opIDs, err)
+		}
+		raw = rest
+	}
+	d.table.Shrink(limit, now)
+}
+
+// takeIDs replays one stored batch into a table. Ids that a client could not have written are skipped.
+func takeIDs(t *idmap.Table, header string, v batch.View, when idmap.Stamp) error {
+	if v.Attrs().Control() {
+		m, err := batch.ParseMarker(v)
+		if err == nil {
+			endTxn(t, m.PID, m.Commit, v.BaseOffset(), when)
+		} else if !errors.Is(err, batch.ErrNoMarker) {
+			return fmt.Errorf("control batch at offset %d: %w", v.BaseOffset(), err)
+		}
+		return nil
+	}
+	ids, err := idmap.Stored(v, header)
+	if err != nil {
+		return fmt.Errorf("the message ids of the batch at offset %d are not known: %w", v.BaseOffset(), err)
+	}
+	enterIDs(t, v, ids.IDs, v.BaseOffset(), when)
+	ids.Release()
+	return nil
+}
+
+// suspendIDs gives up the table before the log is cut at an offset, and removes the files that reach beyond it; chore
+// is held. resume loads the table again, as at a start; it must be called after an error too.
+func (l *Log) suspendIDs(offset int64) (resume func(), err error) {
+	l.ids.halt.Add(1)
+	l.ids.loader.Lock()
+	resume = func() {
+		l.ids.loader.Unlock()
+		l.ids.halt.Add(-1)
+		l.loadIDs()
+	}
+	l.mu.Lock()
+	d := l.ids.state.Load()
+	if d != nil {
+		l.ids.state.Store(l.newDedup(*d.cfg.Load(), true))
+	}
+	l.mu.Unlock()
+	if d == nil && !l.ids.litter.Load() {
+		return resume, nil
+	}
+	offsets, err := l.listIDFiles()
+	if offsets = slices.DeleteFunc(offsets, func(at int64) bool { return at <= offset }); len(offsets) == 0 {
+		return resume, err
+	}
+	for _, at := range offsets {
+		err = errors.Join(err, l.o.FS.Remove(l.idPath(at)))
+	}
+	return resume, errors.Join(err, l.o.FS.SyncDir(l.o.Dir))
+}

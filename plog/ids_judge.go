@@ -1,0 +1,228 @@
+package plog
+
+import (
+	"errors"
+	"fmt"
+
+	"sekali/batch"
+	"sekali/internal/idmap"
+)
+
+// The errors of a batch with message ids, besides a *batch.RecordError. Nothing was stored; all but the last may pass.
+var (
+	// ErrIDPending means that an id's other copy is not safe yet, and may still vanish.
+	ErrIDPending = errors.New("plog: a message id is in another producer's open transaction, or not yet committed in " +
+		"another partition; send the batch again")
+	// ErrIDsUnavailable means that not all ids of the topic can be looked up here.
+	ErrIDsUnavailable = errors.New("plog: the topic's message ids are still loading, or not all of its partitions are " +
+		"online and led by this node; send the batch again")
+	// ErrIDsFull means that the batch's new ids do not fit until older ones expire.
+	ErrIDsFull = errors.New("plog: the partition's table of message ids is full; raise sekali.dedup.max.ids, shorten " +
+		"sekali.dedup.window.ms, or send the batch again later")
+	// ErrIDsTooMany means that they never will.
+	ErrIDsTooMany = errors.New("plog: the batch, or its transaction, has more new message ids than " +
+		"sekali.dedup.max.ids; raise that setting or send fewer at once")
+)
+
+// codeInvalidRecord is Kafka's INVALID_RECORD.
+const codeInvalidRecord = 87
+
+// Drop is a record that was not stored because its original is.
+type Drop struct {
+	Index     int32 // of the record in its batch
+	Partition int32 // of the original
+	Offset    int64
+}
+
+// Drops is the records that a batch has lost, in order. Every other record i is at offset Base+i.
+type Drops struct {
+	Base int64
+	List []Drop
+}
+
+// original is the stored copy of one id of a batch.
+type original struct {
+	found, same bool // same: in its content
+	partition   int32
+	offset      int64
+}
+
+// idVerdict is what the ids say about a batch.
+type idVerdict struct {
+	err       error
+	why       IDRejection
+	originals []original // by place among the ids; nil: none is known
+	lose      []int32    // the records to drop
+	fresh     []idmap.ID // the ids of the others
+}
+
+func rejectIDs(why IDRejection, err error) idVerdict { return idVerdict{err: err, why: why} }
+
+func invalidRecord(index int32, format string, args ...any) error {
+	return &batch.RecordError{Index: index, Code: codeInvalidRecord, Text: fmt.Sprintf(format, args...)}
+}
+
+// checkIDs tests what needs no table.
+func checkIDs(ids *idmap.Batch, c *idmap.Config) error {
+	switch {
+	case ids.Malformed != idmap.None:
+		return invalidRecord(ids.Malformed, "the message id in the header %q %s", ids.Header, ids.Flaw)
+	case ids.Missing != idmap.None && c.Require:
+		return invalidRecord(ids.Missing, "the record lacks the header %q, which sekali.dedup.require.id demands",
+			ids.Header)
+	case ids.Keyless != idmap.None && c.PerPartition:
+		return invalidRecord(ids.Keyless, "with sekali.dedup.scope=partition a record with a message id needs a key, "+
+			"so that it goes to the same partition when it is sent again")
+	}
+	return nil
+}
+
+// peers appends the dedups whose tables count for d, itself among them, or returns nil unless all of them can be
+// trusted; under the id lock. On a replicated log that takes a leader whose gate is open.
+func (d *dedup) peers(dst []*dedup) []*dedup {
+	if !d.ready.Load() {
+		return nil
+	}
+	if !d.wide {
+		return append(dst, d)
+	}
+	logs, own := d.group.logs.Load(), int(d.l.o.Partition)
+	if logs == nil || own >= len(*logs) || (*logs)[own] != d.l {
+		return nil
+	}
+	for _, l := range *logs {
+		if l == nil || l.down.Load() != nil || !l.idGateOpen() {
+			return nil
+		}
+		peer := l.ids.state.Load()
+		if peer == nil || peer.mu != d.mu || peer.header != d.header || !peer.ready.Load() {
+			return nil
+		}
+		dst = append(dst, peer)
+	}
+	return dst
+}
+
+// lookUp finds the originals of a batch's ids; under the id lock. waits: one of them may still vanish while the batch
+// stays. That cannot happen to one in this partition, which lies before the batch, unless its transaction aborts.
+func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID) (originals []original, waits bool) {
+	var own idmap.Producer
+	own.PID, own.Epoch = v.Producer()
+	txn := v.Attrs().Transactional()
+	for _, peer := range peers {
+		high := peer.l.lim.high.Load()
+		peer.table.Find(ids, func(i int, h idmap.Hit) {
+			if h.Pending && (!txn || h.Producer != own) || peer != d && h.Needs >= high {
+				waits = true
+			}
+			if originals == nil {
+				originals = make([]original, len(ids))
+			}
+			if o, same := &originals[i], h.Content == ids[i].Content; !o.found || same && (!o.same || peer == d) {
+				*o = original{true, same, peer.l.o.Partition, h.Offset}
+			}
+		})
+	}
+	return originals, waits
+}
+
+// judge decides about a batch by its ids, and changes nothing; under the id lock.
+func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64) idVerdict {
+	if err := checkIDs(ids, c); err != nil {
+		return rejectIDs(IDInvalid, err)
+	}
+	if len(ids.IDs) == 0 {
+		return idVerdict{}
+	}
+	var room [8]*dedup
+	peers := d.peers(room[:0])
+	if peers == nil {
+		return rejectIDs(IDUnavailable, ErrIDsUnavailable)
+	}
+	originals, waits := d.lookUp(peers, v, ids.IDs)
+	if waits {
+		return rejectIDs(IDPending, ErrIDPending)
+	}
+	verdict := divide(ids.IDs, originals, c)
+	if verdict.err == nil {
+		if err := d.fits(v, len(verdict.fresh), c, now); err != nil {
+			return rejectIDs(IDFull, err)
+		}
+	}
+	return verdict
+}
+
+// divide sorts the records with ids into duplicates and new ones, unless one conflicts with its original.
+func divide(ids []idmap.ID, originals []original, c *idmap.Config) idVerdict {
+	v := idVerdict{originals: originals, fresh: ids}
+	for i := range ids {
+		id := &ids[i]
+		known := originals != nil && originals[i].found
+		switch mayDiffer := c.DropConflicts && !id.Strict; {
+		case known && !originals[i].same && !mayDiffer:
+			return rejectIDs(IDConflict, invalidRecord(id.Delta, "the message id is already stored with other content, "+
+				"in partition %d at offset %d; give each message an id of its own",
+				originals[i].partition, originals[i].offset))
+		case !known && id.Twin != idmap.None && ids[id.Twin].Content != id.Content && !mayDiffer:
+			return rejectIDs(IDConflict, invalidRecord(id.Delta, "record %d of this batch has the same message id and "+
+				"other content; give each message an id of its own", ids[id.Twin].Delta))
+		case known || id.Twin != idmap.None:
+			if v.lose == nil {
+				v.fresh = ids[:i:i] // appending copies
+			}
+			v.lose = append(v.lose, id.Delta)
+		case v.lose != nil:
+			v.fresh = append(v.fresh, *id)
+		}
+	}
+	return v
+}
+
+// fits tests that the table has room for n new ids, or can make it. Pending ids never give way.
+func (d *dedup) fits(v batch.View, n int, c *idmap.Config, now int64) error {
+	excess := d.table.Held() + n - c.MaxIDs
+	if n == 0 || excess <= 0 {
+		return nil
+	}
+	pid, _ := v.Producer()
+	pending, own := d.table.Pending(pid)
+	txn := v.Attrs().Transactional()
+	switch {
+	case c.Forget && (!txn || pending+n <= c.MaxIDs):
+		return nil
+	case n > c.MaxIDs || txn && own+n > c.MaxIDs:
+		return ErrIDsTooMany
+	case !c.Forget && d.table.CanSpare(excess, now-c.WindowMs):
+		return nil
+	}
+	return ErrIDsFull
+}
+
+// report puts into out the records that the batch stored at out.Base has lost, and the offset to respond with: the
+// first original's, where the client can count on from it.
+func (d *dedup) report(out *AppendOut, ids []idmap.ID, originals []original) {
+	drops, here := Drops{Base: out.Base}, d.l.o.Partition
+	for i := range ids {
+		o := original{ids[i].Twin != idmap.None, true, here, 0}
+		if originals != nil && originals[i].found {
+			o = originals[i]
+		} else if o.found {
+			o.offset = out.Base + int64(ids[ids[i].Twin].Delta)
+		}
+		if o.found && (o.partition != here || o.offset != out.Base+int64(ids[i].Delta)) {
+			drops.List = append(drops.List, Drop{ids[i].Delta, o.partition, o.offset})
+		}
+	}
+	if drops.List == nil {
+		return
+	}
+	out.Drops = &Drops{drops.Base, drops.List}
+	first := drops.List[0].Offset
+	inOrder := int64(len(drops.List)) == out.Last-out.Base+1
+	for i, drop := range drops.List {
+		inOrder = inOrder && drop.Partition == here && drop.Offset == first+int64(i)
+	}
+	if inOrder {
+		out.Base, out.Last = first, first+out.Last-out.Base
+	}
+}

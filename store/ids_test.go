@@ -1,0 +1,115 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"sekali/batch"
+	"sekali/internal/vfs"
+	"sekali/plog"
+)
+
+// idSet makes settings of message ids from pairs of a short name and a value.
+func idSet(pairs ...string) map[string]string {
+	set := map[string]string{}
+	for i := 0; i < len(pairs); i += 2 {
+		set[IDSettingPrefix+pairs[i]] = pairs[i+1]
+	}
+	return set
+}
+
+func appendID(l *plog.Log, id string) (plog.AppendOut, error) {
+	b := batch.Builder{BaseTime: 1_700_000_000_000}
+	b.Add(batch.Record{Headers: []batch.Header{{Key: "message-id", Value: []byte(id)}}})
+	v := b.Done(0, -1, -1, -1)
+	out, err := l.Append(plog.AppendIn{Batch: v, Checked: batch.Checked{MaxTime: v.MaxTime()}})
+	if err != nil {
+		return out, err
+	}
+	durable := make(chan error, 1)
+	l.AfterDurable(out.Until, &plog.Waiter{Fn: func(err error) { durable <- err }})
+	return out, <-durable
+}
+
+func rejectsSetting(t *testing.T, err error, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !errors.As(err, new(*InvalidConfigError)) || !strings.Contains(err.Error(), text) {
+			t.Errorf("%v, want a rejected setting and %q", err, text)
+		}
+	}
+}
+
+func TestSettingsOfMessageIDs(t *testing.T) {
+	n := mustStart(t, vfs.NewMem(), func(c *Config) { c.IDBytesMax = 48 * 1000 })
+	defer mustClose(t, n)
+	create := func(partitions int32, pairs ...string) error {
+		return n.s.Validate(NewTopic{Name: "new", Partitions: partitions, Config: TopicConfig{Set: idSet(pairs...)}})
+	}
+	rejectsSetting(t, create(1, "window.ms", "999"), "at least 1000")
+	rejectsSetting(t, create(1, "window.ms", "31d"), "2592000000")
+	rejectsSetting(t, create(1, "header", ""), "1 to 256")
+	rejectsSetting(t, create(1, "header", "sekali-request"), "reserved")
+	rejectsSetting(t, create(65, "window.ms", "1h", "max.ids", "1"), "at most 64")
+	ok(t, create(65, "window.ms", "1h", "max.ids", "1", "scope", "partition"))
+
+	wide := n.create(t, "wide", 2, idSet("window.ms", "1h", "max.ids", "300"))
+	n.create(t, "narrow", 1, idSet("window.ms", "1h", "max.ids", "100", "scope", "partition"))
+	rejectsSetting(t, create(2, "window.ms", "1h", "max.ids", "151"), "48096", "48000")
+	rejectsSetting(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "451")), "48096")
+	rejectsSetting(t, n.s.AddPartitions("wide", 4), "62400")
+	half := TopicConfig{Set: idSet("window.ms", "1h", "max.ids", "200")}
+	rejectsSetting(t, n.s.Validate(NewTopic{Name: "a", Partitions: 1, Config: half},
+		NewTopic{Name: "b", Partitions: 1, Config: half}), "52800")
+	for name, total := range map[string]int32{"wide": 65, "narrow": 2} {
+		if err := n.s.AddPartitions(name, total); !errors.Is(err, ErrPartitions) {
+			t.Errorf("%s with %d partitions: %v", name, total, err)
+		}
+	}
+	for name, value := range map[string]string{"header": "id", "scope": "partition"} {
+		rejectsSetting(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "300", name, value)), "only while")
+	}
+	ok(t, n.s.Alter(wide.ID, nil))
+	ok(t, n.s.Alter(wide.ID, idSet("window.ms", "1h", "max.ids", "450", "header", "id")))
+}
+
+func TestIDsCountInAllPartitionsThatATopicHas(t *testing.T) {
+	fs := vfs.NewMem()
+	n := mustStart(t, fs, nil)
+	id := n.create(t, "t", 1, nil).ID
+	stores := func(partition int32, text string, want bool) {
+		t.Helper()
+		out, err := appendID(n.s.Catalog().ByID[id].Partitions[partition], text)
+		if err != nil || want != (out.Drops == nil) {
+			t.Fatalf("%s in partition %d: %+v, %v", text, partition, out, err)
+		}
+	}
+	stores(0, "a", true)
+	if names, err := Features(fs, dataDir); names != nil || err != nil {
+		t.Errorf("features before the first window: %q, %v", names, err)
+	}
+	ok(t, n.s.Alter(id, idSet("window.ms", "1h")))
+	ok(t, n.s.AddPartitions("t", 2))
+	stores(1, "a", false)
+	ok(t, n.s.Alter(id, nil))
+	ok(t, n.s.AddPartitions("t", 3))
+	stores(2, "b", true)
+	ok(t, n.s.Alter(id, idSet("window.ms", "1h")))
+	stores(0, "b", false)
+	mustClose(t, n)
+
+	n = mustStart(t, fs, nil)
+	defer mustClose(t, n)
+	stores(1, "b", false)
+	ok(t, n.s.Alter(id, nil))
+	names, err := Features(fs, dataDir)
+	ok(t, err)
+	same(t, "features", names, FeatureMessageIDs)
+	state, _, err := n.m.Snapshot(context.Background())
+	ok(t, err)
+	if topics, _, err := ReadCatalog(state); err != nil || !topics[0].HadIDs || topics[0].Partitions != 3 {
+		t.Errorf("%+v, %v", topics, err)
+	}
+}
