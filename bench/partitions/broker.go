@@ -26,6 +26,8 @@ type broker struct {
 func startBroker(ctx context.Context, s setup, name string) (b *broker, err error) {
 	program := localcluster.Sekali(*binary)
 	switch {
+	case name == ours && s.setting != "":
+		program = localcluster.Sekali(*binary, s.setting)
 	case name == written:
 		program = localcluster.Sekali(*binary, "sekali.durability=written")
 	case name == baseline && *before != "":

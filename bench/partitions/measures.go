@@ -25,15 +25,15 @@ const (
 	flushesPerTxn  = "flush calls/transaction"
 	megabytes      = "MB/s"
 	amplification  = "device bytes/byte"
-	startLoaded    = "s, killed under load"
-	startIdle      = "s, killed with an empty ring"
+	startFull      = "s, killed with a full ring"
+	startEmpty     = "s, killed with an empty ring"
 	resident       = "MiB"
 	anonymous      = "MiB without files"
 )
 
 var units = []string{
 	turnsPerSecond, cpuPerTurn, compiling, flushesPerTxn, megabytes, amplification,
-	startLoaded, startIdle, resident, anonymous,
+	startFull, startEmpty, resident, anonymous,
 }
 
 func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
@@ -120,14 +120,13 @@ func writtenToDevice(path string) (int64, error) {
 	return sectors * sectorBytes, err
 }
 
-// restarts kills the daemon the moment that a load ends, when the write-ahead log is as full as that load keeps it, and
-// again after the start that has emptied it.
+// restarts kills the daemon when its load has filled the write-ahead log, and again when a start has emptied it.
 func restarts(ctx context.Context, b *broker, r row) (map[string]float64, error) {
-	if _, err := r.shape.Run(ctx, b.Cluster, r.name, *turn); err != nil {
+	if _, err := r.shape.Run(ctx, b.Cluster, r.name, 0); err != nil {
 		return nil, err
 	}
 	values := map[string]float64{}
-	for _, unit := range []string{startLoaded, startIdle} {
+	for _, unit := range []string{startFull, startEmpty} {
 		if err := b.Nodes[0].Kill(); err != nil {
 			return nil, err
 		}

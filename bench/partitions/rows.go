@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"sekali/bench/shape"
+	"sekali/store"
 )
 
 // The sides.
@@ -29,10 +31,11 @@ func programOf(side string) string {
 
 // setup is how the brokers of some rows run. Each setup starts on empty directories.
 type setup struct {
-	name   string
-	nodes  int
-	traced bool // flush calls are logged
-	slow   bool // and each returns 1 ms late
+	name    string
+	nodes   int
+	traced  bool   // flush calls are logged
+	slow    bool   // and each returns 1 ms late
+	setting string // of the side sekali
 }
 
 var (
@@ -79,6 +82,10 @@ var (
 	bothKafkas   = []string{apache, apacheFlushed}
 
 	counted = setup{name: "flush calls", nodes: 1, traced: true}
+
+	// A checkpoint begins when the ring is half full. This one takes a full ring of the default size without any.
+	roomy    = setup{name: "start", nodes: 1, setting: fmt.Sprint("sekali.wal.bytes=", 4*store.WALBytesDefault)}
+	fullRing = shape.Shape{Clients: 16, Records: 8, Partitions: 128, Total: store.WALBytesDefault / shape.ValueBytes}
 )
 
 var rows = []row{
@@ -96,8 +103,7 @@ var rows = []row{
 	{"flushes-tv1", "the same in protocol 1", counted, loneTV1, nil, alone, flushCalls},
 	{"large", "up to 1 GiB in large batches, 1 partition", setup{name: "large batches", nodes: 1}, bulk,
 		withBaseline, nil, deviceBytes},
-	{"start", "start after `kill -9`, 128 partitions", setup{name: "start", nodes: 1}, writers.Over(128),
-		alone, nil, restarts},
+	{"start", "start after `kill -9`, 128 partitions", roomy, fullRing, alone, nil, restarts},
 	{"memory", "memory after a load on 128 partitions", setup{name: "memory", nodes: 1}, writers.Over(128),
 		nil, withBaseline, memory},
 }

@@ -66,8 +66,8 @@ func judge(f figures) []goal.Result {
 			against("three-128", apache, turnsPerSecond, over)),
 		least(0.95).Judge("large", "large batches: rate against the baseline", against("large", baseline, megabytes, over)),
 		most(1.1).Judge("large", "device bytes for each byte", f[cell{"large", ours, amplification}]),
-		most(1).Judge("start", "start after `kill -9` under load: seconds more than with an empty ring",
-			f.pair(cell{"start", ours, startLoaded}, cell{"start", ours, startIdle}, minus)),
+		most(1).Judge("start", "start after `kill -9` with a full ring: seconds more than with an empty one",
+			f.pair(cell{"start", ours, startFull}, cell{"start", ours, startEmpty}, minus)),
 		most(16).Judge("memory", "resident MiB more than the baseline", against("memory", baseline, resident, minus)),
 		most(16).Judge("memory", "the same without pages of files", against("memory", baseline, anonymous, minus)),
 	}

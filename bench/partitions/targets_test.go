@@ -23,8 +23,8 @@ func TestTargetsAreJudged(t *testing.T) {
 		{"p16", rates([]float64{200}, nil), goal.NotMeasured},
 		{"flushes", figures{{"flushes", ours, flushesPerTxn}: {3.1}}, goal.Met},
 		{"flushes", figures{{"flushes", ours, flushesPerTxn}: {3.9}}, goal.Missed},
-		{"start", figures{{"start", ours, startLoaded}: {1.5}, {"start", ours, startIdle}: {0.6}}, goal.Met},
-		{"start", figures{{"start", ours, startLoaded}: {1.5}, {"start", ours, startIdle}: {0.4}}, goal.Missed},
+		{"start", figures{{"start", ours, startFull}: {1.5}, {"start", ours, startEmpty}: {0.6}}, goal.Met},
+		{"start", figures{{"start", ours, startFull}: {1.5}, {"start", ours, startEmpty}: {0.4}}, goal.Missed},
 	} {
 		chosen, err := choose(c.row, allSides)
 		if err != nil {

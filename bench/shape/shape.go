@@ -17,7 +17,10 @@ import (
 // LeadIn is how long the clients of a run work before it is measured.
 const LeadIn = 300 * time.Millisecond
 
-// Shape is a load of idempotent producers without linger or compression, whose values have 1 KiB.
+// ValueBytes is the size of every value.
+const ValueBytes = 1024
+
+// Shape is a load of idempotent producers without linger or compression.
 type Shape struct {
 	Clients    int
 	Records    int64 // of one write or transaction; 0: a client does not wait, and fills large batches
@@ -38,7 +41,7 @@ func (s Shape) Run(
 	ctx context.Context, c *localcluster.Cluster, topic string, d time.Duration,
 ) (*loadgen.Result, error) {
 	o := loadgen.Options{
-		Topic: topic, Duration: d, Records: s.Total, Spread: s.Partitions, Size: 1024, Clients: s.Clients,
+		Topic: topic, Duration: d, Records: s.Total, Spread: s.Partitions, Size: ValueBytes, Clients: s.Clients,
 		Compression: kgo.NoCompression(), Timeout: time.Minute,
 		NewClient: func(opts ...kgo.Opt) (*kgo.Client, error) {
 			if s.TV1 {
