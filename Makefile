@@ -19,6 +19,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
 
+.PHONY: example-postgres
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
 	test-portable cluster-test bench-cluster bench-partitions
@@ -64,8 +65,8 @@ fuzz: ## every fuzz target for ten minutes
 
 sim: ## SEEDS seeds of one node, a tenth with small sequences, half as many of a cluster, planted faults; or SEED=4711
 ifeq ($(SEED),)
-	$(GO) test -v ./fuzz/sim -count=1 -timeout 120m -run '^(TestSimulation|TestTransactions|TestEveryCrash.*|TestCanary)$$' \
-		-args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -ways=5 -plants=99
+	$(GO) test -v ./fuzz/sim -count=1 -timeout 120m -run '^(TestSimulation|TestTransactions|TestRecipe|TestEveryCrash.*|TestCanary)$$' \
+		-args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants=99
 	$(GO) test -v -tags sekali_smallseq ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
 		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))
 	$(GO) test -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) -plants
@@ -106,6 +107,9 @@ compat: build ## seven clients against the daemon
 
 compat-part: build ## a part of that: every client and every scenario once
 	./compat/run.sh -part
+
+example-postgres: build ## transfers in PostgreSQL and a topic, through kills of program, daemon and database at every step
+	./compat/postgres/run.sh
 
 compat-ecosystem: build ## Kafka Connect's exactly-once source and Flink's exactly-once sink through kills of the daemon
 	./compat/ecosystem/run.sh

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Transfers in a PostgreSQL table and a topic through kills at every step, see README.md.
+#   CLIENTS='franz-go'   only these producers
+#   arguments            go to the checker: -run REGEXP chooses scenarios, for instance -run '^daemon/'
+set -euo pipefail
+cd "$(dirname "$0")"
+. ../workdir.sh example-postgres
+chmod 711 "$work" # under root the server runs as the user postgres
+
+server() { printf '%s\n' /usr/lib/postgresql/*/bin/initdb | sort -V | tail -n 1; }
+initdb=$(server)
+[ -x "$initdb" ] || initdb=$(command -v initdb || true)
+if [ -z "$initdb" ]; then
+  echo "example-postgres: PostgreSQL's server is not installed; on Debian: apt-get install postgresql" >&2
+  exit 2
+fi
+
+go build -o "$work/" ./transfer ./check
+for client in ${CLIENTS:-franz-go librdkafka}; do
+  echo "--- $client"
+  rm -rf "$work/data" "$work/postgres"
+  "$work/check" -sekali ../../sekali -postgres "$(dirname "$(readlink -f "$initdb")")" -dir "$work" "$@" \
+    "$work/transfer" -client "$client" &
+  pid=$!
+  wait $pid
+  pid=
+done
