@@ -22,14 +22,16 @@ var _ coord.Sink = sink{}
 // administrator named one with WriteTxnMarkers, or because the directory was Kafka's: given up for that, the marker
 // would leave a transaction open for ever whose commit was answered. It is written with the epoch found.
 func (k sink) Marker(tp coord.TP, m batch.Marker, redo bool, done func(error)) {
-	k.e.WriteMarker(tp, m, redo, func(err error) {
-		if errors.Is(err, pidmap.ErrCoordFenced) {
-			m.CoordEpoch = k.coordEpoch(tp, m)
-			k.e.WriteMarker(tp, m, redo, func(err error) { done(outcome(err)) })
-			return
-		}
+	l, out, err := k.e.appendMarker(tp, m, redo)
+	if errors.Is(err, pidmap.ErrCoordFenced) {
+		m.CoordEpoch = k.coordEpoch(tp, m)
+		l, out, err = k.e.appendMarker(tp, m, redo)
+	}
+	if err != nil {
 		done(outcome(err))
-	})
+		return
+	}
+	k.e.awaitMarker(l, &out, tp, m, func(err error) { done(outcome(err)) })
 }
 
 // Expect has the markers that follow, up to Arrived, share a commit round.
@@ -75,25 +77,36 @@ type marking struct {
 // not block. Errors are those of store.Partition and plog.AppendMarker: after any but the refusals of the producer map
 // (pidmap.ErrFenced, pidmap.ErrCoordFenced) and those of a topic that is gone, the marker may be sent again with redo.
 func (e *Engine) WriteMarker(tp coord.TP, m batch.Marker, redo bool, done func(error)) {
-	l, err := e.st.Partition(store.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
+	l, out, err := e.appendMarker(tp, m, redo)
 	if err != nil {
 		done(err)
 		return
 	}
+	e.awaitMarker(l, &out, tp, m, done)
+}
+
+// appendMarker is the first half of WriteMarker.
+func (e *Engine) appendMarker(tp coord.TP, m batch.Marker, redo bool) (l *plog.Log, out plog.AppendOut, err error) {
+	if l, err = e.st.Partition(store.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition}); err != nil {
+		return nil, out, err
+	}
 	epoch := l.Role().Epoch
 	if c := e.cluster; c != nil && tp.Topic == OffsetsTopic {
 		if serving, loaded := c.loaded(&c.groups, tp.Partition); !loaded || serving != epoch {
-			done(plog.ErrNotLeader)
-			return
+			return nil, out, plog.ErrNotLeader
 		}
 	}
-	var out plog.AppendOut
 	err = e.st.Needed(func() (err error) {
 		out, err = l.AppendMarkerAt(epoch, m, redo)
 		return err
 	})
-	if err != nil {
-		done(err)
+	return l, out, err
+}
+
+// awaitMarker is the second half of WriteMarker. Only the groups need more than a waiter.
+func (e *Engine) awaitMarker(l *plog.Log, out *plog.AppendOut, tp coord.TP, m batch.Marker, done func(error)) {
+	if tp.Topic != OffsetsTopic {
+		l.AfterCommitted(out.Epoch, out.Until, &plog.Waiter{Fn: done})
 		return
 	}
 	k := &marking{e: e, tp: tp, m: m, at: out.Until - 1, done: done}
