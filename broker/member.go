@@ -43,9 +43,9 @@ func (c *Config) validateCluster() error {
 		return bad("sekali.durability", "a cluster acknowledges only what is flushed; use fsync")
 	case c.NewNodeID() != id && (c.NodeID != 0 || c.isGiven("node.id") || c.brokerID != nil):
 		return bad(choice(c.NodeID != 0 || c.brokerID == nil, "node.id", "broker.id"),
-			fmt.Sprintf("this is node %d by its place in the cluster's list; leave the setting out", id))
-	case c.defaultFactor() < 1 || c.defaultFactor() > len(c.Cluster.Nodes):
-		return bad(factorSetting, fmt.Sprintf("not between 1 and the number of nodes, %d", len(c.Cluster.Nodes)))
+			fmt.Sprintf("this is node %d of its cluster; leave the setting out", id))
+	case c.defaultFactor() < 1 || c.defaultFactor() > cluster.MembersMax: // the cluster may still be growing
+		return bad(factorSetting, fmt.Sprintf("not between 1 and %d, the most nodes of a cluster", cluster.MembersMax))
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (s *Server) register(ctx context.Context) error {
 		return err
 	}
 	c := s.cfg.Cluster
-	own, _, err := net.SplitHostPort(c.Nodes[c.NodeID-1])
+	own, _, err := net.SplitHostPort(c.Peer())
 	if err != nil {
 		return fmt.Errorf("broker: address of node %d: %w", c.NodeID, err)
 	}

@@ -27,7 +27,7 @@ func (s *Server) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsRequestT
 	for _, a := range t.ReplicaAssignment {
 		spec.Assignment[a.Partition] = a.Replicas
 	}
-	spec.Factor = int16(min(len(spec.Assignment[0]), len(s.cfg.Cluster.Nodes)))
+	spec.Factor = int16(min(len(spec.Assignment[0]), cluster.MembersMax))
 }
 
 func (s *Server) addPartitionsOnCluster(t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {

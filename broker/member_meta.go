@@ -156,8 +156,9 @@ func (s *Server) describeVoters(r *request, resp *kmsg.DescribeQuorumResponse) {
 	if health.Leader == 0 {
 		part.LeaderID = -1
 	}
-	for id := int32(1); int(id) <= len(s.cfg.Cluster.Nodes); id++ {
-		if health.Voters != nil && !slices.Contains(health.Voters, id) {
+	for _, id := range s.cfg.Cluster.RosterOf(v).IDs() {
+		learner := slices.Contains(health.Learners, id)
+		if health.Voters != nil && !slices.Contains(health.Voters, id) && !learner {
 			continue
 		}
 		voter := own
@@ -168,6 +169,10 @@ func (s *Server) describeVoters(r *request, resp *kmsg.DescribeQuorumResponse) {
 				voter.LastFetchTimestamp = own.LastFetchTimestamp - (s.clk.Mono() - p.At).Milliseconds()
 			}
 			voter.LastCaughtUpTimestamp = voter.LastFetchTimestamp
+		}
+		if learner {
+			part.Observers = append(part.Observers, voter)
+			continue
 		}
 		part.CurrentVoters = append(part.CurrentVoters, voter)
 		if e, ok := endpointIn(v, r.conn.lis, id); ok {

@@ -38,7 +38,7 @@ const (
 	moveRateDefault = replica.MoveRate
 
 	// sharedPrefix is followed by a node id; the value has that node's sharedSettings as JSON.
-	sharedPrefix = "settings/"
+	sharedPrefix = cluster.SettingsPrefix
 )
 
 // memberSettings are the rows of serverSettings that only a cluster node uses.
@@ -59,8 +59,11 @@ func (c *Config) defaultFactor() int {
 	if n, err := strconv.Atoi(c.idle[factorSetting]); err == nil {
 		return n
 	}
-	return min(factorDefault, len(c.Cluster.Nodes))
+	return c.fittingFactor()
 }
+
+// fittingFactor is factorDefault, or less while the cluster has fewer nodes.
+func (c *Config) fittingFactor() int { return min(factorDefault, len(c.Cluster.Members().Members)) }
 
 func (c *Config) lag() time.Duration {
 	if ms, err := strconv.ParseInt(c.idle[lagSetting], 10, 64); err == nil && ms > 0 {
@@ -114,7 +117,7 @@ func (c *Config) clusterValue(name string) (value, doc string, ok bool) {
 		return strconv.FormatInt(c.lag().Milliseconds(), 10),
 			"A follower that has not caught up for this long leaves the in-sync replicas.", true
 	case "offsets.topic.replication.factor":
-		return strconv.Itoa(min(factorDefault, len(c.Cluster.Nodes))), "Fixed on this broker.", true
+		return strconv.Itoa(c.fittingFactor()), "Fixed on this broker.", true
 	}
 	return "", "", false
 }
@@ -136,7 +139,7 @@ func isShared(name string) bool {
 
 // shared returns the values, as configured at start, of the settings that must be equal on all nodes.
 func (c *Config) shared() map[string]string {
-	values := map[string]string{factorSetting: strconv.Itoa(c.defaultFactor())}
+	values := map[string]string{factorSetting: cmp.Or(c.idle[factorSetting], strconv.Itoa(factorDefault))}
 	for _, name := range sharedSettings {
 		values[name] = c.Get(name)
 	}

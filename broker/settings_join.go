@@ -15,7 +15,11 @@ func joinSettings() []Setting {
 	return []Setting{
 		kept("sekali.cluster.nodes", "", kmsg.ConfigTypeList,
 			"All nodes of the cluster as HOST[:PEER_PORT],..., the same on each; node.id is the position. "+
-				"Not set: a single node."),
+				"For the founding; the data directory remembers them."),
+		kept("sekali.cluster.join", "", kmsg.ConfigTypeList,
+			"Nodes of a running cluster as HOST[:PEER_PORT],..., which an empty data directory asks for a place."),
+		kept("sekali.cluster.peer", "", kmsg.ConfigTypeString,
+			"With sekali.cluster.join: HOST[:PEER_PORT] at which the other nodes reach this one."),
 		kept("sekali.cluster.secret.file", "", kmsg.ConfigTypeString,
 			"File with the secret that the nodes of a cluster share, in place of SEKALI_CLUSTER_SECRET."),
 		keptNumber("sekali.cluster.etcd.heartbeat.ms", 50, 1, 10_000, "How often etcd's leader sends a heartbeat."),

@@ -27,9 +27,16 @@ const lagWait = time.Second
 // handleQuorumOrStatus responds to DescribeQuorum. With status.Tag it is the request of `sekali cluster status`, which
 // thus passes the listener's TLS, SASL and the ACL to describe the cluster.
 func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
-	req, asked := r.msg.(*kmsg.DescribeQuorumRequest), false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == status.Tag })
-	if !asked {
+	req, tags := r.msg.(*kmsg.DescribeQuorumRequest), map[uint32][]byte{}
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == status.Tag || tag == status.ChangeTag {
+			tags[tag] = value
+		}
+	})
+	if change, asked := tags[status.ChangeTag]; asked {
+		return s.handleChange(r, change)
+	}
+	if _, asked := tags[status.Tag]; !asked {
 		return s.handleDescribeQuorum(r)
 	}
 	report := &status.Report{ClusterID: s.clusterID, Node: s.nodeID}
@@ -72,12 +79,13 @@ func (s *Server) reportAlone(report *status.Report, address string) {
 
 func (s *Server) reportCluster(report *status.Report, listener string) {
 	view := s.core.View()
-	report.SetView(view, s.cfg.Cluster.Nodes, listener)
+	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
 	report.NotReady, report.Seeding, report.Failed = s.notReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
 	q := s.core.Quorum()
 	report.Etcd = &status.Etcd{
 		Leader: cmp.Or(q.Leader, cluster.NoNode), Term: q.Term, Voters: append([]int32{}, q.Voters...),
-		Bytes: q.Bytes, Quota: q.Quota, Alarms: append([]string{}, q.Alarms...),
+		Learners: append([]int32{}, q.Learners...),
+		Bytes:    q.Bytes, Quota: q.Quota, Alarms: append([]string{}, q.Alarms...),
 	}
 	for _, l := range s.links() {
 		if !l.Up {
@@ -162,7 +170,7 @@ func (s *Server) watchCluster() {
 	s.metrics.WatchCluster(func() metrics.Cluster {
 		q := s.core.Quorum()
 		return metrics.Cluster{
-			NodeID: s.nodeID, Nodes: int32(len(s.cfg.Cluster.Nodes)), Ready: s.notReady(false) == "", View: s.core.View(),
+			NodeID: s.nodeID, Nodes: s.cfg.Cluster.Members().IDs(), Ready: s.notReady(false) == "", View: s.core.View(),
 			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.links(),
 			EtcdLeader: q.Leader, EtcdLeaderChanges: q.LeaderChanges, EtcdAlarms: len(q.Alarms),
 			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes,

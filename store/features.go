@@ -171,8 +171,9 @@ func checkClusterDir(c Config) (marked bool, err error) {
 	case version == 0 && !used:
 		return false, nil
 	}
-	return false, fmt.Errorf("%w: %s holds the data of a single node or of Apache Kafka, which cannot become a node of "+
-		"a cluster: give this node an empty directory, or start it without --cluster", ErrIdentity, c.Dir)
+	return false, fmt.Errorf("%w: %s holds the data of a single node or of Apache Kafka: give this node an empty "+
+		"directory, or start it without --cluster and --join; `sekali cluster init` makes a single node the first of a "+
+		"cluster", ErrIdentity, c.Dir)
 }
 
 // clusterName knows the files that only a cluster node has at the top of its directory.

@@ -45,7 +45,7 @@ func WriteFormat(fs vfs.FS, dir string) error {
 // wraps ErrFormat, and so is a cluster node's directory.
 func readFormat(fs vfs.FS, dir string) (int, error) {
 	if err := RejectClusterNode(fs, dir, "on its own it may lack acknowledged records and hold others that were never "+
-		"committed; start it with the --cluster option that it was started with before"); err != nil {
+		"committed; start it with its --cluster or --join option, or run `sekali cluster detach`"); err != nil {
 		version, _ := markedVersion(fs, dir)
 		return version, err
 	}

@@ -188,8 +188,8 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if e := s.Etcd; e == nil {
 		fmt.Fprintln(w, "etcd        not used by a single node")
 	} else {
-		fmt.Fprintf(w, "controller  %s\netcd        leader %s, term %d, %d members, revision %d, %s of %s\n",
-			nodeCell(s.Controller), nodeCell(e.Leader), e.Term, len(e.Voters), s.Revision,
+		fmt.Fprintf(w, "controller  %s\netcd        leader %s, term %d, voters %s, learners %s, revision %d, %s of %s\n",
+			nodeCell(s.Controller), nodeCell(e.Leader), e.Term, nodesCell(e.Voters), nodesCell(e.Learners), s.Revision,
 			humanize.IBytes(uint64(e.Bytes)), humanize.IBytes(uint64(e.Quota)))
 	}
 	fmt.Fprintf(w, "partitions  %d: %d offline, %d below min.insync.replicas, %d under-replicated\n\n",

@@ -45,8 +45,21 @@ type serveCmd struct {
 	ClusterFlags clusterFlags `embed:""`
 }
 
-// config lays flags over --set over environment over file over defaults.
+// config is resolve over what the directory of a cluster node remembers.
 func (c *serveCmd) config() (*config.Resolved, error) {
+	conf, err := c.resolve(config.Layer{})
+	if err != nil {
+		return nil, err
+	}
+	remembered, err := rememberedSettings(conf)
+	if err != nil || remembered.Values == nil {
+		return conf, conf.References.Hide(err)
+	}
+	return c.resolve(remembered)
+}
+
+// resolve lays flags over --set over environment over file over base over defaults.
+func (c *serveCmd) resolve(base config.Layer) (*config.Resolved, error) {
 	if err := cmp.Or(checkHostPort("--listen", c.Listen), checkHostPort("--admin", c.Admin)); err != nil {
 		return nil, err
 	}
@@ -67,7 +80,7 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 	if err := c.ClusterFlags.addSettings(flags); err != nil {
 		return nil, err
 	}
-	conf, err := config.Resolve(file, kafkaEnv, env, config.Layer{Source: "--set", Values: set},
+	conf, err := config.Resolve(base, file, kafkaEnv, env, config.Layer{Source: "--set", Values: set},
 		config.Layer{Source: "flag", Values: flags})
 	if err != nil {
 		return nil, err

@@ -13,15 +13,23 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/cluster/bootstrap"
+	"sekali/internal/cluster/peer"
 	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/store"
+)
+
+const (
+	joinSetting = "sekali.cluster.join"
+	peerSetting = "sekali.cluster.peer"
 )
 
 // clusterFlags are the flags of serve that make it a node of a cluster. An empty value is an error, not a single node:
 // it is what an unset shell variable leaves.
 type clusterFlags struct {
 	Cluster           *string `name:"cluster" placeholder:"HOST,..." help:"${serve_cluster}"`
+	Join              *string `name:"join" placeholder:"HOST,..." help:"${serve_join}"`
+	Peer              *string `name:"peer" placeholder:"HOST[:PORT]" help:"${serve_peer}"`
 	Node              *string `name:"node" placeholder:"N" help:"${serve_node}"`
 	ClusterSecretFile *string `name:"cluster-secret-file" placeholder:"FILE" help:"${serve_secret_file}"`
 }
@@ -33,6 +41,8 @@ func (f clusterFlags) addSettings(all map[string]string) error {
 		value         *string
 	}{
 		{"--cluster", "sekali.cluster.nodes", f.Cluster},
+		{"--join", joinSetting, f.Join},
+		{"--peer", peerSetting, f.Peer},
 		{"--node", "node.id", f.Node},
 		{"--cluster-secret-file", "sekali.cluster.secret.file", f.ClusterSecretFile},
 	} {
@@ -47,25 +57,73 @@ func (f clusterFlags) addSettings(all map[string]string) error {
 	return nil
 }
 
+// rememberedSettings makes a cluster node's directory start as one without any of the cluster's flags. Its values are
+// nil if there is nothing to add.
+func rememberedSettings(conf *config.Resolved) (config.Layer, error) {
+	if conf.Get("sekali.cluster.nodes")+conf.Get(peerSetting) != "" {
+		return config.Layer{}, nil
+	}
+	if is, _ := store.IsClusterNode(vfs.OS(), conf.Store.Dir); !is { // the start reports a directory that it cannot read
+		return config.Layer{}, nil
+	}
+	place, err := bootstrap.ReadPlace(vfs.OS(), conf.Store.Dir)
+	if err != nil || place.Peer == "" {
+		return config.Layer{}, err
+	}
+	return config.Layer{Source: store.ClusterFile, Values: map[string]string{peerSetting: place.Peer}}, nil
+}
+
+// parseAddresses reads who is in the cluster, whom to ask, and this node's own address, as far as they are given.
+func parseAddresses(conf *config.Resolved) (c bootstrap.Config, err error) {
+	list, join, own := conf.Get("sekali.cluster.nodes"), conf.Get(joinSetting), conf.Get(peerSetting)
+	if list != "" && join+own != "" {
+		return c, errors.New("--cluster founds a cluster, and --join with --peer enters one that runs; give only one")
+	}
+	if list != "" {
+		if c.Nodes, err = bootstrap.ParseNodes(list); err != nil {
+			return c, fmt.Errorf("--cluster (sekali.cluster.nodes): %w", err)
+		}
+	}
+	if join != "" {
+		if c.Join, err = bootstrap.ParseAddrs(join); err != nil {
+			return c, fmt.Errorf("--join (%s): %w", joinSetting, err)
+		}
+		if own == "" {
+			return c, errors.New("--join needs --peer HOST[:PORT], the address at which the other nodes reach this one")
+		}
+	}
+	if own == "" {
+		return c, nil
+	}
+	if c.Peer, err = bootstrap.ParseAddr(own); err != nil {
+		return c, fmt.Errorf("--peer (%s): %w", peerSetting, err)
+	}
+	if is, err := store.IsClusterNode(vfs.OS(), conf.Store.Dir); join == "" && !is && err == nil {
+		return c, errors.New("--peer needs --join HOST, or a directory that `sekali cluster init` has prepared")
+	}
+	return c, nil
+}
+
 // clusterConfig is what the settings say about the cluster; nil for a single node.
 func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, error) {
-	list := conf.Get("sekali.cluster.nodes")
-	if list == "" {
-		if f.Node != nil || f.ClusterSecretFile != nil {
-			return nil, errors.New("--node and --cluster-secret-file need --cluster HOST1,HOST2,HOST3")
-		}
-		return nil, nil
-	}
-	nodes, err := bootstrap.ParseNodes(list)
+	given, err := parseAddresses(conf)
 	if err != nil {
-		return nil, fmt.Errorf("--cluster (sekali.cluster.nodes): %w", err)
+		return nil, err
+	}
+	nodes := given.Nodes
+	if given.Peer != "" {
+		nodes = []string{given.Peer}
+	} else if nodes == nil && (f.Node != nil || f.ClusterSecretFile != nil) {
+		return nil, errors.New("--node and --cluster-secret-file need --cluster HOST1,HOST2,HOST3, or --join and --peer")
+	} else if nodes == nil {
+		return nil, nil
 	}
 	number := func(setting string) int64 {
 		n, _ := strconv.ParseInt(conf.Get(setting), 10, 64) // checked when it was set
 		return n
 	}
 	c := &bootstrap.Config{
-		Store: conf.Store, Nodes: nodes, ClientAddr: conf.Listeners[0].Addr,
+		Store: conf.Store, Nodes: given.Nodes, Join: given.Join, Peer: given.Peer, ClientAddr: conf.Listeners[0].Addr,
 		Heartbeat: time.Duration(number("sekali.cluster.etcd.heartbeat.ms")) * time.Millisecond,
 		Election:  time.Duration(number("sekali.cluster.etcd.election.ms")) * time.Millisecond,
 		Quota:     number("sekali.cluster.etcd.quota.bytes"),
@@ -73,7 +131,7 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 	c.Store.FS = vfs.OS()
 	if conf.From["node.id"] != "" || conf.Get("broker.id") != "-1" {
 		if c.NodeID = conf.NewNodeID(); c.NodeID == 0 {
-			return nil, errors.New("--node (node.id) is the position in --cluster and counts from 1")
+			return nil, errors.New("--node (node.id) counts from 1 in a cluster; a single node 0 has become node 1")
 		}
 	}
 	reachable := func(l broker.Listener) bool { return l.Advertise != "" || !bootstrap.IsLoopback(l.Addr) }
@@ -87,9 +145,9 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 
 // joinCluster returns once the node has a quorum, and makes conf a cluster node's.
 func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config) (*bootstrap.Member, error) {
+	place, _ := bootstrap.ReadPlace(c.Store.FS, c.Store.Dir) // Start reports what is wrong with it
 	var err error
-	c.Secret, err = config.ClusterSecret(conf.Get("sekali.cluster.secret.file"), os.Getenv(config.ClusterSecretVariable))
-	if err != nil {
+	if c.Secret, c.SecretFile, err = clusterSecret(conf, place.SecretFile); err != nil {
 		return nil, err
 	}
 	// etcd speaks HTTPS between members and would send it to a proxy that the environment names.
@@ -104,9 +162,10 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 	}
 	etcd := member.Meta()
 	conf.Cluster = &broker.Cluster{
-		NodeID: member.NodeID, Nodes: member.Nodes, Meta: etcd, Net: member.Net, Lock: member.Lock,
-		MetaLeader: etcd.Leader, MoveLeadership: etcd.MoveLeadership,
-		Quorum: func() broker.Quorum { return broker.Quorum(etcd.Health()) },
+		NodeID: member.NodeID, Roster: member.Roster, Meta: etcd, Net: member.Net, Lock: member.Lock,
+		MetaLeader: etcd.Leader, MoveLeadership: etcd.MoveLeadership, Voters: member.Voters,
+		CheckWithout: member.CheckWithout,
+		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}
 	return member, nil
 }
@@ -120,11 +179,14 @@ func serveCluster(ctx context.Context, conf *config.Resolved, cluster bootstrap.
 		go func() {
 			select {
 			case <-member.Meta().Failed():
-				failed <- member.Meta().Err()
+				failed <- member.Err()
 			case <-ctx.Done():
 			}
 		}()
-		err = run(failed)
+		if err = run(failed); errors.Is(err, peer.ErrRemoved) {
+			conf.Log.Info("stopped: " + err.Error())
+			return nil
+		}
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		conf.Log.Info("stopped while waiting for the cluster")
@@ -148,7 +210,7 @@ func leaveCluster(log *slog.Logger, member *bootstrap.Member) {
 // readyAs is the end of the line that says that the daemon serves.
 func readyAs(conf *config.Resolved, server *broker.Server) string {
 	if conf.Cluster != nil {
-		return fmt.Sprintf("node %d of %d", conf.Cluster.NodeID, len(conf.Cluster.Nodes))
+		return fmt.Sprintf("node %d of %d", conf.Cluster.NodeID, len(conf.Cluster.Members().Members))
 	}
 	return fmt.Sprintf("epoch %d", server.Epoch())
 }

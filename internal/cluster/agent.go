@@ -43,7 +43,7 @@ func (t Timers) withDefaults() Timers {
 // Config describes a node to its Agent.
 type Config struct {
 	ID    int32
-	Nodes int // ids are 1 to Nodes, and each votes in the metadata store
+	Nodes int // until a Roster is stored, the ids are 1 to Nodes
 	// Directory is the id of the data directory. Incarnation must differ at every start.
 	Directory, Incarnation string
 	Listeners              []Listener
@@ -57,6 +57,8 @@ type Config struct {
 	View func() *View
 	// MetaLeader returns the leader of the metadata store, or 0 if none is known. It may be nil.
 	MetaLeader func() int32
+	// Voters returns the nodes that vote in the metadata store. If it is nil, all do.
+	Voters func() []int32
 
 	// MinISR and Unclean are min.insync.replicas and unclean.leader.election.enable where neither the topic nor the
 	// cluster's stored settings have them. A MinISR of 0 is not set.
@@ -122,6 +124,7 @@ func NewAgent(c Config) *Agent {
 		proposals: map[TP]*Proposal{},
 	}
 	a.detector = newDetector(c.ID, c.Nodes, c.Timers, a.now())
+	a.detector.voters = c.Voters
 	a.ctx, a.cancel = context.WithCancelCause(context.Background())
 	return a
 }

@@ -39,11 +39,11 @@ func (a *Agent) beat() {
 		a.mu.Lock()
 		now, v, d := a.now(), a.view(), a.detector
 		d.observe(now, v)
-		beats := d.heartbeats(now, a.Epoch(), v)
+		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
 		a.updateCurrent(now)
 		a.mu.Unlock()
 		for i := range beats {
-			a.cfg.Net.Send(d.peers[i].id, &beats[i])
+			a.cfg.Net.Send(peers[i].id, &beats[i])
 		}
 		a.wakeMember.send()
 		if now-ticked >= controllerTick {

@@ -77,10 +77,13 @@ func fence(v *View, accuser, suspect int32) []*change {
 
 // raiseLevel returns nil unless all nodes support a higher feature level than the present one.
 func raiseLevel(v *View, nodes int) *change {
+	if v.Level() >= Level {
+		return nil
+	}
 	next := v.level
 	next.Level = Level
-	var keys []string
-	for id := int32(1); int(id) <= nodes; id++ {
+	keys := []string{RosterKey}
+	for _, id := range v.roster(nodes).IDs() {
 		n := v.Node(id)
 		if n == nil {
 			return nil

@@ -40,18 +40,12 @@ func (s settings) floor(replicas int) int {
 
 // policy is what decisions take from a node's own configuration.
 type policy struct {
-	nodes    int // ids are 1 to nodes
+	nodes    int // until a Roster is stored, the ids are 1 to nodes
 	defaults settings
 }
 
 // members returns the ids of the nodes that may hold replicas, ascending.
-func (y policy) members(*View) []int32 {
-	ids := make([]int32, y.nodes)
-	for i := range ids {
-		ids[i] = int32(i + 1)
-	}
-	return ids
-}
+func (y policy) members(v *View) []int32 { return v.roster(y.nodes).IDs() }
 
 // hosts returns the members that take new replicas.
 func (y policy) hosts(v *View) []int32 { return slices.DeleteFunc(y.members(v), v.Vacating) }

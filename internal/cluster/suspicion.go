@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,7 +17,9 @@ import (
 type detector struct {
 	self   int32
 	timers Timers
-	peers  []*contact
+	peers  []*contact     // replaced, never written to
+	roster meta.Rev       // of the key that peers follows
+	voters func() []int32 // nil: all
 
 	// connected is since when a majority has been heard without a gap. Silence before that proves nothing: this node
 	// was paused or cut off, or all links failed, and they do not all fail or return at the same instant.
@@ -43,12 +46,17 @@ type contact struct {
 
 func newDetector(self int32, nodes int, timers Timers, now time.Duration) *detector {
 	d := &detector{self: self, timers: timers, connected: now}
-	for id := int32(1); int(id) <= nodes; id++ {
-		if id != self {
-			d.peers = append(d.peers, &contact{id: id})
-		}
-	}
+	d.follow(Founders(make([]string, nodes)))
 	return d
+}
+
+// follow keeps what is known of the nodes that stay.
+func (d *detector) follow(r Roster) {
+	var peers []*contact
+	for _, id := range except(r.IDs(), d.self) {
+		peers = append(peers, cmp.Or(d.contact(id), &contact{id: id}))
+	}
+	d.peers = peers
 }
 
 func (d *detector) contact(id int32) *contact {
@@ -102,6 +110,12 @@ func (d *detector) reachesMeta(now time.Duration) bool {
 
 // observe must come before every verdict.
 func (d *detector) observe(now time.Duration, v *View) {
+	if it, _ := v.state.Get(RosterKey); it.Rev > d.roster {
+		d.roster = it.Rev
+		if r := v.roster(0); len(r.Members) > 0 {
+			d.follow(r)
+		}
+	}
 	// Heard even half a Silence from now means heard within the last half.
 	if !d.hearsMajority(now + d.timers.Silence/2) {
 		d.connected = now
@@ -117,13 +131,22 @@ func (d *detector) hears(now time.Duration, c *contact) bool {
 	return c.echo > 0 && now-c.echo < d.timers.Silence
 }
 
-// hearsMajority counts this node too. One that is cut off may neither fence others nor return.
+// hearsMajority counts the voters of the metadata store, this node too. One that is cut off may neither fence others
+// nor return.
 func (d *detector) hearsMajority(now time.Duration) bool {
-	heard := 1
-	for _, c := range d.peers {
-		heard += one(d.hears(now, c))
+	if d.voters == nil {
+		heard := 1
+		for _, c := range d.peers {
+			heard += one(d.hears(now, c))
+		}
+		return 2*heard > len(d.peers)+1
 	}
-	return 2*heard > len(d.peers)+1
+	heard, voters := 0, d.voters()
+	for _, id := range voters {
+		c := d.contact(id)
+		heard += one(id == d.self || c != nil && d.hears(now, c))
+	}
+	return 2*heard > len(voters)
 }
 
 func (d *detector) suspects(now time.Duration, v *View, c *contact) bool {

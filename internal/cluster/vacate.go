@@ -95,7 +95,7 @@ func (a *Agent) CancelVacate(ctx context.Context, id int32) error {
 func (y policy) vacate(v *View) (changes []*change) {
 	var leaving []int32
 	v.state.Range(vacatePrefix, func(it meta.Item) bool {
-		if id, ok := parseNumber(it.Key[len(vacatePrefix):]); ok {
+		if id, ok := parseNumber(it.Key[len(vacatePrefix):]); ok && v.Hosted(id) > 0 { // the key outlives a removal
 			leaving = append(leaving, id)
 		}
 		return true

@@ -2,15 +2,18 @@ package config
 
 import "strings"
 
-// clustered reports whether the layers make a cluster node; the last one that speaks decides.
+// clustered reports whether the layers make a cluster node; for each setting, the last one that speaks decides.
 func clustered(layers []Layer) bool {
-	nodes := ""
+	var nodes, peer string
 	for _, l := range layers {
 		if v, ok := l.Values["sekali.cluster.nodes"]; ok {
 			nodes = v
 		}
+		if v, ok := l.Values["sekali.cluster.peer"]; ok {
+			peer = v
+		}
 	}
-	return strings.TrimSpace(nodes) != ""
+	return strings.TrimSpace(nodes+peer) != ""
 }
 
 // needsCluster reports whether one of Kafka's settings has an effect on a cluster node and none on a single node.

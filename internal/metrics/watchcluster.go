@@ -13,12 +13,13 @@ import (
 
 // Cluster is what a node of a cluster knows at the time of a scrape.
 type Cluster struct {
-	NodeID, Nodes int32
-	Ready         bool
-	View          *cluster.View
-	Agent         cluster.Stats
-	Replicas      replica.Stats
-	Links         []peer.LinkStats
+	NodeID   int32
+	Nodes    []int32
+	Ready    bool
+	View     *cluster.View
+	Agent    cluster.Stats
+	Replicas replica.Stats
+	Links    []peer.LinkStats
 
 	EtcdLeader                          int32 // 0: none
 	EtcdLeaderChanges                   int64
@@ -87,7 +88,7 @@ func (s samples) view(c Cluster) {
 	s.gauge("sekali_cluster_node_id", "This node's id.", int64(c.NodeID))
 	s.gauge("sekali_cluster_node_ready", "1 if this node is live and its view is current.", oneIf(c.Ready))
 	s.gauge("sekali_cluster_controller", "1 if this node is the controller.", oneIf(c.View.Controller() == c.NodeID))
-	s.gauge("sekali_cluster_nodes", "Nodes listed in --cluster.", int64(c.Nodes))
+	s.gauge("sekali_cluster_nodes", "Nodes that belong to the cluster.", int64(len(c.Nodes)))
 	s.gauge("sekali_cluster_nodes_live", "Nodes that are not fenced.", int64(census.LiveNodes))
 	s.gauge("sekali_cluster_revision", "Revision of the metadata that this node has applied.", int64(c.View.Rev()))
 	s.gauge("sekali_cluster_partitions_offline", "Partitions of the cluster without a leader.", int64(census.Offline))
@@ -143,7 +144,7 @@ func (s samples) lags(c Cluster, all []replica.Lag) {
 	}
 	s.gauge("sekali_reassignment_remaining_bytes", "Bytes of the partitions led here that added replicas still lack.",
 		left)
-	for id := int32(1); id <= c.Nodes; id++ {
+	for _, id := range c.Nodes {
 		if id == c.NodeID {
 			continue
 		}

@@ -27,16 +27,21 @@ const (
 
 // Cluster makes a node one of several. The caller closes Meta, Net and Lock, after the node.
 type Cluster struct {
-	NodeID int32    // 1 to len(Nodes)
-	Nodes  []string // the peer address of every node, by id
+	NodeID int32
+	Nodes  []string // until Meta has a cluster.Roster: the peer address of every node, by id from 1
 	Meta   meta.MetadataStore
 	Net    peer.Net  // Open calls Listen
 	Lock   io.Closer // the result of store.Lock, if the caller holds it; nil: Open locks the directory
 
-	// These three concern this node's member of the metadata store, and may be nil.
+	// Roster, if set, is the nodes as the process knows them, in place of Nodes.
+	Roster func() cluster.Roster
+
+	// These concern this node's member of the metadata store, and may be nil.
 	MetaLeader     func() int32 // the node that leads it; 0: none is known
 	Quorum         func() Quorum
 	MoveLeadership func(context.Context) error
+	Voters         func() []int32
+	CheckWithout   func(ctx context.Context, node int32) error // whether it can go on without that node's member
 
 	// Zero durations mean the defaults.
 	Timers           cluster.Timers
@@ -55,6 +60,7 @@ type Quorum struct {
 	Leader        int32 // 0: none is known
 	Term          uint64
 	Voters        []int32
+	Learners      []int32
 	Rev           meta.Rev
 	Bytes, Quota  int64 // of live keys and values, and their limit
 	FileBytes     int64
@@ -83,11 +89,11 @@ type member struct {
 }
 
 func newMember(c *Cluster) (*member, error) {
-	if c.NodeID < 1 || int(c.NodeID) > len(c.Nodes) || c.Meta == nil || c.Net == nil {
-		return nil, fmt.Errorf("a cluster node needs an id from 1 to %d, a metadata store and a network", len(c.Nodes))
+	if !c.Members().Has(c.NodeID) || c.Meta == nil || c.Net == nil {
+		return nil, fmt.Errorf("a cluster node needs one of the ids %v, a metadata store and a network", c.Members().IDs())
 	}
 	m := &member{Cluster: c, timeout: cmp.Or(c.Timeout, timeoutDefault)}
-	m.outage.reported = make([]time.Duration, len(c.Nodes)+1)
+	m.outage.reported, m.outage.progress = map[int32]time.Duration{}, map[int32]Progress{}
 	m.breaks.down = map[int32]int64{}
 	return m, nil
 }
@@ -117,7 +123,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 			break
 		}
 		n.log.Warn("waiting for a majority of the nodes; nothing is served until then",
-			"nodes", strings.Join(m.Nodes, ","), "help", "start the other nodes, and check that they reach each other")
+			"nodes", m.Members().IDs(), "help", "start the other nodes, and check that they reach each other")
 	}
 	if err != nil {
 		return err
@@ -155,7 +161,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
-		Listeners: m.Listeners, Peer: m.Nodes[m.NodeID-1], Rack: m.Rack,
+		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack,
 		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		Timers: m.Timers, Fatal: n.fail,

@@ -87,6 +87,20 @@ type Node struct {
 // timers. A cluster node waits for the quorum of the metadata store until ctx ends, and returns before it is Ready. An
 // error leaves nothing open.
 func Open(ctx context.Context, c Config) (*Node, error) {
+	n := newNode(c)
+	if err := n.assemble(ctx); err != nil {
+		return nil, errors.Join(err, n.Close(ctx))
+	}
+	n.tickers.Go(n.housekeep)
+	n.tickers.Go(n.tickEngine)
+	if c.Store.Written {
+		n.tickers.Go(n.noteHighs)
+	}
+	n.tickers.Go(n.reload)
+	return n, nil
+}
+
+func newNode(c Config) *Node {
 	if c.Store.FS == nil {
 		c.Store.FS = vfs.OS()
 	}
@@ -99,20 +113,10 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
-	n := &Node{
+	return &Node{
 		cfg: c, clk: c.Store.Clock, log: c.Log,
 		draining: make(chan struct{}), closing: make(chan struct{}), lost: make(chan struct{}),
 	}
-	if err := n.assemble(ctx); err != nil {
-		return nil, errors.Join(err, n.Close(ctx))
-	}
-	n.tickers.Go(n.housekeep)
-	n.tickers.Go(n.tickEngine)
-	if c.Store.Written {
-		n.tickers.Go(n.noteHighs)
-	}
-	n.tickers.Go(n.reload)
-	return n, nil
 }
 
 // assemble opens the parts in the order in which they need one another.

@@ -112,7 +112,7 @@ func (n *Node) Await(limit time.Duration, ok func(*cluster.View) bool) bool {
 func (n *Node) Current() bool {
 	select {
 	case <-n.Ready():
-		return n.member.agent.Current() || n.member.outage.general(n.clk.Mono())
+		return n.member.agent.Current() || n.member.outage.general(n.clk.Mono(), n.member.Cluster)
 	default:
 		return false
 	}
@@ -139,36 +139,30 @@ func (n *Node) Progress(id int32) (Progress, bool) {
 // outage collects the other nodes' reports on the metadata store: how far they are, and that they do not reach it.
 type outage struct {
 	mu       sync.Mutex
-	reported []time.Duration // by node id: when it last lacked it, with a view no newer than this one; 0: it has it
+	reported map[int32]time.Duration // when it last lacked it, with a view no newer than this one; 0: it has it
 	progress map[int32]Progress
 }
 
 func (o *outage) note(from int32, h *peer.Heartbeat, own meta.Rev, now time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if from < 1 || int(from) >= len(o.reported) {
-		return
-	}
-	if o.progress == nil {
-		o.progress = map[int32]Progress{}
-	}
 	o.reported[from], o.progress[from] = 0, Progress{Rev: meta.Rev(h.Revision), At: now}
 	if h.NoEtcd && h.Revision <= int64(own) {
 		o.reported[from] = max(now, 1)
 	}
 }
 
-// general reports whether this node and those that share its outage are a majority.
-func (o *outage) general(now time.Duration) bool {
+// general reports whether this node and those that share its outage are a majority of the voters.
+func (o *outage) general(now time.Duration, c *Cluster) bool {
+	voters, affected := c.voters(), 0
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	affected := 1
-	for _, at := range o.reported {
-		if at > 0 && now-at < outageFresh {
+	for _, id := range voters {
+		if at := o.reported[id]; id == c.NodeID || at > 0 && now-at < outageFresh {
 			affected++
 		}
 	}
-	return 2*affected > len(o.reported)-1
+	return 2*affected > len(voters)
 }
 
 // broadcast wakes everybody who waits. The zero value is ready for use.

@@ -111,11 +111,15 @@ var table = map[string]row{
 	},
 	"internal/cluster/etcdmeta": {
 		project: []string{"meta", "internal/vfs", "internal/clock"},
-		third:   []string{"go.etcd.io", "go.uber.org/zap"},
+		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/bootstrap": {project: []string{
-		"internal/cluster/etcdmeta", "internal/cluster/peer", "store", "meta",
+		"internal/cluster", "internal/cluster/etcdmeta", "internal/cluster/peer", "store", "meta",
 		"internal/textfile", "internal/vfs", "internal/clock",
+	}},
+	"internal/cluster/convert": {project: []string{
+		"internal/cluster", "internal/cluster/bootstrap", "internal/cluster/etcdmeta", "internal/node", "store", "meta",
+		"internal/vfs",
 	}},
 	"internal/cluster/porttest": {},
 	"internal/localcluster": {
@@ -231,6 +235,7 @@ var table = map[string]row{
 			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config", "internal/cluster/bootstrap", "internal/cluster/peer", "internal/cluster/status",
+			"internal/cluster", "internal/cluster/convert",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",

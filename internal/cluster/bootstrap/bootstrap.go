@@ -1,11 +1,13 @@
 // Package bootstrap takes a process from its command line to a running etcd member: it finds the node's place in the
-// list, and founds the cluster, restarts the member, or replaces one that was lost with its disk.
+// list or asks for one, and founds the cluster, restarts the member, or replaces one that was lost with its disk. While
+// the node runs, it keeps the peers and etcd's members in line with the cluster's roster.
 //
 // Node 1 founds the cluster when every listed node is up and has stored a nonce. A directory whose nonce is not among
 // the founders' never starts as a founder, so no etcd member ever runs again without the files that it voted with.
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,10 +16,12 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/peer"
 	"sekali/store"
@@ -26,10 +30,13 @@ import (
 // Config is what the operator said.
 type Config struct {
 	Store      store.Config // for store.Lock; FS must be the machine's
-	Nodes      []string     // from ParseNodes
-	NodeID     int32        // 0: found by address or host name
+	Nodes      []string     // the founders, from ParseNodes; a directory that has its place needs none of these three
+	Join       []string     // in place of Nodes: nodes to ask for a place
+	Peer       string       // with Join: this node's address
+	NodeID     int32        // 0: found by address or host name, or the next that is free
 	ClientAddr string       // where clients are served; helps to find the node in the list
 	Secret     []byte       // empty: loopback only
+	SecretFile string       // where it is from, to be remembered
 
 	Heartbeat, Election time.Duration // etcd's; 0: the defaults
 	Quota               int64
@@ -39,7 +46,6 @@ type Config struct {
 // Member is a node's place in its cluster: the locked directory, the peer port and the etcd member.
 type Member struct {
 	NodeID int32
-	Nodes  []string
 	Lock   io.Closer
 	Net    *peer.TCP
 
@@ -50,6 +56,10 @@ type Member struct {
 	etcdCfg  etcdmeta.Config
 	record   atomic.Pointer[record]
 	etcd     atomic.Pointer[etcdmeta.Store]
+	saving   sync.Mutex // a change of record once etcd runs
+
+	stop  context.CancelFunc // ends loops
+	loops sync.WaitGroup
 
 	waitingFor string // as last logged
 	loggedAt   time.Duration
@@ -65,17 +75,23 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Member{Nodes: cfg.Nodes, cfg: cfg, log: cfg.Log, clock: clock.Real(), instance: rand.Text()}
+	m := &Member{cfg: cfg, log: cfg.Log, clock: clock.Real(), instance: rand.Text()}
 	cfg.Store.Cluster = &store.Cluster{}
 	if m.Lock, err = store.Lock(cfg.Store); err != nil {
 		return nil, err
 	}
 	here := thisMachine()
-	if err = m.identify(ctx, here); err == nil {
-		err = m.listen(here.bindAddr(ctx, m.Nodes[m.NodeID-1]), keys)
+	if err = m.identify(ctx, here); err == nil && !m.record.Load().roster().Has(m.NodeID) {
+		err = m.enroll(ctx, here.bindAddr(ctx, cfg.Peer), keys)
+	}
+	if err == nil {
+		err = m.listen(here.bindAddr(ctx, m.Peer()), keys)
 	}
 	if err == nil {
 		err = m.join(ctx)
+	}
+	if err == nil {
+		err = m.followRoster(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, m.Close())
@@ -85,7 +101,7 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 
 // check rejects what is wrong whatever the directory holds, before it is touched.
 func (c Config) check() error {
-	if c.NodeID < 0 || int(c.NodeID) > len(c.Nodes) {
+	if len(c.Nodes) > 0 && (c.NodeID < 0 || int(c.NodeID) > len(c.Nodes)) {
 		return fmt.Errorf("node id %d is not in the cluster: --node (node.id) is the position in --cluster, 1 to %d",
 			c.NodeID, len(c.Nodes))
 	}
@@ -93,71 +109,84 @@ func (c Config) check() error {
 		return errors.New("durability=written cannot be used on a cluster, where an acknowledgement means flushed " +
 			"on every in-sync replica; leave --durability (sekali.durability) out")
 	}
-	if len(c.Secret) == 0 && slices.ContainsFunc(c.Nodes, func(addr string) bool { return !IsLoopback(addr) }) {
-		return errors.New("a cluster beyond loopback needs a secret: make one with `sekali cluster secret` and give " +
-			"it to every node in SEKALI_CLUSTER_SECRET or --cluster-secret-file")
+	if err := CheckSecret(c.Secret, slices.Concat(c.Nodes, c.Join, []string{c.Peer})...); err != nil {
+		return err
 	}
 	return etcdmeta.CheckTimers(c.Heartbeat, c.Election)
 }
 
-// identify settles the node's id and holds it against the directory.
+// CheckSecret rejects the lack of a secret unless all addresses, other than empty ones, are on loopback.
+func CheckSecret(secret []byte, addrs ...string) error {
+	if len(secret) == 0 && slices.ContainsFunc(addrs, func(addr string) bool { return addr != "" && !IsLoopback(addr) }) {
+		return errors.New("a cluster beyond loopback needs a secret: make one with `sekali cluster secret` and give " +
+			"it to every node in SEKALI_CLUSTER_SECRET or --cluster-secret-file")
+	}
+	return nil
+}
+
+// identify settles the node's id and holds it against the directory. It leaves a node that must ask for its place
+// without a roster.
 func (m *Member) identify(ctx context.Context, here machine) error {
-	dir := m.cfg.Store.Dir
+	dir, nodes := m.cfg.Store.Dir, m.cfg.Nodes
 	r, err := readRecord(m.cfg.Store.FS, dir)
 	if err != nil {
 		return err
 	}
-	if err := r.checkList(dir, m.Nodes); err != nil {
+	if err := r.checkFlags(dir, m.cfg); err != nil {
 		return err
 	}
-	if m.NodeID = m.cfg.NodeID; m.NodeID == 0 {
-		if m.NodeID, err = here.locate(ctx, m.Nodes, m.cfg.ClientAddr); err != nil && r.Cluster == "" {
+	if m.NodeID = m.cfg.NodeID; m.NodeID == 0 && len(nodes) > 0 {
+		if m.NodeID, err = here.locate(ctx, nodes, m.cfg.ClientAddr); err != nil && r.Cluster == "" {
 			return err
-		} else if err != nil {
-			m.NodeID = r.Node
 		}
 	}
-	if r.Cluster != "" && r.Node != m.NodeID {
+	if r.Phase == ready && len(m.cfg.Join) > 0 {
+		r = record{}
+	}
+	if m.NodeID = cmp.Or(m.NodeID, r.Node); r.Cluster != "" && r.Node != m.NodeID {
 		return otherNodeError(dir, r.Node, m.NodeID)
+	}
+	if r.Phase == importing && r.Single != r.Node {
+		if err := store.Renumber(m.cfg.Store.FS, dir, r.Node); err != nil {
+			return err
+		}
+	}
+	if ids := m.identities(); m.NodeID == 0 && len(ids) > 0 {
+		m.NodeID = ids[0].NodeID
 	}
 	if err := m.checkData(); err != nil {
 		return err
 	}
-	if r.Phase == ready && (r.Node != m.NodeID || !slices.Equal(r.Nodes, m.Nodes)) {
-		r = record{} // its nonce was given for another place
+	if r.Cluster == "" && len(nodes) > 0 {
+		if r.Phase == ready && (r.Node != m.NodeID || !slices.Equal(r.Nodes, nodes)) {
+			r = record{} // its nonce was given for another place
+		}
+		r.Nodes = nodes
 	}
-	r.Node, r.Nodes, r.clusterID = m.NodeID, m.Nodes, m.clusterID()
+	r.Node, r.clusterID = m.NodeID, m.clusterID()
 	m.record.Store(&r)
 	return nil
 }
 
-// listen opens the peer port, and tries etcd's so that a busy one is reported before the node takes part in anything.
+// listen opens the peer port.
 func (m *Member) listen(addr string, keys *peer.Keys) error {
 	m.etcdCfg = etcdmeta.Config{
 		Dir: quorumDir(m.cfg.Store.Dir), NodeID: m.NodeID, Listen: etcdAddr(addr),
 		Heartbeat: m.cfg.Heartbeat, Election: m.cfg.Election, Quota: m.cfg.Quota, Log: m.log, Clock: m.clock,
-	}
-	for _, node := range m.Nodes {
-		m.etcdCfg.Peers = append(m.etcdCfg.Peers, etcdAddr(node))
 	}
 	ca, cert, key, err := keys.PEM()
 	if err != nil {
 		return err
 	}
 	m.etcdCfg.TLS = etcdmeta.TLS{CA: ca, Cert: cert, Key: key, ServerName: peer.ServerName}
-	ln, err := net.Listen("tcp", addr)
+	ln, err := m.openPort(addr)
 	if err != nil {
-		return fmt.Errorf("the peer port of node %d: %w; if node %[1]d runs already, give this one its own position "+
-			"with --node; otherwise list a free port as HOST:PORT on every node", m.NodeID, err)
+		return err
 	}
-	probe, err := net.Listen("tcp", m.etcdCfg.Listen)
-	if err != nil {
-		_ = ln.Close()
-		return fmt.Errorf("etcd needs the port after the peer port: %w; free it, or list another port as HOST:PORT "+
-			"on every node", err)
-	}
-	_ = probe.Close()
-	m.Net, err = peer.Open(peer.Config{NodeID: m.NodeID, Nodes: m.Nodes, Keys: keys, Listener: ln, Logger: m.log})
+	own := m.record.Load()
+	m.Net, err = peer.Open(peer.Config{
+		NodeID: m.NodeID, Nodes: own.Nodes, Members: own.peers(), Keys: keys, Listener: ln, Logger: m.log,
+	})
 	if err != nil {
 		_ = ln.Close()
 		return err
@@ -166,11 +195,59 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 	return nil
 }
 
+// openPort also tries etcd's port, so that a busy one is reported before the node takes part in anything.
+func (m *Member) openPort(addr string) (net.Listener, error) {
+	ln, err := net.Listen("tcp", addr)
+	if err != nil && len(m.cfg.Nodes) == 0 {
+		return nil, fmt.Errorf("the peer port: %w; every node needs an address of its own, and the port after it", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("the peer port of node %d: %w; if node %[1]d runs already, give this one its own position "+
+			"with --node; otherwise list a free port as HOST:PORT on every node", m.NodeID, err)
+	}
+	probe, err := net.Listen("tcp", etcdAddr(addr))
+	if err != nil {
+		_ = ln.Close()
+		return nil, fmt.Errorf("etcd needs the port after the peer port: %w; free it, or choose another peer port", err)
+	}
+	_ = probe.Close()
+	return ln, nil
+}
+
+// Roster is the cluster's nodes, as far as this one has learned of them.
+func (m *Member) Roster() cluster.Roster { return m.record.Load().roster() }
+
+// Peer is this node's address.
+func (m *Member) Peer() string { return m.Roster().Member(m.NodeID).Peer }
+
+// Voters are the nodes that vote in etcd.
+func (m *Member) Voters() []int32 { return etcdmeta.Voters(m.Meta().Members()) }
+
+// Err is why the etcd member has failed, or nil. It wraps peer.ErrRemoved if the node was removed for good.
+func (m *Member) Err() error {
+	err := m.Meta().Err()
+	if errors.Is(err, etcdmeta.ErrReplaced) {
+		state, _ := m.Meta().Cached()
+		if r, _ := cluster.ReadRoster(state, nil); r.Gone(m.NodeID) {
+			return removedError(m.NodeID)
+		}
+	}
+	return err
+}
+
+func removedError(node int32) error {
+	return fmt.Errorf("node %d %w; to use the machine as a new node, empty its data directory and start it with --join",
+		node, peer.ErrRemoved)
+}
+
 // Meta is the running etcd member.
 func (m *Member) Meta() *etcdmeta.Store { return m.etcd.Load() }
 
 // Close hands etcd's leadership over if it is here, stops the member, and frees the ports and the directory.
 func (m *Member) Close() error {
+	if m.stop != nil {
+		m.stop()
+		m.loops.Wait()
+	}
 	var errs []error
 	if etcd := m.etcd.Load(); etcd != nil {
 		if err := etcd.MoveLeadership(context.Background()); err != nil {

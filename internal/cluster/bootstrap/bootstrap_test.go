@@ -195,12 +195,13 @@ func TestSecondProcessWithAnIDReplacesNobody(t *testing.T) {
 	must(t, err)
 	elsewhere, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	second := &Member{NodeID: 3, Nodes: all[2].Nodes, instance: "second"}
-	second.Net, err = peer.Open(peer.Config{NodeID: 3, Nodes: second.Nodes, Keys: keys, Listener: elsewhere})
+	second := &Member{NodeID: 3, instance: "second"}
+	second.use(record{Node: 3, Nodes: all[2].Nodes})
+	second.Net, err = peer.Open(peer.Config{NodeID: 3, Nodes: all[2].Nodes, Keys: keys, Listener: elsewhere})
 	must(t, err)
 	defer func() { must(t, second.Net.Close()) }()
 
-	_, err = decide(record{Node: 3, Nodes: second.Nodes}, second.instance, second.survey(t.Context(), callTimeout))
+	_, err = decide(*second.record.Load(), second.instance, second.survey(t.Context(), callTimeout))
 	if err == nil || !strings.Contains(err.Error(), "used twice") {
 		t.Errorf("deciding as a second node 3: %v", err)
 	}

@@ -49,6 +49,9 @@ func (r reply) conflict(own record) error {
 	if r.err == nil && (differ(own.Cluster, r.Cluster) || differ(own.clusterID, r.ClusterID)) {
 		return errOtherCluster
 	}
+	if r.err == nil && own.Cluster == "" && r.Cluster != "" && !r.agrees(own.Nodes) {
+		return fmt.Errorf("%w: its cluster is %s; give --join and --peer in place of --cluster", peer.ErrList, r.list())
+	}
 	return nil
 }
 
@@ -60,23 +63,27 @@ func differ(a, b string) bool { return a != "" && b != "" && a != b }
 func decide(own record, instance string, replies []reply) (step, error) {
 	var conflicts, missing []string
 	var up []reply
+	roster := own.roster()
+	addr := roster.Member(own.Node).Peer
 	for _, r := range replies {
-		who := fmt.Sprintf("node %d (%s)", r.node, own.Nodes[r.node-1])
+		who := fmt.Sprintf("node %d (%s)", r.node, roster.Member(r.node).Peer)
 		switch err := r.conflict(own); {
+		case errors.Is(r.err, peer.ErrRemoved):
+			return step{}, removedError(own.Node)
 		case err != nil:
 			conflicts = append(conflicts, fmt.Sprintf("%s: %v", who, err))
 		case r.err != nil:
 			missing = append(missing, who+" does not respond")
 		case r.Seen != "" && r.Seen != instance:
 			return step{}, fmt.Errorf("node id %d is used twice: %s finds another process at %s; give each node its "+
-				"own position in the list with --node", own.Node, who, own.Nodes[own.Node-1])
+				"own position in the list with --node", own.Node, who, addr)
 		case r.Seen == "":
-			missing = append(missing, who+" cannot connect to this node at "+own.Nodes[own.Node-1])
+			missing = append(missing, who+" cannot connect to this node at "+addr)
 		default:
 			up = append(up, r)
 		}
 	}
-	if len(conflicts) > len(own.Nodes)/2 {
+	if len(conflicts) > len(roster.Members)/2 {
 		return step{}, fmt.Errorf("this node cannot join the cluster: %s", strings.Join(conflicts, "; "))
 	}
 	s := next(own, up)
@@ -84,10 +91,12 @@ func decide(own record, instance string, replies []reply) (step, error) {
 	return s, nil
 }
 
+const orDetach = " (if that is lost for good, see `sekali cluster detach`)"
+
 // next decides by the peers that are up and agree with this node.
 func next(own record, up []reply) step {
-	if own.Phase == founding || own.Phase == member {
-		return step{action: run, why: "a majority of the nodes must be up with their data"}
+	if own.runs() {
+		return step{action: run, why: "a majority of the nodes must be up with their data" + orDetach}
 	}
 	joined := slices.DeleteFunc(slices.Clone(up), func(r reply) bool { return r.Cluster == "" })
 	switch {
@@ -97,7 +106,9 @@ func next(own record, up []reply) step {
 		return step{action: adopt, from: joined}
 	case len(joined) > 0:
 		return step{action: replace, from: joined, why: "the cluster exists and this node has lost its place, which " +
-			"only a majority with their data can give back; to found a new cluster, empty every node's directory"}
+			"only a majority with their data can give back" + orDetach}
+	case own.Cluster != "":
+		return step{why: "this node needs a new etcd member, which only a majority with their data can give" + orDetach}
 	case !own.unused() || slices.ContainsFunc(up, func(r reply) bool { return !r.unused() }):
 		return step{why: "a node has data of a cluster, but none that is up has its metadata; to found a new " +
 			"cluster, empty every node's directory"}

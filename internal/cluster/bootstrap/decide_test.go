@@ -9,7 +9,10 @@ import (
 )
 
 func TestDecide(t *testing.T) {
-	up := func(r record) reply { return reply{status: status{record: r, Seen: "me"}} }
+	up := func(r record) reply {
+		r.Nodes = []string{"a", "b", "c"}
+		return reply{status: status{record: r, Seen: "me"}}
+	}
 	var (
 		down     = reply{err: io.EOF}
 		stranger = reply{err: peer.ErrSecret}

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
+
+	"sekali/meta"
 )
 
 const (
@@ -25,6 +28,9 @@ type request struct {
 	Cluster string `json:"cluster,omitempty"`
 	// ClusterID is that of the sender's data, if it has any.
 	ClusterID string `json:"cluster_id,omitempty"`
+	// Enroll, if set, is the address of a sender that asks for a place in the roster: that of Node, unless that is 0.
+	Enroll string `json:"enroll,omitempty"`
+	Node   int32  `json:"node,omitempty"`
 }
 
 // status is the response to every request.
@@ -33,17 +39,34 @@ type status struct {
 	Instance string `json:"instance"`       // random for each process
 	Seen     string `json:"seen,omitempty"` // the instance at the sender's address
 	Replaced bool   `json:"replaced,omitempty"`
+	// Etcd, with Replaced, has the addresses of etcd's members by node.
+	Etcd map[int32]string `json:"etcd,omitempty"`
+	// Applied is the revision of its etcd member, provided that this knows a leader.
+	Applied *meta.Rev `json:"applied,omitempty"`
+
+	// A request to enroll gets an id, or the reason why it never will, or why not yet.
+	Enrolled int32  `json:"enrolled,omitempty"`
+	Rejected string `json:"rejected,omitempty"`
+	Pending  string `json:"pending,omitempty"`
 
 	ClusterID string `json:"cluster_id,omitempty"` // of the node's data, if it has any
 }
 
 func (m *Member) call(ctx context.Context, to int32, r request, timeout time.Duration) reply {
+	got := exchange(ctx, m.Net.Call, to, r, timeout)
+	got.node = to
+	return got
+}
+
+// exchange sends a request to a node by id or by address.
+func exchange[To any](
+	ctx context.Context, send func(context.Context, To, []byte) ([]byte, error), to To, r request, timeout time.Duration,
+) (got reply) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	got := reply{node: to}
 	text, err := json.Marshal(r)
 	if err == nil {
-		text, err = m.Net.Call(ctx, to, text)
+		text, err = send(ctx, to, text)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &got.status)
@@ -54,14 +77,15 @@ func (m *Member) call(ctx context.Context, to int32, r request, timeout time.Dur
 
 // survey asks all other nodes at once.
 func (m *Member) survey(ctx context.Context, timeout time.Duration) []reply {
-	replies := make([]reply, len(m.Nodes)-1)
+	return m.askAll(ctx, request{Instance: m.instance}, timeout)
+}
+
+func (m *Member) askAll(ctx context.Context, r request, timeout time.Duration) []reply {
+	others := slices.DeleteFunc(m.Roster().IDs(), func(id int32) bool { return id == m.NodeID })
+	replies := make([]reply, len(others))
 	var calls sync.WaitGroup
-	for i := range replies {
-		to := int32(i + 1)
-		if to >= m.NodeID {
-			to++
-		}
-		calls.Go(func() { replies[i] = m.call(ctx, to, request{Instance: m.instance}, timeout) })
+	for i, to := range others {
+		calls.Go(func() { replies[i] = m.call(ctx, to, r, timeout) })
 	}
 	calls.Wait()
 	return replies
@@ -74,42 +98,61 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 		return nil
 	}
 	out := status{Instance: m.instance, ClusterID: m.clusterID()}
-	if r.Member != 0 {
-		err := m.replaceFor(ctx, from, r)
+	switch {
+	case r.Enroll != "":
+		m.enrollFor(ctx, r, &out)
+	case r.Member != 0:
+		var err error
+		out.Etcd, err = m.replaceFor(ctx, from, r)
 		if out.Replaced = err == nil; err != nil {
 			m.log.Debug("etcd member not replaced", "node", from, "err", err)
 		}
-	} else if r.Instance != "" {
+	case r.Instance != "":
 		out.Seen = m.call(ctx, from, request{}, callTimeout/2).Instance
 	}
+	if etcd := m.etcd.Load(); etcd != nil && etcd.Leader() != 0 {
+		_, rev := etcd.Cached()
+		out.Applied = &rev
+	}
 	out.record = *m.record.Load()
+	out.SecretFile = ""
 	text, _ = json.Marshal(out) // strings and numbers
 	return text
 }
 
-// replaceFor replaces a node's etcd member if the process that asks is the one at that node's address. It looks only
-// once it has a quorum, so that a request does not outlive its sender by long.
-func (m *Member) replaceFor(ctx context.Context, from int32, r request) error {
+// replaceFor gives a node a new etcd member if the process that asks is the one at that node's address, and returns
+// the addresses of all. It looks only once it has a quorum, so that a request does not outlive its sender by long.
+func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int32]string, error) {
 	etcd := m.etcd.Load()
 	if etcd == nil || r.Cluster != m.record.Load().Cluster {
-		return errors.New("this node runs no member of that cluster")
+		return nil, errors.New("this node runs no member of that cluster")
 	}
 	if r.ClusterID != "" && r.ClusterID != m.clusterID() {
-		return errors.New("the sender's data is not known to be of this cluster")
+		return nil, errors.New("the sender's data is not known to be of this cluster")
 	}
 	quorum, cancel := context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
-	if _, err := etcd.Barrier(quorum); err != nil {
-		return fmt.Errorf("no quorum: %w", err)
+	roster, _, err := m.currentRoster(quorum)
+	if err != nil {
+		return nil, fmt.Errorf("no quorum: %w", err)
 	}
 	if at := m.call(ctx, from, request{}, callTimeout/2); at.err != nil || at.Instance != r.Instance {
-		return errors.Join(errors.New("the sender was not found at its address"), at.err)
+		return nil, errors.Join(errors.New("the sender was not found at its address"), at.err)
 	}
 	ctx, cancel = context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
-	if err := etcd.Replace(ctx, from, r.Member); err != nil {
-		return err
+	addr := roster.Member(from).Peer
+	if _, err := m.place(ctx, request{Enroll: addr, Node: from}); err != nil {
+		return nil, err
 	}
-	m.log.Info("replaced the etcd member of a node that has lost it", "node", from)
-	return nil
+	members, err := etcd.Admit(ctx, from, etcdAddr(addr), r.Member)
+	if err != nil {
+		return nil, err
+	}
+	m.log.Info("a node has a new etcd member", "node", from)
+	addrs := map[int32]string{}
+	for _, e := range members {
+		addrs[e.Node] = e.Addr
+	}
+	return addrs, nil
 }

@@ -27,7 +27,7 @@ func (m *Member) join(ctx context.Context) error {
 	id := mathrand.Uint64() | 1 // of the etcd member that this process asks for, if it needs one
 	for pause := pollMin; m.etcd.Load() == nil; {
 		own, timeout := *m.record.Load(), callTimeout
-		if own.Phase == member || own.Phase == founding {
+		if own.runs() {
 			timeout = restartTimeout
 		}
 		s, err := decide(own, m.instance, m.survey(ctx, timeout))
@@ -65,8 +65,10 @@ func (m *Member) becomeMember() error {
 			return err
 		}
 	}
+	m.saving.Lock()
+	defer m.saving.Unlock()
 	own := *m.record.Load()
-	own.Phase = member
+	own.Phase, own.Single = member, 0
 	return m.save(own)
 }
 
@@ -87,7 +89,7 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 	case replace:
 		return m.rejoin(ctx, own, s.from, id)
 	case run:
-		return m.startEtcd(ctx, own, 0)
+		return m.startEtcd(ctx, own, 0, nil)
 	}
 	return nil
 }
@@ -96,36 +98,50 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint64) error {
 	for _, p := range peers {
 		ask := request{Instance: m.instance, Member: id, Cluster: p.Cluster, ClusterID: own.clusterID}
-		if !m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout).Replaced {
+		if p = m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout); !p.Replaced {
 			continue
 		}
+		own.Nodes, own.Members, own.MembersRev = p.Nodes, p.Members, p.MembersRev
 		own.Phase, own.Nonce, own.Cluster, own.Founders = joining, "", p.Cluster, p.Founders
 		if err := m.save(own); err != nil {
 			return err
 		}
-		return m.startEtcd(ctx, own, id)
+		return m.startEtcd(ctx, own, id, p.Etcd)
 	}
 	return nil
 }
 
-// startEtcd starts the directory's member, or a new one in place of what an interrupted start has left.
-func (m *Member) startEtcd(ctx context.Context, own record, id uint64) error {
+// startEtcd starts the directory's member, or a new one in place of what an interrupted start has left. members
+// are the addresses of all, which a new one must know exactly.
+func (m *Member) startEtcd(ctx context.Context, own record, id uint64, members map[int32]string) error {
 	cfg := m.etcdCfg
-	cfg.Token, cfg.Member = own.Cluster, id
+	if cfg.Token, cfg.Member, cfg.Peers = own.Cluster, id, members; id == 0 {
+		cfg.Peers = own.peers().Addrs
+		for node, addr := range cfg.Peers {
+			cfg.Peers[node] = etcdAddr(addr)
+		}
+	}
 	if own.Phase != member {
 		if err := vfs.IgnoreMissing(vfs.RemoveAll(m.cfg.Store.FS, cfg.Dir)); err != nil {
 			return err
 		}
 	}
-	cfg.Created = m.becomeMember
+	if own.Phase != importing {
+		cfg.Created = m.becomeMember
+	}
 	etcd, err := etcdmeta.Open(ctx, cfg)
 	if err != nil {
 		return err
 	}
+	if own.Phase == importing {
+		if err := m.importSingle(ctx, own, etcd); err != nil {
+			return errors.Join(err, etcd.Close())
+		}
+	}
 	m.etcd.Store(etcd)
 	switch {
 	case id != 0:
-		m.log.Info("returning to the cluster with a new etcd member", "node", m.NodeID)
+		m.log.Info("joining the cluster with a new etcd member", "node", m.NodeID)
 	case own.Phase == founding:
 		m.log.Info("founding the cluster", "node", m.NodeID)
 	}
@@ -155,7 +171,7 @@ func (m *Member) awaitQuorum(ctx context.Context) error {
 	}
 	end(nil)
 	<-surveyed
-	if failure := etcd.Err(); failure != nil {
+	if failure := m.Err(); failure != nil {
 		return failure
 	}
 	return err
@@ -165,8 +181,16 @@ func (m *Member) save(r record) error {
 	if err := r.write(m.cfg.Store.FS, m.cfg.Store.Dir); err != nil {
 		return err
 	}
-	m.record.Store(&r)
+	m.use(r)
 	return nil
+}
+
+// use puts a record into force.
+func (m *Member) use(r record) {
+	m.record.Store(&r)
+	if m.Net != nil {
+		m.Net.SetMembers(r.peers())
+	}
 }
 
 // logWait logs a new reason at once and an old one now and then.

@@ -12,13 +12,14 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/cluster"
 	"sekali/internal/vfs"
 )
 
 const (
 	// DefaultPort is the peer port of a host that is listed without one. etcd takes the port after a peer port.
 	DefaultPort = 9192
-	// NodesMax bounds the list: every node is a voter of etcd.
+	// NodesMax bounds the list: every founder is a voter of etcd.
 	NodesMax = 9
 )
 
@@ -30,18 +31,17 @@ func ParseNodes(list string) ([]string, error) {
 	}
 	var nodes []string
 	for _, entry := range entries {
-		addr, err := parseNode(strings.TrimSpace(entry))
+		addr, err := ParseAddr(entry)
 		if err != nil {
-			return nil, fmt.Errorf("%.100q: %w", entry, err)
+			return nil, err
+		}
+		if slices.Contains(nodes, addr) {
+			return nil, fmt.Errorf("%s is listed twice; nodes on one host need ports of their own, "+
+				"such as HOST:9192,HOST:9194,HOST:9196", addr)
 		}
 		for _, other := range nodes {
-			if other == addr {
-				return nil, fmt.Errorf("%s is listed twice; nodes on one host need ports of their own, "+
-					"such as HOST:9192,HOST:9194,HOST:9196", addr)
-			}
-			if other == etcdAddr(addr) || etcdAddr(other) == addr {
-				return nil, fmt.Errorf("%s and %s overlap: each node also uses the next port, so keep them two apart",
-					other, addr)
+			if err := checkApart(other, addr); err != nil {
+				return nil, err
 			}
 		}
 		nodes = append(nodes, addr)
@@ -50,6 +50,38 @@ func ParseNodes(list string) ([]string, error) {
 		return nil, errors.New("a cluster of two stops when either node does; list three")
 	}
 	return nodes, nil
+}
+
+func checkApart(a, b string) error {
+	if a == etcdAddr(b) || etcdAddr(a) == b {
+		return fmt.Errorf("%s and %s overlap: each node also uses the next port, so keep them two apart", a, b)
+	}
+	return nil
+}
+
+// ParseAddrs is ParseNodes for a list in which neither order nor length has a meaning.
+func ParseAddrs(list string) (addrs []string, err error) {
+	entries := strings.Split(strings.TrimSuffix(strings.TrimSpace(list), ","), ",")
+	if len(entries) > cluster.MembersMax {
+		return nil, fmt.Errorf("%d nodes are listed; a cluster has at most %d", len(entries), cluster.MembersMax)
+	}
+	for _, entry := range entries {
+		addr, err := ParseAddr(entry)
+		if err != nil {
+			return nil, err
+		}
+		addrs = append(addrs, addr)
+	}
+	return addrs, nil
+}
+
+// ParseAddr is ParseNodes for one address.
+func ParseAddr(entry string) (string, error) {
+	addr, err := parseNode(strings.TrimSpace(entry))
+	if err != nil {
+		return "", fmt.Errorf("%.100q: %w", entry, err)
+	}
+	return addr, nil
 }
 
 func parseNode(entry string) (string, error) {

@@ -9,9 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/cluster/peer"
 	"sekali/internal/textfile"
 	"sekali/internal/vfs"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -19,34 +22,60 @@ import (
 type phase string
 
 const (
-	blank    phase = ""         // there is no file
-	ready    phase = "ready"    // has a nonce, under which node 1 may count it as a founder
-	founding phase = "founding" // is a founder whose etcd member has sent nothing yet
-	joining  phase = "joining"  // needs a new etcd member, or has one that has not caught up
-	member   phase = "member"
+	blank     phase = ""          // there is no file
+	ready     phase = "ready"     // has a nonce, under which node 1 may count it as a founder
+	founding  phase = "founding"  // is a founder whose etcd member has sent nothing yet
+	joining   phase = "joining"   // needs a new etcd member, or has one that has not caught up
+	importing phase = "importing" // was a single node, whose metadata is still to be copied into etcd
+	member    phase = "member"
 )
 
 // record is the content of sekali.cluster.
 type record struct {
 	Phase    phase    `json:"phase"`
 	Node     int32    `json:"node"`
-	Nodes    []string `json:"nodes"`
+	Nodes    []string `json:"nodes,omitempty"` // the founders' addresses
 	Nonce    string   `json:"nonce,omitempty"`
 	Cluster  string   `json:"cluster,omitempty"`  // names one founding
 	Founders []string `json:"founders,omitempty"` // the nonces of the directories that took part in it
 
+	// Members is the roster as of revision MembersRev. Without it the nodes are the founders.
+	Members    *cluster.Roster `json:"members,omitempty"`
+	MembersRev meta.Rev        `json:"members_revision,omitempty"`
+	SecretFile string          `json:"secret_file,omitempty"`
+	Single     int32           `json:"single,omitempty"` // importing: the id that it had as a single node
+
 	clusterID string // of the directory's data at this start; not stored here
+}
+
+func (r record) roster() cluster.Roster {
+	if r.Members != nil {
+		return *r.Members
+	}
+	return cluster.Founders(r.Nodes)
+}
+
+func (r record) peers() peer.Members {
+	roster := r.roster()
+	all := peer.Members{Cluster: r.Cluster, Addrs: map[int32]string{}, Removed: roster.Removed}
+	for _, m := range roster.Members {
+		all.Addrs[m.ID] = m.Peer
+	}
+	return all
 }
 
 // unused reports whether the directory was never part of a cluster.
 func (r record) unused() bool { return r.Phase == blank || r.Phase == ready }
 
+// runs reports whether the directory can start its etcd member without being given one.
+func (r record) runs() bool { return r.Phase == founding || r.Phase == importing || r.Phase == member }
+
 func (r record) valid() bool {
-	if r.Node < 1 || int(r.Node) > len(r.Nodes) {
+	if !r.roster().Has(r.Node) {
 		return false
 	}
 	return r.Phase == ready && r.Nonce != "" ||
-		slices.Contains([]phase{founding, joining, member}, r.Phase) && r.Cluster != ""
+		slices.Contains([]phase{founding, joining, importing, member}, r.Phase) && r.Cluster != ""
 }
 
 // readRecord also looks at the other files: a directory that has lost its record or its etcd member needs a new
@@ -82,13 +111,40 @@ func (r record) write(files vfs.FS, dir string) error {
 	return vfs.WriteFileAtomic(files, dir, store.ClusterFile, append(text, '\n'))
 }
 
-// checkList rejects a list other than the one that the directory's cluster was founded with.
-func (r record) checkList(dir string, nodes []string) error {
-	if r.Cluster == "" || slices.Equal(r.Nodes, nodes) {
-		return nil
+// agrees reports whether a list is that of the founders, or gives the nodes that there are their present addresses.
+func (r record) agrees(nodes []string) bool {
+	roster := r.roster()
+	for i, addr := range nodes {
+		if id := int32(i + 1); roster.Member(id).Peer != addr && !roster.Gone(id) {
+			return slices.Equal(r.Nodes, nodes)
+		}
 	}
-	return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; use the same list in the same order, "+
-		"or an empty directory", dir, strings.Join(r.Nodes, ","), strings.Join(nodes, ","))
+	return true
+}
+
+// list is the nodes as a message shows them.
+func (r record) list() string {
+	var all []string
+	for _, m := range r.roster().Members {
+		all = append(all, fmt.Sprintf("%s (node %d)", m.Peer, m.ID))
+	}
+	return strings.Join(all, ", ")
+}
+
+// checkFlags rejects a command line that contradicts the directory, or says too little for it.
+func (r record) checkFlags(dir string, c Config) error {
+	switch own := r.roster().Member(r.Node).Peer; {
+	case r.Cluster != "" && !r.agrees(c.Nodes):
+		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; leave --cluster out, or use an empty "+
+			"directory", dir, r.list(), strings.Join(c.Nodes, ","))
+	case r.Cluster != "" && c.Peer != "" && c.Peer != own:
+		return fmt.Errorf("%s belongs to node %d at %s, but --peer is %s; leave --peer out, or move the node with "+
+			"`sekali cluster replace %[2]d` and an empty directory", dir, r.Node, own, c.Peer)
+	case len(c.Nodes)+len(c.Join) == 0 && own == "":
+		return fmt.Errorf("%s has no %s, which says what cluster it belongs to; start it with --join HOST --peer ADDR, "+
+			"or with the --cluster list of its founding", dir, store.ClusterFile)
+	}
+	return nil
 }
 
 func quorumDir(dir string) string { return path.Join(dir, store.QuorumDir) }

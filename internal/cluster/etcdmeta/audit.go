@@ -74,22 +74,23 @@ func (s *Store) compareWithPeers() {
 	}
 	defer tr.CloseIdleConnections()
 	differing := map[uint32][]int32{}
-	for i, addr := range s.cfg.Peers {
-		if int32(i+1) == s.cfg.NodeID {
+	members := s.Members()
+	for _, m := range members {
+		if m.Node == s.cfg.NodeID {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.life, 5*time.Second)
-		theirs, err := etcdserver.HashByRev(ctx, s.srv.Cluster().ID(), &http.Client{Transport: tr}, urlOf(addr),
+		theirs, err := etcdserver.HashByRev(ctx, s.srv.Cluster().ID(), &http.Client{Transport: tr}, urlOf(m.Addr),
 			own.Revision)
 		cancel()
 		if err == nil && theirs.CompactRevision == own.CompactRevision && theirs.Hash != own.Hash {
-			differing[theirs.Hash] = append(differing[theirs.Hash], int32(i+1))
+			differing[theirs.Hash] = append(differing[theirs.Hash], m.Node)
 		}
 	}
 	for _, nodes := range differing {
 		s.cfg.Log.Error("etcd's content differs between this node and others", "nodes", nodes,
 			"revision", revOf(own.Revision))
-		if len(nodes) > len(s.cfg.Peers)/2 {
+		if len(nodes) > len(members)/2 {
 			s.fail(s.damaged(errors.New("this member's database is corrupt: a majority holds other content")))
 		}
 	}

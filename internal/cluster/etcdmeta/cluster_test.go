@@ -80,7 +80,8 @@ func TestReplacedMemberJoinsAndTheOldOneStops(t *testing.T) {
 	}
 	must(t, os.RemoveAll(fresh.Dir))
 	for _, s := range stores[:2] {
-		must(t, s.Replace(patient(t), 3, 77))
+		_, err := s.Admit(patient(t), 3, fresh.Peers[3], 77)
+		must(t, err)
 	}
 	old := start(t, all[2])
 	<-old.Failed()
@@ -130,7 +131,7 @@ func TestPortNeedsTheSecret(t *testing.T) {
 			config.Certificates = []tls.Certificate{cert}
 		}
 		client := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
-		response, err := client.Get(urlOf(c.Peers[0]) + "/members")
+		response, err := client.Get(urlOf(c.Peers[1]) + "/members")
 		if err == nil {
 			must(t, response.Body.Close())
 		}

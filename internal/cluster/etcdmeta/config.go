@@ -13,6 +13,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/netip"
 	"net/url"
 	"path"
@@ -62,12 +63,12 @@ type TLS struct {
 // Config describes one member.
 type Config struct {
 	Dir    string
-	NodeID int32    // 1..len(Peers)
-	Peers  []string // host:port of every member, node i at [i-1]
-	Listen string   // empty: the member's own entry in Peers
+	NodeID int32
+	Peers  map[int32]string // host:port by node id: exactly the members there are, if Dir has none yet
+	Listen string           // empty: the member's own entry in Peers
 	TLS    TLS
 
-	// Without a member in Dir, Open joins as Member, which Replace has added. If that is 0 it founds the cluster
+	// Without a member in Dir, Open joins as Member, which Admit has added. If that is 0 it founds the cluster
 	// named by Token, as the other members do.
 	Token  string
 	Member uint64
@@ -86,7 +87,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.Listen = cmp.Or(c.Listen, c.Peers[c.NodeID-1])
+	c.Listen = cmp.Or(c.Listen, c.Peers[c.NodeID])
 	c.Heartbeat, c.Election = cmp.Or(c.Heartbeat, DefaultHeartbeat), cmp.Or(c.Election, DefaultElection)
 	c.Quota, c.keep = cmp.Or(c.Quota, DefaultQuota), cmp.Or(c.keep, revisionsKept)
 	c.auditEvery = cmp.Or(c.auditEvery, time.Minute)
@@ -104,7 +105,10 @@ func Exists(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
 func peerURL(addr string) url.URL { return url.URL{Scheme: "https", Host: addr} }
 
-func memberName(node int32) string { return "node-" + strconv.Itoa(int(node)) }
+// A member's name says whose it is.
+const namePrefix = "node-"
+
+func memberName(node int32) string { return namePrefix + strconv.Itoa(int(node)) }
 
 // writeTLS stores the certificates in the member's directory, since etcd takes them only as files.
 func (c Config) writeTLS(lg *zap.Logger) (transport.TLSInfo, error) {
@@ -144,8 +148,8 @@ var shrink = sync.OnceFunc(func() {
 func (c Config) server(lg *zap.Logger, info transport.TLSInfo) config.ServerConfig {
 	shrink()
 	peers := types.URLsMap{}
-	for i, addr := range c.Peers {
-		peers[memberName(int32(i+1))] = types.URLs{peerURL(addr)}
+	for node, addr := range c.Peers {
+		peers[memberName(node)] = types.URLs{peerURL(addr)}
 	}
 	return config.ServerConfig{
 		Name: memberName(c.NodeID), DataDir: c.Dir, Logger: lg,
@@ -164,7 +168,7 @@ func (c Config) server(lg *zap.Logger, info transport.TLSInfo) config.ServerConf
 		MaxRequestBytes:                   2 * txnBytesMax,
 		WarningApplyDuration:              time.Second,
 		DowngradeCheckTime:                time.Hour,
-		MaxLearners:                       1,
+		MaxLearners:                       math.MaxInt32,
 		BcryptCost:                        10,
 		V2Deprecation:                     config.V2DeprDefault,
 		ServerFeatureGate:                 features.NewDefaultServerFeatureGate("sekali", lg),

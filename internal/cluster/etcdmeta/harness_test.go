@@ -31,7 +31,10 @@ func must(t *testing.T, err error) {
 // configs describes a new cluster of n members on loopback.
 func configs(t *testing.T, n int) []Config {
 	t.Helper()
-	peers, all := porttest.Peers(t, n), make([]Config, n)
+	peers, all := map[int32]string{}, make([]Config, n)
+	for i, addr := range porttest.Peers(t, n) {
+		peers[int32(i+1)] = addr
+	}
 	for i := range all {
 		all[i] = Config{
 			Dir: t.TempDir(), NodeID: int32(i + 1), Peers: peers, Token: t.Name(),

@@ -30,6 +30,9 @@ const (
 // ErrJoin wraps a failed attempt to join. Nothing was sent under the member's id: remove Dir and try again.
 var ErrJoin = errors.New("etcd did not join")
 
+// ErrReplaced is the failure of a member that the others have removed.
+var ErrReplaced = errors.New("was replaced")
+
 // Store is a running member.
 type Store struct {
 	cfg     Config
@@ -61,8 +64,8 @@ var _ meta.MetadataStore = (*Store)(nil)
 
 // Open starts the member and returns without waiting for a quorum.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
-	if cfg.NodeID < 1 || int(cfg.NodeID) > len(cfg.Peers) {
-		return nil, fmt.Errorf("etcd: node %d of %d", cfg.NodeID, len(cfg.Peers))
+	if cfg.Peers[cfg.NodeID] == "" {
+		return nil, fmt.Errorf("etcd: node %d is not among the members", cfg.NodeID)
 	}
 	if err := CheckTimers(cfg.Heartbeat, cfg.Election); err != nil {
 		return nil, err
@@ -194,8 +197,9 @@ func (s *Store) watchServer() {
 // replaced is the error of a member whose place another directory has taken. The logs beside it may be whole: the next
 // start finds out by the node's registration.
 func (s *Store) replaced() error {
-	return fmt.Errorf("the etcd member of node %d was replaced when the node was started on another directory; remove "+
-		"%s and start the node again, which keeps its logs if they are current", s.cfg.NodeID, s.cfg.Dir)
+	return fmt.Errorf("the etcd member of node %d %w, by `sekali cluster replace` or a start on another directory; "+
+		"remove %s and start the node again, which keeps its logs if they are current", s.cfg.NodeID, ErrReplaced,
+		s.cfg.Dir)
 }
 
 // outdated is the error of a directory that was put back from a copy. Its logs lack acknowledged records too.

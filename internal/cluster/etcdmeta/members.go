@@ -3,11 +3,6 @@ package etcdmeta
 import (
 	"context"
 	"fmt"
-	"slices"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"sekali/meta"
 )
@@ -17,6 +12,7 @@ type Health struct {
 	Leader        int32 // node id; 0: none is known
 	Term          uint64
 	Voters        []int32 // node ids
+	Learners      []int32
 	Rev           meta.Rev
 	Bytes, Quota  int64 // live keys and values, and their limit
 	FileBytes     int64
@@ -31,10 +27,13 @@ func (s *Store) Health() Health {
 		Leader: s.Leader(), Term: s.srv.Term(), Rev: v.rev, Bytes: v.bytes, Quota: s.cfg.Quota,
 		FileBytes: s.srv.Backend().Size(), LeaderChanges: s.leaderChanges.Load(),
 	}
-	for _, m := range s.srv.Cluster().Members() {
-		h.Voters = append(h.Voters, s.nodeOf(m))
+	for _, m := range s.Members() {
+		if m.Learner {
+			h.Learners = append(h.Learners, m.Node)
+		} else {
+			h.Voters = append(h.Voters, m.Node)
+		}
 	}
-	slices.Sort(h.Voters)
 	if h.Bytes >= h.Quota-h.Quota/10 {
 		h.Alarms = append(h.Alarms, "the metadata store has reached 90% of sekali.cluster.etcd.quota.bytes")
 	}
@@ -57,19 +56,13 @@ func (s *Store) Leader() int32 {
 	if m == nil {
 		return 0
 	}
-	s.nodes.Store(id, s.nodeOf(m))
-	return s.nodeOf(m)
+	s.nodes.Store(id, nodeOf(m))
+	return nodeOf(m)
 }
 
 func urlOf(addr string) string {
 	u := peerURL(addr)
 	return u.String()
-}
-
-func (s *Store) nodeOf(m *membership.Member) int32 {
-	return 1 + int32(slices.IndexFunc(s.cfg.Peers, func(addr string) bool {
-		return slices.Contains(m.PeerURLs, urlOf(addr))
-	}))
 }
 
 func (s *Store) reportLeaders() {
@@ -107,48 +100,4 @@ func (s *Store) MoveLeadership(ctx context.Context) error {
 		return fmt.Errorf("no other etcd member took the leadership: %w", err)
 	}
 	return nil
-}
-
-// Replace makes member the etcd member of another node, in place of the one whose files are lost. It needs a quorum
-// without that node, tries until ctx ends, and may be repeated.
-func (s *Store) Replace(ctx context.Context, node int32, member uint64) error {
-	if node < 1 || int(node) > len(s.cfg.Peers) || node == s.cfg.NodeID || member == 0 {
-		return fmt.Errorf("node %d cannot replace the etcd member of node %d", s.cfg.NodeID, node)
-	}
-	ctx, leave, err := s.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	for {
-		done, err := s.replaceStep(ctx, node, types.ID(member))
-		if done {
-			return nil
-		}
-		if err != nil && !s.sleep(ctx, s.cfg.Heartbeat) {
-			return s.ended(ctx)
-		}
-	}
-}
-
-// replaceStep makes the next change of membership, judging by a linearizable read.
-func (s *Store) replaceStep(ctx context.Context, node int32, id types.ID) (done bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*s.cfg.Election)
-	defer cancel()
-	members, err := s.srv.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
-	if err != nil {
-		return false, err
-	}
-	at := slices.IndexFunc(members, func(m *membership.Member) bool { return s.nodeOf(m) == node })
-	switch {
-	case at < 0:
-		m := membership.Member{ID: id}
-		m.Name, m.PeerURLs = memberName(node), []string{urlOf(s.cfg.Peers[node-1])}
-		_, err = s.srv.AddMember(ctx, m)
-	case members[at].ID != id:
-		_, err = s.srv.RemoveMember(ctx, uint64(members[at].ID))
-	default:
-		return true, nil
-	}
-	return false, err
 }

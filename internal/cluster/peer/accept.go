@@ -55,17 +55,24 @@ func (t *TCP) welcome(raw net.Conn) {
 		return
 	}
 	mine, r := t.hello(theirs.from), t.remote(theirs.from)
-	if err = mine.match(theirs, hostOf(raw.RemoteAddr())); err != nil || r == nil {
+	switch err = mine.match(theirs, hostOf(raw.RemoteAddr())); {
+	case err != nil:
 		t.warn(0, err)
 		mine.verdict = rejected
-	} else {
+	case theirs.purpose == forGuest && t.serve.Load() != nil:
+		mine.verdict, r = accepted, &remote{}
+	case r != nil:
 		mine.verdict = r.admit(theirs)
+	case slices.Contains(t.dir.Load().Removed, theirs.from) && !differ(mine.cluster, theirs.cluster):
+		mine.verdict = removed
+	default: // it may have joined since this node last heard of the cluster
+		mine.verdict = notReady
 	}
 	if c.write(mine) != nil || mine.verdict != accepted {
 		return
 	}
 	switch theirs.purpose {
-	case forCall:
+	case forCall, forGuest:
 		if request, err := expect[*call](c); err == nil && deadline.Stop() {
 			_ = c.write(&call{string((*t.serve.Load())(t.ctx, r.id, []byte(request.body)))})
 		}
@@ -105,7 +112,7 @@ func (r *remote) admit(theirs *hello) verdict {
 	}
 	switch {
 	case err == nil && listed.incarnation != theirs.incarnation:
-		r.t.warn(r.id, duplicateError(r.id, r.addr))
+		r.t.warn(r.id, duplicateError(r.id, r.addr()))
 		return duplicate
 	case theirs.purpose == forCall:
 		return accepted

@@ -30,9 +30,9 @@ const (
 func (r *remote) keepDialed(why purpose, l lane) {
 	t := r.t
 	pause, hangups := time.Duration(0), 0
-	for t.ctx.Err() == nil {
+	for r.ctx.Err() == nil {
 		before := r.known.Load()
-		c, theirs, err := r.dial(t.ctx, why)
+		c, theirs, err := r.dial(r.ctx, why)
 		if hangups++; !hungUp(err) {
 			hangups = 0
 		}
@@ -64,7 +64,7 @@ func hungUp(err error) bool {
 
 // wait pauses the dialer of a lane, until a new incarnation of the peer is met at the latest.
 func (r *remote) wait(l lane, d time.Duration) {
-	ctx, cancel := r.t.within(r.t.ctx, d)
+	ctx, cancel := r.t.within(r.ctx, d)
 	defer cancel()
 	select {
 	case <-ctx.Done():
@@ -100,11 +100,11 @@ func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
 	}
 	switch {
 	case !stop():
-		err = fmt.Errorf("the node at %s accepts connections but does not respond", r.addr)
+		err = fmt.Errorf("the node at %s accepts connections but does not respond", r.addr())
 	case otherSecret(err):
-		err = r.t.cfg.Keys.secretError(r.addr)
+		err = r.t.cfg.Keys.secretError(r.addr())
 	case err != nil:
-		err = fmt.Errorf("%s does not respond as the peer port of a sekali node: %w", r.addr, err)
+		err = fmt.Errorf("%s does not respond as the peer port of a sekali node: %w", r.addr(), err)
 	default:
 		err = r.judge(mine, theirs)
 	}
@@ -116,21 +116,23 @@ func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
 }
 
 func (r *remote) judge(mine, theirs *hello) error {
-	if err := mine.match(theirs, r.addr); err != nil {
+	if err := mine.match(theirs, r.addr()); err != nil {
 		return err
 	}
 	switch theirs.verdict {
 	case accepted:
 		return nil
 	case duplicate:
-		return duplicateError(mine.from, r.t.cfg.Nodes[mine.from-1])
+		return duplicateError(mine.from, r.t.dir.Load().Addrs[mine.from])
+	case removed:
+		return fmt.Errorf("node %d %w", mine.from, ErrRemoved)
 	}
-	return fmt.Errorf("%s: %w", r.addr, ErrNotReady)
+	return fmt.Errorf("%s: %w", r.addr(), ErrNotReady)
 }
 
 // connect tries each address of the peer's host, looked up anew. It reports a rejection only if all of them reject.
 func (r *remote) connect(ctx context.Context) (net.Conn, error) {
-	host, port, err := net.SplitHostPort(r.addr)
+	host, port, err := net.SplitHostPort(r.addr())
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +149,7 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 		dialer := net.Dialer{LocalAddr: r.t.source(ip.IP), KeepAlive: -1}
 		raw, failed := dialer.DialContext(attempt, "tcp", net.JoinHostPort(ip.String(), port))
 		if failed != nil && attempt.Err() != nil {
-			failed = fmt.Errorf("no connection to %s within %v", r.addr, connectTimeout)
+			failed = fmt.Errorf("no connection to %s within %v", r.addr(), connectTimeout)
 		}
 		cancel()
 		if failed == nil {

@@ -18,6 +18,7 @@ var (
 	ErrList     = errors.New("different cluster lists")
 	ErrNodeID   = errors.New("wrong node id")
 	ErrLevel    = errors.New("incompatible peer protocol")
+	ErrRemoved  = errors.New("was removed from the cluster")
 	ErrNotReady = errors.New("the node is not ready")
 )
 
@@ -41,6 +42,7 @@ const (
 	forHeartbeats
 	forCall
 	forProbe // only the hello
+	forGuest // a call between processes that need not know each other
 )
 
 type verdict int32
@@ -50,6 +52,7 @@ const (
 	notReady          // also stands for every verdict that the dialer does not know
 	rejected          // the hellos do not match, which the dialer sees for itself
 	duplicate         // another process responds at the address of the dialer's id
+	removed           // the dialer's id is no longer part of the cluster
 )
 
 // hello is the first frame in each direction.
@@ -58,6 +61,7 @@ type hello struct {
 	from, to        int32
 	incarnation     int64
 	list            string
+	cluster         string  // names the founding; empty before it
 	purpose         purpose // of the dialer
 	verdict         verdict // of the listener
 }
@@ -73,6 +77,7 @@ func (h *hello) fields(c *codec) {
 	c.text(6, &h.list)
 	integer(c, 7, &h.purpose)
 	integer(c, 8, &h.verdict)
+	c.text(9, &h.cluster)
 }
 
 // match holds the hello of the process at addr against this node's own.
@@ -82,7 +87,11 @@ func (h *hello) match(theirs *hello, addr string) error {
 	case theirs.level < h.levelMin || theirs.levelMin > h.level:
 		return fmt.Errorf("%w: the node at %s speaks levels %d to %d, this node %d to %d; run the same sekali version "+
 			"on both", ErrLevel, addr, theirs.levelMin, theirs.level, h.levelMin, h.level)
-	case theirs.list != h.list:
+	case h.purpose == forGuest || theirs.purpose == forGuest || h.from == 0 || theirs.from == 0:
+	case differ(h.cluster, theirs.cluster) && h.purpose != forCall && theirs.purpose != forCall:
+		return fmt.Errorf("%w: the node at %s belongs to another cluster; start it with its own directory, or with an "+
+			"empty one", ErrList, addr)
+	case theirs.list != h.list && h.listMatters(theirs):
 		return fmt.Errorf("%w: the node at %s has %q, this node has %q; give every node the same --cluster, in the "+
 			"same order", ErrList, addr, theirs.list, h.list)
 	case theirs.incarnation == h.incarnation:
@@ -99,6 +108,16 @@ func (h *hello) match(theirs *hello, addr string) error {
 	}
 	return nil
 }
+
+// listMatters reports whether different lists are a mismatch. A cluster may have changed since its founding,
+// so its lists only explain why a node that is not in it yet finds the wrong ids.
+func (h *hello) listMatters(theirs *hello) bool {
+	crossed := theirs.from != h.to || theirs.to != h.from
+	return h.cluster == "" && theirs.cluster == "" || crossed && (h.cluster == "" || theirs.cluster == "")
+}
+
+// differ reports whether two names are both known and not the same.
+func differ(a, b string) bool { return a != "" && b != "" && a != b }
 
 // noSecretError is ErrSecret on a node that was given none.
 type noSecretError struct{ addr string }

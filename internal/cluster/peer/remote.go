@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,7 @@ const (
 
 var (
 	errReplaced = errors.New("the peer has connected again")
+	errUnlisted = errors.New("the peer is no longer a node of the cluster")
 	errGone     = errors.New("the peer's process has ended")
 )
 
@@ -25,7 +27,9 @@ var (
 type remote struct {
 	t       *TCP
 	id      int32
-	addr    string
+	at      atomic.Pointer[string]
+	ctx     context.Context // ends when the node is no longer listed
+	cancel  context.CancelFunc
 	hurried [lanes]chan struct{}
 	traffic traffic // of the link
 	breaks  atomic.Int64
@@ -35,13 +39,16 @@ type remote struct {
 	conns  [lanes]atomic.Pointer[conn]
 }
 
-func newRemote(t *TCP, id int32, addr string) *remote {
-	r := &remote{t: t, id: id, addr: addr}
+func newRemote(t *TCP, id int32) *remote {
+	r := &remote{t: t, id: id}
+	r.ctx, r.cancel = context.WithCancel(t.ctx)
 	for l := range r.hurried {
 		r.hurried[l] = make(chan struct{}, 1)
 	}
 	return r
 }
+
+func (r *remote) addr() string { return *r.at.Load() }
 
 // hurry ends the pauses of the dialers.
 func (r *remote) hurry() {
@@ -107,9 +114,10 @@ func (r *remote) carry(c *conn, l lane, incarnation int64) {
 	r.change.Unlock()
 	defer close(c.done)
 	defer r.conns[l].Store(nil)
+	defer context.AfterFunc(r.ctx, func() { _ = c.close(errUnlisted) })()
 
 	if l == link {
-		t.cfg.Logger.Info("peer link up", "peer", r.id, "address", r.addr)
+		t.cfg.Logger.Info("peer link up", "peer", r.id, "address", r.addr())
 		h.Up(r.id)
 	}
 	err := c.run(t.cfg.Clock, t.cfg.Silence, l == link, func(m Message) {
@@ -120,7 +128,7 @@ func (r *remote) carry(c *conn, l lane, incarnation int64) {
 	})
 	if l == link && t.ctx.Err() == nil {
 		r.breaks.Add(1)
-		t.cfg.Logger.Warn("peer link broke", "peer", r.id, "address", r.addr, "cause", err)
+		t.cfg.Logger.Warn("peer link broke", "peer", r.id, "address", r.addr(), "cause", err)
 		h.Broke(r.id, false)
 	}
 }

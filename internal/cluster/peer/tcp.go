@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -22,11 +23,13 @@ import (
 
 // Config describes one node's end of the network.
 type Config struct {
-	NodeID int32
-	Nodes  []string // host:port of every node, node 1 first; all nodes must have the same text
+	NodeID int32    // 0: a guest, which has no id yet and knows only calls by address
+	Nodes  []string // host:port of every founder, node 1 first; until the founding all must have the same text
 	Keys   *Keys
+	// Members, if it has addresses, takes the place of Nodes.
+	Members Members
 
-	// Listener is closed with the TCP; nil listens at the node's own entry of Nodes. Its IP address is the source of
+	// Listener is closed with the TCP; nil listens at the node's own address. Its IP address is the source of
 	// outgoing connections.
 	Listener net.Listener
 	Clock    clock.Clock   // nil: the real one
@@ -41,7 +44,7 @@ type TCP struct {
 	tls         *tls.Config
 	list        string
 	incarnation int64
-	remotes     []*remote // by id - 1; nil for this node
+	dir         atomic.Pointer[directory]
 	ctx         context.Context
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
@@ -58,9 +61,16 @@ var _ Net = (*TCP)(nil)
 
 // Open listens on the peer port. It responds to hellos at once, to calls after Serve, and has links after Listen.
 func Open(cfg Config) (*TCP, error) {
-	if cfg.NodeID < 1 || int(cfg.NodeID) > len(cfg.Nodes) {
+	if len(cfg.Members.Addrs) == 0 {
+		cfg.Members.Addrs = map[int32]string{}
+		for i, addr := range cfg.Nodes {
+			cfg.Members.Addrs[int32(i+1)] = addr
+		}
+	}
+	own := cfg.Members.Addrs[cfg.NodeID]
+	if guest := cfg.NodeID == 0 && cfg.Listener != nil && len(cfg.Members.Addrs) == 0; own == "" && !guest {
 		return nil, fmt.Errorf("%w: %d is no position in a list of %d nodes; --node counts from 1",
-			ErrNodeID, cfg.NodeID, len(cfg.Nodes))
+			ErrNodeID, cfg.NodeID, len(cfg.Members.Addrs))
 	}
 	if cfg.Keys.public {
 		if err := onlyLoopback(cfg); err != nil {
@@ -69,7 +79,7 @@ func Open(cfg Config) (*TCP, error) {
 	}
 	if cfg.Listener == nil {
 		var err error
-		if cfg.Listener, err = net.Listen("tcp", cfg.Nodes[cfg.NodeID-1]); err != nil {
+		if cfg.Listener, err = net.Listen("tcp", own); err != nil {
 			return nil, fmt.Errorf("opening the peer port of node %d: %w; check that --node is this machine's position "+
 				"in --cluster, and that no other process runs as that node", cfg.NodeID, err)
 		}
@@ -86,20 +96,17 @@ func Open(cfg Config) (*TCP, error) {
 	_, _ = rand.Read(random[:]) // never fails
 	t := &TCP{
 		cfg: cfg, tls: cfg.Keys.TLS(), list: strings.Join(cfg.Nodes, ","), warned: map[warning]time.Duration{},
-		incarnation: int64(binary.BigEndian.Uint64(random[:])>>1 | 1), remotes: make([]*remote, len(cfg.Nodes)),
+		incarnation: int64(binary.BigEndian.Uint64(random[:])>>1 | 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	for i, addr := range cfg.Nodes {
-		if id := int32(i + 1); id != cfg.NodeID {
-			t.remotes[i] = newRemote(t, id, addr)
-		}
-	}
+	t.dir.Store(&directory{})
+	t.SetMembers(cfg.Members)
 	t.wg.Go(t.accept)
 	return t, nil
 }
 
 func onlyLoopback(cfg Config) error {
-	addrs := slices.Clone(cfg.Nodes)
+	addrs := slices.Collect(maps.Values(cfg.Members.Addrs))
 	if cfg.Listener != nil {
 		addrs = append(addrs, cfg.Listener.Addr().String())
 	}
@@ -130,29 +137,14 @@ func (t *TCP) Close() error {
 // Incarnation tells this process from others that had or will have its node id.
 func (t *TCP) Incarnation() int64 { return t.incarnation }
 
-func (t *TCP) remote(id int32) *remote {
-	if id < 1 || int(id) > len(t.remotes) {
-		return nil
-	}
-	return t.remotes[id-1]
-}
-
-// Listen starts the links. Each node dials the connection that carries its heartbeats; the lower id dials the link.
+// Listen starts the links.
 func (t *TCP) Listen(h Handler) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil || !t.handler.CompareAndSwap(nil, &h) {
 		return
 	}
-	for _, r := range t.remotes {
-		if r == nil {
-			continue
-		}
-		t.wg.Go(func() { r.keepDialed(forHeartbeats, beatsOut) })
-		if t.cfg.NodeID < r.id {
-			t.wg.Go(func() { r.keepDialed(forLink, link) })
-		}
-	}
+	t.dialAll(t.dir.Load().sorted())
 }
 
 // Send implements Net.
@@ -177,16 +169,28 @@ func (t *TCP) Serve(fn func(ctx context.Context, from int32, request []byte) (re
 }
 
 // Call sends a request of up to 1 MiB to another node, on a connection of its own, and waits for the response until
-// ctx ends. The error wraps ErrSecret, ErrList, ErrNodeID, ErrLevel or ErrNotReady, or else is the network's.
+// ctx ends. The error wraps ErrSecret, ErrList, ErrNodeID, ErrLevel, ErrRemoved or ErrNotReady, or else is the
+// network's.
 func (t *TCP) Call(ctx context.Context, to int32, request []byte) ([]byte, error) {
 	r := t.remote(to)
 	if r == nil {
 		return nil, fmt.Errorf("%w: %d is not another node of this cluster", ErrNodeID, to)
 	}
+	return r.call(ctx, forCall, request)
+}
+
+// CallAt is Call to whichever node or guest is at an address. The receiver is not told the sender's id: it gets 0.
+func (t *TCP) CallAt(ctx context.Context, addr string, request []byte) ([]byte, error) {
+	r := &remote{t: t}
+	r.at.Store(&addr)
+	return r.call(ctx, forGuest, request)
+}
+
+func (r *remote) call(ctx context.Context, why purpose, request []byte) ([]byte, error) {
 	if len(request) > callMax {
 		return nil, fmt.Errorf("%w: a request of %d bytes is past the limit of %d", ErrFrame, len(request), callMax)
 	}
-	c, _, err := r.dial(ctx, forCall)
+	c, _, err := r.dial(ctx, why)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
@@ -212,10 +216,7 @@ type LinkStats struct {
 // Stats describes the links, by peer.
 func (t *TCP) Stats() []LinkStats {
 	var all []LinkStats
-	for _, r := range t.remotes {
-		if r == nil {
-			continue
-		}
+	for _, r := range t.dir.Load().sorted() {
 		s := LinkStats{Peer: r.id, Breaks: r.breaks.Load(), Sent: r.traffic.sent.Load(), Received: r.traffic.received.Load()}
 		if c := r.conns[link].Load(); c != nil {
 			c.mu.Lock()
@@ -261,5 +262,8 @@ func (t *TCP) wrap(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) *co
 }
 
 func (t *TCP) hello(to int32) *hello {
-	return &hello{level: Level, levelMin: levelMin, from: t.cfg.NodeID, to: to, incarnation: t.incarnation, list: t.list}
+	return &hello{
+		level: Level, levelMin: levelMin, from: t.cfg.NodeID, to: to, incarnation: t.incarnation, list: t.list,
+		cluster: t.dir.Load().Cluster,
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"sekali/internal/cluster"
 )
 
 // Health is the verdict on a cluster.
@@ -37,7 +39,7 @@ type Node struct {
 	Responds bool   `json:"responds"`
 	Error    string `json:"error,omitempty"` // why it did not
 	Ready    bool   `json:"ready"`
-	Etcd     string `json:"etcd,omitempty"` // leader, follower or no-leader
+	Etcd     string `json:"etcd,omitempty"` // leader, follower, learner or no-leader
 	Seeding  int64  `json:"seeding"`
 	Lag      int64  `json:"lag"`    // records that its replicas lack, together
 	LagMs    int64  `json:"lag_ms"` // the longest that one of them has been behind
@@ -84,8 +86,12 @@ func (s *Status) judgeEtcd(reports []*Report) {
 		return
 	}
 	if e.Leader <= 0 {
-		s.problem(Unavailable, "etcd has no leader, so nothing fails over and this view may be old: %d of its %d members "+
+		s.problem(Unavailable, "etcd has no leader, so nothing fails over and this view may be old: %d of its %d voters "+
 			"must run and reach each other", len(e.Voters)/2+1, len(e.Voters))
+	}
+	if n := cluster.Promotable(len(e.Voters), len(e.Learners)); n > 0 {
+		s.problem(Degraded, "etcd has the voters %v; %d of its learners %v will vote too once they are up and have caught up",
+			e.Voters, n, e.Learners)
 	}
 	if len(e.Alarms) > 0 {
 		s.problem(Degraded, "etcd raises an alarm (%s): read the nodes' logs", strings.Join(e.Alarms, ", "))
@@ -131,6 +137,10 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 	switch {
 	case m.State == Unregistered:
 		s.problem(Degraded, "node %d has never joined: start it at %s", m.ID, m.Peer)
+	case m.State == Vacant:
+		s.problem(Degraded, "node %d was replaced: start its successor with --join and --node %[1]d", m.ID)
+	case m.State == Leaving:
+		s.problem(Degraded, "node %d is being removed: `sekali cluster remove %[1]d` finishes that", m.ID)
 	case r == nil && m.State == Fenced:
 		s.problem(Degraded, "node %d is fenced and does not respond: start it", m.ID)
 	case r == nil:
@@ -165,6 +175,8 @@ func (s *Status) etcdRole(r *Report) string {
 		return ""
 	case r.Etcd.Leader == r.Node:
 		return "leader"
+	case r.Etcd.Leader > 0 && slices.Contains(s.Etcd.Learners, r.Node):
+		return "learner"
 	case r.Etcd.Leader > 0:
 		return "follower"
 	case s.Etcd.Leader > 0:

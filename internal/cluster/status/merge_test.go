@@ -34,7 +34,7 @@ func TestVerdicts(t *testing.T) {
 			r[0].Unlinked, r[1].Unlinked = []int32{3}, []int32{3}
 		}, Degraded, []string{"6 of 6 partitions are under-replicated", "node 3 is fenced"}},
 		"quorum lost": {1, func(r []*Report) { r[0].Etcd.Leader = -1 }, Unavailable,
-			[]string{"2 of its 3 members", "node 2 does not", "node 3 does not"}},
+			[]string{"2 of its 3 voters", "node 2 does not", "node 3 does not"}},
 		"the first node is cut off": {3, func(r []*Report) { r[0].Etcd.Leader, r[0].Etcd.Term = -1, 7 }, Degraded,
 			[]string{"node 1 does not reach etcd's leader"}},
 		"one link": {3, func(r []*Report) { r[0].Unlinked, r[2].Unlinked = []int32{3}, []int32{1} }, Degraded,

@@ -49,6 +49,8 @@ const (
 	Draining     State = "draining"
 	Fenced       State = "fenced"
 	Unregistered State = "unregistered"
+	Vacant       State = "vacant"      // its data was declared lost
+	Leaving      State = "leaving"     // it is being removed
 	Unreachable  State = "unreachable" // not fenced, but it sent no report
 )
 
@@ -100,12 +102,13 @@ type Partition struct {
 
 // Etcd is the metadata store as one member sees it.
 type Etcd struct {
-	Leader int32    `json:"leader"` // -1: none
-	Term   uint64   `json:"term"`
-	Voters []int32  `json:"voters"`
-	Bytes  int64    `json:"bytes"`
-	Quota  int64    `json:"quota_bytes"`
-	Alarms []string `json:"alarms"`
+	Leader   int32    `json:"leader"` // -1: none
+	Term     uint64   `json:"term"`
+	Voters   []int32  `json:"voters"`
+	Learners []int32  `json:"learners"`
+	Bytes    int64    `json:"bytes"`
+	Quota    int64    `json:"quota_bytes"`
+	Alarms   []string `json:"alarms"`
 }
 
 // Lag is how far one follower is behind its leader.
@@ -120,13 +123,12 @@ type Lag struct {
 	Left  int64 `json:"bytes_left,omitempty"`
 }
 
-// SetView fills in what v shows. peers are the peer addresses of all nodes, and listener is the name of the one whose
-// addresses are wanted.
-func (r *Report) SetView(v *cluster.View, peers []string, listener string) {
+// SetView fills in what v shows. listener is the name of the one whose addresses are wanted.
+func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string) {
 	r.Revision, r.Controller = int64(v.Rev()), v.Controller()
-	r.Members = make([]Member, len(peers))
-	for i, peer := range peers {
-		r.Members[i] = member(v, int32(i+1), peer, listener)
+	r.Members = make([]Member, len(roster.Members))
+	for i, listed := range roster.Members {
+		r.Members[i] = member(v, listed, listener)
 	}
 	c := v.Census()
 	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning}
@@ -142,11 +144,16 @@ func (r *Report) SetView(v *cluster.View, peers []string, listener string) {
 	}
 }
 
-func member(v *cluster.View, id int32, peer, listener string) Member {
-	m, n := Member{ID: id, Peer: peer, State: Unregistered}, v.Node(id)
+func member(v *cluster.View, listed cluster.Member, listener string) Member {
+	m, n := Member{ID: listed.ID, Peer: listed.Peer, State: Unregistered}, v.Node(listed.ID)
 	switch {
+	case listed.Vacant:
+		m.State = Vacant
+		return m
 	case n == nil:
 		return m
+	case listed.Leaving || v.Vacating(m.ID) && n.Live:
+		m.State = Leaving
 	case !n.Live:
 		m.State = Fenced
 	case n.Draining:

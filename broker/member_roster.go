@@ -1,0 +1,64 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"sekali/auth"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
+	"sekali/store"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// handleChange responds to `sekali cluster remove` and `replace`, whose request is DescribeQuorum with
+// status.ChangeTag.
+func (s *Server) handleChange(r *request, body []byte) kmsg.Response {
+	resp := r.msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	if !s.may(r.conn, auth.Alter, auth.Cluster, auth.ClusterName) {
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return resp
+	}
+	var change status.Change
+	if json.Unmarshal(body, &change) != nil {
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		return resp
+	}
+	out, err := s.applyChange(change)
+	switch {
+	case err == nil && out.Done:
+		s.log.Info("changed the cluster's nodes", "action", change.Action, "node", change.Node,
+			"accept_data_loss", change.AcceptLoss, "principal", r.conn.who().Name)
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, store.ErrNoQuorum):
+		out.Stalled = cluster.ErrNoQuorum.Error()
+	case errors.Is(err, cluster.ErrBusy), errors.Is(err, cluster.ErrClosed), errors.Is(err, store.ErrClosed):
+		out.Stalled = err.Error()
+	case err != nil:
+		out.Rejected = err.Error()
+	}
+	body, _ = json.Marshal(out) // strings and numbers
+	resp.UnknownTags.Set(status.ChangeTag, body)
+	return resp
+}
+
+func (s *Server) applyChange(c status.Change) (out status.Outcome, err error) {
+	if !s.clustered {
+		return out, errors.New("this is a single node, not a cluster")
+	}
+	switch c.Action {
+	case status.Remove:
+		out.Done, out.Hosted, err = s.core.Remove(c.Node)
+		return out, err
+	case status.Keep:
+		err = s.core.Keep(c.Node)
+	case status.Replace:
+		err = s.core.Replace(c.Node, c.AcceptLoss)
+	default:
+		err = fmt.Errorf("unknown action %.40q; use the same version of sekali as the nodes", c.Action)
+	}
+	return status.Outcome{Done: err == nil}, err
+}

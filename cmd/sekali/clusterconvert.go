@@ -1,0 +1,188 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/bootstrap"
+	"sekali/internal/cluster/convert"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/config"
+	"sekali/internal/vfs"
+	"sekali/store"
+)
+
+// stoppedNode are the flags of a command that changes the directory of a stopped daemon.
+type stoppedNode struct {
+	Data     string   `name:"data" placeholder:"DIR" help:"Data directory of the stopped daemon (log.dir)."`
+	Config   string   `name:"config" placeholder:"FILE" help:"${check_config}"`
+	Set      []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
+	KafkaEnv bool     `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
+}
+
+// resolve reads the settings as serve does.
+func (n stoppedNode) resolve(flags clusterFlags, warnings io.Writer) (*config.Resolved, error) {
+	serve := serveCmd{Data: n.Data, Config: n.Config, Set: n.Set, KafkaEnv: n.KafkaEnv, ClusterFlags: flags}
+	conf, err := serve.resolve(config.Layer{})
+	if err != nil {
+		return nil, err
+	}
+	if conf.From["log.dir"] == "" && conf.From["log.dirs"] == "" {
+		return nil, errors.New("name the data directory with --data DIR")
+	}
+	conf.Store.FS, conf.Store.Clock = vfs.OS(), clock.Real()
+	conf.Store.Notice = func(n store.Notice) {
+		if n.Text != "" {
+			fmt.Fprintln(warnings, "sekali: warning:", printable(n.Path+": "+n.Text))
+		}
+	}
+	return conf, nil
+}
+
+type clusterInitCmd struct {
+	Node              stoppedNode `embed:""`
+	Peer              *string     `name:"peer" placeholder:"HOST[:PORT]" help:"${serve_peer}"`
+	ClusterSecretFile *string     `name:"cluster-secret-file" placeholder:"FILE" help:"${serve_secret_file}"`
+}
+
+// Run converts the directory; it opens no port.
+func (c *clusterInitCmd) Run(io streams) error {
+	conf, err := c.Node.resolve(clusterFlags{Peer: c.Peer, ClusterSecretFile: c.ClusterSecretFile}, io.err)
+	if err != nil {
+		return err
+	}
+	if conf.Get(peerSetting) == "" {
+		return errors.New("give --peer HOST[:PORT], the address at which other nodes will reach this one")
+	}
+	addr, err := bootstrap.ParseAddr(conf.Get(peerSetting))
+	if err != nil {
+		return fmt.Errorf("--peer (%s): %w", peerSetting, err)
+	}
+	if conf.Store.Written {
+		return errors.New("durability=written cannot be used on a cluster; remove that setting first")
+	}
+	secret, file, err := clusterSecret(conf, "")
+	if err == nil {
+		err = bootstrap.CheckSecret(secret, addr)
+	}
+	if err == nil {
+		_, err = peer.Derive(secret)
+	}
+	if err != nil {
+		return err
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	id, already, err := convert.Init(ctx, conf.Store, addr, file)
+	if err != nil {
+		return conf.References.Hide(inUse(conf.Store.Dir, err))
+	}
+	verb := "is now"
+	if already {
+		verb = "is already"
+	}
+	fmt.Fprintf(io.out, "%s %s node %d of a cluster, at %s. Start it as before, then add nodes with:\n"+
+		"  sekali serve --join %[4]s --peer ADDR\n", printable(conf.Store.Dir), verb, id, addr)
+	return nil
+}
+
+type clusterDetachCmd struct {
+	Node       stoppedNode `embed:""`
+	AcceptLoss bool        `name:"accept-data-loss" help:"Although the node may lack acknowledged records."`
+	DryRun     bool        `name:"dry-run" help:"Say what the node lacks, and change nothing."`
+}
+
+// Run converts the directory, and says what it may lack.
+func (c *clusterDetachCmd) Run(io streams) error {
+	conf, err := c.Node.resolve(clusterFlags{}, io.err)
+	if err != nil {
+		return err
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	dir := printable(conf.Store.Dir)
+	f, err := convert.Detach(ctx, conf.Store, convert.Options{AcceptLoss: c.AcceptLoss, DryRun: c.DryRun, Runs: accepts})
+	if err != nil && !errors.Is(err, convert.ErrIncomplete) {
+		return conf.References.Hide(inUse(conf.Store.Dir, err))
+	}
+	if f.Single {
+		fmt.Fprintf(io.out, "%s is a single node's directory\n", dir)
+		return nil
+	}
+	printFindings(io.out, f, dir)
+	if err != nil {
+		return fmt.Errorf("%w, so nothing was changed; detach the node that stopped last, or give --accept-data-loss", err)
+	}
+	if !c.DryRun {
+		fmt.Fprintf(io.out, "%s is now a single node's directory. Start it without the cluster's flags and settings.\n", dir)
+	}
+	return nil
+}
+
+// accepts reports whether a process listens at a node's peer address.
+func accepts(addr string) bool {
+	conn, err := net.DialTimeout("tcp", addr, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
+func printFindings(w io.Writer, f convert.Findings, dir string) {
+	if f.Revision > 0 {
+		fmt.Fprintf(w, "The node's metadata is of revision %d.\n", f.Revision)
+	}
+	if f.Unread != nil {
+		fmt.Fprintf(w, "! %s. Its copy is used, which can lack the last minute of users, ACLs and ISR changes.\n",
+			printable(f.Unread.Error()))
+	}
+	if f.OldMetadata {
+		fmt.Fprintln(w, "! The node had seen later metadata: topics, users, ACLs and settings are those of an earlier time.")
+	}
+	if len(f.Running) > 0 {
+		fmt.Fprintf(w, "! Other nodes still run (%s), and may have acknowledged more.\n", nodesCell(f.Running))
+	}
+	for _, list := range []struct {
+		names []string
+		text  string
+	}{
+		{f.Behind, "were not in sync, or are damaged, and may lack their latest records"},
+		{f.Missing, "have no copy here. They stay offline until their directories are copied from another node, or " +
+			"`sekali check --repair " + dir + "` creates them empty"},
+		{f.Unknown, "belong to no known topic. They are kept, and not served"},
+	} {
+		if len(list.names) > 0 {
+			fmt.Fprintf(w, "! %d partitions %s: %s\n", len(list.names), list.text, printable(cluster.Listed(list.names)))
+		}
+	}
+	if len(f.Behind)+len(f.Missing) == 0 {
+		fmt.Fprintln(w, "By that metadata it was in sync with every partition.")
+	}
+	if !f.Alone {
+		fmt.Fprintln(w, "It lacks whatever the other nodes acknowledged after it stopped or was cut off. Never let them "+
+			"serve clients beside it.")
+	}
+}
+
+// clusterSecret returns the secret and the absolute name of its file. remembered is used if neither a file nor the
+// variable is given.
+func clusterSecret(conf *config.Resolved, remembered string) (secret []byte, file string, err error) {
+	file, variable := conf.Get("sekali.cluster.secret.file"), os.Getenv(config.ClusterSecretVariable)
+	if file == "" && variable == "" && remembered != "" {
+		if secret, err = config.ClusterSecret(remembered, ""); err != nil {
+			err = fmt.Errorf("the secret was last read from %s: %w", remembered, err)
+		}
+		return secret, remembered, err
+	}
+	if secret, err = config.ClusterSecret(file, variable); err == nil && file != "" {
+		file, err = filepath.Abs(file)
+	}
+	return secret, file, err
+}

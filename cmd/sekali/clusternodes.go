@@ -1,0 +1,151 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	changePause = 250 * time.Millisecond // between the steps of a change
+	// changeStepTimeout bounds one step. A node waits for the quorum for less, and then says so.
+	changeStepTimeout = 9 * time.Second
+)
+
+type clusterRemoveCmd struct {
+	clientFlags
+	Node   int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
+	Cancel bool  `name:"cancel" help:"End a removal under way; the node keeps the replicas that it still has."`
+}
+
+// Run returns when the node is gone. If it is interrupted, the replicas go on moving.
+func (c *clusterRemoveCmd) Run(io streams) error {
+	change := status.Change{Action: status.Remove, Node: c.Node}
+	done := "node %d is removed; its data is no longer needed\n"
+	if c.Cancel {
+		change.Action, done = status.Keep, "node %d stays; `sekali cluster spread` gives it replicas again\n"
+	}
+	if err := changeNodes(c.clientFlags, change, io); err != nil {
+		return err
+	}
+	fmt.Fprintf(io.out, done, c.Node)
+	return nil
+}
+
+type clusterReplaceCmd struct {
+	clientFlags
+	Node       int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
+	AcceptLoss bool  `name:"accept-data-loss" help:"Although it is the only in-sync replica of a partition."`
+}
+
+// Run returns when the node's place is vacant.
+func (c *clusterReplaceCmd) Run(io streams) error {
+	change := status.Change{Action: status.Replace, Node: c.Node, AcceptLoss: c.AcceptLoss}
+	if err := changeNodes(c.clientFlags, change, io); err != nil {
+		return err
+	}
+	fmt.Fprintf(io.out, "the place of node %d is vacant; start its successor on an empty directory with:\n"+
+		"  sekali serve --join HOST --peer ADDR --node %[1]d\n", c.Node)
+	return nil
+}
+
+// changeNodes sends a change to one node after the other until it is done. It gives up when none has responded with
+// progress for --timeout.
+func changeNodes(flags clientFlags, change status.Change, io streams) error {
+	ctx, stop := interruptible()
+	defer stop()
+	addrs, err := otherNodes(ctx, flags, change.Node)
+	if err != nil {
+		return err
+	}
+	clk, hosted := clock.Real(), 0
+	for heard := clk.Mono(); ; clock.SleepUnless(clk, changePause, ctx.Done()) {
+		out, err := sendChange(ctx, flags, addrs[0], change)
+		_, rejected := errors.AsType[*kerr.Error](err)
+		switch {
+		case out.Done:
+			return nil
+		case out.Rejected != "":
+			return errors.New(out.Rejected)
+		case ctx.Err() != nil:
+			return errors.New("interrupted; what has begun goes on, and the same command finishes it")
+		case rejected || errors.Is(err, errNoStatus):
+			return err
+		case err == nil && out.Stalled == "":
+			if heard = clk.Mono(); out.Hosted != hosted && out.Hosted > 0 {
+				fmt.Fprintf(io.err, "node %d has %d replicas left to move\n", change.Node, out.Hosted)
+			}
+			hosted = out.Hosted
+			continue
+		case err == nil:
+			err = errors.New(out.Stalled)
+		}
+		if clk.Mono()-heard >= max(flags.Timeout, time.Duration(len(addrs))*changePause) {
+			return fmt.Errorf("%s: %w; the same command goes on from here", addrs[0], err)
+		}
+		addrs = append(addrs[1:], addrs[0])
+	}
+}
+
+// otherNodes returns the clients' addresses of the nodes, with the live ones first and that of node last.
+func otherNodes(ctx context.Context, flags clientFlags, node int32) ([]string, error) {
+	cl, err := flags.client()
+	if err != nil {
+		return nil, err
+	}
+	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
+	cl.Close()
+	report, err := (&clusterStatusCmd{clientFlags: flags}).askAny(ctx, seeds)
+	if err != nil {
+		return nil, err
+	}
+	var live, rest []string
+	for _, m := range report.Members {
+		switch {
+		case m.Address == "":
+		case m.State == status.Live && m.ID != node:
+			live = append(live, m.Address)
+		case m.ID != node:
+			rest = append(rest, m.Address)
+		}
+	}
+	return slices.Concat(live, seeds, rest), nil
+}
+
+func sendChange(ctx context.Context, flags clientFlags, addr string, change status.Change) (status.Outcome, error) {
+	var out status.Outcome
+	ctx, cancel := context.WithTimeout(ctx, changeStepTimeout)
+	defer cancel()
+	cl, err := flags.client(kgo.SeedBrokers(addr), kgo.WithContext(ctx))
+	if err != nil {
+		return out, err
+	}
+	defer cl.Close()
+	body, _ := json.Marshal(change) // strings and numbers
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.UnknownTags.Set(status.ChangeTag, body)
+	resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
+	if err != nil {
+		return out, err
+	}
+	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return out, explain(kerr.ClusterAuthorizationFailed, "changing the nodes needs the ACL to alter the cluster")
+	}
+	err = fmt.Errorf("%s %w %s", addr, errNoStatus, change.Action)
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == status.ChangeTag {
+			err = json.Unmarshal(value, &out)
+		}
+	})
+	return out, err
+}

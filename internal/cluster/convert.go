@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sekali/meta"
+)
+
+// OwnsKey reports whether a key has a meaning only in a cluster.
+func OwnsKey(key string) bool {
+	for _, prefix := range []string{
+		nodePrefix, livePrefix, drainPrefix, vacatePrefix, partPrefix, gonePrefix, SettingsPrefix,
+	} {
+		if strings.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return key == levelKey || key == RosterKey
+}
+
+// Adopt returns the keys of a cluster of one that begins with the metadata of a single node, whose id was former. Each
+// partition has that node as its only replica, no leader yet, and a leader epoch above every start epoch.
+func Adopt(single *meta.State, former int32, self Member) []meta.Op {
+	ops := []meta.Op{Roster{Members: []Member{self}}.Op()}
+	single.Range("", func(it meta.Item) bool {
+		switch {
+		case it.Key == serverConfigKey+strconv.Itoa(int(former)):
+			ops = append(ops, meta.Op{Key: nodeKey(serverConfigKey, self.ID), Value: it.Value})
+		case !OwnsKey(it.Key) && (it.Key == serverConfigKey || !strings.HasPrefix(it.Key, serverConfigKey)):
+			ops = append(ops, meta.Op{Key: it.Key, Value: it.Value})
+		}
+		return true
+	})
+	v := NewView(single, 0)
+	for t := range v.Topics() {
+		only := []int32{self.ID}
+		value := encode(&partRecord{Topic: t.Name, Replicas: only, ISR: only, Floor: 1, Leader: NoNode,
+			LeaderEpoch: v.epochBase() + 1})
+		for n := range int32(len(t.Partitions)) {
+			ops = append(ops, meta.Op{Key: partKey(TP{Topic: t.ID, Partition: n}), Value: value})
+		}
+	}
+	return ops
+}
+
+// Holds reports whether the node's copy of a partition has everything that is committed, as far as the view knows.
+func (v *View) Holds(id int32, p *Partition) bool {
+	n := v.Node(id)
+	return p.InISR(id) && !slices.Contains(p.Damaged, id) && (n == nil || !n.record.Emptied)
+}
+
+// RaiseEpoch returns what puts the start epoch of a single node at or above least and every leader epoch of the view.
+func (v *View) RaiseEpoch(least int32) meta.Op {
+	least = max(least, v.epochBase())
+	for p := range v.Partitions() {
+		least = max(least, p.LeaderEpoch)
+	}
+	return meta.Op{Key: epochKey, Value: strconv.AppendInt(nil, int64(least), 10)}
+}

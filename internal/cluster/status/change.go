@@ -1,0 +1,30 @@
+package status
+
+// ChangeTag is the tagged field that carries a Change in a DescribeQuorum request, and its Outcome in the response,
+// both as JSON.
+const ChangeTag = Tag + 0x100
+
+// Action is what a Change does to a node.
+type Action string
+
+// The actions. Each may be repeated.
+const (
+	Remove  Action = "remove"
+	Keep    Action = "keep" // ends a removal
+	Replace Action = "replace"
+)
+
+// Change asks for the next step of an action. It needs the right to alter the cluster.
+type Change struct {
+	Action     Action `json:"action"`
+	Node       int32  `json:"node"`
+	AcceptLoss bool   `json:"accept_loss,omitempty"`
+}
+
+// Outcome is how far a Change has come. Unless it is done or rejected, the request is to be sent again, to any node.
+type Outcome struct {
+	Done     bool   `json:"done,omitempty"`
+	Hosted   int    `json:"hosted,omitempty"` // replicas that are still to be moved
+	Rejected string `json:"rejected,omitempty"`
+	Stalled  string `json:"stalled,omitempty"` // why this attempt made no progress
+}

@@ -1,0 +1,47 @@
+package localcluster
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/cluster/porttest"
+)
+
+// Add starts a node with new addresses and a new directory in dir, and does not wait for it. id is the next one, or
+// that of a node which is down and whose place it takes.
+func (c *Cluster) Add(dir string, id int32, program Program) error {
+	peers, release, err := porttest.Reserve(1)
+	if err != nil {
+		return err
+	}
+	before := c.release
+	c.release = func() {
+		before()
+		release()
+	}
+	at := netip.MustParseAddrPort(peers[0])
+	home := filepath.Join(dir, fmt.Sprint("node", id, "-", at.Port()))
+	n := &Node{ID: id, Peer: peers[0], Addr: netip.AddrPortFrom(at.Addr(), at.Port()+2).String(), Dir: home,
+		Log: home + ".log"}
+	if n.client, err = kgo.NewClient(kgo.SeedBrokers(n.Addr)); err != nil {
+		return err
+	}
+	if int(id) > len(c.Nodes) {
+		c.Nodes = append(c.Nodes, n)
+	} else {
+		c.Nodes[id-1].client.Close()
+		c.Nodes[id-1] = n
+	}
+	return c.StartAs(n, program)
+}
+
+// StartAs starts a node that is down, and with this program from now on.
+func (c *Cluster) StartAs(n *Node, program Program) (err error) {
+	if n.command, err = program(c, n); err != nil {
+		return err
+	}
+	return n.Start()
+}
