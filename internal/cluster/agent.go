@@ -29,7 +29,7 @@ type Timers struct {
 	Heartbeat   time.Duration // between heartbeats; 100 ms
 	Silence     time.Duration // without heartbeats both ways until a node is suspected; 3 s
 	MetaSilence time.Duration // without the metadata store until a node is suspected; 6 s
-	Rebalance   time.Duration // between rounds that restore preferred leaders; 5 min
+	Rebalance   time.Duration // between rounds that restore preferred leaders; 5 min; below 0: never
 }
 
 func (t Timers) withDefaults() Timers {
