@@ -38,14 +38,19 @@ const (
 // validateCluster rejects what a cluster node cannot do.
 func (c *Config) validateCluster() error {
 	bad := func(name, reason string) error { return &SettingError{Name: name, Value: c.Get(name), Reason: reason} }
+	roster := c.Cluster.Members()
+	most := len(roster.Members)
+	if c.Get("sekali.cluster.peer") != "" || len(roster.Removed) > 0 { // the cluster may be growing towards that number
+		most = cluster.MembersMax
+	}
 	switch id := c.Cluster.NodeID; {
 	case c.Store.Written:
 		return bad("sekali.durability", "a cluster acknowledges only what is flushed; use fsync")
 	case c.NewNodeID() != id && (c.NodeID != 0 || c.isGiven("node.id") || c.brokerID != nil):
 		return bad(choice(c.NodeID != 0 || c.brokerID == nil, "node.id", "broker.id"),
 			fmt.Sprintf("this is node %d of its cluster; leave the setting out", id))
-	case c.defaultFactor() < 1 || c.defaultFactor() > cluster.MembersMax: // the cluster may still be growing
-		return bad(factorSetting, fmt.Sprintf("not between 1 and %d, the most nodes of a cluster", cluster.MembersMax))
+	case c.defaultFactor() < 1 || c.defaultFactor() > most:
+		return bad(factorSetting, fmt.Sprintf("not between 1 and the number of nodes, at most %d", most))
 	}
 	return nil
 }
