@@ -76,28 +76,7 @@ func (s *Server) produce(c *conn, r *pending) {
 	if s.clustered && code == 0 {
 		s.awaitProduceRoles(req)
 	}
-	n := 0
-	for i := range req.Topics {
-		t := &req.Topics[i]
-		topic := s.produceTopic(req.Version, t)
-		code := code
-		if code == 0 && !s.mayTopic(c, auth.Write, topic, t.Topic) {
-			code = kerr.TopicAuthorizationFailed.Code
-		}
-		var limits batch.Limits
-		if topic != nil {
-			limits = s.limitsOf(req.Version, &topic.Config)
-		}
-		for j := range t.Partitions {
-			q := &p.parts[n]
-			n++
-			if code != 0 {
-				q.refuse(code, -1)
-			} else {
-				q.append(s, &limits, topic, t, &t.Partitions[j])
-			}
-		}
-	}
+	s.appendParts(p, req, code)
 	if len(p.txn) > 0 {
 		s.produceTxn(p, req)
 		for i := range p.txn {
@@ -117,6 +96,36 @@ func (s *Server) produce(c *conn, r *pending) {
 	}
 	p.finish()
 	c.slots.flush() // to wake the writer costs more than the write
+}
+
+// appendParts appends the batches of a request, or rejects them with code, within one commit round.
+func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest, code int16) {
+	if len(p.parts) > 1 {
+		s.store.Expect()
+		defer s.store.Arrived()
+	}
+	n := 0
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		topic := s.produceTopic(req.Version, t)
+		code := code
+		if code == 0 && !s.mayTopic(p.c, auth.Write, topic, t.Topic) {
+			code = kerr.TopicAuthorizationFailed.Code
+		}
+		var limits batch.Limits
+		if topic != nil {
+			limits = s.limitsOf(req.Version, &topic.Config)
+		}
+		for j := range t.Partitions {
+			q := &p.parts[n]
+			n++
+			if code != 0 {
+				q.refuse(code, -1)
+			} else {
+				q.append(s, &limits, topic, t, &t.Partitions[j])
+			}
+		}
+	}
 }
 
 func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {

@@ -32,6 +32,13 @@ func Defaults() Config {
 	return c
 }
 
+// DaemonDefaults is Defaults with the write-ahead log, which a program that embeds the broker has to ask for.
+func DaemonDefaults() Config {
+	c := Defaults()
+	c.Store.WAL = true
+	return c
+}
+
 // fill sets what is zero and may not be.
 func (c *Config) fill() { c.keepZeros(c.fillZeros) }
 
@@ -52,6 +59,7 @@ func (c *Config) fillZeros() {
 	setDefault(&c.NumPartitions, numPartitionsDefault)
 	setDefault(&c.PIDBlock, pidBlockDefault)
 	setDefault(&c.WatermarksMax, watermarksDefault)
+	setDefault(&c.Store.WALBytes, store.WALBytesDefault)
 	setDefault(&c.Store.Syncers, syncersDefault)
 	setDefault(&c.Store.RecoveryThreads, recoveryDefault)
 	setDefault(&c.Store.ProducersMax, producersDefault)
@@ -127,7 +135,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(), clustered: c.Cluster != nil,
 		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
-		sessions: fetchsession.New(c.Clock), settings: newSettings(c, Defaults()),
+		sessions: fetchsession.New(c.Clock), settings: newSettings(c, DaemonDefaults()),
 		budget: newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),
 	}

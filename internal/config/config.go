@@ -34,7 +34,7 @@ type Resolved struct {
 // An unknown setting is an error; settings Kafka knows and this daemon has no use for are named in one warning, unless
 // they ask for protection the daemon would then not give.
 func apply(layers ...Layer) (*Resolved, error) {
-	c := &Resolved{Config: broker.Defaults(), From: map[string]string{}}
+	c := &Resolved{Config: broker.DaemonDefaults(), From: map[string]string{}}
 	values := map[string]string{}
 	var idle []string
 	if err := unknownNames(layers); err != nil {

@@ -44,7 +44,7 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 func brokerTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | live | meaning |\n|---|---|---|---|\n")
-	defaults := broker.Defaults()
+	defaults := broker.DaemonDefaults()
 	for _, s := range broker.Settings() {
 		value, live := defaults.Get(s.Name), ""
 		if s.Name == "node.id" {
