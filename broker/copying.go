@@ -58,7 +58,7 @@ func (s *Server) stopCopies() error {
 	return err
 }
 
-func (c *copyServer) backup(w http.ResponseWriter, _ *http.Request) {
+func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) {
 	s := c.s
 	s.mu.Lock()
 	if s.stopping {
@@ -69,7 +69,7 @@ func (c *copyServer) backup(w http.ResponseWriter, _ *http.Request) {
 	c.wg.Add(1)
 	s.mu.Unlock()
 	defer c.wg.Done()
-	image, err := s.store.Image()
+	image, err := s.core.Image(r.Context())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return

@@ -73,7 +73,7 @@ func (h *Hold) report(err error) {
 }
 
 // Release ends the hold. done runs once and must not block: with nil if the hold has lasted until now, else with
-// ErrHoldEnded. Only a confirm round shows that no other node has coordinated meanwhile.
+// ErrHoldEnded. Whether another node has been elected meanwhile is for the caller to find out.
 func (h *Hold) Release(done func(error)) {
 	if h.s == nil || !h.s.post(func() {
 		if h.end() {

@@ -23,7 +23,7 @@ import (
 
 // backupCmd copies the directory of a running daemon, which it reaches over the socket file in it.
 type backupCmd struct {
-	Dir    string `arg:"" name:"dir" help:"Data directory of a running daemon."`
+	Dir    string `arg:"" name:"dir" help:"Data directory of a running daemon; that of any node stands for its cluster."`
 	Target string `arg:"" name:"target" help:"Where the backup goes: a directory that is missing or empty."`
 }
 
@@ -32,11 +32,6 @@ func (c *backupCmd) Run(io streams) error {
 	fs := vfs.OS()
 	if within(c.Target, c.Dir) {
 		return fmt.Errorf("%s lies in the data directory: a backup belongs elsewhere, best on another disk", c.Target)
-	}
-	err := store.RejectClusterNode(fs, c.Dir, "the logs of one node are no consistent copy of the cluster's data, so it "+
-		"cannot be backed up; copy the topics from the running cluster with a client")
-	if errors.Is(err, store.ErrFormat) { // whatever else is wrong, the request to the daemon names it
-		return err
 	}
 	if err := backup.Vacant(fs, c.Target); err != nil {
 		return err
@@ -89,6 +84,10 @@ func (c *backupCmd) ask(ctx context.Context) (*http.Response, error) {
 	resp, err := client.Do(req)
 	switch {
 	case errors.Is(err, iofs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		if errors.Is(store.RejectClusterNode(vfs.OS(), c.Dir, ""), store.ErrClusterNode) {
+			return nil, fmt.Errorf("%s belongs to a node of a cluster that is not serving; the cluster is backed up through "+
+				"any node that is", c.Dir)
+		}
 		return nil, fmt.Errorf("no daemon serves %s; start it first. To move what a stopped one has left, copy it as it is, "+
 			"all of it", c.Dir)
 	case errors.Is(err, iofs.ErrPermission):

@@ -64,6 +64,24 @@ func TestClusterWithInitialUser(t *testing.T) {
 			}
 		}
 	})
+
+	t.Run("a backup has the records and the user", func(t *testing.T) {
+		saved, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
+		for _, words := range [][]string{
+			{"backup", nodes[1].dir, saved}, {"check", saved}, {"restore", saved, dir}, {"check", dir},
+		} {
+			if code, out, errs := command("", words...); code != 0 {
+				t.Fatalf("%v: status %d, %s%s", words, code, out, errs)
+			}
+		}
+		d := startDaemon(t, "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none",
+			"--set", "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT")
+		defer d.stop(t)
+		code, out, errs := command("", "consume", "orders", "--exit-at-end", "-b", d.addr, "--command-config", client)
+		if code != 0 || !strings.Contains(out, "one\n") {
+			t.Errorf("status %d, %q, %s", code, out, errs)
+		}
+	})
 }
 
 func TestSingleNodeWithInitialUser(t *testing.T) {

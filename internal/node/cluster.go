@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
 	"sekali/internal/cluster/txnroute"
@@ -80,7 +81,8 @@ type member struct {
 	agent    *cluster.Agent
 	replicas *replica.Manager
 	txns     *txnroute.Router
-	joined   atomic.Bool // these three are set
+	joined   atomic.Bool      // these three are set
+	images   *imaging.Service // set before the links start
 
 	changed    broadcast // a view was published, or a log took or lost a role
 	outage     outage
@@ -187,6 +189,10 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 	m.agent.Start(cut)
+	m.images = imaging.New(imaging.Config{
+		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
+		Store: n.store, Replicas: m.replicas, Txns: n.engine.Txns(),
+	})
 	m.txns.Start(n.engine)
 	m.replicas.Start()
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
@@ -203,12 +209,15 @@ func (n *Node) receive(from int32, msg peer.Message) {
 		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
 		m.agent.Heartbeat(from, msg)
 	case *peer.Replication:
-		if msg.HasTxn() {
+		switch {
+		case msg.HasTxn():
 			msg.Done()
 			m.txns.Receive(from, msg)
-			return
+		case msg.HasBackup():
+			m.images.Receive(from, msg)
+		default:
+			m.replicas.Receive(from, msg)
 		}
-		m.replicas.Receive(from, msg)
 	}
 }
 
@@ -254,6 +263,9 @@ func (n *Node) leave(ctx context.Context) {
 		if err := m.agent.Leave(ctx); err != nil {
 			n.log.Info("the node stops without leaving the cluster; the others will fence it", "err", err)
 		}
+	}
+	if m.images != nil {
+		m.images.Close()
 	}
 	m.replicas.Close()
 	m.txns.Close()

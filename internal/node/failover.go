@@ -30,6 +30,7 @@ func (n *Node) broke(node int32, gone bool) {
 	m.agent.Broke(node, gone)
 	m.replicas.Broke(node, gone)
 	m.txns.Broke(node)
+	m.images.Broke(node)
 }
 
 func (m *member) up(node int32) {

@@ -135,6 +135,10 @@ var table = map[string]row{
 		third: []string{"github.com/cespare/xxhash"},
 	},
 
+	"internal/cluster/imaging": {project: []string{
+		"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
+		"store", "meta", "coord", "plog", "internal/clock",
+	}},
 	"internal/cluster/txnroute": {
 		project: []string{
 			"internal/cluster", "internal/cluster/peer", "coord", "plog", "batch", "internal/actor", "internal/clock",
@@ -150,6 +154,7 @@ var table = map[string]row{
 	"internal/node": {
 		project: []string{
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
+			"internal/cluster/imaging",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},

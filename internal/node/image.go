@@ -1,0 +1,28 @@
+package node
+
+import (
+	"context"
+
+	"sekali/plog"
+)
+
+// Image is the files of a single node's data directory, to be copied while the node serves.
+type Image interface {
+	Size() int64
+	Files(put plog.PutFile) error
+	Close()
+}
+
+// Image takes an image of the directory, or on a cluster node of the whole cluster. ctx ends the waits for other nodes,
+// also those of Files.
+func (n *Node) Image(ctx context.Context) (image Image, err error) {
+	if n.member == nil {
+		image, err = n.store.Image()
+	} else {
+		image, err = n.member.images.Take(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return image, nil
+}
