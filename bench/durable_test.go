@@ -23,6 +23,7 @@ import (
 // openLogs are the partitions of a topic in a new data directory, flushed by its own commit rounds.
 func openLogs(b *testing.B, partitions int, syncFS bool) []*plog.Log {
 	c := store.Config{Dir: b.TempDir(), FS: vfs.OS(), Clock: clock.Real(), Shared: newBenchShared(b), SyncFS: syncFS}
+	c.WAL = true // as in the daemon
 	opened, err := storetest.Open(c)
 	must(b, err)
 	b.Cleanup(func() { must(b, opened.Close()) })
