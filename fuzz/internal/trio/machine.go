@@ -234,7 +234,7 @@ type processNet struct {
 
 func (n processNet) Listen(h peer.Handler) {
 	n.Net.Listen(peer.Handler{
-		Message: func(from int32, m peer.Message) { n.p.awake(); h.Message(from, m) },
+		Message: func(from int32, m peer.Message) { n.p.awake(); n.p.meet(m); h.Message(from, m) },
 		Up:      func(id int32) { n.p.awake(); h.Up(id) },
 		Broke:   func(id int32, gone bool) { n.p.awake(); h.Broke(id, gone) },
 	})

@@ -27,14 +27,7 @@ func (n processNet) Send(to int32, m peer.Message) {
 		r.Done()
 		return
 	case r.HasTxn():
-		if len(r.Markers) > 0 && p.markersLeft.Load() > 0 && p.markersLeft.Add(-1) == 0 {
-			p.muted.Store(true)
-			w.count(deathsAmidMarkers)
-			w.running.Go(func() {
-				w.sleep(upTo(w.rand, 10*ms))
-				p.die(nil)
-			})
-		}
+		p.meet(r)
 		late := w.lateTxns.left() > 0
 		if late || w.rand.IntN(16) == 0 {
 			n.sendLater(to, r)
@@ -44,6 +37,20 @@ func (n processNet) Send(to int32, m peer.Message) {
 		}
 	}
 	n.Net.Send(to, m)
+}
+
+// meet ends a process that was set to die at a marker. For a moment it serves on, while its replication stands still.
+func (p *process) meet(m peer.Message) {
+	if r, ok := m.(*peer.Replication); !ok || len(r.Markers) == 0 || p.markersLeft.Load() <= 0 ||
+		p.markersLeft.Add(-1) != 0 {
+		return
+	}
+	p.muted.Store(true)
+	p.w.count(deathsAmidMarkers)
+	p.w.running.Go(func() {
+		p.w.sleep(upTo(p.w.rand, 10*ms))
+		p.die(nil)
+	})
 }
 
 func (n processNet) sendLater(to int32, m peer.Message) {
@@ -108,9 +115,11 @@ func (s *scene) strandedJournal() {
 }
 
 // deathAmidMarkers ends a coordinator that has just sent a marker, before its followers hear that the Prepare is
-// committed (R12).
+// committed (R12), or a leader that has just got one (R11).
 func (s *scene) deathAmidMarkers() {
-	s.aim(txnPlace)
+	if s.r.IntN(2) == 0 {
+		s.aim(txnPlace)
+	}
 	s.cast[leader].current().markersLeft.Store(1 + s.r.Int32N(2))
 	s.pass(300 * ms)
 }
