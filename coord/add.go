@@ -52,7 +52,14 @@ func (s *shard) add(in Part, a *ask, written, done func(*kerr.Error)) {
 		a.refuse(st.code)
 	case st.do&write == 0:
 		written(nil)
-		s.whenDurable(e, finish)
+		s.whenDurable(e, func(code *kerr.Error) {
+			if code != nil || in.TV >= 2 {
+				finish(code)
+				return
+			}
+			// The epoch does not name the transaction: a deposed shard would take the next one for that which it has open.
+			s.confirmed(a, func() { finish(nil) })
+		})
 	case !s.c.admit(e.weight, weigh(e.id, st.txn.tps)):
 		a.refuse(codeFull)
 	case e.durable < e.seq && sameEpochAgain(&e.t, &in):
