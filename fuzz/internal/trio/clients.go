@@ -119,7 +119,10 @@ func (r *reader) fetch(p *process, n *node.Node) {
 	}
 	h.admit(got, fmt.Sprint("a reader of node ", p.id))
 	w.add(recordsRead, int64(len(got.records)))
-	r.epoch, r.position, r.latest = l.Epoch, max(r.position, got.high), max(r.latest, got.high)
+	r.epoch, r.position = l.Epoch, max(r.position, got.high)
+	if !r.isolated || got.high > got.from { // a log start that no follower has yet may have pushed the stable offset
+		r.latest = max(r.latest, got.high)
+	}
 }
 
 // meddle sends batches with acks=1, and deletes records, until the faults end.

@@ -14,6 +14,7 @@ var txnFaults = []fault{
 	{"late markers", (*scene).lateMarkers},
 	{"late markers for a new leader", (*scene).lateMarkersMoved},
 	{"unaware coordinators", (*scene).unawareCoordinator},
+	{"stray batches for an unaware coordinator", (*scene).strayBatches},
 	{"stranded journals", (*scene).strandedJournal},
 	{"deaths amid markers", (*scene).deathAmidMarkers},
 }
@@ -80,6 +81,9 @@ func (s *scene) lateMarkers() { s.lateTxns.extend(time.Second + s.lasts) }
 func (s *scene) lateMarkersMoved() {
 	s.lateMarkers()
 	s.pass(400 * ms)
+	if s.aim(txnPlace); s.r.IntN(2) == 0 { // it goes on addressing the old leaders
+		s.cast[leader].viewHeld.extend(upTo(s.r, 600*ms))
+	}
 	for _, at := range userPlaces {
 		if s.aim(at); s.key != nil {
 			s.victim = s.cast[leader]
@@ -104,6 +108,17 @@ func (s *scene) unawareCoordinator() {
 			n.Elect([]cluster.TP{tp}, false)
 		})
 	})
+}
+
+// strayBatches deposes a coordinator that has a transaction open whose batches arrive after its abort (R11).
+func (s *scene) strayBatches() {
+	s.straying.Store(true)
+	for i := 0; i < 12 && s.straying.Load(); i++ {
+		s.pass(40 * ms)
+	}
+	s.lasts = 0
+	s.unawareCoordinator()
+	s.pass(500 * ms)
 }
 
 // strandedJournal lets a coordinator serve while nothing that it appends leaves it, and then ends it (R10, R11).

@@ -23,16 +23,18 @@ var txnPlants = []plant{
 		{fenceFile, "\tcase prepare < p.prepare ||", "case ON:\ncase prepare < p.prepare ||"},
 	}},
 	{"R11 writes a marker under another leader epoch", "late markers for a new leader", notAtomic, []edit{
-		{fenceFile, "if f == nil || f.epoch != epoch {", "if ON && f != nil { epoch = f.epoch }\nif f == nil || f.epoch != epoch {"},
+		{fenceFile, "if f == nil || f.epoch != epoch {", `if ON && f != nil { epoch = f.epoch }
+			if f == nil || f.epoch != epoch {`},
 	}},
-	{"R11 admits a verification from before the marker", "unaware coordinators", hangs, []edit{
+	{"R11 admits a verification from before the marker", "stray batches for an unaware coordinator", hangs, []edit{
 		{fenceFile, "if offset <= p.prepare {", "if offset <= p.prepare && !ON {"},
 	}},
 	{"R11 responds before the marker is committed", "deaths amid markers", hangs, []edit{
 		{fenceFile, "f.log.AfterCommitted(epoch, p.until,", "if ON { p.until = 0 }\nf.log.AfterCommitted(epoch, p.until,"},
 	}},
 	{"R11 lets a partition off when its leader has changed", "late markers for a new leader", hangs, []edit{
-		{"internal/cluster/txnroute/serve.go", "case err == nil:", "case err == nil || ON && errors.Is(err, plog.ErrDeposed):"},
+		{"internal/cluster/txnroute/serve.go", "case err == nil:",
+			"case err == nil || ON && errors.Is(err, plog.ErrDeposed):"},
 	}},
 	{"R12 loads transactions up to a stale high watermark", "deaths amid markers", forgetting, []edit{
 		{"engine/cluster.go", "l.AfterCommitted(epoch, l.Role().Start,", `start := l.Role().Start

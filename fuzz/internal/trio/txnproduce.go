@@ -47,8 +47,13 @@ func (s *session) write(to ...place) bool {
 	if !s.survives("AddPartitionsToTxn", s.register(tps...)) {
 		return false
 	}
-	if w.rand.IntN(12) == 0 {
-		s.stray(pending)
+	switch {
+	case s.tv < 2 && w.straying.Swap(false):
+		s.stray(pending, 50*ms, 800*ms)
+		return true
+	case w.rand.IntN(12) == 0:
+		patience := upTo(w.rand, 400*ms)
+		s.stray(pending, patience, 2*patience+50*ms)
 		return true
 	}
 	tries := pick(w.rand, 1, 4, 20, 20, 20, 20)
@@ -65,13 +70,15 @@ func (s *session) write(to ...place) bool {
 	return s.survives("Produce", code)
 }
 
-// stray gives up on a Produce request that is held up on its way. It arrives around the abort, or long after it.
-func (s *session) stray(pending []txnBatch) {
-	w, in, patience := s.w, s.part(), upTo(s.w.rand, 400*ms)
-	w.later(2*patience+50*ms, func() {
-		p := w.route(clusterTP(pending[0].tp))
-		request(p, func(n *node.Node, reply func([]txnResponse)) { reply(p.handleTxn(n, in, pending)) })
-	})
+// stray gives up on Produce requests that are held up on their way. They arrive around the abort, or long after it.
+func (s *session) stray(pending []txnBatch, patience, delay time.Duration) {
+	w, in := s.w, s.part()
+	for _, b := range pending {
+		w.later(delay, func() {
+			p := w.route(clusterTP(b.tp))
+			request(p, func(n *node.Node, reply func([]txnResponse)) { reply(p.handleTxn(n, in, []txnBatch{b})) })
+		})
+	}
 	w.sleep(patience)
 	s.doubt = true
 }

@@ -40,6 +40,7 @@ type world struct {
 
 	noQuorum span
 	lateTxns span          // messages about transactions are late
+	straying atomic.Bool   // the next transactional Produce request is held up until after its abort
 	serial   atomic.Int64  // of transactions
 	healing  atomic.Bool   // clients finish what they have begun
 	clients  atomic.Int32  // that have not finished
