@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"sekali/batch"
+	"sekali/internal/cluster"
 	"sekali/internal/idmap"
 	"sekali/plog"
 
@@ -27,6 +28,8 @@ func idCode(err error) int16 {
 		return kerr.NotEnoughReplicas.Code // the one that every producer retries without refreshing or resetting anything
 	case errors.Is(err, plog.ErrIDsTooMany):
 		return kerr.MessageTooLarge.Code
+	case errors.Is(err, cluster.ErrIDs):
+		return kerr.InvalidConfig.Code
 	}
 	return 0
 }

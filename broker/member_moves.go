@@ -80,6 +80,8 @@ func moveResult(err error) *refused {
 		code = kerr.NoReassignmentInProgress
 	case errors.Is(err, cluster.ErrFactor):
 		code = kerr.InvalidReplicationFactor
+	case errors.Is(err, cluster.ErrIDs):
+		code = kerr.InvalidConfig
 	case errors.Is(err, cluster.ErrClosed):
 		code = kerr.NotController
 	case !errors.Is(err, cluster.ErrAssignment) && !errors.Is(err, cluster.ErrLastCopy) &&
@@ -151,7 +153,8 @@ func (s *Server) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	}
 	plan := status.Plan{Moves: make([]status.Move, len(moves))}
 	for i, m := range moves {
-		plan.Moves[i] = status.Move{Topic: m.Topic, Partition: m.TP.Partition, Internal: m.Internal, From: m.From, To: m.To}
+		plan.Moves[i] = status.Move{Topic: m.Topic, Partition: m.TP.Partition, Internal: m.Internal, From: m.From, To: m.To,
+			Together: m.Together}
 	}
 	if body, err = json.Marshal(plan); err != nil {
 		return refuseErr(err)

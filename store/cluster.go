@@ -31,6 +31,8 @@ type Cluster struct {
 	// as long as the topics are as they were read. What it returns joins the transaction that shows the partitions. It
 	// is called again after a conflict.
 	Place func(ctx context.Context, in []Placement, guard []meta.Cond, dry bool) ([]meta.Cond, []meta.Op, error)
+	// CheckIDs tests that the cluster can give a topic these settings, which have a window of message ids; nil: it can.
+	CheckIDs func(id TopicID, set map[string]string) error
 	// Timeout bounds each call that needs the metadata store; 0: 5 s.
 	Timeout time.Duration
 }

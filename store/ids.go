@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"sekali/internal/idmap"
+	"sekali/meta"
 	"sekali/plog"
 )
 
@@ -44,7 +46,7 @@ func withIDRules(table []rule) []rule {
 			doc: "Where a message id counts: 'topic' in all partitions, at most 64, which one node leads; 'partition' " +
 				"only in its own.",
 			apply: func(c *TopicConfig, v value) { c.IDs.PerPartition = v.text == "partition" }},
-		{name: idMaxSetting, typ: TypeInt, def: "500000", min: 1, max: 100_000_000,
+		{name: idMaxSetting, typ: TypeInt, def: strconv.Itoa(idmap.MaxIDsDefault), min: 1, max: 100_000_000,
 			doc:   "How many message ids each partition remembers. Each reserves 48 bytes of sekali.dedup.memory.bytes.",
 			apply: func(c *TopicConfig, v value) { c.IDs.MaxIDs = int(v.n) }},
 		{name: IDSettingPrefix + "when.full", typ: TypeString, def: "refuse", valid: oneOf("refuse", "forget"),
@@ -79,6 +81,9 @@ func validIDHeader(v string) string {
 	}
 	return ""
 }
+
+// IDBytes is the memory that the node's tables of message ids may reserve.
+func (c *Config) IDBytes() int64 { return cmp.Or(c.IDBytesMax, IDBytesDefault) }
 
 // idTopics is what the store keeps for the topics that have message ids.
 type idTopics struct {
@@ -163,9 +168,6 @@ func checkIDs(old, c idmap.Config, n int32, internal bool) error {
 // admitIDs is checkIDs for a topic that is created or changed, and tests its reservation on top of others that are
 // being made in the same call.
 func (s *Store) admitIDs(old, c idmap.Config, n int32, internal bool, others int64) error {
-	if s.cl != nil && c.On() {
-		return &InvalidConfigError{idWindowSetting, "a cluster does not support message ids"}
-	}
 	if err := checkIDs(old, c, n, internal); err != nil {
 		return err
 	}
@@ -189,12 +191,12 @@ func (s *Store) admitIDPartitions(t *Topic, total int32) error {
 	return s.reserveIDs(t.Config.IDs.Reserved(int(total) - len(t.parts)))
 }
 
-// reserveIDs tests that a single node has more bytes for ids than its topics have reserved.
+// reserveIDs tests that a single node has room for so many more bytes of ids. In a cluster the placement does.
 func (s *Store) reserveIDs(more int64) error {
-	limit := s.c.IDBytesMax
-	if limit == 0 {
-		limit = IDBytesDefault
+	if s.cl != nil {
+		return nil
 	}
+	limit := s.c.IDBytes()
 	for _, t := range s.cat.Load().ByID {
 		more += t.Config.IDs.Reserved(len(t.parts))
 	}
@@ -204,4 +206,23 @@ func (s *Store) reserveIDs(more int64) error {
 			more, idmap.BytesPerID, limit)}
 	}
 	return nil
+}
+
+// reserving makes a transaction of a cluster one of those that reserve memory for ids, which exclude each other.
+func (t txn) reserving(state *meta.State) txn {
+	return txn{append(t.conds, asRead(state, createdKey)), append(t.ops, meta.Op{Key: createdKey, Value: []byte("{}")})}
+}
+
+// shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window needs.
+func (s *Store) shareIDs(state *meta.State, topic *Topic, set map[string]string, t txn) (txn, error) {
+	if !s.overDefaults(TopicConfig{Set: set}).IDs.On() {
+		return t, nil
+	}
+	if s.cl.CheckIDs != nil {
+		if err := s.cl.CheckIDs(topic.ID, set); err != nil {
+			return txn{}, err
+		}
+	}
+	mark, err := rewrite(state, topic, "ids", true)
+	return txn{t.conds, append(t.ops, mark.ops...)}.reserving(state), err
 }

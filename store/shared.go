@@ -131,7 +131,7 @@ func (s *Store) createShared(in []NewTopic, dry bool) ([]*Topic, error) {
 			c := s.overDefaults(n.Config)
 			places[i] = Placement{Topic: n.Name, ID: ids[i], Internal: n.Internal, Count: n.Partitions, Factor: n.Factor,
 				Assignment: n.Assignment, Settings: c.Set, MinISR: c.StatedMinISR()}
-			rec := record{id: ids[i], Partitions: n.Partitions, State: stateActive, Internal: n.Internal}
+			rec := record{id: ids[i], Partitions: n.Partitions, State: stateActive, Internal: n.Internal, IDs: c.IDs.On()}
 			t.conds = append(t.conds, meta.Cond{Key: topicPrefix + n.Name})
 			t.ops = append(t.ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 			if _, left := state.Get(configPrefix + n.Name); left || len(c.Set) > 0 {
@@ -207,9 +207,15 @@ func (s *Store) AddPartitionsTo(name string, total int32, assignment [][]int32, 
 		if err := s.room(int(total-have), mappedBy(total-have, &t.Config)); err != nil {
 			return txn{}, err
 		}
+		if err := s.admitIDPartitions(t, total); err != nil {
+			return txn{}, err
+		}
 		grow, err := rewrite(state, t, "partitions", total)
 		if err != nil {
 			return txn{}, err
+		}
+		if t.Config.IDs.On() { // a change that sets a window rewrites the record, so this one has seen it
+			grow = grow.reserving(state)
 		}
 		return s.place(ctx, []Placement{{Topic: name, ID: t.ID, Internal: t.Internal, First: have, Count: total - have,
 			Assignment: assignment, Settings: t.Config.Set, MinISR: t.Config.StatedMinISR()}}, grow, dry)
@@ -227,11 +233,15 @@ func (s *Store) updateShared(id TopicID, fn func(map[string]string) (map[string]
 	var t *Topic
 	var set map[string]string
 	err := s.decide(ctx, func(state *meta.State) (_ txn, err error) {
-		if t, set, err = s.resolveUpdate(id, fn); err != nil || dry {
+		if t, set, err = s.resolveUpdate(id, fn); err != nil {
 			return txn{}, err
 		}
 		key := configPrefix + t.Name
-		return txn{[]meta.Cond{asRead(state, topicPrefix+t.Name), asRead(state, key)}, []meta.Op{setOp(key, set)}}, nil
+		update := txn{[]meta.Cond{asRead(state, topicPrefix+t.Name), asRead(state, key)}, []meta.Op{setOp(key, set)}}
+		if update, err = s.shareIDs(state, t, set, update); dry {
+			return txn{}, err
+		}
+		return update, err
 	})
 	if err == nil && !dry {
 		s.warnNoEffect(t.Name, t.Config.Set, set)

@@ -189,6 +189,9 @@ func (s *spreading) carryOut(ctx context.Context, moves []status.Move) error {
 		}
 		s.showProgress(ctx, running)
 		n := min(len(moves), max(s.Parallel-running, 0))
+		for n > 0 && n < len(moves) && moves[n].Together && moves[n].Topic == moves[n-1].Topic {
+			n++
+		}
 		if err := s.retry(ctx, func(ctx context.Context) error { return s.begin(ctx, moves[:n]) }); err != nil {
 			return err
 		}

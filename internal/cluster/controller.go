@@ -34,6 +34,7 @@ type controller struct {
 	// alone, so a node that resigns is not given it again and again.
 	restored map[TP]int32
 	nextTick time.Duration
+	gathered map[[16]byte]time.Duration // by topic, within gatherPause
 
 	nextSweep time.Duration
 	orphans   map[string]meta.Rev // at the last sweep
@@ -48,7 +49,7 @@ type comeback struct {
 
 func newController(self int32, y policy, timers Timers, log *slog.Logger) *controller {
 	return &controller{self: self, policy: y, timers: timers, log: log, returns: map[int32]*comeback{},
-		restored: map[TP]int32{}}
+		restored: map[TP]int32{}, gathered: map[[16]byte]time.Duration{}}
 }
 
 // plan returns nothing unless this process, of that node epoch, is the controller.
@@ -62,6 +63,9 @@ func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 			return changes
 		}
 		c.clean = v
+	}
+	if changes := c.gather(v, now); len(changes) > 0 {
+		return changes
 	}
 	return append(c.rebalance(v, now), c.sweep(v, now)...)
 }
@@ -89,13 +93,13 @@ func (y policy) converge(v *View) []*change {
 		if t.Deleting {
 			deleting = append(deleting, t)
 		}
-		s := y.settingsOf(v, t.settings)
+		s, planned := y.settingsOf(v, t.settings), len(elections)+len(rest)
 		for _, p := range t.Partitions {
 			if p == nil {
 				continue
 			}
 			c := reconcile(v, p, s.floor(p.Factor()), s.unclean == "true" && !t.Internal)
-			if c == nil && p.Reassigning() {
+			if c == nil && p.Reassigning() && !t.together() {
 				c = finish(v, p, s)
 			}
 			if c != nil && p.Leader == NoNode {
@@ -106,6 +110,11 @@ func (y policy) converge(v *View) []*change {
 		}
 		if slices.Contains(t.Partitions, nil) {
 			rest = append(rest, y.replace(v, t)...)
+		}
+		if t.together() && planned == len(elections)+len(rest) {
+			if c := align(v, t, s); c != nil {
+				rest = append(rest, c)
+			}
 		}
 	}
 	for _, c := range []*change{free(v, deleting), raiseLevel(v, y.nodes)} {

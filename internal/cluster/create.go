@@ -30,10 +30,16 @@ type newKey struct {
 
 // newKeys places several topics so that their leaders are even together.
 func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor int, err error) {
-	taken := takenSeats(v)
+	taken, reserved := takenSeats(v), reservation{}
 	for i := range placements {
 		p := &placements[i]
 		records, err := y.place(v, p, taken)
+		if ids := p.ids(v.Topic(p.Name)); err == nil && ids.On() {
+			for _, r := range records {
+				reserved.add(r.Replicas, ids.Reserved(1))
+			}
+			err = reserved.check(v)
+		}
 		if err != nil {
 			return nil, 0, &PlacementError{Topic: p.Name, Err: err}
 		}

@@ -33,7 +33,7 @@ type member struct {
 func newMember(a *Agent, cut []TP) *member {
 	c := &a.cfg
 	m := &member{Agent: a, record: nodeRecord{Directory: c.Directory, Incarnation: c.Incarnation,
-		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: Level}}
+		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: Level, IDBytes: c.IDBytes}}
 	for _, tp := range cut[:min(len(cut), cutMax)] {
 		m.record.Cut = append(m.record.Cut, formatTP(tp))
 	}

@@ -68,14 +68,15 @@ func (e *edit) change() *change {
 func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
 
 // candidate returns the first eligible node of ids but skip, or NoNode. One whose start cut whole batches comes after
-// the others, and a damaged one last.
+// the others, and a damaged one last. Among equals, the one that can lead the whole unit comes first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
-	best, bestRank := NoNode, 0
+	best, bestRank, home := NoNode, 0, e.home(ids, skip)
 	for _, id := range ids {
 		if id == skip || !e.v.eligible(id) {
 			continue
 		}
-		if rank := 2*one(e.damaged(id)) + one(e.v.Node(id).cut[e.p.TP]); best == NoNode || rank < bestRank {
+		rank := 4*one(e.damaged(id)) + 2*one(e.v.Node(id).cut[e.p.TP]) + one(id != home)
+		if best == NoNode || rank < bestRank {
 			best, bestRank = id, rank
 		}
 	}
@@ -221,7 +222,7 @@ func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change
 			e.events |= resigned
 			e.elect(next)
 			e.remove(self)
-			return e.change(), nil
+			return e.takeAlong(e.change()), nil
 		}
 		err = ErrNoCandidate
 	}

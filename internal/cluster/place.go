@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -96,16 +97,19 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 		if err := y.checkAssignment(v, rows, int(p.Count), factor); err != nil {
 			return nil, err
 		}
-		for _, row := range rows {
-			taken.add(row)
-		}
 	case factor > len(y.hosts(v)):
 		return nil, tooFewNodes(factor, len(y.hosts(v)))
 	default:
-		rows = y.assign(v, taken, int(p.Count), factor)
+		rows = y.assign(v, maps.Clone(taken), int(p.Count), factor)
+	}
+	if p.ids(t).TopicWide() {
+		if err := sameRows(t, rows, len(p.Assignment) > 0); err != nil {
+			return nil, err
+		}
 	}
 	records := make([]partRecord, len(rows))
 	for i, replicas := range rows {
+		taken.add(replicas)
 		records[i] = firstRecord(v, p.Name, replicas, y.settingsOf(v, own))
 	}
 	return records, nil

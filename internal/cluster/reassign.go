@@ -172,13 +172,26 @@ func (y policy) alter(v *View, p *Partition, r *Reassignment) (*change, error) {
 	return reassign(v, p, r.Replicas, s)
 }
 
+// alterUnit decides a request, one of all that came together, for the unit of its partition.
+func (y policy) alterUnit(v *View, r *Reassignment, all []Reassignment) (*change, error) {
+	if err := checkWhole(v, r, all); err != nil {
+		return nil, err
+	}
+	c, err := v.decide(r.TP, func(v *View, p *Partition) (*change, error) { return y.alter(v, p, r) })
+	if err != nil {
+		return nil, err
+	}
+	return reserveMove(v, r, c)
+}
+
 // Reassign begins or cancels reassignments; the controller finishes them. Each result is nil once the view shows the
-// change, or wraps ErrUnknownPartition, ErrAssignment, ErrFactor, ErrNoReassignment, ErrLastCopy, ErrClosed or the
-// context's error.
+// change, or wraps ErrUnknownPartition, ErrAssignment, ErrFactor, ErrNoReassignment, ErrLastCopy, ErrIDs, ErrClosed or
+// the context's error.
 func (a *Agent) Reassign(ctx context.Context, requests []Reassignment) []error {
-	steps := make([]step, len(requests))
+	steps, requests := make([]step, len(requests)), slices.Clone(requests)
 	for i, r := range requests {
 		r.Replicas = slices.Clone(r.Replicas)
+		requests[i] = r
 		var origin []int32 // that a cancel was decided for
 		steps[i] = func(v *View) (*change, error) {
 			if p := v.Partition(r.TP); p != nil && r.Replicas == nil {
@@ -188,7 +201,7 @@ func (a *Agent) Reassign(ctx context.Context, requests []Reassignment) []error {
 					return nil, nil
 				}
 			}
-			return v.decide(r.TP, func(v *View, p *Partition) (*change, error) { return a.policy.alter(v, p, &r) })
+			return a.policy.alterUnit(v, &r, requests)
 		}
 	}
 	return a.submit(ctx, steps...)

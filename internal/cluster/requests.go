@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"sekali/meta"
 )
 
 // request is something that the node wants of one key. It is decided anew on every view until step returns no change,
@@ -44,10 +46,13 @@ func (a *Agent) planRequests(*View) []*change {
 	var changes []*change
 	taken := map[string]bool{}
 	add := func(c *change) {
-		if key := c.ops[0].Key; !taken[key] {
-			taken[key] = true
-			changes = append(changes, c)
+		if slices.ContainsFunc(c.ops, func(op meta.Op) bool { return taken[op.Key] }) {
+			return
 		}
+		for _, op := range c.ops {
+			taken[op.Key] = true
+		}
+		changes = append(changes, c)
 	}
 	for _, r := range requests {
 		if c, err := r.step(v); c != nil {
@@ -136,15 +141,17 @@ func (a *Agent) MarkGone(topic [16]byte, shard int32) {
 // Elect gives partitions to their preferred leaders; with unclean, it gives those without a leader to any live replica.
 // Each result is nil, ErrUnknownPartition, ErrNotNeeded, ErrNoCandidate, ErrClosed or the context's error.
 func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
-	decide := prefer
-	if unclean {
-		decide = force
+	decide := func(v *View, tp TP) (*change, error) {
+		if p := v.Partition(tp); p != nil && unclean { // it can lose records, so it covers no partition unasked
+			return force(v, p)
+		}
+		return v.decide(tp, prefer)
 	}
 	steps := make([]step, len(tps))
 	for i, tp := range tps {
 		tried := false
 		steps[i] = func(v *View) (*change, error) {
-			c, err := v.decide(tp, decide)
+			c, err := decide(v, tp)
 			if tried && errors.Is(err, ErrNotNeeded) {
 				return nil, nil
 			}

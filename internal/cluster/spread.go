@@ -16,6 +16,7 @@ type Move struct {
 	Internal bool
 	TP       TP
 	From, To []int32
+	Together bool // the topic's moves must be asked for in one request
 }
 
 // Spread plans the moves, internal topics first, after which replicas and preferred leaders are even over all nodes
@@ -49,7 +50,7 @@ func (y policy) spread(v *View, factor int) (moves []Move, err error) {
 	for _, r := range l.rows {
 		for _, p := range r.unit {
 			if !slices.Equal(p.Target(), r.replicas) {
-				moves = append(moves, Move{r.topic.Name, r.topic.Internal, p.TP, p.Target(), r.replicas})
+				moves = append(moves, Move{r.topic.Name, r.topic.Internal, p.TP, p.Target(), r.replicas, len(r.unit) > 1})
 			}
 		}
 	}

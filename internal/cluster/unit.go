@@ -1,14 +1,23 @@
 package cluster
 
-import "iter"
+import (
+	"errors"
+	"iter"
+)
 
 // unit is the partitions that share their replicas and their preferred leader. Plans move whole units, and a
 // reassignment or an election that is asked for one partition covers its unit in one transaction. Which partitions
 // form a unit is decided in Topic.unit alone.
 type unit []*Partition
 
-// unit returns the unit of partition n, which exists: that partition by itself.
-func (t *Topic) unit(n int32) unit { return t.Partitions[n : n+1] }
+// unit returns the unit of partition n, which exists: that partition by itself, unless the topic's message ids count
+// across partitions.
+func (t *Topic) unit(n int32) unit {
+	if t.together() {
+		return t.placed()
+	}
+	return t.Partitions[n : n+1]
+}
 
 // units yields each unit of the topic once, in the order of their first partitions.
 func (t *Topic) units(yield func(unit) bool) {
@@ -38,19 +47,34 @@ func (v *View) units() iter.Seq[unit] {
 // decision returns the change that a partition needs, none, or why it cannot have it.
 type decision func(*View, *Partition) (*change, error)
 
-// decide joins the changes of all partitions into one. An error of any leaves all as they are.
-func (u unit) decide(v *View, d decision) (all *change, err error) {
+// decide joins the changes of all partitions into one. An error of any leaves all as they are, unless it only says that
+// this partition needs none.
+func (u unit) decide(v *View, d decision) (all *change, needless error) {
 	for _, p := range u {
 		switch c, err := d(v, p); {
+		case errors.Is(err, ErrNotNeeded), errors.Is(err, ErrNoReassignment):
+			needless = err
 		case err != nil:
 			return nil, err
-		case all == nil:
-			all = c
-		case c != nil:
-			all.conds, all.ops, all.events = append(all.conds, c.conds...), append(all.ops, c.ops...), all.events|c.events
+		default:
+			all = all.join(c)
 		}
 	}
-	return all, nil
+	if all != nil {
+		return all, nil
+	}
+	return nil, needless
+}
+
+// join returns one change that does both; either may be nil.
+func (c *change) join(other *change) *change {
+	if c == nil {
+		return other
+	}
+	if other != nil {
+		c.conds, c.ops, c.events = append(c.conds, other.conds...), append(c.ops, other.ops...), c.events|other.events
+	}
+	return c
 }
 
 // decide is unit.decide for the unit of a partition that may not exist.

@@ -126,15 +126,14 @@ func (b *builder) readCluster() {
 	if _, ok := b.read(levelKey, &level); !ok {
 		level = levelRecord{}
 	}
-	b.level, b.settings = level, b.readSettings(serverConfigKey)
+	b.level, b.settings = level, parseSettings(b.readSet(serverConfigKey))
 }
 
-func (b *builder) readSettings(key string) settings {
-	var set map[string]string
+func (b *builder) readSet(key string) (set map[string]string) {
 	if _, ok := b.read(key, &set); !ok {
-		return settings{}
+		return nil
 	}
-	return parseSettings(set)
+	return set
 }
 
 func (b *builder) readNodes() {
@@ -207,8 +206,9 @@ func (b *builder) readTopic(name string, old *Topic) {
 	if !b.valid(it.Key, err) {
 		return
 	}
+	set := b.readSet(configPrefix + name)
 	t := &Topic{Name: name, ID: id, Internal: r.Internal, Deleting: r.State == "deleting", rev: it.Rev,
-		settings: b.readSettings(configPrefix + name)}
+		settings: parseSettings(set), ids: parseIDs(set)}
 	if !t.Deleting {
 		t.Partitions = make([]*Partition, r.Partitions)
 		kept := 0

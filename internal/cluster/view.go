@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"sekali/internal/idmap"
 	"sekali/meta"
 )
 
@@ -69,6 +70,7 @@ type Topic struct {
 
 	rev      meta.Rev
 	settings settings
+	ids      idmap.Config
 }
 
 func (t *Topic) partition(n int32) *Partition {

@@ -14,6 +14,8 @@ import (
 const (
 	// BytesPerID is the memory that is reserved for one id: its Entry, and its share of the index.
 	BytesPerID = 48
+	// MaxIDsDefault is the default of Config.MaxIDs.
+	MaxIDsDefault = 500_000
 	// IDBytesMax is the length of the longest id.
 	IDBytesMax = 256
 	// RequestHeader is the one header that counts as content. A record that has it always conflicts by rejection.

@@ -110,7 +110,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
-		Removed: m.removed,
+		Removed: m.removed, CheckIDs: m.checkIDs,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {
@@ -166,7 +166,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack,
 		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
-		Timers: m.Timers, Fatal: n.fail,
+		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail,
 	})
 	m.replicas = replica.New(replica.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,

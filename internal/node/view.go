@@ -51,13 +51,17 @@ func (m *member) place(ctx context.Context, in []store.Placement, _ []meta.Cond,
 	placements := make([]cluster.Placement, len(in))
 	for i, p := range in {
 		placements[i] = cluster.Placement{Name: p.Topic, ID: p.ID, Internal: p.Internal, First: p.First, Count: p.Count,
-			Factor: int(p.Factor), Assignment: p.Assignment, MinISR: int(p.MinISR), ValidateOnly: dry}
+			Factor: int(p.Factor), Assignment: p.Assignment, Settings: p.Settings, MinISR: int(p.MinISR), ValidateOnly: dry}
 	}
 	ops, err := m.agent.PlaceAll(ctx, placements)
 	if bad, ok := errors.AsType[*cluster.PlacementError](err); ok {
 		err = &store.TopicError{Topic: bad.Topic, Err: bad.Err}
 	}
 	return nil, ops, err
+}
+
+func (m *member) checkIDs(id store.TopicID, set map[string]string) error {
+	return m.view.Load().CheckIDs(id, set)
 }
 
 // followViews calls Config.ViewApplied until Close.

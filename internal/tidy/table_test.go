@@ -106,7 +106,7 @@ var table = map[string]row{
 	},
 
 	"internal/cluster": {
-		project: []string{"meta", "internal/cluster/peer", "internal/clock", "internal/check"},
+		project: []string{"meta", "internal/cluster/peer", "internal/idmap", "internal/clock", "internal/check"},
 		third:   []string{"github.com/go-json-experiment/json"},
 	},
 	"internal/cluster/etcdmeta": {

@@ -164,7 +164,7 @@ func (e *Diverged) fields(c *codec) {
 	integer(c, 5, &e.End)
 }
 
-// Batches carries whole batches from offset From to before Next, or none if only High or Start moved.
+// Batches carries whole batches from offset From to before Next, or none if only High, Start or IDFloor moved.
 type Batches struct {
 	TP          TP
 	Epoch       int32
@@ -172,6 +172,9 @@ type Batches struct {
 	From, Next  int64
 	High, Start int64    // the leader's high watermark and log start
 	Parts       [][]byte // sent without a copy; received joined, as one part or none
+
+	// Of a topic with message ids: the leader's floor, how many ids it holds, and the age of the last batch.
+	IDFloor, IDsHeld, AgeMs int64
 }
 
 func (e *Batches) fields(c *codec) {
@@ -181,6 +184,9 @@ func (e *Batches) fields(c *codec) {
 	integer(c, 6, &e.High)
 	integer(c, 7, &e.Start)
 	c.parts(8, &e.Parts)
+	integer(c, 9, &e.IDFloor)
+	integer(c, 10, &e.IDsHeld)
+	integer(c, 11, &e.AgeMs)
 }
 
 // Ack reports what a follower has flushed.

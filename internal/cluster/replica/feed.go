@@ -35,6 +35,7 @@ type feed struct {
 	next        int64 // the offset to send next
 	credited    int64 // the appends below it have been set off against the throttle
 	high, start int64
+	idFloor     int64
 	asked       int64    // the latest confirm round
 	flights     []flight // batches not yet acknowledged
 	waiting     bool     // in one of the link's queues, or being read for
@@ -111,6 +112,7 @@ func newPayload() *payload {
 // feed sends each follower what it lacks. Followers that stand at the same offset share one read.
 func (m *Manager) feed(p *partition, at plog.Position) {
 	var last *tail
+	idFloor := p.log.IDProgress(0, 0).Floor
 	for _, f := range p.lead.followers {
 		d := &f.feed
 		if f.session != 0 && d.next < at.End && !d.waiting {
@@ -120,7 +122,7 @@ func (m *Manager) feed(p *partition, at plog.Position) {
 			continue
 		}
 		// A new high watermark rides with the next batches, unless none come soon.
-		if d.start < at.Start || d.high < at.High && p.expired {
+		if d.start < at.Start || d.idFloor < idFloor || d.high < at.High && p.expired {
 			d.tell(p, f.session, peer.Batches{From: d.next, Next: d.next, High: at.High, Start: at.Start})
 		} else if d.high < at.High {
 			m.wakeAt(p, m.now+tick)
@@ -179,6 +181,8 @@ func (d *feed) carry(p *partition, session int64, t *tail, on lane) {
 
 func (d *feed) tell(p *partition, session int64, b peer.Batches) {
 	b.TP, b.Epoch, b.Session = p.tp, p.lead.shown.Epoch, session
+	addIDs(&b, p.log)
+	d.idFloor = b.IDFloor
 	d.next, d.high, d.start = b.Next, max(d.high, b.High), max(d.start, b.Start)
 	d.link.out.Batches = append(d.link.out.Batches, b)
 }

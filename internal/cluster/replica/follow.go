@@ -72,6 +72,7 @@ func (m *Manager) onBatches(k *link, b *peer.Batches) {
 	}
 	var err error
 	if end := p.log.Offsets().End; p.follow.accept(b, end) {
+		followIDs(b, p.log)
 		for i := 0; i < len(b.Parts) && err == nil; i++ {
 			err = p.log.Replicate(b.Epoch, b.Parts[i])
 			m.count.bytesReceived.Add(int64(len(b.Parts[i])))

@@ -53,6 +53,7 @@ type progress struct {
 	behindSince        time.Duration
 	owedEnd, owedStart int64
 
+	fetched     bool          // it has had a session in this epoch
 	joining     bool          // the high watermark waits for it, so that it can meet it under load
 	silent      bool          // removed for lag, and not heard since
 	probation   time.Duration // how long it must keep up before it is admitted
@@ -118,6 +119,7 @@ func (f *progress) open(session, nodeEpoch int64) {
 	f.session, f.nodeEpoch = session, nodeEpoch
 	f.acked, f.start, f.confirmed = unknown, unknown, unknown
 	f.joining, f.steadySince = false, never
+	f.fetched = f.fetched || session != 0
 }
 
 // inSession returns the follower that has this session under this epoch, or nil.

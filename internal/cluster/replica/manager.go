@@ -297,6 +297,7 @@ func (m *Manager) step(p *partition) {
 	switch {
 	case p.lead != nil:
 		m.stepLeader(p)
+		p.lead.gateIDs()
 	case p.follow != nil:
 		m.stepFollower(p)
 	case p.fetch != nil:

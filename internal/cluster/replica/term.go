@@ -61,6 +61,7 @@ type term struct {
 	shown            *Leader
 	confirms, starts waits
 	hold             int64 // as the log knows it
+	gateOpen         bool  // for message ids
 	announced        bool  // Settled was reported
 	appended, full   bool  // what the log has reported since the last step
 }

@@ -26,6 +26,7 @@ type Move struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
 	Internal  bool    `json:"internal,omitempty"`
+	Together  bool    `json:"together,omitempty"` // the topic's moves must begin in one request
 	From      []int32 `json:"from"`
 	To        []int32 `json:"to"`
 
