@@ -165,6 +165,13 @@ func (e *Engine) Mark(tp coord.TP, epoch int32, m batch.Marker, prepare int64, d
 	return true
 }
 
+// Together runs a few appends so that they share a commit round.
+func (e *Engine) Together(appends func()) {
+	e.st.Expect()
+	defer e.st.Arrived()
+	appends()
+}
+
 // partitionKey names a partition by its topic's id.
 type partitionKey struct {
 	topic     store.TopicID

@@ -29,6 +29,8 @@ type Local interface {
 	// Mark writes an ordered marker, and calls done once it is committed or has failed: with coord.ErrFenced,
 	// plog.ErrDeposed or any other error. It returns false, and does nothing, unless the partition serves under the epoch.
 	Mark(tp coord.TP, epoch int32, m batch.Marker, prepare int64, done func(error)) bool
+	// Together has what appends writes flushed in one round.
+	Together(appends func())
 }
 
 // Config is what New needs.

@@ -69,7 +69,9 @@ func (r *Router) tryVerify(from int32, rev int64, m *peer.Verify) (settled bool)
 }
 
 func (r *Router) serveMarker(from int32, rev int64, m *peer.Marker) {
-	if left := r.tryMarker(from, rev, m, m.Targets); len(left) > 0 {
+	var left []peer.Target
+	r.local.Together(func() { left = r.tryMarker(from, rev, m, m.Targets) })
+	if len(left) > 0 {
 		r.park(parked{from: from, retry: func() bool {
 			left = r.tryMarker(from, rev, m, left)
 			return len(left) == 0
