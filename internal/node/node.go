@@ -122,7 +122,8 @@ func newNode(c Config) *Node {
 // assemble opens the parts in the order in which they need one another.
 func (n *Node) assemble(ctx context.Context) (err error) {
 	c := n.cfg.Store
-	c.HoldTxns, c.Notice, c.MetaElsewhere = true, n.notice, n.cfg.Meta != nil
+	c.HoldTxns = n.cfg.Cluster == nil // a cluster node reconciles nothing, so nothing would end the hold
+	c.Notice, c.MetaElsewhere = n.notice, n.cfg.Meta != nil
 	if n.cfg.Cluster != nil {
 		return n.assembleMember(ctx, c)
 	}
