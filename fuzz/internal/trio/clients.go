@@ -226,6 +226,7 @@ func (w *world) create(n *node.Node, name string) {
 type extract struct {
 	from, high int64
 	isolated   bool
+	decided    int64 // the high watermark: compaction has known the markers below it
 	aborted    []index.AbortedTxn
 	records    []record
 	raw        []byte
@@ -241,7 +242,7 @@ func readLog(l *plog.Log, from int64, isolated bool) (extract, error) {
 		if errors.Is(err, plog.ErrRange) && from < f.Start {
 			continue
 		}
-		x := extract{from: from, high: f.High, isolated: isolated}
+		x := extract{from: from, high: f.High, decided: f.High, isolated: isolated}
 		if isolated {
 			x.high, x.aborted = f.Stable, slices.Clone(f.Aborted)
 		}

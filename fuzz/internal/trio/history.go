@@ -152,7 +152,7 @@ func (h *history) admit(x extract, witness string) {
 			}
 		case h.place.topic != compactedTopic:
 			h.failf("committed offset %d is missing, says %s", offset, witness)
-		case r == nil:
+		case r == nil, h.judged < x.decided:
 		case h.dispensable(r):
 			h.w.count(compactedTxns)
 		case h.newest[r.key] > offset:

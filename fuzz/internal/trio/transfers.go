@@ -19,15 +19,22 @@ func startTransfers(w *world) func() {
 	return nil
 }
 
+// transfer runs until a transaction that began after the faults has committed in all partitions.
 func (w *world) transfer() {
 	var s *session
-	for ids := 0; w.sleep(upTo(w.rand, w.script.txnPace)) && (!w.healing.Load() || s == nil); {
+	for ids := 0; w.sleep(upTo(w.rand, w.script.txnPace)); {
 		if s == nil {
 			s = w.openSession(fmt.Sprint("transfers-", ids))
 			continue
 		}
 		s.begin()
 		switch {
+		case w.healing.Load():
+			if !s.write(userPlaces...) || !s.end(true) {
+				s = nil
+			} else if s.txn.wish == committed {
+				return
+			}
 		case !s.write(w.somePlaces(userPlaces)...), w.rand.IntN(3) == 0 && !s.write(w.somePlaces(userPlaces)...):
 			s = nil
 		case s.timeout == shortTimeout && w.rand.IntN(12) == 0: // it vanishes, and nobody takes its id

@@ -48,6 +48,7 @@ func (s *session) write(to ...place) bool {
 		return false
 	}
 	switch {
+	case w.healing.Load():
 	case s.tv < 2 && w.straying.Swap(false):
 		s.stray(pending, 50*ms, 800*ms)
 		return true

@@ -1,6 +1,8 @@
 package trio
 
 import (
+	"path"
+	"runtime"
 	"time"
 
 	"sekali/internal/node"
@@ -64,9 +66,14 @@ func retriable(code *kerr.Error) bool {
 
 // retry repeats an attempt with a growing pause until its code is not retriable, or the run is over.
 func (w *world) retry(attempt func() *kerr.Error) *kerr.Error {
-	for pause := 15 * ms; ; pause = min(3*pause, w.script.pace) {
-		if code := attempt(); !retriable(code) || !w.sleep(pause/2+upTo(w.rand, pause/2)) {
+	for tries, pause := 1, 15*ms; ; tries, pause = tries+1, min(3*pause, w.script.pace) {
+		code := attempt()
+		if !retriable(code) || !w.sleep(pause/2+upTo(w.rand, pause/2)) {
 			return code
+		}
+		if tries%50 == 0 {
+			_, file, line, _ := runtime.Caller(1)
+			w.trace.printf("the client at %s:%d has tried %d times: %s", path.Base(file), line, tries, code.Message)
 		}
 	}
 }

@@ -112,7 +112,17 @@ func (n *Node) post(from int32, e event) {
 	}
 }
 
+// growStack has a new goroutine get its stack at once. Growing it from within the decoder, with many frames to move,
+// costs a simulation more than the decoding does.
+//
+//go:noinline
+func growStack(i int32) byte {
+	var frame [4 << 10]byte
+	return frame[i&1]
+}
+
 func (n *Node) drain(from int32, in *inbox, h *peer.Handler) {
+	growStack(from)
 	for {
 		n.w.mu.Lock()
 		if len(in.events) == 0 || n.state != running {
