@@ -110,7 +110,8 @@ func (p *process) config(net peer.Net) node.Config {
 		},
 		Engine: engine.Config{Groups: groups,
 			Txns: coord.Config{TimeoutMaxMs: longTimeout.Milliseconds(), IDExpireMs: time.Hour.Milliseconds(),
-				SnapshotEvery: 1500, RewriteEvery: int64(w.script.segmentBytes), TV: w.script.tv},
+				SnapshotEvery: 1500, RewriteEvery: int64(w.script.segmentBytes), TV: w.script.tv,
+				TwoPhase: w.script.prepares()},
 			Fault: func(what string, err error) { p.tracef("%s: %v", what, err) }},
 		Cluster: &node.Cluster{
 			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation,
