@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"sekali/auth"
 	"sekali/internal/cluster"
@@ -52,6 +53,10 @@ func (s *Server) applyChange(c status.Change) (out status.Outcome, err error) {
 	switch c.Action {
 	case status.Remove:
 		out.Done, out.Hosted, err = s.core.Remove(c.Node)
+		v := s.core.View()
+		out.Down = slices.DeleteFunc(s.cfg.Cluster.RosterOf(v).IDs(), func(id int32) bool {
+			return id == c.Node || v.Live(id)
+		})
 		return out, err
 	case status.Keep:
 		err = s.core.Keep(c.Node)

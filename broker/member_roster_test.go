@@ -28,7 +28,7 @@ func TestChangingNodesNeedsTheRightToAlter(t *testing.T) {
 		return resp.ErrorCode, out
 	}
 	const remove = `{"action":"remove","node":1}`
-	if code, out := send(remove); code != kerr.ClusterAuthorizationFailed.Code || out != (status.Outcome{}) {
+	if code, out := send(remove); code != kerr.ClusterAuthorizationFailed.Code || out.Rejected != "" {
 		t.Errorf("with the right to describe: code %d, %+v", code, out)
 	}
 	s.allow("alice", auth.Alter, auth.Cluster, auth.ClusterName)

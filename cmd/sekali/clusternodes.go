@@ -68,7 +68,7 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 	if err != nil {
 		return err
 	}
-	clk, hosted := clock.Real(), 0
+	clk, shown := clock.Real(), ""
 	for heard := clk.Mono(); ; clock.SleepUnless(clk, changePause, ctx.Done()) {
 		out, err := sendChange(ctx, flags, addrs[0], change)
 		_, rejected := errors.AsType[*kerr.Error](err)
@@ -82,10 +82,14 @@ func changeNodes(flags clientFlags, change status.Change, io streams) error {
 		case rejected || errors.Is(err, errNoStatus):
 			return err
 		case err == nil && out.Stalled == "":
-			if heard = clk.Mono(); out.Hosted != hosted && out.Hosted > 0 {
-				fmt.Fprintf(io.err, "node %d has %d replicas left to move\n", change.Node, out.Hosted)
+			progress := fmt.Sprintf("node %d has %d replicas left to move", change.Node, out.Hosted)
+			if len(out.Down) > 0 {
+				progress += "; a move that needs a node which is down waits for it, and down are: " + nodesCell(out.Down)
 			}
-			hosted = out.Hosted
+			if heard = clk.Mono(); progress != shown && out.Hosted > 0 {
+				fmt.Fprintln(io.err, progress)
+			}
+			shown = progress
 			continue
 		case err == nil:
 			err = errors.New(out.Stalled)

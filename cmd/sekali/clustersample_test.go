@@ -26,7 +26,7 @@ var writeClusterSample = flag.Bool("write-cluster-sample", false, "write the sam
 const (
 	clusterSample = "testdata/format-2-cluster.tar.gz"
 
-	// A cluster's list cannot change, so the sample has fixed ports. They lie above those of porttest and below those
+	// A directory knows its peer address, so the sample has fixed ports. They lie above those of porttest and below those
 	// that systems hand out. Whoever listens on samplePortsLock may use them.
 	samplePeers     = "127.0.0.1:29192,127.0.0.1:29194,127.0.0.1:29196"
 	samplePortsLock = "127.0.0.1:29198"

@@ -23,8 +23,9 @@ type Change struct {
 
 // Outcome is how far a Change has come. Unless it is done or rejected, the request is to be sent again, to any node.
 type Outcome struct {
-	Done     bool   `json:"done,omitempty"`
-	Hosted   int    `json:"hosted,omitempty"` // replicas that are still to be moved
-	Rejected string `json:"rejected,omitempty"`
-	Stalled  string `json:"stalled,omitempty"` // why this attempt made no progress
+	Done     bool    `json:"done,omitempty"`
+	Hosted   int     `json:"hosted,omitempty"` // replicas that are still to be moved
+	Down     []int32 `json:"down,omitempty"`   // other nodes, for which those moves may be waiting
+	Rejected string  `json:"rejected,omitempty"`
+	Stalled  string  `json:"stalled,omitempty"` // why this attempt made no progress
 }
