@@ -77,7 +77,7 @@ func BenchmarkIDsProduce(b *testing.B) {
 		name       string
 		size, n    int
 		partitions int32
-	}{{"100B", 100, 500_000, 1}, {"1KiB", 1 << 10, 125_000, 1}, {"100Bx8", 100, 500_000, 8}} {
+	}{{"100B", 100, 300_000, 1}, {"1KiB", 1 << 10, 100_000, 1}, {"100Bx8", 100, 300_000, 8}} {
 		b.Run(c.name, func(b *testing.B) {
 			d, value := startDaemon(b), make([]byte, c.size)
 			plain := d.idWriter("plain", c.partitions, nil)
