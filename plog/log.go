@@ -139,6 +139,8 @@ type Options struct {
 	// first segment then begins the log. A known one is exact, and a first segment above it is corruption.
 	Recovery, LogStart, Mark, FirstDirty int64
 	Clean                                bool // the last stop was clean
+	// Replayed, if its Size is above 0, is a segment file whose cached pages up to that size are known to be flushed.
+	Replayed struct{ Base, Size int64 }
 	// Adopt: Kafka wrote the directory, which makes a transaction index only where there is something to put into it.
 	// Open adds the empty ones.
 	Adopt bool

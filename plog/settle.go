@@ -52,6 +52,9 @@ func (r *recovery) settleFile(base, flushed int64, overlay bool) error {
 		return err
 	}
 	size, err := f.Size()
+	if err == nil && size > 0 && r.o.Replayed.Base == base && r.o.Replayed.Size == size {
+		return f.Close()
+	}
 	if err == nil {
 		err = f.Datasync()
 	}

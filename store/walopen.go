@@ -152,6 +152,7 @@ func (w *writeAhead) open(p *part, o plog.Options) (*plog.Log, plog.Report, erro
 		o.Mark, p.seen = found.End, found.End
 		p.durable.Store(found.End)
 	}
+	o.Replayed.Base, o.Replayed.Size = found.Base, found.Size
 	l, report, err := plog.Open(o)
 	if err == nil && l.Offsets().End < found.End { // a replica, whose mark must not pass its high watermark (R9)
 		p.marked = true

@@ -34,7 +34,7 @@ func (r *Reader) Overlay(locate Locate) (vfs.FS, Replayed, error) {
 	if err != nil {
 		return nil, Replayed{}, err
 	}
-	return o, Replayed{rep, p.out}, nil
+	return o, p.result(rep), nil
 }
 
 // Stat implements vfs.FS.

@@ -12,12 +12,15 @@ import (
 )
 
 // windowBytes is how much data a replay collects before it writes, each file with one call.
-const windowBytes = 4 << 20
+const windowBytes = 12 << 20
 
 // Outcome is what a replay did for one partition.
 type Outcome struct {
 	// End is the offset that the partition's log must reach, damaged rounds included; 0 if Err is set.
 	End int64
+	// Base and Size are the segment of the last entry and the position behind it: up to there that file is flushed. Both
+	// are 0 if any round is damaged.
+	Base, Size int64
 	// Err says why the ring may still hold the only copy.
 	Err error
 }
@@ -52,7 +55,9 @@ type replay struct {
 	out     map[Key]Outcome
 	byID    map[segmentID]*target
 	targets []*target
-	window  []byte
+
+	window    []byte
+	windowMax int
 }
 
 func newReplay(fs vfs.FS, locate Locate) *replay {
@@ -65,6 +70,7 @@ func newReplay(fs vfs.FS, locate Locate) *replay {
 // recovery of its log reports. The error is that of Scan; those of segment files are in the outcomes.
 func (r *Reader) Replay(locate Locate, workers int) (Replayed, error) {
 	p := newReplay(r.fs, locate)
+	p.windowMax = int(min(r.Size, windowBytes))
 	rep, err := r.Scan(p.add)
 	if err != nil {
 		return Replayed{}, err
@@ -77,7 +83,16 @@ func (r *Reader) Replay(locate Locate, workers int) (Replayed, error) {
 			p.out[t.key] = Outcome{Err: fmt.Errorf("replaying the write-ahead log: %w", t.err)}
 		}
 	}
-	return Replayed{rep, p.out}, nil
+	return p.result(rep), nil
+}
+
+func (p *replay) result(rep Report) Replayed {
+	if len(rep.Damage) > 0 {
+		for k, o := range p.out {
+			p.out[k] = Outcome{End: o.End, Err: o.Err}
+		}
+	}
+	return Replayed{rep, p.out}
 }
 
 // targetOf notes an entry in the outcome of its partition and returns its file; nil if it has none.
@@ -93,7 +108,7 @@ func (p *replay) targetOf(e Entry) *target {
 	if dir == "" {
 		return nil
 	}
-	p.out[e.Key] = Outcome{End: e.End}
+	p.out[e.Key] = Outcome{End: e.End, Base: e.Base, Size: e.Pos + int64(len(e.Data))}
 	t := p.byID[segmentID{e.Key, e.Base}]
 	if t == nil {
 		t = &target{key: e.Key, name: SegmentPath(dir, e.Base)}
@@ -107,7 +122,9 @@ func (p *replay) add(e Entry) error {
 	if t == nil || e.Data == nil {
 		return nil
 	}
-	if len(p.window)+len(e.Data) > windowBytes {
+	if p.window == nil {
+		p.window = make([]byte, 0, p.windowMax)
+	} else if len(p.window)+len(e.Data) > p.windowMax {
 		p.writeWindow()
 	}
 	at := len(p.window)

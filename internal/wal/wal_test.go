@@ -237,8 +237,8 @@ func TestReplay(t *testing.T) {
 	}, 2)
 	ok(t, err)
 	of := func(p int32) Outcome { return done.Partitions[entry(p, 0, 1).Key] }
-	if of(0) != (Outcome{End: 3}) || !errors.Is(of(1).Err, syscall.EIO) || of(2) != (Outcome{}) ||
-		of(3) != (Outcome{End: 3}) || !errors.Is(of(4).Err, os.ErrNotExist) {
+	if of(0) != (Outcome{End: 3, Size: 6}) || !errors.Is(of(1).Err, syscall.EIO) || of(2) != (Outcome{}) ||
+		of(3) != (Outcome{End: 3, Size: 6}) || !errors.Is(of(4).Err, os.ErrNotExist) {
 		t.Fatalf("%+v", done.Partitions)
 	}
 	m = m.Crash(vfs.CrashPlan{})
