@@ -266,9 +266,7 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 	for _, f := range r.Follows {
 		m.onFollow(k, f, r.Revision)
 	}
-	for i := range r.Batches {
-		m.onBatches(k, &r.Batches[i])
-	}
+	m.receiveBatches(k, r.Batches)
 	for _, c := range r.Confirms {
 		m.onConfirm(k, c)
 	}
@@ -281,6 +279,17 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 	m.receiveImages(k, r)
 	for _, f := range r.Refused {
 		m.onRefused(k, f)
+	}
+}
+
+// receiveBatches appends the batches of a message within one commit round.
+func (m *Manager) receiveBatches(k *link, all []peer.Batches) {
+	if len(all) > 1 {
+		m.cfg.Store.Expect()
+		defer m.cfg.Store.Arrived()
+	}
+	for i := range all {
+		m.onBatches(k, &all[i])
 	}
 }
 
