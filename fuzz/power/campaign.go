@@ -39,7 +39,9 @@ type campaign struct {
 	w   *watcher
 
 	findings
+	ring     ringCuts
 	done     int // cuts made
+	busy     int // of them, under all clients
 	took     time.Duration
 	reported int64 // records the daemon has reported as lost
 }
@@ -47,18 +49,23 @@ type campaign struct {
 // Shape of the load. Segments are small and little is retained, so that every second has rolls, deletions and
 // compactions, and a partition is read as a whole after each cut.
 var plan = []struct {
-	topic   string
-	writers int // two on each partition
-	size    int // of a record, at the most
-	keys    int
-	set     map[string]string
+	topic      string
+	partitions int
+	writers    int // on each partition
+	size       int // of a record, at the most
+	keys       int
+	set        map[string]string
 }{
-	{"kept", 4, 400, 0, map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "4194304"}},
-	{"rolled", 2, 400, 0, map[string]string{"internal.segment.bytes": "16384", "retention.bytes": "131072"}},
-	{"keyed", 2, 400, 50, map[string]string{"internal.segment.bytes": "32768", "cleanup.policy": "compact"}},
+	{"kept", 2, 2, 400, 0, map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "4194304"}},
+	{"rolled", 1, 2, 400, 0, map[string]string{"internal.segment.bytes": "16384", "retention.bytes": "131072"}},
+	{"keyed", 1, 2, 400, 50, map[string]string{"internal.segment.bytes": "32768", "cleanup.policy": "compact"}},
+	{"wide", wide, 1, 100, 0, moved},
 }
 
-var moved = map[string]string{"internal.segment.bytes": "32768", "retention.bytes": "262144"}
+// wide is the number of partitions of two topics: one has a producer on each, and transactions span all of the other.
+const wide = 64
+
+var moved = map[string]string{"internal.segment.bytes": "65536", "retention.bytes": "65536"}
 
 // run makes the cuts and leaves nothing behind but the findings.
 func (c *campaign) run(ctx context.Context, program, folder string) (err error) {
@@ -74,6 +81,7 @@ func (c *campaign) run(ctx context.Context, program, folder string) (err error) 
 	}
 	c.d = &daemon{
 		program: program, data: filepath.Join(c.v.at, "data"), durability: c.durability, logName: filepath.Join(top, "log"),
+		rng: c.fork(),
 	}
 	defer c.d.kill()
 	if err := c.d.start(); err != nil {
@@ -119,25 +127,25 @@ func (c *campaign) populate() error {
 		return s
 	}
 	for _, p := range plan {
-		if err := mustMake(conn, p.topic, p.writers/2, p.set); err != nil {
+		if err := mustMake(conn, p.topic, p.partitions, p.set); err != nil {
 			return err
 		}
-		for i := range p.writers {
-			s := writes(p.topic, i/2, p.keys, false)
+		for i := range p.partitions * p.writers {
+			s := writes(p.topic, i/p.writers, p.keys, false)
 			c.l.clients = append(c.l.clients, &writer{s: s, size: p.size, lossy: lossy, rng: c.fork(), who: nobody})
 			if p.topic == "kept" {
 				c.l.calm = c.l.clients
 			}
 		}
 	}
-	for _, name := range []string{source.topic, "moved"} {
-		if err := mustMake(conn, name, 2, moved); err != nil {
-			return err
-		}
+	if err := errors.Join(mustMake(conn, source.topic, 2, moved), mustMake(conn, "moved", wide, moved)); err != nil {
+		return err
 	}
-	for i, p := range protocols {
+	for i, p := range slices.Repeat(protocols, 2) {
 		m := &mover{id: fmt.Sprintf("mover-%d", i), p: p, lossy: lossy, rng: c.fork(), who: nobody, moved: -1}
-		m.outs = []*stream{writes("moved", 0, 0, lossy), writes("moved", 1, 0, lossy)}
+		for n := range []int{2, wide}[i/len(protocols)] {
+			m.outs = append(m.outs, writes("moved", n, 0, lossy))
+		}
 		c.mv = append(c.mv, m)
 		c.l.clients = append(c.l.clients, m)
 		if err := coordinated(conn, m.id); err != nil {
@@ -192,12 +200,17 @@ func (c *campaign) round() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	var refused error
 	var working sync.WaitGroup
-	clients := c.l.clients
-	if c.rng.IntN(3) == 0 {
+	clients, longest := c.l.clients, 2500 // milliseconds
+	if c.durability == "written" && c.rng.IntN(3) == 0 {
 		clients = c.l.calm // every roll flushes all logs: without one durability=written has a whole second to lose
+	} else if c.busy++; c.rng.IntN(5) > 0 {
+		longest = 400 // the others reach the next durable mark
 	}
 	working.Go(func() { refused = work(ctx, clients, c.d.address, func() bool { return true }) })
-	time.Sleep(time.Duration(c.rng.IntN(2500)) * time.Millisecond)
+	if c.durability == "fsync" && c.rng.IntN(4) > 0 {
+		awaitWrap(c.d.data)
+	}
+	time.Sleep(time.Duration(50+c.rng.IntN(longest)) * time.Millisecond)
 	err := c.d.alive()
 	if err == nil && c.rng.IntN(8) == 0 {
 		err = c.d.terminate() // cut while it stops in order
@@ -213,6 +226,9 @@ func (c *campaign) round() error {
 		return err
 	}
 	if err := c.v.restore(); err != nil {
+		return err
+	}
+	if err := c.ring.look(c.d.data); err != nil {
 		return err
 	}
 	for c.done < c.cuts && c.rng.IntN(4) == 0 { // cut while it recovers

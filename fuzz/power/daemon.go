@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +29,7 @@ type daemon struct {
 	durability string
 	logName    string // what the present process says; outside of the volume
 	address    string
+	rng        *rand.Rand
 
 	cmd   *exec.Cmd
 	log   *os.File
@@ -52,6 +54,7 @@ func (d *daemon) launch() error {
 	args := []string{
 		"serve", "--data", d.data, "--listen", "127.0.0.1:0", "--admin", "none",
 		"--durability", d.durability, "--log-format", "json",
+		"--set", fmt.Sprint("sekali.wal.bytes=", ringSizes[d.rng.IntN(len(ringSizes))]),
 	}
 	for _, s := range settings {
 		args = append(args, "--set", s)

@@ -172,6 +172,7 @@ func (m *mover) write(c *rawclient.Client) error {
 		}
 	}
 	m.bases = m.bases[:0]
+	var sent []*kmsg.ProduceRequest
 	for _, s := range m.outs {
 		records := batch.Builder{BaseTime: m.begun}
 		records.Add(batch.Record{Value: s.value(m.next, 100)})
@@ -181,7 +182,10 @@ func (m *mover) write(c *rawclient.Client) error {
 		if err := c.Send(r); err != nil {
 			return err
 		}
-		code, base, err := produced(c, r)
+		sent = append(sent, r)
+	}
+	for i, s := range m.outs {
+		code, base, err := produced(c, sent[i])
 		if err != nil {
 			return err
 		}
