@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"sekali/internal/fsck"
 	"sekali/internal/vfs"
@@ -17,7 +18,8 @@ type dumpCmd struct {
 
 // Run shows the file. Damage is told with its position on standard error, with status 1; 2: it could not be shown.
 func (c *dumpCmd) Run(io streams) error {
-	err := fsck.Dump(vfs.OS(), c.File, io.out, fsck.DumpOptions{Records: c.Records, JSON: c.JSON})
+	o := fsck.DumpOptions{Records: c.Records, JSON: c.JSON, StoppedDir: stoppedDirOf(c.File)}
+	err := fsck.Dump(vfs.OS(), c.File, io.out, o)
 	switch damage := (*fsck.DamageError)(nil); {
 	case err == nil:
 		return nil
@@ -27,4 +29,18 @@ func (c *dumpCmd) Run(io streams) error {
 	}
 	fmt.Fprintln(io.err, "sekali: dump:", err)
 	return exitError{exitUsage}
+}
+
+// stoppedDirOf returns the data directory of a partition's file, or "" if a daemon runs on it. It keeps no lock: a
+// start replaces the write-ahead log by a new file, and leaves the one alone that is being read.
+func stoppedDirOf(file string) string {
+	dir, err := filepath.Abs(filepath.Join(file, "..", ".."))
+	if err != nil {
+		return ""
+	}
+	hold, err := holdDir(vfs.OS(), dir, false)
+	if err != nil || hold.Close() != nil {
+		return ""
+	}
+	return dir
 }

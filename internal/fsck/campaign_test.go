@@ -25,7 +25,9 @@ type image struct {
 	older map[string][]byte // the same directory some time before
 	wall  int64
 	edit  []func(*broker.Config)
-	want  []told // of two starts, undamaged
+	story *story
+	only  []string // the kinds of file that are damaged; nil: all
+	want  []told   // of two starts, undamaged
 }
 
 // row is one damage and what came of it.
@@ -43,6 +45,9 @@ func (r *row) String() string {
 // rows are all the damages of an image: every region of every file in every way, and whole files.
 func (im *image) rows() (out []*row) {
 	for _, name := range slices.Sorted(maps.Keys(im.files)) {
+		if im.only != nil && !slices.Contains(im.only, kindOf(name)) {
+			continue
+		}
 		was := im.files[name]
 		add := func(region, how string, is []byte) {
 			if is == nil && how != damageRemove || is != nil && bytes.Equal(is, was) {
@@ -70,7 +75,8 @@ func (im *image) rows() (out []*row) {
 // too; all there are.
 const (
 	sizeVar  = "SEKALI_SIZE"
-	seedVar  = "SEED" // picks other places of the same regions
+	seedVar  = "SEED"  // picks other places of the same regions
+	imageVar = "IMAGE" // only the directory of this name
 	sizeFull = "full"
 	sizeSoak = "soak"
 )
@@ -116,7 +122,7 @@ func picked(all []*row) (out []*row) {
 	for _, f := range once {
 		if i := slices.IndexFunc(all, f.is); i >= 0 {
 			out = append(out, all[i])
-		} else {
+		} else if os.Getenv(imageVar) == "" {
 			panic(fmt.Sprint("no such damage: ", f))
 		}
 	}
@@ -133,8 +139,12 @@ func picked(all []*row) (out []*row) {
 func TestDamage(t *testing.T) {
 	s, images := written(t)
 	var all []*row
-	for _, im := range images {
-		im.want = s.twice(im, laidOut(t, im.files, dirsOf(im.files)...))
+	for _, im := range append(images, afterPowerCut(t)) {
+		if only := os.Getenv(imageVar); only != "" && only != im.name {
+			continue
+		}
+		im.story = cmp.Or(im.story, s)
+		im.want = im.story.twice(im, laidOut(t, im.files, dirsOf(im.files)...))
 		for _, x := range im.want {
 			if x.refused != nil || x.stopped != nil {
 				t.Fatal(x.refused, x.stopped)
@@ -148,7 +158,7 @@ func TestDamage(t *testing.T) {
 	for range 3 {
 		wg.Go(func() {
 			for r := range next {
-				s.judge(r)
+				r.im.story.judge(r)
 			}
 		})
 	}

@@ -175,9 +175,12 @@ func repairAll(s *story, m *vfs.Mem) (plan string, err error) {
 	var said strings.Builder
 	for range 3 {
 		rep := checkHome(s.t, m)
+		if rep.fix != nil || len(rep.plans()) > 0 {
+			err = rep.ring.settle(m, homeDir, rep.plans())
+		}
 		if rep.fix != nil {
 			rep.fix.describe(&said)
-			err = rep.fix.apply(m)
+			err = errors.Join(err, rep.fix.apply(m))
 		}
 		for _, x := range rep.plans() {
 			x.describe(&said)

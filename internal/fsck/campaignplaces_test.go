@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"sekali/batch"
+	"sekali/internal/wal"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -58,6 +59,10 @@ func laidRegions(name string, b []byte) []stretch {
 	case meta.SnapshotName:
 		out := fields(0, "magic", 4, "version", 2, "zero", 2, "revision", 8, "count", 4, "first key", 20)
 		return append(out, stretch{"middle", len(b) / 2, len(b)/2 + 16}, stretch{"checksum", len(b) - 4, len(b)})
+	case wal.ControlFile:
+		return controlRegions(b)
+	case wal.RingFile:
+		return ringRegions(b)
 	case store.LockFile, reserveName:
 		return []stretch{{"whole", 0, len(b)}}
 	}

@@ -90,16 +90,14 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 		fmt.Fprintln(say, "Nothing was changed.")
 		return false, nil
 	}
+	if err := rep.ring.settle(o.FS, path.Clean(o.Dir), plans); err != nil {
+		return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
+	}
 	if rep.fix != nil {
 		if err := rep.fix.apply(o.FS); err != nil {
 			return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
 		}
 		fmt.Fprintf(say, "repaired %s\n", rep.Dir)
-	}
-	if len(plans) > 0 {
-		if err := replayWAL(o.FS, path.Clean(o.Dir), say); err != nil {
-			return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
-		}
 	}
 	for i, r := range plans {
 		if err := r.apply(o.FS, path.Clean(o.Dir)); err != nil {
@@ -154,6 +152,7 @@ type checker struct {
 	fix     *dirRepair // of the directory's own files; nil: nothing
 	epoch   int64      // start epoch that the metadata says; -1: unknown
 	topics  []store.TopicInfo
+	ring    *ring // nil: there is none that can be read
 
 	node     bool           // the directory is a cluster node's
 	replicas store.Replicas // of that node; without copies: cannot be read
@@ -201,7 +200,7 @@ func (k *checker) check() (*Report, error) {
 		return nil, err
 	}
 	k.transactions(parts)
-	rep := &Report{fix: k.fix, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
+	rep := &Report{fix: k.fix, ring: k.ring, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
 		Partitions: []*Partition{}}
 	for _, p := range parts {
 		if p.fix != nil {

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/checkpoint"
 	"sekali/internal/render"
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
@@ -20,12 +21,16 @@ import (
 type DumpOptions struct {
 	Records bool // records too, not only batches
 	JSON    bool // one JSON object per line
+
+	// StoppedDir is the absolute path of the file's data directory, if no daemon runs on it. A .log is then shown with
+	// what the write-ahead log holds of it.
+	StoppedDir string
 }
 
 // Dump writes the content of one file of a data directory; its name says what it is. A *DamageError follows what could
 // be read. Any other error means that the file could not be shown.
 func Dump(fs vfs.FS, name string, out io.Writer, o DumpOptions) error {
-	d := dumper{fs: fs, name: name, out: out, records: o.Records, json: o.JSON}
+	d := dumper{fs: fs, name: name, out: out, records: o.Records, json: o.JSON, dataDir: o.StoppedDir}
 	return d.dump()
 }
 
@@ -48,6 +53,7 @@ type dumper struct {
 	out     io.Writer
 	records bool
 	json    bool
+	dataDir string
 }
 
 // field is one name and value of a line.
@@ -98,6 +104,9 @@ func (d *dumper) dump() error {
 	if at, kind, _, ok := segmentName(base); ok {
 		return d.segmentFile(at, kind)
 	}
+	if base == wal.RingFile {
+		return d.ring()
+	}
 	if prefix, shard, ok := snapshotOf(strings.TrimSuffix(base, ".tmp")); ok {
 		return d.coordSnapshot(prefix, shard)
 	}
@@ -108,7 +117,7 @@ func (d *dumper) dump() error {
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets,
 		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets, store.IncarnationsFile: d.text,
-		meta.LogName: d.metaLog, meta.SnapshotName: d.metaSnapshot,
+		meta.LogName: d.metaLog, meta.SnapshotName: d.metaSnapshot, wal.ControlFile: d.control,
 	}[strings.TrimSuffix(base, ".tmp")]
 	if !ok {
 		return fmt.Errorf("%s is no file of a data directory by its name", d.name)

@@ -25,7 +25,11 @@ func (d *dumper) segmentFile(base int64, kind string) error {
 		}
 		return d.snapshot(b)
 	}
-	f, err := d.fs.OpenFile(d.name, os.O_RDONLY, 0)
+	fs, name := d.fs, d.name
+	if kind == segment.LogSuffix {
+		fs, name = d.replayed()
+	}
+	f, err := fs.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

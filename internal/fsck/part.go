@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 	"sekali/plog"
 	"sekali/segment"
 	"sekali/store"
@@ -85,7 +86,7 @@ func (k *checker) part(tp store.TP, set map[string]string) *partCheck {
 		holes: cfg.Compact || cleaned, cleaned: cleaned,
 		out: &Partition{Topic: tp.Topic, Partition: tp.Partition, Start: -1, End: -1},
 	}
-	if tp.ID != (store.TopicID{}) {
+	if p.out.key = (wal.Key{Topic: tp.ID, Partition: tp.Partition}); tp.ID != (store.TopicID{}) {
 		p.out.ID = tp.ID.String()
 	}
 	p.prods = producerCheck{p: p, expireMs: k.conf.Store.ProducerExpire.Milliseconds()}
@@ -209,7 +210,7 @@ func (p *partCheck) marks() {
 	if p.start = start; !filed && (k.starts == nil || !k.ours) {
 		p.start = first
 	}
-	p.mark = max(p.mark, p.start)
+	p.mark = max(p.mark, p.start, k.ring.end(p.out.key))
 	p.out.Start, p.out.Mark, p.out.Recovery = p.start, p.mark, p.recovery
 	if p.guarded = p.mark; p.mark == p.start {
 		p.guarded = 0 // all that is vouched for lies below the log start
@@ -477,19 +478,6 @@ func (p *partCheck) cleanStop(end int64) {
 
 // damageAt tells whether the log itself is damaged, so that its end says nothing.
 func (p *partCheck) damageAt() bool { return p.fix != nil && p.fix.cuts() || p.tail }
-
-// whoSays names the file the mark comes from, and where its entry stands there.
-func (p *partCheck) whoSays() (name string, pos int64) {
-	switch p.mark {
-	case p.k.marks[p.place()]:
-		name = store.MarkFile
-	case p.recovery:
-		name = store.RecoveryFile
-	default:
-		name = store.StartFile
-	}
-	return name, p.k.lines[name][p.place()]
-}
 
 // plan is the repair of this partition.
 func (p *partCheck) plan() *repair {

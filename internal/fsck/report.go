@@ -8,6 +8,7 @@ import (
 
 	"sekali/internal/checkpoint"
 	"sekali/internal/render"
+	"sekali/internal/wal"
 )
 
 // Levels of a finding. Damage is a broken rule; a note is worth knowing and no damage, like a tail that the next start
@@ -79,6 +80,7 @@ type Partition struct {
 	fix *repair // what --repair would do; nil: nothing
 
 	marked bool // as a lost copy of a cluster node
+	key    wal.Key
 }
 
 func (p *Partition) name() string { return p.Topic + "-" + strconv.Itoa(int(p.Partition)) }
@@ -96,7 +98,8 @@ type Report struct {
 	Findings   []Finding    `json:"findings,omitempty"` // of the directory's own files
 	Partitions []*Partition `json:"partitions"`
 
-	fix *dirRepair // of the directory's own files; nil: nothing
+	fix  *dirRepair // of the directory's own files; nil: nothing
+	ring *ring
 }
 
 // sum adds up what the parts say.

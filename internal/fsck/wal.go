@@ -3,7 +3,7 @@ package fsck
 import (
 	"errors"
 	"fmt"
-	"io"
+	"path"
 
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
@@ -12,25 +12,36 @@ import (
 
 const ruleWAL = "wal"
 
-// writeAhead reads the write-ahead log of a directory that was not stopped in order. From here on segment files are
-// seen as the next start will have replayed them.
+// ring is the write-ahead log of a directory that was not stopped in order, as a check has read it.
+type ring struct {
+	locate  wal.Locate
+	found   map[wal.Key]wal.Outcome
+	replica bool // of a cluster node, whose repairs change no record
+}
+
+// writeAhead reads the write-ahead log. From here on segment files are seen as the next start will have replayed them.
 func (k *checker) writeAhead() error {
 	var view vfs.FS
 	var found wal.Replayed
-	r, locate, err := openWAL(k.fs, k.dir)
+	var locate wal.Locate
+	r, err := store.OpenWAL(k.fs, k.dir)
 	if r != nil {
-		view, found, err = r.Overlay(locate)
+		if locate, err = k.locator(); err == nil {
+			view, found, err = r.Overlay(locate)
+		}
 	}
 	if errors.Is(err, wal.ErrDamaged) {
-		k.damage(wal.ControlFile, -1, ruleWAL, err.Error(), "put the file back, or give up the records that only the "+
-			"write-ahead log holds: "+k.repairCommand())
-		k.mend("remove the write-ahead log; records that only it holds are lost", store.RemoveWAL)
+		k.lostRing(err)
 		return nil
 	}
 	if r == nil || err != nil {
 		return err
 	}
-	k.fs = view
+	k.fs, k.ring = view, &ring{locate, found.Partitions, k.node}
+	if found.Entries > 0 {
+		k.note(wal.RingFile, ruleWAL, fmt.Sprintf("it holds %d bytes of %d partitions, which are checked as a part of "+
+			"their segments", found.Bytes, len(found.Partitions)), "the next start replays them: keep the file")
+	}
 	for _, d := range found.Damage {
 		k.note(wal.RingFile, ruleWAL, d.String(), "the next start skips it; a partition whose segment file lacks its "+
 			"records is damaged")
@@ -38,36 +49,101 @@ func (k *checker) writeAhead() error {
 	return nil
 }
 
-func openWAL(fs vfs.FS, dir string) (*wal.Reader, wal.Locate, error) {
-	r, err := store.OpenWAL(fs, dir)
-	if r == nil {
-		return nil, nil, err
-	}
-	locate, err := store.LocateWAL(fs, dir)
-	if err != nil {
-		return nil, nil, err
-	}
-	return r, locate, nil
-}
-
-// replayWAL makes the segment files what the check has seen and removes the write-ahead log, whose replay would undo
-// the repair of a partition.
-func replayWAL(fs vfs.FS, dir string, say io.Writer) error {
-	r, locate, err := openWAL(fs, dir)
-	if r == nil {
-		return err
-	}
-	done, err := r.Replay(locate, 8)
-	if err != nil {
-		return err
-	}
-	for key, outcome := range done.Partitions {
-		if _, err := locate(key); err != nil {
-			fmt.Fprintf(say, "no directory takes the write-ahead log's records of partition %d of the topic with id %s\n",
-				key.Partition, store.TopicID(key.Topic))
-		} else if outcome.Err != nil {
-			return outcome.Err
+// locator finds partitions as a start does, and otherwise where the catalog has them: a repair gives such a directory
+// its topic id back, and must not cost it its records.
+func (k *checker) locator() (wal.Locate, error) {
+	byID, err := store.LocateWAL(k.fs, k.dir)
+	names := map[store.TopicID]string{}
+	for _, t := range k.topics {
+		if !t.Deleting {
+			names[t.ID] = t.Name
 		}
 	}
-	return store.RemoveWAL(fs, dir)
+	return func(key wal.Key) (string, error) {
+		dir, err := byID(key)
+		if name := names[key.Topic]; err != nil && name != "" {
+			return path.Join(k.dir, store.TP{Topic: name, Partition: key.Partition}.String()), nil
+		}
+		return dir, err
+	}, err
+}
+
+// lostRing plans to do without a write-ahead log that cannot be read. Any replica may then lack what it has
+// acknowledged, with no mark to show it.
+func (k *checker) lostRing(why error) {
+	k.damage(wal.ControlFile, -1, ruleWAL, why.Error(), "put the file back, or give up the records that only the "+
+		"write-ahead log holds: "+k.repairCommand())
+	if k.node && k.replicas.Copies != nil {
+		k.mend("mark every copy as lost: the node replaces it from another replica, unless it is the last one in sync",
+			markAllLost)
+	}
+	k.mend("remove the write-ahead log; records that only it holds are lost", store.RemoveWAL)
+}
+
+func markAllLost(fs vfs.FS, dir string) error {
+	replicas, err := store.ReadReplicas(fs, dir)
+	if err != nil {
+		return err
+	}
+	for r := range replicas.Copies {
+		replicas.Copies[r] = true
+	}
+	return store.WriteReplicas(fs, dir, replicas)
+}
+
+// end is the offset up to which the ring proves a log flushed; 0 without entries, or without a ring.
+func (g *ring) end(key wal.Key) int64 {
+	if g == nil {
+		return 0
+	}
+	return g.found[key].End
+}
+
+// settle precedes a repair. It makes the segment files what the check has seen, and voids the entries of the partitions
+// to be repaired, since a replay would undo that. The others stay for the next start, and so does what damaged rounds
+// prove of them.
+func (g *ring) settle(fs vfs.FS, dir string, plans []*repair) error {
+	if g == nil || g.replica {
+		return nil
+	}
+	r, err := wal.Open(fs, dir)
+	if err != nil {
+		return err
+	}
+	var keys []wal.Key
+	repaired := map[wal.Key]bool{}
+	for _, plan := range plans {
+		keys, repaired[plan.part.key] = append(keys, plan.part.key), true
+	}
+	done, err := r.Replay(func(key wal.Key) (string, error) {
+		dir, err := g.locate(key)
+		if id, _ := store.ReadPartitionID(fs, dir); err == nil && id != key.Topic && !repaired[key] {
+			return "", nil // nobody has said yet that these files are the topic's
+		}
+		return dir, err
+	}, 8)
+	for _, key := range keys {
+		err = errors.Join(err, done.Partitions[key].Err)
+	}
+	if err != nil {
+		return err
+	}
+	resumed := r.Resume(done)
+	head, _ := resumed.Head()
+	return resumed.Void(head, keys...)
+}
+
+// whoSays names the file the mark comes from, and where its entry stands there.
+func (p *partCheck) whoSays() (name string, pos int64) {
+	switch p.mark {
+	case p.k.marks[p.place()]:
+		name = store.MarkFile
+	case p.recovery:
+		name = store.RecoveryFile
+	case p.k.ring.end(p.out.key):
+		name = wal.RingFile
+	default:
+		name = store.StartFile
+	}
+	return name, p.k.lines[name][p.place()]
 }
