@@ -262,7 +262,7 @@ func (s *Store) becomeOurs(opened []*part) error {
 			return err
 		}
 	}
-	if err := WriteFormat(s.c.FS, s.c.Dir); err != nil {
+	if err := MendFormat(s.c.FS, s.c.Dir); err != nil { // a repair removes the marker and leaves the features
 		return fmt.Errorf("store: %s: %w", FormatFile, err)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"sekali/internal/vfs"
+	"sekali/internal/wal"
 	"sekali/meta"
 )
 
@@ -57,7 +58,10 @@ func decodeFeatures(b []byte) ([]string, error) {
 // WriteClusterFormat marks a directory as a cluster node's, durably: for tools, beside a stopped process. Its other
 // features stay, as far as they can be read.
 func WriteClusterFormat(fs vfs.FS, dir string) error {
-	names, _ := listedFeatures(fs, dir)
+	names, err := listedFeatures(fs, dir)
+	if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); there && err != nil {
+		names = []string{featureWAL}
+	}
 	if !slices.Contains(names, featureCluster) {
 		names = append(names, featureCluster)
 	}
