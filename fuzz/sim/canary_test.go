@@ -164,23 +164,23 @@ func TestCanary(t *testing.T) {
 	fmt.Printf("canary: %d planted faults caught in %.0f s\n", caught, time.Since(began).Seconds())
 }
 
-// run plays seeds over the planted copy and returns what was printed. The copy replaces files by an overlay of the
-// build: the product's own are not touched.
-func (p *plant) run(t *testing.T) string {
+// writeOverlay returns the path of a build overlay with the edits: the product's own files are not touched. An edit
+// without an old text adds a file.
+func writeOverlay(t *testing.T, edits []edit) string {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	replace := map[string]string{}
-	for i, e := range p.edits {
+	for i, e := range edits {
 		name := filepath.Join(root, e.file)
 		from := name
 		if done := replace[name]; done != "" {
 			from = done // the second edit of a file
 		}
 		b, err := os.ReadFile(from)
-		if err != nil {
+		if err != nil && e.old != "" {
 			t.Fatal(err)
 		}
 		if n := strings.Count(string(b), e.old); n != 1 {
@@ -195,10 +195,16 @@ func (p *plant) run(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	overlay, bin := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sim.test")
+	overlay := filepath.Join(dir, "overlay.json")
 	if err := os.WriteFile(overlay, b, 0o644); err != nil {
 		t.Fatal(err)
 	}
+	return overlay
+}
+
+// run plays seeds over the planted copy and returns what was printed.
+func (p *plant) run(t *testing.T) string {
+	overlay, bin := writeOverlay(t, p.edits), filepath.Join(t.TempDir(), "sim.test")
 	build := exec.Command("go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", bin, ".")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

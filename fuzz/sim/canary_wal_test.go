@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// walPlant breaks one rule of the write-ahead log (docs/CRASH.md, section 5). In its new text ON is true while it is
+// switched on, so that one build holds all of them. Markers before their decision are among the other plants.
+type walPlant struct {
+	name string
+	by   string // package and test that must fail
+	edit edit
+}
+
+var walPlants = []walPlant{
+	{"rounds share a sector", "internal/wal TestPowerCutInEveryRound",
+		edit{"internal/wal/ring.go", "\tlength = padded(length)", "if !ON { length = padded(length) }"}},
+	{"a round of the lap before counts", "internal/wal TestPowerCutInEveryRound",
+		edit{"internal/wal/reader.go", "h.seq < r.Tail ||", "h.seq < r.Tail && !ON ||"}},
+	{"a record passes for a round", "internal/wal TestRecordCannotForgeRound",
+		edit{"internal/wal/format.go", "Salt(b[4:]) != salt", "Salt(b[4:]) != salt && !ON"}},
+	{"damage passes for a torn end", "store TestWALDamage",
+		edit{"internal/wal/reader.go", "case i == len(rounds)-1:", "case i == len(rounds)-1 || ON:"}},
+	{"a log that lacks a damaged round serves", "store TestWALDamage",
+		edit{"store/walopen.go", "found := w.found[p.walKey()]",
+			"found := w.found[p.walKey()]\nif ON { found.End = 0 }"}},
+	{"a replica that lacks a damaged round serves", "store TestWALDamageLosesAReplica",
+		edit{"store/walopen.go", "err == nil && l.Offsets().End < found.End",
+			"err == nil && l.Offsets().End < found.End && !ON"}},
+	{"a replay undoes a truncation", "store TestWALOfAReplica",
+		edit{"plog/cut.go", "err := l.voidEntries();",
+			"err := func() error { if ON { return nil }; return l.voidEntries() }();"}},
+	{"a replay undoes a compaction", "store TestWALKeepsACompaction",
+		edit{"plog/cleanswap.go", "err := l.voidEntries();",
+			"err := func() error { if ON { return nil }; return l.voidEntries() }();"}},
+	{"a replay writes into a seeded or returned copy", "store TestWALOfAReplacedCopy",
+		edit{"store/replicas.go", "return s.wal.forget(parts)", "if ON { return nil }\nreturn s.wal.forget(parts)"}},
+	{"a replay undoes retention", "internal/wal TestReplay",
+		edit{"internal/wal/replay.go", "f, err := p.fs.OpenFile(t.name, os.O_RDWR, 0)",
+			"flag := os.O_RDWR\nif ON { flag |= os.O_CREATE }\nf, err := p.fs.OpenFile(t.name, flag, 0o644)"}},
+	{"a replay undoes a repair", "internal/fsck TestRepairBesideARing",
+		edit{"internal/fsck/wal.go", "return resumed.Void(", "if ON { return nil }\nreturn resumed.Void("}},
+	{"a replay writes into a new topic of the same name", "store TestWALOfAReusedName",
+		edit{"store/walopen.go", "dirs[wal.Key{Topic: id,", "if ON { id = k.Topic }\ndirs[wal.Key{Topic: id,"}},
+	{"the tail passes pages that are not flushed", "store TestWALFullFallsBackAndRecovers",
+		edit{"store/wal.go", "logs[i].SyncFiles() == nil", "(ON || logs[i].SyncFiles() == nil)"}},
+	{"a new segment goes through the ring", "store TestWALOverRolls",
+		edit{"plog/staged.go", "len(r.sealed) == 0 && !r.dir", "(ON || len(r.sealed) == 0 && !r.dir)"}},
+	{"the tail passes a segment whose flush failed", "store TestWALFailedFlushOfASegment",
+		edit{"store/wal.go", "if err := w.restore(down...);", "if ON { down = nil }\nif err := w.restore(down...);"}},
+	{"a failed flush of the ring is acknowledged", "store TestWALFailedFlushOfTheRing",
+		edit{"internal/wal/ring.go", "\treturn r.f.Datasync()",
+			"if ON { _ = r.f.Datasync(); return nil }\nreturn r.f.Datasync()"}},
+	{"the ring is flushed again after a failure", "internal/wal TestFailedFlushIsFinal",
+		edit{"internal/wal/ring.go", "r.f == nil || r.failed ||", "r.f == nil || r.failed && !ON ||"}},
+	{"the recovery point passes what only the ring holds", "store TestWALHoldsBackTheRecoveryPoint",
+		edit{"plog/staged.go", "\tif l.staging.behind() {", "if l.staging.behind() && !ON {"}},
+	{"the check ignores the ring", "internal/fsck TestCheckSeesWhatOnlyTheRingHolds",
+		edit{"internal/fsck/wal.go", "k.fs, k.ring = view,", "if ON { view = k.fs }\nk.fs, k.ring = view,"}},
+	{"the ring is used under format 1", "store TestWALFormat",
+		edit{"store/usefeature.go", "err != nil || slices.Contains(names, name)",
+			"ON || err != nil || slices.Contains(names, name)"}},
+	{"the ring is not allocated beforehand", "store TestWALOnADiskThatFills",
+		edit{"internal/wal/ring.go", "if err = f.Allocate(size);",
+			"n := size\nif ON { n = 1 }\nif err = f.Allocate(n);"}},
+}
+
+// TestCanaryWAL checks that every plant still fits the source. With -plants above 1 it builds the tests over a copy of
+// the product that holds them all, and requires each test to pass without its plant and to fail with it.
+func TestCanaryWAL(t *testing.T) {
+	var edits []edit
+	switched := map[string]bool{}
+	for _, p := range walPlants {
+		e, pkg := p.edit, path.Dir(p.edit.file)
+		e.new = strings.ReplaceAll(e.new, "ON", fmt.Sprintf("(planted == %q)", p.name))
+		if edits = append(edits, e); !switched[pkg] {
+			switched[pkg] = true
+			edits = append(edits, edit{file: pkg + "/planted.go",
+				new: "package " + path.Base(pkg) + "\nimport \"os\"\nvar planted = os.Getenv(\"SEKALI_PLANT\")\n"})
+		}
+	}
+	overlay, bins := writeOverlay(t, edits), t.TempDir()
+	if *plantsFlag <= 1 {
+		return
+	}
+	for _, p := range walPlants {
+		t.Run(p.name, func(t *testing.T) {
+			pkg, test, _ := strings.Cut(p.by, " ")
+			bin := filepath.Join(bins, path.Base(pkg))
+			if _, err := os.Stat(bin); err != nil {
+				build := exec.Command("go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", bin, "sekali/"+pkg)
+				if out, err := build.CombinedOutput(); err != nil {
+					t.Fatalf("%v\n%s", err, out)
+				}
+			}
+			for plant, want := range map[string]string{"": "PASS", p.name: "FAIL"} {
+				run := exec.Command(bin, "-test.v", "-test.timeout=1m", "-test.run=^"+test+"$")
+				run.Dir, run.Env = filepath.Join("../..", pkg), append(os.Environ(), "SEKALI_PLANT="+plant)
+				out, _ := run.CombinedOutput() // its output says more than its status
+				if !strings.Contains(string(out), "--- "+want+": "+test+" ") {
+					t.Fatalf("with the plant %q, want %s:\n%.2000s", plant, want, out)
+				}
+				if plant != "" {
+					t.Logf("%.200s", regexp.MustCompile(`\w+_test.go:\d+: .*`).Find(out))
+				}
+			}
+		})
+	}
+}
