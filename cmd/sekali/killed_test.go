@@ -9,9 +9,10 @@ import (
 
 	"sekali/internal/storetest"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 	"sekali/store"
 )
+
+const ringFile = "sekali.wal.ring"
 
 // cutDirectory is a directory after a power cut. Its two records of "orders" are in the write-ahead log alone.
 func cutDirectory(t *testing.T) string {
@@ -23,10 +24,10 @@ func cutDirectory(t *testing.T) string {
 		}
 		all = storetest.Files(t, n.fs, n.dir)
 	})
-	if len(all[filepath.Join(n.dir, wal.RingFile)]) == 0 {
+	if len(all[filepath.Join(n.dir, ringFile)]) == 0 {
 		t.Fatal("nothing went through the ring")
 	}
-	all[wal.SegmentPath(filepath.Join(n.dir, "orders-0"), 0)] = nil
+	all[filepath.Join(n.dir, "orders-0", "00000000000000000000.log")] = nil
 	for name, b := range all {
 		ok(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, b, 0o600)))
 	}
@@ -43,7 +44,7 @@ func TestCommandsAfterAPowerCut(t *testing.T) {
 		{words: "check DIR", says: "bytes of 1 partitions"},
 		{words: "check --repair --yes DIR", says: "orders-0"},
 		{words: "dump -r " + log, says: "value=two"},
-		{words: "dump -r DIR/" + wal.RingFile, says: "value=two"},
+		{words: "dump -r DIR/" + ringFile, says: "value=two"},
 		{words: "user set alice --data DIR", says: "set the password"},
 		{words: "cluster init --data DIR --peer " + initPeer, says: "is now node 1"},
 		{words: "export DIR DIR.kafka", says: "start the daemon on it", fails: true},
