@@ -95,9 +95,9 @@ func (s *Server) importUsers(ctx context.Context, k *kraft.Metadata) error {
 		return nil
 	}
 	s.log.Info("SCRAM users imported from Kafka", "credentials", len(all))
-	for i, sec := range s.securities {
-		if len(sec.mechanisms) == 0 {
-			s.log.Warn("Kafka had SCRAM users, but this listener asks for no password", "listener", s.cfg.Listeners[i].Name,
+	for i, l := range s.cfg.allListeners() {
+		if len(s.securities[i].mechanisms) == 0 {
+			s.log.Warn("Kafka had SCRAM users, but this listener asks for no password", "listener", l.Name,
 				"help", "start with Kafka's server.properties as --config, or use a SASL_SSL listener")
 		}
 	}

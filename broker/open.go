@@ -74,6 +74,7 @@ func (c *Config) fillZeros() {
 	setDefault(&c.Txns.StateBytesMax, stateBytesDefault)
 	c.Txns.TV = 2 // the finalized transaction.version
 	fillGroups(&c.Groups)
+	c.HTTP.fillZeros()
 	setDefault(&c.TxnPartitions, internalPartitionsDefault)
 	setDefault(&c.OffsetsPartitions, internalPartitionsDefault)
 	setDefault(&c.TxnSegmentBytes, internalSegmentDefault)
@@ -202,7 +203,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 		return err
 	}
 	s.startCopies()
-	return nil
+	return s.openWeb(ctx)
 }
 
 // metaOpened reads users and ACLs, so that an error in them ends the start before any log is touched.

@@ -80,7 +80,7 @@ func (c *Security) of(listener, name string) string {
 // tellUnguarded says at start if a listener asks who connects while nothing asks what they may do.
 func (s *Server) tellUnguarded() {
 	s.warnSecurity()
-	for _, l := range s.listeners {
+	for _, l := range slices.Concat(s.listeners, s.web.listeners) {
 		sec := &l.security
 		asks := len(sec.mechanisms) > 0 || sec.tls != nil && sec.tls.files.clients != tls.NoClientCert
 		if asks && s.cfg.Security.Authorizer == "" {
@@ -136,7 +136,7 @@ func (s *Server) secured(name string) (sec listenerSecurity, err error) {
 // nothing, and is refused.
 func (s *Server) secureAll() error {
 	known := map[string]bool{}
-	for _, l := range s.cfg.Listeners {
+	for _, l := range s.cfg.allListeners() {
 		sec, err := s.secured(listenerName(l.Name))
 		if err != nil {
 			return err

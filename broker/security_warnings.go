@@ -12,7 +12,7 @@ import (
 func (s *Server) warnSecurity() {
 	c := &s.cfg.Security
 	used := map[string]bool{}
-	for _, l := range s.listeners {
+	for _, l := range slices.Concat(s.listeners, s.web.listeners) {
 		name := strings.ToLower(listenerName(l.cfg.Name))
 		own := c.ByListener[name]
 		has := map[string]bool{"ssl": l.security.tls != nil, "sasl": len(l.security.mechanisms) > 0}

@@ -72,6 +72,7 @@ type Config struct {
 	Log                   *slog.Logger
 	LogLevel              *slog.LevelVar
 	Cluster               *Cluster // nil: a single node
+	HTTP                  HTTP
 
 	// What only Set can reach. A map is replaced, never changed: copies of a Config share it.
 	given          map[string]given
@@ -123,8 +124,9 @@ type Server struct {
 	sessions   *fetchsession.Cache
 	parkings   parkings
 	handlers   map[int16]handler
-	securities []listenerSecurity // of the listeners, in their order
+	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
+	web        web
 
 	door       door
 	acceptRate acceptRate
@@ -172,6 +174,7 @@ func (s *Server) Serve() error {
 	for _, l := range s.listeners {
 		s.goroutines.Go(func() { s.acceptAll(l) })
 	}
+	s.serveWeb()
 	s.mu.Unlock()
 	s.adminReady()
 	ended := make(chan struct{})
@@ -301,6 +304,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // stopServing is Shutdown after the handover.
 func (s *Server) stopServing(ctx context.Context) error {
+	s.stopWeb(ctx)
 	s.mu.Lock()
 	s.stopping = true
 	close(s.stopped)
@@ -360,6 +364,7 @@ func (s *Server) release(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("broker: %w", err))
 		}
 	}
+	s.releaseWeb()
 	keep("admin port", s.stopAdmin(ctx))
 	return errors.Join(errs...)
 }

@@ -68,7 +68,7 @@ func (c *Config) setAtRunTime(name, value string, all bool) error {
 
 // usesTLS reports whether there is a listener with TLS whose name in lower case is the one given.
 func (c *Config) usesTLS(listener string) bool {
-	return slices.ContainsFunc(c.Listeners, func(l Listener) bool {
+	return slices.ContainsFunc(c.allListeners(), func(l Listener) bool {
 		protocol, _ := c.Security.protocol(listenerName(l.Name))
 		return strings.ToLower(listenerName(l.Name)) == listener && strings.HasSuffix(protocol, protocolTLS)
 	})
@@ -142,7 +142,7 @@ func (st *settings) preload(ctx context.Context, m meta.MetadataStore, c *store.
 // that switches to them. The error is a *SettingError.
 func (s *Server) tlsChanges(conf *Config) (func(), error) {
 	next := map[*tlsSource]*tlsSource{}
-	for i, l := range s.cfg.Listeners {
+	for i, l := range s.cfg.allListeners() {
 		name, source := listenerName(l.Name), s.securities[i].tls
 		if source == nil {
 			continue

@@ -30,6 +30,7 @@ type serveCmd struct {
 	Listen      string        `name:"listen" placeholder:"HOST:PORT" help:"${serve_listen}"`
 	Advertise   string        `name:"advertise" placeholder:"HOST:PORT" help:"${serve_advertise}"`
 	Admin       string        `name:"admin" placeholder:"HOST:PORT" help:"${serve_admin}"`
+	HTTP        string        `name:"http" placeholder:"HOST:PORT" help:"Address of the HTTP API; none by default."`
 	Durability  string        `name:"durability" placeholder:"fsync|written" help:"${serve_durability}"`
 	Config      string        `name:"config" placeholder:"FILE" help:"${serve_config}"`
 	KafkaEnv    bool          `name:"kafka-env" help:"Also read KAFKA_* variables, as Kafka's container images do."`
@@ -60,7 +61,8 @@ func (c *serveCmd) config() (*config.Resolved, error) {
 
 // resolve lays flags over --set over environment over file over base over defaults.
 func (c *serveCmd) resolve(base config.Layer) (*config.Resolved, error) {
-	if err := cmp.Or(checkHostPort("--listen", c.Listen), checkHostPort("--admin", c.Admin)); err != nil {
+	err := cmp.Or(checkHostPort("--listen", c.Listen), checkHostPort("--admin", c.Admin), checkHostPort("--http", c.HTTP))
+	if err != nil {
 		return nil, err
 	}
 	file, err := config.File(c.Config)
@@ -102,7 +104,7 @@ func (c *serveCmd) resolve(base config.Layer) (*config.Resolved, error) {
 
 // checkHostPort rejects a flag's address that is only a port or only a host.
 func checkHostPort(flag, addr string) error {
-	if addr == "" || strings.Contains(addr, ":") || flag == "--admin" && strings.EqualFold(addr, "none") {
+	if addr == "" || strings.Contains(addr, ":") || flag != "--listen" && strings.EqualFold(addr, "none") {
 		return nil
 	}
 	example := addr + ":PORT"
@@ -140,6 +142,7 @@ func (c *serveCmd) flags() map[string]string {
 	put("log.dir", c.Data)
 	put("sekali.durability", c.Durability)
 	put("sekali.admin", c.Admin)
+	put("sekali.http.listeners", c.HTTP)
 	put(initialUserSetting, c.InitialUser)
 	put(initialPasswordSetting, c.InitialPasswordFile)
 	if c.Listen != "" {

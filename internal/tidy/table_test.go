@@ -176,6 +176,15 @@ var table = map[string]row{
 	},
 	"internal/metrics/metricstest": {third: []string{"github.com/prometheus/client_golang"}},
 	"internal/web/admin":           {third: []string{"github.com/prometheus/client_golang"}},
+	"internal/web/problem":         {third: []string{"github.com/go-json-experiment/json"}},
+	"internal/web/gate":            {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
+	"internal/web/api": {
+		project: []string{
+			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
+			"internal/clock", "internal/buf",
+		},
+		third: []string{"github.com/go-json-experiment/json", "github.com/twmb/franz-go/pkg"},
+	},
 	"internal/fetchsession": {
 		project: []string{"store", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
@@ -184,6 +193,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/idmap",
 			"internal/fetchsession", "internal/twophase",
+			"internal/web/gate", "internal/web/api",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",
 			"internal/cluster/peer", "internal/cluster/status",

@@ -1,0 +1,92 @@
+package broker
+
+import (
+	"fmt"
+	"math"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// HTTP configures the HTTP listeners (docs/http.md). Without a listener nothing of it is used; a zero limit stands for
+// its default.
+type HTTP struct {
+	Listeners []Listener // the name gives the security protocol, as for Config.Listeners; Advertise is not used
+	Hosts     []string   // names under which callers without a login may address the node
+
+	RequestBytesMax, ReadBytesMax         int
+	RecordsMax, PartitionsMax, StreamsMax int
+	WaitMax, Timeout                      time.Duration
+	IdempotencyMs                         int64 // how long a key of /v1/writes is remembered
+}
+
+func (h *HTTP) fillZeros() {
+	setDefault(&h.RequestBytesMax, 8<<20)
+	setDefault(&h.ReadBytesMax, 8<<20)
+	setDefault(&h.RecordsMax, 10_000)
+	setDefault(&h.PartitionsMax, 64)
+	setDefault(&h.StreamsMax, 1000)
+	setDefault(&h.WaitMax, 30*time.Second)
+	setDefault(&h.Timeout, 30*time.Second)
+	setDefault(&h.IdempotencyMs, (24 * time.Hour).Milliseconds())
+}
+
+func httpSettings() []Setting {
+	return []Setting{
+		{Name: "sekali.http.listeners", Type: kmsg.ConfigTypeList,
+			Doc: "Addresses of the HTTP API, as HOST:PORT or NAME://HOST:PORT; none or empty: off.",
+			get: func(c *Config) string { return getListeners(&Config{Listeners: c.HTTP.Listeners}) },
+			set: setHTTPListeners},
+		{Name: "sekali.http.hosts", Type: kmsg.ConfigTypeList,
+			Doc: "Host names that HTTP callers without a login may use, beside localhost and IP addresses.",
+			get: func(c *Config) string { return strings.Join(c.HTTP.Hosts, ",") }, set: setHTTPHosts},
+		integer("sekali.http.idempotency.ms", "How long an Idempotency-Key of /v1/writes is remembered, at least.",
+			1000, (30 * 24 * time.Hour).Milliseconds(), func(c *Config) *int64 { return &c.HTTP.IdempotencyMs }),
+		integer("sekali.http.partitions.max", "Partitions that one HTTP request may write or follow.",
+			1, 1000, func(c *Config) *int { return &c.HTTP.PartitionsMax }),
+		integer("sekali.http.read.max.bytes", "The largest max_bytes of an HTTP read, after decompression.",
+			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.ReadBytesMax }),
+		integer("sekali.http.records.max", "Records in one HTTP request.",
+			1, 100_000, func(c *Config) *int { return &c.HTTP.RecordsMax }),
+		integer("sekali.http.request.max.bytes", "The largest body of an HTTP request.",
+			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.RequestBytesMax }),
+		integer("sekali.http.streams.max", "Event streams and long polls open at one time.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.HTTP.StreamsMax }),
+		millis("sekali.http.timeout.ms", "Time to read an HTTP request, to execute it, and for each write of its response.",
+			func(c *Config) *time.Duration { return &c.HTTP.Timeout }),
+		millis("sekali.http.wait.max.ms", "The largest wait_ms of a long poll.",
+			func(c *Config) *time.Duration { return &c.HTTP.WaitMax }),
+	}
+}
+
+func setHTTPListeners(c *Config, v string) error {
+	var all []Listener
+	for _, part := range splitList(v) {
+		if strings.EqualFold(strings.TrimSpace(v), "none") {
+			break
+		}
+		name, addr, named := strings.Cut(part, "://")
+		if !named {
+			name, addr = protocolPlain, part
+		}
+		if _, _, err := net.SplitHostPort(addr); err != nil || name == "" {
+			return fmt.Errorf("%q is neither HOST:PORT nor NAME://HOST:PORT", part)
+		}
+		all = append(all, Listener{Name: name, Addr: addr})
+	}
+	c.HTTP.Listeners = all
+	return nil
+}
+
+func setHTTPHosts(c *Config, v string) error {
+	hosts := splitList(v)
+	for _, h := range hosts {
+		if !hostName.MatchString(h) {
+			return fmt.Errorf("%q is not a host name; list each name, without scheme, port or wildcard", h)
+		}
+	}
+	c.HTTP.Hosts = hosts
+	return nil
+}

@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+
+	"sekali/internal/metrics"
+	"sekali/internal/web/gate"
+)
+
+// web is the HTTP side of a server; the zero value has no listener. Open sets it.
+type web struct {
+	listeners []*listener
+	gate      *gate.Gate
+}
+
+// HTTPAddrs are the addresses of the HTTP listeners, in the order of Config.HTTP.Listeners.
+func (s *Server) HTTPAddrs() []net.Addr {
+	var all []net.Addr
+	for _, l := range s.web.listeners {
+		all = append(all, l.ln.Addr())
+	}
+	return all
+}
+
+// HTTPURLs are HTTPAddrs with their schemes, such as http://127.0.0.1:8080.
+func (s *Server) HTTPURLs() []string {
+	var all []string
+	for _, l := range s.web.listeners {
+		all = append(all, choice(l.security.tls != nil, "https://", "http://")+l.ln.Addr().String())
+	}
+	return all
+}
+
+// allListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.
+func (c *Config) allListeners() []Listener { return slices.Concat(c.Listeners, c.HTTP.Listeners) }
+
+// webRoutes are the handlers of the HTTP listeners, by the patterns of http.ServeMux.
+func (s *Server) webRoutes() map[string]http.Handler {
+	routes := map[string]http.Handler{}
+	return routes
+}
+
+// openWeb listens for HTTP, if the configuration asks for it.
+func (s *Server) openWeb(ctx context.Context) error {
+	c := &s.cfg.HTTP
+	if len(c.Listeners) == 0 {
+		return nil
+	}
+	var open []gate.Listener
+	for i, cfg := range c.Listeners {
+		l := &listener{cfg: cfg, ln: cfg.Ln, security: s.securities[len(s.cfg.Listeners)+i]}
+		if l.ln == nil {
+			var err error
+			if l.ln, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Addr); err != nil {
+				return fmt.Errorf("broker: sekali.http.listeners: %w", err)
+			}
+		}
+		s.web.listeners = append(s.web.listeners, l)
+		g := gate.Listener{Name: listenerName(cfg.Name), Ln: l.ln, Passwords: len(l.security.mechanisms) > 0,
+			Names: l.security.names}
+		if l.security.tls != nil {
+			g.TLS = l.security.tls.outer
+		}
+		open = append(open, g)
+	}
+	s.web.gate = gate.New(gate.Config{
+		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Clock: s.clk,
+		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
+		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(func() int64 { return 0 }).Served, Warn: s.complaints.warn,
+		LoginFailed: func(handshake bool) { s.metrics.AuthFailed(choice(handshake, metrics.AuthTLS, metrics.AuthBasic)) },
+	})
+	s.warnOpenWeb()
+	return nil
+}
+
+// httpIdleMax keeps "never" of connections.max.idle.ms from overflowing a deadline.
+const httpIdleMax = 1 << 60
+
+// warnOpenWeb logs an HTTP listener that protects less than the operator may think.
+func (s *Server) warnOpenWeb() {
+	asksWho := func(l *listener) bool {
+		sec := &l.security
+		return len(sec.mechanisms) > 0 || sec.tls != nil && sec.tls.files.clients == tls.RequireAndVerifyClientCert
+	}
+	for _, l := range s.web.listeners {
+		switch {
+		case !asksWho(l) && s.authorizer == nil && slices.ContainsFunc(s.listeners, asksWho):
+			s.log.Warn("an HTTP listener asks for no login, although a Kafka listener does", "address", l.ln.Addr(),
+				"help", "give it a protocol: --http SASL_SSL://HOST:PORT")
+		case len(l.security.mechanisms) > 0 && l.security.tls == nil && !isLoopback(hostOf(l.ln.Addr())):
+			s.log.Warn("HTTP passwords cross the network unencrypted", "address", l.ln.Addr(), "help", "use SASL_SSL")
+		}
+	}
+}
+
+// admitWeb counts an HTTP connection against the limits of all connections.
+func (s *Server) admitWeb(listener, ip string) (leave func(), ok bool) {
+	s.paceAccept()
+	conf := s.settings.conf()
+	if why, ok := s.door.enter(ip, conf.ConnsMax, conf.connsMaxFrom(ip), s.store.ConnsMax()); !ok {
+		s.metrics.ConnRefused(why)
+		s.complaints.warn("connection refused", "remote", ip, "listener", listener, "limit", string(why))
+		return nil, false
+	}
+	s.metrics.ConnOpened()
+	return func() {
+		s.door.leave(ip)
+		s.metrics.ConnClosed()
+	}, true
+}
+
+func (s *Server) serveWeb() {
+	if s.web.gate == nil {
+		return
+	}
+	s.web.gate.Serve()
+	for _, url := range s.HTTPURLs() {
+		s.log.Info("http listening", "url", url)
+	}
+}
+
+// stopWeb ends long polls and streams, and lets writes under way finish while the node still serves them.
+func (s *Server) stopWeb(ctx context.Context) {
+	if s.web.gate == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainMax)
+	defer cancel()
+	s.web.gate.Close(ctx)
+}
+
+// releaseWeb follows stopWeb, or an Open that failed.
+func (s *Server) releaseWeb() {
+	for _, l := range s.web.listeners {
+		_ = l.ln.Close() // closed already, but after a failed Open
+	}
+	if s.web.gate != nil {
+		s.web.gate.Wait()
+	}
+}

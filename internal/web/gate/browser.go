@@ -1,0 +1,66 @@
+package gate
+
+import (
+	"mime"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"sekali/internal/web/problem"
+)
+
+// checkOrigin rejects a write that a browser sends for a page of another origin. Such a page cannot read a response,
+// because none has CORS headers.
+func (g *Gate) checkOrigin(r *http.Request) *problem.Problem {
+	if g.origins.Check(r) != nil {
+		return problem.New(http.StatusForbidden, "cross-origin", "pages of another origin may not use this server")
+	}
+	return nil
+}
+
+// checkHost stops DNS rebinding, by which a foreign page becomes this server's origin under a name of its own.
+func (g *Gate) checkHost(header string) *problem.Problem {
+	name := hostName(header)
+	if _, err := netip.ParseAddr(name); err == nil || name == "localhost" ||
+		slices.ContainsFunc(g.cfg.Hosts, func(h string) bool { return hostName(h) == name }) {
+		return nil
+	}
+	return problem.New(http.StatusForbidden, "foreign-host",
+		"without a login the host must be an IP address, localhost, or listed in sekali.http.hosts; %.255q is not", name)
+}
+
+// LoopbackHost reports whether a Host header is localhost, a name below it, or a loopback address.
+func LoopbackHost(header string) bool {
+	name := hostName(header)
+	if ip, err := netip.ParseAddr(name); err == nil {
+		return ip.IsLoopback()
+	}
+	return name == "localhost" || strings.HasSuffix(name, ".localhost")
+}
+
+func hostName(header string) string {
+	return strings.ToLower(strings.TrimSuffix(strings.Trim(withoutPort(header), "[]"), "."))
+}
+
+// checkBody demands a JSON type of every POST and PUT, with a body or without: a form cannot send one, and a script of
+// another origin needs a permission that is never given.
+func checkBody(r *http.Request) *problem.Problem {
+	if r.Method != http.MethodPost && r.Method != http.MethodPut {
+		return nil
+	}
+	kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	isJSON := kind == "application/json" || strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")
+	var detail string
+	switch charset, encoding := params["charset"], strings.Join(r.Header.Values("Content-Encoding"), ","); {
+	case err != nil || !isJSON:
+		detail = "send the header Content-Type: application/json"
+	case charset != "" && !strings.EqualFold(charset, "utf-8") && !strings.EqualFold(charset, "utf8"):
+		detail = "send the body in UTF-8"
+	case encoding != "" && !strings.EqualFold(encoding, "identity"):
+		detail = "send the body uncompressed, without Content-Encoding"
+	default:
+		return nil
+	}
+	return problem.New(http.StatusUnsupportedMediaType, "unsupported-media-type", "%s", detail)
+}
