@@ -28,6 +28,27 @@ func TestWALKeepsACompaction(t *testing.T) {
 	same(t, "records", readAll(log(t, n, "t", 0)), want...)
 }
 
+func TestWALKeepsARetention(t *testing.T) {
+	m := vfs.NewMem()
+	n := mustStart(t, m, withRing(64))
+	l := n.create(t, "t", 1, map[string]string{"internal.segment.bytes": "200"}).Partitions[0]
+	appendValues(t, n, 0, 0, 6)
+	ok(t, l.DeleteBefore(5))
+	n.tick(3)
+	ok(t, m.SyncDir(dataDir+"/t-0"))
+	m = cutPower(m, n)
+	r, err := OpenWAL(m, dataDir)
+	ok(t, err)
+	done, err := r.Replay(func(wal.Key) (string, error) { return dataDir + "/t-0", nil }, 1)
+	ok(t, err)
+	if names, _ := m.ReadDir(dataDir + "/t-0"); done.Entries < 3 || slices.Contains(names, wal.SegmentPath("", 0)) {
+		t.Fatalf("the deleted segment is there, or nothing was replayed: %v, %+v", names, done)
+	}
+	n = mustStart(t, m, nil)
+	defer mustClose(t, n)
+	same(t, "records", readAll(log(t, n, "t", 0)), "v5")
+}
+
 func TestWALOfAReusedName(t *testing.T) {
 	m := vfs.NewMem()
 	n := mustStart(t, m, withRing(64))
@@ -59,6 +80,7 @@ func TestWALHoldsBackTheRecoveryPoint(t *testing.T) {
 	m := vfs.NewMem()
 	n := mustStart(t, m, withRing(64))
 	n.create(t, "t", 1, nil)
+	n.tick(10) // or each producer snapshot falls on a checkpoint
 	for i := range 200 {
 		appendValues(t, n, 0, i, i+1)
 		n.tick(1)

@@ -42,7 +42,7 @@ var walPlants = []walPlant{
 			"err := func() error { if ON { return nil }; return l.voidEntries() }();"}},
 	{"a replay writes into a seeded or returned copy", "store TestWALOfAReplacedCopy",
 		edit{"store/replicas.go", "return s.wal.forget(parts)", "if ON { return nil }\nreturn s.wal.forget(parts)"}},
-	{"a replay undoes retention", "internal/wal TestReplay",
+	{"a replay undoes retention", "store TestWALKeepsARetention",
 		edit{"internal/wal/replay.go", "f, err := p.fs.OpenFile(t.name, os.O_RDWR, 0)",
 			"flag := os.O_RDWR\nif ON { flag |= os.O_CREATE }\nf, err := p.fs.OpenFile(t.name, flag, 0o644)"}},
 	{"a replay undoes a repair", "internal/fsck TestRepairBesideARing",
