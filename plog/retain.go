@@ -85,6 +85,9 @@ func (l *Log) retain(now int64) {
 		l.unlock()
 	}
 	if base > l.ck.recovery {
+		if l.SyncFiles() != nil { // or the recovery point, and a full disk, would wait for the write-ahead log's checkpoint
+			return
+		}
 		l.mu.Lock()
 		l.ck.wanted = true
 		l.mu.Unlock()

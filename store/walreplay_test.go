@@ -34,7 +34,10 @@ func TestWALKeepsARetention(t *testing.T) {
 	l := n.create(t, "t", 1, map[string]string{"internal.segment.bytes": "200"}).Partitions[0]
 	appendValues(t, n, 0, 0, 6)
 	ok(t, l.DeleteBefore(5))
-	n.tick(3)
+	n.tick(4)
+	if l.Size() > 200 || n.s.WAL().Checkpoints > 0 {
+		t.Fatalf("%d bytes are left: the deletion waits for a checkpoint, %+v", l.Size(), n.s.WAL())
+	}
 	ok(t, m.SyncDir(dataDir+"/t-0"))
 	m = cutPower(m, n)
 	r, err := OpenWAL(m, dataDir)
@@ -169,4 +172,20 @@ func TestFeaturesOutliveARepair(t *testing.T) {
 	features, err = Features(m, dataDir)
 	ok(t, err)
 	same(t, "features beside "+wal.ControlFile, features, featureWAL, featureCluster)
+}
+
+// A program without a write-ahead log leaves format 1 when it is killed, with a tail that may not be flushed.
+func TestWALStartsOnAKilledDirectoryOfFormat1(t *testing.T) {
+	m := vfs.NewMem()
+	n := mustStart(t, m, func(c *Config) { c.Written = true })
+	_, err := put(n.create(t, "t", 1, nil).Partitions[0], oneBatch(-1, 0, "v0"))
+	ok(t, err)
+	m = m.Kill()
+	_ = n.close() // of a dead process
+	n = mustStart(t, m, withRing(8))
+	appendValues(t, n, 0, 1, 3)
+	equal(t, "rounds", n.s.WAL().Rounds, 2)
+	n = mustStart(t, cutPower(m, n), nil)
+	defer mustClose(t, n)
+	hasValues(t, n, 0, 3)
 }
