@@ -3,6 +3,7 @@ package batch
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // Builder makes batches for internal topics, tests and tools. Its zero value is ready; its owner is the caller. Base
@@ -32,6 +33,14 @@ func (b *Builder) Add(r Record) {
 	b.last = r.OffsetDelta
 	b.maxTime = max(b.maxTime, b.BaseTime+r.TimeDelta)
 	b.count++
+}
+
+// Grow makes room for n more bytes of records.
+func (b *Builder) Grow(n int) {
+	if b.b == nil {
+		b.b = make([]byte, HeaderLen, HeaderLen+n)
+	}
+	b.b = slices.Grow(b.b, n)
 }
 
 // Len is the size in bytes of the uncompressed batch so far, HeaderLen at least.

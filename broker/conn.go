@@ -74,10 +74,11 @@ type conn struct {
 	clientID  string       // of the last request, reader only
 	lastSize  int          // its bytes, up to creditMax; reader only
 
-	ident atomic.Pointer[identity] // nil before login
-	login login
-	owned ownership                 // of the execution turn
-	early map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
+	ident    atomic.Pointer[identity] // nil before login
+	login    login
+	reserved bool                      // it may use the transactional ids of nodes
+	owned    ownership                 // of the execution turn
+	early    map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
 
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64

@@ -24,6 +24,9 @@ func codeOf(err error) int16 {
 	if r, ok := errors.AsType[*plog.RejectError](err); ok {
 		return verdictCode(r.Decision.Verdict)
 	}
+	if _, ok := errors.AsType[*plog.MovedError](err); ok {
+		return kerr.InvalidRecord.Code
+	}
 	if code := batch.Code(err); code != kerr.UnknownServerError.Code {
 		return code
 	}

@@ -81,8 +81,8 @@ var unguarded = map[int16]bool{17: true, 18: true, 36: true}
 
 // refusal asks the guard of a request; nil: go on.
 func (s *Server) refusal(r *request) kmsg.Response {
-	if s.authorizer == nil {
-		return nil
+	if resp := r.conn.rejectReserved(r.msg); resp != nil || s.authorizer == nil {
+		return resp
 	}
 	key := r.hdr.Key
 	if unguarded[key] {
@@ -97,6 +97,9 @@ func (s *Server) refusal(r *request) kmsg.Response {
 func (s *Server) may(c *conn, op auth.Operation, kind auth.ResourceType, name string) bool {
 	if s.authorizer == nil {
 		return true
+	}
+	if kind == auth.TransactionalID && isReservedID(name) && (c.reserved || op != auth.Describe) {
+		return c.reserved
 	}
 	who := c.who()
 	if s.authorizer.May(who, op, kind, name) {

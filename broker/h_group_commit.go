@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sekali/group"
+	"sekali/internal/fronttag"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -126,7 +127,14 @@ func (s *Server) handleTxnOffsetCommit(r *request) kmsg.Response {
 			if req.Version >= 2 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
+			n := len(c.in.TPs)
 			c.offer(topic, ids, p.Partition, o)
+			if from, ok := fronttag.FromOf(&p.UnknownTags); ok && n < len(c.in.TPs) {
+				if c.in.From == nil {
+					c.in.From = map[int]int64{}
+				}
+				c.in.From[n] = from
+			}
 		}
 	}
 	if len(c.in.TPs) > 0 {

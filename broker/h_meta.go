@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"sekali/internal/fronttag"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,6 +42,9 @@ func (s *Server) handleMetadata(r *request) kmsg.Response {
 		resp.AuthorizedOperations = clusterOperations
 	}
 	resp.Topics = s.metadataTopics(r, req)
+	if fronttag.Marked(&req.UnknownTags) {
+		s.tagTopics(resp.Topics)
+	}
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
 			resp.Topics[i].AuthorizedOperations = topicOperations

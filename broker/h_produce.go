@@ -9,6 +9,7 @@ import (
 	"sekali/auth"
 	"sekali/batch"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/fronttag"
 	"sekali/internal/metrics"
 	"sekali/plog"
 	"sekali/store"
@@ -53,15 +54,18 @@ type produce struct {
 // changes nothing. waits counts what the answer waits for: the batch, and of one that registered its partition in a
 // transaction the registration, too.
 type part struct {
-	p      *produce
-	waiter plog.Waiter
-	taken  atomic.Bool
-	waits  atomic.Int32
-	ids    bool // the request names topics by id
-	code   int16
-	out    plog.AppendOut
-	leader *replica.Leader // on a cluster node
-	answer *kmsg.ProduceResponseTopicPartition
+	p       *produce
+	waiter  plog.Waiter
+	taken   atomic.Bool
+	waits   atomic.Int32
+	ids     bool             // the request names topics by id
+	tagged  bool             // it states conditions, and gets its outcome
+	verdict fronttag.Verdict // of a rejection
+	code    int16
+	end     int64 // of the log, with the verdict Moved
+	out     plog.AppendOut
+	leader  *replica.Leader // on a cluster node
+	answer  *kmsg.ProduceResponseTopicPartition
 }
 
 // produce appends every partition of a request. It returns when the bytes are written; the answer is complete when
@@ -154,6 +158,7 @@ func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
 		for j := range t.Partitions {
 			q := &p.parts[at+j]
 			q.p, q.ids, q.answer = p, req.Version >= 13, &answers[at+j]
+			q.tagged, q.verdict = t.Partitions[j].UnknownTags.Len() > 0, fronttag.Rejected
 			q.waits.Store(1)
 			*q.answer = kmsg.NewProduceResponseTopicPartition()
 			q.answer.Partition = t.Partitions[j].Partition
@@ -230,7 +235,7 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 	}
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
 	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids}
-	if q.leader != nil && !q.replicable(&ai) {
+	if q.tagged && !q.condition(t, &in.UnknownTags, &ai) || q.leader != nil && !q.replicable(&ai) {
 		return
 	}
 	if v.Attrs().Transactional() {
@@ -279,7 +284,9 @@ func (s *Server) limitsOf(version int16, c *store.TopicConfig) batch.Limits {
 func (q *part) rejected(log *plog.Log, err error) {
 	code := byID(codeOf(err), q.ids)
 	if code != kerr.DuplicateSequenceNumber.Code {
-		q.explainIDs(err)
+		if q.explainIDs(err); q.tagged {
+			q.judged(err)
+		}
 		q.refuse(code, log.Offsets().Start)
 		return
 	}
@@ -350,6 +357,9 @@ func (q *part) expire() {
 func (q *part) fill() {
 	a := q.answer
 	a.ErrorCode, a.BaseOffset, a.LogAppendTime, a.LogStartOffset = q.code, q.out.Base, q.out.Time, q.out.Start
+	if q.tagged && q.out.Drops != nil {
+		q.tagDrops(q.out.Drops)
+	}
 	q.p.done()
 }
 
@@ -366,6 +376,9 @@ func (q *part) refuse(code int16, start int64) {
 		start = -1
 	}
 	q.answer.ErrorCode, q.answer.LogStartOffset = code, start
+	if q.tagged {
+		fronttag.Outcome{Verdict: q.verdict, Offset: q.end}.Attach(&q.answer.UnknownTags)
+	}
 	q.p.done()
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"sekali/internal/fronttag"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +31,9 @@ func (s *Server) handleApiVersions(r *request) kmsg.Response {
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
 	tellFeatures(req.Version, resp)
+	if fronttag.Marked(&req.UnknownTags) {
+		fronttag.Mark(&resp.UnknownTags)
+	}
 	return resp
 }
 

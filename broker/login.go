@@ -40,7 +40,7 @@ func (c *conn) who() auth.Principal { return c.ident.Load().Principal }
 // identify gives the connection its identity where no SASL is asked for: the name in the client certificate, or
 // nobody's.
 func (c *conn) identify() error {
-	if len(c.lis.security.mechanisms) > 0 {
+	if len(c.lis.security.mechanisms) > 0 || c.lis.inProcess {
 		return nil
 	}
 	id := &identity{Principal: auth.Principal{Name: auth.Anonymous, Host: c.ip}}

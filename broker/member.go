@@ -59,6 +59,7 @@ func (c *Config) validateCluster() error {
 // node registers their addresses.
 func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
 	c.Cluster, c.ViewApplied = s.cfg.Cluster, s.viewApplied
+	c.Cluster.Tunneled = s.tunneled
 	c.Cluster.MoveRate = func() int64 { return s.settings.now.Load().conf.moveRate }
 	c.StoreOpened = func(st *store.Store) error {
 		if err := s.storeOpened(st); err != nil {
@@ -143,6 +144,9 @@ func endpointIn(v *cluster.View, l *listener, id int32) (wire.Endpoint, bool) {
 
 func endpointOf(n *cluster.Node, l *listener) (wire.Endpoint, bool) {
 	at, ok := n.Listener(listenerName(l.cfg.Name))
+	if l.inProcess {
+		at.Host, at.Port, ok = fmt.Sprintf(inProcessHost, n.ID), inProcessPort, true
+	}
 	e := wire.Endpoint{ID: n.ID, Host: at.Host, Port: at.Port}
 	if n.Rack != "" {
 		e.Rack = text(n.Rack)

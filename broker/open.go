@@ -203,6 +203,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 		return err
 	}
 	s.startCopies()
+	s.openInProcess()
 	return s.openWeb(ctx)
 }
 

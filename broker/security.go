@@ -172,6 +172,7 @@ func (s *Server) openAuth(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("broker: super.users: %w", err)
 	}
+	supers[ownerPrincipal] = true
 	s.authorizer = &auth.Authorizer{Store: s.auth, Supers: supers, Open: c.Open}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
+	"sekali/internal/front"
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
 	"sekali/internal/vfs"
@@ -92,7 +93,8 @@ type listener struct {
 	host string // advertised; empty: where the connection came in
 	port int32
 
-	security listenerSecurity
+	inProcess bool // it has no ln: its connections are in memory and come with their identity
+	security  listenerSecurity
 }
 
 // Server is one running node. The fields of the first group are set by Open and constant from then on; what changes
@@ -126,6 +128,7 @@ type Server struct {
 	handlers   map[int16]handler
 	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
+	front      *front.Client
 	web        web
 
 	door       door
@@ -136,11 +139,12 @@ type Server struct {
 	sameness   sameness
 	goroutines sync.WaitGroup // acceptors and connections
 
-	mu       sync.Mutex
-	conns    map[*conn]struct{}
-	stopping bool
-	stopped  chan struct{} // closed when stopping begins
-	sweeper  clock.Timer
+	mu        sync.Mutex
+	conns     map[*conn]struct{}
+	inProcess *listener // nil until Open has assembled the node
+	stopping  bool
+	stopped   chan struct{} // closed when stopping begins
+	sweeper   clock.Timer
 }
 
 // Addrs are the addresses served, in the order of Config.Listeners.
@@ -171,6 +175,7 @@ func (s *Server) Serve() error {
 		return nil
 	}
 	s.sweeper = s.clk.AfterFunc(sweepEvery, s.sweep)
+	s.goroutines.Go(func() { <-s.stopped }) // there may be no listener
 	for _, l := range s.listeners {
 		s.goroutines.Go(func() { s.acceptAll(l) })
 	}
@@ -256,7 +261,9 @@ func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.mu.Unlock()
-	s.door.leave(c.ip)
+	if !c.lis.inProcess {
+		s.door.leave(c.ip)
+	}
 	s.metrics.ConnClosed()
 }
 
@@ -357,6 +364,9 @@ func (s *Server) release(ctx context.Context) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("broker: close %s: %w", what, err))
 		}
+	}
+	if s.front != nil {
+		s.front.Close()
 	}
 	keep("socket for copies", s.stopCopies())
 	if s.core != nil {

@@ -53,6 +53,9 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		if codes[i] == nil {
 			codes[i] = s.checkOffset(tp, &in.Offsets[i])
 		}
+		if from, ok := in.From[i]; ok && codes[i] == nil {
+			codes[i] = s.checkFrom(&in, tp, from)
+		}
 		if codes[i] == nil {
 			size += offsetSize(in.Group, tpKey{tp.Topic, tp.Partition}, in.Offsets[i].Metadata)
 		}

@@ -248,6 +248,11 @@ type CommitIn struct {
 	RetainMs int64 // -1: the broker's
 	TPs      []TP
 	Offsets  []Offset
+
+	// From makes the offsets of a transaction conditional, by their place in TPs. One is staged only if the group has no
+	// members (else NON_EMPTY_GROUP), nobody else is changing it (else UNSTABLE_OFFSET_COMMIT), and it is now at this
+	// value, -1 for none (else OFFSET_OUT_OF_RANGE).
+	From map[int]int64
 }
 
 // FetchIn is one OffsetFetch of one group. Member "" and Generation -1: no checks of a consumer group.

@@ -38,6 +38,10 @@ type AppendIn struct {
 	LeaderOnly bool
 
 	IDs *idmap.Batch // the batch's message ids; nil: Append takes them itself if the log has a window
+
+	// With Expect a batch that has anything new is stored only if the log ends at End; else the error is a *MovedError.
+	Expect bool
+	End    int64
 }
 
 // AppendOut is what became of a batch. Base and Last are -1 where nothing is known to be stored, Time is -1 unless the
@@ -115,7 +119,7 @@ func (l *Log) nothing() AppendOut {
 // judge decides about a batch that would get offset next, and stamps it if it is accepted; under mu. If not, out says
 // what it is instead.
 func (l *Log) judge(in *AppendIn, p *pending, out *AppendOut, next, touch int64) bool {
-	if !l.screen(in, p, out, next, touch) {
+	if !l.screen(in, p, out, next, touch) || in.misplaced(next, out) {
 		return false
 	}
 	l.place(in, out, next)

@@ -114,6 +114,8 @@ func (a *idAppend) write(d *dedup, verdict *idVerdict, touch int64) bool {
 		}
 		l.refused(&p, out)
 		return false
+	case len(verdict.lose) < int(in.Batch.Count()) && in.misplaced(next, out):
+		return false
 	case stale:
 		out.Err = errAgain
 		return false

@@ -56,7 +56,12 @@ type idVerdict struct {
 	fresh     []idmap.ID // the ids of the others
 }
 
-func rejectIDs(why IDRejection, err error) idVerdict { return idVerdict{err: err, why: why} }
+func rejectIDs(why IDRejection, err error) idVerdict {
+	if why == IDConflict {
+		err = idConflict{err}
+	}
+	return idVerdict{err: err, why: why}
+}
 
 func invalidRecord(index int32, format string, args ...any) error {
 	return &batch.RecordError{Index: index, Code: codeInvalidRecord, Text: fmt.Sprintf(format, args...)}

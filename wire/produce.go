@@ -18,7 +18,7 @@ type produceDecoded struct {
 }
 
 // produce slices a Produce body of version 3 on. Null records stay nil: the answer tells them from empty ones in no
-// way, but the caller must not take either for a batch. Tagged fields are skipped.
+// way, but the caller must not take either for a batch. Tagged fields are skipped, but for conditionsTag.
 func (c *cursor) produce() (kmsg.Request, error) {
 	d := &produceDecoded{}
 	r := &d.req
@@ -72,12 +72,29 @@ func (c *cursor) produceTopic(d *produceDecoded, t *kmsg.ProduceRequestTopic) {
 	for ; n > 0 && !c.bad; n-- {
 		p := kmsg.ProduceRequestTopicPartition{Partition: c.int()}
 		p.Records, _ = c.bytes()
-		if c.flexible {
-			c.tags()
-		}
 		t.Partitions = append(t.Partitions, p)
+		if c.flexible {
+			c.partitionTags(&t.Partitions[len(t.Partitions)-1].UnknownTags)
+		}
 	}
 	if c.flexible {
 		c.tags()
+	}
+}
+
+// conditionsTag is the private tag in which a partition of a Produce request states conditions.
+const conditionsTag = 1000
+
+// partitionTags skips a section of tagged fields, and keeps conditionsTag. Its value aliases the body.
+func (c *cursor) partitionTags(kept *kmsg.Tags) {
+	again := *c
+	if c.tags(); c.bad || len(again.b)-len(c.b) == 1 {
+		return
+	}
+	for n := again.uvarint(); n > 0; n-- {
+		key := again.uvarint()
+		if value := again.span(int(again.uvarint())); key == conditionsTag {
+			kept.Set(key, value)
+		}
 	}
 }

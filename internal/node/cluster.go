@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/cluster/tunnel"
 	"sekali/internal/cluster/txnroute"
 	"sekali/meta"
 	"sekali/store"
@@ -50,6 +52,9 @@ type Cluster struct {
 	Timeout          time.Duration // of each call that needs the metadata store
 	MoveRate         func() int64  // see replica.Config; may be nil
 
+	// Tunneled, if set, takes a connection that another node has made by DialNode. It must not block.
+	Tunneled func(nc net.Conn, caller string)
+
 	// Listeners and Rack are what the node registers. They are read after Config.StoreOpened has run.
 	Listeners   []cluster.Listener
 	Rack        string
@@ -83,6 +88,7 @@ type member struct {
 	txns     *txnroute.Router
 	joined   atomic.Bool      // these three are set
 	images   *imaging.Service // set before the links start
+	tunnels  *tunnel.Hub      // likewise
 
 	changed    broadcast // a view was published, or a log took or lost a role
 	outage     outage
@@ -193,6 +199,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
 		Store: n.store, Replicas: m.replicas, Txns: n.engine.Txns(),
 	})
+	m.tunnels = tunnel.New(m.Net, m.tunneled)
 	m.txns.Start(n.engine)
 	m.replicas.Start()
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
@@ -213,6 +220,8 @@ func (n *Node) receive(from int32, msg peer.Message) {
 		case msg.HasTxn():
 			msg.Done()
 			m.txns.Receive(from, msg)
+		case msg.HasTunnel():
+			m.tunnels.Receive(from, msg)
 		case msg.HasBackup():
 			m.images.Receive(from, msg)
 		default:
@@ -266,6 +275,7 @@ func (n *Node) leave(ctx context.Context) {
 	}
 	if m.images != nil {
 		m.images.Close()
+		m.tunnels.Close()
 	}
 	m.replicas.Close()
 	m.txns.Close()

@@ -31,6 +31,7 @@ func (n *Node) broke(node int32, gone bool) {
 	m.replicas.Broke(node, gone)
 	m.txns.Broke(node)
 	m.images.Broke(node)
+	m.tunnels.Broke(node)
 }
 
 func (m *member) up(node int32) {
@@ -39,6 +40,7 @@ func (m *member) up(node int32) {
 	m.breaks.mu.Unlock()
 	m.replicas.Up(node)
 	m.txns.Up(node)
+	m.tunnels.Up(node)
 	m.changed.send()
 }
 

@@ -154,7 +154,7 @@ var table = map[string]row{
 	"internal/node": {
 		project: []string{
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
-			"internal/cluster/imaging",
+			"internal/cluster/imaging", "internal/cluster/tunnel",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
@@ -192,7 +192,7 @@ var table = map[string]row{
 	"broker": {
 		project: []string{
 			"internal/idmap",
-			"internal/fetchsession", "internal/twophase",
+			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
 			"internal/web/gate", "internal/web/api",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",
@@ -207,6 +207,14 @@ var table = map[string]row{
 			"github.com/prometheus/client_golang",
 		},
 	},
+	"internal/memconn":        {project: []string{"internal/clock"}},
+	"internal/cluster/tunnel": {project: []string{"internal/cluster/peer", "internal/memconn"}},
+	"internal/fronttag":       {third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
+	"internal/front": {
+		project: []string{"internal/fronttag", "internal/twophase", "batch", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg"},
+	},
+
 	"internal/textfile": {},
 	"internal/tlsconf":  {project: []string{"internal/textfile"}},
 	"internal/config": {

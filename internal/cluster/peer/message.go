@@ -67,6 +67,8 @@ type Replication struct {
 	BackupRequests  []BackupRequest
 	BackupResponses []BackupResponse
 
+	Tunnels []Tunnel
+
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
 	Release func()
@@ -102,6 +104,7 @@ func (r *Replication) fields(c *codec) {
 	list(c, 17, &r.Marked)
 	list(c, 18, &r.BackupRequests)
 	list(c, 19, &r.BackupResponses)
+	list(c, 20, &r.Tunnels)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.

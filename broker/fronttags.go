@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// tagTopics adds to a Metadata response what a writer must know of each topic's settings.
+func (s *Server) tagTopics(topics []kmsg.MetadataResponseTopic) {
+	catalog := s.store.Catalog()
+	for i := range topics {
+		if t := catalog.ByID[topics[i].TopicID]; t != nil && topics[i].ErrorCode == 0 {
+			ids := &t.Config.IDs
+			fronttag.Topic{WindowMs: ids.WindowMs, PerPartition: ids.PerPartition, IDHeader: ids.Header,
+				BatchBytesMax: int32(t.Config.BatchBytesMax)}.Attach(&topics[i].UnknownTags)
+		}
+	}
+}
+
+// condition puts the conditions of a tagged partition into its append, or rejects the batch and returns false.
+func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) bool {
+	c, ok := fronttag.ConditionsOf(tags)
+	switch ids := &t.Config.IDs; {
+	case !ok:
+		q.answer.ErrorMessage = text("malformed conditions in the private tag of the partition")
+	case c.IDHeader != "" && (!ids.On() || ids.Header != c.IDHeader):
+		q.answer.ErrorMessage = text("its sekali.dedup settings have just changed; check them and append again")
+		q.outcome(fronttag.DedupOff, 0)
+	default:
+		in.Expect, in.End = c.Expect, c.End
+		return true
+	}
+	q.refuse(kerr.InvalidRecord.Code, -1)
+	return false
+}
+
+// outcome sets the verdict that a rejection of the part will carry.
+func (q *part) outcome(v fronttag.Verdict, offset int64) { q.verdict, q.end = v, offset }
+
+// judged notes why the log has rejected a tagged part.
+func (q *part) judged(err error) {
+	switch moved, ok := errors.AsType[*plog.MovedError](err); {
+	case ok:
+		q.outcome(fronttag.Moved, moved.End)
+	case errors.Is(err, plog.ErrIDConflict):
+		q.outcome(fronttag.IDConflict, 0)
+	case errors.Is(err, plog.ErrIDPending):
+		q.outcome(fronttag.IDPending, 0)
+	case errors.Is(err, plog.ErrIDsFull):
+		q.outcome(fronttag.IDsFull, 0)
+	case errors.Is(err, plog.ErrFull):
+		q.outcome(fronttag.DiskFull, 0)
+	case codeOf(err) == kerr.KafkaStorageError.Code: // recovery may find the batch
+		q.outcome(fronttag.Unknown, 0)
+	}
+}
+
+// tagDrops lists the records that a stored batch has lost.
+func (q *part) tagDrops(drops *plog.Drops) {
+	o := fronttag.Outcome{Verdict: fronttag.Dropped, Offset: drops.Base, Drops: make([]fronttag.Drop, len(drops.List))}
+	for i, d := range drops.List {
+		o.Drops[i] = fronttag.Drop(d)
+	}
+	o.Attach(&q.answer.UnknownTags)
+}

@@ -1,0 +1,134 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/front"
+	"sekali/internal/memconn"
+)
+
+const (
+	// inProcessName names the listener of connections in memory, which every node has.
+	inProcessName = "IN_PROCESS"
+	// inProcessHost is what that listener advertises. No resolver knows such a name.
+	inProcessHost = "node-%d.sekali.invalid"
+	inProcessPort = 9092
+
+	// ownerPrincipal is a super user that no login can be: those are all of the type User.
+	ownerPrincipal = "Process:sekali"
+	ownerHost      = "127.0.0.1"
+)
+
+var errNotServing = errors.New("broker: the node does not serve yet")
+
+// openInProcess lets connections in memory in, once the node is assembled.
+func (s *Server) openInProcess() {
+	l := &listener{cfg: Listener{Name: inProcessName}, inProcess: true, port: inProcessPort,
+		host: fmt.Sprintf(inProcessHost, s.nodeID)}
+	s.front = front.New(front.Local{Node: s.nodeID, Addr: fmt.Sprintf("%s:%d", l.host, l.port), Clock: s.clk,
+		Dial: s.dialAs})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inProcess = l
+}
+
+// Front is the node's own client, which Shutdown closes. Its type is internal: use package sekali.
+func (s *Server) Front() *front.Client { return s.front }
+
+// Dial returns a connection in memory for a Kafka client, to which no login and no ACL applies. An address that
+// Metadata gave on such a connection leads to its node, any other to this one.
+func (s *Server) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return s.front.Dial(ctx, "tcp", addr)
+}
+
+func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
+	select {
+	case <-s.stopped:
+		return nil, front.ErrClosed
+	default:
+	}
+	var node int32
+	if _, err := fmt.Sscanf(addr, inProcessHost, &node); err == nil && node != s.nodeID && s.clustered {
+		caller, err := json.Marshal(tunneledCaller{[]byte(as.Principal), as.Host, as.Owner, as.Reserved})
+		if err != nil {
+			return nil, err
+		}
+		return s.core.DialNode(node, string(caller))
+	}
+	theirs, ours := memconn.Pipe("in-process:0", memconn.Addr(addr))
+	if err := s.admitInProcess(ours, as); err != nil {
+		return nil, err
+	}
+	return theirs, nil
+}
+
+// tunneledCaller is a front.Identity between nodes. The principal travels as bytes: it need not be UTF-8.
+type tunneledCaller struct {
+	Principal       []byte
+	Host            string
+	Owner, Reserved bool
+}
+
+// tunneled serves a connection that another node makes on a caller's behalf.
+func (s *Server) tunneled(nc net.Conn, caller string) {
+	var c tunneledCaller
+	err := json.Unmarshal([]byte(caller), &c)
+	if err == nil {
+		err = s.admitInProcess(nc,
+			front.Identity{Principal: string(c.Principal), Host: c.Host, Owner: c.Owner, Reserved: c.Reserved})
+	}
+	if err != nil {
+		s.hangUp(nc)
+	}
+}
+
+// admitInProcess starts a connection that has its identity. It takes no descriptor and counts against no limit of
+// connections: whoever makes it has admitted the caller.
+func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
+	who := auth.Principal{Name: cmp.Or(as.Principal, auth.Anonymous), Host: as.Host}
+	if as.Owner {
+		who = auth.Principal{Name: ownerPrincipal, Host: ownerHost}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.stopping:
+		return front.ErrClosed
+	case s.inProcess == nil:
+		return errNotServing
+	}
+	c := newConn(s, s.inProcess, nc, who.Host)
+	c.remote, c.reserved = net.JoinHostPort(who.Host, "0"), as.Reserved
+	c.ident.Store(&identity{Principal: who})
+	s.conns[c] = struct{}{}
+	s.metrics.ConnOpened()
+	s.goroutines.Go(c.read)
+	s.goroutines.Go(c.write)
+	return nil
+}
+
+func isReservedID(txnID string) bool { return strings.HasPrefix(txnID, front.ReservedIDs) }
+
+// rejectReserved keeps clients from taking or ending the transactional ids of nodes, also without an authorizer.
+func (c *conn) rejectReserved(req kmsg.Request) kmsg.Response {
+	switch req := req.(type) {
+	case *kmsg.InitProducerIDRequest:
+		if !c.reserved && isReservedID(orEmpty(req.TransactionalID)) {
+			return &kmsg.InitProducerIDResponse{Version: req.Version, ErrorCode: noTxn.Code, ProducerID: -1, ProducerEpoch: -1}
+		}
+	case *kmsg.EndTxnRequest:
+		if !c.reserved && isReservedID(req.TransactionalID) {
+			return &kmsg.EndTxnResponse{Version: req.Version, ErrorCode: noTxn.Code, ProducerID: -1, ProducerEpoch: -1}
+		}
+	}
+	return nil
+}

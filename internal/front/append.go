@@ -1,0 +1,285 @@
+package front
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/batch"
+)
+
+const (
+	idBytesMax = 256
+	// sequencesMax is how many partitions an idempotent producer remembers before another takes its place.
+	sequencesMax = 10_000
+)
+
+// AppendOptions are the options of Append.
+type AppendOptions struct {
+	Expect        *Position // the records go to that partition, and only if its log ends at that offset
+	FirstAlone    bool      // the other partitions are sent only after that of record 0 has succeeded
+	NoWait        bool      // ErrPending is returned and not waited out
+	PartitionsMax int       // if above 0, records for more partitions are ErrInvalid
+}
+
+// producer is a producer id with its sequence numbers. One call has it at a time.
+type producer struct {
+	pid       int64
+	epoch     int16
+	txnID     *string
+	sequences map[topicPartition]int32 // the next of each
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// part is the records of one call for one partition: one batch.
+type part struct {
+	partition int32
+	indexes   []int // of its records in the call
+	bytes     int   // of keys, values, headers and ids
+	ids       bool
+
+	batch     batch.View // nil: to be built
+	err       *Error     // of the last attempt
+	done      bool       // stored, or failed for good
+	uncertain bool       // an attempt may have stored it
+}
+
+// appending is one call.
+type appending struct {
+	Caller
+	topic    string
+	records  []Record
+	o        AppendOptions
+	idHeader string
+	parts    []*part // that of record 0 first
+	results  []Result
+}
+
+// Append stores records and returns when they are durable. Those of one partition are stored all or not at all. The
+// results are nil if nothing was sent; else there is one for each record, and the error is the first of theirs.
+func (c Caller) Append(ctx context.Context, topic string, records []Record, o AppendOptions) ([]Result, error) {
+	a, err := c.plan(ctx, topic, records, o)
+	if err != nil || len(records) == 0 {
+		return nil, err.orNil()
+	}
+	lent, err := c.c.producers.borrow(ctx, c.c)
+	if err != nil {
+		return nil, err
+	}
+	defer c.c.producers.giveBack(lent)
+	a.run(func(parts []*part) { a.deliverAs(ctx, lent, parts) })
+	for _, p := range a.parts {
+		// A batch that may yet be stored must not share its sequence numbers with another.
+		if p.err != nil && p.uncertain || lent.item != nil && len(lent.item.sequences) > sequencesMax {
+			lent.item = nil
+		}
+	}
+	results, err := a.finish()
+	return results, err.orNil()
+}
+
+// deliverAs delivers parts with an idempotent producer. One that a log no longer follows, as after its topic was
+// created again, is replaced.
+func (a *appending) deliverAs(ctx context.Context, lent *loan[producer], parts []*part) {
+	for replaced := false; ; replaced = true {
+		if lent.item == nil {
+			p := &producer{pid: -1, epoch: -1}
+			if err := a.c.retry(ctx, func() *Error { return a.initProducer(ctx, p, 0) }); err != nil {
+				for _, part := range parts {
+					part.err = err
+				}
+				return
+			}
+			lent.item = p
+		}
+		a.deliver(ctx, lent.item, parts)
+		var lost []*part
+		for _, p := range parts {
+			if p.err.hasCode(kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch) {
+				if lent.item = nil; !p.uncertain && !replaced {
+					*p = part{partition: p.partition, indexes: p.indexes, bytes: p.bytes, ids: p.ids}
+					lost = append(lost, p)
+				}
+			}
+		}
+		if parts = lost; parts == nil {
+			return
+		}
+	}
+}
+
+// initProducer makes one attempt at a producer id, or at the next epoch of the one that p has.
+func (c Caller) initProducer(ctx context.Context, p *producer, timeoutMs int32) *Error {
+	req := &kmsg.InitProducerIDRequest{Version: 5, TransactionalID: p.txnID, TransactionTimeoutMillis: timeoutMs,
+		ProducerID: p.pid, ProducerEpoch: p.epoch}
+	take := func(resp *kmsg.InitProducerIDResponse, err *Error) *Error {
+		if err == nil {
+			p.pid, p.epoch, p.sequences = resp.ProducerID, resp.ProducerEpoch, map[topicPartition]int32{}
+		}
+		return err
+	}
+	if p.txnID != nil {
+		key := txnKey(*p.txnID)
+		return coordinate(ctx, c, key, req, func(resp *kmsg.InitProducerIDResponse) *Error {
+			return take(resp, key.error(resp.ErrorCode))
+		})
+	}
+	got, err := c.anyNode(ctx, req, 0)
+	if err != nil {
+		return err
+	}
+	resp := got.(*kmsg.InitProducerIDResponse)
+	if err = codeError(resp.ErrorCode, nil, "producer", clientID); err.is(ErrDenied) {
+		err.Message = "the caller may write to no topic"
+	}
+	return take(resp, err)
+}
+
+// plan checks the records and divides them among partitions.
+func (c Caller) plan(ctx context.Context, topic string, records []Record, o AppendOptions) (*appending, *Error) {
+	if err := checkRecords(topic, records, &o); err != nil {
+		return nil, err
+	}
+	a := &appending{Caller: c, topic: topic, records: records, o: o}
+	return a, c.c.retry(ctx, func() *Error { return c.withRoute(ctx, topic, a.divide) })
+}
+
+func checkRecords(topic string, records []Record, o *AppendOptions) *Error {
+	switch e := o.Expect; {
+	case e == nil:
+	case e.Topic != topic && e.Topic != "", e.Offset < 0:
+		return errorf(ErrInvalid, "the expected end must be an offset of topic %.300q, 0 or above", topic)
+	case len(records) == 0:
+		return errorf(ErrInvalid, "an expected end needs at least one record")
+	}
+	for i := range records {
+		switch r := &records[i]; {
+		case len(r.ID) > idBytesMax:
+			return errorf(ErrInvalid, "the id of record %d has %d bytes; at most %d are allowed", i, len(r.ID), idBytesMax)
+		case !r.Time.IsZero() && r.Time.UnixMilli() < 0:
+			return errorf(ErrInvalid, "the time of record %d is before 1970", i)
+		case o.Expect != nil && r.Partition != nil && *r.Partition != o.Expect.Partition:
+			return errorf(ErrInvalid, "record %d names partition %d, but the expected end is of partition %d", i,
+				*r.Partition, o.Expect.Partition)
+		}
+	}
+	return nil
+}
+
+func (a *appending) divide(to *route) *Error {
+	a.parts, a.idHeader = nil, to.Dedup.Header
+	var last *part
+	parts, own := map[int32]*part{}, to.nextInTurn()
+	for i := range a.records {
+		r := &a.records[i]
+		n := partitionOf(r, int32(len(to.leaders)), own)
+		if a.o.Expect != nil {
+			n = a.o.Expect.Partition
+		}
+		if last == nil || last.partition != n {
+			last = parts[n]
+		}
+		if last == nil {
+			if _, err := to.leader(n); err.is(ErrNotFound) {
+				return err
+			}
+			last = &part{partition: n, indexes: make([]int, 0, min(len(a.records), 32))}
+			parts[n], a.parts = last, append(a.parts, last)
+		}
+		last.add(i, r)
+		switch {
+		case r.ID != "" && to.Dedup.WindowMs == 0:
+			return errorf(ErrDedupOff, "record %d has an id; set sekali.dedup.window.ms of topic %q", i, a.topic)
+		case last.bytes > int(to.BatchBytesMax):
+			return errorf(ErrTooLarge, "the records for partition %d of topic %q are past its max.message.bytes of %d; "+
+				"append fewer at once, or raise that setting", n, a.topic, to.BatchBytesMax)
+		}
+	}
+	if most := a.o.PartitionsMax; most > 0 && len(a.parts) > most {
+		return errorf(ErrInvalid, "the records go to %d partitions; at most %d are allowed at once", len(a.parts), most)
+	}
+	return nil
+}
+
+// recordBytesMin is the size of a record that has nothing.
+const recordBytesMin = 7
+
+func (p *part) add(i int, r *Record) {
+	p.indexes, p.ids = append(p.indexes, i), p.ids || r.ID != ""
+	p.bytes += recordBytesMin + len(r.Key) + len(r.Value) + len(r.ID)
+	for _, h := range r.Headers {
+		p.bytes += 2 + len(h.Name) + len(h.Value)
+	}
+}
+
+// run delivers the parts in the order that the options ask for.
+func (a *appending) run(deliver func([]*part)) {
+	a.results = make([]Result, len(a.records))
+	if !a.o.FirstAlone || len(a.parts) == 1 {
+		deliver(a.parts)
+		return
+	}
+	first, rest := a.parts[0], a.parts[1:]
+	if deliver(a.parts[:1]); first.err == nil {
+		deliver(rest)
+		return
+	}
+	for _, p := range rest {
+		p.err, p.uncertain = first.err, first.uncertain
+	}
+}
+
+// finish puts the errors into the results.
+func (a *appending) finish() (_ []Result, first *Error) {
+	for _, p := range a.parts {
+		if p.err == nil {
+			continue
+		}
+		// These verdicts come after the test for a duplicate, so an earlier attempt was not stored either.
+		judged := p.err.is(ErrMoved) || p.err.is(ErrConflict)
+		if p.uncertain && !judged {
+			p.err = p.err.unknown("append the records again with the same ids")
+		}
+		for _, i := range p.indexes {
+			a.results[i] = Result{Position: Position{a.topic, p.partition, -1}, Err: p.err}
+		}
+		if first == nil {
+			first = p.err
+		}
+	}
+	return a.results, first
+}
+
+// build makes the batch of a part, with the producer's next sequence numbers.
+func (a *appending) build(p *part, by *producer) {
+	now := a.c.clk.Wall()
+	var b batch.Builder
+	b.Grow(p.bytes + len(p.indexes)*(16+len(a.idHeader)))
+	var headers []batch.Header
+	for n, i := range p.indexes {
+		r, ms := &a.records[i], now
+		if !r.Time.IsZero() {
+			ms = r.Time.UnixMilli()
+		}
+		if n == 0 {
+			b.BaseTime = ms
+		}
+		if headers = headers[:0]; r.ID != "" {
+			headers = append(headers, batch.Header{Key: a.idHeader, Value: []byte(r.ID)})
+		}
+		for _, h := range r.Headers {
+			headers = append(headers, batch.Header{Key: h.Name, Value: h.Value})
+		}
+		b.Add(batch.Record{TimeDelta: ms - b.BaseTime, Key: r.Key, Value: r.Value, Headers: headers})
+	}
+	var attrs batch.Attrs
+	if by.txnID != nil {
+		attrs = batch.AttrTransactional
+	}
+	p.batch = b.Done(attrs, by.pid, by.epoch, by.sequences[topicPartition{a.topic, p.partition}])
+}

@@ -1,0 +1,165 @@
+package front
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/batch"
+	"sekali/internal/fronttag"
+)
+
+const (
+	// produceWait is how long a leader may wait for a flush and its replicas, before the batch is sent again.
+	produceWait = 5 * time.Second
+	// requestBytes is where a further batch begins another request.
+	requestBytes = 1 << 20
+)
+
+// shipment is one Produce request.
+type shipment struct {
+	addr  string
+	parts []*part
+	bytes int
+}
+
+// deliver sends parts until each is stored or has an error. A batch that is sent again has the same sequence numbers.
+func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
+	for _, p := range parts {
+		a.build(p, by)
+	}
+	open := slices.Clone(parts)
+	err := a.c.retry(ctx, func() *Error {
+		to, _, err := a.route(ctx, a.topic)
+		if err != nil {
+			return err
+		}
+		a.shipAll(ctx, by, to, open)
+		if open = slices.DeleteFunc(open, func(p *part) bool { return p.done }); len(open) == 0 {
+			return nil
+		}
+		if !open[0].err.is(ErrPending) {
+			a.c.forgetRoute(a.topic)
+		}
+		return open[0].err
+	})
+	for _, p := range open {
+		p.err = err
+	}
+	for _, p := range parts {
+		if p.err == nil {
+			key := topicPartition{a.topic, p.partition}
+			by.sequences[key] = batch.SeqAdd(by.sequences[key], int32(len(p.indexes)))
+		}
+	}
+}
+
+// shipAll makes one attempt at each part, at all leaders at once.
+func (a *appending) shipAll(ctx context.Context, by *producer, to *route, parts []*part) {
+	var all []*shipment
+	for _, p := range parts {
+		var addr string
+		if addr, p.err = to.leader(p.partition); p.err != nil {
+			p.done = !p.err.retriable
+			continue
+		}
+		i := slices.IndexFunc(all, func(s *shipment) bool { return s.addr == addr && s.bytes+len(p.batch) <= requestBytes })
+		if i < 0 {
+			i, all = len(all), append(all, &shipment{addr: addr})
+		}
+		all[i].parts, all[i].bytes = append(all[i].parts, p), all[i].bytes+len(p.batch)
+	}
+	if len(all) == 1 {
+		a.ship(ctx, by, all[0])
+		return
+	}
+	var wg sync.WaitGroup
+	for _, s := range all {
+		wg.Go(func() { a.ship(ctx, by, s) })
+	}
+	wg.Wait()
+}
+
+func (a *appending) ship(ctx context.Context, by *producer, s *shipment) {
+	t := kmsg.ProduceRequestTopic{Topic: a.topic, Partitions: make([]kmsg.ProduceRequestTopicPartition, len(s.parts))}
+	for i, p := range s.parts {
+		var c fronttag.Conditions
+		if a.o.Expect != nil {
+			c.Expect, c.End = true, a.o.Expect.Offset
+		}
+		if p.ids {
+			c.IDHeader = a.idHeader
+		}
+		t.Partitions[i].Partition, t.Partitions[i].Records = p.partition, p.batch
+		c.Attach(&t.Partitions[i].UnknownTags)
+	}
+	got, err := a.send(ctx, s.addr, &kmsg.ProduceRequest{Version: 12, TransactionID: by.txnID, Acks: -1,
+		TimeoutMillis: int32(produceWait.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{t}}, produceWait)
+	resp, _ := got.(*kmsg.ProduceResponse)
+	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(s.parts)) {
+		err = malformed("a partition")
+		err.sent = true
+	}
+	for i, p := range s.parts {
+		if err != nil {
+			p.err, p.uncertain = err, p.uncertain || err.sent
+		} else {
+			a.settle(p, &resp.Topics[0].Partitions[i])
+		}
+		p.done = p.err == nil || !p.err.retriable
+	}
+}
+
+// settle takes the response for a part.
+func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
+	outcome := fronttag.OutcomeOf(&resp.UnknownTags)
+	if p.err = partitionError(resp.ErrorCode, resp.ErrorMessage, a.topic); p.err != nil {
+		if len(resp.ErrorRecords) > 0 {
+			if n := resp.ErrorRecords[0].RelativeOffset; n >= 0 && int(n) < len(p.indexes) {
+				p.err.Message = fmt.Sprintf("record %d: %s", p.indexes[n], p.err.Message)
+			}
+		}
+		p.uncertain = p.uncertain || outcome.Verdict < fronttag.Rejected
+		a.explain(p, &outcome)
+		return
+	}
+	base := resp.BaseOffset
+	if outcome.Verdict == fronttag.Dropped {
+		base = outcome.Offset
+	}
+	for n, i := range p.indexes {
+		a.results[i].Position = Position{a.topic, p.partition, base + int64(n)}
+	}
+	for _, d := range outcome.Drops {
+		if d.Index >= 0 && int(d.Index) < len(p.indexes) {
+			a.results[p.indexes[d.Index]] = Result{Position: Position{a.topic, d.Partition, d.Offset}, Duplicate: true}
+		}
+	}
+}
+
+// explain refines the error of a part by the broker's verdict.
+func (a *appending) explain(p *part, outcome *fronttag.Outcome) {
+	err := p.err
+	switch outcome.Verdict {
+	case fronttag.Moved:
+		err.Kind, err.Actual = ErrMoved, outcome.Offset
+		err.Message = fmt.Sprintf("partition %d of topic %q ends at offset %d; read up to there and decide again",
+			p.partition, a.topic, outcome.Offset)
+	case fronttag.DedupOff: // the route has said otherwise
+		a.c.forgetRoute(a.topic)
+		err.Kind = ErrDedupOff
+	case fronttag.IDConflict:
+		err.Kind = ErrConflict
+	case fronttag.IDPending:
+		err.Kind, err.retriable = ErrPending, !a.o.NoWait || p.uncertain
+	case fronttag.IDsFull:
+		err.Kind, err.retriable = ErrFull, false
+	case fronttag.DiskFull:
+		err.Kind, err.Cause, err.retriable = ErrStorage, ErrFull, false
+		err.Message = fmt.Sprintf("topic %q: the leader's disk is full", a.topic)
+	}
+}

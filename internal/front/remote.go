@@ -1,0 +1,165 @@
+package front
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"sekali/internal/clock"
+)
+
+// dialWait bounds a TCP connect with its TLS handshake.
+const dialWait = 5 * time.Second
+
+// Remote describes a daemon or a cluster that is reached over TCP.
+type Remote struct {
+	Addrs          []string
+	TLS            *tls.Config
+	User, Password string
+	Mechanism      string // SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN; empty: the first
+	// Dial replaces net.Dialer.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Connect tries each address once, and fails unless one has a broker that knows the private tags and accepts the login.
+func Connect(ctx context.Context, r Remote) (*Client, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	c := newClient(clock.Real(), slices.Clone(r.Addrs))
+	c.remote = &r
+	var err *Error
+	for range r.Addrs {
+		if _, err = c.As(Identity{}).metadata(ctx, []kmsg.MetadataRequestTopic{}); err == nil {
+			return c, nil
+		}
+		if !err.retriable {
+			break
+		}
+	}
+	c.Close()
+	switch closed := errors.Is(err, io.EOF); {
+	case closed && err.sent && r.User == "":
+		err.Message += " (does the listener want a user and a password?)"
+	case closed && r.TLS == nil:
+		err.Message += " (does the listener want TLS?)"
+	}
+	return nil, err
+}
+
+func (r *Remote) check() *Error {
+	if len(r.Addrs) == 0 {
+		return errorf(ErrInvalid, "no address to connect to")
+	}
+	for _, addr := range r.Addrs {
+		if _, _, err := net.SplitHostPort(addr); err != nil {
+			return errorf(ErrInvalid, "the address %.300q is not HOST:PORT", addr)
+		}
+	}
+	switch {
+	case r.mechanism() == nil:
+		return errorf(ErrInvalid, "unknown mechanism %.100q; use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN", r.Mechanism)
+	case (r.User == "") != (r.Password == ""), r.User == "" && r.Mechanism != "":
+		return errorf(ErrInvalid, "a login needs both a user and a password")
+	}
+	return nil
+}
+
+func (r *Remote) mechanism() sasl.Mechanism {
+	switch strings.ToUpper(r.Mechanism) {
+	case "", "SCRAM-SHA-256":
+		return scram.Auth{User: r.User, Pass: r.Password}.AsSha256Mechanism()
+	case "SCRAM-SHA-512":
+		return scram.Auth{User: r.User, Pass: r.Password}.AsSha512Mechanism()
+	case "PLAIN":
+		return plain.Auth{User: r.User, Pass: r.Password}.AsMechanism()
+	}
+	return nil
+}
+
+// Dial returns a connection for another Kafka client: as the Owner on a local client, else with TLS but no login.
+func (c *Client) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if err := c.ended(ctx); err != nil {
+		return nil, err
+	}
+	if c.local != nil {
+		return c.local.Dial(addr, Owner)
+	}
+	return c.remote.connect(ctx, network, addr)
+}
+
+func (r *Remote) connect(ctx context.Context, network, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialWait)
+	defer cancel()
+	dial := r.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	nc, err := dial(ctx, network, addr)
+	if err != nil || r.TLS == nil {
+		return nc, err
+	}
+	config := r.TLS.Clone()
+	if host, _, err := net.SplitHostPort(addr); err == nil && config.ServerName == "" {
+		config.ServerName = host
+	}
+	secured := tls.Client(nc, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = nc.Close()
+		return nil, err
+	}
+	return secured, nil
+}
+
+// dialError is the error of a connection that did not get as far as a request.
+func dialError(addr string, err error) *Error {
+	if errors.Is(err, ErrClosed) {
+		return &Error{Kind: ErrClosed}
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return &Error{Kind: ErrUnavailable, Message: "connect to " + addr, Cause: err, retriable: !untrusted}
+}
+
+// logIn runs the SASL exchange.
+func (k *conn) logIn(ctx context.Context, r *Remote, now time.Duration) *Error {
+	mechanism := r.mechanism()
+	got, err := k.exchange(ctx, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism.Name()}, 0)
+	if err != nil {
+		return dialError(k.addr, err)
+	}
+	switch offer := got.(*kmsg.SASLHandshakeResponse); {
+	case offer.ErrorCode != 0 && len(offer.SupportedMechanisms) == 0:
+		return errorf(ErrDenied, "the listener at %s has no login; leave out user and password", k.addr)
+	case offer.ErrorCode != 0:
+		return errorf(ErrDenied, "the listener at %s takes the mechanisms %q, not %s", k.addr, offer.SupportedMechanisms,
+			mechanism.Name())
+	}
+	session, token, err := mechanism.Authenticate(ctx, k.addr)
+	for done := false; err == nil && !done; {
+		if got, err = k.exchange(ctx, &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: token}, 0); err != nil {
+			return dialError(k.addr, err)
+		}
+		resp := got.(*kmsg.SASLAuthenticateResponse)
+		if failed := codeError(resp.ErrorCode, resp.ErrorMessage, "user", r.User); failed != nil {
+			return failed
+		}
+		if ms := min(resp.SessionLifetimeMillis, (24 * time.Hour).Milliseconds()); ms > 0 {
+			k.ends = now + time.Duration(ms)*time.Millisecond*3/4
+		}
+		done, token, err = session.Challenge(resp.SASLAuthBytes)
+	}
+	if err != nil {
+		return &Error{Kind: ErrDenied, Message: "login at " + k.addr, Cause: err}
+	}
+	return nil
+}

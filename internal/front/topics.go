@@ -1,0 +1,289 @@
+package front
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+)
+
+// createWait is how long the broker may take to create a topic.
+const createWait = time.Minute
+
+// Topic describes a topic. Its slices are shared and must not be changed.
+type Topic struct {
+	Name          string
+	ID            [16]byte
+	Internal      bool
+	Partitions    []Partition // by number
+	Dedup         Dedup
+	BatchBytesMax int32
+}
+
+// Partition says where a partition is. Leader is -1 if it has none.
+type Partition struct {
+	Leader        int32
+	Replicas, ISR []int32
+}
+
+// Dedup is how a topic treats message ids. With a window of 0 it ignores them.
+type Dedup struct {
+	WindowMs     int64
+	Header       string
+	PerPartition bool
+}
+
+// Bounds are the offsets of a partition: its first, its last stable offset, and its high watermark.
+type Bounds struct{ Start, Stable, End int64 }
+
+func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
+	set, ok := fronttag.TopicOf(&t.UnknownTags)
+	if !ok || t.Topic == nil || len(t.Partitions) == 0 {
+		return Topic{}, false
+	}
+	out := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, BatchBytesMax: set.BatchBytesMax,
+		Dedup: Dedup{set.WindowMs, set.IDHeader, set.PerPartition}, Partitions: make([]Partition, len(t.Partitions))}
+	for i, p := range t.Partitions { // a sekali broker lists them in order
+		out.Partitions[i] = Partition{p.Leader, p.Replicas, p.ISR}
+	}
+	return out, true
+}
+
+// Topic describes a topic as it is now.
+func (c Caller) Topic(ctx context.Context, name string) (Topic, error) {
+	t, err := c.topic(ctx, name)
+	return t, err.orNil()
+}
+
+func (c Caller) topic(ctx context.Context, name string) (t Topic, _ *Error) {
+	err := c.c.retry(ctx, func() *Error {
+		r, err := c.freshRoute(ctx, name)
+		if err == nil {
+			t = r.Topic
+		}
+		return err
+	})
+	return t, err
+}
+
+// Topics lists by name the topics that the caller may describe, without those that are still being created.
+func (c Caller) Topics(ctx context.Context) (all []Topic, _ error) {
+	err := c.c.retry(ctx, func() *Error {
+		resp, err := c.metadata(ctx, nil)
+		if err != nil {
+			return err
+		}
+		for i := range resp.Topics {
+			if t, ok := describe(&resp.Topics[i]); ok {
+				all = append(all, t)
+			}
+		}
+		if len(all) == 0 && len(resp.Topics) > 0 {
+			return errorf(ErrUnavailable, "the node knows no leaders").again()
+		}
+		return nil
+	})
+	slices.SortFunc(all, func(a, b Topic) int { return strings.Compare(a.Name, b.Name) })
+	return all, err.orNil()
+}
+
+// Settings returns all settings of a topic.
+func (c Caller) Settings(ctx context.Context, topic string) (map[string]string, error) {
+	if err := checkName("topic name", topic); err != nil {
+		return nil, err
+	}
+	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}}
+	settings := map[string]string{}
+	err := admin(ctx, c, req, 0, func(resp *kmsg.DescribeConfigsResponse) *Error {
+		if len(resp.Resources) != 1 {
+			return malformed("the topic")
+		}
+		r := &resp.Resources[0]
+		for _, s := range r.Configs {
+			if s.Value != nil {
+				settings[s.Name] = *s.Value
+			}
+		}
+		return codeError(r.ErrorCode, r.ErrorMessage, "topic", topic)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return settings, nil
+}
+
+// admin repeats a request that every node serves. judge finds the error in the response.
+func admin[R kmsg.Response](ctx context.Context, c Caller, req kmsg.Request, wait time.Duration,
+	judge func(R) *Error) *Error {
+	return c.c.retry(ctx, func() *Error {
+		resp, err := c.anyNode(ctx, req, wait)
+		if err == nil {
+			err = judge(resp.(R))
+		}
+		if err.is(ErrStorage) {
+			err.retriable = false
+		}
+		return err
+	})
+}
+
+// EnsureTopic creates a topic, or gives these settings to the one that exists. That one must have at least so many
+// partitions, or the error is ErrConflict.
+func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, settings map[string]string) error {
+	if partitions < 1 {
+		return errorf(ErrInvalid, "a topic has at least 1 partition, not %d", partitions)
+	}
+	for setting, value := range settings {
+		if len(setting) > nameBytesMax || len(value) > nameBytesMax {
+			return errorf(ErrInvalid, "the setting %.100q or its value has more than %d bytes", setting, nameBytesMax)
+		}
+	}
+	defer c.c.forgetRoute(name)
+	t, err := c.topic(ctx, name)
+	if err.is(ErrNotFound) {
+		if err = c.create(ctx, name, partitions, settings); !err.hasCode(kerr.TopicAlreadyExists) {
+			return err.orNil()
+		}
+		t, err = c.topic(ctx, name)
+	}
+	if err != nil {
+		return err
+	}
+	if len(t.Partitions) < int(partitions) {
+		return errorf(ErrConflict, "topic %q has %d partitions, not %d; more would move keys, so add them yourself",
+			name, len(t.Partitions), partitions)
+	}
+	return c.configure(ctx, name, settings)
+}
+
+func (c Caller) create(ctx context.Context, name string, partitions int32, settings map[string]string) *Error {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1}
+	for _, setting := range slices.Sorted(maps.Keys(settings)) {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: setting, Value: new(settings[setting])})
+	}
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(createWait.Milliseconds()),
+		Topics: []kmsg.CreateTopicsRequestTopic{t}}
+	return admin(ctx, c, req, createWait, func(resp *kmsg.CreateTopicsResponse) *Error {
+		if len(resp.Topics) != 1 {
+			return malformed("the topic")
+		}
+		return codeError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "topic", name)
+	})
+}
+
+// configure sets those settings that differ, so that a caller whose topic is as it wants needs no right to alter it.
+func (c Caller) configure(ctx context.Context, topic string, settings map[string]string) error {
+	if len(settings) == 0 {
+		return nil
+	}
+	now, err := c.Settings(ctx, topic)
+	if err != nil {
+		return err
+	}
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if value, known := now[name]; !known || value != settings[name] {
+			r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(settings[name])})
+		}
+	}
+	if r.Configs == nil {
+		return nil
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
+	return admin(ctx, c, req, 0, func(resp *kmsg.IncrementalAlterConfigsResponse) *Error {
+		if len(resp.Resources) != 1 {
+			return malformed("the topic")
+		}
+		return codeError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "topic", topic)
+	}).orNil()
+}
+
+// Bounds returns the offsets of each partition of a topic.
+func (c Caller) Bounds(ctx context.Context, topic string) (all []Bounds, _ error) {
+	err := c.c.retry(ctx, func() *Error {
+		r, err := c.freshRoute(ctx, topic)
+		if err != nil {
+			return err
+		}
+		led := map[string][]int32{}
+		for p := range int32(len(r.leaders)) {
+			addr, err := r.leader(p)
+			if err != nil {
+				return err
+			}
+			led[addr] = append(led[addr], p)
+		}
+		all = make([]Bounds, len(r.leaders))
+		for addr, partitions := range led {
+			found, err := c.bounds(ctx, addr, topic, partitions)
+			if err != nil {
+				return err
+			}
+			for i, p := range partitions {
+				all[p] = found[i]
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// bounds asks a leader for the three offsets in rising order, so that they are in order although the log moves.
+func (c Caller) bounds(ctx context.Context, addr, topic string, partitions []int32) ([]Bounds, *Error) {
+	var found [3][]int64
+	for i, which := range []int64{Earliest, Latest, Latest} {
+		var err *Error
+		if found[i], err = c.listOffsets(ctx, addr, topic, partitions, which, i != 1); err != nil {
+			return nil, err
+		}
+	}
+	all := make([]Bounds, len(partitions))
+	for i := range all {
+		all[i] = Bounds{found[0][i], found[1][i], found[2][i]}
+	}
+	return all, nil
+}
+
+func isolation(uncommitted bool) int8 {
+	if uncommitted {
+		return 0
+	}
+	return 1
+}
+
+func (c Caller) listOffsets(ctx context.Context, addr, topic string, partitions []int32, which int64,
+	uncommitted bool) ([]int64, *Error) {
+	t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+	for _, p := range partitions {
+		t.Partitions = append(t.Partitions,
+			kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: which})
+	}
+	got, err := c.send(ctx, addr, &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1,
+		IsolationLevel: isolation(uncommitted), Topics: []kmsg.ListOffsetsRequestTopic{t}}, 0)
+	if err != nil {
+		return nil, err
+	}
+	resp := got.(*kmsg.ListOffsetsResponse)
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(partitions) {
+		return nil, malformed("a partition")
+	}
+	offsets := make([]int64, len(partitions))
+	for i, p := range resp.Topics[0].Partitions {
+		if err := partitionError(p.ErrorCode, nil, topic); err != nil {
+			return nil, err
+		}
+		offsets[i] = p.Offset
+	}
+	return offsets, nil
+}

@@ -1,0 +1,231 @@
+package front
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+	"sekali/internal/twophase"
+)
+
+// ownPatience is how long a node's own transaction waits for another that has staged the same offset.
+const ownPatience = time.Second
+
+// transaction is one run of Writer.Transact.
+type transaction struct {
+	w *Writer
+
+	mu       sync.Mutex // held during a step
+	begun    bool       // a request has been sent
+	prepared bool       // or it may be
+	closed   bool
+	decided  bool // a commit may have reached the coordinator
+	failed   *Error
+	staged   map[groupPartition]advance
+}
+
+type groupPartition struct {
+	group string
+	topicPartition
+}
+
+type advance struct{ from, to int64 }
+
+// Tx is a transaction. Its steps run one after another, and it aborts if any of them fails.
+type Tx struct {
+	t      *transaction
+	caller Caller
+}
+
+// As returns the same transaction for another caller.
+func (tx *Tx) As(id Identity) *Tx {
+	id.Reserved = tx.caller.as.Reserved
+	return &Tx{tx.t, tx.caller.c.As(id)}
+}
+
+func (t *transaction) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+}
+
+// usable returns why no step may follow; under mu.
+func (t *transaction) usable() *Error {
+	switch {
+	case t.closed:
+		return errorf(ErrClosed, "the transaction has ended with its function")
+	case t.failed != nil:
+		return t.failed
+	case t.prepared:
+		return errorf(ErrInvalid, "nothing may follow Prepare in a transaction")
+	}
+	return nil
+}
+
+// doom notes the failure of a step. The transaction will abort, so the step's own outcome no longer matters.
+func (t *transaction) doom(err *Error) *Error {
+	if err.is(ErrFenced) {
+		err.Message += " (another writer has taken the id, or the transaction has timed out)"
+	}
+	t.failed = err
+	return err
+}
+
+func (t *transaction) commit(ctx context.Context) *Error {
+	if !t.begun {
+		return nil
+	}
+	uncertain, err := t.w.end(ctx, true)
+	switch t.decided = uncertain; {
+	case err == nil:
+		return nil
+	case uncertain && !t.prepared:
+		return err.unknown("the transaction may have committed")
+	}
+	return t.doom(err)
+}
+
+// fail ends a transaction that did not commit, or not for sure, and returns the error of Transact.
+func (t *transaction) fail(ctx context.Context, cause error) error {
+	if t.prepared {
+		t.w.ended = errorf(ErrInDoubt, "call Recover with the id %q, which decides it by the stored token", t.w.key.name)
+		return t.w.ended.because(cause)
+	}
+	if t.begun && !t.decided {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer t.w.caller.c.clk.AfterFunc(abortWait, cancel).Stop()
+		_, _ = t.w.end(ctx, false) // else the next transaction repeats it, or the timeout aborts
+	}
+	return cause
+}
+
+// Append is Caller.Append in the transaction. The positions hold if it commits.
+func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o AppendOptions) ([]Result, error) {
+	t := tx.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.usable(); err != nil {
+		return nil, err
+	}
+	a, err := tx.caller.plan(ctx, topic, records, o)
+	if err != nil {
+		return nil, t.doom(err)
+	}
+	if len(records) == 0 {
+		return nil, nil
+	}
+	t.begun = true
+	a.run(func(parts []*part) { a.deliver(ctx, &t.w.producer, parts) })
+	for _, p := range a.parts {
+		p.uncertain = false // the abort settles it
+	}
+	results, err := a.finish()
+	return results, t.doom(err).orNil()
+}
+
+// Advance stages an offset of a group, if the group has no members and its offset is from; -1 stands for none. It waits
+// for another transaction that has staged one.
+func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) error {
+	t := tx.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.usable(); err != nil {
+		return err
+	}
+	return t.doom(tx.advance(ctx, group, from, to)).orNil()
+}
+
+func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Error {
+	t, c := tx.t, tx.caller
+	if from.Topic != to.Topic || from.Partition != to.Partition || from.Offset < -1 || to.Offset < 0 {
+		return errorf(ErrInvalid, "from and to must be offsets of one partition, 0 or above; from may be -1 for none")
+	}
+	if err := checkName("topic name", to.Topic); err != nil {
+		return err
+	}
+	key, step := groupPartition{group, topicPartition{to.Topic, to.Partition}}, advance{from.Offset, to.Offset}
+	if before, ok := t.staged[key]; ok { // the broker compares with what is committed
+		if before.to != from.Offset {
+			return groupMoved(group, from, before.to)
+		}
+		step.from = before.from
+	}
+	err := tx.stage(ctx, key, step)
+	if err.is(ErrOutOfRange) {
+		now, err := c.committed(ctx, group, []kmsg.OffsetFetchRequestTopic{
+			{Topic: to.Topic, Partitions: []int32{to.Partition}}})
+		if err != nil || len(now) != 1 {
+			return errorf(ErrUnavailable, "group %q is not at offset %d, and its offset cannot be read", group, from.Offset)
+		}
+		return groupMoved(group, from, now[0].Offset)
+	}
+	if err != nil {
+		return err
+	}
+	if t.staged == nil {
+		t.staged = map[groupPartition]advance{}
+	}
+	t.staged[key] = step
+	return nil
+}
+
+func groupMoved(group string, from Position, actual int64) *Error {
+	err := errorf(ErrMoved, "group %q is at offset %d of partition %d of topic %q, not at %d; go on from there", group,
+		actual, from.Partition, from.Topic, from.Offset)
+	err.Actual = actual
+	return err
+}
+
+func (tx *Tx) stage(ctx context.Context, at groupPartition, step advance) *Error {
+	w, c, key := tx.t.w, tx.caller, groupKey(at.group)
+	p := kmsg.TxnOffsetCommitRequestTopicPartition{Partition: at.partition, Offset: step.to, LeaderEpoch: -1}
+	fronttag.AttachFrom(&p.UnknownTags, step.from)
+	req := &kmsg.TxnOffsetCommitRequest{Version: 5, TransactionalID: w.key.name, Group: at.group, Generation: -1,
+		ProducerID: w.producer.pid, ProducerEpoch: w.producer.epoch, Topics: []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: at.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}}
+	tx.t.begun = true
+	began := c.c.clk.Mono()
+	return c.c.retry(ctx, func() *Error {
+		err := coordinate(ctx, c, key, req, func(resp *kmsg.TxnOffsetCommitResponse) *Error {
+			if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+				return malformed("the partition")
+			}
+			return key.error(resp.Topics[0].Partitions[0].ErrorCode)
+		})
+		switch {
+		case err.is(ErrPending) && w.own:
+			err.retriable = c.c.clk.Mono()-began < ownPatience
+		case err.is(ErrNotFound):
+			err.Message = fmt.Sprintf("there is no partition %d of topic %q", at.partition, at.topic)
+		}
+		return err
+	})
+}
+
+// Prepare takes the timeout from the transaction and returns its token. From the call on only the token's being stored
+// decides the outcome.
+func (tx *Tx) Prepare(ctx context.Context) (twophase.Token, error) {
+	t, w := tx.t, tx.t.w
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch err := t.usable(); {
+	case err != nil:
+		return twophase.Token{}, err
+	case w.claim == 0:
+		return twophase.Token{}, t.doom(errorf(ErrInvalid, "Prepare needs a Writer from Recover"))
+	case !t.begun:
+		return twophase.Token{}, t.doom(errorf(ErrInvalid, "Prepare needs a record or an offset in the transaction"))
+	}
+	t.prepared = true
+	token, err := w.caller.TwoPhase().Prepare(ctx, w.key.name, w.claim)
+	if err != nil {
+		err = twoPhaseError(err, w.key.name)
+		t.failed = &Error{Kind: ErrInDoubt, Message: "Prepare failed", Cause: err}
+	}
+	return token, err
+}

@@ -1,0 +1,220 @@
+package front
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/twophase"
+)
+
+const (
+	// ownTimeout is the timeout of a node's own transactions.
+	ownTimeout = 10 * time.Second
+	// abortWait is how long an abort is tried, also after the caller's context has ended.
+	abortWait = 2 * time.Second
+)
+
+// Writer is the producer of a transactional id. Its transactions run one after another.
+type Writer struct {
+	turn    chan struct{} // holds an element while a transaction runs; it guards the rest
+	caller  Caller
+	key     coordinatorKey
+	timeout time.Duration
+	claim   twophase.Claim // 0: not from Recover
+	own     bool           // one of the node's ReservedIDs
+
+	producer producer
+	owed     *bool  // a commit (true) or abort that got no response
+	stale    bool   // the epoch has ended, by a timeout or by a successor
+	ended    *Error // of every later transaction
+}
+
+func (c Caller) newWriter(id string, timeout time.Duration) *Writer {
+	return &Writer{turn: make(chan struct{}, 1), caller: c, key: txnKey(id), timeout: timeout,
+		producer: producer{pid: -1, epoch: -1, txnID: &id}}
+}
+
+// Writer fences the producer that had a transactional id, and aborts its open transaction. It waits while that is
+// prepared.
+func (c Caller) Writer(ctx context.Context, id string, timeout time.Duration) (*Writer, error) {
+	w := c.newWriter(id, timeout)
+	if _, err := w.init(ctx); err != nil {
+		if err.hasCode(kerr.ConcurrentTransactions) {
+			err.Message += " (if the id has a prepared transaction, use Recover)"
+		}
+		return nil, err
+	}
+	return w, nil
+}
+
+// init gets the next epoch. repeated: an attempt without a response may have got one before.
+func (w *Writer) init(ctx context.Context) (repeated bool, _ *Error) {
+	err := w.caller.c.retry(ctx, func() *Error {
+		err := w.caller.initProducer(ctx, &w.producer, int32(w.timeout.Milliseconds()))
+		repeated = repeated || mayHaveHappened(err)
+		return err
+	})
+	return repeated, err
+}
+
+// mayHaveHappened reports whether a coordinator may have done what it responded to with err.
+func mayHaveHappened(err *Error) bool {
+	return err != nil && (err.sent || err.hasCode(kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.RequestTimedOut))
+}
+
+// TwoPhase returns the three calls of prepared transactions.
+func (c Caller) TwoPhase() twophase.Client { return twophase.Client{Via: c, Clock: c.c.clk} }
+
+// twoPhaseError gives the error of one of those calls a kind.
+func twoPhaseError(err error, id string) error {
+	if rejected, ok := errors.AsType[*twophase.Error](err); ok {
+		return codeError(rejected.Code.Code, &rejected.Reason, "transactional id", id)
+	}
+	return err
+}
+
+// Recover returns a Writer that can prepare. It first decides a transaction that the id has left prepared: that commits
+// if stored returns its token. stored must fence earlier instances in the database, and may be called more than once.
+func (c Caller) Recover(ctx context.Context, id string, timeout time.Duration,
+	stored func(context.Context) (twophase.Token, error)) (*Writer, error) {
+	for {
+		claim, kept, err := c.TwoPhase().Recover(ctx, id)
+		if err != nil {
+			return nil, twoPhaseError(err, id)
+		}
+		token, err := stored(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if !kept.IsZero() {
+			if err := c.TwoPhase().Complete(ctx, id, kept, kept == token); err != nil {
+				return nil, twoPhaseError(err, id)
+			}
+		}
+		w := c.newWriter(id, timeout)
+		w.claim = claim
+		switch repeated, err := w.init(ctx); {
+		case err != nil:
+			return nil, err
+		case !repeated: // else the claim may be void: it holds for exactly one InitProducerId
+			return w, nil
+		}
+	}
+}
+
+// Transact runs fn in a transaction with one of the node's own ids, which times out after 10 s. It needs a client of a
+// node in this process.
+func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
+	if c.c.local == nil {
+		return errorf(ErrInvalid, "only a node has transactional ids of its own")
+	}
+	lent, failed := c.c.writers.borrow(ctx, c.c)
+	if failed != nil {
+		return failed
+	}
+	defer c.c.writers.giveBack(lent)
+	c.as.Reserved = true
+	w := lent.item
+	if w == nil || w.owed != nil || w.stale || w.ended != nil {
+		w = c.newWriter(fmt.Sprintf("%s%d.%d", ReservedIDs, c.c.local.Node, lent.n), ownTimeout)
+		if _, err := w.init(ctx); err != nil {
+			return err
+		}
+		w.own, lent.item = true, w
+	}
+	w.caller = c
+	err := w.Transact(ctx, fn)
+	if errors.Is(err, ErrFenced) { // nobody else has the id
+		return errorf(ErrUnavailable, "the transaction was aborted, probably by its timeout of %v", ownTimeout)
+	}
+	return err
+}
+
+// Transact runs fn once. It commits if fn returns nil and no step has failed, and aborts otherwise, also on a panic.
+// After Tx.Prepare it aborts nothing: a failure is ErrInDoubt and ends the Writer.
+func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
+	select {
+	case w.turn <- struct{}{}:
+	case <-ctx.Done():
+		return &Error{Kind: ErrUnavailable, Message: "another transaction of this Writer runs", Cause: ctx.Err()}
+	}
+	defer func() { <-w.turn }()
+	if err := w.ready(ctx); err != nil {
+		return err
+	}
+	t := &transaction{w: w}
+	returned := false
+	defer func() {
+		if !returned {
+			t.close()
+			_ = t.fail(ctx, errors.New("the function panicked"))
+		}
+	}()
+	err := fn(&Tx{t, w.caller})
+	returned = true
+	if t.close(); err == nil {
+		err = t.failed.orNil()
+	}
+	if err == nil {
+		err = t.commit(ctx).orNil()
+	}
+	if err != nil {
+		return t.fail(ctx, err)
+	}
+	return nil
+}
+
+// ready finishes what the last transaction has left.
+func (w *Writer) ready(ctx context.Context) *Error {
+	if w.ended != nil {
+		return w.ended
+	}
+	if err := w.caller.c.ended(ctx); err != nil {
+		return err
+	}
+	if w.owed != nil {
+		if _, err := w.end(ctx, *w.owed); w.owed != nil {
+			return err
+		}
+	}
+	if w.stale { // with its epoch the request fails if there is a successor, and fences nobody
+		_, err := w.init(ctx)
+		if err.is(ErrFenced) {
+			w.ended = errorf(ErrFenced, "another writer has taken the transactional id %q", w.key.name)
+			return w.ended
+		}
+		w.stale = err != nil
+		return err
+	}
+	return nil
+}
+
+// end commits or aborts. uncertain: an attempt may have done so although the error says otherwise.
+func (w *Writer) end(ctx context.Context, commit bool) (uncertain bool, _ *Error) {
+	p := &w.producer
+	req := &kmsg.EndTxnRequest{Version: 5, TransactionalID: w.key.name, ProducerID: p.pid, ProducerEpoch: p.epoch,
+		Commit: commit}
+	err := w.caller.c.retry(ctx, func() *Error {
+		err := coordinate(ctx, w.caller, w.key, req, func(resp *kmsg.EndTxnResponse) *Error {
+			if resp.ErrorCode == 0 {
+				p.pid, p.epoch = resp.ProducerID, resp.ProducerEpoch
+				clear(p.sequences)
+			}
+			return w.key.error(resp.ErrorCode)
+		})
+		// While an earlier attempt's markers are written, a repeat meets a concurrent transaction.
+		uncertain = uncertain || mayHaveHappened(err) || err.hasCode(kerr.ConcurrentTransactions)
+		return err
+	})
+	if w.owed = nil; err.is(ErrFenced) {
+		w.stale = true
+	} else if err != nil {
+		w.owed = new(commit && uncertain)
+	}
+	return uncertain, err
+}

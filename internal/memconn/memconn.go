@@ -1,0 +1,176 @@
+// Package memconn is a connection in memory. Unlike net.Pipe it buffers, as a socket does, so that both ends may write
+// before either reads.
+package memconn
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+)
+
+const (
+	// bufferMax is how many bytes may wait in one direction.
+	bufferMax = 256 << 10
+	// keptMax is the largest buffer that an empty direction keeps.
+	keptMax = 64 << 10
+)
+
+// Addr names one end as HOST:PORT.
+type Addr string
+
+// Network returns "memory".
+func (Addr) Network() string { return "memory" }
+
+func (a Addr) String() string { return string(a) }
+
+// Pipe returns two connected ends with these local addresses.
+func Pipe(a, b Addr) (net.Conn, net.Conn) {
+	ab, ba := newFlow(), newFlow()
+	return &conn{in: ba, out: ab, local: a, remote: b}, &conn{in: ab, out: ba, local: b, remote: a}
+}
+
+// side is the reader or the writer of a flow.
+type side struct {
+	closed, late bool
+	timer        clock.Timer
+	deadlines    int // how many were set; a timer of an earlier one does nothing
+}
+
+// flow is one direction.
+type flow struct {
+	writing sync.Mutex // keeps the bytes of one Write together
+
+	mu             sync.Mutex
+	changed        sync.Cond
+	buf            []byte
+	read           int // bytes of buf
+	reader, writer side
+}
+
+func newFlow() *flow {
+	f := new(flow)
+	f.changed.L = &f.mu
+	return f
+}
+
+func (f *flow) setDeadline(s *side, t time.Time) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if s.closed {
+		return net.ErrClosed
+	}
+	s.disarm()
+	if s.late = false; t.IsZero() {
+		return nil
+	}
+	wall := clock.Real()
+	left, nth := t.Sub(time.UnixMilli(wall.Wall())), s.deadlines
+	if s.late = left < time.Millisecond; s.late { // the clock counts whole milliseconds
+		f.changed.Broadcast()
+		return nil
+	}
+	s.timer = wall.AfterFunc(left, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		s.late = s.late || s.deadlines == nth
+		f.changed.Broadcast()
+	})
+	return nil
+}
+
+func (s *side) disarm() {
+	if s.deadlines++; s.timer != nil {
+		s.timer.Stop()
+		s.timer = nil
+	}
+}
+
+func (f *flow) close(s *side) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s.disarm()
+	s.closed = true
+	f.changed.Broadcast()
+}
+
+type conn struct {
+	in, out       *flow
+	local, remote Addr
+}
+
+// Read returns what the other end wrote before it closed, and then io.EOF.
+func (c *conn) Read(p []byte) (int, error) {
+	f := c.in
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for {
+		switch {
+		case f.reader.closed:
+			return 0, net.ErrClosed
+		case f.reader.late:
+			return 0, os.ErrDeadlineExceeded
+		case f.read < len(f.buf) || len(p) == 0:
+			n := copy(p, f.buf[f.read:])
+			if f.read += n; f.read == len(f.buf) {
+				if f.buf, f.read = f.buf[:0], 0; cap(f.buf) > keptMax {
+					f.buf = nil
+				}
+				f.changed.Broadcast()
+			}
+			return n, nil
+		case f.writer.closed:
+			return 0, io.EOF
+		}
+		f.changed.Wait()
+	}
+}
+
+func (c *conn) Write(p []byte) (n int, err error) {
+	f := c.out
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for {
+		switch {
+		case f.writer.closed:
+			return n, net.ErrClosed
+		case f.reader.closed:
+			return n, io.ErrClosedPipe
+		case f.writer.late:
+			return n, os.ErrDeadlineExceeded
+		}
+		fits := min(len(p)-n, bufferMax-len(f.buf))
+		if fits > 0 {
+			f.buf = append(f.buf, p[n:n+fits]...)
+			f.changed.Broadcast()
+		}
+		if n += fits; n == len(p) {
+			return n, nil
+		}
+		f.changed.Wait()
+	}
+}
+
+func (c *conn) Close() error {
+	c.in.close(&c.in.reader)
+	c.out.close(&c.out.writer)
+	return nil
+}
+
+func (c *conn) LocalAddr() net.Addr  { return c.local }
+func (c *conn) RemoteAddr() net.Addr { return c.remote }
+
+func (c *conn) SetReadDeadline(t time.Time) error  { return c.in.setDeadline(&c.in.reader, t) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.out.setDeadline(&c.out.writer, t) }
+
+func (c *conn) SetDeadline(t time.Time) error {
+	if err := c.SetReadDeadline(t); err != nil {
+		return err
+	}
+	return c.SetWriteDeadline(t)
+}
