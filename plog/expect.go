@@ -8,6 +8,7 @@ import (
 // MovedError rejects a batch that expected its log to end elsewhere.
 type MovedError struct{ End int64 }
 
+// Error names the end.
 func (e *MovedError) Error() string {
 	return "plog: the log ends at offset " + strconv.FormatInt(e.End, 10) + ", not where the batch expects"
 }

@@ -44,6 +44,7 @@ type Error struct {
 	sent      bool // the request may have reached the broker, and no response came
 }
 
+// Error gives kind, message and cause.
 func (e *Error) Error() string {
 	text := e.Kind.Error()
 	if e.Message != "" {

@@ -26,7 +26,8 @@ func (c Caller) Committed(ctx context.Context, group, topic string) ([]Position,
 	return all, err.orNil()
 }
 
-func (c Caller) committed(ctx context.Context, group string, asked []kmsg.OffsetFetchRequestTopic) ([]Position, *Error) {
+func (c Caller) committed(ctx context.Context, group string,
+	asked []kmsg.OffsetFetchRequestTopic) ([]Position, *Error) {
 	var all []Position
 	key, req := groupKey(group), &kmsg.OffsetFetchRequest{Version: 7, Group: group, Topics: asked}
 	err := c.c.retry(ctx, func() *Error {

@@ -25,6 +25,7 @@ type Addr string
 // Network returns "memory".
 func (Addr) Network() string { return "memory" }
 
+// String returns the address.
 func (a Addr) String() string { return string(a) }
 
 // Pipe returns two connected ends with these local addresses.

@@ -1,0 +1,92 @@
+package sekali
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+
+	"sekali/internal/front"
+)
+
+// DB is a node in this process, or a connection to a daemon or a cluster. Any number of goroutines may use it at once;
+// their appends share flushes.
+type DB struct {
+	client *front.Client
+	caller front.Caller
+	close  func() error
+}
+
+func newDB(c *front.Client, stop func() error) *DB {
+	return &DB{client: c, caller: c.As(front.Owner), close: sync.OnceValue(stop)}
+}
+
+// ConnectOptions are the options of [Connect]. The zero value suits a PLAINTEXT listener.
+type ConnectOptions struct {
+	// TLS, if set, secures every connection. An empty ServerName stands for the host that is dialed.
+	TLS *tls.Config
+
+	// User and Password, if set, log in with SASL.
+	User, Password string
+
+	// Mechanism is SCRAM-SHA-256, which is the default, SCRAM-SHA-512 or PLAIN.
+	Mechanism string
+}
+
+// Connect reaches a daemon or a cluster through any of its Kafka listeners' addresses, each HOST:PORT. It fails if none
+// responds, if the login is rejected, or if the broker is too old, or no sekali, and would ignore this package's
+// conditions. Later it reconnects by itself, also to nodes that addrs does not name.
+func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error) {
+	c, err := front.Connect(ctx,
+		front.Remote{Addrs: addrs, TLS: o.TLS, User: o.User, Password: o.Password, Mechanism: o.Mechanism})
+	if err != nil {
+		return nil, err
+	}
+	return newDB(c, func() error {
+		c.Close()
+		return nil
+	}), nil
+}
+
+// Close ends the DB. Calls that are under way either finish or fail with [ErrClosed]; a write among them may fail with
+// [ErrUnknownOutcome]. After [Open] it returns when everything is flushed and the directory is unlocked. Further calls
+// return the same result.
+func (db *DB) Close() error { return db.close() }
+
+// Dial returns a connection for a Kafka client that takes a dialer, such as franz-go with kgo.Dialer(db.Dial).
+//
+// After [Open] the connection is in memory, every address leads to the node, and no login or ACL applies. After
+// [Connect] it is a connection to addr with the DB's TLS, on which the client logs in by itself.
+func (db *DB) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return db.client.Dial(ctx, network, addr)
+}
+
+// EnsureTopic creates a topic with the default number of replicas. Settings have Kafka's names, and those of message
+// ids, such as sekali.dedup.window.ms. No other call creates a topic.
+//
+// A topic that exists gets the given settings and keeps its others. It may have more partitions; with fewer the error
+// is [ErrConflict], since adding some would send keys elsewhere.
+func (db *DB) EnsureTopic(ctx context.Context, name string, partitions int32, settings map[string]string) error {
+	return db.caller.EnsureTopic(ctx, name, partitions, settings)
+}
+
+// Append stores records and returns when they are durable, on a cluster when they are replicated. The DB's own retries
+// never store a record twice. It keeps nothing of rs.
+//
+// The records for one partition are stored in order, all or none, and must fit the topic's max.message.bytes together.
+// Partitions succeed or fail each by itself: there is one result for each record, and the error is the first of theirs.
+// A record whose ID is in another writer's open transaction waits for the end of that.
+func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
+	got, err := db.caller.Append(ctx, topic, toFront(rs), front.AppendOptions{})
+	return resultsOf(topic, len(rs), got, err)
+}
+
+// AppendAt is [DB.Append] to one partition, only if its log ends at that offset; else the error is [ErrMoved]. Pass the
+// Next of a [Page] that reached the end: transaction markers and dropped duplicates take offsets too.
+//
+// A repeat succeeds if all its records have IDs and are duplicates. Without IDs the repeat of a call that did store
+// gets ErrMoved.
+func (db *DB) AppendAt(ctx context.Context, end Position, rs ...Record) ([]Result, error) {
+	got, err := db.caller.Append(ctx, end.Topic, toFront(rs), front.AppendOptions{Expect: (*front.Position)(&end)})
+	return resultsOf(end.Topic, len(rs), got, err)
+}

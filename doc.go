@@ -1,0 +1,18 @@
+// Package sekali stores and reads records exactly once, in a data directory that this process opens or in a daemon or
+// cluster that it connects to. Both work alike, and Kafka clients can read and write the same topics.
+//
+// Three things keep a repeat from taking effect twice:
+//
+//   - A [Record] with an ID is stored once within its topic's window, however often it is appended.
+//   - [DB.AppendAt] stores only if nothing was appended since the caller read.
+//   - [Writer.Transact] commits records and a reader's progress together, and with [DB.Recover] together with a
+//     database transaction.
+//
+// Calls wait out leader changes and lost connections until their context ends, so give each a deadline. An error that
+// the context caused matches its Err. Unless an error matches [ErrUnknownOutcome] or [ErrInDoubt], what failed was not
+// stored.
+//
+// The package installs no signal handler and changes no state of the process. One thing does affect the host of [Open]:
+// if the node finds one of its invariants broken, it ends the process rather than acknowledge from memory that it
+// cannot trust. The next Open recovers, as after any crash.
+package sekali

@@ -1,0 +1,38 @@
+package sekali
+
+import "sekali/internal/front"
+
+// Errors to test for with [errors.Is].
+var (
+	// ErrDedupOff rejects a record with an ID for a topic whose sekali.dedup.window.ms is 0.
+	ErrDedupOff = front.ErrDedupOff
+
+	// ErrConflict rejects a record whose ID is stored with another key or value. [DB.EnsureTopic] returns it for a
+	// topic with too few partitions.
+	ErrConflict = front.ErrConflict
+
+	// ErrMoved means that a log does not end where [DB.AppendAt] expects, or that a group is not where [Tx.Advance]
+	// expects. Read again, and decide again.
+	ErrMoved = front.ErrMoved
+
+	// ErrFenced means that a transaction was aborted because another [Writer] has taken the id, or because it timed
+	// out. After a timeout the Writer can go on; else all its later transactions fail too.
+	ErrFenced = front.ErrFenced
+
+	// ErrOutOfRange means that an offset lies beyond the end of its partition, or that its records were deleted.
+	ErrOutOfRange = front.ErrOutOfRange
+
+	// ErrFull means that there is no room, on the disk or in the partition's table of ids.
+	ErrFull = front.ErrFull
+
+	// ErrClosed means that the [DB] is closed, or that a [Tx] is used after its function has returned.
+	ErrClosed = front.ErrClosed
+
+	// ErrUnknownOutcome means that a write may or may not have happened. Repeat it with the same ids, or the same
+	// expected position.
+	ErrUnknownOutcome = front.ErrUnknownOutcome
+
+	// ErrInDoubt means that a transaction failed after [Tx.Prepare]. It stays undecided, and holds back the readers of
+	// its partitions, until [DB.Recover] is called with its id.
+	ErrInDoubt = front.ErrInDoubt
+)

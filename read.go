@@ -1,0 +1,101 @@
+package sekali
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"sekali/internal/front"
+)
+
+// ReadOptions are the options of [DB.Read].
+type ReadOptions struct {
+	// MaxBytes bounds the keys, values and headers of a page; 0 stands for 1 MiB. A larger first record is returned
+	// all the same.
+	MaxBytes int
+
+	// Wait is how long to wait if there is no record yet.
+	Wait time.Duration
+
+	// Uncommitted also returns the records of open and of aborted transactions.
+	Uncommitted bool
+}
+
+// Page is consecutive records of one partition.
+type Page struct {
+	Records []Stored
+
+	// Next is where to go on reading. It may lie further than behind the last record, since transaction markers,
+	// aborted records and dropped duplicates take offsets.
+	Next Position
+}
+
+// Read returns committed records from a position on. The offset -1, which [DB.Committed] gives for a group without one,
+// stands for the oldest record that is kept. The page is empty only at the end of the partition, or where an open
+// transaction begins.
+func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, error) {
+	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted})
+	if err != nil {
+		return Page{Next: from}, err
+	}
+	page := Page{Records: make([]Stored, len(got.Records)), Next: Position(got.Next)}
+	for i := range got.Records {
+		page.Records[i] = storedOf(&got.Records[i])
+	}
+	return page, nil
+}
+
+func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions) (front.Page, error) {
+	switch {
+	case from.Offset < -1:
+		return front.Page{}, fmt.Errorf("%w: %d; use -1 for the oldest record", ErrOutOfRange, from.Offset)
+	case from.Offset == -1:
+		from.Offset = front.Earliest
+	}
+	page, err := db.caller.Read(ctx, front.Position(from), o)
+	if errors.Is(err, front.ErrRecreated) {
+		err = fmt.Errorf("%w: %w", ErrOutOfRange, err)
+	}
+	return page, err
+}
+
+// Follow yields the committed records of a partition from a position on, as [DB.Read] does, and waits for new ones. Its
+// last pair has the error that ended it: that of ctx, [ErrClosed], or for instance [ErrOutOfRange] if the records were
+// deleted before they were read.
+func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error] {
+	return func(yield func(Stored, error) bool) {
+		at, o := from, front.ReadOptions{Wait: time.Minute}
+		for {
+			page, err := db.read(ctx, at, o)
+			if err != nil {
+				yield(Stored{}, err)
+				return
+			}
+			for i := range page.Records {
+				if !yield(storedOf(&page.Records[i]), nil) {
+					return
+				}
+			}
+			at, o.TopicID = Position(page.Next), page.TopicID
+		}
+	}
+}
+
+// Committed returns a group's position in each partition of a topic, in the order of the partitions. The offset is -1
+// where the group has none. A position can be passed to [DB.Read] and, as from, to [Tx.Advance].
+func (db *DB) Committed(ctx context.Context, group, topic string) ([]Position, error) {
+	if topic == "" {
+		return nil, fmt.Errorf("%w: the topic name is empty", front.ErrInvalid)
+	}
+	got, err := db.caller.Committed(ctx, group, topic)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]Position, len(got))
+	for i := range got {
+		out[i] = Position(got[i])
+	}
+	return out, nil
+}

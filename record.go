@@ -1,0 +1,91 @@
+package sekali
+
+import (
+	"time"
+
+	"sekali/internal/front"
+)
+
+// Record is a message. Every field is optional.
+type Record struct {
+	// ID names the message, in 1 to 256 bytes. Of the records with one ID that reach a topic within its
+	// sekali.dedup.window.ms, one is stored. An ID must never be used for a second message. Kafka clients see it as the
+	// header message-id, or the one that the topic's sekali.dedup.header names.
+	ID string
+
+	// Key and Value may be nil, which is stored as null and differs from empty.
+	Key, Value []byte
+
+	Headers []Header
+
+	// Time is stored in milliseconds. The zero value stands for the time of the append.
+	Time time.Time
+
+	// Partition, if set, is where the record goes. Otherwise it goes by its Key as with Kafka's Java producer, else by
+	// its ID. The records of one call that have none of the three go to one partition, the next in turn.
+	Partition *int32
+}
+
+// Header is a name and a value beside those of a record. Names may repeat.
+type Header struct {
+	Name  string
+	Value []byte
+}
+
+// Position is an offset in a partition.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+// Result is what became of one appended record.
+type Result struct {
+	// Position is where the record is stored, or the original of a duplicate. With Err the offset is -1.
+	Position
+
+	// Duplicate reports that the record was dropped because its ID is known.
+	Duplicate bool
+
+	Err error
+}
+
+// Stored is a record that was read. It belongs to the caller. Its Partition is nil, so that it can be appended to
+// another topic as it is; its ID is set if the topic has a window, and is then not among the Headers.
+type Stored struct {
+	Record
+	At Position
+}
+
+func toFront(rs []Record) []front.Record {
+	out := make([]front.Record, len(rs))
+	for i := range rs {
+		r := &rs[i]
+		out[i] = front.Record{ID: r.ID, Key: r.Key, Value: r.Value, Time: r.Time, Partition: r.Partition}
+		for _, h := range r.Headers {
+			out[i].Headers = append(out[i].Headers, front.Header(h))
+		}
+	}
+	return out
+}
+
+func storedOf(s *front.Stored) Stored {
+	out := Stored{Record: Record{ID: s.ID, Key: s.Key, Value: s.Value, Time: s.Time}, At: Position(s.At)}
+	for _, h := range s.Headers {
+		out.Headers = append(out.Headers, Header(h))
+	}
+	return out
+}
+
+// resultsOf returns one result for each record, also if the call failed before anything was sent.
+func resultsOf(topic string, records int, got []front.Result, err error) ([]Result, error) {
+	out := make([]Result, records)
+	for i := range out {
+		if got == nil {
+			out[i] = Result{Position: Position{topic, -1, -1}, Err: err}
+		} else {
+			out[i] = Result{Position(got[i].Position), got[i].Duplicate, got[i].Err}
+		}
+	}
+	return out, err
+}

@@ -1,0 +1,106 @@
+package sekali
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"sekali/internal/front"
+	"sekali/internal/twophase"
+)
+
+// txnTimeout is how long a transaction may stay open without being prepared.
+const txnTimeout = time.Minute
+
+// Writer runs the transactions of one transactional id, one after another. It holds nothing that must be closed.
+type Writer struct{ w *front.Writer }
+
+// Tx is a transaction, valid until the function that received it returns. If any of its calls fails, it does not
+// commit, whatever that function returns. Its calls run one after another.
+type Tx struct{ tx *front.Tx }
+
+// Token names one prepared transaction. It is short text, to be stored in a database; the empty one names none.
+type Token string
+
+// Writer takes a transactional id. Whoever had it is fenced, and their open transaction is aborted. Give each instance
+// of a program an id that its successor takes over.
+//
+// If the id has a prepared transaction, Writer waits until that is decided: use [DB.Recover] for such ids.
+func (db *DB) Writer(ctx context.Context, id string) (*Writer, error) {
+	w, err := db.caller.Writer(ctx, id, txnTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return &Writer{w}, nil
+}
+
+// Recover is [DB.Writer] for transactions that commit together with a database. It needs the setting
+// transaction.two.phase.commit.enable=true.
+//
+// After fencing the id's previous writer it calls stored, which must fence that instance in the database as well and
+// return the token that was stored last, or the empty one. One statement does both, and unlike a SELECT it waits for a
+// commit that is under way:
+//
+//	insert into sekali_txn (id, generation) values ($1, 1)
+//	on conflict (id) do update set generation = sekali_txn.generation + 1
+//	returning generation, coalesce(token, '')
+//
+// A transaction that was left prepared then commits if that is its token, and aborts otherwise. stored may be called
+// more than once; the generation of its last call counts. Call Recover at every start, before reading any input.
+func (db *DB) Recover(ctx context.Context, id string, stored func(context.Context) (Token, error)) (*Writer, error) {
+	if stored == nil {
+		return nil, fmt.Errorf("%w: Recover needs a function that returns the stored token", front.ErrInvalid)
+	}
+	w, err := db.caller.Recover(ctx, id, txnTimeout, func(ctx context.Context) (twophase.Token, error) {
+		text, err := stored(ctx)
+		if err != nil || text == "" {
+			return twophase.Token{}, err
+		}
+		token, err := twophase.ParseToken(string(text))
+		if err != nil { // taking it for another token would abort what the database may have committed
+			err = fmt.Errorf("%w: the stored token: %w", front.ErrInvalid, err)
+		}
+		return token, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Writer{w}, nil
+}
+
+// Transact runs fn in a transaction, exactly once. It commits if fn returns nil. If fn returns an error, Transact
+// aborts and returns that error; if fn panics, it aborts and the panic goes on. A transaction that stays open for a
+// minute is aborted, and fails with [ErrFenced].
+//
+// If the commit gets no response before ctx ends, the error is [ErrUnknownOutcome]; the Writer's next transaction first
+// completes that commit if it can.
+//
+// After [Tx.Prepare] nothing is aborted. Any failure is then [ErrInDoubt] and ends the Writer: call [DB.Recover].
+func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
+	return w.w.Transact(ctx, func(tx *front.Tx) error { return fn(&Tx{tx}) })
+}
+
+// Append is [DB.Append] in the transaction. Readers see the records, and their IDs count, once it commits.
+func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
+	got, err := tx.tx.Append(ctx, topic, toFront(rs), front.AppendOptions{})
+	return resultsOf(topic, len(rs), got, err)
+}
+
+// Advance moves a group's position in one partition with the transaction, if it is at from; else the error is
+// [ErrMoved]. The offset -1 stands for none. If another transaction has advanced it and is still open, Advance waits
+// for its end. So of several workers that read the same records, one commits.
+//
+// The group must have no members: it is not for Kafka consumers that subscribe.
+func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) error {
+	return tx.tx.Advance(ctx, group, front.Position(from), front.Position(to))
+}
+
+// Prepare hands the decision to a database. It needs a Writer from [DB.Recover], and is the last call of a transaction
+// that has appended or advanced something. The transaction no longer times out.
+//
+// Store the token in the database's transaction, in the row whose generation is still that of Recover, commit there,
+// and return nil.
+func (tx *Tx) Prepare(ctx context.Context) (Token, error) {
+	token, err := tx.tx.Prepare(ctx)
+	return Token(token.String()), err
+}
