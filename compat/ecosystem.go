@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -33,8 +34,12 @@ type pipeline struct {
 	submit func(context.Context) error // after the first start; may be nil
 }
 
-// ecosystem runs each pipeline through kills of the daemon and of its own process, and counts those that fail.
-func ecosystem(ctx context.Context, binary, home, dir string) (failed int, err error) {
+// ecosystem runs the pipelines whose names match only through kills, and counts those that fail.
+func ecosystem(ctx context.Context, binary, home, dir, only string) (failed int, err error) {
+	chosen, err := regexp.Compile(only)
+	if err != nil {
+		return 0, err
+	}
 	d, err := startDaemon(binary, dir)
 	if err != nil {
 		return 0, err
@@ -45,24 +50,41 @@ func ecosystem(ctx context.Context, binary, home, dir string) (failed int, err e
 		return 0, err
 	}
 	defer ref.close()
-	connect, err := connectSource(d.addr, dir)
+	connect, err := connectSource("connect-source", d.addr, dir, "offset.storage.replication.factor=1",
+		"config.storage.replication.factor=1", "status.storage.replication.factor=1")
 	if err != nil {
 		return 0, err
 	}
-	all := []pipeline{connect, flinkSink(d.addr, dir, "INCREMENTING"), flinkSink(d.addr, dir, "POOLING")}
-	for _, p := range all {
-		if _, err := ref.admin.CreateTopic(ctx, 4, 1, nil, p.name); err != nil {
-			return failed, err
+	passed := 0
+	try := func(name string, run func() (string, error)) {
+		if !chosen.MatchString(name) {
+			return
 		}
 		began := time.Now()
-		if note, err := p.run(ctx, d, home, dir); err != nil {
+		if note, err := run(); err != nil {
 			failed++
-			fmt.Printf("FAIL %s (%.1f s) %v\n", p.name, time.Since(began).Seconds(), err)
+			fmt.Printf("FAIL %s (%.1f s) %v\n", name, time.Since(began).Seconds(), err)
 		} else {
-			fmt.Printf("ok   %s (%.1f s) %s\n", p.name, time.Since(began).Seconds(), note)
+			passed++
+			fmt.Printf("ok   %s (%.1f s) %s\n", name, time.Since(began).Seconds(), note)
 		}
 	}
-	fmt.Printf("%d passed, %d failed\n", len(all)-failed, failed)
+	for _, p := range []pipeline{connect, flinkSink(d.addr, dir, "INCREMENTING"), flinkSink(d.addr, dir, "POOLING")} {
+		try(p.name, func() (string, error) {
+			killBroker := func() error { return errors.Join(d.killAfterWrite(p.name), d.start()) }
+			total, err := p.run(ctx, ref, home, dir, killBroker, killBroker, nil, killBroker)
+			return fmt.Sprintf("%d records once and in order; kill -9 of the daemon 3 times, of the program once", total), err
+		})
+	}
+	try(clusterConnect, func() (string, error) {
+		return (&bench{daemon: d, dir: dir}).withCluster(ctx, func(ctx context.Context, on *cluster) (string, error) {
+			return on.connect(ctx, home)
+		})
+	})
+	fmt.Printf("%d passed, %d failed\n", passed, failed)
+	if passed+failed == 0 {
+		return 0, errors.New("no pipeline chosen")
+	}
 	return failed, nil
 }
 
@@ -72,8 +94,7 @@ func flinkSink(broker, dir, naming string) pipeline {
 		args: []string{"sekali.compat.Sink", broker, name, filepath.Join(dir, name), naming}}
 }
 
-func connectSource(broker, dir string) (pipeline, error) {
-	const name = "connect-source"
+func connectSource(name, broker, dir string, more ...string) (pipeline, error) {
 	addrs, err := freeAddrs(1)
 	if err != nil {
 		return pipeline{}, err
@@ -84,16 +105,16 @@ func connectSource(broker, dir string) (pipeline, error) {
 		"key.converter=org.apache.kafka.connect.storage.StringConverter",
 		"value.converter=org.apache.kafka.connect.storage.StringConverter"}
 	for _, kind := range []string{"offset", "config", "status"} {
-		settings = append(settings, kind+".storage.topic=connect-"+kind, kind+".storage.replication.factor=1")
+		settings = append(settings, kind+".storage.topic=connect-"+kind)
 	}
-	file := filepath.Join(dir, "worker.properties")
+	file := filepath.Join(dir, name+".properties")
 	p := pipeline{name: name, module: "connect", args: []string{"org.apache.kafka.connect.cli.ConnectDistributed", file}}
 	p.submit = func(ctx context.Context) error {
 		return putUntilAccepted(ctx, "http://"+addrs[0]+"/connectors/numbers/config", fmt.Sprintf(
 			`{"connector.class": "sekali.compat.Numbers", "topic": %q, "tasks.max": "%d", "exactly.once.support": "required"}`,
 			name, pipelineStreams))
 	}
-	return p, os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o644)
+	return p, os.WriteFile(file, []byte(strings.Join(append(settings, more...), "\n")), 0o644)
 }
 
 // putUntilAccepted repeats a request while the worker starts.
@@ -149,22 +170,26 @@ func (p *pipeline) start(home, dir string, fail func(error)) (kill func(), err e
 	}, nil
 }
 
-func (p *pipeline) run(ctx context.Context, d *daemon, home, dir string) (string, error) {
+// run lets the pipeline advance before and after each fault, and gives the number of its records. A nil fault kills the
+// program and starts it again.
+func (p *pipeline) run(ctx context.Context, ref *reference, home, dir string, faults ...func() error) (int, error) {
+	if _, err := ref.admin.CreateTopic(ctx, 4, -1, nil, p.name); err != nil {
+		return 0, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, pipelineLimit)
 	defer cancel()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	kill, err := p.start(home, dir, fail)
 	if err != nil {
-		return "", err
+		return 0, err
 	}
 	defer func() { kill() }()
 	if p.submit != nil {
 		if err := p.submit(ctx); err != nil {
-			return "", err
+			return 0, err
 		}
 	}
-	killBroker := func() error { return errors.Join(d.killAfterWrite(p.name), d.start()) }
 	killProgram := func() error {
 		kill()
 		again, err := p.start(home, dir, fail)
@@ -173,16 +198,18 @@ func (p *pipeline) run(ctx context.Context, d *daemon, home, dir string) (string
 		}
 		return err
 	}
-	for i, fault := range []func() error{killBroker, killBroker, killProgram, killBroker} {
-		if _, err := p.advance(ctx, d.addr); err != nil {
-			return "", fmt.Errorf("before kill %d: %w", i+1, err)
+	for i, fault := range faults {
+		if fault == nil {
+			fault = killProgram
+		}
+		if _, err := p.advance(ctx, ref.bootstrap); err != nil {
+			return 0, fmt.Errorf("before kill %d: %w", i+1, err)
 		}
 		if err := fault(); err != nil {
-			return "", err
+			return 0, err
 		}
 	}
-	total, err := p.advance(ctx, d.addr)
-	return fmt.Sprintf("%d records once and in order; kill -9 of the daemon 3 times, of the program once", total), err
+	return p.advance(ctx, ref.bootstrap)
 }
 
 // advance waits until every stream has committed a step of records that were written after the call began, and gives

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,29 +23,16 @@ const (
 	clusterLimit   = 2 * time.Minute
 )
 
-// onCluster runs a scenario on three nodes of its own, which have the topic. After a failure it shows their logs.
+// onCluster runs a scenario on three nodes of its own, which have the topic.
 func (b *bench) onCluster(
 	ctx context.Context, topic string, scenario func(context.Context, *localcluster.Cluster) (string, error),
-) (note string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, clusterLimit)
-	defer cancel()
-	dir, err := os.MkdirTemp(b.dir, "cluster")
-	if err != nil {
-		return "", err
-	}
-	nodes, err := localcluster.Start(ctx, dir, localcluster.Sekali(b.daemon.binary, "group.initial.rebalance.delay.ms=0"))
-	if err != nil {
-		return "", err
-	}
-	if err = nodes.CreateTopic(ctx, topic, corpus.Partitions, map[string]string{"retention.ms": "-1"}); err == nil {
-		note, err = scenario(ctx, nodes)
-	}
-	for _, n := range nodes.Nodes {
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "--- node %d\n%s", n.ID, n.Tail())
+) (string, error) {
+	return b.withCluster(ctx, func(ctx context.Context, on *cluster) (string, error) {
+		if err := on.CreateTopic(ctx, topic, corpus.Partitions, map[string]string{"retention.ms": "-1"}); err != nil {
+			return "", err
 		}
-	}
-	return note, errors.Join(err, nodes.Close(), os.RemoveAll(dir))
+		return scenario(ctx, on.Cluster)
+	})
 }
 
 // failover has the client write idempotently and read in a group while leaders and the group's coordinator are killed.

@@ -32,10 +32,10 @@ func (b *bench) begin(ctx context.Context, c *client, name string, n int) (*jour
 	if !c.dynamic {
 		j.args.instance = base
 	}
-	if _, err := b.ref.admin.CreateTopics(ctx, loopPartitions, 1, nil, j.args.in, j.args.out); err != nil {
+	if _, err := b.ref.admin.CreateTopics(ctx, loopPartitions, -1, nil, j.args.in, j.args.out); err != nil {
 		return nil, err
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.ref.bootstrap), kgo.TransactionalID(base+"-fill"), kgo.ProducerLinger(0),
+	cl, err := kgo.NewClient(library.Seeds(b.ref.bootstrap), kgo.TransactionalID(base+"-fill"), kgo.ProducerLinger(0),
 		kgo.DefaultProduceTopic(j.args.in), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		return nil, err

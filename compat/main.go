@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,8 +31,8 @@ func main() {
 		return
 	}
 	run := matrix
-	if len(os.Args) == 5 && os.Args[1] == "ecosystem" { // DAEMON HOME DIR
-		run = func(ctx context.Context) (int, error) { return ecosystem(ctx, os.Args[2], os.Args[3], os.Args[4]) }
+	if args := os.Args[1:]; len(args) == 5 && args[0] == "ecosystem" { // DAEMON HOME DIR REGEXP
+		run = func(ctx context.Context) (int, error) { return ecosystem(ctx, args[1], args[2], args[3], args[4]) }
 	}
 	failed, err := run(ctx)
 	if err != nil {
@@ -50,7 +51,7 @@ func matrix(ctx context.Context) (failed int, err error) {
 	dir := flag.String("dir", "", "folder for data and files; the caller removes it")
 	home := flag.String("home", ".", "folder that holds java/ and node/")
 	only := flag.String("run", "", "regular expression: only these scenarios (CLIENT/SCENARIO)")
-	part := flag.Bool("part", false, "only a part of the matrix that covers every client and every scenario")
+	part := flag.Bool("part", false, "only a part of the matrix that covers every client and nearly every scenario")
 	flag.Parse()
 	chosen, err := regexp.Compile(*only)
 	if err != nil {
@@ -97,15 +98,18 @@ func matrix(ctx context.Context) (failed int, err error) {
 		fmt.Println("the broker has no transactions: no scenario with the loop is run")
 	}
 	all := clients(self, *home)
+	b.clients = all
 	if !*part {
 		return b.all(ctx, all, *home, chosen.MatchString)
 	}
 	rows := make([]row, len(all))
 	for i := range all {
 		rows[i].client = all[i].name
-		rows[i].scenarios, _ = b.scenariosOf(ctx, &all[i], *home)
+		names, _ := b.scenariosOf(ctx, &all[i], *home)
+		rows[i].scenarios = slices.DeleteFunc(names, needsCluster)
 	}
 	cells := cover(rows)
+	cells[clusterPart] = true
 	return b.all(ctx, all, *home, func(name string) bool { return cells[name] && chosen.MatchString(name) })
 }
 
@@ -165,6 +169,14 @@ func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]stri
 		names = append(names, "offsets")
 		scenarios["offsets"] = func() (string, error) { return b.offsets(ctx, c) }
 	}
+	for _, s := range clusterScenarios {
+		if b.daemon != nil && s.suits(c) {
+			names = append(names, s.name)
+			scenarios[s.name] = func() (string, error) {
+				return b.withCluster(ctx, func(ctx context.Context, on *cluster) (string, error) { return s.run(on, ctx, c) })
+			}
+		}
+	}
 	return names, scenarios
 }
 
@@ -191,7 +203,7 @@ func (b *bench) all(ctx context.Context, clients []client, home string, chosen f
 			}
 			passed++
 			if c.note != "" && !strings.HasPrefix(name, "loop") && name != "denied" && name != "compacted" &&
-				name != "failover" {
+				name != "failover" && !needsCluster(name) {
 				note += "; " + c.note
 			}
 			fmt.Printf("ok   %s (%.1f s) %s\n", full, took, note)

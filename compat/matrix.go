@@ -40,6 +40,8 @@ type client struct {
 	member  bool // it has the job group, and so the scenario failover
 	rejoins bool // it goes back to its last commit when its coordinator is lost
 	topics  bool // it is kafka-topics.sh
+
+	resends string // the codec in which it sends again in cluster-ids; "": it does not write there
 }
 
 // clients gives all seven; self is this program, home the folder with java/ and node/.
@@ -52,20 +54,20 @@ func clients(self, home string) []client {
 		{name: "franz-go", refused: refusals{
 			password: "SASL_AUTHENTICATION_FAILED", topic: "TOPIC_AUTHORIZATION_FAILED"},
 			command: golang("franz-go"), idempotent: true, loops: true, second: true, endsAtOnce: true,
-			shares: true, member: true},
+			shares: true, member: true, resends: "zstd"},
 		{name: "sarama", refused: refusals{
 			password: "SASL Authentication failed", topic: "not authorized to access this topic"},
-			command: golang("sarama"), idempotent: true, loops: true, member: true, rejoins: true},
+			command: golang("sarama"), idempotent: true, loops: true, member: true, rejoins: true, resends: "gzip"},
 		{name: "kafka-go", refused: refusals{
 			password: "SASL Authentication Failed", topic: "Topic Authorization Failed",
 			unseen: "Unknown Topic Or Partition"},
 			command: golang("kafka-go"), blur: emptyIsNull,
 			note: "acks=all, the library has no idempotent producer; it reads empty as null"},
 		{name: "librdkafka", refused: rdkafka,
-			command: golang("librdkafka"), idempotent: true, loops: true, shares: true, member: true},
+			command: golang("librdkafka"), idempotent: true, loops: true, shares: true, member: true, resends: "lz4"},
 		{name: "java", refused: refusals{
 			password: "SaslAuthenticationException", topic: "TopicAuthorizationException"},
-			command: java, idempotent: true, loops: true, second: true, shares: true, member: true},
+			command: java, idempotent: true, loops: true, second: true, shares: true, member: true, resends: "snappy"},
 		{name: "java-3.9", command: before4, onlyLoops: true, loops: true},
 		{name: "java-consumer", command: java, onlyLoops: true, loops: true, second: true, dynamic: true,
 			protocol: "consumer", shares: true},
@@ -76,7 +78,7 @@ func clients(self, home string) []client {
 		{name: "kafkajs", refused: refusals{
 			password: "KafkaJSSASLAuthenticationError", topic: "Not authorized to access topics"},
 			command: node("kafkajs"), idempotent: true, groupsOnly: true, loops: true, dynamic: true,
-			member: true, rejoins: true,
+			member: true, rejoins: true, resends: "none",
 			cannot: corpus.NullHeader | corpus.MixedHeaders,
 			note:   "read by franz-go: the library reads only in a group; it cannot write null or interleaved headers"},
 		{name: "confluent-js", refused: refusals{

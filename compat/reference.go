@@ -23,7 +23,7 @@ type reference struct {
 }
 
 func newReference(bootstrap string) (*reference, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap))
+	cl, err := kgo.NewClient(library.Seeds(bootstrap))
 	if err != nil {
 		return nil, err
 	}

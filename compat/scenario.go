@@ -39,6 +39,8 @@ type bench struct {
 
 	transactions bool // the broker has them
 
+	clients []client // all of them
+
 	sparse map[bool]*sparseTopic // the topics of the scenario compacted, with transactions and without
 }
 

@@ -39,14 +39,7 @@ func (b *bench) words(ctx context.Context, c *client) (string, error) {
 	want := map[string]int{}
 	write := func(from, to int) error {
 		for i := from; i < to; i++ {
-			var line []string
-			for k := range 3 {
-				word := fmt.Sprintf("word%d", (i*(k+1)+k)%wordKinds)
-				line = append(line, word)
-				want[word]++
-			}
-			r := &kgo.Record{Partition: int32(i % loopPartitions), Value: []byte(strings.Join(line, " "))}
-			if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil {
+			if err := cl.ProduceSync(ctx, wordLine(i, want)).FirstErr(); err != nil {
 				return err
 			}
 		}
@@ -93,6 +86,17 @@ func (b *bench) words(ctx context.Context, c *client) (string, error) {
 	}
 	total, err := b.checkCounts(ctx, args[3], want)
 	return fmt.Sprintf("%d words counted once, %d times kill -9 of program and broker", total, kills), err
+}
+
+// wordLine is line i of the input. It adds its words to want.
+func wordLine(i int, want map[string]int) *kgo.Record {
+	var line []string
+	for k := range 3 {
+		word := fmt.Sprintf("word%d", (i*(k+1)+k)%wordKinds)
+		line = append(line, word)
+		want[word]++
+	}
+	return &kgo.Record{Partition: int32(i % loopPartitions), Value: []byte(strings.Join(line, " "))}
 }
 
 // readCounts reads the counts written so far, by word and in order.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,6 +18,9 @@ type franz struct{}
 
 var franzCodecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(),
 	"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+
+// Seeds takes one address, or several with commas between them.
+func Seeds(bootstrap string) kgo.Opt { return kgo.SeedBrokers(strings.Split(bootstrap, ",")...) }
 
 func (franz) write(ctx context.Context, j job, in []record.Record, acks *record.Writer[record.Ack]) error {
 	opts := []kgo.Opt{kgo.SeedBrokers(j.bootstrap), kgo.DefaultProduceTopic(j.topic),
@@ -110,7 +114,7 @@ func FromFranz(k *kgo.Record) record.Record {
 
 // ReadAll reads a topic from its start to where it ends now, or its decided part does.
 func ReadAll(ctx context.Context, bootstrap, topic string, level kgo.IsolationLevel, fn func(*kgo.Record)) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.FetchMaxWait(100*time.Millisecond),
+	cl, err := kgo.NewClient(Seeds(bootstrap), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {

@@ -1,9 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"strconv"
 	"time"
 
 	kafka "github.com/segmentio/kafka-go"
@@ -14,6 +17,9 @@ import (
 // kafkaGo is github.com/segmentio/kafka-go. It has no idempotent producer: it writes with acks=all, and what it sends
 // again after a lost acknowledgement is written again.
 type kafkaGo struct{}
+
+// FetchBytes names the environment variable that sets the fetch size of kafka-go's and kafkajs's readers.
+const FetchBytes = "COMPAT_FETCH_BYTES"
 
 var kafkaGoCodecs = map[string]kafka.Compression{"gzip": kafka.Gzip, "snappy": kafka.Snappy, "lz4": kafka.Lz4,
 	"zstd": kafka.Zstd}
@@ -82,9 +88,13 @@ func (kafkaGo) read(ctx context.Context, j job, out *record.Writer[record.Record
 	if err != nil {
 		return err
 	}
+	fetchBytes, err := strconv.Atoi(cmp.Or(os.Getenv(FetchBytes), "10485760"))
+	if err != nil {
+		return err
+	}
 	for p, end := range j.ends {
 		r := kafka.NewReader(kafka.ReaderConfig{Brokers: []string{j.bootstrap}, Topic: j.topic, Partition: p,
-			Dialer: dialer, MaxWait: 200 * time.Millisecond, MinBytes: 1, MaxBytes: 10 << 20})
+			Dialer: dialer, MaxWait: 200 * time.Millisecond, MinBytes: 1, MaxBytes: fetchBytes})
 		for n := int64(0); n < end; n++ {
 			m, err := r.ReadMessage(ctx)
 			if err != nil {

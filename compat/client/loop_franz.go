@@ -14,7 +14,7 @@ import (
 // loop is the loop with a GroupTransactSession, which commits the offsets of what was polled when it ends a
 // transaction, so that there is no step between the two.
 func (franz) loop(ctx context.Context, l loopJob, s *steps) error {
-	opts := []kgo.Opt{kgo.SeedBrokers(l.bootstrap), kgo.ConsumerGroup(l.group), kgo.ConsumeTopics(l.in),
+	opts := []kgo.Opt{Seeds(l.bootstrap), kgo.ConsumerGroup(l.group), kgo.ConsumeTopics(l.in),
 		kgo.TransactionalID(l.id), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DefaultProduceTopic(l.out),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(pollTime), kgo.ProducerLinger(0),

@@ -77,7 +77,8 @@ exports.produce = async ({ bootstrap, topic, codec, plain, pace, records, acknow
 // Fetches are small, so that a run of empty batches can fill one.
 exports.consume = async ({ bootstrap, topic, ends, record }) => {
   const kafka = new Kafka({ clientId: 'compat', brokers: [bootstrap], ...login.kafkajs(), logLevel: logLevel.NOTHING })
-  const consumer = kafka.consumer({ groupId: `${topic}-reader`, maxWaitTimeInMs: pollTime, maxBytesPerPartition: 1024 })
+  const maxBytesPerPartition = Number(process.env.COMPAT_FETCH_BYTES || 1024)
+  const consumer = kafka.consumer({ groupId: `${topic}-reader`, maxWaitTimeInMs: pollTime, maxBytesPerPartition })
   await consumer.connect()
   await consumer.subscribe({ topics: [topic], fromBeginning: true })
   let left = ends.reduce((sum, end) => sum + end, 0)
