@@ -80,6 +80,8 @@ type conn struct {
 	owned    ownership                 // of the execution turn
 	early    map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
 
+	librdkafka atomic.Bool // by its ApiVersions request
+
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64
 }

@@ -30,6 +30,7 @@ func (s *Server) handleApiVersions(r *request) kmsg.Response {
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
+	r.conn.librdkafka.Store(usesLibrdkafka(req.ClientSoftwareName))
 	tellFeatures(req.Version, resp)
 	if fronttag.Marked(&req.UnknownTags) {
 		fronttag.Mark(&resp.UnknownTags)

@@ -19,7 +19,8 @@ type picture struct {
 	view    *cluster.View
 	current bool // else clients get no leader from it
 	brokers []wire.Endpoint
-	version int16 // of Metadata
+	kept    []wire.Endpoint // listed by Metadata too, although down
+	version int16           // of Metadata
 }
 
 // picture lists the live nodes. A node whose view is not current names the others instead, so that clients turn to
@@ -102,11 +103,10 @@ func (s *Server) describeTopicTo(r *request, t *store.Topic) kmsg.MetadataRespon
 // picture is the same for all parts of a response.
 func (r *request) picture() *picture {
 	if r.seen == nil {
-		version := int16(listenerNotFoundVersion)
+		r.seen = r.conn.s.picture(r.conn, listenerNotFoundVersion)
 		if req, ok := r.msg.(*kmsg.MetadataRequest); ok {
-			version = req.Version
+			r.seen.version, r.seen.kept = req.Version, r.seen.keptBrokers(r.conn, req)
 		}
-		r.seen = r.conn.s.picture(r.conn, version)
 	}
 	return r.seen
 }
@@ -122,8 +122,8 @@ func (s *Server) namesUnknownTopic(req *kmsg.MetadataRequest) bool {
 }
 
 func (p *picture) metadataBrokers() []kmsg.MetadataResponseBroker {
-	out := make([]kmsg.MetadataResponseBroker, len(p.brokers))
-	for i, e := range p.brokers {
+	out := make([]kmsg.MetadataResponseBroker, len(p.brokers)+len(p.kept))
+	for i, e := range slices.Concat(p.brokers, p.kept) {
 		out[i] = kmsg.MetadataResponseBroker{NodeID: e.ID, Host: e.Host, Port: e.Port, Rack: e.Rack}
 	}
 	return out
