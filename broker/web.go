@@ -9,13 +9,13 @@ import (
 	"slices"
 
 	"sekali/internal/metrics"
-	"sekali/internal/web/gate"
+	webgate "sekali/internal/web/gate"
 )
 
 // web is the HTTP side of a server; the zero value has no listener. Open sets it.
 type web struct {
 	listeners []*listener
-	gate      *gate.Gate
+	gate      *webgate.Gate
 }
 
 // HTTPAddrs are the addresses of the HTTP listeners, in the order of Config.HTTP.Listeners.
@@ -51,7 +51,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 	if len(c.Listeners) == 0 {
 		return nil
 	}
-	var open []gate.Listener
+	var open []webgate.Listener
 	for i, cfg := range c.Listeners {
 		l := &listener{cfg: cfg, ln: cfg.Ln, security: s.securities[len(s.cfg.Listeners)+i]}
 		if l.ln == nil {
@@ -61,14 +61,14 @@ func (s *Server) openWeb(ctx context.Context) error {
 			}
 		}
 		s.web.listeners = append(s.web.listeners, l)
-		g := gate.Listener{Name: listenerName(cfg.Name), Ln: l.ln, Passwords: len(l.security.mechanisms) > 0,
+		g := webgate.Listener{Name: listenerName(cfg.Name), Ln: l.ln, Passwords: len(l.security.mechanisms) > 0,
 			Names: l.security.names}
 		if l.security.tls != nil {
 			g.TLS = l.security.tls.outer
 		}
 		open = append(open, g)
 	}
-	s.web.gate = gate.New(gate.Config{
+	s.web.gate = webgate.New(webgate.Config{
 		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Clock: s.clk,
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
 		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(func() int64 { return 0 }).Served, Warn: s.complaints.warn,
