@@ -15,8 +15,11 @@ import (
 // ErrFull says that the ring takes no round now.
 var ErrFull = errors.New("wal: the ring is full")
 
-// The file grows by zeros in steps between these, so that few flushes of the first lap change its metadata.
+// The file grows by zeros in steps between these, so that few flushes of the first lap change its metadata. Behind a
+// round above growRoundMax the zeros would cost more than that saves.
 const (
+	growRoundMax = 32 << 10
+
 	growMin = 64 << 10
 	growMax = 1 << 20
 )
@@ -126,7 +129,9 @@ func (r *Ring) reserve(entries []Entry, length int64) (c Control, at Mark, ok bo
 func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 	pos, zeros := at.pos%c.Size, int64(0)
 	if end := pos + length; end > r.filled {
-		zeros = min(max(end, growMin), growMax, c.Size-end)
+		if length <= growRoundMax {
+			zeros = min(max(end, growMin), growMax, c.Size-end)
+		}
 		r.filled = end + zeros
 	}
 	if int64(len(r.buf)) < length+zeros {
