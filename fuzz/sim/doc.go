@@ -14,7 +14,8 @@
 // a topic that is deleted and made anew. What the partitions show after every step must agree with what clients asked
 // for and were answered (I8 to I12, I14 at a clean restart), and in the end nothing may hang. TestEveryCrash ends one
 // transaction at every change of a file. In TestRecipe the clients are three instances of a program with a database,
-// paused and killed at any step: a prepared transaction must commit exactly if the database did.
+// paused and killed at any step: a prepared transaction must commit exactly if the database did. Beside every
+// fourth script two applications send messages with ids, and send them again; package ledger is their oracle.
 //
 // Every fourth script of either kind has compacted topics, whose records have keys. model.Keyed knows all that was ever
 // shown, and judges what is left of it. With transactions compaction runs beside the script: it stops before each write

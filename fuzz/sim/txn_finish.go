@@ -13,6 +13,7 @@ func (w *txnWorld) finish() {
 	w.idle()
 	w.look()
 	w.late, w.setup.Timeout = nil, 15*time.Minute
+	w.messages.finish()
 	if w.recipe != nil {
 		w.recipe.finish()
 	}

@@ -30,6 +30,7 @@ func (w *txnWorld) look() {
 			w.lookAt(p, l)
 		}
 	}
+	w.messages.look()
 	if w.recipe != nil {
 		w.recipe.look()
 	}

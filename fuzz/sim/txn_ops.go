@@ -62,6 +62,7 @@ func TxnScript(seed uint64) (TxnSetup, []TxnOp) {
 		Partitions: 1 + r.IntN(3), IDs: 1 + r.IntN(3), Groups: 1 + r.IntN(2), Steps: pick(r, 80, 160, 300),
 		SegmentBytes: pick[int64](r, 400, 1500, 1<<20), Timeout: pick(r, 5*time.Second, 20*time.Second, 10*time.Minute),
 		Deaths: pick(r, 0, 1, 3), Rewrite: pick[int64](r, 10, 30, 1000), Compact: seed%4 == 0,
+		Messages: seed%4 == 1,
 	}
 	weights := [txnKinds]int{
 		TxnAct: 60, TxnTakeOver: 3, TxnZombie: 4, TxnDelay: 2, TxnHalf: 2, TxnArrive: 5, TxnPlain: 4, TxnPlainBad: 1,

@@ -4,6 +4,7 @@ package sim
 type TxnStats struct {
 	Steps, Begun, Committed, Aborted, Fenced, Refused, Kills, Cuts, Mines, Timeouts, Zombies, Late, Deleted,
 	Fetched, Unstable, Restarts, Sick, Compacted, Interrupted, Retried, Copies int
+	IDsDropped, IDsPending, IDCommits, IDFilesLost, IDRemovals int
 
 	Recipe RecipeStats
 }
@@ -16,7 +17,8 @@ func (s *TxnStats) all() map[string]*int {
 		"offsets read": &s.Fetched, "unstable offsets": &s.Unstable, "clean restarts": &s.Restarts,
 		"failed flushes of a journal": &s.Sick, "records compacted": &s.Compacted,
 		"deaths of a compaction": &s.Interrupted, "old batches sent again": &s.Retried,
-		"starts from a copy": &s.Copies,
+		"starts from a copy": &s.Copies, "records dropped by their id": &s.IDsDropped, "pending ids": &s.IDsPending,
+		"commits with ids": &s.IDCommits, "lost id files": &s.IDFilesLost, "removals beside ids": &s.IDRemovals,
 	}
 }
 

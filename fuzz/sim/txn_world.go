@@ -29,6 +29,7 @@ type TxnSetup struct {
 	Rewrite      int64         // bytes or records of a journal before it is written anew
 	Compact      bool          // the topics are compacted, and every record has a key
 	Recipe       bool          // the clients are programs with a database, which prepare their transactions
+	Messages     bool          // a topic with message ids is written too
 }
 
 // String is the setup as a report shows it.
@@ -47,26 +48,27 @@ const (
 // txnWorld is one run with transactions: clients, their zombies, one process at a time with engine and store, and what
 // must be true of them. One goroutine owns it; answers of the process come in through calls.
 type txnWorld struct {
-	seed    uint64
-	setup   TxnSetup
-	node    *node
-	engine  *engine.Engine
-	starts  uint64
-	wall    int64
-	alive   time.Duration
-	ids     []*txnID
-	groups  []*txnGroup
-	all     []*txnRec // every transaction ever begun
-	batches map[string]*txnBatch
-	plain   []*plainClient
-	late    []*lateBatch // requests that are still on their way
-	topics  map[string]*txnTopic
-	parts   []*txnPart // partitions of all topics that exist
-	cleaner *txnCleaner
-	recipe  *recipe
-	calls   txnCalls
-	step    int
-	stats   TxnStats
+	seed     uint64
+	setup    TxnSetup
+	node     *node
+	engine   *engine.Engine
+	starts   uint64
+	wall     int64
+	alive    time.Duration
+	ids      []*txnID
+	groups   []*txnGroup
+	all      []*txnRec // every transaction ever begun
+	batches  map[string]*txnBatch
+	plain    []*plainClient
+	late     []*lateBatch // requests that are still on their way
+	topics   map[string]*txnTopic
+	parts    []*txnPart // partitions of all topics that exist
+	cleaner  *txnCleaner
+	recipe   *recipe
+	messages *messages // nil unless TxnSetup.Messages
+	calls    txnCalls
+	step     int
+	stats    TxnStats
 
 	timeouts atomic.Int64
 }
@@ -142,6 +144,7 @@ func RunTxns(seed uint64, s TxnSetup, ops []TxnOp) (stats TxnStats, v *Violation
 	for i := range ops {
 		w.step = ops[i].N
 		w.tell("%s", ops[i])
+		w.messages.before(&ops[i])
 		w.do(&ops[i])
 		w.settle()
 		w.stats.Steps++
@@ -167,6 +170,9 @@ func newTxnWorld(seed uint64, s TxnSetup) *txnWorld {
 	}
 	if s.Recipe {
 		w.recipe = newRecipe(w.ids[0])
+	}
+	if s.Messages {
+		w.messages = newMessages(w)
 	}
 	w.node = newNode(vfs.NewMem(), w.wall)
 	return w
@@ -204,6 +210,9 @@ func (w *txnWorld) boot(r *rand.Rand) {
 // start opens store and engine, as a broker does.
 func (w *txnWorld) start() error {
 	s := &Setup{Expire: 24 * time.Hour, WALBytes: ringBytes(w.seed)}
+	if err := w.messages.loseFiles(); err != nil {
+		return err
+	}
 	if err := w.node.start(w.node.config(s, rand.New(rand.NewPCG(w.seed, 100+w.starts)))); err != nil {
 		return err
 	}
@@ -275,7 +284,7 @@ func (w *txnWorld) makeTopics() error {
 		}
 		w.taken(t, made[0].ID)
 	}
-	return nil
+	return w.messages.makeTopic()
 }
 
 // taken notes a new incarnation of a topic.

@@ -59,6 +59,7 @@ func (w *world) audit() {
 		h.auditLogs(key)
 		h.auditISR(key)
 	}
+	w.auditIDs(truth)
 }
 
 // auditLogs enters what each replica has below its high watermark.
@@ -140,7 +141,7 @@ func (w *world) unsettled() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	truth := w.views[len(w.views)-1]
-	for _, at := range places {
+	for _, at := range w.script.places {
 		key := at.in(truth)
 		if key == nil || key.Leader == cluster.NoNode || len(key.ISR) < len(key.Replicas) || key.Reassigning() {
 			return fmt.Sprintf("%v is %+v", at, key)
@@ -189,7 +190,7 @@ func (w *world) compareReplicas() {
 		}
 		longest := slices.MaxFunc(copies, func(a, b []byte) int { return len(a) - len(b) })
 		for i, raw := range copies {
-			if h.place.topic != compactedTopic && !bytes.HasSuffix(longest, raw) {
+			if !h.compacted() && !bytes.HasSuffix(longest, raw) {
 				h.failf("the batches of node %d differ from another replica's", hosts[i].id)
 			}
 		}

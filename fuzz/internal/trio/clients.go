@@ -3,6 +3,7 @@ package trio
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -194,7 +195,7 @@ func (w *world) administer() {
 }
 
 func (w *world) missingTopic() string {
-	for _, at := range places {
+	for _, at := range w.script.places {
 		if w.truth().Topic(at.topic) == nil {
 			return at.topic
 		}
@@ -208,6 +209,9 @@ func (w *world) create(n *node.Node, name string) {
 	switch name {
 	case engine.OffsetsTopic, engine.TxnTopic: // the engine would give them large segments
 		t.Partitions, t.Internal, settings["cleanup.policy"] = 1, true, "compact"
+	case idTopic:
+		maps.Copy(settings, w.ids.Settings())
+		settings["internal.segment.bytes"] = "1024"
 	case compactedTopic:
 		t.Partitions = 1
 		settings["cleanup.policy"], settings["min.cleanable.dirty.ratio"] = "compact", "0.01"

@@ -31,7 +31,7 @@ type scene struct {
 	omitted bool // the fault was not possible
 }
 
-var faults = slices.Concat(replicationFaults, txnFaults, moveFaults)
+var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, idFaults)
 
 var replicationFaults = []fault{
 	{"kills", func(s *scene) { s.crash(s.victim, nil, s.lasts) }},
@@ -70,10 +70,10 @@ var replicationFaults = []fault{
 func (w *world) inject(step step) {
 	s := &scene{world: w, r: rand.New(rand.NewPCG(step.dice, 3)), lasts: step.lasts, cast: slices.Clone(w.machines)}
 	s.r.Shuffle(len(s.cast), func(i, j int) { s.cast[i], s.cast[j] = s.cast[j], s.cast[i] })
-	s.aim(places[step.partition])
+	s.aim(w.script.places[step.partition])
 	s.victim = s.cast[step.role]
 	w.trace.printf("FAULT %s: node %d, for %v; %v has the cast %d %d %d", step.fault.name, s.victim.id, s.lasts,
-		places[step.partition], s.cast[0].id, s.cast[1].id, s.cast[2].id)
+		w.script.places[step.partition], s.cast[0].id, s.cast[1].id, s.cast[2].id)
 	if step.fault.inject(s); !s.omitted {
 		w.count(step.fault.name)
 	}

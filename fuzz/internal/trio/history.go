@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"sekali/batch"
+	"sekali/fuzz/internal/ledger"
 	"sekali/internal/cluster"
 	"sekali/plog"
 )
@@ -91,6 +92,10 @@ func newHistory(w *world, at place) *history {
 		audited: map[*plog.Log]int64{}, leaders: map[int32]*plog.Log{}}
 }
 
+func (h *history) compacted() bool {
+	return h.place.topic == compactedTopic || h.place.topic == idTopic && h.w.script.idPolicy == ledger.Compaction
+}
+
 // end is the offset below which everything is committed.
 func (h *history) end() int64 { return int64(len(h.records)) }
 
@@ -147,10 +152,11 @@ func (h *history) admit(x extract, witness string) {
 	for offset := x.from; offset < x.high; offset++ {
 		switch r := h.records[offset]; {
 		case len(rest) > 0 && rest[0].offset == offset:
-			if rest = rest[1:]; h.place.topic == compactedTopic && !h.dispensable(r) {
+			if rest = rest[1:]; h.compacted() && !h.dispensable(r) {
 				present[r.key] = !r.tombstone
 			}
-		case h.place.topic != compactedTopic:
+		case r == nil && h.place.topic == idTopic: // a dropped record
+		case !h.compacted():
 			h.failf("committed offset %d is missing, says %s", offset, witness)
 		case r == nil, h.judged < x.decided:
 		case h.dispensable(r):
@@ -180,6 +186,9 @@ func (w *world) acknowledge(tp cluster.TP, v batch.View, out plog.AppendOut) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	h := w.histories[tp]
+	if h.place.topic == idTopic { // the ledger knows which records must be where
+		return
+	}
 	if out.Base < 0 {
 		h.failf("%v is acknowledged without an offset", records[0].content)
 		return

@@ -40,6 +40,10 @@ func (s *scene) reassign(target []int32) {
 		return
 	}
 	first, r := s.r.IntN(len(s.machines)), []cluster.Reassignment{{TP: s.key.TP, Replicas: target}}
+	if ids := s.truth().Topic(idTopic); ids != nil && ids.ID == s.key.TP.Topic { // it moves as a whole
+		other := cluster.TP{Topic: ids.ID, Partition: 1 - s.key.TP.Partition}
+		r = append(r, cluster.Reassignment{TP: other, Replicas: target})
+	}
 	s.client(func() {
 		for i := range s.machines {
 			p := s.machines[(first+i)%len(s.machines)].current()

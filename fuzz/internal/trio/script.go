@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"sekali/fuzz/internal/ledger"
 )
 
 const ms = time.Millisecond
@@ -19,6 +21,9 @@ type script struct {
 	tv           int8          // transaction.version
 	hold         time.Duration // how long compaction waits for an absent replica
 	steps        []step
+	places       []place
+	ids          bool // there is a topic with message ids
+	idPolicy     ledger.Policy
 }
 
 // step is one fault. Its node is chosen when it happens, by the role that it then has for a partition.
@@ -74,5 +79,6 @@ func newScript(seed uint64, from []fault) script {
 		})
 	}
 	s.steps[0].fault = kinds[0]
+	s.drawIDs()
 	return s
 }

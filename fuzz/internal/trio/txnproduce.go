@@ -187,7 +187,11 @@ func (p *process) commitBatch(b *engine.Batch, registration *kerr.Error) *kerr.E
 func (s *session) newBatch(tp cluster.TP) batch.View {
 	w, first := s.w, s.sequences[tp]
 	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
-	w.addRecords(&b)
+	if ids := w.truth().Topic(idTopic); ids != nil && ids.ID == tp.Topic {
+		s.addMessages(&b)
+	} else {
+		w.addRecords(&b)
+	}
 	v := b.Done(batch.AttrTransactional, s.pair.PID, s.pair.Epoch, first)
 	s.sequences[tp] += v.Count()
 	w.mu.Lock()

@@ -50,7 +50,7 @@ func (w *world) compareKeys(at place, old, key *cluster.Partition) {
 	w.trace.printf("revision %d: %v has leader %d, epoch %d, ISR %v of %v, damaged %v", key.Rev, at, key.Leader,
 		key.LeaderEpoch, key.ISR, key.Replicas, key.Damaged)
 	if old == nil {
-		if len(w.histories) >= len(places) && at.partition == 0 {
+		if len(w.histories) >= len(w.script.places) && at.partition == 0 {
 			w.count(recreations)
 		}
 		w.histories[key.TP] = newHistory(w, at)
@@ -92,7 +92,7 @@ func (w *world) auditView(p *process) {
 	}
 	p.audited = v
 	truth, catalog := w.views[v.Rev()], p.node.Store().Catalog()
-	for _, at := range places {
+	for _, at := range w.script.places {
 		got, want := at.in(v), at.in(truth)
 		topic := catalog.ByName[at.topic]
 		if (got == nil) != (want == nil) || (topic == nil) != (want == nil) || want != nil &&

@@ -12,7 +12,9 @@ import (
 
 // workloads start the clients of a run. Each returns the checks that it wants made once the cluster has healed, under
 // world.mu, or nil.
-var workloads = []func(*world) (conclude func()){startPlain, startGroup, startTransfers, startProcessor, startRecipe}
+var workloads = []func(*world) (conclude func()){
+	startPlain, startGroup, startTransfers, startProcessor, startRecipe, startMessages,
+}
 
 func (w *world) startClients() {
 	for _, start := range workloads {

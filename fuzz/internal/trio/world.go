@@ -55,6 +55,7 @@ type world struct {
 	mu        sync.Mutex      // never held while a node is called, but by an audit, when the nodes are at rest
 	views     []*cluster.View // the true ones, by revision
 	histories map[cluster.TP]*history
+	ids       *idOracle
 
 	tally     sync.Mutex
 	stats     stats
@@ -93,7 +94,7 @@ func run(s script) outcome {
 		script: s, rand: rand.New(&lockedSource{Source: rand.NewPCG(s.seed, 2)}), trace: &trace{began: time.Now()},
 		ctx: ctx, pool: buf.New(64 << 20), doomed: make(chan string, 1), cuts: map[[2]int32]int{},
 		views: []*cluster.View{cluster.NewView(nil, 0)}, histories: map[cluster.TP]*history{},
-		follows: map[followRequest]int64{}, altered: make(chan struct{}, 1), stats: stats{},
+		follows: map[followRequest]int64{}, altered: make(chan struct{}, 1), stats: stats{}, ids: newIDOracle(&s),
 	}
 	store, closer, err := meta.Open("/", vfs.NewMem(), clock.Real())
 	if err != nil {

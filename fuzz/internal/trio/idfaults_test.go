@@ -1,0 +1,24 @@
+package trio
+
+const (
+	judgeFile = "plog/ids_judge.go"
+	notOnce   = `is in two places|acknowledged and is lost`
+)
+
+var idPlants = []plant{
+	{"ids are taken without leading all partitions", "split leaderships", notOnce, []edit{
+		{judgeFile, "|| !l.idGateOpen() {", "|| !l.idGateOpen() && (l == d.l || !ON) {"},
+	}},
+	{"ids are taken before every ISR member has fetched", "returning tails", notOnce, []edit{
+		{replicaDir + "ids.go", "return l.counts(f) && !f.fetched", "return l.counts(f) && !f.fetched && !ON"},
+	}},
+	{"ids are dropped against an uncommitted original", "lost originals", notOnce, []edit{
+		{judgeFile, "peer != d && h.Needs >= high", "peer != d && h.Needs >= high && !ON"},
+	}},
+	{"ids are dropped against an open transaction", "lost originals", notOnce, []edit{
+		{judgeFile, "if h.Pending && (!txn", "if h.Pending && !ON && (!txn"},
+	}},
+	{"ids outlast a truncation", "returning tails", `differs from its log`, []edit{
+		{"plog/ids_follow.go", "if d != nil {\n\t\tl.ids.state.Store(", "if d != nil && !ON {\n\t\tl.ids.state.Store("},
+	}},
+}

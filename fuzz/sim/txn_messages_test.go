@@ -1,0 +1,19 @@
+package sim
+
+const notOnce = `is in two places|acknowledged and is lost`
+
+func init() {
+	plants = append(plants, plant{
+		name:  "ids are dropped against an open transaction",
+		edits: []edit{{"plog/ids_judge.go", "h.Pending && (!txn || h.Producer != own)", "h.Pending && txn && h.Producer != own"}},
+		finds: notOnce, seeds: 200, txns: true,
+	}, plant{
+		name:  "ids are dropped against an unflushed original",
+		edits: []edit{{"plog/ids_judge.go", "h.Needs >= high", "high < 0"}},
+		finds: notOnce, seeds: 2000, txns: true,
+	}, plant{
+		name:  "ids do not hold back retention",
+		edits: []edit{{"plog/ids.go", "return min(offset, max(d.floor.Load(), l.lim.start.Load()))", "return offset"}},
+		finds: notOnce + `|differs from its log`, seeds: 400, txns: true,
+	})
+}
