@@ -15,6 +15,9 @@ import (
 // opIDs is the operation under which faults of the id table are reported.
 const opIDs = "message ids"
 
+// idStopSpare is the free bytes that id files leave to the rest of a stop.
+const idStopSpare = 128 << 20
+
 var errIDFiles = errors.New("the id files do not fit the log or each other")
 
 // idFiles is what a dedup has on disk. The files are a cache of the table as of an offset that no crash and no election
@@ -94,7 +97,7 @@ func (d *dedup) checkpoint(closing bool) {
 	if due {
 		f.when = when
 	}
-	if f.begun == nil || f.begun.end > limit || l.ck.held > 0 || l.o.Load.Full.Load() {
+	if f.begun == nil || f.begun.end > limit || l.ck.held > 0 || !d.hasRoom(closing) {
 		return
 	}
 	if err := d.writeFiles(f.begun); err != nil {
@@ -102,6 +105,16 @@ func (d *dedup) checkpoint(closing bool) {
 		d.unfile.Store(true)
 	}
 	f.begun = nil
+}
+
+// hasRoom reports whether the disk can spare room for id files. A store that stops says that its disk is full, because
+// it has given up its reserve; that is for the files which a clean stop needs.
+func (d *dedup) hasRoom(closing bool) bool {
+	if full := d.l.o.Load.Full.Load(); !full || !closing {
+		return !full
+	}
+	_, usable, err := d.l.o.FS.Free(d.l.o.Dir)
+	return err == nil && usable > idStopSpare+d.held.Load()*idmap.BytesPerID
 }
 
 // writeFiles adds full files, replaces the newest and only then removes those that it no longer lists.
