@@ -155,8 +155,8 @@ func (o offsetRuns) Write(r *kgo.Record) error {
 	return nil
 }
 
-// trim takes batches without records off the ends. Repair and compaction leave such batches, and a client that is shown
-// nothing of them would wait for more.
+// trim takes offsets without records off the ends. Repair, compaction and message ids leave such offsets, and a client
+// that is shown nothing of them would wait for more.
 func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -170,13 +170,38 @@ func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets)
 			if err != nil {
 				return err
 			}
-			if v == nil || v.Count() > 0 || v.BaseOffset() >= ends[p] {
+			if v == nil || v.BaseOffset() >= ends[p] {
 				break
 			}
-			ends[p] = v.BaseOffset()
+			if ends[p] = recordsEnd(v, ends[p]); ends[p] > v.BaseOffset() {
+				break
+			}
 		}
 	}
 	return nil
+}
+
+// recordsEnd is the offset after the last record that a batch has below end, or its base offset if it has none there.
+// Of a batch that cannot be read it is end: the client will report that one.
+func recordsEnd(v batch.View, end int64) int64 {
+	found := v.BaseOffset()
+	if v.Count() == 0 {
+		return found
+	}
+	v, _, err := batch.Next(v)
+	if err != nil || v.Count() == v.LastOffsetDelta()+1 {
+		return end
+	}
+	err = v.Records(func(r batch.Record) error {
+		if offset := v.BaseOffset() + int64(r.OffsetDelta); offset < end {
+			found = offset + 1
+		}
+		return nil
+	})
+	if err != nil {
+		return end
+	}
+	return found
 }
 
 // batchAt is the batch that holds an offset, or at least its header; nil if the broker does not return it.
