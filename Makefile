@@ -21,7 +21,7 @@ export RAPID_SEED ?= 1
 
 .PHONY: example-postgres
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
-	compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
+	bench-ids compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
 	test-portable cluster-test bench-cluster bench-partitions
 
 build: ## the one binary, ./sekali, statically linked
@@ -129,6 +129,9 @@ bench-kafka: build ## commits per second beside Apache Kafka 4.4.0 with one Java
 
 bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and plots in bench/results; or ROUNDS=1 SCALE=small
 	./bench/peers/run.sh $(ROUNDS) $(SCALE) $(TURN)
+
+bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
+	./bench/peers/ids.sh
 	-./bench/partitions/run.sh -rounds $(ROUNDS) -turn $(TURN)
 
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'

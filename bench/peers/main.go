@@ -55,6 +55,7 @@ func main() {
 	flag.DurationVar(&b.seconds, "turn", 3*time.Second, "time of one load")
 	flag.TextVar(b.only, "only", regexp.MustCompile(""), "regular expression: the measures to ask, see measures.go")
 	store := flag.String("kfake", "", "be franz-go's fake broker on the address that follows: memory, hole or sync")
+	ids := flag.Bool("ids", false, "compare only message ids with NATS, and print the table")
 	flag.Parse()
 	if *store != "" {
 		log.Fatal(serveFake(*store, b.dir, flag.Arg(0)))
@@ -70,6 +71,13 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	if *ids {
+		only := idBench{servers: servers(*sekali, *nats, ""), dir: b.dir, rounds: max(b.rounds, 1), turn: b.seconds}
+		if err := only.run(ctx, os.Stdout); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	var err error
 	if b.java, err = startJava(ctx, *lib); err != nil {
 		log.Fatal(err)
