@@ -82,6 +82,7 @@ func (x *exporter) begin(p planned, base int64, c plog.Config) (*copied, error) 
 		return nil, err
 	}
 	c.Compact, c.Delete = true, false // holes are as they are, and nothing expires here
+	c.IDs.WindowMs = 0                // Kafka has no use for id files
 	c.SegmentBytes = max(c.SegmentBytes, int64(c.BatchBytesMax))
 	l.log, _, err = plog.Open(plog.Options{Dir: l.dir, Epoch: l.epoch, Config: c, FS: l.fs, Clock: x.o.Clock,
 		Shared: x.shared, LogStart: base, Pids: pidmap.Options{ProducersMax: producersMax}})

@@ -12,11 +12,12 @@ import (
 	"sekali/store"
 )
 
-// settingsOf returns what Kafka must be told about a topic: its own settings, and the defaults stored at run time that
-// decide how long its records are kept.
+// settingsOf returns what Kafka must be told about a topic: its own settings but those of message ids, and the
+// defaults stored at run time that decide how long its records are kept.
 func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	set := keepingDefaults(s.servers, s.node)
 	maps.Copy(set, t.Set)
+	maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, store.IDSettingPrefix) })
 	return set
 }
 

@@ -15,7 +15,7 @@ func TestMissingSettings(t *testing.T) {
 		"": {"log.retention.ms": "5", "num.partitions": "3", "log.segment.bytes": "2000000"}, "1": {"log.retention.ms": "-1"},
 	}, topics: []store.TopicInfo{
 		{Name: "lacks", Set: map[string]string{"compression.type": "lz4", "cleanup.policy": "compact, delete"}},
-		{Name: "has", Set: map[string]string{"retention.ms": "9"}},
+		{Name: "has", Set: map[string]string{"retention.ms": "9", "sekali.dedup.window.ms": "1000"}},
 		{Name: "not-exported"},
 	}}
 	m := vfs.NewMem()

@@ -30,6 +30,7 @@ var helpTexts = kong.Vars{
 	"txn_force":           "Although the coordinator knows the transaction; a later commit keeps its other partitions.",
 	"txn_max_timeout":     "The longest transaction timeout (transaction.max.timeout.ms); younger ones are left out.",
 	"produce_header":      "A header of every record; may be repeated.",
+	"produce_id_from_key": "Each key is also the message id, so the input can be sent again; see topic create --dedup.",
 	"produce_acks":        "all: durable, each record once; 1: written; 0: not asked.",
 	"produce_compression": "Codec of the batches: none, gzip, snappy, lz4 or zstd.",
 	"serve_listen":        "Address for clients; 127.0.0.1:9092 by default.",
@@ -45,6 +46,7 @@ var helpTexts = kong.Vars{
 	"serve_config":        "Settings in the form of Kafka's server.properties.",
 	"serve_log_format":    "Form of the log on standard error: text or json.",
 	"topic_partitions":    "Number of partitions; -1: the daemon's num.partitions.",
+	"topic_dedup":         "Drop a record whose message id was stored within this time, from 1s to 30d.",
 	"topic_unset":         "Take a setting back to the daemon's default; may be repeated.",
 
 	"client_b": "Where the daemon listens; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of " +

@@ -20,6 +20,7 @@ type produceCmd struct {
 	TopicFlag   string   `name:"topic" short:"t" placeholder:"TOPIC" help:"The topic, as other tools name it."`
 	Key         string   `name:"key" short:"k" help:"Key of every record."`
 	KeySep      string   `name:"key-separator" short:"K" help:"${produce_separator}"`
+	IDFromKey   bool     `name:"id-from-key" help:"${produce_id_from_key}"`
 	Header      []string `name:"header" short:"H" sep:"none" placeholder:"NAME=VALUE" help:"${produce_header}"`
 	Partition   int32    `name:"partition" short:"p" default:"-1" help:"Partition to write to; -1: by key, else spread."`
 	Acks        string   `name:"acks" enum:"all,-1,1,0" default:"all" help:"${produce_acks}"`
@@ -42,6 +43,8 @@ func (c *produceCmd) Validate() error {
 		return errors.New(`expected one "<topic>"`)
 	case c.Key != "" && c.KeySep != "":
 		return errors.New("--key would discard the keys that --key-separator reads; leave out one of the two")
+	case c.IDFromKey && c.Key == "" && c.KeySep == "" && !c.JSON:
+		return errors.New("--id-from-key needs keys: give --key-separator, --json or --key")
 	case c.TxnID != nil && *c.TxnID == "":
 		return errors.New("--transactional-id is empty")
 	case (c.Txn || c.TxnID != nil) && produceAcks[c.Acks] != -1:
@@ -66,7 +69,7 @@ func (c *produceCmd) config(n *notices) (produce.Config, error) {
 		Topic: c.Topic + c.TopicFlag, Acks: produceAcks[c.Acks], Codec: produceCodecs[c.Compression], Timeout: c.Timeout,
 		Input: recordio.Input{JSON: c.JSON, Raw: c.Raw, KeySeparator: c.KeySep, Partition: c.Partition,
 			AnyPartition: c.Any},
-		TransactionTimeout: c.TxnTimeout, LineMax: c.LineMax, Memory: proc.Memory(), Notice: n.say,
+		TransactionTimeout: c.TxnTimeout, LineMax: c.LineMax, Memory: proc.Memory(), Notice: n.say, IDFromKey: c.IDFromKey,
 	}
 	conf.Created = func(partitions int) {
 		if !c.Quiet {

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -64,6 +67,18 @@ type topicCreateCmd struct {
 	Partitions int32    `name:"partitions" short:"p" default:"-1" help:"${topic_partitions}"`
 	Set        []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"A topic setting; may be repeated."`
 	IfMissing  bool     `name:"if-not-exists" help:"A topic that exists already is no error."`
+
+	Dedup *time.Duration `name:"dedup" placeholder:"WINDOW" help:"${topic_dedup}"`
+}
+
+const idWindowSetting = store.IDSettingPrefix + "window.ms"
+
+// Validate is called by the parser, so what it rejects is a usage error.
+func (c *topicCreateCmd) Validate() error {
+	if c.Dedup != nil && (*c.Dedup < time.Second || *c.Dedup > 30*24*time.Hour) {
+		return errors.New("--dedup is a time from 1s to 30d")
+	}
+	return nil
 }
 
 // Run creates each topic and says so.
@@ -75,6 +90,12 @@ func (c *topicCreateCmd) Run(io streams) error {
 	configs := map[string]*string{}
 	for name, value := range settings {
 		configs[name] = kadm.StringPtr(value)
+	}
+	if c.Dedup != nil {
+		if configs[idWindowSetting] != nil {
+			return errors.New("--dedup sets " + idWindowSetting + ", and so does --set; leave out one of the two")
+		}
+		configs[idWindowSetting] = kadm.StringPtr(strconv.FormatInt(c.Dedup.Milliseconds(), 10))
 	}
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		answers, err := adm.CreateTopics(ctx, c.Partitions, -1, configs, c.Names...)

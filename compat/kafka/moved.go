@@ -165,6 +165,7 @@ func (m *move) goneOn() (err error) {
 		func(c *mover) error { return c.pay("moved-bob", "sekali", 4, false) },
 		func(c *mover) error { return c.process("moved-processors", 6) },
 		func(c *mover) error { return c.fillTable("sekali", 3) },
+		(*mover).dropDuplicates,
 		func(c *mover) error { return c.commit("moved-readers", 23) })
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ var movedCodecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "
 
 // movedTopics are the topics of the data that moves with their partitions.
 var movedTopics = map[string]int32{"moved-none": 1, "moved-gzip": 1, "moved-snappy": 1, "moved-lz4": 1, "moved-zstd": 1,
-	"moved-table": 1, "moved-deleted": 1, "moved-payments": 2, "moved-processed": 2, oldTopic: 1}
+	"moved-table": 1, "moved-deleted": 1, "moved-payments": 2, "moved-processed": 2, oldTopic: 1, idTopic: 1}
 
 // create makes the topics. The table is compacted at once.
 func (m *mover) create() error {

@@ -5,7 +5,7 @@ const notOnce = `is in two places|acknowledged and is lost`
 func init() {
 	plants = append(plants, plant{
 		name:  "ids are dropped against an open transaction",
-		edits: []edit{{"plog/ids_judge.go", "h.Pending && (!txn || h.Producer != own)", "h.Pending && txn && h.Producer != own"}},
+		edits: []edit{{"plog/ids_judge.go", "(!txn || h.Producer != own)", "txn && h.Producer != own"}},
 		finds: notOnce, seeds: 200, txns: true,
 	}, plant{
 		name:  "ids are dropped against an unflushed original",

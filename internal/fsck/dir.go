@@ -318,7 +318,7 @@ func (k *checker) partitions(names []string) ([]*partCheck, error) {
 			known[tp.String()] = true
 			if k.chosen(tp.String()) {
 				p := k.part(tp, t.Set)
-				p.peers = t.Partitions
+				p.peers, p.dropped = t.Partitions, k.mayDrop(t)
 				parts = append(parts, p)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"sekali/internal/checkpoint"
+	"sekali/internal/idmap"
 	"sekali/internal/render"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
@@ -119,6 +120,9 @@ func (d *dumper) dump() error {
 		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets, store.IncarnationsFile: d.text,
 		meta.LogName: d.metaLog, meta.SnapshotName: d.metaSnapshot, wal.ControlFile: d.control,
 	}[strings.TrimSuffix(base, ".tmp")]
+	if _, ids := idmap.ParseName(strings.TrimSuffix(base, ".tmp")); ids {
+		show, ok = d.idFile, true
+	}
 	if !ok {
 		return fmt.Errorf("%s is no file of a data directory by its name", d.name)
 	}

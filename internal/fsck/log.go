@@ -345,7 +345,7 @@ func (p *partCheck) records(pos int64, v batch.View) (walked bool) {
 		return false
 	}
 	control := v.Attrs().Control()
-	if n := int64(v.LastOffsetDelta()) + 1; !p.holes && int64(v.Count()) != n {
+	if n := int64(v.LastOffsetDelta()) + 1; !p.holes && !p.dropped && int64(v.Count()) != n {
 		p.segDamage(pos, base, "I4", fmt.Sprintf("%d records for %d offsets in a log that was never compacted", v.Count(), n),
 			help)
 	}

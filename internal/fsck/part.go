@@ -45,6 +45,9 @@ type partCheck struct {
 	cleaned bool       // it has: snapshots and transaction indexes may know of batches that are gone
 	left    plog.Holes // where, and how large it left the segments
 
+	dropped bool    // its batches may lack records that had a known message id
+	idFiles []int64 // the offsets in their names
+
 	segs   []segFile
 	void   int64   // .swap files of this base and above are undone by the next start, those below get their final names
 	snaps  []int64 // offsets of the producer snapshots, ascending
@@ -83,7 +86,7 @@ func (k *checker) part(tp store.TP, set map[string]string) *partCheck {
 	cleaned := k.cleaned[at] > 0 || k.cleaned == nil // where the file cannot be read, any log may have been
 	p := &partCheck{
 		k: k, dir: path.Join(k.dir, tp.String()), id: tp.ID, cfg: cfg, next: -1, leader: math.MinInt32,
-		holes: cfg.Compact || cleaned, cleaned: cleaned,
+		holes: cfg.Compact || cleaned, cleaned: cleaned, dropped: true,
 		out: &Partition{Topic: tp.Topic, Partition: tp.Partition, Start: -1, End: -1},
 	}
 	if p.out.key = (wal.Key{Topic: tp.ID, Partition: tp.Partition}); tp.ID != (store.TopicID{}) {
@@ -143,6 +146,7 @@ func (p *partCheck) run() error {
 		return err
 	}
 	p.checkSizes()
+	p.checkIDFiles()
 	if p.fix != nil {
 		if err := p.reindexUnvouched(); err != nil {
 			return err
@@ -274,7 +278,9 @@ func (p *partCheck) file(name string, covered func(int64) bool, swaps map[int64]
 	_, swapped := swaps[base]
 	switch {
 	case !ok:
-		p.foreign(name)
+		if !p.listIDFile(name) {
+			p.foreign(name)
+		}
 		return nil
 	case kind == snapshotSuffix && rest == "":
 		p.snaps = append(p.snaps, base)

@@ -119,7 +119,7 @@ func (c *producerCheck) batch(pos int64, v batch.View) *index.AbortedTxn {
 	}
 	b := pidmap.Batch{PID: pid, Epoch: epoch, CRC: v.CRC()}
 	b.FirstSeq, b.LastSeq = v.Sequence()
-	if v.Attrs().AppendTime() {
+	if v.Attrs().AppendTime() || v.Count() != v.LastOffsetDelta()+1 {
 		b.CRC = 0
 	}
 	txn := v.Attrs().Transactional()

@@ -57,6 +57,8 @@ type repair struct {
 	epochs  bool          // the leader epochs are written anew
 	list    []checkpoint.Epoch
 	told    *epochCheck
+	idFiles []int64
+	badIDs  bool // one of them is wrong
 
 	recovery, mark store.Offsets // of the directory as they were read; nil: unreadable
 	starts         store.Offsets
@@ -65,7 +67,7 @@ type repair struct {
 func newRepair(p *partCheck) *repair {
 	return &repair{part: p.out, dir: p.dir, segs: p.segs, snaps: slices.Clone(p.snaps), start: p.start, first: p.segs0(),
 		every: p.cfg.IndexInterval, at: -1, to: -1, newStart: -1, oldEnd: p.mark, recovery: p.k.recovery, mark: p.k.marks,
-		starts: p.k.starts, told: &p.epochs}
+		starts: p.k.starts, told: &p.epochs, idFiles: p.idFiles}
 }
 
 // cuts tells whether the log itself gets shorter.
@@ -238,6 +240,7 @@ func (r *repair) describe(w io.Writer) {
 	for _, base := range r.goneIndexes() {
 		fmt.Fprintf(w, "  remove the index files of %s, to be made anew\n", r.path(segment.Name(base, segment.LogSuffix)))
 	}
+	r.describeIDFiles(w)
 	if r.epochs {
 		fmt.Fprintf(w, "  write %s anew from the batches\n", r.path(epochName))
 	}
@@ -289,6 +292,9 @@ func (r *repair) apply(fs vfs.FS, dir string) error {
 		if err := vfs.MkdirAllSync(fs, r.dir, 0o755); err != nil {
 			return err
 		}
+	}
+	if err := r.removeIDFiles(fs); err != nil {
+		return err
 	}
 	if err := r.forgetSizes(fs); err != nil {
 		return err

@@ -34,9 +34,11 @@ const (
 // limits is what the broker is known to accept: from the topic's settings if this user may read them, and from the
 // batches accepted so far. It only decides which records are sent alone; whether they are stored is up to the broker.
 type limits struct {
-	known         bool  // the settings were read
-	batchMax      int   // max.message.bytes
-	before, after int64 // message.timestamp.before.max.ms and after.max.ms
+	known         bool   // the settings were read
+	batchMax      int    // max.message.bytes
+	before, after int64  // message.timestamp.before.max.ms and after.max.ms
+	dedups        bool   // sekali.dedup.window.ms is set
+	idHeader      string // sekali.dedup.header
 
 	fill           int  // batches are filled up to this size
 	size           int  // a batch of this size before compression is accepted
@@ -70,6 +72,7 @@ func (p *producer) describe(ctx context.Context) limits {
 		return l
 	}
 	l.known, l.size = true, l.batchMax
+	l.dedups, l.idHeader = number("sekali.dedup.window.ms") > 0, set["sekali.dedup.header"]
 	for _, name := range []string{"segment.bytes", "internal.segment.bytes", "max.decompressed.message.bytes"} {
 		if n := number(name); n > 0 {
 			l.size = min(l.size, int(n))

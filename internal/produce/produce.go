@@ -39,6 +39,8 @@ type Config struct {
 	Codec   uint8         // of package batch
 	Timeout time.Duration // for each round and each other request, retries included
 
+	IDFromKey bool // each record's key is its message id too
+
 	TransactionalID    string // if set, all lines are one transaction; needs Acks -1
 	TransactionTimeout time.Duration
 
@@ -84,6 +86,9 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 		keyed: kgo.StickyKeyPartitioner(nil).ForTopic(c.Topic)}
 	p.result = Result{Next: 1, partitions: map[int32]bool{}}
 	err := p.open(ctx, false)
+	if err == nil && c.IDFromKey {
+		c.Input.IDHeader, err = p.idHeader()
+	}
 	if err == nil {
 		src = &guardedInput{ctx: ctx, src: src, whole: c.TransactionalID != ""}
 		limit, remedy := p.lineMax()

@@ -46,6 +46,7 @@ type Input struct {
 	Headers      []batch.Header // appended to those of every record
 	Partition    int32          // replaces the partition of every record, unless negative
 	AnyPartition bool           // the partition in a JSON line is ignored
+	IDHeader     string         // if set, every record gets its key as the message id in this header
 }
 
 // LineError is a fault of one line of the input.
@@ -165,7 +166,10 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 	} else {
 		rec.Headers = append(rec.Headers, r.in.Headers...)
 	}
-	return rec, nil
+	if r.in.IDHeader != "" {
+		err = rec.keyAsID(r.in.IDHeader)
+	}
+	return rec, err
 }
 
 // separator resolves the escapes in given, unless the first line has it only as it was typed.

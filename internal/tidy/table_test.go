@@ -233,6 +233,7 @@ var table = map[string]row{
 		project: []string{
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
+			"internal/idmap",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -245,7 +246,7 @@ var table = map[string]row{
 
 	"internal/lines": {},
 	"internal/recordio": {
-		project: []string{"batch", "internal/lines", "internal/render"},
+		project: []string{"batch", "internal/idmap", "internal/lines", "internal/render"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/go-json-experiment/json/jsontext"},
 	},
 	"internal/produce": {

@@ -1,0 +1,26 @@
+package recordio
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sekali/batch"
+	"sekali/internal/idmap"
+)
+
+// keyAsID gives the record its key as the message id in a header, unless it has that id already.
+func (r *Record) keyAsID(header string) error {
+	switch i := slices.IndexFunc(r.Headers, func(h batch.Header) bool { return h.Key == header }); {
+	case len(r.Key) == 0:
+		return errors.New("it has no key, or an empty one, for --id-from-key to take")
+	case len(r.Key) > idmap.IDBytesMax:
+		return fmt.Errorf("its key has %d bytes, and a message id at most %d", len(r.Key), idmap.IDBytesMax)
+	case i < 0:
+		r.Headers = append(slices.Clip(r.Headers), batch.Header{Key: header, Value: r.Key}) // records share Input.Headers
+	case !bytes.Equal(r.Headers[i].Value, r.Key):
+		return fmt.Errorf("its header %q holds another id than its key; leave out that header or --id-from-key", header)
+	}
+	return nil
+}
