@@ -18,6 +18,7 @@ import (
 	"sekali/internal/check"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
+	"sekali/internal/telemetry"
 	"sekali/internal/vfs"
 	"sekali/wire"
 
@@ -77,6 +78,7 @@ type conn struct {
 	ident    atomic.Pointer[identity] // nil before login
 	login    login
 	reserved bool                      // it may use the transactional ids of nodes
+	meter    *telemetry.Meter          // of the last Produce; of the execution turn
 	owned    ownership                 // of the execution turn
 	early    map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
 

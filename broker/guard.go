@@ -77,7 +77,7 @@ var guards = map[int16]guard{
 }
 
 // unguarded are the keys that anybody may send.
-var unguarded = map[int16]bool{17: true, 18: true, 36: true}
+var unguarded = map[int16]bool{17: true, 18: true, 36: true, 71: true, 72: true}
 
 // refusal asks the guard of a request; nil: go on.
 func (s *Server) refusal(r *request) kmsg.Response {

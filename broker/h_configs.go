@@ -75,7 +75,7 @@ func unknownResource(t kmsg.ConfigResourceType) *refused {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		why += ": group settings are not supported. The broker's group.* settings apply to every group."
 	case kmsg.ConfigResourceTypeClientMetrics:
-		why += ": client metrics subscriptions (KIP-714) are not supported."
+		why += ": the one client metrics subscription (KIP-714) is fixed; see sekali.client.metrics.enable."
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		why += ": a log level is changed with IncrementalAlterConfigs."
 	}

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/cluster/replica"
 	"sekali/internal/fronttag"
 	"sekali/internal/metrics"
+	"sekali/internal/telemetry"
 	"sekali/plog"
 	"sekali/store"
 
@@ -34,6 +35,7 @@ const zstdVersion = 7
 type produce struct {
 	c       *conn
 	slot    *slot
+	meter   *telemetry.Meter
 	version int16
 	acks    int16
 	failed  bool  // some partition was refused; executor only
@@ -54,18 +56,20 @@ type produce struct {
 // changes nothing. waits counts what the answer waits for: the batch, and of one that registered its partition in a
 // transaction the registration, too.
 type part struct {
-	p       *produce
-	waiter  plog.Waiter
-	taken   atomic.Bool
-	waits   atomic.Int32
-	ids     bool             // the request names topics by id
-	tagged  bool             // it states conditions, and gets its outcome
-	verdict fronttag.Verdict // of a rejection
-	code    int16
-	end     int64 // of the log, with the verdict Moved
-	out     plog.AppendOut
-	leader  *replica.Leader // on a cluster node
-	answer  *kmsg.ProduceResponseTopicPartition
+	p         *produce
+	waiter    plog.Waiter
+	taken     atomic.Bool
+	waits     atomic.Int32
+	ids       bool             // the request names topics by id
+	tagged    bool             // it states conditions, and gets its outcome
+	verdict   fronttag.Verdict // of a rejection
+	protected bool             // by sequence numbers or message ids
+	code      int16
+	records   int32 // as the batch claims
+	end       int64 // of the log, with the verdict Moved
+	out       plog.AppendOut
+	leader    *replica.Leader // on a cluster node
+	answer    *kmsg.ProduceResponseTopicPartition
 }
 
 // produce appends every partition of a request. It returns when the bytes are written; the answer is complete when
@@ -133,7 +137,7 @@ func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest, code int16) {
 }
 
 func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
-	p := &produce{c: c, slot: sl, version: req.Version, acks: req.Acks}
+	p := &produce{c: c, slot: sl, meter: c.meterFor(sl.hdr.ClientID), version: req.Version, acks: req.Acks}
 	p.ends = sl.read + time.Duration(max(req.TimeoutMillis, 0))*time.Millisecond
 	p.resp.Version = req.Version
 	n := 0
@@ -159,6 +163,7 @@ func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
 			q := &p.parts[at+j]
 			q.p, q.ids, q.answer = p, req.Version >= 13, &answers[at+j]
 			q.tagged, q.verdict = t.Partitions[j].UnknownTags.Len() > 0, fronttag.Rejected
+			q.records = claimedRecords(t.Partitions[j].Records)
 			q.waits.Store(1)
 			*q.answer = kmsg.NewProduceResponseTopicPartition()
 			q.answer.Partition = t.Partitions[j].Partition
@@ -233,6 +238,7 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		q.invalid(err, log)
 		return
 	}
+	q.protected = protected(v, ids)
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
 	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids}
 	if q.tagged && !q.condition(t, &in.UnknownTags, &ai) || q.leader != nil && !q.replicable(&ai) {
@@ -253,6 +259,7 @@ func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err
 		q.rejected(log, err)
 		return
 	}
+	q.countAppended(v)
 	if !q.out.Duplicate {
 		s.metrics.Appended(len(v), keptRecords(v, &q.out))
 	} else if q.out.Mismatch {
@@ -409,6 +416,7 @@ func (p *produce) finish() {
 	for i := range p.parts {
 		if code := p.parts[i].answer.ErrorCode; code != 0 {
 			s.metrics.ProduceError(code)
+			p.parts[i].countError(code)
 		}
 	}
 	if s.clustered {

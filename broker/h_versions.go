@@ -27,6 +27,9 @@ func (s *Server) handleApiVersions(r *request) kmsg.Response {
 		return resp
 	}
 	for _, v := range wire.Versions() {
+		if !s.advertises(v.Key) {
+			continue
+		}
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 	}

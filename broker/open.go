@@ -75,6 +75,7 @@ func (c *Config) fillZeros() {
 	c.Txns.TV = 2 // the finalized transaction.version
 	fillGroups(&c.Groups)
 	c.HTTP.fillZeros()
+	c.clientMetrics.fillZeros()
 	setDefault(&c.TxnPartitions, internalPartitionsDefault)
 	setDefault(&c.OffsetsPartitions, internalPartitionsDefault)
 	setDefault(&c.TxnSegmentBytes, internalSegmentDefault)
@@ -142,6 +143,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	}
 	s.complaints.log, s.complaints.clk = c.Log, c.Clock
 	s.pool = s.budget.all
+	s.openTelemetry()
 	s.metrics.WatchInFlight(func() int64 { return s.pool.Usage().InFlight })
 	if err := s.assemble(ctx); err != nil {
 		for _, l := range s.listeners {
@@ -149,6 +151,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 		}
 		return nil, errors.Join(err, s.release(context.WithoutCancel(ctx)))
 	}
+	s.serveAdminConsole()
 	s.warnForeignFiles()
 	s.tellLimits()
 	s.warnOfNodeID()

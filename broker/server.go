@@ -14,6 +14,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/auth"
@@ -26,6 +27,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
+	"sekali/internal/telemetry"
 	"sekali/internal/vfs"
 	"sekali/internal/web/admin"
 	"sekali/meta"
@@ -84,6 +86,7 @@ type Config struct {
 	acceptRate     int
 	silence, stall time.Duration
 	moveRate       int64
+	clientMetrics  clientMetrics
 }
 
 // listener is a Listener that is open.
@@ -111,6 +114,7 @@ type Server struct {
 	clustered  bool
 	epoch      int32 // of this start, told by Metadata for every partition
 	metrics    *metrics.Metrics
+	clients    *telemetry.Table
 	openAges   *metrics.OpenAges
 	settings   *settings
 	admin      *admin.Server
@@ -137,6 +141,7 @@ type Server struct {
 	foreign    foreignFiles
 	creations  creations
 	sameness   sameness
+	reports    atomic.Int32   // for the console, under way
 	goroutines sync.WaitGroup // acceptors and connections
 
 	mu        sync.Mutex
@@ -264,6 +269,7 @@ func (s *Server) forget(c *conn) {
 	if !c.lis.inProcess {
 		s.door.leave(c.ip)
 	}
+	s.clients.Close(c.meter)
 	s.metrics.ConnClosed()
 }
 
@@ -284,6 +290,7 @@ func (s *Server) sweep() {
 	for _, c := range s.open() {
 		c.sweep(now, hurry)
 	}
+	s.clients.Gather()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopping {

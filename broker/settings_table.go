@@ -151,7 +151,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.InFlightBytesMax }),
 		0, func(c *Config) { c.InFlightBytesMax = stateBytesMax }),
 	{Name: "sekali.admin", Type: kmsg.ConfigTypeString,
-		Doc: "Address of metrics, health and profiles; none or empty: off.",
+		Doc: "Address of the console, metrics, health and profiles; none or empty: off.",
 		get: func(c *Config) string { return c.Admin },
 		set: func(c *Config, v string) error {
 			if c.Admin = v; v == "none" {
@@ -210,7 +210,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		func(c *Config) *bool { return &c.Store.NoZeros }),
 	integer("socket.request.max.bytes", "The largest Produce request.",
 		1, math.MaxInt32, func(c *Config) *int { return &c.Limits.Produce }),
-}, joinSettings(), initialUserSettings(), httpSettings()))
+}, joinSettings(), initialUserSettings(), httpSettings(), clientMetricsSettings()))
 
 func sorted(s []Setting) []Setting {
 	slices.SortFunc(s, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })

@@ -39,6 +39,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"sekali.admin": "127.0.0.1:9644", "sekali.durability": "written", "sekali.flush": "syncfs",
 		"sekali.log.level": "warn", "sekali.unsafe.fs": "true",
 		"max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:5,2001:db8::1:7",
+		"sekali.client.metrics.enable": "false", "sekali.client.metrics.interval.ms": "5000",
 		"sekali.wal": "true", "sekali.wal.bytes": "2097152",
 		"sekali.zeros.ahead": "false", "queued.max.request.bytes": "4194304",
 		"fetch.max.bytes":                "4096",

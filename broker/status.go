@@ -15,6 +15,7 @@ import (
 	"sekali/internal/cluster/replica"
 	"sekali/internal/cluster/status"
 	"sekali/internal/metrics"
+	"sekali/internal/web/console"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,6 +29,9 @@ const lagWait = time.Second
 // thus passes the listener's TLS, SASL and the ACL to describe the cluster.
 func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 	req, tags := r.msg.(*kmsg.DescribeQuorumRequest), map[uint32][]byte{}
+	if query, asked := tagOf(&req.UnknownTags, console.Tag); asked {
+		return s.handleConsoleQuery(r, query)
+	}
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == status.Tag || tag == status.ChangeTag {
 			tags[tag] = value

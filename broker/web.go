@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"sekali/internal/metrics"
+	"sekali/internal/web/console"
 	webgate "sekali/internal/web/gate"
 )
 
@@ -42,6 +43,8 @@ func (c *Config) allListeners() []Listener { return slices.Concat(c.Listeners, c
 // webRoutes are the handlers of the HTTP listeners, by the patterns of http.ServeMux.
 func (s *Server) webRoutes() map[string]http.Handler {
 	routes := map[string]http.Handler{}
+	pages := s.newConsole().Listener()
+	routes[console.Path], routes[console.Path+"/"] = pages, pages
 	return routes
 }
 

@@ -54,6 +54,8 @@ const (
 	KeyListTransactions            int16 = 66
 	KeyConsumerGroupHeartbeat      int16 = 68
 	KeyConsumerGroupDescribe       int16 = 69
+	KeyGetTelemetrySubscriptions   int16 = 71
+	KeyPushTelemetry               int16 = 72
 	KeyListConfigResources         int16 = 74
 	KeyDescribeTopicPartitions     int16 = 75
 )

@@ -76,6 +76,7 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.SeedBrokers(defaultBootstrap),
 		kgo.ClientID("sekali"),
 		kgo.SoftwareNameAndVersion("sekali", softwareVersion(thisBuild().Version)),
+		kgo.DisableClientMetrics(), // a last push would delay the exit
 		kgo.RetryTimeout(f.Timeout),
 		kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
 	}, secure...)

@@ -35,7 +35,7 @@ var helpTexts = kong.Vars{
 	"produce_compression": "Codec of the batches: none, gzip, snappy, lz4 or zstd.",
 	"serve_listen":        "Address for clients; 127.0.0.1:9092 by default.",
 	"serve_advertise":     "Address told to clients; by default the one they came in on.",
-	"serve_admin":         "Metrics, health and profiles; 127.0.0.1:9644 by default, 'none' for none.",
+	"serve_admin":         "Console, metrics, health and profiles; 127.0.0.1:9644 by default, 'none' for none.",
 	"serve_durability":    "When a write is acknowledged; fsync by default.",
 	"serve_cluster":       "All nodes of a cluster as HOST or HOST:PEER_PORT (9192), the same list on each.",
 	"serve_node":          "This node's id. By default its position in --cluster, or with --join the next free one.",

@@ -257,6 +257,9 @@ func (c *serveCmd) serve(
 	r := server.Recovery()
 	log.Info("serving", "clients", addresses(server.Addrs()), "admin", adminText(server), "logs", r.Logs,
 		"recovery", r.Took, "scanned_bytes", r.ScannedBytes, "cut_bytes", r.CutBytes)
+	for _, url := range server.ConsoleURLs() {
+		log.Info("console", "url", url)
+	}
 	notifySystemd(log, "READY=1")
 	if err := proc.ReleaseStartupPages(); err != nil {
 		log.Debug("the executable's pages stay resident", "err", err)

@@ -167,8 +167,19 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
+	"internal/telemetry": {
+		project: []string{"internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg", "google.golang.org/protobuf/encoding/protowire"},
+	},
+	"internal/web/console": {
+		project: []string{
+			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/dustin/go-humanize"},
+	},
 	"internal/metrics": {
 		project: []string{
+			"internal/telemetry",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
 		},
@@ -193,6 +204,7 @@ var table = map[string]row{
 	},
 	"broker": {
 		project: []string{
+			"internal/telemetry", "internal/web/console",
 			"internal/idmap",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
 			"internal/web/gate", "internal/web/api",

@@ -22,7 +22,7 @@ const (
 )
 
 // Server answers operators over HTTP: /metrics in Prometheus' text form, /healthz (the process runs), /readyz
-// (clients are served) and the profiles of net/http/pprof. It knows no client data and asks for no login, so its
+// (clients are served) and the profiles of net/http/pprof, and the console if it is set. It asks for no login, so its
 // address should not be reachable by clients. Owner: the caller of Open; its goroutine ends with Close.
 type Server struct {
 	ln    net.Listener
@@ -30,6 +30,8 @@ type Server struct {
 	wg    sync.WaitGroup
 	phase atomic.Int32
 	check atomic.Pointer[func(inSync bool) string]
+
+	console atomic.Pointer[http.Handler]
 }
 
 // The phases of a node as /readyz tells them.
@@ -52,6 +54,7 @@ func Open(addr string, reg *prometheus.Registry) (*Server, error) {
 	mux.HandleFunc("GET /readyz", a.readyz)
 	mux.HandleFunc("GET "+profilesPath, profiles)
 	mux.HandleFunc("POST "+profilesPath+"symbol", profiles)
+	a.routeConsole(mux)
 	a.srv = &http.Server{Handler: mux, ReadHeaderTimeout: adminHeaderTimeout, IdleTimeout: adminIdleTimeout}
 	a.wg.Go(func() {
 		// Serve returns at close; a listener that fails before leaves the node serving without its admin port.

@@ -1,0 +1,228 @@
+package broker
+
+import (
+	"iter"
+	"time"
+
+	"sekali/coord"
+	"sekali/group"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
+	"sekali/internal/web/console"
+	"sekali/plog"
+	"sekali/store"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// consoleReport is what this node knows of a query. It changes nothing, and starts no coordinator.
+func (s *Server) consoleReport(q *console.Query) *console.Report {
+	r := &console.Report{Node: s.nodeID}
+	if q.Health {
+		s.reportHealth(r)
+	}
+	for t := range s.topicsOf(q) {
+		if q.Layout {
+			r.Layout = append(r.Layout, s.layoutOf(t, q.Topic != ""))
+		}
+		if q.Logs {
+			r.Logs = append(r.Logs, s.logsOf(t))
+		}
+		if q.Held {
+			r.Held = s.appendHeld(r.Held, t)
+		}
+		if q.Records != nil && q.Records.TP.Topic == t.Name {
+			if l := s.servedLog(t, q.Records.TP.Partition); l != nil {
+				r.Records = console.ReadRecords(l, q.Records)
+			}
+		}
+	}
+	if q.Txns && !s.engine.Idle() {
+		s.reportTxns(r)
+	}
+	if q.Groups && !s.engine.Idle() {
+		s.reportGroups(r, q)
+	}
+	if q.Producers {
+		r.Producers = s.clients.Summaries()
+	}
+	r.Histories = s.clients.Histories(q.Histories)
+	return r
+}
+
+func (s *Server) reportHealth(r *console.Report) {
+	r.Status = &status.Report{ClusterID: s.clusterID, Node: s.nodeID}
+	var name, address string
+	if len(s.listeners) > 0 {
+		name, address = s.listeners[0].cfg.Name, reachable(s.listeners[0])
+	}
+	if s.clustered {
+		s.reportCluster(r.Status, name)
+	} else {
+		s.reportAlone(r.Status, address)
+	}
+	r.Status.Trim()
+	if total, usable, err := s.cfg.Store.FS.Free(s.store.Dir()); err == nil {
+		r.DiskBytes, r.DiskFree = total, usable
+	}
+}
+
+func (s *Server) topicsOf(q *console.Query) iter.Seq[*store.Topic] {
+	return func(yield func(*store.Topic) bool) {
+		for _, t := range s.store.Catalog().ByName {
+			if (q.Topic == "" || q.Topic == t.Name) && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// servedLog is the log of a partition that this node serves, else nil.
+func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
+	if partition < 0 || int(partition) >= len(t.Partitions) || offline(t, partition) ||
+		s.clustered && !s.core.Leads(t, partition) {
+		return nil
+	}
+	return t.Partitions[partition]
+}
+
+func (s *Server) layoutOf(t *store.Topic, settings bool) console.Topic {
+	ids := &t.Config.IDs
+	out := console.Topic{
+		Name: t.Name, Internal: t.Internal, Partitions: make([]console.Placement, len(t.Partitions)),
+		IDWindow: time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
+	}
+	var placed *cluster.Topic
+	if s.clustered {
+		placed = s.core.View().TopicByID(t.ID)
+	}
+	self := []int32{s.nodeID}
+	for i := range out.Partitions {
+		p := &out.Partitions[i]
+		switch {
+		case !s.clustered && offline(t, int32(i)):
+			*p = console.Placement{Leader: cluster.NoNode, Replicas: self}
+		case !s.clustered:
+			*p = console.Placement{Leader: s.nodeID, Replicas: self, ISR: self}
+		case placed != nil && i < len(placed.Partitions) && placed.Partitions[i] != nil:
+			at := placed.Partitions[i]
+			*p = console.Placement{Leader: at.Leader, Replicas: at.Replicas, ISR: at.ISR}
+		default:
+			p.Leader = cluster.NoNode
+		}
+	}
+	if settings {
+		for _, c := range showFloor(s.describeTopic(t.Config, nil, false, false), s.factorOf(t)) {
+			out.Settings = append(out.Settings,
+				console.Setting{Name: c.Name, Value: orEmpty(c.Value), Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig})
+		}
+	}
+	return out
+}
+
+func (s *Server) logsOf(t *store.Topic) console.TopicLogs {
+	out := console.TopicLogs{Topic: t.Name}
+	for i := range int32(len(t.Partitions)) {
+		if l := s.servedLog(t, i); l != nil {
+			at, ids := l.Offsets(), l.IDStats()
+			out.Logs = append(out.Logs, console.Log{
+				Partition: i, Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size(), IDs: ids.IDs, IDAge: ids.Age,
+			})
+		}
+	}
+	return out
+}
+
+// appendHeld takes the lock only of logs whose stable offset is behind.
+func (s *Server) appendHeld(all []console.Held, t *store.Topic) []console.Held {
+	for i := range int32(len(t.Partitions)) {
+		l := s.servedLog(t, i)
+		if l == nil {
+			continue
+		}
+		at := l.Offsets()
+		if at.Stable >= at.High {
+			continue
+		}
+		h := console.Held{TP: console.TP{Topic: t.Name, Partition: i}, High: at.High, Behind: -1}
+		l.OpenTxns(func(pid int64, epoch int16, first int64) bool {
+			if h.Behind++; h.Behind == 0 {
+				h.PID, h.Epoch, h.First = pid, epoch, first
+			}
+			return true
+		})
+		if h.Behind >= 0 && h.First < at.High {
+			h.For = s.openAges.HeldFor(t.Name, i, at.Stable)
+			all = append(all, h)
+		}
+	}
+	return all
+}
+
+func (s *Server) reportTxns(r *console.Report) {
+	r.Loading = r.Loading || s.clustered && s.adoptsTxnShards()
+	open := coord.Filter{
+		States: []coord.State{coord.Ongoing, coord.PrepareCommit, coord.PrepareAbort, coord.PrepareEpochFence}, LongerMs: -1,
+	}
+	infos, code := await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(open, done) })
+	r.Loading = r.Loading || code != nil
+	now := s.clk.Wall()
+	for _, in := range infos {
+		t := console.Txn{
+			ID: in.TxnID, State: in.State.String(), PID: in.PID, Epoch: in.Epoch, Decided: in.State != coord.Ongoing,
+			Timeout: time.Duration(in.TimeoutMs) * time.Millisecond, Token: in.Prepared.Token.String(),
+		}
+		if in.StartedMs >= 0 {
+			t.Age = time.Duration(max(now-in.StartedMs, 0)) * time.Millisecond
+		}
+		for _, tp := range in.TPs {
+			t.Partitions = append(t.Partitions, console.TP{Topic: tp.Topic, Partition: tp.Partition})
+		}
+		r.Txns = append(r.Txns, t)
+	}
+}
+
+func (s *Server) reportGroups(r *console.Report, q *console.Query) {
+	r.Loading = r.Loading || s.clustered && s.adoptsShards() || !s.clustered && !s.engine.Loaded()
+	listed := make(chan []group.Summary, 1)
+	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
+	for _, g := range <-listed {
+		if q.Members && g.Group != q.Group {
+			continue
+		}
+		out := console.Group{ID: g.Group, Type: g.Type, State: g.State, Size: g.Size}
+		for tp, at := range g.Offsets {
+			if at.Offset.Offset >= 0 {
+				out.Offsets = append(out.Offsets, console.Committed{TP: consoleTP(tp), Offset: at.Offset.Offset})
+			}
+		}
+		if q.Members {
+			info, code := s.describeGroup(g.Group)
+			out.Members, r.Loading = consoleMembers(&info), r.Loading || code != nil && code != kerr.GroupIDNotFound
+		}
+		r.Groups = append(r.Groups, out)
+	}
+}
+
+func consoleTP(tp group.TP) console.TP { return console.TP{Topic: tp.Topic, Partition: tp.Partition} }
+
+func consoleMembers(info *group.Info) (all []console.Member) {
+	for _, m := range info.Members {
+		out := console.Member{ID: m.Member, Instance: m.Instance, ClientID: m.ClientID, Host: m.Host}
+		var classic kmsg.ConsumerMemberAssignment
+		if m.Consumer != nil {
+			for _, tp := range m.Consumer.Assigned {
+				out.Assigned = append(out.Assigned, consoleTP(tp))
+			}
+		} else if info.ProtocolType == "consumer" && classic.ReadFrom(m.Assignment) == nil {
+			for _, t := range classic.Topics {
+				for _, p := range t.Partitions {
+					out.Assigned = append(out.Assigned, console.TP{Topic: t.Topic, Partition: p})
+				}
+			}
+		}
+		all = append(all, out)
+	}
+	return all
+}

@@ -1,0 +1,80 @@
+package telemetry
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Meter counts the records of one client on one connection until the table gathers them. Any goroutine may call its
+// methods.
+type Meter struct {
+	client Client
+	key    Key
+
+	stored, unprotected, bySequence, byID atomic.Int64
+
+	mu       sync.Mutex
+	rejected map[int16]int64 // by error code
+}
+
+// Counts are numbers of records.
+type Counts struct {
+	Stored      int64
+	Unprotected int64 // of Stored: without sequence numbers or message ids, so a retry would be stored again
+	BySequence  int64 // duplicates dropped
+	ByID        int64
+	Rejected    int64
+}
+
+// Dropped is the number of duplicates of both kinds.
+func (c Counts) Dropped() int64 { return c.BySequence + c.ByID }
+
+func (c *Counts) add(o Counts) {
+	c.Stored += o.Stored
+	c.Unprotected += o.Unprotected
+	c.BySequence += o.BySequence
+	c.ByID += o.ByID
+	c.Rejected += o.Rejected
+}
+
+// Measures reports whether m was opened for c. A nil Meter measures nobody.
+func (m *Meter) Measures(c Client) bool { return m != nil && m.client == c }
+
+// Stored counts records that were appended.
+func (m *Meter) Stored(n int, protected bool) {
+	m.stored.Add(int64(n))
+	if !protected {
+		m.unprotected.Add(int64(n))
+	}
+}
+
+// DroppedBySequence counts the records of a duplicate batch.
+func (m *Meter) DroppedBySequence(n int) { m.bySequence.Add(int64(n)) }
+
+// DroppedByID counts records whose message ids were known.
+func (m *Meter) DroppedByID(n int) { m.byID.Add(int64(n)) }
+
+// Rejected counts the records of a batch whose response bears an error code.
+func (m *Meter) Rejected(n int, code int16) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.rejected == nil {
+		m.rejected = map[int16]int64{}
+	}
+	m.rejected[code] += int64(n)
+}
+
+// take returns what was counted since the last call.
+func (m *Meter) take() (c Counts, rejected map[int16]int64) {
+	m.mu.Lock()
+	rejected, m.rejected = m.rejected, nil
+	m.mu.Unlock()
+	c = Counts{
+		Unprotected: m.unprotected.Swap(0), Stored: m.stored.Swap(0),
+		BySequence: m.bySequence.Swap(0), ByID: m.byID.Swap(0),
+	}
+	for _, n := range rejected {
+		c.Rejected += n
+	}
+	return c, rejected
+}

@@ -1,0 +1,117 @@
+// Refreshes the page in place, and adds the theme and copy buttons. Every page works without it.
+'use strict';
+
+const root = document.documentElement;
+const refreshMs = 3000;
+
+// Storage may be turned off; a choice then lasts for one page.
+function recall(key) {
+  try { return localStorage.getItem(`sekali.${key}`); } catch { return null; }
+}
+
+function remember(key, value) {
+  try { localStorage.setItem(`sekali.${key}`, value); } catch { /* see above */ }
+}
+
+root.classList.add('script');
+root.dataset.theme = recall('theme') ?? 'auto';
+
+// morph makes old equal to fresh but keeps its elements, and so focus, scrolling, typed text and open details.
+function morph(old, fresh) {
+  if (old.nodeName !== fresh.nodeName) {
+    old.replaceWith(fresh);
+  } else if (old.nodeType !== Node.ELEMENT_NODE) {
+    if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;
+  } else {
+    for (const name of old.getAttributeNames()) {
+      if (name !== 'open' && !fresh.hasAttribute(name)) old.removeAttribute(name);
+    }
+    for (const { name, value } of fresh.attributes) {
+      if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+    }
+    const olds = [...old.childNodes];
+    const freshes = [...fresh.childNodes];
+    freshes.forEach((child, i) => (olds[i] ? morph(olds[i], child) : old.append(child)));
+    olds.slice(freshes.length).forEach((child) => child.remove());
+  }
+}
+
+// A command must not change between being read and being copied.
+function busy() {
+  return document.hidden || !getSelection().isCollapsed || document.querySelector('.held:hover, .held:focus-within');
+}
+
+async function refresh() {
+  const stale = document.getElementById('stale');
+  try {
+    const response = await fetch(location.pathname + location.search, { signal: AbortSignal.timeout(15000) });
+    const main = new DOMParser().parseFromString(await response.text(), 'text/html').getElementById('main');
+    if (!main) throw new Error(`status ${response.status}`);
+    if (!busy()) morph(document.getElementById('main'), main);
+    stale.hidden = true;
+  } catch {
+    if (stale.hidden) stale.textContent = `No response from the node since ${new Date().toLocaleTimeString()}. These figures are old.`;
+    stale.hidden = false;
+  }
+}
+
+function setUpLive(button) {
+  let on = recall('live') !== 'off';
+  const show = () => {
+    button.setAttribute('aria-pressed', on);
+    button.textContent = on ? 'Live' : 'Paused';
+  };
+  button.addEventListener('click', () => {
+    on = !on;
+    remember('live', on ? 'on' : 'off');
+    show();
+  });
+  const tick = async () => {
+    if (on && !busy()) await refresh();
+    setTimeout(tick, refreshMs);
+  };
+  show();
+  button.hidden = false;
+  setTimeout(tick, refreshMs);
+}
+
+function setUpTheme(button) {
+  const themes = ['auto', 'light', 'dark'];
+  const show = () => { button.textContent = `Theme: ${root.dataset.theme}`; };
+  button.addEventListener('click', () => {
+    root.dataset.theme = themes[(themes.indexOf(root.dataset.theme) + 1) % themes.length];
+    remember('theme', root.dataset.theme);
+    show();
+  });
+  show();
+  button.hidden = false;
+}
+
+// Without TLS or loopback there is no clipboard; the command is then selected.
+async function copy(button) {
+  const code = button.parentElement.querySelector('code');
+  try {
+    await navigator.clipboard.writeText(code.textContent);
+    button.textContent = 'Copied';
+    setTimeout(() => { button.textContent = 'Copy'; }, 1500);
+  } catch {
+    getSelection().selectAllChildren(code);
+  }
+}
+
+document.addEventListener('DOMContentLoaded', () => {
+  document.querySelectorAll('#live').forEach(setUpLive);
+  document.querySelectorAll('#theme').forEach(setUpTheme);
+});
+
+document.addEventListener('click', (event) => {
+  if (event.target.matches('button.copy')) copy(event.target);
+});
+
+document.addEventListener('keydown', (event) => {
+  const search = document.querySelector('input[type=search]');
+  if (event.key === '/' && search && !event.target.matches('input') && !event.ctrlKey && !event.metaKey) {
+    event.preventDefault();
+    search.focus();
+  }
+});

@@ -1,0 +1,218 @@
+// Package console serves read-only HTML pages about a node or a cluster. It gathers a Report from each node, removes
+// what the viewer may not see, and renders the rest with html/template.
+package console
+
+import (
+	"bytes"
+	"embed"
+	"html/template"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+
+	"sekali/auth"
+	"sekali/internal/clock"
+	"sekali/internal/web/gate"
+)
+
+// Path is where the console is mounted.
+const Path = "/console"
+
+const (
+	policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+	// pagesAtOnce bounds what viewers can take from producers; further requests wait.
+	pagesAtOnce = 4
+)
+
+var (
+	//go:embed pages/*.html
+	pageFiles embed.FS
+	//go:embed assets
+	assetFiles embed.FS
+
+	assetTypes = map[string]string{
+		"console.css": "text/css; charset=utf-8", "console.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml",
+	}
+
+	templates = sync.OnceValues(func() (*template.Template, error) {
+		return template.New("").Funcs(helpers).ParseFS(pageFiles, "pages/*.html")
+	})
+)
+
+// route is one page: its template, the entry of the menu that it belongs to, and what gathers its data.
+type route struct {
+	template, menu string
+	build          func(*visit) (any, *failure)
+}
+
+var routes = map[string]route{
+	"":             {"overview", "Overview", (*visit).overview},
+	"producers":    {"producers", "Producers", (*visit).producers},
+	"producer":     {"producer", "Producers", (*visit).producer},
+	"transactions": {"transactions", "Transactions", (*visit).transactions},
+	"topics":       {"topics", "Topics", (*visit).topics},
+	"topic":        {"topic", "Topics", (*visit).topic},
+	"records":      {"records", "Topics", (*visit).records},
+	"groups":       {"groups", "Groups", (*visit).groups},
+	"group":        {"group", "Groups", (*visit).group},
+	"nodes":        {"nodes", "Nodes", (*visit).nodes},
+}
+
+// Config is what the console needs of its node.
+type Config struct {
+	Source     Source
+	Clock      clock.Clock
+	Authorizer *auth.Authorizer // nil: everybody may do everything
+	ClusterID  string
+	Node       int32
+	Bootstrap  string   // a Kafka address, for the commands that pages show
+	URLs       []string // of the HTTP listeners
+	AdminOpen  bool     // the admin port is on loopback, and the node has neither ACLs nor logins
+}
+
+// Console is the pages of one node.
+type Console struct {
+	cfg   Config
+	turns chan struct{}
+}
+
+// New returns a console. It starts nothing.
+func New(c Config) *Console { return &Console{cfg: c, turns: make(chan struct{}, pagesAtOnce)} }
+
+// Listener is the handler for HTTP listeners. A caller sees what the same Kafka requests would show them.
+func (c *Console) Listener() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		caller, ok := gate.CallerOf(r.Context())
+		c.serve(w, r, &visit{who: auth.Principal{Name: caller.Principal, Host: caller.Host}, private: true}, ok)
+	})
+}
+
+// Admin is the handler for the admin port. It shows names and numbers if Config.AdminOpen and the request names a
+// loopback host, and else where to log in.
+func (c *Console) Admin() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c.serve(w, r, &visit{}, c.cfg.AdminOpen && gate.LoopbackHost(r.Host))
+	})
+}
+
+// failure is a page that says why there is no other.
+type failure struct {
+	Status      int
+	Title, Text string
+}
+
+func (c *Console) serve(w http.ResponseWriter, r *http.Request, v *visit, admitted bool) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", policy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "no-referrer")
+	name := strings.Trim(strings.TrimPrefix(r.URL.Path, Path), "/")
+	to, known := routes[name]
+	switch {
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		h.Set("Allow", "GET, HEAD")
+		http.Error(w, "The console is read-only.", http.StatusMethodNotAllowed)
+	case crossOrigin(r):
+		http.Error(w, "The console does not respond to pages of another origin.", http.StatusForbidden)
+	case assetTypes[name] != "":
+		h.Set("Content-Type", assetTypes[name])
+		http.ServeFileFS(w, r, assetFiles, "assets/"+name)
+	case !admitted:
+		render(w, http.StatusForbidden, "closed", &page{Title: "Log in", Data: c.cfg.URLs})
+	case !known:
+		v.Console = c
+		v.fail(w, "", notFound("No such page", "Choose one from the menu."))
+	default:
+		v.Console, v.ctx, v.query = c, r.Context(), r.URL.Query()
+		v.show(w, to)
+	}
+}
+
+// crossOrigin reports whether a page of another origin made the request. Following a link from there is allowed.
+func crossOrigin(r *http.Request) bool {
+	if origin := r.Header.Get("Origin"); origin != "" {
+		if u, err := url.Parse(origin); err != nil || !strings.EqualFold(u.Host, r.Host) {
+			return true
+		}
+	}
+	site := r.Header.Get("Sec-Fetch-Site")
+	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
+}
+
+// page is the data of the frame around every page.
+type page struct {
+	Title, Menu string
+	ClusterID   string
+	Node        int32
+	User        string // empty on the admin port
+	Private     bool
+	Live        bool // the script refreshes it
+	Missing     []missingNode
+	Loading     bool
+	Data        any
+}
+
+func (v *visit) frame(title, menu string, data any) *page {
+	return &page{
+		Title: title, Menu: menu, ClusterID: v.cfg.ClusterID, Node: v.cfg.Node, User: v.who.Name, Private: v.private,
+		Missing: v.missingNodes(), Loading: v.loading, Data: data,
+	}
+}
+
+func (v *visit) show(w http.ResponseWriter, to route) {
+	data, failed := v.inTurn(to.build)
+	if failed != nil {
+		v.fail(w, to.menu, failed)
+		return
+	}
+	p := v.frame(to.menu, to.menu, data)
+	if v.title != "" {
+		p.Title = v.title
+	}
+	p.Live = to.template != "records"
+	render(w, http.StatusOK, to.template, p)
+}
+
+func (v *visit) inTurn(build func(*visit) (any, *failure)) (any, *failure) {
+	select {
+	case v.turns <- struct{}{}:
+		defer func() { <-v.turns }()
+		return build(v)
+	case <-v.ctx.Done():
+		return nil, &failure{Status: http.StatusServiceUnavailable, Title: "Busy", Text: "Load the page again."}
+	}
+}
+
+func (v *visit) fail(w http.ResponseWriter, menu string, f *failure) {
+	render(w, f.Status, "failure", v.frame(f.Title, menu, f))
+}
+
+func render(w http.ResponseWriter, status int, name string, p *page) {
+	var body bytes.Buffer
+	t, err := templates()
+	if err == nil {
+		err = t.ExecuteTemplate(&body, name, p)
+	}
+	if err != nil {
+		http.Error(w, "The page could not be rendered: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = w.Write(body.Bytes()) // a viewer may go away
+}
+
+func notFound(title, text string) *failure {
+	return &failure{Status: http.StatusNotFound, Title: title, Text: text}
+}
+
+// denied names the ACL that a page needs.
+func denied(acl string) *failure {
+	return &failure{Status: http.StatusForbidden, Title: "Not allowed",
+		Text: "This page needs " + acl + ". An administrator grants it with `sekali acl add`."}
+}

@@ -1,0 +1,177 @@
+package console
+
+import (
+	"encoding/hex"
+	"fmt"
+	"html/template"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
+)
+
+// shownMax is how many characters of a name a page shows.
+const shownMax = 256
+
+// helpers are the functions of the templates. All return plain strings, which html/template escapes.
+var helpers = template.FuncMap{
+	"text": text, "content": content, "binary": binary, "rate": rate, "span": span, "moment": moment, "ids": ids,
+	"count":  count,
+	"plural": plural,
+	"total":  func(n float64) string { return humanize.Commaf(math.Round(n)) },
+	"bytes":  func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
+	"ticks":  func(s string) []string { return strings.Split(s, "`") },
+	"odd":    func(n int) bool { return n%2 == 1 },
+	"pair":   func(a, b any) []any { return []any{a, b} },
+}
+
+// invisible reports whether r is a control, direction or other character without a glyph of its own. The zero-width
+// joiners are ordinary spelling in Persian, in Indic scripts and in emoji.
+func invisible(r rune) bool { return !unicode.IsGraphic(r) && !unicode.Is(unicode.Join_Control, r) }
+
+// escaped writes invisible characters but those in keep, and bytes that are not UTF-8, as in a Go string.
+func escaped(s, keep string, most int) string {
+	var b strings.Builder
+	for n := 0; len(s) > 0; n++ {
+		if n == most {
+			return b.String() + "…"
+		}
+		r, size := utf8.DecodeRuneInString(s)
+		if r == utf8.RuneError && size == 1 || invisible(r) && !strings.ContainsRune(keep, r) {
+			b.WriteString(strings.Trim(strconv.QuoteToASCII(s[:size]), `"`))
+		} else {
+			b.WriteString(s[:size])
+		}
+		s = s[size:]
+	}
+	return b.String()
+}
+
+// text is a name that a client chose, on one line.
+func text(s string) string { return escaped(s, "", shownMax) }
+
+// whole drops a character that the end of a clipped field cut in two.
+func whole(f Field) []byte {
+	b := f.Bytes
+	for cut := 0; f.Size > len(f.Bytes) && cut < utf8.UTFMax-1 && len(b) > 0 && !utf8.Valid(b); cut++ {
+		b = b[:len(b)-1]
+	}
+	return b
+}
+
+func binary(f Field) bool { return !utf8.Valid(whole(f)) }
+
+// content is a key, value or header: as text with its lines, or in hex if it is not UTF-8.
+func content(f Field) string {
+	if binary(f) {
+		return hex.EncodeToString(f.Bytes)
+	}
+	return escaped(string(whole(f)), "\n\t", math.MaxInt)
+}
+
+// shellWord quotes s as one word for a POSIX shell; with invisible characters, in the $'...' form of bash and zsh.
+func shellWord(s string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/@"
+	switch {
+	case s != "" && strings.Trim(s, plain) == "":
+		return s
+	case utf8.ValidString(s) && !strings.ContainsFunc(s, invisible):
+		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	}
+	var b strings.Builder
+	for _, c := range []byte(s) {
+		if strings.IndexByte(plain, c) >= 0 {
+			b.WriteByte(c)
+		} else {
+			fmt.Fprintf(&b, `\%03o`, c)
+		}
+	}
+	return "$'" + b.String() + "'"
+}
+
+// count takes an int or int64.
+func count(n any) string {
+	if small, ok := n.(int); ok {
+		n = int64(small)
+	}
+	large, _ := n.(int64)
+	return humanize.Comma(large)
+}
+
+// plural is a count with its noun, such as "1 node" or "3 nodes".
+func plural(n any, noun string) string {
+	if count(n) != "1" {
+		noun += "s"
+	}
+	return count(n) + " " + noun
+}
+
+// rate has about three digits, and never shows a rate above zero as 0.
+func rate(n float64) string {
+	switch {
+	case n == 0:
+		return "0"
+	case n < 0.01:
+		return "<0.01"
+	case n < 10:
+		return strconv.FormatFloat(n, 'f', 2, 64)
+	case n < 100:
+		return strconv.FormatFloat(n, 'f', 1, 64)
+	case n < 1e9:
+		return humanize.Comma(int64(math.Round(n)))
+	}
+	return strconv.FormatFloat(n, 'g', 3, 64)
+}
+
+// span is a duration in its two largest units.
+func span(d time.Duration) string {
+	two := func(large, small time.Duration, a, b string) string {
+		if rest := d % large / small; rest > 0 {
+			return fmt.Sprintf("%d %s %d %s", d/large, a, rest, b)
+		}
+		return fmt.Sprintf("%d %s", d/large, a)
+	}
+	switch {
+	case d < time.Second:
+		return "under 1 s"
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", d/time.Second)
+	case d < time.Hour:
+		return two(time.Minute, time.Second, "min", "s")
+	case d < 24*time.Hour:
+		return two(time.Hour, time.Minute, "h", "min")
+	}
+	return two(24*time.Hour, time.Hour, "d", "h")
+}
+
+func moment(ms int64) string {
+	if ms < 0 {
+		return "no timestamp"
+	}
+	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000 UTC")
+}
+
+func ids(all []int32) string {
+	if len(all) == 0 {
+		return "none"
+	}
+	words := make([]string, len(all))
+	for i, id := range all {
+		words[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(words, ", ")
+}
+
+// badge is a short verdict. Its tone is a class of the style sheet: good, info, warn, bad or none.
+type badge struct{ Tone, Text string }
+
+func percent(part, all int64) int64 {
+	if all <= 0 {
+		return 0
+	}
+	return int64(math.Round(100 * float64(part) / float64(all)))
+}

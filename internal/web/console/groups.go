@@ -1,0 +1,129 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+)
+
+type groupRow struct {
+	Group
+	Topics  int
+	Lag     int64
+	Partial bool // some leader has not reported, so Lag is a lower bound
+	Listed  bool // the viewer may list it, but not describe it
+}
+
+// Badge is the state of the group.
+func (r groupRow) Badge() badge {
+	switch r.State {
+	case "Stable":
+		return badge{"good", r.State}
+	case "Empty", "Dead":
+		return badge{"", r.State}
+	}
+	return badge{"info", r.State}
+}
+
+// lagOf is how many offsets lie between a committed one and the last stable offset, as far as they still exist.
+func lagOf(offset int64, l *Log) int64 { return max(l.Stable-max(offset, l.Start), 0) }
+
+// groupsIn are the groups of all nodes by id, each once, also while its coordinator changes.
+func groupsIn(reports []*Report) []Group {
+	all := collect(reports, func(r *Report) []Group { return r.Groups })
+	slices.SortStableFunc(all, func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(all, func(a, b Group) bool { return a.ID == b.ID })
+}
+
+// newGroupRow sums the lag of a group over the topics that count.
+func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) groupRow {
+	r, topics := groupRow{Group: g}, map[string]bool{}
+	for _, c := range g.Offsets {
+		if !counts(c.TP.Topic) {
+			continue
+		}
+		topics[c.TP.Topic] = true
+		if l := logs[c.TP]; l != nil {
+			r.Lag += lagOf(c.Offset, l)
+		} else {
+			r.Partial = true
+		}
+	}
+	r.Topics = len(topics)
+	return r
+}
+
+func sortByLag(rows []groupRow) {
+	slices.SortStableFunc(rows, func(a, b groupRow) int { return cmp.Compare(b.Lag, a.Lag) })
+}
+
+func (v *visit) groups() (any, *failure) {
+	reports := v.survey(Query{Groups: true, Logs: true})
+	logs, sees, lists := logsOf(reports), v.topicFilter(), v.seesCluster()
+	var rows []groupRow
+	for _, g := range groupsIn(reports) {
+		if v.seesGroup(g.ID) {
+			rows = append(rows, newGroupRow(g, logs, sees))
+		} else if lists {
+			rows = append(rows, groupRow{Group: Group{ID: g.ID, Type: g.Type, State: g.State}, Listed: true})
+		}
+	}
+	sortByLag(rows)
+	return searched(v, rows, func(r *groupRow) []string { return []string{r.ID} }), nil
+}
+
+type offsetRow struct {
+	TP     TP
+	Offset int64 // -1: none is committed
+	Log    *Log
+	Lag    int64
+	Member *Member
+}
+
+type groupPage struct {
+	Row     groupRow
+	Offsets *list[offsetRow]
+	Members *list[Member]
+}
+
+func (v *visit) group() (any, *failure) {
+	id := v.query.Get("id")
+	if v.query.Has("escaped") { // from the search form: a browser would alter line ends and bytes that are not UTF-8
+		id, _ = url.QueryUnescape(v.query.Get("escaped"))
+	}
+	if !v.seesGroup(id) {
+		return nil, denied("Describe on the group")
+	}
+	reports := v.survey(Query{Groups: true, Members: true, Group: id, Logs: true})
+	found := groupsIn(reports)
+	if len(found) == 0 && !v.complete() {
+		return nil, unavailable("The group's coordinator may be among the nodes that did not report.")
+	} else if len(found) == 0 {
+		return nil, notFound("No such group", "A group exists while it has members or committed offsets.")
+	}
+	g, logs, sees := found[0], logsOf(reports), v.topicFilter()
+	v.title = id
+	byTP := map[TP]offsetRow{}
+	for i := range g.Members {
+		m := &g.Members[i]
+		m.Assigned = slices.DeleteFunc(m.Assigned, func(tp TP) bool { return !sees(tp.Topic) })
+		for _, tp := range m.Assigned {
+			byTP[tp] = offsetRow{TP: tp, Offset: -1, Log: logs[tp], Member: m}
+		}
+	}
+	for _, c := range g.Offsets {
+		if sees(c.TP.Topic) {
+			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member}
+			if r.Log != nil {
+				r.Lag = lagOf(c.Offset, r.Log)
+			}
+			byTP[c.TP] = r
+		}
+	}
+	rows := slices.SortedFunc(maps.Values(byTP), func(a, b offsetRow) int { return compareTPs(a.TP, b.TP) })
+	return groupPage{
+		Row: newGroupRow(g, logs, sees), Members: paged(v, "members", g.Members),
+		Offsets: searched(v, rows, func(r *offsetRow) []string { return []string{r.TP.Topic} }),
+	}, nil
+}

@@ -1,0 +1,128 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"sekali/internal/cluster/status"
+	"sekali/internal/telemetry"
+)
+
+// diskWarning is the percentage of a disk in use from which the overview names it.
+const diskWarning = 90
+
+// problem is one line of what is wrong, with the page that has more.
+type problem struct{ Tone, Text, Page string }
+
+type overviewPage struct {
+	Problems []problem
+	Tone     string
+	Topics   int
+	Counts   status.Counts
+	Held     int
+	Oldest   *heldRow
+
+	// For those who may describe the cluster.
+	Cluster    bool
+	Nodes      []nodeRow
+	Responding int
+	Fullest    nodeRow
+	Producers  int
+	Dropped    int64 // in the history
+	Traffic    traffic
+	Bootstrap  string
+}
+
+func (p *overviewPage) problem(tone, page, format string, args ...any) {
+	p.Problems = append(p.Problems, problem{tone, fmt.Sprintf(format, args...), page})
+	if p.Tone != "bad" {
+		p.Tone = tone
+	}
+}
+
+func (v *visit) overview() (any, *failure) {
+	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shellWord(v.cfg.Bootstrap)}
+	q := Query{Layout: true, Held: true}
+	if p.Cluster {
+		q.Health, q.Producers, q.Histories = true, true, []telemetry.Key{telemetry.Everybody}
+	}
+	reports := v.survey(q)
+	if len(reports) == 0 {
+		return nil, unavailable("No node has reported.")
+	}
+	for _, t := range v.topicRows(reports) {
+		p.Topics++
+		p.Counts.Total += len(t.Partitions)
+		p.Counts.Offline += t.Offline
+		p.Counts.UnderReplicated += t.UnderReplicated
+	}
+	if p.Cluster {
+		p.addHealth(v.health(reports))
+		rows, sum, steps := v.producerRows(reports)
+		p.addProducers(rows, sum, historyOf(reports, telemetry.Everybody), steps)
+	} else if c := p.Counts; c.Offline > 0 {
+		p.problem("bad", "topics", "%d of %d partitions are offline", c.Offline, c.Total)
+	} else if c.UnderReplicated > 0 {
+		p.problem("warn", "topics", "%d of %d partitions are under-replicated", c.UnderReplicated, c.Total)
+	}
+	p.addHeld(v.heldRows(heldIn(reports)))
+	return p, nil
+}
+
+func (p *overviewPage) addHealth(s *status.Status, nodes []nodeRow) {
+	p.Nodes, p.Counts = nodes, s.Partitions
+	tone := "warn"
+	if s.Health == status.Unavailable {
+		tone = "bad"
+	}
+	for _, text := range s.Problems {
+		p.problem(tone, "nodes", "%s", text)
+	}
+	for _, n := range nodes {
+		if n.Responds {
+			p.Responding++
+		}
+		if n.DiskBytes > 0 && n.DiskUsed >= p.Fullest.DiskUsed {
+			p.Fullest = n
+		}
+		if n.DiskUsed >= diskWarning {
+			p.problem("warn", "nodes", "the disk of node %d is %d %% full", n.ID, n.DiskUsed)
+		}
+	}
+}
+
+func (p *overviewPage) addProducers(rows []producerRow, sum rates, h *telemetry.History, steps int) {
+	p.Producers, p.Traffic = len(rows), newTraffic(sum, h, steps)
+	dropped := 0.0
+	for _, perSecond := range h.Dropped {
+		dropped += float64(perSecond) * telemetry.Step.Seconds()
+	}
+	p.Dropped = int64(math.Round(dropped))
+	with := map[telemetry.Verdict]int{}
+	for _, r := range rows {
+		with[r.verdict]++
+	}
+	if n := with[telemetry.Errors]; n > 0 {
+		p.problem("bad", "producers", "%s had errors in the last two minutes", plural(n, "producer"))
+	}
+	if n := with[telemetry.Unprotected]; n > 0 {
+		p.problem("warn", "producers", "%s retried without idempotence: duplicates may be stored", plural(n, "producer"))
+	}
+}
+
+func (p *overviewPage) addHeld(rows []heldRow) {
+	p.Held = len(rows)
+	for _, r := range rows {
+		if p.Oldest == nil || r.Age > p.Oldest.Age {
+			p.Oldest = &r
+		}
+	}
+	rows = slices.DeleteFunc(rows, func(r heldRow) bool { return !r.needsLook() })
+	if len(rows) > 0 && rows[0].kind == holdHanging {
+		p.problem("bad", "transactions", "a hanging transaction holds back the readers of %s", rows[0].TP.Topic)
+	} else if len(rows) > 0 {
+		p.problem("warn", "transactions", "a transaction has held back the readers of %s for over a minute",
+			plural(len(rows), "partition"))
+	}
+}

@@ -1,0 +1,153 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"time"
+
+	"sekali/internal/cluster/status"
+	"sekali/internal/telemetry"
+)
+
+// Tag is the tagged field that carries a Query in a DescribeQuorum request between nodes, and a Report in the response.
+const Tag = 0x534f
+
+// Source is the nodes of a cluster, or a single one. It applies no ACL.
+type Source interface {
+	// Nodes lists the nodes worth asking, this one among them, and those that are known to be down.
+	Nodes() (live, down []int32)
+	// Ask returns a node's report. It must return soon after ctx ends.
+	Ask(ctx context.Context, node int32, q *Query) (*Report, error)
+}
+
+// Query selects the parts of a Report.
+type Query struct {
+	Health    bool
+	Layout    bool
+	Logs      bool
+	Topic     string // if set, Layout and Logs cover only this topic, and Layout has its settings
+	Held      bool
+	Txns      bool
+	Groups    bool
+	Members   bool // Groups covers only Group, and has its members
+	Group     string
+	Producers bool
+	Histories []telemetry.Key
+	Records   *RecordQuery
+}
+
+// Report is what one node knows without asking another.
+type Report struct {
+	Node int32
+
+	Status              *status.Report // Health
+	DiskBytes, DiskFree int64          // Health; 0 if unknown
+
+	Layout    []Topic
+	Logs      []TopicLogs // of the partitions that it leads
+	Held      []Held      // the same
+	Txns      []Txn       // open ones that it coordinates
+	Groups    []Group     // that it coordinates
+	Loading   bool        // Txns or Groups is incomplete
+	Producers []telemetry.Summary
+	Histories map[telemetry.Key]*telemetry.History
+	Records   *RecordPage // nil if it does not lead the partition
+}
+
+// Topic is a topic as the metadata shows it.
+type Topic struct {
+	Name       string
+	Internal   bool
+	Partitions []Placement
+	IDWindow   time.Duration // 0: it has no message ids
+	IDsMax     int64         // of a partition
+	Settings   []Setting
+}
+
+// Placement is where a partition lives.
+type Placement struct {
+	Leader        int32 // -1: none
+	Replicas, ISR []int32
+}
+
+// Setting is one setting of a topic.
+type Setting struct {
+	Name, Value string
+	Own         bool // set on the topic
+}
+
+// TopicLogs are some partitions of a topic.
+type TopicLogs struct {
+	Topic string
+	Logs  []Log
+}
+
+// Log is one partition on its leader.
+type Log struct {
+	Partition           int32
+	Start, Stable, High int64
+	Bytes               int64
+	IDs                 int64
+	IDAge               time.Duration // of the oldest message id
+}
+
+// TP names a partition.
+type TP struct {
+	Topic     string
+	Partition int32
+}
+
+// Held is a partition whose last stable offset an open transaction holds.
+type Held struct {
+	TP          TP
+	PID         int64
+	Epoch       int16
+	First, High int64
+	For         time.Duration // how long the leader has seen it so
+	Behind      int           // further open transactions
+}
+
+// Txn is an open transaction at its coordinator.
+type Txn struct {
+	ID, State    string
+	PID          int64
+	Epoch        int16
+	Decided      bool // only its markers are missing
+	Age, Timeout time.Duration
+	Token        string // if it is prepared
+	Partitions   []TP
+}
+
+// Group is a group at its coordinator.
+type Group struct {
+	ID, Type, State string
+	Size            int
+	Offsets         []Committed
+	Members         []Member
+}
+
+// Committed is a group's offset in a partition.
+type Committed struct {
+	TP     TP
+	Offset int64
+}
+
+// Member is a member of a group.
+type Member struct {
+	ID, Instance, ClientID, Host string
+	Assigned                     []TP
+}
+
+// Encode returns a Query or Report as it travels. Unlike JSON, gob keeps names that are not UTF-8.
+func Encode[T Query | Report](v *T) ([]byte, error) {
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(v)
+	return b.Bytes(), err
+}
+
+// Decode reverses Encode. b must come from a node of the cluster.
+func Decode[T Query | Report](b []byte) (*T, error) {
+	v := new(T)
+	return v, gob.NewDecoder(bytes.NewReader(b)).Decode(v)
+}
