@@ -105,8 +105,13 @@ soak: build ## properties, cases H1 to H5 in full, simulator, fuzzers, kills and
 compat: build ## seven clients against the daemon
 	./compat/run.sh
 
-compat-part: build ## a part of that: every client and every scenario once
+compat-part: build ## a part of that: every client and nearly every scenario once
 	./compat/run.sh -part
+
+.PHONY: compat-cluster
+compat-cluster: build ## clients, Kafka Streams and Kafka Connect on three nodes whose leaders and coordinators are killed
+	./compat/run.sh -run '/(failover|describe|cluster-.*)$$'
+	./compat/ecosystem/run.sh connect-cluster
 
 example-postgres: build ## transfers in PostgreSQL and a topic, through kills of program, daemon and database at every step
 	./compat/postgres/run.sh

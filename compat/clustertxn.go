@@ -75,7 +75,11 @@ func (on *cluster) loop(ctx context.Context, c *client) (string, error) {
 		return "", fmt.Errorf("%d producer epochs for %d transactions of the second protocol", len(o.sessions), j.commits)
 	}
 	_, err = on.replicated(ctx)
-	return j.note(fmt.Sprintf("%d records once, %d times kill -9 of a leader or coordinator", len(o.committed), kills)), err
+	note := j.note(fmt.Sprintf("%d records once, %d times kill -9 of a leader or coordinator", len(o.committed), kills))
+	if trouble := j.trouble(); len(trouble) > 0 {
+		note += fmt.Sprintf(": %.200q", trouble)
+	}
+	return note, err
 }
 
 // words lets Kafka Streams count a steady stream of words while a leader and both kinds of coordinator are killed.
