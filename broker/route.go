@@ -94,6 +94,8 @@ var handlers = map[int16]handler{
 	66: (*Server).handleListTransactions,
 	68: (*Server).handleConsumerGroupHeartbeat,
 	69: (*Server).handleConsumerGroupDescribe,
+	71: (*Server).handleGetTelemetrySubscriptions,
+	72: (*Server).handlePushTelemetry,
 	74: (*Server).handleListConfigResources,
 	75: (*Server).handleDescribeTopicPartitions,
 }

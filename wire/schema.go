@@ -153,6 +153,12 @@ var (
 	describeProducersFields = []field{
 		array(2, str(), nums(4)),
 	}
+	getTelemetrySubscriptionsFields = []field{
+		num(16),
+	}
+	pushTelemetryFields = []field{
+		num(16), num(4), num(1), num(1), data(),
+	}
 	listConfigResourcesFields = []field{
 		nums(1).since(1),
 	}

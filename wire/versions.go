@@ -132,6 +132,8 @@ var apis = []api{
 	{Range{KeyListTransactions, 0, 2}, 0, false, listTransactionsFields},
 	{Range{KeyConsumerGroupHeartbeat, 0, 1}, 0, true, consumerGroupHeartbeatFields},
 	{Range{KeyConsumerGroupDescribe, 0, 1}, 0, true, consumerGroupDescribeFields},
+	{Range{KeyGetTelemetrySubscriptions, 0, 0}, 0, false, getTelemetrySubscriptionsFields},
+	{Range{KeyPushTelemetry, 0, 0}, 0, false, pushTelemetryFields},
 	{Range{KeyListConfigResources, 0, 1}, 0, false, listConfigResourcesFields},
 	{Range{KeyDescribeTopicPartitions, 0, 0}, 0, true, describeTopicPartitionsFields},
 }
