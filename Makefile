@@ -19,7 +19,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
 
-.PHONY: example-postgres
+.PHONY: example-postgres compat-console
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	bench-ids compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
 	test-portable cluster-test bench-cluster bench-partitions
@@ -27,7 +27,7 @@ export RAPID_SEED ?= 1
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
 
-run: build ## build and serve on $(LISTEN), data in $(DATA)
+run: build ## build and serve on $(LISTEN), data in $(DATA); the log names the console's address
 	./sekali serve --listen $(LISTEN) --data $(DATA)
 
 cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in $(DATA)-cluster
@@ -115,6 +115,9 @@ compat-cluster: build ## clients, Kafka Streams and Kafka Connect on three nodes
 
 example-postgres: build ## transfers in PostgreSQL and a topic, through kills of program, daemon and database at every step
 	./compat/postgres/run.sh
+
+compat-console: build ## every page of the console in headless Chromium beside Java clients: light, dark and on a phone
+	./compat/console/run.sh
 
 compat-ecosystem: build ## Kafka Connect's exactly-once source and Flink's exactly-once sink through kills of the daemon
 	./compat/ecosystem/run.sh

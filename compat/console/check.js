@@ -1,0 +1,159 @@
+// Drives the console in Chromium. Every page is loaded light, dark and at the size of a phone, and must have no error,
+// no dialog, nothing from elsewhere and no sideways scrolling.
+'use strict';
+const assert = require('node:assert/strict');
+const playwright = require('playwright-core');
+const { chromium, shell, singleNode, threeNodes, until } = require('./stage');
+
+const hostile = `<script>alert(1)</script>"'><img src=x onerror=alert(2)>$(exit 9)\u202egnp.exe\x1b[2J`;
+const escaped = hostile.replace('\u202e', '\\u202e').replace('\x1b', '\\x1b');
+const desktop = { width: 1280, height: 800 };
+const looks = {
+  light: { colorScheme: 'light', viewport: desktop },
+  dark: { colorScheme: 'dark', viewport: desktop },
+  phone: { colorScheme: 'light', viewport: { width: 375, height: 740 }, isMobile: true, hasTouch: true },
+};
+const pages = {};
+const faults = [];
+let failed = 0;
+
+async function openPage(browser, options) {
+  const page = await (await browser.newContext(options)).newPage();
+  page.on('dialog', (dialog) => { faults.push(`a dialog at ${page.url()}`); dialog.dismiss(); });
+  page.on('pageerror', (error) => faults.push(`${error} at ${page.url()}`));
+  page.on('console', (m) => m.type() === 'error' && !/^Failed to load resource/.test(m.text()) && faults.push(m.text()));
+  page.on('request', (r) => r.url().startsWith('http://127.0.0.1:') || faults.push(`a request for ${r.url()}`));
+  return page;
+}
+
+const words = async (page) => (await page.innerText('main')).replace(/\s+/g, ' ');
+
+// visit waits until a page has all the texts, and then checks and photographs it in each look.
+async function visit(name, url, ...texts) {
+  let shown;
+  await until(`${name} to show ${texts.join(' and ')}`, async () => {
+    await pages.light.goto(url);
+    shown = await words(pages.light);
+    return texts.every((text) => (text.test ? text.test(shown) : shown.includes(text)));
+  }, 20).catch((error) => faults.push(`${error.message}; it shows: ${shown}`));
+  for (const [look, page] of Object.entries(pages)) {
+    if (look !== 'light') await page.goto(url);
+    const state = await page.evaluate(() => ({
+      unstyled: getComputedStyle(document.body).margin !== '0px',
+      wide: [document.documentElement, ...document.querySelectorAll('.scroll')].some((e) => e.scrollWidth > e.clientWidth),
+      injected: document.querySelectorAll('body script, img[src="x"]').length,
+      raw: /[\u202e\x1b]/.test(document.documentElement.outerHTML),
+    }));
+    await page.screenshot({ path: `target/${name}-${look}.png`, fullPage: true });
+    faults.push(...Object.keys(state).filter((fault) => state[fault]).map((fault) => `${look}: ${fault}`));
+  }
+  console.log([`${faults.length ? 'FAIL' : 'ok  '} ${name}`, ...faults].join('\n     '));
+  failed += faults.splice(0).length;
+}
+
+const linkTo = (text) => pages.light.locator('main a', { hasText: text }).first().evaluate((a) => a.href);
+
+async function empty(node) {
+  await pages.light.goto(new URL(node.admin).origin);
+  assert.equal(pages.light.url(), node.admin);
+  await visit('empty-overview', node.console, 'Nothing needs attention', 'No records');
+  assert.equal(await shell(await pages.light.innerText('.command code').then((line) => line.replaceAll('demo', 'odd'))), 0);
+  await visit('empty-transactions', `${node.console}/transactions`, 'No reader is held back');
+  await visit('not-found', `${node.console}/topic?name=none`, 'No such topic');
+}
+
+async function busy(node) {
+  const at = node.console;
+  await visit('transactions', `${at}/transactions`, 'transfers-1', 'Groups that wait settlement');
+  await visit('topics', `${at}/topics`, 'payments');
+  await visit('topic', await linkTo('payments'), 'Fullest id table', 'settlement');
+  await visit('records', `${at}/records?topic=transfers`, 'committed', 'abort marker', 'open transaction', '"pay-2"');
+  await visit('admin-records', `${node.admin}/records?topic=transfers`, 'no keys, values or headers', /^(?!.*pay-2)/);
+  await visit('groups', `${at}/groups`, 'settlement Stable');
+  await visit('group', await linkTo('settlement'), 'payments', 'Member id');
+  await visit('nodes', `${at}/nodes`, 'The node is healthy');
+  await visit('producers', `${at}/producers`,
+    /checkout-api \S+ · \S+ Retries, duplicates dropped \S+ duplicates? not stored (?!0 )[\d.]+ 0 /,
+    /legacy-billing \S+ · \S+ Retries without idempotence/,
+    /statement-export \S+ · \S+ Errors MESSAGE_TOO_LARGE 0 (?!0 )[\d.]+ /,
+    /ledger-writer \S+ · \S+ Quiet 0 0 0 0 /);
+  await visit('producer', await linkTo('checkout-api'), /Retried [1-9]/, /by sequence number [1-9]/);
+  await visit('overview', at, 'need attention');
+}
+
+// The keyboard alone reaches the search, and a refresh changes the figures but not what is being typed.
+async function keyboard(node, browser) {
+  const page = pages.light;
+  await page.goto(node.console);
+  for (let i = 0; i < 4; i++) await page.keyboard.press('Tab');
+  await Promise.all([page.waitForURL('**/producers'), page.keyboard.press('Enter')]);
+  await page.keyboard.type('/check');
+  const before = await words(page);
+  await until('a refresh', async () => await words(page) !== before);
+  await page.keyboard.type('out');
+  await Promise.all([page.waitForURL('**/producers?q=checkout'), page.keyboard.press('Enter')]);
+  assert.equal(await page.locator('tbody tr').count(), 1);
+
+  const plain = await openPage(browser, { javaScriptEnabled: false });
+  await plain.goto(`${node.console}/topics`);
+  await plain.fill('input[type=search]', 'PAY');
+  await Promise.all([plain.waitForURL('**/topics?q=PAY'), plain.keyboard.press('Enter')]);
+  assert.equal(await plain.locator('tbody tr').count(), 1);
+  console.log('ok   keyboard, refresh, no script');
+}
+
+async function hostileNames(node, clients) {
+  const at = node.console;
+  const claim = node.run('txn recover', hostile);
+  clients.stdin.write(`${hostile}\n`);
+  await clients.says(/named/);
+  node.run('txn prepare', '--claim', claim, hostile);
+  await visit('hostile-producers', `${at}/producers`, escaped);
+  await visit('hostile-producer', await linkTo('onerror'), escaped);
+  await visit('hostile-records', `${at}/records?topic=odd`, escaped, '00ff', 'the first 4,096 of');
+  await visit('hostile-transactions', `${at}/transactions`, `Prepared Transactional id ${escaped}`, `that wait ${escaped}`);
+  const commands = await pages.light.locator('.command code').allInnerTexts();
+  await visit('hostile-groups', `${at}/groups`, escaped);
+  await visit('hostile-group', await linkTo('onerror'), escaped, 'Member id');
+  assert.equal(await shell(`${commands.find((line) => line.endsWith('--abort'))} --execute`), 0);
+  assert.equal(await shell(commands.find((line) => line.includes('forceTerminateTransaction'))), 0);
+  await visit('released', `${at}/transactions`, 'No reader is held back');
+}
+
+async function cluster() {
+  const [first, , third] = await threeNodes();
+  first.run('topic create payments --partitions 6');
+  await visit('cluster-nodes', `${first.console}/nodes`, 'The cluster is healthy', '3 nodes');
+  third.kill('SIGKILL');
+  await visit('cluster-degraded', `${first.console}/nodes`, 'Node 3 is missing from this page: it is down', 'under-replicated');
+  await visit('cluster-overview', first.console, '2 of 3');
+}
+
+async function main() {
+  const browser = await playwright.chromium.launch({
+    executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
+  });
+  for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
+  const node = await singleNode();
+  await empty(node);
+  node.run('topic create payments --partitions 3 --set sekali.dedup.window.ms=86400000');
+  node.run('topic create statements --set max.message.bytes=2000');
+  node.run('topic create invoices');
+  node.run('topic create transfers');
+  const clients = node.startClients();
+  await clients.says(/started/);
+  await busy(node);
+  await keyboard(node, browser);
+  await hostileNames(node, clients);
+  await visit('producers-later', `${node.console}/producers?q=-`, 'found among');
+  clients.kill('SIGKILL');
+  node.kill('SIGKILL');
+  await pages.light.locator('#stale').waitFor();
+  await cluster();
+  await browser.close();
+}
+
+main().then(() => process.exit(failed ? 1 : 0), (error) => {
+  console.error(error);
+  process.exit(1);
+});

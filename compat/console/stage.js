@@ -1,0 +1,109 @@
+// The processes behind the pages: nodes, Java clients, and a link that loses acknowledgements.
+'use strict';
+const { execFileSync, spawn } = require('node:child_process');
+const { once } = require('node:events');
+const fs = require('node:fs');
+const net = require('node:net');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+const [sekali, lib, chromium, work] = process.argv.slice(2);
+const children = [];
+process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
+
+// until returns the first truthy result of ask.
+async function until(what, ask, seconds = 60) {
+  for (const end = Date.now() + 1000 * seconds; Date.now() < end; await sleep(250)) {
+    const result = await ask();
+    if (result) return result;
+  }
+  throw new Error(`waited ${seconds} s for ${what}`);
+}
+
+function start(name, command, args, env = {}) {
+  const path = `${work}/${name}.log`;
+  const log = fs.openSync(path, 'w');
+  const child = spawn(command, args, { stdio: ['pipe', log, log], env: { ...process.env, ...env } });
+  child.says = (pattern) => until(`${name} to say ${pattern}`, () => {
+    if (child.exitCode !== null) throw new Error(`${name} has ended`);
+    return fs.readFileSync(path, 'utf8').match(pattern);
+  });
+  children.push(child);
+  return child;
+}
+
+async function listen(server) {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return `127.0.0.1:${server.address().port}`;
+}
+
+async function freeAddresses(n) {
+  const servers = Array.from({ length: n }, () => net.createServer());
+  const addresses = await Promise.all(servers.map(listen));
+  await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  return addresses;
+}
+
+// lossyLink forwards to target(), and now and then closes a connection in place of the response to a Produce.
+function lossyLink(target) {
+  return listen(net.createServer((client) => {
+    const server = net.connect(target().split(':')[1], '127.0.0.1');
+    let left = 6 + Math.floor(Math.random() * 50);
+    client.on('data', (bytes) => {
+      if (bytes.length > 6 && bytes.readInt16BE(4) === 0) left--;
+      server.write(bytes);
+    });
+    server.on('data', (bytes) => (left > 0 ? client.write(bytes) : client.destroy()));
+    for (const [one, other] of [[client, server], [server, client]]) {
+      one.on('error', () => {}).on('close', () => other.destroy());
+    }
+  }));
+}
+
+async function serve(name, args, settings = {}) {
+  const node = start(name, sekali, ['serve', '--data', `${work}/${name}`, '--admin', '127.0.0.1:0', '--http', '127.0.0.1:0',
+    ...args, ...Object.entries({ 'sekali.wal': false, ...settings }).flatMap(([k, v]) => ['--set', `${k}=${v}`])],
+  { SEKALI_CLUSTER_SECRET: 'a secret for this check and no other' });
+  [, node.console, node.admin] = await node.says(/msg=console url=(\S+)[^]*msg=console url=(\S+)/);
+  return node;
+}
+
+const commandAt = (address) => (words, ...more) => execFileSync(sekali, [...words.split(' '), '-b', address, ...more],
+  { encoding: 'utf8' }).trim();
+
+async function singleNode() {
+  let inner;
+  const lossy = await lossyLink(() => inner);
+  const addresses = await freeAddresses(2);
+  const direct = addresses[0];
+  inner = addresses[1];
+  const node = await serve('node', [], {
+    listeners: `PLAINTEXT://${direct},LOSSY://${inner}`,
+    'advertised.listeners': `PLAINTEXT://${direct},LOSSY://${lossy}`,
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,LOSSY:PLAINTEXT',
+    'sekali.client.metrics.interval.ms': 2000,
+    'transaction.two.phase.commit.enable': true,
+    'group.initial.rebalance.delay.ms': 0,
+  });
+  node.run = commandAt(direct);
+  node.startClients = () => start('clients', 'java', ['-XX:TieredStopAtLevel=1', '-cp', `${lib}/*`, 'Clients.java', direct, lossy]);
+  return node;
+}
+
+async function threeNodes() {
+  const addresses = await freeAddresses(6);
+  const nodes = await Promise.all([1, 2, 3].map((id) => serve(`node${id}`,
+    ['--cluster', addresses.slice(3).join(), '--node', `${id}`, '--listen', addresses[id - 1]])));
+  nodes[0].run = commandAt(addresses[0]);
+  return nodes;
+}
+
+// shell runs a command as a page shows it.
+function shell(line) {
+  const tools = `sekali() { "$0" "$@"; }
+    kafka-transactions.sh() { java -XX:TieredStopAtLevel=1 -cp "$LIB/*" org.apache.kafka.tools.TransactionsCommand "$@"; }`;
+  const child = spawn('bash', ['-c', `${tools}\n${line}`, sekali], { stdio: 'inherit', env: { ...process.env, LIB: lib } });
+  return once(child, 'exit').then(([status]) => status);
+}
+
+module.exports = { chromium, shell, singleNode, threeNodes, until };
