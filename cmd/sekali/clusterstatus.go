@@ -211,11 +211,14 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if err := c.printMoves(w, s); err != nil {
 		return err
 	}
-	if len(s.Problems) > 0 {
+	if len(s.Problems)+len(s.Warnings) > 0 {
 		fmt.Fprintln(w)
 	}
 	for _, problem := range s.Problems {
 		fmt.Fprintln(w, "!", printable(problem))
+	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintln(w, "warning:", printable(warning))
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ type Status struct {
 	ClusterID  string      `json:"cluster_id"`
 	Health     Health      `json:"health"`
 	Problems   []string    `json:"problems"`
+	Warnings   []string    `json:"warnings"` // risks that may be intended, and leave Health as it is
 	Revision   int64       `json:"revision"`
 	Controller int32       `json:"controller"` // -1: none
 	Etcd       *Etcd       `json:"etcd"`       // null on a single node
@@ -64,7 +65,26 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 	}
 	s.addLags(reports)
 	s.addMoves(latest, reports)
+	s.judgeCopies()
 	return s
+}
+
+// judgeCopies names the partitions that are fully in sync and yet have too few replicas, as after a single node grew.
+func (s *Status) judgeCopies() {
+	c, growing := s.Partitions, 0
+	for _, m := range s.Moves {
+		if len(m.To) > len(m.From) {
+			growing++
+		}
+	}
+	if growing > 0 {
+		s.problem(Degraded, "%d of %d partitions are still being copied to more replicas: stop no node", growing, c.Total)
+	}
+	s.Warnings = []string{}
+	if c.OneReplica > 0 && len(s.Nodes) > 1 {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have one replica, and are lost with its disk: "+
+			"run `sekali cluster spread --replicas %d`", c.OneReplica, c.Total, min(len(s.Nodes), 3)))
+	}
 }
 
 func (s *Status) problem(h Health, format string, args ...any) {
@@ -135,12 +155,12 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 		n.Error = failure.Error()
 	}
 	switch {
+	case m.Removing:
+		s.problem(Degraded, "node %d is being removed: `sekali cluster remove %[1]d` finishes that", m.ID)
 	case m.State == Unregistered:
 		s.problem(Degraded, "node %d has never joined: start it at %s", m.ID, m.Peer)
 	case m.State == Vacant:
 		s.problem(Degraded, "node %d was replaced: start its successor with --join and --node %[1]d", m.ID)
-	case m.State == Leaving:
-		s.problem(Degraded, "node %d is being removed: `sekali cluster remove %[1]d` finishes that", m.ID)
 	case r == nil && m.State == Fenced:
 		s.problem(Degraded, "node %d is fenced and does not respond: start it", m.ID)
 	case r == nil:

@@ -64,6 +64,7 @@ type Member struct {
 	Leaders  int    `json:"leaders"`
 	Replicas int    `json:"replicas"`
 	InSync   int    `json:"in_sync"`
+	Removing bool   `json:"removing,omitempty"` // its removal has begun, in whatever state it is
 }
 
 // Counts are partitions of the whole cluster.
@@ -74,6 +75,7 @@ type Counts struct {
 	UnderReplicated int `json:"under_replicated"`
 	NotPreferred    int `json:"not_on_preferred_leader"`
 	Reassigning     int `json:"reassigning"`
+	OneReplica      int `json:"one_replica"` // and no move under way adds another
 }
 
 // Condition is the worst that is wrong with a partition.
@@ -131,7 +133,7 @@ func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string
 		r.Members[i] = member(v, listed, listener)
 	}
 	c := v.Census()
-	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning}
+	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning, 0}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
 			if p != nil {
@@ -146,6 +148,7 @@ func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string
 
 func member(v *cluster.View, listed cluster.Member, listener string) Member {
 	m, n := Member{ID: listed.ID, Peer: listed.Peer, State: Unregistered}, v.Node(listed.ID)
+	m.Removing = listed.Leaving || v.Vacating(m.ID)
 	switch {
 	case listed.Vacant:
 		m.State = Vacant
@@ -182,6 +185,9 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 		if p.Leader == m.ID {
 			m.Leaders++
 		}
+	}
+	if p.Factor() == 1 && len(p.Target()) == 1 {
+		r.Counts.OneReplica++
 	}
 	var condition Condition
 	switch {
