@@ -25,7 +25,7 @@ const (
 type clusterRemoveCmd struct {
 	clientFlags
 	Node   int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
-	Cancel bool  `name:"cancel" help:"End a removal under way; the node keeps the replicas that it still has."`
+	Cancel bool  `name:"cancel" help:"End a removal under way. Moves that have begun still finish."`
 }
 
 // Run returns when the node is gone. If it is interrupted, the replicas go on moving.
@@ -33,7 +33,8 @@ func (c *clusterRemoveCmd) Run(io streams) error {
 	change := status.Change{Action: status.Remove, Node: c.Node}
 	done := "node %d is removed; its data is no longer needed\n"
 	if c.Cancel {
-		change.Action, done = status.Keep, "node %d stays; `sekali cluster spread` gives it replicas again\n"
+		change.Action = status.Keep
+		done = "node %d stays; moves that have begun still finish, and `sekali cluster spread` gives it replicas again\n"
 	}
 	if err := changeNodes(c.clientFlags, change, io); err != nil {
 		return err
