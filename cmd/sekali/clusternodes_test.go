@@ -62,6 +62,10 @@ func TestNodeMovesThroughACluster(t *testing.T) {
 	b.start()
 	b.says("node 2 of 2)")
 	says(t, exitOK, "voters 1, learners 2", "cluster", "status", "--wait", "1m", "-b", a.addr)
+	says(t, exitOK, "partitions have one replica, and are lost", "cluster", "status", "--wait", "1m", "-b", a.addr)
+	says(t, exitOK, "moves that have begun still finish", "cluster", "remove", "2", "--cancel", "-b", a.addr)
+	says(t, exitFailed, "INVALID_REPLICATION_FACTOR", "topic", "create", "wide", "--replicas", "3", "-b", a.addr)
+	says(t, exitUsage, "--replicas must be at least 1", "topic", "create", "wide", "--replicas", "0", "-b", a.addr)
 	says(t, exitFailed, "unknown node 7", "cluster", "remove", "7", "-b", a.addr)
 	says(t, exitFailed, "stop node 2 first", "cluster", "replace", "2", "-b", a.addr)
 	says(t, exitOK, "node 1 is removed", "cluster", "remove", "1", "-b", a.addr, "--timeout", "1m")
@@ -112,7 +116,8 @@ func TestDetachFromOldMetadata(t *testing.T) {
 	a.run("", "cluster", "status", "--wait", "1m")
 	a.signal(syscall.SIGTERM)
 	says(t, exitFailed, "Other nodes still run (2,3)", "cluster", "detach", "--data", a.dir)
-	says(t, exitOK, "not in sync, or are damaged, and may lack their latest records: orders-0",
+	says(t, exitOK, "not in sync, or are damaged, and may lack their latest records, or all if they were still "+
+		"being copied: orders-0",
 		"cluster", "detach", "--data", a.dir, "--dry-run")
 	ok(t, os.CopyFS(copied, os.DirFS(filepath.Join(a.dir, store.QuorumDir))))
 	a.start()

@@ -69,6 +69,8 @@ type topicCreateCmd struct {
 	IfMissing  bool     `name:"if-not-exists" help:"A topic that exists already is no error."`
 
 	Dedup *time.Duration `name:"dedup" placeholder:"WINDOW" help:"${topic_dedup}"`
+
+	Replicas *int16 `name:"replicas" aliases:"replication-factor" placeholder:"N" help:"Copies of each partition."`
 }
 
 const idWindowSetting = store.IDSettingPrefix + "window.ms"
@@ -77,6 +79,9 @@ const idWindowSetting = store.IDSettingPrefix + "window.ms"
 func (c *topicCreateCmd) Validate() error {
 	if c.Dedup != nil && (*c.Dedup < time.Second || *c.Dedup > 30*24*time.Hour) {
 		return errors.New("--dedup is a time from 1s to 30d")
+	}
+	if c.Replicas != nil && *c.Replicas < 1 {
+		return errors.New("--replicas must be at least 1")
 	}
 	return nil
 }
@@ -97,8 +102,12 @@ func (c *topicCreateCmd) Run(io streams) error {
 		}
 		configs[idWindowSetting] = kadm.StringPtr(strconv.FormatInt(c.Dedup.Milliseconds(), 10))
 	}
+	replicas := int16(-1) // the daemon's default
+	if c.Replicas != nil {
+		replicas = *c.Replicas
+	}
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		answers, err := adm.CreateTopics(ctx, c.Partitions, -1, configs, c.Names...)
+		answers, err := adm.CreateTopics(ctx, c.Partitions, replicas, configs, c.Names...)
 		if err != nil {
 			return err
 		}
