@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Transfers in a PostgreSQL table and a topic through kills at every step, see README.md.
-#   CLIENTS='franz-go'   only these producers
+#   CLIENTS='franz-go'   only these of franz-go, librdkafka and go-api
 #   arguments            go to the checker: -run REGEXP chooses scenarios, for instance -run '^daemon/'
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -15,12 +15,14 @@ if [ -z "$initdb" ]; then
   exit 2
 fi
 
-go build -o "$work/" ./transfer ./check
-for client in ${CLIENTS:-franz-go librdkafka}; do
+go build -o "$work/" ./transfer ./goapi ./check
+for client in ${CLIENTS:-franz-go librdkafka go-api}; do
   echo "--- $client"
+  program=("$work/transfer" -client "$client")
+  [ "$client" != go-api ] || program=("$work/goapi")
   rm -rf "$work/data" "$work/postgres"
   "$work/check" -sekali ../../sekali -postgres "$(dirname "$(readlink -f "$initdb")")" -dir "$work" "$@" \
-    "$work/transfer" -client "$client" &
+    "${program[@]}" &
   pid=$!
   wait $pid
   pid=
