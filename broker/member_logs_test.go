@@ -112,6 +112,8 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 	p, port := partitionIn(c.node(1).core.View(), "t", 0), c.node(1).listeners[0].port
 	fetch := rawclient.Fetch(16, "", 0, 0)
 	fetch.Topics[0].TopicID = p.TP.Topic
+	txn := rawclient.Produce(12, "t", 0, rawclient.Batch(batch.AttrTransactional, 7, 0, 0, 1, 8))
+	txn.TransactionID = new("x")
 	for _, id := range []int32{2, 3} { // a follower, and a node without a replica
 		conn := c.node(id).dial()
 		wrote := call[*kmsg.ProduceResponse](t, conn, idempotent(7, 0, 1))
@@ -125,6 +127,7 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 			len(wrote.Brokers) != 1 || wrote.Brokers[0].Port != port || len(read.Brokers) != 1 || read.Brokers[0].Port != port {
 			t.Fatalf("node %d: hints %+v and %+v", id, wrote, read)
 		}
+		wantError(t, "transaction", produced(t, conn, txn).ErrorCode, kerr.NotLeaderForPartition)
 		wantError(t, "offsets", offsetAt(t, conn, 7, latestOffset).ErrorCode, kerr.NotLeaderForPartition)
 		describe := &kmsg.DescribeProducersRequest{
 			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
@@ -139,9 +142,6 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 	asReplica := rawclient.Fetch(12, "t", 0, 0)
 	asReplica.ReplicaID = 2
 	wantError(t, "fetch as a replica", fetched(t, conn, asReplica).ErrorCode, kerr.TopicAuthorizationFailed)
-	txn := rawclient.Produce(12, "t", 0, rawclient.Batch(batch.AttrTransactional, 7, 0, 0, 1, 8))
-	txn.TransactionID = new("x")
-	wantError(t, "transaction", produced(t, conn, txn).ErrorCode, kerr.TransactionalIDAuthorizationFailed)
 }
 
 func TestRejectedFirstBatchHoldsBackTheNext(t *testing.T) {
