@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/clock"
 	"sekali/internal/render"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -79,6 +80,7 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DisableClientMetrics(), // a last push would delay the exit
 		kgo.RetryTimeout(f.Timeout),
 		kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
+		kgo.WithHooks(&rediscover{clock: clock.Real()}),
 	}, secure...)
 	if len(addrs) > 0 { // after the client file's, so that they win
 		all = append(all, kgo.SeedBrokers(addrs...))
