@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,9 +111,15 @@ func TestThePage(t *testing.T) {
 		for i := range args {
 			args[i] = strings.ReplaceAll(args[i], "/path/to/sekali", checkout)
 		}
+		if args[0] == "test" {
+			args = slices.Insert(args, 1, "-vet=off") // it would analyze all dependencies again
+		}
 		got += goCommand(t, dir, args...)
 	}
-	if want := strings.Join(blocks["text"], ""); got != want || want == "" {
+	testTime := regexp.MustCompile(`(?m)^ok\s+(\S+)\s.*$`)
+	got = testTime.ReplaceAllString(got, "ok $1")
+	want := testTime.ReplaceAllString(strings.Join(blocks["text"], ""), "ok $1")
+	if got != want || want == "" {
 		t.Errorf("the output is\n%s\nthe page shows\n%s", got, want)
 	}
 }

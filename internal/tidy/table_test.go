@@ -231,6 +231,15 @@ var table = map[string]row{
 
 	".": {project: []string{"broker", "internal/front", "internal/twophase", "internal/proc"}},
 
+	"sekalitest": {
+		project: []string{
+			"broker", "meta", "wire", "internal/front", "internal/cluster", "internal/cluster/peer/peertest",
+			"internal/memconn", "internal/vfs", "internal/clock",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
+	},
+	"cmd/demo": {project: []string{"sekalitest"}, third: []string{"github.com/twmb/franz-go/pkg/kgo"}},
+
 	"internal/textfile": {},
 	"internal/tlsconf":  {project: []string{"internal/textfile"}},
 	"internal/config": {
