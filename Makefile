@@ -19,7 +19,7 @@ CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
 export RAPID_SEED ?= 1
 
-.PHONY: example-postgres compat-console
+.PHONY: example-postgres compat-console demo bench-sekalitest
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	bench-ids compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
 	test-portable cluster-test bench-cluster bench-partitions
@@ -29,6 +29,9 @@ build: ## the one binary, ./sekali, statically linked
 
 run: build ## build and serve on $(LISTEN), data in $(DATA); the log names the console's address
 	./sekali serve --listen $(LISTEN) --data $(DATA)
+
+demo: ## payments over a link that loses acknowledgements, with and without idempotence; the console until Ctrl-C
+	@$(GO) run ./cmd/demo
 
 cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in $(DATA)-cluster
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
@@ -141,6 +144,9 @@ bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and pl
 bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
 	./bench/peers/ids.sh
 	-./bench/partitions/run.sh -rounds $(ROUNDS) -turn $(TURN)
+
+bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
+	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
 
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	./bench/partitions/run.sh $(ARGS)
