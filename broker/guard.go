@@ -105,10 +105,14 @@ func (s *Server) may(c *conn, op auth.Operation, kind auth.ResourceType, name st
 	if s.authorizer.May(who, op, kind, name) {
 		return true
 	}
+	s.denied(who, op, kind, name)
+	return false
+}
+
+func (s *Server) denied(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) {
 	s.metrics.Denied(op)
 	s.log.Debug("denied", "principal", who.Name, "host", who.Host, "operation", op.String(), "resource", kind.String(),
 		"name", clip(name))
-	return false
 }
 
 // mayTopic is may for a topic by the name it has; t is nil for one that does not exist, and what an id alone names is

@@ -159,8 +159,8 @@ func (s *Server) topicMetadata(t *store.Topic) kmsg.MetadataResponseTopic {
 			parts[i].OfflineReplicas = self
 		}
 	}
-	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: t.Internal, Partitions: parts,
-		AuthorizedOperations: noOperations}
+	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: t.Internal || name == writesTopic,
+		Partitions: parts, AuthorizedOperations: noOperations}
 }
 
 // offline reports whether a partition of the topic has no log that takes requests.

@@ -231,6 +231,10 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 	case t.Internal: // also from "__admin_client", whom Kafka lets pass: the next start would have to load it
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
+	case q.p.c.forgesReceipts(t):
+		q.answer.ErrorMessage = text("the topic is internal and written by the nodes alone")
+		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
+		return
 	}
 	ids, checked, err := validate(v, limits, &t.Config.IDs)
 	if err != nil {

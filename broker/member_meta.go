@@ -57,7 +57,7 @@ func (p *picture) topic(id store.TopicID) (kmsg.MetadataResponseTopic, bool) {
 	if t == nil || t.Deleting {
 		return kmsg.MetadataResponseTopic{}, false
 	}
-	out := kmsg.MetadataResponseTopic{Topic: text(t.Name), TopicID: t.ID, IsInternal: t.Internal,
+	out := kmsg.MetadataResponseTopic{Topic: text(t.Name), TopicID: t.ID, IsInternal: t.Internal || t.Name == writesTopic,
 		AuthorizedOperations: noOperations}
 	if !p.current || slices.Contains(t.Partitions, nil) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
@@ -95,7 +95,7 @@ func (s *Server) describeTopicTo(r *request, t *store.Topic) kmsg.MetadataRespon
 	out, ok := r.picture().topic(t.ID)
 	if !ok {
 		out = topicError(text(t.Name), kerr.LeaderNotAvailable.Code)
-		out.TopicID, out.IsInternal = t.ID, t.Internal
+		out.TopicID, out.IsInternal = t.ID, t.Internal || t.Name == writesTopic
 	}
 	return out
 }

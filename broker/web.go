@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"sekali/internal/metrics"
+	"sekali/internal/web/api"
 	"sekali/internal/web/console"
 	webgate "sekali/internal/web/gate"
 )
@@ -17,6 +18,7 @@ import (
 type web struct {
 	listeners []*listener
 	gate      *webgate.Gate
+	api       *api.API
 }
 
 // HTTPAddrs are the addresses of the HTTP listeners, in the order of Config.HTTP.Listeners.
@@ -42,7 +44,7 @@ func (c *Config) allListeners() []Listener { return slices.Concat(c.Listeners, c
 
 // webRoutes are the handlers of the HTTP listeners, by the patterns of http.ServeMux.
 func (s *Server) webRoutes() map[string]http.Handler {
-	routes := map[string]http.Handler{}
+	routes := s.web.api.Routes()
 	pages := s.newConsole().Listener()
 	routes[console.Path], routes[console.Path+"/"] = pages, pages
 	return routes
@@ -71,10 +73,11 @@ func (s *Server) openWeb(ctx context.Context) error {
 		}
 		open = append(open, g)
 	}
+	s.web.api = s.newAPI()
 	s.web.gate = webgate.New(webgate.Config{
 		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Clock: s.clk,
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
-		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(func() int64 { return 0 }).Served, Warn: s.complaints.warn,
+		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.warn,
 		LoginFailed: func(handshake bool) { s.metrics.AuthFailed(choice(handshake, metrics.AuthTLS, metrics.AuthBasic)) },
 	})
 	s.warnOpenWeb()

@@ -1,0 +1,79 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+
+	"sekali/internal/front"
+	"sekali/internal/web/problem"
+)
+
+// firstPiece is the buffer that a request gets before it has sent anything.
+const firstPiece = 16 << 10
+
+// body is a request's body and what it holds of queued.max.request.bytes.
+//
+// The Produce requests that a body becomes are charged to the same budget. So all bodies together take at most half of
+// it, or they could wait for room that only they can give back. A body that is alone may be larger, uncharged.
+type body struct {
+	*API
+	bytes   []byte
+	counted int64 // in API.bodies
+	charged int64 // to the pool
+}
+
+func (b *body) read(r *http.Request) error {
+	most := int64(b.RequestBytes)
+	if r.ContentLength > most {
+		return b.tooLarge()
+	} else if r.ContentLength >= 0 {
+		most = r.ContentLength
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), b.Timeout)
+	defer cancel()
+	for {
+		if len(b.bytes) == cap(b.bytes) { // with one byte more, to find the end or the excess
+			b.bytes = b.Pool.Grow(b.bytes, int(min(max(8*int64(len(b.bytes)), firstPiece), most+1)))
+		}
+		n, err := r.Body.Read(b.bytes[len(b.bytes):cap(b.bytes)])
+		if b.bytes = b.bytes[:len(b.bytes)+n]; int64(len(b.bytes)) > most {
+			return b.tooLarge()
+		}
+		switch {
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			return problem.New(http.StatusRequestTimeout, "timeout",
+				"the body did not arrive within sekali.http.timeout.ms, %v", b.Timeout)
+		case err != nil && !errors.Is(err, io.EOF):
+			return invalid("the body cannot be read: %v", err)
+		case !b.charge(ctx, int64(n)):
+			return problem.New(http.StatusTooManyRequests, "busy",
+				"the node holds too many requests; try again, or raise queued.max.request.bytes")
+		case err != nil:
+			return nil
+		}
+	}
+}
+
+func (b *body) tooLarge() error {
+	return newProblem(front.ErrTooLarge,
+		"the body is past sekali.http.request.max.bytes, %d; send fewer records at once", b.RequestBytes)
+}
+
+func (b *body) charge(ctx context.Context, n int64) bool {
+	b.counted += n
+	if all := b.bodies.Add(n); all > b.bodyShare && n > 0 {
+		return all == b.counted
+	}
+	got, err := b.Pool.Acquire(ctx, n)
+	b.charged += got
+	return err == nil
+}
+
+func (b *body) release() {
+	b.bodies.Add(-b.counted)
+	b.Release(b.charged)
+	b.Pool.Put(b.bytes)
+}

@@ -1,0 +1,259 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/clock"
+	"sekali/internal/front"
+	"sekali/internal/web/gate"
+)
+
+const (
+	heartbeatEvery = 15 * time.Second
+	// watchWait is how long one Fetch waits for records, and so how soon an idle stream meets a lost right.
+	watchWait = 5 * time.Second
+	// watchPause keeps a stream from spinning while leaders change.
+	watchPause      = 100 * time.Millisecond
+	streamPageBytes = 256 << 10
+)
+
+// stream is a response of server-sent events. One goroutine reads and writes; one more for each leader waits for
+// records, so that a stream costs a connection for each node and not for each partition.
+type stream struct {
+	*call
+	topic string
+	cursor
+	text []byte // not yet written
+}
+
+func (c *call) events() error {
+	leave, err := c.enterStream()
+	if err != nil {
+		return err
+	}
+	defer leave()
+	s := &stream{call: c, topic: c.r.PathValue("topic")}
+	if err := s.begin(); err != nil {
+		return err
+	}
+	c.w.Header().Set("Content-Type", "text/event-stream")
+	c.w.Header().Set("X-Accel-Buffering", "no")
+	ctx := c.r.Context()
+	for err = s.heartbeat(); err == nil && ctx.Err() == nil; {
+		if err = s.follow(ctx); err == nil {
+			clock.SleepUnless(s.Clock, watchPause, ctx.Done())
+		}
+	}
+	if ctx.Err() == nil {
+		s.text = append(append(append(s.text, "event: problem\ndata: "...), problemOf(err).JSON()...), "\n\n"...)
+		_ = s.flush() // the client may be gone
+	}
+	return nil
+}
+
+// begin finds the first offsets, and so meets every error that can still have a status.
+func (s *stream) begin() error {
+	if err := s.choosePlaces(); err != nil {
+		return err
+	}
+	if len(s.places) > s.Partitions {
+		return invalid("%d partitions are past sekali.http.partitions.max, %d; name fewer with partitions=0,1,...",
+			len(s.places), s.Partitions)
+	}
+	for i := range s.places {
+		at, err := s.seek(s.ctx, s.position(i), front.ReadOptions{TopicID: s.topicID})
+		if err != nil {
+			return err
+		}
+		s.places[i].next = at.Offset
+	}
+	return nil
+}
+
+// choosePlaces lets Last-Event-ID go before the query, which a client that reconnects sends again.
+func (s *stream) choosePlaces() (err error) {
+	resume, from := s.r.Header.Get("Last-Event-ID"), cmp.Or(s.query.Get("from"), "latest")
+	offset, plain := parseOffset(from)
+	if resume != "" || !plain {
+		var ok bool
+		if s.cursor, ok = parseCursor(cmp.Or(resume, from)); !ok {
+			return invalid("Last-Event-ID must be the id of an event, and from that, earliest, latest or an offset")
+		}
+		return nil
+	}
+	var partitions []int32
+	if s.query.Has("partitions") {
+		if partitions, err = parsePartitions(s.query.Get("partitions")); err != nil {
+			return err
+		}
+	}
+	t, err := s.as.Topic(s.ctx, s.topic)
+	if err != nil {
+		return err
+	}
+	if s.topicID = t.ID; partitions == nil {
+		for p := range int32(len(t.Partitions)) {
+			partitions = append(partitions, p)
+		}
+	}
+	for _, p := range partitions {
+		s.places = append(s.places, place{p, offset})
+	}
+	return nil
+}
+
+func (s *stream) position(i int) front.Position {
+	return front.Position{Topic: s.topic, Partition: s.places[i].partition, Offset: s.places[i].next}
+}
+
+func (s *stream) flush() error {
+	_, err := s.w.Write(s.text)
+	if s.text = s.text[:0]; cap(s.text) > 2*sendPiece {
+		s.text = nil
+	}
+	return cmp.Or(err, http.NewResponseController(s.w).Flush())
+}
+
+// heartbeat has an id and no data, so a client that reconnects before its first record misses none.
+func (s *stream) heartbeat() error {
+	s.text = append(s.appendTo(append(s.text, ": heartbeat\nid: "...)), "\n\n"...)
+	return s.flush()
+}
+
+// deliver sends one page of a partition.
+func (s *stream) deliver(i int) error {
+	page, release, err := s.readPage(s.position(i),
+		front.ReadOptions{MaxBytes: min(streamPageBytes, s.ReadBytes), TopicID: s.topicID})
+	if err != nil {
+		return err
+	}
+	defer release()
+	for n := range page.Records {
+		r := &page.Records[n]
+		s.places[i].next = r.At.Offset + 1
+		s.text = append(appendRecord(append(s.appendTo(append(s.text, "id: "...)), "\ndata: "...), r), "\n\n"...)
+		if len(s.text) >= sendPiece || n == len(page.Records)-1 {
+			if err := s.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	s.places[i].next = page.Next.Offset
+	return nil
+}
+
+// leaders sends a page of each partition, which meets any lasting error, and returns the places by their leader.
+func (s *stream) leaders(ctx context.Context) (map[int32][]int, error) {
+	for i := range s.places {
+		if err := s.deliver(i); err != nil {
+			return nil, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	t, err := s.as.Topic(ctx, s.topic)
+	if err != nil {
+		return nil, err
+	}
+	if t.ID != s.topicID {
+		return nil, newProblem(front.ErrRecreated, "topic %q was deleted and created again", s.topic)
+	}
+	led := map[int32][]int{}
+	for i, p := range s.places {
+		leader := int32(-1) // this node may not know of the partition yet
+		if int(p.partition) < len(t.Partitions) {
+			leader = t.Partitions[p.partition].Leader
+		}
+		led[leader] = append(led[leader], i)
+	}
+	return led, nil
+}
+
+// wake is the end of a watch.
+type wake struct {
+	leader int32
+	ready  []int32 // partitions with committed records to read
+	ok     bool
+}
+
+// follow sends records until a watch fails, and then returns nil.
+func (s *stream) follow(ctx context.Context) error {
+	led, err := s.leaders(ctx)
+	if err != nil {
+		return err
+	}
+	var watches sync.WaitGroup
+	defer watches.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	woken, beat := make(chan wake, len(led)), make(chan struct{}, 1)
+	watch := func(leader int32) {
+		places := make([]place, len(led[leader]))
+		for n, i := range led[leader] {
+			places[n] = s.places[i]
+		}
+		watches.Go(func() { woken <- s.watch(ctx, leader, places) })
+	}
+	for leader := range led {
+		watch(leader)
+	}
+	timer := s.Clock.AfterFunc(heartbeatEvery, func() { beat <- struct{}{} })
+	defer timer.Stop()
+	for err == nil {
+		select {
+		case <-beat:
+			err = s.heartbeat()
+			timer.Reset(heartbeatEvery)
+		case w := <-woken:
+			if !w.ok {
+				return nil
+			}
+			if gate.Revoked(ctx) {
+				return errRevoked()
+			}
+			for _, i := range led[w.leader] {
+				if err == nil && slices.Contains(w.ready, s.places[i].partition) {
+					err = s.deliver(i)
+				}
+			}
+			watch(w.leader)
+		}
+	}
+	return err
+}
+
+// watch waits at a leader for committed records in any of its partitions.
+func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
+	req, t := kmsg.NewPtrFetchRequest(), kmsg.FetchRequestTopic{TopicID: s.topicID}
+	req.Version, req.ReplicaID, req.SessionEpoch, req.IsolationLevel = 13, -1, -1, 1
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(watchWait.Milliseconds()), 1, 1
+	for _, at := range places {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, at.next, 1
+		t.Partitions = append(t.Partitions, p)
+	}
+	req.Topics = []kmsg.FetchRequestTopic{t}
+	w := wake{leader: leader}
+	got, err := s.as.RequestAt(ctx, leader, req)
+	resp, _ := got.(*kmsg.FetchResponse)
+	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(places) {
+		return w
+	}
+	for i, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode != 0 || p.Partition != places[i].partition {
+			return w
+		}
+		if p.LastStableOffset > places[i].next {
+			w.ready = append(w.ready, p.Partition)
+		}
+	}
+	w.ok = w.ready != nil || clock.SleepUnless(s.Clock, watchPause, ctx.Done())
+	return w
+}

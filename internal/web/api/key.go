@@ -1,0 +1,67 @@
+package api
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"sekali/internal/front"
+	"sekali/internal/idmap"
+)
+
+const (
+	keyHeader      = "Idempotency-Key"
+	replayedHeader = "Idempotent-Replayed"
+	keyBytesMax    = 255
+)
+
+// requestKey is an Idempotency-Key as it is stored. Both hashes outlive a restart, so their inputs must never change.
+type requestKey struct {
+	id     string         // of principal and key
+	digest []front.Header // of path and body: part of a record's content, so that another request conflicts
+}
+
+// key returns nil for a request without one.
+func (c *call) key() (*requestKey, error) {
+	values := c.r.Header.Values(keyHeader)
+	if len(values) == 0 {
+		return nil, nil
+	}
+	text, ok := unquoteKey(values[0])
+	if !ok || len(values) > 1 {
+		return nil, invalid("send one %s of 1 to %d printable ASCII characters, such as a UUID", keyHeader, keyBytesMax)
+	}
+	return &requestKey{
+		id:     hashPair(c.who.Name, []byte(text))[:32],
+		digest: []front.Header{{Name: idmap.RequestHeader, Value: []byte(hashPair(c.r.URL.Path, c.body))}},
+	}, nil
+}
+
+// hashPair is SHA-256 in base64. The length keeps the two parts apart.
+func hashPair(first string, second []byte) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%d:%s", len(first), first)
+	_, _ = h.Write(second) // never fails
+	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
+}
+
+// unquoteKey takes a string of a structured field (RFC 9651), or bare text.
+func unquoteKey(v string) (string, bool) {
+	if strings.ContainsFunc(v, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return "", false
+	}
+	if rest, quoted := strings.CutPrefix(v, `"`); quoted {
+		var key []byte
+		for ; rest != `"`; rest = rest[1:] {
+			if strings.HasPrefix(rest, `\"`) || strings.HasPrefix(rest, `\\`) {
+				rest = rest[1:]
+			} else if rest == "" || rest[0] == '"' || rest[0] == '\\' {
+				return "", false
+			}
+			key = append(key, rest[0])
+		}
+		v = string(key)
+	}
+	return v, v != "" && len(v) <= keyBytesMax
+}

@@ -1,0 +1,122 @@
+package api
+
+import (
+	"errors"
+	"strconv"
+	"sync/atomic"
+
+	"sekali/internal/front"
+)
+
+// WritesTopic holds two records for each request to /v1/writes, both with the hash of the Idempotency-Key as their key.
+// The receipt has that hash as its message id, so the topic's deduplication finds a repeat. The response follows in the
+// same transaction, and names the receipt's offset in a header.
+const WritesTopic = "__sekali_writes"
+
+const (
+	writesPartitions = 8
+	receiptHeader    = "receipt"
+)
+
+// receipts is what a node knows of WritesTopic.
+type receipts struct {
+	ready atomic.Bool
+	turn  chan struct{} // holds an element while the topic is set up
+}
+
+// knownReceipt ends a transaction whose key has been used.
+type knownReceipt struct{ at front.Position }
+
+func (knownReceipt) Error() string { return "the receipt is known" }
+
+var errNoReceipts = &front.Error{Kind: front.ErrUnavailable, Message: WritesTopic + " is gone; try again"}
+
+// ensureReceipts creates the topic, or gives it this node's window, at the first request.
+func (c *call) ensureReceipts() error {
+	if c.receipts.ready.Load() {
+		return nil
+	}
+	select {
+	case c.receipts.turn <- struct{}{}:
+		defer func() { <-c.receipts.turn }()
+	case <-c.ctx.Done():
+		return newProblem(front.ErrUnavailable, "%s is not set up yet; try again", WritesTopic)
+	}
+	if c.receipts.ready.Load() {
+		return nil
+	}
+	owner, window := c.Front.As(front.Owner), strconv.FormatInt(c.IdempotencyMs, 10)
+	settings := map[string]string{"sekali.dedup.window.ms": window, "retention.ms": window, "cleanup.policy": "delete",
+		"sekali.dedup.scope": "partition", "max.message.bytes": "16777216"}
+	t, err := owner.Topic(c.ctx, WritesTopic)
+	switch {
+	case errors.Is(err, front.ErrNotFound):
+		settings["segment.bytes"], settings["segment.ms"] = "134217728", "3600000"
+		err = owner.EnsureTopic(c.ctx, WritesTopic, writesPartitions, settings)
+	case err != nil:
+	case t.Dedup.WindowMs == 0 || !t.Dedup.PerPartition: // somebody else's records, which retention must not take
+		err = errors.New("a topic of that name without message ids of scope partition exists; delete it")
+	default:
+		err = owner.EnsureTopic(c.ctx, WritesTopic, 1, settings)
+	}
+	if err != nil {
+		return newProblem(front.ErrUnavailable, "%s cannot be set up: %v", WritesTopic, err)
+	}
+	c.receipts.ready.Store(true)
+	return nil
+}
+
+// writeReceipt is the first step of the transaction. From then on the key is pending for all others.
+func (c *call) writeReceipt(tx *front.Tx, key *requestKey) (front.Position, error) {
+	receipt := front.Record{ID: key.id, Key: []byte(key.id), Headers: key.digest}
+	results, err := tx.As(front.Owner).Append(c.ctx, WritesTopic, []front.Record{receipt},
+		front.AppendOptions{NoWait: true})
+	switch {
+	case errors.Is(err, front.ErrNotFound), errors.Is(err, front.ErrDedupOff):
+		c.receipts.ready.Store(false)
+		err = errNoReceipts
+	case errors.Is(err, front.ErrConflict):
+		err = keyReused()
+	case errors.Is(err, front.ErrPending):
+		err = newProblem(front.ErrPending, "a request with this %s is under way; try again", keyHeader)
+	case errors.Is(err, front.ErrFull) && !errors.Is(err, front.ErrStorage):
+		err = newProblem(front.ErrFull, "no room for another key; raise sekali.dedup.max.ids of topic %s", WritesTopic)
+	case err != nil:
+	case results[0].Duplicate:
+		err = knownReceipt{results[0].Position}
+	default:
+		return results[0].Position, nil
+	}
+	return front.Position{}, err
+}
+
+func (c *call) writeResponse(tx *front.Tx, key *requestKey, receipt front.Position, response []byte) error {
+	_, err := tx.As(front.Owner).Append(c.ctx, WritesTopic, []front.Record{{
+		Key: []byte(key.id), Value: response, Partition: &receipt.Partition,
+		Headers: []front.Header{{Name: receiptHeader, Value: strconv.AppendInt(nil, receipt.Offset, 10)}},
+	}}, front.AppendOptions{})
+	return err
+}
+
+// storedResponse finds the response behind a known receipt. That is committed, and with it the one response that names
+// it; so the read need not wait for other transactions of the partition.
+func (c *call) storedResponse(key *requestKey, receipt front.Position) ([]byte, error) {
+	offset := strconv.FormatInt(receipt.Offset, 10)
+	for at := receipt; ; {
+		page, err := c.Front.As(front.Owner).Read(c.ctx, at, front.ReadOptions{MaxBytes: 64 << 10, Uncommitted: true})
+		if err != nil || len(page.Records) == 0 {
+			if err == nil {
+				err = errors.New("it is not in " + WritesTopic)
+			}
+			return nil, newProblem(front.ErrUnknownOutcome,
+				"the %s is known, but its response cannot be read; repeat with the same key: %v", keyHeader, err)
+		}
+		for _, r := range page.Records {
+			if h := r.Headers; string(r.Key) == key.id && len(h) == 1 && h[0].Name == receiptHeader &&
+				string(h[0].Value) == offset {
+				return r.Value, nil
+			}
+		}
+		at = page.Next
+	}
+}

@@ -1,0 +1,181 @@
+package api
+
+import (
+	"errors"
+	"math"
+
+	"sekali/auth"
+	"sekali/internal/front"
+)
+
+// writeSet is the body of /v1/writes.
+type writeSet struct {
+	writes   []write
+	advances []advance
+}
+
+type write struct {
+	topic   string
+	records []front.Record
+}
+
+type advance struct {
+	group    string
+	from, to front.Position
+}
+
+func parseWrites(body []byte, l *Limits) (set writeSet, err error) {
+	records := 0
+	list := func(d *decoder, element func()) {
+		if d.null() {
+			return
+		}
+		n := 0
+		d.array(func() {
+			if element(); n == l.Partitions {
+				d.fail("is past sekali.http.partitions.max, %d", l.Partitions)
+			}
+			n++
+		})
+	}
+	err = decode(body, func(d *decoder, name string) bool {
+		switch name {
+		case "writes":
+			list(d, func() { set.writes = append(set.writes, d.write(&records, l.Records)) })
+		case "offsets":
+			list(d, func() { set.advances = append(set.advances, d.advance()) })
+		default:
+			return false
+		}
+		return true
+	})
+	if err == nil && len(set.writes)+len(set.advances) == 0 {
+		err = invalid(`the body needs "writes" or "offsets", with at least one element`)
+	}
+	return set, err
+}
+
+func (d *decoder) write(records *int, most int) (w write) {
+	d.object(func(name string) bool {
+		switch name {
+		case "topic":
+			w.topic = string(d.text())
+		case "records":
+			w.records = d.records(records, most, (*decoder).record)
+		default:
+			return false
+		}
+		return true
+	}, "topic", "records")
+	return w
+}
+
+func (d *decoder) advance() (a advance) {
+	d.object(func(name string) bool {
+		switch name {
+		case "group":
+			a.group = string(d.text())
+		case "topic":
+			a.to.Topic = string(d.text())
+		case "partition":
+			a.to.Partition = d.partition()
+		case "from":
+			a.from.Offset = d.integer(-1, math.MaxInt64)
+		case "to":
+			a.to.Offset = d.offset()
+		default:
+			return false
+		}
+		return true
+	}, "group", "topic", "partition", "from", "to")
+	a.from.Topic, a.from.Partition = a.to.Topic, a.to.Partition
+	return a
+}
+
+// writes stores records and offsets in one transaction, between a receipt for the key and the response.
+func (c *call) writes() error {
+	key, err := c.key()
+	if err != nil {
+		return err
+	}
+	if key == nil {
+		return invalid("this route needs the header %s, such as a UUID, so that it can be repeated", keyHeader)
+	}
+	set, err := parseWrites(c.body, &c.Limits)
+	if err != nil {
+		return err
+	}
+	if err := c.authorize(set.needs()); err != nil {
+		return err
+	}
+	response, err := c.transact(key, &set)
+	if errors.Is(err, errNoReceipts) { // the topic has been deleted
+		response, err = c.transact(key, &set)
+	}
+	if known, ok := errors.AsType[knownReceipt](err); ok {
+		if response, err = c.storedResponse(key, known.at); err == nil {
+			c.w.Header().Set(replayedHeader, "true")
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.send(response)
+}
+
+// needs are checked before the receipt, which the node writes with its own rights, and before a stored response.
+func (s *writeSet) needs() (all []need) {
+	for _, w := range s.writes {
+		all = append(all, need{auth.Write, auth.Topic, w.topic})
+	}
+	for _, a := range s.advances {
+		all = append(all, readNeeds(a.group, a.to)...)
+	}
+	return all
+}
+
+func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ error) {
+	if err := c.ensureReceipts(); err != nil {
+		return nil, err
+	}
+	err := c.as.Transact(c.ctx, func(tx *front.Tx) error {
+		receipt, err := c.writeReceipt(tx, key)
+		if err != nil {
+			return err
+		}
+		for _, a := range set.advances {
+			if err := tx.Advance(c.ctx, a.group, a.from, a.to); err != nil {
+				return problemOf(err).With("group", a.group).With("topic", a.to.Topic).With("partition", a.to.Partition)
+			}
+		}
+		if response, err = c.appendAll(tx, set.writes); err != nil {
+			return err
+		}
+		return c.writeResponse(tx, key, receipt, response)
+	})
+	if errors.Is(err, front.ErrUnknownOutcome) {
+		err = newProblem(front.ErrUnknownOutcome, "repeat the request with the same %s: %v", keyHeader, err)
+	}
+	return response, err
+}
+
+// appendAll returns the response.
+func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
+	response, partitions := []byte(`{"results":[`), map[front.Position]bool{}
+	for i, w := range writes {
+		results, err := tx.Append(c.ctx, w.topic, w.records, front.AppendOptions{NoWait: true, PartitionsMax: c.Partitions})
+		if err != nil {
+			return nil, problemOf(err).With("write", i)
+		}
+		for _, r := range results {
+			if !r.Duplicate {
+				partitions[front.Position{Topic: r.Topic, Partition: r.Partition}] = true
+			}
+		}
+		if len(partitions) > c.Partitions {
+			return nil, invalid("the writes are past sekali.http.partitions.max, %d", c.Partitions)
+		}
+		response = appendResults(comma(response, i), results)
+	}
+	return append(response, "]}\n"...), nil
+}
