@@ -8,6 +8,7 @@ type cursor struct {
 	b        []byte
 	bad      bool
 	flexible bool
+	tagged   bool // a tagged field has been passed
 	version  int16
 	left     int // elements that may still come
 }
@@ -136,7 +137,7 @@ func (c *cursor) tags() {
 		c.fail()
 		return
 	}
-	c.left -= n
+	c.left, c.tagged = c.left-n, true
 	for ; n > 0 && !c.bad; n-- {
 		c.uvarint()
 		c.span(int(c.uvarint()))

@@ -29,6 +29,10 @@ func Decode(h Header, body []byte) (kmsg.Request, error) {
 	case KeyJoinGroup, KeySyncGroup, KeyAlterUserScram, KeySASLAuthenticate, KeyPushTelemetry:
 		// kmsg copies strings and lets byte slices alias what it reads. These have some, and outlive the body.
 		body = bytes.Clone(body)
+	default:
+		if c.tagged { // the values of unknown tags are such slices too
+			body = bytes.Clone(body)
+		}
 	}
 	r := kmsg.RequestForKey(h.Key)
 	r.SetVersion(h.Version)
