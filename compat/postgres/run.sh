@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Transfers in a PostgreSQL table and a topic through kills at every step, see README.md.
-#   CLIENTS='franz-go'   only these of franz-go, librdkafka and go-api
+#   CLIENTS='franz-go'   only these of franz-go, librdkafka, go-api and java
 #   arguments            go to the checker: -run REGEXP chooses scenarios, for instance -run '^daemon/'
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -16,10 +16,16 @@ if [ -z "$initdb" ]; then
 fi
 
 go build -o "$work/" ./transfer ./goapi ./check
-for client in ${CLIENTS:-franz-go librdkafka go-api}; do
+for client in ${CLIENTS:-franz-go librdkafka go-api java}; do
   echo "--- $client"
-  program=("$work/transfer" -client "$client")
-  [ "$client" != go-api ] || program=("$work/goapi")
+  case $client in
+    go-api) program=("$work/goapi") ;;
+    java)
+      { mvn -o -q -B -f java/pom.xml compile || mvn -q -B -f java/pom.xml compile; } >"$work/mvn.log" 2>&1
+      program=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp 'java/target/classes:java/target/lib/*' Transfer)
+      ;;
+    *) program=("$work/transfer" -client "$client") ;;
+  esac
   rm -rf "$work/data" "$work/postgres"
   "$work/check" -sekali ../../sekali -postgres "$(dirname "$(readlink -f "$initdb")")" -dir "$work" "$@" \
     "${program[@]}" &

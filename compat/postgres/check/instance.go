@@ -26,6 +26,7 @@ type instance struct {
 func (w *world) launch(ctx context.Context) (*instance, error) {
 	cmd := exec.CommandContext(ctx, w.program[0], append(slices.Clone(w.program[1:]), strconv.Itoa(w.last))...)
 	cmd.Env = append(os.Environ(), "TRANSFER_STEPWISE=1", "DATABASE_URL="+w.url, "SEKALI_BOOTSTRAP="+w.bootstrap,
+		"SEKALI_URL=http://"+w.httpAddr,
 		"PATH="+filepath.Dir(w.sekali)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	cmd.Stderr, cmd.SysProcAttr = w.programLog, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -137,6 +137,10 @@ func (w *world) strike(ctx context.Context, fault string, p *instance) error {
 		next.resume()
 		select {
 		case <-next.done:
+		case <-next.steps: // a JVM takes a while to get there
+		}
+		select {
+		case <-next.done:
 		case <-time.After(time.Second): // it waits for a lock that the paused instance holds
 		}
 		p.resume()

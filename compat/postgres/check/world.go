@@ -27,6 +27,7 @@ type world struct {
 
 	daemon, database *server
 	bootstrap, url   string
+	httpAddr         string
 	programLog       *os.File
 	instances        sync.WaitGroup
 	last             int // the transfer up to which the program is to book
@@ -110,9 +111,15 @@ func (w *world) open(ctx context.Context) (err error) {
 		return err
 	}
 	w.bootstrap = "127.0.0.1:" + port
+	for first := port; port == first; {
+		if port, err = freePort(); err != nil {
+			return err
+		}
+	}
+	w.httpAddr = "127.0.0.1:" + port
 	w.daemon = &server{
 		args: []string{w.sekali, "serve", "--data", filepath.Join(w.dir, "data"), "--listen", w.bootstrap, "--admin", "none",
-			"--set", "transaction.two.phase.commit.enable=true",
+			"--http", w.httpAddr, "--set", "transaction.two.phase.commit.enable=true",
 			"--set", "transaction.state.log.num.partitions=2", "--set", "offsets.topic.num.partitions=2"},
 		log: filepath.Join(w.dir, "sekali.log"), death: syscall.SIGKILL,
 		ready: func(context.Context) error { return run(nil, w.sekali, "txn", "list", "-b", w.bootstrap) },
