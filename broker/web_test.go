@@ -93,7 +93,8 @@ func TestHTTPProduceAndRead(t *testing.T) {
 	for _, query := range []string{"offset=-1", "offset=", "ofset=1", "offset=1&offset=2", "isolation=x", "a=%zz"} {
 		w.want(400, `"invalid"`, readT+"?"+query, "")
 	}
-	if got := scrape(t, n.metrics)[`sekali_http_requests_total{route="/v1/topics/{topic}/records",status="404"}`]; got != 2 {
+	const counter = `sekali_http_requests_total{route="/v1/topics/{topic}/records",status="404"}`
+	if got := scrape(t, n.metrics)[counter]; got != 2 {
 		t.Errorf("%v requests counted", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// cursor is where a stream goes on: a topic's id, and the next offset of each of its partitions in rising order. As text
-// it is TOPIC-ID.PARTITION:OFFSET.PARTITION:OFFSET..., which needs no escaping in a URL.
+// cursor is where a stream goes on: a topic's id, and the next offset of each of its partitions in rising order. As
+// text it is TOPIC-ID.PARTITION:OFFSET.PARTITION:OFFSET..., which needs no escaping in a URL.
 type cursor struct {
 	topicID [16]byte
 	places  []place
