@@ -37,6 +37,9 @@ type classic struct {
 	syncTimer   *timer
 	writing     bool            // the leader's assignment of this generation is on its way to the disk
 	topics      map[string]bool // subscribed; nil: not known
+
+	storing   int  // calls of write whose done has not run
+	inherited bool // the generation is that of a consumer group: no leader has computed its assignment
 }
 
 // member is one member of a classic group.
@@ -106,7 +109,9 @@ func (s *shard) restoreClassic(id string, v *kmsg.GroupMetadataValue) *group {
 	}
 	s.m.event(g, stateEmpty.String(), stateStable.String())
 	c.subscribe()
-	if len(c.members) > s.m.cfg.SizeMax {
+	// An inherited generation is stored without a leader. Its rebalance may have been lost with the last coordinator.
+	c.inherited = v.Leader == nil
+	if len(c.members) > s.m.cfg.SizeMax || c.inherited {
 		c.prepare()
 	}
 	return g
@@ -119,7 +124,7 @@ func (c *classic) value(assigned func(*member) []byte) *kmsg.GroupMetadataValue 
 	if c.protocol != "" {
 		v.Protocol = &c.protocol
 	}
-	if c.leader != "" {
+	if c.leader != "" && !c.inherited {
 		v.Leader = &c.leader
 	}
 	for _, m := range c.members {
@@ -137,7 +142,12 @@ func (c *classic) value(assigned func(*member) []byte) *kmsg.GroupMetadataValue 
 
 // write appends the group record with these assignments. One that the journal would not take is not built: a small
 // request would have the subscriptions of all members copied.
-func (c *classic) write(assigned func(*member) []byte, done func(base int64, code *kerr.Error)) {
+func (c *classic) write(assigned func(*member) []byte, written func(base int64, code *kerr.Error)) {
+	c.storing++
+	done := func(base int64, code *kerr.Error) {
+		c.storing--
+		written(base, code)
+	}
 	s, size := c.g.s, 0
 	for _, m := range c.members {
 		size += len(m.id) + len(m.instance) + len(m.clientID) + len(m.metadata(c.protocol)) + len(assigned(m))

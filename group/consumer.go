@@ -29,6 +29,8 @@ type consumerGroup struct {
 	writing bool
 	closed  bool
 
+	downgraded bool // closed, because a classic group has taken its place
+
 	sessions map[string]*consumerSession // by member id
 	stale    bool                        // topics may have changed since the hash was computed
 	resolved time.Duration               // Mono when all regular expressions were resolved last
@@ -48,6 +50,9 @@ type consumerSession struct {
 	revoke    *timer   // runs while the member has to give up partitions
 	revokeFor int32    // the member epoch it runs for
 	revoking  epochMap // and the partitions
+
+	step      classicStep // what a classic member has to send before stepTimer fires
+	stepTimer *timer
 }
 
 // consumerOp is one request to a group, or one timer. It changes the draft and returns what answers it: answer runs
@@ -62,6 +67,9 @@ type draft struct {
 	records []Record
 	bytes   int
 	huge    bool // no journal batch holds it: records is not complete
+
+	outdated  bool // of an upgrade: the inherited assignment is not complete, so the epoch must rise
+	takenOver bool // a static classic member has replaced one of the consumer protocol
 }
 
 // do applies a change and keeps its record.
@@ -112,16 +120,24 @@ func (c *consumerGroup) proceed() {
 	for !c.writing && !c.closed && len(c.queue) > 0 {
 		d := &draft{c: c, state: c.state}
 		var answers []codeDone
+		var back *downgrade
 		taken := 0
-		for taken < len(c.queue) && d.bytes < consumerBatchBytes && (taken == 0 || c.alone == 0) {
+		for back == nil && taken < len(c.queue) && d.bytes < consumerBatchBytes && (taken == 0 || c.alone == 0) {
+			changes := len(d.changes)
 			if answer := c.queue[taken](d); answer != nil {
 				answers = append(answers, answer)
 			}
-			taken++
+			if taken++; len(d.changes) > changes {
+				back = d.downgrade()
+			}
 		}
 		ops := c.queue[:taken:taken]
 		c.queue = append([]consumerOp(nil), c.queue[taken:]...)
 		c.alone = max(c.alone-1, 0)
+		if back != nil {
+			c.writeDowngrade(back, answers)
+			continue
+		}
 		if len(d.records) == 0 {
 			answerAll(answers, nil)
 			continue
@@ -305,6 +321,7 @@ func (c *consumerGroup) endSession(id string) {
 	if session := c.sessions[id]; session != nil {
 		c.g.s.stop(session.timer)
 		c.g.s.stop(session.revoke)
+		c.g.s.stop(session.stepTimer)
 		delete(c.sessions, id)
 	}
 }
@@ -312,7 +329,8 @@ func (c *consumerGroup) endSession(id string) {
 // alive moves the end of a member's session: called with each of its heartbeats. The timer itself is moved only when it
 // fires, so that a heartbeat costs no work in the timer queue.
 func (c *consumerGroup) alive(id string) {
-	if c.closed || c.state.members[id] == nil {
+	m := c.state.members[id]
+	if c.closed || m == nil {
 		return
 	}
 	s := c.g.s
@@ -321,9 +339,14 @@ func (c *consumerGroup) alive(id string) {
 		session = &consumerSession{}
 		c.sessions[id] = session
 	}
-	length := time.Duration(s.m.cfg.ConsumerSessionMs) * time.Millisecond
+	ms := m.classic.sessionMs
+	if !m.isClassic() {
+		ms = c.g.settings().SessionMs
+	}
+	length := time.Duration(ms) * time.Millisecond
 	session.deadline = s.now() + length
-	if session.timer == nil {
+	if !session.timer.FiresBy(session.deadline) {
+		s.stop(session.timer)
 		session.timer = s.after(length, func() { c.sessionDue(id, session) })
 	}
 }
@@ -368,7 +391,8 @@ func (c *consumerGroup) watch(m *consumerMember) {
 		c.alive(m.id)
 	}
 	session := c.sessions[m.id]
-	if m.state != memberUnrevoked || m.epoch == epochLeaveStatic { // who is away has given up all there was to give up
+	// Who is away has given up all there was to give up; a classic member has a time for each request instead.
+	if m.state != memberUnrevoked || m.epoch == epochLeaveStatic || m.isClassic() {
 		s.stop(session.revoke)
 		session.revoke = nil
 		return

@@ -124,6 +124,7 @@ func TestProtocolSwitch(t *testing.T) {
 	if w.restart(); kind() != TypeConsumer || committed() != 7 {
 		t.Fatalf("type %s, offset %d", kind(), committed())
 	}
+	w.m.cfg.Migration = MigrationDisabled
 	if j := w.join(asks("")); j.code != kerr.InconsistentGroupProtocol {
 		t.Errorf("classic member: %v", j.code)
 	}
@@ -135,6 +136,7 @@ func TestProtocolSwitch(t *testing.T) {
 	if w.restart(); kind() != TypeClassic || committed() != 7 {
 		t.Fatalf("after a restart: type %s, offset %d", kind(), committed())
 	}
+	w.m.cfg.Migration = MigrationDisabled
 	for _, in := range []ConsumerIn{joins("a", "orders"), beats("a", 1, nil)} {
 		j = w.enter()
 		if b := w.pulse(in); b.code != kerr.GroupIDNotFound {

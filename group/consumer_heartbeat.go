@@ -46,7 +46,7 @@ func checkConsumer(in *ConsumerIn) *kerr.Error {
 func tooLong(s string) bool { return len(s) > math.MaxInt16 }
 
 // consumerHeartbeat is a ConsumerGroupHeartbeat on the shard of its group. It makes the group when the first member
-// joins, also of an empty classic one (spec 5.3).
+// joins, also of a classic one.
 func (s *shard) consumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(ConsumerOut{Member: in.Member.Member}, code) }
 	if code := checkConsumer(&in); code != nil {
@@ -66,14 +66,18 @@ func (s *shard) consumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.Er
 	case g.consumer == nil && g.making > 0:
 		refuse(kerr.CoordinatorNotAvailable) // a classic member is about to join
 		return
-	case g.consumer == nil && (in.Generation != epochJoin || g.classic.state != stateEmpty):
+	case g.consumer == nil && in.Generation != epochJoin:
 		refuse(kerr.GroupIDNotFound)
+		return
+	case g.consumer == nil && g.classic.state != stateEmpty:
+		s.upgrade(g, &in, done)
 		return
 	case g.consumer == nil:
 		s.toConsumer(g)
 	}
 	c := g.consumer
-	c.run(func(d *draft) codeDone { return c.answer(d, &in, done) })
+	retry := func(s *shard) { s.consumerHeartbeat(in, done) }
+	c.request(refuse, retry, func(d *draft) codeDone { return c.answer(d, &in, done) })
 }
 
 // newConsumer puts a consumer group without members into the shard.
@@ -130,14 +134,14 @@ func (d *draft) heartbeat(in *ConsumerIn) (ConsumerOut, *kerr.Error) {
 	if code != nil {
 		return ConsumerOut{}, code
 	}
-	resubscribed := d.join(old, in, id)
+	resubscribed := d.join(old, in, id, classicInfo{})
 	d.refresh(id, resubscribed, in.MayDescribe)
 	if d.state.targetEpoch < d.state.epoch && d.assignmentDue(id) {
 		d.retarget()
 	}
 	before := d.state.members[id]
 	after := d.reconcile(before, in.Owned, resubscribed)
-	out := ConsumerOut{Member: id, Epoch: after.epoch, HeartbeatMs: d.c.g.s.m.cfg.ConsumerHeartbeatMs}
+	out := ConsumerOut{Member: id, Epoch: after.epoch, HeartbeatMs: d.c.g.settings().HeartbeatMs}
 	full := in.Generation == epochJoin ||
 		in.RebalanceMs != -1 && (in.Topics != nil || in.Regex != nil) && in.Owned != nil
 	if full || !samePartitions(before.assigned, after.assigned) {
@@ -193,7 +197,7 @@ func (d *draft) find(in *ConsumerIn, id string) (*consumerMember, *kerr.Error) {
 		return d.state.members[id], nil
 	case !known:
 		return nil, kerr.UnknownMemberID
-	case joins && holder != id && m.epoch != epochLeaveStatic:
+	case joins && holder != id && m.epoch != epochLeaveStatic && !m.isClassic(): // a classic one never leaves
 		return nil, kerr.UnreleasedInstanceID
 	case joins:
 		return m, nil
@@ -222,12 +226,12 @@ func checkEpoch(m *consumerMember, in *ConsumerIn) *kerr.Error {
 
 // join brings what a heartbeat says about its member into the draft: a new member, a static one that comes back, or one
 // whose metadata changed. It reports whether the member wants other topics than before.
-func (d *draft) join(old *consumerMember, in *ConsumerIn, id string) (resubscribed bool) {
+func (d *draft) join(old *consumerMember, in *ConsumerIn, id string, classic classicInfo) (resubscribed bool) {
 	m := consumerMember{id: id, previousEpoch: -1}
 	if old != nil {
 		m = *old
 	}
-	m.id, m.clientID, m.host = id, in.ClientID, in.Host
+	m.id, m.clientID, m.host, m.classic = id, in.ClientID, in.Host, classic
 	if in.Instance != "" {
 		m.instance = in.Instance
 	}
@@ -251,7 +255,7 @@ func (d *draft) join(old *consumerMember, in *ConsumerIn, id string) (resubscrib
 	case old == nil:
 		d.do(memberChange{id, &m})
 		return true
-	case old.epoch == epochLeaveStatic:
+	case old.epoch == epochLeaveStatic || old.id != id:
 		d.replace(old, &m)
 	case !m.sameMetadata(old):
 		d.do(memberChange{id, &m})
@@ -267,9 +271,7 @@ func (d *draft) replace(old, m *consumerMember) {
 		if d.state.members[m.id] != nil {
 			d.remove(m.id) // it was a member without the instance: its partitions are to be given to somebody
 		}
-		d.do(currentChange{id: old.id})
-		d.do(targetChange{id: old.id})
-		d.do(memberChange{id: old.id})
+		d.forget(old.id)
 	}
 	d.do(memberChange{m.id, m})
 	if target != nil {
@@ -311,11 +313,16 @@ func (d *draft) leave(in *ConsumerIn) (ConsumerOut, *kerr.Error) {
 
 // remove takes a member out of the group; the next heartbeat of another one finds a new target for its partitions.
 func (d *draft) remove(id string) {
+	d.forget(id)
+	d.dropRegexes()
+	d.bump()
+}
+
+// forget deletes the records of a member.
+func (d *draft) forget(id string) {
 	d.do(currentChange{id: id})
 	d.do(targetChange{id: id})
 	d.do(memberChange{id: id})
-	d.dropRegexes()
-	d.bump()
 }
 
 // bump raises the group epoch.
@@ -331,7 +338,7 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 	stale := d.c.stale || len(d.state.regexes) > 0 && now-d.c.resolved >= every
 	d.c.stale = false
 	m := d.state.members[id]
-	changed := resubscribed
+	changed := resubscribed || d.outdated
 	if stale {
 		d.c.resolved = now
 		changed = d.resolveAll(may) || changed
@@ -351,7 +358,8 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 // old one, in which newcomers have nothing.
 func (d *draft) assignmentDue(id string) bool {
 	s, st := d.c.g.s, d.state
-	if len(st.members) <= s.m.cfg.AssignAtOnceMax || st.targetEpoch == 0 || s.now() >= d.c.assignAt {
+	small := len(st.members) <= s.m.cfg.AssignAtOnceMax && d.c.g.settings().AssignIntervalMs < 0
+	if small || st.targetEpoch == 0 || s.now() >= d.c.assignAt {
 		return true
 	}
 	// All new targets go into one batch, so the wait ends before they outgrow it. Each epoch that waits changes the
@@ -386,7 +394,11 @@ func (d *draft) retarget() {
 		}
 	}
 	d.do(targetEpochChange{epoch: d.state.epoch})
-	d.c.assignAt = d.c.g.s.now() + time.Duration(d.c.g.s.m.assignMs.Load())*time.Millisecond
+	ms := d.c.g.settings().AssignIntervalMs
+	if ms < 0 {
+		ms = d.c.g.s.m.assignMs.Load()
+	}
+	d.c.assignAt = d.c.g.s.now() + time.Duration(ms)*time.Millisecond
 }
 
 // reconcile takes a member a step towards its target.

@@ -9,7 +9,8 @@ import (
 
 // checkCommit tests the member of an OffsetCommit or TxnOffsetCommit, one code per partition: UNKNOWN_MEMBER_ID, or
 // STALE_MEMBER_EPOCH for an epoch above the member's, or below it for a partition the member has been given since
-// (KIP-1251). Without members or a member (transactions) anybody may commit.
+// (KIP-1251); a classic member gets ILLEGAL_GENERATION instead. Without members or a member (transactions) anybody may
+// commit.
 func (c *consumerGroup) checkCommit(in *CommitIn) []*kerr.Error {
 	codes := make([]*kerr.Error, len(in.TPs))
 	if in.Generation < 0 && len(c.state.members) == 0 {
@@ -30,6 +31,13 @@ func (c *consumerGroup) checkCommit(in *CommitIn) []*kerr.Error {
 		for i, tp := range in.TPs {
 			if since, held := c.heldSince(m, tp); !held || in.Generation < since {
 				codes[i] = kerr.StaleMemberEpoch
+			}
+		}
+	}
+	if m != nil && m.isClassic() {
+		for i, code := range codes {
+			if code != nil {
+				codes[i] = kerr.IllegalGeneration
 			}
 		}
 	}
@@ -58,6 +66,8 @@ func (c *consumerGroup) checkFetch(in *FetchIn) *kerr.Error {
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID
+	case in.Generation != m.epoch && m.isClassic():
+		return kerr.IllegalGeneration
 	case in.Generation != m.epoch:
 		return kerr.StaleMemberEpoch
 	}
@@ -84,7 +94,7 @@ func (c *consumerGroup) info() Info {
 		in.Members = append(in.Members, MemberInfo{
 			Member: id, Instance: m.instance, ClientID: m.clientID, Host: m.host,
 			Consumer: &ConsumerMemberInfo{Epoch: m.epoch, Rack: m.rack, Regex: m.regex, Topics: slices.Clone(m.topics),
-				Assigned: namedTPs(m.assigned, names), Target: namedTPs(target, names)},
+				Assigned: namedTPs(m.assigned, names), Target: namedTPs(target, names), Classic: m.isClassic()},
 		})
 	}
 	return in

@@ -97,7 +97,7 @@ func (c memberChange) record(group string) Record {
 	w.nullable(m.regex, m.hasRegex)
 	w.int32(m.rebalanceMs)
 	w.nullable(m.assignor, m.assignor != "")
-	w.noTags()
+	w.memberTags(m)
 	r.Value = w.b
 	return r
 }
@@ -392,7 +392,7 @@ func decodeConsumer(key, value []byte) (group string, c change, err error) {
 		v.int16()
 	}
 	c = decodeChange(k.version, k.name, gone, v)
-	if k.version != keyEpoch { // which has read its tags
+	if k.version != keyEpoch && k.version != keyMember { // which have read their tags
 		v.tags(nil)
 	}
 	if !gone && v.err != nil {
@@ -458,6 +458,7 @@ func decodeMember(id string, v *flexReader) *consumerMember {
 	m.regex, m.hasRegex = v.nullable()
 	m.rebalanceMs = v.int32()
 	m.assignor, _ = v.nullable()
+	v.memberTags(m)
 	slices.Sort(m.topics)
 	m.topics = slices.Compact(m.topics)
 	return m

@@ -32,6 +32,7 @@ type consumerMember struct {
 	hasRegex                     bool     // a regular expression was given, perhaps the empty one
 	topics                       []string // sorted, each once
 	rebalanceMs                  int32
+	classic                      classicInfo
 
 	epoch, previousEpoch int32
 	state                memberState
@@ -49,7 +50,8 @@ func (m *consumerMember) sameSubscription(o *consumerMember) bool {
 // sameMetadata reports whether two versions of a member have one metadata record.
 func (m *consumerMember) sameMetadata(o *consumerMember) bool {
 	return m.sameSubscription(o) && m.hasRegex == o.hasRegex && m.instance == o.instance && m.clientID == o.clientID &&
-		m.host == o.host && m.rack == o.rack && m.assignor == o.assignor && m.rebalanceMs == o.rebalanceMs
+		m.host == o.host && m.rack == o.rack && m.assignor == o.assignor && m.rebalanceMs == o.rebalanceMs &&
+		m.classic.equal(o.classic)
 }
 
 // sameCurrent reports whether two versions of a member have one assignment record.

@@ -9,6 +9,7 @@ type tally struct {
 	regexes  map[string]int // members that subscribe with a regular expression
 	stableAt map[int32]int  // members in memberStable, by their epoch
 	items    int            // subscribed names and assigned, revoking and target partitions
+	classic  int            // members that use the classic protocol
 }
 
 func newTally() tally {
@@ -37,7 +38,10 @@ func (st *consumerState) setMember(id string, m *consumerMember) {
 
 // add counts a member n times, with or without what it subscribes to.
 func (t *tally) add(m *consumerMember, n int, subscription bool) {
-	t.items += n * (len(m.topics) + len(m.assigned) + len(m.revoking))
+	t.items += n * (len(m.topics) + len(m.assigned) + len(m.revoking) + len(m.classic.protocols))
+	if m.isClassic() {
+		t.classic += n
+	}
 	if m.state == memberStable {
 		addCount(t.stableAt, m.epoch, n)
 	}

@@ -92,6 +92,9 @@ func (d *draft) resolve(regex string, may func(topic string) bool) (changed bool
 // heartbeat looks whether that concerns them.
 func (s *shard) consumerTopicsChanged(changed []string) {
 	for _, g := range s.groups {
+		if g.classic != nil {
+			g.classic.topicsChanged(changed)
+		}
 		if g.consumer == nil || g.consumer.stale {
 			continue
 		}

@@ -100,7 +100,7 @@ func (s *shard) close(code *kerr.Error) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
-		if g.consumer != nil {
+		if g.release(); g.consumer != nil {
 			g.consumer.closing()
 			continue
 		}

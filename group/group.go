@@ -1,7 +1,7 @@
 package group
 
-// group is one consumer group. Exactly one of classic and consumer is set; which one may change while the group has no
-// members. It belongs to its shard.
+// group is one consumer group. Exactly one of classic and consumer is set; which one may change (see Migration).
+// It belongs to its shard.
 type group struct {
 	id       string
 	s        *shard
@@ -11,6 +11,8 @@ type group struct {
 	dead     bool        // its tombstones are on their way: requests are answered COORDINATOR_NOT_AVAILABLE
 	making   int         // records that create it and are on their way
 	weight   int         // its part of heldBytes, as of the last weigh
+
+	converting *conversion // nil unless its protocol is being changed with members
 }
 
 // empty reports whether the group has no members, joined or about to.

@@ -24,12 +24,12 @@ func (s *shard) join(in JoinIn, done joinDone) {
 	switch {
 	case g == nil && in.Member.Member != "":
 		refuseJoin(&in, done, kerr.UnknownMemberID)
+	case g != nil && g.consumer != nil && !g.consumer.empty():
+		g.consumer.joinClassic(in, done)
 	case !s.admitJoin(g, &in):
 		refuseJoin(&in, done, codeFull)
 	case g == nil:
 		s.create(in, done)
-	case g.consumer != nil && !g.consumer.empty():
-		refuseJoin(&in, done, kerr.InconsistentGroupProtocol)
 	case g.consumer != nil && in.Member.Member != "":
 		refuseJoin(&in, done, kerr.UnknownMemberID)
 	case g.consumer != nil:
@@ -395,7 +395,7 @@ func (c *classic) finish() {
 // generate makes the next generation and answers the parked JoinGroups.
 func (c *classic) generate() {
 	s := c.g.s
-	c.initial = false
+	c.initial, c.inherited = false, false
 	if m := c.byID[c.leader]; m == nil || m.join == nil {
 		for _, m := range c.members {
 			if m.join != nil {

@@ -3,12 +3,18 @@ package group
 import "github.com/twmb/franz-go/pkg/kerr"
 
 // leave is a LeaveGroup on the shard of its group (spec 1.3). The rebalance begins once, after all have left.
-func (s *shard) leave(id string, members []Member) []*kerr.Error {
-	g := s.groups[id]
-	if g == nil || g.classic == nil {
-		return repeat(kerr.UnknownMemberID, len(members))
+func (s *shard) leave(id string, members []Member, done codesDone) {
+	switch g := s.groups[id]; {
+	case g == nil:
+		done(repeat(kerr.UnknownMemberID, len(members)), nil)
+	case g.consumer != nil:
+		g.consumer.leaveClassic(members, done)
+	default:
+		done(g.classic.leave(members), nil)
 	}
-	c := g.classic
+}
+
+func (c *classic) leave(members []Member) []*kerr.Error {
 	codes := make([]*kerr.Error, len(members))
 	before := len(c.members)
 	for i := range members {

@@ -30,6 +30,8 @@ type Manager struct {
 	wg     sync.WaitGroup
 
 	assignMs atomic.Int32 // Config.AssignIntervalMs as it is now
+	own      atomic.Pointer[map[string]Settings]
+	mixed    atomic.Bool // Config.UseMixed has succeeded
 }
 
 // New makes a Manager without partitions; they come with Load.
@@ -184,14 +186,7 @@ func (m *Manager) on(id string, refuse codeDone, fn func(s *shard)) {
 		refuse(kerr.CoordinatorLoadInProgress)
 		return
 	}
-	posted := s.post(func() {
-		if g := s.groups[id]; s.closing || g != nil && g.dead {
-			refuse(s.unavailable())
-			return
-		}
-		fn(s)
-	})
-	if !posted {
+	if !s.post(func() { s.enter(id, refuse, fn) }) {
 		refuse(s.unavailable())
 	}
 }
@@ -231,7 +226,7 @@ func (m *Manager) Heartbeat(in Member, done func(*kerr.Error)) {
 		}
 		done(code)
 	}
-	m.on(in.Group, refuse, func(s *shard) { s.vouchCode(bounded, done)(s.heartbeat(in)) })
+	m.on(in.Group, refuse, func(s *shard) { s.heartbeat(in, s.vouchCode(bounded, done)) })
 }
 
 // Leave is a LeaveGroup; Generation of the members is not looked at. codes[i] is that of members[i].
@@ -241,7 +236,7 @@ func (m *Manager) Leave(group string, members []Member, done func(codes []*kerr.
 		return
 	}
 	refuse := func(code *kerr.Error) { done(nil, code) }
-	m.on(group, refuse, func(s *shard) { vouch(s, confirmSuccess, refuse, done)(s.leave(group, members), nil) })
+	m.on(group, refuse, func(s *shard) { s.leave(group, members, vouch(s, bounded|confirmSuccess, refuse, done)) })
 }
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat (KIP-848). done runs when what it changed is durable.

@@ -32,6 +32,9 @@ func (s *shard) load(j Journal) error {
 	if err := s.restore(); err != nil {
 		return err
 	}
+	if err := s.noticeMixed(); err != nil {
+		return fmt.Errorf("group: partition %d: %w", s.id, err)
+	}
 	s.loading = false
 	for _, g := range s.groups {
 		g.weigh()

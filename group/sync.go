@@ -10,11 +10,18 @@ import (
 // sync is a SyncGroup on the shard of its group (spec 1.3).
 func (s *shard) sync(in SyncIn, done syncDone) {
 	g := s.groups[in.Group]
-	if g == nil || g.classic == nil {
+	if g == nil {
 		done(SyncOut{}, kerr.UnknownMemberID)
 		return
 	}
+	if g.consumer != nil {
+		g.consumer.syncClassic(in, done)
+		return
+	}
 	c := g.classic
+	if c.inherited && c.state == statePreparing {
+		in.Protocol = "" // the consumer group told each member its own first choice
+	}
 	m, code := c.checkMember(&in.Member)
 	if code == nil && (in.ProtocolType != "" && in.ProtocolType != c.protocolType ||
 		in.Protocol != "" && in.Protocol != c.protocol) {
@@ -132,18 +139,25 @@ func (c *classic) syncExpired(generation int32) {
 }
 
 // heartbeat is a Heartbeat on the shard of its group (spec 1.3).
-func (s *shard) heartbeat(in Member) *kerr.Error {
-	g := s.groups[in.Group]
-	if g == nil || g.classic == nil {
-		return kerr.UnknownMemberID
+func (s *shard) heartbeat(in Member, done codeDone) {
+	switch g := s.groups[in.Group]; {
+	case g == nil:
+		done(kerr.UnknownMemberID)
+	case g.consumer != nil:
+		g.consumer.heartbeatClassic(in, done)
+	default:
+		done(g.classic.heartbeat(&in))
 	}
-	m, code := g.classic.checkMember(&in)
+}
+
+func (c *classic) heartbeat(in *Member) *kerr.Error {
+	m, code := c.checkMember(in)
 	if code != nil {
 		return code
 	}
-	renew, code := onHeartbeat(g.classic.state)
+	renew, code := onHeartbeat(c.state)
 	if renew {
-		g.classic.renew(m)
+		c.renew(m)
 	}
 	return code
 }

@@ -56,8 +56,9 @@ func (l *Logged) Fields() []Field {
 		return []Field{{"assignment_epoch", v.epoch}}
 	case memberChange:
 		m := v.member
-		return []Field{{"instance_id", m.instance}, {"rack", m.rack}, {"client_id", m.clientID}, {"host", m.host},
+		fields := []Field{{"instance_id", m.instance}, {"rack", m.rack}, {"client_id", m.clientID}, {"host", m.host},
 			{"topics", m.topics}, {"regex", m.regex}, {"rebalance_timeout_ms", m.rebalanceMs}, {"assignor", m.assignor}}
+		return append(fields, m.classic.fields()...)
 	case targetChange:
 		return []Field{{"partitions", shown(v.set.sorted())}}
 	case currentChange:

@@ -118,6 +118,11 @@ type Config struct {
 	AssignIntervalMs    int32 // [group.consumer.assignment.interval.ms] between two target assignments; <= 0: no wait
 	AssignAtOnceMax     int   // a group of at most so many members does not wait for AssignIntervalMs
 
+	Migration Migration // [group.consumer.migration.policy]
+	// UseMixed is called before a consumer group first has a classic member, and when such a group is loaded, until it
+	// has succeeded once. It may block, and calls may overlap. nil: nothing to do.
+	UseMixed func() error
+
 	StateBytesMax int64 // what all groups may keep, as Manager.Kept counts it; 0: no limit
 
 	SnapshotEvery int64 // journal records between two snapshots of a shard; 0: none
@@ -139,7 +144,7 @@ func Defaults() Config {
 		SizeMax: 1<<31 - 1, MetadataMax: 4096,
 		RetainMs: 7 * 24 * 60 * 60 * 1000, RetainCheckMs: 600000,
 		ConsumerSessionMs: 45000, ConsumerHeartbeatMs: 5000, ConsumerSizeMax: 1<<31 - 1,
-		RegexRefreshMs: 600000, AssignIntervalMs: 1000, AssignAtOnceMax: 100,
+		RegexRefreshMs: 600000, AssignIntervalMs: 1000, AssignAtOnceMax: 100, Migration: MigrationBidirectional,
 		SnapshotEvery: 100000, RewriteEvery: 100000, RewriteBytes: 16 << 20,
 	}
 }
@@ -236,6 +241,7 @@ type ConsumerOut struct {
 	Epoch, HeartbeatMs int32
 	Assigned           []TP
 	Changed            bool
+	Reason             string // with an error code: its cause, where the code does not say it
 }
 
 // CommitIn is one OffsetCommit (PID -1) or TxnOffsetCommit. Offsets[i] is that of TPs[i].
@@ -298,6 +304,7 @@ type ConsumerMemberInfo struct {
 	Rack, Regex      string
 	Topics           []string
 	Assigned, Target []TP
+	Classic          bool // it uses the classic protocol
 }
 
 // done types of the calls, for the files of this package.
