@@ -113,7 +113,7 @@ func TestDescribeConfigsRefusals(t *testing.T) {
 		{brokerKind, self, 0}, {brokerKind, "", 0}, {brokerKind, "77", 42}, {brokerKind, "x", 42},
 		{brokerKind, "0" + self, 42}, {brokerKind, "+" + self, 42},
 		{loggerKind, self, 0}, {loggerKind, "", 42}, {loggerKind, "77", 42},
-		{16, "subscription", 42}, {32, "group", 42}, {0, "x", 42}, {99, "x", 42}, {-1, "x", 42},
+		{16, "subscription", 42}, {32, "group", 0}, {32, "", 42}, {0, "x", 42}, {99, "x", 42}, {-1, "x", 42},
 	} {
 		got := describe(c, tc.kind, tc.name)
 		if got.ErrorCode != tc.want || (got.ErrorCode != 0) != (got.ErrorMessage != nil) || got.ResourceName != tc.name ||

@@ -62,7 +62,7 @@ func TestConsumerHeartbeatAnswers(t *testing.T) {
 		t.Errorf("codes %d and %d", d[1].ErrorCode, d[2].ErrorCode)
 	}
 	j := call[*kmsg.JoinGroupResponse](t, c, joinRequest(9, "g", ""))
-	if j.ErrorCode != kerr.InconsistentGroupProtocol.Code {
+	if j.ErrorCode != kerr.MemberIDRequired.Code {
 		t.Errorf("a classic member joins: code %d", j.ErrorCode)
 	}
 	stable(t, c, "classic")
@@ -72,7 +72,7 @@ func TestConsumerHeartbeatAnswers(t *testing.T) {
 		t.Errorf("a classic group: code %d", d[0].ErrorCode)
 	}
 	x := call[*kmsg.ConsumerGroupHeartbeatResponse](t, c, consumerJoin("classic", "x", "t1"))
-	if why := orEmpty(x.ErrorMessage); x.ErrorCode != kerr.GroupIDNotFound.Code || !strings.Contains(why, "the classic") {
+	if why := orEmpty(x.ErrorMessage); x.ErrorCode != kerr.GroupIDNotFound.Code || !strings.Contains(why, "malformed") {
 		t.Errorf("joining a classic group with a member: %+v", x)
 	}
 }

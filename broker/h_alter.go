@@ -179,7 +179,7 @@ func splitList(v string) []string {
 // false if the setting is no list.
 type alterFunc func(own map[string]string, list func(string) (string, bool)) error
 
-// alterResource changes the own settings of a topic, of this node or of all nodes; they are durable and hold when it
+// alterResource changes the own settings of a topic, a group, this node or all nodes; they are durable and hold when it
 // returns. With validateOnly every check is made and nothing else.
 func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *refused {
 	switch at.kind {
@@ -202,6 +202,8 @@ func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *re
 			return refuseErr(err)
 		}
 		return nil
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return s.alterGroupSettings(at.name, validateOnly, fn)
 	}
 	return unknownResource(at.kind)
 }

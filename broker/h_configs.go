@@ -65,6 +65,8 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 			return nil, no
 		}
 		return s.describeLogger(res.ConfigNames), nil
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return s.describeGroupSettings(res.ResourceName, res.ConfigNames, synonyms, docs)
 	}
 	return nil, unknownResource(res.ResourceType)
 }
@@ -72,8 +74,6 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 func unknownResource(t kmsg.ConfigResourceType) *refused {
 	why := "Unsupported resource type " + strconv.Itoa(int(t))
 	switch t {
-	case kmsg.ConfigResourceTypeGroupConfig:
-		why += ": group settings are not supported. The broker's group.* settings apply to every group."
 	case kmsg.ConfigResourceTypeClientMetrics:
 		why += ": the one client metrics subscription (KIP-714) is fixed; see sekali.client.metrics.enable."
 	case kmsg.ConfigResourceTypeBrokerLogger:
@@ -156,8 +156,8 @@ func (s *Server) describeLogger(names []string) []describedConfig {
 		Source: kmsg.ConfigSourceDynamicBrokerLoggerConfig}}
 }
 
-// handleListConfigResources tells which resources have settings: topics, this node and its logger. Version 0 asks for
-// client metrics alone, of which there are none (KIP-714, KIP-1142).
+// handleListConfigResources tells which resources have settings: topics, groups, this node and its logger. Version 0
+// asks for client metrics alone, of which there are none (KIP-714, KIP-1142).
 func (s *Server) handleListConfigResources(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.ListConfigResourcesRequest)
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
@@ -188,7 +188,11 @@ func (s *Server) handleListConfigResources(r *request) kmsg.Response {
 			for _, n := range s.core.View().Nodes() {
 				add(nodeName(n.ID), t)
 			}
-		case kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
+		case kmsg.ConfigResourceTypeGroupConfig:
+			for _, id := range s.configuredGroups() {
+				add(id, t)
+			}
+		case kmsg.ConfigResourceTypeClientMetrics:
 			// none are kept
 		default:
 			resp.ErrorCode = kerr.UnsupportedVersion.Code

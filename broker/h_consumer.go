@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 
 	"sekali/auth"
@@ -10,8 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// memberTypeConsumer is a member that speaks the consumer protocol, in ConsumerGroupDescribe version 1.
-const memberTypeConsumer = 1
+// The protocol that a member speaks, in ConsumerGroupDescribe version 1.
+const (
+	memberTypeClassic  = 0
+	memberTypeConsumer = 1
+)
 
 // handleConsumerGroupHeartbeat is all that a member of the consumer protocol says and hears (KIP-848). The answer comes
 // when what the heartbeat changed is durable.
@@ -43,11 +47,7 @@ func (s *Server) handleConsumerGroupHeartbeat(r *request) kmsg.Response {
 	answer := r.later()
 	s.engine.Groups().ConsumerHeartbeat(in, func(out group.ConsumerOut, code *kerr.Error) {
 		if code != nil {
-			why := code.Description
-			if code == kerr.GroupIDNotFound && in.Generation == 0 { // who joins finds any other group, or makes it
-				why = "Group " + req.Group + " has members of the classic protocol; it can change when all have left."
-			}
-			resp.ErrorCode, resp.ErrorMessage = code.Code, text(why)
+			resp.ErrorCode, resp.ErrorMessage = code.Code, text(cmp.Or(out.Reason, code.Description))
 			answer(resp)
 			return
 		}
@@ -121,6 +121,9 @@ func describeConsumer(out *kmsg.ConsumerGroupDescribeResponseGroup, info *group.
 		member.ClientID, member.ClientHost = m.ClientID, m.Host
 		member.MemberType = memberTypeConsumer
 		if c := m.Consumer; c != nil {
+			if c.Classic {
+				member.MemberType = memberTypeClassic
+			}
 			member.RackID, member.MemberEpoch = nonEmpty(c.Rack), c.Epoch
 			member.SubscribedTopics, member.SubscribedTopicRegex = c.Topics, nonEmpty(c.Regex)
 			member.Assignment.TopicPartitions = topicPartitions(c.Assigned)

@@ -129,7 +129,7 @@ var sharedSettings = []string{
 	"auto.create.topics.enable", "delete.topic.enable", "num.partitions",
 	"offsets.retention.minutes", "offsets.topic.num.partitions",
 	"producer.id.expiration.ms", "sekali.producers.max", "sekali.cluster.silence.ms",
-	moveRateSetting, rebalanceSetting, rebalanceIntervalSetting,
+	"group.consumer.migration.policy", moveRateSetting, rebalanceSetting, rebalanceIntervalSetting,
 }
 
 // isShared reports whether a setting must be equal on all nodes.
@@ -198,6 +198,7 @@ func (a *sameness) compare(s *Server, v *cluster.View) {
 
 // follow applies run-time changes that were stored through any node.
 func (st *settings) follow() {
+	st.followGroups()
 	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.nodeName())}
 	if was := st.followed.Load(); was != nil && maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
 		return

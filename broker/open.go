@@ -99,6 +99,7 @@ func fillGroups(c *group.Config) {
 	setDefault(&c.RegexRefreshMs, d.RegexRefreshMs)
 	setDefault(&c.AssignIntervalMs, d.AssignIntervalMs)
 	setDefault(&c.AssignAtOnceMax, d.AssignAtOnceMax)
+	setDefault(&c.Migration, d.Migration)
 	setDefault(&c.SnapshotEvery, d.SnapshotEvery)
 	setDefault(&c.RewriteEvery, d.RewriteEvery)
 	setDefault(&c.RewriteBytes, d.RewriteBytes)

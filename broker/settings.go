@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"sekali/engine"
+	"sekali/group"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,6 +33,10 @@ type settings struct {
 	now   atomic.Pointer[liveSettings]
 
 	followed atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
+
+	groupsMu      sync.Mutex     // the next two
+	groups        *group.Manager // nil until attachEngine
+	groupsVersion uint64         // of the group settings that it has
 }
 
 // liveSettings is one immutable state of the settings.
@@ -111,6 +116,7 @@ func (st *settings) attachEngine(e *engine.Engine) {
 	defer st.mu.Unlock()
 	st.engine = e
 	tuneEngine(e, st.conf())
+	st.attachGroups(e.Groups())
 }
 
 func tuneEngine(e *engine.Engine, c *Config) {

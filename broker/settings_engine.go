@@ -18,7 +18,7 @@ const (
 // engineSettings are the rows of serverSettings about transactions and groups. Names, defaults and bounds are those of
 // Kafka 4.4, where it has them.
 func engineSettings() []Setting {
-	return []Setting{
+	return append(groupSettings(), []Setting{
 		integer("transaction.max.timeout.ms", "The longest transaction.timeout.ms a producer may ask for.",
 			1, math.MaxInt32, func(c *Config) *int64 { return &c.Txns.TimeoutMaxMs }),
 		integer("transactional.id.expiration.ms",
@@ -88,7 +88,7 @@ func engineSettings() []Setting {
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Groups.StateBytesMax }),
 		integer(txnBytesSetting, "Bytes of all transactional ids' state; beyond it new ones are rejected.",
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Txns.StateBytesMax }),
-	}
+	}...)
 }
 
 // validate tests rules between settings, as Kafka does at its start. The error is a *SettingError.

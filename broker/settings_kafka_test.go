@@ -301,7 +301,7 @@ func TestProtectionIsNeverAcceptedAndIgnored(t *testing.T) {
 
 func TestUnsupportedResourcesAreNamed(t *testing.T) {
 	c := startNode(t).dial()
-	for kind, want := range map[kmsg.ConfigResourceType]string{32: "group settings", 16: "client metrics"} {
+	for kind, want := range map[kmsg.ConfigResourceType]string{16: "client metrics"} {
 		_, why := alter(c, false, kind, "x", set("a", "b"))
 		if !strings.Contains(why, want) || !strings.Contains(*describe(c, kind, "x").ErrorMessage, want) {
 			t.Errorf("type %d: %s", kind, why)

@@ -55,7 +55,8 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"offsets.topic.segment.bytes":         "3000000", "group.consumer.regex.refresh.interval.ms": "20000",
 		"log.cleaner.enable": "false", "log.cleaner.dedupe.buffer.size": "2000000",
 		"log.cleaner.io.max.bytes.per.second": "70000", "sekali.scrub.io.max.bytes.per.second": "80000",
-		"log.segment.bytes": "5000000", "log.retention.ms": "1234567",
+		"group.consumer.migration.policy": "upgrade",
+		"log.segment.bytes":               "5000000", "log.retention.ms": "1234567",
 	}
 	c := Config{Listeners: []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:9092"}}}
 	names := []string{"log.segment.bytes", "log.retention.ms"}

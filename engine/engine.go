@@ -103,6 +103,7 @@ func New(c Config) *Engine {
 			journal: func(shard int) *partition { return nth(of.Load(), shard) }}
 	}
 	c.Groups.Aged = clock.NewCalm(c.Clock, nil).Wall
+	c.Groups.UseMixed = func() error { return c.Store.UseFeature(store.FeatureMixedGroups) }
 	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), c.Clock)
 	c.Txns.RenewedBelow = c.Store.RenewedBelow()
 	e.txns = coord.New(c.Txns, e.pids, sink{e}, snaps(TxnSnapshotPrefix, &e.txnParts), c.Clock)

@@ -56,6 +56,8 @@ type Report struct {
 	// MissingSettings are, by topic, the settings that the source has and Kafka's topic has not. An export copies no
 	// settings, and Kafka applies its own retention to the copy.
 	MissingSettings map[string]map[string]string `json:"missing_settings,omitempty"`
+	// MissingGroupSettings are the same by group.
+	MissingGroupSettings map[string]map[string]string `json:"missing_group_settings,omitempty"`
 }
 
 // offsetsTopic is not copied: its records are written anew.
@@ -79,6 +81,9 @@ func Run(ctx context.Context, o Options) (rep *Report, err error) {
 	}
 	x := &exporter{o: &o, src: src, dst: dst, rep: &Report{Partitions: []Partition{}}}
 	x.rep.MissingSettings = missingSettings(src, dst, plan)
+	if o.Topics == nil {
+		x.rep.MissingGroupSettings = missingGroupSettings(src, dst)
+	}
 	if x.shared, err = plog.NewShared(1<<20, 64, buf.New(16<<20)); err != nil {
 		return nil, fmt.Errorf("export: %w", err)
 	}

@@ -77,6 +77,29 @@ func missingSettings(src *source, dst *target, plan []planned) map[string]map[st
 	return missing
 }
 
+// missingGroupSettings lists, by group, the settings that the source has and Kafka has not.
+func missingGroupSettings(src *source, dst *target) map[string]map[string]string {
+	if len(src.groups) == 0 {
+		return nil
+	}
+	k, err := kraft.Read(dst.fs, dst.dir, nodeOf(dst.fs, dst.dir))
+	if err != nil || k == nil {
+		k = &kraft.Metadata{}
+	}
+	missing := map[string]map[string]string{}
+	for id, set := range src.groups {
+		set = maps.Clone(set)
+		maps.DeleteFunc(set, func(name, value string) bool {
+			v, ok := k.Groups[id][name]
+			return ok && strings.TrimSpace(v) == strings.TrimSpace(value)
+		})
+		if len(set) > 0 {
+			missing[id] = set
+		}
+	}
+	return missing
+}
+
 // configFlags are the options of kafka-topics.sh that give a topic these settings, quoted for a shell where needed.
 func configFlags(set map[string]string) string {
 	var b strings.Builder

@@ -25,6 +25,7 @@ type source struct {
 	dir           string
 	topics        []store.TopicInfo
 	servers       map[string]map[string]string // run-time settings by node
+	groups        map[string]map[string]string // settings by group
 	node          int32
 	starts, marks store.Offsets
 	dirty         store.Offsets           // where compaction goes on
@@ -59,6 +60,9 @@ func openSource(o *Options) (*source, error) {
 		s.topics, s.servers, err = store.ReadCatalog(state)
 		s.node = nodeOf(s.fs, s.dir)
 		s.gaps = store.Adopted(state)
+	}
+	if err == nil {
+		s.groups, err = store.ReadGroupSettings(state)
 	}
 	if err == nil {
 		s.starts, err = store.ReadOffsets(s.fs, s.dir, store.StartFile)

@@ -129,6 +129,9 @@ func (s *Store) reload(ctx context.Context) (meta.Rev, error) {
 	for node := range s.servers {
 		lost(serverPrefix + node)
 	}
+	for id := range s.groups.byID {
+		lost(groupPrefix + id)
+	}
 	s.mu.Unlock()
 	state.Range("", func(it meta.Item) bool {
 		c.Ops = append(c.Ops, meta.Op{Key: it.Key, Value: it.Value})
@@ -162,6 +165,8 @@ func (s *Store) decode(c meta.Change) (changed map[string]map[string]string, top
 			}
 		} else if node, ok := strings.CutPrefix(op.Key, serverPrefix); ok {
 			err = s.applyServer(node, it)
+		} else {
+			err = s.applyGroup(it)
 		}
 		s.report("metadata", err)
 	}

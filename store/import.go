@@ -95,7 +95,7 @@ func (im *importer) warn(kind NoticeKind, topic, text string) {
 }
 
 // brokers hands ACLs and users to Config.Import, and returns the operations that store the run-time settings of all
-// brokers and of this one.
+// brokers, of this one and of groups.
 func (im *importer) brokers() (ops []meta.Op, err error) {
 	k := im.k
 	if k == nil {
@@ -123,7 +123,7 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 			}
 		}
 	}
-	return ops, nil
+	return append(ops, im.groups()...), nil
 }
 
 // keepValues are, by topic setting, the values under which it deletes nothing.

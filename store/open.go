@@ -33,7 +33,7 @@ func Open(c Config) (*Store, error) {
 		cleanerFile:  newOffsetFile(c.FS, c.Dir, CleanerFile),
 		records:      map[string]record{}, sets: map[string]map[string]string{},
 		servers: map[string]map[string]string{}, prepared: map[TopicID][]*part{},
-		leaving: map[TopicID]*leaving{},
+		leaving: map[TopicID]*leaving{}, groups: groupSets{byID: map[string]map[string]string{}},
 	}
 	s.retuned = make(chan struct{}, 1)
 	s.tuning.Store(&tuning{c.Clean, c.ProducerExpire})
@@ -180,7 +180,7 @@ func (s *Store) loadCatalog() (meta.Rev, error) {
 	}
 	topics, servers, err := ReadCatalog(state)
 	if err == nil {
-		err = s.readRenewed(state)
+		err = errors.Join(s.readRenewed(state), s.loadGroups(state))
 	}
 	if err != nil {
 		return 0, err

@@ -183,8 +183,9 @@ type Store struct {
 	records  map[string]record            // by name: what meta says
 	sets     map[string]map[string]string // topic settings by name
 	servers  map[string]map[string]string // server settings by node, "": of all
-	prepared map[TopicID][]*part          // opened before their topic can be seen, from the first new partition on
-	leaving  map[TopicID]*leaving         // deletions that have begun
+	groups   groupSets
+	prepared map[TopicID][]*part  // opened before their topic can be seen, from the first new partition on
+	leaving  map[TopicID]*leaving // deletions that have begun
 	watchers []func(names []string)
 
 	stop      chan struct{}  // closed by Close

@@ -19,6 +19,8 @@ const FeaturePrepared = "prepared-transactions"
 var optionalFeatures = []string{
 	FeatureMessageIDs,
 	FeaturePrepared,
+	FeatureGroupSettings,
+	FeatureMixedGroups,
 	featureWAL,
 }
 

@@ -44,6 +44,11 @@ func (c *exportCmd) Run(s streams) error {
 		return err
 	}
 	warnMissingSettings(s.err, rep.MissingSettings)
+	if len(rep.MissingGroupSettings) > 0 {
+		fmt.Fprintln(s.err, "warning: Kafka's groups lack settings that they have here. Set them with kafka-configs.sh "+
+			"--alter --group GROUP --add-config SETTINGS:")
+		printSettingsToAdd(s.err, rep.MissingGroupSettings)
+	}
 	if c.JSON {
 		return printJSON(s.out, rep)
 	}
@@ -70,15 +75,19 @@ func warnMissingSettings(w io.Writer, missing map[string]map[string]string) {
 	fmt.Fprintln(w, "warning: Kafka's topics lack settings that they have here, and its retention may delete the copy "+
 		"soon after it starts. Set them with kafka-configs.sh --alter --topic TOPIC --add-config SETTINGS, stop Kafka, "+
 		"and export again with --replace:")
-	for _, topic := range slices.Sorted(maps.Keys(missing)) {
+	printSettingsToAdd(w, missing)
+}
+
+func printSettingsToAdd(w io.Writer, missing map[string]map[string]string) {
+	for _, owner := range slices.Sorted(maps.Keys(missing)) {
 		var pairs []string
-		for _, name := range slices.Sorted(maps.Keys(missing[topic])) {
-			value := strings.Join(strings.Fields(missing[topic][name]), "")
+		for _, name := range slices.Sorted(maps.Keys(missing[owner])) {
+			value := strings.Join(strings.Fields(missing[owner][name]), "")
 			if strings.Contains(value, ",") {
 				value = "[" + value + "]"
 			}
 			pairs = append(pairs, name+"="+value)
 		}
-		fmt.Fprintf(w, "  %s: %s\n", topic, strings.Join(pairs, ","))
+		fmt.Fprintf(w, "  %s: %s\n", cell(owner), cell(strings.Join(pairs, ",")))
 	}
 }

@@ -13,6 +13,8 @@ import (
 type groupCmd struct {
 	List         groupListCmd     `cmd:"" aliases:"ls" help:"List consumer groups."`
 	Describe     groupDescribeCmd `cmd:"" help:"Show members, committed offsets and lag of groups."`
+	Settings     groupSettingsCmd `cmd:"" help:"Show the settings of groups."`
+	Alter        groupAlterCmd    `cmd:"" help:"Change the settings of a group."`
 	Delete       groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete groups without members, with their offsets."`
 	ResetOffsets groupResetCmd    `cmd:"" help:"Set committed offsets; only shows them without --execute."`
 }

@@ -45,6 +45,10 @@ func unknownNames(layers []Layer) error {
 // lenient are settings that the first release ignored, whatever their value: a malformed one must not stop a start.
 var lenient = []string{
 	"broker.id", "broker.rack", "group.consumer.assignment.interval.ms", "max.connection.creation.rate",
+	"group.consumer.migration.policy",
+	"group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms",
+	"group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
+	"group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 }
 
 // isIdle reports whether a setting of Kafka, with this value, has no effect here.

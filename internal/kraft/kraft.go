@@ -26,9 +26,12 @@ const (
 	kraftReplicasTag   = 2
 )
 
-const brokerResource = 4
+const (
+	brokerResource = 4
+	groupResource  = 32
+)
 
-var unreadResources = map[byte]string{16: "client metrics subscriptions", 32: "settings of groups"}
+var unreadResources = map[byte]string{16: "client metrics subscriptions"}
 
 // Topic is the name under which Kafka keeps its metadata.
 const Topic = "__cluster_metadata"
@@ -82,6 +85,7 @@ type Metadata struct {
 
 	// Brokers are the run-time settings of all brokers (key "") and of the node (its id as key).
 	Brokers map[string]map[string]string
+	Groups  map[string]map[string]string // settings by group id
 	ACLs    map[[16]byte]ACL
 	Users   map[User]Credential
 	// Unread names the features that have records which this package does not decode.
@@ -94,7 +98,7 @@ type Metadata struct {
 func newKraft(node int32) *Metadata {
 	return &Metadata{node: node, Sets: map[string]map[string]string{}, Names: map[[16]byte]string{},
 		Held: map[[16]byte]map[int32]bool{}, Brokers: map[string]map[string]string{}, ACLs: map[[16]byte]ACL{},
-		Users: map[User]Credential{}, Unread: map[string]bool{}}
+		Users: map[User]Credential{}, Unread: map[string]bool{}, Groups: map[string]map[string]string{}}
 }
 
 // record applies one record: version of the frame, type and version as varints, then fields of the flexible kind.
@@ -159,6 +163,8 @@ func (k *Metadata) setting(f *fields) {
 		return
 	case resource == brokerResource && (owner == "" || owner == strconv.Itoa(int(k.node))):
 		sets = k.Brokers
+	case resource == groupResource:
+		sets = k.Groups
 	case resource != kraftTopicResource:
 		if feature := unreadResources[resource]; feature != "" && !null {
 			k.Unread[feature] = true

@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// groupSettingsCmd shows the settings of groups.
+type groupSettingsCmd struct {
+	clientFlags
+	Groups []string `arg:"" optional:"" name:"group" help:"All groups with settings of their own, if none is named."`
+	JSON   bool     `name:"json" help:"JSON instead of a table."`
+}
+
+// groupSetting is a line of group settings. Source is "group" or "broker".
+type groupSetting struct {
+	Group  string `json:"group"`
+	Base64 string `json:"group_base64,omitempty"`
+	Name   string `json:"name"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+// Run prints the settings of the consumer protocol, and any other that a group has set.
+func (c *groupSettingsCmd) Run(io streams) error {
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		groups := slices.Compact(slices.Sorted(slices.Values(c.Groups)))
+		if len(groups) == 0 {
+			var err error
+			if groups, err = configuredGroups(ctx, cl); err != nil {
+				return fmt.Errorf("list the groups with settings: %w", err)
+			}
+		}
+		all, err := describeGroupSettings(ctx, cl, groups)
+		if c.JSON {
+			return errors.Join(printJSON(io.out, all), err)
+		}
+		var rows [][]string
+		for _, s := range all {
+			rows = append(rows, []string{s.Group, s.Name, orDash(s.Value), s.Source})
+		}
+		return errors.Join(printTable(io.out, []string{"GROUP", "SETTING", "VALUE", "SOURCE"}, rows), err)
+	})
+}
+
+func configuredGroups(ctx context.Context, cl *kgo.Client) (groups []string, err error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, explain(err, "")
+	}
+	for _, r := range resp.ConfigResources {
+		groups = append(groups, r.Name)
+	}
+	slices.Sort(groups)
+	return groups, nil
+}
+
+func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string) ([]groupSetting, error) {
+	all, errs := []groupSetting{}, []error(nil)
+	for chunk := range slices.Chunk(groups, 100) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, g := range chunk {
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g})
+		}
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
+			return all, err
+		}
+		for _, r := range resp.Resources {
+			errs = append(errs, groupError("settings of", r.ResourceName, r.ErrorCode, r.ErrorMessage))
+			for _, s := range r.Configs {
+				line := groupSetting{r.ResourceName, exactName(r.ResourceName), s.Name, textOf(s.Value), "broker"}
+				own := s.Source == kmsg.ConfigSourceGroupConfig
+				if own {
+					line.Source = "group"
+				}
+				if own || strings.HasPrefix(s.Name, "consumer.") {
+					all = append(all, line)
+				}
+			}
+		}
+	}
+	return all, errors.Join(errs...)
+}
+
+func textOf(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func groupError(action, group string, code int16, message *string) error {
+	if err := kerr.ErrorForCode(code); err != nil {
+		return fmt.Errorf("%s %s: %w", action, cell(group), explain(err, textOf(message)))
+	}
+	return nil
+}
+
+// groupAlterCmd changes the settings of a group.
+type groupAlterCmd struct {
+	clientFlags
+	Group string   `arg:"" name:"group" help:"It need not exist yet."`
+	Set   []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"Set a group setting; may be repeated."`
+	Unset []string `name:"unset" placeholder:"NAME" help:"Go back to the broker's value; may be repeated."`
+}
+
+// Run makes all changes or none.
+func (c *groupAlterCmd) Run(io streams) error {
+	settings, err := pairs(c.Set)
+	if err != nil {
+		return fmt.Errorf("--set: %w", err)
+	}
+	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		ResourceName: c.Group}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		r.Configs = append(r.Configs, change{Name: name, Value: kadm.StringPtr(settings[name])})
+	}
+	for _, name := range c.Unset {
+		r.Configs = append(r.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	if len(r.Configs) == 0 {
+		return errors.New("nothing to change: give --set or --unset")
+	}
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.Resources = append(req.Resources, r)
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			if err := groupError("alter", c.Group, r.ErrorCode, r.ErrorMessage); err != nil {
+				return err
+			}
+		}
+		fmt.Fprintf(io.out, "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
+		return nil
+	})
+}
