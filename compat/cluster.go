@@ -21,6 +21,7 @@ var clusterScenarios = []struct {
 	run   func(on *cluster, ctx context.Context, c *client) (string, error)
 }{
 	{"cluster-loop", func(c *client) bool { return c.loops && (c.shares || c.onlyLoops) }, (*cluster).loop},
+	{"cluster-roll", func(c *client) bool { return c.name == "java" || c.name == "librdkafka" }, (*cluster).roll},
 	{"cluster-words", func(c *client) bool { return c.streams }, (*cluster).words},
 	{"cluster-ids", func(c *client) bool { return c.resends != "" }, (*cluster).ids},
 }

@@ -102,8 +102,9 @@ func Main(ctx context.Context, args []string) error {
 			return consumeInGroup(ctx, args[0], j, args[5])
 		}
 		return consume(ctx, lib, j, args[5])
-	case loopers[args[0]] != nil && args[1] == "loop" && len(args) == 9:
-		l := loopJob{bootstrap: args[2], in: args[3], out: args[4], group: args[5], id: args[6], instance: args[7]}
+	case loopers[args[0]] != nil && (args[1] == "loop" || args[1] == "roll") && len(args) == 9:
+		l := loopJob{bootstrap: args[2], in: args[3], out: args[4], group: args[5], id: args[6], instance: args[7],
+			protocol: args[8], rolled: args[1] == "roll"}
 		return looping(ctx, loopers[args[0]], l)
 	}
 	return fmt.Errorf("no such client or job: %q", args)

@@ -34,6 +34,8 @@ type loopJob struct {
 	bootstrap, in, out, group string
 	id                        string // transactional.id
 	instance                  string // of a static member, or ""
+	protocol                  string // group.protocol, or ""
+	rolled                    bool   // it has a long session, and reports the partitions that it takes and gives up
 }
 
 // steps tells the one who started the program which step is done, and waits for the answer.

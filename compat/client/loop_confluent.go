@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/confluentinc/confluent-kafka-go/v2/kafka"
@@ -20,6 +21,7 @@ type confluentLoop struct {
 	s        *steps
 	consumer *kafka.Consumer
 	producer *kafka.Producer
+	polled   []*kafka.Message // for the next transaction
 }
 
 func (confluent) loop(ctx context.Context, l loopJob, s *steps) error {
@@ -34,6 +36,15 @@ func (confluent) loop(ctx context.Context, l loopJob, s *steps) error {
 	if l.instance != "" {
 		c["group.instance.id"] = l.instance
 	}
+	if l.rolled {
+		c["session.timeout.ms"], c["partition.assignment.strategy"] = 30_000, "cooperative-sticky"
+	}
+	if l.protocol == "consumer" {
+		c["group.protocol"] = l.protocol
+		delete(c, "session.timeout.ms")
+		delete(c, "heartbeat.interval.ms")
+		delete(c, "partition.assignment.strategy")
+	}
 	h := &confluentLoop{l: l, s: s}
 	var err error
 	if h.producer, err = kafka.NewProducer(common(kafka.ConfigMap{"transactional.id": l.id, "linger.ms": 0})); err != nil {
@@ -44,7 +55,7 @@ func (confluent) loop(ctx context.Context, l loopJob, s *steps) error {
 		return err
 	}
 	defer h.consumer.Close()
-	if err := h.consumer.Subscribe(l.in, nil); err != nil {
+	if err := h.consumer.Subscribe(l.in, h.rebalanced); err != nil {
 		return err
 	}
 	if err := insist(func() error { return h.producer.InitTransactions(ctx) }); err != nil {
@@ -67,25 +78,43 @@ func (confluent) loop(ctx context.Context, l loopJob, s *steps) error {
 	return nil
 }
 
+// rebalanced runs inside Poll. Records that were polled from a partition go with it: its next owner reads them again.
+func (h *confluentLoop) rebalanced(_ *kafka.Consumer, e kafka.Event) error {
+	line := "took"
+	assigned, _ := e.(kafka.AssignedPartitions)
+	revoked, gave := e.(kafka.RevokedPartitions)
+	if gave {
+		line = "gave"
+	}
+	for _, p := range append(assigned.Partitions, revoked.Partitions...) {
+		line += fmt.Sprint(" ", p.Partition)
+		h.polled = slices.DeleteFunc(h.polled, func(m *kafka.Message) bool { return m.TopicPartition.Partition == p.Partition })
+	}
+	if h.l.rolled {
+		h.s.at(line)
+	}
+	return nil
+}
+
 // poll takes up to ten records.
-func (h *confluentLoop) poll() (in []*kafka.Message, err error) {
+func (h *confluentLoop) poll() ([]*kafka.Message, error) {
 	wait := int(pollTime.Milliseconds())
-	for len(in) < perTransaction {
+	for h.polled = nil; len(h.polled) < perTransaction; {
 		switch e := h.consumer.Poll(wait).(type) {
 		case *kafka.Message:
 			if e.TopicPartition.Error != nil {
 				return nil, e.TopicPartition.Error
 			}
-			in, wait = append(in, e), 0
+			h.polled, wait = append(h.polled, e), 0
 		case kafka.Error:
 			if e.IsFatal() || e.Code() == kafka.ErrFatal {
 				return nil, e
 			}
 		case nil:
-			return in, nil
+			return h.polled, nil
 		}
 	}
-	return in, nil
+	return h.polled, nil
 }
 
 // transaction runs one transaction. An error that only an abort can heal is healed here.

@@ -62,6 +62,8 @@ func scripts() []script {
 		table("group-offsets", false, offsetRows),
 		table("group-admin", false, groupAdminRows),
 		table("group-new", false, newRows),
+		table("group-settings", false, groupSettingRows),
+		table("group-mixed", false, mixedRows),
 	}
 }
 

@@ -191,8 +191,8 @@ func adminExpectations() []expectation {
 			"Bounds on memory and connections are on by default."},
 		{"describe-configs", []string{"all brokers"}, "code 0, 1 settings", "code 0, 0 settings", 1,
 			"Kafka stores min.insync.replicas when it is formatted; nothing is stored here."},
-		{"describe-configs", []string{"client metrics", "group"}, "code 0, *", "code 42, *", 2,
-			"There are no client metrics (KIP-714) and no group settings yet."},
+		{"describe-configs", []string{"client metrics"}, "code 0, *", "code 42, *", 1,
+			"There are no client metrics (KIP-714)."},
 		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "An unknown config operation is the " +
 			"request's fault, not the server's."},
 		{"alter-configs", []string{"empty topic name"}, "code 42", "code 17", 1, "An empty topic name is rejected like " +

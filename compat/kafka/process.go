@@ -109,7 +109,8 @@ func accepts(addr string) bool {
 
 // groupSettings are those that both brokers are given so that groups can be looked at without waiting.
 var groupSettings = []string{"group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=500",
-	"group.consumer.session.timeout.ms=1500", "group.consumer.heartbeat.interval.ms=300"}
+	"group.consumer.session.timeout.ms=1500", "group.consumer.heartbeat.interval.ms=300",
+	"group.consumer.min.session.timeout.ms=500", "group.consumer.min.heartbeat.interval.ms=100"}
 
 // startDaemon serves dir/name with these settings on a port, and waits for the line that says so.
 func startDaemon(binary, dir, name, port string, settings ...string) (*process, error) {
@@ -183,7 +184,6 @@ func (j java) newKafka(ctx context.Context, name string, settings ...string) (*k
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"log.dirs=" + k.data, "offsets.topic.replication.factor=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
-		"group.consumer.min.session.timeout.ms=500", "group.consumer.min.heartbeat.interval.ms=100",
 	}, groupSettings, settings)
 	if err := os.WriteFile(k.settings, []byte(strings.Join(all, "\n")+"\n"), 0o644); err != nil {
 		return nil, err

@@ -65,6 +65,10 @@ func toolRuns() []tool {
 			want: []string{`log\.retention\.ms=86400000 sensitive=false synonyms=\{DYNAMIC_BROKER_CONFIG:log\.retention\.ms=86400000`}},
 		{class: "ConfigCommand", args: "--bootstrap-server {B} --alter --entity-type topics --entity-name tooled " +
 			"--add-config retention.ms=soon", fails: true, want: []string{`retention\.ms`}},
+		{class: "ConfigCommand", args: "--bootstrap-server {B} --alter --entity-type groups --entity-name slow " +
+			"--add-config consumer.session.timeout.ms=50000", want: []string{`^Completed updating config for group slow\.$`}},
+		{class: "ConfigCommand", args: "--bootstrap-server {B} --describe --entity-type groups",
+			want: []string{`consumer\.session\.timeout\.ms=50000 sensitive=false synonyms=\{DYNAMIC_GROUP_CONFIG:`}},
 		{class: "ConsoleProducer", args: "--bootstrap-server {B} --topic tooled --reader-property parse.key=true " +
 			"--reader-property key.separator=: --reader-property parse.headers=true --compression-codec zstd",
 			input: "h:1\ta:first\nh:2\ta:second\nh:3\ta:third\nh:4\ta:fourth\n"},

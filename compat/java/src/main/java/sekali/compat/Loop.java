@@ -4,6 +4,7 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -11,6 +12,7 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -27,14 +29,16 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * The read-process-write loop of kafka-clients, one step at a time: {@code loop BOOTSTRAP IN OUT GROUP ID INSTANCE
- * PROTOCOL}. README.md says which lines it prints and which answers it takes.
+ * PROTOCOL}. README.md says which lines it prints and which answers it takes. As {@code roll} it has a long
+ * session, and reports the partitions that it takes and gives up.
  */
-final class Loop {
+final class Loop implements ConsumerRebalanceListener {
     private static final String STOP = "stop";
     private static final Duration POLL = Duration.ofMillis(100);
 
     private final String in;
     private final String out;
+    private final boolean rolled;
     private final Properties consuming = new Properties();
     private final Properties producing = new Properties();
     private final BlockingQueue<String> answers = new LinkedBlockingQueue<>();
@@ -42,6 +46,7 @@ final class Loop {
     private Loop(String[] args) {
         in = args[2];
         out = args[3];
+        rolled = args[0].equals("roll");
         producing.put("bootstrap.servers", args[1]);
         producing.put("transactional.id", args[5]);
         producing.put("reconnect.backoff.max.ms", "200");
@@ -59,7 +64,7 @@ final class Loop {
         if (args[7].equals("consumer")) {
             consuming.put("group.protocol", "consumer");
         } else {
-            consuming.put("session.timeout.ms", "1500");
+            consuming.put("session.timeout.ms", rolled ? "30000" : "1500");
             consuming.put("heartbeat.interval.ms", "300");
         }
     }
@@ -110,12 +115,35 @@ final class Loop {
         return answer;
     }
 
+    @Override
+    public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+        report("took", partitions);
+    }
+
+    @Override
+    public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+        report("gave", partitions);
+    }
+
+    private void report(String what, Collection<TopicPartition> partitions) {
+        if (!rolled) {
+            return;
+        }
+        StringBuilder line = new StringBuilder(what);
+        partitions.forEach(p -> line.append(' ').append(p.partition()));
+        try {
+            step(line.toString());
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
     private void live() throws InterruptedException {
         try (KafkaProducer<String, String> producer =
                         new KafkaProducer<>(producing, new StringSerializer(), new StringSerializer());
                 KafkaConsumer<String, String> consumer =
                         new KafkaConsumer<>(consuming, new StringDeserializer(), new StringDeserializer())) {
-            consumer.subscribe(List.of(in));
+            consumer.subscribe(List.of(in), this);
             producer.initTransactions();
             step("ready");
             while (!STOP.equals(answers.peek())) {

@@ -29,7 +29,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 /**
  * The Java client, kafka-clients, with its idempotent producer and a consumer that assigns itself. Arguments:
  * {@code produce BOOTSTRAP TOPIC CODEC IN OUT PACE} ({@code plain}: not idempotent),
- * {@code consume BOOTSTRAP TOPIC ENDS OUT}, {@code loop}, {@code words}, {@code totals} or {@code offsets}.
+ * {@code consume BOOTSTRAP TOPIC ENDS OUT}, {@code loop}, {@code roll}, {@code words}, {@code totals} or {@code offsets}.
  */
 public final class Main {
     /** One header; value null is null. */
@@ -56,7 +56,7 @@ public final class Main {
             consume(args[1], args[2], args[3], Path.of(args[4]));
         } else if (args.length == 5 && args[0].equals("group")) {
             Member.consume(args[1], args[2], args[3], Path.of(args[4]));
-        } else if (args.length == 8 && args[0].equals("loop")) {
+        } else if (args.length == 8 && (args[0].equals("loop") || args[0].equals("roll"))) {
             Loop.main(args);
         } else if (args.length == 6 && args[0].equals("words")) {
             Words.main(args);
