@@ -41,6 +41,9 @@ func FuzzWAL(f *testing.F) {
 			seq = e.Seq
 			return nil
 		})
+		if len(ring) < wal.BlockBytes && errors.Is(err, wal.ErrDamaged) {
+			return
+		}
 		must(t, err)
 		if rep.Bytes > int64(len(ring)) {
 			t.Fatalf("%+v from %d bytes", rep, len(ring))

@@ -12,7 +12,8 @@ import (
 	"sekali/internal/vfs"
 )
 
-// ErrDamaged says that the ring cannot be read at all: its control file is damaged, or the ring file is missing.
+// ErrDamaged says that the ring cannot be read at all: its control file is damaged, or the ring file is missing
+// or emptied.
 var ErrDamaged = errors.New("the write-ahead log is damaged")
 
 const (

@@ -145,6 +145,9 @@ func (r *Reader) survey(f vfs.File) (rounds []located, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if size < BlockBytes {
+		return nil, fmt.Errorf("%w: %s is cut to %d bytes", ErrDamaged, path.Join(r.dir, RingFile), size)
+	}
 	size = min(size, r.Size)
 	b := make([]byte, min(size, surveyBytes))
 	for pos := int64(0); pos < size; {

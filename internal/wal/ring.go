@@ -62,6 +62,9 @@ func Create(fs vfs.FS, dir string, size int64, salt Salt) (*Ring, error) {
 	}
 	r := &Ring{fs: fs, dir: dir, f: f, c: Control{Size: size, Salt: salt, Tail: 1}, next: 1, last: map[Key]uint64{}}
 	if err = f.Allocate(size); err == nil {
+		_, err = f.WriteAt(make([]byte, BlockBytes), 0) // so that an emptied file does not pass for an unused ring
+	}
+	if err == nil {
 		err = f.Datasync()
 	}
 	if err == nil {
