@@ -9,18 +9,19 @@ import (
 )
 
 // The errors of a batch with message ids, besides a *batch.RecordError. Nothing was stored; all but the last may pass.
+// Their texts go to clients.
 var (
 	// ErrIDPending means that an id's other copy is not safe yet, and may still vanish.
-	ErrIDPending = errors.New("plog: a message id is in another producer's open transaction, or not yet committed in " +
+	ErrIDPending = errors.New("a message id is in another producer's open transaction, or not yet committed in " +
 		"another partition; send the batch again")
 	// ErrIDsUnavailable means that not all ids of the topic can be looked up here.
-	ErrIDsUnavailable = errors.New("plog: the topic's message ids are still loading, or not all of its partitions are " +
+	ErrIDsUnavailable = errors.New("the topic's message ids are still loading, or not all of its partitions are " +
 		"online and led by this node; send the batch again")
 	// ErrIDsFull means that the batch's new ids do not fit until older ones expire.
-	ErrIDsFull = errors.New("plog: the partition's table of message ids is full; raise sekali.dedup.max.ids, shorten " +
+	ErrIDsFull = errors.New("the partition's table of message ids is full; raise sekali.dedup.max.ids, shorten " +
 		"sekali.dedup.window.ms, or send the batch again later")
 	// ErrIDsTooMany means that they never will.
-	ErrIDsTooMany = errors.New("plog: the batch, or its transaction, has more new message ids than " +
+	ErrIDsTooMany = errors.New("the batch, or its transaction, has more new message ids than " +
 		"sekali.dedup.max.ids; raise that setting or send fewer at once")
 )
 
@@ -169,8 +170,8 @@ func divide(ids []idmap.ID, originals []original, c *idmap.Config) idVerdict {
 				"in partition %d at offset %d; give each message an id of its own",
 				originals[i].partition, originals[i].offset))
 		case !known && id.Twin != idmap.None && ids[id.Twin].Content != id.Content && !mayDiffer:
-			return rejectIDs(IDConflict, invalidRecord(id.Delta, "record %d of this batch has the same message id and "+
-				"other content; give each message an id of its own", ids[id.Twin].Delta))
+			return rejectIDs(IDConflict, invalidRecord(id.Delta, "an earlier record of the batch (index %d) has this "+
+				"message id with other content; give each message an id of its own", ids[id.Twin].Delta))
 		case known || id.Twin != idmap.None:
 			if v.lose == nil {
 				v.fresh = ids[:i:i] // appending copies

@@ -195,7 +195,7 @@ func (p *producer) explain(f *failure, alone bool) error {
 	if !alone {
 		err = fmt.Errorf("partition %d: %w", f.partition, err)
 	}
-	return &recordio.LineError{Line: f.from, Err: err}
+	return &recordio.LineError{Line: max(f.from, f.line), Err: err}
 }
 
 // retry calls try until it succeeds, fails for good, or ctx ends. It returns the last error that says more than that

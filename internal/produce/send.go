@@ -19,6 +19,7 @@ import (
 type failure struct {
 	partition int32
 	from      int64
+	line      int64 // that err is about, if a later one than from
 	unknownTo int64 // up to this line they may be stored nevertheless
 	err       error
 }
@@ -31,6 +32,7 @@ type outgoing struct {
 	view      batch.View
 	err       error // of the last attempt; nil once it is stored
 	unsure    bool  // an attempt may have stored it
+	blamed    int   // index of the record that the broker named in its rejection; otherwise 0
 }
 
 // errUnsent is the state of a batch before its first attempt.
@@ -91,7 +93,7 @@ func (p *producer) stored(o *outgoing) {
 }
 
 func (p *producer) failure(o *outgoing) *failure {
-	f := &failure{partition: o.partition, from: o.records[0].Line, err: o.err}
+	f := &failure{partition: o.partition, from: o.records[0].Line, line: o.records[o.blamed].Line, err: o.err}
 	if _, coded := errors.AsType[*kerr.Error](o.err); errors.Is(o.err, context.DeadlineExceeded) {
 		f.err = fmt.Errorf("no response within %v (--timeout)", p.Timeout)
 	} else if !coded {
@@ -236,8 +238,14 @@ func (o *outgoing) settle(r *kmsg.ProduceResponseTopicPartition) {
 	if r.ErrorMessage != nil && *r.ErrorMessage != "" {
 		e.message = *r.ErrorMessage
 	}
-	if len(o.records) == 1 && len(r.ErrorRecords) == 1 && r.ErrorRecords[0].ErrorMessage != nil {
-		e.message = *r.ErrorRecords[0].ErrorMessage
+	if len(r.ErrorRecords) > 0 {
+		first := r.ErrorRecords[0]
+		if i := int(first.RelativeOffset); i >= 0 && i < len(o.records) {
+			o.blamed = i
+		}
+		if first.ErrorMessage != nil {
+			e.message = *first.ErrorMessage
+		}
 	}
 	o.err = e
 }
