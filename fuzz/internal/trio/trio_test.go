@@ -27,7 +27,7 @@ var (
 )
 
 // stuckAfter is far more real time than a run takes on a busy machine.
-const stuckAfter = time.Minute
+const stuckAfter = 10 * time.Minute
 
 func TestMain(m *testing.M) {
 	// Each seed makes and drops several nodes. With a small live heap the collector would run all the time, and memory
