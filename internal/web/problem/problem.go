@@ -51,7 +51,7 @@ func (p *Problem) JSON() []byte {
 		Code   string         `json:"code"`
 		Title  string         `json:"title"`
 		Detail string         `json:"detail"`
-		Extra  map[string]any `json:",embed"`
+		Extra  map[string]any `json:",embed"` //nolint:staticcheck // the linter does not know this option yet
 	}{p.Status, p.Code, http.StatusText(p.Status), p.Detail, p.Extra},
 		jsontext.AllowInvalidUTF8(true), json.Deterministic(true))
 	return b
