@@ -2,6 +2,7 @@ package broker
 
 import (
 	"iter"
+	"strings"
 	"time"
 
 	"sekali/coord"
@@ -209,7 +210,8 @@ func consoleTP(tp group.TP) console.TP { return console.TP{Topic: tp.Topic, Part
 
 func consoleMembers(info *group.Info) (all []console.Member) {
 	for _, m := range info.Members {
-		out := console.Member{ID: m.Member, Instance: m.Instance, ClientID: m.ClientID, Host: m.Host}
+		out := console.Member{ID: m.Member, Instance: m.Instance, ClientID: m.ClientID}
+		out.Host = strings.TrimPrefix(m.Host, "/")
 		var classic kmsg.ConsumerMemberAssignment
 		if m.Consumer != nil {
 			for _, tp := range m.Consumer.Assigned {

@@ -7,7 +7,7 @@ const { chromium, shell, singleNode, threeNodes, until } = require('./stage');
 
 const hostile = `<script>alert(1)</script>"'><img src=x onerror=alert(2)>$(exit 9)\u202egnp.exe\x1b[2J`;
 const escaped = hostile.replace('\u202e', '\\u202e').replace('\x1b', '\\x1b');
-const desktop = { width: 1280, height: 800 };
+const desktop = { width: 1280, height: 920 };
 const looks = {
   light: { colorScheme: 'light', viewport: desktop },
   dark: { colorScheme: 'dark', viewport: desktop },
@@ -36,17 +36,18 @@ async function visit(name, url, ...texts) {
     shown = await words(pages.light);
     return texts.every((text) => (text.test ? text.test(shown) : shown.includes(text)));
   }, 20).catch((error) => faults.push(`${error.message}; it shows: ${shown}`));
-  for (const [look, page] of Object.entries(pages)) {
+  await Promise.all(Object.entries(pages).map(async ([look, page]) => {
     if (look !== 'light') await page.goto(url);
     const state = await page.evaluate(() => ({
       unstyled: getComputedStyle(document.body).margin !== '0px',
       wide: [document.documentElement, ...document.querySelectorAll('.scroll')].some((e) => e.scrollWidth > e.clientWidth),
+      clipped: [...document.querySelectorAll('tbody td')].some((e) => e.scrollWidth > e.clientWidth + 1),
       injected: document.querySelectorAll('body script, img[src="x"]').length,
       raw: /[\u202e\x1b]/.test(document.documentElement.outerHTML),
     }));
     await page.screenshot({ path: `target/${name}-${look}.png`, fullPage: true });
     faults.push(...Object.keys(state).filter((fault) => state[fault]).map((fault) => `${look}: ${fault}`));
-  }
+  }));
   console.log([`${faults.length ? 'FAIL' : 'ok  '} ${name}`, ...faults].join('\n     '));
   failed += faults.splice(0).length;
 }
@@ -75,7 +76,7 @@ async function busy(node) {
   await visit('producers', `${at}/producers`,
     /checkout-api \S+ · \S+ Retries, duplicates dropped \S+ duplicates? not stored (?!0 )[\d.]+ 0 /,
     /legacy-billing \S+ · \S+ Retries without idempotence/,
-    /statement-export \S+ · \S+ Errors MESSAGE_TOO_LARGE 0 (?!0 )[\d.]+ /,
+    /statement-export \S+ · \S+ Errors MESSAGE_TOO_LARGE [\d.]+ (?!0 )[\d.]+ /,
     /ledger-writer \S+ · \S+ Quiet 0 0 0 0 /);
   await visit('producer', await linkTo('checkout-api'), /Retried [1-9]/, /by sequence number [1-9]/);
   await visit('overview', at, 'need attention');
@@ -129,11 +130,7 @@ async function cluster() {
   await visit('cluster-overview', first.console, '2 of 3');
 }
 
-async function main() {
-  const browser = await playwright.chromium.launch({
-    executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
-  });
-  for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
+async function single(browser) {
   const node = await singleNode();
   await empty(node);
   node.run('topic create payments --partitions 3 --set sekali.dedup.window.ms=86400000');
@@ -145,11 +142,18 @@ async function main() {
   await busy(node);
   await keyboard(node, browser);
   await hostileNames(node, clients);
-  await visit('producers-later', `${node.console}/producers?q=-`, 'found among');
+  await visit('producers-search', `${node.console}/producers?q=-`, 'found among');
   clients.kill('SIGKILL');
   node.kill('SIGKILL');
   await pages.light.locator('#stale').waitFor();
-  await cluster();
+}
+
+async function main() {
+  const browser = await playwright.chromium.launch({
+    executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
+  });
+  for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
+  for (const part of (process.env.PARTS || 'single cluster').split(' ')) await { single, cluster }[part](browser);
   await browser.close();
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Loads every page of the console in headless Chromium while Java clients run; see ../README.md. Needs a JDK, Node.js
-# and Chromium (on PATH, or in $CHROMIUM). Screenshots go to target/. $KAFKA_LIB may name a directory of Kafka's jars.
+# and Chromium (on PATH, or in $CHROMIUM). Screenshots go to target/. $KAFKA_LIB may name a directory of Kafka's jars,
+# $PARTS one of single and cluster.
 set -euo pipefail
 cd "$(dirname "$0")"
 chromium=${CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}
@@ -9,8 +10,7 @@ chromium=${CHROMIUM:-$(command -v chromium || command -v chromium-browser || com
 [ -d node_modules ] || npm ci --no-audit --no-fund --silent
 # shellcheck source=../workdir.sh
 source ../workdir.sh console
-rm -rf target
-mkdir target
+mkdir -p target
 node check.js "${SEKALI:-$PWD/../../sekali}" "${KAFKA_LIB:-$PWD/../kafka/target/lib}" "$chromium" "$work" &
 pid=$!
 wait "$pid"

@@ -44,16 +44,37 @@ async function freeAddresses(n) {
   return addresses;
 }
 
-// lossyLink forwards to target(), and now and then closes a connection in place of the response to a Produce.
+// frames calls fn with each whole Kafka frame that a socket brings.
+function frames(socket, fn) {
+  let held = Buffer.alloc(0);
+  socket.on('data', (bytes) => {
+    held = Buffer.concat([held, bytes]);
+    while (held.length >= 4 && held.length >= 4 + held.readInt32BE(0)) {
+      const size = 4 + held.readInt32BE(0);
+      fn(held.subarray(0, size));
+      held = held.subarray(size);
+    }
+  });
+}
+
+// lossyLink forwards to target(), and closes the connection in place of the response to a Produce. It does so soon
+// after each push of metrics, never during one: the Java client would then push nothing for five minutes.
 function lossyLink(target) {
+  const [produce, push] = [0, 72];
   return listen(net.createServer((client) => {
     const server = net.connect(target().split(':')[1], '127.0.0.1');
-    let left = 6 + Math.floor(Math.random() * 50);
-    client.on('data', (bytes) => {
-      if (bytes.length > 6 && bytes.readInt16BE(4) === 0) left--;
-      server.write(bytes);
+    let left = Infinity;
+    let lost;
+    frames(client, (frame) => {
+      const key = frame.readInt16BE(4);
+      if (key === push) left = 1 + Math.floor(Math.random() * 4);
+      if (key === produce && --left === 0) lost = frame.readInt32BE(8);
+      server.write(frame);
     });
-    server.on('data', (bytes) => (left > 0 ? client.write(bytes) : client.destroy()));
+    frames(server, (frame) => {
+      if (frame.readInt32BE(4) === lost) client.end();
+      if (client.writable) client.write(frame);
+    });
     for (const [one, other] of [[client, server], [server, client]]) {
       one.on('error', () => {}).on('close', () => other.destroy());
     }

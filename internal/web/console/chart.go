@@ -62,21 +62,26 @@ func draw(steps int, traces ...trace) *chart {
 	top, length := roundUp(most), time.Duration(steps)*telemetry.Step
 	c := &chart{Width: steps - 1, Top: tick(top), Middle: tick(top / 2), Range: span(length), Halfway: span(length / 2)}
 	for _, t := range traces {
-		s := series{Class: t.class, Line: t.path(top)}
+		s := series{Class: t.class, Line: t.path(top, t.drawn)}
 		if t.known == nil {
-			s.Area = s.Line + "V" + strconv.Itoa(chartHeight) + "H0Z"
+			s.Area = t.path(top, func(int) bool { return true }) + "V" + strconv.Itoa(chartHeight) + "H0Z"
 		}
 		c.Series = append(c.Series, s)
 	}
 	return c
 }
 
-// path is the line through the known values, with gaps at the others.
-func (t trace) path(top float64) string {
+// drawn reports whether the line has a point at x: its value is known, and not within a run of zeros.
+func (t trace) drawn(x int) bool {
+	return (t.known == nil || t.known[x]) && slices.Max(t.values[max(x-1, 0):min(x+2, len(t.values))]) > 0
+}
+
+// path is the line through some values, with gaps at the others.
+func (t trace) path(top float64, through func(x int) bool) string {
 	var b []byte
 	drawing := false
 	for x, v := range t.values {
-		if t.known != nil && !t.known[x] {
+		if !through(x) {
 			drawing = false
 			continue
 		}

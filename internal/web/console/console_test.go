@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -131,7 +132,7 @@ func TestNamesStayText(t *testing.T) {
 }
 
 func TestShellWords(t *testing.T) {
-	for _, word := range []string{"pay-1", "", "a b", "it's", "$(id)`id`;*", "é\\", hostile} {
+	for _, word := range []string{"pay-1", "", "a b", "it's", "$(id)`id`;*", "é\\", "a\\n!\x01", hostile} {
 		quoted := shellWord(word)
 		got, err := exec.Command("bash", "-c", "printf %s "+quoted).Output()
 		if err != nil || string(got) != word || strings.ContainsFunc(quoted, invisible) {
@@ -251,5 +252,18 @@ func TestContent(t *testing.T) {
 		if got := content(f); got != want {
 			t.Errorf("%q is shown as %q, want %q", f.Bytes, got, want)
 		}
+	}
+}
+
+func TestChartHasGapsWhereNothingIsKnown(t *testing.T) {
+	c := draw(6,
+		trace{"dropped", []float32{0, 0, 0, 3, 1.5, 0}, nil}, trace{"rejected", make([]float32, 6), nil},
+		trace{"retries", []float32{3, 3, 0, 0, 3, 3}, []bool{true, true, false, false, true, true}})
+	want := []series{
+		{"dropped", "M2 200L3 0L4 100L5 200", "M0 200L1 200L2 200L3 0L4 100L5 200V200H0Z"},
+		{"retries", "M0 0L1 0M4 0L5 0", ""},
+	}
+	if c.Top != "3" || c.Middle != "1.5" || !slices.Equal(c.Series, want) {
+		t.Errorf("chart %+v", c)
 	}
 }

@@ -84,7 +84,7 @@ func shellWord(s string) string {
 	}
 	var b strings.Builder
 	for _, c := range []byte(s) {
-		if strings.IndexByte(plain, c) >= 0 {
+		if c >= ' ' && c <= '~' && strings.IndexByte(`'\!`, c) < 0 {
 			b.WriteByte(c)
 		} else {
 			fmt.Fprintf(&b, `\%03o`, c)

@@ -99,6 +99,9 @@ func (r *producerRow) explain() {
 		r.Badge, r.Advice = badge{"", "Quiet"}, "No retry was reported, no duplicate dropped and no record rejected."
 		if r.Recent.Unprotected > 0 {
 			r.Detail = "Not idempotent"
+			if !r.Rates.Retries.Reported {
+				r.Detail += ": retries go unseen"
+			}
 			r.Advice += " It is not idempotent: the broker cannot tell its retries from new records."
 		} else if r.Recent.Stored == 0 {
 			r.Detail = "No recent records"
