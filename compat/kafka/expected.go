@@ -192,7 +192,7 @@ func adminExpectations() []expectation {
 		{"describe-configs", []string{"all brokers"}, "code 0, 1 settings", "code 0, 0 settings", 1,
 			"Kafka stores min.insync.replicas when it is formatted; nothing is stored here."},
 		{"describe-configs", []string{"client metrics"}, "code 0, *", "code 42, *", 1,
-			"There are no client metrics (KIP-714)."},
+			"The one subscription to client metrics (KIP-714) is fixed, and is no config resource."},
 		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "An unknown config operation is the " +
 			"request's fault, not the server's."},
 		{"alter-configs", []string{"empty topic name"}, "code 42", "code 17", 1, "An empty topic name is rejected like " +
@@ -215,6 +215,8 @@ func servedExpectations() []expectation {
 			"key 88 *", "key 89 *", "key 90 *", "key 91 *", "key 92 *", "key 93 *"),
 		no(whySecure, "key 38 *", "key 39 *", "key 40 *", "key 41 *"),
 		no(whyNode, "key 64 *", "key 80 *", "key 81 *", "key 94 *"),
+		{"api-versions", []string{"key 71 *", "key 72 *"}, "not served", "0-0", 2,
+			"Client metrics (KIP-714) are taken for the console. Kafka serves them only with a plugin that receives them."},
 	}
 	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 3,
 		"The finalized features are those that are served; clients choose by them. Share groups, streams groups and the " +
