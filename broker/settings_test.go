@@ -40,6 +40,8 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"sekali.log.level": "warn", "sekali.unsafe.fs": "true",
 		"max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:5,2001:db8::1:7",
 		"sekali.client.metrics.enable": "false", "sekali.client.metrics.interval.ms": "5000",
+		"sekali.http.hosts": "a.example", "sekali.http.listeners": "PLAINTEXT://127.0.0.1:3",
+		"sekali.http.idempotency.ms": "5000", "sekali.http.read.max.bytes": "2048", "sekali.http.request.max.bytes": "4096",
 		"sekali.wal": "true", "sekali.wal.bytes": "2097152",
 		"sekali.zeros.ahead": "false", "queued.max.request.bytes": "4194304",
 		"fetch.max.bytes":                "4096",
