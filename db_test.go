@@ -399,7 +399,10 @@ func TestAdvance(t *testing.T) {
 	b.is("from 0 without an offset", advance(0, 1), sekali.ErrMoved)
 	b.is("twice in a transaction", advance(-1, 1, 1, 2), nil)
 	b.is("the same again", advance(-1, 2), sekali.ErrMoved)
-	b.is("the second step does not fit", advance(2, 3, 2, 4), sekali.ErrMoved)
+	err = advance(2, 3, 2, 4)
+	if errors.Is(err, sekali.ErrMoved) || !strings.Contains(fmt.Sprint(err), "already moved") {
+		t.Errorf("the second step does not fit: %v", err)
+	}
 	b.is("from an aborted offset", advance(3, 4), sekali.ErrMoved)
 
 	joined := make(chan struct{})

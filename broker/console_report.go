@@ -91,8 +91,9 @@ func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
 func (s *Server) layoutOf(t *store.Topic, settings bool) console.Topic {
 	ids := &t.Config.IDs
 	out := console.Topic{
-		Name: t.Name, Internal: t.Internal, Partitions: make([]console.Placement, len(t.Partitions)),
-		IDWindow: time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
+		Name: t.Name, Internal: t.Internal || t.Name == writesTopic,
+		Partitions: make([]console.Placement, len(t.Partitions)),
+		IDWindow:   time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
 	}
 	var placed *cluster.Topic
 	if s.clustered {

@@ -75,6 +75,28 @@ func TestHTTPWrites(t *testing.T) {
 	w.want(200, "", postWrites, booking(3, 1), keyed("k"))
 }
 
+// A 412 would name the first element's offset, which the abort undoes; going on from there skips records.
+func TestHTTPPartitionNamedTwice(t *testing.T) {
+	const (
+		step   = `{"group": "g", "topic": "out", "partition": 0, "from": -1, "to": 4}`
+		offset = `{"topic": "out", "partition": 0, "offset": %d}`
+	)
+	n, w := startWeb(t)
+	n.topic("out", 1, nil)
+	w.want(400, "name the partition once", postWrites, `{"offsets": [`+step+`,`+step+`]}`, keyed("k"))
+	w.want(400, "second time", "PUT /v1/groups/g/offsets", fmt.Sprintf(`{"offsets": [`+offset+`,`+offset+`]}`, 1, 2))
+	w.want(200, `"offset":-1`, "GET /v1/groups/g/offsets?topic=out", "")
+}
+
+func TestConsoleMarksTheWritesTopic(t *testing.T) {
+	n, w := startWeb(t)
+	n.topic("out", 2, nil)
+	w.want(200, "", postWrites, booking(1, -1), keyed("k"))
+	resp, err := w.open("GET /console/topics?q="+api.WritesTopic, nil)
+	w.must(err)
+	pageOf(t, resp).has(api.WritesTopic, "internal")
+}
+
 func TestHTTPWritesLeaveAForeignTopicAlone(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("out", 2, nil)

@@ -150,8 +150,9 @@ func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Err
 	}
 	key, step := groupPartition{group, topicPartition{to.Topic, to.Partition}}, advance{from.Offset, to.Offset}
 	if before, ok := t.staged[key]; ok { // the broker compares with what is committed
-		if before.to != from.Offset {
-			return groupMoved(group, from, before.to)
+		if before.to != from.Offset { // not ErrMoved: the abort undoes before.to, so nobody may go on from there
+			return errorf(ErrInvalid, "this transaction has already moved group %q in partition %d of topic %q; "+
+				"name the partition once, or let from be %d, not %d", group, to.Partition, to.Topic, before.to, from.Offset)
 		}
 		step.from = before.from
 	}
