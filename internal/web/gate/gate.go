@@ -145,6 +145,9 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 		route = "other" // a redirect's pattern may be the client's path
 	}
 	g.cfg.Served(route, out.status, g.cfg.Clock.Mono()-began)
+	if out.status >= http.StatusBadRequest && r.ContentLength != 0 && h.Get("Content-Length") != "" {
+		discardBody(w, r)
+	}
 }
 
 // admit applies the guards and the login.

@@ -4,6 +4,7 @@ package problem
 import (
 	"fmt"
 	"net/http"
+	"strconv"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -59,10 +60,12 @@ func (p *Problem) JSON() []byte {
 
 // Write sends the problem as the response.
 func (p *Problem) Write(w http.ResponseWriter) {
+	text := append(p.JSON(), '\n')
 	w.Header().Set("Content-Type", "application/problem+json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(text))) // complete when flushed, while the request still arrives
 	if p.Retry {
 		w.Header().Set("Retry-After", "1")
 	}
 	w.WriteHeader(p.Status)
-	_, _ = w.Write(append(p.JSON(), '\n')) // the client may be gone
+	_, _ = w.Write(text) // the client may be gone
 }
