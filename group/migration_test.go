@@ -128,7 +128,8 @@ func TestMigrationPolicies(t *testing.T) {
 }
 
 func TestRejectedUpgradeChangesNothing(t *testing.T) {
-	connect, malformed := asks(""), asks("")
+	connect, malformed, custom := asks(""), asks(""), asks("")
+	custom.Protocols[0].Name = "stream"
 	connect.ProtocolType, malformed.Protocols[0].Metadata = "connect", []byte{0}
 	for _, c := range []struct {
 		why        string
@@ -138,7 +139,7 @@ func TestRejectedUpgradeChangesNothing(t *testing.T) {
 		{"not consumers", connect, nil},
 		{"malformed", malformed, nil},
 		{"malformed", asks(""), []byte("a")},
-		{"custom assignor", asks(""), (&kmsg.ConsumerMemberAssignment{UserData: []byte{1}}).AppendTo(nil)},
+		{"custom assignor", custom, (&kmsg.ConsumerMemberAssignment{UserData: []byte{1}}).AppendTo(nil)},
 	} {
 		w, old := classicOwner(t, MigrationBidirectional, c.in, c.assignment)
 		end := w.j.End()
@@ -148,6 +149,15 @@ func TestRejectedUpgradeChangesNothing(t *testing.T) {
 		}
 		w.wantCode(c.why, w.beat(old), nil)
 	}
+}
+
+// librdkafka's leader copies each member's user data into its assignment.
+func TestUpgradeDropsUserDataOfStandardAssignors(t *testing.T) {
+	in := asks("")
+	in.Protocols[0].Name = "cooperative-sticky"
+	assignment := kmsg.ConsumerMemberAssignment{UserData: []byte{1}}
+	w, _ := classicOwner(t, MigrationBidirectional, in, assignment.AppendTo(nil))
+	w.ok(w.pulse(joins("new", "orders")), 2)
 }
 
 // A cooperative member reads a partition until it has heard that it is no longer its own.

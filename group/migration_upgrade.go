@@ -125,6 +125,10 @@ func (d *draft) inherit(c *classic) error {
 	return nil
 }
 
+// standardAssignors need nothing from an assignment but its partitions. Some libraries add user data all the same:
+// librdkafka's and sarama's sticky assignors.
+var standardAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
+
 // inheritMember adds one classic member, and returns the partitions that it owned when it last joined.
 func (d *draft) inheritMember(c *classic, m *member) (claims []TP, err error) {
 	metadata := m.metadata(c.protocol)
@@ -145,7 +149,7 @@ func (d *draft) inheritMember(c *classic, m *member) (claims []TP, err error) {
 		p := partitionKey{tp.ID, tp.Partition}
 		next.assigned[p], target[p] = c.generation, struct{}{}
 	}
-	if userData || slices.ContainsFunc(assigned, d.isOwned) {
+	if userData && !slices.Contains(standardAssignors, c.protocol) || slices.ContainsFunc(assigned, d.isOwned) {
 		return nil, errors.New("it uses a custom assignor; move it to the range, round-robin or a sticky assignor first")
 	}
 	d.do(memberChange{m.id, next})

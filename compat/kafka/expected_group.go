@@ -16,5 +16,8 @@ func groupExpectations() []expectation {
 			"A regular expression is resolved at once; Kafka does it after the first response."},
 		{"group-new", []string{"leave: *. describe new"}, "*, assigned E+1 *", "*, assigned E+0 *", 1, soon},
 		{"group-new", []string{"two members: *. B join"}, "*, epoch E+0, *", "*, epoch E+1, *", 1, soon},
+		{"group-mixed", []string{"standard assignor with user data: *. A join"}, "code 69, *", "code 0, *", 1,
+			"A group with one of the four standard assignors is upgraded even if its assignments carry user data, as " +
+				"those of librdkafka's cooperative-sticky do. Kafka takes any user data for a custom assignor."},
 	}
 }

@@ -10,8 +10,21 @@ import (
 // configure changes settings of the row's group, and records the code when the change is in force.
 func (a *actor) configure(what string, validate bool, changes ...change) {
 	resp, _ := ask[*kmsg.IncrementalAlterConfigsResponse](a.s, incremental(resourceGroup, a.id, validate, changes...))
-	a.s.marker()
+	a.applied()
+	a.applied() // Kafka shows a change a moment before its coordinator has it
 	a.see(what, "code %d, then%s", resp.Resources[0].ErrorCode, a.ownSettings())
+}
+
+// applied changes the row's topic and waits until that is seen, and so every change before it.
+func (a *actor) applied() {
+	a.s.marks++
+	v := fmt.Sprint(1_000_000 + a.s.marks)
+	ask[*kmsg.IncrementalAlterConfigsResponse](a.s,
+		incremental(resourceTopic, a.topic, false, change{opSet, "retention.bytes", v}))
+	a.s.until(func() bool {
+		got, _ := a.s.describeConfigs(4, resourceTopic, a.topic, false, "retention.bytes")
+		return len(got.Configs) == 1 && *got.Configs[0].Value == v
+	})
 }
 
 func (a *actor) ownSettings() (text string) {
@@ -110,15 +123,15 @@ func (a *actor) unhurried() {
 }
 
 // owner makes a Stable classic group whose only member has both partitions.
-func (m *member) owner(userData []byte) *member {
+func (m *member) owner(protocol string, userData []byte) *member {
 	m.a.assignable()
 	m.a.unhurried()
 	m.a.s.members = nil
-	m.join("range")
+	m.join(protocol)
 	assignment := kmsg.ConsumerMemberAssignment{UserData: userData,
 		Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: m.a.topic, Partitions: []int32{0, 1}}}}
 	r := m.syncRequest(5, m)
-	r.GroupAssignment[0].MemberAssignment = assignment.AppendTo(nil)
+	r.Protocol, r.GroupAssignment[0].MemberAssignment = &protocol, assignment.AppendTo(nil)
 	m.syncAs("sync", r)
 	m.a.base = m.generation
 	return m
@@ -150,7 +163,7 @@ func (a *actor) memberTypes() {
 
 // mixed is a Stable group in which a classic member has partition 0, and one of the consumer protocol partition 1.
 func (a *actor) mixed() (*member, *newMember) {
-	x, m := a.member("X").owner(nil), a.newMember("A")
+	x, m := a.member("X").owner("range", nil), a.newMember("A")
 	m.send("join", m.full())
 	x.beat().rejoin().beat()
 	m.send("assigned", m.same())
@@ -171,7 +184,7 @@ var mixedRows = []tableRow{
 		m.send("after the downgrade", m.same())
 	}},
 	{"cooperative member", func(a *actor) {
-		x, m := a.member("X").owner(nil), a.newMember("A")
+		x, m := a.member("X").owner("range", nil), a.newMember("A")
 		m.send("join", m.full())
 		x.sync().beat().rejoin(0, 1).beat()
 		m.send("waits", m.same())
@@ -180,7 +193,7 @@ var mixedRows = []tableRow{
 		m.send("assigned", m.same())
 	}},
 	{"static member, there and back", func(a *actor) {
-		x, m := a.member("X").static("i").owner(nil), a.newMember("A")
+		x, m := a.member("X").static("i").owner("range", nil), a.newMember("A")
 		r := m.full()
 		r.InstanceID = x.instance
 		m.send("take over", r)
@@ -192,9 +205,14 @@ var mixedRows = []tableRow{
 		a.group(5)
 	}},
 	{"custom assignor", func(a *actor) {
-		x, m := a.member("X").owner([]byte{1}), a.newMember("A")
+		x, m := a.member("X").owner("custom", []byte{1}), a.newMember("A")
 		m.send("join", m.full())
 		x.beat()
+	}},
+	{"standard assignor with user data", func(a *actor) {
+		a.member("X").owner("cooperative-sticky", []byte{1})
+		m := a.newMember("A")
+		m.send("join", m.full())
 	}},
 	{"requests at fault", func(a *actor) {
 		x, _ := a.mixed()
