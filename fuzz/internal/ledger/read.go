@@ -79,7 +79,9 @@ func apply(found []stored, v batch.View, from int64) ([]stored, error) {
 	if !v.Attrs().Control() {
 		err := v.Records(func(r batch.Record) error {
 			id, err := strconv.Atoi(string(r.Value))
-			if offset := v.BaseOffset() + int64(r.OffsetDelta); offset >= from && err == nil {
+			// Other clients' values are padded hexadecimal numbers, and one may happen to have no letter.
+			isMessage := err == nil && slices.Equal(ID(id).text(), r.Value)
+			if offset := v.BaseOffset() + int64(r.OffsetDelta); offset >= from && isMessage {
 				found = append(found, stored{offset, ID(id), producer})
 			}
 			return nil // a record that is no message has no id either
