@@ -262,7 +262,7 @@ func TestAlterRefusals(t *testing.T) {
 		{loggerKind, self, unset("root"), 42},
 		{loggerKind, self, add("root", "DEBUG"), 42},
 		{loggerKind, "77", set("root", "DEBUG"), 42},
-		{16, "x", set("interval.ms", "1"), 42}, {32, "g", set("consumer.session.timeout.ms", "1"), 42},
+		{16, "x", set("interval.ms", "1"), 42}, {32, "g", set("consumer.session.timeout.ms", "1"), 40},
 		{99, "x", set("a", "b"), 42}, {0, "x", set("a", "b"), 42},
 	} {
 		for _, validate := range []bool{true, false} {
