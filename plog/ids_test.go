@@ -100,7 +100,7 @@ func TestRecordsRejectedForGood(t *testing.T) {
 		{func(*idmap.Config) {}, []string{"b", "=v"}, 1, "is empty"},
 		{func(c *idmap.Config) { c.Require = true }, []string{"b", "c", "-"}, 2, "require.id"},
 		{func(*idmap.Config) {}, []string{"b", "a=other"}, 1, "in partition 0 at offset 0"},
-		{func(*idmap.Config) {}, []string{"a", "b=1", "b=2"}, 2, "record 1 of this batch"},
+		{func(*idmap.Config) {}, []string{"a", "b=1", "b=2"}, 2, "earlier record of the batch (index 1)"},
 	} {
 		x := newIDTopic(t, 2, idsWith(c.change))
 		x.send(0, 1, 0, "a")
