@@ -15,6 +15,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   ulimits:
     nofile: 1048576
+  # This judges the cluster: while one node is down, all three show as unhealthy. Nothing restarts because of it.
   healthcheck:
     test: [CMD, /usr/bin/sekali, cluster, status, --wait, 5s, -b, "localhost:9092"]
     interval: 10s
