@@ -2,7 +2,9 @@ package twophase
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +19,8 @@ const (
 	pauseLast  = 500 * time.Millisecond
 )
 
-// Client makes the three calls. It repeats one that met a retriable error code until its context ends.
+// Client makes the three calls. It repeats one that met a retriable error code or could not connect, until its context
+// ends.
 type Client struct {
 	Via   kmsg.Requestor // sends an EndTxn to the coordinator of its transactional id
 	Clock clock.Clock    // nil: the machine's
@@ -64,20 +67,28 @@ func (c Client) do(ctx context.Context, txnID string, call Call) (Result, error)
 		c.Clock = clock.Real()
 	}
 	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
-		resp, err := call.Request(txnID).RequestWith(ctx, c.Via)
-		if err != nil {
-			return Result{}, err
+		r, again, err := c.try(ctx, txnID, call)
+		if !again {
+			return r, err
 		}
-		r, rejected := outcome(resp)
-		switch {
-		case rejected == nil:
-			return r, nil
-		case !rejected.Code.Retriable && rejected.Code != kerr.ConcurrentTransactions:
-			return Result{}, rejected
-		case !clock.SleepUnless(c.Clock, pause, ctx.Done()):
-			return Result{}, fmt.Errorf("%w; the last response was %w", ctx.Err(), rejected)
+		if !clock.SleepUnless(c.Clock, pause, ctx.Done()) {
+			return Result{}, fmt.Errorf("%w; the last response was %w", ctx.Err(), err)
 		}
 	}
+}
+
+func (c Client) try(ctx context.Context, txnID string, call Call) (r Result, again bool, err error) {
+	resp, err := call.Request(txnID).RequestWith(ctx, c.Via)
+	if err != nil {
+		// A dead coordinator is named until it is fenced, and franz-go dials it only a few times.
+		op, ok := errors.AsType[*net.OpError](err)
+		return Result{}, ok && op.Op == "dial", err
+	}
+	r, rejected := outcome(resp)
+	if rejected != nil {
+		return Result{}, rejected.Code.Retriable || rejected.Code == kerr.ConcurrentTransactions, rejected
+	}
+	return r, false, nil
 }
 
 func outcome(resp *kmsg.EndTxnResponse) (Result, *Error) {
