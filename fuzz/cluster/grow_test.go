@@ -95,8 +95,9 @@ func TestGrowth(t *testing.T) {
 	first := c.Nodes[0]
 	g := growing{&trial{T: t, Cluster: c, ctx: ctx}, dir, filepath.Join(dir, "secret")}
 	g.ask("topic", "alter", topic, "--unset", "min.insync.replicas")
-	admin := newClient(t, c.Addrs(), kgo.WithContext(ctx))
-	g.traffic, g.admin = startTraffic(t, c.Addrs()), kadm.NewClient(admin)
+	// An idle franz-go client keeps dialing the address at which it first knew a node, so each step gets a new one.
+	newAdmin := func() *kadm.Client { return kadm.NewClient(newClient(t, c.Addrs(), kgo.WithContext(ctx))) }
+	g.traffic, g.admin = startTraffic(t, c.Addrs()), newAdmin()
 	g.flows()
 	g.commitIdleGroups()
 	_, err = g.admin.AlterUserSCRAMs(ctx, nil,
@@ -119,16 +120,18 @@ func TestGrowth(t *testing.T) {
 	}
 	g.flows()
 	// An idle client has not heard of the new nodes.
-	ok(t, errors.Join(payer.UpdateSeedBrokers(c.Addrs()...), admin.UpdateSeedBrokers(c.Addrs()...)))
+	ok(t, payer.UpdateSeedBrokers(c.Addrs()...))
 
 	ok(t, errors.Join(first.Kill(), os.RemoveAll(first.Dir)))
 	g.flows()
 	ok(t, errors.Join(payer.ProduceSync(ctx, kgo.StringRecord("credit")).FirstErr(),
 		payer.EndTransaction(ctx, kgo.TryCommit)))
+	g.admin = newAdmin()
 	g.hasAll()
 
 	g.ask("cluster", "replace", "1")
 	g.join(1, c.Nodes[2], "--node", "1")
+	g.admin = newAdmin()
 	g.recovered()
 	g.drain()
 	g.compareReplicas()
@@ -150,7 +153,12 @@ func (g growing) hasAll() {
 	if got := g.ask("user", "list"); !strings.Contains(got, "alice") {
 		g.Errorf("the users are %q", got)
 	}
-	offsets, err := g.admin.FetchOffsets(g.ctx, "readers")
+	// The first seed is the destroyed node, and franz-go gives a request up when it cannot dial.
+	var offsets kadm.OffsetResponses
+	err := g.Await(g.ctx, func() (err error) {
+		offsets, err = g.admin.FetchOffsets(g.ctx, "readers")
+		return err
+	})
 	if at, _ := offsets.Lookup("orders", 0); err != nil || at.At != 20 {
 		g.Errorf("the group is at %+v, %v", at, err)
 	}
