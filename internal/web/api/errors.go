@@ -60,9 +60,9 @@ func problemOf(err error) *problem.Problem {
 	p := newProblem(e.Kind, "%s", strings.TrimPrefix(e.Error(), "sekali: "))
 	switch {
 	case errors.Is(e.Kind, front.ErrMoved):
-		p.With("actual", e.Actual)
+		p = p.With("actual", e.Actual)
 	case errors.Is(e.Kind, front.ErrOutOfRange):
-		p.With("start", e.Start).With("end", e.End)
+		p = p.With("start", e.Start).With("end", e.End)
 	}
 	return p
 }
