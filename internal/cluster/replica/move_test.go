@@ -178,6 +178,7 @@ func TestOldCopyStaysUntilItsNodeSeesTheMove(t *testing.T) {
 		w.isolate(3)
 		w.awaitISR(1, 2)
 		ok(t, w.reassign(w.tp, 1, 2))
+		w.awaitMoves() // the last step raises the leader epoch, which fails a write in flight
 		w.produce(w.key().Leader, "b")
 		w.sleep(10 * time.Second)
 		equal(t, "while cut off", w.files(3, "pay"), []string{"pay-0"})
