@@ -121,24 +121,6 @@ func (w *txnWorld) caught(wrong *string) {
 	}
 }
 
-// until does something again and again until it is done; a process that dies meanwhile is replaced.
-func (w *txnWorld) until(what string, done func() bool, do func()) {
-	for range 50 {
-		for w.idle(); w.node.dead(); w.idle() {
-			w.stats.Mines++
-			w.bury()
-			w.boot(nil)
-		}
-		if done() {
-			return
-		}
-		if c := w.ids[0].owner; c == nil || c.waiting == 0 {
-			do()
-		}
-	}
-	w.fail("%s never comes", what)
-}
-
 // compacting is how many points TestEveryCrashOfCompaction ends the process at, at least. There are 70 as a rule, and
 // some less where commit rounds come together: they run beside the compaction.
 const compacting = 60

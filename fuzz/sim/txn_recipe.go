@@ -279,3 +279,21 @@ type RecipeStats struct {
 	Committed, Aborted int // by complete
 	Replaced           int // instances that could not store their token
 }
+
+// until does something again and again until it is done; a process that dies meanwhile is replaced.
+func (w *txnWorld) until(what string, done func() bool, do func()) {
+	for range 50 {
+		for w.idle(); w.node.dead(); w.idle() {
+			w.stats.Mines++
+			w.bury()
+			w.boot(nil)
+		}
+		if done() {
+			return
+		}
+		if c := w.ids[0].owner; c == nil || c.waiting == 0 {
+			do()
+		}
+	}
+	w.fail("%s never comes", what)
+}
