@@ -111,7 +111,8 @@ func TestF1TornTail(t *testing.T) {
 
 // F1b. Acknowledged data that is gone or damaged is never cut by itself: the partition is offline and says what helps.
 func TestF1bAcknowledgedDataCut(t *testing.T) {
-	n := launch(t, options{})
+	// The write-ahead log would write the cut bytes back.
+	n := launch(t, options{settings: map[string]string{"sekali.wal": "false"}})
 	f := n.fill("f1b", size[int32](100, 1000))
 	n.pass(3 * time.Second)
 	n.marked(f.p, int64(f.count))
