@@ -174,7 +174,7 @@ func newProduce(c *conn, sl *slot, req *kmsg.ProduceRequest) *produce {
 	return p
 }
 
-// requestCode is what refuses the whole request (spec/batch.md 7, rows 1, 2 and 8). If nothing does,
+// requestCode is what refuses the whole request. If nothing does,
 // transactional reports whether it has a transactional id and a batch that is part of a transaction.
 func (s *Server) requestCode(req *kmsg.ProduceRequest) (code int16, transactional bool) {
 	if req.Acks < acksAll || req.Acks > acksLeader {
