@@ -79,7 +79,7 @@ var plants = []plant{
 			{"coord/end.go", "s.change(e, st, nothing, func(code *kerr.Error) {", "s.change(e, st, func(code *kerr.Error) {"},
 			{"coord/end.go", "s.complete(e, false, answer)\n\t\t})", "s.complete(e, false, answer)\n\t\t}, nothing)"},
 		},
-		finds: `I10|I12|is aborted|is committed|hangs`, seeds: 1500, txns: true,
+		finds: `I10|I12|is aborted|is committed|hangs|acknowledged and is lost`, seeds: 1500, txns: true,
 	},
 	{
 		name: "shows one offset above the last stable one",

@@ -164,13 +164,33 @@ func (m *messages) await(in *instance, l *plog.Log, out plog.AppendOut, then fun
 	w, n := m.w, m.w.node
 	w.tell("messages %v to partition %d: offset %d, drops %v", in.ids, in.partition, out.Base, out.Drops)
 	in.waits = n
+	logs := m.topic().Partitions
 	l.AfterDurable(out.Until, &plog.Waiter{Fn: func(err error) {
+		early := unflushedOriginal(logs, out.Drops)
 		w.calls.put(n, func() {
-			if in.waits = nil; err == nil {
-				then()
+			if in.waits = nil; err != nil {
+				return
 			}
+			if early != nil {
+				w.fail("a duplicate is acknowledged before its original is flushed: %+v", *early)
+			}
+			then()
 		})
 	}})
+}
+
+// unflushedOriginal returns a dropped record whose original a power cut could still take. Few seeds cut the power in
+// that moment, since both logs usually share one flush.
+func unflushedOriginal(logs []*plog.Log, drops *plog.Drops) *plog.Drop {
+	if drops == nil {
+		return nil
+	}
+	for i, d := range drops.List {
+		if d.Offset >= logs[d.Partition].Offsets().High {
+			return &drops.List[i]
+		}
+	}
+	return nil
 }
 
 func (in *instance) advance() {

@@ -10,7 +10,7 @@ func init() {
 	}, plant{
 		name:  "ids are dropped against an unflushed original",
 		edits: []edit{{"plog/ids_judge.go", "h.Needs >= high", "high < 0"}},
-		finds: notOnce, seeds: 2000, txns: true,
+		finds: notOnce + `|before its original is flushed`, seeds: 1000, txns: true,
 	}, plant{
 		name:  "ids do not hold back retention",
 		edits: []edit{{"plog/ids.go", "return min(offset, max(d.floor.Load(), l.lim.start.Load()))", "return offset"}},
