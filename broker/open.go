@@ -183,6 +183,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.warn)
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.warn)
+	s.cfg.Groups.Settings = s.settings.ofGroup
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
@@ -221,7 +222,11 @@ func (s *Server) metaOpened(ctx context.Context, m meta.MetadataStore) error {
 func (s *Server) storeOpened(st *store.Store) error {
 	s.store, s.clusterID, s.nodeID = st, st.ClusterID(), st.NodeID()
 	s.openAges = s.metrics.WatchOpenAges(st, s.clk)
-	return s.settings.attach(st)
+	if err := s.settings.attach(st); err != nil {
+		return err
+	}
+	s.settings.followGroups() // before groups are loaded, which starts the sessions of their members
+	return nil
 }
 
 // engineConfig is what the engine needs of this server.

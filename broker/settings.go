@@ -34,9 +34,9 @@ type settings struct {
 
 	followed atomic.Pointer[[2]map[string]string] // the stored changes for all nodes and this one, as last read
 
-	groupsMu      sync.Mutex     // the next two
-	groups        *group.Manager // nil until attachEngine
-	groupsVersion uint64         // of the group settings that it has
+	groupsMu      sync.Mutex                                // held while the next two change
+	groups        atomic.Pointer[map[string]group.Settings] // in force, by group id
+	groupsVersion uint64                                    // of the stored settings that they were made from
 }
 
 // liveSettings is one immutable state of the settings.
@@ -116,7 +116,6 @@ func (st *settings) attachEngine(e *engine.Engine) {
 	defer st.mu.Unlock()
 	st.engine = e
 	tuneEngine(e, st.conf())
-	st.attachGroups(e.Groups())
 }
 
 func tuneEngine(e *engine.Engine, c *Config) {

@@ -52,9 +52,6 @@ var groupDocs = map[string]string{
 func (st *settings) followGroups() {
 	st.groupsMu.Lock()
 	defer st.groupsMu.Unlock()
-	if st.groups == nil {
-		return
-	}
 	stored, version := st.store.GroupSettings(st.groupsVersion)
 	if version == st.groupsVersion {
 		return
@@ -77,16 +74,16 @@ func (st *settings) followGroups() {
 		}
 		all[id] = group.Settings{SessionMs: int32(session), HeartbeatMs: int32(beat), AssignIntervalMs: int32(interval)}
 	}
-	st.groups.SetSettings(all)
+	st.groups.Store(&all)
 	st.groupsVersion = version
 }
 
-// attachGroups gives the coordinator the settings of groups, and later changes too.
-func (st *settings) attachGroups(m *group.Manager) {
-	st.groupsMu.Lock()
-	st.groups = m
-	st.groupsMu.Unlock()
-	st.followGroups()
+// ofGroup is group.Config.Settings.
+func (st *settings) ofGroup(id string) (own group.Settings, ok bool) {
+	if all := st.groups.Load(); all != nil {
+		own, ok = (*all)[id]
+	}
+	return own, ok
 }
 
 func groupResource(id string) *refused {

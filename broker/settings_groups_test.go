@@ -88,6 +88,29 @@ func TestGroupSettingsAreCheckedStoredAndInForce(t *testing.T) {
 	}
 }
 
+func TestOwnSessionHoldsFromTheRestartOn(t *testing.T) {
+	short := func(c *Config) {
+		if err := errors.Join(c.Set("group.consumer.min.session.timeout.ms", "2"),
+			c.Set("group.consumer.min.heartbeat.interval.ms", "1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n := startNode(t, short)
+	n.coordinate()
+	intervalOf(n.node, "g")
+	if code, why := alter(n.dial(), false, groupKind, "g", set(ownSession, "2"), set(ownBeat, "1")); code != 0 {
+		t.Fatal(why)
+	}
+	n.stop()
+
+	n = startNodeOn(t, n.fs, short)
+	c, req := n.node.dial(), kmsg.NewPtrConsumerGroupDescribeRequest()
+	req.Groups = []string{"g"}
+	eventually(t, "the removal of a member that is silent since the restart", func() bool {
+		return call[*kmsg.ConsumerGroupDescribeResponse](t, c, req).Groups[0].State == "Empty"
+	})
+}
+
 func TestGroupSettingsNeedRightsOnTheGroup(t *testing.T) {
 	n := startNode(t, func(c *Config) { c.Security.Authorizer = "acl" })
 	grant := func(id string, operation auth.Operation) auth.Binding {

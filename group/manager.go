@@ -30,8 +30,7 @@ type Manager struct {
 	wg     sync.WaitGroup
 
 	assignMs atomic.Int32 // Config.AssignIntervalMs as it is now
-	own      atomic.Pointer[map[string]Settings]
-	mixed    atomic.Bool // Config.UseMixed has succeeded
+	mixed    atomic.Bool  // Config.UseMixed has succeeded
 }
 
 // New makes a Manager without partitions; they come with Load.

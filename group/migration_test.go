@@ -303,7 +303,9 @@ func TestClassicMemberRecord(t *testing.T) {
 func TestSettingsOfOneGroup(t *testing.T) {
 	w := newConsumerWorld(t)
 	w.ok(w.pulse(joins("a", "orders")), 1)
-	w.m.SetSettings(map[string]Settings{"g": {SessionMs: 8000, HeartbeatMs: 700, AssignIntervalMs: 3000}})
+	w.m.cfg.Settings = func(id string) (Settings, bool) {
+		return Settings{SessionMs: 8000, HeartbeatMs: 700, AssignIntervalMs: 3000}, id == "g"
+	}
 	other := joins("a", "orders")
 	other.Group = "other"
 	if own, usual := w.pulse(beats("a", 1, nil)), w.pulse(other); own.out.HeartbeatMs != 700 ||

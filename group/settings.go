@@ -8,16 +8,12 @@ type Settings struct {
 	AssignIntervalMs int32
 }
 
-// SetSettings replaces the settings of all groups that have their own; the others follow Config. They hold from each
-// member's next heartbeat on. The map must not be changed afterwards.
-func (m *Manager) SetSettings(byGroup map[string]Settings) { m.own.Store(&byGroup) }
-
 func (g *group) settings() Settings {
-	m := g.s.m
-	if own := m.own.Load(); own != nil {
-		if set, ok := (*own)[g.id]; ok {
-			return set
+	cfg := &g.s.m.cfg
+	if cfg.Settings != nil {
+		if own, ok := cfg.Settings(g.id); ok {
+			return own
 		}
 	}
-	return Settings{SessionMs: m.cfg.ConsumerSessionMs, HeartbeatMs: m.cfg.ConsumerHeartbeatMs, AssignIntervalMs: -1}
+	return Settings{SessionMs: cfg.ConsumerSessionMs, HeartbeatMs: cfg.ConsumerHeartbeatMs, AssignIntervalMs: -1}
 }

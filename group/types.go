@@ -118,6 +118,10 @@ type Config struct {
 	AssignIntervalMs    int32 // [group.consumer.assignment.interval.ms] between two target assignments; <= 0: no wait
 	AssignAtOnceMax     int   // a group of at most so many members does not wait for AssignIntervalMs
 
+	// Settings returns the settings of a group that has its own. It is called at each heartbeat and when a group is
+	// loaded, from any goroutine, and must not block. nil: no group has any.
+	Settings func(group string) (Settings, bool)
+
 	Migration Migration // [group.consumer.migration.policy]
 	// UseMixed is called before a consumer group first has a classic member, and when such a group is loaded, until it
 	// has succeeded once. It may block, and calls may overlap. nil: nothing to do.
