@@ -119,6 +119,7 @@ func (r *recovery) open(i int) (cut bool, err error) {
 		return false, err
 	}
 	if !last && r.bases[i+1] <= r.from {
+		so.MaybeUnsealed = r.bases[i+1] == r.from
 		s, err := segment.OpenSealed(r.o.Dir, segment.ID{Base: base}, so)
 		if err == nil {
 			r.segs = append(r.segs, s)

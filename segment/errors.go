@@ -73,6 +73,7 @@ var (
 	ErrFault    = errors.New("segment: page of the mapping cannot be read")
 	errMissing  = errors.New("segment: entries are missing")
 	errUnsealed = errors.New("segment: zeros behind the last batch: it was not sealed")
+	errLastTime = errors.New("segment: the time index lacks its last entry: it was not sealed")
 	errChanged  = errors.New("segment: transaction index is not what was written")
 	errForeign  = errors.New("segment: entry does not agree with the batch it names")
 )

@@ -120,7 +120,7 @@ func OpenSealed(dir string, id ID, o Options) (*Segment, error) {
 			err = s.openSealed(f)
 		}
 	}
-	if _, bad := errors.AsType[*IndexError](err); bad && s.mend(f, err) {
+	if _, bad := errors.AsType[*IndexError](err); bad && !errors.Is(err, errLastTime) && s.mend(f, err) {
 		s = newSegment(dir, id, o)
 		err = s.openSealed(f)
 	}
@@ -255,7 +255,9 @@ func (s *Segment) openSealed(f vfs.File) error {
 	if err != nil {
 		return err
 	}
-	if ms, _ := s.max.get(); ms != have {
+	if ms, _ := s.max.get(); ms != have && s.o.MaybeUnsealed {
+		return s.indexError(errLastTime)
+	} else if ms != have {
 		return s.indexError(errMissing)
 	}
 	s.size.Store(end)

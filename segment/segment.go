@@ -44,6 +44,9 @@ type Options struct {
 	Pool       *buf.Pool    // of buffers to verify with; nil: they are made each time
 	Ahead      bool         // small appends are flushed one by one: write zeros ahead of them (see ahead.go)
 
+	// MaybeUnsealed tells OpenSealed that a crash may have come before Seal. If the time index lacks its last entry,
+	// that is then an IndexError and no Fault.
+	MaybeUnsealed bool
 	// Fault is told what no caller waits for: errors of unlink, unmap and close, and a wrong index entry that reads went
 	// around. It is called from any goroutine, outside every lock. nil: nobody wants to know.
 	Fault func(op string, err error)

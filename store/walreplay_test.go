@@ -5,10 +5,13 @@ import (
 	"os"
 	"path"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
+	"sekali/plog"
 )
 
 func TestWALKeepsACompaction(t *testing.T) {
@@ -188,4 +191,39 @@ func TestWALStartsOnAKilledDirectoryOfFormat1(t *testing.T) {
 	n = mustStart(t, cutPower(m, n), nil)
 	defer mustClose(t, n)
 	hasValues(t, n, 0, 3)
+}
+
+// faultLog collects the faults of logs that are only opened and read.
+type faultLog struct {
+	plog.Events
+	mu     sync.Mutex
+	faults []string
+}
+
+func (f *faultLog) Fault(op string, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.faults = append(f.faults, fmt.Sprint(op, ": ", err))
+}
+
+func (*faultLog) Synced(time.Duration, int64) {}
+
+// The recovery point may lie at the end of a segment that is rolled later, and not sealed before the crash.
+func TestWALCrashAfterARollIsNoFault(t *testing.T) {
+	for before := 1; before < 10; before++ {
+		m, events := vfs.NewMem(), new(faultLog)
+		n := mustStart(t, m, withRing(64))
+		l := compactedTopic(t, n, "t", nil)
+		for i := range before {
+			putKey(t, l, int32(i), fmt.Sprint("k", i%3), fmt.Sprint(i))
+		}
+		n.tick(150)
+		n.s.CleanDirtiest()
+		putKey(t, l, int32(before), "last", "last")
+		want := readAll(l)
+		n = mustStart(t, cutPower(m, n), func(c *Config) { c.Events = func(TP) plog.Events { return events } })
+		same(t, "records", readAll(log(t, n, "t", 0)), want...)
+		mustClose(t, n)
+		same(t, fmt.Sprint("faults after ", before, " records"), events.faults)
+	}
 }
