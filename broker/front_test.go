@@ -95,6 +95,7 @@ func frontWantValues(t *testing.T, c front.Caller, topic string, want ...string)
 type lossyLink struct {
 	key, left atomic.Int32
 	lost      atomic.Pointer[func()] // called after each loss
+	requests  atomic.Bool            // it drops the requests instead
 }
 
 func (l *lossyLink) lose(key kmsg.Key, n int32, then func()) {
@@ -111,13 +112,23 @@ type lossyConn struct {
 
 func (c *lossyConn) Write(p []byte) (int, error) {
 	c.key = int32(binary.BigEndian.Uint16(p[4:]))
+	if c.link.requests.Load() && c.loses() {
+		return 0, errors.New("the request was lost")
+	}
 	return c.Conn.Write(p)
+}
+
+func (c *lossyConn) loses() bool {
+	if c.key != c.link.key.Load() || c.link.left.Add(-1) < 0 {
+		return false
+	}
+	(*c.link.lost.Load())()
+	return true
 }
 
 func (c *lossyConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if err == nil && c.key == c.link.key.Load() && c.link.left.Add(-1) >= 0 {
-		(*c.link.lost.Load())()
+	if err == nil && c.loses() {
 		return 0, errors.New("the response was lost")
 	}
 	return n, err
@@ -211,6 +222,54 @@ func TestFrontLostTransactionResponses(t *testing.T) {
 		frontWant(t, "next transaction", w.Transact(ctx, txAppend(ctx, "t", "c")), nil)
 		frontWantValues(t, c, "t", "first", "a", "b", "c")
 	})
+}
+
+func TestFrontCompletesACommitAfterAnOutage(t *testing.T) {
+	ctx := frontContext(t)
+	var outage atomic.Pointer[context.CancelFunc] // ends the call that meets it
+	c, link := connectLossy(t, func(addr string) string {
+		if cancel := outage.Swap(nil); cancel != nil {
+			(*cancel)()
+			return ""
+		}
+		return addr
+	}, start(t, frontConfig).addr)
+	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+	w, err := c.Writer(ctx, "w", time.Minute)
+	frontWant(t, "writer", err, nil)
+
+	link.requests.Store(true)
+	brief, cancel := context.WithCancel(ctx)
+	link.lose(kmsg.EndTxn, 1, cancel)
+	frontWant(t, "commit that is lost", w.Transact(brief, txAppend(ctx, "t", "a")), front.ErrUnknownOutcome)
+	brief, cancel = context.WithCancel(ctx)
+	outage.Store(&cancel)
+	frontWant(t, "transaction in the outage", w.Transact(brief, txAppend(ctx, "t", "b")), front.ErrUnavailable)
+	frontWant(t, "transaction after it", w.Transact(ctx, txAppend(ctx, "t", "c")), nil)
+	frontWantValues(t, c, "t", "a", "c")
+}
+
+// The HTTP API responds with the error of a step, and its client is to repeat the request.
+func TestFrontOwnTransactionIsNeverFenced(t *testing.T) {
+	ctx, n := frontContext(t), start(t, frontConfig)
+	c := n.Front().As(front.Identity{Owner: true, Reserved: true})
+	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+	for name, last := range map[string]func(*front.Tx) error{
+		"append":  txAppend(ctx, "t", "late"),
+		"advance": func(tx *front.Tx) error { return tx.Advance(ctx, "g", offsetIn("t", -1), offsetIn("t", 1)) },
+		"commit":  nil,
+	} {
+		frontWant(t, name, c.Transact(ctx, func(tx *front.Tx) error {
+			frontWant(t, "first step", txAppend(ctx, "t", "aborted")(tx), nil)
+			_, err := c.Writer(ctx, fmt.Sprint(front.ReservedIDs, n.nodeID, ".0"), time.Minute) // aborts, as the timeout does
+			if err == nil && last != nil {
+				frontWant(t, name+" itself", last(tx), front.ErrUnavailable)
+			}
+			return err
+		}), front.ErrUnavailable)
+	}
+	frontWant(t, "the repeat", c.Transact(ctx, txAppend(ctx, "t", "a")), nil)
+	frontWantValues(t, c, "t", "a")
 }
 
 func offsetIn(topic string, offset int64) front.Position {

@@ -68,7 +68,11 @@ func (t *transaction) usable() *Error {
 
 // doom notes the failure of a step. The transaction will abort, so the step's own outcome no longer matters.
 func (t *transaction) doom(err *Error) *Error {
-	if err.is(ErrFenced) {
+	switch {
+	case !err.is(ErrFenced):
+	case t.w.own: // nobody else has the id, and a repeat gets a new epoch
+		err = errorf(ErrUnavailable, "the transaction was aborted, probably by its timeout of %v", ownTimeout)
+	default:
 		err.Message += " (another writer has taken the id, or the transaction has timed out)"
 	}
 	t.failed = err

@@ -128,11 +128,7 @@ func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 		w.own, lent.item = true, w
 	}
 	w.caller = c
-	err := w.Transact(ctx, fn)
-	if errors.Is(err, ErrFenced) { // nobody else has the id
-		return errorf(ErrUnavailable, "the transaction was aborted, probably by its timeout of %v", ownTimeout)
-	}
-	return err
+	return w.Transact(ctx, fn)
 }
 
 // Transact runs fn once. It commits if fn returns nil and no step has failed, and aborts otherwise, also on a panic.
@@ -196,7 +192,7 @@ func (w *Writer) ready(ctx context.Context) *Error {
 
 // end commits or aborts. uncertain: an attempt may have done so although the error says otherwise.
 func (w *Writer) end(ctx context.Context, commit bool) (uncertain bool, _ *Error) {
-	p := &w.producer
+	p, uncertain := &w.producer, w.owed != nil
 	req := &kmsg.EndTxnRequest{Version: 5, TransactionalID: w.key.name, ProducerID: p.pid, ProducerEpoch: p.epoch,
 		Commit: commit}
 	err := w.caller.c.retry(ctx, func() *Error {
