@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,12 +42,6 @@ func (s *Server) openInProcess() {
 
 // Front is the node's own client, which Shutdown closes. Its type is internal: use package sekali.
 func (s *Server) Front() *front.Client { return s.front }
-
-// Dial returns a connection in memory for a Kafka client, to which no login and no ACL applies. An address that
-// Metadata gave on such a connection leads to its node, any other to this one.
-func (s *Server) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return s.front.Dial(ctx, "tcp", addr)
-}
 
 func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 	select {

@@ -21,16 +21,7 @@ type web struct {
 	api       *api.API
 }
 
-// HTTPAddrs are the addresses of the HTTP listeners, in the order of Config.HTTP.Listeners.
-func (s *Server) HTTPAddrs() []net.Addr {
-	var all []net.Addr
-	for _, l := range s.web.listeners {
-		all = append(all, l.ln.Addr())
-	}
-	return all
-}
-
-// HTTPURLs are HTTPAddrs with their schemes, such as http://127.0.0.1:8080.
+// HTTPURLs are those of the HTTP listeners, such as http://127.0.0.1:8080, in the order of Config.HTTP.Listeners.
 func (s *Server) HTTPURLs() []string {
 	var all []string
 	for _, l := range s.web.listeners {

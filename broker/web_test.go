@@ -173,7 +173,7 @@ func TestHTTPBodiesShareTheRequestBudget(t *testing.T) {
 func TestHTTPConnectionsCountAgainstTheLimit(t *testing.T) {
 	n, w := startWeb(t, "max.connections=1")
 	w.want(200, "", "GET /v1/topics", "")
-	second, err := net.Dial("tcp", n.HTTPAddrs()[0].String())
+	second, err := net.Dial("tcp", strings.TrimPrefix(w.url, "http://"))
 	w.must(err)
 	defer func() { _ = second.Close() }()
 	if _, err := second.Read(make([]byte, 1)); err == nil || n.door.count() != 1 {

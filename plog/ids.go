@@ -183,9 +183,8 @@ func endTxn(t *idmap.Table, pid int64, commit bool, offset int64, when idmap.Sta
 
 // IDStats is the state of one log's id table.
 type IDStats struct {
-	IDs    int64 // remembered or pending
-	Age    time.Duration
-	Loaded bool
+	IDs int64 // remembered or pending
+	Age time.Duration
 }
 
 // IDStats returns the number of ids and the age of the oldest. It takes no lock of the log.
@@ -194,7 +193,7 @@ func (l *Log) IDStats() IDStats {
 	if d == nil {
 		return IDStats{}
 	}
-	s := IDStats{IDs: d.count.Load(), Loaded: d.ready.Load()}
+	s := IDStats{IDs: d.count.Load()}
 	if oldest := d.oldest.Load(); oldest > 0 {
 		s.Age = time.Duration(max(l.idNow()-oldest, 0)) * time.Millisecond
 	}

@@ -250,7 +250,7 @@ func TestReassignSurvivesUnknownOutcomes(t *testing.T) {
 		w.sleep(time.Second)
 		w.admit(1)
 		equal(t, "replicas", w.view().Partition(first).Replicas, []int32{1})
-		w.check(node.CancelVacate(ctx, 2))
+		w.check(node.Keep(ctx, 2))
 		w.check(ask(2))
 	})
 }

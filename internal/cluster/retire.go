@@ -49,7 +49,8 @@ func (y policy) retire(v *View, id int32) (*change, error) {
 	return v.put(RosterKey, r.With(m).Op().Value, vacateKey(id)), nil
 }
 
-// Keep is CancelVacate for a node whose removal has not come to its last step.
+// Keep lets a node keep the replicas that it still has, unless its removal has come to its last step. Moves that are
+// under way finish.
 func (a *Agent) Keep(ctx context.Context, id int32) error {
 	return a.submit(ctx, func(v *View) (*change, error) {
 		r := v.roster(a.cfg.Nodes)

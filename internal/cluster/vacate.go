@@ -88,16 +88,6 @@ func (y policy) markVacating(v *View, id int32) (*change, error) {
 	return v.put(vacateKey(id), []byte("{}"), others...), nil
 }
 
-// CancelVacate lets a node keep the replicas that it still has. Moves that are under way finish.
-func (a *Agent) CancelVacate(ctx context.Context, id int32) error {
-	return a.submit(ctx, func(v *View) (*change, error) {
-		if !v.Vacating(id) {
-			return nil, nil
-		}
-		return v.put(vacateKey(id), nil), nil
-	})[0]
-}
-
 // vacate begins the next moves off the nodes that are being emptied, internal topics first.
 func (y policy) vacate(v *View) (changes []*change) {
 	var leaving []int32

@@ -9,7 +9,6 @@ package imaging
 
 import (
 	"bytes"
-	"hash/fnv"
 	"sync"
 	"time"
 
@@ -65,10 +64,7 @@ type Service struct {
 
 // New returns a service, which starts nothing until it is used.
 func New(c Config) *Service {
-	// A response to an earlier process may arrive on this one's link, and must not fit any of its sessions.
-	h := fnv.New64a()
-	_, _ = h.Write([]byte(c.Incarnation))
-	return &Service{c: c, lastID: int64(h.Sum64() >> 2), sources: map[int64]*source{}, served: map[int32]*session{}}
+	return &Service{c: c, lastID: peer.FirstID(c.Incarnation), sources: map[int64]*source{}, served: map[int32]*session{}}
 }
 
 // Close ends the sessions that the node serves, and waits until their images are released.

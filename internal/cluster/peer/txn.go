@@ -1,5 +1,15 @@
 package peer
 
+import "hash/fnv"
+
+// FirstID is where a process begins to number its requests. A response to an earlier process may arrive on this one's
+// link, and must fit none of them.
+func FirstID(incarnation string) int64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(incarnation)) // never fails
+	return int64(h.Sum64() >> 2)
+}
+
 // HasTxn reports whether the message is between a transaction coordinator and the leader of a partition. Such a message
 // has no other entries. A request is repeated, with its ID, when the link comes up again.
 func (r *Replication) HasTxn() bool {

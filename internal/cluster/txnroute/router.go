@@ -4,7 +4,6 @@
 package txnroute
 
 import (
-	"hash/fnv"
 	"maps"
 	"slices"
 	"sync"
@@ -62,11 +61,8 @@ type Router struct {
 
 // New returns a router that queues its calls until Start.
 func New(c Config) *Router {
-	// A response to an earlier process may arrive on this one's link, and must not fit any of its requests.
-	h := fnv.New64a()
-	_, _ = h.Write([]byte(c.Incarnation))
 	return &Router{
-		c: c, queue: actor.NewQueue(actor.Options{Name: "transaction router"}), lastID: int64(h.Sum64() >> 2),
+		c: c, queue: actor.NewQueue(actor.Options{Name: "transaction router"}), lastID: peer.FirstID(c.Incarnation),
 		verifications: map[int64]*verification{}, flights: map[int64]*flight{},
 	}
 }
