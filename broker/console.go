@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/wire"
 )
 
 const (
@@ -130,19 +131,10 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 		return nil, err
 	}
 	resp := got.(*kmsg.DescribeQuorumResponse)
-	if body, ok := tagOf(&resp.UnknownTags, console.Tag); ok {
+	if body, ok := wire.TaggedField(&resp.UnknownTags, console.Tag); ok {
 		return console.Decode[console.Report](body)
 	}
 	return nil, fmt.Errorf("it sent no report: %s", orEmpty(resp.ErrorMessage))
-}
-
-func tagOf(tags *kmsg.Tags, want uint32) (body []byte, ok bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == want {
-			body, ok = value, true
-		}
-	})
-	return body, ok
 }
 
 // handleConsoleQuery reports to the console of another node, which applies the ACLs. No client may ask.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/wire"
 )
 
 // reassignOnCluster is AlterPartitionReassignments. It responds when the moves have begun.
@@ -134,12 +135,7 @@ func (s *Server) listOnCluster(r *request, req *kmsg.ListPartitionReassignmentsR
 // addPlan gives the response a plan if the request asks for one.
 func (s *Server) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	resp *kmsg.ListPartitionReassignmentsResponse) *refused {
-	var body []byte
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == status.PlanTag {
-			body = value
-		}
-	})
+	body, _ := wire.TaggedField(&req.UnknownTags, status.PlanTag)
 	if body == nil {
 		return nil
 	}

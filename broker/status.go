@@ -20,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/wire"
 )
 
 // lagWait is how long a status report waits for replication, which a stalled disk can hold.
@@ -28,19 +29,14 @@ const lagWait = time.Second
 // handleQuorumOrStatus responds to DescribeQuorum. With status.Tag it is the request of `sekali cluster status`, which
 // thus passes the listener's TLS, SASL and the ACL to describe the cluster.
 func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
-	req, tags := r.msg.(*kmsg.DescribeQuorumRequest), map[uint32][]byte{}
-	if query, asked := tagOf(&req.UnknownTags, console.Tag); asked {
+	req := r.msg.(*kmsg.DescribeQuorumRequest)
+	if query, asked := wire.TaggedField(&req.UnknownTags, console.Tag); asked {
 		return s.handleConsoleQuery(r, query)
 	}
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == status.Tag || tag == status.ChangeTag {
-			tags[tag] = value
-		}
-	})
-	if change, asked := tags[status.ChangeTag]; asked {
+	if change, asked := wire.TaggedField(&req.UnknownTags, status.ChangeTag); asked {
 		return s.handleChange(r, change)
 	}
-	if _, asked := tags[status.Tag]; !asked {
+	if _, asked := wire.TaggedField(&req.UnknownTags, status.Tag); !asked {
 		return s.handleDescribeQuorum(r)
 	}
 	report := &status.Report{ClusterID: s.clusterID, Node: s.nodeID}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/wire"
 )
 
 const (
@@ -146,11 +147,10 @@ func sendChange(ctx context.Context, flags clientFlags, addr string, change stat
 	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return out, explain(kerr.ClusterAuthorizationFailed, "changing the nodes needs the ACL to alter the cluster")
 	}
-	err = fmt.Errorf("%s %w %s", addr, errNoStatus, change.Action)
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == status.ChangeTag {
-			err = json.Unmarshal(value, &out)
-		}
-	})
+	body, ok := wire.TaggedField(&resp.UnknownTags, status.ChangeTag)
+	if !ok {
+		return out, fmt.Errorf("%s %w %s", addr, errNoStatus, change.Action)
+	}
+	err = json.Unmarshal(body, &out)
 	return out, err
 }

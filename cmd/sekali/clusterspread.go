@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/wire"
 )
 
 const (
@@ -126,12 +127,7 @@ func (s *spreading) plan(ctx context.Context) ([]status.Move, error) {
 	if err != nil {
 		return nil, err
 	}
-	body = nil
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == status.PlanTag {
-			body = value
-		}
-	})
+	body, _ = wire.TaggedField(&resp.UnknownTags, status.PlanTag)
 	var plan status.Plan
 	if json.Unmarshal(body, &plan) != nil {
 		return nil, errors.New("the daemon is no node of a sekali cluster, so there is nothing to spread over")

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/wire"
 )
 
 const (
@@ -169,12 +170,7 @@ func (c *clusterStatusCmd) ask(ctx context.Context, addr string) (*status.Report
 	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return nil, explain(kerr.ClusterAuthorizationFailed, "the status needs the ACL to describe the cluster")
 	}
-	var body []byte
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == status.Tag {
-			body = value
-		}
-	})
+	body, _ := wire.TaggedField(&resp.UnknownTags, status.Tag)
 	r := new(status.Report)
 	if json.Unmarshal(body, r) != nil || len(r.Members) == 0 {
 		return nil, fmt.Errorf("%s %w", addr, errNoStatus)

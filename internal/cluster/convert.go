@@ -8,8 +8,8 @@ import (
 	"sekali/meta"
 )
 
-// OwnsKey reports whether a key has a meaning only in a cluster.
-func OwnsKey(key string) bool {
+// ownsKey reports whether a key has a meaning only in a cluster.
+func ownsKey(key string) bool {
 	for _, prefix := range []string{
 		nodePrefix, livePrefix, drainPrefix, vacatePrefix, partPrefix, gonePrefix, SettingsPrefix,
 	} {
@@ -20,6 +20,17 @@ func OwnsKey(key string) bool {
 	return key == levelKey || key == RosterKey
 }
 
+// DropKeys returns the deletions of the keys that a single node must not have.
+func DropKeys(state *meta.State) (ops []meta.Op) {
+	state.Range("", func(it meta.Item) bool {
+		if ownsKey(it.Key) {
+			ops = append(ops, meta.Op{Key: it.Key})
+		}
+		return true
+	})
+	return ops
+}
+
 // Adopt returns the keys of a cluster of one that begins with the metadata of a single node, whose id was former. Each
 // partition has that node as its only replica, no leader yet, and a leader epoch above every start epoch.
 func Adopt(single *meta.State, former int32, self Member) []meta.Op {
@@ -28,7 +39,7 @@ func Adopt(single *meta.State, former int32, self Member) []meta.Op {
 		switch {
 		case it.Key == serverConfigKey+strconv.Itoa(int(former)):
 			ops = append(ops, meta.Op{Key: nodeKey(serverConfigKey, self.ID), Value: it.Value})
-		case !OwnsKey(it.Key) && (it.Key == serverConfigKey || !strings.HasPrefix(it.Key, serverConfigKey)):
+		case !ownsKey(it.Key) && (it.Key == serverConfigKey || !strings.HasPrefix(it.Key, serverConfigKey)):
 			ops = append(ops, meta.Op{Key: it.Key, Value: it.Value})
 		}
 		return true

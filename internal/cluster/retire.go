@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Reasons why a node's place is left as it is.
@@ -143,10 +144,7 @@ func (v *View) lastCopies(id int32) (names []string) {
 // Listed names the first few of some partitions in a message.
 func Listed(names []string) string {
 	const shown = 10
-	text := names[0]
-	for _, name := range names[1:min(len(names), shown)] {
-		text += ", " + name
-	}
+	text := strings.Join(names[:min(len(names), shown)], ", ")
 	if len(names) > shown {
 		text += fmt.Sprintf(" and %d more", len(names)-shown)
 	}

@@ -191,14 +191,7 @@ func tidy(ctx context.Context, c store.Config) error {
 	if err != nil {
 		return err
 	}
-	var ops []meta.Op
-	state.Range("", func(it meta.Item) bool {
-		if cluster.OwnsKey(it.Key) {
-			ops = append(ops, meta.Op{Key: it.Key})
-		}
-		return true
-	})
-	for some := range slices.Chunk(ops, meta.OpsMax) {
+	for some := range slices.Chunk(cluster.DropKeys(state), meta.OpsMax) {
 		m, closer, err := meta.Open(c.Dir, c.FS, c.Clock)
 		if err != nil {
 			return err

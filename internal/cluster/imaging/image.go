@@ -145,13 +145,7 @@ func (m *Image) Files(put plog.PutFile) error {
 		}
 	}
 	state, rev := m.view.State(), m.view.Rev()+1
-	ops := []meta.Op{m.view.RaiseEpoch(0)}
-	state.Range("", func(it meta.Item) bool {
-		if cluster.OwnsKey(it.Key) {
-			ops = append(ops, meta.Op{Key: it.Key})
-		}
-		return true
-	})
+	ops := append(cluster.DropKeys(state), m.view.RaiseEpoch(0))
 	return into.Finish(state.With(meta.Change{Rev: rev, Ops: ops}), rev, m.features)
 }
 
