@@ -47,28 +47,26 @@ func cutPower(m *vfs.Mem, n *node) *vfs.Mem {
 }
 
 func TestWALCrashAtEveryStep(t *testing.T) {
-	for _, kill := range []bool{false, true} {
-		for step, done := 1, false; !done; step += 3 {
-			plan := vfs.CrashPlan{Seed: uint64(step), KeepUnsynced: step % 4 * 25, Garble: true}
-			m, f := vfs.NewMem(), newFacts()
-			n, err := start(vfs.Inject(m, vfs.Rule{Nth: step, Times: -1, Err: errDead}), withRing(4))
-			if err == nil {
-				err = errors.Join(f.script(n), n.close())
+	for step, done := 1, false; !done; step++ {
+		kill, plan := step%3 == 0, vfs.CrashPlan{Seed: uint64(step), KeepUnsynced: step % 4 * 25, Garble: true}
+		m, f := vfs.NewMem(), newFacts()
+		n, err := start(vfs.Inject(m, vfs.Rule{Nth: step, Times: -1, Err: errDead}), withRing(4))
+		if err == nil {
+			err = errors.Join(f.script(n), n.close())
+		}
+		if done = err == nil; kill {
+			m = m.Kill()
+		} else {
+			m = m.Crash(plan)
+		}
+		for _, edit := range []func(*Config){withRing(4), nil} {
+			n = mustStart(t, m, edit)
+			if err := f.verify(n); err != nil {
+				t.Fatalf("kill %v, file operation %d: %v", kill, step, err)
 			}
-			if done = err == nil; kill {
-				m = m.Kill()
-			} else {
-				m = m.Crash(plan)
-			}
-			for _, edit := range []func(*Config){withRing(4), nil} {
-				n = mustStart(t, m, edit)
-				if err := f.verify(n); err != nil {
-					t.Fatalf("kill %v, file operation %d: %v", kill, step, err)
-				}
-				m = m.Crash(plan)
-				_ = n.close() // of a dead process
-				f.epoch, f.open = n.s.Epoch(), map[string]bool{"a": true, "b": true}
-			}
+			m = m.Crash(plan)
+			_ = n.close() // of a dead process
+			f.epoch, f.open = n.s.Epoch(), map[string]bool{"a": true, "b": true}
 		}
 	}
 }
