@@ -18,6 +18,7 @@ import (
 	"sekali/internal/check"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
+	"sekali/internal/quota"
 	"sekali/internal/telemetry"
 	"sekali/internal/vfs"
 	"sekali/wire"
@@ -39,6 +40,7 @@ type pending struct {
 	frame  []byte
 	budget *budget // that it is charged to; nil: none
 	charge charge
+	quota  *quota.Session // nil: none applies
 }
 
 // conn is one connection. Two goroutines own it: the reader reads, decodes and reserves slots; the writer sends what
@@ -82,7 +84,8 @@ type conn struct {
 	owned    ownership                 // of the execution turn
 	early    map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
 
-	librdkafka atomic.Bool // by its ApiVersions request
+	librdkafka atomic.Bool                   // by its ApiVersions request
+	quota      atomic.Pointer[quota.Session] // nil until a request meets a quota
 
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64
@@ -151,7 +154,10 @@ func (c *conn) read() {
 		c.signal()
 	}()
 	defer c.catch()
-	err := c.handshake()
+	err := c.awaitConnectionQuota()
+	if err == nil {
+		err = c.handshake()
+	}
 	if err == nil {
 		err = c.identify()
 	}
@@ -195,6 +201,12 @@ func (c *conn) next() error {
 	if err := c.allowed(h.Key); err != nil {
 		return err
 	}
+	p := pending{budget: c.budgetOf(h)}
+	if c.s.limiter.Active() {
+		if p.quota, err = c.throttle(h); err != nil {
+			return err
+		}
+	}
 	first, err := c.begin(h)
 	if err != nil {
 		return err
@@ -202,7 +214,6 @@ func (c *conn) next() error {
 	if err := c.listing.begin(c.ctx, h.Key, c.s.clk); err != nil {
 		return err
 	}
-	p := pending{budget: c.budgetOf(h)}
 	if p.charge, err = p.budget.begin(c.ctx, first); err != nil {
 		return err
 	}
@@ -285,6 +296,7 @@ func (c *conn) accept(p *pending, now time.Duration) error {
 	}
 	c.s.metrics.Request(h.Key)
 	p.slot = c.slots.reserve(h, now, answerParts(p.msg))
+	p.slot.quota = p.quota
 	c.mu.Lock()
 	c.queue.add(p)
 	c.queued += p.charge.n
@@ -447,7 +459,8 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 	case late(&c.writeEnds) && vfs.BackedUp(c.raw), late(&c.frameEnds), hurry && late(&c.listing.ends):
 		c.s.complaints.warn("peer too slow, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name)
 		c.close(errStall)
-	case now-time.Duration(c.active.Load()) > c.s.cfg.IdleMax && c.slots.idle() && c.frameEnds.Load() == 0:
+	case now-time.Duration(c.active.Load()) > c.s.cfg.IdleMax && c.slots.idle() && c.frameEnds.Load() == 0 &&
+		!c.throttledLately(now):
 		c.close(errIdle)
 	}
 }

@@ -76,6 +76,10 @@ func (c *conn) mayRun(p *pending) bool {
 func (c *conn) execute(p *pending) {
 	c.waiting.Add(1)
 	defer c.drop(p)
+	if p.quota != nil {
+		p.slot.beginTiming()
+		defer p.quota.End()
+	}
 	switch key := p.slot.hdr.Key; key {
 	case wire.KeyProduce:
 		c.s.produce(c, p)
@@ -86,6 +90,9 @@ func (c *conn) execute(p *pending) {
 		if c.s.clustered {
 			c.s.catchUp(r)
 			c.s.awaitRolesOf(r.msg)
+			if p.quota != nil {
+				p.slot.beginTiming() // these waits are not the client's
+			}
 		}
 		resp := c.s.refusal(r)
 		if resp == nil {

@@ -73,6 +73,9 @@ func (s *Server) fetch(c *conn, p *pending) {
 	f.c, f.slot, f.version = c, p.slot, req.Version
 	f.committed = req.IsolationLevel != 0 // whatever is not known reads what is safe
 	f.maxBytes = int(max(0, min(req.MaxBytes, s.cfg.FetchBytesMax)))
+	if p.quota != nil {
+		f.maxBytes = p.quota.FetchLimit(f.maxBytes)
+	}
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	wait := time.Duration(max(0, min(req.MaxWaitMillis, s.cfg.FetchWaitMaxMs))) * time.Millisecond
 	f.ends = p.slot.read + wait
@@ -231,6 +234,9 @@ func (p *fetchPart) watermarks(w *fetchsession.Want) (high, stable int64) {
 
 // finish turns what was read into the answer.
 func (f *fetch) finish() {
+	if f.slot.quota != nil && f.withheld() {
+		return
+	}
 	f.answered = f.answered[:0]
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
@@ -306,7 +312,7 @@ func (f *fetch) release() {
 		p.log, p.topic, p.code, p.aborted, p.bytes, p.diverging = nil, nil, 0, nil, 0, nil
 	}
 	clear(f.answer.Parts)
-	f.answer.Parts, f.answer.Nodes = f.answer.Parts[:0], nil
+	f.answer.Parts, f.answer.Nodes, f.answer.ThrottleMs = f.answer.Parts[:0], nil, 0
 	f.c, f.slot, f.cx, f.park = nil, nil, fetchsession.Context{}, nil
 	clear(f.wants)
 	f.wants, f.parts = f.wants[:0], f.parts[:0]

@@ -137,6 +137,9 @@ func (s *Server) topicByName(r *request, name string, create bool) kmsg.Metadata
 		unknown.IsInternal = store.IsInternalName(name)
 		return unknown
 	}
+	if topicNameValid(name) && r.mutate(int(s.settings.conf().NumPartitions)) != nil {
+		return topicError(&name, kerr.UnknownTopicOrPartition.Code)
+	}
 	if err := s.autoCreate(name); errors.Is(err, store.ErrNoQuorum) {
 		r.stale = true
 		return topicError(&name, kerr.LeaderNotAvailable.Code)

@@ -1,23 +1,21 @@
 package broker
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+
+	"sekali/internal/quota"
+	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What administration tools ask about quotas, of which there are none.
-
-// The kinds of entity a quota can be for.
-const (
-	quotaUser   = "user"
-	quotaClient = "client-id"
-	quotaIP     = "ip"
-)
-
-// handleDescribeClientQuotas answers that there are none, once the filter is one that Kafka takes.
+// handleDescribeClientQuotas lists the entities that a filter finds, with their quotas.
 func (s *Server) handleDescribeClientQuotas(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.DescribeClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
@@ -26,6 +24,22 @@ func (s *Server) handleDescribeClientQuotas(r *request) kmsg.Response {
 		return resp
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
+	var filter []quota.Match
+	for _, c := range req.Components {
+		filter = append(filter,
+			quota.Match{Part: quota.Part{Type: c.EntityType, Name: c.Match}, Any: c.MatchType == kmsg.QuotasMatchTypeAny})
+	}
+	for _, e := range s.quotas.Table().Find(filter, req.Strict) {
+		var out kmsg.DescribeClientQuotasResponseEntry
+		for _, p := range e.Entity.Parts() {
+			out.Entity = append(out.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
+		}
+		named := e.Values.Named()
+		for _, key := range slices.Sorted(maps.Keys(named)) {
+			out.Values = append(out.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: key, Value: named[key]})
+		}
+		resp.Entries = append(resp.Entries, out)
+	}
 	return resp
 }
 
@@ -38,7 +52,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *r
 		case seen[c.EntityType]:
 			return refuse(kerr.InvalidRequest,
 				"Entity type "+clip(c.EntityType)+" cannot appear more than once in the filter.")
-		case !slices.Contains([]string{quotaUser, quotaClient, quotaIP}, c.EntityType):
+		case !slices.Contains([]string{quota.TypeUser, quota.TypeClient, quota.TypeIP}, c.EntityType):
 			return refuse(kerr.UnsupportedVersion, "Unsupported entity type "+clip(c.EntityType))
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
 			return refuse(kerr.InvalidRequest, fmt.Sprintf("Unknown match type %d", c.MatchType))
@@ -49,38 +63,98 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *r
 		}
 		seen[c.EntityType] = true
 	}
-	if seen[quotaIP] && (seen[quotaUser] || seen[quotaClient]) {
+	if seen[quota.TypeIP] && (seen[quota.TypeUser] || seen[quota.TypeClient]) {
 		return refuse(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should "+
 			"not be used with user or clientId filter component.")
 	}
 	return nil
 }
 
-// handleAlterClientQuotas refuses to set a quota, since none would be kept to. Removing one is done: there is none.
+// quotaChange is one entity of an AlterClientQuotas request: what to change, or why not.
+type quotaChange struct {
+	quota.Change
+	parts []quota.Part
+	no    *refused
+}
+
+// handleAlterClientQuotas stores the valid entries of a request in one durable step.
 func (s *Server) handleAlterClientQuotas(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.AlterClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	for _, e := range req.Entries {
-		out := kmsg.AlterClientQuotasResponseEntry{}
-		for _, x := range e.Entity {
-			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: x.Type, Name: x.Name})
+	all := planQuotas(req, s.hostResolver(r.conn.ctx))
+	var valid []quota.Change
+	for i := range all {
+		if all[i].no == nil {
+			valid = append(valid, all[i].Change)
 		}
-		if no := checkQuota(&e); no != nil {
+	}
+	var failed *refused
+	if len(valid) > 0 {
+		failed = r.change(func() *refused { return s.storeQuotas(valid, req.ValidateOnly) })
+	}
+	for _, c := range all {
+		var out kmsg.AlterClientQuotasResponseEntry
+		for _, p := range c.parts {
+			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
+		}
+		if no := cmp.Or(c.no, failed); no != nil {
 			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+		} else if !req.ValidateOnly {
+			s.log.Info("quotas changed", "by", r.conn.who().Name, "entity", clip(c.Entity.String()),
+				"now", s.quotas.Table().Values(c.Entity).Named())
 		}
 		resp.Entries = append(resp.Entries, out)
 	}
 	return resp
 }
 
-func checkQuota(e *kmsg.AlterClientQuotasRequestEntry) *refused {
-	if len(e.Entity) == 0 {
-		return refuse(kerr.InvalidRequest, "Invalid empty client quota entity.")
+// planQuotas checks every entry. An entity that occurs more than once is rejected, and listed once.
+func planQuotas(req *kmsg.AlterClientQuotasRequest, resolve quota.Resolver) (all []quotaChange) {
+	seen := map[quota.Entity]int{}
+	for _, e := range req.Entries {
+		var c quotaChange
+		for _, p := range e.Entity {
+			c.parts = append(c.parts, quota.Part{Type: p.Type, Name: p.Name})
+		}
+		entity, err := quota.ParseEntity(c.parts)
+		if first, twice := seen[entity]; twice {
+			all[first].no = refuse(kerr.InvalidRequest, "The entity is named more than once.")
+			continue
+		}
+		if err == nil {
+			var ops []quota.Op
+			for _, op := range e.Ops {
+				ops = append(ops, quota.Op{Key: op.Key, Value: op.Value, Remove: op.Remove})
+			}
+			seen[entity], c.parts = len(all), entity.Parts()
+			c.Change, err = quota.NewChange(entity, ops, resolve)
+		}
+		if err != nil {
+			c.no = refuse(kerr.InvalidRequest, "Invalid quota: "+err.Error()+".")
+		}
+		all = append(all, c)
 	}
-	for _, op := range e.Ops {
-		if !op.Remove {
-			return refuse(kerr.InvalidRequest, "This node has no quotas: "+clip(op.Key)+" would have no effect.")
+	return all
+}
+
+func (s *Server) storeQuotas(changes []quota.Change, validateOnly bool) *refused {
+	ctx := context.Background()
+	apply := func() error { return s.quotas.Apply(ctx, changes, validateOnly) }
+	var err error
+	if !validateOnly && slices.ContainsFunc(changes, quota.Change.Sets) {
+		if err = s.quotas.Apply(ctx, changes, true); err == nil {
+			err = s.store.UseFeature(store.FeatureQuotas)
 		}
 	}
-	return nil
+	if err == nil {
+		err = s.store.Needed(apply) // a quota may be what stops the client that has filled the disk
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, quota.ErrTooMany):
+		return refuse(kerr.PolicyViolation, err.Error())
+	}
+	s.log.Error("quotas were not stored", "err", err)
+	return refuseErr(err)
 }

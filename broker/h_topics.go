@@ -63,6 +63,8 @@ func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []planned
 		if plan.no == nil {
 			if total += int64(plan.spec.Partitions); total > partitionsPerRequestMax {
 				plan.no = tooMany()
+			} else if !req.ValidateOnly {
+				plan.no = r.mutate(int(plan.spec.Partitions))
 			}
 		}
 		plans = append(plans, plan)
@@ -259,7 +261,7 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 		default:
 			var gone *store.Topic
 			no = r.change(func() (no *refused) {
-				gone, no = s.deleteTopic(catalog, t, targets)
+				gone, no = s.deleteTopic(r, catalog, t, targets)
 				return no
 			})
 			if gone != nil {
@@ -288,8 +290,8 @@ func findTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic) *store.Topic {
 }
 
 // deleteTopic deletes one topic; it returns the topic it was about, if there is one.
-func (s *Server) deleteTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic, targets map[store.TopicID]int) (
-	*store.Topic, *refused) {
+func (s *Server) deleteTopic(r *request, c *store.Catalog, t kmsg.DeleteTopicsRequestTopic,
+	targets map[store.TopicID]int) (*store.Topic, *refused) {
 	byID := t.TopicID != [16]byte{}
 	switch {
 	case t.Topic == nil && !byID:
@@ -309,6 +311,9 @@ func (s *Server) deleteTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic, 
 		return found, refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 	case found.Internal:
 		return found, refuse(kerr.InvalidRequest, "Topic "+found.Name+" is internal and cannot be deleted.")
+	}
+	if no := r.mutate(len(found.Partitions)); no != nil {
+		return found, no
 	}
 	var err error
 	if s.clustered {
@@ -339,7 +344,7 @@ func (s *Server) handleCreatePartitions(r *request) kmsg.Response {
 		case 0:
 			continue // told already
 		case 1:
-			no = r.change(func() *refused { return s.createPartitions(&t, req.ValidateOnly) })
+			no = r.change(func() *refused { return s.createPartitions(r, &t, req.ValidateOnly) })
 		default:
 			count[t.Topic] = 0
 			no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
@@ -352,7 +357,7 @@ func (s *Server) handleCreatePartitions(r *request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) createPartitions(t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) *refused {
+func (s *Server) createPartitions(r *request, t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) *refused {
 	topic := s.store.Catalog().ByName[t.Topic]
 	if topic == nil {
 		return refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
@@ -381,6 +386,8 @@ func (s *Server) createPartitions(t *kmsg.CreatePartitionsRequestTopic, validate
 	add := s.store.AddPartitions
 	if validateOnly {
 		add = s.store.ValidatePartitions
+	} else if no := r.mutate(int(t.Count - have)); no != nil {
+		return no
 	}
 	if s.clustered {
 		add = func(string, int32) error { return s.addPartitionsOnCluster(t, validateOnly) }

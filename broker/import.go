@@ -17,8 +17,8 @@ const notImported = "not imported from Kafka"
 // importEntriesMax bounds the credentials, and the ACLs, of one metadata transaction.
 const importEntriesMax = 10_000
 
-// importKafka is store.Config.Import: it stores the ACLs and SCRAM users of a Kafka directory, and removes from k the
-// run-time settings that this node cannot apply. After a crash it is called again with the same metadata.
+// importKafka is store.Config.Import: it stores the ACLs, SCRAM users and quotas of a Kafka directory, and removes from
+// k the run-time settings that this node cannot apply. After a crash it is called again with the same metadata.
 func (s *Server) importKafka(k *kraft.Metadata) error {
 	ctx := context.Background()
 	if err := s.importACLs(ctx, k); err != nil {
@@ -26,6 +26,9 @@ func (s *Server) importKafka(k *kraft.Metadata) error {
 	}
 	if err := s.importUsers(ctx, k); err != nil {
 		return fmt.Errorf("broker: import Kafka's SCRAM users: %w", err)
+	}
+	if err := s.importQuotas(ctx, k); err != nil {
+		return fmt.Errorf("broker: import Kafka's quotas: %w", err)
 	}
 	for _, node := range slices.Sorted(maps.Keys(k.Brokers)) {
 		set := k.Brokers[node]

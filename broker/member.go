@@ -154,11 +154,15 @@ func endpointOf(n *cluster.Node, l *listener) (wire.Endpoint, bool) {
 	return e, ok
 }
 
-// viewApplied puts users, ACLs and settings into force that were changed through any node.
+// viewApplied puts users, ACLs, quotas and settings into force that were changed through any node.
 func (s *Server) viewApplied(v *cluster.View) {
 	if err := s.auth.Follow(v.State(), v.Rev()); err != nil {
 		s.complaints.warn("changed users and ACLs cannot be read; the earlier ones stay in force", "err", err)
 	}
+	if err := s.quotas.Follow(v.State(), v.Rev()); err != nil {
+		s.complaints.warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
+	}
+	s.markQuotas()
 	s.settings.follow()
 	s.sameness.compare(s, v)
 }
@@ -171,7 +175,8 @@ func readsMetadata(req kmsg.Request) bool {
 		*kmsg.DescribeACLsRequest, *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest,
 		*kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.AlterUserSCRAMCredentialsRequest,
 		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest, *kmsg.ElectLeadersRequest,
-		*kmsg.AlterPartitionAssignmentsRequest, *kmsg.ListPartitionReassignmentsRequest:
+		*kmsg.AlterPartitionAssignmentsRequest, *kmsg.ListPartitionReassignmentsRequest,
+		*kmsg.DescribeClientQuotasRequest, *kmsg.AlterClientQuotasRequest:
 		return true
 	}
 	return false

@@ -76,6 +76,7 @@ func (c *Config) fillZeros() {
 	fillGroups(&c.Groups)
 	c.HTTP.fillZeros()
 	c.clientMetrics.fillZeros()
+	c.quotas.fillZeros()
 	setDefault(&c.TxnPartitions, internalPartitionsDefault)
 	setDefault(&c.OffsetsPartitions, internalPartitionsDefault)
 	setDefault(&c.TxnSegmentBytes, internalSegmentDefault)
@@ -145,6 +146,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s.complaints.log, s.complaints.clk = c.Log, c.Clock
 	s.pool = s.budget.all
 	s.openTelemetry()
+	s.openLimiter()
 	s.metrics.WatchInFlight(func() int64 { return s.pool.Usage().InFlight })
 	if err := s.assemble(ctx); err != nil {
 		for _, l := range s.listeners {
@@ -212,9 +214,12 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	return s.openWeb(ctx)
 }
 
-// metaOpened reads users and ACLs, so that an error in them ends the start before any log is touched.
+// metaOpened reads quotas, users and ACLs, so that an error in them ends the start before any log is touched.
 func (s *Server) metaOpened(ctx context.Context, m meta.MetadataStore) error {
 	s.meta = m
+	if err := s.openQuotas(ctx); err != nil {
+		return err
+	}
 	return s.openAuth(ctx)
 }
 
@@ -222,6 +227,7 @@ func (s *Server) metaOpened(ctx context.Context, m meta.MetadataStore) error {
 func (s *Server) storeOpened(st *store.Store) error {
 	s.store, s.clusterID, s.nodeID = st, st.ClusterID(), st.NodeID()
 	s.openAges = s.metrics.WatchOpenAges(st, s.clk)
+	s.markQuotas()
 	if err := s.settings.attach(st); err != nil {
 		return err
 	}

@@ -65,15 +65,16 @@ func TestAlterClientQuotas(t *testing.T) {
 	c := startNode(t).dial()
 	name := "x"
 	entity := []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &name}}
+	client := []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &name}}
 	for version := int16(0); version <= 1; version++ {
 		r := kmsg.NewPtrAlterClientQuotasRequest()
 		r.Entries = []kmsg.AlterClientQuotasRequestEntry{
 			{Entity: entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1}}},
-			{Entity: entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Remove: true}}},
+			{Entity: client, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Remove: true}}},
 			{},
 		}
 		resp := ask[*kmsg.AlterClientQuotasResponse](c, at(r, version))
-		for i, want := range []int16{42, 0, 42} {
+		for i, want := range []int16{0, 0, 42} {
 			e := resp.Entries[i]
 			if e.ErrorCode != want || (e.ErrorMessage != nil) != (want != 0) || i < 2 && *e.Entity[0].Name != name {
 				t.Errorf("version %d entry %d: %+v", version, i, e)

@@ -27,6 +27,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
+	"sekali/internal/quota"
 	"sekali/internal/telemetry"
 	"sekali/internal/vfs"
 	"sekali/internal/web/admin"
@@ -87,6 +88,7 @@ type Config struct {
 	silence, stall time.Duration
 	moveRate       int64
 	clientMetrics  clientMetrics
+	quotas         quotaConfig
 }
 
 // listener is a Listener that is open.
@@ -127,6 +129,8 @@ type Server struct {
 	answers    *answers
 	auth       *auth.Store
 	authorizer *auth.Authorizer // nil: everybody may do everything
+	quotas     *quota.Store
+	limiter    *quota.Limiter
 	sessions   *fetchsession.Cache
 	parkings   parkings
 	handlers   map[int16]handler
@@ -143,6 +147,8 @@ type Server struct {
 	sameness   sameness
 	reports    atomic.Int32   // for the console, under way
 	goroutines sync.WaitGroup // acceptors and connections
+
+	quotasMarked atomic.Bool // the directory lists the feature
 
 	mu        sync.Mutex
 	conns     map[*conn]struct{}
@@ -291,6 +297,7 @@ func (s *Server) sweep() {
 		c.sweep(now, hurry)
 	}
 	s.clients.Gather()
+	s.limiter.Sweep()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopping {

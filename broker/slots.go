@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/quota"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,8 +27,9 @@ const (
 type slot struct {
 	state atomic.Uint32
 	hdr   wire.Header
-	read  time.Duration // when the request had been read, for latencies
-	parts int           // partitions its answer may list
+	read  time.Duration  // when the request had been read, for latencies
+	parts int            // partitions its answer may list
+	quota *quota.Session // that its request is charged to; nil: none
 
 	msg    kmsg.Response // encoded by the holder of the write turn
 	frame  *wire.Frame   // or encoded already; neither: a request without an answer (acks=0)
@@ -165,6 +167,9 @@ func (r *slots) free(h, n uint64) {
 // goes at once: the peer may take its time.
 func (s *slot) take() *wire.Frame {
 	if s.frame == nil && s.msg != nil {
+		if s.quota != nil {
+			s.setThrottle()
+		}
 		s.frame, s.msg = wire.Encode(s.hdr, s.msg), nil
 	}
 	return s.frame

@@ -15,12 +15,16 @@ const FeatureMessageIDs = "message-ids"
 // FeaturePrepared is the feature of a directory whose transaction log may hold prepared transactions.
 const FeaturePrepared = "prepared-transactions"
 
+// FeatureQuotas is the feature of a directory that has, or once had, client quotas.
+const FeatureQuotas = "quotas"
+
 // optionalFeatures are the features that this program knows, besides that of a cluster node.
 var optionalFeatures = []string{
 	FeatureMessageIDs,
 	FeaturePrepared,
 	FeatureGroupSettings,
 	FeatureMixedGroups,
+	FeatureQuotas,
 	featureWAL,
 }
 

@@ -30,6 +30,8 @@ type FetchAnswer struct {
 	Session int32 // from version 7 on
 	Parts   []FetchPart
 	Nodes   []Endpoint // from version 16 on: the nodes that Parts name as leaders
+
+	ThrottleMs int32
 }
 
 // EncodeFetch makes the frame of a Fetch answer in any version from 4 to 18. Records are not copied: release runs
@@ -39,7 +41,7 @@ func EncodeFetch(h Header, a *FetchAnswer, release func()) *Frame {
 	f := frames.Get().(*Frame)
 	e := fetchEncoder{version: h.Version, flexible: Flexible(KeyFetch, h.Version), f: f}
 	f.head = appendHeader(f.head[:0], h)
-	e.int32(0) // throttle time
+	e.int32(a.ThrottleMs)
 	if h.Version >= 7 {
 		e.int16(a.Code)
 		e.int32(a.Session)

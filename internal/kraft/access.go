@@ -28,7 +28,7 @@ type Credential struct {
 	Iterations                 int32
 }
 
-// access applies a record about ACLs or users, and skips any other.
+// access applies a record about ACLs, users or quotas, and skips any other.
 func (k *Metadata) access(kind uint64, f *fields) {
 	switch kind {
 	case aclRecord:
@@ -50,7 +50,7 @@ func (k *Metadata) access(kind uint64, f *fields) {
 	case removeUserRecord:
 		delete(k.Users, User{Name: f.text(), Mechanism: f.int8()})
 	case quotaRecord:
-		k.Unread["client quotas"] = true
+		k.quota(f)
 	case tokenRecord:
 		k.Unread["delegation tokens"] = true
 	}

@@ -68,7 +68,7 @@ func TestBrokersAndAccess(t *testing.T) {
 		kt.Record(beginRecord), kt.Broker("", "c", "aborted"), kt.Record(abortRecord),
 		kt.ACL(1, "t", "User:a", 3, 2), kt.ACL(2, "t", "User:b", 3, 3), kt.Record(removeACLRecord, gone[:]),
 		kt.User("a", []byte("salt"), key, key), kt.User("b", key, key, key),
-		kt.Record(removeUserRecord, kt.Text("b"), []byte{1}), kt.Record(quotaRecord),
+		kt.Record(removeUserRecord, kt.Text("b"), []byte{1}), kt.Record(tokenRecord),
 		kt.Record(beginRecord), kt.Broker("", "c", "unfinished"))
 	k, err := Read(m, dataDir, 1)
 	if err != nil {
@@ -79,7 +79,7 @@ func TestBrokersAndAccess(t *testing.T) {
 		Principal: "User:a", Host: "*"}}
 	users := map[User]Credential{{"a", 1}: {Salt: []byte("salt"), StoredKey: key, ServerKey: key, Iterations: 4096}}
 	if !reflect.DeepEqual(k.Brokers, brokers) || !maps.Equal(k.ACLs, acls) || !reflect.DeepEqual(k.Users, users) ||
-		!maps.Equal(k.Unread, map[string]bool{"client quotas": true}) {
+		!maps.Equal(k.Unread, map[string]bool{"delegation tokens": true}) {
 		t.Errorf("%+v", k)
 	}
 	for _, whole := range [][]byte{kt.ACL(1, "t", "User:a", 3, 2), kt.User("a", key, key, key)} {

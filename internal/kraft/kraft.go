@@ -91,14 +91,16 @@ type Metadata struct {
 	// Unread names the features that have records which this package does not decode.
 	Unread map[string]bool
 
-	next    int64    // the offset at which the log must continue
-	pending [][]byte // records of an open metadata transaction; nil outside one
+	quotas  map[string]Quota // by Name
+	next    int64            // the offset at which the log must continue
+	pending [][]byte         // records of an open metadata transaction; nil outside one
 }
 
 func newKraft(node int32) *Metadata {
 	return &Metadata{node: node, Sets: map[string]map[string]string{}, Names: map[[16]byte]string{},
 		Held: map[[16]byte]map[int32]bool{}, Brokers: map[string]map[string]string{}, ACLs: map[[16]byte]ACL{},
-		Users: map[User]Credential{}, Unread: map[string]bool{}, Groups: map[string]map[string]string{}}
+		Users: map[User]Credential{}, Unread: map[string]bool{}, Groups: map[string]map[string]string{},
+		quotas: map[string]Quota{}}
 }
 
 // record applies one record: version of the frame, type and version as varints, then fields of the flexible kind.
@@ -111,7 +113,7 @@ func (k *Metadata) record(b []byte) error {
 	}
 	switch kind {
 	case kraftTopicRecord, kraftRemoveRecord, kraftConfigRecord, aclRecord, removeACLRecord, userRecord,
-		removeUserRecord:
+		removeUserRecord, quotaRecord:
 		if version > 0 {
 			return fmt.Errorf("%w: type %d has version %d, that of a newer Kafka", errKraft, kind, version)
 		}

@@ -187,7 +187,7 @@ func (m *Metrics) registerWire() {
 	m.accepted = m.counter("sekali_connections_accepted_total", "Client connections accepted and kept.")
 	m.refused = m.vec("sekali_connections_refused_total",
 		"Client connections closed at once because a limit was reached, by the setting of the limit.", "limit")
-	for _, r := range []Refusal{RefusedTotal, RefusedPerIP, RefusedFiles} {
+	for _, r := range []Refusal{RefusedTotal, RefusedPerIP, RefusedFiles, RefusedRate} {
 		m.refused.WithLabelValues(string(r))
 	}
 }

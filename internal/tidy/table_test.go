@@ -55,6 +55,8 @@ var table = map[string]row{
 
 	"auth": {project: []string{"meta"}, third: []string{"github.com/xdg-go/scram"}},
 
+	"internal/quota": {project: []string{"meta", "internal/clock"}},
+
 	"clean": {project: []string{"batch", "index", "internal/check"}},
 
 	"internal/kraft":           {project: []string{"batch", "internal/vfs"}},
@@ -161,7 +163,7 @@ var table = map[string]row{
 	},
 	"export": {
 		project: []string{
-			"internal/kraft", "internal/retention",
+			"internal/kraft", "internal/retention", "internal/quota",
 			"store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch",
 			"internal/vfs", "internal/clock", "internal/buf",
 		},
@@ -174,12 +176,13 @@ var table = map[string]row{
 	"internal/web/console": {
 		project: []string{
 			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
+			"internal/quota",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/dustin/go-humanize"},
 	},
 	"internal/metrics": {
 		project: []string{
-			"internal/telemetry",
+			"internal/telemetry", "internal/quota",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
 		},
@@ -204,7 +207,7 @@ var table = map[string]row{
 	},
 	"broker": {
 		project: []string{
-			"internal/telemetry", "internal/web/console",
+			"internal/telemetry", "internal/web/console", "internal/quota",
 			"internal/idmap",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
 			"internal/web/gate", "internal/web/api",
@@ -254,7 +257,7 @@ var table = map[string]row{
 		project: []string{
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
-			"internal/idmap",
+			"internal/idmap", "internal/quota",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -288,7 +291,7 @@ var table = map[string]row{
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
-			"internal/proc", "internal/twophase",
+			"internal/proc", "internal/twophase", "internal/quota",
 			"internal/units",
 		},
 		third: []string{

@@ -1,0 +1,58 @@
+package kraft
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+)
+
+// Quota is the client quotas of one entity.
+type Quota struct {
+	Name   string             // of the entity, for messages; unique
+	Entity map[string]*string // by type; nil is the default
+	Values map[string]float64
+}
+
+// Quotas lists the entities that have quotas, by Name.
+func (k *Metadata) Quotas() []Quota {
+	return slices.SortedFunc(maps.Values(k.quotas), func(a, b Quota) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// quota applies the change of one quota.
+func (k *Metadata) quota(f *fields) {
+	entity := map[string]*string{}
+	var words []string
+	for left := max(f.uvarint(), 1) - 1; left > 0 && !f.bad; left-- {
+		entityType := f.text()
+		null := len(f.b) > 0 && f.b[0] == 0
+		if name := f.text(); null {
+			entity[entityType], words = nil, append(words, entityType+"=<default>")
+		} else {
+			entity[entityType], words = &name, append(words, fmt.Sprintf("%s=%q", entityType, name))
+		}
+		for tags := f.uvarint(); tags > 0 && !f.bad; tags-- {
+			f.uvarint()
+			f.bytes(f.uvarint())
+		}
+	}
+	key, value, remove := f.text(), math.Float64frombits(binary.BigEndian.Uint64(f.bytes(8))), f.int8() != 0
+	if f.bad {
+		return
+	}
+	slices.Sort(words)
+	name := strings.Join(words, " ")
+	q, ok := k.quotas[name]
+	if !ok {
+		q = Quota{name, entity, map[string]float64{}}
+		k.quotas[name] = q
+	}
+	if q.Values[key] = value; remove {
+		delete(q.Values, key)
+	}
+	if len(q.Values) == 0 {
+		delete(k.quotas, name)
+	}
+}
