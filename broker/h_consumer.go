@@ -125,7 +125,7 @@ func describeConsumer(out *kmsg.ConsumerGroupDescribeResponseGroup, info *group.
 				member.MemberType = memberTypeClassic
 			}
 			member.RackID, member.MemberEpoch = nonEmpty(c.Rack), c.Epoch
-			member.SubscribedTopics, member.SubscribedTopicRegex = c.Topics, nonEmpty(c.Regex)
+			member.SubscribedTopics, member.SubscribedTopicRegex = c.Topics, new(c.Regex)
 			member.Assignment.TopicPartitions = topicPartitions(c.Assigned)
 			member.TargetAssignment.TopicPartitions = topicPartitions(c.Target)
 		}

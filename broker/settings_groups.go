@@ -125,12 +125,9 @@ func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) 
 		return no
 	}
 	conf := s.settings.conf()
-	list := func(name string) (string, bool) {
-		t, _ := kafkaconf.LookupGroup(name)
-		return t.Default, t.Type == kmsg.ConfigTypeList
-	}
+	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
 	err := s.store.UpdateGroup(id, validateOnly, func(set map[string]string) error {
-		if err := fn(set, list); err != nil {
+		if err := fn(set, noList); err != nil {
 			return err
 		}
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {

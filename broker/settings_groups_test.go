@@ -53,6 +53,7 @@ func TestGroupSettingsAreCheckedStoredAndInForce(t *testing.T) {
 		{"g", set(ownBeat, "15001"), kerr.InvalidConfig, "group.consumer.max.heartbeat.interval.ms (15000)"},
 		{"g", set("session.timeout.ms", "50000"), kerr.InvalidConfig, "not a group setting"},
 		{"g", add(ownSession, "1"), kerr.InvalidConfig, "not allowed"},
+		{"g", add("streams.rack.aware.assignment.tags", "a"), kerr.InvalidConfig, "not allowed"},
 		{"", set(ownSession, "50000"), kerr.InvalidRequest, "Name a group"},
 		{strings.Repeat("g", 1001), set(ownSession, "50000"), kerr.PolicyViolation, "1000 bytes"},
 	} {

@@ -9,8 +9,8 @@ import (
 
 // checkCommit tests the member of an OffsetCommit or TxnOffsetCommit, one code per partition: UNKNOWN_MEMBER_ID, or
 // STALE_MEMBER_EPOCH for an epoch above the member's, or below it for a partition the member has been given since
-// (KIP-1251); a classic member gets ILLEGAL_GENERATION instead. Without members or a member (transactions) anybody may
-// commit.
+// (KIP-1251). A classic member gets ILLEGAL_GENERATION instead, and for all partitions, as in a classic group. Without
+// members or a member (transactions) anybody may commit.
 func (c *consumerGroup) checkCommit(in *CommitIn) []*kerr.Error {
 	codes := make([]*kerr.Error, len(in.TPs))
 	if in.Generation < 0 && len(c.state.members) == 0 {
@@ -34,12 +34,8 @@ func (c *consumerGroup) checkCommit(in *CommitIn) []*kerr.Error {
 			}
 		}
 	}
-	if m != nil && m.isClassic() {
-		for i, code := range codes {
-			if code != nil {
-				codes[i] = kerr.IllegalGeneration
-			}
-		}
+	if m != nil && m.isClassic() && slices.Contains(codes, kerr.StaleMemberEpoch) {
+		fill(codes, kerr.IllegalGeneration)
 	}
 	return codes
 }

@@ -233,6 +233,19 @@ func TestCommitsInMixedGroup(t *testing.T) {
 	}
 }
 
+func TestStaleCommitOfClassicMemberFailsWhole(t *testing.T) {
+	w, old := mixed(t, MigrationBidirectional, asks(""), "")
+	for _, pid := range []int64{-1, 7} {
+		in := commitOf(old.out.Member, 1) // since then it has had two of the four partitions
+		in.PID = pid
+		var got []*kerr.Error
+		w.m.Commit(in, func(codes []*kerr.Error, _ uint64) { got = codes })
+		if want := all4(kerr.IllegalGeneration); !slices.Equal(got, want[:]) || !w.group("g").offsets.none() {
+			t.Errorf("producer id %d: %v", pid, got)
+		}
+	}
+}
+
 func TestClassicMemberTimesOut(t *testing.T) {
 	for name, c := range map[string]struct {
 		owes    func(w *world, old *joined)

@@ -19,5 +19,8 @@ func groupExpectations() []expectation {
 		{"group-mixed", []string{"standard assignor with user data: *. A join"}, "code 69, *", "code 0, *", 1,
 			"A group with one of the four standard assignors is upgraded even if its assignments carry user data, as " +
 				"those of librdkafka's cooperative-sticky do. Kafka takes any user data for a custom assignor."},
+		{"group-mixed", []string{"downgrade during a rebalance: *. X heartbeat *"}, "code 22", "code 27", 1,
+			"A group is downgraded when its rebalance has ended. Kafka does it at once, so that a classic member that " +
+				"is still at an older epoch loses its partitions without a commit."},
 	}
 }

@@ -165,7 +165,7 @@ func (m *move) goneOn() (err error) {
 		func(c *mover) error { return c.pay("moved-bob", "sekali", 4, false) },
 		func(c *mover) error { return c.process("moved-processors", 6) },
 		func(c *mover) error { return c.fillTable("sekali", 3) },
-		(*mover).dropDuplicates,
+		(*mover).dropDuplicates, m.live.beat, (*mover).mix,
 		func(c *mover) error { return c.commit("moved-readers", 23) })
 	if err != nil {
 		return err
@@ -234,6 +234,8 @@ func (m *move) back() (err error) {
 		{class: "GetOffsetShell", args: "--bootstrap-server {B} --topic moved-zstd --time latest", want: []string{`^moved-zstd:0:2300$`}},
 		{class: groupTool, args: "--bootstrap-server {B} --describe --group moved-readers",
 			want: []string{`moved-readers\s+moved-none\s+0\s+23\s+2300\s+2277`}},
+		{class: groupTool, args: "--bootstrap-server {B} --describe --group moved-live",
+			want: []string{`moved-live\s+moved-payments\s+0\s+3\s`, `moved-live\s+moved-payments\s+1\s+2\s`}},
 		{class: "consumer.ConsoleConsumer", args: read, want: []string{`^moved-bob sekali 3$`}},
 	}, "{B}", m.now.addr)
 }

@@ -241,10 +241,38 @@ func (l *live) beat(m *mover) error {
 	l.epoch = r.MemberEpoch
 	o := kmsg.NewPtrOffsetCommitRequest()
 	o.Version, o.Group, o.MemberID, o.Generation = 9, r.Group, r.MemberID, l.epoch
-	t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Offset = 3
-	t.Topic, t.Partitions = "moved-payments", append(t.Partitions, p)
-	o.Topics = append(o.Topics, t)
+	return m.commitAs(o, 0, 3)
+}
+
+// mix adds a classic member to the group of live, and commits an offset as that member.
+func (m *mover) mix() error {
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Group, join.ProtocolType, join.InstanceID = "moved-live", "consumer", kmsg.StringPtr("classic")
+	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 300_000, 300_000
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription("moved-payments")}}
+	joined, err := join.RequestWith(m.ctx, m.cl)
+	if err != nil {
+		return err
+	}
+	if joined.ErrorCode != 0 || joined.LeaderID != "" {
+		return fmt.Errorf("the group is not mixed: code %d, leader %q", joined.ErrorCode, joined.LeaderID)
+	}
+	o := kmsg.NewPtrOffsetCommitRequest()
+	o.Version, o.Group, o.MemberID, o.Generation = 8, join.Group, joined.MemberID, joined.Generation
+	return m.commitAs(o, 1, 2)
+}
+
+// commitAs sends a member's commit of one offset in moved-payments.
+func (m *mover) commitAs(o *kmsg.OffsetCommitRequest, partition int32, offset int64) error {
+	c, err := rawclient.Dial(m.addr)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	p := kmsg.NewOffsetCommitRequestTopicPartition()
+	p.Partition, p.Offset = partition, offset
+	o.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: "moved-payments", Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
 	resp, err := c.Call(o)
 	if err != nil {
 		return err

@@ -81,6 +81,7 @@ var groupSettingRows = []tableRow{
 		a.configure("session not above heartbeat", false, change{opSet, ownSession, "900"}, change{opSet, ownHeartbeat, "900"})
 		a.configure("append to no list", false, change{opAppend, ownSession, "1"})
 		a.configure("append", false, change{opAppend, "streams.rack.aware.assignment.tags", "a,b"})
+		a.configure("set a list", false, change{opSet, "streams.rack.aware.assignment.tags", "a,b"})
 		a.configure("subtract", false, change{opSubtract, "streams.rack.aware.assignment.tags", "a"})
 		a.listed()
 		a.configure("delete", false, change{opDelete, "streams.rack.aware.assignment.tags", "null"})
@@ -88,6 +89,17 @@ var groupSettingRows = []tableRow{
 		resp, _ := ask[*kmsg.IncrementalAlterConfigsResponse](a.s,
 			incremental(resourceGroup, "", false, change{opSet, ownSession, "50000"}))
 		a.see("no name", "code %d", resp.Resources[0].ErrorCode)
+	}},
+	{"replace", func(a *actor) {
+		a.configure("set", false, change{opSet, ownSession, "50000"})
+		for _, beat := range []string{"x", "1000"} {
+			r := kmsg.NewPtrAlterConfigsRequest()
+			r.Version, r.Resources = 2, []kmsg.AlterConfigsRequestResource{{ResourceType: resourceGroup, ResourceName: a.id,
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: ownHeartbeat, Value: &beat}}}}
+			resp, _ := ask[*kmsg.AlterConfigsResponse](a.s, r)
+			a.applied()
+			a.see("with "+beat, "code %d, then%s", resp.Resources[0].ErrorCode, a.ownSettings())
+		}
 	}},
 	{"values", func(a *actor) {
 		for _, setting := range [][]string{
@@ -204,6 +216,21 @@ var mixedRows = []tableRow{
 		a.member("Y").static("i").join("range").sync().beat()
 		a.group(5)
 	}},
+	{"upgrade during a rebalance", func(a *actor) {
+		x, m := a.member("X").owner("range", nil), a.newMember("A")
+		x.join("range")
+		m.send("join", m.full())
+		x.sync().rejoin().beat()
+		m.send("assigned", m.same())
+	}},
+	{"downgrade during a rebalance", func(a *actor) {
+		x, m := a.mixed()
+		a.member("Y").join("range").sync()
+		r := m.same()
+		r.MemberEpoch = -1
+		m.send("leave", r)
+		x.beat()
+	}},
 	{"custom assignor", func(a *actor) {
 		x, m := a.member("X").owner("custom", []byte{1}), a.newMember("A")
 		m.send("join", m.full())
@@ -251,6 +278,11 @@ var mixedRows = []tableRow{
 				a.commitOffset(3, a.id, a.pid, a.epoch, epoch, id)
 			}
 		}
+		a.commit(9, a.id, x.id, x.generation-1, func(r *kmsg.OffsetCommitRequest) {
+			lost := r.Topics[0].Partitions[0]
+			lost.Partition = 1
+			r.Topics[0].Partitions = append(r.Topics[0].Partitions, lost)
+		})
 		a.committed(a.id).end(true).committed(a.id)
 	}},
 }

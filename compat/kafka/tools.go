@@ -69,6 +69,12 @@ func toolRuns() []tool {
 			"--add-config consumer.session.timeout.ms=50000", want: []string{`^Completed updating config for group slow\.$`}},
 		{class: "ConfigCommand", args: "--bootstrap-server {B} --describe --entity-type groups",
 			want: []string{`consumer\.session\.timeout\.ms=50000 sensitive=false synonyms=\{DYNAMIC_GROUP_CONFIG:`}},
+		{class: "ConfigCommand", args: "--bootstrap-server {B} --alter --entity-type groups --entity-name slow " +
+			"--add-config consumer.session.timeout.ms=60001", fails: true, want: []string{`max\.session\.timeout\.ms \(60000\)`}},
+		{class: "ConfigCommand", args: "--bootstrap-server {B} --alter --entity-type groups --entity-name slow " +
+			"--delete-config consumer.session.timeout.ms", want: []string{`^Completed updating config for group slow\.$`}},
+		{class: "ConfigCommand", args: "--bootstrap-server {B} --describe --all --entity-type groups --entity-name slow",
+			want: []string{`consumer\.session\.timeout\.ms=1500 sensitive=false synonyms=\{STATIC_BROKER_CONFIG:group\.`}},
 		{class: "ConsoleProducer", args: "--bootstrap-server {B} --topic tooled --reader-property parse.key=true " +
 			"--reader-property key.separator=: --reader-property parse.headers=true --compression-codec zstd",
 			input: "h:1\ta:first\nh:2\ta:second\nh:3\ta:third\nh:4\ta:fourth\n"},
