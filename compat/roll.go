@@ -99,16 +99,17 @@ func (f *fleet) rollBothWays(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.await(ctx, "classic"); err != nil {
+	if err := f.await(ctx, 0); err != nil {
 		return fmt.Errorf("before the roll: %w", err)
 	}
 	for _, step := range []struct {
-		instance       int
-		protocol, want string
-		kill           bool
+		instance int
+		protocol string
+		upgraded int // instances of the consumer protocol afterwards
+		kill     bool
 	}{
-		{0, "consumer", "consumer", false}, {1, "consumer", "consumer", true}, {2, "consumer", "consumer", false},
-		{0, "classic", "consumer", false}, {1, "classic", "consumer", false}, {2, "classic", "classic", true},
+		{0, "consumer", 1, false}, {1, "consumer", 2, true}, {2, "consumer", 3, false},
+		{0, "classic", 2, false}, {1, "classic", 1, false}, {2, "classic", 0, true},
 	} {
 		err := f.stop(step.instance)
 		if err == nil && step.kill {
@@ -118,7 +119,7 @@ func (f *fleet) rollBothWays(ctx context.Context) error {
 			err = f.start(ctx, step.instance, step.protocol)
 		}
 		if err == nil {
-			err = f.await(ctx, step.want)
+			err = f.await(ctx, step.upgraded)
 		}
 		if err != nil {
 			return fmt.Errorf("instance %d to the %s protocol: %w", step.instance, step.protocol, err)
@@ -202,9 +203,11 @@ func (f *fleet) stop(i int) error {
 	return nil
 }
 
-// await waits until every instance has its share of the partitions and has committed with it, in a group of this type.
-func (f *fleet) await(ctx context.Context, kind string) error {
+// await waits until every instance has its share of the partitions and has committed with it, and the coordinator
+// reports so many members of the consumer protocol.
+func (f *fleet) await(ctx context.Context, upgraded int) error {
 	var since [rollInstances]int
+	var described error
 	for ; ; time.Sleep(50 * time.Millisecond) {
 		f.mu.Lock()
 		shares, busy, failed := map[*instance]int{}, 0, len(f.failures) > 0
@@ -223,24 +226,37 @@ func (f *fleet) await(ctx context.Context, kind string) error {
 		case failed:
 			return errors.New("an instance has failed")
 		case ctx.Err() != nil:
-			return fmt.Errorf("%d instances at work, %d with partitions: %w", busy, len(shares), ctx.Err())
-		case busy == rollInstances && f.groupType(ctx) == kind:
-			return nil
+			return fmt.Errorf("%d instances at work, %d with partitions: %w", busy, len(shares),
+				errors.Join(ctx.Err(), described))
+		case busy == rollInstances:
+			if described = f.checkMembers(ctx, upgraded); described == nil {
+				return nil
+			}
 		}
 	}
 }
 
-// groupType is "" while the coordinator cannot tell.
-func (f *fleet) groupType(ctx context.Context) string {
-	described, err := f.on.bench.ref.admin.DescribeConsumerGroups(ctx, rollGroup)
-	g, found := described[rollGroup]
-	switch {
-	case errors.Is(g.Err, kerr.GroupIDNotFound):
-		return "classic"
-	case err == nil && found && g.Err == nil:
-		return "consumer"
+// checkMembers checks that the group is classic if no instance is upgraded, and else has a member of the right
+// protocol for each.
+func (f *fleet) checkMembers(ctx context.Context, upgraded int) error {
+	ref, err := newReference(f.on.bench.ref.bootstrap) // an older client keeps dialling a killed coordinator
+	if err != nil {
+		return err
 	}
-	return ""
+	defer ref.close()
+	described, err := ref.admin.DescribeConsumerGroups(ctx, rollGroup)
+	g, n := described[rollGroup], 0
+	if upgraded == 0 && errors.Is(g.Err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	for _, m := range g.Members {
+		n += int(m.MemberType) // 0 is classic, 1 is consumer
+	}
+	if upgraded == 0 || n != upgraded || len(g.Members) != rollInstances {
+		return errors.Join(err, g.Err,
+			fmt.Errorf("a consumer group of %d members, %d of them upgraded; want %d", len(g.Members), n, upgraded))
+	}
+	return nil
 }
 
 // drained waits until the group has committed all that was written.
