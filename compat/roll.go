@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -64,7 +65,7 @@ func (on *cluster) roll(ctx context.Context, c *client) (string, error) {
 	if err = errors.Join(err, <-fed); err == nil {
 		err = f.drained(ctx, written)
 	}
-	for i := range f.running {
+	for i := range slices.Backward(f.running[:]) { // the static one last: the others would wait for its session to end
 		err = errors.Join(err, f.stop(i))
 	}
 	if err = errors.Join(err, errors.Join(f.failures...)); err == nil {
