@@ -160,12 +160,12 @@ func (m *move) opened() error {
 
 // goneOn writes with the ids and groups that Kafka knew, one of which has left a transaction open there.
 func (m *move) goneOn() (err error) {
-	m.seen, err = m.visit(
+	m.seen, err = m.visit((*mover).mix,
 		func(c *mover) error { return c.write("sekali", 300) },
 		func(c *mover) error { return c.pay("moved-bob", "sekali", 4, false) },
 		func(c *mover) error { return c.process("moved-processors", 6) },
 		func(c *mover) error { return c.fillTable("sekali", 3) },
-		(*mover).dropDuplicates, m.live.beat, (*mover).mix,
+		(*mover).dropDuplicates,
 		func(c *mover) error { return c.commit("moved-readers", 23) })
 	if err != nil {
 		return err
