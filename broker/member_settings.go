@@ -129,6 +129,10 @@ var sharedSettings = []string{
 	"auto.create.topics.enable", "delete.topic.enable", "num.partitions",
 	"offsets.retention.minutes", "offsets.topic.num.partitions",
 	"producer.id.expiration.ms", "sekali.producers.max", "sekali.cluster.silence.ms",
+	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
+	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms",
+	"group.consumer.max.heartbeat.interval.ms", "group.consumer.min.assignment.interval.ms",
+	"group.consumer.max.assignment.interval.ms",
 	"group.consumer.migration.policy", moveRateSetting, rebalanceSetting, rebalanceIntervalSetting,
 }
 
