@@ -74,11 +74,11 @@ func (o *observer) Observe(delta int32, key, value []byte, headers batch.Headers
 	var id, request []byte
 	times, strict := 0, false
 	for name, v, ok := headers.Next(); ok; name, v, ok = headers.Next() {
-		switch string(name) {
-		case o.Header:
+		switch { // a switch on string(name) would copy it
+		case string(name) == o.Header:
 			id = v
 			times++
-		case RequestHeader:
+		case string(name) == RequestHeader:
 			request, strict = v, true
 		}
 	}

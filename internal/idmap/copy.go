@@ -26,7 +26,7 @@ func (t *Table) Runs(from, to int64) (runs []Run) {
 		end = min(end, to)
 		c, i := t.settledAt(from)
 		before := len(all)
-		all, from = appendRemembered(all, c.entries[i:end-c.first]), end
+		all, from = c.appendRemembered(all, i, int(end-c.first)), end
 		switch n := len(runs); {
 		case len(all) == before:
 		case n > 0 && runs[n-1].Stamp == when:
@@ -43,22 +43,13 @@ func (t *Table) Txns() (txns []Txn) {
 	for _, pid := range slices.Sorted(maps.Keys(t.txns)) {
 		x := Txn{Producer: t.txns[pid].Producer}
 		for _, c := range t.txns[pid].chunks {
-			x.Entries = appendRemembered(x.Entries, c.entries)
+			x.Entries = c.appendRemembered(x.Entries, 0, len(c.items))
 		}
 		if len(x.Entries) > 0 {
 			txns = append(txns, x)
 		}
 	}
 	return txns
-}
-
-func appendRemembered(dst, entries []Entry) []Entry {
-	for i := range entries {
-		if !entries[i].forgotten() {
-			dst = append(dst, entries[i])
-		}
-	}
-	return dst
 }
 
 // Restore enters what Runs and Txns have copied.
@@ -82,5 +73,5 @@ func (t *Table) OldestOffset() int64 {
 		return -1
 	}
 	c, i := t.settledAt(t.head)
-	return c.entries[i].Offset
+	return c.offset(i)
 }

@@ -1,9 +1,6 @@
 package idmap
 
-import (
-	"math"
-	"sort"
-)
+import "sort"
 
 // Expire forgets the oldest ids as long as they were settled by cutoffMs, at most budget of them. It reports whether
 // more are due.
@@ -55,10 +52,10 @@ func (t *Table) Shrink(limit int, cutoffMs int64) (early int) {
 func (t *Table) forgetUpTo(position int64) {
 	c, from := t.settledAt(t.head)
 	for to := int(position - c.first); from < to; from += touchAhead {
-		sum, end := uint64(0), min(from+touchAhead, to)
+		sum, end := byte(0), min(from+touchAhead, to)
 		for i := from; i < end; i++ {
-			hash := c.entries[i].Digest.hash()
-			sum += t.shardOf(hash).touch(tag(hash))
+			hash := c.items[i].digest.hash()
+			sum += t.shardOf(hash).touch(hash)
 		}
 		t.touched = sum
 		for i := from; i < end; i++ {
@@ -74,23 +71,14 @@ func (t *Table) ForgetBelow(offset int64) {
 		if c == nil || c.low >= offset {
 			continue
 		}
-		for i := range c.entries {
-			if c.entries[i].Offset < offset {
+		for i := range c.items {
+			if c.offset(i) < offset {
 				t.forget(c, i)
 			}
 		}
 		c.findLow()
 	}
 	t.skipForgotten()
-}
-
-func (c *chunk) findLow() {
-	c.low = math.MaxInt64
-	for i := range c.entries {
-		if e := &c.entries[i]; !e.forgotten() {
-			c.low = min(c.low, e.Offset)
-		}
-	}
 }
 
 // Floor returns an offset below which no id is remembered or pending: as a rule the lowest one, and end if the table
@@ -124,7 +112,7 @@ func (t *Table) SettledBy(offset int64) (Stamp, bool) {
 	}
 	n := sort.Search(int(t.tail-t.head), func(i int) bool {
 		c, at := t.settledAt(t.head + int64(i))
-		return max(c.entries[at].Offset, ^c.entries[at].Offset) >= offset
+		return c.offset(at) >= offset
 	})
 	when, _ := t.stampAt(t.head + int64(max(n-1, 0)))
 	return when, true

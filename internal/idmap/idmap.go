@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// BytesPerID is the memory that is reserved for one id: its Entry, and its share of the index.
+	// BytesPerID is the memory that is reserved for one id: the most that its entry and its share of the index take.
 	BytesPerID = 48
 	// MaxIDsDefault is the default of Config.MaxIDs.
 	MaxIDsDefault = 500_000
@@ -76,14 +76,12 @@ func contentOf(key, value, request []byte) uint64 {
 	return xxhash.Sum64(b[:])
 }
 
-// Entry is one stored id. It has no pointer, so the collector does not scan the table.
+// Entry is one stored id.
 type Entry struct {
 	Digest  Digest
 	Content uint64
-	Offset  int64 // in a table, the complement of the offset once the id is forgotten
+	Offset  int64
 }
-
-func (e *Entry) forgotten() bool { return e.Offset < 0 }
 
 // Stamp is when ids were settled.
 type Stamp struct {

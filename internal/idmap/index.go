@@ -1,6 +1,8 @@
 package idmap
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"sekali/internal/check"
@@ -8,100 +10,220 @@ import (
 
 const (
 	shardCount = 256 // a shard of a table of ten million ids is resized in well under a millisecond
-	homesMin   = 8
-	spareSlots = 16 // after the last home, for what is pushed beyond it
-)
 
-// shard is a part of the index: linear probing in ascending order, so that a miss ends as early as a hit. A slot holds
-// 32 bits of the hash above a ref, or 0. Between 3/5 and 4/5 of a growing shard's homes are used.
-type shard struct {
-	slots    []uint64
-	n, homes uint32
-}
+	bucketSlots        = 12
+	fillMin, fillMax   = 7, 10 // the used slots of a growing shard's average bucket
+	widthMin, widthMax = 4, 7  // the bytes of a word
+)
 
 // ref is the place of an entry: the number of its chunk above its position there.
 type ref uint32
 
-// tag is the upper half of the slots of a hash. It is never 0.
-func tag(hash uint64) uint64 { return (hash>>32 | 1) << 32 }
-
-func sameTag(slot, tag uint64) bool { return slot>>32 == tag>>32 }
-
-func (s *shard) home(tag uint64) int { return int(tag >> 32 * uint64(s.homes) >> 32) }
-
-// seek returns the first position whose slot is empty or not below the tag; it may be len(slots).
-func (s *shard) seek(tag uint64) int {
-	i := s.home(tag)
-	for i < len(s.slots) && s.slots[i]-1 < tag-1 {
-		i++
-	}
-	return i
+// shard is a part of the index: buckets with linear probing. A slot holds a key, which is the top bits of the hash, and
+// a ref. The key's low byte is the slot's tag; the rest of it stands above the ref in the slot's word.
+//
+// Words are as narrow as the table's refs allow: 4 bytes up to about two million ids, which makes a bucket one cache
+// line, and one more for each factor of 16. A key then lets at most one miss in 64 through to an entry, whose digest
+// decides.
+type shard struct {
+	bytes            []byte // each bucket: its control, then the words
+	n, buckets       int
+	widenAt          int // a number of chunks
+	width, stride    int // the bytes of a word, and of a bucket
+	keyBits, refBits uint8
 }
 
-// touch loads the home slot of a tag. Loads that do not depend on each other wait for memory side by side.
-func (s *shard) touch(tag uint64) uint64 {
-	if i := s.home(tag); i < len(s.slots) {
-		return s.slots[i]
+// control begins a bucket: the tags, and a uint32 that counts the used slots, which are the first ones, and above them
+// the slots that passed this bucket because it was full.
+type control [controlBytes]byte
+
+const (
+	controlBytes = bucketSlots + 4
+	onePassed    = 16
+)
+
+func (h *control) counts() uint32 { return binary.LittleEndian.Uint32(h[bucketSlots:]) }
+func (h *control) used() int      { return int(h.counts() % onePassed) }
+func (h *control) passed() bool   { return h.counts() >= onePassed }
+func (h *control) count(by int) {
+	binary.LittleEndian.PutUint32(h[bucketSlots:], h.counts()+uint32(by))
+}
+
+// candidates compares all tags at once. The result has a bit for each slot with the tag, and may have others.
+func (h *control) candidates(tag byte) uint64 {
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	all := ones * uint64(tag)
+	low, high := binary.LittleEndian.Uint64(h[:])^all, binary.LittleEndian.Uint64(h[8:])^all
+	return (low-ones)&^low&tops>>7 | (high-ones)&^high&(tops>>32)>>6
+}
+
+// firstCandidate returns the slot of the lowest bit of candidates.
+func firstCandidate(set uint64) int {
+	bit := bits.TrailingZeros64(set)
+	return bit>>3 | bit&1<<3
+}
+
+// newShard returns the shard with an index, without buckets, for a table that has so many chunks. Shards widen one by
+// one over the last quarter of their refs, so that no batch pays for all of them.
+func newShard(index, chunks int) shard {
+	for width := widthMin; ; width++ {
+		refBits := min(4*width+5, 32)
+		widenAt := 1 << (refBits - chunkBits)
+		if width < widthMax {
+			widenAt -= index * (widenAt / 4 / shardCount)
+		}
+		if chunks < widenAt {
+			return shard{widenAt: widenAt, width: width, stride: controlBytes + bucketSlots*width,
+				keyBits: uint8(8 + 8*width - refBits), refBits: uint8(refBits)}
+		}
+		check.That(width < widthMax, "idmap: the table has too many chunks")
+	}
+}
+
+func (s *shard) key(hash uint64) uint64 { return hash >> (-s.keyBits & 63) }
+
+func (s *shard) word(key uint64, r ref) uint64 { return key>>8<<(s.refBits&63) | uint64(r) }
+
+// Buckets are named by their offset in bytes.
+
+func (s *shard) home(key uint64) int { return int(key*uint64(s.buckets)>>(s.keyBits&63)) * s.stride }
+
+func (s *shard) next(b int) int {
+	if b += s.stride; b < len(s.bytes) {
+		return b
 	}
 	return 0
 }
 
-// makeRoom prepares for one insertion; positions do not outlast it.
-func (s *shard) makeRoom() {
-	if uint64(s.n+1)*5 > uint64(s.homes)*4 {
-		s.resize(s.n + 1)
-	}
+func (s *shard) control(b int) *control { return (*control)(s.bytes[b : b+controlBytes]) }
+
+// load returns the word of slot i of a bucket, from the eight bytes that end with it.
+func (s *shard) load(b, i int) uint64 {
+	end := b + controlBytes + (i+1)*s.width
+	return binary.LittleEndian.Uint64(s.bytes[end-8:end]) >> (uint(-8*s.width) & 63)
 }
 
-// insert puts a slot at a position that seek returned for its tag, or at one after it among those of that tag.
-func (s *shard) insert(i int, slot uint64) {
-	for s.n++; i < len(s.slots); i++ {
-		if slot, s.slots[i] = s.slots[i], slot; slot == 0 {
-			return
+// store writes a word as two halves that may overlap.
+func (s *shard) store(b, i int, word uint64) {
+	at, more := b+controlBytes+i*s.width, s.width-4
+	p := s.bytes[at : at+s.width]
+	binary.LittleEndian.PutUint32(p, uint32(word))
+	binary.LittleEndian.PutUint32(p[more:], uint32(word>>(uint(8*more)&63)))
+}
+
+func (s *shard) keyOf(tag byte, word uint64) uint64 { return word>>(s.refBits&63)<<8 | uint64(tag) }
+
+func (s *shard) refOf(word uint64) ref { return ref(word & (1<<(s.refBits&63) - 1)) }
+
+// touch loads from the home of a hash. Loads that do not depend on each other wait for memory side by side.
+func (s *shard) touch(hash uint64) byte {
+	if b := s.home(s.key(hash)); b < len(s.bytes) {
+		return s.bytes[b]
+	}
+	return 0
+}
+
+// copies returns the entries with a digest, in no fixed order, until the next call.
+func (t *Table) copies(d Digest, hash uint64) []ref {
+	s, found := t.shardOf(hash), t.found[:0]
+	key := s.key(hash)
+	for b, left := s.home(key), s.buckets; left > 0; b, left = s.next(b), left-1 {
+		h := s.control(b)
+		for set := h.candidates(byte(key)); set != 0; set &= set - 1 {
+			i := firstCandidate(set)
+			if word := s.load(b, i); i < h.used() && s.keyOf(h[i], word) == key {
+				if c, at := t.at(s.refOf(word)); c.items[at].digest == d {
+					found = append(found, c.ref(at))
+					t.found = found
+				}
+			}
+		}
+		if !h.passed() {
+			break
 		}
 	}
-	s.push(slot)
+	return found
 }
 
-// push adds a slot after the last, without the spare capacity that append would leave.
-func (s *shard) push(slot uint64) {
-	if len(s.slots) == cap(s.slots) {
-		s.slots = append(make([]uint64, 0, len(s.slots)+spareSlots), s.slots...)
+// index enters an entry.
+func (t *Table) index(hash uint64, r ref) {
+	s := t.shardOf(hash)
+	if len(t.chunks) >= s.widenAt {
+		t.widen(int(hash % shardCount))
 	}
-	s.slots = append(s.slots, slot)
+	if s.n++; s.n > s.buckets*fillMax {
+		s.resize()
+	}
+	key := s.key(hash)
+	s.put(key, s.word(key, r))
 }
 
-func (s *shard) remove(tag uint64, r ref) {
-	i := s.seek(tag)
-	for i < len(s.slots) && s.slots[i] != tag|uint64(r) {
-		i++
+// put fills the first free slot from a key's home on.
+func (s *shard) put(key, word uint64) {
+	for b := s.home(key); ; b = s.next(b) {
+		h := s.control(b)
+		if i := h.used(); i < bucketSlots {
+			h.count(1)
+			h[i] = byte(key)
+			s.store(b, i, word)
+			return
+		}
+		h.count(onePassed)
 	}
-	check.That(i < len(s.slots), "idmap: an entry is not in the index")
-	for ; i+1 < len(s.slots) && s.slots[i+1] != 0 && s.home(s.slots[i+1]) <= i; i++ {
-		s.slots[i] = s.slots[i+1]
+}
+
+func (s *shard) remove(hash uint64, r ref) {
+	key := s.key(hash)
+	word := s.word(key, r)
+	for b := s.home(key); ; b = s.next(b) {
+		h := s.control(b)
+		for set := h.candidates(byte(key)); set != 0; set &= set - 1 {
+			if i, last := firstCandidate(set), h.used()-1; i <= last && s.load(b, i) == word {
+				h.count(-1)
+				h[i] = h[last]
+				s.store(b, i, s.load(b, last))
+				if s.n--; s.n < 3*s.buckets && s.buckets > 4 {
+					s.resize()
+				}
+				return
+			}
+		}
+		check.That(h.passed(), "idmap: an entry is not in the index")
+		h.count(-onePassed)
 	}
-	s.slots[i] = 0
-	if s.n--; s.n < s.homes/4 && s.homes > 4*spareSlots {
-		s.resize(s.n)
-	}
+}
+
+// allocate gives the shard empty buckets for n slots, and as many more as fit the memory that it gets.
+func (s *shard) allocate() {
+	s.bytes = slices.Grow([]byte(nil), (s.n/fillMin+1)*s.stride)
+	s.buckets = cap(s.bytes) / s.stride
+	s.bytes = s.bytes[:s.buckets*s.stride]
 }
 
 // resize makes room for n slots. It reads no entry.
-func (s *shard) resize(n uint32) {
-	old := s.slots
-	s.slots = slices.Grow([]uint64(nil), max(int(n)*5/3, homesMin)+spareSlots)
-	s.slots = s.slots[:cap(s.slots)]
-	s.homes = uint32(len(s.slots) - spareSlots)
-	next := 0
-	for _, slot := range old {
-		if slot == 0 {
-			continue
+func (s *shard) resize() {
+	old := *s
+	s.allocate()
+	for b := 0; b < len(old.bytes); b += old.stride {
+		h := old.control(b)
+		for i, tag := range h[:h.used()] {
+			word := old.load(b, i)
+			s.put(old.keyOf(tag, word), word)
 		}
-		if next = max(next, s.home(slot)); next < len(s.slots) {
-			s.slots[next] = slot
-		} else {
-			s.push(slot)
-		}
-		next++
 	}
+}
+
+// widen rebuilds a shard with wider words. Their keys are longer too, so it reads the digests.
+func (t *Table) widen(index int) {
+	old, s := &t.shards[index], newShard(index, len(t.chunks))
+	s.n = old.n
+	s.allocate()
+	for b := 0; b < len(old.bytes); b += old.stride {
+		for i := range old.control(b).used() {
+			c, at := t.at(old.refOf(old.load(b, i)))
+			key := s.key(c.items[at].digest.hash())
+			s.put(key, s.word(key, c.ref(at)))
+		}
+	}
+	*old = s
 }

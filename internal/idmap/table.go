@@ -1,36 +1,14 @@
 package idmap
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"sort"
 )
 
-const (
-	chunkBits = 10
-	chunkLen  = 1 << chunkBits
-
-	// touchAhead is how many ids have their slots loaded before the first of them is looked at.
-	touchAhead = 32
-)
-
-// chunk holds up to chunkLen entries: settled ones, or pending ones of one transaction.
-type chunk struct {
-	entries []Entry
-	marks   []mark // of settled entries
-	txn     *txn   // of pending entries
-	first   int64  // the position of entries[0] among all settled ones
-	low     int64  // no remembered entry has a lower offset
-	number  uint32
-}
-
-// mark dates the entries of a chunk from the mark before it up to end.
-type mark struct {
-	second  uint32
-	end     uint16
-	guessed bool
-}
-
-func (m mark) stamp() Stamp { return Stamp{m.second, m.guessed} }
+// touchAhead is how many ids have their slots loaded before the first of them is looked at.
+const touchAhead = 32
 
 // Table is the ids of one partition. Settled ones stand in a queue in the order of settling and leave from its head; a
 // position counts them from the table's creation. The zero value is empty.
@@ -46,7 +24,8 @@ type Table struct {
 	pending    int // entries in txns
 	n          int // remembered ids
 
-	touched uint64 // keeps the loads of touch from being optimised away
+	found   []ref // for copies
+	touched byte  // keeps the loads of touch from being optimised away
 }
 
 // Len is the number of ids that are remembered or pending.
@@ -60,12 +39,7 @@ func (t *Table) Positions() (head, tail int64) { return t.head, t.tail }
 
 func (t *Table) shardOf(hash uint64) *shard { return &t.shards[hash%shardCount] }
 
-func (t *Table) at(r ref) (*chunk, *Entry) {
-	c := t.chunks[r>>chunkBits]
-	return c, &c.entries[r%chunkLen]
-}
-
-func (c *chunk) ref(i int) ref { return ref(c.number<<chunkBits) | ref(i) }
+func (t *Table) at(r ref) (*chunk, int) { return t.chunks[r>>chunkBits], int(r % chunkLen) }
 
 // settledAt returns the chunk of a position between head and tail, and the place in it.
 func (t *Table) settledAt(position int64) (*chunk, int) {
@@ -89,19 +63,14 @@ func (t *Table) freeChunk(c *chunk) {
 	t.unused = append(t.unused, c.number)
 }
 
-func (c *chunk) add(e Entry) ref {
-	c.entries, c.low = append(c.entries, e), min(c.low, e.Offset)
-	return c.ref(len(c.entries) - 1)
-}
-
 // touch loads the slots of the ids from i on, each time that i has used up those loaded before.
 func (t *Table) touch(ids []ID, i int) {
 	if i%touchAhead != 0 {
 		return
 	}
-	sum := uint64(0)
+	sum := byte(0)
 	for j := i; j < min(i+touchAhead, len(ids)); j++ {
-		sum += t.shardOf(ids[j].hash).touch(tag(ids[j].hash))
+		sum += t.shardOf(ids[j].hash).touch(ids[j].hash)
 	}
 	t.touched = sum
 }
@@ -116,26 +85,32 @@ type Hit struct {
 	Needs int64
 }
 
-// Find calls fn for each copy of each id, with the id's place in ids. There are several only where the log had
-// duplicates before ids were switched on, or where this table remembers an id longer than the leader's did.
+// Find calls fn for each copy of each id, by ascending offset, with the id's place in ids. There are several only where
+// the log had duplicates before ids were switched on, or where this table remembers an id longer than the leader's did.
 func (t *Table) Find(ids []ID, fn func(i int, h Hit)) {
 	if t.n == 0 {
 		return
 	}
 	for i := range ids {
 		t.touch(ids, i)
-		s, tag := t.shardOf(ids[i].hash), tag(ids[i].hash)
-		for j := s.seek(tag); j < len(s.slots) && sameTag(s.slots[j], tag); j++ {
-			r := ref(s.slots[j])
-			switch c, e := t.at(r); {
-			case e.Digest != ids[i].Digest:
-			case c.txn != nil:
-				fn(i, Hit{Entry: *e, Pending: true, Producer: c.txn.Producer, Needs: e.Offset})
-			default:
-				fn(i, Hit{Entry: *e, Needs: max(e.Offset, t.markerOf(c.first+int64(r%chunkLen)))})
+		copies := t.copies(ids[i].Digest, ids[i].hash)
+		if len(copies) > 1 {
+			slices.SortFunc(copies, func(a, b ref) int { return cmp.Compare(t.offsetOf(a), t.offsetOf(b)) })
+		}
+		for _, r := range copies {
+			c, at := t.at(r)
+			if e := c.entry(at); c.txn != nil {
+				fn(i, Hit{Entry: e, Pending: true, Producer: c.txn.Producer, Needs: e.Offset})
+			} else {
+				fn(i, Hit{Entry: e, Needs: max(e.Offset, t.markerOf(c.first+int64(at)))})
 			}
 		}
 	}
+}
+
+func (t *Table) offsetOf(r ref) int64 {
+	c, i := t.at(r)
+	return c.offset(i)
 }
 
 // Add settles the ids of a batch outside transactions that is stored at a base offset.
@@ -152,7 +127,7 @@ func (id *ID) entry(base int64) Entry { return Entry{id.Digest, id.Content, base
 func (t *Table) settle(e Entry, hash uint64, when Stamp) {
 	if t.tail%chunkLen == 0 {
 		c := t.newChunk()
-		c.first, c.entries = t.tail, make([]Entry, 0, chunkLen)
+		c.first, c.items = t.tail, make([]item, 0, chunkLen)
 		t.queue = append(t.queue, c)
 	}
 	c := t.queue[len(t.queue)-1]
@@ -161,35 +136,32 @@ func (t *Table) settle(e Entry, hash uint64, when Stamp) {
 	if n := len(c.marks); n == 0 || c.marks[n-1].stamp() != when {
 		c.marks = append(c.marks, mark{second: when.Second, guessed: when.Guessed})
 	}
-	c.marks[len(c.marks)-1].end = uint16(len(c.entries))
+	c.marks[len(c.marks)-1].end = uint16(len(c.items))
 
-	s, tag := t.shardOf(hash), tag(hash)
-	s.makeRoom()
-	i := s.seek(tag)
-	for ; i < len(s.slots) && sameTag(s.slots[i], tag); i++ {
-		if in, old := t.at(ref(s.slots[i])); in.txn == nil && old.Digest == e.Digest {
-			old.Offset, s.slots[i] = ^old.Offset, tag|uint64(r)
+	for _, old := range t.copies(e.Digest, hash) {
+		if in, at := t.at(old); in.txn == nil {
+			t.forget(in, at)
 			t.skipForgotten()
-			return
+			break
 		}
 	}
-	s.insert(i, tag|uint64(r))
+	t.index(hash, r)
 	t.n++
 }
 
 // forget takes the entry at place i of a chunk out of the index, unless it is out already.
 func (t *Table) forget(c *chunk, i int) {
-	if e := &c.entries[i]; !e.forgotten() {
-		hash := e.Digest.hash()
-		t.shardOf(hash).remove(tag(hash), c.ref(i))
-		e.Offset = ^e.Offset
+	if !c.forgotten(i) {
+		hash := c.items[i].digest.hash()
+		t.shardOf(hash).remove(hash, c.ref(i))
+		c.setForgotten(i)
 		t.n--
 	}
 }
 
 // skipForgotten moves the head to the oldest id that is remembered.
 func (t *Table) skipForgotten() {
-	for t.head < t.tail && t.queue[0].entries[t.head%chunkLen].forgotten() {
+	for t.head < t.tail && t.queue[0].forgotten(int(t.head%chunkLen)) {
 		if t.head++; t.head%chunkLen == 0 {
 			t.freeChunk(t.queue[0])
 			t.queue[0], t.queue = nil, t.queue[1:]

@@ -110,7 +110,7 @@ func TestTableAgreesWithItsModel(t *testing.T) {
 			copied.Restore(table.Runs(table.Positions()), table.Txns())
 			table = copied
 		}
-		if end += 150; step%10 == 0 {
+		if end += 150 + 40_000*int64(step%50/49); step%10 == 0 {
 			m.agrees(t, table, every)
 		}
 	}
@@ -138,13 +138,18 @@ func TestACommitMarkerIsNeededUntilTheHighWatermarkPassesIt(t *testing.T) {
 	}
 }
 
-func fill(table *Table, n int) {
+// fill adds n ids whose offsets are so far apart.
+func fill(table *Table, n int, stride int32) {
 	numbers := make([]int, 1000)
 	for at := 0; at < n; at += len(numbers) {
 		for i := range numbers {
 			numbers[i] = at + i
 		}
-		table.Add(idsOf(numbers...), int64(at), Stamp{Second: uint32(at / 1000)})
+		ids := idsOf(numbers...)
+		for i := range ids {
+			ids[i].Delta *= stride
+		}
+		table.Add(ids, int64(at)*int64(stride), Stamp{Second: uint32(at / 1000)})
 	}
 }
 
@@ -156,10 +161,15 @@ func heapBytes() int {
 }
 
 func TestATableStaysWithinItsReservationAndGivesMemoryBack(t *testing.T) {
-	for _, n := range []int{200_000, 240_000, 280_000} { // the shards grow by a third
-		before, table := heapBytes(), new(Table)
-		fill(table, n)
-		if used := heapBytes() - before; used > n*BytesPerID {
+	for _, c := range []struct {
+		n, bytes int
+		stride   int32
+	}{ // the shards grow by about a half
+		{200_000, 36, 1}, {240_000, 36, 1}, {280_000, 36, 1}, {240_000, 38, 2}, {240_000, BytesPerID, 100_000},
+	} {
+		n, before, table := c.n, heapBytes(), new(Table)
+		fill(table, n, c.stride)
+		if used := heapBytes() - before; used > n*c.bytes {
 			t.Errorf("%d ids take %d bytes each", n, used/n)
 		}
 		if early := table.Shrink(1000, 99_000); early != n-101_000 || table.Len() != 1000 {

@@ -48,11 +48,8 @@ func (t *Table) open(by Producer) *txn {
 
 // pend adds an entry to a transaction, unless that has the id already. Other copies stay: it may abort.
 func (t *Table) pend(x *txn, e Entry, hash uint64) {
-	s, tag := t.shardOf(hash), tag(hash)
-	s.makeRoom()
-	i := s.seek(tag)
-	for ; i < len(s.slots) && sameTag(s.slots[i], tag); i++ {
-		if in, old := t.at(ref(s.slots[i])); in.txn == x && old.Digest == e.Digest {
+	for _, old := range t.copies(e.Digest, hash) {
+		if in, _ := t.at(old); in.txn == x {
 			return
 		}
 	}
@@ -60,7 +57,7 @@ func (t *Table) pend(x *txn, e Entry, hash uint64) {
 		c := t.newChunk()
 		c.txn, x.chunks = x, append(x.chunks, c)
 	}
-	s.insert(i, tag|uint64(x.chunks[len(x.chunks)-1].add(e)))
+	t.index(hash, x.chunks[len(x.chunks)-1].add(e))
 	x.n++
 	t.pending++
 	t.n++
@@ -102,10 +99,10 @@ func (t *Table) end(pid int64, fn func(Entry)) {
 		return
 	}
 	for _, c := range x.chunks {
-		for i, e := range c.entries {
-			if !e.forgotten() {
+		for i := range c.items {
+			if !c.forgotten(i) {
 				t.forget(c, i)
-				fn(e)
+				fn(c.entry(i))
 			}
 		}
 		t.freeChunk(c)
