@@ -34,7 +34,7 @@ func (s *Server) openInProcess() {
 	l := &listener{cfg: Listener{Name: inProcessName}, inProcess: true, port: inProcessPort,
 		host: fmt.Sprintf(inProcessHost, s.nodeID)}
 	s.front = front.New(front.Local{Node: s.nodeID, Addr: fmt.Sprintf("%s:%d", l.host, l.port), Clock: s.clk,
-		Dial: s.dialAs})
+		Dial: s.dialAs, QuotaVersion: s.limiter.Version})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inProcess = l

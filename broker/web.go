@@ -98,6 +98,9 @@ func (s *Server) warnOpenWeb() {
 // admitWeb counts an HTTP connection against the limits of all connections.
 func (s *Server) admitWeb(listener, ip string) (leave func(), ok bool) {
 	s.paceAccept()
+	if !s.withinConnectionQuota(listener, ip) {
+		return nil, false
+	}
 	conf := s.settings.conf()
 	if why, ok := s.door.enter(ip, conf.ConnsMax, conf.connsMaxFrom(ip), s.store.ConnsMax()); !ok {
 		s.metrics.ConnRefused(why)

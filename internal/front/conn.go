@@ -44,6 +44,7 @@ type conn struct {
 	versions map[int16]int16 // the highest of each key
 	ends     time.Duration   // of its login; 0: never
 	used     time.Duration
+	muted    time.Duration // until when its broker reads nothing from it
 	timer    clock.Timer
 	late     atomic.Bool
 	serial   int32
@@ -171,7 +172,13 @@ func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait ti
 	if req.GetVersion() == 0 {
 		req.SetVersion(min(req.MaxVersion(), k.versions[req.Key()]))
 	}
+	if failed := c.awaitUnmuted(ctx, k); failed != nil {
+		c.c.conns.put(k, c.c.clk.Mono())
+		return nil, failed
+	}
+	quotas := c.c.quotaVersion()
 	resp, err := k.exchange(ctx, req, wait)
+	c.noteThrottle(k, resp, quotas)
 	if err != nil || ctx.Err() != nil || k.late.Load() { // the last two may have closed it
 		c.c.conns.discard(k)
 	} else {

@@ -71,6 +71,7 @@ type Client struct {
 	conns     connPool
 	producers *lender[producer]
 	writers   *lender[Writer]
+	throttles throttles
 
 	mu           sync.Mutex
 	seeds        []string // where to ask for metadata; the first is tried next
@@ -86,6 +87,8 @@ type Local struct {
 	Clock clock.Clock
 	// Dial connects to the node that Metadata lists under addr. It returns ErrClosed once the own node stops.
 	Dial func(addr string, as Identity) (net.Conn, error)
+	// QuotaVersion rises with each change of the quotas, and is 0 while there has been none.
+	QuotaVersion func() uint64
 }
 
 // New returns the client of a node in this process. It connects on first use.

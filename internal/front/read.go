@@ -37,6 +37,7 @@ type ReadOptions struct {
 	Wait        time.Duration // for the first record
 	Uncommitted bool
 	TopicID     [16]byte // if set, a topic with another id is ErrRecreated
+	Probe       bool     // only the position of the first record is wanted, so a node charges no quota
 }
 
 // Page is records in order, and where to go on.
@@ -108,6 +109,9 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 		return err
 	}
 	resp := got.(*kmsg.FetchResponse)
+	if resp.ThrottleMillis > 0 && resp.ErrorCode == 0 && len(resp.Topics) == 0 {
+		return errorf(ErrUnavailable, "a quota throttles this client; see sekali quota list").again()
+	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return cmp.Or(partitionError(resp.ErrorCode, nil, to.Name), malformed("the partition"))
 	}
@@ -130,6 +134,9 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 func (r *reading) request(to *route, wait time.Duration) *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.page.Next.Partition, r.page.Next.Offset, int32(r.room)
+	if r.o.Probe {
+		p.PartitionMaxBytes = 0 // the first batch comes all the same
+	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.SessionEpoch, req.IsolationLevel = 13, -1, -1, isolation(r.o.Uncommitted)
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, int32(r.room)

@@ -49,6 +49,7 @@ type accountKey struct {
 type Limiter struct {
 	cfg        Config
 	active     atomic.Bool
+	version    atomic.Uint64
 	generation atomic.Uint64 // rises when a client's account may have become another
 
 	mu       sync.Mutex
@@ -67,6 +68,9 @@ func NewLimiter(c Config) *Limiter {
 // Active reports whether there is any quota.
 func (l *Limiter) Active() bool { return l.active.Load() }
 
+// Version rises with each change of the quotas, from 0.
+func (l *Limiter) Version() uint64 { return l.version.Load() }
+
 // Set puts a table into force, also for those who wait.
 func (l *Limiter) Set(t *Table) {
 	l.mu.Lock()
@@ -83,6 +87,7 @@ func (l *Limiter) Set(t *Table) {
 		}
 	}
 	l.generation.Add(1)
+	l.version.Add(1)
 	l.active.Store(len(t.sorted) > 0)
 	close(l.changed)
 	l.changed = make(chan struct{})

@@ -70,25 +70,26 @@ func (a *API) Streams() int64 { return a.streams.Load() }
 // operation is one method of a route.
 type operation struct {
 	run   func(*call) error
-	query []string // the parameters that it takes
+	query []string      // the parameters that it takes
+	class front.Traffic // whose quota it waits for
 }
 
 var routes = map[string]map[string]operation{
 	"/v1/topics":                 {"GET": {run: (*call).listTopics}},
 	"/v1/topics/{topic}":         {"GET": {run: (*call).describeTopic}},
-	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce}},
-	"/v1/topics/{topic}/events":  {"GET": {(*call).events, []string{"partitions", "from"}}},
+	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes}},
+	"/v1/topics/{topic}/events":  {"GET": {(*call).events, []string{"partitions", "from"}, front.Other}},
 	"/v1/topics/{topic}/partitions/{partition}/records": {
-		"GET": {(*call).read, []string{"offset", "wait_ms", "max_bytes", "isolation"}},
+		"GET": {(*call).read, []string{"offset", "wait_ms", "max_bytes", "isolation"}, front.Reads},
 	},
-	"/v1/writes": {"POST": {run: (*call).writes}},
+	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes}},
 	"/v1/groups/{group}/offsets": {
-		"GET": {(*call).getOffsets, []string{"topic"}}, "PUT": {run: (*call).putOffsets},
+		"GET": {(*call).getOffsets, []string{"topic"}, front.Other}, "PUT": {run: (*call).putOffsets},
 	},
 	"/v1/transactions/{id}/recover":  {"POST": {run: (*call).recoverTxn}},
-	"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn}},
+	"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn, class: front.Writes}},
 	"/v1/transactions/{id}/complete": {"POST": {run: (*call).completeTxn}},
-	"/topics/{topic}":                {"POST": {run: (*call).proxyProduce}},
+	"/topics/{topic}":                {"POST": {run: (*call).proxyProduce, class: front.Writes}},
 	"/v1/openapi.json":               {"GET": {run: func(c *call) error { return c.send(openAPI) }}},
 }
 
@@ -131,6 +132,9 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 	c := &call{API: a, w: w, r: r, ctx: r.Context(), who: auth.Principal{Name: caller.Principal, Host: caller.Host},
 		as: a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host})}
 	if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
+		return err
+	}
+	if err := c.awaitQuota(op.class); err != nil {
 		return err
 	}
 	if r.Method != http.MethodGet {

@@ -129,6 +129,9 @@ func (s *stream) heartbeat() error {
 
 // deliver sends one page of a partition.
 func (s *stream) deliver(i int) error {
+	if err := s.pace(s.r.Context()); err != nil {
+		return err
+	}
 	page, release, err := s.readPage(s.position(i),
 		front.ReadOptions{MaxBytes: min(streamPageBytes, s.ReadBytes), TopicID: s.topicID})
 	if err != nil {
@@ -236,7 +239,7 @@ func (s *stream) watch(ctx context.Context, leader int32, places []place) wake {
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(watchWait.Milliseconds()), 1, 1
 	for _, at := range places {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, at.next, 1
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, at.next, 0 // no quota is charged
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = []kmsg.FetchRequestTopic{t}

@@ -156,7 +156,7 @@ func (c *call) awaitRecord(from front.Position, o front.ReadOptions) (front.Posi
 
 // seek returns the position of the first record at or after from, or where the next one is to be looked for.
 func (c *call) seek(ctx context.Context, from front.Position, o front.ReadOptions) (front.Position, error) {
-	o.MaxBytes = 1
+	o.MaxBytes, o.Probe = 1, true
 	page, err := c.as.Read(ctx, from, o)
 	if len(page.Records) > 0 {
 		return page.Records[0].At, err

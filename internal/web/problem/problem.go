@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -20,6 +21,8 @@ type Problem struct {
 	Detail string
 	Retry  bool           // the same request may succeed in a second
 	Extra  map[string]any // further members
+
+	RetryAfter time.Duration // with Retry, if it is longer than a second
 }
 
 // New returns a problem whose detail is formatted as by fmt.Sprintf.
@@ -64,7 +67,7 @@ func (p *Problem) Write(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(text))) // complete when flushed, while the request still arrives
 	if p.Retry {
-		w.Header().Set("Retry-After", "1")
+		w.Header().Set("Retry-After", strconv.FormatInt(int64(max((p.RetryAfter+time.Second-1)/time.Second, 1)), 10))
 	}
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(text) // the client may be gone
