@@ -48,6 +48,10 @@ func (s *Server) consoleReport(q *console.Query) *console.Report {
 	if q.Producers {
 		r.Producers = s.clients.Summaries()
 	}
+	if q.Quotas {
+		all := s.limiter.Usages()
+		r.Usages = all[:min(len(all), console.UsagesMax)]
+	}
 	r.Histories = s.clients.Histories(q.Histories)
 	return r
 }

@@ -153,7 +153,7 @@ func TestClientMetricsCanBeTurnedOff(t *testing.T) {
 
 func TestConsoleShowsTransactionsAndRecords(t *testing.T) {
 	n := start(t, withTwoPhase)
-	for _, page := range []string{"", "transactions", "topics", "groups", "nodes"} {
+	for _, page := range []string{"", "transactions", "topics", "groups", "quotas", "nodes"} {
 		n.page(page).has("status 200")
 	}
 	if !n.engine.Idle() {
@@ -242,7 +242,8 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	alice := func(target string) consolePage {
 		return browse(t, url+target, func(r *http.Request) { r.SetBasicAuth("alice", "alice") })
 	}
-	for _, target := range []string{"producers", "producer", "nodes", "topic?name=t", "topic?name=none", "group?id=ledger",
+	for _, target := range []string{"producers", "producer", "quotas", "nodes", "topic?name=t", "topic?name=none",
+		"group?id=ledger",
 		"records?topic=t"} {
 		alice(target).has("status 403")
 	}

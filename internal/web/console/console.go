@@ -13,6 +13,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/clock"
+	"sekali/internal/quota"
 	"sekali/internal/web/gate"
 )
 
@@ -58,6 +59,7 @@ var routes = map[string]route{
 	"records":      {"records", "Topics", (*visit).records},
 	"groups":       {"groups", "Groups", (*visit).groups},
 	"group":        {"group", "Groups", (*visit).group},
+	"quotas":       {"quotas", "Quotas", (*visit).quotas},
 	"nodes":        {"nodes", "Nodes", (*visit).nodes},
 }
 
@@ -66,6 +68,7 @@ type Config struct {
 	Source     Source
 	Clock      clock.Clock
 	Authorizer *auth.Authorizer // nil: everybody may do everything
+	Quotas     func() *quota.Table
 	ClusterID  string
 	Node       int32
 	Bootstrap  string   // a Kafka address, for the commands that pages show

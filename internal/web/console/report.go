@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/status"
+	"sekali/internal/quota"
 	"sekali/internal/telemetry"
 )
 
@@ -33,6 +34,7 @@ type Query struct {
 	Members   bool // Groups covers only Group, and has its members
 	Group     string
 	Producers bool
+	Quotas    bool
 	Histories []telemetry.Key
 	Records   *RecordQuery
 }
@@ -51,6 +53,7 @@ type Report struct {
 	Groups    []Group     // that it coordinates
 	Loading   bool        // Txns or Groups is incomplete
 	Producers []telemetry.Summary
+	Usages    []quota.Usage // Quotas
 	Histories map[telemetry.Key]*telemetry.History
 	Records   *RecordPage // nil if it does not lead the partition
 }

@@ -1,0 +1,81 @@
+package console
+
+import (
+	"slices"
+	"strconv"
+
+	"sekali/auth"
+	"sekali/internal/quota"
+
+	"github.com/dustin/go-humanize"
+)
+
+// UsagesMax bounds the accounts that one node reports.
+const UsagesMax = 1000
+
+// usageRow is one account on one node.
+type usageRow struct {
+	quota.Usage
+	Node int32
+}
+
+// Used is the share of the quota in percent.
+func (r usageRow) Used() int64 { return int64(min(100*r.Rate/r.Quota, 1e6) + 0.5) }
+
+// quotaRow is one quota that is set.
+type quotaRow struct {
+	Entity quota.Entity
+	Kind   quota.Kind
+	Value  float64
+}
+
+type quotasPage struct {
+	Usages    *list[usageRow]
+	Throttled int
+	Quotas    *list[quotaRow]
+	Bootstrap string
+}
+
+// Amount writes a quota or a rate with its unit.
+func (quotasPage) Amount(k quota.Kind, n float64) string {
+	switch k {
+	case quota.Produce, quota.Fetch:
+		return humanize.IBytes(uint64(n)) + "/s"
+	case quota.Request:
+		return strconv.FormatFloat(n, 'g', 4, 64) + " % of a thread"
+	}
+	return strconv.FormatFloat(n, 'g', 4, 64) + "/s"
+}
+
+func (v *visit) quotas() (any, *failure) {
+	if !v.may(auth.DescribeConfigs, auth.Cluster, auth.ClusterName) {
+		return nil, denied("DescribeConfigs on the cluster")
+	}
+	reports := v.survey(Query{Quotas: true})
+	if len(reports) == 0 {
+		return nil, unavailable("No node has reported.")
+	}
+	p := quotasPage{Bootstrap: shellWord(v.cfg.Bootstrap)}
+	var usages []usageRow
+	for _, r := range reports {
+		for _, u := range r.Usages {
+			if usages = append(usages, usageRow{u, r.Node}); u.Throttled {
+				p.Throttled++
+			}
+		}
+	}
+	slices.SortStableFunc(usages, func(a, b usageRow) int { return a.Compare(b.Usage) })
+	p.Usages = searched(v, usages, func(r *usageRow) []string {
+		return []string{r.Shared.User.Text, r.Shared.Client.Text, r.Shared.IP.Text}
+	})
+	var set []quotaRow
+	for _, e := range v.cfg.Quotas().Entries() {
+		for k, value := range e.Values {
+			if value > 0 {
+				set = append(set, quotaRow{e.Entity, quota.Kind(k), value})
+			}
+		}
+	}
+	p.Quotas = paged(v, "set", set)
+	return p, nil
+}
