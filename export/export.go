@@ -58,6 +58,8 @@ type Report struct {
 	MissingSettings map[string]map[string]string `json:"missing_settings,omitempty"`
 	// MissingGroupSettings are the same by group.
 	MissingGroupSettings map[string]map[string]string `json:"missing_group_settings,omitempty"`
+	// MissingQuotas are the client quotas that the source has and Kafka has not.
+	MissingQuotas []Quota `json:"missing_quotas,omitempty"`
 }
 
 // offsetsTopic is not copied: its records are written anew.
@@ -83,6 +85,7 @@ func Run(ctx context.Context, o Options) (rep *Report, err error) {
 	x.rep.MissingSettings = missingSettings(src, dst, plan)
 	if o.Topics == nil {
 		x.rep.MissingGroupSettings = missingGroupSettings(src, dst)
+		x.rep.MissingQuotas = missingQuotas(src, dst)
 	}
 	if x.shared, err = plog.NewShared(1<<20, 64, buf.New(16<<20)); err != nil {
 		return nil, fmt.Errorf("export: %w", err)

@@ -12,6 +12,7 @@ import (
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/group"
+	"sekali/internal/quota"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -28,7 +29,8 @@ type source struct {
 	groups        map[string]map[string]string // settings by group
 	node          int32
 	starts, marks store.Offsets
-	dirty         store.Offsets           // where compaction goes on
+	dirty         store.Offsets // where compaction goes on
+	quotas        *quota.Table
 	gaps          bool                    // Kafka's compaction has left holes between segments
 	committed     map[string]group.Logged // committed offsets that hold, by the key of their record
 	buf           []byte
@@ -63,6 +65,9 @@ func openSource(o *Options) (*source, error) {
 	}
 	if err == nil {
 		s.groups, err = store.ReadGroupSettings(state)
+	}
+	if err == nil {
+		s.quotas, err = quota.Read(state)
 	}
 	if err == nil {
 		s.starts, err = store.ReadOffsets(s.fs, s.dir, store.StartFile)

@@ -49,6 +49,7 @@ func (c *exportCmd) Run(s streams) error {
 			"--alter --group GROUP --add-config SETTINGS:")
 		printSettingsToAdd(s.err, rep.MissingGroupSettings)
 	}
+	warnMissingQuotas(s.err, rep.MissingQuotas)
 	if c.JSON {
 		return printJSON(s.out, rep)
 	}
@@ -76,6 +77,33 @@ func warnMissingSettings(w io.Writer, missing map[string]map[string]string) {
 		"soon after it starts. Set them with kafka-configs.sh --alter --topic TOPIC --add-config SETTINGS, stop Kafka, "+
 		"and export again with --replace:")
 	printSettingsToAdd(w, missing)
+}
+
+// warnMissingQuotas names the quotas that Kafka lacks, each entity by the options of kafka-configs.sh.
+func warnMissingQuotas(w io.Writer, missing []export.Quota) {
+	if len(missing) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "warning: Kafka lacks quotas that are set here. Set them with kafka-configs.sh --alter ENTITY "+
+		"--add-config QUOTAS:")
+	all := map[string]map[string]string{}
+	for _, q := range missing {
+		var options []string
+		for _, entityType := range slices.Sorted(maps.Keys(q.Entity)) {
+			option := "--" + strings.TrimSuffix(entityType, "-id")
+			if name := q.Entity[entityType]; name != nil {
+				options = append(options, option+" '"+strings.ReplaceAll(*name, "'", `'"'"'`)+"'")
+			} else {
+				options = append(options, option+"-defaults")
+			}
+		}
+		values := map[string]string{}
+		for name, value := range q.Values {
+			values[name] = strconv.FormatFloat(value, 'f', -1, 64)
+		}
+		all[strings.Join(options, " ")] = values
+	}
+	printSettingsToAdd(w, all)
 }
 
 func printSettingsToAdd(w io.Writer, missing map[string]map[string]string) {

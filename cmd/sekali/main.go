@@ -41,6 +41,7 @@ type cli struct {
 	Bench   benchCmd   `cmd:"" help:"Measure a broker: records a second, latency, processor time."`
 	User    userCmd    `cmd:"" help:"List, make and delete those who may log in."`
 	ACL     aclCmd     `cmd:"" name:"acl" help:"List, add and delete ACLs: who may do what."`
+	Quota   quotaCmd   `cmd:"" help:"List, set and delete quotas: how much a user, client id or address may take."`
 	Backup  backupCmd  `cmd:"" help:"Copy the data directory of a running daemon, as it is at one moment."`
 	Restore restoreCmd `cmd:"" help:"Make a data directory of a backup."`
 	Check   checkCmd   `cmd:"" help:"Verify the data directory of a stopped daemon; exit 0 clean, 1 damage, 2 not done."`

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"sekali/internal/checkpoint"
+	"sekali/internal/quota"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"
@@ -224,6 +225,9 @@ func (k *checker) metadata(names []string, node int32, cluster string) error {
 	if err != nil {
 		k.damage(meta.LogName, -1, ruleCatalog, err.Error(), help)
 		return nil
+	}
+	if _, err := quota.Read(state); err != nil {
+		k.damage(meta.LogName, -1, ruleCatalog, err.Error(), help)
 	}
 	k.topics, k.catalog, k.rev = topics, true, int64(rev)
 	k.gaps = store.Adopted(state)

@@ -161,3 +161,14 @@ func TestCheckUnknownTopic(t *testing.T) {
 		t.Errorf("beside whole metadata: %s", text)
 	}
 }
+
+func TestUnreadableQuotaIsDamage(t *testing.T) {
+	m := vfs.NewMem()
+	h := mustOpenHome(t, m)
+	_, err := h.Meta.Txn(context.Background(), nil, []meta.Op{{Key: "config/quota/00", Value: []byte("{}")}})
+	ok(t, err)
+	h.MustClose(t)
+	if found := said(checkHome(t, m)); !strings.Contains(found, "config/quota/00") {
+		t.Errorf("the findings: %s", found)
+	}
+}
