@@ -79,7 +79,7 @@ func (s *Server) adminShowsConsole() bool {
 func (s *Server) newConsole() *console.Console {
 	c := console.Config{
 		Source: consoleSource{s}, Clock: s.clk, Authorizer: s.authorizer, ClusterID: s.clusterID, Node: s.nodeID,
-		Bootstrap: "HOST:PORT", URLs: s.listenerURLs(), AdminOpen: s.adminShowsConsole(), Quotas: s.quotas.Table,
+		Bootstrap: "HOST:PORT", URLs: s.listenerURLs(), AdminOpen: s.adminShowsConsole(),
 	}
 	if len(s.listeners) > 0 {
 		c.Bootstrap = reachable(s.listeners[0])

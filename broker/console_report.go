@@ -49,6 +49,9 @@ func (s *Server) consoleReport(q *console.Query) *console.Report {
 		r.Producers = s.clients.Summaries()
 	}
 	if q.Quotas {
+		r.Quotas = s.quotas.Table().Entries()
+	}
+	if q.Usages {
 		all := s.limiter.Usages()
 		r.Usages = all[:min(len(all), console.UsagesMax)]
 	}

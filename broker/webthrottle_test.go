@@ -28,9 +28,8 @@ func TestHTTPCallersShareTheirUsersQuota(t *testing.T) {
 	}
 	w.want(429, `"throttle_ms":4`, "POST /v1/writes", `{}`)
 	w.want(200, `"end":1`, readT, "")
-	if _, err := n.Front().As(front.Owner).Append(t.Context(), "t", []front.Record{{}}, front.AppendOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Front().As(front.Owner).Append(t.Context(), "t", []front.Record{{}}, front.AppendOptions{})
+	w.must(err)
 	c, req := n.dial(), produceOf(9, 500)
 	mustSend(t, c, req)
 	passTime(t, clk, 3500*time.Millisecond, c)

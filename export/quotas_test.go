@@ -39,7 +39,8 @@ func TestMissingQuotas(t *testing.T) {
 	}
 	kt.Log(t, fs, "/kafka", "00000000000000000000.log", 0, set("has", 5), set("differs", 6))
 	values := map[string]float64{"consumer_byte_rate": 5}
-	want := []Quota{{map[string]*string{"user": new("differs")}, values}, {map[string]*string{"user": new("lacks")}, values}}
+	want := []Quota{{map[string]*string{"user": new("differs")}, values},
+		{map[string]*string{"user": new("lacks")}, values}}
 	if got := missingQuotas(&source{quotas: own.Table()}, &target{fs: fs, dir: "/kafka"}); !reflect.DeepEqual(got, want) {
 		t.Errorf("missing %v, want %v", got, want)
 	}

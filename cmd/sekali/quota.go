@@ -119,12 +119,14 @@ func findQuotas(ctx context.Context, cl *kgo.Client, parts []quota.Part, strict 
 	return all, nil
 }
 
-func alterQuotas(ctx context.Context, cl *kgo.Client, e quota.Entity, ops []kmsg.AlterClientQuotasRequestEntryOp) error {
+func alterQuotas(ctx context.Context, cl *kgo.Client, e quota.Entity,
+	ops []kmsg.AlterClientQuotasRequestEntryOp) error {
 	entry := kmsg.AlterClientQuotasRequestEntry{Ops: ops}
 	for _, p := range e.Parts() {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: p.Type, Name: p.Name})
 	}
-	resp, err := (&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}).RequestWith(ctx, cl)
+	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
+	resp, err := req.RequestWith(ctx, cl)
 	if err == nil && len(resp.Entries) > 0 {
 		err = explain(kerr.ErrorForCode(resp.Entries[0].ErrorCode), textOf(resp.Entries[0].ErrorMessage))
 	}

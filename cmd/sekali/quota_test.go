@@ -99,7 +99,7 @@ func TestExportNamesMissingQuotas(t *testing.T) {
 	var out bytes.Buffer
 	warnMissingQuotas(&out, []export.Quota{{Entity: map[string]*string{"user": new("o'hara"), "client-id": nil},
 		Values: map[string]float64{"producer_byte_rate": 1e7}}})
-	if want := `--client-defaults --user 'o'"'"'hara': producer_byte_rate=10000000`; !strings.Contains(out.String(), want) {
+	if !strings.Contains(out.String(), `--client-defaults --user 'o'"'"'hara': producer_byte_rate=10000000`) {
 		t.Error(out.String())
 	}
 }

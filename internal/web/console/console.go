@@ -13,7 +13,6 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/clock"
-	"sekali/internal/quota"
 	"sekali/internal/web/gate"
 )
 
@@ -68,7 +67,6 @@ type Config struct {
 	Source     Source
 	Clock      clock.Clock
 	Authorizer *auth.Authorizer // nil: everybody may do everything
-	Quotas     func() *quota.Table
 	ClusterID  string
 	Node       int32
 	Bootstrap  string   // a Kafka address, for the commands that pages show

@@ -19,6 +19,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
+	"sekali/internal/quota"
 	"sekali/internal/telemetry"
 	"sekali/internal/web/gate"
 )
@@ -96,7 +97,11 @@ func wantText(t *testing.T, page string, parts ...string) {
 // hostileReport has the hostile name wherever a client or an operator chooses one.
 func hostileReport(*Query) *Report {
 	tp, field := TP{hostile, 0}, Field{[]byte(strings.TrimSuffix(hostile, "\xff")), 999}
+	name := quota.Name{Given: true, Text: hostile}
+	entity := quota.Entity{User: name, Client: name, IP: name}
 	return &Report{
+		Usages: []quota.Usage{{Shared: entity, Quota: 1}},
+		Quotas: []quota.Entry{{Entity: entity, Values: quota.Values{1}}},
 		Status: &status.Report{Node: 1,
 			Members:  []status.Member{{ID: 1, Address: hostile, Rack: hostile, State: status.Live}},
 			NotReady: hostile, Unhealthy: []status.Partition{{Topic: hostile}}},

@@ -51,7 +51,7 @@ func (v *visit) quotas() (any, *failure) {
 	if !v.may(auth.DescribeConfigs, auth.Cluster, auth.ClusterName) {
 		return nil, denied("DescribeConfigs on the cluster")
 	}
-	reports := v.survey(Query{Quotas: true})
+	reports := v.survey(Query{Usages: true, Quotas: true})
 	if len(reports) == 0 {
 		return nil, unavailable("No node has reported.")
 	}
@@ -69,7 +69,7 @@ func (v *visit) quotas() (any, *failure) {
 		return []string{r.Shared.User.Text, r.Shared.Client.Text, r.Shared.IP.Text}
 	})
 	var set []quotaRow
-	for _, e := range v.cfg.Quotas().Entries() {
+	for _, e := range collect(reports, func(r *Report) []quota.Entry { return r.Quotas }) {
 		for k, value := range e.Values {
 			if value > 0 {
 				set = append(set, quotaRow{e.Entity, quota.Kind(k), value})

@@ -34,6 +34,7 @@ type Query struct {
 	Members   bool // Groups covers only Group, and has its members
 	Group     string
 	Producers bool
+	Usages    bool
 	Quotas    bool
 	Histories []telemetry.Key
 	Records   *RecordQuery
@@ -53,7 +54,8 @@ type Report struct {
 	Groups    []Group     // that it coordinates
 	Loading   bool        // Txns or Groups is incomplete
 	Producers []telemetry.Summary
-	Usages    []quota.Usage // Quotas
+	Usages    []quota.Usage
+	Quotas    []quota.Entry
 	Histories map[telemetry.Key]*telemetry.History
 	Records   *RecordPage // nil if it does not lead the partition
 }

@@ -55,7 +55,7 @@ func (v *visit) topicFilter() func(string) bool {
 }
 
 // survey asks all nodes at once and returns the reports that arrive in time, by node id. Only this node is asked for
-// the layout.
+// the layout and the quotas.
 func (v *visit) survey(q Query) []*Report {
 	live, down := v.cfg.Source.Nodes()
 	if v.missing == nil {
@@ -76,7 +76,7 @@ func (v *visit) survey(q Query) []*Report {
 	results := make(chan result, len(live))
 	for _, id := range live {
 		q := q
-		q.Layout = q.Layout && id == v.cfg.Node
+		q.Layout, q.Quotas = q.Layout && id == v.cfg.Node, q.Quotas && id == v.cfg.Node
 		go func() {
 			r, err := v.cfg.Source.Ask(ctx, id, &q)
 			results <- result{id, r, err}
