@@ -61,6 +61,7 @@ func expectations() []expectation {
 	all = append(all, adminExpectations()...)
 	all = append(all, transactionExpectations()...)
 	all = append(all, groupExpectations()...)
+	all = append(all, quotaExpectations()...)
 	return append(all, servedExpectations()...)
 }
 

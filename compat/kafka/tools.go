@@ -107,7 +107,7 @@ func (j java) tools(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	return j.runTools(ctx, toolRuns(), "{B}", addr, "{D}", j.dir)
+	return j.runTools(ctx, append(toolRuns(), quotaToolRuns()...), "{B}", addr, "{D}", j.dir)
 }
 
 // runTools runs tools one after the other; names are pairs of a name in the arguments and what it stands for.
