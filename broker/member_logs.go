@@ -42,7 +42,7 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	default:
 		return nil
 	}
-	if t == nil {
+	if t == nil || c.s.core.Outdated() {
 		return nil
 	}
 	v := c.s.core.View()

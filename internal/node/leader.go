@@ -36,6 +36,9 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 	log, own := t.Partitions[tp.Partition], n.epoch
 	if n.member != nil {
 		l, code := n.Led(t, tp.Partition)
+		if code == nil && n.mayBeDeposed(t, tp.Partition) {
+			code = kerr.NotLeaderForPartition
+		}
 		if code != nil {
 			return log, -1, code
 		}
@@ -50,6 +53,16 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 		return log, own, kerr.FencedLeaderEpoch
 	}
 	return log, own, kerr.UnknownLeaderEpoch
+}
+
+// mayBeDeposed reports whether another replica may lead by now, unknown to this node. A consumer that kept getting
+// empty responses here would have no reason to look for it.
+func (n *Node) mayBeDeposed(t *store.Topic, partition int32) bool {
+	if !n.Outdated() {
+		return false
+	}
+	p := n.View().Partition(cluster.TP{Topic: t.ID, Partition: partition})
+	return p == nil || len(p.Replicas) > 1
 }
 
 // Led returns a cluster node's leadership of an existing partition. Without one the error is a storage error if the

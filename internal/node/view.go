@@ -122,6 +122,19 @@ func (n *Node) Current() bool {
 	}
 }
 
+// Outdated reports whether the view has been current and no longer is.
+func (n *Node) Outdated() bool {
+	if n.member.agent.Current() {
+		return false
+	}
+	select {
+	case <-n.Ready():
+		return !n.Current()
+	default:
+		return false
+	}
+}
+
 // outageFresh is how long another node's report of an outage counts.
 const outageFresh = 3 * time.Second
 
