@@ -43,7 +43,8 @@ type reply struct {
 	s      *shard
 	id     uint64
 	reject codeDone
-	timer  *timer
+	timer  *timer // of limit
+	watch  *timer // of watchJournal
 }
 
 func (s *shard) newReply(r rule, reject codeDone) *reply {
@@ -52,8 +53,27 @@ func (s *shard) newReply(r rule, reject codeDone) *reply {
 	s.replies.open[re.id] = re
 	if r&bounded != 0 {
 		re.limit()
+	} else {
+		re.watchJournal(replicaWait)
 	}
 	return re
+}
+
+// watchJournal lets a request wait for other members as long as it takes, but not for a journal that commits nothing:
+// its client would stay with a coordinator that is cut off.
+func (re *reply) watchJournal(after time.Duration) {
+	s := re.s
+	re.watch = s.after(after, func() {
+		left := replicaWait
+		if len(s.flights) > 0 {
+			left -= s.now() - s.flights[0].since
+		}
+		if left > 0 {
+			re.watchJournal(left)
+			return
+		}
+		re.fail(kerr.CoordinatorNotAvailable)
+	})
 }
 
 func (re *reply) limit() {
@@ -67,6 +87,7 @@ func (re *reply) end() bool {
 	_, open := re.s.replies.open[re.id]
 	delete(re.s.replies.open, re.id)
 	re.s.stop(re.timer)
+	re.s.stop(re.watch)
 	return open
 }
 

@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"time"
 
 	"sekali/internal/check"
 )
@@ -11,6 +12,8 @@ type flight struct {
 	recs    []Record
 	waiting []func() // run once this batch and those before it are applied or refused
 	from    int64    // it lies at this offset of the journal or behind it
+
+	since time.Duration // when it was appended; on a cluster only
 }
 
 // offsetsShard is what a shard knows of offsets and of the records in its journal. Owner: the shard.
@@ -46,7 +49,11 @@ type other struct {
 // appending notes a batch that is handed to the journal.
 func (s *shard) appending(recs []Record) {
 	check.That(len(recs) > 0, "a batch of a group has records")
-	s.flights = append(s.flights, &flight{recs: recs, from: s.applied})
+	f := &flight{recs: recs, from: s.applied}
+	if s.replies != nil {
+		f.since = s.now()
+	}
+	s.flights = append(s.flights, f)
 	s.countFlying(recs, 1)
 	s.heldBytes += sizeOf(recs)
 }

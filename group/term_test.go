@@ -288,3 +288,22 @@ func TestCloseDoesNotWaitForReplicas(t *testing.T) {
 		o.want(t, "closed", kerr.CoordinatorNotAvailable)
 	})
 }
+
+func TestJoinWaitsForMembersButNotForSilentReplicas(t *testing.T) {
+	w := newLeader(t, testConfig())
+	w.one()
+	parked := w.enter()
+	w.advance(replicaWait + time.Second)
+	w.wantJoin(parked, 0, nil)
+
+	w.j.held = true
+	var o outcomes
+	first := asks("")
+	first.Group = "new"
+	w.m.Join(first, codeTo[JoinOut](&o))
+	w.advance(replicaWait - time.Millisecond)
+	o.want(t, "within the limit")
+	w.advance(time.Millisecond)
+	w.j.flush()
+	o.want(t, "replicas silent", kerr.CoordinatorNotAvailable)
+}
