@@ -225,7 +225,7 @@ func TestDeletionAndClose(t *testing.T) {
 		w.check(err)
 		w.write(topicOp(OffsetsTopic, idOf("o"), 1, "active"), topicOp("t", first.Topic, 1, "deleting"))
 		equal(w.t, "freed early", w.view().Topic("t") == nil, false)
-		w.nodes[3].MarkGone(first.Topic, 0)
+		w.nodes[3].MarkGone(first.Topic, 0, 0)
 		w.sleep(time.Second)
 		equal(w.t, "freed", w.view().Topic("t") == nil, true)
 
@@ -341,4 +341,19 @@ func TestOwnPauseIsNoSilence(t *testing.T) {
 		equal(t, "suspects", suspects(second), nil)
 	}
 	equal(t, "suspects", suspects(14), []int32{3})
+}
+
+func TestShardThatIsAheadOfTheViewEndsADeletion(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.create(OffsetsTopic, 1)
+		w.create("t", 1)
+		w.nodes[3].cutOff.Store(true)
+		w.write(topicOp("t", idOf("t"), 1, "deleting"))
+		w.nodes[3].MarkGone(idOf("t"), 0, w.view().Rev())
+		w.sleep(100 * time.Millisecond)
+		equal(w.t, "in deletion", w.view().Topic("t").Deleting, true)
+		w.nodes[3].cutOff.Store(false)
+		w.sleep(time.Second)
+		equal(w.t, "the name is free", w.view().Topic("t") == nil, true)
+	})
 }

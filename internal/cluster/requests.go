@@ -14,6 +14,7 @@ import (
 type request struct {
 	step     func(*View) (*change, error)
 	done     func(error) // may be nil
+	from     meta.Rev    // older views decide nothing
 	finished bool
 }
 
@@ -24,7 +25,10 @@ func (r *request) finish(err error) {
 }
 
 func (a *Agent) enqueue(step func(*View) (*change, error), done func(error)) {
-	r := &request{step: step, done: done}
+	a.add(&request{step: step, done: done})
+}
+
+func (a *Agent) add(r *request) {
 	a.mu.Lock()
 	closed := a.ctx.Err() != nil
 	if !closed {
@@ -55,6 +59,9 @@ func (a *Agent) planRequests(*View) []*change {
 		changes = append(changes, c)
 	}
 	for _, r := range requests {
+		if v.rev < r.from {
+			continue
+		}
 		if c, err := r.step(v); c != nil {
 			add(c)
 		} else {
@@ -133,9 +140,10 @@ func (a *Agent) GiveUp(tp TP, lost bool, done func(error)) {
 	})
 }
 
-// MarkGone records that a group shard has committed the tombstones of a topic in deletion.
-func (a *Agent) MarkGone(topic [16]byte, shard int32) {
-	a.enqueue(func(v *View) (*change, error) { return markGone(v, topic, shard), nil }, nil)
+// MarkGone records that a group shard has committed the tombstones of a topic in deletion. seen is a revision that has
+// the deletion: a shard can learn of one before the view shows it, and reports only once.
+func (a *Agent) MarkGone(topic [16]byte, shard int32, seen meta.Rev) {
+	a.add(&request{from: seen, step: func(v *View) (*change, error) { return markGone(v, topic, shard), nil }})
 }
 
 // Elect gives partitions to their preferred leaders; with unclean, it gives those without a leader to any live replica.

@@ -19,7 +19,7 @@ func (m *member) engineHooks() *engine.Cluster {
 			p := m.next.Load().Partition(keyOf(tp))
 			return p != nil && p.Leader == m.NodeID && p.LeaderEpoch == epoch
 		},
-		Gone:   m.agent.MarkGone,
+		Gone:   func(topic [16]byte, shard int32) { m.agent.MarkGone(topic, shard, m.next.Load().Rev()) },
 		Verify: m.txns.Verify,
 		Markers: func(shard store.TP, tps []coord.TP, mk batch.Marker, prepare int64, done func(coord.TP, error)) {
 			m.txns.Markers(keyOf(shard), tps, mk, prepare, done)
