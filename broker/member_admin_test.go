@@ -215,6 +215,7 @@ func TestNothingOldReturns(t *testing.T) {
 			c.restorePreferred()
 			acknowledged(t, c.node(3).dial(), idempotent(7, 0, 1000), 10)
 			c.wantProducers(8, 7)
+			c.converge()
 		})
 	}
 }

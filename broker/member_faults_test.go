@@ -142,6 +142,7 @@ func TestLatestOffsetOnlyRisesUnderLoad(t *testing.T) {
 		}
 	}
 	w.finish()
+	c.converge()
 }
 
 func TestLastWriteBeforeSilenceIsCommitted(t *testing.T) {
@@ -167,6 +168,7 @@ func TestLastWriteBeforeSilenceIsCommitted(t *testing.T) {
 	}
 	release()
 	c.awaitISR("t", 3)
+	c.converge()
 }
 
 func TestLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
@@ -203,6 +205,7 @@ func TestLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
 		wantError(t, "fetch", fetched(t, conn, rawclient.Fetch(12, "t", 0, 49)).ErrorCode, kerr.OffsetOutOfRange)
 		wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 50, 100)
 	}
+	c.converge()
 }
 
 // No timer that could take a node out of an ISR runs out while the test lasts.
@@ -221,6 +224,7 @@ func TestOrderlyStopCostsNoLagTime(t *testing.T) {
 		c.awaitISR("t", 3)
 	}
 	w.finish()
+	c.converge()
 }
 
 func TestFirstResponsesAfterEachStart(t *testing.T) {
@@ -253,6 +257,7 @@ func TestFirstResponsesAfterEachStart(t *testing.T) {
 		t.Fatal("the topic was created again")
 	}
 	w.finish()
+	c.converge()
 }
 
 // wantNoGuess checks a response about topics that exist, and reports whether it describes them all.
@@ -282,7 +287,7 @@ func TestConsumerInTheRackOfASlowFollowerReadsFromTheLeader(t *testing.T) {
 	c.create("t", 1, 1, 2, 3)
 	w, consumer := c.writeSteadily(), c.client(kgo.ConsumeTopics("t"), kgo.Rack("rack3"))
 	w.goesOn()
-	c.holdReplication(1, 3)
+	release := c.holdReplication(1, 3)
 	c.await("node 3 outside the ISR", func(v *cluster.View) bool { return !partitionIn(v, "t", 0).InISR(3) })
 	w.goesOn()
 	w.stop()
@@ -293,6 +298,8 @@ func TestConsumerInTheRackOfASlowFollowerReadsFromTheLeader(t *testing.T) {
 	}
 	wantError(t, "the follower", fetched(t, c.node(3).dial(), fetch).ErrorCode, kerr.NotLeaderForPartition)
 	wantNumbered(t, consumer, 0, w.written.Load())
+	release()
+	c.converge()
 }
 
 func TestLeaderThatIsCutOffInPartIsReplaced(t *testing.T) {

@@ -163,6 +163,7 @@ func TestGroupOutlivesEachNodeOfAClusterThatBeganWithTwo(t *testing.T) {
 		}
 		c.start(id)
 	}
+	c.converge()
 }
 
 func TestDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets(t *testing.T) {
@@ -204,6 +205,7 @@ func TestDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets(t *testing.T)
 	c.awaitISR(engine.OffsetsTopic, 3)
 	wantOffsetOn(c.coordinator(id), id, 50)
 	wantOffsetOn(c.coordinator(other), other, 3)
+	c.converge()
 }
 
 func TestTopicCreatedAgainInAClusterInheritsNoOffsets(t *testing.T) {

@@ -132,6 +132,7 @@ func TestReassignmentWithADeadReplica(t *testing.T) {
 	c.leadWith(4)
 	c.wantProducers(7, 8)
 	c.wantISRAlways(2)
+	c.converge()
 }
 
 func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
@@ -175,6 +176,10 @@ func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
 	if got := movesOn(c.node(2)); got != "" {
 		t.Fatalf("moves: %q", got)
 	}
+	if code := alterOn(c.node(1), kmsg.ConfigResourceTypeBroker, "1", cluster.LeaderRateSetting, "1000000000"); code != 0 {
+		t.Fatalf("the throttle, which also slows the return of node 3: code %d", code)
+	}
+	c.converge()
 }
 
 func TestMoveRateChangesAtRunTime(t *testing.T) {

@@ -42,6 +42,7 @@ func TestRetryAndOpenTransactionFollowTheirPartition(t *testing.T) {
 			if values, open := committedValues(t, conn, "t"); open || (len(values) == 4) != (end == "commit") {
 				t.Fatalf("committed: %q, open %v", values, open)
 			}
+			c.converge()
 		})
 	}
 }

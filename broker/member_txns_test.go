@@ -414,16 +414,10 @@ func TestTransactionsThatBeganOnTwoNodesSurviveEachOfThree(t *testing.T) {
 	c := newTrio(t, fewTxnShards)
 	c.start(1)
 	c.start(2)
-	conn := c.node(1).dial()
-	early := call[*kmsg.FindCoordinatorResponse](t, conn, &kmsg.FindCoordinatorRequest{Version: 3,
-		CoordinatorType: coordinatorTxn, CoordinatorKey: "pay"})
-	if early.ErrorCode != 0 {
-		wantError(t, "FindCoordinator", early.ErrorCode, kerr.CoordinatorNotAvailable)
-	}
+	x := c.producer(txnProtocols[1], "pay")
 	c.start(3)
 	c.await("three live nodes", func(v *cluster.View) bool { return v.Live(1) && v.Live(2) && v.Live(3) })
 	c.create("t1", 1)
-	x := c.producer(txnProtocols[1], "pay")
 	var want []string
 	for id := int32(1); id <= 3; id++ {
 		c.awaitISR(engine.TxnTopic, 3)
@@ -435,6 +429,7 @@ func TestTransactionsThatBeganOnTwoNodesSurviveEachOfThree(t *testing.T) {
 		c.start(id)
 	}
 	c.wantValues(want, "t1")
+	c.converge()
 }
 
 func TestCutOffNodeLetsATransactionalProducerGo(t *testing.T) {

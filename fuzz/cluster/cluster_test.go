@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/batch"
 	"sekali/internal/localcluster"
 )
 
@@ -133,6 +134,12 @@ func (t *trial) commitIdleGroups() {
 func (t *trial) recovered() {
 	t.Helper()
 	ok(t.T, t.Rebalance(t.ctx))
+	t.hasIdleGroups()
+	t.flows()
+}
+
+func (t *trial) hasIdleGroups() {
+	t.Helper()
 	for _, id := range idleGroups {
 		var stored kadm.OffsetResponses
 		ok(t.T, t.Await(t.ctx, func() (err error) {
@@ -143,7 +150,28 @@ func (t *trial) recovered() {
 			t.Fatalf("group %s has committed %d, but the cluster has %+v", id, t.mark, got)
 		}
 	}
-	t.flows()
+}
+
+// startCluster runs three nodes with the topic of the traffic until the test ends.
+func startCluster(ctx context.Context, t *testing.T, dir string, settings ...string) *localcluster.Cluster {
+	t.Helper()
+	c, err := localcluster.Start(ctx, dir, localcluster.Sekali(*binary,
+		append(settings, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3")...))
+	ok(t, err)
+	closeAtEnd(t, c)
+	ok(t, c.CreateTopic(ctx, topic, partitions, map[string]string{"segment.bytes": "1048576"}))
+	return c
+}
+
+func closeAtEnd(t *testing.T, c *localcluster.Cluster) {
+	t.Cleanup(func() {
+		for _, n := range c.Nodes {
+			if t.Failed() {
+				t.Logf("node %d:\n%s", n.ID, n.Tail())
+			}
+		}
+		ok(t, c.Close())
+	})
 }
 
 func TestFaults(t *testing.T) {
@@ -156,18 +184,7 @@ func TestFaults(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c, err := localcluster.Start(ctx, dir, localcluster.Sekali(*binary,
-		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"))
-	ok(t, err)
-	defer func() {
-		for _, n := range c.Nodes {
-			if t.Failed() {
-				t.Logf("node %d:\n%s", n.ID, n.Tail())
-			}
-		}
-		ok(t, c.Close())
-	}()
-	ok(t, c.CreateTopic(ctx, topic, partitions, map[string]string{"segment.bytes": "1048576"}))
+	c := startCluster(ctx, t, dir)
 	tr, admin := startTraffic(t, c.Addrs()), kadm.NewClient(newClient(t, c.Addrs()))
 	step := func(name string, do ...func(*trial)) {
 		if !t.Run(name, func(t *testing.T) {
@@ -236,7 +253,8 @@ func (t *trial) compareReplicas() {
 	}
 }
 
-// batches are the bytes of all segments of a replica.
+// batches are the bytes of all segments of a replica. One that stops before it hears of its last commit keeps the zeros
+// that it has written ahead.
 func (t *trial) batches(n *localcluster.Node, partition int) []byte {
 	files, err := filepath.Glob(filepath.Join(n.Dir, fmt.Sprint(topic, "-", partition), "*.log"))
 	ok(t.T, err)
@@ -244,7 +262,12 @@ func (t *trial) batches(n *localcluster.Node, partition int) []byte {
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		ok(t.T, err)
-		all = append(all, data...)
+		for len(bytes.TrimLeft(data, "\x00")) > 0 {
+			var v batch.View
+			v, data, err = batch.Next(data)
+			ok(t.T, err)
+			all = append(all, v...)
+		}
 	}
 	return all
 }

@@ -15,14 +15,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/localcluster"
+	"sekali/internal/rawclient"
 )
 
 var released = flag.String("released", "", "the daemon that serves the single node; by default the one to test")
 
 // releasedSample was written by the release: the records 10 to 39 of "orders", and the group "readers" at 20.
 const releasedSample = "../../cmd/sekali/testdata/format-1.tar.gz"
+
+// samplePID is the producer of those records.
+const samplePID = 4711
 
 // growing is a trial with what it takes to add nodes.
 type growing struct {
@@ -83,14 +88,7 @@ func TestGrowth(t *testing.T) {
 		return nil
 	}))
 	ok(t, err)
-	defer func() {
-		for _, n := range c.Nodes {
-			if t.Failed() {
-				t.Logf("node %d:\n%s", n.ID, n.Tail())
-			}
-		}
-		ok(t, c.Close())
-	}()
+	closeAtEnd(t, c)
 	ok(t, c.CreateTopic(ctx, topic, partitions, nil))
 	first := c.Nodes[0]
 	g := growing{&trial{T: t, Cluster: c, ctx: ctx}, dir, filepath.Join(dir, "secret")}
@@ -147,6 +145,7 @@ func (g growing) hasAll() {
 	if got := g.ask("consume", "orders", "-e"); got != orders.String() {
 		g.Errorf("orders holds %q", got)
 	}
+	g.recognisesRetry()
 	if got := g.ask("consume", "payments", "--count", "2"); got != "debit\ncredit\n" {
 		g.Errorf("the transaction has committed %q", got)
 	}
@@ -161,5 +160,18 @@ func (g growing) hasAll() {
 	})
 	if at, _ := offsets.Lookup("orders", 0); err != nil || at.At != 20 {
 		g.Errorf("the group is at %+v, %v", at, err)
+	}
+}
+
+// recognisesRetry repeats the last batch that the release has stored for the sample's producer.
+func (g growing) recognisesRetry() {
+	g.Helper()
+	leader, err := g.Leader(g.ctx, "orders", 0)
+	ok(g.T, err)
+	retry := rawclient.Produce(9, "orders", 0, rawclient.Batch(0, samplePID, 0, 38, 2, 10))
+	named := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
+	retry.Topics[0].TopicID = call[*kmsg.MetadataResponse](g.trial, leader, named).Topics[0].TopicID
+	if got := call[*kmsg.ProduceResponse](g.trial, leader, retry).Topics[0].Partitions[0]; got.BaseOffset != 38 {
+		g.Errorf("the retry of a batch at offset 38: %+v", got)
 	}
 }

@@ -36,8 +36,8 @@ func (c *Cluster) Await(ctx context.Context, try func() error) error {
 	}
 }
 
-// request sends req to this very node, once.
-func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request) (none R, _ error) {
+// Request sends req to this very node, once.
+func Request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request) (none R, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
 	resp, err := n.client.SeedBrokers()[0].Request(ctx, req)
@@ -49,7 +49,7 @@ func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request) (n
 
 // Metadata is what the node says of all brokers and topics.
 func (n *Node) Metadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
-	return request[*kmsg.MetadataResponse](ctx, n, kmsg.NewPtrMetadataRequest())
+	return Request[*kmsg.MetadataResponse](ctx, n, kmsg.NewPtrMetadataRequest())
 }
 
 // anyNode is a node that runs; there must be one.
@@ -109,7 +109,7 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, partitions int32
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = append(req.Topics, topic)
-	resp, err := request[*kmsg.CreateTopicsResponse](ctx, c.anyNode(), req)
+	resp, err := Request[*kmsg.CreateTopicsResponse](ctx, c.anyNode(), req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
@@ -125,7 +125,7 @@ func (c *Cluster) Rebalance(ctx context.Context) error {
 		if err := c.AwaitInSync(ctx); err != nil {
 			return err
 		}
-		if _, err := request[*kmsg.ElectLeadersResponse](ctx, c.anyNode(), kmsg.NewPtrElectLeadersRequest()); err != nil {
+		if _, err := Request[*kmsg.ElectLeadersResponse](ctx, c.anyNode(), kmsg.NewPtrElectLeadersRequest()); err != nil {
 			return err
 		}
 		soon, cancel := context.WithTimeout(ctx, 2*time.Second)
@@ -181,7 +181,7 @@ func (c *Cluster) coordinator(ctx context.Context, keyType int8, key string) (*N
 	return c.await(ctx, "the coordinator of "+key, func(ask *Node) (int32, error) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorType, req.CoordinatorKeys = keyType, []string{key}
-		resp, err := request[*kmsg.FindCoordinatorResponse](ctx, ask, req)
+		resp, err := Request[*kmsg.FindCoordinatorResponse](ctx, ask, req)
 		if err != nil {
 			return 0, err
 		}
@@ -195,7 +195,7 @@ func (c *Cluster) QuorumLeader(ctx context.Context) (leader *Node, term int32, e
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
 			Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-		resp, err := request[*kmsg.DescribeQuorumResponse](ctx, ask, req)
+		resp, err := Request[*kmsg.DescribeQuorumResponse](ctx, ask, req)
 		if err != nil {
 			return 0, err
 		}

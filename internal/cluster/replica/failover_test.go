@@ -303,6 +303,7 @@ func TestTwoQuickChangesOfLeader(t *testing.T) {
 			w.send(1, "only on 1")
 		}
 		w.sleep(ms)
+		equal(t, "the first tail's end", w.log(1, w.tp).Durable(), 6)
 		w.kill(1)
 		w.net.HealAll()
 		w.awaitLeader(2)
@@ -311,6 +312,7 @@ func TestTwoQuickChangesOfLeader(t *testing.T) {
 			w.send(2, "only on 2")
 		}
 		w.sleep(ms)
+		equal(t, "the second tail's end", w.log(2, w.tp).Durable(), 4)
 		w.kill(2)
 		w.net.Reset(2, 3)
 		w.net.HealAll()
@@ -348,6 +350,11 @@ func TestSameLeaderInAnotherEpoch(t *testing.T) {
 		w.produce(3, "other", "records")
 		w.moveTo(1)
 		equal(t, "the end of the paused node", w.log(2, w.tp).Offsets().End, 2)
+		equal(t, "it is in the ISR", w.key().InISR(2), false)
+		w.heal()
+		w.until("it is in the ISR again", 2*time.Minute, func() bool { return w.key().InISR(2) })
+		equal(t, "truncations by then", w.nodes[2].m.Stats().Truncations, 1)
+		equal(t, "its end by then", w.log(2, w.tp).Durable(), 3)
 		w.converge()
 		equal(t, "truncations", w.nodes[2].m.Stats().Truncations, 1)
 	})

@@ -185,8 +185,11 @@ func TestReplicaAwayDuringCompaction(t *testing.T) {
 				w.converge()
 				equal(t, "seeds", w.total(seeds), c.seeds)
 				equal(t, "on the leader", w.committedValues(1), c.want)
-				w.moveTo(3)
-				equal(t, "on the node that was away", w.committedValues(3), c.want)
+				for id := int32(2); id <= 3; id++ {
+					w.moveTo(id)
+					w.refill()
+					equal(t, fmt.Sprint("on node ", id), w.committedValues(id), c.want)
+				}
 			}, func(cfg *Config) { cfg.Timers.Hold = c.hold })
 		})
 	}
