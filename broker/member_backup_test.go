@@ -348,3 +348,22 @@ func TestBackupNamesAPartitionWithoutALeader(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func TestBackupLeavesTheThrottlesOfMovesBehind(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	c.createWith("t", 1, map[string]string{"retention.ms": "777000", "leader.replication.throttled.replicas": "0:1",
+		"follower.replication.throttled.replicas": "*"})
+	const broker = kmsg.ConfigResourceTypeBroker
+	one := c.node(1)
+	if code := max(alterOn(one, broker, "", moveRateSetting, "1"), alterOn(one, broker, "", "max.connections", "77"),
+		alterOn(one, broker, "", cluster.FollowerRateSetting, "1"),
+		alterOn(one, broker, "1", cluster.LeaderRateSetting, "1")); code != 0 {
+		t.Fatalf("code %d", code)
+	}
+	st := restored(t, backUp(one)).store
+	got := fmt.Sprint(st.BrokerConfig(""), st.BrokerConfig("1"), st.Catalog().ByName["t"].Config.Set)
+	if want := "map[max.connections:77] map[] map[retention.ms:777000]"; got != want {
+		t.Errorf("settings %s, want %s", got, want)
+	}
+}

@@ -34,7 +34,7 @@ const (
 	stallDefault   = 250 * time.Millisecond
 	lagDefault     = 10 * time.Second
 
-	moveRateSetting = "sekali.replica.move.bytes.per.second"
+	moveRateSetting = cluster.MoveRateSetting
 	moveRateDefault = replica.MoveRate
 
 	// sharedPrefix is followed by a node id; the value has that node's sharedSettings as JSON.

@@ -80,6 +80,8 @@ func TestNodeMovesThroughACluster(t *testing.T) {
 	}
 
 	b.run("two\n", "produce", "orders")
+	b.run("", "topic", "alter", "orders", "--set", "leader.replication.throttled.replicas=0:2")
+	says(t, exitOK, "0:2", "topic", "describe", "orders", "-b", b.addr)
 	b.signal(syscall.SIGTERM)
 	says(t, exitFailed, "already belongs to a cluster", "cluster", "init", "--data", b.dir, "--peer", aPeer)
 	says(t, exitOK, "in sync with every partition", "cluster", "detach", "--data", b.dir)
@@ -90,6 +92,9 @@ func TestNodeMovesThroughACluster(t *testing.T) {
 	b.says("epoch ")
 	if got := b.run("", "consume", "orders", "-e"); got != "one\ntwo\n" {
 		t.Errorf("consumed %q", got)
+	}
+	if got := b.run("", "topic", "describe", "orders"); strings.Contains(got, "0:2") {
+		t.Errorf("the throttle of the old cluster is kept:\n%s", got)
 	}
 }
 

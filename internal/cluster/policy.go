@@ -17,8 +17,8 @@ type settings struct {
 
 func parseSettings(set map[string]string) settings {
 	s := settings{unclean: strings.ToLower(strings.TrimSpace(set["unclean.leader.election.enable"]))}
-	s.throttledLeaders = set["leader.replication.throttled.replicas"]
-	s.throttledFollowers = set["follower.replication.throttled.replicas"]
+	s.throttledLeaders = set[leaderListSetting]
+	s.throttledFollowers = set[followerListSetting]
 	if n, err := strconv.Atoi(strings.TrimSpace(set["min.insync.replicas"])); err == nil && n > 0 {
 		s.minISR = n
 	}

@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json"
+
+	"sekali/meta"
 )
 
 // Kafka's settings for the bytes a second that a node sends to, and receives for, throttled replicas.
@@ -12,6 +16,35 @@ const (
 	LeaderRateSetting   = "leader.replication.throttled.rate"
 	FollowerRateSetting = "follower.replication.throttled.rate"
 )
+
+// MoveRateSetting is the rate of moves that Kafka's settings do not cover.
+const MoveRateSetting = "sekali.replica.move.bytes.per.second"
+
+// A topic's lists of the replicas that Kafka's rates apply to.
+const (
+	leaderListSetting   = "leader.replication.throttled.replicas"
+	followerListSetting = "follower.replication.throttled.replicas"
+)
+
+// DropThrottles returns what takes the throttles of moves out of the stored settings, for data that leaves its cluster.
+// They would slow the moves of the next one, whose nodes have the same ids.
+func DropThrottles(state *meta.State) (ops []meta.Op) {
+	throttles := []string{LeaderRateSetting, FollowerRateSetting, MoveRateSetting, leaderListSetting, followerListSetting}
+	for _, prefix := range []string{serverConfigKey, configPrefix} {
+		state.Range(prefix, func(it meta.Item) bool {
+			var set map[string]string
+			if json.Unmarshal(it.Value, &set) != nil {
+				return true
+			}
+			before := len(set)
+			if maps.DeleteFunc(set, func(name, _ string) bool { return slices.Contains(throttles, name) }); len(set) < before {
+				ops = append(ops, meta.Op{Key: it.Key, Value: encode(&set)})
+			}
+			return true
+		})
+	}
+	return ops
+}
 
 // ThrottledRate returns the value of one of these settings as it is stored for a node, or for all; 0 if it is not.
 func (v *View) ThrottledRate(setting string, id int32) int64 {

@@ -93,7 +93,8 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 	if !f.Whole() && !o.AcceptLoss {
 		return f, ErrIncomplete
 	}
-	log, snapshot := meta.Image(state.With(meta.Change{Rev: rev + 1, Ops: []meta.Op{view.RaiseEpoch(epoch)}}), rev+1)
+	ops := append(cluster.DropThrottles(state), view.RaiseEpoch(epoch))
+	log, snapshot := meta.Image(state.With(meta.Change{Rev: rev + 1, Ops: ops}), rev+1)
 	if err := vfs.WriteFileAtomic(c.FS, c.Dir, meta.SnapshotName, snapshot); err != nil {
 		return f, err
 	}

@@ -145,7 +145,7 @@ func (m *Image) Files(put plog.PutFile) error {
 		}
 	}
 	state, rev := m.view.State(), m.view.Rev()+1
-	ops := append(cluster.DropKeys(state), m.view.RaiseEpoch(0))
+	ops := append(slices.Concat(cluster.DropKeys(state), cluster.DropThrottles(state)), m.view.RaiseEpoch(0))
 	return into.Finish(state.With(meta.Change{Rev: rev, Ops: ops}), rev, m.features)
 }
 
