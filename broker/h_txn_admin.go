@@ -25,7 +25,7 @@ func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
 	for i := range req.Markers {
 		m := &req.Markers[i]
 		if no != kerr.CoordinatorNotAvailable { // that one is not waited for twice
-			no = s.engine.CheckNotPrepared(m.ProducerID)
+			no = s.engine.CheckNotPrepared(m.ProducerID, m.ProducerEpoch)
 		}
 		n, ok := at[m.ProducerID]
 		if !ok {

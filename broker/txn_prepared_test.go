@@ -157,3 +157,38 @@ func TestTwoPhaseNeedsBothACLs(t *testing.T) {
 		}
 	}
 }
+
+// A marker that passed before the prepare, or before the first record, could be written after it.
+func TestClientMarkerCannotPrecedeAPrepare(t *testing.T) {
+	n := start(t, withTwoPhase)
+	n.topic("t", 1, nil)
+	calls := callsOver(t, n.dial())
+	claim, _, err := calls.Recover(t.Context(), "x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	x, plain := n.transact("x"), n.transact("plain")
+	abort := func(x *rawProducer) int16 {
+		return writeMarker(t, x.c, 1, "t", kmsg.WriteTxnMarkersRequestMarker{ProducerID: x.pid, ProducerEpoch: x.epoch})
+	}
+	wantError(t, "before the first record", abort(x), kerr.InvalidTxnState)
+	if code := max(x.produce(12, "t", 0).ErrorCode, plain.produce(12, "t", 0).ErrorCode, abort(plain)); code != 0 {
+		t.Fatalf("records, and the marker of an id that does not prepare: code %d", code)
+	}
+	wantError(t, "before the prepare", abort(x), kerr.InvalidTxnState)
+	token, err := calls.Prepare(t.Context(), "x", claim)
+	if err = errors.Join(err, calls.Complete(t.Context(), "x", token, true)); err != nil {
+		t.Fatal(err)
+	}
+	if values, open := committedValues(t, x.c, "t"); open || len(values) != 1 {
+		t.Errorf("committed %q, open %v", values, open)
+	}
+
+	x = n.transact("x")
+	if _, _, err := calls.Recover(t.Context(), "x"); err != nil {
+		t.Fatal(err)
+	}
+	if code := abort(x); code != 0 {
+		t.Errorf("a marker of an epoch that recover has ended: code %d", code)
+	}
+}

@@ -107,10 +107,11 @@ func (s *shard) perform(e *entry, st step, op twophase.Op, a *ask, respond func(
 	})
 }
 
-// checkNotPrepared counts a transaction as prepared while any record of an id that was recovered is on its way.
-func (s *shard) checkNotPrepared(pid int64, a *ask, done func(Registration)) {
-	for e := range s.open {
-		if e.t.pid == pid && (e.t.isPrepared() || e.t.two != nil && e.t.pending == Ongoing) {
+// checkNotPrepared rejects a client's marker for an id that was recovered, unless its epoch has ended. The marker is
+// written some time after the response, when a transaction of the present epoch may have begun and been prepared.
+func (s *shard) checkNotPrepared(pid int64, epoch int16, a *ask, done func(Registration)) {
+	for _, e := range s.entries {
+		if t := &e.t; t.pid == pid && t.two != nil && (epoch >= t.epoch || t.isPrepared() || t.state == PrepareCommit) {
 			a.refuse(kerr.InvalidTxnState)
 			return
 		}

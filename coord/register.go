@@ -17,7 +17,7 @@ const (
 	CheckRegistered  Check = iota // the partitions belong to the open transaction, as by Verify
 	CheckAndAdd                   // they are added to it, as by Add
 	CheckOwner                    // the producer id is that of the transactional id; epoch and partitions do not matter
-	CheckNotPrepared              // the shard of the transactional id knows no prepared transaction of the producer id
+	CheckNotPrepared              // a marker with this producer id and epoch can tear no prepared transaction of the shard
 )
 
 // Registration is the outcome of Register.
@@ -45,7 +45,7 @@ func (c *Coordinator) Register(in Part, check Check, done func(Registration)) {
 		case CheckOwner:
 			s.checkOwner(in, a, done)
 		case CheckNotPrepared:
-			s.checkNotPrepared(in.PID, a, done)
+			s.checkNotPrepared(in.PID, in.Epoch, a, done)
 		default:
 			a.refuse(kerr.InvalidRequest)
 		}

@@ -32,10 +32,10 @@ func (e *Engine) useTwoPhase() error {
 	return e.st.UseFeature(store.FeaturePrepared)
 }
 
-// CheckNotPrepared is asked before an administrator's marker is written. It returns INVALID_TXN_STATE if the producer
-// has a prepared transaction, which the marker would tear, and COORDINATOR_NOT_AVAILABLE while that cannot be known. It
+// CheckNotPrepared is asked before an administrator's marker is written. It returns INVALID_TXN_STATE if the marker
+// could tear a transaction that is or may become prepared, and COORDINATOR_NOT_AVAILABLE while that cannot be known. It
 // waits for every coordinator, unless the directory does not use the feature.
-func (e *Engine) CheckNotPrepared(pid int64) *kerr.Error {
+func (e *Engine) CheckNotPrepared(pid int64, epoch int16) *kerr.Error {
 	log := e.st.Catalog().ByName[TxnTopic]
 	names, err := store.Features(e.c.FS, e.st.Dir())
 	if log == nil || err == nil && !slices.Contains(names, store.FeaturePrepared) {
@@ -50,7 +50,7 @@ func (e *Engine) CheckNotPrepared(pid int64) *kerr.Error {
 	verdict := make(chan *kerr.Error, 1)
 	for shard := range log.Partitions {
 		// Requests are routed by the hash of their id, and that of one character is its code.
-		in := coord.Part{TxnID: string(rune(len(log.Partitions) + shard)), PID: pid}
+		in := coord.Part{TxnID: string(rune(len(log.Partitions) + shard)), PID: pid, Epoch: epoch}
 		register(in, coord.CheckNotPrepared, func(out coord.Registration) { verdict <- out.Err })
 		if code := <-verdict; code == kerr.InvalidTxnState {
 			return code

@@ -242,6 +242,11 @@ func (c *txnAbortCmd) Run(io streams) error {
 			return err
 		}
 		for _, a := range answers.SortedPartitions() {
+			if t := known[p.ProducerID]; t != nil && errors.Is(a.Err, kerr.InvalidTxnState) {
+				return fmt.Errorf("%s prepares its transactions, and the marker could tear one\nStop its program and run "+
+					"sekali txn recover %[1]s, which aborts an unprepared transaction in all partitions; then try again",
+					cell(t.TxnID))
+			}
 			if a.Err != nil {
 				return fmt.Errorf("abort in %s-%d: %w", a.Topic, a.Partition, a.Err)
 			}
