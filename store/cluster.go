@@ -83,13 +83,13 @@ type member struct {
 	disk  chan struct{} // held while a replica's directory or log comes or goes
 	wake  chan struct{} // of one place: there is work for keepReplicas
 
-	fresh     bool
-	shortened []TP
-	told      string // the last error of keepReplicas; under disk
+	fresh bool
+	told  string // the last error of keepReplicas; under disk
 
 	// Under Store.mu.
 	state       *meta.State
 	rev         meta.Rev
+	shortened   []TP
 	topicsMoved meta.Rev // the last revision that changed a topic
 	due         []*part  // hosted and still to be created
 	doomed      []*part  // of deleted topics, still to be removed

@@ -434,7 +434,8 @@ func TestDirectoryOfAnotherKind(t *testing.T) {
 func TestFormatTwoFiles(t *testing.T) {
 	same(t, "files", []string{string(encodeFormat(FormatFeatures)), string(encodeFeatures(featureCluster))},
 		"sekali-format 2 a4f978de\n", "sekali-features cluster 1f0da686\n")
-	r := Replicas{Identity{"c", 2, "d"}, 7, map[Replica]bool{{TopicID{1}, 0}: false, {TopicID{2}, 3}: true}}
+	r := Replicas{Identity{"c", 2, "d"}, 7, map[Replica]bool{{TopicID{1}, 0}: false, {TopicID{2}, 3}: true},
+		map[Replica]bool{{TopicID{1}, 0}: true}}
 	for what, f := range map[string]struct {
 		whole  []byte
 		decode func([]byte) error

@@ -146,11 +146,11 @@ func (s *Store) openReplicas(ledger Replicas) error {
 	if s.cl.fresh { // it has yet to copy them, which is no fault
 		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
 	}
-	for _, p := range opened {
-		if p.shortened || s.wal.doubtful {
+	s.parts(func(p *part) {
+		if p.hosted && (p.shortened || s.wal.doubtful || ledger.Short[p.replica()]) {
 			s.cl.shortened = append(s.cl.shortened, p.tp)
 		}
-	}
+	})
 	if err := s.fileOffsets(); err != nil { // from here on a new replica inherits nothing by its name
 		return err
 	}
@@ -238,12 +238,27 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 // that moment is then in Lost.
 func (s *Store) Fresh() bool { return s.cl != nil && s.cl.fresh }
 
-// Shortened lists the partitions of a cluster node off which Open cut whole batches.
+// Shortened lists the partitions of a cluster node that may lack acknowledged records: a start has cut whole batches
+// off them, or met damage in the write-ahead log that names no partition. Restarts keep them until CaughtUp.
 func (s *Store) Shortened() []TP {
 	if s.cl == nil {
 		return nil
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return slices.Clone(s.cl.shortened)
+}
+
+// CaughtUp takes partitions off the list of Shortened. After an error the next start may list them again.
+func (s *Store) CaughtUp(tps map[TP]bool) error {
+	if !s.lockDisk() {
+		return ErrClosed
+	}
+	defer s.unlockDisk()
+	s.mu.Lock()
+	s.cl.shortened = slices.DeleteFunc(s.cl.shortened, func(tp TP) bool { return tps[tp] })
+	s.mu.Unlock()
+	return s.fileReplicas()
 }
 
 // Deleting lists the topics in deletion, by name.

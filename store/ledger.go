@@ -17,7 +17,14 @@ type Replicas struct {
 	Identity                  // as meta.properties has it, which is restored from here
 	Rev      meta.Rev         // of the metadata when it was written
 	Copies   map[Replica]bool // true: marked as lost by a repair
+	Short    map[Replica]bool // those of Copies that may lack acknowledged records; see Store.Shortened
 }
+
+// The values of a copy's entry, besides 0.
+const (
+	entryLost  = 1
+	entryShort = 2
+)
 
 // Replica names one copy in Replicas.
 type Replica struct {
@@ -66,7 +73,10 @@ func decodeReplicas(b []byte) (Replicas, error) {
 		if err != nil {
 			return Replicas{}, err
 		}
-		r.Copies[Replica{id, at.Partition}] = value != 0
+		c := Replica{id, at.Partition}
+		if r.Copies[c] = value == entryLost; value == entryShort {
+			r.noteShort(c)
+		}
 	}
 	if r.ClusterID == "" || r.DirectoryID == "" {
 		return Replicas{}, errors.New("it names no node")
@@ -78,12 +88,21 @@ func decodeReplicas(b []byte) (Replicas, error) {
 	return r, nil
 }
 
+func (r *Replicas) noteShort(c Replica) {
+	if r.Short == nil {
+		r.Short = map[Replica]bool{}
+	}
+	r.Short[c] = true
+}
+
 func (r Replicas) entries() Offsets {
 	o := Offsets{{r.ClusterID, clusterEntry}: int64(r.Rev), {r.DirectoryID, directoryEntry}: int64(r.NodeID)}
 	for c, lost := range r.Copies {
 		at := Place{c.ID.String(), c.Partition}
 		if o[at] = 0; lost {
-			o[at] = 1
+			o[at] = entryLost
+		} else if r.Short[c] {
+			o[at] = entryShort
 		}
 	}
 	return o
@@ -102,6 +121,9 @@ func (s *Store) fileReplicas() error {
 	s.mu.Lock()
 	r.Rev = s.cl.rev
 	s.parts(enter)
+	for _, tp := range s.cl.shortened {
+		r.noteShort(Replica{tp.ID, tp.Partition})
+	}
 	for _, p := range s.cl.doomed {
 		if !p.away.Load() {
 			enter(p)

@@ -79,3 +79,29 @@ func TestWALDamageLosesAReplica(t *testing.T) {
 		}
 	})
 }
+
+func TestNamelessWALDamageOutlastsMoreCrashes(t *testing.T) {
+	inRing(t, func(t *testing.T, n *peerNode) {
+		n.create("other", 1)
+		n.write("pay", 3, 1, "c")
+		n.write("other", 1, 1, "d")
+		equal(t, "rounds", n.s.WAL().Rounds, 4)
+		n.cutPower()
+		b, err := vfs.ReadFile(n.fs, path.Join(dataDir, wal.RingFile))
+		ok(t, err)
+		b[2*wal.BlockBytes] ^= 1 // the header of the round that holds c
+		ok(t, vfs.WriteFileAtomic(n.fs, dataDir, wal.RingFile, b))
+		n.startWithRing()
+		for range 2 {
+			equal(t, "the end", n.log("pay", 0).Offsets().End, 2)
+			equal(t, "copies that may be short", len(n.s.Shortened()), 2)
+			n.cutPower()
+			n.startWithRing()
+		}
+		topics := n.s.Catalog().ByName
+		ok(t, n.s.CaughtUp(map[TP]bool{{"other", topics["other"].ID, 0}: true}))
+		n.cutPower()
+		n.startWithRing()
+		same(t, "after one has caught up", n.s.Shortened(), TP{"pay", topics["pay"].ID, 0})
+	})
+}

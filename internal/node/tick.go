@@ -28,6 +28,7 @@ const (
 // housekeep gives the store its turn once a second until Drain.
 func (n *Node) housekeep() {
 	told, lock := map[store.TopicID]bool{}, n.lock
+	led := map[store.TP]steadyLeader{}
 	if lock == nil {
 		lock = n.member.Lock
 	}
@@ -38,6 +39,9 @@ func (n *Node) housekeep() {
 		}
 		n.endDeletions(told)
 		n.store.Tick()
+		if n.member != nil {
+			n.forgetShortened(led)
+		}
 		if n.cfg.AfterTick != nil {
 			n.cfg.AfterTick()
 		}

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/store"
+)
+
+// caughtUpAfter is how long an ISR member is under one leader until it counts as whole again. It has then copied what
+// it lacked, or has left the ISR for lagging.
+const caughtUpAfter = time.Minute
+
+// steadyLeader is since when a partition has had the leader of an epoch.
+type steadyLeader struct {
+	epoch int32
+	since time.Duration
+}
+
+// forgetShortened lets later starts be elected as usual for the copies that no longer may be short. A copy outside the
+// ISR is one: it returns only with all that is committed (R3). Housekeeping only, which owns led.
+func (n *Node) forgetShortened(led map[store.TP]steadyLeader) {
+	short := n.store.Shortened()
+	if len(short) == 0 || !n.member.agent.Current() {
+		clear(led)
+		return
+	}
+	v, now, whole := n.View(), n.clk.Mono(), map[store.TP]bool{}
+	for _, tp := range short {
+		was, seen := led[tp]
+		switch p := v.Partition(keyOf(tp)); {
+		case p == nil || !p.InISR(n.member.NodeID):
+			whole[tp] = true
+		case p.Leader == cluster.NoNode:
+			delete(led, tp)
+		case !seen || was.epoch != p.LeaderEpoch:
+			led[tp] = steadyLeader{p.LeaderEpoch, now}
+		case now-was.since >= caughtUpAfter:
+			whole[tp] = true
+		}
+	}
+	if len(whole) > 0 {
+		_ = n.store.CaughtUp(whole) // at worst the next start is elected last for them
+	}
+}
