@@ -22,7 +22,7 @@ export RAPID_SEED ?= 1
 .PHONY: example-postgres compat-console demo bench-sekalitest
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	bench-ids compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
-	test-portable cluster-test bench-cluster bench-partitions
+	test-portable cluster-test cluster-cases bench-cluster bench-partitions
 
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
@@ -94,6 +94,10 @@ cases-part: build ## a part of that: the quicker cases of every kind at full siz
 
 cluster-test: build ## three daemons under producers and a group, through kills, pauses, restarts and an emptied node
 	$(GO) test -count=1 -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
+
+cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
+	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'
+	SEKALI_SIZE=full $(GO) test -count=1 -v ./broker -run 'CutOffCoordinator$$'
 
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)

@@ -26,8 +26,8 @@ func runCase(t *testing.T, run func(growing), settings ...string) {
 	defer cancel()
 	dir := t.TempDir()
 	c := startCluster(ctx, t, dir, settings...)
-	g := growing{&trial{T: t, Cluster: c, ctx: ctx, traffic: startTraffic(t, c.Addrs())}, dir, filepath.Join(dir, "secret")}
-	g.admin = g.adminAt(c.Nodes...)
+	g := growing{&trial{T: t, Cluster: c, ctx: ctx}, dir, filepath.Join(dir, "secret")}
+	g.traffic, g.admin = startTraffic(t, c.Addrs()), g.adminAt(c.Nodes...)
 	g.flows()
 	g.commitIdleGroups()
 	run(g)

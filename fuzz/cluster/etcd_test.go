@@ -213,7 +213,8 @@ func TestCaseMetadataIsPutBackFromACopy(t *testing.T) {
 			}
 		}
 		ok(t, os.CopyFS(quorum, os.DirFS(copied)))
-		if said := g.sekali("cluster", "detach", "--data", kept.Dir, "--accept-data-loss"); !strings.Contains(said, "newer-0") {
+		said := g.sekali("cluster", "detach", "--data", kept.Dir, "--accept-data-loss")
+		if !strings.Contains(said, "newer-0") {
 			t.Errorf("the newer topic is not named:\n%s", said)
 		}
 		ok(t, g.StartAs(kept, serve(*binary, nil)))
