@@ -47,6 +47,7 @@ func area(script string) string {
 	for _, a := range [][2]string{
 		{"^txn-", "transactions"}, {"^group-", "groups"}, {"-configs$", "settings"}, {"^fetch-", "fetch"},
 		{"topic|^metadata$|^delete-records$", "topics"}, {"^api-versions$", "requests"}, {"^list-offsets$", "offsets"},
+		{"-quotas$|^throttling$", "quotas"},
 	} {
 		if regexp.MustCompile(a[0]).MatchString(script) {
 			return a[1]
