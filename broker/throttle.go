@@ -10,6 +10,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
 	"sekali/internal/quota"
+	"sekali/internal/vfs"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -115,9 +116,10 @@ func (c *conn) peekClientID(h wire.Head) ([]byte, error) {
 }
 
 // throttledLately reports whether the connection has been silent for less than the idle time since a throttle ended.
+// A muted connection is not read, so its socket is asked whether the client is still there.
 func (c *conn) throttledLately(now time.Duration) bool {
 	q := c.quota.Load()
-	return q != nil && now-q.HeldUntil() <= c.s.cfg.IdleMax
+	return q != nil && now-q.HeldUntil() <= c.s.cfg.IdleMax && !vfs.Broken(c.raw)
 }
 
 // beginTiming starts the request time of a slot that has a session.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -178,6 +179,22 @@ func TestThrottledProducerIsMuted(t *testing.T) {
 		mustSend(t, c, req)
 		passTime(t, clk, 0, c)
 		n.stop() // the clock stands still
+	}
+}
+
+func TestMutedConnectionOfAVanishedClientIsClosed(t *testing.T) {
+	n, clk := frozenNode(t, func(c *Config) { c.IdleMax = 2 * time.Second })
+	n.setQuota("user", quota.Produce, 1000)
+	c, req := n.dial(), produceOf(9, 900_000)
+	produced(t, c, req)
+	mustSend(t, c, produceOf(9, 500))
+	passTime(t, clk, 0, c)
+	if err := errors.Join(c.Conn.(*net.TCPConn).SetLinger(0), c.Close()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "no connection", func() bool { clk.Advance(100 * time.Millisecond); return n.door.count() == 0 })
+	if got := high(t, n.dial(), "t"); got != 1 {
+		t.Errorf("%d batches are stored", got)
 	}
 }
 

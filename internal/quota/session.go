@@ -92,14 +92,20 @@ func (s *Session) Admit(produced int, cancel <-chan struct{}) bool {
 	copy(waits[:], s.mutes[:])
 	s.mutes = [Connections]ticket{}
 	muted := longest(waits[:], now)
-	if a := s.accounts[Produce]; a != nil && produced > 0 {
+	a := s.accounts[Produce]
+	charged := a != nil && produced > 0
+	if charged {
 		before, after, _ := a.charge(float64(produced), now, waitMax)
 		if s.mute(after, now); !s.advisory {
 			waits[Connections] = before.endingBy(now + muted + a.window.Span())
 		}
 	}
 	s.mu.Unlock()
-	return s.l.wait(func(now time.Duration) time.Duration { return longest(waits[:], now) }, cancel)
+	admitted := s.l.wait(func(now time.Duration) time.Duration { return longest(waits[:], now) }, cancel)
+	if charged && !admitted {
+		a.charge(-float64(produced), s.l.cfg.Clock.Mono(), waitMax)
+	}
+	return admitted
 }
 
 // HeldUntil is when the last throttle ends or has ended. Up to then the connection is not idle.

@@ -117,6 +117,17 @@ func TestWaitsFollowTheTable(t *testing.T) {
 	})
 }
 
+func TestUnreadProduceIsRefunded(t *testing.T) {
+	s, closed := session(limiter(clock.NewSim(0), change(t, "user", set(Produce, 1000))), "a"), make(chan struct{})
+	close(closed)
+	if !s.Admit(3000, closed) || s.Admit(mib, closed) {
+		t.Fatal("only the second request has to wait")
+	}
+	if ms := session(s.l, "b").Throttle(true); ms != 2000 {
+		t.Errorf("the user is throttled for %d ms", ms)
+	}
+}
+
 func TestAdvisorySessionIsChargedAndNeverWaits(t *testing.T) {
 	l := limiter(clock.NewSim(0), change(t, "user", set(Produce, 1000), set(Fetch, 1000)))
 	s := l.NewSession(true)

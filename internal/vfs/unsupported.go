@@ -50,6 +50,9 @@ func DialLocal(context.Context, string) (net.Conn, error) { return nil, errSyste
 // BackedUp is true: a socket that cannot be asked counts as backed up.
 func BackedUp(net.Conn) bool { return true }
 
+// Broken is false: a socket cannot be asked.
+func Broken(net.Conn) bool { return false }
+
 // Large mappings of a Mem are in the Go heap here, and the collector frees them.
 func mapAnonymous(size int64) ([]byte, error) { return make([]byte, size), nil }
 func unmapOS([]byte) error                    { return nil }
