@@ -173,6 +173,7 @@ func TestPartitions(t *testing.T) {
 func TestAppendRejects(t *testing.T) {
 	b := open(t)
 	b.topic("plain", 1, map[string]string{"max.message.bytes": "1000"})
+	b.topic("compacted", 1, map[string]string{"cleanup.policy": "compact"})
 	b.topic("ids", 2, map[string]string{"sekali.dedup.window.ms": "3600000", "sekali.dedup.max.ids": "1000"})
 	many := make([]sekali.Record, 1000)
 	for i := range many {
@@ -188,17 +189,18 @@ func TestAppendRejects(t *testing.T) {
 		{"plain", named("a"), sekali.ErrDedupOff, "sekali.dedup.window.ms"},
 		{"ids", sekali.Record{ID: "7", Value: []byte("other")}, sekali.ErrConflict, "at offset 7"},
 		{"ids", sekali.Record{ID: "new", Partition: new(int32)}, sekali.ErrFull, "sekali.dedup.max.ids"},
-		{"ids", named(strings.Repeat("x", 257)), nil, "at most 256"},
-		{"plain", value(strings.Repeat("x", 1001)), nil, "max.message.bytes"},
-		{"plain", value(strings.Repeat("x", 980)), nil, "too large"},
-		{"plain", sekali.Record{Partition: new(int32(1))}, nil, "partitions 0 to 0"},
-		{"plain", sekali.Record{Time: time.Unix(-5, 0)}, nil, "before 1970"},
-		{"missing", value("a"), nil, "create it first"},
-		{"no name", value("a"), nil, "invalid argument"},
-		{"", value("a"), nil, "topic name"},
+		{"ids", named(strings.Repeat("x", 257)), sekali.ErrInvalid, "at most 256"},
+		{"plain", value(strings.Repeat("x", 1001)), sekali.ErrTooLarge, "max.message.bytes"},
+		{"plain", value(strings.Repeat("x", 980)), sekali.ErrTooLarge, "too large"},
+		{"plain", sekali.Record{Partition: new(int32(1))}, sekali.ErrNotFound, "partitions 0 to 0"},
+		{"plain", sekali.Record{Time: time.Unix(-5, 0)}, sekali.ErrInvalid, "before 1970"},
+		{"missing", value("a"), sekali.ErrNotFound, "create it first"},
+		{"no name", value("a"), sekali.ErrInvalid, "invalid argument"},
+		{"", value("a"), sekali.ErrInvalid, "topic name"},
+		{"compacted", value("a"), sekali.ErrRejected, "key"},
 	} {
 		got, err := b.Append(b.ctx, c.topic, c.record)
-		if c.kind != nil && !errors.Is(err, c.kind) || !strings.Contains(fmt.Sprint(err), c.text) ||
+		if !errors.Is(err, c.kind) || !strings.Contains(fmt.Sprint(err), c.text) ||
 			!errors.Is(got[0].Err, err) || got[0].Offset != -1 {
 			t.Errorf("%s: %v with %v, want %v and %q", c.topic, err, got, c.kind, c.text)
 		}

@@ -4,6 +4,22 @@ import "sekali/internal/front"
 
 // Errors to test for with [errors.Is].
 var (
+	// ErrInvalid rejects an argument, an option or a setting. The same call would fail again.
+	ErrInvalid = front.ErrInvalid
+
+	// ErrDenied means that the login failed, or that no ACL allows the call. A user who may not describe a topic gets
+	// it whether the topic exists or not.
+	ErrDenied = front.ErrDenied
+
+	// ErrNotFound means that the topic, or that partition of it, does not exist. [DB.EnsureTopic] creates a topic.
+	ErrNotFound = front.ErrNotFound
+
+	// ErrTooLarge means that the records for one partition exceed the topic's max.message.bytes.
+	ErrTooLarge = front.ErrTooLarge
+
+	// ErrRejected is any other rejection by the broker, such as that of a record without a key for a compacted topic.
+	ErrRejected = front.ErrRejected
+
 	// ErrDedupOff rejects a record with an ID for a topic whose sekali.dedup.window.ms is 0.
 	ErrDedupOff = front.ErrDedupOff
 

@@ -28,7 +28,7 @@ type Options struct {
 func Open(ctx context.Context, dir string, o Options) (*DB, error) {
 	config, err := o.config(dir)
 	if err != nil {
-		return nil, fmt.Errorf("sekali: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	server, err := broker.Open(ctx, config)
 	if err != nil {
