@@ -1,19 +1,13 @@
 package sekali_test
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 func goCommand(t *testing.T, dir string, args ...string) string {
@@ -35,44 +29,51 @@ func TestWhatIsLinked(t *testing.T) {
 	if !strings.Contains(deps, "\nsekali/broker\n") {
 		t.Fatalf("the list lacks the broker:\n%s", deps)
 	}
-	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|net/http/pprof|os/signal|testing)$`)
+	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|os/signal|testing)$`)
 	if found := unwanted.FindAllString(deps, -1); found != nil {
 		t.Errorf("the package links %q", found)
 	}
 }
 
-func TestHostIsUnchanged(t *testing.T) {
-	state := func() [4]int64 {
-		percent := debug.SetGCPercent(100)
-		debug.SetGCPercent(percent)
-		sockets := int64(0)
+// Each import is tried in a program of its own. Programs rely on the routes that package broker has always put on the
+// default mux, so the root package, which imports it, brings them too. Nothing else may change.
+func TestWhatAnImportChanges(t *testing.T) {
+	const globals = `routes [/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/symbol ` +
+		`/debug/pprof/trace /debug/vars]
+flags [] metrics []
+gc 123 4000000000 threads 3 mutex profile 0
+log *slog.defaultHandler 3 true
+`
+	for file, want := range map[string]string{
+		"root.go":   globals + globals,
+		"broker.go": globals + globals + "200 OK attachment; filename=\"heap-delta\"\n",
+	} {
+		program := filepath.Join(t.TempDir(), "host")
+		goCommand(t, "testdata/host", "build", "-ldflags=-s -w", "-o", program, "report.go", file)
+		cmd := exec.CommandContext(t.Context(), program, t.TempDir())
+		cmd.Env, cmd.Stderr = []string{"GOGC=123", "GOMEMLIMIT=4000000000", "GOMAXPROCS=3"}, t.Output()
+		if got, err := cmd.Output(); err != nil || string(got) != want {
+			t.Errorf("%s: %v; the output is\n%s\nwant\n%s", file, err, got, want)
+		}
+	}
+}
+
+func TestOpenMakesNoSocket(t *testing.T) {
+	sockets := func() (n int) {
 		files, _ := filepath.Glob("/proc/self/fd/*") // none where there is no /proc
 		for _, file := range files {
 			if target, _ := os.Readlink(file); strings.HasPrefix(target, "socket:") {
-				sockets++
+				n++
 			}
 		}
-		return [...]int64{int64(percent), debug.SetMemoryLimit(-1), int64(runtime.GOMAXPROCS(0)), sockets}
+		return n
 	}
-	before := state()
+	before := sockets()
 	b := open(t)
 	b.topic("t", 1, window)
 	b.put("t", named("a"))
-	if after := state(); after != before {
-		t.Errorf("GC percent, memory limit, threads and sockets went from %v to %v", before, after)
-	}
-	// Not /debug/vars: the Prometheus client imports expvar, as the documentation says.
-	for _, path := range []string{"/debug/pprof/", "/debug/requests", "/metrics"} {
-		if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, path, nil)); pattern != "" {
-			t.Errorf("the default mux serves %s", pattern)
-		}
-	}
-	families, err := prometheus.DefaultGatherer.Gather()
-	b.is("gather", err, nil)
-	for _, f := range families {
-		if strings.HasPrefix(f.GetName(), "sekali") {
-			t.Errorf("the default registry has %s", f.GetName())
-		}
+	if after := sockets(); after != before {
+		t.Errorf("the sockets went from %d to %d", before, after)
 	}
 }
 

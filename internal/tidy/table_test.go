@@ -189,11 +189,9 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg", "github.com/prometheus/client_golang"},
 	},
 	"internal/metrics/metricstest": {third: []string{"github.com/prometheus/client_golang"}},
-	"internal/web/admin": {
-		project: []string{"internal/clock", "internal/proc"}, third: []string{"github.com/prometheus/client_golang"},
-	},
-	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
-	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
+	"internal/web/admin":           {third: []string{"github.com/prometheus/client_golang"}},
+	"internal/web/problem":         {third: []string{"github.com/go-json-experiment/json"}},
+	"internal/web/gate":            {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
 	"internal/web/api": {
 		project: []string{
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",

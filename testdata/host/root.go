@@ -1,0 +1,20 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"sekali"
+)
+
+func runNode(ctx context.Context, dir string) error {
+	db, err := sekali.Open(ctx, dir, sekali.Options{})
+	if err != nil {
+		return err
+	}
+	if err = db.EnsureTopic(ctx, "t", 1, nil); err == nil {
+		_, err = db.Append(ctx, "t", sekali.Record{})
+	}
+	report()
+	return errors.Join(err, db.Close())
+}
