@@ -15,6 +15,14 @@ if [ -z "$initdb" ]; then
   exit 2
 fi
 
+check() {
+  rm -rf "$work/data" "$work/postgres"
+  "$work/check" -sekali ../../sekali -postgres "$(dirname "$(readlink -f "$initdb")")" -dir "$work" "$@" &
+  pid=$!
+  wait $pid
+  pid=
+}
+
 go build -o "$work/" ./transfer ./goapi ./check
 for client in ${CLIENTS:-franz-go librdkafka go-api java}; do
   echo "--- $client"
@@ -22,14 +30,13 @@ for client in ${CLIENTS:-franz-go librdkafka go-api java}; do
     go-api) program=("$work/goapi") ;;
     java)
       { mvn -o -q -B -f java/pom.xml compile || mvn -q -B -f java/pom.xml compile; } >"$work/mvn.log" 2>&1
-      program=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp 'java/target/classes:java/target/lib/*' Transfer)
+      # The scenarios start some 140 JVMs. One scenario first archives the loaded classes, which must come from jars.
+      jar cf "$work/transfer.jar" -C java/target/classes .
+      java=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xlog:disable -cp "$work/transfer.jar:java/target/lib/*")
+      check -run '^program/committed$' "${java[@]}" -XX:ArchiveClassesAtExit="$work/classes.jsa" Transfer >/dev/null
+      program=("${java[@]}" -XX:SharedArchiveFile="$work/classes.jsa" Transfer)
       ;;
     *) program=("$work/transfer" -client "$client") ;;
   esac
-  rm -rf "$work/data" "$work/postgres"
-  "$work/check" -sekali ../../sekali -postgres "$(dirname "$(readlink -f "$initdb")")" -dir "$work" "$@" \
-    "${program[@]}" &
-  pid=$!
-  wait $pid
-  pid=
+  check "$@" "${program[@]}"
 done
