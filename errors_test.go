@@ -3,11 +3,12 @@ package sekali_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"time"
 
 	"sekali"
-	"sekali/sekalitest"
+	"sekali/broker"
 )
 
 // callsOn makes every kind of call that names a topic, and returns their errors.
@@ -69,12 +70,29 @@ func TestABadArgumentIsErrInvalid(t *testing.T) {
 func TestAMissingACLIsErrDenied(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	node := sekalitest.Start(t, sekalitest.Set("authorizer.class.name", "acl"),
-		sekalitest.Set("transaction.two.phase.commit.enable", "true"))
-	db := node.DB()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := broker.DaemonDefaults()
+	c.Store.Dir, c.Admin, c.Log = t.TempDir(), "", slog.New(slog.DiscardHandler)
+	must(errors.Join(c.Set("listeners", "PLAINTEXT://127.0.0.1:0"), c.Set("authorizer.class.name", "acl"),
+		c.Set("transaction.two.phase.commit.enable", "true")))
+	server, err := broker.Open(ctx, c)
+	must(err)
+	served := make(chan error, 1)
+	go func() { served <- server.Serve() }()
+	defer func() { must(errors.Join(server.Shutdown(ctx), <-served)) }()
+	addrs := []string{server.Addrs()[0].String()}
+	db, err := sekali.Connect(ctx, addrs, sekali.ConnectOptions{})
+	must(err)
+	defer func() { must(db.Close()) }()
+
 	errs := callsOn(ctx, db, "t")
 	errs["EnsureTopic"] = db.EnsureTopic(ctx, "t", 1, nil)
 	_, errs["Recover"] = db.Recover(ctx, "w", func(context.Context) (sekali.Token, error) { return "", nil })
-	_, errs["Connect"] = sekali.Connect(ctx, node.Addrs(), sekali.ConnectOptions{User: "u", Password: "p"})
+	_, errs["Connect"] = sekali.Connect(ctx, addrs, sekali.ConnectOptions{User: "u", Password: "p"})
 	allAre(t, errs, sekali.ErrDenied)
 }
