@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -46,14 +45,14 @@ func payments() []record.Record {
 	return all
 }
 
-// resent is all records again, partitioned by key and shuffled, so that batches mix duplicates with new records. The
-// first and the last batches hold only duplicates.
+// resent is all records again, for the library to partition by key, and shuffled, so that batches mix duplicates with
+// new records. The first and the last batches hold only duplicates.
 func resent(all []record.Record) []record.Record {
 	again := slices.Concat(all[:idsRun], all[2*idsRun:], all[idsRun:2*idsRun])
 	middle := again[idsRun : len(again)-idsRun]
 	rand.New(rand.NewPCG(1, 2)).Shuffle(len(middle), func(i, j int) { middle[i], middle[j] = middle[j], middle[i] })
-	for i, r := range again {
-		again[i].Partition = int32(crc32.ChecksumIEEE(r.Key) % corpus.Partitions)
+	for i := range again {
+		again[i].Partition = record.ByKey
 	}
 	return again
 }
@@ -88,7 +87,7 @@ func (on *cluster) ids(ctx context.Context, c *client) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := errors.Join(eachOnce(all, stored), acknowledgedAt(all, stored, first)); err != nil {
+	if err := errors.Join(eachOnce(all, stored), acknowledgedAt(all, stored, first), spread(all, stored)); err != nil {
 		return "", err
 	}
 	readers, err := on.readIDs(ctx, cl, all[0], stored)
@@ -179,6 +178,24 @@ func acknowledgedAt(written, stored []record.Record, acks []record.Ack) error {
 		if want := (place{w.Partition, a.Offset}); at[string(w.Key)] != want {
 			return fmt.Errorf("%s was acknowledged at %v and is at %v", w.Key, want, at[string(w.Key)])
 		}
+	}
+	return nil
+}
+
+// spread checks that the library did partition the second pass: every partition has a record that the first pass would
+// have sent to another.
+func spread(first, stored []record.Record) error {
+	named, reached := map[string]int32{}, map[int32]bool{}
+	for _, r := range first {
+		named[string(r.Key)] = r.Partition
+	}
+	for _, r := range stored {
+		if p, ok := named[string(r.Key)]; ok && p != r.Partition {
+			reached[r.Partition] = true
+		}
+	}
+	if len(reached) != corpus.Partitions {
+		return fmt.Errorf("the library's partitioner reached %d of %d partitions", len(reached), corpus.Partitions)
 	}
 	return nil
 }

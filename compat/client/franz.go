@@ -33,6 +33,9 @@ func (franz) write(ctx context.Context, j job, in []record.Record, acks *record.
 		return err
 	}
 	opts = append(opts, login...)
+	if len(in) > 0 && in[0].Partition == record.ByKey {
+		opts = append(opts, kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	}
 	if j.plain {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}

@@ -35,6 +35,9 @@ func (saramaLib) write(ctx context.Context, j job, in []record.Record, acks *rec
 	c.Producer.RequiredAcks = sarama.WaitForAll
 	c.Producer.Return.Successes = true
 	c.Producer.Partitioner = sarama.NewManualPartitioner
+	if len(in) > 0 && in[0].Partition == record.ByKey {
+		c.Producer.Partitioner = sarama.NewHashPartitioner
+	}
 	c.Producer.Compression = saramaCodecs[j.codec]
 	c.Producer.MaxMessageBytes = batchBytes
 	c.Producer.Flush.Frequency = j.linger()

@@ -49,7 +49,8 @@ const message = (r) => {
   for (const { key, value } of r.headers) {
     headers[key] = key in headers ? [].concat(headers[key], value) : value
   }
-  return { partition: r.partition, timestamp: String(r.time), key: r.key, value: r.value, headers }
+  const partition = r.partition < 0 ? undefined : r.partition // undefined: the library hashes the key
+  return { partition, timestamp: String(r.time), key: r.key, value: r.value, headers }
 }
 
 exports.produce = async ({ bootstrap, topic, codec, plain, pace, records, acknowledge }) => {
@@ -66,7 +67,7 @@ exports.produce = async ({ bootstrap, topic, codec, plain, pace, records, acknow
     const next = new Map(answers.map((a) => [a.partition, Number(a.baseOffset)]))
     for (let i = from; i < to; i++) {
       const { partition } = records[i]
-      acknowledge(i, next.get(partition))
+      acknowledge(i, partition < 0 ? -1 : next.get(partition)) // it does not say where it put a record
       next.set(partition, next.get(partition) + 1)
     }
     if (pace > 0) await sleep(pace)

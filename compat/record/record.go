@@ -28,6 +28,10 @@ type Record struct {
 	Headers   []Header `json:"h"`
 }
 
+// ByKey as the Partition of every record to write leaves the choice to the library's own hash of the key. It is
+// librdkafka's value for that too.
+const ByKey = -1
+
 // Ack says how the broker answered for one record. Exactly one of Offset and Error counts: Error "" is success.
 type Ack struct {
 	Index  int    `json:"i"` // line of the record in the input, from 0

@@ -93,7 +93,8 @@ public final class Main {
                         new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())) {
             for (int n = 0; n < records.size(); n++) {
                 RecordLine r = records.get(n);
-                ProducerRecord<byte[], byte[]> record = new ProducerRecord<>(topic, r.p(), r.t(), r.k(), r.v());
+                Integer partition = r.p() < 0 ? null : r.p(); // null: the library hashes the key
+                ProducerRecord<byte[], byte[]> record = new ProducerRecord<>(topic, partition, r.t(), r.k(), r.v());
                 if (r.h() != null) {
                     r.h().forEach(h -> record.headers().add(h.k(), h.v()));
                 }
