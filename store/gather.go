@@ -1,7 +1,9 @@
 package store
 
 import (
+	"runtime"
 	"slices"
+	"time"
 
 	"sekali/internal/clock"
 )
@@ -12,9 +14,13 @@ func (y *syncer) gather() {
 		return
 	}
 	y.turn.Lock()
-	want, mean, most := slices.Min(y.crowds[:]), y.mean, y.most
+	want, usual, most := slices.Min(y.crowds[:]), y.usual, y.most
 	y.turn.Unlock()
-	if limit := min(mean/gatherShare, gatherMax); want > 1 && limit >= gatherLeast {
+	if want > 1 {
+		// The goroutines that the last round woke wait for this processor, which a flush would keep from them.
+		runtime.Gosched()
+	}
+	if limit := min(usual/gatherShare, gatherMax); want > 1 && limit >= gatherLeast {
 		// About as many appenders as each of the last rounds had, so that half a crowd does not miss a slow flush. A lone
 		// writer is no crowd, even if it appends to several logs in turn.
 		for until := y.s.c.Clock.Mono() + limit; y.s.load.Waiting.Load() < want &&
@@ -33,6 +39,12 @@ func (y *syncer) gather() {
 	for y.arrived.Load() < coming && y.s.c.Clock.Mono() < until {
 		<-y.came
 	}
+}
+
+// timeFlush moves the usual flush time: down at once and up slowly. Stalls and waits for a processor are thus left out,
+// and only a slow device makes gather sleep.
+func (y *syncer) timeFlush(took time.Duration) {
+	y.usual = min(took, y.usual+(took-y.usual)>>flushRiseShift)
 }
 
 func (y *syncer) signal() {

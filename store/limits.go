@@ -60,13 +60,13 @@ const (
 
 // Gathering before a commit round.
 const (
-	gatherShare    = 4         // the wait for a crowd is at most this part of the mean flush time
+	gatherShare    = 4         // the wait for a crowd is at most this part of the usual flush time
 	crowdRounds    = 3         // rounds that had a crowd before one waits for it
 	gatherBytesMax = 256 << 10 // no wait above this many unflushed bytes
-	flushMeanShift = 3         // the mean moves by an eighth of the difference each round
+	flushRiseShift = 3         // that time rises by an eighth of the difference each round
 
-	gatherLeast = 100 * time.Microsecond // a shorter wait for a crowd is not begun
+	gatherLeast = 250 * time.Microsecond // a shorter wait for a crowd is not begun
 	gatherNap   = 50 * time.Microsecond  // one sleep
-	gatherMax   = 10 * time.Millisecond  // the wait for a crowd, however long a stalled flush has made the mean
+	gatherMax   = 10 * time.Millisecond  // the wait for a crowd, however long flushes have stalled
 	expectMax   = 2 * time.Millisecond   // the wait for appends that were announced
 )

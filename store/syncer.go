@@ -47,7 +47,7 @@ type syncer struct {
 
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round
-	mean   time.Duration      // of the flushes of a round, moving
+	usual  time.Duration      // of the flushes of a round; see timeFlush
 	most   time.Duration      // the longest that gather waits for what is expected
 
 	expected, arrived atomic.Int64  // Expect, and its ends
@@ -244,7 +244,7 @@ func (y *syncer) round(whole bool) (err error) {
 		y.startWrites()
 		y.flushAll(nil)
 	}
-	y.mean += (y.s.c.Clock.Mono() - began - y.mean) >> flushMeanShift
+	y.timeFlush(y.s.c.Clock.Mono() - began)
 	y.crowds[y.number%crowdRounds] = y.fired.Load() + y.s.load.Waiting.Load()
 	y.number++
 	return err

@@ -106,15 +106,15 @@ func TestGather(t *testing.T) {
 			n := mustStart(t, vfs.NewMem(), func(c *Config) { c.Clock = clock.Real() })
 			defer mustClose(t, n)
 			y := newSyncer(n.s)
-			y.crowds, y.mean, y.most = c.crowds, 40*time.Millisecond, 10*time.Millisecond
+			y.crowds, y.usual, y.most = c.crowds, 40*time.Millisecond, 10*time.Millisecond
 			y.expected.Store(c.announced)
 			y.arrived.Store(c.came)
 			n.s.load.Waiting.Store(c.waiting)
 			defer n.s.load.Waiting.Store(0)
 			began := time.Now()
 			y.gather()
-			if took := time.Since(began); c.waits != (took >= y.mean/gatherShare) {
-				t.Errorf("waited %v, mean flush %v", took, y.mean)
+			if took := time.Since(began); c.waits != (took >= y.usual/gatherShare) {
+				t.Errorf("waited %v, usual flush %v", took, y.usual)
 			}
 		})
 	}
@@ -125,7 +125,7 @@ func TestExpect(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), func(c *Config) { c.Clock = clock.Real() })
 	defer mustClose(t, n)
 	n.s.sync.turn.Lock()
-	n.s.sync.mean, n.s.sync.most = time.Hour, time.Hour
+	n.s.sync.usual, n.s.sync.most = time.Hour, time.Hour
 	n.s.sync.turn.Unlock()
 	n.create(t, "t", 2, nil)
 	journal, data := log(t, n, "t", 0), log(t, n, "t", 1)
