@@ -58,8 +58,11 @@ async function empty(node) {
   await pages.light.goto(new URL(node.admin).origin);
   assert.equal(pages.light.url(), node.admin);
   await visit('empty-overview', node.console, 'Nothing needs attention', 'No records');
-  assert.equal(await shell(await pages.light.innerText('.command code').then((line) => line.replaceAll('demo', 'odd'))), 0);
+  const suggested = (await pages.light.innerText('.command code')).replaceAll('demo', 'odd');
+  assert.equal(await shell(suggested), 0);
+  node.hello = suggested.split('&&')[1];
   await visit('empty-transactions', `${node.console}/transactions`, 'No reader is held back');
+  await visit('empty-quotas', `${node.console}/quotas`, 'No quotas');
   await visit('not-found', `${node.console}/topic?name=none`, 'No such topic');
 }
 
@@ -119,6 +122,10 @@ async function hostileNames(node, clients) {
   assert.equal(await shell(`${commands.find((line) => line.endsWith('--abort'))} --execute`), 0);
   assert.equal(await shell(commands.find((line) => line.includes('forceTerminateTransaction'))), 0);
   await visit('released', `${at}/transactions`, 'No reader is held back');
+  node.run('quota set producer_byte_rate=1', '--client-id', hostile);
+  node.run('quota set producer_byte_rate=1 request_percentage=50 --client-id sekali');
+  assert.equal(await shell(node.hello), 0);
+  await visit('quotas', `${at}/quotas`, '1 account throttled', `client id ${escaped}`);
 }
 
 async function cluster() {
