@@ -2,7 +2,6 @@ package console
 
 import (
 	"slices"
-	"strconv"
 
 	"sekali/auth"
 	"sekali/internal/quota"
@@ -19,8 +18,8 @@ type usageRow struct {
 	Node int32
 }
 
-// Used is the share of the quota in percent.
-func (r usageRow) Used() int64 { return int64(min(100*r.Rate/r.Quota, 1e6) + 0.5) }
+// Used is the share of the quota in percent, up to 999.
+func (r usageRow) Used() int64 { return int64(min(100*r.Rate/r.Quota, 999) + 0.5) }
 
 // quotaRow is one quota that is set.
 type quotaRow struct {
@@ -42,9 +41,9 @@ func (quotasPage) Amount(k quota.Kind, n float64) string {
 	case quota.Produce, quota.Fetch:
 		return humanize.IBytes(uint64(n)) + "/s"
 	case quota.Request:
-		return strconv.FormatFloat(n, 'g', 4, 64) + " % of a thread"
+		return humanize.FtoaWithDigits(n, 2) + " %"
 	}
-	return strconv.FormatFloat(n, 'g', 4, 64) + "/s"
+	return humanize.FtoaWithDigits(n, 2) + "/s"
 }
 
 func (v *visit) quotas() (any, *failure) {
