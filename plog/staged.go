@@ -121,7 +121,7 @@ func (l *Log) chooseZeros(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.staged != nil && !r.logged
 	}
-	l.active.SkipZeros(!l.staging.zeros)
+	l.active.ExpectFlush(l.staging.zeros)
 }
 
 // filedEnd is the offset below which the segment files themselves are flushed; under mu.

@@ -17,13 +17,13 @@ import (
 // zeros is never written to.
 var zeros [aheadMax]byte
 
-// fill writes zeros ahead of the next appends if that pays. Owner, right after an append.
-func (s *Segment) fill() {
-	end := s.w.end
-	if end <= s.w.filled || !s.o.Ahead || s.w.spent || s.w.exact || end-s.synced.Load() > aheadGroup {
-		return
+// fill writes zeros ahead of the next appends if that pays. Owner, right after an append at pos.
+func (s *Segment) fill(pos int64) {
+	end, group := s.w.end, int64(aheadGroup)
+	if s.w.flushSoon && end-pos <= aheadGroup {
+		group = aheadMax
 	}
-	if s.w.noZeros {
+	if end <= s.w.filled || !s.o.Ahead || s.w.spent || s.w.exact || s.w.noZeros || end-s.synced.Load() > group {
 		return
 	}
 	to := end + min(max(end, aheadMin), aheadMax)

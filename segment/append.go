@@ -79,7 +79,7 @@ func (s *Segment) Append(v batch.View) (pos int64, err error) {
 	}
 	s.track(pos, v, int64(len(v)))
 	s.publish(pos + int64(len(v)))
-	s.fill()
+	s.fill(pos)
 	return pos, nil
 }
 
@@ -108,14 +108,14 @@ func (s *Segment) AppendAll(dst []int64, vs []batch.View) (pos []int64, err erro
 	if err != nil {
 		return dst, err
 	}
-	at := s.w.end
+	from, at := s.w.end, s.w.end
 	for _, v := range vs {
 		s.track(at, v, int64(len(v)))
 		dst = append(dst, at)
 		at += int64(len(v))
 	}
 	s.publish(end)
-	s.fill()
+	s.fill(from)
 	return dst, nil
 }
 

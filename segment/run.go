@@ -24,6 +24,6 @@ func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
 		pos += int64(len(v))
 	}
 	s.publish(pos)
-	s.fill()
+	s.fill(pos - int64(size))
 	return size, nil
 }

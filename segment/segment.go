@@ -132,8 +132,9 @@ type writer struct {
 	spent    bool  // no more zeros for this segment: the disk was full
 	torn     bool  // a failed write may have left bytes behind end
 	exact    bool  // neither blocks nor zeros ahead
-	noZeros  bool  // SkipZeros
 	iov      [][]byte
+
+	flushSoon, noZeros bool // by ExpectFlush; neither until it is called
 
 	unreserved int64 // space was short: no reservation is tried up to here
 }

@@ -103,9 +103,51 @@ func TestWALOneFlushForAllPartitions(t *testing.T) {
 func TestWALLargeBatchIsWrittenOnce(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), withRing(1024))
 	defer mustClose(t, n)
-	_, err := putDurable(n.create(t, "t", 1, nil).Partitions[0], oneBatch(-1, 0, strings.Repeat("x", 100<<10)))
-	ok(t, err)
+	topic := n.create(t, "t", 1, nil)
+	for range 3 {
+		_, err := putDurable(topic.Partitions[0], oneBatch(-1, 0, strings.Repeat("x", 100<<10)))
+		ok(t, err)
+	}
 	equal(t, "rounds", n.s.WAL().Rounds, 0)
+	equal(t, "zeros ahead", zerosAhead(t, n, topic), 0)
+}
+
+// zerosAhead is how far the file of a topic's first partition reaches past its batches.
+func zerosAhead(t testing.TB, n *node, topic *Topic) int64 {
+	st, err := n.s.c.FS.Stat(wal.SegmentPath(topic.parts[0].dir, 0))
+	ok(t, err)
+	return st.Size - topic.Partitions[0].Size()
+}
+
+// A busy log that has the rounds to itself flushes its own file over zeros, small rounds too, until it shares one.
+func TestWALLeavesOutALogThatIsAlone(t *testing.T) {
+	n := mustStart(t, vfs.NewMem(), withRing(1024))
+	defer mustClose(t, n)
+	topic := n.create(t, "t", 2, nil)
+	round := func(partitions ...int) {
+		done := make(chan error, len(partitions))
+		n.s.sync.turn.Lock()
+		for _, p := range partitions {
+			out, err := put(topic.Partitions[p], oneBatch(-1, 0, strings.Repeat("x", 16<<10)))
+			ok(t, err)
+			topic.Partitions[p].AfterDurable(out.Until, &plog.Waiter{Fn: func(err error) { done <- err }})
+		}
+		n.s.sync.turn.Unlock()
+		for range partitions {
+			ok(t, <-done)
+		}
+	}
+	for range 4 {
+		round(0, 0, 0, 0, 0, 0)
+	}
+	if zerosAhead(t, n, topic) == 0 {
+		t.Error("no zeros ahead of rounds of small batches")
+	}
+	round(0)
+	equal(t, "rounds while alone", n.s.WAL().Rounds, 0)
+	round(0, 1)
+	round(0)
+	equal(t, "rounds after a shared one", n.s.WAL().Rounds, 2)
 }
 
 func TestWALFormat(t *testing.T) {

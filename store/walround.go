@@ -18,7 +18,9 @@ func (y *syncer) divide() *wal.Ring {
 		y.shared = append(y.shared, p)
 		y.entries = append(y.entries, wal.Entry{Key: p.walKey(), Base: base, Pos: pos, End: p.round.End, Data: data})
 	}
-	if len(y.shared) == 1 && len(y.entries[0].Data) > walAloneMax {
+	// A log stays with its own file while it is alone: each change to the ring and back wastes its zeros ahead.
+	if len(y.shared) == 1 && (y.shared[0].alone || len(y.entries[0].Data) > walAloneMax) {
+		y.shared[0].alone = true
 		own, y.shared, y.entries = append(own, y.shared[0]), y.shared[:0], y.entries[:0]
 	}
 	y.batch = own
@@ -28,6 +30,7 @@ func (y *syncer) divide() *wal.Ring {
 // flushShared makes the shared parts durable in the ring and ends them. Those that it does not take stay in shared.
 func (y *syncer) flushShared(r *wal.Ring) {
 	for _, p := range y.shared {
+		p.alone = false
 		y.s.wal.own(p)
 	}
 	done := 0

@@ -18,7 +18,7 @@ var ErrFull = errors.New("wal: the ring is full")
 // The file grows by zeros in steps between these, so that few flushes of the first lap change its metadata. Behind a
 // round above growRoundMax the zeros would cost more than that saves.
 const (
-	growRoundMax = 32 << 10
+	growRoundMax = 128 << 10
 
 	growMin = 64 << 10
 	growMax = 1 << 20
