@@ -14,6 +14,6 @@
 //
 // The package installs no signal handler and changes no setting of the process. Two things do affect the host. If the
 // node of [Open] finds one of its invariants broken, it ends the process rather than acknowledge from memory that it
-// cannot trust; the next Open recovers, as after any crash. And it links net/http/pprof and expvar, which add
-// /debug/pprof/ and /debug/vars to the default mux of net/http: give a public server a mux of its own.
+// cannot trust; the next Open recovers, as after any crash. And the Prometheus client imports expvar, which adds
+// /debug/vars to the default mux of net/http.
 package sekali

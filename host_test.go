@@ -29,31 +29,35 @@ func TestWhatIsLinked(t *testing.T) {
 	if !strings.Contains(deps, "\nsekali/broker\n") {
 		t.Fatalf("the list lacks the broker:\n%s", deps)
 	}
-	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|os/signal|testing)$`)
+	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|net/http/pprof|os/signal|testing)$`)
 	if found := unwanted.FindAllString(deps, -1); found != nil {
 		t.Errorf("the package links %q", found)
 	}
 }
 
 // Each import is tried in a program of its own. Programs rely on the routes that package broker has always put on the
-// default mux, so the root package, which imports it, brings them too. Nothing else may change.
+// default mux, but the root package leaves them out. Nothing else may change.
 func TestWhatAnImportChanges(t *testing.T) {
-	const globals = `routes [/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/symbol ` +
-		`/debug/pprof/trace /debug/vars]
+	const profiles = "/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/symbol /debug/pprof/trace "
+	const rest = `/debug/vars]
 flags [] metrics []
 gc 123 4000000000 threads 3 mutex profile 0
 log *slog.defaultHandler 3 true
 `
-	for file, want := range map[string]string{
-		"root.go":   globals + globals,
-		"broker.go": globals + globals + "200 OK attachment; filename=\"heap-delta\"\n",
+	const delta = "200 OK attachment; filename=\"heap-delta\"\n"
+	without, with := strings.Repeat("routes ["+rest, 2), strings.Repeat("routes ["+profiles+rest, 2)
+	for files, want := range map[string]string{
+		"root.go":            without,
+		"broker.go":          with + delta,
+		"broker.go pprof.go": with + delta,
 	} {
 		program := filepath.Join(t.TempDir(), "host")
-		goCommand(t, "testdata/host", "build", "-ldflags=-s -w", "-o", program, "report.go", file)
+		build := []string{"build", "-ldflags=-s -w", "-o", program, "report.go"}
+		goCommand(t, "testdata/host", append(build, strings.Fields(files)...)...)
 		cmd := exec.CommandContext(t.Context(), program, t.TempDir())
 		cmd.Env, cmd.Stderr = []string{"GOGC=123", "GOMEMLIMIT=4000000000", "GOMAXPROCS=3"}, t.Output()
 		if got, err := cmd.Output(); err != nil || string(got) != want {
-			t.Errorf("%s: %v; the output is\n%s\nwant\n%s", file, err, got, want)
+			t.Errorf("%s: %v; the output is\n%s\nwant\n%s", files, err, got, want)
 		}
 	}
 }

@@ -189,9 +189,12 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg", "github.com/prometheus/client_golang"},
 	},
 	"internal/metrics/metricstest": {third: []string{"github.com/prometheus/client_golang"}},
-	"internal/web/admin":           {third: []string{"github.com/prometheus/client_golang"}},
-	"internal/web/problem":         {third: []string{"github.com/go-json-experiment/json"}},
-	"internal/web/gate":            {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
+	"internal/web/admin": {
+		project: []string{"internal/clock", "internal/proc"},
+		third:   []string{"github.com/prometheus/client_golang", "github.com/google/pprof/profile"},
+	},
+	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
+	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
 	"internal/web/api": {
 		project: []string{
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
@@ -206,7 +209,7 @@ var table = map[string]row{
 	"broker": {
 		project: []string{
 			"internal/telemetry", "internal/web/console", "internal/quota",
-			"internal/idmap",
+			"internal/idmap", "internal/defaultmux",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
 			"internal/web/gate", "internal/web/api",
 			"internal/textfile", "internal/tlsconf",
@@ -230,7 +233,12 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg"},
 	},
 
-	".": {project: []string{"broker", "internal/front", "internal/twophase", "internal/proc"}},
+	"internal/defaultmux":       {},
+	"internal/defaultmux/leave": {project: []string{"internal/defaultmux"}},
+
+	".": {project: []string{
+		"broker", "internal/front", "internal/twophase", "internal/proc", "internal/defaultmux/leave",
+	}},
 
 	"sekalitest": {
 		project: []string{
