@@ -159,14 +159,15 @@ func (a *idAppend) rewrite(lose []int32) {
 	}
 }
 
-// retried gives a duplicate by sequence number the response that its original got.
+// retried gives a duplicate by sequence number the response that its original got. After the window an id may have
+// been stored again; that copy is not named unless it is safe.
 func (a *idAppend) retried(d *dedup) {
 	if !a.whole && len(a.ids.IDs) > 0 {
 		var originals []original
 		d.mu.Lock()
 		peers := d.peers(nil)
 		if peers != nil {
-			originals, _ = d.lookUp(peers, a.in.Batch, a.ids.IDs)
+			originals, _ = d.lookUp(peers, a.in.Batch, a.ids.IDs, a.out.Last+1)
 		}
 		d.mu.Unlock()
 		if peers == nil {

@@ -3,6 +3,7 @@ package plog
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"sekali/batch"
 	"sekali/internal/idmap"
@@ -110,8 +111,9 @@ func (d *dedup) peers(dst []*dedup) []*dedup {
 }
 
 // lookUp finds the originals of a batch's ids; under the id lock. waits: one of them may still vanish while the batch
-// stays. That cannot happen to one in this partition, which lies before the batch, unless its transaction aborts.
-func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID) (originals []original, waits bool) {
+// stays, and is left out. That cannot happen to one in this partition, which lies before the batch, unless its
+// transaction aborts. Copies in this partition from the offset end on are no originals: they came after the batch.
+func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID, end int64) (originals []original, waits bool) {
 	var own idmap.Producer
 	own.PID, own.Epoch = v.Producer()
 	txn := v.Attrs().Transactional()
@@ -120,6 +122,10 @@ func (d *dedup) lookUp(peers []*dedup, v batch.View, ids []idmap.ID) (originals 
 		peer.table.Find(ids, func(i int, h idmap.Hit) {
 			if h.Pending && (!txn || h.Producer != own) || peer != d && h.Needs >= high {
 				waits = true
+				return
+			}
+			if peer == d && h.Offset >= end {
+				return
 			}
 			if originals == nil {
 				originals = make([]original, len(ids))
@@ -145,7 +151,7 @@ func (d *dedup) judge(v batch.View, ids *idmap.Batch, c *idmap.Config, now int64
 	if peers == nil {
 		return rejectIDs(IDUnavailable, ErrIDsUnavailable)
 	}
-	originals, waits := d.lookUp(peers, v, ids.IDs)
+	originals, waits := d.lookUp(peers, v, ids.IDs, math.MaxInt64)
 	if waits {
 		return rejectIDs(IDPending, ErrIDPending)
 	}

@@ -175,6 +175,20 @@ func TestAnOriginalInAnotherPartitionMustBeDurable(t *testing.T) {
 	responded(t, x.send(1, 2, 0, "-"), 2)
 }
 
+// After the window, other producers store the ids of a batch again: later in its partition, and unflushed in another.
+func TestALateRetryNamesNoCopyThatCameAfterIt(t *testing.T) {
+	x := newIDTopic(t, 2)
+	x.pass(2 * testWindow) // nothing expires soon after a start
+	responded(t, x.send(0, 1, 0, "a", "b", "b"), 0, "2:0@1")
+	x.pass(2 * testWindow)
+	responded(t, x.send(0, 2, 0, "a"), 3)
+	_, err := x.try(1, 3, 0, "b")
+	succeeds(t, err)
+	retry, err := x.parts[0].log.Append(in(withID(1, 0, 0, "a", "b", "b")))
+	succeeds(t, err)
+	responded(t, retry, 0, "2:0@1")
+}
+
 func TestAFullTableRejectsNewIDsUntilOldOnesExpire(t *testing.T) {
 	x := newIDTopic(t, 1, atMostIDs(3))
 	x.send(0, 1, 0, "a", "b")
