@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"sekali/auth"
 	"sekali/group"
@@ -47,6 +48,10 @@ func (s *Server) handleConsumerGroupHeartbeat(r *request) kmsg.Response {
 	answer := r.later()
 	s.engine.Groups().ConsumerHeartbeat(in, func(out group.ConsumerOut, code *kerr.Error) {
 		if code != nil {
+			if out.Reason != "" { // librdkafka shows only the text of the error code
+				s.complaints.warn("group member rejected", "group", clip(in.Group), "client_id", clip(in.ClientID),
+					"reason", strings.Replace(out.Reason, in.Group, clip(in.Group), 1))
+			}
 			resp.ErrorCode, resp.ErrorMessage = code.Code, text(cmp.Or(out.Reason, code.Description))
 			answer(resp)
 			return

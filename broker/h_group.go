@@ -53,7 +53,14 @@ func (s *Server) handleJoinGroup(r *request) kmsg.Response {
 		in.Protocols = append(in.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	answer := r.later()
-	s.engine.Groups().Join(in, func(out group.JoinOut, code *kerr.Error) { answer(joinAnswer(req, &out, code)) })
+	s.engine.Groups().Join(in, func(out group.JoinOut, code *kerr.Error) {
+		if code == kerr.InconsistentGroupProtocol { // the response has no room for a reason
+			s.complaints.warn("group member rejected", "group", clip(in.Group), "client_id", clip(in.ClientID),
+				"reason", "Its protocol type or assignors do not match the group's, or the group uses the consumer "+
+					"protocol and group.consumer.migration.policy is disabled.")
+		}
+		answer(joinAnswer(req, &out, code))
+	})
 	return nil
 }
 

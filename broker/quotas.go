@@ -18,6 +18,7 @@ import (
 type quotaConfig struct {
 	windows, windowSeconds                 int
 	mutationWindows, mutationWindowSeconds int
+	connectionsSuspended                   bool
 }
 
 func quotaSettings() []Setting {
@@ -31,6 +32,9 @@ func quotaSettings() []Setting {
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.mutationWindowSeconds }),
 		integer("controller.quota.window.num", "A client may use this many windows of controller_mutation_rate at once.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.mutationWindows }),
+		unless("sekali.connection.quotas.enable",
+			"Enforce connection_creation_rate. Turn it off to get back in when such a quota locks you out.",
+			func(c *Config) *bool { return &c.quotas.connectionsSuspended }),
 	}
 }
 
@@ -47,6 +51,9 @@ func (s *Server) openLimiter() {
 		Window:    quota.Window{Size: time.Duration(c.windowSeconds) * time.Second, Num: c.windows},
 		Mutations: quota.Window{Size: time.Duration(c.mutationWindowSeconds) * time.Second, Num: c.mutationWindows}})
 	s.metrics.WatchQuotas(s.limiter)
+	if c.connectionsSuspended {
+		s.log.Warn("connection_creation_rate is not enforced", "setting", "sekali.connection.quotas.enable=false")
+	}
 }
 
 // openQuotas puts the stored quotas into force, and later changes too.

@@ -38,9 +38,13 @@ var waitingKeys = map[kmsg.Key]bool{
 
 var errConnectionRate = errors.New("broker: connection_creation_rate exceeded")
 
+func (s *Server) limitsConnections() bool {
+	return s.limiter.Active() && !s.cfg.quotas.connectionsSuspended
+}
+
 // awaitConnectionQuota holds a new connection back while its address connects too often. An error closes it.
 func (c *conn) awaitConnectionQuota() error {
-	if !c.s.limiter.Active() || c.lis.inProcess {
+	if !c.s.limitsConnections() || c.lis.inProcess {
 		return nil
 	}
 	wait, admitted := c.s.limiter.Connect(c.ip)
@@ -56,7 +60,7 @@ func (c *conn) awaitConnectionQuota() error {
 
 // withinConnectionQuota is awaitConnectionQuota for an HTTP listener, whose one acceptor cannot wait for an address.
 func (s *Server) withinConnectionQuota(listener, ip string) bool {
-	if !s.limiter.Active() {
+	if !s.limitsConnections() {
 		return true
 	}
 	_, admitted := s.limiter.Connect(ip)
@@ -172,6 +176,7 @@ func (r *request) mutate(partitions int) *refused {
 	if r.slot.quota.Mutate(partitions, r.hdr.Version >= strictSince[kmsg.Key(r.hdr.Key)]) {
 		return nil
 	}
-	return refuse(kerr.ThrottlingQuotaExceeded,
-		"The controller_mutation_rate of this client is used up; send the request again after the throttle time.")
+	wait := time.Duration(r.slot.quota.Throttle(false)) * time.Millisecond
+	return refuse(kerr.ThrottlingQuotaExceeded, "The controller_mutation_rate of this client is used up; try again in "+
+		(wait+time.Second-1).Truncate(time.Second).String()+".")
 }

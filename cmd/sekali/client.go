@@ -29,7 +29,8 @@ type clientFlags struct {
 	Timeout  time.Duration `name:"timeout" default:"15s" help:"How long to try before giving up."`
 	Security string        `name:"command-config" placeholder:"FILE" env:"SEKALI_COMMAND_CONFIG" help:"${client_security}"`
 
-	fileOpts func() ([]kgo.Opt, error) // of --command-config
+	fileOpts  func() ([]kgo.Opt, error) // of --command-config
+	throttles *throttleWatch
 }
 
 // defaultBootstrap is where a daemon listens unless it is told otherwise.
@@ -82,6 +83,9 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
 		kgo.WithHooks(&rediscover{clock: clock.Real()}),
 	}, secure...)
+	if f.throttles != nil {
+		all = append(all, kgo.WithHooks(f.throttles))
+	}
 	if len(addrs) > 0 { // after the client file's, so that they win
 		all = append(all, kgo.SeedBrokers(addrs...))
 	}

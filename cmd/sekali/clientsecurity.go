@@ -14,6 +14,7 @@ import (
 // AfterApply is called by the parser. The client file is read once for all clients of a command: it may be a pipe,
 // which a second reader would find empty.
 func (f *clientFlags) AfterApply(io streams) error {
+	f.throttles = io.throttles
 	f.fileOpts = sync.OnceValues(func() ([]kgo.Opt, error) { return securityOpts(f.Security, io.err) })
 	return nil
 }

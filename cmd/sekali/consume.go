@@ -57,6 +57,7 @@ func (c *consumeCmd) Run(io streams) error {
 		Partitions: c.Partition, From: from, Count: c.Count, AtEnd: c.AtEnd, Timeout: c.Timeout,
 		Uncommitted: c.Isolation == "read_uncommitted", Dial: c.client, Notice: (&notices{w: io.err}).say,
 	}
+	io.throttles.notify(conf.Notice)
 	if c.Group != nil {
 		if f, ok := io.out.(*os.File); ok && wasClosed(f) {
 			return errors.New("standard output is closed, so the records would be committed and lost; " +

@@ -99,7 +99,7 @@ func warnMissingQuotas(w io.Writer, missing []export.Quota) {
 		}
 		values := map[string]string{}
 		for name, value := range q.Values {
-			values[name] = strconv.FormatFloat(value, 'f', -1, 64)
+			values[name] = formatQuota(value)
 		}
 		all[strings.Join(options, " ")] = values
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -39,6 +40,7 @@ type describedMember struct {
 	Host       string            `json:"host"`
 	Epoch      int32             `json:"epoch"`
 	Partitions []topicPartitions `json:"partitions"`
+	Protocol   string            `json:"protocol,omitempty"` // only in a consumer group that has classic members
 }
 
 // describedOffset is a partition that the group has committed or is reading; what is not known is -1.
@@ -138,9 +140,17 @@ func (g *describedGroup) consumer(ctx context.Context, adm *kadm.Client, owner m
 		return d.Err
 	}
 	g.State, g.Assignor, g.Epoch = d.State, d.AssignorName, d.Epoch
+	isClassic := func(m kadm.ConsumerGroupMember) bool { return m.MemberType == 0 }
+	mixed := slices.ContainsFunc(d.Members, isClassic)
 	for _, m := range d.Members {
+		protocol := ""
+		if isClassic(m) {
+			protocol = "classic"
+		} else if mixed {
+			protocol = "consumer"
+		}
 		g.addMember(describedMember{ID: m.MemberID, Instance: orNothing(m.InstanceID), Client: m.ClientID, Host: m.ClientHost,
-			Epoch: m.MemberEpoch, Partitions: topicsOf(m.Assignment)}, owner)
+			Epoch: m.MemberEpoch, Partitions: topicsOf(m.Assignment), Protocol: protocol}, owner)
 	}
 	return nil
 }
@@ -219,14 +229,19 @@ func (g *describedGroup) print(io streams) error {
 		for _, t := range m.Partitions {
 			n += len(t.Partitions)
 		}
-		members = append(members, []string{m.ID, orDash(m.Instance), m.Client, m.Host, strconv.Itoa(n)})
+		row := []string{m.ID, orDash(m.Instance), m.Client, m.Host, strconv.Itoa(n)}
+		if m.Protocol != "" {
+			row = append(row, m.Protocol)
+		}
+		members = append(members, row)
 	}
 	for _, o := range g.Offsets {
 		offsets = append(offsets, []string{o.Topic, strconv.Itoa(int(o.Partition)), known(o.Committed), known(o.End),
 			known(o.Lag), orDash(o.Member), o.Error})
 	}
 	if len(members) > 0 {
-		if err := printTable(io.out, []string{"MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"}, members); err != nil {
+		head := []string{"MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS", "PROTOCOL"}
+		if err := printTable(io.out, head[:len(members[0])], members); err != nil {
 			return err
 		}
 	}

@@ -68,6 +68,8 @@ func grammar(args []string) any {
 type streams struct {
 	in       io.Reader
 	out, err io.Writer
+
+	throttles *throttleWatch // of the command's clients; set by run
 }
 
 // exitError carries the exit code of a command that has already said what it had to say.
@@ -102,6 +104,7 @@ func newParser(grammar any, io streams, exit func(int)) (*kong.Kong, error) {
 func run(args []string, io streams) int {
 	args = normalize(args)
 	code := -1
+	io.throttles = &throttleWatch{}
 	parser, err := newParser(grammar(args), io, func(n int) { code = n })
 	if err != nil {
 		fmt.Fprintln(io.err, "sekali:", err)
@@ -122,7 +125,9 @@ func run(args []string, io streams) int {
 		fmt.Fprintf(io.err, "sekali: %s\nTry: %s --help\n", printable(usageText(err, args)), commandOf(err))
 		return exitUsage
 	}
-	return exitCode(ctx.Run(), io.err)
+	code = exitCode(ctx.Run(), io.err)
+	io.throttles.report(io.err, code != exitOK)
+	return code
 }
 
 // usageText is what the parser says of the words. Where they name a secret, a word too many may be its value.

@@ -58,6 +58,11 @@ func (n *notices) close() {
 	n.w = io.Discard
 }
 
+// connectionLimits names the causes of a closed connection that no setting of the client cures.
+const connectionLimits = "It also closes connections beyond a limit (max.connections and the like) or a quota " +
+	"(connection_creation_rate), and logs which. To get past such a quota, connect from another machine, or restart " +
+	"it with --set sekali.connection.quotas.enable=false"
+
 // unreachable explains why the first request to the daemon failed, and what to do next.
 func (f *clientFlags) unreachable(addr string, err error) error {
 	file := f.Security
@@ -89,10 +94,11 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 			"stalled; if there is none, start one with: sekali serve", addr, f.Timeout)
 	case f.Security == "":
 		return fmt.Errorf("%s accepts connections, but not this client: %w\nIf it requires TLS or SASL, give the "+
-			"settings with --command-config FILE; otherwise check that this is its port for Kafka clients", addr, err)
+			"settings with --command-config FILE; otherwise check that this is its port for Kafka clients\n%s",
+			addr, err, connectionLimits)
 	}
 	return fmt.Errorf("%s accepts connections, but not this client: %w\nCheck that security.protocol in %s "+
-		"(--command-config) is that of the listener", addr, err, file)
+		"(--command-config) is that of the listener\n%s", addr, err, file, connectionLimits)
 }
 
 func isType[T error](err error) bool {

@@ -98,6 +98,7 @@ func (c *produceCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
+	io.throttles.notify(n.say)
 	ctx, stop := interruptible()
 	defer stop()
 	cl, err := c.client(conf.ClientOptions()...)

@@ -47,7 +47,11 @@ func (f *quotaEntity) parts() (parts []quota.Part) {
 	}
 	add(quota.TypeUser, user, f.DefaultUser)
 	add(quota.TypeClient, f.Client, f.DefaultClient)
-	add(quota.TypeIP, f.IP, f.DefaultIP)
+	ip := f.IP
+	if canonical, literal := quota.Address(orNothing(ip)); literal {
+		ip = &canonical
+	}
+	add(quota.TypeIP, ip, f.DefaultIP)
 	return parts
 }
 
@@ -55,6 +59,10 @@ func (f *quotaEntity) entity() (quota.Entity, error) {
 	if len(f.parts()) == 0 {
 		return quota.Entity{}, errors.New("say whose quota: give --user, --client-id, --ip, or one of their defaults " +
 			"such as --default-user")
+	}
+	if f.Client != nil && *f.Client == "" {
+		return quota.Entity{}, errors.New("the client-id is empty, and cannot have a quota of its own; " +
+			"--default-client-id covers clients without an id")
 	}
 	return quota.ParseEntity(f.parts())
 }
@@ -73,28 +81,42 @@ func (q printedQuota) row() (row []string) {
 			row = append(row, "-")
 		case name == nil:
 			row = append(row, "<default>")
+		case *name == "-" || *name == "<default>" || strings.HasPrefix(*name, `"`):
+			row = append(row, strconv.Quote(*name))
 		default:
 			row = append(row, *name)
 		}
 	}
-	value := strconv.FormatFloat(q.Value, 'f', -1, 64)
+	value := formatQuota(q.Value)
 	if isByteRate(q.Name) && q.Value >= 1024 {
 		value += " (" + humanize.IBytes(uint64(q.Value)) + "/s)"
 	}
 	return append(row, q.Name, value)
 }
 
+// formatQuota uses an exponent only for extreme values, and never for a byte rate.
+func formatQuota(value float64) string {
+	if value < 1e-6 || value >= 1e21 {
+		return strconv.FormatFloat(value, 'g', -1, 64)
+	}
+	return strconv.FormatFloat(value, 'f', -1, 64)
+}
+
 func isByteRate(name string) bool {
 	return name == quota.Produce.String() || name == quota.Fetch.String()
 }
 
-// findQuotas returns the quotas of the entities that have these parts and, with strict, no others.
+// findQuotas returns the quotas of the entities that have these parts and, with strict, no others. An address
+// matches in every spelling, since other tools store it as it was typed.
 func findQuotas(ctx context.Context, cl *kgo.Client, parts []quota.Part, strict bool) ([]printedQuota, error) {
 	req := &kmsg.DescribeClientQuotasRequest{Strict: strict}
+	address := ""
 	for _, p := range parts {
 		c := kmsg.DescribeClientQuotasRequestComponent{EntityType: p.Type, Match: p.Name}
 		if p.Name == nil {
 			c.MatchType = kmsg.QuotasMatchTypeDefault
+		} else if ip, literal := quota.Address(*p.Name); literal && p.Type == quota.TypeIP {
+			address, c.MatchType, c.Match = ip, kmsg.QuotasMatchTypeAny, nil
 		}
 		req.Components = append(req.Components, c)
 	}
@@ -110,6 +132,9 @@ func findQuotas(ctx context.Context, cl *kgo.Client, parts []quota.Part, strict 
 		entity := map[string]*string{}
 		for _, p := range e.Entity {
 			entity[p.Type] = p.Name
+		}
+		if ip, _ := quota.Address(orNothing(entity[quota.TypeIP])); address != "" && ip != address {
+			continue
 		}
 		for _, v := range e.Values {
 			all = append(all, printedQuota{entity, v.Key, v.Value})
@@ -222,7 +247,7 @@ func (c *quotaSetCmd) Run(io streams) error {
 			return err
 		}
 		for _, op := range ops {
-			fmt.Fprintf(io.out, "set %s=%s for %s\n", op.Key, strconv.FormatFloat(op.Value, 'f', -1, 64), e)
+			fmt.Fprintf(io.out, "set %s=%s for %s\n", op.Key, formatQuota(op.Value), e)
 		}
 		return nil
 	})
@@ -234,7 +259,7 @@ type quotaDeleteCmd struct {
 	Names []string `arg:"" optional:"" name:"name" help:"Such as producer_byte_rate; all of the entity if none is named."`
 }
 
-// Run deletes all quotas or none. One that is not set is an error, since the entity may be misspelled.
+// Run deletes all quotas of an entity or none. One that is not set is an error, since the entity may be misspelled.
 func (c *quotaDeleteCmd) Run(io streams) error {
 	e, err := c.entity()
 	if err != nil {
@@ -245,10 +270,12 @@ func (c *quotaDeleteCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		var ops []kmsg.AlterClientQuotasRequestEntryOp
+		ops := map[quota.Entity][]kmsg.AlterClientQuotasRequestEntryOp{}
 		for _, q := range found {
 			if len(c.Names) == 0 || slices.Contains(c.Names, q.Name) {
-				ops = append(ops, kmsg.AlterClientQuotasRequestEntryOp{Key: q.Name, Remove: true})
+				stored := e
+				stored.IP.Text = orNothing(q.Entity[quota.TypeIP])
+				ops[stored] = append(ops[stored], kmsg.AlterClientQuotasRequestEntryOp{Key: q.Name, Remove: true})
 			}
 		}
 		for _, name := range c.Names {
@@ -259,11 +286,14 @@ func (c *quotaDeleteCmd) Run(io streams) error {
 		if len(ops) == 0 {
 			return fmt.Errorf("%s has no quotas; see: sekali quota list", e)
 		}
-		if err := alterQuotas(ctx, cl, e, ops); err != nil {
-			return err
-		}
-		for _, op := range ops {
-			fmt.Fprintf(io.out, "deleted %s for %s\n", op.Key, e)
+		bySpelling := func(a, b quota.Entity) int { return strings.Compare(a.IP.Text, b.IP.Text) }
+		for _, stored := range slices.SortedFunc(maps.Keys(ops), bySpelling) {
+			if err := alterQuotas(ctx, cl, stored, ops[stored]); err != nil {
+				return err
+			}
+			for _, op := range ops[stored] {
+				fmt.Fprintf(io.out, "deleted %s for %s\n", op.Key, stored)
+			}
 		}
 		return nil
 	})

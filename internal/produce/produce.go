@@ -68,6 +68,7 @@ type producer struct {
 	leaders   []int32 // by partition; nil while the topic does not exist
 	refreshed time.Duration
 	limits    limits
+	throttle  time.Duration // of the last Metadata response
 
 	id       int64 // -1: none
 	epoch    int16

@@ -95,7 +95,8 @@ func (p *producer) stored(o *outgoing) {
 func (p *producer) failure(o *outgoing) *failure {
 	f := &failure{partition: o.partition, from: o.records[0].Line, line: o.records[o.blamed].Line, err: o.err}
 	if _, coded := errors.AsType[*kerr.Error](o.err); errors.Is(o.err, context.DeadlineExceeded) {
-		f.err = fmt.Errorf("no response within %v (--timeout)", p.Timeout)
+		f.err = fmt.Errorf("no response within %v (--timeout); the broker is stalled, or delays the write for a quota "+
+			"(see: sekali quota list)", p.Timeout)
 	} else if !coded {
 		f.err = fmt.Errorf("the broker was not reached within %v (--timeout): %w", p.Timeout, o.err)
 	} else if tooLarge(o.err) {

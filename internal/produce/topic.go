@@ -23,12 +23,19 @@ func (p *producer) open(ctx context.Context, create bool) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	begin := p.clock.Mono()
-	missing := false
+	missing, throttled := false, false
+	deadline := begin + p.Timeout
 	err := retry(ctx, func() error {
 		err := p.refresh(ctx, false)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
 			if missing = true; create {
 				err = p.refresh(ctx, true)
+			}
+		}
+		if errors.Is(err, kerr.UnknownTopicOrPartition) && create && p.throttle > 0 {
+			begin = p.clock.Mono() + p.throttle // the topic can be created only then
+			if throttled = begin >= deadline && p.throttle > creationWait; throttled {
+				return nil
 			}
 		}
 		if errors.Is(err, kerr.UnknownTopicOrPartition) && (!create || p.clock.Mono()-begin > creationWait) {
@@ -46,6 +53,9 @@ func (p *producer) open(ctx context.Context, create bool) error {
 		return p.creationFailure(ctx, err)
 	case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
 		return err
+	case throttled:
+		return fmt.Errorf("no such topic, and the broker does not create it while a quota (controller_mutation_rate) "+
+			"throttles this client; try again in %v", (p.throttle + time.Second - 1).Truncate(time.Second))
 	case p.leaders == nil && create:
 		return fmt.Errorf("no such topic, and the broker did not create it; run: sekali topic create %s", p.Topic)
 	case p.leaders == nil:
@@ -85,6 +95,7 @@ func (p *producer) refresh(ctx context.Context, create bool) error {
 	if err != nil {
 		return err
 	}
+	p.throttle = time.Duration(resp.ThrottleMillis) * time.Millisecond
 	for _, t := range resp.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return err

@@ -137,8 +137,8 @@ func ParseEntity(parts []Part) (e Entity, _ error) {
 	return e, nil
 }
 
-// address returns an IP address as connections have it; false if text is none.
-func address(text string) (string, bool) {
+// Address returns an IP address as connections have it; false if text is none.
+func Address(text string) (string, bool) {
 	if inner, ok := strings.CutPrefix(text, "["); ok && strings.HasSuffix(inner, "]") {
 		text = inner[:len(inner)-1]
 	}

@@ -46,7 +46,7 @@ func NewChange(e Entity, ops []Op, resolve Resolver) (Change, error) {
 		}
 	}
 	// The quota of a name that no longer resolves can still be removed.
-	if _, literal := address(e.IP.Text); !literal && e.IP.Text != "" && c.Sets() {
+	if _, literal := Address(e.IP.Text); !literal && e.IP.Text != "" && c.Sets() {
 		var err error
 		if c.Addresses, err = resolve(e.IP.Text); err != nil {
 			return Change{}, fmt.Errorf("the ip %.100q is neither an address nor a host name that resolves: %w", e.IP.Text, err)

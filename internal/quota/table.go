@@ -26,7 +26,7 @@ func newTable(entries map[Entity]Entry) *Table {
 	for e, entry := range entries {
 		order[e] = e.String()
 		ips := entry.Addresses
-		if ip, ok := address(e.IP.Text); ok {
+		if ip, ok := Address(e.IP.Text); ok {
 			ips = []string{ip}
 		}
 		for _, ip := range ips {
