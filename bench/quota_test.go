@@ -125,6 +125,7 @@ func BenchmarkQuotaNeighbour(b *testing.B) {
 	d := startDaemon(b)
 	d.topic("quiet", 1)
 	d.topic("loud", 1)
+	d.setQuota("produce-1MiB", "producer_byte_rate", 1<<20)
 	d.setQuota("produce-10MiB", "producer_byte_rate", 10<<20)
 	d.setQuota("fetch-10MiB", "consumer_byte_rate", 10<<20)
 	d.setQuota("metadata-2percent", "request_percentage", 2)
@@ -139,6 +140,7 @@ func BenchmarkQuotaNeighbour(b *testing.B) {
 		took    []time.Duration
 	}{
 		{name: "alone", turn: 3 * time.Second},
+		{"produce-1MiB", 8, write, 3 * time.Second, nil},
 		{"produce-10MiB", 8, write, 3 * time.Second, nil}, {"fetch-10MiB", 8, read, 3 * time.Second, nil},
 		{"metadata-2percent", 8, list, 3 * time.Second, nil}, {"produce-unlimited", 8, write, time.Second / 2, nil},
 	}
