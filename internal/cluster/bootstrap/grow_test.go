@@ -115,6 +115,12 @@ func TestPlacesAreReplacedAndRemoved(t *testing.T) {
 	ps[2] = launch(t, successor).joins()
 	ps[2].has("1")
 	ps[0].sees([]int32{1, 2, 3}, nil)
+	// The old node hears from its peers or from etcd, whichever is first. etcd's remedy must not let it back in.
+	old := launch(t, all[2])
+	if <-old.done; !errors.Is(old.err, etcdmeta.ErrReplaced) {
+		old.fails("used twice")
+	}
+	remove(t, all[2], "sekali.quorum")
 	launch(t, all[2]).fails("used twice")
 
 	ps = append(ps, launch(t, joiner(t, all[0], successor.Peer)).joins())
