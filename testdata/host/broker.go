@@ -10,8 +10,10 @@ import (
 	"sekali/broker"
 )
 
-// runNode uses only what the first release had, and asks the admin port for the difference of two profiles.
-func runNode(ctx context.Context, dir string) error {
+func init() { runNode = runBroker }
+
+// runBroker uses only what the first release had, and asks the admin port for the difference of two profiles.
+func runBroker(ctx context.Context, dir string) error {
 	c := broker.Defaults()
 	c.Store.Dir, c.Admin, c.Log = dir, "127.0.0.1:0", slog.New(slog.DiscardHandler)
 	if err := c.Set("listeners", "PLAINTEXT://127.0.0.1:0"); err != nil {

@@ -19,6 +19,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
+var runNode func(ctx context.Context, dir string) error
+
 func main() {
 	report()
 	if err := runNode(context.Background(), os.Args[1]); err != nil {

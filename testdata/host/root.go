@@ -7,7 +7,9 @@ import (
 	"sekali"
 )
 
-func runNode(ctx context.Context, dir string) error {
+func init() { runNode = runDB }
+
+func runDB(ctx context.Context, dir string) error {
 	db, err := sekali.Open(ctx, dir, sekali.Options{})
 	if err != nil {
 		return err
