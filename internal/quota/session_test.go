@@ -60,9 +60,10 @@ func TestRateOverThirtySeconds(t *testing.T) {
 							moved = (*s).FetchLimit(50 * mib)
 						}
 					}
-					if client == "obeys" {
+					switch client {
+					case "obeys":
 						clock.SleepUnless(l.cfg.Clock, time.Duration(ms)*time.Millisecond, stop)
-					} else if client == "reconnects" {
+					case "reconnects":
 						(*s).Close()
 						*s = session(l, "")
 					}
