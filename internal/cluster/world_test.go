@@ -180,6 +180,7 @@ func (w *world) wantLive(ids ...int32) {
 
 // admit does what leaders do when a node has caught up.
 func (w *world) admit(id int32) {
+	w.sleep(50 * time.Millisecond) // a leader drops a proposal whose node epoch is not yet in its view
 	v := w.view()
 	for p := range v.Partitions() {
 		w.nodes[p.Leader].ProposeISR(Proposal{TP: p.TP, Rev: p.Rev, ISR: including(p.ISR, id),
