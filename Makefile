@@ -43,13 +43,13 @@ test: ## all ordinary tests
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs
-	$(GO) test -tags sekali_portable ./internal/vfs ./store ./broker
+	$(GO) test -tags sekali_portable ./internal/vfs ./store ./internal/broker
 
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
 race-part: ## that for the packages whose goroutines share the daemon's state
-	$(GO) test -race -tags sekali_check -timeout 15m ./broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
+	$(GO) test -race -tags sekali_check -timeout 15m ./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,actor buf cluster cluster/peer/... cluster/replica consume metrics node produce)
 
 check: ## the rules of the house and the module file
@@ -97,7 +97,7 @@ cluster-test: build ## three daemons under producers and a group, through kills,
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'
-	SEKALI_SIZE=full $(GO) test -count=1 -v ./broker -run 'CutOffCoordinator$$'
+	SEKALI_SIZE=full $(GO) test -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'
 
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali"
-	"sekali/broker"
+	"sekali/internal/broker"
 )
 
 // callsOn makes every kind of call that names a topic, and returns their errors.

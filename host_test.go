@@ -26,7 +26,7 @@ func goCommand(t *testing.T, dir string, args ...string) string {
 // etcd is large, and the other packages change their program when they are linked or could take its signals.
 func TestWhatIsLinked(t *testing.T) {
 	deps := goCommand(t, ".", "list", "-deps", ".")
-	if !strings.Contains(deps, "\nsekali/broker\n") {
+	if !strings.Contains(deps, "\nsekali/internal/broker\n") {
 		t.Fatalf("the list lacks the broker:\n%s", deps)
 	}
 	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|net/http/pprof|os/signal|testing)$`)

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/proc"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer/peertest"
 	"sekali/internal/front"

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/vfs"

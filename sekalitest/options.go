@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/broker"
+	"sekali/internal/broker"
 	"sekali/internal/cluster"
 )
 

@@ -207,6 +207,10 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"broker": {
+		project: []string{"internal/broker", "store", "coord", "group", "wire", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kmsg"},
+	},
+	"internal/broker": {
 		project: []string{
 			"internal/telemetry", "internal/web/console", "internal/quota",
 			"internal/idmap", "internal/defaultmux",
@@ -237,12 +241,12 @@ var table = map[string]row{
 	"internal/defaultmux/leave": {project: []string{"internal/defaultmux"}},
 
 	".": {project: []string{
-		"broker", "internal/front", "internal/twophase", "internal/proc", "internal/defaultmux/leave",
+		"internal/broker", "internal/front", "internal/twophase", "internal/proc", "internal/defaultmux/leave",
 	}},
 
 	"sekalitest": {
 		project: []string{
-			"broker", "meta", "wire", "internal/front", "internal/cluster", "internal/cluster/peer/peertest",
+			"internal/broker", "meta", "wire", "internal/front", "internal/cluster", "internal/cluster/peer/peertest",
 			"internal/memconn", "internal/vfs", "internal/clock",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},

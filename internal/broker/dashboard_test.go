@@ -110,7 +110,7 @@ func read(t *testing.T, path string) string {
 // Every metric and label that the alert rules, the dashboard and the manual name is there in a running node.
 func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
 	e := busyMetrics(t)
-	rules := ruleExpr.FindAllStringSubmatch(read(t, "../docs/alerts.yml"), -1)
+	rules := ruleExpr.FindAllStringSubmatch(read(t, "../../docs/alerts.yml"), -1)
 	if len(rules) < 15 {
 		t.Errorf("%d rules found", len(rules))
 	}
@@ -125,7 +125,7 @@ func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
 			Targets     []struct{ Expr, LegendFormat string }
 		}
 	}
-	if err := json.Unmarshal([]byte(read(t, "../docs/grafana/sekali.json")), &dashboard); err != nil {
+	if err := json.Unmarshal([]byte(read(t, "../../docs/grafana/sekali.json")), &dashboard); err != nil {
 		t.Fatal(err)
 	}
 	exprs := 0
@@ -143,12 +143,12 @@ func TestDashboardAndAlertsNameWhatThereIs(t *testing.T) {
 	if exprs < 50 {
 		t.Errorf("%d expressions found", exprs)
 	}
-	for _, name := range metricName.FindAllString(read(t, "../docs/monitoring.md"), -1) {
+	for _, name := range metricName.FindAllString(read(t, "../../docs/monitoring.md"), -1) {
 		if len(e[name]) == 0 && len(e[name+"_count"]) == 0 {
 			t.Errorf("monitoring.md: no %s", name)
 		}
 	}
-	for _, s := range selector.FindAllString(read(t, "../docs/monitoring.md"), -1) {
+	for _, s := range selector.FindAllString(read(t, "../../docs/monitoring.md"), -1) {
 		if strings.Contains(s, "=") {
 			for _, m := range e.check(s) {
 				t.Errorf("monitoring.md: %s: no %s", s, m)

@@ -2,8 +2,7 @@
 // are executed in order and answered in order (I13); limits of bytes, connections and time hold before anything is
 // believed; storage and decode errors become codes in one place (errmap.go).
 //
-// Other programs may import this package to run a broker in their own process: take Defaults, change what is needed,
-// then call Open, Server.Serve and Server.Shutdown.
+// Package sekali/broker is its public face; an exported field that is added to Config is added there too.
 package broker
 
 import (

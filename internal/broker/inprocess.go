@@ -40,7 +40,7 @@ func (s *Server) openInProcess() {
 	s.inProcess = l
 }
 
-// Front is the node's own client, which Shutdown closes. Its type is internal: use package sekali.
+// Front is the node's own client, which Shutdown closes.
 func (s *Server) Front() *front.Client { return s.front }
 
 func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {

@@ -45,7 +45,7 @@ func (n *node) webAt(listener int, user string, transport *http.Transport) *webC
 	if user != "" {
 		w.url = strings.Replace(w.url, "://", "://"+user+"@", 1)
 	}
-	w.must(json.Unmarshal([]byte(read(n.t, "../internal/web/api/openapi.json")), &w.spec))
+	w.must(json.Unmarshal([]byte(read(n.t, "../web/api/openapi.json")), &w.spec))
 	return w
 }
 
