@@ -47,9 +47,9 @@ func (a *account) advance(now time.Duration) {
 	}
 }
 
-// until is how long it takes to pay up to a mark; under mu.
+// until is how long it takes to pay up to a mark, or all that is owed if refunds have made that less; under mu.
 func (a *account) until(mark float64) time.Duration {
-	if a.rate == 0 || mark <= a.paid {
+	if mark = min(mark, a.used); a.rate == 0 || mark <= a.paid {
 		return 0
 	}
 	return time.Duration(min((mark-a.paid)/a.rate, waitMax.Seconds()) * float64(time.Second))

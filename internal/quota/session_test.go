@@ -255,3 +255,21 @@ func TestUsageAndTotals(t *testing.T) {
 		t.Errorf("%v allocations for a request within its quota; %+v", allocs, l.Usages())
 	}
 }
+
+func TestRefundEndsTheWaitsBehindIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := limiter(clock.Real(), change(t, "user", set(Fetch, 1000)))
+		first, gone, behind := session(l, "a"), session(l, "b"), session(l, "c")
+		first.Fetched(2000)
+		gone.Fetched(50_000)
+		if send, ms := behind.Fetched(1000); send || ms != 51_000 {
+			t.Fatalf("sent %v, %d ms", send, ms)
+		}
+		gone.Close()
+		began, cancel := time.Now(), make(chan struct{})
+		defer time.AfterFunc(time.Hour, func() { close(cancel) }).Stop()
+		if behind.Admit(0, cancel); time.Since(began) != 2*time.Second {
+			t.Errorf("it waited %v", time.Since(began))
+		}
+	})
+}
