@@ -168,3 +168,18 @@ func TestRecordErrorsNamesEveryRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendTimeBitNamesEveryRecord(t *testing.T) {
+	for codec := None; codec <= Zstd; codec++ {
+		b := Builder{BaseTime: testTime}
+		b.Add(Record{})
+		b.Add(Record{})
+		v := b.Done(Attrs(codec)|AttrAppendTime, -1, -1, -1)
+		_, err := v.Validate(client)
+		var got []RecordError
+		v.RecordErrors(client, err, func(r RecordError) bool { got = append(got, r); return true })
+		if Code(err) != 32 || !slices.Equal(got, []RecordError{{0, 32, err.Error()}, {1, 32, err.Error()}}) {
+			t.Errorf("%s: %v, named %v", codecNames[codec], err, got)
+		}
+	}
+}

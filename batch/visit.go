@@ -23,15 +23,15 @@ func (v View) Times(fn func(offset, ms int64) bool) error {
 
 // RecordErrors calls fn for each record that Validate rejects under l, in order, until fn returns false; err is what
 // Validate returned. After a missing key or a timestamp out of range the batch is read once more, and every record with
-// either fault is reported (KIP-467), up to the first one that cannot be read. Any other RecordError is reported alone;
-// a fault of the whole batch names no record. fn must not decompress another batch.
+// either fault is reported (KIP-467), up to the first one that cannot be read. ErrAppendTime is a fault of every
+// record's timestamp. Any other RecordError is reported alone; a fault of the whole batch names no record. fn must not
+// decompress another batch.
 func (v View) RecordErrors(l Limits, err error, fn func(RecordError) bool) {
-	first, ok := errors.AsType[*RecordError](err)
-	if !ok {
-		return
-	}
-	if first.Text != textKey && first.Text != textTime {
+	appendTime := errors.Is(err, ErrAppendTime)
+	if first, ok := errors.AsType[*RecordError](err); ok && first.Text != textKey && first.Text != textTime {
 		fn(*first)
+		return
+	} else if !ok && !appendTime {
 		return
 	}
 	limit := l.DecodedMax
@@ -41,9 +41,12 @@ func (v View) RecordErrors(l Limits, err error, fn func(RecordError) bool) {
 	// An error here lies after the record that Validate stopped at; the batch is rejected in any case.
 	_ = v.visit(limit, func(i, _ int32, ms int64, keyLen int) error {
 		more := true
-		if l.lacksKey(keyLen) {
+		switch {
+		case l.lacksKey(keyLen):
 			more = fn(RecordError{i, codeInvalid, textKey})
-		} else if l.outOfRange(ms) {
+		case appendTime:
+			more = fn(RecordError{i, codeTimestamp, ErrAppendTime.Error()})
+		case l.outOfRange(ms):
 			more = fn(RecordError{i, codeTimestamp, textTime})
 		}
 		if !more {
