@@ -27,15 +27,19 @@ func TestConsumerCommitEpoch(t *testing.T) {
 	}{
 		{"own epoch", func(*CommitIn) {}, [4]*kerr.Error{}},
 		{"epoch above", func(in *CommitIn) { in.Generation = 4 }, [4]*kerr.Error{stale, stale, stale, stale}},
-		{"epoch since which it has two", func(in *CommitIn) { in.Generation = 1 }, [4]*kerr.Error{nil, nil, stale, stale}},
-		{"epoch between", func(in *CommitIn) { in.Generation = 2 }, [4]*kerr.Error{nil, nil, stale, stale}},
+		{"epoch since which it has two", func(in *CommitIn) { in.Generation = 1 }, all4(stale)},
+		{"epoch between", func(in *CommitIn) { in.Generation = 2 }, all4(stale)},
+		{"in a transaction", func(in *CommitIn) { in.Generation, in.PID, in.Version = 2, 7, 6 }, all4(stale)},
+		{"only the two that it has", func(in *CommitIn) {
+			in.Generation, in.TPs[2].Partition, in.TPs[3].Partition = 1, 0, 1
+		}, all4(nil)},
 		{"epoch of before", func(in *CommitIn) { in.Generation = 0 }, [4]*kerr.Error{stale, stale, stale, stale}},
 		{"topic by name only", func(in *CommitIn) {
 			in.Generation = 1
 			for i := range in.TPs {
-				in.TPs[i].ID = [16]byte{}
+				in.TPs[i].ID, in.TPs[i].Partition = [16]byte{}, int32(i%2)
 			}
-		}, [4]*kerr.Error{nil, nil, stale, stale}},
+		}, all4(nil)},
 		{"unknown member", func(in *CommitIn) { in.Member.Member = "x" }, all4(kerr.UnknownMemberID)},
 		{"no member while there are some", func(in *CommitIn) { in.Member = Member{Group: "g", Generation: -1} },
 			all4(kerr.UnknownMemberID)},
@@ -48,6 +52,9 @@ func TestConsumerCommitEpoch(t *testing.T) {
 		w.m.Commit(in, func(codes []*kerr.Error, _ uint64) { got = codes })
 		if len(got) != 4 || [4]*kerr.Error(got) != c.want {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
+		}
+		if stored := !w.group("g").offsets.none(); stored != (c.want[0] == nil) {
+			t.Errorf("%s: offsets stored: %v", c.name, stored)
 		}
 	}
 }

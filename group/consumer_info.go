@@ -7,37 +7,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// checkCommit tests the member of an OffsetCommit or TxnOffsetCommit, one code per partition: UNKNOWN_MEMBER_ID, or
-// STALE_MEMBER_EPOCH for an epoch above the member's, or below it for a partition the member has been given since
-// (KIP-1251). A classic member gets ILLEGAL_GENERATION instead, and for all partitions, as in a classic group. Without
-// members or a member (transactions) anybody may commit.
-func (c *consumerGroup) checkCommit(in *CommitIn) []*kerr.Error {
-	codes := make([]*kerr.Error, len(in.TPs))
+// checkCommit tests the member of an OffsetCommit or TxnOffsetCommit: UNKNOWN_MEMBER_ID, or STALE_MEMBER_EPOCH for an
+// epoch above the member's, or below it if the member has not had all of the partitions since (KIP-1251). A classic
+// member gets ILLEGAL_GENERATION instead. Without members or a member (transactions) anybody may commit.
+func (c *consumerGroup) checkCommit(in *CommitIn) *kerr.Error {
 	if in.Generation < 0 && len(c.state.members) == 0 {
-		return codes
+		return nil
 	}
 	id := in.Member.Member
 	if in.PID >= 0 && in.Generation == -1 && id == "" && in.Instance == "" {
-		return codes
+		return nil
 	}
 	m := c.state.members[id]
+	stale := func(tp TP) bool {
+		since, held := c.heldSince(m, tp)
+		return !held || in.Generation < since
+	}
 	switch {
 	case m == nil:
-		fill(codes, kerr.UnknownMemberID)
-	case in.Generation == m.epoch:
-	case in.Generation > m.epoch:
-		fill(codes, kerr.StaleMemberEpoch)
-	default:
-		for i, tp := range in.TPs {
-			if since, held := c.heldSince(m, tp); !held || in.Generation < since {
-				codes[i] = kerr.StaleMemberEpoch
-			}
-		}
+		return kerr.UnknownMemberID
+	case in.Generation == m.epoch, in.Generation < m.epoch && !slices.ContainsFunc(in.TPs, stale):
+		return nil
+	case m.isClassic():
+		return kerr.IllegalGeneration
 	}
-	if m != nil && m.isClassic() && slices.Contains(codes, kerr.StaleMemberEpoch) {
-		fill(codes, kerr.IllegalGeneration)
-	}
-	return codes
+	return kerr.StaleMemberEpoch
 }
 
 // heldSince is the member epoch with which a partition was given to the member that has it, or still has to revoke it.

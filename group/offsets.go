@@ -134,7 +134,7 @@ func (s *shard) checkCommit(in *CommitIn) []*kerr.Error {
 			fill(codes, kerr.GroupIDNotFound)
 		}
 	case g.consumer != nil:
-		copy(codes, g.consumer.checkCommit(in))
+		fill(codes, g.consumer.checkCommit(in))
 		m := g.consumer.state.members[in.Member.Member]
 		if in.PID < 0 && in.Version < 9 && (in.Generation >= 0 || !g.empty()) && (m == nil || !m.isClassic()) {
 			// The member epoch cannot be told in these versions; an unknown member is told first.
