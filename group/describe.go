@@ -102,7 +102,7 @@ func (g *group) info(members bool) Info {
 		return in
 	}
 	for _, m := range c.members {
-		mi := MemberInfo{Member: m.id, Instance: m.instance, ClientID: m.clientID, Host: m.host}
+		mi := MemberInfo{Member: m.id, Instance: m.instance, ClientID: m.clientID, Host: m.host, LastAssignment: m.assignment}
 		if stable {
 			mi.Metadata, mi.Assignment = m.metadata(c.protocol), m.assignment
 		}

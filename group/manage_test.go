@@ -106,7 +106,7 @@ func TestDescribe(t *testing.T) {
 	w.join(asks(a.out.Member))
 	in, _ = w.describe("g")
 	if in.State != "PreparingRebalance" || in.Protocol != "" || len(in.Members) != 2 || in.Members[0].Assignment != nil ||
-		in.Members[0].Metadata != nil {
+		in.Members[0].Metadata != nil || string(in.Members[0].LastAssignment) != "one" {
 		t.Fatalf("%+v", in)
 	}
 }

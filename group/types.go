@@ -300,6 +300,7 @@ type MemberInfo struct {
 	Member, Instance, ClientID, Host string
 	Metadata, Assignment             []byte
 	Consumer                         *ConsumerMemberInfo // members of consumer groups
+	LastAssignment                   []byte              // Assignment, which it keeps during a rebalance too
 }
 
 // ConsumerMemberInfo is what ConsumerGroupDescribe tells beyond MemberInfo.
