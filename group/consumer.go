@@ -36,7 +36,7 @@ type consumerGroup struct {
 	resolved time.Duration               // Mono when all regular expressions were resolved last
 	emptyMs  int64                       // wall time since when there is no member; 0: not known
 	began    time.Duration               // Mono when the group was last not Stable
-	assignAt time.Duration               // Mono from when a large group may get its next target assignment
+	assigned *time.Duration              // Mono of the last target assignment; nil: none since the group was loaded
 	alone    int                         // so many operations of the queue are computed one by one
 	topics   map[string]bool             // subscribed in state; nil: not computed yet
 

@@ -358,8 +358,7 @@ func (d *draft) refresh(id string, resubscribed bool, may func(topic string) boo
 // old one, in which newcomers have nothing.
 func (d *draft) assignmentDue(id string) bool {
 	s, st := d.c.g.s, d.state
-	small := len(st.members) <= s.m.cfg.AssignAtOnceMax && d.c.g.settings().AssignIntervalMs < 0
-	if small || st.targetEpoch == 0 || s.now() >= d.c.assignAt {
+	if st.targetEpoch == 0 || d.c.assigned == nil || s.now()-*d.c.assigned >= d.c.g.assignInterval(len(st.members)) {
 		return true
 	}
 	// All new targets go into one batch, so the wait ends before they outgrow it. Each epoch that waits changes the
@@ -394,11 +393,7 @@ func (d *draft) retarget() {
 		}
 	}
 	d.do(targetEpochChange{epoch: d.state.epoch})
-	ms := d.c.g.settings().AssignIntervalMs
-	if ms < 0 {
-		ms = d.c.g.s.m.assignMs.Load()
-	}
-	d.c.assignAt = d.c.g.s.now() + time.Duration(ms)*time.Millisecond
+	d.c.assigned = new(d.c.g.s.now())
 }
 
 // reconcile takes a member a step towards its target.

@@ -9,6 +9,7 @@ import (
 
 // downgrade is the classic group that replaces a consumer group, and the batch that says so.
 type downgrade struct {
+	from      *draft
 	classic   *classic
 	rebalance bool
 	records   []Record
@@ -40,7 +41,7 @@ func (d *draft) downgrade() *downgrade {
 		return nil
 	}
 	// Only a static member that takes over from its consumer-protocol instance leaves the assignment complete.
-	next := &downgrade{classic: c, rebalance: !d.takenOver || st.name() != consumerStable ||
+	next := &downgrade{from: d, classic: c, rebalance: !d.takenOver || st.name() != consumerStable ||
 		slices.ContainsFunc(c.members, func(m *member) bool { return m.protocols[0].Name != c.protocol })}
 	v := c.value(func(m *member) []byte { return m.assignment })
 	if next.records = append(d.c.tombstones(), encodeClassic(c.g.id, v)); !s.fits(next.records) {
@@ -72,7 +73,8 @@ func (c *consumerGroup) writeDowngrade(next *downgrade, responses []codeDone) {
 		for _, m := range next.classic.members {
 			next.classic.renew(m)
 		}
-		if next.rebalance {
+		// A topic may have changed while the batch was written.
+		if next.rebalance || topicsHash(next.from.topics()) != next.from.state.hash {
 			next.classic.prepare()
 		}
 		c.closed, c.downgraded = true, true

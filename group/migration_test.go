@@ -325,12 +325,44 @@ func TestSettingsOfOneGroup(t *testing.T) {
 		usual.out.HeartbeatMs != 5000 {
 		t.Errorf("heartbeat intervals %d and %d", own.out.HeartbeatMs, usual.out.HeartbeatMs)
 	}
-	w.advance(time.Second)
+	w.advance(3 * time.Second)
 	w.ok(w.pulse(joins("b", "orders")), 2)
 	w.ok(w.pulse(joins("c", "orders")), 2)
 	w.state(consumerAssigning)
-	w.advance(7 * time.Second)
+	w.advance(5 * time.Second)
 	if members := w.group("g").consumer.state.members; members["a"] != nil || len(members) != 2 {
 		t.Errorf("members after the shorter session: %v", members)
 	}
+}
+
+func TestChangedAssignmentIntervalHoldsAtOnce(t *testing.T) {
+	w := newConsumerWorld(t)
+	own := Settings{SessionMs: 45000, HeartbeatMs: 5000, AssignIntervalMs: 15000}
+	w.m.cfg.Settings = func(string) (Settings, bool) { return own, true }
+	w.ok(w.pulse(joins("a", "orders")), 1)
+	w.advance(time.Second)
+	w.ok(w.pulse(joins("b", "orders")), 1)
+	own.AssignIntervalMs = 1000
+	w.ok(w.pulse(beats("b", 1, nil)), 2)
+}
+
+func TestTopicGrowsDuringUpgrade(t *testing.T) {
+	w, _ := classicOwner(t, MigrationBidirectional, static("i", ""), assignmentOf(0, 1, 2, 3))
+	w.j.held = true
+	w.pulse(staticJoins("new", "i", "orders"))
+	w.topics.set("orders", 1, 5)
+	w.j.held = false
+	w.j.flush()
+	w.assigned(w.ok(w.pulse(with(beats("new", 1, nil), "i")), 2), 0, 1, 2, 3, 4)
+}
+
+func TestTopicGrowsDuringDowngrade(t *testing.T) {
+	w, _ := classicOwner(t, MigrationBidirectional, static("i", ""), assignmentOf(0, 1, 2, 3))
+	w.ok(w.pulse(staticJoins("new", "i", "orders")), 1)
+	w.j.held = true
+	back := w.join(static("i", ""))
+	w.topics.set("orders", 1, 5)
+	w.j.held = false
+	w.j.flush()
+	w.wantCode("heartbeat", w.beat(back), kerr.RebalanceInProgress)
 }

@@ -1,5 +1,7 @@
 package group
 
+import "time"
+
 // Settings are the values in force for one group of the consumer protocol.
 type Settings struct {
 	SessionMs   int32 // [consumer.session.timeout.ms]
@@ -16,4 +18,13 @@ func (g *group) settings() Settings {
 		}
 	}
 	return Settings{SessionMs: cfg.ConsumerSessionMs, HeartbeatMs: cfg.ConsumerHeartbeatMs, AssignIntervalMs: -1}
+}
+
+// assignInterval is the least time between two target assignments of the group when it has so many members.
+func (g *group) assignInterval(members int) time.Duration {
+	ms := g.settings().AssignIntervalMs
+	if ms < 0 && members > g.s.m.cfg.AssignAtOnceMax {
+		ms = g.s.m.assignMs.Load()
+	}
+	return time.Duration(max(ms, 0)) * time.Millisecond
 }
