@@ -6,7 +6,6 @@ import (
 	"net"
 	"sync"
 
-	_ "sekali/internal/defaultmux/leave" // the host gets no routes from package broker
 	"sekali/internal/front"
 )
 

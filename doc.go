@@ -12,8 +12,7 @@
 // the context caused matches its Err. Unless an error matches [ErrUnknownOutcome] or [ErrInDoubt], what failed was not
 // stored.
 //
-// The package installs no signal handler and changes no setting of the process. Two things do affect the host. If the
-// node of [Open] finds one of its invariants broken, it ends the process rather than acknowledge from memory that it
-// cannot trust; the next Open recovers, as after any crash. And the Prometheus client imports expvar, which adds
-// /debug/vars to the default mux of net/http.
+// The package changes nothing global: it installs no signal handler, adds no route to the default mux of net/http and
+// changes no setting of the process. But if the node of [Open] finds one of its invariants broken, it ends the process
+// rather than acknowledge from memory that it cannot trust; the next Open recovers, as after any crash.
 package sekali

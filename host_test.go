@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"sekali/internal/cluster/porttest"
 )
 
 func goCommand(t *testing.T, dir string, args ...string) string {
@@ -29,35 +31,45 @@ func TestWhatIsLinked(t *testing.T) {
 	if !strings.Contains(deps, "\nsekali/internal/broker\n") {
 		t.Fatalf("the list lacks the broker:\n%s", deps)
 	}
-	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|net/http/pprof|os/signal|testing)$`)
+	unwanted := regexp.MustCompile(`(?m)^(go\.etcd\.io/.*|google\.golang\.org/grpc.*|github\.com/prometheus/.*|` +
+		`expvar|net/http/pprof|os/signal|testing)$`)
 	if found := unwanted.FindAllString(deps, -1); found != nil {
 		t.Errorf("the package links %q", found)
 	}
 }
 
-// Each import is tried in a program of its own. Programs rely on the routes that package broker has always put on the
-// default mux, but the root package leaves them out. Nothing else may change.
+// Each set of imports is tried in a program of its own. The root package changes nothing. Package broker adds the
+// routes that programs rely on to the default mux, and metrics and profiles to the admin port.
 func TestWhatAnImportChanges(t *testing.T) {
-	const profiles = "/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/symbol /debug/pprof/trace "
-	const rest = `/debug/vars]
-flags [] metrics []
+	const (
+		all  = "/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/symbol /debug/pprof/trace /debug/vars"
+		rest = `flags [] metrics []
 gc 123 4000000000 threads 3 mutex profile 0
 log *slog.defaultHandler 3 true
 `
-	const delta = "200 OK attachment; filename=\"heap-delta\"\n"
-	without, with := strings.Repeat("routes ["+rest, 2), strings.Repeat("routes ["+profiles+rest, 2)
-	for files, want := range map[string]string{
-		"root.go":            without,
-		"broker.go":          with + delta,
-		"broker.go pprof.go": with + delta,
+		help = `metrics and profiles are not linked into this program; add import _ "sekali/broker" to it` + "\n"
+		bare = "/metrics 501\n" + help + "/debug/pprof/heap 501\n" + help
+		full = "/metrics 200\nsekali_request_panics_total 0\n/debug/pprof/heap 200\n"
+	)
+	for _, c := range []struct{ files, routes, admin string }{
+		{"root.go", "", bare},
+		{"root.go expvar.go", "/debug/vars", bare},
+		{"root.go linkbroker.go pprof.go prometheus.go", all, full},
+		{"broker.go", all, full},
 	} {
 		program := filepath.Join(t.TempDir(), "host")
 		build := []string{"build", "-ldflags=-s -w", "-o", program, "report.go"}
-		goCommand(t, "testdata/host", append(build, strings.Fields(files)...)...)
-		cmd := exec.CommandContext(t.Context(), program, t.TempDir())
-		cmd.Env, cmd.Stderr = []string{"GOGC=123", "GOMEMLIMIT=4000000000", "GOMAXPROCS=3"}, t.Output()
+		goCommand(t, "testdata/host", append(build, strings.Fields(c.files)...)...)
+		cmd := exec.CommandContext(t.Context(), program, t.TempDir(), porttest.Peers(t, 1)[0])
+		var logged strings.Builder
+		cmd.Env, cmd.Stderr = []string{"GOGC=123", "GOMEMLIMIT=4000000000", "GOMAXPROCS=3"}, &logged
+		want := "goroutines 1\n" + strings.Repeat("routes ["+c.routes+"]\n"+rest, 2) +
+			"/healthz 200\n/console 200\n" + c.admin
 		if got, err := cmd.Output(); err != nil || string(got) != want {
-			t.Errorf("%s: %v; the output is\n%s\nwant\n%s", files, err, got, want)
+			t.Errorf("%s: %v; the output is\n%s%s\nwant\n%s", c.files, err, got, &logged, want)
+		}
+		if warned := strings.Contains(logged.String(), "serves no metrics"); warned != (c.admin == bare) {
+			t.Errorf("%s: the log is\n%s", c.files, &logged)
 		}
 	}
 }

@@ -10,9 +10,12 @@ import (
 
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/metricstest"
+	"sekali/internal/metrics/prom"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+func init() { NewRegistry = prom.New }
 
 // scrape returns the samples of a server by their names in text form.
 func scrape(t *testing.T, m *metrics.Metrics) map[string]float64 {
@@ -73,7 +76,7 @@ func TestMetricNames(t *testing.T) {
 	n := startNode(t)
 	c := n.dial()
 	c.makeTopic("t", 2)
-	families, err := n.metrics.Registry().Gather()
+	families, err := metricstest.Gatherer(t, n.metrics.Registry()).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

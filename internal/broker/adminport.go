@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 
+	"sekali/internal/metrics/series"
 	"sekali/internal/web/admin"
 )
 
@@ -14,11 +15,14 @@ func (s *Server) startAdmin() error {
 	if s.cfg.Admin == "" {
 		return nil
 	}
-	a, err := admin.Open(s.cfg.Admin, s.metrics.Registry())
+	a, err := admin.Open(s.cfg.Admin, s.metrics.Registry().Route)
 	if err != nil {
 		return fmt.Errorf("broker: %w", err)
 	}
 	s.admin = a
+	if _, none := s.metrics.Registry().(series.Discard); none {
+		s.log.Warn("the admin port serves no metrics and no profiles", "help", series.NotLinked)
+	}
 	return nil
 }
 

@@ -7,12 +7,19 @@ import (
 	"strings"
 
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/series"
 	"sekali/plog"
 	"sekali/store"
 )
 
+// NewRegistry makes the registry of each server. Package sekali/broker replaces it when it is initialised; a program
+// without that package exports no metrics.
+var NewRegistry = func() series.Registry { return series.Discard{} }
+
 // newMetrics returns the metrics of one server.
-func newMetrics() *metrics.Metrics { return metrics.New(groupBytesSetting, txnBytesSetting) }
+func newMetrics() *metrics.Metrics {
+	return metrics.New(NewRegistry(), groupBytesSetting, txnBytesSetting)
+}
 
 // events returns what the store hands to the log of tp. It needs s.metrics and s.log alone, so it may be used while
 // the store is being opened.

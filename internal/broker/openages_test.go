@@ -9,6 +9,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
+	"sekali/internal/metrics/prom"
 	"sekali/internal/rawclient"
 	"sekali/plog"
 	"sekali/store"
@@ -46,8 +47,8 @@ func TestOpenAges(t *testing.T) {
 	c.makeTopic("quiet", 1)
 	clk := clock.NewSim(0)
 	ages := newMetrics().WatchOpenAges(n.store, clk)
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(ages)
+	reg := prom.Registry{Registry: prometheus.NewRegistry()}
+	reg.Watch(ages)
 	const whole, open = "sekali_transaction_oldest_open_seconds", "sekali_transaction_open_partitions"
 	age := func(p int) string {
 		return fmt.Sprintf(`sekali_partition_oldest_open_transaction_seconds{partition="%d",topic="a"}`, p)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/internal/clock"
+	"sekali/internal/metrics/metricstest"
 	"sekali/internal/textfile"
 	"sekali/internal/vfs"
 )
@@ -46,7 +47,7 @@ func TestTCPProbeIsNoFailedAuthentication(t *testing.T) {
 	send("plain text")
 	send("\x16\x03")
 	var counted float64
-	families, err := s.metrics.Registry().Gather()
+	families, err := metricstest.Gatherer(t, s.metrics.Registry()).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

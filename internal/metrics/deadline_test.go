@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
+	"sekali/internal/metrics/prom"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -16,13 +17,14 @@ func TestStalledCollectorIsCalledOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stalled = `sekali_collector_stalled{collector="slow"}`
 		var calls atomic.Int32
-		m, clk, free := &Metrics{reg: prometheus.NewRegistry()}, clock.Real(), make(chan struct{})
+		m := &Metrics{reg: prom.Registry{Registry: prometheus.NewRegistry()}}
+		clk, free := clock.Real(), make(chan struct{})
 		m.counter("other_total", "Never blocks.").Inc()
-		m.registerDeadlined("slow", eagerGauge{prometheus.NewDesc("slow", "", nil, nil), func() float64 {
+		m.registerDeadlined("slow", sampler(func(out samples) {
 			n := calls.Add(1)
 			<-free
-			return float64(n)
-		}}, clk)
+			out.gauge("slow", "", int64(n))
+		}), clk)
 		for range 20 {
 			if got := metricstest.Scrape(t, m.reg); len(got) != 2 || got[stalled] != 1 || got["other_total"] != 1 {
 				t.Errorf("during the stall: %v", got)

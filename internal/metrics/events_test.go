@@ -14,6 +14,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
+	"sekali/internal/metrics/prom"
 	"sekali/pidmap"
 	"sekali/segment"
 	"sekali/store"
@@ -38,7 +39,7 @@ func (l *logLines) with(key string, value any) []map[string]any {
 
 func TestEventsCountAndTell(t *testing.T) {
 	var lines logLines
-	m := New("", "")
+	m := New(prom.New(), "", "")
 	e := m.Events(store.TP{Topic: "orders", Partition: 7}, lines.logger(), clock.NewSim(0))
 
 	disk := fmt.Errorf("append: %w", &os.PathError{Op: "pwrite", Path: "/data/orders-7/x.log", Err: syscall.EIO})

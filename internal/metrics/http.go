@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"sekali/internal/metrics/series"
 )
 
 // AuthBasic is the mechanism of a login over HTTP.
@@ -12,26 +12,22 @@ const AuthBasic = "Basic"
 
 // HTTP holds the metrics of the HTTP listeners.
 type HTTP struct {
-	requests *prometheus.CounterVec
-	seconds  *prometheus.HistogramVec
+	requests series.Vec[series.Counter]
+	seconds  series.Vec[series.Histogram]
 }
 
 // WatchHTTP registers them. It is called once, and only on a node with such a listener; streams must be safe for any
 // goroutine.
 func (m *Metrics) WatchHTTP(streams func() int64) *HTTP {
 	h := &HTTP{
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sekali_http_requests_total", Help: "HTTP requests that have ended, by route and status.",
-		}, []string{"route", "status"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "sekali_http_request_seconds", Help: "Duration of HTTP requests, with the wait of long polls and streams.",
-			Buckets: prometheus.ExponentialBuckets(0.00025, 4, 10),
-		}, []string{"route"}),
+		requests: m.vec("sekali_http_requests_total", "HTTP requests that have ended, by route and status.",
+			"route", "status"),
+		seconds: m.reg.Histograms(series.NewDesc("sekali_http_request_seconds",
+			"Duration of HTTP requests, with the wait of long polls and streams.", "route"),
+			series.ExponentialBuckets(0.00025, 4, 10)),
 	}
 	m.authFailures.WithLabelValues(AuthBasic)
-	m.reg.MustRegister(h.requests, h.seconds, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "sekali_http_streams", Help: "Event streams and long polls that are open.",
-	}, func() float64 { return float64(streams()) }))
+	m.gauge("sekali_http_streams", "Event streams and long polls that are open.", streams)
 	return h
 }
 

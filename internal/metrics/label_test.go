@@ -7,6 +7,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"sekali/internal/metrics/prom"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -43,7 +45,7 @@ func TestOddLabelsArePrintableAndDistinct(t *testing.T) {
 
 func TestFailedAbortWarnsWithABoundedID(t *testing.T) {
 	var said [][]any
-	e := New("", "").TxnEvents(slog.Default(), func(_ string, args ...any) { said = append(said, args) })
+	e := New(prom.New(), "", "").TxnEvents(slog.Default(), func(_ string, args ...any) { said = append(said, args) })
 	e.TimeoutFailed("payments-1", kerr.NotCoordinator)
 	e.TimeoutFailed(strings.Repeat("x", 30_000), kerr.NotCoordinator)
 	want := []any{"transactional_id", "payments-1", "err", "NOT_COORDINATOR"}

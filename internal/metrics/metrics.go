@@ -1,16 +1,16 @@
-// Package metrics defines the Prometheus series of a node: counters that its parts feed, and collectors that read the
+// Package metrics defines the series of a node: counters that its parts feed, and collectors that read the
 // store and the coordinators at each scrape. It also logs the storage events that it counts.
 package metrics
 
 import (
+	"sync/atomic"
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/metrics/series"
 	"sekali/pidmap"
 	"sekali/wire"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,32 +18,32 @@ import (
 // Metrics holds every counter and histogram of a server and the registry that shows them. Its owner is the Server; any
 // goroutine may call any method at any time, and no method blocks or allocates once its label is known.
 type Metrics struct {
-	reg *prometheus.Registry
+	reg series.Registry
 
-	appendedBytes, appendedRecords, appendedBatches prometheus.Counter
+	appendedBytes, appendedRecords, appendedBatches series.Counter
 
-	duplicateWindow, duplicateOld prometheus.Counter
-	mismatches                    prometheus.Counter
-	outOfOrder, fenced, txnState  prometheus.Counter
-	evictedEarly, evictedIdle     prometheus.Counter
+	duplicateWindow, duplicateOld series.Counter
+	mismatches                    series.Counter
+	outOfOrder, fenced, txnState  series.Counter
+	evictedEarly, evictedIdle     series.Counter
 
-	fsync, produce, fetch prometheus.Histogram
-	flushedBytes, rolled  prometheus.Counter
-	fetchedBytes          prometheus.Counter
-	faults                *prometheus.CounterVec
-	cutBytes, cutBatches  prometheus.Counter
+	fsync, produce, fetch series.Histogram
+	flushedBytes, rolled  series.Counter
+	fetchedBytes          series.Counter
+	faults                series.Vec[series.Counter]
+	cutBytes, cutBatches  series.Counter
 
-	cleanedRead, cleanedWritten, cleanedRecords prometheus.Counter
+	cleanedRead, cleanedWritten, cleanedRecords series.Counter
 
-	requests      [kmsg.MaxKey + 1]prometheus.Counter
-	produceErrors *prometheus.CounterVec
-	badRequests   *prometheus.CounterVec
-	authFailures  *prometheus.CounterVec
-	denials       *prometheus.CounterVec
-	panics        prometheus.Counter
-	connections   prometheus.Gauge
-	accepted      prometheus.Counter
-	refused       *prometheus.CounterVec
+	requests      [kmsg.MaxKey + 1]series.Counter
+	produceErrors series.Vec[series.Counter]
+	badRequests   series.Vec[series.Counter]
+	authFailures  series.Vec[series.Counter]
+	denials       series.Vec[series.Counter]
+	panics        series.Counter
+	connections   atomic.Int64
+	accepted      series.Counter
+	refused       series.Vec[series.Counter]
 
 	txns txnMetrics
 
@@ -74,13 +74,12 @@ const (
 )
 
 // latencyBuckets run from 100 µs to 6.6 s, each twice the one before.
-var latencyBuckets = prometheus.ExponentialBuckets(100e-6, 2, 17)
+var latencyBuckets = series.ExponentialBuckets(100e-6, 2, 17)
 
-// New returns metrics over a registry of their own, which also shows the Go runtime and the process.
+// New returns metrics over a registry of their own.
 // The arguments name the settings that limit what the coordinators keep, for help texts and warnings.
-func New(groupBytesSetting, txnBytesSetting string) *Metrics {
-	m := &Metrics{reg: prometheus.NewRegistry(), groupBytesSetting: groupBytesSetting, txnBytesSetting: txnBytesSetting}
-	m.reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+func New(reg series.Registry, groupBytesSetting, txnBytesSetting string) *Metrics {
+	m := &Metrics{reg: reg, groupBytesSetting: groupBytesSetting, txnBytesSetting: txnBytesSetting}
 	m.registerLog()
 	m.registerWire()
 	m.registerTxns()
@@ -88,27 +87,26 @@ func New(groupBytesSetting, txnBytesSetting string) *Metrics {
 }
 
 // Registry holds all series.
-func (m *Metrics) Registry() *prometheus.Registry { return m.reg }
+func (m *Metrics) Registry() series.Registry { return m.reg }
 
 // Fault counts a failed operation on storage.
 func (m *Metrics) Fault(op string) { m.faults.WithLabelValues(op).Inc() }
 
-func (m *Metrics) counter(name, help string) prometheus.Counter {
-	c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-	m.reg.MustRegister(c)
-	return c
+func (m *Metrics) counter(name, help string) series.Counter {
+	return m.vec(name, help).WithLabelValues()
 }
 
-func (m *Metrics) vec(name, help string, labels ...string) *prometheus.CounterVec {
-	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
-	m.reg.MustRegister(v)
-	return v
+func (m *Metrics) vec(name, help string, labels ...string) series.Vec[series.Counter] {
+	return m.reg.Counters(series.NewDesc(name, help, labels...))
 }
 
-func (m *Metrics) histogram(name, help string) prometheus.Histogram {
-	h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: latencyBuckets})
-	m.reg.MustRegister(h)
-	return h
+func (m *Metrics) histogram(name, help string) series.Histogram {
+	return m.reg.Histograms(series.NewDesc(name, help), latencyBuckets).WithLabelValues()
+}
+
+// gauge registers a gauge that is read at each scrape; value must not block.
+func (m *Metrics) gauge(name, help string, value func() int64, labels ...string) {
+	m.reg.Watch(sampler(func(s samples) { s.gauge(name, help, value(), labels...) }))
 }
 
 // registerLog makes the series about what is in the logs.
@@ -181,9 +179,7 @@ func (m *Metrics) registerWire() {
 		"operation")
 	m.panics = m.counter("sekali_request_panics_total",
 		"Requests whose handling broke an invariant; each cost its connection.")
-	m.connections = prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "sekali_connections", Help: "Client connections open now."})
-	m.reg.MustRegister(m.connections)
+	m.gauge("sekali_connections", "Client connections open now.", m.connections.Load)
 	m.accepted = m.counter("sekali_connections_accepted_total", "Client connections accepted and kept.")
 	m.refused = m.vec("sekali_connections_refused_total",
 		"Client connections closed at once because a limit was reached, by the setting of the limit.", "limit")
@@ -246,12 +242,12 @@ func (m *Metrics) Denied(op auth.Operation) { m.denials.WithLabelValues(op.Strin
 
 // ConnOpened counts a connection that is kept; ConnClosed follows once for each.
 func (m *Metrics) ConnOpened() {
-	m.connections.Inc()
+	m.connections.Add(1)
 	m.accepted.Inc()
 }
 
 // ConnClosed counts the end of a connection that was kept.
-func (m *Metrics) ConnClosed() { m.connections.Dec() }
+func (m *Metrics) ConnClosed() { m.connections.Add(-1) }
 
 // ConnRefused counts a connection closed at once.
 func (m *Metrics) ConnRefused(r Refusal) { m.refused.WithLabelValues(string(r)).Inc() }
@@ -259,9 +255,7 @@ func (m *Metrics) ConnRefused(r Refusal) { m.refused.WithLabelValues(string(r)).
 // WatchInFlight shows what fn returns as the bytes of requests held now. It is called once, before the first scrape;
 // fn must be safe for any goroutine.
 func (m *Metrics) WatchInFlight(fn func() int64) {
-	m.reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "sekali_in_flight_bytes", Help: "Bytes of requests charged to the in-flight budget now.",
-	}, func() float64 { return float64(fn()) }))
+	m.gauge("sekali_in_flight_bytes", "Bytes of requests charged to the in-flight budget now.", fn)
 }
 
 // rejected counts a batch that producer state refused. One that is not verified yet is a question to the coordinator;

@@ -7,35 +7,35 @@ import (
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/series"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // txnMetrics counts what coordinator and groups tell. Its owner is the metrics; any goroutine may call any method, and
 // no method blocks.
 type txnMetrics struct {
-	commit                    prometheus.Histogram
-	aborted                   *prometheus.CounterVec
-	byCause                   [3]prometheus.Counter
-	fenced, busy              prometheus.Counter
-	markerRetries, markerGone prometheus.Counter
-	failed                    prometheus.Counter
-	full                      *prometheus.CounterVec
+	commit                    series.Histogram
+	aborted                   series.Vec[series.Counter]
+	byCause                   [3]series.Counter
+	fenced, busy              series.Counter
+	markerRetries, markerGone series.Counter
+	failed                    series.Counter
+	full                      series.Vec[series.Counter]
 
-	rebalances                  *prometheus.HistogramVec
-	expired                     *prometheus.CounterVec
-	committedPlain              prometheus.Counter
-	committedTxn                prometheus.Counter
-	settledCommit, settledAbort prometheus.Counter
-	offsetsExpired              prometheus.Counter
+	rebalances                  series.Vec[series.Histogram]
+	expired                     series.Vec[series.Counter]
+	committedPlain              series.Counter
+	committedTxn                series.Counter
+	settledCommit, settledAbort series.Counter
+	offsetsExpired              series.Counter
 }
 
 // abortCauses are the values of the label cause, by coord.Cause.
 var abortCauses = [...]string{coord.ByClient: "client", coord.ByTimeout: "timeout", coord.ByFence: "fence"}
 
 // rebalanceBuckets run from 1 ms to 8.7 minutes, each twice the one before.
-var rebalanceBuckets = prometheus.ExponentialBuckets(1e-3, 2, 20)
+var rebalanceBuckets = series.ExponentialBuckets(1e-3, 2, 20)
 
 // registerTxns makes the series about transactions and groups.
 func (m *Metrics) registerTxns() {
@@ -61,10 +61,8 @@ func (m *Metrics) registerTxns() {
 	t.full = m.vec("sekali_coordinator_full_total",
 		"Requests refused for "+m.groupBytesSetting+" or "+m.txnBytesSetting+".", "of")
 
-	t.rebalances = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "sekali_group_rebalance_seconds",
-		Help: "Time a group took to rebalance; its count is the number of rebalances.", Buckets: rebalanceBuckets},
-		[]string{"type"})
-	m.reg.MustRegister(t.rebalances)
+	t.rebalances = m.reg.Histograms(series.NewDesc("sekali_group_rebalance_seconds",
+		"Time a group took to rebalance; its count is the number of rebalances.", "type"), rebalanceBuckets)
 	t.expired = m.vec("sekali_group_sessions_expired_total",
 		"Members of groups removed because they were silent for their session timeout.", "type")
 	for _, kind := range []string{group.TypeClassic, group.TypeConsumer} {
@@ -162,9 +160,7 @@ func (m *Metrics) fullEvent(of, setting string, warn func(msg string, args ...an
 
 // WatchKept shows what a coordinator keeps from now on; it is called once for each.
 func (m *Metrics) WatchKept(of string, kept func() int64) {
-	m.reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "sekali_coordinator_bytes",
-		Help: "Bytes kept of groups and of transactional ids, about.", ConstLabels: prometheus.Labels{"of": of}},
-		func() float64 { return float64(kept()) }))
+	m.gauge("sekali_coordinator_bytes", "Bytes kept of groups and of transactional ids, about.", kept, "of", of)
 }
 
 // WatchTxns shows the transactional ids by state from now on; it is called once.
@@ -172,29 +168,22 @@ func (m *Metrics) WatchTxns(c *coord.Coordinator, clk clock.Clock) {
 	m.registerDeadlined(OfTxns, &txnCollector{c, clk}, clk)
 }
 
-// txnCollector asks a coordinator at the time of a scrape. It implements prometheus.Collector.
+// txnCollector asks a coordinator at the time of a scrape. It implements series.Collector.
 type txnCollector struct {
 	txns *coord.Coordinator
 	clk  clock.Clock
 }
 
-var txnStates = prometheus.NewDesc("sekali_transactional_ids",
-	"Transactional ids by the state of their last transaction.", []string{"state"}, nil)
+var txnStates = series.NewDesc("sekali_transactional_ids",
+	"Transactional ids by the state of their last transaction.", "state")
 
-// Describe implements prometheus.Collector.
-func (c *txnCollector) Describe(ch chan<- *prometheus.Desc) {
-	ch <- txnStates
-	ch <- preparedCount
-	ch <- preparedOldest
-}
-
-// Collect implements prometheus.Collector.
-func (c *txnCollector) Collect(ch chan<- prometheus.Metric) {
+// Collect implements series.Collector.
+func (c *txnCollector) Collect(out series.Sink) {
 	counted := make(chan coord.Counts, 1)
 	c.txns.Count(func(n coord.Counts) { counted <- n })
 	n := <-counted
 	for state := coord.Empty; state <= coord.CompleteAbort; state++ {
-		ch <- prometheus.MustNewConstMetric(txnStates, prometheus.GaugeValue, float64(n[state]), state.String())
+		out.Gauge(txnStates, float64(n[state]), state.String())
 	}
-	collectPrepared(ch, c.txns, c.clk)
+	collectPrepared(out, c.txns, c.clk)
 }

@@ -8,15 +8,14 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/metrics/series"
 	"sekali/store"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // OpenAges tells how long the oldest open transaction of each partition has held the last stable offset where it is. It
 // looks at the offsets of the logs alone, so it also sees a transaction that no coordinator knows. What it tells is
 // exact to the time between two looks, and counts from the start of the process at the earliest. It implements
-// prometheus.Collector. Owner: the Server; Look is called by its housekeeping, the rest by any goroutine.
+// series.Collector. Owner: the Server; Look is called by its housekeeping, the rest by any goroutine.
 type OpenAges struct {
 	store *store.Store
 	clk   clock.Clock
@@ -24,7 +23,7 @@ type OpenAges struct {
 	mu   sync.Mutex
 	held map[store.TP]held // partitions whose last stable offset lies below the high watermark
 
-	oldest, partitions, age, lag *prometheus.Desc
+	oldest, partitions, age, lag *series.Desc
 }
 
 // held is a last stable offset that does not follow the high watermark.
@@ -36,9 +35,7 @@ type held struct {
 
 // WatchOpenAges shows open transactions from now on; it is called once.
 func (m *Metrics) WatchOpenAges(s *store.Store, clk clock.Clock) *OpenAges {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, labels, nil)
-	}
+	desc := series.NewDesc
 	a := &OpenAges{
 		store: s, clk: clk,
 		oldest: desc("sekali_transaction_oldest_open_seconds",
@@ -50,7 +47,7 @@ func (m *Metrics) WatchOpenAges(s *store.Store, clk clock.Clock) *OpenAges {
 		lag: desc("sekali_partition_last_stable_offset_lag",
 			"Offsets between the last stable offset and the high watermark of these partitions.", "topic", "partition"),
 	}
-	m.reg.MustRegister(a)
+	m.reg.Watch(a)
 	return a
 }
 
@@ -82,15 +79,8 @@ func (a *OpenAges) Look() {
 	a.mu.Unlock()
 }
 
-// Describe implements prometheus.Collector.
-func (a *OpenAges) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{a.oldest, a.partitions, a.age, a.lag} {
-		ch <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (a *OpenAges) Collect(ch chan<- prometheus.Metric) {
+// Collect implements series.Collector.
+func (a *OpenAges) Collect(out series.Sink) {
 	now := a.clk.Mono()
 	a.mu.Lock()
 	all := make([]held, 0, len(a.held))
@@ -102,9 +92,7 @@ func (a *OpenAges) Collect(ch chan<- prometheus.Metric) {
 		return cmp.Or(cmp.Compare(x.since, y.since), cmp.Compare(x.tp.Topic, y.tp.Topic),
 			cmp.Compare(x.tp.Partition, y.tp.Partition))
 	})
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+	gauge := out.Gauge
 	oldest := 0.0
 	if len(all) > 0 {
 		oldest = (now - all[0].since).Seconds()

@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
+	"sekali/internal/metrics/prom"
 	"sekali/store"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,7 +16,7 @@ import (
 // Above the bound the oldest are told one by one, and all of them are counted.
 func TestOpenAgesAreBounded(t *testing.T) {
 	clk := clock.NewSim(0)
-	m := &Metrics{reg: prometheus.NewRegistry()}
+	m := &Metrics{reg: prom.Registry{Registry: prometheus.NewRegistry()}}
 	ages := m.WatchOpenAges(nil, clk)
 	ages.held = map[store.TP]held{}
 	for i := range int32(openSeriesMax + 50) {

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"sekali/internal/clock"
+	"sekali/internal/metrics/prom"
 	"sekali/segment"
 	"sekali/store"
 )
 
 func TestDamagedReplicaGetsNoSingleNodeAdvice(t *testing.T) {
 	var lines logLines
-	e := New("", "").ReplicaEvents(store.TP{Topic: "orders"}, lines.logger(), clock.NewSim(0))
+	e := New(prom.New(), "", "").ReplicaEvents(store.TP{Topic: "orders"}, lines.logger(), clock.NewSim(0))
 	e.Fault("checksum", &segment.DamageError{Path: "/data/orders-0/z.log", Err: segment.ErrChecksum})
 	found := lines.with("topic", "orders")
 	if len(found) != 1 {

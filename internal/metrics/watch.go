@@ -5,9 +5,8 @@ import (
 	"strconv"
 
 	"sekali/internal/clock"
+	"sekali/internal/metrics/series"
 	"sekali/store"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // storeCollector shows what a store holds at the time of a scrape. It keeps nothing itself.
@@ -15,21 +14,19 @@ type storeCollector struct {
 	store         *store.Store
 	partitionsMax int // above it watermarks are not shown; negative: always shown
 
-	topics, partitions, offline, bytes     *prometheus.Desc
-	unverified, damaged                    *prometheus.Desc
-	start, stable, high, end               *prometheus.Desc
-	recLogs, recBytes, recBatches          *prometheus.Desc
-	recCutBytes, recCutBatches, recSeconds *prometheus.Desc
+	topics, partitions, offline, bytes     *series.Desc
+	unverified, damaged                    *series.Desc
+	start, stable, high, end               *series.Desc
+	recLogs, recBytes, recBatches          *series.Desc
+	recCutBytes, recCutBatches, recSeconds *series.Desc
 }
 
 // WatchStore shows the store's figures from now on; it is called once. partitionsMax bounds the series of watermarks:
 // with more partitions than that they are left out, a negative number means that they always show.
 func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock) {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, labels, nil)
-	}
+	desc := series.NewDesc
 	tp := []string{"topic", "partition"}
-	m.reg.MustRegister(&storeCollector{
+	m.reg.Watch(&storeCollector{
 		store: s, partitionsMax: partitionsMax,
 		topics:     desc("sekali_topics", "Topics that exist."),
 		partitions: desc("sekali_partitions", "Partitions that exist."),
@@ -52,13 +49,12 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock)
 			"Whole batches among the bytes removed when the process began."),
 		recSeconds: desc("sekali_recovery_seconds", "Time to open and recover all logs when the process began."),
 	})
-	m.reg.MustRegister(sampler(func(out samples) { out.wal(s) }))
-	m.reg.MustRegister(newIDCollector(s))
+	m.reg.Watch(sampler(func(out samples) { out.wal(s) }))
+	m.reg.Watch(newIDCollector(s))
 	// Only this figure takes the lock of each log, which a stalled write holds.
-	m.registerDeadlined("producers", eagerGauge{
-		desc("sekali_producers", "Producers known, summed over partitions."),
-		func() float64 { return float64(countProducers(s.Catalog())) },
-	}, clk)
+	m.registerDeadlined("producers", sampler(func(out samples) {
+		out.gauge("sekali_producers", "Producers known, summed over partitions.", int64(countProducers(s.Catalog())))
+	}), clk)
 }
 
 func countProducers(c *store.Catalog) (n int) {
@@ -72,20 +68,9 @@ func countProducers(c *store.Catalog) (n int) {
 	return n
 }
 
-// Describe implements prometheus.Collector.
-func (c *storeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.topics, c.partitions, c.offline, c.bytes, c.unverified,
-		c.damaged, c.start, c.stable, c.high, c.end, c.recLogs, c.recBytes, c.recBatches,
-		c.recCutBytes, c.recCutBatches, c.recSeconds} {
-		ch <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (c *storeCollector) Collect(ch chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+// Collect implements series.Collector.
+func (c *storeCollector) Collect(out series.Sink) {
+	gauge := out.Gauge
 	catalog := c.store.Catalog()
 	partitions := 0
 	for _, t := range catalog.ByName {

@@ -5,16 +5,15 @@ import (
 	"maps"
 	"slices"
 
+	"sekali/internal/metrics/series"
 	"sekali/internal/telemetry"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // clientCollector shows the busiest client ids, each summed over its principals and addresses.
 type clientCollector struct {
 	table                    *telemetry.Table
 	most                     int
-	records, retries, errors *prometheus.Desc
+	records, retries, errors *series.Desc
 }
 
 // WatchClients shows up to most client ids from now on; it is called once.
@@ -22,23 +21,16 @@ func (m *Metrics) WatchClients(t *telemetry.Table, most int) {
 	if most == 0 {
 		return
 	}
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, append([]string{"client_id"}, labels...), nil)
+	desc := func(name, help string, labels ...string) *series.Desc {
+		return series.NewDesc(name, help, append([]string{"client_id"}, labels...)...)
 	}
-	m.reg.MustRegister(&clientCollector{
+	m.reg.Watch(&clientCollector{
 		table: t, most: most,
 		records: desc("sekali_client_record_rate",
 			"Records a second of a client id over the last two minutes, by what this node did with them.", "outcome"),
 		retries: desc("sekali_client_record_retry_rate", "The record-retry-rate that a client id pushed to this node."),
 		errors:  desc("sekali_client_record_error_rate", "The record-error-rate that a client id pushed to this node."),
 	})
-}
-
-// Describe implements prometheus.Collector.
-func (c *clientCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.records, c.retries, c.errors} {
-		ch <- d
-	}
 }
 
 type clientRates struct {
@@ -50,8 +42,8 @@ type clientRates struct {
 // load counts what the client says it sends, too: it may push to a node that gets none of its records.
 func (r *clientRates) load() float64 { return max(r.stored+r.dropped+r.rejected, r.sent+r.errors) }
 
-// Collect implements prometheus.Collector.
-func (c *clientCollector) Collect(ch chan<- prometheus.Metric) {
+// Collect implements series.Collector.
+func (c *clientCollector) Collect(out series.Sink) {
 	byID := map[string]*clientRates{}
 	for _, s := range c.table.Summaries() {
 		id, m := labelText(s.Client.ID), s.Metrics()
@@ -67,9 +59,7 @@ func (c *clientCollector) Collect(ch chan<- prometheus.Metric) {
 	all := slices.SortedFunc(maps.Values(byID), func(a, b *clientRates) int {
 		return cmp.Or(cmp.Compare(b.load(), a.load()), cmp.Compare(a.id, b.id))
 	})
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+	gauge := out.Gauge
 	for _, r := range all[:min(len(all), c.most)] {
 		gauge(c.records, r.stored, r.id, "stored")
 		gauge(c.records, r.dropped, r.id, "duplicate")

@@ -7,8 +7,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
-
-	"github.com/prometheus/client_golang/prometheus"
+	"sekali/internal/metrics/series"
 )
 
 // Cluster is what a node of a cluster knows at the time of a scrape.
@@ -30,7 +29,7 @@ type Cluster struct {
 // WatchCluster shows the series of a cluster's node from now on; a single node has none. read must not block; lags
 // may.
 func (m *Metrics) WatchCluster(read func() Cluster, lags func() []replica.Lag, clk clock.Clock) {
-	m.reg.MustRegister(sampler(func(s samples) {
+	m.reg.Watch(sampler(func(s samples) {
 		c := read()
 		s.view(c)
 		s.decisions(c.Agent)
@@ -44,29 +43,26 @@ func (m *Metrics) WatchCluster(read func() Cluster, lags func() []replica.Lag, c
 // sampler is a collector that names each series where it reads its value.
 type sampler func(samples)
 
-// Describe implements prometheus.Collector. Describing nothing leaves the checks to the scrape.
-func (sampler) Describe(chan<- *prometheus.Desc) {}
+// Collect implements series.Collector.
+func (f sampler) Collect(out series.Sink) { f(samples(out)) }
 
-// Collect implements prometheus.Collector.
-func (f sampler) Collect(ch chan<- prometheus.Metric) { f(ch) }
-
-type samples chan<- prometheus.Metric
+type samples series.Sink
 
 // add sends one sample; labels are names and values in turn.
-func (s samples) add(kind prometheus.ValueType, name, help string, v float64, labels []string) {
-	fixed := prometheus.Labels{}
+func (s samples) add(isCounter bool, name, help string, v float64, labels []string) {
+	sample := series.Sample{Desc: series.NewDesc(name, help), IsCounter: isCounter, Value: v}
 	for i := 0; i < len(labels); i += 2 {
-		fixed[labels[i]] = labels[i+1]
+		sample.Desc.Labels, sample.Labels = append(sample.Desc.Labels, labels[i]), append(sample.Labels, labels[i+1])
 	}
-	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, fixed), kind, v)
+	s(sample)
 }
 
 func (s samples) gauge(name, help string, v int64, labels ...string) {
-	s.add(prometheus.GaugeValue, name, help, float64(v), labels)
+	s.add(false, name, help, float64(v), labels)
 }
 
 func (s samples) counter(name, help string, v int64, labels ...string) {
-	s.add(prometheus.CounterValue, name, help, float64(v), labels)
+	s.add(true, name, help, float64(v), labels)
 }
 
 // counters sends one counter for each value of a label.
@@ -151,7 +147,7 @@ func (s samples) lags(c Cluster, all []replica.Lag) {
 		follower := []string{"follower", strconv.Itoa(int(id))}
 		s.gauge("sekali_replication_lag_records", "Records of the partitions led here that a follower has not flushed.",
 			records[id], follower...)
-		s.add(prometheus.GaugeValue, "sekali_replication_lag_seconds",
+		s.add(false, "sekali_replication_lag_seconds",
 			"The longest that a follower has been behind on a partition led here.", seconds[id], follower)
 	}
 }

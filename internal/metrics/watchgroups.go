@@ -7,26 +7,24 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/metrics/series"
 	"sekali/store"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // groupCollector asks the groups at the time of a scrape: how many there are in which state, their members, and how far
-// behind the last stable offset what they committed lies. It implements prometheus.Collector.
+// behind the last stable offset what they committed lies. It implements series.Collector.
 type groupCollector struct {
 	groups *group.Manager
 	store  *store.Store
 
-	states, members, lag, behind *prometheus.Desc
+	states, members, lag, behind *series.Desc
 }
 
 // WatchGroups shows the groups from now on; it is called once.
 func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, clk clock.Clock) {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, labels, nil)
-	}
+	desc := series.NewDesc
 	m.registerDeadlined(OfGroups, &groupCollector{
 		groups: g, store: s,
 		states:  desc("sekali_groups", "Groups by protocol and state.", "type", "state"),
@@ -35,13 +33,6 @@ func (m *Metrics) WatchGroups(g *group.Manager, s *store.Store, clk clock.Clock)
 			"the partitions it committed for; told for the 500 groups of the largest lag.", "group"),
 		behind: desc("sekali_groups_behind", "Groups whose committed offsets lie below the last stable offset."),
 	}, clk)
-}
-
-// Describe implements prometheus.Collector.
-func (c *groupCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.states, c.members, c.lag, c.behind} {
-		ch <- d
-	}
 }
 
 // groupLag is one group with the offsets it has not committed.
@@ -69,15 +60,13 @@ func (c *groupCollector) survey() (infos []group.Info, lags []groupLag, ok bool)
 	return a.infos, c.lags(a.infos), true
 }
 
-// Collect implements prometheus.Collector. While the groups are being loaded it tells nothing.
-func (c *groupCollector) Collect(ch chan<- prometheus.Metric) {
+// Collect implements series.Collector. While the groups are being loaded it tells nothing.
+func (c *groupCollector) Collect(out series.Sink) {
 	infos, lags, ok := c.survey()
 	if !ok {
 		return
 	}
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+	gauge := out.Gauge
 	states := map[[2]string]int{}
 	members := map[string]int{group.TypeClassic: 0, group.TypeConsumer: 0}
 	for _, in := range infos {

@@ -1,22 +1,21 @@
 package metrics
 
 import (
+	"sekali/internal/metrics/series"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // idCollector shows the topics that have message ids. It takes no lock of a log.
 type idCollector struct {
 	store                          *store.Store
-	duplicates, refused, forgotten *prometheus.Desc
-	ids, fill, oldest              *prometheus.Desc
+	duplicates, refused, forgotten *series.Desc
+	ids, fill, oldest              *series.Desc
 }
 
 func newIDCollector(s *store.Store) *idCollector {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, append([]string{"topic"}, labels...), nil)
+	desc := func(name, help string, labels ...string) *series.Desc {
+		return series.NewDesc(name, help, append([]string{"topic"}, labels...)...)
 	}
 	return &idCollector{
 		store: s,
@@ -30,35 +29,25 @@ func newIDCollector(s *store.Store) *idCollector {
 	}
 }
 
-// Describe implements prometheus.Collector.
-func (c *idCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.duplicates, c.refused, c.forgotten, c.ids, c.fill, c.oldest} {
-		ch <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (c *idCollector) Collect(ch chan<- prometheus.Metric) {
+// Collect implements series.Collector.
+func (c *idCollector) Collect(out series.Sink) {
 	for _, t := range c.store.Catalog().ByName {
 		if t.Config.IDs.On() {
-			c.collect(ch, t)
+			c.collect(out, t)
 		}
 	}
 }
 
-func (c *idCollector) collect(ch chan<- prometheus.Metric, t *store.Topic) {
-	put := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, kind, v, append([]string{t.Name}, labels...)...)
-	}
+func (c *idCollector) collect(out series.Sink, t *store.Topic) {
 	g := c.store.IDGroup(t.ID)
 	if g == nil {
 		return
 	}
-	put(c.duplicates, prometheus.CounterValue, float64(g.ByID.Load()), "id")
-	put(c.duplicates, prometheus.CounterValue, float64(g.BySequence.Load()), "sequence")
-	put(c.forgotten, prometheus.CounterValue, float64(g.Forgotten.Load()))
+	out.Counter(c.duplicates, float64(g.ByID.Load()), t.Name, "id")
+	out.Counter(c.duplicates, float64(g.BySequence.Load()), t.Name, "sequence")
+	out.Counter(c.forgotten, float64(g.Forgotten.Load()), t.Name)
 	for why := range plog.IDRejections {
-		put(c.refused, prometheus.CounterValue, float64(g.Rejected[why].Load()), why.String())
+		out.Counter(c.refused, float64(g.Rejected[why].Load()), t.Name, why.String())
 	}
 	var sum int64
 	var most plog.IDStats
@@ -68,7 +57,7 @@ func (c *idCollector) collect(ch chan<- prometheus.Metric, t *store.Topic) {
 			sum, most.IDs, most.Age = sum+s.IDs, max(most.IDs, s.IDs), max(most.Age, s.Age)
 		}
 	}
-	put(c.ids, prometheus.GaugeValue, float64(sum))
-	put(c.fill, prometheus.GaugeValue, float64(most.IDs)/float64(t.Config.IDs.MaxIDs))
-	put(c.oldest, prometheus.GaugeValue, most.Age.Seconds())
+	out.Gauge(c.ids, float64(sum), t.Name)
+	out.Gauge(c.fill, float64(most.IDs)/float64(t.Config.IDs.MaxIDs), t.Name)
+	out.Gauge(c.oldest, most.Age.Seconds(), t.Name)
 }

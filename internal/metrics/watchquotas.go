@@ -1,9 +1,8 @@
 package metrics
 
 import (
+	"sekali/internal/metrics/series"
 	"sekali/internal/quota"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // RefusedRate is a connection beyond the quota of its address.
@@ -15,18 +14,18 @@ const quotaSeriesMax = 100
 // quotaCollector shows who is throttled, and who is nearest to it.
 type quotaCollector struct {
 	limiter                                           *quota.Limiter
-	throttles, seconds, limit, usage, clientThrottled *prometheus.Desc
+	throttles, seconds, limit, usage, clientThrottled *series.Desc
 }
 
 // WatchQuotas shows the accounts of a limiter from now on; it is called once.
 func (m *Metrics) WatchQuotas(l *quota.Limiter) {
-	total := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, []string{"quota"}, nil)
+	total := func(name, help string) *series.Desc {
+		return series.NewDesc(name, help, "quota")
 	}
-	each := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, []string{"quota", "user", "client_id", "ip"}, nil)
+	each := func(name, help string) *series.Desc {
+		return series.NewDesc(name, help, "quota", "user", "client_id", "ip")
 	}
-	m.reg.MustRegister(&quotaCollector{
+	m.reg.Watch(&quotaCollector{
 		limiter:   l,
 		throttles: total("sekali_quota_throttles_total", "Times that a quota made a connection wait, or wait longer."),
 		seconds:   total("sekali_quota_throttle_seconds_total", "The length of those waits, summed over connections."),
@@ -37,19 +36,12 @@ func (m *Metrics) WatchQuotas(l *quota.Limiter) {
 	})
 }
 
-// Describe implements prometheus.Collector.
-func (c *quotaCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.throttles, c.seconds, c.limit, c.usage, c.clientThrottled} {
-		ch <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (c *quotaCollector) Collect(ch chan<- prometheus.Metric) {
+// Collect implements series.Collector.
+func (c *quotaCollector) Collect(out series.Sink) {
 	for k := range quota.Kinds {
 		throttles, seconds := c.limiter.Totals(k)
-		ch <- prometheus.MustNewConstMetric(c.throttles, prometheus.CounterValue, float64(throttles), k.String())
-		ch <- prometheus.MustNewConstMetric(c.seconds, prometheus.CounterValue, seconds, k.String())
+		out.Counter(c.throttles, float64(throttles), k.String())
+		out.Counter(c.seconds, seconds, k.String())
 	}
 	all, shown := c.limiter.Usages(), map[[4]string]bool{}
 	for _, u := range all[:min(len(all), quotaSeriesMax)] {
@@ -58,8 +50,8 @@ func (c *quotaCollector) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		shown[labels] = true
-		ch <- prometheus.MustNewConstMetric(c.limit, prometheus.GaugeValue, u.Quota, labels[:]...)
-		ch <- prometheus.MustNewConstMetric(c.usage, prometheus.GaugeValue, u.Rate, labels[:]...)
-		ch <- prometheus.MustNewConstMetric(c.clientThrottled, prometheus.CounterValue, u.Time.Seconds(), labels[:]...)
+		out.Gauge(c.limit, u.Quota, labels[:]...)
+		out.Gauge(c.usage, u.Rate, labels[:]...)
+		out.Counter(c.clientThrottled, u.Time.Seconds(), labels[:]...)
 	}
 }

@@ -182,17 +182,22 @@ var table = map[string]row{
 	},
 	"internal/metrics": {
 		project: []string{
-			"internal/telemetry", "internal/quota",
+			"internal/telemetry", "internal/quota", "internal/metrics/series",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
 		},
-		third: []string{"github.com/twmb/franz-go/pkg", "github.com/prometheus/client_golang"},
+		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
-	"internal/metrics/metricstest": {third: []string{"github.com/prometheus/client_golang"}},
-	"internal/web/admin": {
-		project: []string{"internal/clock", "internal/proc"},
-		third:   []string{"github.com/prometheus/client_golang", "github.com/google/pprof/profile"},
+	"internal/metrics/series": {},
+	"internal/metrics/prom": {
+		project: []string{"internal/metrics/series"},
+		third:   []string{"github.com/prometheus/client_golang"},
 	},
+	"internal/metrics/metricstest": {
+		project: []string{"internal/metrics/series"},
+		third:   []string{"github.com/prometheus/client_golang"},
+	},
+	"internal/web/admin":   {},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
 	"internal/web/api": {
@@ -207,13 +212,13 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"broker": {
-		project: []string{"internal/broker", "store", "coord", "group", "wire", "internal/clock"},
+		project: []string{"internal/broker", "internal/metrics/prom", "store", "coord", "group", "wire", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/broker": {
 		project: []string{
 			"internal/telemetry", "internal/web/console", "internal/quota",
-			"internal/idmap", "internal/defaultmux",
+			"internal/idmap", "internal/metrics/series",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
 			"internal/web/gate", "internal/web/api",
 			"internal/textfile", "internal/tlsconf",
@@ -226,7 +231,6 @@ var table = map[string]row{
 		},
 		third: []string{
 			"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr",
-			"github.com/prometheus/client_golang",
 		},
 	},
 	"internal/memconn":        {project: []string{"internal/clock"}},
@@ -237,11 +241,8 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg"},
 	},
 
-	"internal/defaultmux":       {},
-	"internal/defaultmux/leave": {project: []string{"internal/defaultmux"}},
-
 	".": {project: []string{
-		"internal/broker", "internal/front", "internal/twophase", "internal/proc", "internal/defaultmux/leave",
+		"internal/broker", "internal/front", "internal/twophase", "internal/proc",
 	}},
 
 	"sekalitest": {
@@ -323,7 +324,7 @@ var prefixRows = []string{"fuzz", "bench"}
 var testOnly = []string{
 	"internal/cluster/peer", "internal/cluster/peer/peertest",
 	"internal/cluster/porttest",
-	"internal/metrics/metricstest",
+	"internal/metrics/metricstest", "internal/metrics/prom",
 	"internal/storetest", "internal/fsck",
 	"internal/kraft/krafttest",
 	"internal/rawclient", "internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",

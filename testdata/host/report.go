@@ -1,11 +1,13 @@
-// This program prints what is global in it before and after it has run a node. Another file of this directory supplies
-// runNode.
+// This program prints what is global in it before and while it runs a node, and what the node's admin port serves. Its
+// arguments are the data directory and the address of that port. Another file of this directory supplies runNode.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net/http"
@@ -13,23 +15,44 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
-var runNode func(ctx context.Context, dir string) error
+var (
+	runNode        func(ctx context.Context, dir, admin string, meanwhile func()) error
+	defaultMetrics = func() []string { return nil }
+)
 
 func main() {
+	fmt.Println("goroutines", runtime.NumGoroutine())
 	report()
-	if err := runNode(context.Background(), os.Args[1]); err != nil {
+	dir, admin := os.Args[1], os.Args[2]
+	if err := runNode(context.Background(), dir, admin, func() { report(); probe(admin) }); err != nil {
 		log.Fatal(err)
 	}
 }
 
+func probe(admin string) {
+	for _, path := range []string{"/healthz", "/console", "/metrics", "/debug/pprof/heap"} {
+		resp, err := http.Get("http://" + admin + path)
+		if err != nil {
+			log.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		if err = errors.Join(err, resp.Body.Close()); err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(path, resp.StatusCode)
+		for line := range strings.Lines(string(body)) {
+			if strings.HasPrefix(line, "sekali_request_panics_total") || resp.StatusCode != http.StatusOK {
+				fmt.Print(line)
+			}
+		}
+	}
+}
+
 func report() {
-	var routes, flags, metrics []string
+	var routes, flags []string
 	for _, path := range []string{
 		"/", "/console", "/debug/events", "/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/profile",
 		"/debug/pprof/symbol", "/debug/pprof/trace", "/debug/requests", "/debug/vars", "/healthz", "/metrics", "/readyz",
@@ -40,20 +63,10 @@ func report() {
 		}
 	}
 	flag.VisitAll(func(f *flag.Flag) { flags = append(flags, f.Name) })
-	families, err := prometheus.DefaultGatherer.Gather()
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, f := range families {
-		// The Prometheus client registers those of the runtime and the process by itself.
-		if prefix, _, _ := strings.Cut(f.GetName(), "_"); !slices.Contains([]string{"go", "process"}, prefix) {
-			metrics = append(metrics, f.GetName())
-		}
-	}
 	percent := debug.SetGCPercent(-1)
 	debug.SetGCPercent(percent)
 	fmt.Println("routes", routes)
-	fmt.Println("flags", flags, "metrics", metrics)
+	fmt.Println("flags", flags, "metrics", defaultMetrics())
 	fmt.Println("gc", percent, debug.SetMemoryLimit(-1), "threads", runtime.GOMAXPROCS(0), "mutex profile",
 		runtime.SetMutexProfileFraction(-1))
 	fmt.Printf("log %T %v %v\n", slog.Default().Handler(), log.Flags(), log.Writer() == os.Stderr)

@@ -11,13 +11,26 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"sekali/internal/metrics/series"
 )
 
+// Gatherer returns the Prometheus registry behind reg.
+func Gatherer(t *testing.T, reg series.Registry) prometheus.Gatherer {
+	t.Helper()
+	g, ok := reg.(prometheus.Gatherer)
+	if !ok {
+		t.Fatalf("a %T keeps no metrics", reg)
+	}
+	return g
+}
+
 // Scrape returns the samples of a registry by their names in text form.
-func Scrape(t *testing.T, reg prometheus.Gatherer) map[string]float64 {
+func Scrape(t *testing.T, reg series.Registry) map[string]float64 {
 	t.Helper()
 	rec := httptest.NewRecorder()
-	promhttp.HandlerFor(reg, promhttp.HandlerOpts{}).ServeHTTP(rec, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	handler := promhttp.HandlerFor(Gatherer(t, reg), promhttp.HandlerOpts{})
+	handler.ServeHTTP(rec, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if rec.Code != http.StatusOK {
 		t.Fatalf("metrics: %d %s", rec.Code, rec.Body)
 	}

@@ -10,9 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 const (
@@ -41,19 +38,18 @@ const (
 	phaseStopping
 )
 
-// Open listens on addr and answers from then on; /readyz says no until the node is ready.
-func Open(addr string, reg *prometheus.Registry) (*Server, error) {
+// Open listens on addr and answers from then on; /readyz says no until the node is ready. route adds the metrics
+// and the profiles.
+func Open(addr string, route func(*http.ServeMux)) (*Server, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("admin port: %w", err)
 	}
 	a := &Server{ln: ln}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{Registry: reg}))
+	route(mux)
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok") })
 	mux.HandleFunc("GET /readyz", a.readyz)
-	RouteProfiles(mux)
-	mux.Handle("POST "+profilesPath+"symbol", profiles{})
 	a.routeConsole(mux)
 	a.srv = &http.Server{Handler: mux, ReadHeaderTimeout: adminHeaderTimeout, IdleTimeout: adminIdleTimeout}
 	a.wg.Go(func() {

@@ -4,12 +4,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 func TestReadyzFollowsThePhases(t *testing.T) {
-	a, err := Open("127.0.0.1:0", prometheus.NewRegistry())
+	a, err := Open("127.0.0.1:0", func(*http.ServeMux) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +28,7 @@ func TestReadyzFollowsThePhases(t *testing.T) {
 			t.Errorf("/readyz: %d %q, want %d %q", rec.Code, rec.Body, step.code, step.body)
 		}
 	}
-	if _, err := Open(a.Addr().String(), prometheus.NewRegistry()); err == nil {
+	if _, err := Open(a.Addr().String(), func(*http.ServeMux) {}); err == nil {
 		t.Error("an address that is in use was listened on")
 	}
 	if err := a.Close(t.Context()); err != nil {
