@@ -102,7 +102,7 @@ func (s *Server) hostResolver(ctx context.Context) quota.Resolver {
 // importQuotas stores the quotas of a Kafka directory.
 func (s *Server) importQuotas(ctx context.Context, k *kraft.Metadata) error {
 	var changes []quota.Change
-	resolve := s.hostResolver(ctx)
+	resolve, weight := s.hostResolver(ctx), 0
 	for _, q := range k.Quotas() {
 		var ops []quota.Op
 		for name, value := range q.Values {
@@ -117,7 +117,7 @@ func (s *Server) importQuotas(ctx context.Context, k *kraft.Metadata) error {
 		if err == nil {
 			change, err = quota.NewChange(entity, ops, resolve)
 		}
-		if err == nil && len(changes) == quota.EntitiesMax {
+		if err == nil && weight+entity.Weight() > quota.EntitiesMax {
 			err = quota.ErrTooMany
 		}
 		if err != nil {
@@ -125,7 +125,7 @@ func (s *Server) importQuotas(ctx context.Context, k *kraft.Metadata) error {
 				"help", "replace it with sekali quota set")
 			continue
 		}
-		changes = append(changes, change)
+		changes, weight = append(changes, change), weight+entity.Weight()
 	}
 	if len(changes) == 0 {
 		return nil

@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 	"strings"
 	"time"
 
@@ -106,17 +108,23 @@ func (c *conn) throttle(h wire.Head) (*quota.Session, error) {
 	return q, nil
 }
 
-// peekClientID returns as much of the next request's client id as quotas look at. It is valid until the next read.
+// peekClientID returns the next request's client id. It is valid until the next read.
 func (c *conn) peekClientID(h wire.Head) ([]byte, error) {
 	const from = clientIDAt + 2
 	c.frameEnds.Store(int64(c.s.clk.Mono() + frameGrace))
-	b, err := c.br.Peek(min(h.Size, from+quota.NameMax+1))
-	c.frameEnds.Store(0)
+	defer c.frameEnds.Store(0)
+	b, err := c.br.Peek(min(h.Size, from))
 	if err != nil || len(b) < from {
 		return nil, err
 	}
-	size := max(int(int16(binary.BigEndian.Uint16(b[clientIDAt:]))), 0)
-	return b[from:min(len(b), from+size)], nil
+	end := min(h.Size, from+max(int(int16(binary.BigEndian.Uint16(b[clientIDAt:]))), 0))
+	if end > c.br.Size() { // once for a connection: no id is longer
+		c.br = bufio.NewReaderSize(c.br, from+math.MaxInt16)
+	}
+	if b, err = c.br.Peek(end); err != nil {
+		return nil, err
+	}
+	return b[from:], nil
 }
 
 // throttledLately reports whether the connection has been silent for less than the idle time since a throttle ended.

@@ -363,3 +363,18 @@ func TestImportQuotas(t *testing.T) {
 	}
 	start(t, onDisk).wantQuotas("user=alice client-id= producer_byte_rate=2048")
 }
+
+func TestQuotaOfTheLongestClientID(t *testing.T) {
+	n, _ := frozenNode(t, nil)
+	long := strings.Repeat("c", math.MaxInt16-1)
+	n.setQuota("client-id="+long+"a", quota.Produce, 1000)
+	n.wantQuotas("client-id=" + long + "a producer_byte_rate=1000")
+	c := n.dial()
+	for _, last := range []string{"b", "b", "a"} {
+		c.ID = long + last
+		resp := call[*kmsg.ProduceResponse](t, c, produceOf(9, 100_000))
+		if throttled := resp.ThrottleMillis > 0; throttled != (last == "a") || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			t.Errorf("...%s: %+v", last, resp)
+		}
+	}
+}

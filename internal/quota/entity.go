@@ -3,6 +3,8 @@
 package quota
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -51,10 +53,14 @@ const (
 )
 
 const (
-	// NameMax bounds a name in an entity, in bytes.
-	NameMax = 1000
-	// EntitiesMax bounds the entities that have quotas.
+	// nameMax bounds a name in an entity, in bytes, as the protocol bounds a client id.
+	nameMax = math.MaxInt16
+	// idKept is how much of a client id an account keeps.
+	idKept = 1000
+	// EntitiesMax bounds the entities that have quotas, each counted with its Weight.
 	EntitiesMax = 10_000
+	// weightBytes is how many bytes of names count as one entity.
+	weightBytes = 2000
 )
 
 // Name is one part of an entity. Given with an empty Text, it is the default of its type.
@@ -84,6 +90,27 @@ func (e *Entity) name(entityType string) *Name {
 		return &e.IP
 	}
 	return nil
+}
+
+// Weight is as how many entities e counts: 1, unless its names are very long.
+func (e Entity) Weight() int {
+	return 1 + (len(e.User.Text)+len(e.Client.Text)+len(e.IP.Text)-1)/weightBytes
+}
+
+// shortID replaces the end of a long client id by a hash of the whole. The result is longer than any id that stays as
+// it is, so different ids stay different.
+func shortID(id []byte) []byte {
+	if len(id) <= idKept {
+		return id
+	}
+	sum := sha256.Sum256(id)
+	return hex.AppendEncode(append(id[:idKept:idKept], '#'), sum[:])
+}
+
+// short is the entity with its client id as a Client has it.
+func (e Entity) short() Entity {
+	e.Client.Text = string(shortID([]byte(e.Client.Text)))
+	return e
 }
 
 // Parts lists the parts of the entity.
@@ -122,8 +149,8 @@ func ParseEntity(parts []Part) (e Entity, _ error) {
 			*n = Name{Given: true}
 		case *p.Name == "":
 			return Entity{}, fmt.Errorf("the %s is empty; give a name, or ask for the default", p.Type)
-		case len(*p.Name) > NameMax || !utf8.ValidString(*p.Name):
-			return Entity{}, fmt.Errorf("the %s must be UTF-8 of at most %d bytes", p.Type, NameMax)
+		case len(*p.Name) > nameMax || !utf8.ValidString(*p.Name):
+			return Entity{}, fmt.Errorf("the %s must be UTF-8 of at most %d bytes", p.Type, nameMax)
 		default:
 			*n = Name{true, *p.Name}
 		}

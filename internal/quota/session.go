@@ -32,11 +32,10 @@ func (l *Limiter) NewSession(advisory bool) *Session {
 }
 
 // Identify says whose the next request is, and reports whether a quota applies to it or the connection is still muted.
-// Client ids count as equal if their first NameMax+1 bytes are.
 func (s *Session) Identify(user string, id []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if id = id[:min(len(id), NameMax+1)]; s.client.User != user || s.client.ID != string(id) {
+	if id = shortID(id); s.client.User != user || s.client.ID != string(id) {
 		s.client, s.generation = Client{User: user, ID: string(id)}, math.MaxUint64
 	}
 	s.refresh()

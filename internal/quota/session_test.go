@@ -273,3 +273,21 @@ func TestRefundEndsTheWaitsBehindIt(t *testing.T) {
 		}
 	})
 }
+
+func TestLongClientIDsAreDistinctAndKeptShort(t *testing.T) {
+	long := strings.Repeat("c", nameMax-1)
+	l := limiter(clock.NewSim(0), change(t, "client-id", set(Produce, 100)),
+		change(t, "client-id="+long+"a", set(Produce, 1000)))
+	for last, want := range map[string]int32{"a": 1000, "b": 19_000, "c": 19_000} {
+		s := session(l, long+last)
+		s.Admit(2000, nil)
+		if l.Set(l.table); s.Throttle(true) != want {
+			t.Errorf("...%s is throttled for %d ms, want %d", last, s.Throttle(true), want)
+		}
+	}
+	for _, a := range l.accounts {
+		if n := max(len(a.shared.Client.Text), len(a.client.ID)); n > idKept+100 {
+			t.Errorf("an account keeps %d bytes of an id", n)
+		}
+	}
+}

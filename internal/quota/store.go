@@ -11,7 +11,8 @@ import (
 )
 
 // ErrTooMany rejects an entity beyond EntitiesMax.
-var ErrTooMany = fmt.Errorf("%d entities have quotas already; delete some, or use defaults", EntitiesMax)
+var ErrTooMany = fmt.Errorf("at most %d entities can have quotas, and fewer with very long names; delete some, or "+
+	"use defaults", EntitiesMax)
 
 // Op sets or removes one quota.
 type Op struct {
@@ -141,7 +142,7 @@ func (s *Store) Apply(ctx context.Context, changes []Change, dry bool) error {
 		if err != nil {
 			return err
 		}
-		conds, ops, err := plan(state, len(s.Table().sorted), changes)
+		conds, ops, err := plan(state, s.Table().weight, changes)
 		if err != nil || dry || len(ops) == 0 {
 			return err
 		}
@@ -156,8 +157,8 @@ func (s *Store) Apply(ctx context.Context, changes []Change, dry bool) error {
 	}
 }
 
-// plan returns the transaction for changes to a state that has count entities.
-func plan(state *meta.State, count int, changes []Change) (conds []meta.Cond, ops []meta.Op, _ error) {
+// plan returns the transaction for changes to a state whose entities have that weight.
+func plan(state *meta.State, weight int, changes []Change) (conds []meta.Cond, ops []meta.Op, _ error) {
 	added := 0
 	for i := range changes {
 		var was Entry
@@ -176,13 +177,13 @@ func plan(state *meta.State, count int, changes []Change) (conds []meta.Cond, op
 			return nil, nil, fmt.Errorf("quota: %s: %w", now.Entity, err)
 		}
 		if !stored {
-			added++
+			added += now.Entity.Weight()
 		} else if op.Value == nil {
-			added--
+			added -= now.Entity.Weight()
 		}
 		conds, ops = append(conds, meta.Cond{Key: key, Rev: it.Rev}), append(ops, op)
 	}
-	if added > 0 && count+added > EntitiesMax {
+	if added > 0 && weight+added > EntitiesMax {
 		return nil, nil, ErrTooMany
 	}
 	return conds, ops, nil

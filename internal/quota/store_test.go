@@ -93,7 +93,7 @@ func TestInvalidChanges(t *testing.T) {
 		says   string
 	}{
 		{"", nil, "entity is empty"}, {"planet=x", nil, "unknown entity type"}, {"user=", nil, "user is empty"},
-		{"user=\xff", nil, "UTF-8"}, {"client-id=" + strings.Repeat("x", NameMax+1), nil, "at most 1000"},
+		{"user=\xff", nil, "UTF-8"}, {"client-id=" + strings.Repeat("x", nameMax+1), nil, "at most 32767"},
 		{"ip user", nil, "cannot be combined"}, {"ip", []Op{rate}, "an ip has no quota"},
 		{"user", []Op{set(Connections, 1)}, "has no quota"}, {"user", []Op{{Key: "x", Value: 1}}, "has no quota"},
 		{"user", []Op{set(Request, 0)}, "above 0"}, {"user", []Op{set(Request, math.NaN())}, "finite"},
@@ -230,4 +230,11 @@ func TestEntitiesAreBounded(t *testing.T) {
 	}
 	apply(t, s, all[1:]...)
 	apply(t, s, all[0], change(t, "user=1", Op{Key: Produce.String(), Remove: true}))
+	long := change(t, "user="+strings.Repeat("u", weightBytes+1), set(Produce, 1))
+	for i, want := range []error{ErrTooMany, nil} { // it needs the room of two
+		apply(t, s, change(t, fmt.Sprint("user=", 2+i), Op{Key: Produce.String(), Remove: true}))
+		if err := s.Apply(t.Context(), []Change{long}, false); !errors.Is(err, want) {
+			t.Errorf("a long name in the place of %d: %v", i+1, err)
+		}
+	}
 }

@@ -15,16 +15,18 @@ type Entry struct {
 
 // Table is all quotas at one moment. It is immutable, and its zero value has none.
 type Table struct {
-	entries map[Entity]Entry
-	sorted  []Entry
-	byIP    map[string]float64 // the least rate that an entity gives each address
+	values map[Entity]Values // by the short form of each entity
+	sorted []Entry
+	byIP   map[string]float64 // the least rate that an entity gives each address
+	weight int                // of all entities
 }
 
 func newTable(entries map[Entity]Entry) *Table {
-	t := &Table{entries: entries, byIP: map[string]float64{}}
+	t := &Table{values: make(map[Entity]Values, len(entries)), byIP: map[string]float64{}}
 	order := make(map[Entity]string, len(entries))
 	for e, entry := range entries {
-		order[e] = e.String()
+		t.values[e.short()], order[e] = entry.Values, e.String()
+		t.weight += e.Weight()
 		ips := entry.Addresses
 		if ip, ok := Address(e.IP.Text); ok {
 			ips = []string{ip}
@@ -45,7 +47,7 @@ func newTable(entries map[Entity]Entry) *Table {
 func (t *Table) Entries() []Entry { return t.sorted }
 
 // Values returns the quotas that are set for an entity.
-func (t *Table) Values(e Entity) Values { return t.entries[e].Values }
+func (t *Table) Values(e Entity) Values { return t.values[e.short()] }
 
 // Match is one condition of a filter: the entity has a part of this type, and unless Any, with this name.
 type Match struct {
@@ -75,7 +77,7 @@ func (t *Table) Find(filter []Match, strict bool) (found []Entry) {
 	return found
 }
 
-// Client is who uses a quota: a user with a client id or, for Connections, an address.
+// Client is who uses a quota: a user with the shortID of a client id or, for Connections, an address.
 type Client struct{ User, ID, IP string }
 
 // rule is the quota that applies to a client.
@@ -93,12 +95,12 @@ func (t *Table) resolve(k Kind, c Client) rule {
 		if rate, ok := t.byIP[c.IP]; ok {
 			return rule{rate, shared, false}
 		}
-		return rule{t.entries[Entity{IP: other}].Values[k], shared, true}
+		return rule{t.values[Entity{IP: other}][k], shared, true}
 	}
 	user, id := Name{true, c.User}, Name{true, c.ID}
 	for _, u := range []Name{user, other, none} {
 		for _, i := range []Name{id, other, none} {
-			r := rule{rate: t.entries[Entity{User: u, Client: i}].Values[k], unbounded: i.isDefault()}
+			r := rule{rate: t.values[Entity{User: u, Client: i}][k], unbounded: i.isDefault()}
 			if r.rate == 0 {
 				continue
 			}
