@@ -244,7 +244,7 @@ func TestAlterRefusals(t *testing.T) {
 	}{
 		{topicKind, "nope", set("retention.ms", "1"), 3},
 		{topicKind, "a/b", set("retention.ms", "1"), 17},
-		{topicKind, "", set("retention.ms", "1"), 17},
+		{topicKind, "", set("retention.ms", "1"), 42},
 		{brokerKind, "77", set("max.connections", "5"), 42},
 		{brokerKind, "x", set("max.connections", "5"), 42},
 		{brokerKind, self, set("num.partitions", "5"), 42},

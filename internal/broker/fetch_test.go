@@ -96,6 +96,9 @@ func TestFetchErrors(t *testing.T) {
 			(p.HighWatermark != -1 || p.LogStartOffset != -1 || p.RecordBatches == nil || len(p.RecordBatches) > 0) {
 			t.Errorf("%s: %+v", x.what, p)
 		}
+		if empty := x.code == 3 || x.code == 29 || x.code == 100; (p.AbortedTransactions != nil) != empty {
+			t.Errorf("%s: aborted transactions %#v", x.what, p.AbortedTransactions)
+		}
 		if d := time.Since(begin); d > 5*time.Second {
 			t.Errorf("%s: an error waited %v", x.what, d)
 		}

@@ -312,3 +312,14 @@ func TestDescribeListDelete(t *testing.T) {
 		t.Fatalf("%+v", l)
 	}
 }
+
+func TestRebalancingGroupShowsItsLastAssignment(t *testing.T) {
+	_, c := grouped(t, nil)
+	j := joinAlone(t, c, 9, "g")
+	call[*kmsg.SyncGroupResponse](t, c, syncRequest(5, "g", j, "mine"))
+	call[*kmsg.JoinGroupResponse](t, c, joinRequest(9, "g", j.MemberID))
+	g := call[*kmsg.DescribeGroupsResponse](t, c, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0]
+	if g.State != "CompletingRebalance" || string(g.Members[0].MemberAssignment) != "mine" {
+		t.Errorf("%+v", g)
+	}
+}

@@ -184,6 +184,9 @@ type alterFunc func(own map[string]string, list func(string) (string, bool)) err
 func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *refused {
 	switch at.kind {
 	case kmsg.ConfigResourceTypeTopic:
+		if at.name == "" {
+			return refuse(kerr.InvalidRequest, "Name a topic; the defaults for all topics are the broker's settings.")
+		}
 		t, no := s.topicResource(at.name)
 		if no != nil {
 			return no

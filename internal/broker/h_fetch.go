@@ -273,6 +273,10 @@ func (f *fetch) add(i int) {
 	p, w := &f.parts[i], &f.wants[i]
 	a := wire.FetchPart{Topic: w.Topic, TopicID: w.ID, Partition: w.Partition, Code: p.code}
 	a.High, a.Stable, a.Start = -1, -1, -1
+	switch p.code {
+	case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.TopicAuthorizationFailed.Code:
+		a.Aborted = []wire.Aborted{} // as in Kafka, which has null with the errors of a log
+	}
 	if p.code == 0 {
 		a.High, a.Stable = p.watermarks(w)
 		a.Start, a.Diverging = p.read.Start, p.diverging

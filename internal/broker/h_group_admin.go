@@ -67,7 +67,7 @@ func describeClassic(out *kmsg.DescribeGroupsResponseGroup, info *group.Info) {
 	for _, m := range info.Members {
 		out.Members = append(out.Members, kmsg.DescribeGroupsResponseGroupMember{
 			MemberID: m.Member, InstanceID: nonEmpty(m.Instance), ClientID: m.ClientID, ClientHost: m.Host,
-			ProtocolMetadata: orBytes(m.Metadata), MemberAssignment: orBytes(m.Assignment)})
+			ProtocolMetadata: orBytes(m.Metadata), MemberAssignment: orBytes(m.LastAssignment)})
 	}
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -212,6 +213,8 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 	}
 	if p.made != nil {
 		t.TopicID = p.made.ID
+	} else { // only validated: as in Kafka, an id that no topic will have
+		_, _ = rand.Read(t.TopicID[:]) // never fails
 	}
 	t.NumPartitions, t.ReplicationFactor = p.spec.Partitions, max(p.spec.Factor, 1)
 	for _, c := range showFloor(s.describeTopic(p.spec.Config, nil, false, false), int(t.ReplicationFactor)) {

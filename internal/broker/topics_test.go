@@ -93,7 +93,7 @@ func TestCreateTopicsDecisions(t *testing.T) {
 				continue
 			}
 			if got.NumPartitions != tc.parts || got.ReplicationFactor != 1 || len(got.Configs) == 0 ||
-				validate != (got.TopicID == [16]byte{}) {
+				got.TopicID == [16]byte{} {
 				t.Errorf("%s, validate %v: %+v", tc.what, validate, got)
 			}
 		}
