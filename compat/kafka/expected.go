@@ -93,8 +93,6 @@ func produceExpectations() []expectation {
 		{"requests", []string{"stored in 0"}, "3 batches, *", "4 batches, *", 1, whyTwice},
 		{"requests", []string{"records null: connection"}, "stays open", "answers", 1,
 			"Kafka never responds to a Produce whose records are null; here it is INVALID_RECORD."},
-		{"append-time", []string{"append time bit"}, "code 32, *, records 0", "code 32, *", 1,
-			"A client's LogAppendTime bit is a fault of the batch, so no record is named."},
 		{"append-time", []string{"offset deltas 0, 0"}, "code 0, *", "code 87, *", 1, whyReencode},
 		{"append-time", []string{"offset deltas 0, 0, gzip"}, "code -1, *", "code 87, *", 1, whyPermanent},
 		{"append-time", []string{"stored"}, "8 batches, *", "7 batches, *", 1, whyReencode},
@@ -142,8 +140,6 @@ func readExpectations() []expectation {
 		{"list-offsets", []string{"a partition twice"}, "code 42, *", "code 42, *; code 42, *", 1, whyTwice},
 		{"list-offsets", []string{"all deleted, timestamp -3"}, "code 0, offset 16, *", "code 0, offset -1, time -1, epoch -1", 1,
 			"Kafka returns an offset below the log start; what was deleted has no largest timestamp."},
-		{"fetch-places", []string{"list of aborted transactions with an error"}, "0", "null", 1,
-			"With an error, the list of aborted transactions is null, not empty."},
 		{"fetch-places", []string{"as a follower"}, "*code 6, *", "*code 29, *", 1,
 			"Replication is not served, and no client may ask for it; Kafka finds that the sender is not a replica."},
 		{"fetch-places", []string{"isolation 2"}, "code -1, *", "code 0, *", 1,
@@ -157,7 +153,8 @@ func readExpectations() []expectation {
 			"An error is returned at once. Kafka lets the client wait for the other partitions where the partition is " +
 				"unknown."},
 		{"topic-made-again", []string{"after its deletion"}, "*code 3, *", "*code 100, *", 1,
-			"A fetch session that knows a deleted topic by id gets the error for an id."},
+			"A fetch session that knows a deleted topic by id gets the error for an id, which franz-go reports to its " +
+				"caller. It retries Kafka's silently."},
 	}
 }
 
@@ -166,8 +163,6 @@ func adminExpectations() []expectation {
 	return []expectation{
 		{"internal-topics", []string{"create *"}, made, "*: code 42, *", 2,
 			"The coordinators create their topics themselves, with the settings they need."},
-		{"create-topics", []string{"validate only, good"}, "*, id true", "*, id false", 1,
-			"A topic that was not created has no id."},
 		{"create-topics", []string{"told max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1, whyBomb},
 		{"describe-configs", []string{"topic max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1,
 			whyBomb},
@@ -196,8 +191,6 @@ func adminExpectations() []expectation {
 			"The one subscription to client metrics (KIP-714) is fixed, and is no config resource."},
 		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "An unknown config operation is the " +
 			"request's fault, not the server's."},
-		{"alter-configs", []string{"empty topic name"}, "code 42", "code 17", 1, "An empty topic name is rejected like " +
-			"any other invalid name."},
 		{"alter-configs", []string{"broker, unknown"}, "code 0", "code 40", 1,
 			"A setting that nobody knows has no effect; saying so reveals a misspelling."},
 		{"alter-configs", []string{"broker, bad value"}, "code 42", "code 40", 1, "A bad value for a broker is " +

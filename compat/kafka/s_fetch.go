@@ -36,12 +36,8 @@ func (s *side) fetched(step string, r *kmsg.FetchRequest) *kmsg.FetchResponse {
 }
 
 func partitionText(p *kmsg.FetchResponseTopicPartition) string {
-	text := fmt.Sprintf("code %d, high %d, stable %d, start %d", p.ErrorCode, p.HighWatermark, p.LastStableOffset,
-		p.LogStartOffset)
-	if p.ErrorCode == 0 {
-		text += ", aborted " + abortedText(p)
-	}
-	return text + ", records " + batchesText(p.RecordBatches)
+	return fmt.Sprintf("code %d, high %d, stable %d, start %d, aborted %s, records %s", p.ErrorCode, p.HighWatermark,
+		p.LastStableOffset, p.LogStartOffset, abortedText(p), batchesText(p.RecordBatches))
 }
 
 func abortedText(p *kmsg.FetchResponseTopicPartition) string {

@@ -278,11 +278,7 @@ var mixedRows = []tableRow{
 				a.commitOffset(3, a.id, a.pid, a.epoch, epoch, id)
 			}
 		}
-		a.commit(9, a.id, x.id, x.generation-1, func(r *kmsg.OffsetCommitRequest) {
-			lost := r.Topics[0].Partitions[0]
-			lost.Partition = 1
-			r.Topics[0].Partitions = append(r.Topics[0].Partitions, lost)
-		})
+		a.commit(9, a.id, x.id, x.generation-1, andPartition1)
 		a.committed(a.id).end(true).committed(a.id)
 	}},
 }

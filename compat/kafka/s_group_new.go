@@ -161,6 +161,13 @@ func (a *actor) newGroup() *actor {
 	return a
 }
 
+// andPartition1 makes a commit for partition 0 one for both partitions.
+func andPartition1(r *kmsg.OffsetCommitRequest) {
+	p := r.Topics[0].Partitions[0]
+	p.Partition = 1
+	r.Topics[0].Partitions = append(r.Topics[0].Partitions, p)
+}
+
 // newRows are the tables of ConsumerGroupHeartbeat.
 var newRows = []tableRow{
 	{"requests at fault", func(a *actor) {
@@ -317,6 +324,23 @@ var newRows = []tableRow{
 		}
 		a.deleteOffsets(a.topic, 0)
 		a.deleteGroups(2, a.id)
+	}},
+	{"stale commit", func(a *actor) {
+		x, y := a.newMember("A"), a.newMember("B")
+		a.unhurried()
+		x.send("join", x.full())
+		y.send("join", y.full())
+		x.send("revoke", x.same(0, 1))
+		x.send("revoked", x.same(0))
+		before := x.epoch - 1 // it has had partition 0 since then, and has lost partition 1
+		for _, v := range []int16{9, 10} {
+			a.commit(v, a.id, x.id, before, andPartition1)
+		}
+		a.init().addOffsets(3, a.id, a.pid, a.epoch)
+		a.commitOffset(3, a.id, a.pid, a.epoch, before, x.id, 1)
+		a.committed(a.id).end(true).committed(a.id)
+		a.commit(9, a.id, x.id, before)
+		a.committed(a.id)
 	}},
 	{"transaction", func(a *actor) {
 		m := a.newMember("A")

@@ -173,7 +173,9 @@ func storedQuotas(s *side) {
 // throttling overdraws each quota by far, on a new connection and under a client id of its own.
 func throttling(s *side) {
 	s.topic("throttled", 1)
+	long := strings.Repeat("w", 30_000)
 	s.alterQuotas(1, false, quotaEntry("client-id=writer", quotaOf("producer_byte_rate", 1000)),
+		quotaEntry("client-id="+long+"a", quotaOf("producer_byte_rate", 1000)),
 		quotaEntry("client-id=reader", quotaOf("consumer_byte_rate", 1000)),
 		quotaEntry("client-id=admin", quotaOf("controller_mutation_rate", 0.1)),
 		quotaEntry("client-id=old-admin", quotaOf("controller_mutation_rate", 0.1)),
@@ -188,10 +190,10 @@ func throttling(s *side) {
 		_, _, err := s.c.ReceiveFrame(500 * time.Millisecond)
 		s.see(step, "%s, throttled %v, muted %v", what, ms > 0, err != nil)
 	}
-	for _, id := range []string{"writer", "free"} {
+	for _, id := range []string{"writer", "free", long + "a", long + "b"} {
 		as(id)
 		resp, _ := ask[*kmsg.ProduceResponse](s, rawclient.Produce(12, "throttled", 0, rawclient.Batch(0, -1, -1, -1, 1, 1e5)))
-		seeThrottled("produce as "+id, resp, produceText(resp))
+		seeThrottled("produce as "+strings.Replace(id, long, "long ", 1), resp, produceText(resp))
 	}
 	as("reader")
 	var fetched *kmsg.FetchResponse

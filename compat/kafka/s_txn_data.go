@@ -163,7 +163,8 @@ func produced(resp *kmsg.ProduceResponse, ok bool) error {
 }
 
 // commitOffset sends TxnOffsetCommit of offset 5 for partition 0, as a member where one is given.
-func (a *actor) commitOffset(version int16, group string, pid int64, epoch int16, generation int32, member string) {
+func (a *actor) commitOffset(version int16, group string, pid int64, epoch int16, generation int32, member string,
+	further ...int32) {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = version, a.id, group, pid, epoch
 	r.Generation, r.MemberID = generation, member
@@ -172,6 +173,9 @@ func (a *actor) commitOffset(version int16, group string, pid int64, epoch int16
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset, p.Metadata = 0, 5, kmsg.StringPtr("m")
 	t.Partitions = append(t.Partitions, p)
+	for _, p.Partition = range further {
+		t.Partitions = append(t.Partitions, p)
+	}
 	r.Topics = append(r.Topics, t)
 	what := fmt.Sprintf("offset v%d of %q%s", version, group, a.as(pid, epoch))
 	if generation >= 0 || member != "" {
