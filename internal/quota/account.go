@@ -9,6 +9,14 @@ import (
 // waitMax is the longest throttle time that a response can carry.
 const waitMax = math.MaxInt32 * time.Millisecond
 
+// A producer's burst is let in at peakFactor times its rate, or at peakLeast bytes a second if that is more. At once it
+// would make commit rounds long, and every other client waits for those.
+const (
+	peakFactor = 4
+	peakLeast  = 32 << 20
+	peakSlack  = time.Millisecond // how far it may be ahead of that pace
+)
+
 // account is a token bucket that may go into debt, for all who share a quota on this node. It keeps two sums, so that
 // a position in the debt stays meaningful while others add to it and when the rate changes.
 type account struct {
@@ -24,6 +32,7 @@ type account struct {
 	at      time.Duration
 	opened  time.Duration
 	touched time.Duration // when it was last charged
+	paced   time.Duration // when the bytes so far have passed at the peak rate
 	recent  float64       // used, fading with the span of the window
 
 	throttles      int64
@@ -70,6 +79,15 @@ func (a *account) charge(n float64, now, patience time.Duration) (before, after 
 		}
 	}
 	return before, ticket{a, a.used, before.ends}, ok
+}
+
+// pace returns the moment from which n more bytes keep to the peak rate; it is at most a window away.
+func (a *account) pace(n float64, now time.Duration) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	from := min(max(a.paced, now), now+a.window.Size)
+	a.paced = from + time.Duration(n/max(peakFactor*a.rate, peakLeast)*float64(time.Second))
+	return from - peakSlack
 }
 
 // debt returns the ticket for all that is owed.

@@ -92,15 +92,16 @@ func (s *Session) Admit(produced int, cancel <-chan struct{}) bool {
 	s.mutes = [Connections]ticket{}
 	muted := longest(waits[:], now)
 	a := s.accounts[Produce]
-	charged := a != nil && produced > 0
+	charged, turn := a != nil && produced > 0, now
 	if charged {
 		before, after, _ := a.charge(float64(produced), now, waitMax)
 		if s.mute(after, now); !s.advisory {
 			waits[Connections] = before.endingBy(now + muted + a.window.Span())
+			turn = a.pace(float64(produced), now)
 		}
 	}
 	s.mu.Unlock()
-	admitted := s.l.wait(func(now time.Duration) time.Duration { return longest(waits[:], now) }, cancel)
+	admitted := s.l.wait(func(now time.Duration) time.Duration { return max(longest(waits[:], now), turn-now) }, cancel)
 	if charged && !admitted {
 		a.charge(-float64(produced), s.l.cfg.Clock.Mono(), waitMax)
 	}

@@ -88,6 +88,31 @@ func TestRateOverThirtySeconds(t *testing.T) {
 	}
 }
 
+func TestABurstIsPaced(t *testing.T) {
+	for _, c := range []struct {
+		rate, size int
+		want       time.Duration // until the ninth request is admitted
+	}{
+		{100 * mib, mib, 19 * time.Millisecond}, // four times the rate
+		{5 * mib, mib / 2, 124 * time.Millisecond},
+		{10_000, 1000, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := limiter(clock.Real(), change(t, "user", set(Produce, float64(c.rate))))
+			began := time.Now()
+			for i := range 9 {
+				s := session(l, fmt.Sprint(i))
+				if s.Admit(c.size, nil); s.Throttle(true) != 0 {
+					t.Errorf("%+v: request %d is throttled within the burst", c, i)
+				}
+			}
+			if took := time.Since(began); took != c.want {
+				t.Errorf("%+v: took %v", c, took)
+			}
+		})
+	}
+}
+
 func TestWaitsFollowTheTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(clock.Real(), change(t, "user", set(Produce, 1000)))
