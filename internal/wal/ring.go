@@ -16,12 +16,12 @@ import (
 var ErrFull = errors.New("wal: the ring is full")
 
 // The file grows by zeros in steps between these, so that few flushes of the first lap change its metadata. Behind a
-// round above growRoundMax the zeros would cost more than that saves.
+// round above growRoundMax the zeros would cost more than that saves. Each step stalls the rounds, so there are few.
 const (
 	growRoundMax = 128 << 10
 
 	growMin = 64 << 10
-	growMax = 1 << 20
+	growMax = 8 << 20
 )
 
 // Ring is the writer of a ring. Append and Close are for one goroutine at a time; the other methods for any.
@@ -137,16 +137,29 @@ func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 		}
 		r.filled = end + zeros
 	}
-	if int64(len(r.buf)) < length+zeros {
-		r.buf = vfs.Aligned(int(length + zeros + growMin))
+	if int64(len(r.buf)) < length {
+		r.buf = vfs.Aligned(int(length + growMin))
 	}
-	b := r.buf[:length+zeros]
-	encodeRound(b[:length], c.Salt, at.seq, entries)
-	clear(b[length:])
-	if _, err := r.f.WriteAt(b, pos); err != nil {
+	encodeRound(r.buf[:length], c.Salt, at.seq, entries)
+	if _, err := r.f.WriteAt(r.buf[:length], pos); err != nil {
 		return err
 	}
+	if zeros > 0 {
+		if err := r.writeZeros(pos+length, zeros); err != nil {
+			return err
+		}
+	}
 	return r.f.Datasync()
+}
+
+func (r *Ring) writeZeros(pos, n int64) error {
+	zeros := vfs.Aligned(growMin)
+	var pieces [][]byte
+	for ; n > 0; n -= growMin {
+		pieces = append(pieces, zeros[:min(n, growMin)])
+	}
+	_, err := r.f.WritevAt(pieces, pos)
+	return err
 }
 
 // Usage is the state of a ring.
