@@ -219,7 +219,6 @@ type part struct {
 	round  plog.Round // of the syncer
 	begun  error      // of StartWrite, for EndSync
 	picked bool       // in the batch; under syncer.turn
-	alone  bool       // it flushes its own file until it shares a round; under syncer.turn
 
 	since   uint64 // failed SyncAlls when its round began; under syncer.turn
 	trusted uint64 // failed SyncAlls when the last round ended by its own flush began; under syncer.turn

@@ -44,6 +44,7 @@ type syncer struct {
 
 	shared  []*part     // of the round, those that go through the write-ahead log
 	entries []wal.Entry // theirs
+	lone    loneLog
 
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round

@@ -17,10 +17,13 @@ const (
 	// WALBytesDefault is the size of the ring where Config.WALBytes is 0.
 	WALBytesDefault = 128 << 20
 
-	walAge      = 30 * time.Second // segment files are flushed this long after a round at the latest
-	walRetry    = 5 * time.Second  // after a checkpoint that failed
-	walAtOnce   = 64               // segment files whose write-back is under way
-	walAloneMax = 32 << 10         // a log that is alone in its round with more flushes its own file
+	walAge    = 30 * time.Second // segment files are flushed this long after a round at the latest
+	walRetry  = 5 * time.Second  // after a checkpoint that failed
+	walAtOnce = 64               // segment files whose write-back is under way
+
+	// A log flushes its own file if it has more than walAloneMax bytes after walAloneRounds rounds without another log.
+	walAloneMax    = 32 << 10
+	walAloneRounds = 8
 )
 
 // writeAhead is the store's side of the write-ahead log. It keeps one rule: every byte below a log's durable end is

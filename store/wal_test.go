@@ -119,7 +119,7 @@ func zerosAhead(t testing.TB, n *node, topic *Topic) int64 {
 	return st.Size - topic.Partitions[0].Size()
 }
 
-// A busy log that has the rounds to itself flushes its own file over zeros, small rounds too, until it shares one.
+// A busy log that has the rounds to itself flushes its own file over zeros, small rounds too, until another has one.
 func TestWALLeavesOutALogThatIsAlone(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), withRing(1024))
 	defer mustClose(t, n)
@@ -148,6 +148,16 @@ func TestWALLeavesOutALogThatIsAlone(t *testing.T) {
 	round(0, 1)
 	round(0)
 	equal(t, "rounds after a shared one", n.s.WAL().Rounds, 2)
+	for range 2 * walAloneRounds {
+		round(1)
+		round(0, 0, 0)
+	}
+	before := n.s.WAL().Rounds
+	equal(t, "rounds while two logs take turns", before, 2+4*walAloneRounds)
+	for range 2 * walAloneRounds {
+		round(0, 0, 0)
+	}
+	equal(t, "rounds until it is alone again", n.s.WAL().Rounds-before, walAloneRounds)
 }
 
 func TestWALFormat(t *testing.T) {
