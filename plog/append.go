@@ -32,10 +32,8 @@ type AppendIn struct {
 	Lazy    bool   // nobody waits for its flush: it comes with the next one of the log, or after Options.Lazy
 	Needed  bool   // it is one of those for which room is kept on a full disk (Load.Full)
 
-	// Of a replicated log: the leader epoch under which the caller appends, and whether the response goes out before the
-	// batch is committed (acks=0 or 1).
-	Epoch      int32
-	LeaderOnly bool
+	Epoch      int32 // of a replicated log: the leader epoch under which the caller appends
+	LeaderOnly bool  // the response goes out before the batch is committed (acks=0 or 1)
 
 	IDs *idmap.Batch // the batch's message ids; nil: Append takes them itself if the log has a window
 
@@ -66,7 +64,8 @@ type pending struct {
 	b     pidmap.Batch
 }
 
-// Append stores one batch at the end of the log and returns when its bytes are written, not when they are durable.
+// Append stores one batch at the end of the log and returns when its bytes are written, not when they are durable. With
+// Options.Void and without LeaderOnly they may be in the memory of the process until then.
 // Errors: *RejectError (after DuplicateOld with Until set: that answer waits too), ErrTooLarge, ErrFull, ErrOffline,
 // ErrClosed, ErrDeleted. After ErrOffline the batch may be found by recovery, else it is not stored. A
 // replicated log also returns ErrNotLeader and ErrBacklog; one with message ids a *batch.RecordError, ErrIDPending,
@@ -137,6 +136,12 @@ func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64
 	l.describe(in, p, next, touch)
 	if l.rep != nil && !l.admit(in, p, out) {
 		return false
+	}
+	if in.LeaderOnly {
+		if out.Err = l.writeThrough(); out.Err != nil {
+			l.refused(p, out)
+			return false
+		}
 	}
 	if l.holding && p.dedup && p.b.Txn {
 		l.pids.Refuse(&p.b)

@@ -79,6 +79,7 @@ type Shared struct {
 	cache   *index.Cache
 	handles *segment.Handles
 	pool    *buf.Pool
+	buffers *segment.Buffers
 }
 
 // NewShared makes a cache of indexBytes for sealed indexes and an LRU of handles descriptors of sealed segments.
@@ -87,7 +88,9 @@ func NewShared(indexBytes int64, handles int, pool *buf.Pool) (*Shared, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Shared{cache: cache, handles: segment.NewHandles(handles), pool: pool}, nil
+	return &Shared{
+		cache: cache, handles: segment.NewHandles(handles), pool: pool, buffers: segment.NewBuffers(bufferedBytesMax),
+	}, nil
 }
 
 // Sweep closes descriptors and mappings of sealed segments nobody used since the last Sweep. Call it about once a
@@ -339,7 +342,7 @@ func (l *Log) segOptions(c *Config) segment.Options {
 	return segment.Options{
 		Size: c.SegmentBytes, RollMs: c.SegmentMs, IndexEvery: c.IndexInterval, IndexBytes: c.IndexBytesMax,
 		FS: l.o.FS, Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
-		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written,
+		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written, Buffers: l.o.Shared.buffers,
 	}
 }
 

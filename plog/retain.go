@@ -16,6 +16,7 @@ func (l *Log) Tick(now int64) {
 	if l.down.Load() != nil {
 		return
 	}
+	l.tickBuffered()
 	l.expire()
 	l.rollByAge(now)
 	l.checkpoint()

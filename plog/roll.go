@@ -12,6 +12,9 @@ import (
 // segment and the directory before the new one (spec: on disk, 5), and the housekeeper completes the old one's indexes.
 // The producer snapshot of the new base begins as a mark; if an earlier one still runs, the next Tick makes another.
 func (l *Log) roll() error {
+	if err := l.writeBuffered("roll"); err != nil { // or a process death would leave a gap before the new segment
+		return err
+	}
 	old, base := l.active, l.end.Load()
 	keep := l.segs
 	if old.Size() == 0 {

@@ -18,6 +18,9 @@ const (
 	// stagedLoadMax bounds the memory of the copies: none are made while more bytes wait for a flush on the device.
 	stagedLoadMax = 3 << 20
 
+	// bufferedBytesMax bounds the appends that all logs together have not written to their segment files yet.
+	bufferedBytesMax = 4 << 20
+
 	stageShift = 11 // of the smallest buffer
 )
 
@@ -116,12 +119,38 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 // Logged takes the place of Datasync: the staged bytes are durable in the write-ahead log, whose flush took so long.
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
-// chooseZeros has zeros written ahead only of a log whose rounds flush its own file; under mu.
-func (l *Log) chooseZeros(r *Round) {
+// chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush the log's
+// own file, and buffered appends where they do not. Followers read each append of a replicated log at once.
+func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.staged != nil && !r.logged
+		l.active.Buffer(r.logged && l.rep == nil)
 	}
 	l.active.ExpectFlush(l.staging.zeros)
+}
+
+// writeThrough is for an append whose response does not wait for a round, and says that a process death keeps the batch
+// or its original: the file gets what is buffered, and the next append at once; under mu.
+func (l *Log) writeThrough() error {
+	l.active.Buffer(false)
+	return l.writeBuffered("append")
+}
+
+// writeBuffered writes the appends that the active segment has in memory; under mu. Errors: as those of Append.
+func (l *Log) writeBuffered(op string) error {
+	if err := l.active.WriteBuffered(); err != nil {
+		return l.writeFailed(op, err)
+	}
+	return nil
+}
+
+// tickBuffered keeps the file of a log that has gone quiet from lagging, and frees the memory for others.
+func (l *Log) tickBuffered() {
+	l.mu.Lock()
+	defer l.unlock()
+	if l.down.Load() == nil {
+		_ = l.writeBuffered("append") // reported; after a full disk the next Tick tries again
+	}
 }
 
 // filedEnd is the offset below which the segment files themselves are flushed; under mu.

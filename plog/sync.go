@@ -161,7 +161,7 @@ func (l *Log) flushed(r *Round) {
 		l.from = r.size
 	}
 	if l.o.Void != nil {
-		l.chooseZeros(r)
+		l.chooseWrites(r)
 	}
 	if l.rep != nil {
 		if moved {

@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"sekali/internal/vfs"
@@ -26,21 +28,35 @@ func (s *Segment) fill(pos int64) {
 	if end <= s.w.filled || !s.o.Ahead || s.w.spent || s.w.exact || s.w.noZeros || end-s.synced.Load() > group {
 		return
 	}
-	to := end + min(max(end, aheadMin), aheadMax)
+	most := int64(aheadMax)
+	if s.w.flushSoon && s.synced.Load() < pos {
+		most = aheadBusyMax
+	}
+	to := end + min(max(end, aheadMin), most)
 	to = min(to-to%aheadMin, s.w.limit)
 	if to <= end {
 		return
 	}
-	n, err := s.w.f.WriteAt(zeros[:to-end], end)
-	if err == nil && int64(n) == to-end {
+	err := s.writeZeros(end, to)
+	if err == nil {
 		s.w.filled, s.w.reserved = to, max(to, s.w.reserved)
 		return
 	}
 	// The batch is there; it was only to be made cheaper. What was written of the zeros goes with the next append.
 	s.w.torn, s.w.spent = true, true
-	if err != nil && !vfs.IsNoSpace(err) {
+	if !errors.Is(err, io.ErrShortWrite) && !vfs.IsNoSpace(err) {
 		s.fault("append", fmt.Errorf("segment: write zeros ahead in %s: %w", Name(s.id.Base, LogSuffix), err))
 	}
+}
+
+func (s *Segment) writeZeros(from, to int64) error {
+	for ; from < to; from += aheadMax {
+		b := zeros[:min(to-from, aheadMax)]
+		if n, err := s.w.f.WriteAt(b, from); err != nil || n != len(b) {
+			return cmp.Or(err, io.ErrShortWrite)
+		}
+	}
+	return nil
 }
 
 // trim gives reserved blocks and zeros back, before the segment is sealed. The length of a sealed file is that of its

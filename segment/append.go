@@ -62,7 +62,7 @@ func (s *Segment) fits(p *plan, v batch.View) bool {
 }
 
 // Append writes v, stamped, behind the last batch and publishes it. It returns the position. Owner; nothing is
-// allocated.
+// allocated. After Buffer(true) the write may come later.
 //
 // An error wraps that of the file system; a short write is io.ErrShortWrite, a full disk is told by vfs.IsNoSpace.
 // Nothing was published then, and bytes behind the published size are cut off by Unwrite or by the next Append.
@@ -71,16 +71,33 @@ func (s *Segment) Append(v batch.View) (pos int64, err error) {
 	if err := s.admit(v, s.next.Load(), pos+int64(len(v))); err != nil {
 		return 0, err
 	}
-	if err := s.ready(pos + int64(len(v))); err != nil {
-		return 0, err
+	kept := false
+	if s.mayBuffer(len(v)) {
+		kept, err = s.keepInMemory(v)
 	}
-	if n, err := s.w.f.WriteAt(v, pos); err != nil || n != len(v) {
-		return 0, s.unwritten(pos, err)
+	if err == nil && !kept {
+		err = s.write(v, pos)
+	}
+	if err != nil {
+		return 0, err
 	}
 	s.track(pos, v, int64(len(v)))
 	s.publish(pos + int64(len(v)))
-	s.fill(pos)
+	if !kept {
+		s.fill(pos)
+	}
 	return pos, nil
+}
+
+// write puts b at pos, the end of the segment.
+func (s *Segment) write(b []byte, pos int64) error {
+	if err := s.ready(pos + int64(len(b))); err != nil {
+		return err
+	}
+	if n, err := s.w.f.WriteAt(b, pos); err != nil || n != len(b) {
+		return s.unwritten(pos, err)
+	}
+	return nil
 }
 
 // AppendAll writes vs, stamped, with one pwritev, all or nothing, and appends their positions to dst. Owner. Errors as
@@ -139,14 +156,21 @@ func (s *Segment) publish(end int64) {
 // Exact says whether the next writes leave blocks they do not need to others. Owner.
 func (s *Segment) Exact(on bool) { s.w.exact = on }
 
-// ready cuts off what a failed write left and reserves blocks up to end at least.
+// ready writes what is buffered, cuts off what a failed write left and reserves blocks up to end at least.
 func (s *Segment) ready(end int64) error {
+	if err := s.WriteBuffered(); err != nil {
+		return err
+	}
 	if s.w.torn {
 		if err := s.Unwrite(); err != nil {
 			return err
 		}
 	}
-	if end <= max(s.w.reserved, s.w.unreserved) || end < reserveFrom || s.w.exact {
+	from := int64(reserveFrom)
+	if s.w.buffer { // which takes reserved blocks, also in a small segment
+		from = min(from, s.w.limit/reserveShare)
+	}
+	if end <= max(s.w.reserved, s.w.unreserved) || end < from || s.w.exact {
 		return nil
 	}
 	return s.reserve(end)
@@ -167,6 +191,7 @@ func (s *Segment) reserve(end int64) error {
 	err := s.w.f.Allocate(to)
 	if err == nil {
 		s.w.reserved, s.w.step = to, min(2*step, reserveMax)
+		s.w.firm = s.o.Buffers != nil && s.keepsReservations()
 		return nil
 	}
 	if vfs.IsNoSpace(err) {
@@ -191,6 +216,9 @@ func (s *Segment) unwritten(pos int64, err error) error {
 
 // Unwrite cuts the file back to the published size after a failed write. Owner. Reserved blocks go with the tail.
 func (s *Segment) Unwrite() error {
+	if s.tail.from.Load() != 0 {
+		return nil // nothing was written behind buffered bytes, and they keep their blocks
+	}
 	if err := s.w.f.Truncate(s.w.end); err != nil {
 		return fmt.Errorf("segment: cut %s to %d: %w", s.path(LogSuffix), s.w.end, err)
 	}

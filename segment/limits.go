@@ -30,6 +30,9 @@ const (
 	aheadMin   = 4 << 10
 	aheadMax   = 256 << 10
 
+	// aheadBusyMax takes the place of aheadMax where several appends wait for one flush. Each step makes a flush slow.
+	aheadBusyMax = 1 << 20
+
 	// hotTail is the stretch below the end of the active segment whose headers are read through the mapping: its pages
 	// were written a moment ago. A header anywhere else is read with pread, which cannot stop a processor.
 	hotTail = 4 << 20

@@ -16,7 +16,7 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 	if from == to {
 		return nil, nil
 	}
-	h, err := s.open(true)
+	h, err := s.openBelow(to, true)
 	if err != nil {
 		return nil, err
 	}
@@ -26,11 +26,11 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 // ReadAt fills p from pos with pread, bounded by the published size: io.EOF when it meets it. Only while pinned. For
 // TLS, scrubbing and checksums.
 func (s *Segment) ReadAt(p []byte, pos int64) (int, error) {
-	h, err := s.open(false)
+	size := s.size.Load()
+	h, err := s.openBelow(min(size, pos+int64(len(p))), false)
 	if err != nil {
 		return 0, err
 	}
-	size := s.size.Load()
 	short := pos+int64(len(p)) > size
 	if short {
 		p = p[:max(0, size-pos)]
@@ -73,7 +73,7 @@ func (s *Segment) StartWrite(from, to int64) error {
 		return nil
 	}
 	defer s.Unpin()
-	h, err := s.open(false)
+	h, err := s.openBelow(to, false)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (s *Segment) Sync() error {
 	if s.synced.Load() >= size {
 		return nil
 	}
-	h, err := s.open(false)
+	h, err := s.openBelow(size, false)
 	if err != nil {
 		return err
 	}

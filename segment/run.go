@@ -13,11 +13,8 @@ func (s *Segment) AppendRun(raw []byte, vs []batch.View) (size int, err error) {
 		}
 		next = v.LastOffset() + 1
 	}
-	if err := s.ready(pos + int64(size)); err != nil {
+	if err := s.write(raw[:size], pos); err != nil {
 		return 0, err
-	}
-	if n, err := s.w.f.WriteAt(raw[:size], pos); err != nil || n != size {
-		return 0, s.unwritten(pos, err)
 	}
 	for _, v := range vs {
 		s.track(pos, v, int64(len(v)))

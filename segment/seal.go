@@ -28,6 +28,9 @@ func (s *Segment) Seal() error {
 	if s.sealed.Load() {
 		return nil
 	}
+	if err := s.WriteBuffered(); err != nil {
+		return err
+	}
 	if err := s.flush(true); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ type Options struct {
 	Handles    *Handles     // of sealed segments; nil: what was opened stays open
 	Pool       *buf.Pool    // of buffers to verify with; nil: they are made each time
 	Ahead      bool         // small appends are flushed one by one: write zeros ahead of them (see ahead.go)
+	Buffers    *Buffers     // for appends that are written later (Segment.Buffer); nil: each is written at once
 
 	// MaybeUnsealed tells OpenSealed that a crash may have come before Seal. If the time index lacks its last entry,
 	// that is then an IndexError and no Fault.
@@ -101,7 +102,8 @@ type Segment struct {
 	old    border                 // below it nothing was read in full when the segment was recovered; a cut lowers it
 	doubts atomic.Pointer[doubts] // nil: all was verified, or nobody has doubted it
 
-	w writer // owner
+	w    writer // owner
+	tail buffered
 
 	outgrown []*vfs.Mapping // replaced by a truncation while readers held slices of them; they go with the last pin
 
@@ -135,6 +137,8 @@ type writer struct {
 	iov      [][]byte
 
 	flushSoon, noZeros bool // by ExpectFlush; neither until it is called
+	buffer             bool // by Buffer
+	firm               bool // writes to the reserved blocks cannot meet a full disk
 
 	unreserved int64 // space was short: no reservation is tried up to here
 }

@@ -34,11 +34,12 @@ var windows = sync.Pool{New: func() any { return new(window) }}
 
 // walker starts a walk over the published part of s.
 func (s *Segment) walker() (w walker, err error) {
-	h, err := s.open(false)
+	size := s.size.Load()
+	h, err := s.openBelow(size, false)
 	if err != nil {
 		return w, err
 	}
-	w = s.walkFile(h.f, s.size.Load())
+	w = s.walkFile(h.f, size)
 	w.raw = false
 	if !s.sealed.Load() && h.m != nil {
 		w.hot, w.m = w.end-hotTail, h.m.Bytes()

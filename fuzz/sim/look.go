@@ -65,9 +65,21 @@ func (w *world) away(p *part, err error) {
 	p.fragile = p.fragile || w.losing
 }
 
+// readable is log for a caller that reads. A read writes the buffered appends, and a bad disk may take the log offline
+// then.
+func (w *world) readable(p *part) *plog.Log {
+	if l := w.log(p); l != nil && len(w.badWrites) > 0 {
+		var f plog.Fetch
+		if o := l.Offsets(); l.Read(plog.ReadIn{From: max(o.High-1, o.Start), AtLeast1: true}, &f) == nil {
+			f.Release()
+		}
+	}
+	return w.log(p)
+}
+
 // read reads at one place and compares; hold keeps the bytes.
 func (w *world) read(p *part, r *rand.Rand, hold bool) {
-	l := w.log(p)
+	l := w.readable(p)
 	if l == nil {
 		return
 	}
@@ -195,7 +207,7 @@ func (w *world) batchesFrom(p *part, l *plog.Log, from, to int64) (out [][]byte)
 
 // lookup asks by time, for the largest time, and for the ends of leader epochs.
 func (w *world) lookup(p *part, r *rand.Rand) {
-	l := w.log(p)
+	l := w.readable(p)
 	if l == nil {
 		return
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"path"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,11 +70,12 @@ func newNode(m *vfs.Mem, wall int64) *node {
 	return n
 }
 
-// change counts a change of a file; the process may die before it.
+// change counts a change of a file; the process may die before it. What a read writes of buffered appends does not
+// count: a death before that leaves the disk as one before the read does.
 func (n *node) change() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.mine > 0 && n.next == nil {
+	if n.mine > 0 && n.next == nil && !calledBy(readers...) {
 		if n.mine--; n.mine == 0 {
 			n.die(n.plan)
 		}
@@ -116,13 +119,19 @@ func (n *node) gate() {
 	n.mu.Unlock()
 }
 
+// readers are the functions through which a segment is read.
+var readers = []string{"segment.(*Segment).Bytes", "segment.(*Segment).ReadAt", "segment.(*Segment).walker"}
+
 // inRound reports whether the caller is the store's own goroutine that does commit rounds.
-func inRound() bool {
+func inRound() bool { return calledBy("store.(*syncer).run") }
+
+// calledBy reports whether one of some functions is on the caller's stack.
+func calledBy(functions ...string) bool {
 	var pcs [40]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs[:])])
 	for {
 		f, more := frames.Next()
-		if strings.HasSuffix(f.Function, "store.(*syncer).run") {
+		if slices.Contains(functions, path.Base(f.Function)) {
 			return true
 		}
 		if !more {

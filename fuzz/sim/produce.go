@@ -51,6 +51,9 @@ func (a *answers) take() []answer {
 	return list
 }
 
+// leaderOnlyEvery is how rarely a batch is sent with acks=1, after which a process death must keep it.
+const leaderOnlyEvery = 5
+
 // deliver gives batches to the log of a partition, one or many with one call, as a broker does, and compares each
 // answer with the model's. lose: the answers get lost.
 func (w *world) deliver(p *part, all []*sent, lose bool) {
@@ -65,7 +68,7 @@ func (w *world) deliver(p *part, all []*sent, lose bool) {
 		if err != nil {
 			w.fail("a client's batch is refused: %v", err)
 		}
-		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9}
+		in[i] = plog.AppendIn{Batch: v, Checked: checked, Version: 9, LeaderOnly: v.CRC()%leaderOnlyEvery == 0}
 	}
 	if len(all) == 1 {
 		out[0], out[0].Err = l.Append(in[0])
@@ -74,6 +77,9 @@ func (w *world) deliver(p *part, all []*sent, lose bool) {
 	}
 	for i, s := range all {
 		w.judge(p, l, s, &out[i], lose)
+		if in[i].LeaderOnly && out[i].Err == nil {
+			p.filed = max(p.filed, out[i].Until)
+		}
 	}
 }
 

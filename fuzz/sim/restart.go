@@ -183,11 +183,19 @@ func (w *world) adopt(p *part, l *plog.Log) {
 
 // adoptEnd finds out where the log ends.
 func (w *world) adoptEnd(p *part, l *plog.Log, o plog.Offsets) {
-	if end := p.m.End(); o.End < end && !p.fragile {
-		w.fail("partition %d: ends at %d, %d was written and nothing can have taken it", p.n, o.End, end)
-	} else if o.End < end {
+	written := p.m.End()
+	if w.setup.WALBytes > 0 {
+		written = p.filed
+	}
+	switch {
+	case o.End < written && !p.fragile:
+		w.fail("partition %d: ends at %d, %d was written and nothing can have taken it", p.n, o.End, written)
+	case o.End < p.m.End() && !p.fragile:
+		w.stats.Buffered++
+	case o.End < p.m.End():
 		w.stats.Tails++
 	}
+	p.filed = o.End
 	if err := p.m.Truncate(min(o.End, p.m.End())); err != nil {
 		w.fail("partition %d: %v", p.n, err)
 	}

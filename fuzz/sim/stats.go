@@ -8,7 +8,7 @@ type Stats struct {
 	Kills, Cuts, Mines, Recovering, Restarts       int64
 	Tails, Offline, Reopened, Full                 int64
 	Reads, Deleted, Retained, Remade               int64
-	Compacted, Copies                              int64
+	Compacted, Copies, Buffered                    int64
 }
 
 type counter struct {
@@ -26,7 +26,7 @@ func (s *Stats) counters() []counter {
 		{"went offline", &s.Offline, 20}, {"reopened", &s.Reopened, 50}, {"writes refused by a bad disk", &s.Full, 20},
 		{"reads", &s.Reads, 1}, {"deletions", &s.Deleted, 10}, {"log starts raised by retention", &s.Retained, 20},
 		{"topics made anew", &s.Remade, 10}, {"starts from a copy", &s.Copies, 10},
-		{"records compacted", &s.Compacted, 10},
+		{"records compacted", &s.Compacted, 10}, {"tails lost from memory", &s.Buffered, 200},
 	}
 }
 

@@ -244,7 +244,9 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 	}
 	q.protected = protected(v, ids)
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
-	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids}
+	ai := plog.AppendIn{
+		Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids, LeaderOnly: q.p.acks != acksAll,
+	}
 	if q.tagged && !q.condition(t, &in.UnknownTags, &ai) || q.leader != nil && !q.replicable(&ai) {
 		return
 	}

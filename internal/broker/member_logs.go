@@ -128,7 +128,7 @@ func (q *part) replicable(in *plog.AppendIn) bool {
 		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
 		return false
 	}
-	in.Epoch, in.LeaderOnly = q.leader.Epoch, q.p.acks != acksAll
+	in.Epoch = q.leader.Epoch
 	return true
 }
 
