@@ -3,8 +3,11 @@ package segment
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
+
+	"sekali/internal/vfs"
 )
 
 // A write call costs several times as much as copying a small batch. Where something else makes appends durable, an
@@ -17,27 +20,31 @@ const (
 	bufferedMax      = 64 << 10 // of one segment
 )
 
-// Buffers is the memory that active segments share for appends that are not written yet. It is allocated on demand.
+// Buffers is the memory that active segments share for appends that are not written yet.
 type Buffers struct {
 	mu     sync.Mutex
-	idle   [][]byte
-	unmade int // blocks that may still be allocated
+	unmade int      // bytes that the first use allocates
+	idle   [][]byte // the last is used first, so that few pages are touched
 }
 
 // NewBuffers returns Buffers that hold at most size bytes.
-func NewBuffers(size int) *Buffers { return &Buffers{unmade: size / blockLen} }
+func NewBuffers(size int) *Buffers { return &Buffers{unmade: size - size%blockLen} }
 
 // take appends n empty blocks to dst, or none if there are fewer.
 func (p *Buffers) take(dst [][]byte, n int) (blocks [][]byte, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if n > len(p.idle)+p.unmade {
-		return dst, false
-	}
-	for ; n > len(p.idle); p.unmade-- {
-		p.idle = append(p.idle, make([]byte, 0, blockLen))
+	if p.unmade > 0 {
+		all, _ := vfs.OffHeap(p, p.unmade) // without memory each append is written at once
+		for b := range slices.Chunk(all, blockLen) {
+			p.idle = append(p.idle, b[:0])
+		}
+		p.unmade = 0
 	}
 	rest := len(p.idle) - n
+	if rest < 0 {
+		return dst, false
+	}
 	dst, p.idle = append(dst, p.idle[rest:]...), p.idle[:rest]
 	return dst, true
 }
