@@ -212,6 +212,36 @@ func TestBackupOfAClusterUnderLoad(t *testing.T) {
 	}
 }
 
+// A request that goes to a dead leader is lost, and its link breaks no second time.
+func TestBackupBeginsAgainWhenLeadersChange(t *testing.T) {
+	c := startTrio(t, nil)
+	c.create("t", 1, 3, 1, 2)
+	var once sync.Once
+	lost := make(chan struct{})
+	c.net.Filter(func(_, to int32, m peer.Message) time.Duration {
+		if r, ok := m.(*peer.Replication); ok && to == 3 && len(r.BackupRequests) > 0 {
+			once.Do(func() {
+				r.BackupRequests = nil
+				close(lost)
+			})
+		}
+		return 0
+	})
+	taken := make(chan error, 1)
+	go func() {
+		image, err := c.node(1).core.Image(t.Context())
+		if err == nil {
+			image.Close()
+		}
+		taken <- err
+	}()
+	<-lost
+	c.create("other", 1, 1, 2, 3)
+	if err := <-taken; err != nil {
+		t.Error(err)
+	}
+}
+
 func TestRestoredClusterBeginsANewLife(t *testing.T) {
 	c := startTxnTrio(t, nil)
 	x := c.producer(txnProtocols[1], "pay")

@@ -66,13 +66,16 @@ func (m *Image) attempt() error {
 	if err := m.plan(before); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancelCause(m.ctx)
+	defer cancel(nil)
+	go m.s.watchLeaders(ctx, before, cancel)
 	m.size, m.features = 0, nil
 	for step := peer.BackupBegin; step <= peer.BackupRelease; step++ {
 		for _, src := range m.sources {
 			src.ask(step)
 		}
 		for _, src := range m.sources {
-			resp, err := src.await(m.ctx, stepWait)
+			resp, err := src.await(ctx, stepWait)
 			if err != nil {
 				return err
 			}
@@ -88,6 +91,16 @@ func (m *Image) attempt() error {
 		return errChanged
 	}
 	return nil
+}
+
+// watchLeaders cancels an attempt that can no longer succeed. A leader whose link was down before the first request
+// never responds, and only its replacement shows that.
+func (s *Service) watchLeaders(ctx context.Context, before *cluster.View, cancel context.CancelCauseFunc) {
+	for clock.SleepUnless(s.c.Clock, retryEvery, ctx.Done()) {
+		if now := s.c.View(); now != before && !maps.Equal(leaderEpochs(before), leaderEpochs(now)) {
+			cancel(errChanged)
+		}
+	}
 }
 
 func (m *Image) currentView() (*cluster.View, error) {

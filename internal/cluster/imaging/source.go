@@ -48,7 +48,7 @@ func (src *source) await(ctx context.Context, limit time.Duration) (resp peer.Ba
 	case <-late:
 		resp.Failure = fmt.Sprintf("no response within %v", limit)
 	case <-ctx.Done():
-		return resp, ctx.Err()
+		return resp, context.Cause(ctx)
 	}
 	if resp.Failure != "" {
 		return resp, fmt.Errorf("node %d: %s", src.node, resp.Failure)
