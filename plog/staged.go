@@ -19,7 +19,7 @@ const (
 	stagedLoadMax = 3 << 20
 
 	// bufferedBytesMax bounds the appends that all logs together have not written to their segment files yet.
-	bufferedBytesMax = 4 << 20
+	bufferedBytesMax = 3 << 20
 
 	stageShift = 11 // of the smallest buffer
 )
