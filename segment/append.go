@@ -191,7 +191,7 @@ func (s *Segment) reserve(end int64) error {
 	err := s.w.f.Allocate(to)
 	if err == nil {
 		s.w.reserved, s.w.step = to, min(2*step, reserveMax)
-		s.w.firm = s.o.Buffers != nil && s.keepsReservations()
+		s.w.firm = s.o.Buffers != nil && vfs.Reserved(s.o.FS, s.dir, s.w.f)
 		return nil
 	}
 	if vfs.IsNoSpace(err) {

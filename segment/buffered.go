@@ -12,7 +12,8 @@ import (
 
 // A write call costs several times as much as copying a small batch. Where something else makes appends durable, an
 // active segment may therefore keep its last ones in memory and write them together. They count as published: whatever
-// reads, flushes or cuts the file writes them first. Only bytes whose blocks are reserved are kept so.
+// reads, flushes or cuts the file writes them first. Only bytes whose blocks are reserved are kept so: a full
+// disk must not reject a batch that was acknowledged.
 
 const (
 	blockLen         = 4 << 10
@@ -73,13 +74,6 @@ func (s *Segment) Buffer(on bool) { s.w.buffer = on && s.o.Buffers != nil }
 func (s *Segment) mayBuffer(n int) bool {
 	w := &s.w
 	return w.buffer && w.firm && !w.torn && !w.exact && n <= bufferedBatchMax && w.end > 0 && w.end+int64(n) <= w.reserved
-}
-
-// keepsReservations is false for file systems that copy on write or reserve nothing. On those a full disk would reject
-// a batch that was acknowledged, and take its partition offline.
-func (s *Segment) keepsReservations() bool {
-	kind, _ := s.o.FS.Kind(s.dir) // an unknown one does not
-	return kind == "ext4" || kind == "xfs" || kind == "tmpfs" || kind == "mem"
 }
 
 // keepInMemory adds v to the buffered bytes, which it writes first if there is no room. Without kept, none are left.

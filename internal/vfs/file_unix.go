@@ -20,7 +20,11 @@ type osFile struct {
 	id   fileID
 
 	flushed flushState
+
+	allocated bool // the last Allocate has reserved blocks
 }
+
+func (f *osFile) reserved() bool { return f.allocated }
 
 // fileID identifies a file whatever its name.
 type fileID struct{ dev, ino uint64 }

@@ -26,6 +26,7 @@ func (f *osFile) Allocate(size int64) error {
 		return nil
 	}
 	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, 0, size) })
+	f.allocated = err == nil
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.ENOSYS) {
 		return pathErr("allocate", f.name, err)
 	}

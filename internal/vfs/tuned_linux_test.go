@@ -62,6 +62,22 @@ func TestOSAllocateKeepsTheLength(t *testing.T) {
 	wantErr(t, f.Allocate(-1), syscall.EINVAL)
 }
 
+// Files in /proc stand for those of ext3, which calls itself ext4 and reserves nothing.
+func TestReservedNeedsARealReservation(t *testing.T) {
+	ext4 := NewMem()
+	ext4.SetKind("ext4")
+	for name, want := range map[string]bool{path.Join(t.TempDir(), "f"): true, "/proc/self/comm": false} {
+		for _, fs := range []FS{OS(), Inject(OS())} {
+			f, err := fs.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+			must(t, err)
+			if must(t, f.Allocate(1<<20)); Reserved(ext4, "/", f) != want {
+				t.Errorf("%s in a %T: want %v", name, fs, want)
+			}
+			must(t, f.Close())
+		}
+	}
+}
+
 // The last page of a file is dropped although the file ends inside it, whatever the size of a page.
 func TestOSPartialPages(t *testing.T) {
 	page := os.Getpagesize()
