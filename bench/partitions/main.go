@@ -29,7 +29,7 @@ var (
 	only   = flag.String("rows", "", "regular expression for rows: "+rowNames())
 	rounds = flag.Int("rounds", 3, "of each figure that a target needs; the others are taken once")
 	turn   = flag.Duration("turn", 3*time.Second, "of one load")
-	warm   = flag.Duration("warm", 40*time.Second, "of load before Kafka is measured; twice as long for three nodes")
+	warm   = flag.Duration("warm", 100*time.Second, "of load before Kafka is measured; twice as long for three nodes")
 )
 
 func main() {
