@@ -48,8 +48,9 @@ gc 123 4000000000 threads 3 mutex profile 0
 log *slog.defaultHandler 3 true
 `
 		help = `metrics and profiles are not linked into this program; add import _ "sekali/broker" to it` + "\n"
-		bare = "/metrics 501\n" + help + "/debug/pprof/heap 501\n" + help
-		full = "/metrics 200\nsekali_request_panics_total 0\n/debug/pprof/heap 200\n"
+		bare = "/metrics 501\n" + help + "/debug/pprof/heap?seconds=1 501\n" + help
+		full = "/metrics 200\nsekali_request_panics_total 0\n/debug/pprof/heap?seconds=1 200\n" +
+			"attachment; filename=\"heap-delta\"\n"
 	)
 	for _, c := range []struct{ files, routes, admin string }{
 		{"root.go", "", bare},

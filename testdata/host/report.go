@@ -33,7 +33,7 @@ func main() {
 }
 
 func probe(admin string) {
-	for _, path := range []string{"/healthz", "/console", "/metrics", "/debug/pprof/heap"} {
+	for _, path := range []string{"/healthz", "/console", "/metrics", "/debug/pprof/heap?seconds=1"} {
 		resp, err := http.Get("http://" + admin + path)
 		if err != nil {
 			log.Fatal(err)
@@ -43,6 +43,9 @@ func probe(admin string) {
 			log.Fatal(err)
 		}
 		fmt.Println(path, resp.StatusCode)
+		if file := resp.Header.Get("Content-Disposition"); file != "" {
+			fmt.Println(file)
+		}
 		for line := range strings.Lines(string(body)) {
 			if strings.HasPrefix(line, "sekali_request_panics_total") || resp.StatusCode != http.StatusOK {
 				fmt.Print(line)
