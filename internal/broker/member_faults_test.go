@@ -176,17 +176,8 @@ func TestLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
 	c := startNodes(t, 4, nil)
 	c.create("t", 1, 1, 2, 3)
 	c.stop(3)
-	var records []*kgo.Record
-	for i := range 100 {
-		records = append(records, kgo.StringRecord(strconv.Itoa(i)))
-	}
-	producer := c.client(kgo.DefaultProduceTopic("t"), kgo.ManualFlushing())
-	for _, r := range records {
-		producer.Produce(t.Context(), r, nil)
-	}
-	if err := producer.Flush(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	// A client library may send a part of its records before it has placed the rest, even with manual flushing.
+	acknowledged(t, c.node(1).dial(), rawclient.Produce(12, "t", 0, rawclient.Batch(0, 7, 0, 0, 100, 0)), 0)
 	req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
 		Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 50}}}}}
 	if got := call[*kmsg.DeleteRecordsResponse](t, c.node(1).dial(), req).Topics[0].Partitions[0]; got.LowWatermark != 50 {
@@ -199,8 +190,11 @@ func TestLogThatBeginsInsideABatchOnEveryLeader(t *testing.T) {
 		c.leadWith(id)
 		conn := c.node(id).dial()
 		stored := batches(t, fetched(t, conn, rawclient.Fetch(12, "t", 0, 50)).RecordBatches)
-		if got := offsetAt(t, conn, 7, earliestOffset); got.Offset != 50 || len(stored) != 1 || stored[0].BaseOffset() != 0 {
+		if got := offsetAt(t, conn, 7, earliestOffset); got.Offset != 50 || len(stored) != 1 {
 			t.Fatalf("node %d: earliest %+v, %d batches", id, got, len(stored))
+		}
+		if base := stored[0].BaseOffset(); base != 0 {
+			t.Fatalf("node %d: the batch begins at %d", id, base)
 		}
 		wantError(t, "fetch", fetched(t, conn, rawclient.Fetch(12, "t", 0, 49)).ErrorCode, kerr.OffsetOutOfRange)
 		wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 50, 100)
