@@ -171,16 +171,22 @@ func (l *Log) lagging() (*segment.Segment, int64) {
 	return l.staging.seg, l.durable
 }
 
-// StartFiles begins the write-back that SyncFiles will wait for. An error takes the log offline.
-func (l *Log) StartFiles() {
+// StartFiles begins write-back that SyncFiles will wait for: of n bytes, no more than most, from a position of the
+// segment on. A next call can go on at to. An error takes the log offline.
+func (l *Log) StartFiles(from, most int64) (to, n int64) {
 	l.filing.Lock()
 	defer l.filing.Unlock()
-	if s, _ := l.lagging(); s != nil {
-		defer s.Unpin()
-		if err := s.StartWrite(s.Synced(), s.Size()); err != nil {
-			_ = l.fail("flush", err) // SyncFiles returns it
-		}
+	s, _ := l.lagging()
+	if s == nil {
+		return from, 0
 	}
+	defer s.Unpin()
+	from = max(from, s.Synced())
+	n = max(min(most, s.Size()-from), 0)
+	if err := s.StartWrite(from, from+n); err != nil {
+		_ = l.fail("flush", err) // SyncFiles returns it
+	}
+	return from + n, n
 }
 
 // SyncFiles flushes the bytes that rounds have offered before the call in their segment file. Any goroutine. After an

@@ -32,6 +32,7 @@ func (s *Store) close() error {
 		s.cl.end()
 	}
 	close(s.stop)
+	s.wal.endPause()
 	s.admin.Lock() // an administrative call at work ends first
 	defer s.admin.Unlock()
 	s.mu.Lock() // and no reopening begins after this

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,9 +16,8 @@ const (
 	// WALBytesDefault is the size of the ring where Config.WALBytes is 0.
 	WALBytesDefault = 128 << 20
 
-	walAge    = 30 * time.Second // segment files are flushed this long after a round at the latest
-	walRetry  = 5 * time.Second  // after a checkpoint that failed
-	walAtOnce = 64               // segment files whose write-back is under way
+	walAge   = 30 * time.Second // a checkpoint begins this long after a round at the latest
+	walRetry = 5 * time.Second  // after a checkpoint that failed
 
 	// A log flushes its own file if it has more than walAloneMax bytes after walAloneRounds rounds without another log.
 	walAloneMax    = 32 << 10
@@ -32,6 +30,9 @@ type writeAhead struct {
 	s    *Store
 	ring atomic.Pointer[wal.Ring] // nil: there is none
 	wake chan struct{}            // of one place: a checkpoint is due
+
+	resumeAt atomic.Int64  // the ring's used bytes that end the pause of a checkpoint; 0: it does not pause
+	resume   chan struct{} // of one place: they are reached
 
 	// files is held while entries are replayed, and while any stop counting: a replay must not write what was voided
 	// under its hands. Nothing of plog is locked under it.
@@ -50,7 +51,8 @@ type writeAhead struct {
 }
 
 func (w *writeAhead) init(s *Store) {
-	w.s, w.wake, w.owners = s, make(chan struct{}, 1), map[wal.Key]*part{}
+	w.s, w.owners = s, map[wal.Key]*part{}
+	w.wake, w.resume = make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
 // WALStats describes the write-ahead log.
@@ -114,9 +116,11 @@ func (w *writeAhead) append(r *wal.Ring, entries []wal.Entry) (n int) {
 		w.rounds.Add(1)
 		w.bytes.Add(int64(bytes))
 	}
-	if u := r.Usage(); u.Used >= u.Size/2 || err != nil {
+	u := r.Usage()
+	if u.Used >= u.Size/2 || err != nil {
 		w.hasten()
 	}
+	w.filled(u.Used)
 	return n
 }
 
@@ -177,25 +181,7 @@ func (w *writeAhead) checkpointIfDue() {
 // meanwhile. The pages of a log that is down may only look clean (I15): its entries are replayed instead.
 func (w *writeAhead) checkpoint(r *wal.Ring) error {
 	head, keys := r.Head()
-	var down []*part
-	for some := range slices.Chunk(keys, walAtOnce) {
-		parts, logs := make([]*part, len(some)), make([]*plog.Log, len(some))
-		for i, k := range some {
-			if parts[i] = w.owner(k); parts[i] != nil {
-				logs[i] = parts[i].log.Load()
-			}
-			if logs[i] != nil {
-				logs[i].StartFiles()
-			}
-		}
-		inParallel(len(some), w.s.choreWorkers(), func(i int) bool {
-			if logs[i] != nil && logs[i].SyncFiles() == nil {
-				parts[i] = nil
-			}
-			return true
-		})
-		down = append(down, slices.DeleteFunc(parts, func(p *part) bool { return p == nil })...)
-	}
+	down := w.flushFiles(r, keys)
 	w.files.Lock()
 	defer w.files.Unlock()
 	if err := w.restore(down...); err != nil {

@@ -50,7 +50,7 @@ var walPlants = []walPlant{
 	{"a replay writes into a new topic of the same name", "store TestWALOfAReusedName",
 		edit{"store/walopen.go", "dirs[wal.Key{Topic: id,", "if ON { id = k.Topic }\ndirs[wal.Key{Topic: id,"}},
 	{"the tail passes pages that are not flushed", "store TestWALFullFallsBackAndRecovers",
-		edit{"store/wal.go", "logs[i].SyncFiles() == nil", "(ON || logs[i].SyncFiles() == nil)"}},
+		edit{"store/walflush.go", "logs[i].SyncFiles() == nil", "(ON || logs[i].SyncFiles() == nil)"}},
 	{"a new segment goes through the ring", "store TestWALOverRolls",
 		edit{"plog/staged.go", "len(r.sealed) == 0 && !r.dir", "(ON || len(r.sealed) == 0 && !r.dir)"}},
 	{"the tail passes a segment whose flush failed", "store TestWALFailedFlushOfASegment",
