@@ -164,7 +164,6 @@ func (w *writeAhead) checkpointIfDue() {
 	case u.Open && u.Used < u.Size/2 && now-w.since.Load() < int64(walAge):
 		return
 	}
-	w.since.Store(now)
 	err := w.checkpoint(r)
 	if err == nil && w.inherited {
 		err = w.renew()
@@ -181,7 +180,8 @@ func (w *writeAhead) checkpointIfDue() {
 // meanwhile. The pages of a log that is down may only look clean (I15): its entries are replayed instead.
 func (w *writeAhead) checkpoint(r *wal.Ring) error {
 	head, keys := r.Head()
-	down := w.flushFiles(r, keys)
+	now := w.s.c.Clock.Mono()
+	down := w.flushFiles(keys, w.newPace(r, now-time.Duration(w.since.Swap(int64(now)))))
 	w.files.Lock()
 	defer w.files.Unlock()
 	if err := w.restore(down...); err != nil {

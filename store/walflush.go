@@ -18,10 +18,15 @@ const (
 	walPieceMax   = 2 << 20
 	walPause      = 20 * time.Millisecond
 	walPausesMax  = 2 * time.Second // of one checkpoint, about
+
+	// Each piece delays the writes that meet it. If the ring took walSlowFill to fill, the load is light, and fewer and
+	// larger pieces keep those writes below one in a hundred. A heavy load is served better by small ones.
+	walSlowFill   = 3 * time.Second
+	walSlowPieces = 4 // that are written as one
 )
 
 // flushFiles flushes the segment files of some partitions, and returns those whose logs are down.
-func (w *writeAhead) flushFiles(r *wal.Ring, keys []wal.Key) (down []*part) {
+func (w *writeAhead) flushFiles(keys []wal.Key, pace *checkpointPace) (down []*part) {
 	var parts []*part // whose write-back has begun
 	var logs []*plog.Log
 	flush := func() {
@@ -34,7 +39,6 @@ func (w *writeAhead) flushFiles(r *wal.Ring, keys []wal.Key) (down []*part) {
 		down = append(down, slices.DeleteFunc(parts, func(p *part) bool { return p == nil })...)
 		parts, logs = parts[:0], logs[:0]
 	}
-	pace := w.newPace(r)
 	for _, k := range keys {
 		p := w.owner(k)
 		if p == nil {
@@ -64,10 +68,14 @@ type checkpointPace struct {
 	done  int64 // bytes whose write-back has begun
 }
 
-func (w *writeAhead) newPace(r *wal.Ring) checkpointPace {
+// newPace is for a checkpoint that begins so long after the one before.
+func (w *writeAhead) newPace(r *wal.Ring, after time.Duration) *checkpointPace {
 	u := r.Usage()
 	piece := min(max(u.Size/walPieceShare, wal.BlockBytes), walPieceMax)
-	return checkpointPace{w: w, ring: r, began: u, piece: piece, total: max(u.Used+u.Used/4, piece)}
+	if after >= walSlowFill {
+		piece *= walSlowPieces
+	}
+	return &checkpointPace{w: w, ring: r, began: u, piece: piece, total: max(u.Used+u.Used/4, piece)}
 }
 
 // startFiles begins the write-back of a log. Before each pause it calls flush.

@@ -44,14 +44,15 @@ type pacedNode struct {
 
 func pacedValue(i int) string { return fmt.Sprint(i, strings.Repeat("x", wal.BlockBytes-200)) }
 
-// startPaced returns during the first pause of the first checkpoint.
-func startPaced(t *testing.T) *pacedNode {
+// startPaced returns during the first pause of the first checkpoint, which begins so long after the start.
+func startPaced(t *testing.T, after time.Duration) *pacedNode {
 	n := &pacedNode{t: t, mem: vfs.NewMem()}
 	n.faults = vfs.Inject(n.mem)
 	n.node = mustStart(t, n.faults, func(c *Config) {
 		c.WAL, c.WALBytes, c.Clock = true, pacedRing, heldClock{c.Clock, &n.pauseEnds}
 	})
 	n.create(t, "t", pacedPartitions, nil)
+	n.clk.Advance(after)
 	for n.s.WAL().Used < pacedRing/2 {
 		n.write()
 	}
@@ -100,7 +101,7 @@ func (n *pacedNode) survivesPowerCut() {
 }
 
 func TestCheckpointKeepsPaceWithTheRing(t *testing.T) {
-	n := startPaced(t)
+	n := startPaced(t, 0)
 	pieces := n.faults.Add(vfs.Rule{Op: "startwriteback"})
 	began := n.count
 	for n.paused() {
@@ -120,22 +121,22 @@ func TestCheckpointKeepsPaceWithTheRing(t *testing.T) {
 	n.survivesPowerCut()
 }
 
+// Nearly half of the ring has to be written, in pieces of a 64th, or of a 16th after a light load.
 func TestCheckpointOfAnIdleRingEnds(t *testing.T) {
-	n := startPaced(t)
-	began := n.clk.Mono()
-	for n.paused() {
-		n.clk.Advance(walPause)
+	for after, want := range map[time.Duration]int{0: 31, walSlowFill: 7} {
+		n, pauses := startPaced(t, after), 0
+		for ; n.paused(); pauses++ {
+			n.clk.Advance(walPause)
+		}
+		equal(t, "pauses", pauses, want)
+		equal(t, "bytes left in the ring", n.s.WAL().Used, 0)
+		n.survivesPowerCut()
 	}
-	if took := n.clk.Mono() - began; took > walPausesMax {
-		t.Errorf("it paused for %v", took)
-	}
-	equal(t, "bytes left in the ring", n.s.WAL().Used, 0)
-	n.survivesPowerCut()
 }
 
 func TestPowerCutDuringACheckpoint(t *testing.T) {
 	for rounds, ended := 0, false; !ended; rounds += 7 {
-		n := startPaced(t)
+		n := startPaced(t, 0)
 		for i := 0; i < rounds && n.paused(); i++ {
 			n.write()
 		}
