@@ -42,6 +42,9 @@ func startBroker(ctx context.Context, s setup, name string) (b *broker, err erro
 	if s.traced {
 		program = traced(program, s.slow)
 	}
+	if *cpus != "" {
+		program = confined(program, *cpus)
+	}
 	b = &broker{program: name}
 	if b.home, err = os.MkdirTemp(*dir, name); err != nil {
 		return nil, err
@@ -53,6 +56,14 @@ func startBroker(ctx context.Context, s setup, name string) (b *broker, err erro
 }
 
 func (b *broker) close() error { return errors.Join(b.Close(), os.RemoveAll(b.home)) }
+
+// confined runs a program on some processors only.
+func confined(program localcluster.Program, cpus string) localcluster.Program {
+	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+		command, err := program(c, n)
+		return append([]string{"taskset", "-c", cpus}, command...), err
+	}
+}
 
 // flushSyscalls are the calls that wait for the device. Kafka flushes its indexes with msync.
 const flushSyscalls = "fsync,fdatasync,syncfs,msync"

@@ -25,6 +25,7 @@ var (
 	before = flag.String("baseline", "", "another build for the side baseline; default: the daemon with sekali.wal=false")
 	kafka  = flag.String("kafka", "compat/kafka", "the folder whose libraries.sh fetches Apache Kafka")
 	dir    = flag.String("dir", "", "where data are kept meanwhile, on a disk; default: the temporary directory")
+	cpus   = flag.String("cpus", "", "the processors of every broker, as for taskset -c; default: those of the clients")
 	sides  = flag.String("sides", strings.Join(allSides, ","), "what to measure")
 	only   = flag.String("rows", "", "regular expression for rows: "+rowNames())
 	rounds = flag.Int("rounds", 3, "of each figure that a target needs; the others are taken once")
@@ -66,6 +67,9 @@ func run(ctx context.Context) (met bool, err error) {
 		rest = rest[n:]
 	}
 	command := fmt.Sprintf("make bench-partitions ARGS='-rounds %d -turn %v -warm %v'", *rounds, *turn, *warm)
+	if *cpus != "" {
+		command = strings.TrimSuffix(command, "'") + " -cpus " + *cpus + "'"
+	}
 	return printTables(os.Stdout, goal.NewRun(command, *binary, judge(found)), chosen, found), cmp.Or(ctx.Err(), err)
 }
 

@@ -20,6 +20,7 @@ import (
 // The units of the figures, in the order of the table. A turn is a write or a transaction.
 const (
 	turnsPerSecond = "turns/s"
+	tailLatency    = "ms at p99.9"
 	cpuPerTurn     = "server CPU µs/turn"
 	compiling      = "% of a core in the JIT compiler"
 	flushesPerTxn  = "flush calls/transaction"
@@ -32,7 +33,7 @@ const (
 )
 
 var units = []string{
-	turnsPerSecond, cpuPerTurn, compiling, flushesPerTxn, megabytes, amplification,
+	turnsPerSecond, tailLatency, cpuPerTurn, compiling, flushesPerTxn, megabytes, amplification,
 	startFull, startEmpty, resident, anonymous,
 }
 
@@ -42,7 +43,7 @@ func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]float64{turnsPerSecond: got.TurnsPS}
+	values := map[string]float64{turnsPerSecond: got.TurnsPS, tailLatency: got.Latency.P999}
 	if compiled > 0 {
 		values[compiling] = 100 * max(b.compilerSeconds()-compiled, 0) / time.Since(began).Seconds()
 	}
