@@ -19,6 +19,8 @@ import (
 	"sekali/auth"
 	"sekali/internal/front"
 	"sekali/internal/twophase"
+	"sekali/internal/vfs"
+	"sekali/internal/wal"
 )
 
 var frontWindow = map[string]string{"sekali.dedup.window.ms": "3600000"}
@@ -333,6 +335,36 @@ func TestFrontWriterOutlivesATimeout(t *testing.T) {
 		err = w.Transact(ctx, txAppend(ctx, "t", "quick"))
 	}
 	frontWantValues(t, c, "t", "quick")
+}
+
+// A commit that meets the abort of its transaction by somebody else has certainly not happened.
+func TestFrontCommitDuringAnAbortIsFenced(t *testing.T) {
+	faults := vfs.Inject(vfs.NewMem())
+	n := start(t, func(c *Config) { frontConfig(c); c.Store.FS, c.Store.WAL = faults, true })
+	ctx, c := frontContext(t), n.Front().As(front.Owner)
+	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+	w, err := c.Writer(ctx, "w", time.Minute)
+	frontWant(t, "writer", err, nil)
+	aborting, replaced := make(chan struct{}), make(chan error, 1)
+	frontWant(t, "the transaction", w.Transact(ctx, func(tx *front.Tx) error {
+		frontWant(t, "append", txAppend(ctx, "t", "old")(tx), nil)
+		faults.Add(vfs.Rule{Op: "datasync", Match: wal.RingFile, Nth: 1, Do: func() {
+			close(aborting)
+			time.Sleep(200 * time.Millisecond)
+		}})
+		go func() {
+			_, err := c.Writer(ctx, "w", time.Minute)
+			replaced <- err
+		}()
+		select {
+		case <-aborting:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}), front.ErrFenced)
+	frontWant(t, "the next writer", <-replaced, nil)
+	frontWantValues(t, c, "t")
 }
 
 func TestFrontPendingWithoutWaiting(t *testing.T) {

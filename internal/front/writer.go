@@ -203,8 +203,7 @@ func (w *Writer) end(ctx context.Context, commit bool) (uncertain bool, _ *Error
 			}
 			return w.key.error(resp.ErrorCode)
 		})
-		// While an earlier attempt's markers are written, a repeat meets a concurrent transaction.
-		uncertain = uncertain || mayHaveHappened(err) || err.hasCode(kerr.ConcurrentTransactions)
+		uncertain = uncertain || mayHaveHappened(err)
 		return err
 	})
 	if w.owed = nil; err.is(ErrFenced) {
