@@ -20,7 +20,6 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
-	"sekali/internal/wal"
 )
 
 var frontWindow = map[string]string{"sekali.dedup.window.ms": "3600000"}
@@ -348,7 +347,7 @@ func TestFrontCommitDuringAnAbortIsFenced(t *testing.T) {
 	aborting, replaced := make(chan struct{}), make(chan error, 1)
 	frontWant(t, "the transaction", w.Transact(ctx, func(tx *front.Tx) error {
 		frontWant(t, "append", txAppend(ctx, "t", "old")(tx), nil)
-		faults.Add(vfs.Rule{Op: "datasync", Match: wal.RingFile, Nth: 1, Do: func() {
+		faults.Add(vfs.Rule{Op: "datasync", Match: "*.ring", Nth: 1, Do: func() {
 			close(aborting)
 			time.Sleep(200 * time.Millisecond)
 		}})
