@@ -20,7 +20,7 @@ const (
 	walPausesMax  = 2 * time.Second // of one checkpoint, about
 
 	// Each piece delays the writes that meet it. If the ring took walSlowFill to fill, the load is light, and fewer and
-	// larger pieces keep those writes below one in a hundred. A heavy load is served better by small ones.
+	// larger pieces delay fewer writes, each for longer. A heavy load is served better by small ones.
 	walSlowFill   = 3 * time.Second
 	walSlowPieces = 4 // that are written as one
 )
