@@ -11,6 +11,58 @@ type guard struct {
 	epoch  int16
 }
 
+// guardSet holds the guards of a Map by PID. A guard mostly lives for one request, so there is seldom a second one, and
+// the first needs no map.
+type guardSet struct {
+	n     int
+	pid   int64
+	first guard // id 0: none
+	more  map[int64]guard
+}
+
+func (s *guardSet) get(pid int64) (g guard, ok bool) {
+	if s.first.id != 0 && s.pid == pid {
+		return s.first, true
+	}
+	if s.anyMore() {
+		g, ok = s.more[pid]
+	}
+	return g, ok
+}
+
+// anyMore spares a look at the map.
+func (s *guardSet) anyMore() bool { return s.n > 1 || s.n == 1 && s.first.id == 0 }
+
+// put replaces the guard of a PID. Beyond guardsMax another one is forgotten, which costs its owner another question.
+func (s *guardSet) put(pid int64, g guard) {
+	s.remove(pid)
+	if s.n >= guardsMax {
+		for other := range s.more {
+			s.remove(other)
+			break
+		}
+	}
+	s.n++
+	switch {
+	case s.first.id == 0:
+		s.pid, s.first = pid, g
+	case s.more == nil:
+		s.more = map[int64]guard{pid: g}
+	default:
+		s.more[pid] = g
+	}
+}
+
+func (s *guardSet) remove(pid int64) {
+	if s.first.id != 0 && s.pid == pid {
+		s.first = guard{}
+		s.n--
+	} else if _, ok := s.get(pid); ok {
+		delete(s.more, pid)
+		s.n--
+	}
+}
+
 // mapsMade numbers the Maps of the process. A guard carries the number of its Map, so that one given out before a
 // partition was reopened is never valid afterwards.
 var mapsMade atomic.Uint64
@@ -20,7 +72,7 @@ func newGuards() uint64 { return mapsMade.Add(1) << 40 }
 
 // verified reports whether the batch holds the guard of its PID; if not, it returns the guard it may come back with.
 func (m *Map) verified(b *Batch) (uint64, bool) {
-	g, ok := m.guards[b.PID]
+	g, ok := m.guards.get(b.PID)
 	if ok && b.Guard == g.id {
 		return g.id, true
 	}
@@ -28,20 +80,19 @@ func (m *Map) verified(b *Batch) (uint64, bool) {
 	case !ok:
 		m.made++
 		g = guard{id: m.made, lowest: b.FirstSeq, epoch: b.Epoch}
-		m.spareGuard()
 	case b.Epoch > g.epoch:
 		g.epoch, g.lowest = b.Epoch, b.FirstSeq
 	case b.Epoch == g.epoch && (g.lowest == noSequence || m.seq.after(b.FirstSeq, g.lowest)):
 		g.lowest = b.FirstSeq
 	}
 	g.touch = max(m.now, tenths(b.Touch))
-	m.guards[b.PID] = g
+	m.guards.put(b.PID, g)
 	return g.id, false
 }
 
 // Void makes the guard of a PID void, as a marker does: for one that need not be written a second time. A batch
 // verified before it must not open a transaction behind it.
-func (m *Map) Void(pid int64) { delete(m.guards, pid) }
+func (m *Map) Void(pid int64) { m.guards.remove(pid) }
 
 // Doubt says that the coordinator may not know of the transaction that a producer has open here: its next batch, also
 // one that is stored, needs a guard. Without an open transaction nothing changes.
@@ -51,7 +102,7 @@ func (m *Map) Doubt(pid int64) {
 			m.doubts = map[int64]struct{}{}
 		}
 		m.doubts[pid] = struct{}{}
-		delete(m.guards, pid)
+		m.guards.remove(pid)
 	}
 }
 
@@ -61,35 +112,25 @@ func (m *Map) doubted(pid int64) bool {
 }
 
 // VoidAll makes all guards void.
-func (m *Map) VoidAll() { clear(m.guards) }
+func (m *Map) VoidAll() { m.guards = guardSet{} }
 
 // overtakes reports whether a batch of lower sequence of the same PID and epoch still waits for its verification. The
 // higher one must not become the first of an unknown producer before it.
 func (m *Map) overtakes(b *Batch) bool {
-	g, ok := m.guards[b.PID]
+	g, ok := m.guards.get(b.PID)
 	return ok && b.FirstSeq != noSequence && g.epoch == b.Epoch && g.lowest != noSequence &&
 		m.seq.after(g.lowest, b.FirstSeq)
 }
 
-// spareGuard makes room for one more guard. A guard that is forgotten costs its owner another question, nothing else.
-func (m *Map) spareGuard() {
-	if m.guards == nil {
-		m.guards = map[int64]guard{}
-	}
-	if len(m.guards) < guardsMax {
-		return
-	}
-	for pid := range m.guards {
-		delete(m.guards, pid)
-		return
-	}
-}
-
 // expireGuards forgets verifications that were begun as long ago as producers are kept.
 func (m *Map) expireGuards() {
-	for pid, g := range m.guards {
-		if int64(m.now)-int64(g.touch) >= int64(m.expire) {
-			delete(m.guards, pid)
+	expire := func(pid int64, g guard) {
+		if g.id != 0 && int64(m.now)-int64(g.touch) >= int64(m.expire) {
+			m.guards.remove(pid)
 		}
+	}
+	expire(m.guards.pid, m.guards.first)
+	for pid, g := range m.guards.more {
+		expire(pid, g)
 	}
 }

@@ -19,13 +19,13 @@ type Map struct {
 	gen     uint32 // of the last Begin
 	now     int32  // latest clock reading any call brought, in tenths of a second
 
-	seen   int64  // PID of the last Check that found its producer
+	seen   int64  // PID that find last found
 	seenNo uint32 // and its number + 1; 0: none. It may be out of date: the entry tells
 
 	chunks []chunk
 	small  small
 	txns   txns
-	guards map[int64]guard
+	guards guardSet
 	doubts map[int64]struct{} // producers whose open transaction here the coordinator may not know
 	made   uint64             // of the last guard
 
@@ -91,11 +91,10 @@ func (m *Map) Evicted() (n int, early bool) {
 // state: all it may leave is the guard of a verification. Answers that say "this data is in the log" (Duplicate,
 // DuplicateOld) wait until it is durable up to Stamp.Last or Seek.Until (D3).
 func (m *Map) Check(b *Batch) Decision {
-	no, e := m.lookup(b.PID, hash(b.PID))
+	e := m.find(b.PID)
 	if e == nil {
 		return m.checkUnknown(b)
 	}
-	m.seen, m.seenNo = b.PID, no+1
 	if b.Epoch < e.epoch {
 		return Decision{Verdict: Fenced}
 	}
@@ -234,7 +233,7 @@ func (m *Map) append(e *entry, b *Batch, at At, raised bool) {
 		e.last[0] = at.Last
 	}
 	if b.Txn && (raised || e.txn == 0) {
-		delete(m.guards, b.PID)
+		m.guards.remove(b.PID)
 	}
 	if b.Txn && e.txn == 0 {
 		e.txn = m.txns.begin(b.PID, at.Base, at.Pos)
@@ -262,7 +261,18 @@ func (m *Map) obtain(pid int64) (no uint32, e *entry, created bool) {
 	return no, e, false
 }
 
-// recall returns what the last Check found, if it was this PID and is still there: Commit mostly follows its Check.
+// find is lookup for a PID that is mostly asked for again next.
+func (m *Map) find(pid int64) *entry {
+	no, e := m.recall(pid)
+	if e == nil {
+		if no, e = m.lookup(pid, hash(pid)); e != nil {
+			m.seen, m.seenNo = pid, no+1
+		}
+	}
+	return e
+}
+
+// recall returns what find last found, if it was this PID and is still there.
 func (m *Map) recall(pid int64) (uint32, *entry) {
 	if m.seenNo == 0 || m.seen != pid {
 		return 0, nil

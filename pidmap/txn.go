@@ -162,7 +162,7 @@ func (m *Map) Locate(offset, pos int64) {
 // and ErrFull. A marker of a PID without an open transaction is written too (it uses an offset) but enters no index and
 // moves no watermark.
 func (m *Map) CheckMarker(k *Marker) (Ended, error) {
-	_, e := m.lookup(k.PID, hash(k.PID))
+	e := m.find(k.PID)
 	if e == nil && m.full() {
 		return Ended{}, ErrFull
 	}
@@ -214,7 +214,7 @@ func (m *Map) ReplayMarker(k *Marker, at At) Ended {
 		m.txns.end(e.txn, at.Last)
 		e.txn = 0
 	}
-	delete(m.guards, k.PID)
+	m.guards.remove(k.PID)
 	delete(m.doubts, k.PID)
 	m.lower(no, e)
 	return d

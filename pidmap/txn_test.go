@@ -318,8 +318,8 @@ func TestGuardsAreBounded(t *testing.T) {
 			t.Fatal("accepted unverified")
 		}
 	}
-	if len(p.guards) != guardsMax || p.Len() != 0 {
-		t.Fatalf("%d guards, %d producers", len(p.guards), p.Len())
+	if p.guards.n != guardsMax || p.Len() != 0 {
+		t.Fatalf("%d guards, %d producers", p.guards.n, p.Len())
 	}
 }
 
