@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"sekali/coord"
@@ -26,6 +27,8 @@ type Batch struct {
 	// Registering: the batch waits for the durable function of AppendTxn, beside its own flush. It is set before the
 	// coordinator is asked.
 	Registering bool
+
+	rejection plog.RejectError // of Err: the first batch of a transaction is rejected once in every partition
 }
 
 // AppendTxn appends transactional batches of one producer to different partitions. A batch that its log takes for the
@@ -58,9 +61,9 @@ func (e *Engine) AppendTxn(in coord.Part, add bool, bs []*Batch, durable func(*k
 func (e *Engine) appendTogether(bs []*Batch) (left []*Batch) {
 	e.st.Expect()
 	defer e.st.Arrived()
-	for _, b := range bs {
+	for i, b := range bs {
 		if b.append() {
-			left = append(left, b)
+			left = append(slices.Grow(left, len(bs)-i), b)
 		}
 	}
 	return left
@@ -112,6 +115,7 @@ func (e *Engine) admit(in coord.Part, add bool, bs []*Batch, durable func(*kerr.
 
 // append tries one batch; true: the log wants the coordinator asked, and has given a guard.
 func (b *Batch) append() bool {
+	b.In.Rejection = &b.rejection
 	b.Out, b.Err = b.Log.Append(b.In)
 	r, ok := errors.AsType[*plog.RejectError](b.Err)
 	if !ok || r.Decision.Verdict != pidmap.TxnUnverified {

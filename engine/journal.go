@@ -40,10 +40,14 @@ const journalBytes = 1048588
 // waiting is one batch whose flush is waited for.
 type waiting struct {
 	waiter plog.Waiter
+	of     *partition
 	told   bool // the log has said what became of it
 	err    error
 	done   func(error)
 }
+
+// Reached implements plog.Receiver.
+func (w *waiting) Reached(err error) { w.of.tell(w, err) }
 
 // errTooLarge: a batch is larger than the settings of the internal topic or the log allow.
 var errTooLarge = errors.New("engine: batch larger than the internal topic takes")
@@ -121,8 +125,8 @@ func (p *partition) append(
 		written(-1, err)
 		return
 	}
-	w := &waiting{done: done}
-	w.waiter.Fn = func(err error) { p.tell(w, err) }
+	w := &waiting{of: p, done: done}
+	w.waiter.To = w
 	p.mu.Lock()
 	p.queue = append(p.queue, w)
 	p.mu.Unlock()
@@ -142,8 +146,11 @@ func (p *partition) tell(w *waiting, err error) {
 	p.firing = true
 	for len(p.queue) > 0 && p.queue[0].told {
 		head := p.queue[0]
-		p.queue[0] = nil
-		p.queue = p.queue[1:]
+		if p.queue[0] = nil; len(p.queue) == 1 {
+			p.queue = p.queue[:0] // keeps its room
+		} else {
+			p.queue = p.queue[1:]
+		}
 		p.mu.Unlock()
 		head.done(head.err)
 		p.mu.Lock()

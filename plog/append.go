@@ -40,6 +40,8 @@ type AppendIn struct {
 	// With Expect a batch that has anything new is stored only if the log ends at End; else the error is a *MovedError.
 	Expect bool
 	End    int64
+
+	Rejection *RejectError // if set, a *RejectError is stored here instead of being allocated
 }
 
 // AppendOut is what became of a batch. Base and Last are -1 where nothing is known to be stored, Time is -1 unless the
@@ -151,7 +153,7 @@ func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64
 	if p.dedup {
 		d := l.pids.Check(&p.b)
 		if d.Verdict != pidmap.Accept {
-			l.decline(&d, p, out)
+			l.decline(&d, p, in.Rejection, out)
 			return false
 		}
 		out.Unproven = d.Unproven
@@ -207,9 +209,13 @@ func (l *Log) stamp(in *AppendIn, next int64) {
 }
 
 // decline turns a verdict that is not Accept into the answer. A duplicate is answered with the place of its original.
-func (l *Log) decline(d *pidmap.Decision, p *pending, out *AppendOut) {
+func (l *Log) decline(d *pidmap.Decision, p *pending, rejection *RejectError, out *AppendOut) {
 	if d.Verdict != pidmap.Duplicate {
-		out.Err = &RejectError{Decision: *d}
+		if rejection == nil {
+			rejection = new(RejectError)
+		}
+		*rejection = RejectError{Decision: *d}
+		out.Err = rejection
 		return
 	}
 	out.Duplicate = true

@@ -136,7 +136,7 @@ func (l *Log) AfterCommitted(epoch int32, end int64, w *Waiter) {
 	}
 	if err != nil || l.lim.high.Load() >= end {
 		l.mu.Unlock()
-		w.Fn(err)
+		w.fire(err)
 		return
 	}
 	l.arm(&l.waiting, end, w)

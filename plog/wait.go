@@ -12,10 +12,22 @@ import (
 // call Close, Delete, DeleteBefore or Tick.
 type Waiter struct {
 	Fn         func(err error) // nil: reached; else why the log serves no more
+	To         Receiver        // takes the place of Fn if that is nil
 	next, prev *Waiter
 	on         *list
 	at         int64
 	state      atomic.Uint32
+}
+
+// Receiver is Waiter.Fn as a method of what embeds the waiter. Unlike a function value, that needs no allocation.
+type Receiver interface{ Reached(err error) }
+
+func (w *Waiter) fire(err error) {
+	if w.Fn != nil {
+		w.Fn(err)
+	} else {
+		w.To.Reached(err)
+	}
 }
 
 const (
@@ -115,7 +127,7 @@ func fireAll(q list, err error) {
 	for w := q.first; w != nil; {
 		next := w.next
 		w.next = nil
-		w.Fn(err)
+		w.fire(err)
 		w = next
 	}
 }
@@ -131,18 +143,18 @@ func (l *Log) AfterDurable(end int64, w *Waiter) {
 		return
 	}
 	if l.down.Load() == nil && l.lim.high.Load() >= end {
-		w.Fn(nil)
+		w.fire(nil)
 		return
 	}
 	l.mu.Lock()
 	if d := l.down.Load(); d != nil {
 		l.mu.Unlock()
-		w.Fn(d.err)
+		w.fire(d.err)
 		return
 	}
 	if l.lim.high.Load() >= end {
 		l.mu.Unlock()
-		w.Fn(nil)
+		w.fire(nil)
 		return
 	}
 	l.arm(&l.waiting, end, w)
@@ -166,7 +178,7 @@ func (l *Log) AfterReadable(above int64, committed bool, w *Waiter) (cancel func
 	}
 	if err != nil || limit.Load() > above {
 		l.mu.Unlock()
-		w.Fn(err)
+		w.fire(err)
 		return func() {}
 	}
 	l.arm(q, above, w)

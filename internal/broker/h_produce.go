@@ -43,7 +43,7 @@ type produce struct {
 	ends    time.Duration
 	left    atomic.Int32
 	parts   []part
-	txn     []txnPart // transactional batches, appended when all parts were looked at; executor only
+	txn     *txnBatches // appended when all parts were looked at; nil: none. Executor only
 	resp    kmsg.ProduceResponse
 
 	// Room for the common case, so that it takes one allocation.
@@ -85,11 +85,10 @@ func (s *Server) produce(c *conn, r *pending) {
 		s.awaitProduceRoles(req)
 	}
 	s.appendParts(p, req, code)
-	if len(p.txn) > 0 {
+	if p.txn != nil {
 		s.produceTxn(p, req)
-		for i := range p.txn {
-			p.txn[i].b.In.IDs.Release()
-		}
+		p.txn.executed()
+		p.txn = nil
 	}
 	c.drop(r)
 	if p.acks == acksNone {
@@ -312,7 +311,7 @@ func (q *part) rejected(log *plog.Log, err error) {
 // and a client that looks for what it has written finds it.
 func (q *part) settle(log *plog.Log) {
 	if q.p.acks == acksAll {
-		q.waiter.Fn = q.durable
+		q.waiter.To = q
 		log.AfterCommitted(q.out.Epoch, q.out.Until, &q.waiter)
 		return
 	}
@@ -329,16 +328,16 @@ func (q *part) landed() {
 	}
 }
 
-// flushed is durable for a part that was answered before.
+// flushed is Reached for a part that was answered before.
 func (q *part) flushed(error) {
 	if q.p.c.unflushed.Add(-1) == 0 {
 		q.p.c.signal()
 	}
 }
 
-// durable is called once the batch, or the original of a duplicate, is durable, or will never be. Any goroutine; it
+// Reached is called once the batch, or the original of a duplicate, is durable, or will never be. Any goroutine; it
 // does not block.
-func (q *part) durable(err error) {
+func (q *part) Reached(err error) {
 	if err == nil {
 		q.landed()
 	} else {

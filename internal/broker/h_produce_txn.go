@@ -1,6 +1,10 @@
 package broker
 
 import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
 	"sekali/coord"
 	"sekali/engine"
 	"sekali/plog"
@@ -19,19 +23,62 @@ const abortableVersion = 11
 // txnPartsAtOnce bounds the room made for batches that a request lists and that may yet be invalid.
 const txnPartsAtOnce = 64
 
-// txnPart is one transactional batch of a Produce request. It belongs to the execution of the request.
+// txnPartsKept is the most batches for which an idle txnBatches keeps room.
+const txnPartsKept = 256
+
+// txnPart is one transactional batch of a Produce request.
 type txnPart struct {
 	q *part
 	b engine.Batch
+}
+
+// txnBatches is the transactional batches of one Produce request. It is used by the executor and, if partitions are
+// registered, by the coordinator's callback. It returns to the pool once both are done; where a callback is possible
+// and does not come, it is left to the collector.
+type txnBatches struct {
+	parts   []txnPart
+	batches []*engine.Batch // of parts
+	users   atomic.Int32
+}
+
+var txnBatchesPool = sync.Pool{New: func() any { return new(txnBatches) }}
+
+// executed ends the executor's use.
+func (x *txnBatches) executed() {
+	for i := range x.parts {
+		x.parts[i].b.In.IDs.Release()
+	}
+	x.release()
+}
+
+// registered is the coordinator's callback.
+func (x *txnBatches) registered(code *kerr.Error) {
+	for i := range x.parts {
+		if t := &x.parts[i]; t.b.Registering {
+			t.q.registered(code)
+		}
+	}
+	x.release()
+}
+
+func (x *txnBatches) release() {
+	if x.users.Add(-1) == 0 && cap(x.parts) <= txnPartsKept {
+		clear(x.parts)
+		clear(x.batches)
+		x.parts, x.batches = x.parts[:0], x.batches[:0]
+		txnBatchesPool.Put(x)
+	}
 }
 
 // addTxn keeps a transactional batch for produceTxn.
 func (q *part) addTxn(log *plog.Log, t *store.Topic, partition int32, in *plog.AppendIn) {
 	p := q.p
 	if p.txn == nil {
-		p.txn = make([]txnPart, 0, min(len(p.parts), txnPartsAtOnce))
+		p.txn = txnBatchesPool.Get().(*txnBatches)
+		p.txn.users.Store(1)
+		p.txn.parts = slices.Grow(p.txn.parts, min(len(p.parts), txnPartsAtOnce))
 	}
-	p.txn = append(p.txn, txnPart{q: q, b: engine.Batch{
+	p.txn.parts = append(p.txn.parts, txnPart{q: q, b: engine.Batch{
 		Log: log, In: *in, TP: coord.TP{Topic: t.Name, ID: t.ID, Partition: partition},
 	}})
 	q.waits.Add(1) // taken back below where nothing was registered
@@ -42,29 +89,27 @@ func (q *part) addTxn(log *plog.Log, t *store.Topic, partition int32, in *plog.A
 // durable is waited for by the answer alone.
 func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 	s.startCoordinators()
-	pid, epoch := p.txn[0].b.In.Batch.Producer()
+	x := p.txn
+	pid, epoch := x.parts[0].b.In.Batch.Producer()
 	in := coord.Part{TxnID: *req.TransactionID, PID: pid, Epoch: epoch}
 	if code := s.owns(p.c, in.TxnID, pid); code != nil {
-		for i := range p.txn {
-			t := &p.txn[i]
+		for i := range x.parts {
+			t := &x.parts[i]
 			t.q.unconfirmed(t, produceTxnCode(req.Version, code))
 		}
 		return
 	}
-	bs := make([]*engine.Batch, len(p.txn))
-	for i := range p.txn {
-		bs[i] = &p.txn[i].b
+	x.batches = slices.Grow(x.batches, len(x.parts))
+	for i := range x.parts {
+		x.batches = append(x.batches, &x.parts[i].b)
 	}
-	txn := p.txn
-	s.engine.AppendTxn(in, req.Version >= implicitAddVersion, bs, func(code *kerr.Error) {
-		for i := range txn {
-			if t := &txn[i]; t.b.Registering {
-				t.q.registered(code)
-			}
-		}
-	})
-	for i := range p.txn {
-		t := &p.txn[i]
+	add := req.Version >= implicitAddVersion
+	if add {
+		x.users.Add(1)
+	}
+	s.engine.AppendTxn(in, add, x.batches, x.registered)
+	for i := range x.parts {
+		t := &x.parts[i]
 		q := t.q
 		if !t.b.Registering {
 			q.waits.Add(-1)
@@ -74,6 +119,7 @@ func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 			continue
 		}
 		q.out = t.b.Out
+		q.out.Err = nil // it may lie in the batch
 		q.appended(s, t.b.Log, t.b.In.Batch, store.TP{Topic: t.b.TP.Topic, Partition: t.b.TP.Partition}, t.b.Err)
 	}
 }

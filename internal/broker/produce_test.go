@@ -520,7 +520,7 @@ func TestOneAnswerPerPart(t *testing.T) {
 					if late {
 						p.parts[i].expire()
 					} else {
-						p.parts[i].durable(nil)
+						p.parts[i].Reached(nil)
 					}
 				}
 			})
