@@ -45,11 +45,7 @@ func (e *entry) info() Info {
 		Prepared: e.t.mark(),
 	}
 	if e.comp != nil {
-		in.TPs = make([]TP, 0, len(e.comp.waiting))
-		for tp := range e.comp.waiting {
-			in.TPs = append(in.TPs, tp)
-		}
-		slices.SortFunc(in.TPs, compareTPs)
+		in.TPs = e.comp.waiting()
 	}
 	return in
 }

@@ -435,7 +435,10 @@ func compareTPs(a, b TP) int {
 	if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 		return c
 	}
-	return cmp.Or(slices.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
+	if a.ID != b.ID {
+		return slices.Compare(a.ID[:], b.ID[:])
+	}
+	return cmp.Compare(a.Partition, b.Partition)
 }
 
 // sortTPs returns tps by topic, id and partition, without repetition; the argument stays as it is.
@@ -455,8 +458,11 @@ func contains(set, sub []TP) bool {
 	return true
 }
 
-// union merges two lists that sortTPs returned into a new one.
+// union merges two lists that sortTPs returned. It changes neither, and may return b.
 func union(a, b []TP) []TP {
+	if len(a) == 0 && len(b) == cap(b) {
+		return b
+	}
 	u := make([]TP, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		switch c := compareTPs(a[0], b[0]); {

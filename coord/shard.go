@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"sekali/internal/actor"
-	"sekali/internal/check"
 )
 
 // shard is one partition of the transaction log and the transactional ids in it. Everything below the run queue belongs
@@ -205,67 +204,6 @@ func journalCode(err error) *kerr.Error {
 		return kerr.NotCoordinator
 	}
 	return kerr.CoordinatorNotAvailable
-}
-
-// change performs a step that writes: it appends the record and installs the new metadata. written and done each run
-// once on the shard, with nil or the code of a failure; written as soon as the record is in the log, done when it is
-// durable. The caller has made sure that no other step of e is on its way.
-func (s *shard) change(e *entry, st step, written, done func(*kerr.Error)) {
-	check.That(e.flight == 0, "two transitions of one transactional id at once")
-	before := e.t.pending
-	if before == noState {
-		e.t.pending = st.txn.state
-	}
-	e.flight++
-	if len(s.holds) > 0 && decides(&e.t, &st.txn) {
-		held := st
-		s.postpone(e, func() { s.write(e, held, before, written, done) })
-		return
-	}
-	s.write(e, st, before, written, done)
-}
-
-// write is change from the record on. before is what was pending.
-func (s *shard) write(e *entry, st step, before State, written, done func(*kerr.Error)) {
-	rec := Record{Key: encodeKey(e.id)}
-	if st.do&tombstone == 0 {
-		rec = s.record(e.id, &st.txn, s.remainingOf(e, &st.txn))
-	}
-	var seq uint64
-	var offset int64
-	s.append([]Record{rec}, st.do&lazy != 0, func(base int64, err error) {
-		if err != nil {
-			s.refused(e, st, before)
-			code := journalCode(err)
-			written(code)
-			done(code)
-			s.settle(e)
-			return
-		}
-		e.seq++
-		seq, offset = e.seq, base
-		e.offset = base
-		s.appended(e, base, recordSize(rec))
-		if st.do&early != 0 {
-			s.install(e, st)
-		}
-		written(nil)
-		s.settle(e)
-	}, func(err error) {
-		if err != nil {
-			done(kerr.NotCoordinator)
-			s.tell(e, e.seq, kerr.NotCoordinator)
-			s.abandon(e)
-			return
-		}
-		if st.do&early == 0 {
-			s.install(e, st)
-		}
-		e.durable, e.committed = seq, offset
-		done(nil)
-		s.tell(e, seq, nil)
-		s.settle(e)
-	})
 }
 
 // refused puts an entry back to where it was before a step whose record is not in the log.

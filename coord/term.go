@@ -159,7 +159,9 @@ func (s *shard) expireAsks(now time.Duration) {
 // sendOrdered sends markers of a shard of a cluster; pause is what was waited before them.
 func (s *shard) sendOrdered(comp *completion, tps []TP, pause time.Duration) {
 	s.term.Markers(tps, comp.marker, comp.prepare, func(tp TP, err error) {
-		s.post(func() { s.marked(comp, tp, err, pause) })
+		if i, ok := slices.BinarySearchFunc(comp.tps, tp, compareTPs); ok {
+			s.marked(comp, i, err, pause)
+		}
 	})
 }
 

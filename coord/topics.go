@@ -94,16 +94,13 @@ func (s *shard) drop(e *entry, gone map[[16]byte]bool, done func(*kerr.Error)) {
 	}
 	s.change(e, st, func(code *kerr.Error) {
 		comp := e.comp
-		if code != nil || comp == nil || comp.finishing {
+		if code != nil || comp == nil {
 			return
 		}
-		for tp := range comp.waiting {
-			if gone[tp.ID] {
-				delete(comp.waiting, tp)
+		for i, tp := range comp.tps {
+			if gone[tp.ID] && comp.settle(i) {
+				s.finish(comp, 0)
 			}
-		}
-		if len(comp.waiting) == 0 {
-			s.finish(comp, 0)
 		}
 	}, done)
 }

@@ -22,16 +22,44 @@ var _ coord.Sink = sink{}
 // administrator named one with WriteTxnMarkers, or because the directory was Kafka's: given up for that, the marker
 // would leave a transaction open for ever whose commit was answered. It is written with the epoch found.
 func (k sink) Marker(tp coord.TP, m batch.Marker, redo bool, done func(error)) {
-	l, out, err := k.e.appendMarker(tp, m, redo)
-	if errors.Is(err, pidmap.ErrCoordFenced) {
-		m.CoordEpoch = k.coordEpoch(tp, m)
-		l, out, err = k.e.appendMarker(tp, m, redo)
+	k.Markers([]coord.TP{tp}, m, redo, func(_ int, err error) { done(err) })
+}
+
+// Markers is Marker for several partitions; done gets the index of each.
+func (k sink) Markers(tps []coord.TP, marker batch.Marker, redo bool, done func(int, error)) {
+	sent := make([]sentMarker, len(tps))
+	for i, tp := range tps {
+		s, m := &sent[i], marker
+		s.waiter.To, s.index, s.done = s, i, done
+		l, out, err := k.e.appendMarker(tp, m, redo)
+		if errors.Is(err, pidmap.ErrCoordFenced) {
+			m.CoordEpoch = k.coordEpoch(tp, m)
+			l, out, err = k.e.appendMarker(tp, m, redo)
+		}
+		switch {
+		case err != nil:
+			s.Reached(err)
+		case tp.Topic == OffsetsTopic:
+			k.e.awaitMarker(l, &out, tp, m, s.Reached)
+		default:
+			l.AfterCommitted(out.Epoch, out.Until, &s.waiter)
+		}
 	}
+}
+
+// sentMarker waits for one marker of Markers.
+type sentMarker struct {
+	waiter plog.Waiter
+	index  int
+	done   func(int, error)
+}
+
+// Reached implements plog.Receiver.
+func (s *sentMarker) Reached(err error) {
 	if err != nil {
-		done(outcome(err))
-		return
+		err = outcome(err)
 	}
-	k.e.awaitMarker(l, &out, tp, m, func(err error) { done(outcome(err)) })
+	s.done(s.index, err)
 }
 
 // Expect has the markers that follow, up to Arrived, share a commit round.
