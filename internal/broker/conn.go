@@ -221,6 +221,7 @@ func (c *conn) next() error {
 		now := c.s.clk.Mono()
 		c.active.Store(int64(now))
 		err = c.accept(&p, now)
+		c.widen(h.Size)
 	}
 	if err != nil {
 		c.drop(&p)

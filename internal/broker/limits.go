@@ -43,6 +43,8 @@ const (
 
 	// readBuffer is the buffered reader of one connection: small requests that arrive together cost one read.
 	readBuffer = 16 << 10
+	// wideReadBuffer is for a connection whose requests need it, as one with a full batch of Java's default size does.
+	wideReadBuffer = 32 << 10
 
 	// strangersShare is the part of the in-flight budget that frames before a login get besides. Those of up to
 	// loginBytes, which is all that a login takes, are not charged: a connection has one at a time.
