@@ -52,6 +52,14 @@ func (f *Frame) finish(size int) {
 // Size is the length on the wire in bytes, the length field included.
 func (f *Frame) Size() int { return f.size }
 
+// Whole returns the bytes of a frame that borrows nothing, else nil. They are valid until Release.
+func (f *Frame) Whole() []byte {
+	if len(f.head) != f.size {
+		return nil
+	}
+	return f.head
+}
+
 // Release gives back what the frame borrowed and the frame itself.
 func (f *Frame) Release() {
 	release := f.release

@@ -48,8 +48,9 @@ type pending struct {
 // one at a time and in order; only a Produce runs ahead of a Produce that still waits for its flush.
 type conn struct {
 	s          *Server
-	nc         net.Conn // the bare *net.TCPConn, behind a wrapper one writev becomes many writes; or a *tls.Conn
-	raw        net.Conn // the *net.TCPConn below it
+	nc         net.Conn      // the bare *net.TCPConn, behind a wrapper one writev becomes many writes; or a *tls.Conn
+	raw        net.Conn      // the *net.TCPConn below it
+	small      io.ReadWriter // nc, for reads and for responses of one piece
 	lis        *listener
 	remote, ip string
 	br         *bufio.Reader
@@ -97,7 +98,8 @@ func newConn(s *Server, lis *listener, nc net.Conn, ip string) *conn {
 		c.nc = tls.Server(nc, lis.security.tls.outer)
 	}
 	c.listing.of = s.answers
-	c.br = bufio.NewReaderSize(c.nc, readBuffer)
+	c.small = vfs.SmallIO(c.nc)
+	c.br = bufio.NewReaderSize(c.small, readBuffer)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.slots = newSlots(s.cfg.PipelineMax, &c.listing, c.send, c.close)
 	c.active.Store(int64(s.clk.Mono()))
@@ -439,10 +441,13 @@ func (c *conn) send(fs []*wire.Frame) error {
 	now := c.s.clk.Mono()
 	c.writeEnds.Store(int64(now + c.s.cfg.WriteTimeout + time.Duration(size/rateMin)*time.Second))
 	var err error
-	if c.nc == c.raw {
-		_, err = wire.Send(c.raw, fs)
-	} else {
+	switch b := fs[0].Whole(); {
+	case c.nc != c.raw:
 		err = wire.SendCopy(c.nc, fs)
+	case len(fs) == 1 && b != nil:
+		_, err = c.small.Write(b)
+	default:
+		_, err = wire.Send(c.raw, fs)
 	}
 	c.writeEnds.Store(0)
 	c.active.Store(int64(c.s.clk.Mono()))
