@@ -121,21 +121,23 @@ func MkdirAllSync(fsys FS, dir string, perm os.FileMode) error {
 	return nil
 }
 
-// RemoveAll removes a file, or a directory with all it holds; a missing name is no error. Nothing is synced.
+// RemoveAll removes a file, or a directory with all it holds; a missing name is no error. Of a symbolic link it removes
+// only the link, and a mount point is an error: neither is entered. Nothing is synced.
 func RemoveAll(fsys FS, name string) error {
-	st, err := fsys.Stat(name)
+	if name != "" {
+		name = path.Clean(name) // "link/" names the link's target
+	}
+	// Only a real directory fails with "not empty", which is an fs.ErrExist.
+	if err := fsys.Remove(name); !errors.Is(err, fs.ErrExist) {
+		return IgnoreMissing(err)
+	}
+	names, err := fsys.ReadDir(name)
 	if err != nil {
 		return IgnoreMissing(err)
 	}
-	if st.IsDir {
-		names, err := fsys.ReadDir(name)
-		if err != nil {
-			return IgnoreMissing(err)
-		}
-		for _, n := range names {
-			if err := RemoveAll(fsys, path.Join(name, n)); err != nil {
-				return err
-			}
+	for _, n := range names {
+		if err := RemoveAll(fsys, path.Join(name, n)); err != nil {
+			return err
 		}
 	}
 	return IgnoreMissing(fsys.Remove(name))

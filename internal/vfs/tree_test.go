@@ -25,3 +25,19 @@ func TestFlushTree(t *testing.T) {
 	}
 	wantErr(t, flushTree(path.Join(dir, "none")), fs.ErrNotExist)
 }
+
+func TestRemoveAllStopsAtLinks(t *testing.T) {
+	foreign := t.TempDir()
+	must(t, os.WriteFile(path.Join(foreign, "kept"), nil, 0o600))
+	for _, name := range []string{"a", "a/b/link", "a/b/link/", "a/b/dangling"} {
+		dir := t.TempDir()
+		must(t, os.MkdirAll(path.Join(dir, "a/b"), 0o755))
+		must(t, os.Symlink(foreign, path.Join(dir, "a/b/link")))
+		must(t, os.Symlink("none", path.Join(dir, "a/b/dangling")))
+		must(t, RemoveAll(OS(), dir+"/"+name))
+		_, err := os.Lstat(path.Join(dir, name))
+		wantErr(t, err, fs.ErrNotExist)
+		_, err = os.Stat(path.Join(foreign, "kept"))
+		must(t, err)
+	}
+}
