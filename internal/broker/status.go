@@ -39,7 +39,7 @@ func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 	if _, asked := wire.TaggedField(&req.UnknownTags, status.Tag); !asked {
 		return s.handleDescribeQuorum(r)
 	}
-	report := &status.Report{ClusterID: s.clusterID, Node: s.nodeID}
+	report := &status.Report{ClusterID: s.clusterID, Node: s.nodeID, Findings: s.core.Findings()}
 	if s.clustered {
 		s.reportCluster(report, r.conn.lis.cfg.Name)
 	} else {

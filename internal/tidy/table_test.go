@@ -156,7 +156,7 @@ var table = map[string]row{
 	"internal/node": {
 		project: []string{
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
-			"internal/cluster/imaging", "internal/cluster/tunnel",
+			"internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},

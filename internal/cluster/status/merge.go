@@ -32,6 +32,7 @@ type Status struct {
 	Partitions Counts      `json:"partitions"`
 	Unhealthy  []Partition `json:"unhealthy_partitions"`
 	Moves      []Move      `json:"moves"`
+	Findings   []Finding   `json:"findings"`
 }
 
 // Node is a Member with what it reported, and what its leaders reported about it.
@@ -66,6 +67,7 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 	s.addLags(reports)
 	s.addMoves(latest, reports)
 	s.judgeCopies()
+	s.addFindings(reports)
 	return s
 }
 

@@ -38,6 +38,8 @@ type Report struct {
 	Failed   int     `json:"failed,omitempty"`   // replicas whose storage has failed
 	Lags     []Lag   `json:"lags,omitempty"`     // of the followers of what it leads, the largest first
 	Stalled  bool    `json:"stalled,omitempty"`  // replication did not report its lag in time
+
+	Findings []Finding `json:"findings,omitempty"`
 }
 
 // State is where a node stands.

@@ -1,0 +1,41 @@
+package status
+
+// Finding is something that a node has found in its files or on its disk, and that its operator should know.
+type Finding struct {
+	// Kind is a constant in lower case, such as "damaged". It serves as the label of a metric.
+	Kind      string `json:"kind"`
+	Node      int32  `json:"node"`                // set by Merge
+	Partition string `json:"partition,omitempty"` // as topic-number, if it concerns one
+	Text      string `json:"text"`                // what was found, with the file or the offsets
+	Help      string `json:"help,omitempty"`      // the safe next step, if the operator has to take one
+	// Resolved marks a finding that puts nothing at risk now. Any other keeps the cluster from being Healthy.
+	Resolved bool `json:"resolved,omitempty"`
+}
+
+// addFindings lists the findings of all nodes. The first open one of each node and kind is a problem too.
+func (s *Status) addFindings(reports []*Report) {
+	s.Findings = []Finding{}
+	for _, r := range reports {
+		named := map[string]bool{}
+		for _, f := range r.Findings {
+			f.Node = r.Node
+			s.Findings = append(s.Findings, f)
+			if !f.Resolved && !named[f.Kind] {
+				named[f.Kind] = true
+				s.problem(Degraded, "node %d: %s", f.Node, f)
+			}
+		}
+	}
+}
+
+// String is the finding in one line, without its node.
+func (f Finding) String() string {
+	line := f.Text
+	if f.Partition != "" {
+		line = f.Partition + ": " + line
+	}
+	if f.Help != "" {
+		line += ": " + f.Help
+	}
+	return line
+}

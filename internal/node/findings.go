@@ -1,0 +1,8 @@
+package node
+
+import "sekali/internal/cluster/status"
+
+// Findings lists what the node has to tell its operator. It does no I/O and does not wait for any.
+func (n *Node) Findings() (all []status.Finding) {
+	return all
+}
