@@ -211,3 +211,17 @@ func TestSecondProcessWithAnIDReplacesNobody(t *testing.T) {
 	}
 	ps[2].set("1")
 }
+
+func TestQuorumDirectoryMayBeALink(t *testing.T) {
+	t.Parallel()
+	all, device := configs(t), t.TempDir()
+	must(t, os.WriteFile(filepath.Join(device, "foreign"), []byte("kept"), 0o600))
+	must(t, os.Symlink(device, quorumDir(all[0].Store.Dir)))
+	launchAll(t, all)[0].stop()
+	remove(t, all[0], store.ClusterFile)
+	launch(t, all[0]).joins()
+	for _, name := range []string{"foreign", "member/snap/db"} {
+		_, err := os.Stat(filepath.Join(device, name))
+		must(t, err)
+	}
+}

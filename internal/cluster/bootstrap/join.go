@@ -122,7 +122,7 @@ func (m *Member) startEtcd(ctx context.Context, own record, id uint64, members m
 		}
 	}
 	if own.Phase != member {
-		if err := vfs.IgnoreMissing(vfs.RemoveAll(m.cfg.Store.FS, cfg.Dir)); err != nil {
+		if err := vfs.RemoveAll(m.cfg.Store.FS, etcdmeta.MemberDir(cfg.Dir)); err != nil {
 			return err
 		}
 	}

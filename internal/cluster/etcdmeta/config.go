@@ -103,6 +103,9 @@ func (c Config) withDefaults() Config {
 // Exists reports whether dir holds a member.
 func Exists(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
+// MemberDir holds all of a member's state. dir itself may be a symbolic link or a mount point, with foreign files.
+func MemberDir(dir string) string { return datadir.ToMemberDir(dir) }
+
 func peerURL(addr string) url.URL { return url.URL{Scheme: "https", Host: addr} }
 
 // A member's name says whose it is.
