@@ -85,7 +85,7 @@ func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result,
 // Next of a [Page] that reached the end: transaction markers and dropped duplicates take offsets too.
 //
 // A repeat succeeds if all its records have IDs and are duplicates. Without IDs the repeat of a call that did store
-// gets ErrMoved.
+// gets ErrMoved. A call that is rejected after one of its own attempts got no response returns [ErrUnknownOutcome].
 func (db *DB) AppendAt(ctx context.Context, end Position, rs ...Record) ([]Result, error) {
 	got, err := db.caller.Append(ctx, end.Topic, toFront(rs), front.AppendOptions{Expect: (*front.Position)(&end)})
 	return resultsOf(end.Topic, len(rs), got, err)

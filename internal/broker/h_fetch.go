@@ -52,6 +52,7 @@ type fetchPart struct {
 	aborted []wire.Aborted
 
 	diverging *wire.EpochEnd // on a cluster node: nothing was read, since the client's records end in another history
+	epoch     int32          // on a cluster node: the leader epoch under which it was read
 }
 
 // fetches keeps fetches for reuse.
@@ -123,6 +124,9 @@ func (f *fetch) attempt() {
 		f.awaitRoles()
 	}
 	total, more, failed := f.read()
+	if failed && f.c.s.clustered {
+		f.confirmRanges()
+	}
 	done := failed || more || total >= f.minBytes || len(f.parts) == 0 || f.c.s.clk.Mono() >= f.ends
 	if done || f.c.draining.Load() || !f.c.s.parkings.enter(len(f.parts)) {
 		f.finish()

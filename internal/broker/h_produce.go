@@ -59,6 +59,7 @@ type part struct {
 	p         *produce
 	waiter    plog.Waiter
 	taken     atomic.Bool
+	held      atomic.Bool // it was rejected, and the response waits until that is final
 	waits     atomic.Int32
 	ids       bool             // the request names topics by id
 	tagged    bool             // it states conditions, and gets its outcome
@@ -255,13 +256,13 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 	}
 	q.out, err = log.Append(ai)
 	ids.Release()
-	q.appended(s, log, v, store.TP{Topic: t.Name, Partition: in.Partition}, err)
+	q.appended(s, log, v, store.TP{Topic: t.Name, ID: t.ID, Partition: in.Partition}, err)
 }
 
 // appended goes on with a batch once its log has answered.
 func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err error) {
 	if err != nil {
-		q.rejected(log, err)
+		q.rejected(log, tp, err)
 		return
 	}
 	q.countAppended(v)
@@ -289,21 +290,6 @@ func (s *Server) limitsOf(version int16, c *store.TopicConfig) batch.Limits {
 		return l
 	}
 	return l.Times(s.clk.Wall(), c.TimeBeforeMaxMs, c.TimeAfterMaxMs)
-}
-
-// rejected handles a refusal by the log. A proven duplicate whose offset nobody knows any more (46) vouches for stored
-// data, so it waits like a duplicate (D3).
-func (q *part) rejected(log *plog.Log, err error) {
-	code := byID(codeOf(err), q.ids)
-	if code != kerr.DuplicateSequenceNumber.Code {
-		if q.explainIDs(err); q.tagged {
-			q.judged(err)
-		}
-		q.refuse(code, log.Offsets().Start)
-		return
-	}
-	q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, log.Offsets().Start
-	q.settle(log)
 }
 
 // settle lets the answer wait for the flush if acks asks for it. Without that it is given at once, and what this
@@ -352,6 +338,7 @@ func (q *part) fail(code int16) {
 	}
 	a := q.answer
 	a.ErrorCode, a.BaseOffset, a.LogAppendTime, a.LogStartOffset = code, -1, -1, -1
+	q.tagUnstored()
 	q.p.done()
 }
 
@@ -382,6 +369,11 @@ func (q *part) refuse(code int16, start int64) {
 	if q.taken.Swap(true) {
 		return // its registration was lost meanwhile
 	}
+	q.fillRejection(code, start)
+}
+
+// fillRejection is refuse for whoever has won taken.
+func (q *part) fillRejection(code int16, start int64) {
 	switch code {
 	case kerr.UnknownTopicOrPartition.Code, kerr.NotLeaderForPartition.Code, kerr.MessageTooLarge.Code,
 		kerr.RecordListTooLarge.Code, kerr.CorruptMessage.Code, kerr.KafkaStorageError.Code, kerr.UnknownTopicID.Code:

@@ -120,7 +120,8 @@ func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
 		}
 		q.out = t.b.Out
 		q.out.Err = nil // it may lie in the batch
-		q.appended(s, t.b.Log, t.b.In.Batch, store.TP{Topic: t.b.TP.Topic, Partition: t.b.TP.Partition}, t.b.Err)
+		tp := store.TP{Topic: t.b.TP.Topic, ID: t.b.TP.ID, Partition: t.b.TP.Partition}
+		q.appended(s, t.b.Log, t.b.In.Batch, tp, t.b.Err)
 	}
 }
 

@@ -175,7 +175,7 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 		p.code = byID(kerr.UnknownTopicOrPartition.Code, f.cx.IDs)
 		return
 	}
-	log, _, no := f.c.s.core.Leader(store.TP{ID: p.topic.ID, Partition: w.Partition}, w.LeaderEpoch)
+	log, led, no := f.c.s.core.Leader(store.TP{ID: p.topic.ID, Partition: w.Partition}, w.LeaderEpoch)
 	if no != nil {
 		p.code = old(no.Code, f.version)
 		if no == kerr.UnknownTopicID && !f.cx.IDs { // deleted meanwhile
@@ -183,7 +183,7 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 		}
 		return
 	}
-	p.log, p.code, w.Name = log, 0, p.topic.Name
+	p.log, p.epoch, p.code, w.Name = log, led, 0, p.topic.Name
 	if w.LastEpoch < 0 {
 		return
 	}

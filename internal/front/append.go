@@ -240,9 +240,9 @@ func (a *appending) finish() (_ []Result, first *Error) {
 		if p.err == nil {
 			continue
 		}
-		// These verdicts come after the test for a duplicate, so an earlier attempt was not stored either.
-		judged := p.err.is(ErrMoved) || p.err.is(ErrConflict)
-		if p.uncertain && !judged {
+		// No rejection speaks for an earlier attempt: that may still be on its way, or be stored under a producer id that
+		// the log has forgotten.
+		if p.uncertain {
 			p.err = p.err.unknown("append the records again with the same ids")
 		}
 		for _, i := range p.indexes {

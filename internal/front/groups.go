@@ -76,14 +76,22 @@ func (c Caller) Commit(ctx context.Context, group string, offsets []Position) er
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions,
 			kmsg.OffsetCommitRequestTopicPartition{Partition: at.Partition, Offset: at.Offset, LeaderEpoch: -1})
 	}
-	return c.c.retry(ctx, func() *Error {
-		return coordinate(ctx, c, key, req, func(resp *kmsg.OffsetCommitResponse) (err *Error) {
+	uncertain := false
+	err := c.c.retry(ctx, func() *Error {
+		err := coordinate(ctx, c, key, req, func(resp *kmsg.OffsetCommitResponse) (err *Error) {
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
 					err = cmp.Or(err, key.error(p.ErrorCode))
 				}
 			}
+			uncertain = uncertain || mayHaveHappened(err)
 			return err
 		})
-	}).orNil()
+		uncertain = uncertain || err != nil && err.sent
+		return err
+	})
+	if err != nil && uncertain {
+		return err.unknown("commit the offsets again")
+	}
+	return err.orNil()
 }

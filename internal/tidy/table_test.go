@@ -66,6 +66,8 @@ var table = map[string]row{
 		"clean", "segment", "index", "pidmap", "internal/idmap", "batch",
 		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
+	"internal/rejection": {project: []string{"pidmap", "plog"}},
+
 	"internal/wal": {project: []string{"internal/vfs"}},
 	"store": {
 		project: []string{
@@ -220,6 +222,7 @@ var table = map[string]row{
 			"internal/telemetry", "internal/web/console", "internal/quota",
 			"internal/idmap", "internal/metrics/series",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
+			"internal/rejection",
 			"internal/web/gate", "internal/web/api",
 			"internal/textfile", "internal/tlsconf",
 			"internal/node", "internal/metrics", "internal/web/admin", "internal/cluster", "internal/cluster/replica",

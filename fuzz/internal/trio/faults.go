@@ -31,7 +31,7 @@ type scene struct {
 	omitted bool // the fault was not possible
 }
 
-var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, idFaults)
+var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, idFaults, rejectionFaults)
 
 var replicationFaults = []fault{
 	{"kills", func(s *scene) { s.crash(s.victim, nil, s.lasts) }},

@@ -119,7 +119,6 @@ type sender struct {
 	w         *world
 	id        int64
 	sequences [ledger.Partitions]int32
-	epochs    [ledger.Partitions]int32 // the highest leader epoch that has acknowledged a batch
 }
 
 func (w *world) newSender() *sender {
@@ -163,8 +162,7 @@ func (s *sender) deliver(partition int32, ids []ledger.ID, tries int) bool {
 		switch {
 		case errors.Is(r.err, plog.ErrIDPending):
 			w.count(pendingIDs)
-		case errors.As(r.err, new(*batch.RecordError)),
-			errors.As(r.err, new(*plog.RejectError)) && r.Epoch >= s.epochs[partition]:
+		case errors.As(r.err, new(*batch.RecordError)), errors.As(r.err, new(*plog.RejectError)):
 			w.failf("%v: node %d rejects the messages %v: %v", idPlaces[partition], conn.p.id, ids, r.err)
 		case ok && r.err == nil && w.rand.IntN(12) > 0:
 			s.acknowledged(partition, ids, r.AppendOut)
@@ -176,7 +174,6 @@ func (s *sender) deliver(partition int32, ids []ledger.ID, tries int) bool {
 
 func (s *sender) acknowledged(partition int32, ids []ledger.ID, out plog.AppendOut) {
 	s.sequences[partition] += int32(len(ids))
-	s.epochs[partition] = max(s.epochs[partition], out.Epoch)
 	if out.Drops != nil {
 		s.w.add(droppedByID, int64(len(out.Drops.List)))
 	}

@@ -23,7 +23,6 @@ type producer struct {
 	id      int64
 	next    int32        // sequence
 	pending []batch.View // not acknowledged, in order
-	epoch   int32        // the highest leader epoch that has acknowledged a batch
 }
 
 // connection is a producer's way to one process.
@@ -31,6 +30,8 @@ type connection struct {
 	p     *process
 	tp    cluster.TP
 	early batch.View // a first batch that was rejected before the node had the log
+
+	expected *int64 // the end of the log that its batches ask for; nil: any
 }
 
 // response is what became of one batch.
@@ -105,7 +106,7 @@ func (c *producer) exchange(conn *connection) {
 	}
 	for _, done := range responses {
 		r, ok := await(conn.p, done)
-		if reject, is := errors.AsType[*plog.RejectError](r.err); is && r.Epoch >= c.epoch {
+		if reject, is := errors.AsType[*plog.RejectError](r.err); is {
 			w.failf("%v: node %d rejects the next batch of producer %d in epoch %d: %v", c.place, conn.p.id, c.id,
 				r.Epoch, reject)
 		}
@@ -113,7 +114,7 @@ func (c *producer) exchange(conn *connection) {
 			return
 		}
 		w.acknowledge(c.tp, c.pending[0], r.AppendOut)
-		c.pending, c.epoch = c.pending[1:], max(c.epoch, r.Epoch)
+		c.pending = c.pending[1:]
 	}
 }
 
@@ -155,11 +156,19 @@ func (c *connection) handle(n *node.Node, v batch.View, acksOne bool, done chan<
 		w.failf("a client's batch is invalid: %v", err)
 		return
 	}
-	out, err := log.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9, Epoch: epoch, LeaderOnly: acksOne})
+	in := plog.AppendIn{Batch: v, Checked: checked, Version: 9, Epoch: epoch, LeaderOnly: acksOne}
+	if c.expected != nil {
+		in.Expect, in.End = true, *c.expected
+	}
+	out, err := log.Append(in)
 	if errors.As(err, new(*plog.RejectError)) {
 		w.count(outOfOrder)
 	}
-	if out.Epoch = epoch; err != nil || acksOne {
+	if out.Epoch = epoch; err != nil {
+		c.reject(n, log, response{out, err}, done)
+		return
+	}
+	if acksOne {
 		respond(c.p, done, response{out, err})
 		return
 	}

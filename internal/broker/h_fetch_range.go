@@ -1,0 +1,47 @@
+package broker
+
+import (
+	"sekali/internal/cluster"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// confirmRanges lets OFFSET_OUT_OF_RANGE stand only where the ISR confirms the leader epoch in time (R20). A leader
+// that was replaced unknowingly lacks its successor's offsets, and would make a consumer reset its position.
+func (f *fetch) confirmRanges() {
+	s := f.c.s
+	var doubted []int
+	for i := range f.parts {
+		if f.parts[i].code == kerr.OffsetOutOfRange.Code {
+			doubted = append(doubted, i)
+		}
+	}
+	if doubted == nil {
+		return
+	}
+	type result struct {
+		part *fetchPart
+		err  error
+	}
+	results := make(chan result, len(doubted))
+	for _, i := range doubted {
+		p := &f.parts[i]
+		p.code = kerr.NotLeaderForPartition.Code
+		s.core.Replicas().Confirm(cluster.TP{Topic: p.topic.ID, Partition: f.wants[i].Partition}, p.epoch,
+			func(err error) { results <- result{p, err} })
+	}
+	late := make(chan struct{})
+	defer s.clk.AfterFunc(commitWaitMax, func() { close(late) }).Stop()
+	for range doubted {
+		select {
+		case r := <-results:
+			if r.err == nil {
+				r.part.code = kerr.OffsetOutOfRange.Code
+			}
+		case <-late:
+			return
+		case <-s.stopped:
+			return
+		}
+	}
+}

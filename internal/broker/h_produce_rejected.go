@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"errors"
+
+	"sekali/internal/cluster"
+	"sekali/internal/fronttag"
+	"sekali/internal/rejection"
+	"sekali/plog"
+	"sekali/store"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// rejected handles a rejection by the log. A proven duplicate whose offset nobody knows any more (46) vouches for
+// stored data, so it waits like a duplicate (D3).
+func (q *part) rejected(log *plog.Log, tp store.TP, err error) {
+	code := byID(codeOf(err), q.ids)
+	switch {
+	case code == kerr.DuplicateSequenceNumber.Code:
+		q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, log.Offsets().Start
+		q.settle(log)
+	case q.p.acks == acksNone || !rejection.Provisional(err):
+		q.explain(err)
+		q.refuse(code, log.Offsets().Start)
+	case q.leader != nil && !q.leader.Writable(): // held rejections would pile up
+		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
+	default:
+		q.hold(log, tp, code, err)
+	}
+}
+
+// explain adds to the response what the code of a rejection does not say.
+func (q *part) explain(err error) {
+	if q.explainIDs(err); q.tagged {
+		q.judged(err)
+	}
+}
+
+// hold responds with a provisional rejection once it is final (R20), or else with a retriable code.
+func (q *part) hold(log *plog.Log, tp store.TP, code int16, cause error) {
+	if _, ok := errors.AsType[*plog.RejectError](cause); ok {
+		cause = nil // it may lie in a pooled batch, and the code says it all
+	}
+	var epoch int32
+	var confirm func(func(error))
+	if q.leader != nil {
+		epoch = q.leader.Epoch
+		confirm = func(done func(error)) {
+			q.p.c.s.core.Replicas().Confirm(cluster.TP{Topic: tp.ID, Partition: tp.Partition}, epoch, done)
+		}
+	}
+	start := log.Offsets().Start
+	q.held.Store(true)
+	rejection.Uphold(log, epoch, confirm, func(err error) {
+		if err != nil {
+			q.fail(q.lost(err))
+		} else if !q.taken.Swap(true) {
+			q.explain(cause)
+			q.fillRejection(code, start)
+		}
+	})
+}
+
+// tagUnstored tells the sender of a tagged batch, whose rejection did not become final, that this request has stored
+// nothing. The retriable code alone would leave that open.
+func (q *part) tagUnstored() {
+	if q.tagged && q.held.Load() {
+		fronttag.Outcome{Verdict: fronttag.Rejected}.Attach(&q.answer.UnknownTags)
+	}
+}
