@@ -50,6 +50,11 @@ func Sekali(binary string, settings ...string) Program {
 	}
 }
 
+// PerNode gives node 1 the first program, node 2 the second, and so on. StartAs changes a node's program later.
+func PerNode(programs ...Program) Program {
+	return func(c *Cluster, n *Node) ([]string, error) { return programs[n.ID-1](c, n) }
+}
+
 // Start runs Size nodes with their data and logs in dir, and returns when each lists all.
 func Start(ctx context.Context, dir string, program Program) (*Cluster, error) {
 	return StartNodes(ctx, dir, Size, program)
@@ -100,6 +105,19 @@ func (c *Cluster) Addrs() []string {
 		addrs = append(addrs, n.Addr)
 	}
 	return addrs
+}
+
+// KillAll kills the nodes at one moment, so that none reacts to the end of another.
+func (c *Cluster) KillAll() (err error) {
+	for _, n := range c.Nodes {
+		if n.running() {
+			err = errors.Join(err, n.Pause())
+		}
+	}
+	for _, n := range c.Nodes {
+		err = errors.Join(err, n.Kill())
+	}
+	return err
 }
 
 // Close kills the nodes and reports those that had ended by themselves. Their files stay.

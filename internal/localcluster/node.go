@@ -99,6 +99,15 @@ func (n *Node) Tail() string {
 	return string(text[max(0, len(text)-6000):])
 }
 
+// Exited reports whether the process has ended by itself. The node then counts as down, and can be started again.
+func (n *Node) Exited() bool {
+	if n.crashed() == nil {
+		return false
+	}
+	n.exited = nil
+	return true
+}
+
 func (n *Node) running() bool { return n.exited != nil && !n.paused }
 
 func (n *Node) crashed() error {

@@ -127,7 +127,7 @@ var table = map[string]row{
 	}},
 	"internal/cluster/porttest": {},
 	"internal/localcluster": {
-		project: []string{"internal/cluster/porttest"},
+		project: []string{"internal/cluster/porttest", "internal/cluster/status"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
 	"internal/cluster/status": {project: []string{"internal/cluster"}},

@@ -1,0 +1,203 @@
+// Package workload runs paced stock clients against daemons and checks what they were promised. It has idempotent
+// producers, transactions with offsets, message ids that are sent again, and groups. The clients retry through any
+// outage.
+//
+// A test calls Start, injects its faults, awaits Progress after each, and ends with Finish.
+package workload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/localcluster"
+)
+
+// The topics.
+const (
+	Ledger    = "ledger"    // of the idempotent producers
+	Transfers = "transfers" // of the transactions
+	Orders    = "orders"    // with message ids
+)
+
+const (
+	ledgerPartitions = 3
+	otherPartitions  = 2
+	backoff          = 100 * time.Millisecond
+)
+
+// Settings of the nodes under which a workload starts quickly.
+var Settings = []string{
+	"group.initial.rebalance.delay.ms=0",
+	"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
+}
+
+// Config shapes the load. The zero value writes about 30 KB a second.
+type Config struct {
+	Pace  time.Duration // between two steps of a client; 0: 100 ms
+	Large bool          // the batches of a burst to Ledger, and every 32nd otherwise, have about 200 KB
+}
+
+// Workload belongs to the goroutine of its cluster.
+type Workload struct {
+	cluster *localcluster.Cluster
+	addrs   []string
+	config  Config
+	admin   *kadm.Client
+	topics  map[string]int32 // with their partitions
+	history *history
+
+	alive, stepping context.Context // of the clients; of their loops, which finish the step that they are in
+	abort, stop     context.CancelFunc
+	loops, clients  sync.WaitGroup
+
+	burst    atomic.Int64  // batches to Ledger for which the clients still go without pauses
+	midBurst chan struct{} // told when burstTail of them are left
+
+	mu    sync.Mutex
+	wake  chan struct{}    // closed to end the pauses
+	steps map[string]int   // that succeeded, by client
+	errs  map[string]error // of the latest step, by client
+}
+
+// Start creates the topics and starts the clients, which run until Finish or Close. ctx bounds only the start.
+func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Workload, error) {
+	config.Pace = cmp.Or(config.Pace, 100*time.Millisecond)
+	w := &Workload{cluster: c, addrs: c.Addrs(), config: config, topics: map[string]int32{}, history: newHistory(),
+		midBurst: make(chan struct{}, 1), wake: make(chan struct{}), steps: map[string]int{}, errs: map[string]error{}}
+	err := errors.Join(w.create(ctx, Ledger, ledgerPartitions, nil), w.create(ctx, Transfers, otherPartitions, nil),
+		w.create(ctx, Orders, otherPartitions,
+			map[string]string{"sekali.dedup.window.ms": "3600000", "sekali.dedup.max.ids": "100000"}))
+	if err != nil {
+		return nil, err
+	}
+	w.alive, w.abort = context.WithCancel(context.Background())
+	w.stepping, w.stop = context.WithCancel(w.alive)
+	if err := w.startClients(ctx); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+func (w *Workload) create(ctx context.Context, topic string, partitions int32, more map[string]string) error {
+	settings := map[string]string{"segment.bytes": "1048576", "retention.ms": "-1"}
+	maps.Copy(settings, more)
+	w.topics[topic] = partitions
+	return w.cluster.CreateTopic(ctx, topic, partitions, settings)
+}
+
+// newClient returns a client that is closed when ctx ends. Nothing else ends the retries of a batch that was sent.
+func (w *Workload) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.addrs...), kgo.WithContext(ctx),
+		kgo.MetadataMinAge(2*backoff), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * backoff }),
+		kgo.RequestTimeoutOverhead(3*time.Second), kgo.ProduceRequestTimeout(2*time.Second),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics())...)
+	if err == nil {
+		w.clients.Go(func() {
+			<-ctx.Done()
+			client.Close()
+		})
+	}
+	return client, err
+}
+
+// loop calls step with 0, 1, 2 and so on. It ends only after a step that succeeded, so no transaction stays open.
+func (w *Workload) loop(name string, step func(n int) error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.steps[name] = 0
+	w.loops.Go(func() {
+		var err error
+		for n := 0; w.alive.Err() == nil && (err != nil || w.stepping.Err() == nil); n++ {
+			err = step(n)
+			w.mu.Lock()
+			if w.errs[name] = err; err == nil {
+				w.steps[name]++
+			}
+			wake := w.wake
+			w.mu.Unlock()
+			if err != nil {
+				time.Sleep(backoff)
+			} else if w.burst.Load() <= 0 {
+				select {
+				case <-time.After(w.config.Pace):
+				case <-wake:
+				}
+			}
+		}
+	})
+}
+
+// burstTail is how many batches of a burst are still to be acknowledged when Burst returns.
+const burstTail = 2 * ledgerPartitions
+
+// Burst lets all clients work without pauses. It returns when Ledger has acknowledged so many batches, at least one,
+// while further ones are under way: a kill that follows hits in mid-write.
+func (w *Workload) Burst(ctx context.Context, batches int) error {
+	w.burst.Store(int64(max(batches, 1) + burstTail))
+	w.mu.Lock()
+	close(w.wake)
+	w.wake = make(chan struct{})
+	w.mu.Unlock()
+	select {
+	case <-w.midBurst:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("a burst is not acknowledged: %w", ctx.Err())
+	}
+}
+
+// Progress returns a condition for Cluster.Await: every client has succeeded in a step that it began after this call.
+func (w *Workload) Progress() func() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := maps.Clone(w.steps)
+	return func() (err error) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for name, n := range before {
+			if w.steps[name] < n+2 {
+				err = errors.Join(err, fmt.Errorf("%s makes no progress", name), w.errs[name])
+			}
+		}
+		return err
+	}
+}
+
+// Err returns the violations that have been seen so far.
+func (w *Workload) Err() error { return w.history.err() }
+
+// Acknowledged counts the records that the cluster has acknowledged.
+func (w *Workload) Acknowledged() int {
+	w.history.mu.Lock()
+	defer w.history.mu.Unlock()
+	return len(w.history.acked)
+}
+
+// Finish lets the clients end their steps, and then does Verify.
+func (w *Workload) Finish(ctx context.Context) error {
+	w.stop()
+	cancel := context.AfterFunc(ctx, w.abort)
+	w.loops.Wait()
+	if !cancel() {
+		return errors.Join(w.Err(), fmt.Errorf("the clients do not finish: %w", ctx.Err()))
+	}
+	return w.Verify(ctx)
+}
+
+// Close ends the clients wherever they are. It may be repeated.
+func (w *Workload) Close() {
+	w.abort()
+	w.loops.Wait()
+	w.clients.Wait()
+}
