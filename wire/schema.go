@@ -157,7 +157,7 @@ var (
 		num(16),
 	}
 	pushTelemetryFields = []field{
-		num(16), num(4), num(1), num(1), data(),
+		num(16), num(4), num(1), num(1), data().orNull(0), // librdkafka up to 2.10 sends null for no metrics
 	}
 	listConfigResourcesFields = []field{
 		nums(1).since(1),

@@ -44,9 +44,17 @@ func (s *Server) openTelemetry() {
 	s.metrics.WatchClients(s.clients, c.seriesMax)
 }
 
+// offered is how much of KIP-714 the connection's client is shown.
+func (c *conn) offered() telemetry.Offer {
+	if c.s.cfg.clientMetrics.off {
+		return telemetry.Hidden
+	}
+	return telemetry.Offer(c.offer.Load())
+}
+
 // advertises reports whether ApiVersions lists a key that has a handler.
-func (s *Server) advertises(key int16) bool {
-	return !s.cfg.clientMetrics.off || key != wire.KeyGetTelemetrySubscriptions && key != wire.KeyPushTelemetry
+func (c *conn) advertises(key int16) bool {
+	return c.offered() != telemetry.Hidden || key != wire.KeyGetTelemetrySubscriptions && key != wire.KeyPushTelemetry
 }
 
 func (c *conn) client(id string) telemetry.Client {
@@ -54,11 +62,11 @@ func (c *conn) client(id string) telemetry.Client {
 	return telemetry.Client{Principal: who.Name, ID: id, Host: who.Host}
 }
 
-// handleGetTelemetrySubscriptions gives every client the one subscription. If it is turned off, a client that learned
-// of the key from another node gets an empty one, and pushes nothing.
+// handleGetTelemetrySubscriptions returns the one subscription. A client that is not offered it gets an empty one, and
+// pushes nothing.
 func (s *Server) handleGetTelemetrySubscriptions(r *request) kmsg.Response {
 	resp := s.clients.Subscribe(r.conn.client(r.hdr.ClientID), r.msg.(*kmsg.GetTelemetrySubscriptionsRequest))
-	if s.cfg.clientMetrics.off {
+	if r.conn.offered() != telemetry.Subscription {
 		resp.RequestedMetrics = nil
 	}
 	return resp

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"sekali/internal/fronttag"
+	"sekali/internal/telemetry"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,14 +27,15 @@ func (s *Server) handleApiVersions(r *request) kmsg.Response {
 		resp.ErrorCode = code
 		return resp
 	}
+	r.conn.offer.Store(int32(telemetry.OfferFor(req.ClientSoftwareName, req.ClientSoftwareVersion)))
 	for _, v := range wire.Versions() {
-		if !s.advertises(v.Key) {
+		if !r.conn.advertises(v.Key) {
 			continue
 		}
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
-	r.conn.librdkafka.Store(usesLibrdkafka(req.ClientSoftwareName))
+	r.conn.librdkafka.Store(telemetry.IsLibrdkafka(req.ClientSoftwareName))
 	tellFeatures(req.Version, resp)
 	if fronttag.Marked(&req.UnknownTags) {
 		fronttag.Mark(&resp.UnknownTags)

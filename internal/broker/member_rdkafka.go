@@ -1,17 +1,10 @@
 package broker
 
 import (
-	"strings"
-
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// usesLibrdkafka reports whether a client's software name (KIP-511) is that of librdkafka or one of its bindings.
-func usesLibrdkafka(software string) bool {
-	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka-")
-}
 
 // keptBrokers are the nodes that a Metadata response lists although they are down.
 //
