@@ -22,6 +22,12 @@ groups:
         annotations:
           summary: "{{ $value }} bytes of stored records on {{ $labels.instance }} are damaged"
           action: The log line names file, offsets and what to do. All other records are served.
+      - alert: SekaliWriteAheadLogWasDamaged
+        expr: sekali_wal_faults > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the start of {{ $labels.instance }} skipped damaged, missing or stale parts of its write-ahead log"
+          action: Read the log of that start, and check the disk. Partitions without another replica may lack their latest records.
       - alert: SekaliFlushSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(sekali_fsync_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -41,7 +41,7 @@ func FuzzWAL(f *testing.F) {
 			seq = e.Seq
 			return nil
 		})
-		if len(ring) < wal.BlockBytes && errors.Is(err, wal.ErrDamaged) {
+		if (len(ring) < wal.BlockBytes || r.Labelled && int64(len(ring)) > r.Size) && errors.Is(err, wal.ErrDamaged) {
 			return
 		}
 		must(t, err)
@@ -65,11 +65,12 @@ func walFiles(f *testing.F) (control, ring []byte) {
 		head, _ := r.Head()
 		must(f, r.Void(head, other.Key))
 	}
+	must(f, r.Seal())
 	control, err = vfs.ReadFile(m, "/d/"+wal.ControlFile)
 	must(f, err)
 	ring, err = vfs.ReadFile(m, "/d/"+wal.RingFile)
 	must(f, err)
-	return control, ring[:2*wal.BlockBytes+200]
+	return control, ring[:3*wal.BlockBytes+200]
 }
 
 // mendRound gives the round at the start of b the checksums of its bytes (docs/format/wal.md).

@@ -57,6 +57,9 @@ func (s *local) replay(state *State, rev Rev, log Log, size int64) error {
 	if err := s.openLog(log.End, size); err != nil {
 		return err
 	}
+	if log.Torn != nil {
+		s.cut = fmt.Errorf("%s: %d bytes behind revision %d are cut: %w", s.logPath(), size-log.End, log.last(), log.Torn)
+	}
 	s.cur.Store(&version{state: state, rev: rev})
 	if log.last() == rev {
 		s.hist = newHistory(log.Base, log.Changes)

@@ -22,6 +22,8 @@ type local struct {
 	cur  atomic.Pointer[version]
 	hist *history
 
+	cut error // what Open has cut off the log; nil: nothing
+
 	// Of the goroutine alone.
 	f        vfs.File
 	size     int64 // of the log: everything below is synced
@@ -75,6 +77,14 @@ func Open(dir string, fs vfs.FS, _ clock.Clock) (MetadataStore, io.Closer, error
 	}
 	s.loops.Go(s.run)
 	return s, s, nil
+}
+
+// Cut describes the torn or damaged last record that Open has removed from a local store; nil if there was none.
+func Cut(m MetadataStore) error {
+	if s, ok := m.(*local); ok {
+		return s.cut
+	}
+	return nil
 }
 
 func (s *local) logPath() string  { return path.Join(s.dir, LogName) }

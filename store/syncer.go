@@ -91,10 +91,15 @@ func (y *syncer) start(loops *sync.WaitGroup) {
 
 // run does rounds until stop is closed.
 func (y *syncer) run(stop <-chan struct{}) {
+	seals := sealer{y: y, due: make(chan struct{}, 1)}
+	defer seals.stop()
 	for {
 		select {
 		case <-y.wake:
 			y.rounds()
+			seals.watch()
+		case <-seals.due:
+			seals.fired()
 		case <-stop:
 			return
 		}

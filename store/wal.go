@@ -41,9 +41,11 @@ type writeAhead struct {
 	mu     sync.Mutex
 	owners map[wal.Key]*part // of the entries; those without one belong to removed directories
 
-	found     map[wal.Key]wal.Outcome // by the replay of the start; nil once the store is open
-	doubtful  bool                    // that replay met damage that names no partition
-	inherited bool                    // the ring is that of the last process; of whoever runs checkpoints
+	found      map[wal.Key]wal.Outcome // by the replay of the start; nil once the store is open
+	doubtful   bool                    // that replay may have left any log short
+	discards   []WALDiscard            // by that replay
+	unreadable bool                    // the files of the last process are still to be set aside
+	inherited  bool                    // the ring is that of the last process; of whoever runs checkpoints
 
 	since, retryAt atomic.Int64 // monotonic: the ring was last empty or checkpointed; no checkpoint before
 
@@ -147,6 +149,10 @@ func (w *writeAhead) run(stop <-chan struct{}) {
 func (w *writeAhead) tick() {
 	if clock.Simulated(w.s.c.Clock) {
 		w.checkpointIfDue()
+		if y := w.s.sync; y.turn.TryLock() {
+			y.seal()
+			y.turn.Unlock()
+		}
 	} else if w.ring.Load() != nil {
 		w.hasten()
 	}

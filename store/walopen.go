@@ -86,7 +86,7 @@ func withoutWAL(features []string) []string {
 	return slices.DeleteFunc(slices.Clone(features), func(name string) bool { return name == featureWAL })
 }
 
-func walName(name string) bool { return name == wal.ControlFile || name == wal.RingFile }
+func walName(name string) bool { return wal.Owns(name) }
 
 // recover replays the ring that the last process has left, whatever the settings are now, before any log is opened.
 // The ring stays until begin.
@@ -97,9 +97,14 @@ func (w *writeAhead) recover() error {
 	if err == nil && r != nil {
 		err = w.inherit(r)
 	}
+	if errors.Is(err, wal.ErrDamaged) && w.s.cl != nil {
+		w.doubtful, w.unreadable = true, true
+		w.discard(WALUnreadable, err.Error(), "its files are kept under names that end in .cut; "+catchesUp)
+		return nil
+	}
 	if errors.Is(err, wal.ErrDamaged) {
-		return fmt.Errorf("store: %w, and may hold the only copy of acknowledged records: put the file back, or accept "+
-			"the loss: sekali check --repair %s", err, c.Dir)
+		return fmt.Errorf("store: %w, and may hold the only copy of acknowledged records: copy the directory; then put "+
+			"that same file back, not an older one, or accept the loss: sekali check --repair %s", err, c.Dir)
 	}
 	if err != nil {
 		return fmt.Errorf("store: write-ahead log: %w", err)
@@ -112,7 +117,10 @@ func (w *writeAhead) inherit(r *wal.Reader) error {
 	if err != nil {
 		return err
 	}
-	done, err := w.replay(r, locate)
+	if err := w.vet(r, locate); err != nil {
+		return err
+	}
+	done, err := r.Replay(locate, w.s.choreWorkers())
 	if err != nil {
 		return err
 	}
@@ -127,7 +135,7 @@ func (w *writeAhead) inherit(r *wal.Reader) error {
 func (w *writeAhead) replay(r *wal.Reader, locate wal.Locate) (wal.Replayed, error) {
 	done, err := r.Replay(locate, w.s.choreWorkers())
 	for _, d := range done.Damage {
-		w.notice("flushed rounds cannot be read; a partition whose segment file lacks their records is damaged",
+		w.notice("flushed rounds cannot be read; "+lacksRounds,
 			fmt.Errorf("%s: %s", path.Join(w.s.c.Dir, wal.RingFile), d))
 	}
 	return done, err
@@ -193,12 +201,17 @@ func (w *writeAhead) renew() error {
 	c := &w.s.c
 	w.files.Lock()
 	defer w.files.Unlock()
-	if w.inherited {
+	if w.unreadable {
+		if err := wal.SetAside(c.FS, c.Dir); err != nil {
+			return err
+		}
+	}
+	if w.inherited || w.unreadable {
 		if err := wal.Discard(c.FS, c.Dir); err != nil {
 			return err
 		}
 		w.ring.Store(nil)
-		w.inherited = false
+		w.inherited, w.unreadable = false, false
 	}
 	if c.usesWAL() {
 		err := w.create()

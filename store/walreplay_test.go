@@ -28,6 +28,7 @@ func TestWALKeepsACompaction(t *testing.T) {
 	want := readAll(l)
 	n = mustStart(t, cutPower(m, n), nil)
 	defer mustClose(t, n)
+	same(t, "discards", discardReasons(n.s))
 	same(t, "records", readAll(log(t, n, "t", 0)), want...)
 }
 
@@ -150,6 +151,7 @@ func TestWALOfAReplacedCopy(t *testing.T) {
 				n.cutPower()
 				n.startWithRing()
 				same(t, "lost", n.lost())
+				same(t, "discards", discardReasons(n.s))
 				equal(t, "end", n.log("pay", 0).Offsets().End, 1)
 				same(t, "records", readAll(n.write("pay", 4, 1)), "x")
 			})

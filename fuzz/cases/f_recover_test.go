@@ -70,7 +70,7 @@ func TestF1TornTail(t *testing.T) {
 		begin(written[:cut])
 		n.same(f.p, f.held)
 		if cut >= 8 { // before that the torn batch is nothing but the zeros its offset begins with
-			n.logged("cut the unacknowledged end", fmt.Sprint("bytes=", cut), "topic=f1 ")
+			n.logged("cut the torn or damaged end", fmt.Sprint("bytes=", cut), "topic=f1 ")
 		}
 		n.want(fmt.Sprintf("retry of the batch cut at %d", cut), n.produce(f.p, sent), codeNone, int64(f.count))
 		n.want("next", n.P(f.p, f.who, f.count+1, 1), codeNone, int64(f.count+1))
@@ -97,7 +97,7 @@ func TestF1TornTail(t *testing.T) {
 		}
 		begin(behind)
 		n.same(f.p, f.held)
-		n.logged("cut the unacknowledged end", "batches=2", fmt.Sprint("bytes=", len(behind)))
+		n.logged("cut the torn or damaged end", "batches=2", fmt.Sprint("bytes=", len(behind)))
 		if cut := n.list(f.p.part(), ".cut"); len(cut) != 1 || !bytes.Equal(n.readFile(cut[0]), behind) {
 			t.Errorf("garbled at %d: copies of what was cut: %v", at, cut)
 		}

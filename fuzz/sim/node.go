@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"path"
@@ -225,6 +226,11 @@ func (n *node) start(c store.Config) (err error) {
 	n.rest()
 	if err == nil {
 		n.setOpen(false)
+		for _, d := range n.store.WALDiscards() {
+			if d.Reason != store.WALTorn { // the start would hide a missing void, or has taken a crash for damage
+				return fmt.Errorf("no file was damaged, but %s", d.Text)
+			}
+		}
 	}
 	return err
 }

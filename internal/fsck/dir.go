@@ -488,9 +488,9 @@ func topFile(name string) bool {
 	switch name {
 	case store.FormatFile, store.PropertiesFile, store.CleanFile, store.LockFile, store.RecoveryFile, store.StartFile,
 		store.MarkFile, store.CleanerFile, store.HighFile, store.SocketFile, store.ManifestFile, meta.LogName,
-		meta.SnapshotName, reserveName, store.FeaturesFile, wal.ControlFile, wal.RingFile:
+		meta.SnapshotName, reserveName, store.FeaturesFile:
 		return true
 	}
 	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||
-		strings.HasPrefix(name, "sekali.group-")
+		strings.HasPrefix(name, "sekali.group-") || wal.Owns(name)
 }

@@ -55,8 +55,14 @@ func (d *dumper) ring() error {
 		}
 		return d.entryBatches(e, path.Join(dir, segment))
 	})
-	if err == nil && len(rep.Damage) > 0 {
+	switch {
+	case err != nil:
+	case len(rep.Damage) > 0:
 		return d.damage(rep.Damage[0].Pos, rep.Damage[0].String())
+	case rep.Lacks > 0:
+		return d.damage(r.Size+wal.BlockBytes-rep.Lacks, fmt.Sprintf("the file lacks its last %d bytes", rep.Lacks))
+	case rep.Torn != nil:
+		return d.line(field{"round", rep.Torn.Seq}, field{"position", rep.Torn.Pos}, field{"torn", true})
 	}
 	return err
 }
@@ -91,6 +97,7 @@ func (d *dumper) replayed() (vfs.FS, string) {
 	}
 	if r, _ := store.OpenWAL(d.fs, d.dataDir); r != nil {
 		if locate, err := store.LocateWAL(d.fs, d.dataDir); err == nil {
+			_, _, _ = r.Vet(locate) // Overlay meets the same error
 			if view, _, err := r.Overlay(locate); err == nil {
 				return view, name
 			}

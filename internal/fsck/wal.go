@@ -24,9 +24,13 @@ func (k *checker) writeAhead() error {
 	var view vfs.FS
 	var found wal.Replayed
 	var locate wal.Locate
+	var stale []wal.Key
 	r, err := store.OpenWAL(k.fs, k.dir)
 	if r != nil {
 		if locate, err = k.locator(); err == nil {
+			_, stale, err = r.Vet(locate)
+		}
+		if err == nil {
 			view, found, err = r.Overlay(locate)
 		}
 	}
@@ -46,7 +50,46 @@ func (k *checker) writeAhead() error {
 		k.note(wal.RingFile, ruleWAL, d.String(), "the next start skips it; a partition whose segment file lacks its "+
 			"records is damaged")
 	}
+	if found.Torn != nil {
+		k.note(wal.RingFile, ruleWAL, found.Torn.Describe(locate), "the next start skips it and keeps it as "+wal.TornFile+
+			"; that loses no acknowledged record if a crash has torn it")
+	}
+	for _, key := range stale {
+		dir, _ := locate(key) // Vet has found it
+		k.note(wal.ControlFile, ruleWAL, "it is older than the segment files of "+path.Base(dir),
+			"the next start skips the entries that contradict them")
+	}
+	if found.Lacks > 0 {
+		k.shortRing(found.Lacks)
+	}
 	return nil
+}
+
+// ringHelp is the next step for a write-ahead log that has lost rounds.
+func (k *checker) ringHelp() string {
+	if k.node {
+		return "start the node: it catches up from other replicas; copy the directory first if a partition has no other"
+	}
+	return "copy the directory; then put that same file back, not an older one, or give up the records that only the " +
+		"write-ahead log held: " + k.repairCommand()
+}
+
+// shortRing plans to go on with the rounds that are left. A cluster node has to find the ring as it is, or it would
+// take its copies for whole.
+func (k *checker) shortRing(lacks int64) {
+	k.damage(wal.RingFile, -1, ruleWAL, fmt.Sprintf("it lacks its last %d bytes, which may have held acknowledged records",
+		lacks), k.ringHelp())
+	if k.node {
+		return
+	}
+	k.mend("keep the rounds that are left in "+wal.RingFile+"; records that only its end held are lost, and their "+
+		"offsets may be given out again", func(fs vfs.FS, dir string) error {
+		r, err := wal.Open(fs, dir)
+		if err != nil {
+			return err
+		}
+		return r.Lengthen()
+	})
 }
 
 // locator finds partitions as a start does, and otherwise where the catalog has them: a repair gives such a directory
@@ -71,13 +114,13 @@ func (k *checker) locator() (wal.Locate, error) {
 // lostRing plans to do without a write-ahead log that cannot be read. Any replica may then lack what it has
 // acknowledged, with no mark to show it.
 func (k *checker) lostRing(why error) {
-	k.damage(wal.ControlFile, -1, ruleWAL, why.Error(), "put the file back, or give up the records that only the "+
-		"write-ahead log holds: "+k.repairCommand())
+	k.damage(wal.ControlFile, -1, ruleWAL, why.Error(), k.ringHelp())
 	if k.node && k.replicas.Copies != nil {
 		k.mend("mark every copy as lost: the node replaces it from another replica, unless it is the last one in sync",
 			markAllLost)
 	}
-	k.mend("remove the write-ahead log; records that only it holds are lost", store.RemoveWAL)
+	k.mend("keep the files of the write-ahead log under names that end in .cut", wal.SetAside)
+	k.mend("go on without it; records that only it holds are lost", store.RemoveWAL)
 }
 
 func markAllLost(fs vfs.FS, dir string) error {
@@ -107,6 +150,9 @@ func (g *ring) settle(fs vfs.FS, dir string, plans []*repair) error {
 		return nil
 	}
 	r, err := wal.Open(fs, dir)
+	if err == nil {
+		_, _, err = r.Vet(g.locate)
+	}
 	if err != nil {
 		return err
 	}

@@ -180,3 +180,23 @@ func TestDumpOfARing(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestRepairKeepsWhatIsLeftOfAShortenedRing(t *testing.T) {
+	o := cutWithRing(t)
+	change(t, o, wal.RingFile, func(b []byte) []byte { return b[:4*wal.BlockBytes] })
+	if rep := checkHome(t, o.FS); !strings.Contains(said(rep), "it lacks its last") {
+		t.Fatal(said(rep))
+	}
+	repairFully(t, o)
+	if got := served(t, o); got != [2]int64{2, 2} {
+		t.Fatal(got)
+	}
+}
+
+func TestCheckNamesATornRound(t *testing.T) {
+	o := cutWithRing(t)
+	change(t, o, wal.RingFile, flipped(5*wal.BlockBytes+120))
+	if rep := checkHome(t, o.FS); !strings.Contains(said(rep), "records of t-1 up to offset 2") {
+		t.Fatal(said(rep))
+	}
+}

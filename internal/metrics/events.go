@@ -116,7 +116,7 @@ func (e *events) Cut(c segment.Cut) {
 	if c.Copy != "" {
 		attrs = append(attrs, "copy", c.Copy)
 	}
-	e.log.Warn("recovery cut the unacknowledged end of a log", attrs...)
+	e.log.Warn("recovery cut the torn or damaged end of a log", attrs...)
 }
 
 // Rolled counts a new segment.

@@ -134,6 +134,9 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 		if n.cfg.Meta, n.metaClose, err = meta.Open(c.Dir, c.FS, n.clk); err != nil {
 			return err
 		}
+		if cut := meta.Cut(n.cfg.Meta); cut != nil {
+			n.log.Warn("recovery cut the torn or damaged last change of the metadata", "err", cut)
+		}
 	}
 	if err := n.prepareStore(ctx, &c); err != nil {
 		return err

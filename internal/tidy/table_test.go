@@ -68,7 +68,7 @@ var table = map[string]row{
 	}},
 	"internal/rejection": {project: []string{"pidmap", "plog"}},
 
-	"internal/wal": {project: []string{"internal/vfs"}},
+	"internal/wal": {project: []string{"batch", "internal/vfs"}},
 	"store": {
 		project: []string{
 			"internal/retention", "internal/idmap", "internal/wal",

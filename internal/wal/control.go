@@ -12,14 +12,16 @@ import (
 	"sekali/internal/vfs"
 )
 
-// ErrDamaged says that the ring cannot be read at all: its control file is damaged, or the ring file is missing
-// or emptied.
+// ErrDamaged says that the ring cannot be read at all: its control file is damaged, or the ring file is missing,
+// emptied or not the one that it names.
 var ErrDamaged = errors.New("the write-ahead log is damaged")
 
 const (
 	controlMagic = "SKWC\x00\x00\x00\x01"
 	controlLen   = 44 // before the voids
 	voidLen      = keyLen + 8
+	// labelledMark follows a record's checksum, where programs that know no label do not look.
+	labelledMark = "SKWL"
 )
 
 // Control is the content of ControlFile.
@@ -28,6 +30,8 @@ type Control struct {
 	Salt  Salt
 	Tail  uint64         // rounds below this number do not count
 	Voids map[Key]uint64 // nor do a partition's entries in rounds below this one
+
+	Labelled bool // the ring file has its full length from the start, and a label behind it
 }
 
 // Encode returns the file: the same record twice, since one damaged bit must not cost the whole ring.
@@ -37,7 +41,10 @@ func (c Control) Encode() []byte {
 	for _, k := range slices.SortedFunc(maps.Keys(c.Voids), compareKeys) {
 		b = be.AppendUint64(k.append(b), c.Voids[k])
 	}
-	return bytes.Repeat(be.AppendUint32(b, sum(b)), 2)
+	if b = be.AppendUint32(b, sum(b)); c.Labelled {
+		b = append(b, labelledMark...)
+	}
+	return bytes.Repeat(b, 2)
 }
 
 func compareKeys(a, b Key) int {
@@ -48,11 +55,15 @@ func compareKeys(a, b Key) int {
 func DecodeControl(b []byte) (Control, error) {
 	for _, record := range [][]byte{b, b[len(b)/2:]} {
 		if c, ok := decodeRecord(record); ok {
+			c.Labelled = c.Labelled || len(b) > 2*c.recordLen() && bytes.HasSuffix(b, []byte(labelledMark))
 			return c, nil
 		}
 	}
 	return Control{}, ErrDamaged
 }
+
+// recordLen is the length of the record up to the end of its checksum.
+func (c *Control) recordLen() int { return controlLen + len(c.Voids)*voidLen + 4 }
 
 func decodeRecord(b []byte) (c Control, ok bool) {
 	if len(b) < controlLen || string(b[:8]) != controlMagic {
@@ -66,6 +77,7 @@ func decodeRecord(b []byte) (c Control, ok bool) {
 	for v := b[controlLen:end]; len(v) > 0; v = v[voidLen:] {
 		c.Voids[decodeKey(v)] = be.Uint64(v[keyLen:])
 	}
+	c.Labelled = bytes.HasPrefix(b[end+4:], []byte(labelledMark))
 	return c, c.Size >= 0 && c.Size <= SizeMax
 }
 

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,15 +13,14 @@ import (
 	"sekali/internal/vfs"
 )
 
-// surveyBytes is how much of the ring file is searched for headers at a time.
-const surveyBytes = 1 << 20
-
-// Reader reads a ring. Only Replay writes, and never to the ring.
+// Reader reads a ring. It searches the file once, so it does not see later rounds.
 type Reader struct {
 	Control
 	fs    vfs.FS
 	dir   string
 	until uint64 // rounds from this number on are skipped
+
+	layout *layout // nil before the first Scan
 }
 
 // Open reads the control file of a data directory. The error wraps fs.ErrNotExist if there is none, or ErrDamaged.
@@ -42,7 +40,7 @@ func Open(fs vfs.FS, dir string) (*Reader, error) {
 	return &Reader{Control: c, fs: fs, dir: dir, until: math.MaxUint64}, nil
 }
 
-// Damage is a run of rounds that were flushed, as a later round proves, and cannot be read.
+// Damage is a run of rounds that were flushed, as a later round or a seal proves, and cannot be read.
 type Damage struct {
 	From, To uint64 // their numbers, To exclusive
 	Pos      int64  // where they begin in RingFile, as far as that is known
@@ -61,16 +59,11 @@ func (d Damage) String() string {
 type Report struct {
 	Rounds, Entries int   // that are whole and count
 	Bytes           int64 // of the data of those entries
-	Torn            bool  // the last round is incomplete; it was not acknowledged and is skipped
+	Torn            *Torn // the last round, if it is skipped
+	Lacks           int64 // bytes that were cut off the end of the file, with any number of rounds
 	Damage          []Damage
 
 	next uint64 // above every round
-}
-
-// located is a round whose header is whole.
-type located struct {
-	header
-	pos int64
 }
 
 // Scan calls fn with every entry that counts, in the order in which they were written. Data is valid during the call.
@@ -88,14 +81,17 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 		return rep, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	rounds, err := r.survey(f)
-	if err != nil {
-		return rep, err
+	if r.layout == nil {
+		found, err := r.survey(f)
+		if err != nil {
+			return rep, err
+		}
+		r.layout = found
 	}
 	var b []byte
 	var entries []Entry
 	behind := int64(0) // the round before
-	for i, h := range rounds {
+	for _, h := range r.layout.rounds {
 		if h.seq > rep.next {
 			rep.Damage = append(rep.Damage, Damage{From: rep.next, To: h.seq, Pos: behind})
 		}
@@ -109,8 +105,8 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 		switch entries, whole = decodeEntries(entries[:0], &h, b[:n]); {
 		case whole:
 			rep.Rounds++
-		case i == len(rounds)-1:
-			rep.Torn = true
+		case h.seq >= r.layout.flushed:
+			rep.Torn = &Torn{h.seq, h.pos, h.length(), entries}
 			continue
 		default:
 			rep.Damage = append(rep.Damage, Damage{From: h.seq, To: h.seq + 1, Pos: h.pos, Named: len(entries) > 0})
@@ -119,7 +115,22 @@ func (r *Reader) Scan(fn func(Entry) error) (rep Report, err error) {
 			return rep, err
 		}
 	}
+	r.reportEnd(&rep, behind)
 	return rep, nil
+}
+
+// reportEnd adds what is missing behind the last round that has a header, which ends at a position.
+func (r *Reader) reportEnd(rep *Report, behind int64) {
+	l := r.layout
+	if rep.Lacks = l.lacks; l.flushed > rep.next {
+		rep.Damage, rep.next = append(rep.Damage, Damage{From: rep.next, To: l.flushed, Pos: behind}), l.flushed
+		return
+	}
+	for _, s := range l.suspects {
+		if rep.Torn == nil && s.is(rep.next, r.Salt) {
+			rep.Torn = &Torn{Seq: rep.next, Pos: s.pos, Bytes: BlockBytes}
+		}
+	}
 }
 
 func (r *Reader) report(rep *Report, entries []Entry, fn func(Entry) error) error {
@@ -136,37 +147,4 @@ func (r *Reader) report(rep *Report, entries []Entry, fn func(Entry) error) erro
 		}
 	}
 	return nil
-}
-
-// survey searches the whole file for the rounds from the tail on, so that damage cannot hide those behind it, and sorts
-// them by number.
-func (r *Reader) survey(f vfs.File) (rounds []located, err error) {
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	if size < BlockBytes {
-		return nil, fmt.Errorf("%w: %s is cut to %d bytes", ErrDamaged, path.Join(r.dir, RingFile), size)
-	}
-	size = min(size, r.Size)
-	b := make([]byte, min(size, surveyBytes))
-	for pos := int64(0); pos < size; {
-		n, err := f.ReadAt(b, pos)
-		if err != nil && (n == 0 || !errors.Is(err, io.EOF)) {
-			return nil, err
-		}
-		at := int64(0)
-		for at < int64(n) {
-			h, ok := decodeHeader(b[at:n], r.Salt)
-			if !ok || h.seq < r.Tail || h.seq >= r.until {
-				at += BlockBytes // a round of the lap before may be partly overwritten: its length says nothing
-				continue
-			}
-			rounds = append(rounds, located{h, pos + at})
-			at += padded(h.length())
-		}
-		pos += at
-	}
-	slices.SortStableFunc(rounds, func(a, b located) int { return cmp.Compare(a.seq, b.seq) })
-	return slices.CompactFunc(rounds, func(a, b located) bool { return a.seq == b.seq }), nil
 }

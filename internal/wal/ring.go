@@ -15,7 +15,7 @@ import (
 // ErrFull says that the ring takes no round now.
 var ErrFull = errors.New("wal: the ring is full")
 
-// The file grows by zeros in steps between these, so that few flushes of the first lap change its metadata. Behind a
+// Zeros go ahead in steps between these, so that few flushes of the first lap change its metadata. Behind a
 // round above growRoundMax the zeros would cost more than that saves. Each step stalls the rounds, so there are few.
 const (
 	growRoundMax = 128 << 10
@@ -31,7 +31,8 @@ type Ring struct {
 
 	f      vfs.File // nil: it takes no rounds
 	buf    []byte
-	filled int64 // length of the file
+	filled int64  // the blocks before it are written
+	sealed uint64 // the number in the last seal
 
 	writing sync.Mutex // held over a write of the control file; before mu
 
@@ -60,9 +61,10 @@ func Create(fs vfs.FS, dir string, size int64, salt Salt) (*Ring, error) {
 	if err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
-	r := &Ring{fs: fs, dir: dir, f: f, c: Control{Size: size, Salt: salt, Tail: 1}, next: 1, last: map[Key]uint64{}}
+	c := Control{Size: size, Salt: salt, Tail: 1, Labelled: true}
+	r := &Ring{fs: fs, dir: dir, f: f, c: c, next: 1, last: map[Key]uint64{}}
 	if err = f.Allocate(size); err == nil {
-		_, err = f.WriteAt(make([]byte, BlockBytes), 0) // so that an emptied file does not pass for an unused ring
+		err = c.writeLabel(f)
 	}
 	if err == nil {
 		err = f.Datasync()

@@ -157,7 +157,7 @@ func TestDamage(t *testing.T) {
 				put(t, r, entry(0, n, 100))
 			}
 			flip(t, m, ringPath, c.pos)
-			if rep := expect(t, m, c.want...); !slices.Equal(rep.Damage, c.damage) || rep.Torn != (c.damage == nil) {
+			if rep := expect(t, m, c.want...); !slices.Equal(rep.Damage, c.damage) || (rep.Torn != nil) != (c.damage == nil) {
 				t.Fatalf("%+v", rep)
 			}
 		})
@@ -198,6 +198,7 @@ func TestFailedFlushIsFinal(t *testing.T) {
 
 func TestControlSurvivesAnyFlippedBit(t *testing.T) {
 	c := Control{Size: SizeMin, Salt: salt, Tail: 3, Voids: map[Key]uint64{{Partition: 1}: 5, {Partition: 2}: 4}}
+	c.Labelled = true
 	b := c.Encode()
 	for i := range b {
 		b[i] ^= 0x10
