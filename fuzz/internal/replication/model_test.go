@@ -15,21 +15,24 @@ var (
 )
 
 // walk plays random behaviours and gives the first that violates a property, with the number of steps taken in all.
-func walk(m Mutant, behaviours int) (violation string, trace []string, taken int) {
+// They begin in the given states, or in new ones.
+func walk(m Mutant, behaviours int, from ...State) (violation string, trace []string, taken int) {
 	steps, r := Steps(), rand.New(rand.NewPCG(1, 2))
 	weights := make([]int, len(steps))
 	for range behaviours {
 		// Each behaviour has some slow steps: that is how messages get late and views stale.
 		for i, step := range steps {
 			weights[i] = []int{1, 8, 32}[r.IntN(3)]
-			for _, rare := range []string{"elected", "power", "reopens", "gives up"} {
+			for _, rare := range []string{"elected", "power", "reopens", "gives up", "fenced", "snapshot"} {
 				if strings.Contains(step.Name, rare) {
 					weights[i] = r.IntN(3)
 				}
 			}
 		}
-		s := Initial(Budget{Writes: 4, Elections: 4, Proposals: 4, Faults: int8(r.IntN(4))})
-		trace = trace[:0]
+		s := Initial(Budget{Writes: 4, Elections: 4, Proposals: 4, Faults: int8(r.IntN(4)), Rollbacks: int8(r.IntN(2))})
+		if trace = trace[:0]; len(from) > 0 {
+			s = from[r.IntN(len(from))]
+		}
 		for range 6000 {
 			i := r.IntN(len(steps))
 			if r.IntN(32) >= weights[i] {
@@ -99,7 +102,7 @@ func TestEveryState(t *testing.T) {
 func TestMutantsAreCaught(t *testing.T) {
 	for _, m := range []Mutant{OldAckCounts, NoPrefixTest, ShrinkCountsEarly, ExpandCountsLate, AdmitBelowHigh,
 		AdmitBelowStart, RestartResumes, ReopenResumes, CompareLeaderOnly, LostCopyStays, LostCopyKeepsTerm,
-		AckUnflushed, NoFloor, MarkPassesHigh} {
+		AckUnflushed, NoFloor, MarkPassesHigh, ProofOutlivesRun, OneCopyDecides} {
 		violation, trace, taken := walk(m, 100_000)
 		if violation == "" {
 			t.Errorf("%s: not caught in %d steps", m, taken)

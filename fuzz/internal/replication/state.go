@@ -1,6 +1,7 @@
 // Package replication is an explicit-state model of one partition with three replicas: stale views, late
-// acknowledgements and ISR proposals, elections at any moment, power cuts, reopened logs and lost copies. It has no
-// clock, so what it shows does not depend on timers. It is bounded: evidence for rules R1 to R9, not a proof.
+// acknowledgements and ISR proposals, elections at any moment, power cuts, reopened logs, lost copies, and one disk
+// that returns in an earlier state. It has no clock, so what it shows does not depend on timers. It is bounded:
+// evidence for rules R1 to R9, R15 and R16, not a proof.
 package replication
 
 import "math/bits"
@@ -32,6 +33,12 @@ const (
 	AckUnflushed      Mutant = "R7: a follower acknowledges what it has not flushed"
 	NoFloor           Mutant = "R8: the ISR shrinks and commits below the floor"
 	MarkPassesHigh    Mutant = "R9: the durable mark passes the high watermark"
+	ProofOutlivesRun  Mutant = "R15: a proof outlives a restart"
+	ProofOfOldRun     Mutant = "R15: an acknowledgement from before a restart proves a copy"
+	OneCopyDecides    Mutant = "R15: an unproven copy is elected without a comparison"
+	CutBeforeHistory  Mutant = "R16: a member truncates before the leader's history is stored"
+	HistoryIgnored    Mutant = "R16: copies are compared by their last epoch and end alone"
+	HistoryKept       Mutant = "R16: a leader serves a log that the stored history contradicts"
 )
 
 // set is a set of replicas.
@@ -45,7 +52,8 @@ func (s set) size() int       { return bits.OnesCount8(uint8(s)) }
 type key struct {
 	rev, epoch          int8
 	leader, leaderStart int8 // leaderStart is the leader's node epoch
-	isr                 set
+	isr, proven         set
+	history             history
 }
 
 // record is unique by its id.
@@ -70,22 +78,26 @@ type node struct {
 
 	epochStart int8
 	acked      [replicas]int8 // nobody: unknown
+	ackedStart [replicas]int8 // the node epoch of each acknowledgement
 	proposed   set            // in force until a newer revision is seen; 0: none
 }
 
 // ack and proposal are messages in flight. They outlive their sender.
 type ack struct {
-	sent              bool
-	to, epoch, offset int8
+	sent                     bool
+	to, epoch, offset, start int8
 }
 
 type proposal struct {
-	rev int8
-	isr set // 0: none
+	rev     int8
+	isr     set // 0: none
+	proves  set
+	starts  [replicas]int8 // the node epochs under which those caught up
+	history history
 }
 
 // Budget bounds what can happen in one behaviour.
-type Budget struct{ Writes, Elections, Proposals, Faults int8 }
+type Budget struct{ Writes, Elections, Proposals, Faults, Rollbacks int8 }
 
 // State is comparable, so that a search can remember it.
 type State struct {
@@ -94,6 +106,7 @@ type State struct {
 	acks      [replicas]ack
 	proposals [replicas]proposal
 	left      Budget
+	snapshot  snapshot
 
 	// What clients were told.
 	history     [records]record
@@ -105,7 +118,7 @@ type State struct {
 
 // Initial is a new partition with a full ISR whose nodes know their roles.
 func Initial(b Budget) State {
-	s := State{key: key{rev: 1, epoch: 1, isr: 1<<replicas - 1}, left: b}
+	s := State{key: key{rev: 1, epoch: 1, isr: 1<<replicas - 1, proven: 1<<replicas - 1}, left: b}
 	for n := range int8(replicas) {
 		s.learn(Sound, n)
 	}
@@ -119,7 +132,7 @@ func (s *State) Violation() string {
 	}
 	for n := range int8(replicas) {
 		me := &s.nodes[n]
-		if s.key.isr.has(n) && !s.holds(me, s.committed) {
+		if s.key.isr.has(n) && (s.key.proven.has(n) || !s.snapshot.restoredOn(n)) && !s.holds(me, s.committed) {
 			return "an ISR member lacks a committed record"
 		}
 		if me.high > s.committed || !s.holds(me, me.high) {
@@ -155,4 +168,5 @@ func (n *node) cut(end int8) {
 
 func (n *node) resign() {
 	n.role, n.epochStart, n.acked, n.proposed = none, 0, [replicas]int8{}, 0
+	n.ackedStart = [replicas]int8{}
 }

@@ -28,10 +28,16 @@ func Steps() []Step {
 		add("loses power", (*State).powerCut)
 		add("reopens its log", (*State).reopen)
 		add("gives up its copy", (*State).giveUp)
+		add("is fenced", (*State).fence)
+		add("has a snapshot taken", (*State).takeSnapshot)
+		add("returns with the snapshot", (*State).restore)
+		add("proposes its history and proofs", (*State).proposeProofs)
 		for other := range int8(replicas) {
 			if other != n {
 				add("proposes to add or remove "+string('A'+rune(other)),
 					func(s *State, m Mutant, n int8) bool { return s.propose(m, n, other) })
+				add("wins against "+string('A'+rune(other)),
+					func(s *State, m Mutant, n int8) bool { return s.win(m, n, other) })
 			}
 		}
 	}
@@ -48,7 +54,7 @@ func spend(left *int8) bool {
 func (s *State) learn(m Mutant, n int8) bool {
 	me, k := &s.nodes[n], s.key
 	before := *me
-	if me.view.epoch != k.epoch {
+	if me.view.epoch != k.epoch || k.leader == nobody {
 		me.resign()
 	}
 	if me.view.rev != k.rev {
@@ -95,7 +101,7 @@ func (s *State) leaderOf(f *node, want role) *node {
 	return nil
 }
 
-func (s *State) compare(_ Mutant, n int8) bool {
+func (s *State) compare(m Mutant, n int8) bool {
 	me := &s.nodes[n]
 	leader := s.leaderOf(me, diverged)
 	if leader == nil {
@@ -103,7 +109,15 @@ func (s *State) compare(_ Mutant, n int8) bool {
 	}
 	last, _ := me.endOf(me.view.epoch)
 	epoch, end := leader.endOf(last)
-	if epoch == last && me.end <= end {
+	prefix := epoch == last && me.end <= end
+	if s.needsHistory(m, leader, n, prefix) {
+		return false
+	}
+	if prefix {
+		// A new session voids the acknowledgements of earlier ones.
+		if leader.acked[n] = nobody; s.acks[n].epoch == me.view.epoch {
+			s.acks[n] = ack{}
+		}
 		me.role = following
 		return true
 	}
@@ -132,7 +146,7 @@ func (s *State) copy(_ Mutant, n int8) bool {
 
 func (s *State) acknowledge(m Mutant, n int8) bool {
 	me := &s.nodes[n]
-	a := ack{true, me.view.leader, me.view.epoch, me.durable}
+	a := ack{true, me.view.leader, me.view.epoch, me.durable, me.start}
 	if m == AckUnflushed {
 		a.offset = me.end
 	}
@@ -147,7 +161,7 @@ func (s *State) deliver(m Mutant, n int8) bool {
 	a := s.acks[n]
 	s.acks[n] = ack{}
 	if leader := &s.nodes[a.to]; a.sent && leader.role == leading && (leader.view.epoch == a.epoch || m == OldAckCounts) {
-		leader.acked[n] = a.offset
+		leader.acked[n], leader.ackedStart[n] = a.offset, a.start
 	}
 	return a.sent
 }
@@ -222,7 +236,7 @@ func (s *State) propose(m Mutant, n, f int8) bool {
 		return false
 	}
 	me.proposed = me.view.isr ^ only(f)
-	s.proposals[n] = proposal{me.view.rev, me.proposed}
+	s.proposals[n] = me.proposal(only(f) & me.proposed)
 	return true
 }
 
@@ -231,13 +245,23 @@ func (s *State) apply(m Mutant, n int8) bool {
 	s.proposals[n] = proposal{}
 	if p.isr != 0 && (p.rev == s.key.rev || m == CompareLeaderOnly && s.key.leader == n) {
 		s.key.rev++
-		s.key.isr = p.isr
+		for f := range int8(replicas) {
+			if p.proves.has(f) && p.starts[f] != s.nodes[f].start && m != ProofOfOldRun {
+				p.proves, p.isr = p.proves&^only(f), p.isr&^(only(f)&^s.key.isr)
+			}
+		}
+		s.key.isr, s.key.proven, s.key.history = p.isr, (s.key.proven|p.proves)&p.isr, p.history
 	}
 	return p.isr != 0
 }
 
-// elect needs no suspicion: any member may be chosen at any moment. The old leader leaves the ISR down to the floor.
-func (s *State) elect(_ Mutant, n int8) bool {
+// elect needs no suspicion: any proven member may be chosen at any moment.
+func (s *State) elect(m Mutant, n int8) bool {
+	return (s.key.proven.has(n) || s.key.isr == only(n) || m == OneCopyDecides) && s.appoint(n)
+}
+
+// appoint makes a member the leader. The old one leaves the ISR down to the floor.
+func (s *State) appoint(n int8) bool {
 	k := &s.key
 	if !k.isr.has(n) || !spend(&s.left.Elections) {
 		return false
@@ -246,6 +270,7 @@ func (s *State) elect(_ Mutant, n int8) bool {
 		k.isr &^= only(k.leader)
 	}
 	k.rev, k.epoch, k.leader, k.leaderStart = k.rev+1, k.epoch+1, n, s.nodes[n].start
+	k.proven = (k.proven | only(n)) & k.isr
 	return true
 }
 
@@ -261,8 +286,11 @@ func (s *State) open(m Mutant, me *node) bool {
 
 func (s *State) powerCut(m Mutant, n int8) bool {
 	me := &s.nodes[n]
-	me.start++
-	me.high = 0 // the filed mark lags
+	if me.start++; m != ProofOutlivesRun {
+		s.key.proven &^= only(n)
+	}
+	me.view = s.key // a start reads the latest metadata
+	me.high = 0     // the filed mark lags
 	return s.open(m, me)
 }
 
@@ -276,12 +304,15 @@ func (s *State) reopen(m Mutant, n int8) bool {
 
 func (s *State) giveUp(m Mutant, n int8) bool {
 	k, me := &s.key, &s.nodes[n]
-	if k.isr == only(n) {
+	if k.isr == only(n) || s.snapshot.taken && s.snapshot.node != n { // only one disk is bad
 		return false
+	}
+	if !s.snapshot.taken {
+		s.left.Rollbacks = 0
 	}
 	k.rev++
 	if m != LostCopyStays {
-		k.isr &^= only(n)
+		k.isr, k.proven = k.isr&^only(n), k.proven&^only(n)
 	}
 	if m != LostCopyKeepsTerm || k.leader == n {
 		k.epoch++

@@ -1,0 +1,122 @@
+package replication
+
+// history is the log with which the leader of an epoch began, as the epoch of each record.
+type history struct {
+	epoch   int8
+	records [records]int8
+}
+
+// snapshot is an earlier state of the one bad disk.
+type snapshot struct {
+	taken, restored bool
+	node, end       int8
+	log             [records]record
+}
+
+func (s *snapshot) restoredOn(n int8) bool { return s.restored && s.node == n }
+
+func (s *State) takeSnapshot(_ Mutant, n int8) bool {
+	me := s.nodes[n]
+	me.cut(me.durable)
+	first := !s.snapshot.taken
+	s.snapshot = snapshot{taken: true, node: n, end: me.end, log: me.log}
+	return first && s.left.Rollbacks > 0
+}
+
+// restore restarts a node with its snapshot. A disk that loses the end of a log is the same case.
+func (s *State) restore(m Mutant, n int8) bool {
+	me, old := &s.nodes[n], &s.snapshot
+	me.log, me.end, me.durable, old.restored = old.log, old.end, old.end, true
+	s.left.Faults++
+	return old.taken && old.node == n && spend(&s.left.Rollbacks) && s.powerCut(m, n)
+}
+
+// fence ends a term without a write to the key, as the loss of the leader's live key does. It matters only where copies
+// are to be compared.
+func (s *State) fence(_ Mutant, n int8) bool {
+	led := s.key.leader == n
+	s.key.leader = nobody
+	return led && s.key.proven != s.key.isr && s.left.Elections > 0
+}
+
+func (n *node) historyBefore(epoch int8) history {
+	h := history{epoch: epoch}
+	_, end := n.endOf(epoch - 1)
+	for i := range end {
+		h.records[i] = n.log[i].epoch
+	}
+	return h
+}
+
+// agreed returns the last epoch and the end of the part of the log that a history does not contradict.
+func (n *node) agreed(h history) (epoch, end int8) {
+	for ; end < n.end && (n.log[end].epoch >= h.epoch || n.log[end].epoch == h.records[end]); end++ {
+		epoch = n.log[end].epoch
+	}
+	return epoch, end
+}
+
+// needsHistory reports whether a follower has to wait until its leader's history is stored.
+func (s *State) needsHistory(m Mutant, leader *node, f int8, prefix bool) bool {
+	k := &leader.view
+	if k.history.epoch == k.epoch || !k.isr.has(f) {
+		return false
+	}
+	_, agreed := leader.agreed(k.history)
+	return !prefix && m != CutBeforeHistory || agreed < leader.end && m != HistoryKept || !s.key.proven.has(f)
+}
+
+func (n *node) proposal(proves set) proposal {
+	p := proposal{rev: n.view.rev, isr: n.proposed, proves: proves, history: n.historyBefore(n.view.epoch)}
+	if proves != 0 {
+		p.starts = n.ackedStart
+	}
+	return p
+}
+
+// proposeProofs stores the leader's history if a follower waits for that, and proves the members that have caught up.
+func (s *State) proposeProofs(m Mutant, n int8) bool {
+	me := &s.nodes[n]
+	if me.role != leading || me.proposed != 0 || me.view.rev != s.key.rev {
+		return false
+	}
+	var proves set
+	awaited := false
+	for f := range int8(replicas) {
+		if (me.view.isr &^ me.view.proven).has(f) && me.acked[f] >= max(me.high, me.epochStart) &&
+			me.ackedStart[f] == s.nodes[f].start {
+			proves |= only(f)
+		}
+		if trial := *s; s.leaderOf(&s.nodes[f], diverged) == me && !trial.compare(m, f) {
+			awaited = true
+		}
+	}
+	me.proposed = me.view.isr
+	s.proposals[n] = me.proposal(proves)
+	return proves != 0 || awaited
+}
+
+// win elects a member that has at least what another has. Both know that the partition has no leader, so their logs
+// stand still.
+func (s *State) win(m Mutant, n, other int8) bool {
+	k, me, rival := &s.key, &s.nodes[n], &s.nodes[other]
+	for _, member := range []*node{me, rival} {
+		if member.view.rev != k.rev || member.view.leader != nobody {
+			return false
+		}
+	}
+	h := k.history
+	if m == HistoryIgnored {
+		h = history{}
+	}
+	epoch, end := me.agreed(h)
+	rivalEpoch, rivalEnd := rival.agreed(h)
+	if !k.isr.has(other) || epoch < rivalEpoch || epoch == rivalEpoch && end < rivalEnd || me.durable < me.end ||
+		!s.appoint(n) {
+		return false
+	}
+	if k.history = me.historyBefore(k.epoch); epoch == rivalEpoch && end == rivalEnd && rival.durable >= end {
+		k.proven |= only(other)
+	}
+	return true
+}
