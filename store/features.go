@@ -20,6 +20,7 @@ const (
 	ClusterFile  = "sekali.cluster"  // the node's place in its cluster
 	QuorumDir    = "sekali.quorum"   // the node's member of the metadata store
 
+	StopFile         = "sekali.stop"         // where each copy ended at the latest orderly stop
 	IncarnationsFile = "sekali.incarnations" // the node's latest starts, by which an old copy is noticed
 )
 
@@ -183,5 +184,6 @@ func checkClusterDir(c Config) (marked bool, err error) {
 // clusterName knows the files that only a cluster node has at the top of its directory.
 func clusterName(name string) bool {
 	return name == FeaturesFile || name == ReplicasFile || strings.HasPrefix(name, ClusterFile) ||
-		strings.HasPrefix(name, QuorumDir) || strings.HasPrefix(name, IncarnationsFile)
+		strings.HasPrefix(name, QuorumDir) || strings.HasPrefix(name, IncarnationsFile) ||
+		strings.HasPrefix(name, StopFile)
 }

@@ -125,7 +125,7 @@ func (s *Server) failedLogs() (n int) {
 }
 
 // notReady says why a cluster's node should get no new clients, or nothing. With inSync, a replica of this node that
-// is outside its ISR is a reason too.
+// is outside its ISR or unproven is a reason too.
 func (s *Server) notReady(inSync bool) string {
 	agent, view := s.core.Agent(), s.core.View()
 	select {
@@ -145,7 +145,7 @@ func (s *Server) notReady(inSync bool) string {
 	}
 	behind := 0
 	for p := range view.Partitions() {
-		if p.HasReplica(s.nodeID) && !p.InISR(s.nodeID) && !p.Adds(s.nodeID) {
+		if p.HasReplica(s.nodeID) && !view.Proven(p, s.nodeID) && !p.Adds(s.nodeID) {
 			behind++
 		}
 	}

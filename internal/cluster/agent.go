@@ -48,6 +48,8 @@ type Config struct {
 	Directory, Incarnation string
 	Listeners              []Listener
 	Peer, Rack             string
+	// Continues is the incarnation whose orderly stop left every copy as this start found it; empty: none.
+	Continues string
 
 	Meta  meta.MetadataStore
 	Net   peer.Net
@@ -74,10 +76,11 @@ type Config struct {
 // have a goroutine that decides on the latest view, writes, and waits until the view shows the outcome; so a fence
 // never queues behind other writes. All methods may be called from any goroutine, and only those with a context block.
 type Agent struct {
-	cfg      Config
-	policy   policy
-	counters counters
-	empty    *View
+	cfg       Config
+	policy    policy
+	counters  counters
+	positions positions
+	empty     *View
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -134,6 +137,7 @@ func NewAgent(c Config) *Agent {
 // partitions from which this start cut whole batches; the node is elected last for them.
 func (a *Agent) Start(cut []TP) {
 	m, c := newMember(a, cut), newController(a.cfg.ID, a.policy, a.cfg.Timers, a.cfg.Log)
+	c.positions = &a.positions
 	a.group.Go(a.beat)
 	a.group.Go(a.probe)
 	a.group.Go(func() { a.run(a.wakeMember, m.plan) })

@@ -24,6 +24,8 @@ type controller struct {
 	timers Timers
 	log    *slog.Logger
 
+	positions *positions
+
 	clean   *View // the last view in which nothing was to be done
 	invalid map[string]error
 
@@ -49,14 +51,18 @@ type comeback struct {
 
 func newController(self int32, y policy, timers Timers, log *slog.Logger) *controller {
 	return &controller{self: self, policy: y, timers: timers, log: log, returns: map[int32]*comeback{},
-		restored: map[TP]int32{}, gathered: map[[16]byte]time.Duration{}}
+		restored: map[TP]int32{}, gathered: map[[16]byte]time.Duration{}, positions: new(positions)}
 }
 
 // plan returns nothing unless this process, of that node epoch, is the controller.
 func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 	c.observe(v, now)
+	c.positions.expire(v)
 	if v.Controller() != c.self || v.Node(c.self).Epoch != epoch {
 		return nil
+	}
+	if changes := c.positions.elections(v, c.policy, now, c.timers.Silence); len(changes) > 0 {
+		return changes
 	}
 	if v != c.clean {
 		if changes := c.policy.converge(v); len(changes) > 0 {

@@ -57,7 +57,7 @@ func (u unit) home(v *View, ids []int32, skip int32) int32 {
 	for _, id := range among(u[0].Replicas, ids) {
 		rank, fit := 0, id != skip && v.eligible(id)
 		for _, p := range u {
-			if fit = fit && p.InISR(id) && !slices.Contains(p.Damaged, id); fit {
+			if fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id); fit {
 				rank += 2*len(u)*one(v.Node(id).cut[p.TP] && p.Leader != id) - one(p.Leader == id)
 			}
 		}

@@ -75,6 +75,10 @@ type nodeRecord struct {
 	IDBytes int64 `json:"id_bytes,omitzero"`
 	// Emptied is set from the first start on another directory until the node has left every ISR.
 	Emptied bool `json:"emptied,omitzero"`
+	// Lineage is the node epoch whose proofs this start has kept over orderly stops; 0: none.
+	Lineage int64 `json:"lineage,omitzero"`
+	// continues is Config.Continues.
+	continues string
 	// Cut lists, as <topic id>/<partition>, the copies from which this start cut whole batches.
 	Cut     []string       `json:"cut,omitempty"`
 	Unknown jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
@@ -101,6 +105,9 @@ type partRecord struct {
 	LeaderLive int64   `json:"leader_live"`
 	Recovering bool    `json:"recovering,omitzero"`
 	Damaged    []int32 `json:"damaged,omitempty"`
+	// Proofs has the Lineage of each proven ISR member.
+	Proofs  []int64 `json:"proofs,omitempty"`
+	History History `json:"history,omitzero"`
 	// Origin is the replicas before a reassignment, and empty unless one is under way.
 	Origin   []int32        `json:"origin,omitempty"`
 	Adding   []int32        `json:"adding,omitempty"`

@@ -12,6 +12,9 @@ func register(v *View, id int32, r nodeRecord, cleared bool) *change {
 	if old := v.Node(id); old != nil {
 		r.Unknown = old.record.Unknown
 		r.Emptied = !cleared && (old.record.Emptied || old.Directory != r.Directory)
+		if r.continues == old.Incarnation && old.Directory == r.Directory && v.Verifies() {
+			r.Lineage = old.Lineage
+		}
 	}
 	c := v.put(nodeKey(nodePrefix, id), encode(&r), levelKey)
 	c.ops = append(c.ops, meta.Op{Key: nodeKey(livePrefix, id)}, meta.Op{Key: nodeKey(drainPrefix, id)})

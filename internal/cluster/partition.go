@@ -54,6 +54,7 @@ func (v *View) edit(p *Partition) edit { return edit{partRecord: p.record, v: v,
 // change compares the key's revision (R5).
 func (e *edit) change() *change {
 	record := e.partRecord
+	record.prove(e.v)
 	c := e.v.put(partKey(e.p.TP), encode(&record), e.guards...)
 	c.events = e.events
 	if len(among(e.p.ISR, e.ISR)) < len(e.p.ISR) {
@@ -67,12 +68,13 @@ func (e *edit) change() *change {
 
 func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
 
-// candidate returns the first eligible node of ids but skip, or NoNode. One whose start cut whole batches comes after
-// the others, and a damaged one last. Among equals, the one that can lead the whole unit comes first.
+// candidate returns the first eligible node of ids but skip, or NoNode; never an unproven ISR member. One whose start
+// cut whole batches comes after the others, and a damaged one last. Among equals, the one that can lead the whole unit
+// comes first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
 	best, bestRank, home := NoNode, 0, e.home(ids, skip)
 	for _, id := range ids {
-		if id == skip || !e.v.eligible(id) {
+		if id == skip || !e.v.eligible(id) || slices.Contains(e.ISR, id) && !e.proven(e.v, id) {
 			continue
 		}
 		rank := 4*one(e.damaged(id)) + 2*one(e.v.Node(id).cut[e.p.TP]) + one(id != home)
@@ -86,6 +88,7 @@ func (e *edit) candidate(ids []int32, skip int32) int32 {
 // elect begins the term of a live ISR member (T5).
 func (e *edit) elect(id int32) {
 	e.lead(e.v.Node(id))
+	e.prove(e.v, id)
 	e.LeaderEpoch++
 	e.guards = append(e.guards, nodeKey(livePrefix, id))
 	e.events |= elected
@@ -138,7 +141,7 @@ func prefer(v *View, p *Partition) (*change, error) {
 	switch {
 	case p.Leader == id:
 		return nil, ErrNotNeeded
-	case !p.InISR(id) || !v.eligible(id) || e.damaged(id):
+	case !v.Proven(p, id) || !v.eligible(id) || e.damaged(id):
 		return nil, ErrNoCandidate
 	}
 	e.events |= electedPreferred
@@ -162,8 +165,9 @@ type Proposal struct {
 	TP  TP
 	Rev meta.Rev // of the partition's key that it is based on
 	ISR []int32
-	// Epochs has, for each added member, the node epoch under which it caught up (R6).
-	Epochs map[int32]int64
+	// Epochs has, for each member that is added or proven, the node epoch under which it caught up (R6).
+	Epochs  map[int32]int64
+	History History // the leader's
 }
 
 // alterISR returns nil once the key has a newer revision. Until then the proposal is in force at its leader (R2), so
@@ -185,6 +189,7 @@ func alterISR(v *View, proposal *Proposal) *change {
 			e.remove(id)
 		}
 	}
+	e.grant(proposal)
 	e.Recovering = e.Recovering && len(e.ISR) < len(e.Replicas)
 	return e.change()
 }
@@ -224,6 +229,9 @@ func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change
 			e.remove(self)
 			return e.takeAlong(e.change()), nil
 		}
+		if why == Unable && e.leaveToComparison() {
+			return e.change(), nil
+		}
 		err = ErrNoCandidate
 	}
 	if mark {
@@ -245,13 +253,6 @@ func giveUp(v *View, p *Partition, self int32, lost bool) (*change, error) {
 	}
 	e.Damaged = including(e.Damaged, self)
 	e.events |= gaveUp
-	if e.Leader == self {
-		e.Leader, e.LeaderNodeEpoch, e.LeaderLive = NoNode, 0, 0
-	}
-	if next := e.candidate(e.ISR, self); next != NoNode && v.leaderOf(&e.partRecord) == NoNode {
-		e.elect(next)
-	} else {
-		e.LeaderEpoch++
-	}
+	e.withdraw(self)
 	return e.change(), nil
 }

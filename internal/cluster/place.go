@@ -209,6 +209,7 @@ func firstRecord(v *View, name string, replicas []int32, s settings) partRecord 
 		r.lead(v.Node(replicas[i]))
 		r.shrink(v)
 	}
+	r.prove(v, r.ISR...)
 	return r
 }
 

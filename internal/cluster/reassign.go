@@ -81,7 +81,7 @@ func (e *edit) settle(replicas []int32, s settings) {
 
 // whole reports whether a node serves a copy that has every committed record.
 func (e *edit) whole(id int32) bool {
-	return slices.Contains(e.ISR, id) && e.v.eligible(id) && !e.damaged(id)
+	return e.proven(e.v, id) && e.v.eligible(id) && !e.damaged(id)
 }
 
 // suffice reports whether these replicas could commit without the others (R8).

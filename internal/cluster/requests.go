@@ -151,7 +151,7 @@ func (a *Agent) MarkGone(topic [16]byte, shard int32, seen meta.Rev) {
 func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 	decide := func(v *View, tp TP) (*change, error) {
 		if p := v.Partition(tp); p != nil && unclean { // it can lose records, so it covers no partition unasked
-			return force(v, p)
+			return a.positions.force(v, p)
 		}
 		return v.decide(tp, prefer)
 	}

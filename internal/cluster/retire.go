@@ -130,10 +130,11 @@ func (y policy) markVacant(v *View, id int32, acceptLoss bool) (*change, error) 
 	return v.put(RosterKey, r.With(m).Op().Value, nodeKey(livePrefix, id)), nil
 }
 
-// lastCopies names the partitions whose ISR has no whole copy but that of the node.
+// lastCopies names the partitions whose ISR has, beside the node's, no copy that is known to be whole or can be compared.
 func (v *View) lastCopies(id int32) (names []string) {
 	for p := range v.Partitions() {
-		if rest := except(p.ISR, id); p.InISR(id) && len(among(rest, p.Damaged)) == len(rest) {
+		rest := except(p.ISR, id)
+		if p.InISR(id) && (len(among(rest, p.Damaged)) == len(rest) || len(rest) == 1 && !v.Proven(p, rest[0])) {
 			names = append(names, fmt.Sprint(p.record.Topic, "-", p.TP.Partition))
 		}
 	}

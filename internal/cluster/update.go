@@ -155,6 +155,7 @@ func (b *builder) readNode(id int32) {
 	}
 	n := &Node{ID: id, Epoch: int64(epoch), Directory: r.Directory, Incarnation: r.Incarnation, Peer: r.Peer,
 		Rack: r.Rack, Listeners: r.Listeners, record: r, cut: make(map[TP]bool, len(r.Cut))}
+	n.Lineage = cmp.Or(r.Lineage, n.Epoch)
 	for _, s := range r.Cut {
 		if tp, ok := parseTP(s); ok {
 			n.cut[tp] = true

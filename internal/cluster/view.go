@@ -39,6 +39,7 @@ func (b *bucket) all() map[[16]byte]*Topic {
 type Node struct {
 	ID             int32
 	Epoch          int64 // the revision of its registration
+	Lineage        int64 // Epoch, or that of an earlier start since which the node has only had orderly stops
 	Live, Draining bool
 
 	Directory, Incarnation string
@@ -259,6 +260,7 @@ type Census struct {
 	BelowFloor       int // too few live ISR members to commit
 	NotPreferred     int // led by another replica than the first
 	Reassigning      int
+	Unproven         int // with a live ISR member whose copy is not proven
 }
 
 // Census visits every partition.
@@ -276,6 +278,7 @@ func (v *View) Census() Census {
 		c.Offline += one(p.Leader == NoNode)
 		c.UnderReplicated += one(live < p.Factor())
 		c.Reassigning += one(p.Reassigning())
+		c.Unproven += one(v.Unproven(p) != nil)
 		c.BelowFloor += one(live < p.Floor)
 		c.NotPreferred += one(p.Leader != NoNode && p.Leader != p.Replicas[0])
 	}

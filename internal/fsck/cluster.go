@@ -85,7 +85,8 @@ func (k *checker) unlistedReplica(tp store.TP) *partCheck {
 // nodeFile knows the names that only a cluster node has.
 func nodeFile(name string) bool {
 	return name == store.FeaturesFile || name == store.ReplicasFile || strings.HasPrefix(name, store.ClusterFile) ||
-		strings.HasPrefix(name, store.QuorumDir) || strings.HasPrefix(name, store.IncarnationsFile)
+		strings.HasPrefix(name, store.QuorumDir) || strings.HasPrefix(name, store.IncarnationsFile) ||
+		strings.HasPrefix(name, store.StopFile)
 }
 
 // changesRecords reports whether the repair would do more than have derived files rebuilt.

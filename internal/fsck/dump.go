@@ -118,7 +118,8 @@ func (d *dumper) dump() error {
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets,
 		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets, store.IncarnationsFile: d.text,
-		meta.LogName: d.metaLog, meta.SnapshotName: d.metaSnapshot, wal.ControlFile: d.control,
+		store.StopFile: d.text,
+		meta.LogName:   d.metaLog, meta.SnapshotName: d.metaSnapshot, wal.ControlFile: d.control,
 	}[strings.TrimSuffix(base, ".tmp")]
 	if _, ids := idmap.ParseName(strings.TrimSuffix(base, ".tmp")); ids {
 		show, ok = d.idFile, true

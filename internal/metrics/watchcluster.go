@@ -88,6 +88,8 @@ func (s samples) view(c Cluster) {
 	s.gauge("sekali_cluster_nodes_live", "Nodes that are not fenced.", int64(census.LiveNodes))
 	s.gauge("sekali_cluster_revision", "Revision of the metadata that this node has applied.", int64(c.View.Rev()))
 	s.gauge("sekali_cluster_partitions_offline", "Partitions of the cluster without a leader.", int64(census.Offline))
+	s.gauge("sekali_cluster_partitions_unproven",
+		"Partitions of the cluster with a restarted in-sync replica that is not yet compared.", int64(census.Unproven))
 	s.gauge("sekali_cluster_partitions_below_min_isr",
 		"Partitions of the cluster with fewer live in-sync replicas than min.insync.replicas.", int64(census.BelowFloor))
 	s.gauge("sekali_cluster_partitions_under_replicated",

@@ -169,6 +169,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
+		Continues: n.continued(c),
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack,
 		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
@@ -280,6 +281,7 @@ func (n *Node) leave(ctx context.Context) {
 	m.replicas.Close()
 	m.txns.Close()
 	m.agent.Close()
+	n.recordStop()
 }
 
 // Timeout is how long a call of a cluster node waits for the metadata store.

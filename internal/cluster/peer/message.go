@@ -69,6 +69,8 @@ type Replication struct {
 
 	Tunnels []Tunnel
 
+	Positions []Position
+
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
 	Release func()
@@ -105,6 +107,7 @@ func (r *Replication) fields(c *codec) {
 	list(c, 18, &r.BackupRequests)
 	list(c, 19, &r.BackupResponses)
 	list(c, 20, &r.Tunnels)
+	list(c, 21, &r.Positions)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.

@@ -18,6 +18,8 @@
 //	R12  leader.confirmedRound, Manager.stepLeader
 //	R13  Manager.serve, Manager.readFailed
 //	R14  Manager.onFollow
+//	R15  Manager.reportPosition, leader.proofs
+//	R16  leader.awaitsHistory, agreedEnd
 package replica
 
 import (
@@ -41,6 +43,9 @@ type Agent interface {
 	ProposeISR(p cluster.Proposal)
 	Resign(tp TP, leaderEpoch int32, why cluster.Reason, done func(error))
 	GiveUp(tp TP, lost bool, done func(error))
+	Positions(from int32, reports []peer.Position)
+	Disprove(tp TP, done func(error))
+	Depose(tp TP, leaderEpoch int32)
 }
 
 // Config is what a Manager needs.

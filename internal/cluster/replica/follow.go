@@ -141,7 +141,8 @@ func (m *Manager) truncated(p *partition, offset, end int64, err error) {
 		m.log.Error("the leader lacks records that are committed here; this replica keeps them and stops following. "+
 			"Was the leader's directory restored from a copy?",
 			"partition", p.place.String(), "leader", p.follow.leader, "error", err)
-		p.follow.phase = halted
+		m.haltFollower(p, err)
+		m.cfg.Agent.Depose(p.tp, p.follow.epoch)
 	}
 }
 

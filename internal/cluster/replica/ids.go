@@ -8,9 +8,12 @@ import (
 )
 
 // fenced reports whether every replica that could be elected has passed the prefix test in this epoch, and so has cut
-// whatever the leader lacks. Until then an old copy of a message id could come back beside a new one.
+// whatever the leader lacks. Until then an old copy of a message id could come back beside a new one. It must
+// also have reached the start of the epoch, so that it wins against a disk that brings such a copy back (R16).
 func (l *leader) fenced() bool {
-	return !slices.ContainsFunc(l.followers, func(f *progress) bool { return l.counts(f) && !f.fetched })
+	return !slices.ContainsFunc(l.followers, func(f *progress) bool {
+		return l.counts(f) && (!f.fetched || f.needs < l.start)
+	})
 }
 
 // gateIDs opens or closes a leader's gate for message ids. It is called only after a whole view was applied, so the

@@ -116,10 +116,11 @@ func (l *leader) caughtUp(f *progress, high int64) bool { return f.acked >= high
 // propose returns the proposal for these changes, if there are any, and puts it in force. It holds for the revision of
 // the key that it was derived from and no other (R5).
 func (l *leader) propose(now time.Duration, added []*progress, removed []removal) *cluster.Proposal {
-	if len(added)+len(removed) == 0 {
+	l.historyDue = l.historyDue && l.key.History().Epoch != l.history.Epoch
+	if len(added)+len(removed) == 0 && !l.historyDue {
 		return nil
 	}
-	p := &cluster.Proposal{TP: l.key.TP, Rev: l.key.Rev, Epochs: map[int32]int64{}}
+	p := &cluster.Proposal{TP: l.key.TP, Rev: l.key.Rev, Epochs: map[int32]int64{}, History: l.history}
 	for _, f := range added {
 		p.Epochs[f.node.id] = f.nodeEpoch
 		f.probation, f.behindSince = 0, never
@@ -133,7 +134,7 @@ func (l *leader) propose(now time.Duration, added []*progress, removed []removal
 	for _, id := range l.key.Replicas {
 		_, enters := p.Epochs[id]
 		leaves := slices.ContainsFunc(removed, func(r removal) bool { return r.follower.node.id == id })
-		if enters || l.key.InISR(id) && !leaves {
+		if (enters || l.key.InISR(id)) && !leaves {
 			p.ISR = append(p.ISR, id)
 		}
 	}

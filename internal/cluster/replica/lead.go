@@ -58,7 +58,7 @@ func (m *Manager) obey(p *partition, v *verdict) {
 	}
 	if v.proposal != nil {
 		m.cfg.Agent.ProposeISR(*v.proposal)
-		m.count.expands.Add(int64(len(v.proposal.Epochs)))
+		m.count.expands.Add(int64(v.added))
 	}
 	for _, r := range v.removed {
 		if m.count.shrinks[r.cause].Add(1); r.cause != unreachable {
@@ -112,7 +112,7 @@ func (m *Manager) onFollow(k *link, req peer.Follow, revision int64) {
 	p, f, why := m.screen(k.id, req.TP, req.Epoch, req.NodeEpoch)
 	switch {
 	case f != nil:
-		m.serve(k, p, f, req)
+		m.serve(k, p, f, req, revision)
 	case revision > int64(m.view.Rev()) || why == peer.Unavailable:
 		k.parked[req.TP] = parked{req, revision}
 	default:
@@ -143,13 +143,15 @@ func (m *Manager) unpark() {
 
 // serve runs the prefix test. Only a log that passes it gets a session (R1), and only if it can be continued densely
 // (R13).
-func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow) {
+func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow, revision int64) {
 	m.closeSession(f)
 	m.touch(p)
 	prefix, err := p.log.CheckPrefix(req.Epoch, req.End, req.LastEpoch, req.High)
 	switch {
 	case err != nil:
 		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
+	case p.lead.awaitsHistory(f, prefix.Diverged):
+		k.parked[req.TP] = parked{request: req, revision: revision}
 	case prefix.Seed, req.End == 0 && p.key.Adds(k.id) && !p.key.InISR(k.id) && worthAnImage(p.log):
 		k.out.Seeds = append(k.out.Seeds, peer.Seed{TP: req.TP, Epoch: req.Epoch, Session: req.Session})
 	case prefix.Diverged:

@@ -17,6 +17,7 @@ const unknown = -1
 type standing struct {
 	id             int32
 	epoch          int64 // its node epoch in the view
+	lineage        int64 // which its proofs bear
 	live, draining bool
 	broken         bool          // the link broke and is not up again
 	heard          time.Duration // when it last acknowledged anything; never: not yet
@@ -30,6 +31,11 @@ type leader struct {
 	key       *cluster.Partition
 	proposed  []int32 // the ISR that was proposed on key.Rev; nil: none
 	followers []*progress
+
+	verifies     bool // the feature level asks for proofs and histories
+	history      cluster.History
+	contradicted bool // the log began with batches that the stored history does not cover
+	historyDue   bool // a follower waits until the history is stored
 
 	round, passed    int64    // the latest confirm round, and the latest that was completed
 	flushed, settled timeline // the offset and the confirm round that floor members have reached
@@ -190,6 +196,7 @@ func (l *leader) storedStart(start int64) int64 {
 // verdict is the outcome of a step.
 type verdict struct {
 	proposal *cluster.Proposal // to be written
+	added    int               // by the proposal
 	removed  []removal         // by the proposal
 	writable bool              // floor members are live and caught up
 	slow     bool              // the leader's flush holds commits back
@@ -229,7 +236,7 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 	added := l.admissions(&a, at, prompt < l.key.Floor)
 	if l.proposed == nil {
 		v.removed = l.removals(&a, at)
-		v.proposal = l.propose(now, added, v.removed)
+		v.added, v.proposal = len(added), l.propose(now, append(added, l.proofs(at)...), v.removed)
 	}
 	v.due = a.due
 	return v

@@ -49,9 +49,9 @@ func (m *Manager) link(id int32) *link {
 func (s *standing) observe(v *cluster.View) bool {
 	before := *s
 	if n := v.Node(s.id); n != nil {
-		s.epoch, s.live, s.draining = n.Epoch, n.Live, n.Draining
+		s.epoch, s.lineage, s.live, s.draining = n.Epoch, n.Lineage, n.Live, n.Draining
 	} else {
-		s.epoch, s.live, s.draining = 0, false, false
+		s.epoch, s.lineage, s.live, s.draining = 0, 0, false, false
 	}
 	return *s != before
 }
@@ -89,7 +89,7 @@ func (k *link) reject(tp TP, epoch int32, session int64, why peer.Reason) {
 func (k *link) entries() int {
 	o := &k.out
 	return len(o.Follows) + len(o.Refused) + len(o.Diverged) + len(o.Seeds) + len(o.Batches) + len(o.Acks) +
-		len(o.Confirms) + len(o.Confirmed) + len(o.SeedAcks)
+		len(o.Confirms) + len(o.Confirmed) + len(o.SeedAcks) + len(o.Positions)
 }
 
 // send sends the frame that has been gathered, if it holds anything.

@@ -28,6 +28,7 @@ type Manager struct {
 	running sync.WaitGroup
 	leaders atomic.Pointer[map[TP]*Leader]
 	count   counters
+	halts   sync.Map // of Halt, by TP
 
 	throttle     *throttle
 	cuts, starts workers
@@ -47,6 +48,8 @@ type Manager struct {
 	windows    [lanes]int64
 	touched    []*partition // to be stepped in this pass
 	events     []Event
+	positions  []peer.Position // for this node's agent
+	ends       map[TP]peer.EpochEnd
 	reshuffled bool // the published leaders are out of date
 	recheck    bool // a parked request may be decided now
 	copies     copies
@@ -111,6 +114,9 @@ func (m *Manager) Close() {
 	}
 	close(m.stop)
 	m.running.Wait()
+	if m.nodeEpoch != 0 { // before that, not every copy is among the partitions
+		m.noteEnds()
+	}
 	for _, p := range m.partitions {
 		m.drop(p)
 	}
@@ -242,6 +248,10 @@ func (m *Manager) pass() {
 		m.catchUp(k)
 		m.send(k)
 	}
+	if len(m.positions) > 0 {
+		m.cfg.Agent.Positions(m.cfg.ID, m.positions)
+		m.positions = nil
+	}
 	m.replaceCopies()
 	m.publish()
 	m.arm()
@@ -277,6 +287,9 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 		m.onSeed(k, s)
 	}
 	m.receiveImages(k, r)
+	if len(r.Positions) > 0 {
+		m.cfg.Agent.Positions(k.id, r.Positions)
+	}
 	for _, f := range r.Refused {
 		m.onRefused(k, f)
 	}
@@ -311,6 +324,8 @@ func (m *Manager) step(p *partition) {
 		m.stepFollower(p)
 	case p.fetch != nil:
 		m.stepFetch(p)
+	default:
+		m.reportPosition(p)
 	}
 	p.expired = false
 }

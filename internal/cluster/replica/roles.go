@@ -29,6 +29,8 @@ type partition struct {
 	follow *follower
 	fetch  *fetch
 	led    int32 // the highest epoch that it has led, with any log; -1: none
+	held   int64 // the end of its previous log
+	short  bool  // a log came back shorter, and the proof is not yet void
 
 	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
 	storing   bool // a new log start
@@ -63,7 +65,7 @@ func (m *Manager) observe(v *cluster.View) {
 		}
 	}
 	changed := v.Diff(old)
-	if epoch != m.nodeEpoch {
+	if epoch != m.nodeEpoch || v.Verifies() != old.Verifies() {
 		m.nodeEpoch, changed = epoch, append(changed, v.Diff(nil)...)
 	}
 	for _, tp := range changed {
@@ -100,6 +102,9 @@ func (m *Manager) assign(tp TP) {
 	switch {
 	case !m.tendCopy(p, err):
 		m.endRole(p)
+	case p.short && m.view.Verifies():
+		m.endRole(p)
+		m.disprove(p)
 	case m.nodeEpoch == 0 || key.Leader == cluster.NoNode:
 		m.endRole(p)
 	case err != nil:
@@ -128,6 +133,7 @@ func (m *Manager) lead(p *partition) {
 			m.resignFrom(p, cluster.Reopened, "its log was opened anew")
 			return
 		}
+		at := p.log.Position()
 		start, err := p.log.Lead(epoch)
 		if err != nil {
 			m.resignFrom(p, cluster.Unable, err.Error())
@@ -135,10 +141,12 @@ func (m *Manager) lead(p *partition) {
 		}
 		p.led, p.copy.released = epoch, false
 		p.lead = newTerm(m.cfg.ID, &Leader{Log: p.log, Epoch: epoch, Start: start}, m.cfg.Timers)
+		p.lead.beginHistory(p.log, at, p.key)
 		m.count.leaders.Add(1)
 		m.report(p, Gained)
 		defer m.stepLeader(p) // at once: it must be judged writable, and compaction held, before anybody sees it
 	}
+	p.lead.verifies = m.view.Verifies()
 	for _, f := range p.lead.update(p.key, m.now, func(id int32) *standing { return &m.link(id).standing }) {
 		m.closeSession(f)
 	}
@@ -153,7 +161,7 @@ func (m *Manager) follow(p *partition) {
 	p.follow = &follower{leader: leader, epoch: epoch}
 	m.count.followers.Add(1)
 	if err := p.log.Follow(epoch); err != nil {
-		p.follow.phase = halted
+		m.haltFollower(p, err)
 		m.log.Error("replica cannot follow its leader", "partition", p.place.String(), "error", err)
 	}
 }
@@ -178,6 +186,7 @@ func (m *Manager) endRole(p *partition) {
 		m.withdraw(p)
 	}
 	m.count.followers.Add(-1)
+	m.halts.Delete(p.tp)
 	p.follow = nil
 }
 
@@ -194,6 +203,7 @@ func (m *Manager) attach(p *partition, log *plog.Log) {
 		return
 	}
 	m.endRole(p)
+	p.noteLength(log)
 	if p.log != nil {
 		p.log.Watch(nil)
 	}

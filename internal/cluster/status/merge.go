@@ -135,12 +135,12 @@ func (s *Status) judgePartitions() {
 		s.problem(Unavailable, "%d of %d partitions are offline with an empty ISR, because every in-sync copy is lost: "+
 			"accept the loss with `sekali cluster elect --unclean TOPIC`, or delete the topic", lost, c.Total)
 	}
-	if c.Offline > lost {
+	if rest := c.Offline - lost - s.judgeProofs(); rest > 0 {
 		next := "start a node of their ISR"
 		if s.Etcd == nil {
 			next = "read the node's log"
 		}
-		s.problem(Unavailable, "%d of %d partitions are offline: %s", c.Offline-lost, c.Total, next)
+		s.problem(Unavailable, "%d of %d partitions are offline: %s", rest, c.Total, next)
 	}
 	if c.BelowMinISR > 0 {
 		s.problem(Unavailable, "%d of %d partitions are below min.insync.replicas and reject acks=all", c.BelowMinISR,

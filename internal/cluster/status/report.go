@@ -78,6 +78,7 @@ type Counts struct {
 	NotPreferred    int `json:"not_on_preferred_leader"`
 	Reassigning     int `json:"reassigning"`
 	OneReplica      int `json:"one_replica"` // and no move under way adds another
+	Unproven        int `json:"unproven"`    // a restarted ISR member is not yet compared with another
 }
 
 // Condition is the worst that is wrong with a partition.
@@ -88,9 +89,10 @@ const (
 	Offline         Condition = "offline"
 	BelowMinISR     Condition = "below-min-isr"
 	UnderReplicated Condition = "under-replicated"
+	Unproven        Condition = "unproven"
 )
 
-var conditions = []Condition{Offline, BelowMinISR, UnderReplicated}
+var conditions = []Condition{Offline, BelowMinISR, UnderReplicated, Unproven}
 
 // Partition is one that needs attention.
 type Partition struct {
@@ -102,6 +104,8 @@ type Partition struct {
 	ISR       []int32   `json:"isr"`
 	MinISR    int       `json:"min_isr"`
 	Lag       int64     `json:"lag"` // records that its slowest follower lacks; set by Merge
+	Unproven  []int32   `json:"unproven,omitempty"`
+	Awaited   []int32   `json:"awaited,omitempty"` // one of them has to start before a leader can be elected
 }
 
 // Etcd is the metadata store as one member sees it.
@@ -135,7 +139,8 @@ func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string
 		r.Members[i] = member(v, listed, listener)
 	}
 	c := v.Census()
-	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning, 0}
+	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning, 0,
+		c.Unproven}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
 			if p != nil {
@@ -199,12 +204,15 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 		condition = BelowMinISR
 	case live < p.Factor():
 		condition = UnderReplicated
+	case v.Unproven(p) != nil:
+		condition = Unproven
 	default:
 		return
 	}
 	r.Unhealthy = append(r.Unhealthy, Partition{
 		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
 		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
+		Unproven: v.Unproven(p), Awaited: v.Awaited(p),
 	})
 }
 

@@ -1,0 +1,138 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"sekali/internal/cluster/peer"
+)
+
+// stragglerWait is how long a comparison of two copies waits for the positions of further live members.
+const stragglerWait = time.Second
+
+// positions holds what ISR members have reported of partitions without a leader. Every node gets the reports, so any
+// can take over as the controller.
+type positions struct {
+	mu    sync.Mutex
+	polls map[TP]*poll
+}
+
+// poll is the reports for one revision of a partition's key.
+type poll struct {
+	rev     int64
+	latest  time.Duration // when a member was last added
+	members map[int32]peer.Position
+}
+
+// Positions takes the reports of a node, this one too.
+func (a *Agent) Positions(from int32, reports []peer.Position) {
+	a.positions.add(a.now(), from, reports)
+	a.wakeController.send()
+}
+
+func (ps *positions) add(now time.Duration, from int32, reports []peer.Position) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.polls == nil {
+		ps.polls = map[TP]*poll{}
+	}
+	for _, r := range reports {
+		o := ps.polls[r.TP]
+		if o == nil || o.rev < r.Rev {
+			o = &poll{rev: r.Rev, members: map[int32]peer.Position{}}
+			ps.polls[r.TP] = o
+		}
+		if o.rev == r.Rev && o.members[from].NodeEpoch < r.NodeEpoch {
+			o.members[from], o.latest = r, now
+		}
+	}
+}
+
+// expire forgets the reports that a view has outdated.
+func (ps *positions) expire(v *View) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	maps.DeleteFunc(ps.polls, func(tp TP, o *poll) bool {
+		p := v.Partition(tp)
+		return o.rev <= int64(v.rev) && (p == nil || int64(p.Rev) > o.rev)
+	})
+}
+
+// elections returns those that the reports so far decide. A topic that allows unclean elections waits for a second
+// member no longer than patience.
+func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (changes []*change) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for tp, o := range ps.polls {
+		p := v.Partition(tp)
+		if p == nil || !v.Compares(p) {
+			continue
+		}
+		if slices.ContainsFunc(without(p.ISR, o.reporters(v, p)), v.Live) && now-o.latest < stragglerWait {
+			continue
+		}
+		t := v.TopicByID(tp.Topic)
+		unclean := y.settingsOf(v, t.settings).unclean == "true" && !t.Internal && now-o.latest >= patience
+		if c := o.elect(v, p, unclean); c != nil {
+			changes = append(changes, c)
+		}
+	}
+	return changes
+}
+
+// force is the unclean election that an operator asks for. An unproven ISR member comes before any other replica.
+func (ps *positions) force(v *View, p *Partition) (*change, error) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if o := ps.polls[p.TP]; o != nil && v.Compares(p) {
+		if c := o.elect(v, p, true); c != nil {
+			return c, nil
+		}
+	}
+	return force(v, p)
+}
+
+// reporters returns the members whose reports are of their present start and of the present key.
+func (o *poll) reporters(v *View, p *Partition) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool {
+		n := v.Node(id)
+		return o.rev != int64(p.Rev) || n == nil || o.members[id].NodeEpoch != n.Epoch
+	})
+}
+
+// elect proves the copies that hold the most, and elects one of them; or returns nil. Every member had all committed
+// records, so with one bad disk the better of any two has them. A single report decides only an unclean election.
+func (o *poll) elect(v *View, p *Partition, unclean bool) *change {
+	ids := o.reporters(v, p)
+	if len(ids) < 2-one(unclean) {
+		return nil
+	}
+	order := func(a, b int32) int { return comparePositions(o.members[a], o.members[b]) }
+	e := v.edit(p)
+	if len(ids) == 1 {
+		e.ISR, e.Recovering = ids, true
+		e.events |= electedUnclean
+	}
+	top := slices.MaxFunc(ids, order)
+	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return order(id, top) != 0 })
+	e.prove(v, best...)
+	winner := e.candidate(best, NoNode)
+	if winner == NoNode {
+		return nil
+	}
+	e.elect(winner)
+	e.History = History{Epoch: e.LeaderEpoch, Start: o.members[winner].Start, Epochs: o.members[winner].Epochs}
+	return e.change()
+}
+
+// comparePositions is positive if a should lead rather than b. Among equals, that is the copy which brings back neither
+// a tail that was cut nor records that were deleted.
+func comparePositions(a, b peer.Position) int {
+	if a.LastEpoch != b.LastEpoch && min(a.LastEpoch, b.LastEpoch) >= 0 {
+		return cmp.Compare(a.LastEpoch, b.LastEpoch)
+	}
+	return cmp.Or(cmp.Compare(a.End, b.End), one(b.Surplus)-one(a.Surplus), cmp.Compare(a.Start, b.Start))
+}

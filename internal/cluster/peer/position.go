@@ -1,0 +1,35 @@
+package peer
+
+// Position is what an ISR member holds of a partition that has no leader. Its log does not change before the
+// partition's key does.
+type Position struct {
+	TP        TP
+	Rev       int64 // of the partition's key
+	NodeEpoch int64 // the sender's
+
+	Start     int64
+	End       int64 // of the part of the log that the key's history does not contradict
+	LastEpoch int32 // of that part; -1: it has no batch
+	Surplus   bool  // the log goes on past End
+	Epochs    []EpochEnd
+}
+
+func (e *Position) fields(c *codec) {
+	c.address(&e.TP, &e.LastEpoch, &e.Rev)
+	integer(c, 4, &e.NodeEpoch)
+	integer(c, 5, &e.Start)
+	integer(c, 6, &e.End)
+	c.flag(7, &e.Surplus)
+	list(c, 8, &e.Epochs)
+}
+
+// EpochEnd is the offset at which the batches of a leader epoch end.
+type EpochEnd struct {
+	Epoch int32 `json:"epoch"`
+	End   int64 `json:"end"`
+}
+
+func (e *EpochEnd) fields(c *codec) {
+	integer(c, 1, &e.Epoch)
+	integer(c, 2, &e.End)
+}

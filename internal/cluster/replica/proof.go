@@ -1,0 +1,129 @@
+package replica
+
+import (
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/plog"
+)
+
+// epochsOf lists the leader epochs of a log from its last committed batch to its end.
+func epochsOf(log *plog.Log, at plog.Position) (epochs []peer.EpochEnd) {
+	for offset := max(at.High-1, at.Start); offset < at.End; {
+		epoch := log.EpochAt(offset)
+		offset = max(log.DivergedAt(epoch, at.End), offset+1)
+		epochs = append(epochs, peer.EpochEnd{Epoch: epoch, End: offset})
+	}
+	return epochs
+}
+
+// agreedEnd returns the end of the part of a log that a history does not contradict (R16).
+func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) int64 {
+	agreed := max(at.High, h.Start)
+	for _, e := range h.Epochs {
+		if end := log.DivergedAt(e.Epoch, e.End); end > agreed && log.EpochAt(end-1) == e.Epoch {
+			agreed = end
+		}
+	}
+	if h.Epoch == 0 || agreed >= log.DivergedAt(h.Epoch-1, at.End) {
+		return at.End
+	}
+	return agreed
+}
+
+// reportPosition tells all nodes what a copy without a role holds, if the next election depends on that (R15).
+func (m *Manager) reportPosition(p *partition) {
+	if p.dropped || p.busy || p.short || p.log == nil || p.log.Err() != nil || m.nodeEpoch == 0 ||
+		!p.key.InISR(m.cfg.ID) || !m.view.Compares(p.key) {
+		return
+	}
+	at := p.log.Position()
+	if at.Durable < at.End {
+		m.wakeAt(p, m.now+tick)
+		return
+	}
+	end := agreedEnd(p.log, at, p.key.History())
+	report := peer.Position{
+		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch,
+		Start: at.Start, End: end, LastEpoch: -1, Surplus: end < at.End, Epochs: epochsOf(p.log, at),
+	}
+	if end > at.Start {
+		report.LastEpoch = p.log.EpochAt(end - 1)
+	}
+	m.positions = append(m.positions, report)
+	for _, k := range m.links {
+		if k.up {
+			k.out.Positions = append(k.out.Positions, report)
+			m.sendFull(k)
+		}
+	}
+}
+
+// noteLength compares the log that a partition gets with the one that it had. A log that is opened again after a fault
+// can come back shorter, and must not keep its proof.
+func (p *partition) noteLength(next *plog.Log) {
+	if p.log != nil {
+		p.held = p.log.Offsets().End
+	}
+	if next != nil && next.Offsets().End < p.held && !p.copy.released {
+		p.short = true
+	}
+}
+
+func (m *Manager) disprove(p *partition) {
+	p.busy = true
+	m.cfg.Agent.Disprove(p.tp, func(err error) {
+		m.call(func() {
+			if err == nil { // otherwise the node stops
+				p.busy, p.short = false, false
+				m.assign(p.tp)
+			}
+		})
+	})
+}
+
+// beginHistory notes the log with which a term begins.
+func (l *leader) beginHistory(log *plog.Log, at plog.Position, key *cluster.Partition) {
+	l.history = cluster.History{Epoch: key.LeaderEpoch, Start: at.Start, Epochs: epochsOf(log, at)}
+	l.contradicted = agreedEnd(log, at, key.History()) < at.End
+}
+
+// unproven reports whether a follower is an ISR member without a proof.
+func (l *leader) unproven(f *progress) bool {
+	return l.verifies && l.key.InISR(f.node.id) && !l.key.HasProof(f.node.lineage)
+}
+
+// awaitsHistory reports whether a follower's request has to wait until the key holds this leader's history (R16). A
+// member that cuts a tail, or may have lost one, could get it back with an earlier state of its disk. Any other replica
+// is admitted by a proposal, which carries the history.
+func (l *leader) awaitsHistory(f *progress, diverged bool) bool {
+	waits := l.verifies && l.counts(f) && l.key.History().Epoch != l.history.Epoch &&
+		(diverged || l.contradicted || l.unproven(f))
+	l.historyDue = l.historyDue || waits
+	return waits
+}
+
+// proofs returns the unproven members that have met the test of an admission.
+func (l *leader) proofs(at plog.Position) (out []*progress) {
+	for _, f := range l.followers {
+		if l.unproven(f) && l.admissible(f) && l.caughtUp(f, at.High) && f.start >= at.Start {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// Ends returns where each copy ended when the manager was closed, or nil if one had lost its log or a part of it.
+// Nothing beyond these ends was acknowledged. It must be called after Close.
+func (m *Manager) Ends() map[TP]peer.EpochEnd { return m.ends }
+
+func (m *Manager) noteEnds() {
+	ends := make(map[TP]peer.EpochEnd, len(m.partitions))
+	for tp, p := range m.partitions {
+		if m.endRole(p); p.log == nil || p.short || p.log.Err() != nil {
+			return
+		}
+		at := p.log.Position()
+		ends[tp] = peer.EpochEnd{Epoch: at.LastEpoch, End: at.End}
+	}
+	m.ends = ends
+}

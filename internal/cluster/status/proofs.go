@@ -1,0 +1,29 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// judgeProofs names the nodes that elections wait for, and returns how many offline partitions that explains.
+func (s *Status) judgeProofs() (waiting int) {
+	counts, total := map[string]int{}, s.Partitions.Total
+	for _, p := range s.Unhealthy {
+		if len(p.Awaited) > 0 {
+			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
+			counts[strings.ReplaceAll(ids, " ", " or ")]++
+			waiting++
+		}
+	}
+	for _, nodes := range slices.Sorted(maps.Keys(counts)) {
+		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
+			"own: start it. Only if its disk is lost, accept a possible loss with `sekali cluster elect --unclean TOPIC`",
+			counts[nodes], total, nodes)
+	}
+	if rest := s.Partitions.Unproven - waiting; rest > 0 {
+		s.problem(Degraded, "%d of %d partitions have a restarted copy that is not proven yet: stop no further node", rest, total)
+	}
+	return waiting
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"path"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
+	"sekali/internal/vfs"
+	"sekali/store"
+)
+
+// stopRecord is the content of store.StopFile: where each copy ended at an orderly stop. A start that finds all of them
+// so, and directly follows that run, keeps its proofs (R15).
+type stopRecord struct {
+	Incarnation string    `json:"incarnation"`
+	Copies      []copyEnd `json:"copies"`
+	CRC         uint32    `json:"crc,omitzero"` // of the record without this member
+}
+
+type copyEnd struct {
+	Topic     []byte `json:"topic"`
+	Partition int32  `json:"partition"`
+	Epoch     int32  `json:"epoch"`
+	End       int64  `json:"end"`
+}
+
+func (r stopRecord) checksum() uint32 {
+	r.CRC = 0
+	text, _ := json.Marshal(r) // numbers and strings only
+	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
+}
+
+// recordStop follows the end of replication.
+func (n *Node) recordStop() {
+	m, c := n.member, n.cfg.Store
+	v, ends := m.view.Load(), m.replicas.Ends()
+	self := v.Node(m.NodeID)
+	if ends == nil || !v.Verifies() || self == nil || self.Epoch != m.agent.Epoch() {
+		return
+	}
+	r := stopRecord{Incarnation: self.Incarnation}
+	for tp, at := range ends {
+		r.Copies = append(r.Copies, copyEnd{tp.Topic[:], tp.Partition, at.Epoch, at.End})
+	}
+	r.CRC = r.checksum()
+	text, err := json.Marshal(r)
+	if err == nil {
+		err = vfs.WriteFileAtomic(c.FS, c.Dir, store.StopFile, append(text, '\n'))
+	}
+	if err != nil {
+		n.log.Info("the stop is not recorded; the next start compares its copies with the other nodes", "err", err)
+	}
+}
+
+// continued returns the incarnation whose orderly stop left the copies as they are now, or "".
+func (n *Node) continued(c store.Config) string {
+	var r stopRecord
+	text, err := vfs.ReadFile(c.FS, path.Join(c.Dir, store.StopFile))
+	if err != nil || json.Unmarshal(text, &r) != nil || r.CRC != r.checksum() {
+		return ""
+	}
+	v := n.member.view.Load()
+	for _, was := range r.Copies {
+		tp := cluster.TP{Partition: was.Partition}
+		if copy(tp.Topic[:], was.Topic); !v.Hosts(n.member.NodeID, tp) {
+			continue
+		}
+		log, err := n.store.Partition(store.TP{ID: tp.Topic, Partition: tp.Partition})
+		if err != nil {
+			return ""
+		}
+		if at := log.Position(); at.End != was.End || at.LastEpoch != was.Epoch {
+			return ""
+		}
+	}
+	return r.Incarnation
+}
+
+// haltFindings names the copies that contradict their leaders.
+func (n *Node) haltFindings() (all []status.Finding) {
+	if n.member == nil {
+		return nil
+	}
+	for _, h := range n.member.replicas.Halts() {
+		all = append(all, status.Finding{
+			Kind: "diverged", Partition: h.Partition,
+			Text: fmt.Sprintf("this copy has records that its leader, node %d, lacks, and does not follow (%v)", h.Leader, h.Cause),
+			Help: "keep this directory and stop the producers; see \"A copy that contradicts its leader\" in docs/cluster.md",
+		})
+	}
+	return all
+}
