@@ -68,8 +68,16 @@ func (f *fixture) try(changes ...*change) bool {
 			return false
 		}
 	}
+	verified := f.v.Verifies()
 	if len(ops) > 0 {
 		f.write(ops...)
+	}
+	if f.v.Verifies() && !verified { // as the leaders do when the level rises
+		for p := range f.v.Partitions() {
+			e := f.v.edit(p)
+			e.prove(f.v, p.ISR...)
+			f.write(e.change().ops...)
+		}
 	}
 	return true
 }

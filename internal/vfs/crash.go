@@ -43,6 +43,11 @@ func (m *Mem) Crash(p CrashPlan) *Mem {
 			t.apply(o)
 		}
 	}
+	return old.revived(t, p)
+}
+
+// revived returns a new disk with the directories of t, and what p leaves of the files.
+func (old *disk) revived(t tree, p CrashPlan) *Mem {
 	d := &disk{kind: old.kind, lastIno: old.lastIno}
 	d.space.capacity.Store(old.space.capacity.Load())
 	d.durable = newTree(nil)

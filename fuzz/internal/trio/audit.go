@@ -48,6 +48,7 @@ func (w *world) audit() {
 		}
 		if n := truth.Node(m.id); n != nil && n.Live && n.Incarnation == p.incarnation {
 			m.blank = false
+			m.noteProven(truth)
 		}
 		if p.node.Replicas().Stats().TruncationsRejected > 0 {
 			w.failf("node %d was asked to truncate below its high watermark", m.id)
@@ -107,10 +108,10 @@ func (h *history) auditISR(key *cluster.Partition) {
 	end, holders := h.end(), 0
 	for _, m := range h.w.machines {
 		l, err := m.log(key.TP)
-		if (err != nil || m.blank) && slices.Contains(key.Replicas, m.id) || err == nil && l.Durable() >= end {
+		if (err != nil || m.blank || m.restored) && slices.Contains(key.Replicas, m.id) || err == nil && l.Durable() >= end {
 			holders++
 		}
-		if !key.InISR(m.id) || m.blank || end == 0 {
+		if !key.InISR(m.id) || m.blank || m.mayLack(key) || end == 0 {
 			continue
 		}
 		if errors.Is(err, store.ErrLost) && !errors.Is(err, syscall.EIO) { // a failed flush may keep it from opening
@@ -143,7 +144,8 @@ func (w *world) unsettled() string {
 	truth := w.views[len(w.views)-1]
 	for _, at := range w.script.places {
 		key := at.in(truth)
-		if key == nil || key.Leader == cluster.NoNode || len(key.ISR) < len(key.Replicas) || key.Reassigning() {
+		if key == nil || key.Leader == cluster.NoNode || len(key.ISR) < len(key.Replicas) || key.Reassigning() ||
+			truth.Unproven(key) != nil {
 			return fmt.Sprintf("%v is %+v", at, key)
 		}
 		for _, m := range w.machines {

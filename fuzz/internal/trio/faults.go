@@ -31,7 +31,8 @@ type scene struct {
 	omitted bool // the fault was not possible
 }
 
-var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, idFaults, rejectionFaults)
+var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, idFaults, rejectionFaults,
+	rollbackFaults)
 
 var replicationFaults = []fault{
 	{"kills", func(s *scene) { s.crash(s.victim, nil, s.lasts) }},
@@ -129,15 +130,7 @@ func (s *scene) doom() {
 
 // wipe replaces a disk by an empty one, unless that could take the last in-sync copy of a partition.
 func (s *scene) wipe(m *machine, down time.Duration) bool {
-	for p := range s.truth().Partitions() {
-		if len(p.ISR) == 1 && p.InISR(m.id) {
-			return false
-		}
-	}
-	s.mu.Lock()
-	spared := !slices.ContainsFunc(s.machines, func(o *machine) bool { return o != m && o.blank })
-	s.mu.Unlock()
-	if !spared {
+	if !s.spare(m) {
 		return false
 	}
 	s.crash(m, pick(s.r, nil, s.powerCut()), down)

@@ -39,10 +39,11 @@ type machine struct {
 	metaCut, viewHeld, txnsHeld, outcomesHidden span
 
 	// world.mu guards the rest.
-	disk   *vfs.Mem
-	proc   *process // the latest
-	starts int
-	blank  bool // its disk was wiped, and no process has been live on it since
+	disk     *vfs.Mem
+	proc     *process // the latest
+	starts   int
+	blank    bool // its disk was wiped, and no process has been live on it since
+	restored bool // its disk went back to an earlier state, and not every copy is proven since
 }
 
 // process is one run of a node, from its start to its death.

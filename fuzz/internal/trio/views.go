@@ -113,6 +113,7 @@ func (w *world) overhear(from, to int32, m peer.Message) time.Duration {
 	if !ok {
 		return 0
 	}
+	w.checkHistories(to, r)
 	w.tally.Lock()
 	for _, f := range r.Follows {
 		w.follows[followRequest{from, f.Session}] = r.Revision

@@ -119,6 +119,7 @@ type Follow struct {
 	End       int64
 	LastEpoch int32 // of the follower's last batch; -1: none
 	High      int64
+	LostTail  bool // the log was opened anew, without batches that it had not flushed
 }
 
 func (e *Follow) fields(c *codec) {
@@ -127,6 +128,7 @@ func (e *Follow) fields(c *codec) {
 	integer(c, 5, &e.End)
 	integer(c, 6, &e.LastEpoch)
 	integer(c, 7, &e.High)
+	c.flag(8, &e.LostTail)
 }
 
 // Reason says why a leader rejects a follower. A receiver treats one that it does not know as Unavailable.

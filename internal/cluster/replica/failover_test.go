@@ -115,6 +115,9 @@ func TestRestartedLeaderDoesNotResumeItsEpoch(t *testing.T) {
 		w.kill(1, vfs.CrashPlan{})
 		w.start(1)
 		w.start(3)
+		w.until("node 2 is awaited", 10*time.Second, func() bool { return w.view().Awaited(w.key()) != nil })
+		w.sleep(time.Second)
+		ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
 		w.awaitLeader(1)
 		if lost.err == nil || w.key().LeaderEpoch <= epoch {
 			t.Fatalf("%v; the key is %+v", lost.err, w.key())

@@ -26,7 +26,7 @@ func (m *Manager) stepFollower(p *partition) {
 		f.ask(m.newSession())
 		k.out.Follows = append(k.out.Follows, peer.Follow{
 			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
-			End: at.End, LastEpoch: at.LastEpoch, High: at.High,
+			End: at.End, LastEpoch: at.LastEpoch, High: at.High, LostTail: p.lostTail(),
 		})
 	case f.phase == streaming:
 		durable, start := p.log.Durable(), p.log.Offsets().Start

@@ -150,7 +150,7 @@ func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow, rev
 	switch {
 	case err != nil:
 		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
-	case p.lead.awaitsHistory(f, prefix.Diverged):
+	case p.lead.awaitsHistory(f, prefix.Diverged || req.LostTail):
 		k.parked[req.TP] = parked{request: req, revision: revision}
 	case prefix.Seed, req.End == 0 && p.key.Adds(k.id) && !p.key.InISR(k.id) && worthAnImage(p.log):
 		k.out.Seeds = append(k.out.Seeds, peer.Seed{TP: req.TP, Epoch: req.Epoch, Session: req.Session})

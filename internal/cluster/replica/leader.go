@@ -34,7 +34,7 @@ type leader struct {
 
 	verifies     bool // the feature level asks for proofs and histories
 	history      cluster.History
-	contradicted bool // the log began with batches that the stored history does not cover
+	contradicted bool // the stored history lacks batches of this log, or may cover some that it has lost
 	historyDue   bool // a follower waits until the history is stored
 
 	round, passed    int64    // the latest confirm round, and the latest that was completed

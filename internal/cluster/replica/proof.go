@@ -58,14 +58,23 @@ func (m *Manager) reportPosition(p *partition) {
 	}
 }
 
-// noteLength compares the log that a partition gets with the one that it had. A log that is opened again after a fault
-// can come back shorter, and must not keep its proof.
+// reopening is what a log has lost by being opened again after a fault, while its node ran.
+type reopening struct {
+	previous  plog.Position
+	short     bool  // it lacks what it had flushed, and its proof is not void yet
+	cutBefore int32 // it lost a tail before this leader epoch
+}
+
+// lostTail reports whether the log has lost a tail that no stored history contradicts yet.
+func (p *partition) lostTail() bool { return p.key.History().Epoch < p.cutBefore }
+
+// noteLength compares the log that a partition gets with the one that it had.
 func (p *partition) noteLength(next *plog.Log) {
 	if p.log != nil {
-		p.held = p.log.Offsets().End
+		p.previous = plog.Position{Durable: p.log.Durable(), End: p.log.Offsets().End}
 	}
-	if next != nil && next.Offsets().End < p.held && !p.copy.released {
-		p.short = true
+	if next != nil && next.Offsets().End < p.previous.End && !p.copy.released {
+		p.short, p.cutBefore = p.short || next.Offsets().End < p.previous.Durable, p.key.LeaderEpoch+1
 	}
 }
 
@@ -82,9 +91,10 @@ func (m *Manager) disprove(p *partition) {
 }
 
 // beginHistory notes the log with which a term begins.
-func (l *leader) beginHistory(log *plog.Log, at plog.Position, key *cluster.Partition) {
+func (l *leader) beginHistory(p *partition, at plog.Position) {
+	log, key := p.log, p.key
 	l.history = cluster.History{Epoch: key.LeaderEpoch, Start: at.Start, Epochs: epochsOf(log, at)}
-	l.contradicted = agreedEnd(log, at, key.History()) < at.End
+	l.contradicted = agreedEnd(log, at, key.History()) < at.End || p.lostTail()
 }
 
 // unproven reports whether a follower is an ISR member without a proof.
@@ -119,7 +129,7 @@ func (m *Manager) Ends() map[TP]peer.EpochEnd { return m.ends }
 func (m *Manager) noteEnds() {
 	ends := make(map[TP]peer.EpochEnd, len(m.partitions))
 	for tp, p := range m.partitions {
-		if m.endRole(p); p.log == nil || p.short || p.log.Err() != nil {
+		if m.endRole(p); p.log == nil || p.short || p.lostTail() || p.log.Err() != nil {
 			return
 		}
 		at := p.log.Position()

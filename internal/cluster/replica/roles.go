@@ -29,8 +29,7 @@ type partition struct {
 	follow *follower
 	fetch  *fetch
 	led    int32 // the highest epoch that it has led, with any log; -1: none
-	held   int64 // the end of its previous log
-	short  bool  // a log came back shorter, and the proof is not yet void
+	reopening
 
 	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
 	storing   bool // a new log start
@@ -141,7 +140,7 @@ func (m *Manager) lead(p *partition) {
 		}
 		p.led, p.copy.released = epoch, false
 		p.lead = newTerm(m.cfg.ID, &Leader{Log: p.log, Epoch: epoch, Start: start}, m.cfg.Timers)
-		p.lead.beginHistory(p.log, at, p.key)
+		p.lead.beginHistory(p, at)
 		m.count.leaders.Add(1)
 		m.report(p, Gained)
 		defer m.stepLeader(p) // at once: it must be judged writable, and compaction held, before anybody sees it

@@ -1,0 +1,14 @@
+package trio
+
+var rollbackPlants = []plant{
+	{"R15 elects an unproven copy", "restored snapshots", changed, []edit{
+		{"internal/cluster/partition.go", "&& !e.proven(e.v, id) {", "&& !e.proven(e.v, id) && !ON {"},
+	}},
+	{"R15 elects the lesser of two copies", "restored snapshots", changed, []edit{
+		{"internal/cluster/compare.go", "top := slices.MaxFunc(ids, order)", `top := slices.MaxFunc(ids, order)
+			if ON { top = slices.MinFunc(ids, order) }`},
+	}},
+	{"R16 has a member truncate before the history is stored", "restored tails", `before its history`, []edit{
+		{replicaDir + "proof.go", "waits := l.verifies &&", "waits := !ON && l.verifies &&"},
+	}},
+}

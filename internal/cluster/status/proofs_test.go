@@ -1,0 +1,20 @@
+package status
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUnprovenCopyIsNotHealthy(t *testing.T) {
+	for want, r := range map[string]*Report{
+		"not proven yet": {Counts: Counts{Total: 1, Unproven: 1}},
+		"wait for node 2 or 3,": {
+			Counts:    Counts{Total: 1, Offline: 1, Unproven: 1},
+			Unhealthy: []Partition{{Condition: Offline, ISR: []int32{3, 1, 2}, Awaited: []int32{3, 2}}},
+		},
+	} {
+		if s := Merge([]*Report{r}, nil); s.Health == Healthy || len(s.Problems) != 1 || !strings.Contains(s.Problems[0], want) {
+			t.Errorf("%s with %q, want %q", s.Health, s.Problems, want)
+		}
+	}
+}

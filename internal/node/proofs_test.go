@@ -1,0 +1,52 @@
+package node
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"sekali/internal/vfs"
+	"sekali/store"
+)
+
+func TestOnlyAnOrderlyStopHandsProofsOn(t *testing.T) {
+	withLone(t, func(l *lone) {
+		t := l.t
+		inherits := func() bool {
+			n, err := l.open(l.meta)
+			must(t, err)
+			<-n.Ready()
+			if n.View().Topic("pay") == nil {
+				_, err = n.store.CreateTopics(store.NewTopic{Name: "pay", Partitions: 1, Config: n.store.Defaults()})
+				must(t, err)
+			}
+			time.Sleep(time.Second)
+			self := n.View().Node(1)
+			must(t, n.Close(t.Context()))
+			return self.Lineage != self.Epoch
+		}
+		inherits()
+		for name, c := range map[string]struct {
+			edit func(*stopRecord)
+			want bool
+		}{
+			"unchanged":           {func(*stopRecord) {}, true},
+			"an earlier stop":     {func(*stopRecord) { inherits() }, false},
+			"a shorter log":       {func(r *stopRecord) { r.Copies[0].End++; r.CRC = r.checksum() }, false},
+			"another last epoch":  {func(r *stopRecord) { r.Copies[0].Epoch++; r.CRC = r.checksum() }, false},
+			"a damaged stop file": {func(r *stopRecord) { r.Copies = nil }, false},
+		} {
+			var r stopRecord
+			text, err := vfs.ReadFile(l.fs, "/data/"+store.StopFile)
+			must(t, err)
+			must(t, json.Unmarshal(text, &r))
+			c.edit(&r)
+			text, err = json.Marshal(r)
+			must(t, err)
+			must(t, vfs.WriteFileAtomic(l.fs, "/data", store.StopFile, text))
+			if got := inherits(); got != c.want {
+				t.Errorf("%s: the start keeps its proofs: %v", name, got)
+			}
+		}
+	})
+}
