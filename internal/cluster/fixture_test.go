@@ -73,11 +73,13 @@ func (f *fixture) try(changes ...*change) bool {
 		f.write(ops...)
 	}
 	if f.v.Verifies() && !verified { // as the leaders do when the level rises
+		var proofs []*change
 		for p := range f.v.Partitions() {
 			e := f.v.edit(p)
 			e.prove(f.v, p.ISR...)
-			f.write(e.change().ops...)
+			proofs = append(proofs, e.change())
 		}
+		f.must(proofs...)
 	}
 	return true
 }

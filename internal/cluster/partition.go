@@ -26,8 +26,12 @@ func (r *partRecord) remove(id int32) {
 	}
 }
 
-// shrink removes fenced followers and then draining ones. One that is damaged goes before one that is whole.
+// shrink removes fenced followers and then draining ones. One that is damaged goes before one that is whole. While a
+// member is unproven that is left to the leader: after a crash of all nodes, the proven ones may only seem to be live.
 func (r *partRecord) shrink(v *View) {
+	if slices.ContainsFunc(r.ISR, func(id int32) bool { return !r.proven(v, id) }) {
+		return
+	}
 	for _, stays := range []func(int32) bool{v.Live, v.eligible} {
 		for _, ids := range [][]int32{r.Damaged, r.ISR} {
 			for _, id := range slices.Backward(ids) {

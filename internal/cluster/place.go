@@ -205,11 +205,11 @@ func (y policy) assign(v *View, taken seats, count, factor int) [][]int32 {
 func firstRecord(v *View, name string, replicas []int32, s settings) partRecord {
 	r := partRecord{Topic: name, Replicas: replicas, ISR: replicas, Floor: s.floor(len(replicas)), Leader: NoNode,
 		LeaderEpoch: v.epochBase() + 1}
+	r.prove(v, r.ISR...)
 	if i := slices.IndexFunc(replicas, v.eligible); i >= 0 {
 		r.lead(v.Node(replicas[i]))
 		r.shrink(v)
 	}
-	r.prove(v, r.ISR...)
 	return r
 }
 

@@ -130,7 +130,7 @@ func (y policy) markVacant(v *View, id int32, acceptLoss bool) (*change, error) 
 	return v.put(RosterKey, r.With(m).Op().Value, nodeKey(livePrefix, id)), nil
 }
 
-// lastCopies names the partitions whose ISR has, beside the node's, no copy that is known to be whole or can be compared.
+// lastCopies names the partitions whose ISR has no copy but the node's that is known to be whole or can be compared.
 func (v *View) lastCopies(id int32) (names []string) {
 	for p := range v.Partitions() {
 		rest := except(p.ISR, id)

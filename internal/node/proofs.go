@@ -87,7 +87,8 @@ func (n *Node) haltFindings() (all []status.Finding) {
 	for _, h := range n.member.replicas.Halts() {
 		all = append(all, status.Finding{
 			Kind: "diverged", Partition: h.Partition,
-			Text: fmt.Sprintf("this copy has records that its leader, node %d, lacks, and does not follow (%v)", h.Leader, h.Cause),
+			Text: fmt.Sprintf("this copy has records that its leader, node %d, lacks, and does not follow (%v)",
+				h.Leader, h.Cause),
 			Help: "keep this directory and stop the producers; see \"A copy that contradicts its leader\" in docs/cluster.md",
 		})
 	}

@@ -10,7 +10,8 @@ var idPlants = []plant{
 		{judgeFile, "|| !l.idGateOpen() {", "|| !l.idGateOpen() && (l == d.l || !ON) {"},
 	}},
 	{"ids are taken before every ISR member has fetched", "returning tails", notOnce, []edit{
-		{replicaDir + "ids.go", "return l.counts(f) && !f.fetched", "return l.counts(f) && !f.fetched && !ON"},
+		{replicaDir + "ids.go", "return l.counts(f) && (!f.fetched || f.needs < l.start)",
+			"return l.counts(f) && (!f.fetched || f.needs < l.start) && !ON"},
 	}},
 	{"ids are dropped against an uncommitted original", "lost originals", notOnce, []edit{
 		{judgeFile, "peer != d && h.Needs >= high", "peer != d && h.Needs >= high && !ON"},

@@ -16,7 +16,7 @@ var rollbackFaults = []fault{
 	{"restored tails", (*scene).restoreTail},
 }
 
-// rollBack has a node return with an earlier state of its disk, as a snapshot or a disk that ignores flushes does (R15).
+// rollBack has a node return with an earlier state of its disk, from a snapshot or for ignored flushes (R15).
 func (s *scene) rollBack() {
 	if s.r.IntN(3) == 0 {
 		s.crash(s.other(), nil, s.lasts)

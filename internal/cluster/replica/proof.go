@@ -30,10 +30,11 @@ func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) int64 {
 	return agreed
 }
 
-// reportPosition tells all nodes what a copy without a role holds, if the next election depends on that (R15).
+// reportPosition tells all nodes what a copy without a role holds, if the next election may depend on that (R15).
 func (m *Manager) reportPosition(p *partition) {
 	if p.dropped || p.busy || p.short || p.log == nil || p.log.Err() != nil || m.nodeEpoch == 0 ||
-		!p.key.InISR(m.cfg.ID) || !m.view.Compares(p.key) {
+		!p.key.InISR(m.cfg.ID) || p.key.Leader != cluster.NoNode ||
+		m.view.Proven(p.key, m.cfg.ID) && !m.view.Compares(p.key) {
 		return
 	}
 	at := p.log.Position()

@@ -295,7 +295,7 @@ func TestLastWholeCopyIsNeverGivenUp(t *testing.T) {
 		w.awaitISR(1, 2)
 		w.damage(1)
 		w.start(3).inbound.set(true)
-		w.until("node 1 is proven", time.Minute, func() bool { return w.nodes[1].Epoch() != 0 && w.view().Proven(w.key(), 1) })
+		w.until("it is proven", time.Minute, func() bool { return w.nodes[1].Epoch() != 0 && w.view().Proven(w.key(), 1) })
 		w.kill(2)
 		w.awaitLeader(1)
 		w.stumble(1)

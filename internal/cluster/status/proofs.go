@@ -23,7 +23,8 @@ func (s *Status) judgeProofs() (waiting int) {
 			counts[nodes], total, nodes)
 	}
 	if rest := s.Partitions.Unproven - waiting; rest > 0 {
-		s.problem(Degraded, "%d of %d partitions have a restarted copy that is not proven yet: stop no further node", rest, total)
+		s.problem(Degraded, "%d of %d partitions have a restarted copy that is not proven yet: stop no further node",
+			rest, total)
 	}
 	return waiting
 }

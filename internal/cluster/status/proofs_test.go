@@ -13,7 +13,8 @@ func TestUnprovenCopyIsNotHealthy(t *testing.T) {
 			Unhealthy: []Partition{{Condition: Offline, ISR: []int32{3, 1, 2}, Awaited: []int32{3, 2}}},
 		},
 	} {
-		if s := Merge([]*Report{r}, nil); s.Health == Healthy || len(s.Problems) != 1 || !strings.Contains(s.Problems[0], want) {
+		s := Merge([]*Report{r}, nil)
+		if s.Health == Healthy || len(s.Problems) != 1 || !strings.Contains(s.Problems[0], want) {
 			t.Errorf("%s with %q, want %q", s.Health, s.Problems, want)
 		}
 	}
