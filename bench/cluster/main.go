@@ -1,6 +1,7 @@
 // Command cluster measures three nodes of sekali and of Apache Kafka, never at the same time: the pause in
 // acknowledgements at each kind of fault, throughput, idle memory, and stability under load. Every topic has three
 // replicas, two of which must be in sync. It prints a table, and exits with status 1 if sekali misses a target.
+// With -released it compares with an earlier release of sekali instead.
 package main
 
 import (
@@ -36,6 +37,8 @@ var (
 	logs   = flag.Bool("logs", false, "print the end of each node's log after every row, not only after an error")
 )
 
+var errNoRow = errors.New("-rows matches no row; -h lists them")
+
 func main() {
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
@@ -58,12 +61,14 @@ func run(ctx context.Context) (met bool, err error) {
 	chosen := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !pattern.MatchString(r.name) })
 	names := strings.Split(*sides, ",")
 	switch {
+	case *rounds < 1 || *turn <= 0 || *warm <= 0 || *steady <= 0 || *healMiB < 1:
+		return false, errors.New("-rounds, -turn, -warm, -steady and -heal-mib must be above 0")
+	case *released != "":
+		return runPaired(ctx, pattern)
 	case len(chosen) == 0:
-		return false, errors.New("-rows matches no row; -h lists them")
+		return false, errNoRow
 	case slices.ContainsFunc(names, func(side string) bool { return side != ours && side != apache }):
 		return false, fmt.Errorf("-sides takes %s, %s or both", ours, apache)
-	case *rounds < 1 || *turn <= 0 || *warm <= 0 || *steady <= 0:
-		return false, errors.New("-rounds, -turn, -warm and -steady must be above 0")
 	}
 	results := map[cell]*result{}
 	for _, r := range chosen {
@@ -94,10 +99,16 @@ func measure(ctx context.Context, side string, r row) (got *result, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(home)) }()
 	program := localcluster.Sekali(*binary, r.settings...)
-	if side == apache {
+	switch side {
+	case earlier:
+		program = localcluster.Sekali(*released, r.settings...)
+	case apache:
 		if program, err = localcluster.Kafka(ctx, *kafka, r.settings...); err != nil {
 			return nil, err
 		}
+	}
+	if r.metrics {
+		program = withMetrics(program)
 	}
 	c, err := localcluster.Start(ctx, home, program)
 	if err != nil {

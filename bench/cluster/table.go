@@ -22,11 +22,13 @@ type row struct {
 	measure             func(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error)
 	met                 func(ours, theirs *result) bool
 	relative            bool // met needs theirs
+	metrics             bool // measure reads those of sekali
 }
 
 // result is a value for each round, in the unit of the target, and their summary.
 type result struct {
 	values []float64
+	second []float64 // another quantity of the same rounds, if the row has one
 	text   string
 }
 
