@@ -99,6 +99,11 @@ cluster-cases: build ## the longer cases of a cluster: a stalled, full or old et
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'
 
+.PHONY: cluster-damage bench-cluster-release
+cluster-damage: ROUNDS = $(if $(SEED),1,300)
+cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node's files harmed, with the table; or SEED=7
+	$(GO) run ./fuzz/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
+
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)
 
@@ -157,6 +162,10 @@ bench-partitions: build ## many partitions, a slow disk and three nodes beside A
 
 bench-cluster: build ## failover, throughput and memory of three nodes beside Apache Kafka 4.4.0; or ARGS='-sides sekali'
 	./bench/cluster/run.sh $(ARGS)
+
+bench-cluster-release: build ## failover, throughput, restart and healing beside the latest release: a table in bench/results
+	released=$$(./packaging/released.sh) && \
+		./bench/cluster/run.sh -released "$$released" -page '$(CURDIR)/bench/results/cluster.md' -turn 2s $(ARGS)
 
 cover:
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1

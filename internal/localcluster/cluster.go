@@ -20,6 +20,9 @@ import (
 // Size is the number of nodes that Start runs, and the most replicas of a topic.
 const Size = 3
 
+// loopbackSecret has the form of a generated secret, which spares each start the slow derivation of its keys.
+const loopbackSecret = "sekali1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
+
 // Cluster belongs to one goroutine.
 type Cluster struct {
 	Nodes   []*Node // by id - 1
@@ -46,7 +49,7 @@ func Sekali(binary string, settings ...string) Program {
 		for _, setting := range settings {
 			command = append(command, "--set", setting)
 		}
-		return command, os.WriteFile(secret, []byte("for three nodes on loopback"), 0o600)
+		return command, os.WriteFile(secret, []byte(loopbackSecret), 0o600)
 	}
 }
 

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -66,13 +67,14 @@ type history struct {
 		sync.Mutex
 		first map[error]string
 		count map[error]int
+		known map[string]bool
 	}
 }
 
 func newHistory() *history {
 	h := &history{sent: map[string]uint32{}, acked: map[string]place{}, seen: map[place]string{},
 		committed: map[position]int64{}}
-	h.violations.first, h.violations.count = map[error]string{}, map[error]int{}
+	h.violations.first, h.violations.count, h.violations.known = map[error]string{}, map[error]int{}, map[string]bool{}
 	return h
 }
 
@@ -80,8 +82,9 @@ func (h *history) report(kind error, format string, args ...any) {
 	v := &h.violations
 	v.Lock()
 	defer v.Unlock()
-	if v.count[kind]++; v.count[kind] == 1 {
-		v.first[kind] = fmt.Sprintf(format, args...)
+	if text := fmt.Sprintf(format, args...); !v.known[text] {
+		v.known[text], v.first[kind] = true, cmp.Or(v.first[kind], text)
+		v.count[kind]++
 	}
 }
 

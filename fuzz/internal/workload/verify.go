@@ -79,6 +79,9 @@ func (w *Workload) readMissing(ctx context.Context, client *kgo.Client, logs map
 // readLog returns the committed records of a partition, in which no transaction may be open. A consumer would not do:
 // it cannot tell that it is at the end if the last offsets are holes.
 func readLog(ctx context.Context, leader *kgo.Broker, p partition, id [16]byte) (log []*kgo.Record, _ error) {
+	if err := knowsItsEnd(ctx, leader, p); err != nil {
+		return nil, err
+	}
 	from := kmsg.NewFetchRequestTopicPartition()
 	from.Partition, from.PartitionMaxBytes = p.index, 8<<20
 	for {
@@ -107,6 +110,18 @@ func readLog(ctx context.Context, leader *kgo.Broker, p partition, id [16]byte) 
 		}
 		from.FetchOffset = next
 	}
+}
+
+// knowsItsEnd fails while a new leader's high watermark may be below that of the old one, which would look like a loss.
+func knowsItsEnd(ctx context.Context, leader *kgo.Broker, p partition) error {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic,
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: -1}}}}
+	resp, err := req.RequestWith(ctx, leader)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
 func fetchOffsets(ctx context.Context, admin *kadm.Client, groups ...string) (map[position]int64, error) {

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"sekali/internal/localcluster"
+)
+
+// plan is what a seed decides. The scheduling is not part of it, so the files differ a little from run to run.
+type plan struct {
+	seed    uint64
+	harm    harm
+	target  target
+	victim  int // index of the node whose files are harmed
+	killAll bool
+	large   bool
+
+	before, after time.Duration // of paced load, around the moment of the earlier state
+	restart       bool          // the victim is restarted after that moment
+	burst         int           // batches that are acknowledged in the burst that the kill interrupts
+	starts        []start
+
+	// Whether the victim leads every partition: before the kill, so that it is the first choice of each election; and in
+	// the end, so that its indexes, producer state and message ids are the ones in use.
+	leadsFirst, leadsLast bool
+}
+
+type start struct {
+	pause time.Duration
+	node  int
+}
+
+func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
+
+func newPlan(seed uint64) plan {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	var weighted []target
+	for _, t := range targets {
+		for range t.weight {
+			weighted = append(weighted, t)
+		}
+	}
+	// The stored high watermarks lag by up to 2 s, so the longer times let them move.
+	const short, long = 300 * time.Millisecond, 2500 * time.Millisecond
+	p := plan{
+		seed: seed, target: pick(rng, weighted...), harm: pick(rng, bit, bit, truncation, missing, earlier),
+		victim: rng.IntN(localcluster.Size), killAll: rng.IntN(4) > 0, large: rng.IntN(2) == 0,
+		before: pick(rng, short, long), after: pick(rng, 0, short, long), restart: rng.IntN(5) == 0,
+		burst: 3 + rng.IntN(10), leadsFirst: rng.IntN(2) == 0, leadsLast: rng.IntN(3) > 0,
+	}
+	if p.target.directory {
+		p.harm = pick(rng, missing, earlier, earlier, earlier)
+	}
+	p.large = p.large || p.target.name == sealedSegment
+	if !p.killAll {
+		p.starts = []start{{pick(rng, 0, short, long), p.victim}}
+		return p
+	}
+	// In a long pause before the last start, two nodes decide without the third.
+	order := rng.Perm(localcluster.Size)
+	p.starts = []start{
+		{0, order[0]}, {pick(rng, 0, short, time.Second), order[1]}, {pick(rng, 0, short, long, long, 2*long), order[2]},
+	}
+	return p
+}
+
+func (p plan) String() string {
+	killed, size := "one", "small"
+	if p.killAll {
+		killed = "all"
+	}
+	if p.large {
+		size = "large"
+	}
+	text := fmt.Sprintf("%s, %s, node %d; %s batches; kill %s; start", p.target.name, p.harm, p.victim+1, size, killed)
+	for _, s := range p.starts {
+		if s.pause > 0 {
+			text += fmt.Sprintf(" (%v)", s.pause)
+		}
+		text += fmt.Sprint(" ", s.node+1)
+	}
+	return text
+}

@@ -1,0 +1,58 @@
+package workload
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestOracleCatchesEachViolation(t *testing.T) {
+	ledger, left, right := partition{Ledger, 0}, partition{Transfers, 0}, partition{Transfers, 1}
+	bookmark, paid := position{"bookmark", marked}, position{"transfer", marked}
+	at := func(p partition, n int, offset int64) *kgo.Record {
+		r := newRecord(p, n, 0, smallValue)
+		r.Offset = offset
+		return r
+	}
+	var logs map[partition][]*kgo.Record
+	var offsets map[position]int64
+	var undecided *transaction
+	for _, c := range []struct {
+		name  string
+		plant func()
+		want  error
+	}{
+		{"nothing", func() {}, nil},
+		{"an unacknowledged record is stored", func() { logs[ledger] = append(logs[ledger], at(ledger, 2, 2)) }, nil},
+		{"an unacknowledged commit is aborted", func() { logs[left], logs[right] = nil, nil; delete(offsets, paid) }, nil},
+		{"a partition was not read", func() { delete(logs, ledger); delete(logs, left) }, nil},
+		{"the end is cut", func() { logs[ledger] = logs[ledger][:1] }, ErrLost},
+		{"a log is empty", func() { logs[ledger] = nil }, ErrLost},
+		{"a retry is stored", func() { logs[ledger] = append(logs[ledger], at(ledger, 1, 2)) }, ErrDoubled},
+		{"an offset moves", func() { logs[ledger][1].Offset++ }, ErrChanged},
+		{"a value changes", func() { logs[ledger][1].Value[9] ^= 1 }, ErrChanged},
+		{"the order changes", func() { logs[ledger] = append(logs[ledger], at(ledger, 3, 2), at(ledger, 2, 3)) }, ErrChanged},
+		{"half a transaction", func() { logs[right] = nil }, ErrTorn},
+		{"records without their offset", func() { delete(offsets, paid) }, ErrTorn},
+		{"an offset without its records", func() { logs[left], logs[right] = nil, nil }, ErrTorn},
+		{"an aborted transaction is read", func() { undecided.mayCommit = false }, ErrTorn},
+		{"an older offset", func() { offsets[bookmark]-- }, ErrOffsetBack},
+		{"no offset", func() { delete(offsets, bookmark) }, ErrOffsetBack},
+	} {
+		h := newHistory()
+		h.send([]*kgo.Record{at(ledger, 0, 0), at(ledger, 1, 0), at(ledger, 2, 0), at(ledger, 3, 0)})
+		h.acknowledge(at(ledger, 0, 0), at(ledger, 1, 1))
+		h.commit(bookmark, 7)
+		undecided = h.begin(paid.group, []*kgo.Record{at(left, 0, 0), at(right, 0, 0)})
+		undecided.mayCommit = true
+		logs = map[partition][]*kgo.Record{
+			ledger: {at(ledger, 0, 0), at(ledger, 1, 1)}, left: {at(left, 0, 0)}, right: {at(right, 0, 0)},
+		}
+		offsets = map[position]int64{bookmark: 7, paid: 1}
+		c.plant()
+		if h.judge(logs, offsets); !errors.Is(h.err(), c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, h.err(), c.want)
+		}
+	}
+}
