@@ -29,7 +29,7 @@ func spellings(prefix string, n *kong.Node) []string {
 	return words
 }
 
-// TestReleasedWords: every command, flag and setting of the release is still there.
+// TestReleasedWords: every command, flag and setting of each release is still there.
 func TestReleasedWords(t *testing.T) {
 	parser, err := newParser(&cli{}, streams{}, func(int) {})
 	if err != nil {
@@ -39,7 +39,13 @@ func TestReleasedWords(t *testing.T) {
 	for _, name := range config.KnownSettings() {
 		have = append(have, "setting "+name)
 	}
-	text, err := os.ReadFile("testdata/10ec83b-words.txt")
+	for _, release := range []string{"10ec83b", "a2ef75b"} {
+		t.Run(release, func(t *testing.T) { hasWords(t, have, "testdata/"+release+"-words.txt") })
+	}
+}
+
+func hasWords(t *testing.T, have []string, list string) {
+	text, err := os.ReadFile(list)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package released compares the exported Go API with that of the release. It is a module of its own, so that apidiff
+// Package released compares the exported Go API with that of each release. It is a module of its own, so that apidiff
 // stays out of the product's go.mod.
 package released
 
@@ -19,10 +19,13 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// list holds the declarations of the public packages at the release, as Go source without bodies.
-const list = "testdata/10ec83b.txt"
+// releases are the released commits, the latest last.
+var releases = []string{"10ec83b", "a2ef75b"}
 
-var record = flag.String("record", "", "checkout of a release: write its API to "+list)
+// listOf names the file with the declarations of the public packages at a release, as Go source without bodies.
+func listOf(release string) string { return "testdata/" + release + ".txt" }
+
+var record = flag.String("record", "", "checkout of the latest release: write its API to testdata")
 
 // public loads the packages of the module in dir that another module can import.
 func public(t *testing.T, dir string) []*types.Package {
@@ -118,13 +121,19 @@ func read(t *testing.T, a *txtar.Archive, now []*types.Package) []*types.Package
 
 func TestAPI(t *testing.T) {
 	if *record != "" {
-		write(t, public(t, *record))
+		write(t, listOf(releases[len(releases)-1]), public(t, *record))
 	}
+	now := public(t, "../..")
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) { compare(t, listOf(release), now) })
+	}
+}
+
+func compare(t *testing.T, list string, now []*types.Package) {
 	archive, err := txtar.ParseFile(list)
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := public(t, "../..")
 	before := read(t, archive, now)
 	if !slices.ContainsFunc(before, func(p *types.Package) bool {
 		return p.Path() == "sekali/broker" && p.Scope().Lookup("Open") != nil
@@ -137,7 +146,7 @@ func TestAPI(t *testing.T) {
 }
 
 // write records the list, if it says all that apidiff can see of the packages.
-func write(t *testing.T, pkgs []*types.Package) {
+func write(t *testing.T, list string, pkgs []*types.Package) {
 	t.Helper()
 	archive := &txtar.Archive{Comment: []byte("The exported Go API of the release. Generated: go test -record CHECKOUT\n")}
 	for _, p := range pkgs {
