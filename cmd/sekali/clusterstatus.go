@@ -25,13 +25,13 @@ const (
 	// statusNodeTimeout bounds the wait for the other nodes once one has responded: a silent one is a finding.
 	statusNodeTimeout = 3 * time.Second
 	statusPause       = 250 * time.Millisecond // between the rounds of --wait
-	statusRows        = 20                     // partitions in the table without --all
+	statusRows        = 20                     // rows of a table without --all
 )
 
 type clusterStatusCmd struct {
 	clientFlags
 	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most for the cluster to be healthy."`
-	All  bool          `name:"all" help:"List every unhealthy or moving partition, not only 20."`
+	All  bool          `name:"all" help:"List every finding and unhealthy or moving partition, not only 20."`
 	JSON bool          `name:"json" help:"JSON instead of tables."`
 }
 
@@ -207,6 +207,9 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if err := c.printMoves(w, s); err != nil {
 		return err
 	}
+	if err := c.printFindings(w, s.Findings); err != nil {
+		return err
+	}
 	if len(s.Problems)+len(s.Warnings) > 0 {
 		fmt.Fprintln(w)
 	}
@@ -220,6 +223,26 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 }
 
 func (c *clusterStatusCmd) printPartitions(w io.Writer, all []status.Partition) error {
+	var rows [][]string
+	for _, p := range all {
+		rows = append(rows, []string{
+			cell(p.Topic), fmt.Sprint(p.Partition), cell(string(p.Condition)), nodeCell(p.Leader), nodesCell(p.Replicas),
+			nodesCell(p.ISR), fmt.Sprint(p.Lag),
+		})
+	}
+	return c.printFirst(w, []string{"TOPIC", "PARTITION", "CONDITION", "LEADER", "REPLICAS", "ISR", "LAG"}, rows)
+}
+
+func (c *clusterStatusCmd) printFindings(w io.Writer, all []status.Finding) error {
+	var rows [][]string
+	for _, f := range all {
+		rows = append(rows, []string{nodeCell(f.Node), cell(f.Kind), f.State(), printable(f.String())})
+	}
+	return c.printFirst(w, []string{"NODE", "KIND", "STATE", "FINDING"}, rows)
+}
+
+// printFirst prints a table of statusRows rows at most, unless --all is given. Without rows it prints nothing.
+func (c *clusterStatusCmd) printFirst(w io.Writer, head []string, all [][]string) error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -227,15 +250,8 @@ func (c *clusterStatusCmd) printPartitions(w io.Writer, all []status.Partition) 
 	if !c.All {
 		shown = all[:min(len(all), statusRows)]
 	}
-	var rows [][]string
-	for _, p := range shown {
-		rows = append(rows, []string{
-			cell(p.Topic), fmt.Sprint(p.Partition), cell(string(p.Condition)), nodeCell(p.Leader), nodesCell(p.Replicas),
-			nodesCell(p.ISR), fmt.Sprint(p.Lag),
-		})
-	}
 	fmt.Fprintln(w)
-	err := printTable(w, []string{"TOPIC", "PARTITION", "CONDITION", "LEADER", "REPLICAS", "ISR", "LAG"}, rows)
+	err := printTable(w, head, shown)
 	if more := len(all) - len(shown); more > 0 {
 		fmt.Fprintf(w, "and %d more (--all)\n", more)
 	}

@@ -81,14 +81,16 @@ func TestStatusNeedsTheACL(t *testing.T) {
 func TestStatusTableIsShortAndStaysText(t *testing.T) {
 	s := &status.Status{Nodes: []status.Node{{Member: status.Member{Address: "\x1b[2J"}}}, Problems: []string{"\x1b[2J"}}
 	s.Unhealthy = make([]status.Partition, statusRows+5)
+	s.Findings = make([]status.Finding, statusRows+5)
 	for all, want := range map[bool]int{false: statusRows, true: statusRows + 5} {
 		for i := range s.Unhealthy {
 			s.Unhealthy[i] = status.Partition{Topic: "orders\x1b", Leader: -1}
+			s.Findings[i] = status.Finding{Kind: "\x1b", Partition: "t-0", Text: "offset 7", Help: "wait\x1b"}
 		}
 		var out strings.Builder
 		ok(t, (&clusterStatusCmd{All: all}).print(&out, s))
 		if got := out.String(); strings.Contains(got, "\x1b") || strings.Count(got, "orders") != want ||
-			strings.Contains(got, "and 5 more") == all {
+			strings.Count(got, "t-0: offset 7: wait") != want || strings.Contains(got, "and 5 more") == all {
 			t.Errorf("--all=%v: %q", all, got)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/status"
 	"sekali/internal/web/console"
 	"sekali/plog"
 	"sekali/store"
@@ -60,7 +59,7 @@ func (s *Server) consoleReport(q *console.Query) *console.Report {
 }
 
 func (s *Server) reportHealth(r *console.Report) {
-	r.Status = &status.Report{ClusterID: s.clusterID, Node: s.nodeID}
+	r.Status = s.newReport()
 	var name, address string
 	if len(s.listeners) > 0 {
 		name, address = s.listeners[0].cfg.Name, reachable(s.listeners[0])

@@ -202,6 +202,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
 	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
+	s.metrics.WatchFindings(s.core.Findings)
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
 	if s.clustered {
 		s.watchCluster()

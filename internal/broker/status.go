@@ -39,7 +39,7 @@ func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 	if _, asked := wire.TaggedField(&req.UnknownTags, status.Tag); !asked {
 		return s.handleDescribeQuorum(r)
 	}
-	report := &status.Report{ClusterID: s.clusterID, Node: s.nodeID, Findings: s.core.Findings()}
+	report := s.newReport()
 	if s.clustered {
 		s.reportCluster(report, r.conn.lis.cfg.Name)
 	} else {
@@ -55,6 +55,11 @@ func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 	}
 	resp.UnknownTags.Set(status.Tag, body)
 	return resp
+}
+
+// newReport has what a single node and a cluster's node report alike.
+func (s *Server) newReport() *status.Report {
+	return &status.Report{ClusterID: s.clusterID, Node: s.nodeID, Findings: s.core.Findings()}
 }
 
 func (s *Server) reportAlone(report *status.Report, address string) {

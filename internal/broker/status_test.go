@@ -113,3 +113,14 @@ func TestNodeWithoutAQuorumStillReports(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func someFindings() []status.Finding {
+	return []status.Finding{{Kind: "damaged"}, {Kind: "damaged"}, {Kind: "damaged", Resolved: true}}
+}
+
+func TestFindingsAreCountedByKind(t *testing.T) {
+	n := start(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
+	n.metrics.WatchFindings(someFindings)
+	awaitPage(n, "/metrics", `sekali_findings{kind="damaged",state="open"} 2`,
+		`sekali_findings{kind="damaged",state="resolved"} 1`)
+}

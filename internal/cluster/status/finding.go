@@ -1,5 +1,10 @@
 package status
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Finding is something that a node has found in its files or on its disk, and that its operator should know.
 type Finding struct {
 	// Kind is a constant in lower case, such as "damaged". It serves as the label of a metric.
@@ -26,6 +31,23 @@ func (s *Status) addFindings(reports []*Report) {
 			}
 		}
 	}
+	sortFindings(s.Findings)
+}
+
+// sortFindings puts the open ones first, and otherwise orders by node, kind and partition.
+func sortFindings(all []Finding) {
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.State(), b.State()), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind),
+			cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// State is "open" or "resolved".
+func (f Finding) State() string {
+	if f.Resolved {
+		return "resolved"
+	}
+	return "open"
 }
 
 // String is the finding in one line, without its node.

@@ -219,6 +219,8 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 // Trim sorts the lists, the worst first, and cuts them to ListedMax.
 func (r *Report) Trim() {
 	r.trimMoves()
+	sortFindings(r.Findings)
+	r.Findings = r.Findings[:min(len(r.Findings), ListedMax)]
 	slices.SortFunc(r.Unhealthy, func(a, b Partition) int {
 		return cmp.Or(slices.Index(conditions, a.Condition)-slices.Index(conditions, b.Condition),
 			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

@@ -104,6 +104,7 @@ func hostileReport(*Query) *Report {
 		Quotas: []quota.Entry{{Entity: entity, Values: quota.Values{1}}},
 		Status: &status.Report{Node: 1,
 			Members:  []status.Member{{ID: 1, Address: hostile, Rack: hostile, State: status.Live}},
+			Findings: []status.Finding{{Kind: hostile, Partition: hostile, Text: hostile, Help: hostile}},
 			NotReady: hostile, Unhealthy: []status.Partition{{Topic: hostile}}},
 		Layout: []Topic{{Name: hostile, Partitions: []Placement{{}}, IDWindow: time.Hour,
 			Settings: []Setting{{hostile, hostile, true}, {hostile, hostile, false}}}},
@@ -270,5 +271,19 @@ func TestChartHasGapsWhereNothingIsKnown(t *testing.T) {
 	}
 	if c.Top != "3" || c.Middle != "1.5" || !slices.Equal(c.Series, want) {
 		t.Errorf("chart %+v", c)
+	}
+}
+
+func TestNodesPageListsFindings(t *testing.T) {
+	c := over(func(q *Query) *Report {
+		r := hostileReport(q)
+		for range findingsMax {
+			r.Status.Findings = append(r.Status.Findings, status.Finding{Partition: "t-0", Text: "offset 7", Resolved: true})
+		}
+		return r
+	})
+	body := respond(c.Listener(), request(http.MethodGet, "nodes")).Body.String()
+	if strings.Count(body, "t-0: offset 7") != findingsMax-1 || !strings.Contains(body, "The first 100 of 101 findings") {
+		t.Error(body)
 	}
 }

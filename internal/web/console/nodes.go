@@ -47,7 +47,10 @@ type nodesPage struct {
 	Status    *status.Status
 	Nodes     []nodeRow
 	Unhealthy *list[status.Partition]
+	Findings  []status.Finding // the first findingsMax
 }
+
+const findingsMax = 100
 
 func (v *visit) nodes() (any, *failure) {
 	if !v.seesCluster() {
@@ -58,5 +61,6 @@ func (v *visit) nodes() (any, *failure) {
 		return nil, unavailable("No node has reported.")
 	}
 	unhealthy := searched(v, s.Unhealthy, func(p *status.Partition) []string { return []string{p.Topic} })
-	return nodesPage{Status: s, Nodes: rows, Unhealthy: unhealthy}, nil
+	findings := s.Findings[:min(len(s.Findings), findingsMax)]
+	return nodesPage{Status: s, Nodes: rows, Unhealthy: unhealthy, Findings: findings}, nil
 }
