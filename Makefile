@@ -95,6 +95,11 @@ cases-part: build ## a part of that: the quicker cases of every kind at full siz
 cluster-test: build ## three daemons under producers and a group, through kills, pauses, restarts and an emptied node
 	$(GO) test -count=1 -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
 
+.PHONY: cluster-upgrade
+cluster-upgrade: build ## from the latest release and back under load, with kills; or SEKALI_RELEASED=FILE for its daemon
+	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
+		-args -sekali '$(CURDIR)/sekali' -latest "$$released"
+
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'

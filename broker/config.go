@@ -47,6 +47,7 @@ type Config struct {
 	LogLevel              *slog.LevelVar
 	Cluster               *Cluster // nil: a single node
 	HTTP                  HTTP
+	Version               string // of the program, for the status and the metrics
 
 	rest broker.Config // what only Set can reach; its exported fields are zero
 }

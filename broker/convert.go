@@ -27,6 +27,7 @@ func (c *Config) exchange(in *broker.Config) {
 	swapListeners(&c.Listeners, &in.Listeners)
 	swapListeners(&c.HTTP.Listeners, &in.HTTP.Listeners)
 	swap(&c.Security, (*Security)(&in.Security))
+	swap(&c.Version, &in.Version)
 	swap(&c.Admin, &in.Admin)
 	swap(&c.Socket, &in.Socket)
 	swap(&c.Limits, &in.Limits)

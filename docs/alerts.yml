@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.instance }} serve nothing"
           action: Read the log line of the partition. After a failed flush it is reopened by itself; after damage below the durable mark it waits for an administrator.
+      - alert: SekaliFindingOpen
+        expr: sum by (instance, kind) (sekali_findings{state="open"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} open findings: {{ $labels.kind }}"
+          action: "`sekali cluster status` lists each with its next step. Stop no further node, and remove no files."
       - alert: SekaliStorageFaults
         expr: sum by (instance, op) (increase(sekali_storage_faults_total{op!="checksum"}[10m])) > 0
         labels: {severity: critical}
@@ -185,6 +192,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs but is not part of its cluster"
           action: Its /readyz gives the reason. Check that it reaches the other nodes' peer and etcd ports.
+      - alert: SekaliUpgradeUnfinished
+        expr: sekali_cluster_level < sekali_cluster_node_level_max
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} supports more than the cluster's feature level {{ $value }}"
+          action: "`sekali cluster status` names the nodes that keep it there. Once it rises, no downgrade works: see docs/upgrading.md."
       - alert: SekaliClusterNodeFlaps
         expr: increase(sekali_cluster_fenced_total[30m]) > 2
         labels: {severity: warning}

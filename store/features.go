@@ -44,7 +44,7 @@ func encodeFeatures(names ...string) []byte {
 func UnknownFeatures(b []byte) ([]string, error) {
 	names, err := decodeFeatures(b)
 	return slices.DeleteFunc(names, func(name string) bool {
-		return name == featureCluster || slices.Contains(optionalFeatures, name)
+		return IsClusterFeature(name) || slices.Contains(optionalFeatures, name)
 	}), err
 }
 

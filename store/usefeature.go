@@ -18,7 +18,15 @@ const FeaturePrepared = "prepared-transactions"
 // FeatureQuotas is the feature of a directory that has, or once had, client quotas.
 const FeatureQuotas = "quotas"
 
-// optionalFeatures are the features that this program knows, besides that of a cluster node.
+// FeatureClusterLevel3 is the feature of a node whose cluster has reached feature level 3.
+const FeatureClusterLevel3 = "cluster-level-3"
+
+// IsClusterFeature reports whether a feature is one that only a cluster node's directory has.
+func IsClusterFeature(name string) bool {
+	return name == featureCluster || name == FeatureClusterLevel3
+}
+
+// optionalFeatures are the features that this program knows, besides those of a cluster node.
 var optionalFeatures = []string{
 	FeatureMessageIDs,
 	FeaturePrepared,
@@ -31,7 +39,7 @@ var optionalFeatures = []string{
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
 // it before the first data of that feature is written. Every call reads two small files.
 func (s *Store) UseFeature(name string) error {
-	if !slices.Contains(optionalFeatures, name) {
+	if !slices.Contains(optionalFeatures, name) && name != FeatureClusterLevel3 {
 		return fmt.Errorf("store: unknown feature %q", name)
 	}
 	s.marks.Lock()

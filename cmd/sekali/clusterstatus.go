@@ -187,6 +187,7 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 		fmt.Fprintf(w, "controller  %s\netcd        leader %s, term %d, voters %s, learners %s, revision %d, %s of %s\n",
 			nodeCell(s.Controller), nodeCell(e.Leader), e.Term, nodesCell(e.Voters), nodesCell(e.Learners), s.Revision,
 			humanize.IBytes(uint64(e.Bytes)), humanize.IBytes(uint64(e.Quota)))
+		fmt.Fprintf(w, "level       %s\n", levelCell(s.Level))
 	}
 	fmt.Fprintf(w, "partitions  %d: %d offline, %d below min.insync.replicas, %d under-replicated\n\n",
 		p.Total, p.Offline, p.BelowMinISR, p.UnderReplicated)
@@ -195,9 +196,10 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 		rows = append(rows, []string{
 			nodeCell(n.ID), orDash(cell(n.Address)), cell(string(n.State)), orDash(cell(n.Etcd)),
 			strconv.Itoa(n.Leaders), fmt.Sprintf("%d/%d", n.InSync, n.Replicas), fmt.Sprint(n.Seeding), fmt.Sprint(n.Lag),
+			cell(n.VersionText()), levelCell(n.LevelMax),
 		})
 	}
-	head := []string{"NODE", "ADDRESS", "STATE", "ETCD", "LEADERS", "IN-SYNC", "SEEDING", "LAG"}
+	head := []string{"NODE", "ADDRESS", "STATE", "ETCD", "LEADERS", "IN-SYNC", "SEEDING", "LAG", "VERSION", "MAX-LEVEL"}
 	if err := printTable(w, head, rows); err != nil {
 		return err
 	}
@@ -256,6 +258,13 @@ func (c *clusterStatusCmd) printFirst(w io.Writer, head []string, all [][]string
 		fmt.Fprintf(w, "and %d more (--all)\n", more)
 	}
 	return err
+}
+
+func levelCell(level int) string {
+	if level == 0 {
+		return "-"
+	}
+	return strconv.Itoa(level)
 }
 
 func nodeCell(id int32) string {

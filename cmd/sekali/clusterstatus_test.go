@@ -27,7 +27,7 @@ func TestStatusOfASingleNode(t *testing.T) {
 	x.must("topic", "create", "orders", "-p", "3")
 	s := read[status.Status](x, "cluster", "status")
 	if s.Health != status.Healthy || s.Etcd != nil || len(s.Nodes) != 1 || s.Nodes[0].Address != x.d.addr ||
-		s.Nodes[0].Leaders != 3 || !s.Nodes[0].Ready {
+		s.Nodes[0].Leaders != 3 || !s.Nodes[0].Ready || s.Nodes[0].Version != thisBuild().Version {
 		t.Errorf("%+v", s)
 	}
 	if out := x.must("cluster", "status"); !strings.Contains(out, "health      healthy") || !strings.Contains(out, "3/3") {

@@ -222,6 +222,7 @@ func (c *serveCmd) Run(io streams) error {
 
 // open returns a server that is ready to serve.
 func (c *serveCmd) open(ctx context.Context, conf *config.Resolved) (*broker.Server, error) {
+	conf.Version = thisBuild().Version
 	server, err := broker.Open(ctx, conf.Config)
 	if err != nil {
 		return nil, err

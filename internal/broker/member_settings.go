@@ -49,6 +49,9 @@ func memberSettings() []Setting {
 		millis("sekali.replica.stall.ms",
 			"On a cluster: a follower that holds acknowledgements back for this long leaves the in-sync replicas.",
 			func(c *Config) *time.Duration { return &c.stall }),
+		integer("sekali.cluster.level.max",
+			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
+			0, math.MaxInt32, func(c *Config) *int { return &c.levelMax }),
 		dynamic(integer(moveRateSetting, "On a cluster: how fast each node sends, and receives, partitions that move.",
 			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate })),
 	}
@@ -102,6 +105,7 @@ func (c *Config) joinCluster() {
 	own.Timers.Silence, own.Stall = cmp.Or(own.Timers.Silence, c.silence), cmp.Or(own.Stall, c.stall)
 	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
 	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
+	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
 	c.Cluster, c.NodeID = &own, own.NodeID
 }
 

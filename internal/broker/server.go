@@ -76,6 +76,7 @@ type Config struct {
 	LogLevel              *slog.LevelVar
 	Cluster               *Cluster // nil: a single node
 	HTTP                  HTTP
+	Version               string // of the program, for the status and the metrics
 
 	// What only Set can reach. A map is replaced, never changed: copies of a Config share it.
 	given          map[string]given
@@ -85,6 +86,7 @@ type Config struct {
 	rack           string
 	acceptRate     int
 	silence, stall time.Duration
+	levelMax       int
 	moveRate       int64
 	clientMetrics  clientMetrics
 	quotas         quotaConfig

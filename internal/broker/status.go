@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"strconv"
 	"time"
@@ -59,7 +60,7 @@ func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 
 // newReport has what a single node and a cluster's node report alike.
 func (s *Server) newReport() *status.Report {
-	return &status.Report{ClusterID: s.clusterID, Node: s.nodeID, Findings: s.core.Findings()}
+	return &status.Report{ClusterID: s.clusterID, Node: s.nodeID, Version: s.cfg.Version, Findings: s.core.Findings()}
 }
 
 func (s *Server) reportAlone(report *status.Report, address string) {
@@ -165,6 +166,17 @@ func (s *Server) links() []peer.LinkStats {
 		return n.Stats()
 	}
 	return nil
+}
+
+// findingKinds yields the kind of each finding and whether it is resolved, reading them anew for every pass.
+func findingKinds(read func() []status.Finding) iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		for _, f := range read() {
+			if !yield(f.Kind, f.Resolved) {
+				return
+			}
+		}
+	}
 }
 
 // watchCluster makes the metrics and /readyz of a cluster's node cover the cluster.

@@ -120,7 +120,7 @@ func someFindings() []status.Finding {
 
 func TestFindingsAreCountedByKind(t *testing.T) {
 	n := start(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
-	n.metrics.WatchFindings(someFindings)
+	n.metrics.WatchFindings(findingKinds(someFindings))
 	awaitPage(n, "/metrics", `sekali_findings{kind="damaged",state="open"} 2`,
 		`sekali_findings{kind="damaged",state="resolved"} 1`)
 }

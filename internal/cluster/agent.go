@@ -44,6 +44,8 @@ func (t Timers) withDefaults() Timers {
 type Config struct {
 	ID    int32
 	Nodes int // until a Roster is stored, the ids are 1 to Nodes
+	// LevelMax, unless 0, keeps the cluster from rising above that feature level. It never lowers the level.
+	LevelMax int
 	// Directory is the id of the data directory. Incarnation must differ at every start.
 	Directory, Incarnation string
 	Listeners              []Listener

@@ -33,7 +33,8 @@ type member struct {
 func newMember(a *Agent, cut []TP) *member {
 	c := &a.cfg
 	m := &member{Agent: a, record: nodeRecord{Directory: c.Directory, Incarnation: c.Incarnation,
-		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: Level, IDBytes: c.IDBytes}}
+		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: AllowedLevel(c.LevelMax),
+		IDBytes: c.IDBytes}}
 	m.record.continues = c.Continues
 	for _, tp := range cut[:min(len(cut), cutMax)] {
 		m.record.Cut = append(m.record.Cut, formatTP(tp))
@@ -46,9 +47,8 @@ func (m *member) plan(v *View) []*change {
 	n := v.Node(id)
 	mine := n != nil && n.Incarnation == m.record.Incarnation
 	switch {
-	case v.Level() > Level:
-		m.fail(fmt.Errorf("%w: it is %d, and this program supports up to %d; run a newer release", ErrLevel,
-			v.Level(), Level))
+	case v.CheckLevel() != nil:
+		m.fail(v.CheckLevel())
 		return nil
 	case !mine && m.registered:
 		m.fail(fmt.Errorf("%w (%d); give every node an id of its own", ErrSuperseded, id))

@@ -86,6 +86,8 @@ func (s samples) view(c Cluster) {
 	s.gauge("sekali_cluster_controller", "1 if this node is the controller.", oneIf(c.View.Controller() == c.NodeID))
 	s.gauge("sekali_cluster_nodes", "Nodes that belong to the cluster.", int64(len(c.Nodes)))
 	s.gauge("sekali_cluster_nodes_live", "Nodes that are not fenced.", int64(census.LiveNodes))
+	s.gauge("sekali_cluster_level", "The cluster's feature level.", int64(c.View.Level()))
+	s.gauge("sekali_cluster_node_level_max", "The highest feature level of this node's program.", cluster.Level)
 	s.gauge("sekali_cluster_revision", "Revision of the metadata that this node has applied.", int64(c.View.Rev()))
 	s.gauge("sekali_cluster_partitions_offline", "Partitions of the cluster without a leader.", int64(census.Offline))
 	s.gauge("sekali_cluster_partitions_unproven",

@@ -1,15 +1,15 @@
 package metrics
 
-import "sekali/internal/cluster/status"
+import "iter"
 
-// WatchFindings counts the node's findings by kind from now on. A kind has series only while it has findings. read must
-// not block.
-func (m *Metrics) WatchFindings(read func() []status.Finding) {
+// WatchFindings counts the node's findings by kind from now on. A kind has series only while it has findings. findings
+// yields the kind of each and whether it is resolved, and must not block.
+func (m *Metrics) WatchFindings(findings iter.Seq2[string, bool]) {
 	m.reg.Watch(sampler(func(s samples) {
 		all, resolved := map[string]int64{}, map[string]int64{}
-		for _, f := range read() {
-			all[f.Kind]++
-			resolved[f.Kind] += oneIf(f.Resolved)
+		for kind, isResolved := range findings {
+			all[kind]++
+			resolved[kind] += oneIf(isResolved)
 		}
 		const name, help = "sekali_findings", "What this node has found in its files or on its disk."
 		for kind, n := range all {

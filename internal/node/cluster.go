@@ -52,6 +52,8 @@ type Cluster struct {
 	Timeout          time.Duration // of each call that needs the metadata store
 	MoveRate         func() int64  // see replica.Config; may be nil
 
+	LevelMax int // see cluster.Config
+
 	// Tunneled, if set, takes a connection that another node has made by DialNode. It must not block.
 	Tunneled func(nc net.Conn, caller string)
 
@@ -149,6 +151,9 @@ func (n *Node) openReplicas(ctx context.Context, c store.Config) (err error) {
 	if _, err := n.cfg.Meta.Barrier(ctx); err != nil {
 		return err
 	}
+	if err := n.checkLevel(ctx); err != nil {
+		return err
+	}
 	if err := n.checkIncarnations(ctx, c); err != nil {
 		return err
 	}
@@ -170,7 +175,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c),
-		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack,
+		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
 		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail,
@@ -204,6 +209,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.txns.Start(n.engine)
 	m.replicas.Start()
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
+	n.tickers.Go(n.markLevel)
 	n.tickers.Go(n.followViews)
 	n.tickers.Go(n.reservePIDs)
 	return nil

@@ -177,9 +177,7 @@ func dropFeature(c store.Config) error {
 	if err != nil {
 		return err
 	}
-	return store.WriteFeatures(c.FS, c.Dir, slices.DeleteFunc(features, func(name string) bool {
-		return name == "cluster"
-	})...)
+	return store.WriteFeatures(c.FS, c.Dir, slices.DeleteFunc(features, store.IsClusterFeature)...)
 }
 
 // tidy removes the cluster's keys and files from a single node's directory.

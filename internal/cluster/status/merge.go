@@ -26,6 +26,7 @@ type Status struct {
 	Problems   []string    `json:"problems"`
 	Warnings   []string    `json:"warnings"` // risks that may be intended, and leave Health as it is
 	Revision   int64       `json:"revision"`
+	Level      int         `json:"level"`      // the feature level; 0: a single node, or not known
 	Controller int32       `json:"controller"` // -1: none
 	Etcd       *Etcd       `json:"etcd"`       // null on a single node
 	Nodes      []Node      `json:"nodes"`
@@ -45,6 +46,10 @@ type Node struct {
 	Seeding  int64  `json:"seeding"`
 	Lag      int64  `json:"lag"`    // records that its replicas lack, together
 	LagMs    int64  `json:"lag_ms"` // the longest that one of them has been behind
+
+	Version    string `json:"version,omitempty"`
+	LevelMax   int    `json:"level_max,omitempty"`   // of its program; if it does not respond, what it last allowed
+	HoldsLevel bool   `json:"holds_level,omitempty"` // its setting keeps the cluster below LevelMax
 }
 
 // Merge judges a cluster by at least one report, each of another node. The latest view counts. failures says why a
@@ -67,6 +72,7 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 	s.addLags(reports)
 	s.addMoves(latest, reports)
 	s.judgeCopies()
+	s.addLevels(byID)
 	s.addFindings(reports)
 	return s
 }
@@ -175,7 +181,7 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 	}
 	if r != nil {
 		n.Responds, n.Ready, n.Seeding = true, r.NotReady == "", r.Seeding
-		n.Etcd = s.etcdRole(r)
+		n.Etcd, n.Version = s.etcdRole(r), r.Version
 		for _, other := range r.Unlinked {
 			if o := reports[other]; o != nil && (m.ID < other || !slices.Contains(o.Unlinked, m.ID)) {
 				s.problem(Degraded, "nodes %d and %d have no link: check the network between their peer ports", m.ID, other)

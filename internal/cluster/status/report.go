@@ -23,6 +23,7 @@ type Report struct {
 	ClusterID string `json:"cluster_id"`
 	Node      int32  `json:"node"`
 	NotReady  string `json:"not_ready,omitempty"` // why /readyz says no
+	Version   string `json:"version,omitempty"`
 
 	// The node's view.
 	Revision   int64       `json:"revision"`
@@ -32,6 +33,7 @@ type Report struct {
 	Unhealthy  []Partition `json:"unhealthy"`
 	Moves      []Move      `json:"moves,omitempty"`
 
+	Levels   *Levels `json:"levels,omitempty"`   // nil on a single node, and from a program below level 3
 	Etcd     *Etcd   `json:"etcd,omitempty"`     // nil on a single node
 	Unlinked []int32 `json:"unlinked,omitempty"` // the nodes to which its link is down
 	Seeding  int64   `json:"seeding,omitempty"`  // replicas that it is receiving
@@ -133,7 +135,7 @@ type Lag struct {
 
 // SetView fills in what v shows. listener is the name of the one whose addresses are wanted.
 func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string) {
-	r.Revision, r.Controller = int64(v.Rev()), v.Controller()
+	r.Revision, r.Controller, r.Levels = int64(v.Rev()), v.Controller(), levelsOf(v)
 	r.Members = make([]Member, len(roster.Members))
 	for i, listed := range roster.Members {
 		r.Members[i] = member(v, listed, listener)

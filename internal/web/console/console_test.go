@@ -105,7 +105,7 @@ func hostileReport(*Query) *Report {
 		Status: &status.Report{Node: 1,
 			Members:  []status.Member{{ID: 1, Address: hostile, Rack: hostile, State: status.Live}},
 			Findings: []status.Finding{{Kind: hostile, Partition: hostile, Text: hostile, Help: hostile}},
-			NotReady: hostile, Unhealthy: []status.Partition{{Topic: hostile}}},
+			NotReady: hostile, Version: hostile, Unhealthy: []status.Partition{{Topic: hostile}}},
 		Layout: []Topic{{Name: hostile, Partitions: []Placement{{}}, IDWindow: time.Hour,
 			Settings: []Setting{{hostile, hostile, true}, {hostile, hostile, false}}}},
 		Logs: []TopicLogs{{hostile, []Log{{High: 1}}}},

@@ -1,0 +1,301 @@
+package cluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"sekali/fuzz/internal/workload"
+	"sekali/internal/cluster"
+	"sekali/internal/localcluster"
+)
+
+var latest = flag.String("latest", "", "the daemon of the latest release, from packaging/released.sh")
+
+// releasedLevel is the highest feature level of that daemon.
+const releasedLevel = 2
+
+// upgrade is nodes under a workload that change between the released program and the present one.
+type upgrade struct {
+	*testing.T // of the step that runs
+	*localcluster.Cluster
+	ctx                context.Context
+	load               *workload.Workload
+	older, newer, held localcluster.Program
+	topics             int
+}
+
+func startUpgrade(t *testing.T, nodes int) *upgrade {
+	if *binary == "" || *latest == "" {
+		t.Skip("needs both daemons: run make cluster-upgrade")
+	}
+	dir := t.TempDir()
+	if *keep != "" {
+		dir = filepath.Join(*keep, t.Name())
+		ok(t, os.Mkdir(dir, 0o700))
+	}
+	settings := slices.Concat(workload.Settings, []string{"sekali.wal.bytes=16MiB"})
+	hold := []string{fmt.Sprint("sekali.cluster.level.max=", releasedLevel)}
+	u := &upgrade{
+		T: t, older: localcluster.Sekali(*latest, settings...), newer: localcluster.Sekali(*binary, settings...),
+		held: localcluster.Sekali(*binary, slices.Concat(settings, hold)...),
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var err error
+	u.Cluster, err = localcluster.StartNodes(ctx, dir, nodes, u.older)
+	ok(t, err)
+	closeAtEnd(t, u.Cluster)
+	u.load, err = workload.Start(ctx, u.Cluster, workload.Config{Large: true})
+	ok(t, err)
+	t.Cleanup(u.load.Close)
+	u.step("the release serves", u.recovers)
+	return u
+}
+
+// step runs a subtest, and ends the test if it fails.
+func (u *upgrade) step(name string, do func()) {
+	parent := u.T
+	passed := parent.Run(name, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+		defer cancel()
+		u.T, u.ctx = t, ctx
+		do()
+	})
+	if u.T = parent; !passed {
+		u.FailNow()
+	}
+}
+
+func (u *upgrade) flows() {
+	u.Helper()
+	ok(u.T, errors.Join(u.Await(u.ctx, u.load.Progress()), u.load.Err()))
+}
+
+// recovers waits for a healthy cluster in which every node leads, and for the clients.
+func (u *upgrade) recovers() {
+	u.Helper()
+	ok(u.T, u.Rebalance(u.ctx))
+	ok(u.T, u.Await(u.ctx, func() error { return u.Healthy(u.ctx) }))
+	u.flows()
+}
+
+func (u *upgrade) start(n *localcluster.Node, program localcluster.Program) {
+	u.Helper()
+	ok(u.T, u.StartAs(n, program))
+	u.recovers()
+}
+
+// roll stops the nodes cleanly, one at a time, and starts each with the program.
+func (u *upgrade) roll(program localcluster.Program, nodes ...*localcluster.Node) {
+	u.Helper()
+	for _, n := range nodes {
+		ok(u.T, n.Stop(u.ctx))
+		u.start(n, program)
+	}
+}
+
+// kill ends a node in mid-write. If there are others, they serve on, and delete a topic behind its back.
+func (u *upgrade) kill(n *localcluster.Node) {
+	u.Helper()
+	u.topics++
+	scratch := fmt.Sprint("scratch-", u.topics)
+	ok(u.T, u.CreateTopic(u.ctx, scratch, 1, nil))
+	ok(u.T, u.load.Burst(u.ctx, 1))
+	ok(u.T, n.Kill())
+	if len(u.Nodes) > 1 {
+		u.flows()
+		_, err := kadm.NewClient(newClient(u.T, u.Addrs())).DeleteTopic(u.ctx, scratch)
+		ok(u.T, err)
+	}
+}
+
+// kills ends each of the nodes and then all at once. They return with the programs that they had.
+func (u *upgrade) kills(nodes ...*localcluster.Node) {
+	for _, n := range nodes {
+		u.kill(n)
+		ok(u.T, n.Start())
+		u.recovers()
+	}
+	ok(u.T, u.load.AddTopic(u.ctx, fmt.Sprint("kept-", u.topics)))
+	ok(u.T, u.load.Burst(u.ctx, 1))
+	ok(u.T, u.KillAll())
+	for _, n := range u.Nodes {
+		ok(u.T, n.Start())
+	}
+	u.recovers()
+}
+
+// hasLevels waits until the status shows the cluster's level and the highest of each node.
+func (u *upgrade) hasLevels(level int, highest ...int) {
+	u.Helper()
+	ok(u.T, u.Await(u.ctx, func() error {
+		s, err := u.Status(u.ctx)
+		if err != nil {
+			return err
+		}
+		for i, n := range s.Nodes {
+			if s.Level != level || n.LevelMax != highest[i] || (n.Version == "") != (highest[i] == releasedLevel) {
+				return fmt.Errorf("level %d with %+v, want %d and %d", s.Level, n, level, highest[i])
+			}
+		}
+		return nil
+	}))
+}
+
+// rejectsRelease starts the release on a node that is down, and wants it to exit with that message.
+func (u *upgrade) rejectsRelease(n *localcluster.Node, message string) {
+	u.Helper()
+	before, err := os.ReadFile(n.Log)
+	ok(u.T, err)
+	ok(u.T, u.StartAs(n, u.older))
+	_ = u.Await(u.ctx, func() error { return errors.New("it runs") }) // ends when a node exits
+	log, err := os.ReadFile(n.Log)
+	ok(u.T, err)
+	if said := string(log[len(before):]); !n.Exited() || !strings.Contains(said, message) {
+		u.Fatalf("the release does not exit with %q:\n%s", message, said)
+	}
+}
+
+// digests has a hash of each file of a node.
+func (u *upgrade) digests(n *localcluster.Node) map[string][sha256.Size]byte {
+	all := map[string][sha256.Size]byte{}
+	ok(u.T, filepath.WalkDir(n.Dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		data, err := os.ReadFile(name)
+		all[name] = sha256.Sum256(data)
+		return err
+	}))
+	return all
+}
+
+func (u *upgrade) run(program string, words ...string) {
+	u.Helper()
+	if out, err := exec.CommandContext(u.ctx, program, words...).CombinedOutput(); err != nil {
+		u.Errorf("%s %q: %v\n%s", program, words, err, out)
+	}
+}
+
+// finish checks every record and offset, and then the stopped directories.
+func (u *upgrade) finish() {
+	ok(u.T, u.load.Finish(u.ctx))
+	ok(u.T, u.Await(u.ctx, u.load.CompareReplicas))
+	for _, n := range u.Nodes {
+		ok(u.T, n.Stop(u.ctx))
+		u.run(*binary, "check", n.Dir)
+	}
+	u.Logf("%d records", u.load.Acknowledged())
+}
+
+func TestUpgradeOfACluster(t *testing.T) {
+	const old, now = releasedLevel, cluster.Level
+	u := startUpgrade(t, localcluster.Size)
+	a, b, c := u.Nodes[0], u.Nodes[1], u.Nodes[2]
+	u.step("one new node, and kills", func() {
+		u.roll(u.newer, a)
+		u.kills(a, b)
+		u.hasLevels(old, now, old, old)
+	})
+	u.step("two new nodes, and kills", func() {
+		u.kill(b)
+		u.start(b, u.newer)
+		u.kills(c, a)
+		u.hasLevels(old, now, now, old)
+		u.run(*latest, "cluster", "status", "--wait", "1m", "-b", a.Addr)
+	})
+	u.step("an empty disk on either side", func() {
+		for _, n := range u.Nodes[1:] {
+			u.kill(n)
+			ok(u.T, errors.Join(os.RemoveAll(n.Dir), n.Start()))
+			u.recovers()
+		}
+	})
+	u.step("the last node holds the level", func() {
+		u.roll(u.held, c)
+		u.kills(c)
+		u.hasLevels(old, now, now, now)
+	})
+	u.step("downgrade", func() {
+		u.kill(c)
+		u.start(c, u.older)
+		u.roll(u.older, a, b)
+	})
+	u.step("the level rises", func() {
+		u.roll(u.newer, c, b, a)
+		u.hasLevels(now, now, now, now)
+		u.kills(a)
+	})
+	u.step("the release changes no file", func() {
+		u.kill(b)
+		before := u.digests(b)
+		u.rejectsRelease(b, "which this program does not know")
+		if !maps.Equal(before, u.digests(b)) {
+			u.Error("the release has changed the directory")
+		}
+		u.start(b, u.held)
+		u.hasLevels(now, now, now, now)
+	})
+	u.step("the release does not join with an empty disk", func() {
+		u.kill(c)
+		ok(u.T, os.RemoveAll(c.Dir))
+		u.rejectsRelease(c, cluster.ErrLevel.Error())
+		u.start(c, u.newer)
+	})
+	u.step("every record once", u.finish)
+}
+
+// A node that is down while the level rises has no mark in its directory, so the release gets as far as the metadata.
+func TestUpgradeWhileANodeIsDown(t *testing.T) {
+	u := startUpgrade(t, localcluster.Size)
+	a, b, c := u.Nodes[0], u.Nodes[1], u.Nodes[2]
+	u.step("the level rises without it", func() {
+		u.roll(u.newer, a, b)
+		u.kill(a)
+		ok(u.T, c.Stop(u.ctx))
+		ok(u.T, u.StartAs(c, u.newer))
+		u.flows()
+	})
+	u.step("the release exits and keeps its segments", func() {
+		before := u.digests(a)
+		u.rejectsRelease(a, cluster.ErrLevel.Error())
+		after := u.digests(a)
+		for name := range before {
+			if _, kept := after[name]; !kept && strings.HasSuffix(name, ".log") && !strings.Contains(name, "scratch-") {
+				u.Errorf("the release has removed %s", name)
+			}
+		}
+		u.start(a, u.newer)
+	})
+	u.step("every record once", u.finish)
+}
+
+func TestUpgradeOfASingleNode(t *testing.T) {
+	u := startUpgrade(t, 1)
+	n := u.Nodes[0]
+	u.step("upgrade after a kill", func() {
+		u.kill(n)
+		u.start(n, u.newer)
+		u.kills()
+	})
+	u.step("downgrade", func() {
+		ok(u.T, n.Stop(u.ctx))
+		u.run(*latest, "check", n.Dir)
+		u.start(n, u.older)
+	})
+	u.step("upgrade after a clean stop", func() { u.roll(u.newer, n) })
+	u.step("every record once", u.finish)
+}
