@@ -55,7 +55,7 @@ func (m *inMemory) start() error {
 	if m.addr == "" {
 		m.addr = ln.Addr().String()
 	}
-	c := broker.Defaults()
+	c := broker.DaemonDefaults()
 	for k, v := range m.o.settings {
 		if err := c.Set(k, v); err != nil {
 			return errors.Join(err, ln.Close())

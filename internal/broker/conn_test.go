@@ -511,8 +511,10 @@ func TestAnswersAlone(t *testing.T) {
 
 // TestShutdownAnswers: requests that were read are answered, also those that wait for a flush; the next start finds
 // them.
-func TestShutdownAnswers(t *testing.T) {
-	n := start(t, slowDisk(150*time.Millisecond))
+func TestShutdownAnswers(t *testing.T) { bothWays(t, testShutdownAnswers) }
+
+func testShutdownAnswers(t *testing.T, way flushWay) {
+	n := way.start(t, slowDisk(150*time.Millisecond))
 	n.topic("t", 1, nil)
 	c := n.dial()
 	var rs []kmsg.Request
@@ -544,9 +546,11 @@ func TestShutdownAnswers(t *testing.T) {
 
 // TestShutdownIsBounded: a stop whose time is up cuts connections off and says so; what it could not close keeps the
 // directory locked until it is closed.
-func TestShutdownIsBounded(t *testing.T) {
+func TestShutdownIsBounded(t *testing.T) { bothWays(t, testShutdownIsBounded) }
+
+func testShutdownIsBounded(t *testing.T, way flushWay) {
 	var fs vfs.FS
-	n := start(t, func(c *Config) {
+	n := way.start(t, func(c *Config) {
 		slowDisk(500 * time.Millisecond)(c)
 		fs = c.Store.FS
 	})
@@ -613,8 +617,10 @@ func anyWaiting(n *node) bool {
 
 // TestVanishedProducer: a client that goes away before its answer has stored its batch all the same, and leaves
 // nothing behind.
-func TestVanishedProducer(t *testing.T) {
-	n := start(t, slowDisk(50*time.Millisecond))
+func TestVanishedProducer(t *testing.T) { bothWays(t, testVanishedProducer) }
+
+func testVanishedProducer(t *testing.T, way flushWay) {
+	n := way.start(t, slowDisk(50*time.Millisecond))
 	n.topic("t", 1, nil)
 	for i := range int32(5) {
 		c := n.dial()
@@ -633,8 +639,10 @@ func TestVanishedProducer(t *testing.T) {
 
 // I13 over the wire: requests of all kinds, pipelined in pieces of any size, are answered in their order, and a
 // request sees what those before it on its connection have done.
-func TestI13OverTheWire(t *testing.T) {
-	n := start(t, slowDisk(time.Millisecond))
+func TestI13OverTheWire(t *testing.T) { bothWays(t, testI13OverTheWire) }
+
+func testI13OverTheWire(t *testing.T, way flushWay) {
+	n := way.start(t, slowDisk(time.Millisecond))
 	n.topic("t", 1, nil)
 	rng := rand.New(rand.NewPCG(1, 2))
 	var wg sync.WaitGroup

@@ -11,13 +11,15 @@ import (
 )
 
 // A partition whose storage failed is told as such by every administrative answer; its neighbours are not.
-func TestOfflinePartitionIsTold(t *testing.T) {
-	n := startNode(t)
+func TestOfflinePartitionIsTold(t *testing.T) { bothWays(t, testOfflinePartitionIsTold) }
+
+func testOfflinePartitionIsTold(t *testing.T, way flushWay) {
+	n := startNode(t, way.config)
 	c := n.dial()
 	c.makeTopic("t", 2)
 	c.produce("t", 0, -1, -1, 1000, 1)
 	c.produce("t", 1, -1, -1, 1000, 1)
-	n.fs.FailSync("/data/t-0/*", 1, syscall.EIO)
+	failFlush(n.fs, "/data/t-0/*", 1)
 	b := batch.Builder{BaseTime: 1000}
 	b.Add(batch.Record{Value: []byte("v")})
 	r := kmsg.NewPtrProduceRequest()

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 
 	"sekali/coord"
@@ -189,14 +188,16 @@ func TestStagingTable(t *testing.T) {
 
 // TestOffsetsOfALostRegistration: the flush that took the registration of the group's partition has failed. The offsets
 // are staged, but nothing of the transaction is answered, the retry neither, until the coordinator knows it.
-func TestOffsetsOfALostRegistration(t *testing.T) {
+func TestOffsetsOfALostRegistration(t *testing.T) { bothWays(t, testOffsetsOfALostRegistration) }
+
+func testOffsetsOfALostRegistration(t *testing.T, way flushWay) {
 	fs := vfs.NewMem()
-	n := startNodeOn(t, fs)
+	n := startNodeOn(t, fs, way.config)
 	defer n.abandon() // the log of a shard is offline
 	n.coordinate()
 	id := n.topic("t1", 1, nil)
 	p := newTxnClient(t, n.node.dial(), "x")
-	remove := fs.FailSync(fmt.Sprintf("/data/__transaction_state-%d/*.log", coord.Partition("x", 50)), 0, syscall.EIO)
+	remove := failFlush(fs, fmt.Sprintf("/data/__transaction_state-%d/*.log", coord.Partition("x", 50)), 0)
 	for range 3 {
 		if code := p.code(p.stage(5, "g", id, 7)); code == 0 {
 			t.Fatal("answered, and the coordinator does not know")

@@ -292,7 +292,7 @@ func TestI4Bombs(t *testing.T) {
 // slowDisk is a server whose flushes take d.
 func slowDisk(d time.Duration) func(*Config) {
 	return func(c *Config) {
-		c.Store.FS = vfs.Inject(c.Store.FS, vfs.Rule{Op: "datasync", Match: "*.log", Delay: d})
+		c.Store.FS = onFlushes(c.Store.FS, vfs.Rule{Delay: d})
 	}
 }
 
@@ -303,7 +303,7 @@ type gate struct {
 }
 
 func (g *gate) config(c *Config) {
-	c.Store.FS = vfs.Inject(c.Store.FS, vfs.Rule{Op: "datasync", Match: "*.log", Do: func() {
+	c.Store.FS = onFlushes(c.Store.FS, vfs.Rule{Do: func() {
 		g.flushes.Add(1)
 		g.mu.RLock()
 		g.mu.RUnlock()
@@ -312,9 +312,11 @@ func (g *gate) config(c *Config) {
 
 // TestPipelineSharesFlushes: five Produce frames do not wait for one another's flush, and a request that is no Produce
 // waits for all of them.
-func TestPipelineSharesFlushes(t *testing.T) {
+func TestPipelineSharesFlushes(t *testing.T) { bothWays(t, testPipelineSharesFlushes) }
+
+func testPipelineSharesFlushes(t *testing.T, way flushWay) {
 	var g gate
-	n := start(t, g.config)
+	n := way.start(t, g.config)
 	n.topic("t", 1, nil)
 	c := n.dial()
 	put(t, c, "t", 1, 10)
@@ -348,9 +350,11 @@ func TestPipelineSharesFlushes(t *testing.T) {
 }
 
 // TestProduceTimeout: timeoutMs answers 7 while the flush goes on; the retry is a duplicate, stored once (D3).
-func TestProduceTimeout(t *testing.T) {
+func TestProduceTimeout(t *testing.T) { bothWays(t, testProduceTimeout) }
+
+func testProduceTimeout(t *testing.T, way flushWay) {
 	var g gate
-	n := start(t, g.config)
+	n := way.start(t, g.config)
 	n.topic("t", 1, nil)
 	c := n.dial()
 	g.mu.Lock()
@@ -378,9 +382,11 @@ func TestProduceTimeout(t *testing.T) {
 
 // TestAcks: acks=1 does not wait for the flush, acks=0 has no answer, and one that fails closes the connection after
 // the answers before it.
-func TestAcks(t *testing.T) {
+func TestAcks(t *testing.T) { bothWays(t, testAcks) }
+
+func testAcks(t *testing.T, way flushWay) {
 	var g gate
-	n := start(t, g.config)
+	n := way.start(t, g.config)
 	n.topic("t", 1, nil)
 	c := n.dial()
 	g.mu.Lock()
@@ -419,14 +425,16 @@ func TestAcks(t *testing.T) {
 }
 
 // TestFailedFlush: a batch whose flush fails is answered 56, never as not stored, and other partitions go on (I15).
-func TestFailedFlush(t *testing.T) {
+func TestFailedFlush(t *testing.T) { bothWays(t, testFailedFlush) }
+
+func testFailedFlush(t *testing.T, way flushWay) {
 	mem := vfs.NewMem()
-	n := start(t, func(c *Config) { c.Store.FS = mem })
+	n := way.start(t, func(c *Config) { c.Store.FS = mem })
 	n.topic("a", 1, nil)
 	n.topic("b", 1, nil)
 	c := n.dial()
 	put(t, c, "a", 1, 10)
-	defer mem.FailSync("/data/a-0/*.log", 1, errors.New("medium error"))()
+	defer failFlush(mem, "/data/a-0/*.log", 1)()
 	if p := produced(t, c, rawclient.Produce(9, "a", 0, rawclient.Batch(0, 1, 0, 0, 1, 10))); p.ErrorCode != 56 {
 		t.Fatalf("code %d, want 56", p.ErrorCode)
 	}

@@ -35,7 +35,7 @@ func intervalOf(n *node, id string) int32 {
 
 func wantGroupFeatures(t *testing.T, fs vfs.FS, want ...string) {
 	t.Helper()
-	if got, err := store.Features(fs, "/data"); err != nil || !slices.Equal(got, want) {
+	if got, err := lastingFeatures(fs); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("features %v, %v; want %v", got, err, want)
 	}
 }
@@ -172,7 +172,7 @@ func TestImportKeepsMixedGroupAndSettings(t *testing.T) {
 	if code, interval := beat(t, n.node.dial(), 4, "g", member), intervalOf(n.node, "g"); code != 0 || interval != 7000 {
 		t.Errorf("heartbeat of the classic member: %d; interval of the other: %d", code, interval)
 	}
-	if got, err := store.Features(n.fs, "/data"); err != nil || len(got) != 2 {
+	if got, err := lastingFeatures(n.fs); err != nil || len(got) != 2 {
 		t.Errorf("features %v, %v", got, err)
 	}
 }

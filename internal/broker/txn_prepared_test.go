@@ -59,11 +59,11 @@ func TestPreparedTransactionOnTheWire(t *testing.T) {
 	n.topic("t", 1, map[string]string{"retention.ms": "1", "retention.bytes": "1", "segment.ms": "1"})
 	n.topic("other", 1, nil)
 	n.transact("plain")
-	if names, err := store.Features(fs, "/data"); err != nil || len(names) > 0 {
+	if names, err := lastingFeatures(fs); err != nil || len(names) > 0 {
 		t.Fatalf("features before the first call: %v, %v", names, err)
 	}
 	x, token := n.prepareOne()
-	if names, err := store.Features(fs, "/data"); err != nil || !slices.Equal(names, []string{store.FeaturePrepared}) {
+	if names, err := lastingFeatures(fs); err != nil || !slices.Equal(names, []string{store.FeaturePrepared}) {
 		t.Errorf("features: %v, %v", names, err)
 	}
 	marker := kmsg.WriteTxnMarkersRequestMarker{ProducerID: x.pid, ProducerEpoch: x.epoch, CoordinatorEpoch: 99}
@@ -135,7 +135,7 @@ func TestTwoPhaseRejections(t *testing.T) {
 			t.Errorf("%s: code %d", name, code)
 		}
 	}
-	if names, err := store.Features(fs, "/data"); err != nil || len(names) > 0 {
+	if names, err := lastingFeatures(fs); err != nil || len(names) > 0 {
 		t.Errorf("features after rejected calls: %v, %v", names, err)
 	}
 }

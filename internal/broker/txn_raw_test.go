@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -432,9 +431,11 @@ func describeTxn(t *testing.T, c *rawclient.Client, id string) kmsg.DescribeTran
 
 // TestRegistrationIsWaitedFor: a batch that registered its partition is acknowledged only when the registration is
 // durable, too (I8). If that fails, the answer is an error clients retry, whatever acks they asked for.
-func TestRegistrationIsWaitedFor(t *testing.T) {
+func TestRegistrationIsWaitedFor(t *testing.T) { bothWays(t, testRegistrationIsWaitedFor) }
+
+func testRegistrationIsWaitedFor(t *testing.T, way flushWay) {
 	fs := vfs.NewMem()
-	n := startNodeOn(t, fs)
+	n := startNodeOn(t, fs, way.config)
 	defer n.abandon() // the logs of two shards are offline
 	n.coordinate()
 	for _, acks := range []int16{-1, 1} {
@@ -444,7 +445,7 @@ func TestRegistrationIsWaitedFor(t *testing.T) {
 		r := rawclient.Produce(12, topic, 0, rawclient.Batch(batch.AttrTransactional, x.pid, x.epoch, 0, 1, 9))
 		r.TransactionID, r.Acks = &x.id, acks
 		shard := coord.Partition(id, 50)
-		remove := fs.FailSync(fmt.Sprintf("/data/__transaction_state-%d/*.log", shard), 0, syscall.EIO)
+		remove := failFlush(fs, fmt.Sprintf("/data/__transaction_state-%d/*.log", shard), 0)
 		if p := produced(t, x.c, r); p.ErrorCode != kerr.NotEnoughReplicas.Code || p.BaseOffset != -1 {
 			t.Errorf("acks %d: code %d at %d, want 19", acks, p.ErrorCode, p.BaseOffset)
 		}
