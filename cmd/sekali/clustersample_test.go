@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,7 +33,17 @@ const (
 	samplePortsLock = "127.0.0.1:29198"
 )
 
-// sampleCluster is three daemons on the directories node1 to node3.
+func lockSamplePorts(t *testing.T) {
+	until(t, func() error {
+		lock, err := net.Listen("tcp", samplePortsLock)
+		if err == nil {
+			t.Cleanup(func() { _ = lock.Close() })
+		}
+		return err
+	})
+}
+
+// sampleCluster is three daemons on the directories node1 to node3, or a single node on the first.
 type sampleCluster struct {
 	t      *testing.T
 	nodes  []*clusterNode
@@ -41,23 +52,30 @@ type sampleCluster struct {
 }
 
 func startSampleCluster(t *testing.T, home string) *sampleCluster {
+	return startSampleNodes(t, home, 3, "")
+}
+
+// startSampleNodes runs one node or three. An empty program is this one.
+func startSampleNodes(t *testing.T, home string, nodes int, program string, settings ...string) *sampleCluster {
 	c := &sampleCluster{t: t}
-	for id := 1; id <= 3; id++ {
+	for id := 1; id <= nodes; id++ {
 		n := &clusterNode{t: t, dir: filepath.Join(home, fmt.Sprint("node", id)), addr: fmt.Sprint("127.0.0.1:2909", id)}
-		n.words = []string{"serve", "--data", n.dir, "--listen", n.addr, "--admin", "none",
-			"--cluster", samplePeers, "--node", fmt.Sprint(id)}
-		n.env = []string{"SEKALI_CLUSTER_SECRET=the secret of the sample"}
-		for _, s := range sampleSettings {
+		n.program, n.words = program, []string{"serve", "--data", n.dir, "--listen", n.addr, "--admin", "none"}
+		if nodes > 1 {
+			n.words = append(n.words, "--cluster", samplePeers, "--node", fmt.Sprint(id))
+			n.env = []string{"SEKALI_CLUSTER_SECRET=the secret of the sample"}
+		}
+		for _, s := range slices.Concat(sampleSettings, settings) {
 			n.words = append(n.words, "--set", s)
 		}
 		n.start()
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
-		n.says(" of 3)")
+		n.says(" is ready on ")
 	}
 	var err error
-	c.client, err = kgo.NewClient(kgo.SeedBrokers(c.nodes[1].addr), kgo.MetadataMinAge(50*time.Millisecond))
+	c.client, err = kgo.NewClient(kgo.SeedBrokers(c.nodes[nodes/2].addr), kgo.MetadataMinAge(50*time.Millisecond))
 	ok(t, err)
 	t.Cleanup(c.client.Close)
 	c.admin = kadm.NewClient(c.client)
@@ -76,7 +94,7 @@ func until(t *testing.T, try func() error) {
 	}
 }
 
-// partition waits until orders-0 has a leader and three replicas in sync.
+// partition waits until orders-0 has a leader and a replica in sync on every node.
 func (c *sampleCluster) partition() (p kmsg.MetadataResponseTopicPartition) {
 	c.t.Helper()
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
@@ -88,7 +106,7 @@ func (c *sampleCluster) partition() (p kmsg.MetadataResponseTopicPartition) {
 		if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 			return err
 		}
-		if p = resp.Topics[0].Partitions[0]; p.Leader < 1 || len(p.ISR) != 3 {
+		if p = resp.Topics[0].Partitions[0]; p.Leader < 1 || len(p.ISR) != len(c.nodes) {
 			return fmt.Errorf("not in sync: %+v", p)
 		}
 		return nil
@@ -169,13 +187,7 @@ func trimPreallocated(t *testing.T, dir string) {
 // TestFormatOfACluster: this program opens the directories of three nodes with their etcd members, and has all records,
 // offsets, users, settings and responses to retries.
 func TestFormatOfACluster(t *testing.T) {
-	until(t, func() error {
-		lock, err := net.Listen("tcp", samplePortsLock)
-		if err == nil {
-			t.Cleanup(func() { _ = lock.Close() })
-		}
-		return err
-	})
+	lockSamplePorts(t)
 	if *writeClusterSample {
 		home := t.TempDir()
 		fillClusterSample(t, home)

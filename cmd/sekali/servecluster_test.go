@@ -21,6 +21,7 @@ import (
 type clusterNode struct {
 	t          *testing.T
 	dir, addr  string
+	program    string // empty: this one
 	words, env []string
 	cmd        *exec.Cmd
 	log        *lockedBuffer
@@ -56,6 +57,9 @@ func threeNodes(t *testing.T) (nodes []*clusterNode, secret string) {
 
 func (n *clusterNode) start() {
 	cmd, exited := exec.Command(os.Args[0]), make(chan struct{})
+	if n.program != "" {
+		cmd = exec.Command(n.program, n.words...)
+	}
 	n.cmd, n.exited, n.log = cmd, exited, &lockedBuffer{}
 	cmd.Env = append(append(os.Environ(), aloneVar+"="+strings.Join(n.words, " ")), n.env...)
 	cmd.Stdout, cmd.Stderr = n.log, n.log
