@@ -98,7 +98,7 @@ cluster-test: build ## three daemons under producers and a group, through kills,
 .PHONY: cluster-upgrade
 cluster-upgrade: build ## from the latest release and back under load, with kills; or SEKALI_RELEASED=FILE for its daemon
 	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
-		-args -sekali '$(CURDIR)/sekali' -latest "$$released"
+		-args -sekali '$(CURDIR)/sekali' -released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'

@@ -21,7 +21,7 @@ import (
 	"sekali/internal/rawclient"
 )
 
-var released = flag.String("released", "", "the daemon that serves the single node; by default the one to test")
+var released = flag.String("released", "", "the daemon to upgrade from, and of the single node that grows")
 
 // releasedSample was written by the release: the records 10 to 39 of "orders", and the group "readers" at 20.
 const releasedSample = "../../cmd/sekali/testdata/format-1.tar.gz"

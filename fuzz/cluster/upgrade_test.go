@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -22,9 +21,7 @@ import (
 	"sekali/internal/localcluster"
 )
 
-var latest = flag.String("latest", "", "the daemon of the latest release, from packaging/released.sh")
-
-// releasedLevel is the highest feature level of that daemon.
+// releasedLevel is the highest feature level of the daemon that packaging/released.sh builds.
 const releasedLevel = 2
 
 // upgrade is nodes under a workload that change between the released program and the present one.
@@ -38,7 +35,7 @@ type upgrade struct {
 }
 
 func startUpgrade(t *testing.T, nodes int) *upgrade {
-	if *binary == "" || *latest == "" {
+	if *binary == "" || *released == "" {
 		t.Skip("needs both daemons: run make cluster-upgrade")
 	}
 	dir := t.TempDir()
@@ -49,7 +46,7 @@ func startUpgrade(t *testing.T, nodes int) *upgrade {
 	settings := slices.Concat(workload.Settings, []string{"sekali.wal.bytes=16MiB"})
 	hold := []string{fmt.Sprint("sekali.cluster.level.max=", releasedLevel)}
 	u := &upgrade{
-		T: t, older: localcluster.Sekali(*latest, settings...), newer: localcluster.Sekali(*binary, settings...),
+		T: t, older: localcluster.Sekali(*released, settings...), newer: localcluster.Sekali(*binary, settings...),
 		held: localcluster.Sekali(*binary, slices.Concat(settings, hold)...),
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -215,7 +212,7 @@ func TestUpgradeOfACluster(t *testing.T) {
 		u.start(b, u.newer)
 		u.kills(c, a)
 		u.hasLevels(old, now, now, old)
-		u.run(*latest, "cluster", "status", "--wait", "1m", "-b", a.Addr)
+		u.run(*released, "cluster", "status", "--wait", "1m", "-b", a.Addr)
 	})
 	u.step("an empty disk on either side", func() {
 		for _, n := range u.Nodes[1:] {
@@ -293,7 +290,7 @@ func TestUpgradeOfASingleNode(t *testing.T) {
 	})
 	u.step("downgrade", func() {
 		ok(u.T, n.Stop(u.ctx))
-		u.run(*latest, "check", n.Dir)
+		u.run(*released, "check", n.Dir)
 		u.start(n, u.older)
 	})
 	u.step("upgrade after a clean stop", func() { u.roll(u.newer, n) })
