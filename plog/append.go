@@ -228,8 +228,7 @@ func (l *Log) decline(d *pidmap.Decision, p *pending, rejection *RejectError, ou
 
 // write stores one accepted batch; under mu. Check came before, Commit comes after the bytes are in the file (I5).
 func (l *Log) write(p *pending) error {
-	lent := l.o.Load.Full.Load()
-	if lent && !p.must && l.o.Load.Refuses() {
+	if !p.must && !l.mayAppend(p.v) {
 		return ErrFull
 	}
 	if !l.active.Fits(p.v) {
@@ -237,7 +236,7 @@ func (l *Log) write(p *pending) error {
 			return err
 		}
 	}
-	l.active.Exact(lent)
+	l.active.Exact(l.o.Load.tight())
 	pos, err := l.active.Append(p.v)
 	if err != nil {
 		return l.writeFailed("append", err)

@@ -128,7 +128,7 @@ func (l *Log) writeAll(out []AppendOut) error {
 
 // writeSome writes the batches from the front that fit one segment, with one pwritev; under mu.
 func (l *Log) writeSome(vs []batch.View, ps []pending) (n int, err error) {
-	if l.o.Load.Refuses() {
+	if !l.mayAppend(vs...) {
 		return 0, ErrFull
 	}
 	if n = l.active.FitsAll(vs); n == 0 {

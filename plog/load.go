@@ -3,6 +3,8 @@ package plog
 import (
 	"sync/atomic"
 	"time"
+
+	"sekali/internal/space"
 )
 
 // Load is shared by the logs of one device; the syncer sizes its wait by it.
@@ -18,6 +20,8 @@ type Load struct {
 	// Roomy, if set before the first log is opened, lets appends pass Full: it reports that there is room for all. It is
 	// called under Log.mu in the place of a write, and may do no more than ask the file system.
 	Roomy func() bool
+	// Space, if set before the first log is opened, stops appends while the disk still has space for other writes.
+	Space *space.Guard
 
 	turns atomic.Int64 // monotonic: the last one that turn gave out
 }

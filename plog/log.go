@@ -131,7 +131,7 @@ type Options struct {
 	// high watermark moves by Commit alone, and no offset above it is told to Persist (R9). It excludes Written.
 	Replicated bool
 	LeadFrom   int32 // the lowest epoch that Lead accepts: above the last role of a log that is opened anew (R4)
-	Needed     bool  // what Replicate writes may use the room that is kept on a full disk, as AppendIn.Needed may
+	Needed     bool  // a coordinator's log: its appends and copies go on when a full disk has stopped the others
 
 	// For message ids. IDGroup is called, under Log.mu, when the log gets a window; nil: its ids count for itself alone.
 	Partition int32
@@ -341,7 +341,7 @@ func (l *Log) config() Config {
 func (l *Log) segOptions(c *Config) segment.Options {
 	return segment.Options{
 		Size: c.SegmentBytes, RollMs: c.SegmentMs, IndexEvery: c.IndexInterval, IndexBytes: c.IndexBytesMax,
-		FS: l.o.FS, Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
+		FS: l.o.Load.Space.ForRecords(l.o.FS), Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
 		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written, Buffers: l.o.Shared.buffers,
 	}
 }

@@ -68,7 +68,7 @@ func (l *Log) appendMarker(m batch.Marker, redo bool, out *AppendOut) error {
 			return err
 		}
 	}
-	l.active.Exact(l.o.Load.Full.Load())
+	l.active.Exact(l.o.Load.tight())
 	pos, err := l.active.Append(v)
 	if err != nil {
 		return l.writeFailed("marker", err)

@@ -22,7 +22,7 @@ func (l *Log) Replicate(epoch int32, raw []byte) error {
 	}
 	before, err := l.end.Load(), invalid
 	if err == nil && len(raw) > 0 {
-		err = l.replicateRun(raw, markers || l.o.Needed, touch)
+		err = l.replicateRun(raw, markers, touch)
 	}
 	end := l.end.Load()
 	wrote := end != before
@@ -98,7 +98,7 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 	if err := continues(g.views[0], l.end.Load(), l.lastBatchEpoch()); err != nil {
 		return fmt.Errorf("%w: %w", ErrFollow, err)
 	}
-	if !needed && l.o.Load.Refuses() {
+	if !needed && !l.mayCopy(len(raw)) {
 		return ErrFull
 	}
 	for vs := g.views; len(vs) > 0; {
@@ -110,7 +110,7 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 			n = max(l.active.FitsAll(vs), 1)
 		}
 		pos := l.active.Size()
-		l.active.Exact(l.o.Load.Full.Load())
+		l.active.Exact(l.o.Load.tight())
 		size, err := l.active.AppendRun(raw, vs[:n])
 		if err != nil {
 			return l.writeFailed("append", err)

@@ -5,6 +5,7 @@ import (
 
 	"sekali/clean"
 	"sekali/internal/clock"
+	"sekali/internal/space"
 	"sekali/plog"
 )
 
@@ -94,7 +95,8 @@ func (s *Store) CleanDirtiest() bool {
 	pace := pacer{s: s, rate: s.tuning.Load().clean.Rate, began: s.c.Clock.Mono()}
 	before := l.Dirt(s.calm.Wall())
 	out, err := l.Clean(plog.CleanIn{
-		Now: s.calm.Wall(), Keys: int(s.tuning.Load().clean.Bytes / clean.KeyBytes), Pace: pace.wait,
+		Now: s.calm.Wall(), Keys: int(s.tuning.Load().clean.Bytes / clean.KeyBytes),
+		Pace: func(n int64) bool { return pace.wait(n) && s.disks.Data.Admit(space.Compaction, int(n)) },
 	})
 	if err != nil { // told by the log
 		p.cleanAfter = s.c.Clock.Mono() + cleanAgain

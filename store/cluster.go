@@ -33,6 +33,8 @@ type Cluster struct {
 	Place func(ctx context.Context, in []Placement, guard []meta.Cond, dry bool) ([]meta.Cond, []meta.Op, error)
 	// CheckIDs tests that the cluster can give a topic these settings, which have a window of message ids; nil: it can.
 	CheckIDs func(id TopicID, set map[string]string) error
+	// Files is how many descriptors the links and the metadata store may take; nil: none.
+	Files func() int
 	// Timeout bounds each call that needs the metadata store; 0: 5 s.
 	Timeout time.Duration
 }

@@ -1,9 +1,11 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
+	"syscall"
 
 	"sekali/internal/vfs"
 )
@@ -50,7 +52,9 @@ func RemoveClusterFiles(fs vfs.FS, dir string) error {
 	for _, name := range names {
 		_, _, kind := parseDir(name)
 		own := clusterName(name) && name != FeaturesFile && kind != dirLive || name == ReplicasFile+".tmp"
-		if err == nil && name != ClusterFile && (own || last && kind == dirFuture) {
+		if err == nil && name == QuorumDir {
+			err = removeQuorum(fs, path.Join(dir, name))
+		} else if err == nil && name != ClusterFile && (own || last && kind == dirFuture) {
 			err = vfs.RemoveAll(fs, path.Join(dir, name))
 		}
 	}
@@ -64,6 +68,20 @@ func RemoveClusterFiles(fs vfs.FS, dir string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
+	}
+	return nil
+}
+
+// removeQuorum removes etcd's files. Their directory may be a link or a mount point that holds other files too, which
+// stay, as does a mount point.
+func removeQuorum(fs vfs.FS, dir string) error {
+	for _, name := range []string{"member", "ca.pem", "cert.pem", "key.pem", SpareFile} {
+		if err := vfs.RemoveAll(fs, path.Join(dir, name)); err != nil && !errors.Is(err, syscall.ENOTDIR) {
+			return err
+		}
+	}
+	if err := vfs.RemoveAll(fs, dir); !errors.Is(err, syscall.EBUSY) {
+		return err
 	}
 	return nil
 }

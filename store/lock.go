@@ -37,6 +37,7 @@ func Lock(c Config) (io.Closer, error) {
 		_ = l.Close()
 		return nil, fmt.Errorf("store: %w", err)
 	}
+	releaseSpares(c)
 	return l, nil
 }
 

@@ -42,10 +42,7 @@ func Open(c Config) (*Store, error) {
 		s.c.notice(Notice{Kind: NoticeClock, Path: c.Dir,
 			Text: "retention waits an hour for it to be put right; ahead by " + ahead.String()})
 	})
-	s.load.Roomy = func() bool {
-		roomy, _ := s.roomy() // an error leaves the refusal standing; replenish tells it
-		return roomy
-	}
+	s.watchSpace()
 	s.wal.init(s)
 	s.sync = newSyncer(s)
 	s.sync.start(&s.helpers)
@@ -360,8 +357,8 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 	}
 	o.Partition, o.Calm, o.IDGroup = p.tp.Partition, s.calm, func() *plog.IDGroup { return s.ids.join(p.tp.ID) }
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire
-	if s.cl != nil {
-		o.Replicated, o.LeadFrom, o.Needed = true, p.leadFrom, IsInternalName(p.tp.Topic)
+	if o.Needed = IsInternalName(p.tp.Topic); s.cl != nil {
+		o.Replicated, o.LeadFrom = true, p.leadFrom
 	}
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)

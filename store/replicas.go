@@ -79,7 +79,7 @@ func (s *Store) createDue() (changed []*part, err error) {
 	s.mu.Unlock()
 	faults := make([]error, len(due))
 	if err = s.removeDoomed(doomed); err == nil && len(due) > 0 {
-		if err = s.MayGrow(); err == nil {
+		if err = s.mayCreate(due); err == nil {
 			err = s.createEntered(due, faults)
 		}
 	}

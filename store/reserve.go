@@ -6,8 +6,8 @@ import (
 	"os"
 	"path"
 	"sync"
-	"syscall"
 
+	"sekali/internal/space"
 	"sekali/internal/vfs"
 )
 
@@ -85,6 +85,16 @@ func (s *Store) replenish() error {
 	return s.hold()
 }
 
+// watchSpace tells the logs how much of the disk they may take.
+func (s *Store) watchSpace() {
+	s.disks = newDisks(s.c)
+	s.load.Space = s.disks.Data
+	s.load.Roomy = func() bool {
+		roomy, _ := s.roomy() // an error leaves the refusal standing; replenish tells it
+		return roomy
+	}
+}
+
 // roomy reports that the disk has room for the reserve and plenty besides.
 func (s *Store) roomy() (bool, error) {
 	_, usable, err := s.c.FS.Free(s.c.Dir)
@@ -93,10 +103,10 @@ func (s *Store) roomy() (bool, error) {
 
 // MayGrow is asked, from any goroutine, before the node is made to keep more than records: a partition, a user, a rule.
 // While the reserved blocks are lent and there is no room besides it gives an error for which vfs.IsNoSpace holds: what
-// such a write took would never come back to the reserve.
+// such a write took would never come back to the reserve. It gives the same while Config.KeepFree stops records.
 func (s *Store) MayGrow() error {
-	if s.load.Refuses() {
-		return fmt.Errorf("store: %s: %w", s.c.Dir, syscall.ENOSPC)
+	if s.load.Refuses() || !s.disks.Data.Fits(space.Records) {
+		return noSpace(s.c.Dir)
 	}
 	return nil
 }

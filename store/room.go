@@ -22,7 +22,14 @@ func (s *Store) room(more int, mapped int64) error {
 	if s.c.Conns != nil {
 		conns = max(conns, s.c.Conns())
 	}
-	return s.fit(int(s.rooms.have.Load())+more, conns)
+	return s.fit(int(s.rooms.have.Load())+more, conns+s.clusterFiles())
+}
+
+func (s *Store) clusterFiles() int {
+	if s.cl == nil || s.cl.Files == nil {
+		return 0
+	}
+	return s.cl.Files()
 }
 
 // mappedBy is the address space of so many partitions: each maps segment.bytes, even while it is empty.
@@ -79,7 +86,7 @@ func (s *Store) ConnsMax() int {
 		return 0
 	}
 	partitions := int(s.rooms.have.Load() + s.rooms.coming.Load())
-	return max(1, s.c.FilesMax-partitions*filesPerPartition-SealedMax(s.c.FilesMax)-filesOwn)
+	return max(1, s.c.FilesMax-partitions*filesPerPartition-SealedMax(s.c.FilesMax)-filesOwn-s.clusterFiles())
 }
 
 // SealedMax is how many sealed segments may be open at a time where so many files may be; 0: not known.

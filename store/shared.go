@@ -85,6 +85,11 @@ func (s *Store) submit(ctx context.Context, t txn) error {
 
 // place has new partitions placed and adds what that needs to their transaction, which with dry is emptied.
 func (s *Store) place(ctx context.Context, in []Placement, t txn, dry bool) (txn, error) {
+	if slices.ContainsFunc(in, func(p Placement) bool { return !p.Internal }) {
+		if err := s.disks.mayAdd(); err != nil {
+			return txn{}, err
+		}
+	}
 	conds, ops, err := s.cl.Place(ctx, in, slices.Clone(t.conds), dry)
 	if err != nil {
 		if late := s.catchUp(ctx); late != nil {

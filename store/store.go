@@ -64,6 +64,10 @@ type Config struct {
 	WAL      bool
 	WALBytes int64
 
+	// KeepFree rejects records while the disk still has space for consumer groups, deletions and a cluster's metadata.
+	// The caller then calls Disks.Tend several times a second.
+	KeepFree bool
+
 	// Import is called before a directory of Apache Kafka is first opened, again after a crash during that. It stores
 	// the ACLs and users, and removes from the broker settings those that are not to be stored. With nil only the
 	// defaults of topic settings are imported.
@@ -155,6 +159,7 @@ type Store struct {
 	cat      atomic.Pointer[Catalog]
 	load     plog.Load
 	reserve  reserve
+	disks    Disks
 	rooms    rooms
 	ids      idTopics
 	calm     *clock.Calm

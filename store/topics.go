@@ -93,7 +93,7 @@ func (s *Store) overDefaults(c TopicConfig) TopicConfig {
 // refusal or an error before the transaction leaves is removed; if its outcome is unknown everything stays, and the
 // next start knows.
 func (s *Store) introduce(all []*part, configs map[string]TopicConfig, conds []meta.Cond, ops []meta.Op) error {
-	if err := s.MayGrow(); err != nil {
+	if err := s.mayCreate(all); err != nil {
 		return err
 	}
 	s.rooms.coming.Store(int64(len(all)))

@@ -154,8 +154,8 @@ func (c *serveCmd) flags() map[string]string {
 	return all
 }
 
-// Run serves until SIGTERM or SIGINT.
-func (c *serveCmd) Run(io streams) error {
+// run is one start of the daemon.
+func (c *serveCmd) run(io streams) error {
 	conf, err := c.config()
 	if err != nil {
 		return err
@@ -183,7 +183,7 @@ func (c *serveCmd) Run(io streams) error {
 	conf.Socket = filepath.Join(conf.Store.Dir, store.SocketFile)
 	proc.LimitMemory(log)
 	conf.Store.FilesMax, conf.Store.MapsMax = proc.OpenFiles(log), proc.Mappings(log)
-	conf.Store.AddressMax = proc.AddressSpace()
+	conf.Store.AddressMax, conf.Store.KeepFree = proc.AddressSpace(), true
 
 	// Caught before the first file is touched: a stop during recovery is an orderly one too.
 	signals := make(chan os.Signal, 2)
@@ -215,7 +215,7 @@ func (c *serveCmd) Run(io streams) error {
 		return c.serve(io, conf, server, stopped, fatal)
 	}
 	if cluster != nil {
-		return serveCluster(ctx, conf, *cluster, run)
+		return outlastShortage(log, opened, stopped, func() error { return serveCluster(ctx, conf, *cluster, run) })
 	}
 	return run(nil)
 }

@@ -12,6 +12,7 @@ import (
 
 	"sekali/backup"
 	"sekali/internal/clock"
+	"sekali/internal/connlimit"
 	"sekali/internal/vfs"
 )
 
@@ -44,7 +45,9 @@ func (s *Server) startCopies() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /backup", c.backup)
 	c.srv = &http.Server{Handler: mux, ReadHeaderTimeout: copyHeaderTimeout, IdleTimeout: copyIdleTimeout}
-	c.wg.Go(func() { _ = c.srv.Serve(ln) }) // returns at close
+	bounded := connlimit.New(ln, connlimit.Backup)
+	c.srv.ConnState = bounded.Track
+	c.wg.Go(func() { _ = c.srv.Serve(bounded) }) // returns at close
 	s.copies = c
 }
 

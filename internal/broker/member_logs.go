@@ -123,7 +123,7 @@ func (q *part) leaderLog(s *Server, named store.TP, t *store.Topic, records []by
 
 // replicable completes an append for a replicated log, or rejects the batch.
 func (q *part) replicable(in *plog.AppendIn) bool {
-	if log := q.leader.Log; q.p.acks == acksAll && !q.leader.Writable() {
+	if log := q.leader.Log; q.p.acks == acksAll && !q.leader.Writable() || q.leader.FollowersFull() {
 		log.Refuse(in.Batch)
 		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
 		return false

@@ -50,6 +50,7 @@ func (m *Metrics) WatchStore(s *store.Store, partitionsMax int, clk clock.Clock)
 		recSeconds: desc("sekali_recovery_seconds", "Time to open and recover all logs when the process began."),
 	})
 	m.reg.Watch(sampler(func(out samples) { out.wal(s) }))
+	m.reg.Watch(sampler(func(out samples) { out.disks(s.DiskUsage()) }))
 	m.reg.Watch(newIDCollector(s))
 	// Only this figure takes the lock of each log, which a stalled write holds.
 	m.registerDeadlined("producers", sampler(func(out samples) {

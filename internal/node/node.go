@@ -96,6 +96,9 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if c.Store.Written {
 		n.tickers.Go(n.noteHighs)
 	}
+	if c.Store.KeepFree {
+		n.tickers.Go(n.tendDisks)
+	}
 	n.tickers.Go(n.reload)
 	return n, nil
 }

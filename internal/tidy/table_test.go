@@ -31,6 +31,9 @@ var table = map[string]row{
 	"internal/buf":   {project: []string{"internal/check"}},
 	"internal/vfs":   {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
 
+	"internal/space":     {project: []string{"internal/vfs"}},
+	"internal/connlimit": {project: []string{"internal/clock"}},
+
 	"batch": {
 		project: []string{"internal/check"},
 		third:   []string{"github.com/klauspost/compress", "github.com/pierrec/lz4"},
@@ -63,6 +66,7 @@ var table = map[string]row{
 	"internal/kraft/krafttest": {project: []string{"batch", "internal/vfs"}},
 
 	"plog": {project: []string{
+		"internal/space",
 		"clean", "segment", "index", "pidmap", "internal/idmap", "batch",
 		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
@@ -71,6 +75,7 @@ var table = map[string]row{
 	"internal/wal": {project: []string{"batch", "internal/vfs"}},
 	"store": {
 		project: []string{
+			"internal/space",
 			"internal/retention", "internal/idmap", "internal/wal",
 			"internal/kraft",
 			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
@@ -114,7 +119,7 @@ var table = map[string]row{
 		third:   []string{"github.com/go-json-experiment/json"},
 	},
 	"internal/cluster/etcdmeta": {
-		project: []string{"meta", "internal/vfs", "internal/clock"},
+		project: []string{"internal/space", "internal/connlimit", "meta", "internal/vfs", "internal/clock"},
 		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/bootstrap": {project: []string{
@@ -150,13 +155,14 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 
-	"internal/cluster/peer": {project: []string{"internal/buf", "internal/clock"}},
+	"internal/cluster/peer": {project: []string{"internal/connlimit", "internal/buf", "internal/clock"}},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
 	},
 
 	"internal/node": {
 		project: []string{
+			"internal/space", "internal/connlimit",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
 			"internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
@@ -184,6 +190,7 @@ var table = map[string]row{
 	},
 	"internal/metrics": {
 		project: []string{
+			"internal/space",
 			"internal/telemetry", "internal/quota", "internal/metrics/series",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
@@ -199,7 +206,7 @@ var table = map[string]row{
 		project: []string{"internal/metrics/series"},
 		third:   []string{"github.com/prometheus/client_golang"},
 	},
-	"internal/web/admin":   {},
+	"internal/web/admin":   {project: []string{"internal/connlimit"}},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
 	"internal/web/api": {
@@ -219,6 +226,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
+			"internal/connlimit",
 			"internal/telemetry", "internal/web/console", "internal/quota",
 			"internal/idmap", "internal/metrics/series",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
@@ -298,6 +306,7 @@ var table = map[string]row{
 
 	"cmd/sekali": {
 		project: []string{
+			"internal/space",
 			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config", "internal/cluster/bootstrap", "internal/cluster/peer", "internal/cluster/status",

@@ -95,6 +95,11 @@ func sameFile(fd int, name string) bool {
 	return a.Dev == b.Dev && a.Ino == b.Ino
 }
 
+func (*osFS) otherDevice(a, b string) bool {
+	var x, y unix.Stat_t
+	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev != y.Dev
+}
+
 func (*osFS) Chmod(name string, perm os.FileMode) error { return os.Chmod(name, perm) }
 
 func (*osFS) LockFile(name string) (io.Closer, error) {

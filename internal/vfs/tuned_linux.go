@@ -17,7 +17,9 @@ func (*osFile) opened() {}
 // writeOut is the flush of one file during flushTree.
 func (f *osFile) writeOut() error { return f.Datasync() }
 
-func (f *osFile) Allocate(size int64) error {
+func (f *osFile) Allocate(size int64) error { return f.allocateRange(0, size) }
+
+func (f *osFile) allocateRange(off, size int64) error {
 	if err := f.enter("allocate"); err != nil {
 		return err
 	}
@@ -25,7 +27,7 @@ func (f *osFile) Allocate(size int64) error {
 	if size == 0 {
 		return nil
 	}
-	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, 0, size) })
+	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, off, size) })
 	f.allocated = err == nil
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.ENOSYS) {
 		return pathErr("allocate", f.name, err)

@@ -13,6 +13,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"sekali/internal/space"
 )
 
 // slowDisk are the starts of etcd's warnings that an operator can act on. The others repeat what the node reports
@@ -65,9 +67,14 @@ func (c logCore) due(message string) bool {
 }
 
 // OnWrite takes the place of etcd's exit or panic, so that the daemon can report the cause and close its logs. The
-// code after such a line must never run.
+// code after such a line must never run; only the removal of old files has none.
 func (c logCore) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
-	if strings.HasPrefix(e.Message, "tocommit(") {
+	if err := fmt.Errorf("etcd: %s", describe(e.Entry, fields)); space.Shortage(err) {
+		if c.s.resumePurge(e.Message) {
+			return
+		}
+		c.s.fail(err)
+	} else if strings.HasPrefix(e.Message, "tocommit(") {
 		c.s.fail(c.s.outdated("etcd's log lacks entries that it acknowledged"))
 	} else {
 		c.s.fail(c.s.damaged(errors.New(describe(e.Entry, fields))))

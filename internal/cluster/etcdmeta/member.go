@@ -13,7 +13,6 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.uber.org/zap"
 
 	"sekali/internal/clock"
@@ -76,6 +75,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	lg := s.newLogger()
+	s.fitDisk()
 	if err := s.listen(lg); err != nil {
 		s.end(meta.ErrClosed)
 		return nil, err
@@ -107,12 +107,12 @@ func (s *Store) listen(lg *zap.Logger) (err error) {
 	if s.tls, err = s.cfg.writeTLS(lg); err != nil {
 		return fmt.Errorf("etcd's directory: %w", err)
 	}
-	info := s.tls
-	ln, err := rafthttp.NewListener(peerURL(s.cfg.Listen), &info)
+	ln, track, err := listenBounded(s.cfg.Listen, s.tls)
 	if err != nil {
 		return fmt.Errorf("etcd's port, the one after the peer port: %w", err)
 	}
 	s.port = &http.Server{
+		ConnState:   track,
 		ReadTimeout: 5 * time.Minute, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if h := s.handler.Load(); h != nil {
@@ -158,6 +158,7 @@ func (s *Store) start(lg *zap.Logger) error {
 	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders} {
 		srv.GoAttach(loop)
 	}
+	srv.GoAttach(s.reserveAhead)
 	go s.watchServer()
 	return nil
 }

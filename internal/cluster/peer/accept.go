@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/connlimit"
 )
 
 // strangersMax bounds the connections that have not yet shown the secret. The oldest makes room, so that idle ones
 // cannot keep a node out.
-const strangersMax = 64
+const strangersMax = connlimit.Peer
 
 func (t *TCP) accept() {
 	for {

@@ -21,6 +21,7 @@ type Heartbeat struct {
 	Unheard   []int32 // the nodes that the sender does not hear
 	Suspects  []int32 // the nodes that the sender would fence
 	NoEtcd    bool    // the sender does not reach etcd
+	Full      bool    // the sender's disk has no space for records
 
 	// Sent is the sender's monotonic time. Echo is the latest Sent that it got from the receiver, and EchoEpoch the
 	// NodeEpoch of that heartbeat: a recent Echo under the receiver's own epoch shows that heartbeats pass both ways.
@@ -39,6 +40,7 @@ func (h *Heartbeat) fields(c *codec) {
 	integer(c, 6, &h.Sent)
 	integer(c, 7, &h.Echo)
 	integer(c, 8, &h.EchoEpoch)
+	c.flag(9, &h.Full)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose

@@ -52,6 +52,7 @@ func (m *Manager) obey(p *partition, v *verdict) {
 	if t.shown.writable.Load() != v.writable {
 		t.shown.writable.Store(v.writable)
 	}
+	m.noteFollowersFull(p)
 	if v.hold != t.hold {
 		t.hold = v.hold
 		p.log.HoldCompaction(t.shown.Epoch, v.hold)
@@ -68,7 +69,8 @@ func (m *Manager) obey(p *partition, v *verdict) {
 	switch {
 	case v.slow:
 		m.yield(p, "its flush takes longer than "+m.cfg.Timers.SlowFlush.String())
-	case t.full && slices.ContainsFunc(t.followers, func(f *progress) bool { return t.counts(f) && f.session != 0 }):
+	case t.full && m.othersCanWrite(p) &&
+		slices.ContainsFunc(t.followers, func(f *progress) bool { return t.counts(f) && f.session != 0 }):
 		m.yield(p, "its disk is full")
 	}
 	t.full = false

@@ -33,6 +33,7 @@ type Manager struct {
 	throttle     *throttle
 	cuts, starts workers
 	watchdog     watchdog
+	full         fullDisks
 
 	mu              sync.Mutex
 	inbox           []input

@@ -238,7 +238,7 @@ func (m *Manager) notice(p *partition) {
 // resignFrom asks for another leader (T8), or marks a follower as damaged, unless that was tried a moment ago. The
 // partition keeps its role until the view changes.
 func (m *Manager) resignFrom(p *partition, why cluster.Reason, because string) {
-	if p.resigning || !m.mayRetry(p, &p.resign) {
+	if p.resigning || !m.mayRetry(p, &p.resign) || why == cluster.Unable && m.circling(p) {
 		return
 	}
 	epoch, leads := p.key.LeaderEpoch, p.key.Leader == m.cfg.ID

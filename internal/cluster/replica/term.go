@@ -13,7 +13,8 @@ type Leader struct {
 	Epoch int32
 	Start int64 // the end of the log when the epoch began
 
-	writable atomic.Bool
+	writable      atomic.Bool
+	followersFull atomic.Bool
 }
 
 // Writable reports whether at least floor members of the ISR are live and caught up.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"sekali/internal/connlimit"
 )
 
 const (
@@ -52,9 +54,10 @@ func Open(addr string, route func(*http.ServeMux)) (*Server, error) {
 	mux.HandleFunc("GET /readyz", a.readyz)
 	a.routeConsole(mux)
 	a.srv = &http.Server{Handler: mux, ReadHeaderTimeout: adminHeaderTimeout, IdleTimeout: adminIdleTimeout}
+	bounded := connlimit.New(ln, connlimit.Admin)
+	a.srv.ConnState = bounded.Track
 	a.wg.Go(func() {
-		// Serve returns at close; a listener that fails before leaves the node serving without its admin port.
-		_ = a.srv.Serve(ln)
+		_ = a.srv.Serve(bounded) // returns at close
 	})
 	return a, nil
 }

@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// circleMax is the longest pause between the resignations from a partition whose ISR has only full disks.
+const circleMax = 10 * time.Minute
+
+// fullDisks is the nodes, this one too, that take no more records for lack of space.
+type fullDisks struct {
+	told    sync.Map // node id -> bool, as last passed to the manager's goroutine
+	nodes   []int32
+	resigns map[TP]*backoff // since nodes last changed
+}
+
+// DiskFull takes what a node's heartbeat says of its disk. Calls for one node must not overlap.
+func (m *Manager) DiskFull(node int32, full bool) {
+	if was, _ := m.full.told.Swap(node, full); (was == true) == full {
+		return
+	}
+	m.call(func() {
+		d := &m.full
+		if d.nodes = slices.DeleteFunc(d.nodes, func(id int32) bool { return id == node }); full {
+			d.nodes = append(d.nodes, node)
+		}
+		d.resigns = map[TP]*backoff{}
+		for tp, p := range m.partitions {
+			if m.touch(p); p.troubled {
+				m.assign(tp)
+			}
+		}
+	})
+}
+
+// othersWithSpace counts the other ISR members whose disks are not known to be full.
+func (m *Manager) othersWithSpace(p *partition) (n int) {
+	for _, id := range p.key.ISR {
+		if id != m.cfg.ID && !slices.Contains(m.full.nodes, id) {
+			n++
+		}
+	}
+	return n
+}
+
+// FollowersFull reports whether the leader has space for records, but too few of the ISR have. Records that it took
+// would stay uncommitted, and hold up markers and retention.
+func (l *Leader) FollowersFull() bool { return l.followersFull.Load() }
+
+func (m *Manager) noteFollowersFull(p *partition) {
+	full := len(m.full.nodes) > 0 && !slices.Contains(m.full.nodes, m.cfg.ID) &&
+		1+m.othersWithSpace(p) < min(p.key.Floor, len(p.key.ISR))
+	if shown := p.lead.shown; shown.FollowersFull() != full {
+		shown.followersFull.Store(full)
+	}
+}
+
+// othersCanWrite reports whether a leader whose disk is full gains anything by resigning.
+func (m *Manager) othersCanWrite(p *partition) bool {
+	return m.othersWithSpace(p) >= max(1, min(p.key.Floor, len(p.key.ISR)-1))
+}
+
+// circling reports whether a resignation has to wait. Where full disks keep every copy from opening, the leadership
+// would otherwise go round as fast as etcd writes.
+func (m *Manager) circling(p *partition) bool {
+	if !slices.Contains(m.full.nodes, m.cfg.ID) || m.othersWithSpace(p) > 0 {
+		return false
+	}
+	b := m.full.resigns[p.tp]
+	if b == nil {
+		b = new(backoff)
+		m.full.resigns[p.tp] = b
+	}
+	if !m.mayRetry(p, b) {
+		return true
+	}
+	b.fail(m.now, troubleMax, circleMax)
+	return false
+}

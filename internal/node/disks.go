@@ -1,0 +1,72 @@
+package node
+
+import (
+	"fmt"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
+	"sekali/internal/connlimit"
+	"sekali/internal/space"
+)
+
+// What a cluster node has open beside the files of a single one: etcd's, and the links and etcd's streams to each peer.
+const (
+	filesOfEtcd  = 16
+	filesPerPeer = 16
+)
+
+func (m *member) files() int {
+	return connlimit.Peer + connlimit.Etcd + filesOfEtcd + filesPerPeer*(len(m.Members().Members)-1)
+}
+
+// tendDisks looks after the free space until Close, apart from the housekeeping, which a full disk can slow down.
+func (n *Node) tendDisks() {
+	full, failed := 0, false
+	for more := true; more; more = clock.SleepUnless(n.clk, space.TendEvery, n.closing) {
+		err := n.store.Disks().Tend()
+		if err != nil && !failed {
+			n.log.Warn("cannot reserve blocks for a full disk", "err", err)
+		}
+		if m := n.member; m != nil {
+			m.replicas.DiskFull(m.NodeID, n.store.Disks().Data.Full())
+		}
+		found := n.fullDisks()
+		if len(found) > full {
+			for _, f := range found {
+				n.log.Error(f.Text, "help", f.Help)
+			}
+		} else if len(found) < full {
+			n.log.Info("a disk that was full has free space again")
+		}
+		full, failed = len(found), err != nil
+	}
+}
+
+func (n *Node) fullDisks() (found []status.Finding) {
+	add := func(g *space.Guard, rejected, help string) {
+		if g.Full() {
+			u := g.Usage()
+			found = append(found, status.Finding{Kind: "full", Help: help, Text: fmt.Sprintf(
+				"no space for %s on the disk of %s (%d MiB free, %d MiB needed)", rejected, u.Dir, u.Free>>20, u.Needed>>20+1)})
+		}
+	}
+	disks := n.store.Disks()
+	add(disks.Data, "new records", "enlarge the disk, or delete topics or records that nobody needs; "+
+		"remove no file of the data directory by hand")
+	add(disks.Quorum, "new topics", "enlarge that disk, or move other programs' files off it")
+	return found
+}
+
+// tellingFull is a network whose heartbeats say whether the node's disk is full.
+type tellingFull struct {
+	peer.Net
+	disk *space.Guard
+}
+
+func (t tellingFull) Send(to int32, m peer.Message) {
+	if h, ok := m.(*peer.Heartbeat); ok {
+		h.Full = t.disk.Full()
+	}
+	t.Net.Send(to, m)
+}
