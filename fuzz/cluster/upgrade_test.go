@@ -19,6 +19,7 @@ import (
 	"sekali/fuzz/internal/workload"
 	"sekali/internal/cluster"
 	"sekali/internal/localcluster"
+	"sekali/store"
 )
 
 // releasedLevel is the highest feature level of the daemon that packaging/released.sh builds.
@@ -166,11 +167,11 @@ func (u *upgrade) rejectsRelease(n *localcluster.Node, message string) {
 	}
 }
 
-// digests has a hash of each file of a node.
+// digests has a hash of each file of a node but the lock, into which any process that tries it writes its id.
 func (u *upgrade) digests(n *localcluster.Node) map[string][sha256.Size]byte {
 	all := map[string][sha256.Size]byte{}
 	ok(u.T, filepath.WalkDir(n.Dir, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() {
+		if err != nil || !entry.Type().IsRegular() || entry.Name() == store.LockFile {
 			return err
 		}
 		data, err := os.ReadFile(name)
@@ -180,10 +181,32 @@ func (u *upgrade) digests(n *localcluster.Node) map[string][sha256.Size]byte {
 	return all
 }
 
-func (u *upgrade) run(program string, words ...string) {
+func (u *upgrade) run(program string, words ...string) string {
 	u.Helper()
-	if out, err := exec.CommandContext(u.ctx, program, words...).CombinedOutput(); err != nil {
-		u.Errorf("%s %q: %v\n%s", program, words, err, out)
+	out, err := exec.CommandContext(u.ctx, program, words...).CombinedOutput()
+	if err != nil {
+		u.Fatalf("%s %q: %v\n%s", program, words, err, out)
+	}
+	return string(out)
+}
+
+// releaseServesBackup ends the workload, and compares the cluster with a single node of the release on its backup.
+func (u *upgrade) releaseServesBackup() {
+	ok(u.T, u.load.Finish(u.ctx))
+	home := u.TempDir()
+	backup := filepath.Join(home, "backup")
+	u.run(*binary, "backup", u.Nodes[0].Dir, backup)
+	u.run(*released, "restore", backup, filepath.Join(home, "node1"))
+	single, err := localcluster.StartNodes(u.ctx, home, 1, u.older)
+	ok(u.T, err)
+	closeAtEnd(u.T, single)
+	for _, topic := range []string{workload.Ledger, workload.Transfers, workload.Orders} {
+		read := func(n *localcluster.Node) []string {
+			return slices.Sorted(strings.Lines(u.run(*binary, "consume", topic, "-e", "--json", "-b", n.Addr)))
+		}
+		if got, want := read(single.Nodes[0]), read(u.Nodes[0]); len(want) == 0 || !slices.Equal(got, want) {
+			u.Errorf("%s: the backup's %d records differ from the cluster's %d", topic, len(got), len(want))
+		}
 	}
 }
 
@@ -252,6 +275,7 @@ func TestUpgradeOfACluster(t *testing.T) {
 		u.rejectsRelease(c, cluster.ErrLevel.Error())
 		u.start(c, u.newer)
 	})
+	u.step("the release serves a backup", u.releaseServesBackup)
 	u.step("every record once", u.finish)
 }
 
