@@ -22,7 +22,7 @@ export RAPID_SEED ?= 1
 .PHONY: example-postgres compat-console demo bench-sekalitest
 .PHONY: cluster bench bench-compare bench-kafka bench-peers build cases cases-part check clean compat compat-ecosystem \
 	bench-ids compat-kafka compat-part cover damage fuzz fuzz-smoke lint model power properties race race-part run sim soak test \
-	test-portable cluster-test cluster-cases bench-cluster bench-partitions
+	test-portable cluster-test cluster-cases cluster-full bench-cluster bench-partitions
 
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
@@ -108,6 +108,10 @@ cluster-cases: build ## the longer cases of a cluster: a stalled, full or old et
 cluster-damage: ROUNDS = $(if $(SEED),1,300)
 cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node's files harmed, with the table; or SEED=7
 	$(GO) run ./fuzz/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
+
+cluster-full: build ## three daemons whose disks fill, on ext4 and xfs, with restarts (as root)
+	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
+		-args -sekali '$(CURDIR)/sekali' -filled-by "$$released"
 
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
 	./fuzz/power/run.sh -cuts=$(CUTS)

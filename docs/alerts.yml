@@ -1,8 +1,30 @@
 # Alert rules for Prometheus about sekali. docs/monitoring.md says what each metric means and what to do about it.
 # A test of package broker holds every metric named here against the /metrics of a running node.
 groups:
+  - name: sekali-process
+    rules:
+      - alert: SekaliDown
+        expr: up{job="sekali"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_topics[1d]))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond to scrapes"
+          action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its log, and keep its data directory.
   - name: sekali-storage
     rules:
+      - alert: SekaliDiskFillsUp
+        expr: sekali_disk_free_bytes - sekali_disk_needed_bytes < 0.1 * sekali_disk_size_bytes
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.disk }} disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left for writes"
+          action: Enlarge the disk, or shorten the retention of records that nobody needs. The disks of a cluster tend to fill together.
+      - alert: SekaliDiskFull
+        expr: sekali_disk_full > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "the {{ $labels.disk }} disk of {{ $labels.instance }} is full"
+          action: Enlarge the disk, or delete topics or records that nobody needs; writing resumes by itself. Remove no file of the data directory by hand.
       - alert: SekaliPartitionOffline
         expr: sekali_partitions_offline > 0
         for: 1m
@@ -84,7 +106,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "a transaction on {{ $labels.instance }} has been open for {{ $value }} s"
-          action: read_committed readers of its partition stand still. `sekali txn find-hanging` names it, `sekali txn abort` ends it. The longest transaction.max.timeout.ms is 900 s unless set.
+          action: read_committed readers of its partition stand still. `sekali txn find-hanging` names it. `sekali txn abort` hides its records for good, so save them first if it may have been committed. The longest transaction.max.timeout.ms is 900 s unless set.
       - alert: SekaliTransactionStaysPrepared
         expr: sekali_transaction_oldest_prepared_seconds > 60
         labels: {severity: critical}
@@ -256,14 +278,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "etcd's leader changed {{ $value }} times, as {{ $labels.instance }} sees it"
-          action: Its disk or the network is slow. Put sekali.quorum on a device of its own, or raise etcd's timers.
+          action: Its disk or the network is slow. Raise etcd's timers, or copy sekali.quorum to a device of its own, one stopped node at a time, as docs/disk-space.md describes.
       - alert: SekaliEtcdFillsUp
         expr: sekali_etcd_bytes > 0.8 * sekali_etcd_quota_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "etcd on {{ $labels.instance }} holds {{ $value }} bytes, near its quota"
-          action: At the quota new topics are rejected. Delete topics, or raise the quota.
+          action: At the quota new topics are rejected. Raise sekali.cluster.etcd.quota.bytes, or delete topics that nobody needs.
       - alert: SekaliEtcdAlarm
         expr: sekali_etcd_alarms > 0
         labels: {severity: critical}
