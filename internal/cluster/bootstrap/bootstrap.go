@@ -23,6 +23,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/cluster/metacheck"
 	"sekali/internal/cluster/peer"
 	"sekali/store"
 )
@@ -58,6 +59,11 @@ type Member struct {
 	etcd     atomic.Pointer[etcdmeta.Store]
 	saving   sync.Mutex // a change of record once etcd runs
 
+	files   *metacheck.Files  // of the etcd member that the directory had, if they passed inspection
+	damage  *metacheck.Damage // why that member was given up, if it was
+	aside   string            // where its files went
+	cleared bool              // any member in the directory is this process's own attempt to join
+
 	stop  context.CancelFunc // ends loops
 	loops sync.WaitGroup
 
@@ -65,7 +71,7 @@ type Member struct {
 	loggedAt   time.Duration
 }
 
-// Start returns when the node's etcd member has reached a quorum. Until then it logs whom it waits for; it ends with
+// Start returns when the node's etcd member agrees with a majority. Until then it logs whom it waits for; it ends with
 // ctx, or with an error that only the operator can resolve.
 func Start(ctx context.Context, cfg Config) (*Member, error) {
 	if err := cfg.check(); err != nil {
@@ -83,6 +89,9 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 	here := thisMachine()
 	if err = m.identify(ctx, here); err == nil && !m.record.Load().roster().Has(m.NodeID) {
 		err = m.enroll(ctx, here.bindAddr(ctx, cfg.Peer), keys)
+	}
+	if err == nil {
+		err = m.inspect()
 	}
 	if err == nil {
 		err = m.listen(here.bindAddr(ctx, m.Peer()), keys)
@@ -235,8 +244,8 @@ func (m *Member) Err() error {
 }
 
 func removedError(node int32) error {
-	return fmt.Errorf("node %d %w; to use the machine as a new node, empty its data directory and start it with --join",
-		node, peer.ErrRemoved)
+	return fmt.Errorf("node %d %w; to use the machine as a new node, move its data directory aside and start it "+
+		"with --join", node, peer.ErrRemoved)
 }
 
 // Meta is the running etcd member.

@@ -11,7 +11,7 @@ import (
 
 // errOtherCluster is a peer whose directory comes from another founding.
 var errOtherCluster = errors.New("its data directory and this node's belong to different clusters; start the node " +
-	"that differs from the others with its own directory, or with an empty one")
+	"that differs from the others with its own directory, or with a new one")
 
 // reply is what asking one other node gave.
 type reply struct {
@@ -32,7 +32,7 @@ const (
 	run            // start the etcd member that the directory has
 )
 
-// step is a decision. from is the peer that adopt and replace rest on, and why is what wait waits for.
+// step is a decision. from is the peers that the action rests on, and why is what wait waits for.
 type step struct {
 	action action
 	from   []reply
@@ -96,12 +96,13 @@ const orDetach = " (if that is lost for good, see `sekali cluster detach`)"
 // next decides by the peers that are up and agree with this node.
 func next(own record, up []reply) step {
 	if own.runs() {
-		return step{action: run, why: "a majority of the nodes must be up with their data" + orDetach}
+		return step{action: run, from: up, why: "a majority of the nodes must be up with their data" + orDetach}
 	}
 	joined := slices.DeleteFunc(slices.Clone(up), func(r reply) bool { return r.Cluster == "" })
 	switch {
 	case slices.ContainsFunc(joined, func(r reply) bool { return r.Cluster != joined[0].Cluster }):
-		return step{why: "the other nodes belong to different clusters; empty the directory that is out of place"}
+		return step{why: "the other nodes belong to different clusters; start the one that is out of place on its " +
+			"own directory"}
 	case len(joined) > 0 && own.Phase == ready && slices.Contains(joined[0].Founders, own.Nonce):
 		return step{action: adopt, from: joined}
 	case len(joined) > 0:
@@ -110,8 +111,8 @@ func next(own record, up []reply) step {
 	case own.Cluster != "":
 		return step{why: "this node needs a new etcd member, which only a majority with their data can give" + orDetach}
 	case !own.unused() || slices.ContainsFunc(up, func(r reply) bool { return !r.unused() }):
-		return step{why: "a node has data of a cluster, but none that is up has its metadata; to found a new " +
-			"cluster, empty every node's directory"}
+		return step{why: "a node has data of a cluster, but none that is up has its metadata; start the nodes " +
+			"that have it" + orDetach}
 	}
 	switch {
 	case len(up) < len(own.Nodes)-1:

@@ -109,10 +109,10 @@ func (m *Member) vet(ctx context.Context, r request) error {
 	switch addr, err := ParseAddr(r.Enroll); {
 	case err != nil || addr != r.Enroll:
 		return reject("%.100q is no peer address", r.Enroll)
-	case m.etcd.Load() == nil || r.ClusterID != "" && m.clusterID() == "":
+	case m.etcd.Load() == nil || !m.Meta().Verified() || r.ClusterID != "" && m.clusterID() == "":
 		return errors.New("it is waiting for its cluster")
 	case r.ClusterID != "" && r.ClusterID != m.clusterID():
-		return reject("its data directory belongs to another cluster; give it an empty one")
+		return reject("its data directory belongs to another cluster; give it a new one")
 	}
 	roster, _, err := m.currentRoster(ctx)
 	if err != nil {
@@ -167,13 +167,13 @@ func assign(roster cluster.Roster, r request) (node cluster.Member, changed bool
 	}
 	switch {
 	case roster.Gone(r.Node):
-		err = reject("node %d was removed, and its id is not used again; start with an empty directory and another "+
+		err = reject("node %d was removed, and its id is not used again; start with a new directory and another "+
 			"--node, or none", r.Node)
 	case node.ID != 0 && !node.Vacant:
 		err = reject("node %d is at %s; to put this machine in its place, stop it and run `sekali cluster replace %[1]d`",
 			node.ID, node.Peer)
 	case node.ID == 0 && r.ClusterID != "":
-		err = reject("its data directory is that of node %d, which the cluster does not have; give it an empty one", r.Node)
+		err = reject("its data directory is that of node %d, which the cluster does not have; give it a new one", r.Node)
 	case node.ID == 0 && len(roster.Members) >= cluster.MembersMax:
 		err = reject("a cluster has at most %d nodes", cluster.MembersMax)
 	case r.Node < 0 || r.Node > idMax:

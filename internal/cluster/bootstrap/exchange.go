@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/cluster/metacheck"
 	"sekali/meta"
 )
 
@@ -43,6 +44,9 @@ type status struct {
 	Etcd map[int32]string `json:"etcd,omitempty"`
 	// Applied is the revision of its etcd member, provided that this knows a leader.
 	Applied *meta.Rev `json:"applied,omitempty"`
+	// Position is that of its etcd member, which is Running or about to start.
+	Position *metacheck.Position `json:"position,omitempty"`
+	Running  bool                `json:"running,omitempty"`
 
 	// A request to enroll gets an id, or the reason why it never will, or why not yet.
 	Enrolled int32  `json:"enrolled,omitempty"`
@@ -116,6 +120,11 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	}
 	out.record = *m.record.Load()
 	out.SecretFile = ""
+	if etcd := m.etcd.Load(); etcd != nil {
+		out.Position, out.Running = new(etcd.Position()), true
+	} else if out.Phase == member && m.files != nil {
+		out.Position = &m.files.Position
+	}
 	text, _ = json.Marshal(out) // strings and numbers
 	return text
 }
@@ -124,8 +133,8 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 // the addresses of all. It looks only once it has a quorum, so that a request does not outlive its sender by long.
 func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int32]string, error) {
 	etcd := m.etcd.Load()
-	if etcd == nil || r.Cluster != m.record.Load().Cluster {
-		return nil, errors.New("this node runs no member of that cluster")
+	if etcd == nil || !etcd.Verified() || r.Cluster != m.record.Load().Cluster {
+		return nil, errors.New("this node runs no verified member of that cluster")
 	}
 	if r.ClusterID != "" && r.ClusterID != m.clusterID() {
 		return nil, errors.New("the sender's data is not known to be of this cluster")

@@ -162,7 +162,7 @@ func TestAssign(t *testing.T) {
 		"another node's address":   {request{Enroll: "a:9192", Node: 3}, 0, "address of node 1"},
 		"a removed id":             {request{Enroll: "x:9192", Node: 5}, 0, "not used again"},
 		"a leaving node's address": {request{Enroll: "d:9192"}, 0, "being removed"},
-		"data of an unknown node":  {request{Enroll: "x:9192", Node: 9, ClusterID: "c"}, 0, "an empty one"},
+		"data of an unknown node":  {request{Enroll: "x:9192", Node: 9, ClusterID: "c"}, 0, "a new one"},
 		"etcd's port":              {request{Enroll: "a:9193"}, 0, "overlap"},
 		"loopback":                 {request{Enroll: "127.0.0.1:9192"}, 0, "loopback"},
 	} {

@@ -35,7 +35,7 @@ func (m *Member) checkData() error {
 			return otherNodeError(m.cfg.Store.Dir, id.NodeID, m.NodeID)
 		}
 		if id.ClusterID != ids[0].ClusterID {
-			return fmt.Errorf("%s and %s in %s belong to different clusters; remove the file that is out of place",
+			return fmt.Errorf("%s and %s in %s belong to different clusters; move aside the file that is out of place",
 				store.PropertiesFile, store.ReplicasFile, m.cfg.Store.Dir)
 		}
 	}
@@ -44,5 +44,5 @@ func (m *Member) checkData() error {
 
 func otherNodeError(dir string, owner, node int32) error {
 	return fmt.Errorf("%s belongs to node %d, but this is node %d; start each node with its own directory, "+
-		"or with an empty one", dir, owner, node)
+		"or with a new one", dir, owner, node)
 }

@@ -36,7 +36,7 @@ func TestForeignDataWithoutARecordReplacesNobody(t *testing.T) {
 		{"belongs to node 1", "ours", 3, "version=1\ncluster.id=ours\nnode.id=1\n"},
 		{"different clusters; start", "theirs", 3, ""},
 		{"different clusters; start", "theirs", 3, "version=1\ncluster.id=theirs\nnode.id=3\n"},
-		{"different clusters; remove", "theirs", 3, "version=1\ncluster.id=ours\nnode.id=3\n"},
+		{"different clusters; move aside", "theirs", 3, "version=1\ncluster.id=ours\nnode.id=3\n"},
 	} {
 		cfg := all[2]
 		cfg.Store.Dir = t.TempDir()

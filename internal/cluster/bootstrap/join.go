@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	mathrand "math/rand/v2"
 	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/etcdmeta"
-	"sekali/internal/vfs"
 )
 
 const (
@@ -37,7 +37,7 @@ func (m *Member) join(ctx context.Context) error {
 		if err == nil {
 			err = m.take(ctx, own, s, id)
 		}
-		if errors.Is(err, etcdmeta.ErrJoin) {
+		if errors.Is(err, etcdmeta.ErrJoin) || errors.Is(err, etcdmeta.ErrDisputed) {
 			s.why = "trying again: " + err.Error()
 		} else if err != nil {
 			return err
@@ -52,6 +52,7 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	if m.record.Load().Phase == joining {
+		m.Meta().Flush()
 		return m.becomeMember()
 	}
 	return nil
@@ -89,6 +90,9 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 	case replace:
 		return m.rejoin(ctx, own, s.from, id)
 	case run:
+		if own.Phase == member {
+			return m.restart(ctx, own, s)
+		}
 		return m.startEtcd(ctx, own, 0, nil)
 	}
 	return nil
@@ -121,10 +125,10 @@ func (m *Member) startEtcd(ctx context.Context, own record, id uint64, members m
 			cfg.Peers[node] = etcdAddr(addr)
 		}
 	}
-	if own.Phase != member {
-		if err := vfs.RemoveAll(m.cfg.Store.FS, etcdmeta.MemberDir(cfg.Dir)); err != nil {
-			return err
-		}
+	if own.Phase == member {
+		cfg.Files = m.files
+	} else if err := m.clearMember(own); err != nil {
+		return err
 	}
 	if own.Phase != importing {
 		cfg.Created = m.becomeMember
@@ -148,7 +152,8 @@ func (m *Member) startEtcd(ctx context.Context, own record, id uint64, members m
 	return nil
 }
 
-// awaitQuorum keeps surveying meanwhile: peers that start later may show that this node is out of place.
+// awaitQuorum returns when a majority has confirmed the metadata. It keeps surveying meanwhile: peers that start later
+// may show that this node is out of place.
 func (m *Member) awaitQuorum(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	surveyed := make(chan struct{})
@@ -159,13 +164,15 @@ func (m *Member) awaitQuorum(ctx context.Context) error {
 			own.Phase = member
 			if s, err := decide(own, m.instance, m.survey(ctx, callTimeout)); err != nil {
 				end(err)
+			} else if nodes := m.Meta().Differing(); len(nodes) > 0 {
+				m.logWait(fmt.Sprintf("the metadata of nodes %v differs from this node's; %s", nodes, s.why))
 			} else if ctx.Err() == nil {
 				m.logWait(s.why)
 			}
 		}
 	}()
 	etcd := m.etcd.Load()
-	_, err := etcd.Barrier(ctx)
+	err := etcd.Verify(ctx)
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"path"
 	"slices"
@@ -92,10 +93,17 @@ func readRecord(files vfs.FS, dir string) (record, error) {
 	} else if err != nil {
 		return record{}, err
 	}
-	var r record
-	if text, err := textfile.Decode(raw); err != nil || json.Unmarshal([]byte(text), &r) != nil || !r.valid() {
-		return record{}, fmt.Errorf("%s is damaged; if the other nodes are healthy, remove that file and start this "+
-			"node again", name)
+	r, ok := decodeRecord(raw)
+	if !ok {
+		return record{}, fmt.Errorf("%s is damaged; if the other nodes are up, move %[1]s aside and start this node "+
+			"with its --cluster list, or with --join and --peer; it keeps its logs", name)
+	}
+	// The file of a node that has served was put back if it shows an early phase, in which a start would found again.
+	if r.Phase != member && r.Phase != joining && hasServed(files, dir) {
+		if r.Phase == ready {
+			return record{Phase: joining}, nil
+		}
+		r.Phase, r.Single = member, 0
 	}
 	if r.Phase == member && !etcdmeta.Exists(quorumDir(dir)) {
 		r.Phase = joining
@@ -103,8 +111,40 @@ func readRecord(files vfs.FS, dir string) (record, error) {
 	return r, nil
 }
 
+func hasServed(files vfs.FS, dir string) bool {
+	ledger, err := store.ReadReplicas(files, dir)
+	return err == nil && ledger.Rev > 0
+}
+
+// recordFile is a record with its checksum, which the file of an earlier version lacks.
+type recordFile struct {
+	record
+	CRC *uint32 `json:"crc,omitempty"`
+}
+
+// checksum covers the members of a JSON object other than crc, known or not: sorted, and without white space.
+func checksum(object []byte) uint32 {
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal(object, &members) // the caller has encoded or decoded it
+	delete(members, "crc")
+	text, _ := json.Marshal(members) // likewise
+	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
+}
+
+func decodeRecord(raw []byte) (record, bool) {
+	var f recordFile
+	text, err := textfile.Decode(raw)
+	if err != nil || json.Unmarshal([]byte(text), &f) != nil {
+		return record{}, false
+	}
+	return f.record, f.valid() && (f.CRC == nil || *f.CRC == checksum([]byte(text)))
+}
+
 func (r record) write(files vfs.FS, dir string) error {
-	text, err := json.MarshalIndent(r, "", "  ")
+	text, err := json.Marshal(r)
+	if err == nil {
+		text, err = json.MarshalIndent(recordFile{r, new(checksum(text))}, "", "  ")
+	}
 	if err != nil {
 		return err
 	}
@@ -135,11 +175,11 @@ func (r record) list() string {
 func (r record) checkFlags(dir string, c Config) error {
 	switch own := r.roster().Member(r.Node).Peer; {
 	case r.Cluster != "" && !r.agrees(c.Nodes):
-		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; leave --cluster out, or use an empty "+
+		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; leave --cluster out, or use a new "+
 			"directory", dir, r.list(), strings.Join(c.Nodes, ","))
 	case r.Cluster != "" && c.Peer != "" && c.Peer != own:
 		return fmt.Errorf("%s belongs to node %d at %s, but --peer is %s; leave --peer out, or move the node with "+
-			"`sekali cluster replace %[2]d` and an empty directory", dir, r.Node, own, c.Peer)
+			"`sekali cluster replace %[2]d` and a new directory", dir, r.Node, own, c.Peer)
 	case len(c.Nodes)+len(c.Join) == 0 && own == "":
 		return fmt.Errorf("%s has no %s, which says what cluster it belongs to; start it with --join HOST --peer ADDR, "+
 			"or with the --cluster list of its founding", dir, store.ClusterFile)

@@ -10,9 +10,10 @@ import (
 
 // version is the content of the store at one revision.
 type version struct {
-	state *meta.State
-	rev   meta.Rev
-	bytes int64 // of all keys and values
+	state  *meta.State
+	rev    meta.Rev
+	bytes  int64  // of all keys and values
+	digest uint64 // of all of etcd's keys, the hidden ones too
 }
 
 // cache is the latest version and the changes that led to it. One goroutine writes it.
@@ -22,6 +23,7 @@ type cache struct {
 	mu      sync.Mutex
 	changes []meta.Change // end at now's revision
 	bytes   int64         // of changes
+	digests []uint64      // of the latest versions
 	moved   chan struct{} // closed at the next version; nil while nobody waits
 }
 
@@ -46,9 +48,9 @@ func growth(state *meta.State, ops []meta.Op) (n int64) {
 }
 
 // apply adds the next revision. The newest change is kept whatever its size.
-func (c *cache) apply(change meta.Change) {
+func (c *cache) apply(change meta.Change, digest uint64) {
 	old := c.now.Load()
-	next := &version{old.state.With(change), change.Rev, old.bytes + growth(old.state, change.Ops)}
+	next := &version{old.state.With(change), change.Rev, old.bytes + growth(old.state, change.Ops), digest}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.changes = append(c.changes, change)
@@ -65,11 +67,23 @@ func (c *cache) apply(change meta.Change) {
 func (c *cache) reset(v *version) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.changes, c.bytes = nil, 0
+	c.changes, c.bytes, c.digests = nil, 0, nil
 	c.publish(v)
 }
 
+// digestAt is false for a revision that the cache has not seen lately.
+func (c *cache) digestAt(rev meta.Rev) (uint64, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	behind := c.now.Load().rev - rev
+	if behind < 0 || behind >= meta.Rev(len(c.digests)) {
+		return 0, false
+	}
+	return c.digests[len(c.digests)-1-int(behind)], true
+}
+
 func (c *cache) publish(v *version) {
+	c.digests = append(c.digests[max(len(c.digests)-revisionsKept, 0):], v.digest)
 	c.now.Store(v)
 	if c.moved != nil {
 		close(c.moved)

@@ -2,7 +2,8 @@
 //
 // The member has no client port: the store calls it directly, and its peer port takes mutual TLS. A revision of the
 // store is etcd's less one. Every write also puts a hidden key, so revisions are dense and a write that is sent twice
-// is applied once. Reads and watches are served from a cache that follows the member.
+// is applied once. That key's value is the write's seal (see metacheck). Reads and watches are served from a cache that
+// follows the member.
 //
 // The member is etcd's server without the embed package, which would link gateways and exporters that nothing uses.
 // etcd's metrics stay in Prometheus's default registry, which the daemon does not serve.
@@ -33,6 +34,7 @@ import (
 	"go.uber.org/zap"
 
 	"sekali/internal/clock"
+	"sekali/internal/cluster/metacheck"
 	"sekali/internal/vfs"
 )
 
@@ -75,6 +77,8 @@ type Config struct {
 	// Created, if set, is called when a founder's files are durable and before it sends its first message. Until it
 	// has returned, Dir may be removed and the member founded again.
 	Created func() error
+	// Files is what metacheck.Inspect has found in Dir; nil: Open inspects it.
+	Files *metacheck.Files
 
 	Heartbeat, Election time.Duration // 0: the defaults
 	Quota               int64         // bytes of live keys and values; 0: the default
@@ -99,6 +103,9 @@ func (c Config) withDefaults() Config {
 	}
 	return c
 }
+
+// ElectionTimeout is Election or its default.
+func (c Config) ElectionTimeout() time.Duration { return cmp.Or(c.Election, DefaultElection) }
 
 // Exists reports whether dir holds a member.
 func Exists(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }

@@ -8,15 +8,16 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
+	"sekali/internal/cluster/metacheck"
 	"sekali/meta"
 )
 
-// The store's keys lie below keyPrefix in etcd, and the hidden ones below slotPrefix.
+// The store's keys lie below keyPrefix in etcd, and the hidden ones from keyEnd to slotEnd.
 const (
-	keyPrefix  = "k/"
-	keyEnd     = "k0"
-	slotPrefix = "w/"
-	slotEnd    = "w0"
+	keyPrefix  = metacheck.KeyPrefix
+	keyEnd     = metacheck.HiddenStart
+	slotPrefix = metacheck.SlotPrefix
+	slotEnd    = metacheck.HiddenEnd
 )
 
 // keyOverhead is about what etcd stores with each version of a key.
@@ -34,17 +35,20 @@ func itemOf(kv *mvccpb.KeyValue) meta.Item {
 
 // load fills the cache from the member's database.
 func (s *Store) load() error {
-	listing, err := s.srv.KV().Range(s.life, []byte(keyPrefix), []byte(keyEnd), mvcc.RangeOptions{})
+	listing, err := s.srv.KV().Range(s.life, []byte(keyPrefix), []byte(slotEnd), mvcc.RangeOptions{})
 	if err != nil {
 		return err
 	}
 	v := &version{rev: revOf(listing.Rev)}
-	items := make([]meta.Item, len(listing.KVs))
-	for i, kv := range listing.KVs {
-		items[i] = itemOf(kv)
-		v.bytes += int64(len(items[i].Key) + len(items[i].Value))
+	items := make([]meta.Item, 0, len(listing.KVs))
+	s.tally = metacheck.Tally{}
+	for _, kv := range listing.KVs {
+		if s.tally.Apply(kv, false); bytes.HasPrefix(kv.Key, []byte(keyPrefix)) {
+			it := itemOf(kv)
+			items, v.bytes = append(items, it), v.bytes+int64(len(it.Key)+len(it.Value))
+		}
 	}
-	v.state = meta.NewState(items)
+	v.state, v.digest = meta.NewState(items), s.tally.Digest
 	s.cache.reset(v)
 	return nil
 }
@@ -61,6 +65,7 @@ func (s *Store) follow() {
 		if err := s.load(); err != nil && s.life.Err() == nil {
 			s.fail(s.damaged(err))
 		}
+		nudge(s.suspect)
 	}
 }
 
@@ -86,12 +91,19 @@ func (s *Store) applyEvents(written *int64) {
 			return
 		}
 		for events := got.Events; len(events) > 0; {
-			var change meta.Change
-			change, events = firstChange(events)
+			change, rest := firstChange(events)
 			if change.Rev != s.cache.now.Load().rev+1 {
 				return
 			}
-			s.cache.apply(change)
+			own := events[:len(events)-len(rest)]
+			if s.checkSeal(own[len(own)-1].Kv); s.life.Err() != nil {
+				return
+			}
+			for _, e := range own {
+				s.tally.Apply(e.Kv, e.Type == mvccpb.DELETE)
+			}
+			events = rest
+			s.cache.apply(change, s.tally.Digest)
 			*written += sizeOf(change.Ops) + int64(len(change.Ops)+1)*keyOverhead
 			s.planCompaction(change.Rev, written)
 		}
@@ -134,17 +146,24 @@ func (s *Store) planCompaction(rev meta.Rev, written *int64) {
 	s.compactAt <- at
 }
 
+// compact also seals the store again when the last seal of this member has been compacted.
 func (s *Store) compact() {
 	for {
 		select {
 		case <-s.life.Done():
 			return
+		case <-s.reseal:
 		case at := <-s.compactAt:
 			for s.srv.KV().FirstRev() < at {
 				_, err := s.srv.Compact(s.life, &pb.CompactionRequest{Revision: at})
 				if err != nil && !errors.Is(err, mvcc.ErrCompacted) && !s.sleep(s.life, s.cfg.Election) {
 					return
 				}
+			}
+		}
+		if s.verified.Load() && s.unsealed() {
+			if out, err := s.write(s.life, nil, nil); err == nil { // fails only when the store ends
+				s.cache.await(s.life, out.Rev)
 			}
 		}
 	}

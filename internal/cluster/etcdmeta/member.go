@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"sekali/internal/clock"
+	"sekali/internal/cluster/metacheck"
 	"sekali/meta"
 )
 
@@ -26,7 +27,7 @@ const (
 	stopWait = 2 * time.Second
 )
 
-// ErrJoin wraps a failed attempt to join. Nothing was sent under the member's id: remove Dir and try again.
+// ErrJoin wraps a failed attempt to join. Nothing was sent under the member's id: remove MemberDir and try again.
 var ErrJoin = errors.New("etcd did not join")
 
 // ErrReplaced is the failure of a member that the others have removed.
@@ -47,6 +48,17 @@ type Store struct {
 	distrust      atomic.Bool   // the cache is to be loaded again
 	recheck       chan struct{} // wakes follow to look at distrust
 	compactAt     chan int64
+
+	files     *metacheck.Files // at the start; nil for a new member
+	client    *http.Client     // for the other members' ports
+	tally     metacheck.Tally  // of the cache's latest version; belongs to follow
+	sealed    atomic.Int64     // the latest of etcd's revisions that this member has sealed
+	marked    atomic.Bool      // this process has put its start key
+	verified  atomic.Bool
+	rejected  atomic.Uint64 // the member whose snapshot was rejected last
+	differing sync.Map      // has the ids of such nodes as keys
+	suspect   chan struct{} // wakes audit
+	reseal    chan struct{} // wakes compact
 
 	life     context.Context // ends at Close or failure; its cause is what methods return
 	end      context.CancelCauseFunc
@@ -72,6 +84,10 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s := &Store{
 		cfg: cfg.withDefaults(), failed: make(chan struct{}),
 		recheck: make(chan struct{}, 1), compactAt: make(chan int64, 1),
+		suspect: make(chan struct{}, 1), reseal: make(chan struct{}, 1),
+	}
+	if err := s.inspect(); err != nil {
+		return nil, s.damaged(err)
 	}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	lg := s.newLogger()
@@ -101,11 +117,25 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
+// inspect keeps damaged files from etcd, which would crash on some and trust the rest.
+func (s *Store) inspect() (err error) {
+	if s.files = s.cfg.Files; s.files == nil && Exists(s.cfg.Dir) {
+		s.files, err = metacheck.Inspect(s.cfg.Dir)
+	}
+	if s.files != nil {
+		s.sealed.Store(s.files.Sealed)
+	}
+	return err
+}
+
 // listen opens the peer port. It responds from the start, so that members which start together do not wait for
 // each other's timeouts.
 func (s *Store) listen(lg *zap.Logger) (err error) {
 	if s.tls, err = s.cfg.writeTLS(lg); err != nil {
 		return fmt.Errorf("etcd's directory: %w", err)
+	}
+	if s.client, err = newClient(s.tls); err != nil {
+		return err
 	}
 	ln, track, err := listenBounded(s.cfg.Listen, s.tls)
 	if err != nil {
@@ -133,7 +163,7 @@ func (s *Store) listen(lg *zap.Logger) (err error) {
 // start runs the server, or leaves nothing running.
 func (s *Store) start(lg *zap.Logger) error {
 	fresh := !Exists(s.cfg.Dir)
-	srv, err := etcdserver.NewServer(s.cfg.server(lg, s.tls))
+	srv, err := s.newServer(lg)
 	if err != nil && fresh && s.cfg.Member != 0 {
 		return fmt.Errorf("%w: %w", ErrJoin, err)
 	} else if err != nil {
@@ -152,7 +182,7 @@ func (s *Store) start(lg *zap.Logger) error {
 		srv.HardStop()
 		return err
 	}
-	handler := etcdhttp.NewPeerHandler(lg, srv)
+	handler := s.guard(etcdhttp.NewPeerHandler(lg, srv))
 	s.handler.Store(&handler)
 	srv.ResumeSending()
 	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders} {
@@ -161,6 +191,16 @@ func (s *Store) start(lg *zap.Logger) error {
 	srv.GoAttach(s.reserveAhead)
 	go s.watchServer()
 	return nil
+}
+
+func (s *Store) newServer(lg *zap.Logger) (_ *etcdserver.EtcdServer, err error) {
+	defer func() {
+		if cause := recover(); cause != nil { // etcd panics at some malformed notes of its own, such as its version
+			err = fmt.Errorf("%v", cause)
+		}
+	}()
+	s.publish()
+	return etcdserver.NewServer(s.cfg.server(lg, s.tls))
 }
 
 // admit decides whether a new member may send. One that sends under an id and then loses its files would break raft.
@@ -193,26 +233,6 @@ func (s *Store) watchServer() {
 			s.fail(s.replaced())
 		}
 	}
-}
-
-// replaced is the error of a member whose place another directory has taken. The logs beside it may be whole: the next
-// start finds out by the node's registration.
-func (s *Store) replaced() error {
-	return fmt.Errorf("the etcd member of node %d %w, by `sekali cluster replace` or a start on another directory; "+
-		"remove %s and start the node again, which keeps its logs if they are current", s.cfg.NodeID, ErrReplaced,
-		s.cfg.Dir)
-}
-
-// outdated is the error of a directory that was put back from a copy. Its logs lack acknowledged records too.
-func (s *Store) outdated(sign string) error {
-	return fmt.Errorf("the data directory is an outdated copy of node %d (%s); empty it and start the node again to "+
-		"copy everything from the others", s.cfg.NodeID, sign)
-}
-
-// damaged adds the remedy to an error of the member's files.
-func (s *Store) damaged(err error) error {
-	return fmt.Errorf("etcd: %w; if the disk has room and the other nodes are healthy, remove %s and start this node "+
-		"again to copy the metadata from them", err, s.cfg.Dir)
 }
 
 func (s *Store) fail(err error) {

@@ -90,6 +90,7 @@ func (s *Store) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (met
 	out, err := s.write(ctx, conds, then)
 	if err == nil {
 		s.cache.await(ctx, out.Rev)
+		fromCache(out.Now, s.cache.now.Load())
 	}
 	return out, err
 }

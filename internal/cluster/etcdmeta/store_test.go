@@ -41,7 +41,7 @@ func TestCopiesOfAWriteApplyOnce(t *testing.T) {
 		return p.outcome(response)
 	}
 	snapshot(t, s)
-	p := &proposal{slot: []byte(slotPrefix + "a"), token: "a"}
+	p := &proposal{slot: []byte(slotPrefix + "a")}
 	p.txn = p.translate(nil, []meta.Op{{Key: "k", Value: []byte("first")}})
 	send(p)
 	set(t, s, "k", "second")
@@ -51,7 +51,7 @@ func TestCopiesOfAWriteApplyOnce(t *testing.T) {
 	expect(t, s, "k", "second")
 
 	// The second copy is rejected, and the first arrives when the condition has come to hold.
-	late := &proposal{slot: []byte(slotPrefix + "b"), token: "b"}
+	late := &proposal{slot: []byte(slotPrefix + "b")}
 	late.txn = late.translate([]meta.Cond{{Key: "k"}}, []meta.Op{{Key: "k", Value: []byte("late")}})
 	second := *late
 	second.unsure = true
@@ -125,7 +125,9 @@ func TestAuditRepairsTheCache(t *testing.T) {
 	rev := set(t, s, "k", "right")
 	changes, err := s.Watch(patient(t), rev)
 	must(t, err)
-	s.cache.reset(&version{state: meta.NewState([]meta.Item{{Key: "k", Value: []byte("wrong"), Rev: rev}}), rev: rev})
+	wrong := *s.cache.now.Load()
+	wrong.state = meta.NewState([]meta.Item{{Key: "k", Value: []byte("wrong"), Rev: rev}})
+	s.cache.reset(&wrong)
 	if change, ok := <-changes; ok {
 		t.Fatalf("the watcher of a wrong cache went on with %+v", change)
 	}
@@ -141,7 +143,7 @@ func TestDamagedFilesGiveAnError(t *testing.T) {
 	set(t, s, "k", "v")
 	must(t, s.Close())
 	must(t, os.WriteFile(filepath.Join(c.Dir, "member", "snap", "db"), []byte(strings.Repeat("x", 1<<16)), 0o600))
-	if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), "remove "+c.Dir) {
+	if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), c.Dir+"/member/snap/db is damaged") {
 		t.Fatalf("opening a damaged member: %v", err)
 	}
 }

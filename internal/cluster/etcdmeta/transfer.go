@@ -1,22 +1,10 @@
 package etcdmeta
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
-	"fmt"
-	"maps"
-	"runtime/debug"
-	"slices"
-	"time"
+	"strings"
 
-	bolt "go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"go.etcd.io/etcd/server/v3/storage/datadir"
-	"go.etcd.io/etcd/server/v3/storage/mvcc"
-	"go.etcd.io/etcd/server/v3/storage/schema"
-	"google.golang.org/protobuf/proto"
-
+	"sekali/internal/cluster/metacheck"
 	"sekali/meta"
 )
 
@@ -47,6 +35,9 @@ func (s *Store) Import(ctx context.Context, ops []meta.Op) error {
 	return nil
 }
 
+// Flush makes the database hold all that the member has applied, its list of members too.
+func (s *Store) Flush() { s.srv.KV().Commit() }
+
 // Cached returns what this member has applied, without waiting for any other.
 func (s *Store) Cached() (*meta.State, meta.Rev) {
 	v := s.cache.now.Load()
@@ -55,33 +46,16 @@ func (s *Store) Cached() (*meta.State, meta.Rev) {
 
 // Read returns the content of a stopped member's database, and changes no file. After a crash that can lack the last
 // tenth of a second, which only raft's log has.
-func Read(dir string) (state *meta.State, rev meta.Rev, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // bbolt maps the file and trusts its pages
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("etcd's database is damaged: %v", cause)
-		}
-	}()
-	db, err := bolt.Open(datadir.ToBackendFileName(dir), 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
+func Read(dir string) (*meta.State, meta.Rev, error) {
+	d, err := metacheck.Read(dir)
 	if err != nil {
-		return nil, 0, fmt.Errorf("etcd's database: %w", err)
+		return nil, 0, err
 	}
-	defer func() { _ = db.Close() }() // nothing was written
-	items := map[string]meta.Item{}
-	err = db.View(func(tx *bolt.Tx) error {
-		return tx.Bucket(schema.Key.Name()).ForEach(func(at, value []byte) error { // in the order of revisions
-			var kv mvccpb.KeyValue
-			if err := proto.Unmarshal(value, &kv); err != nil {
-				return fmt.Errorf("etcd's database is damaged: %w", err)
-			}
-			rev = revOf(int64(binary.BigEndian.Uint64(at)))
-			if mvcc.IsTombstone(at) {
-				delete(items, string(kv.Key))
-			} else if bytes.HasPrefix(kv.Key, []byte(keyPrefix)) {
-				items[string(kv.Key)] = itemOf(&kv)
-			}
-			return nil
-		})
-	})
-	return meta.NewState(slices.Collect(maps.Values(items))), rev, err
+	var items []meta.Item
+	for key, kv := range d.Keys {
+		if strings.HasPrefix(key, keyPrefix) {
+			items = append(items, itemOf(kv))
+		}
+	}
+	return meta.NewState(items), revOf(d.Rev), nil
 }

@@ -12,6 +12,7 @@ import (
 	etcderrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
+	"sekali/internal/cluster/metacheck"
 	"sekali/meta"
 )
 
@@ -45,7 +46,9 @@ func (p *slots) give(slot int) {
 type proposal struct {
 	slot    []byte
 	slotRev int64
-	token   string
+	seal    metacheck.Seal
+	start   []byte         // the start key, if this write is to put it
+	token   string         // the encoded seal
 	txn     *pb.TxnRequest // the caller's conditions and operations
 	unsure  bool           // a copy that compares with slotRev may still be on its way
 }
@@ -54,7 +57,7 @@ type proposal struct {
 func (s *Store) write(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
 	slot := s.slots.take()
 	defer s.slots.give(slot)
-	p := &proposal{slot: fmt.Appendf(nil, "%s%d/%d", slotPrefix, s.cfg.NodeID, slot), token: rand.Text()}
+	p := s.newProposal(slot)
 	p.txn = p.translate(conds, ops)
 	if got, err := s.srv.KV().Range(ctx, p.slot, nil, mvcc.RangeOptions{}); err == nil && len(got.KVs) > 0 {
 		p.slotRev = got.KVs[0].ModRevision
@@ -63,6 +66,9 @@ func (s *Store) write(ctx context.Context, conds []meta.Cond, ops []meta.Op) (me
 		response, err := s.propose(ctx, p.request(), patience)
 		if err == nil {
 			if out, done := p.outcome(response); done {
+				if out.Applied {
+					s.marked.Store(true)
+				}
 				return out, nil
 			}
 			continue
@@ -78,6 +84,22 @@ func (s *Store) write(ctx context.Context, conds []meta.Cond, ops []meta.Op) (me
 		return meta.Outcome{}, fmt.Errorf("%w: %w", meta.ErrUnknown, s.ended(ctx))
 	}
 	return meta.Outcome{}, s.ended(ctx)
+}
+
+// startKeys bounds the start keys of one node.
+const startKeys = 61
+
+func (s *Store) newProposal(slot int) *proposal {
+	v := s.cache.now.Load()
+	p := &proposal{slot: fmt.Appendf(nil, "%s%d/%d", slotPrefix, s.cfg.NodeID, slot), seal: metacheck.Seal{
+		Writer: uint64(s.srv.MemberID()), Rev: etcdRev(v.rev), Digest: v.digest,
+		Members: metacheck.SumMembers(s.srv.Cluster().Members()),
+	}}
+	_, _ = rand.Read(p.seal.Token[:]) // never fails
+	if !s.marked.Load() {
+		p.start = fmt.Appendf(nil, "%s%d/%d", metacheck.StartPrefix, s.cfg.NodeID, v.rev%startKeys)
+	}
+	return p
 }
 
 // awaitLeader is false when ctx ends first.
@@ -112,6 +134,7 @@ func (s *Store) propose(ctx context.Context, request *pb.TxnRequest, patience ti
 	return s.srv.Txn(ctx, request)
 }
 
+// translate also completes the seal.
 func (p *proposal) translate(conds []meta.Cond, ops []meta.Op) *pb.TxnRequest {
 	txn := &pb.TxnRequest{}
 	for _, c := range conds {
@@ -129,7 +152,13 @@ func (p *proposal) translate(conds []meta.Cond, ops []meta.Op) *pb.TxnRequest {
 			request.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}
 		}
 		txn.Success = append(txn.Success, request)
+		p.seal.Ops.Add(key, op.Value, op.Value == nil)
 	}
+	if p.start != nil {
+		txn.Success = append(txn.Success, put(p.start, p.seal.Token[:]))
+		p.seal.Ops.Add(p.start, p.seal.Token[:], false)
+	}
+	p.token = string(p.seal.Encode(p.slot))
 	txn.Success = append(txn.Success, put(p.slot, []byte(p.token)))
 	return txn
 }

@@ -1,0 +1,143 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/cluster/metacheck"
+	report "sekali/internal/cluster/status"
+	"sekali/internal/vfs"
+)
+
+// A restarting member holds back for so many election timeouts at most: for voters that do not respond, and for those
+// that are ahead of it.
+const waitForMissing, waitForAhead = 2, 20
+
+// inspect verifies the files of the directory's etcd member, before it can vote with them (R17).
+func (m *Member) inspect() (err error) {
+	if m.record.Load().Phase != member {
+		return nil
+	}
+	m.files, err = metacheck.Inspect(quorumDir(m.cfg.Store.Dir))
+	return m.distrust(err)
+}
+
+// distrust has the node ask for a new etcd member if err is damage, and returns any other error. No file changes until
+// a majority has granted one.
+func (m *Member) distrust(err error) error {
+	damage, ok := errors.AsType[*metacheck.Damage](err)
+	if !ok {
+		return err
+	}
+	own := *m.record.Load()
+	if len(own.roster().Members) == 1 {
+		return fmt.Errorf("etcd: %w; no other node has the metadata. Copy %s, and then run `sekali cluster detach`, "+
+			"which keeps every partition, and `sekali cluster init`", err, m.cfg.Store.Dir)
+	}
+	m.log.Error("this node's etcd member cannot be trusted and does not start; the node keeps its logs, and copies the "+
+		"metadata once a majority is up without it", "err", err)
+	m.damage, own.Phase = damage, joining
+	m.record.Store(&own)
+	return nil
+}
+
+// restart starts the directory's member once nothing that the peers say speaks against it.
+func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
+	cfg := m.etcdCfg
+	cfg.Files = m.files
+	for began := m.clock.Mono(); ; {
+		hold := holdBack(m.NodeID, m.files.Position, etcdmeta.VotersOf(m.files), s.from)
+		if m.clock.Mono()-began >= time.Duration(hold)*cfg.ElectionTimeout() {
+			break
+		}
+		if !clock.SleepUnless(m.clock, 2*pollMin, ctx.Done()) {
+			return ctx.Err()
+		}
+		if s, err = decide(own, m.instance, m.survey(ctx, restartTimeout)); err != nil {
+			return err
+		}
+	}
+	running := map[int32]string{}
+	for _, r := range s.from {
+		if r.Applied != nil {
+			running[r.node] = etcdAddr(own.roster().Member(r.node).Peer)
+		}
+	}
+	if err := etcdmeta.Consult(ctx, cfg, running); err != nil {
+		return m.distrust(err)
+	}
+	return m.startEtcd(ctx, own, 0, nil)
+}
+
+// holdBack returns for how many election timeouts a member should wait before it starts. While etcd has no leader, no
+// more voters that lack a committed entry start than a majority needs. If one of them has lost that entry, they could
+// otherwise elect each other beside a member that has it.
+func holdBack(self int32, at metacheck.Position, voters []int32, up []reply) int {
+	positions, running, responding := map[int32]metacheck.Position{self: at}, map[int32]bool{}, 1
+	for _, r := range up {
+		if r.Applied != nil {
+			return 0
+		}
+		if slices.Contains(voters, r.node) {
+			if responding++; r.Position != nil {
+				positions[r.node], running[r.node] = *r.Position, r.Running
+			}
+		}
+	}
+	latest := at
+	for _, p := range positions {
+		latest.Reach(p.Committed)
+	}
+	first := slices.DeleteFunc(slices.Collect(maps.Keys(positions)), func(id int32) bool {
+		return positions[id].Last.Before(latest.Committed) && !running[id] && id >= self
+	})
+	switch {
+	case !slices.Contains(first, self) && len(first) > len(voters)/2:
+		return waitForAhead
+	case responding < len(voters):
+		return waitForMissing
+	}
+	return 0
+}
+
+// clearMember makes way for a new etcd member. What may have been part of the cluster is set aside.
+func (m *Member) clearMember(own record) error {
+	files, dir := m.cfg.Store.FS, etcdmeta.MemberDir(m.etcdCfg.Dir)
+	there, err := vfs.Exists(files, dir)
+	if err != nil {
+		return err
+	}
+	keep := there && own.Phase == joining && !m.cleared
+	if m.cleared = true; !keep {
+		return vfs.RemoveAll(files, dir)
+	}
+	m.aside = fmt.Sprintf("%s.%d-aside", dir, m.clock.Wall())
+	if err := files.Rename(dir, m.aside); err != nil {
+		return err
+	}
+	m.log.Warn("the files of this node's former etcd member were set aside", "path", m.aside)
+	return files.SyncDir(path.Dir(dir))
+}
+
+// Findings is what the operator should know about the node's metadata.
+func (m *Member) Findings() (all []report.Finding) {
+	if m.damage != nil {
+		all = append(all, report.Finding{Kind: "metadata_rebuilt", Resolved: true,
+			Text: fmt.Sprintf("%v; the metadata was copied from the other nodes", m.damage),
+			Help: "check the disk; the old files are in " + m.aside})
+	}
+	for _, node := range m.Meta().Differing() {
+		all = append(all, report.Finding{Kind: "metadata_differs",
+			Text: fmt.Sprintf("the metadata of node %d differs from this node's", node),
+			Help: fmt.Sprintf("keep the directory of node %d, which may hold records that no other has, and read its log",
+				node)})
+	}
+	return all
+}

@@ -1,0 +1,174 @@
+package bootstrap
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+
+	"sekali/internal/cluster/metacheck"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/store"
+)
+
+const (
+	database = "sekali.quorum/member/snap/db"
+	raftLog  = "sekali.quorum/member/wal/0000000000000000-0000000000000000.wal"
+)
+
+func stopAll(ps []*process) {
+	for _, p := range ps {
+		p.stop()
+	}
+}
+
+func TestHarmedMemberNeverVotesAndReturnsAsANewOne(t *testing.T) {
+	t.Parallel()
+	flip := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("ms=-1"), []byte("ms=-0")) }
+	for name, c := range map[string]struct {
+		file string
+		harm func([]byte) []byte
+	}{
+		"value":        {database, flip},
+		"key":          {database, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("k/k"), []byte("k/j")) }},
+		"cut database": {database, func(b []byte) []byte { return b[:3*os.Getpagesize()] }},
+		"entry":        {raftLog, flip},
+		"cut log":      {raftLog, func(b []byte) []byte { return b[:bytes.Index(b, []byte("ms=-1"))] }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := configs(t)
+			ps := launchAll(t, all)
+			ps[0].set("ms=-1")
+			stopAll(ps)
+			dir := all[0].Store.Dir
+			data, err := os.ReadFile(filepath.Join(dir, c.file))
+			must(t, err)
+			must(t, os.WriteFile(filepath.Join(dir, c.file), c.harm(data), 0o600))
+			before := files(t, dir)
+			harmed, second := launch(t, all[0]), launch(t, all[1])
+			harmed.waits(filepath.Dir(c.file)).waits("only a majority with their data")
+			if !maps.Equal(before, files(t, dir)) {
+				t.Error("files changed before a majority was up")
+			}
+			for _, p := range []*process{launch(t, all[2]), second, harmed} {
+				p.joins().has("ms=-1")
+			}
+			_, err = os.Stat(filepath.Join(harmed.member.aside, "snap", "db"))
+			if found := harmed.member.Findings(); err != nil || len(found) != 1 || !found[0].Resolved {
+				t.Errorf("findings %v; the old files: %v", found, err)
+			}
+		})
+	}
+}
+
+// rolledBack returns three stopped nodes. Nodes 1 and 2 have committed "new", and node 1 has been put back to before.
+func rolledBack(t *testing.T) []Config {
+	all := configs(t)
+	stopAll(launchAll(t, all))
+	old := t.TempDir()
+	must(t, os.CopyFS(old, os.DirFS(all[0].Store.Dir)))
+	ps := launchAll(t, all[:2])
+	ps[1].set("new")
+	stopAll(ps)
+	all[0].Store.Dir = old
+	return all
+}
+
+func TestGoodMemberWinsIfItIsUp(t *testing.T) {
+	t.Parallel()
+	all := rolledBack(t)
+	good := launch(t, all[1]).waits("a majority")
+	for _, p := range append(launchAll(t, []Config{all[0], all[2]}), good.joins()) {
+		p.has("new")
+	}
+}
+
+func TestGoodMemberStaysOutOfAnotherHistory(t *testing.T) {
+	t.Parallel()
+	all := rolledBack(t)
+	ps := launchAll(t, []Config{all[0], all[2]})
+	before := files(t, all[1].Store.Dir)
+	for range 3 { // the other history is shorter, as long, and longer
+		launch(t, all[1]).fails("another history")
+		ps[0].set("other")
+	}
+	if !maps.Equal(before, files(t, all[1].Store.Dir)) {
+		t.Error("its files changed")
+	}
+	if found := ps[1].member.Findings(); len(found) != 1 || found[0].Resolved {
+		t.Errorf("the others report %v", found)
+	}
+	all[1].Store.Dir = t.TempDir()
+	launch(t, all[1]).joins().has("other")
+	for _, p := range ps {
+		for began := time.Now(); len(p.member.Findings()) > 0; time.Sleep(2 * time.Millisecond) {
+			if time.Since(began) > time.Minute {
+				t.Fatalf("still reported: %v", p.member.Findings())
+			}
+		}
+	}
+}
+
+func TestHoldBack(t *testing.T) {
+	at := func(term, index uint64) (p metacheck.Position) {
+		p.Reach(metacheck.Entry{Term: term, Index: index})
+		return p
+	}
+	peer := func(node int32, p metacheck.Position, running bool) reply {
+		return reply{node: node, status: status{Position: &p, Running: running}}
+	}
+	own := at(2, 5)
+	for name, c := range map[string]struct {
+		up   []reply
+		want int
+	}{
+		"all equal":             {[]reply{peer(1, own, false), peer(3, own, false)}, 0},
+		"one missing":           {[]reply{peer(1, own, false)}, waitForMissing},
+		"a leader":              {[]reply{{node: 1, status: status{Applied: new(meta.Rev)}}}, 0},
+		"first of two behind":   {[]reply{peer(1, at(2, 6), false), peer(3, own, false)}, 0},
+		"second of two behind":  {[]reply{peer(1, own, false), peer(3, at(2, 6), false)}, waitForAhead},
+		"the other behind runs": {[]reply{peer(1, at(2, 6), false), peer(3, own, true)}, waitForAhead},
+		"a later, shorter log":  {[]reply{peer(1, at(3, 4), false), peer(3, at(3, 4), false)}, waitForAhead},
+		"an earlier version":    {[]reply{{node: 1}, {node: 3}}, 0},
+	} {
+		if got := holdBack(2, own, []int32{1, 2, 3}, c.up); got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestNoFlippedBitChangesTheRecord(t *testing.T) {
+	disk, want := vfs.NewMem(), record{Phase: member, Node: 2, Nodes: []string{"a:1", "b:1", "c:1"}, Cluster: "X"}
+	must(t, want.write(disk, "/"))
+	data, err := vfs.ReadFile(disk, "/"+store.ClusterFile)
+	must(t, err)
+	for bit := range 8 * len(data) {
+		data[bit/8] ^= 1 << (bit % 8)
+		if got, ok := decodeRecord(data); ok && !reflect.DeepEqual(got, want) {
+			t.Errorf("accepted %s", data)
+		}
+		data[bit/8] ^= 1 << (bit % 8)
+	}
+	plain, err := json.Marshal(want)
+	if _, ok := decodeRecord(plain); err != nil || !ok {
+		t.Errorf("a file without a checksum is rejected; %v", err)
+	}
+}
+
+func TestEarlyRecordOfANodeThatHasServedFoundsNothing(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, store.WriteReplicas(disk, "/", store.Replicas{Rev: 7,
+		Identity: store.Identity{ClusterID: "c", DirectoryID: "d", NodeID: 1}}))
+	for _, early := range []phase{ready, founding, importing} {
+		must(t, record{Phase: early, Node: 1, Nodes: []string{"a:1"}, Nonce: "n", Cluster: "X"}.write(disk, "/"))
+		if r, err := readRecord(disk, "/"); err != nil || r.Phase != joining {
+			t.Errorf("%s: read as %s, %v", early, r.Phase, err)
+		}
+	}
+}

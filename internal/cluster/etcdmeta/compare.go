@@ -1,0 +1,286 @@
+package etcdmeta
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.uber.org/zap"
+
+	"sekali/internal/cluster/metacheck"
+)
+
+const (
+	// comparePath takes a question on etcd's port.
+	comparePath = "/sekali/compare"
+	// compareTimeout bounds one question, and quorumWait the wait for a quorum within it.
+	compareTimeout, quorumWait = 5 * time.Second, 2 * time.Second
+	questionBytesMax           = 4 << 20
+)
+
+var (
+	// ErrForked is the failure of a member whose files pass every test, and whose history is not the majority's.
+	ErrForked = errors.New("this node's metadata has another history than the cluster's")
+	// ErrDisputed says that two members differ and no majority has decided between them.
+	ErrDisputed = errors.New("the metadata differs between nodes")
+
+	errEarlierVersion = errors.New("the member takes no questions")
+)
+
+// question asks a member whether a claim is part of its history.
+type question struct {
+	Cluster uint64 `json:"cluster"`
+	Member  uint64 `json:"member"`
+	Node    int32  `json:"node"`
+	metacheck.Claim
+	// Rejected says that the sender has rejected this member's database.
+	Rejected bool `json:"rejected,omitempty"`
+}
+
+// verdict is empty if nothing could be compared.
+type verdict string
+
+const (
+	agrees  verdict = "agrees"
+	differs verdict = "differs"
+)
+
+// response is given only with a quorum.
+type response struct {
+	Verdict verdict `json:"verdict"`
+	Rev     int64   `json:"revision"`
+	// Acknowledged is the last raft entry that the asking member has acknowledged. Only the leader knows it.
+	Acknowledged uint64 `json:"acknowledged,omitempty"`
+}
+
+func ask(ctx context.Context, client *http.Client, addr string, q question) (r response, err error) {
+	text, _ := json.Marshal(q) // numbers
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, urlOf(addr)+comparePath, bytes.NewReader(text))
+	if err != nil {
+		return r, err
+	}
+	got, err := client.Do(request)
+	if err != nil {
+		return r, err
+	}
+	defer func() { _ = got.Body.Close() }() // only read
+	switch got.StatusCode {
+	case http.StatusOK:
+		err = json.NewDecoder(io.LimitReader(got.Body, questionBytesMax)).Decode(&r)
+		return r, err
+	case http.StatusNotFound:
+		return r, errEarlierVersion
+	}
+	return r, errors.New(got.Status)
+}
+
+func newClient(info transport.TLSInfo) (*http.Client, error) {
+	tr, err := transport.NewTransport(info, time.Second)
+	if err != nil {
+		return nil, err
+	}
+	tr.DisableKeepAlives = true
+	return &http.Client{Transport: tr, Timeout: compareTimeout}, nil
+}
+
+// poll counts the verdicts on one member.
+type poll struct {
+	voters              []int32
+	agreeing, differing []int32
+}
+
+func (p *poll) count(node int32, v verdict) {
+	switch v {
+	case agrees:
+		p.agreeing = append(p.agreeing, node)
+	case differs:
+		p.differing = append(p.differing, node)
+		slices.Sort(p.differing)
+	}
+}
+
+func (p *poll) majority(nodes []int32) bool {
+	others := slices.DeleteFunc(slices.Clone(p.voters), func(id int32) bool { return slices.Contains(nodes, id) })
+	return 2*len(others) < len(p.voters)
+}
+
+func (p *poll) disputed() error {
+	return fmt.Errorf("%w: this one and %v; start the remaining nodes, which decide", ErrDisputed, p.differing)
+}
+
+// Consult holds the files of a member that has not started against the members at addrs. It returns a
+// *metacheck.Damage if the leader knows that they have lost entries, ErrForked, or ErrDisputed if those that respond
+// all differ. Raft would panic at the first, and mix two histories in the others.
+func Consult(ctx context.Context, cfg Config, addrs map[int32]string) error {
+	info, err := cfg.writeTLS(zap.NewNop())
+	if err != nil {
+		return fmt.Errorf("etcd's directory: %w", err)
+	}
+	client, err := newClient(info)
+	if err != nil {
+		return err
+	}
+	f := cfg.Files
+	p, acknowledged := poll{voters: VotersOf(f)}, uint64(0)
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for node, addr := range addrs {
+		calls.Go(func() {
+			r, _ := ask(ctx, client, addr, question{f.Cluster, f.Member, cfg.NodeID, f.Claim, false}) // else no verdict
+			mu.Lock()
+			defer mu.Unlock()
+			p.count(node, r.Verdict)
+			acknowledged = max(acknowledged, r.Acknowledged)
+		})
+	}
+	switch calls.Wait(); {
+	case p.majority(p.differing):
+		return cfg.forked(p.differing, f.Sealed > 0)
+	case len(p.differing) > 0 && len(p.agreeing) == 0:
+		return p.disputed()
+	case acknowledged > f.Last.Index:
+		return metacheck.MarkOutdated(cfg.Dir)
+	}
+	return nil
+}
+
+// VotersOf returns the nodes that vote, by a stopped member's files.
+func VotersOf(f *metacheck.Files) []int32 { return Voters(membersOf(f.Members)) }
+
+// Verify returns when the member has caught up and a majority of the voters holds the same content (R17). Nothing may
+// act on its content before. If a majority holds another, the member fails with ErrForked.
+func (s *Store) Verify(ctx context.Context) error {
+	ctx, leave, err := s.enter(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	for wait := pause; ; wait = min(2*wait, s.cfg.Election) {
+		// A member of another history may never catch up, so it compares in any case.
+		_, err := s.boundedBarrier(ctx)
+		if s.compare(ctx, true) && err == nil {
+			s.verified.Store(true)
+			nudge(s.suspect) // the members that it has not waited for
+			return nil
+		}
+		if !s.sleep(ctx, wait) {
+			return s.ended(ctx)
+		}
+	}
+}
+
+// Verified reports whether Verify has succeeded.
+func (s *Store) Verified() bool { return s.verified.Load() }
+
+// boundedBarrier returns one of etcd's revisions.
+func (s *Store) boundedBarrier(ctx context.Context) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, quorumWait)
+	defer cancel()
+	rev, err := s.Barrier(ctx)
+	return etcdRev(rev), err
+}
+
+// compare reports whether a majority agrees with this member, and fails it if one differs. With hurry it waits for no
+// more members than it needs. It leaves etcd's alarm alone, which would stop the writes of sound members too.
+func (s *Store) compare(ctx context.Context, hurry bool) bool {
+	claim, err := s.claim(ctx)
+	if err != nil {
+		return false // compacted meanwhile, or stopping
+	}
+	members := s.Members()
+	p := poll{voters: Voters(members), agreeing: []int32{s.cfg.NodeID}}
+	ctx, enough := context.WithCancel(ctx)
+	defer enough()
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for _, m := range members {
+		calls.Go(func() {
+			var v verdict
+			if m.Node != s.cfg.NodeID {
+				v = s.compareWith(ctx, m, claim)
+				s.note(m.Node, v)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if p.count(m.Node, v); hurry && p.majority(p.agreeing) {
+				enough()
+			}
+		})
+	}
+	if calls.Wait(); p.majority(p.differing) {
+		s.checkDatabase(s.cache.now.Load()) // damage, if it is that, is the better explanation
+		s.fail(s.cfg.forked(p.differing, s.sealed.Load() > 0))
+	}
+	return p.majority(p.agreeing)
+}
+
+func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim) verdict {
+	r, err := ask(ctx, s.client, m.Addr,
+		question{uint64(s.srv.Cluster().ID()), uint64(s.srv.MemberID()), s.cfg.NodeID, claim, s.rejected.Load() == m.ID})
+	if errors.Is(err, errEarlierVersion) {
+		return s.compareHashes(ctx, m)
+	}
+	if r.Verdict == agrees && r.Rev > claim.Rev { // a member that has skipped entries agrees on all that it has
+		if own, err := s.boundedBarrier(ctx); err != nil {
+			return ""
+		} else if own < r.Rev {
+			return differs
+		}
+	}
+	return r.Verdict
+}
+
+// compareHashes uses etcd's own hash, which every version serves.
+func (s *Store) compareHashes(ctx context.Context, m Member) verdict {
+	own, _, err := s.srv.KV().HashStorage().HashByRev(0)
+	if err != nil {
+		return ""
+	}
+	theirs, err := etcdserver.HashByRev(ctx, s.srv.Cluster().ID(), s.client, urlOf(m.Addr), own.Revision)
+	switch {
+	case err != nil:
+		return ""
+	case theirs.CompactRevision != own.CompactRevision:
+		// For the revision of a compaction etcd returns the hash from before it, so an idle store needs another one.
+		ctx, cancel := context.WithTimeout(ctx, quorumWait)
+		defer cancel()
+		_, _ = s.write(ctx, nil, nil) // the next comparison tries again
+		return ""
+	case theirs.Hash != own.Hash:
+		return differs
+	}
+	return agrees
+}
+
+// note remembers which nodes differ from this one. A new difference has this member check itself and ask all others.
+func (s *Store) note(node int32, v verdict) {
+	switch v {
+	case agrees:
+		s.differing.Delete(node)
+	case differs:
+		if _, known := s.differing.Swap(node, true); !known {
+			s.cfg.Log.Error("the metadata differs between this node and another; the one that a majority contradicts "+
+				"stops, and its log has the next step", "other", node)
+			nudge(s.suspect)
+		}
+	}
+}
+
+// Differing returns the nodes whose metadata was not this member's when they were last compared.
+func (s *Store) Differing() (nodes []int32) {
+	for _, m := range s.Members() {
+		if _, ok := s.differing.Load(m.Node); ok {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}

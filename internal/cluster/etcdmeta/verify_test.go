@@ -1,0 +1,235 @@
+package etcdmeta
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
+
+	"sekali/internal/cluster/metacheck"
+	"sekali/meta"
+)
+
+// setUnsealed writes as a version without seals does.
+func setUnsealed(t *testing.T, s *Store, key, value string) {
+	t.Helper()
+	_, err := s.srv.Txn(patient(t), &pb.TxnRequest{Success: []*pb.RequestOp{
+		put([]byte(keyPrefix+key), []byte(value)), put([]byte(slotPrefix+"9/1"), []byte("token")),
+	}})
+	must(t, err)
+	snapshot(t, s)
+}
+
+// spoil changes "right" to "wrong" in a stopped member's database.
+func spoil(t *testing.T, c Config) {
+	t.Helper()
+	name := datadir.ToBackendFileName(c.Dir)
+	data, err := os.ReadFile(name)
+	must(t, err)
+	must(t, os.WriteFile(name, bytes.ReplaceAll(data, []byte("right"), []byte("wrong")), 0o600))
+}
+
+// alterFirst changes the oldest record under a running member.
+func alterFirst(t *testing.T, s *Store, change func(*mvccpb.KeyValue)) {
+	t.Helper()
+	snapshot(t, s)
+	defer s.Flush()
+	tx := s.srv.Backend().BatchTx()
+	tx.LockOutsideApply()
+	defer tx.Unlock()
+	keys, values := tx.UnsafeRange(schema.Key, []byte{0}, []byte{0xff}, 1)
+	var kv mvccpb.KeyValue
+	must(t, proto.Unmarshal(values[0], &kv))
+	change(&kv)
+	value, err := proto.Marshal(&kv)
+	must(t, err)
+	tx.UnsafePut(schema.Key, bytes.Clone(keys[0]), value)
+}
+
+func wantDamage(t *testing.T, err error) {
+	t.Helper()
+	if _, ok := errors.AsType[*metacheck.Damage](err); !ok {
+		t.Fatalf("got %v, want damage", err)
+	}
+}
+
+func TestSingleVoterSealsOlderValuesAndSealsAgainAfterCompaction(t *testing.T) {
+	t.Parallel()
+	c := configs(t, 1)[0]
+	c.keep = 10
+	s := start(t, c)
+	must(t, s.Verify(patient(t)))
+	setUnsealed(t, s, "k", "right")
+	for range 40 {
+		setUnsealed(t, s, "other", "v")
+	}
+	eventually(t, "a seal above the last compaction", func() bool {
+		return s.srv.KV().FirstRev() == s.srv.KV().Rev()-c.keep && !s.unsealed()
+	})
+	must(t, s.Close())
+	spoil(t, c)
+	_, err := Open(t.Context(), c)
+	wantDamage(t, err)
+	_, _, err = Read(c.Dir)
+	wantDamage(t, err)
+}
+
+func TestTwoThatDifferWaitForTheThird(t *testing.T) {
+	t.Parallel()
+	all := configs(t, 3)
+	stores := startAll(t, all)
+	setUnsealed(t, stores[0], "k", "right")
+	for _, s := range stores {
+		must(t, s.Close())
+	}
+	spoil(t, all[0])
+	two := startAll(t, all[:2])
+	results := []chan error{make(chan error, 1), make(chan error, 1)}
+	for i, s := range two {
+		go func() { results[i] <- s.Verify(patient(t)) }()
+		eventually(t, "the difference shows", func() bool { return len(s.Differing()) == 1 })
+	}
+	got := two[0].compareHashes(patient(t), two[0].Members()[1])
+	if got != differs || len(results[0])+len(results[1]) > 0 {
+		t.Fatalf("etcd's hashes: %q; decided without the third: %d, %d", got, len(results[0]), len(results[1]))
+	}
+	start(t, all[2])
+	if err := <-results[0]; !errors.Is(err, ErrForked) || !strings.Contains(err.Error(), "no checksums yet") {
+		t.Fatalf("the damaged member: %v", err)
+	}
+	must(t, <-results[1])
+	eventually(t, "etcd's hashes agree", func() bool {
+		return two[1].compareHashes(patient(t), two[1].Members()[2]) == agrees
+	})
+}
+
+func TestMemberThatJudgesAConditionDifferentlyShowsNothingMore(t *testing.T) {
+	t.Parallel()
+	leader, others := roles(t, startAll(t, configs(t, 3)))
+	rev := set(t, leader, "k", "1")
+	alterFirst(t, others[0], func(kv *mvccpb.KeyValue) { kv.ModRevision++ })
+	_, err := leader.Txn(patient(t), []meta.Cond{{Key: "k", Rev: rev}}, []meta.Op{{Key: "k", Value: []byte("2")}})
+	must(t, err)
+	expect(t, others[1], "k", "2")
+	set(t, others[1], "next", "v")
+	eventually(t, "the member fails", func() bool { return others[0].Err() != nil })
+	wantDamage(t, others[0].Err())
+	if _, shown := others[0].Cached(); shown != rev {
+		t.Fatalf("it showed revision %d of a history of its own", shown)
+	}
+	expect(t, leader, "next", "v")
+}
+
+func TestDamagedSnapshotStopsItsSender(t *testing.T) {
+	t.Parallel()
+	leader, others := roles(t, startAll(t, configs(t, 3)))
+	must(t, others[0].Close())
+	for i := range 400 {
+		set(t, leader, "k", fmt.Sprint(i))
+	}
+	sender := leader
+	if leader.Leader() == others[1].cfg.NodeID {
+		sender = others[1]
+	}
+	alterFirst(t, sender, func(kv *mvccpb.KeyValue) { kv.Value = []byte("x") })
+	late := start(t, others[0].cfg)
+	eventually(t, "the sender fails", func() bool { return sender.Err() != nil || sender.Leader() != sender.cfg.NodeID })
+	must(t, sender.Close())
+	expect(t, late, "k", "399")
+	must(t, late.Close())
+	_, err := metacheck.Inspect(late.cfg.Dir)
+	must(t, err)
+}
+
+func TestOtherHistoryShowsAfterItsRevisionsAreCompacted(t *testing.T) {
+	t.Parallel()
+	all := configs(t, 3)
+	for i := range all {
+		all[i].keep = 50
+	}
+	stores := startAll(t, all)
+	set(t, stores[0], "k", "common")
+	must(t, errors.Join(stores[2].Close(), stores[0].Close()))
+	old := all[0]
+	old.Dir = t.TempDir()
+	must(t, os.CopyFS(old.Dir, os.DirFS(all[0].Dir)))
+	stores[0] = start(t, all[0])
+	set(t, stores[0], "k", "forgotten")
+	expect(t, stores[1], "k", "forgotten")
+	must(t, errors.Join(stores[0].Close(), stores[1].Close()))
+	majority := startAll(t, []Config{old, all[2]})
+	for i := range 400 {
+		set(t, majority[0], "k", fmt.Sprint(i))
+	}
+	must(t, errors.Join(majority[0].Close(), majority[1].Close()))
+	startAll(t, []Config{old, all[2]})
+	good := start(t, all[1])
+	if err := good.Verify(patient(t)); !errors.Is(err, ErrForked) {
+		t.Fatalf("the member with the other history: %v", err)
+	}
+	must(t, good.Close())
+	state, _, err := Read(all[1].Dir)
+	must(t, err)
+	if it, _ := state.Get("k"); string(it.Value) != "forgotten" {
+		t.Fatalf("its database now has %q", it.Value)
+	}
+}
+
+func TestShortageIsNoDamage(t *testing.T) {
+	s := &Store{cfg: Config{Dir: "/data/sekali.quorum"}}
+	for errno, want := range map[syscall.Errno]string{
+		syscall.ENOSPC: "free some space", syscall.EMFILE: "limit on open files", syscall.ENFILE: "limit on open files",
+	} {
+		text := s.damaged(errors.New("failed to save error=" + errno.Error())).Error()
+		if !strings.Contains(text, want) || strings.Contains(text, "aside") {
+			t.Errorf("%v: %s", errno, text)
+		}
+	}
+}
+
+// Each flipped bit and each cut is either rejected, or changes nothing that the member would show or count votes by.
+func TestNoFlippedBitChangesTheContent(t *testing.T) {
+	t.Parallel()
+	c := configs(t, 1)[0]
+	s := start(t, c)
+	for i := range 24 {
+		_, err := s.Txn(patient(t), nil, []meta.Op{
+			{Key: fmt.Sprint("topic/", i%16), Value: bytes.Repeat([]byte{'v'}, 4*i)}, {Key: fmt.Sprint("topic/", i%16-9)},
+		})
+		must(t, err)
+	}
+	_, err := s.srv.Compact(patient(t), &pb.CompactionRequest{Revision: 12, Physical: true})
+	must(t, err)
+	var file bytes.Buffer
+	copied := s.srv.Backend().Snapshot()
+	_, err = copied.WriteTo(&file)
+	must(t, errors.Join(err, copied.Close()))
+	data, member := file.Bytes(), uint64(s.srv.MemberID())
+	want, err := metacheck.ReadDatabase(data, member)
+	must(t, err)
+	for at := range data {
+		if _, err := metacheck.ReadDatabase(data[:at], member); err == nil {
+			t.Fatalf("accepted %d of %d bytes", at, len(data))
+		}
+		if len(bytes.Trim(data[max(at-16, 0):at+1], "\x00")) == 0 {
+			continue // the unused end of a page
+		}
+		bit := byte(1) << (at % 7)
+		data[at] ^= bit
+		got, err := metacheck.ReadDatabase(data, member)
+		if err == nil && (got.Rev != want.Rev || got.Claim().Digest != want.Claim().Digest ||
+			metacheck.SumMembers(got.Members) != metacheck.SumMembers(want.Members)) {
+			t.Errorf("byte %d: accepted other content near %q", at, data[max(at-20, 0):at+1])
+		}
+		data[at] ^= bit
+	}
+}
