@@ -22,6 +22,9 @@ type Cluster struct {
 	// Removed is called as Hosts is, and reports whether the partition is known to have its replicas on other nodes; the
 	// copy here is then deleted. It may be nil.
 	Removed func(TP) bool
+	// Dropped is called as Hosts is, for a copy that is Removed or whose topic is gone. Unless it reports evidence that
+	// this was meant, the copy is set aside and not deleted. If it is nil, none is needed.
+	Dropped func(TP) bool
 	// Applied says that the catalog shows the state last prepared.
 	Applied func()
 	// Changed names partitions whose log appeared, was replaced or went away, or whose copy is lost. It is called from
@@ -97,6 +100,8 @@ type member struct {
 	doomed      []*part  // of deleted topics, still to be removed
 	evicted     []*part  // moved to other nodes, still to be removed
 
+	unexplained map[*part]bool // those of doomed and evicted that are to be set aside; under Store.mu
+
 	// Of the copy of the view; under Store.marks.
 	copied   meta.Rev
 	copiedAt time.Duration
@@ -106,7 +111,7 @@ func newMember(c *Cluster) *member {
 	if c == nil {
 		return nil
 	}
-	m := &member{Cluster: *c, state: &meta.State{},
+	m := &member{Cluster: *c, state: &meta.State{}, unexplained: map[*part]bool{},
 		admin: make(chan struct{}, 1), disk: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	if m.Timeout <= 0 {
 		m.Timeout = clusterTimeout

@@ -29,6 +29,7 @@ func (s *Store) evict(parts []*part) {
 	for _, p := range parts {
 		if p.hosted = false; !p.evicted {
 			p.evicted, s.cl.evicted = true, append(s.cl.evicted, p)
+			s.cl.weigh(p)
 		}
 		p.evictions.Add(1)
 	}

@@ -66,7 +66,8 @@ func (s *Store) meet(ledger Replicas) (*meta.State, meta.Rev, error) {
 	switch {
 	case s.cl.fresh:
 	case err != nil:
-		return nil, 0, fmt.Errorf("%w (without the file it is written again)", err)
+		return nil, 0, fmt.Errorf("%w; move %s aside and start the node again (without the file it is written again)",
+			err, path.Join(s.c.Dir, PropertiesFile))
 	case s.c.NodeID != 0 && id.NodeID != s.c.NodeID:
 		return nil, 0, fmt.Errorf("%w: %s is of node %d, but this is node %d: give each node its own directory",
 			ErrIdentity, s.c.Dir, id.NodeID, s.c.NodeID)
@@ -82,7 +83,7 @@ func (s *Store) meet(ledger Replicas) (*meta.State, meta.Rev, error) {
 	for _, own := range []string{id.ClusterID, ledger.ClusterID} {
 		if own != "" && own != s.id.ClusterID {
 			return nil, 0, fmt.Errorf("%w: %s is of cluster %q, which is not the one that this node has joined: give "+
-				"the node its own directory, or an empty one", ErrIdentity, s.c.Dir, own)
+				"the node its own directory, or a new one", ErrIdentity, s.c.Dir, own)
 		}
 	}
 	if rev < ledger.Rev { // newer topics would pass for deleted ones
@@ -201,7 +202,7 @@ func (s *Store) settleReplicas(ledger Replicas) (map[*part]bool, error) {
 }
 
 // settleReplica decides about the directory at the place of tp. It stays if the node answers for the partition, be it
-// whole or not. That of a deleted topic goes; one with records that nothing explains is set aside.
+// whole or not. That of a topic known to be deleted goes; one with records that nothing explains is set aside.
 func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) error {
 	dir := path.Join(s.c.Dir, tp.String())
 	tp.ID, _ = ReadPartitionID(s.c.FS, dir) // zero if it cannot be read
@@ -211,14 +212,16 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 		if t.ID == tp.ID {
 			own = p
 		}
-		if _, listed := ledger.Copies[p.replica()]; listed || ledger.Copies == nil && (own != nil || s.cl.Hosts(p.tp)) {
+		_, listed := ledger.Copies[p.replica()]
+		if listed || ledger.Copies == nil && (own != nil || tp.ID == TopicID{} && s.cl.Hosts(p.tp)) {
 			found[p] = true
 			return nil
 		}
 	}
 	_, listed := ledger.Copies[Replica{tp.ID, tp.Partition}]
 	rec := s.records[tp.Topic]
-	if listed && s.cat.Load().ByID[tp.ID] == nil || rec.id == tp.ID && rec.State == stateDeleting {
+	gone := (listed || s.cl.Dropped != nil) && s.cat.Load().ByID[tp.ID] == nil
+	if gone && s.cl.dropped(tp) || rec.id == tp.ID && rec.State == stateDeleting {
 		s.sched.purge = true
 		return s.moveAside(tp, dir, dirDelete)
 	}
@@ -229,9 +232,7 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 		found[own] = true
 		return nil
 	}
-	s.c.notice(Notice{Kind: NoticeStray, TP: tp, Path: dir,
-		Text: "a partition with records of no known topic was set aside as -stray"})
-	return s.moveAside(tp, dir, dirStray)
+	return s.setStray(tp, dir)
 }
 
 // Fresh reports whether Open found the directory of this cluster node new. Every partition that the node hosted at

@@ -205,6 +205,9 @@ func (s *Store) retire(parts []*part) error {
 	cancel()
 	s.sync.keepOut(parts...)
 	for _, p := range parts {
+		if err := s.keepUnexplained(p); err != nil {
+			return err
+		}
 		if l := p.log.Swap(nil); l != nil {
 			_ = l.Delete(over) // it has ended the service; where its rename or flush failed, those below decide
 			p.noteRole(l)

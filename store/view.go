@@ -164,6 +164,7 @@ func (s *Store) absorbTopic(name string, r *record) {
 		for _, p := range t.parts {
 			if p.hosted || p.evicted {
 				s.cl.doomed, p.evicted = append(s.cl.doomed, p), false
+				s.cl.weigh(p)
 			}
 		}
 		s.cl.evicted = slices.DeleteFunc(s.cl.evicted, func(p *part) bool { return !p.evicted })

@@ -165,6 +165,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		NodeID: member.NodeID, Roster: member.Roster, Meta: etcd, Net: member.Net, Lock: member.Lock,
 		MetaLeader: etcd.Leader, MoveLeadership: etcd.MoveLeadership, Voters: member.Voters,
 		CheckWithout: member.CheckWithout,
+		Findings:     member.Findings,
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}
 	return member, nil

@@ -11,7 +11,7 @@ import (
 // ownsKey reports whether a key has a meaning only in a cluster.
 func ownsKey(key string) bool {
 	for _, prefix := range []string{
-		nodePrefix, livePrefix, drainPrefix, vacatePrefix, partPrefix, gonePrefix, SettingsPrefix,
+		nodePrefix, livePrefix, drainPrefix, vacatePrefix, partPrefix, gonePrefix, dropPrefix, SettingsPrefix,
 	} {
 		if strings.HasPrefix(key, prefix) {
 			return true

@@ -31,6 +31,7 @@ func free(v *View, topics []*Topic) *change {
 		}
 		c.conds = append(c.conds, v.unchanged(topicPrefix+t.Name))
 		c.ops = append(c.ops, meta.Op{Key: topicPrefix + t.Name}, meta.Op{Key: configPrefix + t.Name})
+		c.ops = append(c.ops, topicTombstones(v, t.ID)...)
 		for _, prefix := range []string{partPrefix, gonePrefix} {
 			v.state.Range(prefix+formatID(t.ID)+"/", func(it meta.Item) bool {
 				if r, err := decodePart(it.Value); err == nil {

@@ -113,6 +113,7 @@ func finish(v *View, p *Partition, s settings) *change {
 func (e *edit) move() *change {
 	c := e.change()
 	c.events &^= shrunk
+	c.ops = append(c.ops, e.tombstones()...)
 	return c
 }
 

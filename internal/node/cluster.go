@@ -16,6 +16,7 @@ import (
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/cluster/status"
 	"sekali/internal/cluster/tunnel"
 	"sekali/internal/cluster/txnroute"
 	"sekali/meta"
@@ -43,6 +44,7 @@ type Cluster struct {
 	MetaLeader     func() int32 // the node that leads it; 0: none is known
 	Quorum         func() Quorum
 	MoveLeadership func(context.Context) error
+	Findings       func() []status.Finding
 	Voters         func() []int32
 	CheckWithout   func(ctx context.Context, node int32) error // whether it can go on without that node's member
 
@@ -93,6 +95,7 @@ type member struct {
 	tunnels  *tunnel.Hub      // likewise
 
 	changed    broadcast // a view was published, or a log took or lost a role
+	strays     strays
 	outage     outage
 	breaks     breaks
 	handedOver atomic.Bool
@@ -118,7 +121,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
-		Removed: m.removed, CheckIDs: m.checkIDs,
+		Removed: m.removed, Dropped: m.dropped, CheckIDs: m.checkIDs,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {
@@ -210,6 +213,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.replicas.Start()
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
 	n.tickers.Go(n.markLevel)
+	n.tendDeletions(c)
 	n.tickers.Go(n.followViews)
 	n.tickers.Go(n.reservePIDs)
 	return nil

@@ -7,5 +7,6 @@ func (n *Node) Findings() (all []status.Finding) {
 	all = append(all, n.fullDisks()...)
 	all = append(all, n.discardFindings()...)
 	all = append(all, n.haltFindings()...)
+	all = append(all, n.metadataFindings()...)
 	return all
 }

@@ -91,8 +91,8 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 		return nil
 	}
 	return fmt.Errorf("%w: node %d has run since %s was copied, so it may lack acknowledged records; put the current "+
-		"directory back, or empty this one and start the node again to copy everything from the others",
-		errOldCopy, m.NodeID, c.Dir)
+		"directory back. If that is lost, and `sekali cluster status` shows the other nodes up and no partition offline, "+
+		"move %[3]s aside and start the node again to copy everything from them", errOldCopy, m.NodeID, c.Dir)
 }
 
 // recordIncarnation makes this start's incarnation durable before it is registered. A directory without a list cannot

@@ -194,6 +194,9 @@ func (n *Node) notice(notice store.Notice) {
 	if notice.Kind == store.NoticeReopened && n.cfg.Cluster == nil {
 		n.reopened.put(notice.TP)
 	}
+	if notice.Kind == store.NoticeStray && n.member != nil {
+		n.member.strays.stale.Store(true)
+	}
 	if f := n.cfg.Store.Notice; f != nil {
 		f(notice)
 	}

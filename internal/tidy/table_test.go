@@ -118,13 +118,18 @@ var table = map[string]row{
 		project: []string{"meta", "internal/cluster/peer", "internal/idmap", "internal/clock", "internal/check"},
 		third:   []string{"github.com/go-json-experiment/json"},
 	},
+	"internal/cluster/metacheck": {
+		project: []string{"internal/vfs"},
+		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
+	},
 	"internal/cluster/etcdmeta": {
-		project: []string{"internal/space", "internal/connlimit", "meta", "internal/vfs", "internal/clock"},
+		project: []string{"internal/space", "internal/connlimit", "meta", "internal/vfs", "internal/clock",
+			"internal/cluster/metacheck"},
 		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/bootstrap": {project: []string{
 		"internal/cluster", "internal/cluster/etcdmeta", "internal/cluster/peer", "store", "meta",
-		"internal/textfile", "internal/vfs", "internal/clock",
+		"internal/cluster/metacheck", "internal/cluster/status", "internal/textfile", "internal/vfs", "internal/clock",
 	}},
 	"internal/cluster/convert": {project: []string{
 		"internal/cluster", "internal/cluster/bootstrap", "internal/cluster/etcdmeta", "internal/node", "store", "meta",

@@ -40,7 +40,8 @@ const (
 	changed    = `has changed from|truncate below|` + notHeld
 )
 
-var plants = slices.Concat(replicationPlants, txnPlants, movePlants, recipePlants, idPlants, rejectionPlants,
+var plants = slices.Concat(replicationPlants, txnPlants, movePlants, evidencePlants,
+	recipePlants, idPlants, rejectionPlants,
 	rollbackPlants)
 
 var replicationPlants = []plant{

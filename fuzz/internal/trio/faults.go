@@ -31,7 +31,7 @@ type scene struct {
 	omitted bool // the fault was not possible
 }
 
-var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, idFaults, rejectionFaults,
+var faults = slices.Concat(replicationFaults, txnFaults, moveFaults, evidenceFaults, idFaults, rejectionFaults,
 	rollbackFaults)
 
 var replicationFaults = []fault{

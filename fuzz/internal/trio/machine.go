@@ -198,6 +198,8 @@ func (p *process) notice(n store.Notice) {
 	switch n.Kind {
 	case store.NoticeReopened:
 		p.w.count(reopenings)
+	case store.NoticeStray:
+		p.noteStray(n)
 	case store.NoticeLoss:
 		p.w.failf("node %d reports lost records of %v: %s", p.id, n.TP, n.Text)
 	}

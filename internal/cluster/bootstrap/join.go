@@ -93,7 +93,7 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 		if own.Phase == member {
 			return m.restart(ctx, own, s)
 		}
-		return m.startEtcd(ctx, own, 0, nil)
+		return m.startEtcd(ctx, own, m.etcdCfg)
 	}
 	return nil
 }
@@ -110,25 +110,25 @@ func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint6
 		if err := m.save(own); err != nil {
 			return err
 		}
-		return m.startEtcd(ctx, own, id, p.Etcd)
+		cfg := m.etcdCfg
+		cfg.Member, cfg.Peers = id, p.Etcd
+		return m.startEtcd(ctx, own, cfg)
 	}
 	return nil
 }
 
-// startEtcd starts the directory's member, or a new one in place of what an interrupted start has left. members
-// are the addresses of all, which a new one must know exactly.
-func (m *Member) startEtcd(ctx context.Context, own record, id uint64, members map[int32]string) error {
-	cfg := m.etcdCfg
-	if cfg.Token, cfg.Member, cfg.Peers = own.Cluster, id, members; id == 0 {
+// startEtcd starts the directory's member, or a new one in place of what an interrupted start has left.
+func (m *Member) startEtcd(ctx context.Context, own record, cfg etcdmeta.Config) error {
+	if cfg.Token = own.Cluster; cfg.Member == 0 {
 		cfg.Peers = own.peers().Addrs
 		for node, addr := range cfg.Peers {
 			cfg.Peers[node] = etcdAddr(addr)
 		}
 	}
-	if own.Phase == member {
-		cfg.Files = m.files
-	} else if err := m.clearMember(own); err != nil {
-		return err
+	if own.Phase != member {
+		if err := m.clearMember(own); err != nil {
+			return err
+		}
 	}
 	if own.Phase != importing {
 		cfg.Created = m.becomeMember
@@ -144,7 +144,7 @@ func (m *Member) startEtcd(ctx context.Context, own record, id uint64, members m
 	}
 	m.etcd.Store(etcd)
 	switch {
-	case id != 0:
+	case cfg.Member != 0:
 		m.log.Info("joining the cluster with a new etcd member", "node", m.NodeID)
 	case own.Phase == founding:
 		m.log.Info("founding the cluster", "node", m.NodeID)

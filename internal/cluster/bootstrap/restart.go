@@ -50,11 +50,9 @@ func (m *Member) distrust(err error) error {
 
 // restart starts the directory's member once nothing that the peers say speaks against it.
 func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
-	cfg := m.etcdCfg
-	cfg.Files = m.files
 	for began := m.clock.Mono(); ; {
 		hold := holdBack(m.NodeID, m.files.Position, etcdmeta.VotersOf(m.files), s.from)
-		if m.clock.Mono()-began >= time.Duration(hold)*cfg.ElectionTimeout() {
+		if m.clock.Mono()-began >= time.Duration(hold)*m.etcdCfg.ElectionTimeout() {
 			break
 		}
 		if !clock.SleepUnless(m.clock, 2*pollMin, ctx.Done()) {
@@ -64,16 +62,17 @@ func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
 			return err
 		}
 	}
-	running := map[int32]string{}
+	cfg := m.etcdCfg
+	cfg.Files, cfg.Running = m.files, map[int32]string{}
 	for _, r := range s.from {
 		if r.Applied != nil {
-			running[r.node] = etcdAddr(own.roster().Member(r.node).Peer)
+			cfg.Running[r.node] = etcdAddr(own.roster().Member(r.node).Peer)
 		}
 	}
-	if err := etcdmeta.Consult(ctx, cfg, running); err != nil {
+	if err := etcdmeta.Consult(ctx, cfg); err != nil {
 		return m.distrust(err)
 	}
-	return m.startEtcd(ctx, own, 0, nil)
+	return m.startEtcd(ctx, own, cfg)
 }
 
 // holdBack returns for how many election timeouts a member should wait before it starts. While etcd has no leader, no

@@ -45,6 +45,9 @@ func (s *Store) damaged(err error) error {
 		return fmt.Errorf("etcd: %w; start this node again: it keeps its logs, sets %s aside and copies the metadata "+
 			"from the other nodes", err, dir)
 	}
+	if strings.Contains(err.Error(), "conflict with committed entry") { // raft's words for two histories
+		return s.cfg.forked([]int32{s.Leader()}, true)
+	}
 	for _, short := range shortages {
 		if strings.Contains(err.Error(), short.errno.Error()) { // etcd's fatal errors arrive as text
 			return fmt.Errorf("etcd: %w; leave the files in %s as they are, %s and start this node again", err, dir,

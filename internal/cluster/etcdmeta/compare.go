@@ -117,10 +117,10 @@ func (p *poll) disputed() error {
 	return fmt.Errorf("%w: this one and %v; start the remaining nodes, which decide", ErrDisputed, p.differing)
 }
 
-// Consult holds the files of a member that has not started against the members at addrs. It returns a
+// Consult holds the files of a member that has not started against those that are Running. It returns a
 // *metacheck.Damage if the leader knows that they have lost entries, ErrForked, or ErrDisputed if those that respond
 // all differ. Raft would panic at the first, and mix two histories in the others.
-func Consult(ctx context.Context, cfg Config, addrs map[int32]string) error {
+func Consult(ctx context.Context, cfg Config) error {
 	info, err := cfg.writeTLS(zap.NewNop())
 	if err != nil {
 		return fmt.Errorf("etcd's directory: %w", err)
@@ -133,7 +133,7 @@ func Consult(ctx context.Context, cfg Config, addrs map[int32]string) error {
 	p, acknowledged := poll{voters: VotersOf(f)}, uint64(0)
 	var mu sync.Mutex
 	var calls sync.WaitGroup
-	for node, addr := range addrs {
+	for node, addr := range cfg.Running {
 		calls.Go(func() {
 			r, _ := ask(ctx, client, addr, question{f.Cluster, f.Member, cfg.NodeID, f.Claim, false}) // else no verdict
 			mu.Lock()
@@ -151,6 +151,30 @@ func Consult(ctx context.Context, cfg Config, addrs map[int32]string) error {
 		return metacheck.MarkOutdated(cfg.Dir)
 	}
 	return nil
+}
+
+// consultAgain covers the committed entries that a crash had kept from the database. The member still sends nothing.
+func (s *Store) consultAgain() (err error) {
+	if len(s.cfg.Running) == 0 {
+		return nil
+	}
+	for s.srv.AppliedIndex() < s.files.Committed.Index {
+		if !s.sleep(s.life, time.Millisecond) {
+			return context.Cause(s.life)
+		}
+	}
+	if s.srv.KV().Rev() == s.files.Claim.Rev {
+		return nil
+	}
+	if err := s.load(); err != nil {
+		return err
+	}
+	cfg := s.cfg
+	cfg.Files = new(*s.files)
+	if cfg.Files.Claim, err = s.claim(s.life); err != nil {
+		return err
+	}
+	return Consult(s.life, cfg)
 }
 
 // VotersOf returns the nodes that vote, by a stopped member's files.

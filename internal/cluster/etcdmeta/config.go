@@ -79,6 +79,8 @@ type Config struct {
 	Created func() error
 	// Files is what metacheck.Inspect has found in Dir; nil: Open inspects it.
 	Files *metacheck.Files
+	// Running has the addresses of the other members that know a leader, by node. See Consult.
+	Running map[int32]string
 
 	Heartbeat, Election time.Duration // 0: the defaults
 	Quota               int64         // bytes of live keys and values; 0: the default

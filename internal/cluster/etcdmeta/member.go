@@ -177,6 +177,8 @@ func (s *Store) start(lg *zap.Logger) error {
 	srv.Start()
 	if err == nil && fresh {
 		err = s.admit()
+	} else if err == nil {
+		err = s.consultAgain()
 	}
 	if err = errors.Join(err, context.Cause(s.life)); err != nil {
 		srv.HardStop()
