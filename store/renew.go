@@ -77,7 +77,8 @@ func checkNoBackup(c Config) error {
 	}
 	if there {
 		return fmt.Errorf("%w: %s holds %s; make a data directory of it by: sekali restore %s DIR; if it is what an "+
-			"unfinished restore has left, remove it and restore again", ErrBackup, c.Dir, ManifestFile, c.Dir)
+			"unfinished restore has left, restore the backup again into another directory",
+			ErrBackup, c.Dir, ManifestFile, c.Dir)
 	}
 	return nil
 }

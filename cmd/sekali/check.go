@@ -140,8 +140,8 @@ func refuseBackup(fs vfs.FS, dir string) error {
 		return err
 	}
 	return fmt.Errorf("%s is a backup (it holds %s), and could not be restored once it was changed; restore it first: "+
-		"sekali restore %s DIR, then run this command on DIR; if it is what an unfinished restore has left, remove it and "+
-		"restore again", dir, store.ManifestFile, dir)
+		"sekali restore %s DIR, then run this command on DIR; if it is what an unfinished restore has left, restore the "+
+		"backup again into another directory", dir, store.ManifestFile, dir)
 }
 
 func inUse(dir string, err error) error {

@@ -118,7 +118,8 @@ func (c *clusterDetachCmd) Run(io streams) error {
 	}
 	printFindings(io.out, f, dir)
 	if err != nil {
-		return fmt.Errorf("%w, so nothing was changed; detach the node that stopped last, or give --accept-data-loss", err)
+		return fmt.Errorf("%w, so nothing was changed; detach the node that stopped last, or copy this directory "+
+			"and then give --accept-data-loss; keep the other nodes' directories either way", err)
 	}
 	if !c.DryRun {
 		fmt.Fprintf(io.out, "%s is now a single node's directory. Start it without the cluster's flags and settings.\n", dir)
@@ -168,7 +169,7 @@ func printFindings(w io.Writer, f convert.Findings, dir string) {
 	}
 	if !f.Alone {
 		fmt.Fprintln(w, "It lacks whatever the other nodes acknowledged after it stopped or was cut off. Never let them "+
-			"serve clients beside it.")
+			"serve clients beside it, but keep their directories until you have checked its records.")
 	}
 }
 

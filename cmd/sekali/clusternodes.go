@@ -32,7 +32,7 @@ type clusterRemoveCmd struct {
 // Run returns when the node is gone. If it is interrupted, the replicas go on moving.
 func (c *clusterRemoveCmd) Run(io streams) error {
 	change := status.Change{Action: status.Remove, Node: c.Node}
-	done := "node %d is removed; its data is no longer needed\n"
+	done := "node %d is removed; keep its data until `sekali cluster status` says healthy\n"
 	if c.Cancel {
 		change.Action = status.Keep
 		done = "node %d stays; moves that have begun still finish, and `sekali cluster spread` gives it replicas again\n"
@@ -56,7 +56,8 @@ func (c *clusterReplaceCmd) Run(io streams) error {
 	if err := changeNodes(c.clientFlags, change, io); err != nil {
 		return err
 	}
-	fmt.Fprintf(io.out, "the place of node %d is vacant; start its successor on an empty directory with:\n"+
+	fmt.Fprintf(io.out, "the place of node %d is vacant; keep what is left of its data until the cluster is "+
+		"healthy, and start its successor on a new directory with:\n"+
 		"  sekali serve --join HOST --peer ADDR --node %[1]d\n", c.Node)
 	return nil
 }

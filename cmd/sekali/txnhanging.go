@@ -61,6 +61,8 @@ func (c *txnHangingCmd) Run(io streams) error {
 			if c.Security != "" {
 				where += " --command-config " + cell(c.Security)
 			}
+			fmt.Fprintln(io.err, "An abort hides the records for good. If their producer may have committed them, "+
+				"read them uncommitted and save them first.")
 			fmt.Fprintf(io.err, "To abort the first one: sekali txn abort%s --topic %s --partition %d --start-offset %d\n",
 				where, h.Topic, h.Partition, h.StartOffset)
 		}

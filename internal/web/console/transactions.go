@@ -131,7 +131,8 @@ func (r *heldRow) explain(bootstrap string) {
 	switch r.kind {
 	case holdHanging:
 		r.Badge, r.Left = badge{"bad", "Hanging"}, "no timeout"
-		r.Advice = "No coordinator knows this transaction, so nothing will end it."
+		r.Advice = "No coordinator knows this transaction, so nothing will end it. An abort hides its records for good: " +
+			"save them first if their producer may have committed them."
 		r.Commands = []command{{"Abort it", fmt.Sprintf("sekali txn abort -b %s --topic=%s --partition %d --start-offset %d",
 			at, shellWord(r.TP.Topic), r.TP.Partition, r.First)}}
 	case holdPrepared:

@@ -92,7 +92,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready means that the node's replicas are in sync, so an update or an eviction never takes a second copy.
+          # Ready means that the node's replicas are in sync, so an eviction never takes a second copy. An update
+          # waits only for the pods that it has replaced: begin one only while `sekali cluster status` says healthy.
           readinessProbe:
             httpGet: {path: "/readyz?in-sync", port: admin}
             periodSeconds: 2
