@@ -121,7 +121,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
-		Removed: m.removed, Dropped: m.dropped, CheckIDs: m.checkIDs,
+		Removed: m.removed, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {
@@ -179,7 +179,8 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c),
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
-		Meta: m.Meta, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
+		Net:  tellingFull{m.Net, n.store.Disks().Data},
+		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail,
 	})
@@ -225,6 +226,7 @@ func (n *Node) receive(from int32, msg peer.Message) {
 	switch m := n.member; msg := msg.(type) {
 	case *peer.Heartbeat:
 		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
+		m.replicas.DiskFull(from, msg.Full)
 		m.agent.Heartbeat(from, msg)
 	case *peer.Replication:
 		switch {
