@@ -31,7 +31,7 @@ const (
 	startsOver = "starts over"
 )
 
-// fullTrial is three nodes on small disks of their own, under a workload.
+// fullTrial is nodes on small disks of their own, under a workload.
 type fullTrial struct {
 	*trial
 	load          *workload.Workload
@@ -48,17 +48,19 @@ func TestFull(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs"} {
 		for _, c := range []struct {
 			name, first string
+			nodes       int
 			apart       bool
 			run         func(*fullTrial)
 		}{
-			{"producer", *binary, false, filledByProducer},
-			{"foreign", *binary, false, filledByForeignFile},
-			{"one", *binary, false, oneDiskStaysFull},
-			{"released", *filledBy, false, filledByRelease},
-			{"apart", *binary, true, filledApart},
+			{"producer", *binary, 3, false, filledByProducer},
+			{"foreign", *binary, 3, false, filledByForeignFile},
+			{"one", *binary, 3, false, oneDiskStaysFull},
+			{"released", *filledBy, 3, false, filledByRelease},
+			{"apart", *binary, 3, true, filledApart},
+			{"single", *binary, 1, false, filledAlone},
 		} {
 			t.Run(kind+"/"+c.name, func(t *testing.T) {
-				f := startOnVolumes(t, kind, c.first, c.apart)
+				f := startOnVolumes(t, kind, c.first, c.nodes, c.apart)
 				c.run(f)
 				f.resumes()
 				ok(t, f.load.Finish(f.ctx))
@@ -167,6 +169,17 @@ func filledApart(t *fullTrial) {
 	t.deleteBulk()
 }
 
+func filledAlone(t *fullTrial) {
+	t.startBulk()
+	t.awaitFull(1)
+	t.reads()
+	ok(t.T, t.Nodes[0].Kill())
+	t.fill(t.data...)
+	ok(t.T, t.Nodes[0].Start())
+	t.reads()
+	t.deleteBulk()
+}
+
 func mountVolume(t *testing.T, kind, dir string) string {
 	t.Helper()
 	run := func(command ...string) {
@@ -187,15 +200,14 @@ func mountVolume(t *testing.T, kind, dir string) string {
 }
 
 // startOnVolumes gives etcd its own disk if apart is set: by a link on node 1, and by a mount point on the others.
-func startOnVolumes(t *testing.T, kind, daemon string, apart bool) *fullTrial {
+func startOnVolumes(t *testing.T, kind, daemon string, nodes int, apart bool) *fullTrial {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	t.Cleanup(cancel)
 	f, dir := &fullTrial{trial: &trial{T: t, ctx: ctx}}, t.TempDir()
 	if *keep != "" {
 		dir = filepath.Join(*keep, t.Name())
 	}
-	var err error
-	f.Cluster, err = localcluster.Start(ctx, dir, func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+	program := func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
 		f.data = append(f.data, mountVolume(t, kind, n.Dir))
 		if quorum := filepath.Join(n.Dir, store.QuorumDir); apart && n.ID == 1 {
 			f.quorums = append(f.quorums, mountVolume(t, kind, n.Dir+"-quorum"))
@@ -204,7 +216,9 @@ func startOnVolumes(t *testing.T, kind, daemon string, apart bool) *fullTrial {
 			f.quorums = append(f.quorums, mountVolume(t, kind, quorum))
 		}
 		return localcluster.Sekali(daemon, workload.Settings...)(c, n)
-	})
+	}
+	var err error
+	f.Cluster, err = localcluster.StartNodes(ctx, dir, nodes, program)
 	ok(t, err)
 	closeAtEnd(t, f.Cluster)
 	f.admin = f.adminAt(f.Nodes...)
