@@ -215,6 +215,7 @@ func (l *Log) producersAtEnd() (*pidmap.Map, error) {
 	}
 	for _, s := range v.segs[v.floor(from):] {
 		pinned(s)
+		l.doubt(s) // a wrong header would outlive its healing in the producer state
 		err := l.replaySegment(m, s, from)
 		s.Unpin()
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	ckpt "sekali/internal/checkpoint"
 	"sekali/internal/vfs"
+	"sekali/segment"
 )
 
 // epochFile is Apache Kafka's leader epoch checkpoint (spec: on disk, 2).
@@ -231,6 +232,9 @@ func (r *recovery) walkEpochs() error {
 		w := r.l.walk(s, s.Size())
 		for pos := int64(0); pos < w.end; {
 			h, next, err := w.header(pos)
+			if n := len(r.epochs); err == nil && r.o.Replicated && n > 0 && h.LeaderEpoch() < r.epochs[n-1].epoch {
+				err = &segment.CorruptError{Path: r.l.pathOf(s), Pos: pos, Err: segment.ErrEpoch}
+			}
 			if err != nil {
 				w.close()
 				return err

@@ -82,7 +82,7 @@ func (e *CorruptError) Unwrap() error { return e.Err }
 // help is the HelpCommand for a log that does not open.
 func (r *recovery) help() string {
 	if r.o.Replicated {
-		return "sekali cluster status (the replica is replaced from another automatically, unless it is the last in sync)"
+		return "sekali cluster status (the replica is healed or replaced from another automatically, if one has the records)"
 	}
 	return "sekali check --repair " + path.Dir(r.o.Dir)
 }

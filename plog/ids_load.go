@@ -46,7 +46,9 @@ func (l *Log) loadIDs() {
 		defer l.ids.loader.Unlock()
 		for d := l.ids.state.Load(); d != nil && !d.ready.Load() && !d.halted(); d = l.ids.state.Load() {
 			if err := d.load(); err != nil && !errors.Is(err, errLoadEnded) {
-				l.fault(opIDs, err)
+				if !damaged(err) { // which was reported when it was found
+					l.fault(opIDs, err)
+				}
 				return
 			}
 		}
@@ -181,6 +183,9 @@ func (r *idLoad) read(from, to int64, fn func(*segment.Segment, batch.View), los
 		s.Unpin()
 		next := v.next(i, to)
 		if damage, ok := errors.AsType[*segment.DamageError](err); ok {
+			if l.rep != nil { // it will be healed, and a table without its ids would take their duplicates
+				return err
+			}
 			next = min(next, max(damage.Next, from+1))
 		} else if _, passes := errors.AsType[*fs.PathError](err); passes || errors.Is(err, errLoadEnded) {
 			return err

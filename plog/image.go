@@ -234,7 +234,7 @@ func (m *Image) snapshots() (list []int64) {
 func (m *Image) read(s *segment.Segment, size int64) io.Reader {
 	defer m.l.rep.enterRead().leaveRead()
 	if _, damaged := s.Unverified(); damaged == 0 {
-		s.Doubt(m.l.known())
+		m.l.doubt(s)
 	}
 	r := segment.NewReader(s, s.ID().Base, size)
 	r.Holes, r.Epoch = math.MaxInt64, math.MinInt32

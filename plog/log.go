@@ -177,6 +177,7 @@ type Log struct {
 	_   [cacheLine]byte
 
 	late lateFaults
+	wary wariness
 	ids  idSlot
 
 	firstDirty atomic.Int64 // of compaction; above 0 there may be holes. The holder of cleaner stores

@@ -25,6 +25,8 @@ type ReadIn struct {
 	// SkipEmpty leaves out the batches that have no record at or above From, which compaction and repair leave and
 	// some consumers cannot read. They count neither towards BytesMax nor towards Fetch.Size.
 	SkipEmpty bool
+	// Verify checks the checksums of what is read even if they were checked before.
+	Verify bool
 }
 
 // Fetch is what Read found. Its owner is the caller, who gives it to one Read after the other, and calls Release
@@ -104,6 +106,7 @@ func (l *Log) released() {
 // nothing once out has grown to the size of the answers and what it reads was verified (segment.Segment.Verify).
 func (l *Log) Read(in ReadIn, out *Fetch) error {
 	defer l.rep.enterRead().leaveRead()
+	in.Verify = in.Verify || l.rep != nil && l.askedAgain(in.From)
 	err := l.read(&in, out)
 	if err != nil && l.distrust(err) {
 		err = l.read(&in, out)
@@ -232,6 +235,9 @@ func (l *Log) take(
 	pos, err := s.Find(from)
 	if err != nil || pos >= to {
 		return 0, upto, err
+	}
+	if in.Verify && !s.Sound(pos, pos+min(to-pos, max(left, 1))) {
+		l.doubt(s)
 	}
 	if in.SkipEmpty && l.mayBeEmpty(from) {
 		n, upto, err = l.takeRecords(span{s, pos, to}, left, upto, in, out)

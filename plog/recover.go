@@ -48,7 +48,9 @@ func Open(o Options) (*Log, Report, error) {
 		r.release()
 		return nil, r.rep, err
 	}
-	l.VerifyAnew()
+	for _, s := range r.segs {
+		s.Doubt(l.known()) // all that the scan has not read
+	}
 	if r.rep.Cut.Bytes > 0 {
 		l.o.Events.Cut(r.rep.Cut)
 	}
@@ -120,7 +122,8 @@ type recovery struct {
 	bases  []int64  // of the segments, ascending
 	snaps  []int64  // offsets of the snapshots, ascending
 	cached []epochStart
-	lost   bool // the epoch checkpoint is missing or damaged
+	filed  []epochStart // what the epoch checkpoint says, also once it is given up
+	lost   bool         // the epoch checkpoint is missing or damaged
 
 	aborted   []abortedSum // as they were read
 	unvouched bool         // they could not be
@@ -297,7 +300,7 @@ func (r *recovery) list() (err error) {
 		r.loseEpochs()
 		return nil
 	}
-	r.cached, r.lost = list, !found
+	r.cached, r.filed, r.lost = list, list, !found
 	return err
 }
 
@@ -438,6 +441,7 @@ func (l *Log) begin(r *recovery) error {
 	l.beginTail(r, high)
 	l.beginMarks(r, start)
 	l.beginHoles(r)
+	l.noteLastEpoch(r)
 	l.foreignEnd.Store(end)
 	if err := l.beginAborted(r); err != nil {
 		l.fault("index", err) // the next recovery point tries again

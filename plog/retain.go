@@ -17,6 +17,9 @@ func (l *Log) Tick(now int64) {
 		return
 	}
 	l.tickBuffered()
+	if l.checkActiveName(); l.down.Load() != nil {
+		return
+	}
 	l.expire()
 	l.rollByAge(now)
 	l.checkpoint()
@@ -115,14 +118,17 @@ func (l *Log) expired(cfg *Config, s *segment.Segment, next, start, total, now i
 	if cfg.RetainMs < 0 {
 		return false
 	}
-	return now-l.writtenBy(s, now) > cfg.RetainMs
+	largest, _ := s.MaxTime()
+	if now-l.writtenBy(s, largest, now) <= cfg.RetainMs {
+		return false
+	}
+	return l.rep == nil || now-l.writtenBy(s, l.newestTime(s), now) > cfg.RetainMs
 }
 
 // writtenBy is the wall time by which a segment counts as written: that of its newest record. A record from the future
 // would keep the segment, and all behind it, until then; it counts as written when the file was, and so does a segment
 // without any time. Where that is not known either, it stays.
-func (l *Log) writtenBy(s *segment.Segment, now int64) int64 {
-	largest, _ := s.MaxTime()
+func (l *Log) writtenBy(s *segment.Segment, largest, now int64) int64 {
 	if largest >= 0 && largest <= now {
 		return largest
 	}

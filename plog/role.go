@@ -45,8 +45,10 @@ func (r *Role) follows(epoch int32) bool { return r.Follower && r.Epoch == epoch
 type replication struct {
 	role    atomic.Pointer[Role] // stored under Log.mu
 	watcher atomic.Pointer[func(Change)]
-	damaged atomic.Bool
-	dirty   func() // Options.Dirty, without a notification
+	damaged atomic.Bool               // in a way that no segment lists
+	listed  atomic.Bool               // some segment has listed damage since Open
+	last    atomic.Pointer[lastEpoch] // until CheckLastEpoch has judged it
+	dirty   func()                    // Options.Dirty, without a notification
 
 	// gate keeps readers out of the segments during a truncation. It is taken before Log.mu.
 	gate sync.RWMutex

@@ -136,6 +136,7 @@ func (r *recovery) open(i int) (cut bool, err error) {
 	}
 	sc := segment.Scan{
 		From: r.from, Mark: r.guarded(), Epoch: epoch, Holes: r.holes(), Last: last, Batch: r.replay,
+		StrictEpochs: r.o.Replicated,
 	}
 	if !last {
 		sc.Next = r.bases[i+1]

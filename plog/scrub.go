@@ -8,30 +8,37 @@ import (
 	"sekali/segment"
 )
 
-// VerifyAnew has full segments, and what was there before this start, verified before they are served, again if they
-// were. Open calls it. What was scanned just now, and what this process writes, counts as verified until its segment is
-// full and the next call comes: the page cache holds the bytes that were checked. Any goroutine.
+// VerifyAnew has all that the log holds now verified before it is served, again if it was. What this process writes
+// afterwards counts as verified until the next call. Any goroutine.
 func (l *Log) VerifyAnew() {
 	defer l.rep.enterRead().leaveRead()
 	for _, s := range l.view.Load().segs {
-		s.Doubt(l.known())
+		l.doubt(s)
 	}
 }
 
-func (l *Log) known() segment.Known {
-	return segment.Known{Holes: l.holes.Load(), Epoch: l.EpochAt}
+// doubt has all of a segment verified anew; mu is free, and truncations are kept away.
+func (l *Log) doubt(s *segment.Segment) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.DoubtAll(l.known())
 }
 
-// distrust has a full segment verified anew in which a reader met damage that the first look did not show, and reports
-// whether the reader should try again: then it is told how far the damage goes.
+func (l *Log) known() segment.Known {
+	return segment.Known{Holes: l.holes.Load(), Epoch: l.EpochAt, Keep: l.rep != nil}
+}
+
+// distrust has a segment verified anew in which a reader met damage that the first look did not show, and reports
+// whether the reader should try again: then it is told how far the damage goes. Only a replica, which can be healed,
+// goes on after such damage in its active segment.
 func (l *Log) distrust(err error) bool {
 	c, ok := errors.AsType[*segment.CorruptError](err)
 	if !ok {
 		return false
 	}
 	for _, s := range l.view.Load().segs {
-		if s.Sealed() && path.Base(c.Path) == segment.Name(s.ID().Base, segment.LogSuffix) {
-			s.Doubt(l.known())
+		if (s.Sealed() || l.rep != nil) && path.Base(c.Path) == segment.Name(s.ID().Base, segment.LogSuffix) {
+			l.doubt(s)
 			return true
 		}
 	}
@@ -58,6 +65,11 @@ func nextVerified(s *segment.Segment, r *segment.Reader) (batch.View, error) {
 // the bytes of each piece and may wait; false ends the call. It runs beside everything else; a segment that goes
 // meanwhile is passed over. An error kept it from reading: what is left is done by the next call.
 func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
+	if l.rep != nil {
+		l.chore.Lock()
+		l.checkNames(l.view.Load().segs)
+		l.chore.Unlock()
+	}
 	for _, s := range l.view.Load().segs {
 		gate := l.rep.enterRead()
 		s.Retry()

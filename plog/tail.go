@@ -2,7 +2,6 @@ package plog
 
 import (
 	"errors"
-	"path"
 
 	"sekali/batch"
 	"sekali/segment"
@@ -81,10 +80,13 @@ func (l *Log) damagedAt(offset int64, cause error) error {
 		return l.Err()
 	}
 	defer s.Unpin()
+	l.doubt(s)
 	pos, err := s.Find(offset)
+	if e, ok := errors.AsType[*segment.DamageError](err); ok { // reported by the segment
+		return &segment.CorruptError{Path: e.Path, Pos: e.Pos, Err: e}
+	}
 	if err == nil {
-		name := segment.Name(s.ID().Base, segment.LogSuffix)
-		err = &segment.CorruptError{Path: path.Join(l.o.Dir, name), Pos: pos, Err: cause}
+		err = &segment.CorruptError{Path: l.pathOf(s), Pos: pos, Err: cause}
 	}
 	l.fault("read", err)
 	return err

@@ -143,6 +143,9 @@ func (l *Log) replaySegment(m *pidmap.Map, s *segment.Segment, from int64) error
 	w := l.walk(s, s.Size())
 	defer w.close()
 	for pos < w.end {
+		if _, err := s.Verify(pos, pos+1); err != nil {
+			return err
+		}
 		v, next, err := w.header(pos)
 		if err != nil {
 			return err

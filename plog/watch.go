@@ -26,8 +26,10 @@ func (l *Log) Watch(fn func(Change)) {
 	}
 }
 
-// Damaged reports whether stored batches of a replicated log were found damaged since Open: the copy must be replaced.
-func (l *Log) Damaged() bool { return l.rep != nil && (l.rep.damaged.Load() || Corrupt(l.Err())) }
+// Damaged reports whether stored batches of a replicated log were found damaged and are not restored yet.
+func (l *Log) Damaged() bool {
+	return l.rep != nil && (l.rep.damaged.Load() || Corrupt(l.Err()) || l.rep.listed.Load() && len(l.Damage()) > 0)
+}
 
 func (r *replication) notify(c Change) {
 	if fn := r.watcher.Load(); fn != nil {
@@ -51,7 +53,12 @@ type watchDamage struct {
 
 // Fault implements Events.
 func (e watchDamage) Fault(op string, err error) {
-	if op != "index" && (damaged(err) || Corrupt(err)) && !e.rep.damaged.Swap(true) {
+	switch {
+	case op == "index":
+	case damaged(err):
+		e.rep.listed.Store(true)
+		e.rep.notify(Damaged)
+	case Corrupt(err) && !e.rep.damaged.Swap(true):
 		e.rep.notify(Damaged)
 	}
 	e.Events.Fault(op, err)

@@ -12,6 +12,7 @@ import (
 type Known struct {
 	Holes int64                    // up to this base offset compaction may have left holes; 0: nowhere
 	Epoch func(offset int64) int32 // the leader epoch at an offset, -1: not known. From any goroutine; nil: never known
+	Keep  bool                     // damage that was found stays listed when the segment is doubted again
 }
 
 // doubts tells which bytes of a segment nobody has verified since it was opened: those below end, but for the regions
@@ -83,9 +84,46 @@ func (s *Segment) Doubt(known Known) {
 	if s.sealed.Load() {
 		old = border{s.size.Load(), s.next.Load()}
 	}
-	if old.pos > 0 {
-		s.doubts.Store(newDoubts(old.pos, old.next, known))
+	s.doubt(old, known)
+}
+
+// DoubtAll is Doubt for every published byte, also of a segment that takes appends. Owner.
+func (s *Segment) DoubtAll(known Known) { s.doubt(border{s.size.Load(), s.next.Load()}, known) }
+
+func (s *Segment) doubt(below border, known Known) {
+	if below.pos == 0 {
+		return
 	}
+	d := newDoubts(below.pos, below.next, known)
+	if found := s.Damage(); known.Keep && len(found) > 0 {
+		d.bad.Store(&found)
+	}
+	s.doubts.Store(d)
+}
+
+// Damage lists what was found damaged, in order. The caller does not change the list. Any goroutine.
+func (s *Segment) Damage() []*DamageError {
+	if d := s.doubts.Load(); d != nil {
+		return d.all()
+	}
+	return nil
+}
+
+// Reverify reads a damaged stretch again after its bytes were restored. What is still wrong stays in Damage, and is not
+// reported a second time. Only while pinned.
+func (s *Segment) Reverify(e *DamageError) error {
+	d := s.doubts.Load()
+	if d == nil {
+		return nil
+	}
+	n := d.without(func(o *DamageError) bool { return o == e })
+	for region := e.Pos / regionLen; region*regionLen < min(e.To, n.end); region++ {
+		if _, err := s.inspect(n, region, false); err != nil {
+			return err
+		}
+	}
+	s.doubts.CompareAndSwap(d, n)
+	return nil
 }
 
 // Retry lets what the disk could not read be read again: it may have come back. What is damaged stays refused. One
@@ -95,12 +133,17 @@ func (s *Segment) Retry() {
 	if d == nil || !slices.ContainsFunc(d.all(), (*DamageError).unreadable) {
 		return
 	}
+	s.doubts.CompareAndSwap(d, d.without((*DamageError).unreadable))
+}
+
+// without returns a copy in which some damage is forgotten and its regions are not verified.
+func (d *doubts) without(forget func(*DamageError) bool) *doubts {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n := newDoubts(d.end, d.next, d.known) // readers that hold d keep its list
 	var again []*DamageError
 	for _, e := range d.all() {
-		if e.unreadable() {
+		if forget(e) {
 			again = append(again, e)
 		} else {
 			n.add(e)
@@ -112,7 +155,7 @@ func (s *Segment) Retry() {
 			n.settle(region)
 		}
 	}
-	s.doubts.CompareAndSwap(d, n)
+	return n
 }
 
 // Unverified returns about how many bytes nobody has verified since the segment was opened, and how many are damaged.

@@ -19,6 +19,9 @@ type Scan struct {
 	Mark int64
 	// Epoch is the lowest leader epoch that may follow.
 	Epoch int32
+	// StrictEpochs makes a falling leader epoch corruption above Mark too. The batch before it may be the wrong one, and
+	// a cut would make that the last epoch of the log.
+	StrictEpochs bool
 	// Holes is an offset below which compaction may have removed batches, now or under an earlier policy: up to it a base
 	// offset above the expected one is accepted. What is not flushed yet was never compacted: there a hole is a write
 	// that a power cut took. 0: there are none.
@@ -79,7 +82,7 @@ func (s *Segment) recover(f vfs.File, sc Scan) (c Cut, err error) {
 	switch {
 	case reason == nil && sc.Last && r.Next < sc.Mark:
 		return c, s.corrupt(r.Pos, ErrEnds)
-	case reason != nil && r.Next < sc.Mark:
+	case reason != nil && r.Next < sc.Mark, sc.StrictEpochs && errors.Is(reason, ErrEpoch):
 		return c, s.corrupt(r.Pos, reason)
 	case reason != nil:
 		if c, err = s.cutAt(f, r.Pos, size, reason); err != nil {

@@ -20,7 +20,7 @@ func (s *Segment) Verify(from, to int64) (end int64, err error) {
 	}
 	for region := from / regionLen; region*regionLen < min(to, d.end); region++ {
 		if !d.verified(region) {
-			if err := s.verify(d, region); err != nil {
+			if err := s.verify(d, region, false); err != nil {
 				return from, err
 			}
 		}
@@ -36,7 +36,8 @@ func (s *Segment) Verify(from, to int64) (end int64, err error) {
 }
 
 // VerifyNext verifies one more piece of what Verify would have to read, the first there is, and returns about how many
-// bytes it read; 0: nothing is left. Damage is no error, it is told to Options.Fault. Only while pinned.
+// bytes it read; 0: nothing is left. Damage is no error, it is told to Options.Fault. It reads from the disk, but for
+// pages that are dirty or mapped. Only while pinned.
 func (s *Segment) VerifyNext() (n int64, err error) {
 	d := s.doubts.Load()
 	if d == nil || d.left.Load() == 0 {
@@ -44,21 +45,36 @@ func (s *Segment) VerifyNext() (n int64, err error) {
 	}
 	for region := int64(0); region*regionLen < d.end; region++ {
 		if !d.verified(region) {
-			return min(regionLen, d.end-region*regionLen), s.verify(d, region)
+			return min(regionLen, d.end-region*regionLen), s.verify(d, region, true)
 		}
 	}
 	return 0, nil
 }
 
 // verify reads one region and notes what is damaged in it. What Options.Fault may be told of happens without a lock.
-func (s *Segment) verify(d *doubts, region int64) error {
+func (s *Segment) verify(d *doubts, region int64, uncached bool) error {
+	found, err := s.inspect(d, region, uncached)
+	if d.left.Load() == 0 && d.bad.Load() == nil {
+		s.doubts.CompareAndSwap(d, nil)
+	}
+	if found != nil {
+		s.fault("checksum", found)
+	}
+	return err
+}
+
+// inspect is verify without a report: it returns the first damage that was not known.
+func (s *Segment) inspect(d *doubts, region int64, uncached bool) (*DamageError, error) {
 	x, err := s.finder()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	h, err := s.open(false)
+	h, err := s.openBelow(d.end, false)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	if from := region * regionLen; uncached && from < s.synced.Load() {
+		_ = h.f.Uncache(from, 2*regionLen) // twice the region holds the largest folio; what stays is verified as it is
 	}
 	buf := s.buffer(min(scanLen, max(int(d.end), batch.HeaderLen)))
 	v := verifier{d: d, x: x, path: s.pathNow(), base: s.id.Base, r: readerWith(buf, h.f, s.id.Base, d.end)}
@@ -67,13 +83,7 @@ func (s *Segment) verify(d *doubts, region int64) error {
 	if s.o.Pool != nil {
 		s.o.Pool.Put(buf)
 	}
-	if d.left.Load() == 0 && d.bad.Load() == nil {
-		s.doubts.CompareAndSwap(d, nil)
-	}
-	if found != nil {
-		s.fault("checksum", found)
-	}
-	return v.failed
+	return found, v.failed
 }
 
 func (s *Segment) buffer(n int) []byte {
@@ -274,4 +284,23 @@ func damage(err error) *DamageError {
 	}
 	e, _ := errors.AsType[*DamageError](err)
 	return e
+}
+
+// Sound reports whether the batches that begin in [from, to) pass their checks now, as far as they are not known to be
+// damaged. from is a border. It notes nothing. Only while pinned.
+func (s *Segment) Sound(from, to int64) bool {
+	to, err := s.Verify(from, to)
+	if err != nil {
+		return true
+	}
+	buf := s.buffer(int(min(scanLen, max(to-from, windowLen))))
+	r := readerWith(buf, s, s.id.Base, s.size.Load())
+	r.Pos, r.Holes, r.Epoch = from, math.MaxInt64, math.MinInt32
+	for err == nil && r.Pos < to {
+		_, err = r.Skip()
+	}
+	if s.o.Pool != nil {
+		s.o.Pool.Put(buf)
+	}
+	return err == nil
 }

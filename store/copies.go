@@ -49,6 +49,9 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 		s.mu.Unlock()
 		l, report, err = s.openWith(p, c, clean)
 	}
+	if err == nil {
+		err = p.reaches(l)
+	}
 	p.shortened = report.Cut.Batches > 0
 	if err == nil || vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
 		errors.Is(err, syscall.ENOMEM) {
@@ -222,6 +225,8 @@ func (s *Store) setMarks(parts []*part, m Marks) {
 		p.cleaned.Store(m.FirstDirty)
 		p.durable.Store(m.End)
 		p.seen = m.End
+		p.flushed.Store(0)
+		p.owners.Add(1)
 	}
 }
 

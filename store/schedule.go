@@ -287,16 +287,7 @@ func (s *Store) reopen(p *part) error {
 		if err == nil {
 			return nil
 		}
-		s.show(p, nil, err)
-		s.sync.keepOut(p)
-		p.log.Store(nil)
-		if err := l.Close(); err != nil {
-			s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: p.dir, Text: "closing an offline partition", Err: err})
-		}
-		if s.cl != nil {
-			p.noteRole(l)
-			raise(&p.durable, l.Offsets().High)
-		}
+		s.closeOffline(p, l, err)
 	}
 	l, _, err := s.openLog(p, false)
 	if err == nil {
@@ -320,6 +311,21 @@ func (s *Store) reopen(p *part) error {
 	s.show(p, l, nil)
 	s.c.notice(Notice{Kind: NoticeReopened, TP: p.tp, Path: p.dir})
 	return nil
+}
+
+// closeOffline takes a log that is down out of the catalog and closes it; under part.chore.
+func (s *Store) closeOffline(p *part, l *plog.Log, fault error) {
+	s.show(p, nil, fault)
+	s.sync.keepOut(p)
+	p.log.Store(nil)
+	if err := l.Close(); err != nil {
+		s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: p.dir, Text: "closing an offline partition", Err: err})
+	}
+	if s.cl != nil {
+		p.noteRole(l)
+		raise(&p.durable, l.Offsets().High)
+		p.flushed.Store(l.Durable())
+	}
 }
 
 // show puts a log, or the reason for its absence, into the catalog.

@@ -13,14 +13,14 @@ const (
 )
 
 const (
-	scrubLook  = time.Minute      // between two looks for something to verify
+	scrubLook  = time.Minute      // between two looks for something to verify, at most
 	scrubAgain = 10 * time.Minute // how long a log is left alone that could not be read
 )
 
 // ScrubConfig bounds the scrub, which verifies the checksums of what no reader came to.
 type ScrubConfig struct {
 	Rate  int64         // bytes a second read; 0: 16 MiB
-	Every time.Duration // after which full segments are verified anew, by readers too; 0: 7 days
+	Every time.Duration // after which segments are verified anew, by readers too; 0: 7 days
 }
 
 // WithDefaults returns c with the usual values where nothing is said.
@@ -36,7 +36,7 @@ func (c ScrubConfig) WithDefaults() ScrubConfig {
 
 // scrubLoop scrubs until the store closes.
 func (s *Store) scrubLoop() {
-	for s.idle(scrubLook) {
+	for s.idle(min(scrubLook, s.c.Scrub.Every)) {
 		s.Scrub()
 	}
 }

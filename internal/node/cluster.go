@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
@@ -89,8 +90,9 @@ type member struct {
 
 	agent    *cluster.Agent
 	replicas *replica.Manager
+	healer   *heal.Service
 	txns     *txnroute.Router
-	joined   atomic.Bool      // these three are set
+	joined   atomic.Bool      // these are set
 	images   *imaging.Service // set before the links start
 	tunnels  *tunnel.Hub      // likewise
 
@@ -184,10 +186,13 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail,
 	})
+	m.healer = heal.New(heal.Config{
+		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
+	})
 	m.replicas = replica.New(replica.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
 		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
-		MoveRate: m.MoveRate,
+		MoveRate: m.MoveRate, Heal: m.healer,
 	})
 	m.txns = txnroute.New(txnroute.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
@@ -212,6 +217,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.tunnels = tunnel.New(m.Net, m.tunneled)
 	m.txns.Start(n.engine)
 	m.replicas.Start()
+	m.healer.Start(m.replicas.Changed)
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
 	n.tickers.Go(n.markLevel)
 	n.tendDeletions(c)
@@ -235,6 +241,8 @@ func (n *Node) receive(from int32, msg peer.Message) {
 			m.txns.Receive(from, msg)
 		case msg.HasTunnel():
 			m.tunnels.Receive(from, msg)
+		case msg.HasRange():
+			m.healer.Receive(from, msg)
 		case msg.HasBackup():
 			m.images.Receive(from, msg)
 		default:
@@ -291,6 +299,7 @@ func (n *Node) leave(ctx context.Context) {
 		m.tunnels.Close()
 	}
 	m.replicas.Close()
+	m.healer.Close()
 	m.txns.Close()
 	m.agent.Close()
 	n.recordStop()
@@ -323,6 +332,14 @@ func (n *Node) Replicas() *replica.Manager {
 		return nil
 	}
 	return n.member.replicas
+}
+
+// Healer restores the damaged ranges of the hosted logs; nil on a single node.
+func (n *Node) Healer() *heal.Service {
+	if n.member == nil || !n.member.joined.Load() {
+		return nil
+	}
+	return n.member.healer
 }
 
 // Quorum is the health of the metadata store; zero without Cluster.Quorum.

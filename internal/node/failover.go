@@ -29,6 +29,7 @@ func (n *Node) broke(node int32, gone bool) {
 	}
 	m.agent.Broke(node, gone)
 	m.replicas.Broke(node, gone)
+	m.healer.Broke(node, gone)
 	m.txns.Broke(node)
 	m.images.Broke(node)
 	m.tunnels.Broke(node)
@@ -39,6 +40,7 @@ func (m *member) up(node int32) {
 	delete(m.breaks.down, node)
 	m.breaks.mu.Unlock()
 	m.replicas.Up(node)
+	m.healer.Up(node)
 	m.txns.Up(node)
 	m.tunnels.Up(node)
 	m.changed.send()

@@ -72,10 +72,12 @@ var table = map[string]row{
 	}},
 	"internal/rejection": {project: []string{"pidmap", "plog"}},
 
-	"internal/wal": {project: []string{"batch", "internal/vfs"}},
+	"internal/wal":   {project: []string{"batch", "internal/vfs"}},
+	"internal/patch": {project: []string{"plog", "segment", "index", "batch", "internal/vfs"}},
 	"store": {
 		project: []string{
 			"internal/space",
+			"internal/patch",
 			"internal/retention", "internal/idmap", "internal/wal",
 			"internal/kraft",
 			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
@@ -142,8 +144,13 @@ var table = map[string]row{
 	},
 	"internal/cluster/status": {project: []string{"internal/cluster"}},
 
+	"internal/cluster/heal": {project: []string{
+		"internal/cluster", "internal/cluster/peer", "internal/cluster/status", "internal/patch",
+		"store", "plog", "segment", "batch", "internal/clock",
+	}},
 	"internal/cluster/replica": {
 		project: []string{
+			"internal/cluster/heal", "segment",
 			"internal/cluster", "internal/cluster/peer", "store", "plog", "meta", "batch", "internal/clock", "internal/vfs",
 		},
 		third: []string{"github.com/cespare/xxhash"},
@@ -169,7 +176,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/space", "internal/connlimit",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
-			"internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
+			"internal/cluster/heal", "internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},

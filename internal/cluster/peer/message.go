@@ -71,7 +71,9 @@ type Replication struct {
 
 	Tunnels []Tunnel
 
-	Positions []Position
+	Positions      []Position
+	RangeRequests  []RangeRequest
+	RangeResponses []RangeResponse
 
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
@@ -110,6 +112,8 @@ func (r *Replication) fields(c *codec) {
 	list(c, 19, &r.BackupResponses)
 	list(c, 20, &r.Tunnels)
 	list(c, 21, &r.Positions)
+	list(c, 25, &r.RangeRequests)
+	list(c, 26, &r.RangeResponses)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.

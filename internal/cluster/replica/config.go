@@ -29,6 +29,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/peer"
 	"sekali/plog"
 	"sekali/store"
@@ -57,6 +58,7 @@ type Config struct {
 	Clock clock.Clock
 	Log   *slog.Logger         // nil: none
 	View  func() *cluster.View // the latest view that Store has applied
+	Heal  *heal.Service        // nil: a damaged copy is always replaced
 
 	Timers   Timers
 	SeedRate int64 // bytes a second that the node sends as images to replace copies; 0: 64 MiB

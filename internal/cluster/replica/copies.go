@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/heal"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/store"
@@ -30,6 +31,7 @@ type copyState struct {
 	outrun   bool
 	corrupt  bool // an image of it met damage
 	crowding bool // the disk has no room for an image beside it
+	sampled  bool // an image has arrived whole since, and was thrown away: its leader has every record
 	released bool // the node has given the copy up (T2), and acknowledged nothing since
 	retry    backoff
 }
@@ -72,7 +74,15 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 	if p.key.Leader == self {
 		c.outrun = false
 	}
-	f := p.diagnose(err)
+	if p.log != nil && err == nil && m.cfg.Heal.Enabled() {
+		if p.log.CheckLastEpoch(p.key.LeaderEpoch); p.log.Err() != nil {
+			return false // the log reports that it is down
+		}
+	}
+	f, verdict := p.diagnose(err), heal.Replace
+	if (f == damaged || f == unreadable) && !c.corrupt {
+		verdict = m.cfg.Heal.Verdict(p.place)
+	}
 	if f == outrun && p.key.Adds(self) && !p.key.InISR(self) && p.log.Offsets().End == 0 {
 		c.released = true // it has nothing to give up, and another epoch would fail the leader's waiters
 	}
@@ -86,11 +96,14 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 	}
 	switch {
 	case f == whole:
+		c.crowding, c.sampled = false, false
 		return true
 	case c.released:
 		m.replace(p, f)
 		return false
-	case f == damaged && !spared(p.key, self):
+	case verdict == heal.Healing:
+		return true
+	case verdict == heal.Stuck, f == damaged && !spared(p.key, self):
 		if p.key.Leader == self || !slices.Contains(p.key.Damaged, self) {
 			m.resignFrom(p, cluster.Damaged, "its log is damaged")
 		}
@@ -148,15 +161,16 @@ func (m *Manager) resume(p *partition, err error) {
 }
 
 // replace replaces a copy that was given up. Where nothing is left of it, an empty log takes its place and follows,
-// which costs one flush for any number of partitions. Any other stays until an image has arrived whole.
+// which costs one flush for any number of partitions. Any other stays until an image has arrived whole, for
+// it may have the last good version of a batch; without room for both, the image is fetched once just to see that.
 func (m *Manager) replace(p *partition, f fault) {
 	switch {
 	case !m.mayRetry(p, &p.copy.retry):
-	case f == missing || p.copy.crowding:
-		p.busy, p.copy.crowding = true, false
+	case f == missing || p.copy.sampled:
+		p.busy, p.copy.crowding, p.copy.sampled = true, false, false
 		m.copies.discards = append(m.copies.discards, p)
 	default:
-		p.fetch = newFetch()
+		p.fetch = newFetch(p.copy.crowding)
 		m.count.seeding.Add(1)
 	}
 }
@@ -192,10 +206,13 @@ func (m *Manager) replaceCopies() {
 // seeded takes the outcome of a fetch.
 func (m *Manager) seeded(p *partition, err error) {
 	m.copies.fetching--
+	sample := p.fetch.sample
 	m.endFetch(p)
 	switch {
 	case p.dropped:
 		return
+	case err == nil && sample:
+		p.copy.sampled = true
 	case err == nil:
 		m.count.seeds.Add(1)
 		m.log.Info("replica was seeded", "partition", p.place.String())

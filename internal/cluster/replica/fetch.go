@@ -34,6 +34,8 @@ var (
 // fetch is the receiving end of seeding. An image holds committed batches only, so its transfer outlasts changes of
 // leader. If the link breaks, the next session keeps the segments that have arrived whole.
 type fetch struct {
+	sample bool // the image is not stored
+
 	// The manager's goroutine owns these.
 	from, epoch     int32
 	session         int64 // 0: none
@@ -64,7 +66,9 @@ type request struct {
 	peer.SeedRequest
 }
 
-func newFetch() *fetch { return &fetch{arrived: newSignal(), idleSince: never} }
+func newFetch(sample bool) *fetch {
+	return &fetch{sample: sample, arrived: newSignal(), idleSince: never}
+}
 
 // expects reports whether an entry belongs to the present session. f may be nil.
 func (f *fetch) expects(from int32, session int64) bool {
@@ -121,7 +125,7 @@ func (m *Manager) stepFetch(p *partition) {
 			f.running, f.idleSince = true, never
 			m.copies.fetching++
 			m.running.Go(func() {
-				err := m.cfg.Store.Seed(p.place, (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).fill)
+				err := (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).run(p.place)
 				m.call(func() { m.seeded(p, err) })
 			})
 		}
@@ -203,6 +207,17 @@ func (r *receiver) next() parcel {
 	r.buffer.release()
 	r.buffer = p.buffer
 	return p
+}
+
+func (r *receiver) run(place store.TP) error {
+	if !r.fetch.sample {
+		return r.m.cfg.Store.Seed(place, r.fill)
+	}
+	_, err := r.fill(func(_ string, size int64, content io.Reader) error {
+		_, err := io.CopyN(io.Discard, content, size)
+		return err
+	})
+	return err
 }
 
 // fill receives sessions until one has brought a whole image.

@@ -10,6 +10,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
 	"sekali/plog"
+	"sekali/segment"
 )
 
 const (
@@ -67,7 +68,7 @@ func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
 }
 
 func (m *Manager) imageSent(k *link, p *partition, log *plog.Log, s *image, err error) {
-	if plog.Corrupt(err) && p.log == log {
+	if plog.Corrupt(err) && p.log == log && !errors.As(err, new(*segment.DamageError)) { // which the log knows of
 		p.copy.corrupt = true
 		m.assign(p.tp)
 	}

@@ -254,7 +254,7 @@ func (w *world) start(id int32) *node {
 }
 
 func (n *node) listen(net peer.Net) {
-	net.Listen(peer.Handler{
+	net.Listen(n.withHealer(peer.Handler{
 		Up: func(id int32) { n.inbound.pass(func() { n.m.Up(id) }) },
 		Broke: func(id int32, gone bool) {
 			n.Broke(id, gone)
@@ -267,7 +267,7 @@ func (n *node) listen(net peer.Net) {
 				n.Heartbeat(from, m.(*peer.Heartbeat))
 			}
 		},
-	})
+	}))
 }
 
 func (n *node) housekeep(lock io.Closer, shared *plog.Shared) {
@@ -284,6 +284,9 @@ func (n *node) housekeep(lock io.Closer, shared *plog.Shared) {
 		close(stop)
 		ticks.Wait()
 		n.m.Close()
+		if h := n.m.cfg.Heal; h != nil {
+			h.Close()
+		}
 		n.Close()
 		_ = n.store.Close(context.Background())
 		_ = lock.Close()

@@ -1,0 +1,270 @@
+// Package heal restores the damaged ranges of this node's replicas from any other replica that has them, whether that
+// one leads, is in sync, or does not even open. A log that serves goes on serving meanwhile; one that does not open is
+// patched and then opened. What no replica has is listed in the partition's key until an operator accepts the loss.
+//
+// Package patch decides which batches may fill a gap (R19). Package replica asks for a Verdict before it gives a copy
+// up, and replaces those that cannot be healed.
+package heal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
+	"sekali/internal/patch"
+	"sekali/plog"
+	"sekali/store"
+)
+
+const (
+	workersMax = 4 // copies that are healed at a time, and requests that are served
+
+	lookEvery          = 100 * time.Millisecond // whether another attempt could end differently
+	retryMin, retryMax = time.Second, time.Minute
+	linkPatience       = 2 * time.Second // for the other replicas to be reached, before the copy counts as Stuck
+	sweepEvery         = 2 * time.Second
+	requestTimeout     = 5 * time.Second
+
+	historyMax = 32 // findings about ranges that were healed or given up
+)
+
+// Verdict is how the healing of a damaged copy stands.
+type Verdict int
+
+// The verdicts. Healing goes on under each of them.
+const (
+	Healing Verdict = iota // the copy keeps its role
+	Stuck                  // no replica that responds has the range, so a new copy would be no better
+	Replace                // batches from other replicas do not make it whole
+)
+
+// Config is what a Service needs.
+type Config struct {
+	ID    int32
+	Store *store.Store
+	Agent *cluster.Agent
+	Net   peer.Net
+	Clock clock.Clock
+	Log   *slog.Logger
+	View  func() *cluster.View
+}
+
+// Service heals the copies of one node, and serves ranges to the others. Any goroutine may call its methods.
+type Service struct {
+	cfg              Config
+	ctx              context.Context
+	cancel           context.CancelFunc
+	running          sync.WaitGroup
+	started          chan struct{}
+	changed          func([]store.TP)
+	healing, serving chan struct{} // hold a token for each worker
+
+	found, healed, givenUp, sent, received atomic.Int64
+
+	mu       sync.Mutex
+	jobs     map[peer.TP]*job
+	mended   map[peer.TP]bool // copies that were damaged in this process and are whole again
+	history  []status.Finding
+	up       map[int32]bool
+	links    int // how often one has come up
+	sessions int64
+	calls    map[int64]call
+}
+
+// New makes a Service, which heals nothing before Start.
+func New(c Config) *Service {
+	s := &Service{
+		cfg: c, started: make(chan struct{}), sessions: c.Clock.Wall() << 20,
+		healing: make(chan struct{}, workersMax), serving: make(chan struct{}, workersMax),
+		jobs: map[peer.TP]*job{}, mended: map[peer.TP]bool{}, up: map[int32]bool{}, calls: map[int64]call{},
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Start begins the work. changed, which must not block, is called when a copy is whole or has another Verdict.
+func (s *Service) Start(changed func([]store.TP)) {
+	s.changed = changed
+	close(s.started)
+	s.running.Go(func() {
+		for s.sleep(sweepEvery) {
+			s.sweep()
+		}
+	})
+}
+
+// Close waits for the goroutines of the service.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+func (s *Service) sleep(d time.Duration) bool { return clock.SleepUnless(s.cfg.Clock, d, s.ctx.Done()) }
+
+// work runs fn as one of a bounded set of workers, unless the service closes first.
+func (s *Service) work(workers chan struct{}, fn func()) {
+	select {
+	case workers <- struct{}{}:
+		fn()
+		<-workers
+	case <-s.ctx.Done():
+	}
+}
+
+// bounded returns a context that ends after requestTimeout.
+func (s *Service) bounded() (context.Context, func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	timer := s.cfg.Clock.AfterFunc(requestTimeout, cancel)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// Enabled reports whether every node of the cluster serves ranges. s may be nil.
+func (s *Service) Enabled() bool { return s != nil && s.cfg.View().Level() >= cluster.LevelVerified }
+
+// Verdict has a copy healed that is damaged or does not open, and says how that stands, at once. s may be nil.
+func (s *Service) Verdict(place store.TP) Verdict {
+	if s == nil {
+		return Replace
+	}
+	tp := peer.TP{Topic: place.ID, Partition: place.Partition}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j := s.jobs[tp]
+	if j == nil {
+		j = &job{Service: s, tp: tp, place: place, text: "the copy is damaged", known: map[int64]int64{}}
+		if c := j.damagedCopy(); !s.Enabled() || c != nil && !healable(c) {
+			j.verdict = Replace
+		}
+		if s.jobs[tp] = j; s.ctx.Err() == nil {
+			s.running.Go(j.run)
+		}
+	}
+	return j.verdict
+}
+
+func placeOf(v *cluster.View, tp peer.TP) store.TP {
+	return store.TP{Topic: v.TopicByID(tp.Topic).Name, ID: tp.Topic, Partition: tp.Partition}
+}
+
+// sweep takes marks and losses out of the keys once this node's copy shows that they are out of date. After a failure
+// the next sweep tries again.
+func (s *Service) sweep() {
+	if !s.Enabled() {
+		return
+	}
+	ctx, done := s.bounded()
+	defer done()
+	v := s.cfg.View()
+	for p := range v.Partitions() {
+		marked := slices.Contains(p.Damaged, s.cfg.ID) && p.InISR(s.cfg.ID)
+		if !marked && len(p.Losses()) == 0 {
+			continue
+		}
+		l, err := s.cfg.Store.Partition(placeOf(v, p.TP))
+		if err != nil || l.Err() != nil {
+			continue
+		}
+		for _, loss := range p.Losses() {
+			if start := l.Offsets().Start; loss.Next <= start || !loss.Accepted && readable(l, max(loss.First, start)) {
+				_ = s.cfg.Agent.UnlistLoss(ctx, p.TP, loss)
+			}
+		}
+		s.mu.Lock()
+		mended := s.mended[p.TP]
+		s.mu.Unlock()
+		if unverified, _ := l.Unverified(); marked && !l.Damaged() && (mended || unverified == 0) {
+			_ = s.cfg.Agent.Healed(ctx, p.TP)
+		}
+	}
+}
+
+// readable verifies the batch at an offset. Damage marks the log.
+func readable(l *plog.Log, offset int64) bool {
+	var f plog.Fetch
+	defer f.Release()
+	return l.Read(plog.ReadIn{From: offset, AtLeast1: true, Later: true, Verify: true}, &f) == nil && f.Size > 0
+}
+
+// healable reports whether the fault of a copy is one of its batches.
+func healable(c *store.Copy) bool {
+	return c.Fault == nil || patch.Concerns(c.Fault) && !errors.Is(c.Fault, store.ErrMissing)
+}
+
+// Stats counts what a node has healed since its start.
+type Stats struct {
+	Damaged                  int64 // copies that are not whole now
+	Found, Healed, GivenUp   int64 // ranges
+	BytesSent, BytesReceived int64 // of batches
+}
+
+// Stats returns the counters.
+func (s *Service) Stats() Stats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Stats{
+		Damaged: int64(len(s.jobs)), Found: s.found.Load(), Healed: s.healed.Load(), GivenUp: s.givenUp.Load(),
+		BytesSent: s.sent.Load(), BytesReceived: s.received.Load(),
+	}
+}
+
+// The kinds of findings.
+const (
+	KindDamaged = "damaged"
+	KindLost    = "lost"
+	KindHealed  = "healed"
+	KindGivenUp = "given_up"
+)
+
+// DecidingHelp is the next step for a loss that cannot be accepted.
+const DecidingHelp = "they may hold the outcome of a transaction, so they cannot be skipped; keep every node's " +
+	"directory and see \"Damaged records\" in docs/cluster-operations.md"
+
+// Findings lists the copies that are damaged, the ranges that no replica has, and the latest that were healed.
+func (s *Service) Findings() (all []status.Finding) {
+	v := s.cfg.View()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p := range v.Partitions() {
+		add := func(kind, text, help string) {
+			all = append(all, status.Finding{Kind: kind, Partition: placeOf(v, p.TP).String(), Text: text, Help: help})
+		}
+		for _, l := range p.Losses() {
+			help := "to see what skipping them would do, run: sekali cluster accept-loss"
+			if l.Deciding {
+				help = DecidingHelp
+			}
+			if !l.Accepted && p.HasReplica(s.cfg.ID) {
+				add(KindLost, "no replica can read "+offsets(l.First, l.Next), help)
+			}
+		}
+		if j := s.jobs[p.TP]; j != nil {
+			add(KindDamaged, j.text, j.help)
+		} else if slices.Contains(p.Damaged, s.cfg.ID) && p.InISR(s.cfg.ID) {
+			add(KindDamaged, "the copy was found damaged and is not verified since", "")
+		}
+	}
+	slices.SortStableFunc(all, func(a, b status.Finding) int { return strings.Compare(a.Partition, b.Partition) })
+	return append(all, s.history...)
+}
+
+func offsets(first, next int64) string {
+	if next-first == 1 {
+		return fmt.Sprint("offset ", first)
+	}
+	return fmt.Sprintf("offsets %d to %d", first, next-1)
+}

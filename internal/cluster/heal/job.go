@@ -1,0 +1,410 @@
+package heal
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/status"
+	"sekali/internal/patch"
+	"sekali/plog"
+	"sekali/segment"
+	"sekali/store"
+)
+
+const (
+	transactionsTopic = "__transaction_state"
+
+	// repeatsMax is how often one range is healed before the disk is taken not to keep it.
+	repeatsMax = 3
+)
+
+// errMoved ends an attempt after which the files have to be surveyed anew.
+var errMoved = errors.New("the gaps have moved")
+
+// job heals one copy, in one attempt after the other.
+type job struct {
+	*Service
+	tp    peer.TP
+	place store.TP
+
+	verdict    Verdict // these three under Service.mu
+	text, help string
+
+	known   map[int64]int64 // the first offsets of the ranges that were reported, by their ends
+	repeats map[int64]int   // how often a range was written, by its first offset
+}
+
+// damagedCopy returns the copy, or nil if there is nothing to heal.
+func (j *job) damagedCopy() *store.Copy {
+	c, err := j.cfg.Store.Copy(j.place)
+	if err != nil || j.cfg.View().Partition(j.tp) == nil || c.Log != nil && !c.Log.Damaged() {
+		return nil
+	}
+	return c
+}
+
+func (j *job) run() {
+	select {
+	case <-j.started:
+	case <-j.ctx.Done():
+	}
+	j.repeats = map[int64]int{}
+	began, pause := j.cfg.Clock.Mono(), retryMin
+	for j.ctx.Err() == nil {
+		before, a := j.situation(), attempt{job: j}
+		if j.work(j.healing, a.run); j.damagedCopy() == nil {
+			j.end(a.progress)
+			return
+		}
+		if a.progress {
+			continue
+		}
+		if a.unheard && a.outcome == Stuck && j.cfg.Clock.Mono()-began < linkPatience {
+			a.outcome = Healing
+		}
+		j.publish(&a)
+		for waited := time.Duration(0); j.sleep(lookEvery) && waited < pause && j.situation() == before; {
+			waited += lookEvery
+		}
+		pause = min(2*pause, retryMax)
+	}
+}
+
+// situation is what the outcome of an attempt depends on, as far as this node can see it change.
+type situation struct {
+	log            *plog.Log
+	key            *cluster.Partition
+	serves         bool
+	damages, links int
+}
+
+func (j *job) situation() (s situation) {
+	if s.log, _ = j.cfg.Store.Partition(j.place); s.log != nil {
+		s.serves, s.damages = s.log.Err() == nil, len(s.log.Damage())
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	s.key, s.links = j.cfg.View().Partition(j.tp), j.links
+	return s
+}
+
+func (j *job) publish(a *attempt) {
+	j.mu.Lock()
+	news := j.verdict != a.outcome
+	if j.verdict = a.outcome; a.what != "" {
+		j.text, j.help = a.what, a.advice
+	}
+	j.mu.Unlock()
+	if news {
+		j.cfg.Log.Warn("replica cannot be healed now", "partition", j.place.String(), "reason", a.what, "help", a.advice)
+		j.changed([]store.TP{j.place})
+	}
+}
+
+// end removes the job. One that has done nothing pauses first: the next may begin at once.
+func (j *job) end(progress bool) {
+	if !progress {
+		j.sleep(lookEvery)
+	}
+	j.mu.Lock()
+	delete(j.jobs, j.tp)
+	j.mended[j.tp] = true
+	j.mu.Unlock()
+	j.changed([]store.TP{j.place})
+}
+
+func (j *job) remember(kind, text string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.history = append(j.history[max(len(j.history)+1-historyMax, 0):],
+		status.Finding{Kind: kind, Partition: j.place.String(), Text: text, Resolved: true})
+}
+
+// attempt goes once over the gaps of a copy.
+type attempt struct {
+	*job
+	key     *cluster.Partition
+	copy    *store.Copy
+	stretch *segment.DamageError // of an open log, in which the present gap lies
+	silent  []int32              // replicas that have not responded
+
+	progress, unheard bool
+	outcome           Verdict
+	what, advice      string
+}
+
+// conclude notes why something stays damaged. One range that no other replica has makes the whole copy Stuck, since no
+// replica could send an image either.
+func (a *attempt) conclude(v Verdict, what, advice string) {
+	if a.outcome != Stuck {
+		a.outcome, a.what, a.advice = v, what, advice
+	}
+}
+
+func (a *attempt) replace(what string) {
+	a.conclude(Replace, what, "it is replaced as soon as another replica is whole")
+}
+
+func (a *attempt) run() {
+	if a.key, a.copy = a.cfg.View().Partition(a.tp), a.damagedCopy(); a.key == nil || a.copy == nil {
+		return
+	}
+	var err error
+	switch c := a.copy; {
+	case !a.Enabled() || !healable(c):
+	case c.Log == nil:
+		err = a.healClosed()
+	case c.Fault != nil:
+		err = c.Close(c.Fault)
+		a.progress = err == nil
+	default:
+		err = a.healOpen()
+	}
+	switch {
+	case errors.Is(err, errMoved), errors.Is(err, store.ErrReplaced), errors.Is(err, plog.ErrNotDamaged):
+	case err != nil:
+		a.replace("the copy cannot be healed: " + err.Error())
+	case a.outcome != Healing:
+	case a.copy.Fault != nil:
+		a.replace("the copy does not open: " + a.copy.Fault.Error())
+	default:
+		a.replace("the copy in " + a.copy.Files.Dir + " is damaged")
+	}
+}
+
+func (a *attempt) healOpen() error {
+	l := a.copy.Log
+	for _, a.stretch = range l.Damage() {
+		gaps, err := a.copy.Files.Within(a.stretch)
+		for i := 0; i < len(gaps) && err == nil; i++ {
+			err = a.fill(gaps[i])
+		}
+		if errors.Is(err, patch.ErrFlush) {
+			l.Fail("heal", err)
+		}
+		if err == nil {
+			err = l.Restore(a.stretch, nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *attempt) healClosed() error {
+	c := a.copy
+	if err := c.Settle(); err != nil {
+		return err
+	}
+	gaps, err := c.Files.Survey(c.Fault)
+	for i := 0; i < len(gaps) && err == nil; i++ {
+		g := gaps[i]
+		if g.Short && a.reliedOn() {
+			a.replace(a.describe(g) + ", where the copy ends")
+			continue
+		}
+		if err = a.fill(g); err == nil && g.Loose() {
+			if err = c.Change(func() error { return c.Files.Trim(g) }); err == nil {
+				a.progress, err = true, errMoved
+			}
+		}
+	}
+	if a.progress {
+		_ = a.cfg.Store.Reopen(a.place) // the next attempt starts from its error
+	}
+	return err
+}
+
+// reliedOn reports whether the copy counts as having every acknowledged record although another one could. A copy that
+// has lost its end is healed only up to its stored high watermark, so it leaves the ISR first (R6).
+func (a *attempt) reliedOn() bool {
+	return a.key.InISR(a.cfg.ID) && slices.ContainsFunc(a.key.ISR, func(id int32) bool {
+		return id != a.cfg.ID && !slices.Contains(a.key.Damaged, id)
+	})
+}
+
+func (a *attempt) describe(g *patch.Gap) string {
+	return offsets(g.First, g.Next) + " cannot be read in " + a.copy.Files.Path(g)
+}
+
+// fill closes a gap as far as that is possible now.
+func (a *attempt) fill(g *patch.Gap) error {
+	if _, reported := a.known[g.Next]; !reported && !g.Closed() {
+		a.known[g.Next] = g.First
+		a.found.Add(1)
+		a.cfg.Log.Warn("replica is damaged; asking the other replicas for the range", "partition", a.place.String(),
+			"first", g.First, "last", g.Next-1, "file", a.copy.Files.Path(g))
+	}
+	for !g.Closed() && a.ctx.Err() == nil {
+		o, err := a.gather(g)
+		if err != nil {
+			return err
+		}
+		loss, listed := a.key.LossAt(g.First)
+		switch {
+		case a.repeats[g.First] >= repeatsMax:
+			a.replace(a.describe(g) + ", also after they were written again")
+			return nil
+		case o.data != nil:
+			err = a.write(g, &o)
+		case loss.Accepted:
+			err = a.giveUp(g, loss)
+		default:
+			return a.judge(g, &o, listed)
+		}
+		if err != nil {
+			return err
+		}
+		a.progress = true
+	}
+	return nil
+}
+
+// offer is what the replicas have for the front of a gap.
+type offer struct {
+	data []byte
+	from int32
+
+	// Without data:
+	heard   int   // how many have responded
+	differs bool  // one has other batches there, or has deleted them
+	resumes int64 // the lowest offset behind the front at which one may have a batch
+}
+
+func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
+	o.resumes = g.Next
+	for _, o.from = range a.sources() {
+		if err = a.consult(g, &o); err != nil || o.data != nil {
+			return o, err
+		}
+	}
+	if !o.differs && (len(a.silent) == 0 || g.Doubt && o.heard > 0) {
+		o.from = a.cfg.ID
+		o.data, err = a.copy.Files.Own(g, a.key.LeaderEpoch)
+	}
+	return o, err
+}
+
+// sources lists the other replicas, those in the ISR first.
+func (a *attempt) sources() (ids []int32) {
+	for _, id := range slices.Concat(a.key.ISR, a.key.Replicas) {
+		if id != a.cfg.ID && !slices.Contains(ids, id) && !slices.Contains(a.silent, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// consult adds to an offer what the node o.from has.
+func (a *attempt) consult(g *patch.Gap, o *offer) error {
+	for first := g.First; ; {
+		p, ok := a.ask(o.from, a.tp, first, g.Next)
+		if !ok {
+			a.silent = append(a.silent, o.from)
+			return nil
+		}
+		data, seen, err := a.copy.Files.Fit(g, p, a.key.Recovering)
+		if o.data = data; err != nil || data != nil {
+			return err
+		}
+		if p.Resumes > g.First {
+			o.resumes = min(o.resumes, p.Resumes)
+		}
+		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
+		o.differs = o.differs || p.Deleted || seen > 0 && (!listed || !batch.View(p.Data).GivenUp())
+		if !g.Sparse() || seen <= first || seen >= g.Next {
+			o.heard++
+			return nil
+		}
+		first = seen
+	}
+}
+
+func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
+	c := a.copy
+	if g.Grows(len(o.data)) {
+		if err := a.cfg.Store.MayGrow(); err != nil {
+			return err
+		}
+	}
+	first, write := g.First, func() error { return c.Files.Write(g, o.data) }
+	if c.Log != nil {
+		err = c.Log.Restore(a.stretch, write)
+	} else {
+		err = c.Change(write)
+	}
+	if err != nil {
+		return err
+	}
+	if a.repeats[first]++; g.Closed() {
+		first = a.known[g.Next]
+		delete(a.known, g.Next)
+		a.healed.Add(1)
+		a.remember(KindHealed,
+			fmt.Sprintf("%s in %s: restored from node %d", offsets(first, g.Next), c.Files.Path(g), o.from))
+		a.cfg.Log.Info("damaged range was healed", "partition", a.place.String(), "first", first, "last", g.Next-1,
+			"from", o.from)
+	}
+	return nil
+}
+
+// giveUp skips an accepted loss. That moves batches in the file, so an open log is closed for it.
+func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
+	c, first := a.copy, g.First
+	if c.Log != nil {
+		if err := c.Close(a.stretch); err != nil {
+			return err
+		}
+		a.progress = true
+		return errMoved
+	}
+	if err := c.Change(func() error { return c.Files.GiveUp(g, loss.Next, loss.Epoch) }); err != nil {
+		return err
+	}
+	a.repeats[first]++
+	a.known[g.Next] = g.First
+	a.givenUp.Add(1)
+	a.remember(KindGivenUp, offsets(first, g.First)+": given up by an operator")
+	a.cfg.Log.Warn("lost range was given up", "partition", a.place.String(), "first", first, "last", g.First-1)
+	return nil
+}
+
+// judge decides what becomes of a gap for which no replica has offered a batch.
+func (a *attempt) judge(g *patch.Gap, o *offer, listed bool) error {
+	committed := g.First < a.copy.Files.High
+	switch {
+	case g.Doubt && committed && o.differs:
+		a.conclude(Stuck, "another replica has a different batch at "+offsets(g.First, g.Next), "keep this node's directory")
+	case o.differs, !committed && o.heard > 0, a.key.Recovering && !a.key.InISR(a.cfg.ID):
+		a.replace(a.describe(g))
+	case len(a.silent) > 0:
+		a.unheard = true
+		a.conclude(Stuck, a.describe(g), fmt.Sprintf("waiting for the nodes %v, which may have them", a.silent))
+	default:
+		a.conclude(Stuck, a.describe(g)+", nor on any other replica", "")
+		if !listed && o.resumes == g.Next { // otherwise the replica with the shorter gap lists it
+			return a.list(g)
+		}
+	}
+	return nil
+}
+
+func (a *attempt) list(g *patch.Gap) error {
+	epoch, marker, err := a.copy.Files.Assess(g, a.key.LeaderEpoch)
+	if err != nil {
+		return err
+	}
+	a.cfg.Log.Error("no replica can read these offsets; see sekali cluster status", "partition", a.place.String(),
+		"first", g.First, "last", g.Next-1)
+	ctx, done := a.bounded()
+	defer done()
+	return a.cfg.Agent.ListLoss(ctx, a.tp, cluster.Loss{
+		First: g.First, Next: g.Next, Epoch: epoch, Deciding: marker || a.place.Topic == transactionsTopic,
+	})
+}

@@ -1,0 +1,278 @@
+package patch
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"syscall"
+
+	"sekali/batch"
+	"sekali/index"
+	"sekali/internal/vfs"
+	"sekali/segment"
+)
+
+const (
+	sectorLen = 4096    // what a disk gives back, or does not, as a whole
+	searchLen = 1 << 18 // bytes searched for a header at a time
+
+	// The fields of a header that its checksum does not cover.
+	posLength, posEpoch, posMagic, posCovered = 8, 12, 16, 21
+
+	// chainLen is how many headers must continue one that a search has found: a record may hold batches as its value.
+	chainLen = 16
+	// searchFactor bounds the bytes whose checksum a search computes, in multiples of the size of the file.
+	searchFactor = 4
+)
+
+// lenient is a file that reads as zeros behind its end, and where the disk does not give it back.
+type lenient struct {
+	vfs.File
+	failed error // of a read that says nothing about the bytes
+}
+
+// ReadAt implements io.ReaderAt. It always fills p.
+func (f *lenient) ReadAt(p []byte, at int64) (int, error) {
+	n, err := f.File.ReadAt(p, at)
+	clear(p[n:])
+	switch room := int(sectorLen - at%sectorLen); {
+	case err == nil || errors.Is(err, io.EOF):
+	case !errors.Is(err, syscall.EIO):
+		f.failed = err
+	case len(p) > room:
+		for done := 0; done < len(p); done, room = done+room, sectorLen {
+			_, _ = f.ReadAt(p[done:min(done+room, len(p))], at+int64(done))
+		}
+	}
+	return len(p), nil
+}
+
+func (f *lenient) bytes(pos, n int64) batch.View {
+	b := make([]byte, n)
+	_, _ = f.ReadAt(b, pos)
+	return b
+}
+
+// lengthOf is the size of a batch by its length field, of any value.
+func lengthOf(h batch.View) int64 {
+	return posEpoch + int64(int32(binary.BigEndian.Uint32(h[posLength:])))
+}
+
+// scanner reads the batches of one file and goes around those that are damaged.
+type scanner struct {
+	c          *Files
+	f          *lenient
+	r          *segment.Reader
+	base, size int64
+	end        int64 // the offset that the file has to reach
+	last       bool  // it may hold more, which is not committed
+	holes      int64
+	doubted    int64 // the batch that holds this offset counts as damaged
+	filled     bool  // a range was given up here, so bytes may be left that stand for no offset
+	budget     int64
+}
+
+// scan opens the first size bytes of a file, or all with -1.
+func (c *Files) scan(base, end, size int64) (*scanner, error) {
+	f, err := c.FS.OpenFile(c.path(base, segment.LogSuffix), os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	whole := size < 0
+	if whole {
+		if size, err = f.Size(); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
+	}
+	s := &scanner{c: c, f: &lenient{File: f}, base: base, size: size, end: end, holes: c.holes().Below, doubted: -1,
+		budget: searchFactor * size}
+	s.r = segment.NewReader(s.f, base, size)
+	s.r.Holes, s.r.Epoch, s.r.Ahead = s.holes, -1, whole
+	return s, nil
+}
+
+func (c *Files) scanAt(bases []int64, i int) (*scanner, error) {
+	if i+1 < len(bases) {
+		return c.scan(bases[i], bases[i+1], -1)
+	}
+	s, err := c.scan(bases[i], c.High, -1)
+	if err == nil {
+		s.last = true
+	}
+	return s, err
+}
+
+func (s *scanner) close() error { return errors.Join(s.f.failed, s.f.Close()) }
+
+// seek moves to an indexed batch below an offset, if the index names one correctly.
+func (s *scanner) seek(offset int64) {
+	b, err := vfs.ReadFile(s.c.FS, s.c.path(s.base, segment.IndexSuffix))
+	for i := len(b)/index.OffsetEntryLen - 1; i >= 0 && err == nil; i-- {
+		if last, pos := index.OffsetAt(b, i, s.base); last < offset {
+			if h := s.soundAt(pos); h != nil && h.LastOffset() == last {
+				s.r.Pos, s.r.Next = pos, h.BaseOffset()
+				return
+			}
+		}
+	}
+}
+
+// soundAt returns the header at a position if a batch with a right checksum lies there.
+func (s *scanner) soundAt(pos int64) batch.View {
+	if pos < 0 || pos >= s.size {
+		return nil
+	}
+	r := segment.NewReader(s.f, s.base, s.size)
+	r.Pos, r.Holes, r.Epoch = pos, math.MaxInt64, -1
+	h, _ := r.Skip()
+	return h
+}
+
+func (s *scanner) gaps() (all []*Gap, err error) {
+	for {
+		g, err := s.walk(func(int64, batch.View) bool { return true })
+		if g == nil {
+			return all, err
+		}
+		all = append(all, g)
+	}
+}
+
+// walk gives sound batches to fn until it returns false or the file ends. If a gap comes first, walk moves behind it
+// and returns it. Base offset and leader epoch lie outside the checksum, and one that is too high shows only at the
+// next batch, so a gap may begin with the batch that fn got last.
+func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
+	var previous Gap
+	var rose, skipped bool // of the previous batch
+	for r := s.r; s.f.failed == nil && r.Pos >= 0; {
+		g := Gap{First: r.Next, base: s.base, pos: r.Pos, before: r.Epoch, after: -1, sparse: r.Next < s.holes}
+		v, err := r.Read()
+		if err == nil {
+			want := s.c.epochAt(v.BaseOffset())
+			if g.Doubt = v.LastOffset() == s.doubted; g.Doubt || want >= 0 && want != v.LeaderEpoch() {
+				g.Next, g.to, g.epochs, r.Epoch = r.Next, r.Pos, true, g.before
+				return &g, nil
+			}
+			previous, rose, skipped = g, v.LeaderEpoch() > g.before, v.BaseOffset() > g.First
+			if s.filled = s.filled || v.GivenUp(); !fn(g.pos, v) {
+				break
+			}
+			continue
+		}
+		failed, falls := g.pos, errors.Is(err, segment.ErrEpoch)
+		if falls && rose && s.c.EpochAt == nil || skipped && errors.Is(err, segment.ErrBase) {
+			g = previous
+		}
+		g.epochs = falls
+		eof := errors.Is(err, io.EOF)
+		if g.First >= s.end && (eof || s.last && !falls) || eof && s.c.Adopted && !s.last && s.end <= s.holes {
+			break
+		}
+		s.measure(&g, failed, eof)
+		return &g, s.f.failed
+	}
+	return nil, s.f.failed
+}
+
+// measure finds the end of a gap in which reading has failed at a position, and moves there.
+func (s *scanner) measure(g *Gap, failed int64, eof bool) {
+	var h batch.View
+	if !eof {
+		if g.to, h = s.hop(g, failed); h == nil {
+			g.to, h = s.search(g, failed+1)
+		}
+	}
+	if h != nil {
+		g.Next, g.after = h.BaseOffset(), h.LeaderEpoch()
+		s.r.Pos, s.r.Next, s.r.Epoch = g.to, g.Next, g.before
+		return
+	}
+	g.Next, g.to, g.tail, g.last = s.end, s.size, true, s.last
+	if g.epochs && s.last {
+		g.Next = max(g.Next, s.f.bytes(failed, batch.HeaderLen).LastOffset()+1)
+	}
+	g.Short = s.last && !s.framed(g, func(int64) {})
+	if g.pos == s.size && g.First > s.base {
+		g.base, g.pos, g.to, g.fresh = g.First, 0, 0, true
+	}
+	s.r.Pos = -1
+}
+
+// framed reports whether the length fields in a gap lead to its end, and gives each size to fn.
+func (s *scanner) framed(g *Gap, fn func(size int64)) bool {
+	pos, next := g.pos, g.First
+	for pos < g.to && (!g.tail || next < g.Next) {
+		h := s.f.bytes(pos, batch.HeaderLen)
+		n := lengthOf(h)
+		if n < batch.HeaderLen {
+			return false
+		}
+		fn(n)
+		pos, next = pos+n, h.LastOffset()+1
+	}
+	return pos <= g.to && next >= g.Next
+}
+
+// follows reports whether a batch with this header may be the first behind a gap.
+func (s *scanner) follows(g *Gap, h batch.View) bool {
+	base := h.BaseOffset()
+	return h.Magic() == 2 && (base > g.First || base == g.First && s.filled) && (s.last || base < s.end) &&
+		h.LeaderEpoch() >= g.before
+}
+
+// hop goes by the length fields from a damaged batch to the next sound one.
+func (s *scanner) hop(g *Gap, pos int64) (int64, batch.View) {
+	for {
+		n := lengthOf(s.f.bytes(pos, batch.HeaderLen))
+		if pos += n; n < batch.HeaderLen || pos >= s.size {
+			return 0, nil
+		}
+		if h := s.soundAt(pos); h != nil && s.follows(g, h) {
+			return pos, h
+		}
+	}
+}
+
+// search tries every position for the next sound batch.
+func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
+	for ; from < s.size && s.f.failed == nil; from += searchLen {
+		b := s.f.bytes(from, min(searchLen, s.size-from)+batch.HeaderLen)
+		for i := 0; i+batch.HeaderLen < len(b) && s.budget > 0; i++ {
+			pos, h := from+int64(i), b[i:i+batch.HeaderLen]
+			if !s.follows(g, h) || h.BaseOffset() > s.end || !s.continued(pos, h) {
+				continue
+			}
+			if s.budget -= lengthOf(h); s.soundAt(pos) != nil {
+				return pos, h
+			}
+		}
+	}
+	return 0, nil
+}
+
+// continued reports whether the headers behind h continue it, for chainLen batches or up to the end.
+func (s *scanner) continued(pos int64, h batch.View) bool {
+	for range chainLen {
+		n, next := lengthOf(h), h.LastOffset()+1
+		if pos += n; n < batch.HeaderLen || pos > s.size {
+			return false
+		}
+		if pos == s.size || next >= s.end {
+			return true
+		}
+		h = s.f.bytes(pos, batch.HeaderLen)
+		if h.BaseOffset() < next || h.BaseOffset() > max(next, s.holes) {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Files) epochAt(offset int64) int32 {
+	if c.EpochAt == nil {
+		return -1
+	}
+	return c.EpochAt(offset)
+}

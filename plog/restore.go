@@ -1,0 +1,47 @@
+package plog
+
+import (
+	"errors"
+	"slices"
+
+	"sekali/segment"
+)
+
+// EpochFile is the name of the leader epoch checkpoint. Open rebuilds it from the batches if it is missing.
+const EpochFile = epochFile
+
+// ErrNotDamaged means that a stretch is not in Log.Damage: it was restored, cut or deleted meanwhile.
+var ErrNotDamaged = errors.New("plog: the damaged stretch is gone")
+
+// Damage lists the stretches that were found damaged, in order. It does no I/O.
+func (l *Log) Damage() (all []*segment.DamageError) {
+	for _, s := range l.view.Load().segs {
+		all = append(all, s.Damage()...)
+	}
+	return all
+}
+
+// Restore runs write, which may put the original bytes of a damaged stretch back into its file, while nothing cuts,
+// replaces or removes that file. Appends and reads go on; no reader is given a byte of the stretch. Without write the
+// stretch is verified again, and what is whole by now is served. Errors: ErrNotDamaged, those of write and of Log.Err.
+func (l *Log) Restore(e *segment.DamageError, write func() error) error {
+	l.chore.Lock()
+	defer l.chore.Unlock()
+	if err := l.Err(); err != nil {
+		return err
+	}
+	segs := l.view.Load().segs
+	i := slices.IndexFunc(segs, func(s *segment.Segment) bool { return slices.Contains(s.Damage(), e) })
+	switch {
+	case i < 0:
+		return ErrNotDamaged
+	case write != nil:
+		return write()
+	}
+	pinned(segs[i])
+	defer segs[i].Unpin()
+	return segs[i].Reverify(e)
+}
+
+// Fail takes the log offline for a fault in its files that the caller has met.
+func (l *Log) Fail(op string, err error) { _ = l.fail(op, err) }

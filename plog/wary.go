@@ -1,0 +1,155 @@
+package plog
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"sync/atomic"
+	"time"
+
+	"sekali/segment"
+)
+
+const (
+	nameEvery = 2 * time.Second // between two looks at the name of the active segment
+
+	// A client that meets a bad batch fetches it again. Several consumers of one log ask for the same offsets too, so
+	// only the third read in a row is verified, and one in againEvery.
+	againReads = 3
+	againEvery = time.Second
+)
+
+// ErrEpochInDoubt is the cause of a CorruptError whose End lies in the last batch of a replica. The batch passes its
+// checksum, which does not cover the leader epoch, and only another replica can tell whether that epoch is right.
+var ErrEpochInDoubt = errors.New("plog: the leader epoch of the last batch is in doubt")
+
+var errVanished = errors.New("the file was removed while the log was open")
+
+// wariness is the state of the checks that find faults in files which the log has no other reason to look at.
+type wariness struct {
+	asked [8]struct{ from, times atomic.Int64 } // the latest reads, by a hash of their offsets
+	again atomic.Int64                          // monotonic: no repeated read is verified before
+
+	// The holder of Log.chore owns the rest.
+	named  time.Duration // monotonic: when the active segment was last seen to have its name
+	newest struct {      // the latest result of newestTime
+		of       *segment.Segment
+		size, ms int64
+	}
+}
+
+func (l *Log) pathOf(s *segment.Segment) string {
+	return path.Join(l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix))
+}
+
+// askedAgain counts a read, and reports whether it is to be verified as one that a client repeats.
+func (l *Log) askedAgain(from int64) bool {
+	if from >= l.lim.high.Load() {
+		return false
+	}
+	slot := &l.wary.asked[uint64(from)*0x9e3779b97f4a7c15>>61]
+	if slot.from.Swap(from) != from {
+		slot.times.Store(0)
+	}
+	if slot.times.Add(1) < againReads {
+		return false
+	}
+	now, due := l.o.Clock.Mono(), l.wary.again.Load()
+	return int64(now) >= due && l.wary.again.CompareAndSwap(due, int64(now+againEvery))
+}
+
+// checkActiveName is checkNames for the segment that takes the appends, if it is due; chore is held.
+func (l *Log) checkActiveName() {
+	if now, segs := l.o.Clock.Mono(), l.view.Load().segs; now-l.wary.named >= nameEvery {
+		l.wary.named = now
+		l.checkNames(segs[len(segs)-1:])
+	}
+}
+
+// checkNames takes the log offline if the file of a segment is gone: an open descriptor goes on taking writes and
+// flushes that no start would find. chore is held.
+func (l *Log) checkNames(segs []*segment.Segment) {
+	for _, s := range segs {
+		if _, err := l.o.FS.Stat(l.pathOf(s)); errors.Is(err, fs.ErrNotExist) && l.down.Load() == nil {
+			_ = l.fail("scrub", &segment.CorruptError{Path: l.pathOf(s), Err: errVanished})
+		}
+	}
+}
+
+// newestTime is the largest timestamp of a segment by its batches, or -1 if they cannot be read. All followers adopt
+// what a leader's retention decides, and a time index that has lost its end names too early a time. chore is held.
+func (l *Log) newestTime(s *segment.Segment) int64 {
+	known, size := &l.wary.newest, s.Size()
+	if known.of == s && known.size == size {
+		return known.ms
+	}
+	pinned(s)
+	defer s.Unpin()
+	ms, holder := s.MaxTime()
+	pos, err := s.Find(holder)
+	w := l.walk(s, size)
+	defer w.close()
+	for err == nil && pos < size {
+		h, next, bad := w.header(pos)
+		if _, err = s.Verify(pos, pos+1); bad != nil {
+			return -1
+		}
+		if pos = next; h.Count() > 0 {
+			ms = max(ms, h.MaxTime())
+		}
+	}
+	if err != nil {
+		return -1
+	}
+	known.of, known.size, known.ms = s, size, ms
+	return ms
+}
+
+// lastEpoch is the leader epoch that Open found in the last batch, where the epoch checkpoint does not confirm it.
+type lastEpoch struct {
+	epochStart
+	end          int64
+	filed        int32 // what the checkpoint says; -1: nothing
+	contradicted bool  // the checkpoint had to know it
+}
+
+func (l *Log) noteLastEpoch(r *recovery) {
+	end, list := l.end.Load(), *l.epochs.Load()
+	if l.rep == nil || len(list) == 0 || end == l.lim.start.Load() {
+		return
+	}
+	last := &lastEpoch{epochStart: list[len(list)-1], end: end, filed: noEpoch}
+	if filed := cutEpochs(r.filed, 0, end); len(filed) > 0 {
+		last.filed = filed[len(filed)-1].epoch
+		last.contradicted = end <= r.o.Recovery || last.filed > last.epoch
+	}
+	if last.filed != last.epoch {
+		l.rep.last.Store(last)
+	}
+}
+
+// CheckLastEpoch takes a replica offline with ErrEpochInDoubt if the last epoch that Open found rests on one batch, and
+// either the epoch checkpoint contradicts it or it lies above the partition's latest. Only the first call looks.
+func (l *Log) CheckLastEpoch(latest int32) {
+	if l.rep == nil {
+		return
+	}
+	last := l.rep.last.Swap(nil)
+	if last == nil || last.end != l.end.Load() || !last.contradicted && last.epoch <= latest {
+		return
+	}
+	defer l.rep.enterRead().leaveRead()
+	_, _, s := l.pin(last.end - 1)
+	if s == nil {
+		return
+	}
+	defer s.Unpin()
+	pos, err := s.Find(last.end - 1)
+	first, _ := s.Find(last.start)
+	if err != nil || last.filed > last.epoch || first == pos && last.start >= s.ID().Base {
+		_ = l.fail("leader epoch", &CorruptError{
+			Dir: l.o.Dir, End: last.end - 1, Mark: l.lim.high.Load(), Path: l.pathOf(s), Pos: pos, Err: ErrEpochInDoubt,
+			HelpCommand: "sekali cluster status",
+		})
+	}
+}

@@ -1,0 +1,97 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+
+	"sekali/internal/patch"
+	"sekali/plog"
+)
+
+// ErrReplaced means that a copy was opened, replaced or removed since its Copy was taken.
+var ErrReplaced = errors.New("store: the copy has changed")
+
+// Copy is this node's replica of a partition at one moment, for reading and restoring batches in its files.
+type Copy struct {
+	Files patch.Files
+	Log   *plog.Log // nil: it is closed
+	Fault error     // why it does not serve
+
+	p          *part
+	generation int64
+}
+
+// Copy returns the replica of a partition, whether it serves or not. It does no I/O.
+func (s *Store) Copy(tp TP) (*Copy, error) {
+	p, err := s.copyOf(tp)
+	if err != nil {
+		return nil, err
+	}
+	c := &Copy{p: p, generation: p.generation(), Log: p.log.Load(), Fault: s.faultOf(p), Files: patch.Files{
+		FS: s.c.FS, Dir: p.dir, Start: max(p.start.Load(), 0), High: max(p.durable.Load(), p.start.Load()),
+		Compacted: p.cleaned.Load() > 0, Adopted: s.gaps,
+	}}
+	if c.Log != nil {
+		c.Files.High, c.Files.EpochAt = c.Log.Offsets().High, c.Log.EpochAt
+	} else if !errors.Is(c.Fault, ErrLost) {
+		return nil, ErrPending
+	}
+	return c, nil
+}
+
+// generation changes whenever the files of a copy get another owner.
+func (p *part) generation() int64 { return p.owners.Load() + p.evictions.Load() }
+
+// Current reports whether the files are still those that c describes.
+func (c *Copy) Current() bool { return c.p.generation() == c.generation && c.p.log.Load() == c.Log }
+
+// Change runs fn while nothing opens, replaces or removes the copy. Errors: ErrReplaced, ErrClosed, and those of fn.
+func (c *Copy) Change(fn func() error) error {
+	p, s := c.p, c.p.s
+	if !s.lockDisk() {
+		return ErrClosed
+	}
+	defer s.unlockDisk()
+	p.chore.Lock()
+	defer p.chore.Unlock()
+	if p.gone || p.away.Load() || !c.Current() {
+		return ErrReplaced
+	}
+	return fn()
+}
+
+// Close closes the log for a fault in its files, which then hold all that the write-ahead log has for them. The copy is
+// lost until Store.Reopen opens it.
+func (c *Copy) Close(cause error) error {
+	return c.Change(func() error {
+		p, s := c.p, c.p.s
+		c.Log.Fail("heal", cause)
+		if err := s.checkCopy(p); errors.Is(err, ErrMissing) {
+			cause = err
+		}
+		s.closeOffline(p, c.Log, fmt.Errorf("%w: %w", ErrLost, cause))
+		return nil
+	})
+}
+
+// Settle writes what the write-ahead log holds for a closed copy into its files. It comes before any look at them.
+func (c *Copy) Settle() error {
+	return c.Change(func() error {
+		w := &c.p.s.wal
+		w.files.Lock()
+		defer w.files.Unlock()
+		return w.restore(c.p)
+	})
+}
+
+// reaches rejects a log that was opened anew and ends before what this process had flushed and may have acknowledged;
+// under member.disk.
+func (p *part) reaches(l *plog.Log) error {
+	p.owners.Add(1)
+	flushed, end := p.flushed.Swap(0), l.Offsets().End
+	if end >= flushed {
+		return nil
+	}
+	p.marked = true
+	return errors.Join(fmt.Errorf("%s ends at offset %d, but was flushed up to %d", p.dir, end, flushed), l.Close())
+}
