@@ -273,6 +273,19 @@ groups:
         annotations:
           summary: "the etcd member of {{ $labels.instance }} knows no leader"
           action: If all nodes say so, nothing fails over and no topic can be changed. A majority of the nodes must run and reach each other.
+      - alert: SekaliDiskDamagedRecords
+        expr: sekali_heal_ranges_found_total > 0 unless sekali_heal_ranges_found_total == sekali_heal_ranges_found_total offset 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damaged records in the last hour"
+          action: They are healed from the other replicas. Check the disk, and replace it if this recurs.
+      - alert: SekaliReplicaStaysDamaged
+        expr: sekali_heal_damaged_replicas > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} are not healed"
+          action: "`sekali cluster status` names the offsets and what they wait for. Keep every node's directory."
       - alert: SekaliEtcdElectsOften
         expr: increase(sekali_etcd_leader_changes_total[30m]) > 5
         labels: {severity: warning}

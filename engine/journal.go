@@ -172,7 +172,8 @@ func (p *partition) replay(from int64, fn func(v batch.View) error) (err error) 
 	var f plog.Fetch
 	defer f.Release()
 	for from < at.High {
-		if err := l.Read(plog.ReadIn{From: from, BytesMax: replayBytes, AtLeast1: true, Copy: true}, &f); err != nil {
+		in := plog.ReadIn{From: from, BytesMax: replayBytes, AtLeast1: true, Copy: true, Verify: p.st.Clustered()}
+		if err := l.Read(in, &f); err != nil {
 			return fmt.Errorf("engine: replay of %s at offset %d: %w", p.tp, from, err)
 		}
 		before := from

@@ -35,6 +35,8 @@ func (l *Log) CheckPrefix(epoch int32, end int64, lastEpoch int32, high int64) (
 		return Prefix{Diverged: true, Epoch: lastEpoch, End: next}, nil
 	case known < lastEpoch || next < end:
 		return Prefix{Diverged: true, Epoch: known, End: next}, nil
+	case end > dense && l.EpochAt(end-1) < lastEpoch:
+		return Prefix{Seed: true}, nil // that epoch began later: the follower's last batch is damaged outside its checksum
 	}
 	return Prefix{}, nil
 }

@@ -50,7 +50,7 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 		l, report, err = s.openWith(p, c, clean)
 	}
 	if err == nil {
-		err = p.reaches(l)
+		p.owners.Add(1)
 	}
 	p.shortened = report.Cut.Batches > 0
 	if err == nil || vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
@@ -225,7 +225,6 @@ func (s *Store) setMarks(parts []*part, m Marks) {
 		p.cleaned.Store(m.FirstDirty)
 		p.durable.Store(m.End)
 		p.seen = m.End
-		p.flushed.Store(0)
 		p.owners.Add(1)
 	}
 }

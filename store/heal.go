@@ -60,11 +60,15 @@ func (c *Copy) Change(fn func() error) error {
 	return fn()
 }
 
-// Close closes the log for a fault in its files, which then hold all that the write-ahead log has for them. The copy is
-// lost until Store.Reopen opens it.
+// Close closes the log for a fault in its files. The copy is lost until Store.Reopen opens it.
 func (c *Copy) Close(cause error) error {
 	return c.Change(func() error {
 		p, s := c.p, c.p.s
+		if c.Log.Err() == nil { // a replay must not undo on one replica what all give up
+			if err := s.wal.void(p, c.Log); err != nil {
+				return err
+			}
+		}
 		c.Log.Fail("heal", cause)
 		if err := s.checkCopy(p); errors.Is(err, ErrMissing) {
 			cause = err
@@ -82,16 +86,4 @@ func (c *Copy) Settle() error {
 		defer w.files.Unlock()
 		return w.restore(c.p)
 	})
-}
-
-// reaches rejects a log that was opened anew and ends before what this process had flushed and may have acknowledged;
-// under member.disk.
-func (p *part) reaches(l *plog.Log) error {
-	p.owners.Add(1)
-	flushed, end := p.flushed.Swap(0), l.Offsets().End
-	if end >= flushed {
-		return nil
-	}
-	p.marked = true
-	return errors.Join(fmt.Errorf("%s ends at offset %d, but was flushed up to %d", p.dir, end, flushed), l.Close())
 }

@@ -324,7 +324,6 @@ func (s *Store) closeOffline(p *part, l *plog.Log, fault error) {
 	if s.cl != nil {
 		p.noteRole(l)
 		raise(&p.durable, l.Offsets().High)
-		p.flushed.Store(l.Durable())
 	}
 }
 

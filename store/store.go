@@ -250,7 +250,6 @@ type part struct {
 	evicted   bool         // its copy is to be removed; under Store.mu
 	evictions atomic.Int64 // how often it was
 	owners    atomic.Int64 // how often its files were opened or replaced
-	flushed   atomic.Int64 // the durable end of a log that was closed while offline, until the next one opens
 
 	fault   error         // why log is nil; under Store.mu
 	told    bool          // NoticeOffline was given; of the ticker

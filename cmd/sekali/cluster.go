@@ -16,6 +16,8 @@ type clusterCmd struct {
 	Remove  clusterRemoveCmd  `cmd:"" help:"Move a node's replicas away and remove it for good."`
 	Detach  clusterDetachCmd  `cmd:"" help:"Make a stopped node of a cluster a single node."`
 	Secret  clusterSecretCmd  `cmd:"" help:"Print a new random secret for the nodes of a cluster."`
+
+	AcceptLoss clusterAcceptLossCmd `cmd:"" name:"accept-loss" help:"Skip damaged records that no replica can read."`
 }
 
 type clusterSecretCmd struct{}

@@ -86,6 +86,7 @@ type conn struct {
 	early    map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
 
 	librdkafka atomic.Bool                   // by its ApiVersions request
+	front      atomic.Bool                   // likewise: it is this program's own client
 	offer      atomic.Int32                  // a telemetry.Offer, likewise
 	quota      atomic.Pointer[quota.Session] // nil until a request meets a quota
 

@@ -212,6 +212,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		AtLeast1:  total == 0,
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
 		SkipEmpty: f.version < emptyBatchVersion,
+		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
 	}
 	if err := p.log.Read(in, &p.read); err != nil {
 		p.code = old(byID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)

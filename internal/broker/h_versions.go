@@ -39,6 +39,7 @@ func (s *Server) handleApiVersions(r *request) kmsg.Response {
 	tellFeatures(req.Version, resp)
 	if fronttag.Marked(&req.UnknownTags) {
 		fronttag.Mark(&resp.UnknownTags)
+		r.conn.front.Store(true)
 	}
 	return resp
 }

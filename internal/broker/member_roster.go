@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// handleChange responds to `sekali cluster remove` and `replace`, whose request is DescribeQuorum with
+// handleChange responds to `sekali cluster remove`, `replace` and `accept-loss`, whose request is DescribeQuorum with
 // status.ChangeTag.
 func (s *Server) handleChange(r *request, body []byte) kmsg.Response {
 	resp := r.msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
@@ -31,6 +31,10 @@ func (s *Server) handleChange(r *request, body []byte) kmsg.Response {
 	}
 	out, err := s.applyChange(change)
 	switch {
+	case err == nil && change.Action == status.SkipLost:
+		if change.AcceptLoss && len(out.Losses) > 0 {
+			s.log.Warn("accepted the loss of records", "ranges", out.Losses, "principal", r.conn.who().Name)
+		}
 	case err == nil && out.Done:
 		s.log.Info("changed the cluster's nodes", "action", change.Action, "node", change.Node,
 			"accept_data_loss", change.AcceptLoss, "principal", r.conn.who().Name)
@@ -57,6 +61,10 @@ func (s *Server) applyChange(c status.Change) (out status.Outcome, err error) {
 		out.Down = slices.DeleteFunc(s.cfg.Cluster.RosterOf(v).IDs(), func(id int32) bool {
 			return id == c.Node || v.Live(id)
 		})
+		return out, err
+	case status.SkipLost:
+		out.Losses, err = s.core.Healer().Losses(c.Partition, c.AcceptLoss)
+		out.Done = err == nil
 		return out, err
 	case status.Keep:
 		err = s.core.Keep(c.Node)

@@ -190,7 +190,7 @@ func (s *Server) watchCluster() {
 			NodeID: s.nodeID, Nodes: s.cfg.Cluster.Members().IDs(), Ready: s.notReady(false) == "", View: s.core.View(),
 			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.links(),
 			EtcdLeader: q.Leader, EtcdLeaderChanges: q.LeaderChanges, EtcdAlarms: len(q.Alarms),
-			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes,
+			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes, Heal: s.core.Healer().Stats(),
 		}
 	}, s.core.Replicas().Lags, s.clk)
 }

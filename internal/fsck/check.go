@@ -104,7 +104,11 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 			return false, fmt.Errorf("repair of %s (%d of %d, those before are done): %w", r.part.name(), i+1, len(plans),
 				err)
 		}
-		fmt.Fprintf(say, "repaired %s\n", r.part.name())
+		done := "repaired"
+		if r.lost != nil {
+			done = "marked"
+		}
+		fmt.Fprintln(say, done, r.part.name())
 	}
 	if rep, err = Check(o); err != nil {
 		return false, err

@@ -101,7 +101,8 @@ func (p *partCheck) spareRecords() {
 	if !marked && (p.fix == nil || !p.fix.changesRecords()) {
 		return
 	}
-	help := "mark the copy as lost, so that the node replaces it from another replica: " + p.k.repairCommand()
+	help := "start the node, which restores damaged batches from the other replicas; to have the whole copy " +
+		"replaced instead, mark it as lost first: " + p.k.repairCommand()
 	if marked {
 		help = "start the node: it replaces the copy from another replica, unless it is the last one in sync"
 		p.damage("", -1, -1, ruleCatalog, "a repair has marked this copy as lost", "")
@@ -151,4 +152,5 @@ func (r *Report) onlyMarked() bool {
 	return n > 0 && n == r.Damage
 }
 
-const startToReplace = "What is damaged is marked as lost. Start the node: it replaces those copies from others."
+const startToReplace = "What is damaged is marked as lost; no record was restored or removed. Start the node: it " +
+	"restores what another replica has, and `sekali cluster status` lists what none has."

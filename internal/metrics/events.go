@@ -94,8 +94,8 @@ func (e *events) damaged(d *segment.DamageError) {
 
 func (e *events) damageHelp(d *segment.DamageError) string {
 	if e.replica {
-		return "leave the files as they are and check the disk: this replica is replaced from another automatically; " +
-			"while no undamaged one is in sync, it is kept and these records cannot be read; see: sekali cluster status"
+		return "leave the files as they are and check the disk: this replica is healed or replaced from another " +
+			"automatically; while no other has these records, it is kept and they cannot be read; see: sekali cluster status"
 	}
 	or := "give up these records alone: sekali check --repair " + path.Dir(path.Dir(d.Path))
 	if e.tp.Topic != engine.TxnTopic && e.tp.Topic != engine.OffsetsTopic {

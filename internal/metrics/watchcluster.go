@@ -5,6 +5,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
 	"sekali/internal/metrics/series"
@@ -18,6 +19,7 @@ type Cluster struct {
 	View     *cluster.View
 	Agent    cluster.Stats
 	Replicas replica.Stats
+	Heal     heal.Stats
 	Links    []peer.LinkStats
 
 	EtcdLeader                          int32 // 0: none
@@ -34,6 +36,7 @@ func (m *Metrics) WatchCluster(read func() Cluster, lags func() []replica.Lag, c
 		s.view(c)
 		s.decisions(c.Agent)
 		s.replication(c.Replicas)
+		s.healing(c.Heal)
 		s.etcd(c)
 		s.links(c.Links)
 	}))

@@ -142,7 +142,10 @@ func TestLostMarkerIsToldFromLostRecords(t *testing.T) {
 		pos         int
 		bits        byte
 		marker, own bool
-	}{{2*size - 2, 3, false, false}, {2*size + 70, 3, true, false}, {2*size + 70, 1, true, true}, {size + 7, 8, false, true}} {
+	}{
+		{2*size - 2, 3, false, false}, {2*size + 70, 3, true, false}, {2*size + 70, 1, true, true},
+		{size + 7, 8, false, true},
+	} {
 		bad := slices.Clone(good)
 		bad[want.pos] ^= want.bits
 		c := copyOf(t, bad, 4)

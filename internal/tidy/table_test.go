@@ -127,7 +127,7 @@ var table = map[string]row{
 	"internal/cluster/etcdmeta": {
 		project: []string{"internal/space", "internal/connlimit", "meta", "internal/vfs", "internal/clock",
 			"internal/cluster/metacheck"},
-		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
+		third: []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/bootstrap": {project: []string{
 		"internal/cluster", "internal/cluster/etcdmeta", "internal/cluster/peer", "store", "meta",
@@ -145,7 +145,7 @@ var table = map[string]row{
 	"internal/cluster/status": {project: []string{"internal/cluster"}},
 
 	"internal/cluster/heal": {project: []string{
-		"internal/cluster", "internal/cluster/peer", "internal/cluster/status", "internal/patch",
+		"internal/cluster", "internal/cluster/peer", "internal/cluster/status", "internal/patch", "internal/space",
 		"store", "plog", "segment", "batch", "internal/clock",
 	}},
 	"internal/cluster/replica": {
@@ -205,7 +205,7 @@ var table = map[string]row{
 			"internal/space",
 			"internal/telemetry", "internal/quota", "internal/metrics/series",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
-			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
+			"internal/cluster", "internal/cluster/heal", "internal/cluster/peer", "internal/cluster/replica",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},

@@ -95,6 +95,9 @@ func (h *history) auditLogs(key *cluster.Partition) {
 
 func (h *history) read(m *machine, l *plog.Log, from int64, isolated bool) extract {
 	x, err := readLog(l, from, isolated)
+	if h.excuses(err) {
+		return extract{high: from}
+	}
 	if err != nil {
 		h.failf("node %d cannot read from %d: %v", m.id, from, err)
 	}
@@ -111,7 +114,7 @@ func (h *history) auditISR(key *cluster.Partition) {
 		if (err != nil || m.blank || m.restored) && slices.Contains(key.Replicas, m.id) || err == nil && l.Durable() >= end {
 			holders++
 		}
-		if !key.InISR(m.id) || m.blank || m.mayLack(key) || end == 0 {
+		if h.excuses(err) || !key.InISR(m.id) || m.blank || m.mayLack(key) || end == 0 {
 			continue
 		}
 		if errors.Is(err, store.ErrLost) && !errors.Is(err, syscall.EIO) { // a failed flush may keep it from opening

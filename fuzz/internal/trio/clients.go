@@ -113,6 +113,8 @@ func (r *reader) fetch(p *process, n *node.Node) {
 	defer w.mu.Unlock()
 	h := w.histories[r.tp]
 	switch {
+	case h.excuses(err):
+		return
 	case err != nil:
 		w.failf("%v: a reader at %d fails on node %d in epoch %d: %v", h.place, r.position, p.id, l.Epoch, err)
 	case settled && got.high < r.latest:
@@ -252,7 +254,7 @@ func readLog(l *plog.Log, from int64, isolated bool) (extract, error) {
 		}
 		x.raw = slices.Concat(f.Parts...)
 		if err == nil && f.More {
-			err = errors.New("the read ends early")
+			err = errEndsEarly
 		}
 		if err == nil {
 			x.records, err = decode(x.raw, from)

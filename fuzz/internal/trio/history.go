@@ -69,6 +69,8 @@ func decode(raw []byte, from int64) (records []record, err error) {
 
 // history is all that anybody has called committed in one partition. world.mu guards it.
 type history struct {
+	harmed bool // planted damage may not be healed yet
+
 	w       *world
 	place   place
 	records []*record // by offset; nil: nobody has seen it

@@ -1,6 +1,7 @@
 package heal
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
 	"sekali/internal/patch"
+	"sekali/internal/space"
 	"sekali/plog"
 	"sekali/segment"
 	"sekali/store"
@@ -167,6 +169,8 @@ func (a *attempt) run() {
 	}
 	switch {
 	case errors.Is(err, errMoved), errors.Is(err, store.ErrReplaced), errors.Is(err, plog.ErrNotDamaged):
+	case space.Shortage(err), errors.Is(err, plog.ErrFull), errors.Is(err, context.Canceled):
+		a.conclude(Stuck, "the copy cannot be healed now: "+err.Error(), "")
 	case err != nil:
 		a.replace("the copy cannot be healed: " + err.Error())
 	case a.outcome != Healing:

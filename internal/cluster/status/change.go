@@ -12,6 +12,9 @@ const (
 	Remove  Action = "remove"
 	Keep    Action = "keep" // ends a removal
 	Replace Action = "replace"
+
+	// SkipLost concerns no node. It lists the ranges that no replica can read, and with AcceptLoss gives them up.
+	SkipLost Action = "skip_lost"
 )
 
 // Change asks for the next step of an action. It needs the right to alter the cluster.
@@ -19,6 +22,15 @@ type Change struct {
 	Action     Action `json:"action"`
 	Node       int32  `json:"node"`
 	AcceptLoss bool   `json:"accept_loss,omitempty"`
+	Partition  string `json:"partition,omitempty"` // of SkipLost, as topic-number; empty: all
+}
+
+// Loss is a range of offsets that no replica can read.
+type Loss struct {
+	Partition string `json:"partition"`
+	First     int64  `json:"first"`
+	Last      int64  `json:"last"`
+	Kept      string `json:"kept,omitempty"` // why it cannot be given up
 }
 
 // Outcome is how far a Change has come. Unless it is done or rejected, the request is to be sent again, to any node.
@@ -28,4 +40,5 @@ type Outcome struct {
 	Down     []int32 `json:"down,omitempty"`   // other nodes, for which those moves may be waiting
 	Rejected string  `json:"rejected,omitempty"`
 	Stalled  string  `json:"stalled,omitempty"` // why this attempt made no progress
+	Losses   []Loss  `json:"losses,omitempty"`
 }

@@ -114,7 +114,8 @@ func ReadRecords(l *plog.Log, q *RecordQuery) *RecordPage {
 // read adds the batches of one read. Below the last stable offset it reads committed, to learn what was aborted.
 func (r *pageReader) read(l *plog.Log) error {
 	defer r.fetch.Release()
-	in := plog.ReadIn{From: r.Next, BytesMax: readBytes, Committed: r.Next < r.Stable, AtLeast1: true, Copy: true}
+	in := plog.ReadIn{From: r.Next, BytesMax: readBytes, Committed: r.Next < r.Stable, AtLeast1: true, Copy: true,
+		Verify: true}
 	if err := l.Read(in, &r.fetch); err != nil {
 		return err
 	}

@@ -1,0 +1,14 @@
+package trio
+
+const healDir = "internal/cluster/heal/"
+
+var damagePlants = []plant{
+	{"R19 gives a range up while a replica is down", "damaged batches", `lacks|has changed from|differ|no record`, []edit{
+		{healDir + "job.go", "case loss.Accepted:", `case ON && len(a.silent) > 0:
+			err = a.giveUp(g, cluster.Loss{Next: g.Next})
+		case loss.Accepted:`},
+	}},
+	{"R19 takes ranges only from whole copies", "damaged batches", `is not healed`, []edit{
+		{healDir + "exchange.go", "if !c.Current() {", "if !c.Current() || ON && (c.Log == nil || c.Log.Damaged()) {"},
+	}},
+}
