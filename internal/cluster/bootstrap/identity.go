@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"fmt"
+	"path"
 
 	"sekali/store"
 )
@@ -27,17 +28,19 @@ func (m *Member) clusterID() string {
 	return ""
 }
 
-// checkData rejects another node's data, which the record does not show once it has been removed.
+// checkData rejects another node's data, which the record does not show once it has been removed. It also holds
+// meta.properties, whose checksum is optional, against sekali.replicas: under another directory id the node gives up
+// every copy, even the last.
 func (m *Member) checkData() error {
-	ids := m.identities()
-	for _, id := range ids {
-		if id.NodeID != m.NodeID {
-			return otherNodeError(m.cfg.Store.Dir, id.NodeID, m.NodeID)
-		}
-		if id.ClusterID != ids[0].ClusterID {
-			return fmt.Errorf("%s and %s in %s belong to different clusters; move aside the file that is out of place",
-				store.PropertiesFile, store.ReplicasFile, m.cfg.Store.Dir)
-		}
+	c := m.cfg.Store
+	id, err := store.ReadIdentity(c.FS, c.Dir)
+	ledger, ledgerErr := store.ReadReplicas(c.FS, c.Dir)
+	if err == nil && ledgerErr == nil && id != ledger.Identity {
+		return fmt.Errorf("%s is damaged or out of place: it has %+v, but %s has %+v; move %[1]s aside and start the node "+
+			"again, which writes it anew", path.Join(c.Dir, store.PropertiesFile), id, store.ReplicasFile, ledger.Identity)
+	}
+	if ids := m.identities(); len(ids) > 0 && ids[0].NodeID != m.NodeID {
+		return otherNodeError(c.Dir, ids[0].NodeID, m.NodeID)
 	}
 	return nil
 }

@@ -33,10 +33,13 @@ func TestForeignDataWithoutARecordReplacesNobody(t *testing.T) {
 		properties    string
 	}{
 		{"belongs to node 2", "ours", 2, ""},
-		{"belongs to node 1", "ours", 3, "version=1\ncluster.id=ours\nnode.id=1\n"},
+		{"belongs to node 1", "ours", 1, "version=1\ncluster.id=ours\nnode.id=1\ndirectory.id=directory\n"},
+		{"meta.properties aside", "ours", 3, "version=1\ncluster.id=ours\nnode.id=1\ndirectory.id=directory\n"},
+		{"meta.properties aside", "ours", 3, "version=1\ncluster.id=ours\nnode.id=3\ndirectory.id=directorx\n"},
+		{"meta.properties aside", "ours", 3, "version=1\ncluster.id=ours\nnode.id=3\n"},
 		{"different clusters; start", "theirs", 3, ""},
-		{"different clusters; start", "theirs", 3, "version=1\ncluster.id=theirs\nnode.id=3\n"},
-		{"different clusters; move aside", "theirs", 3, "version=1\ncluster.id=ours\nnode.id=3\n"},
+		{"different clusters; start", "theirs", 3, "version=1\ncluster.id=theirs\nnode.id=3\ndirectory.id=directory\n"},
+		{"meta.properties aside", "theirs", 3, "version=1\ncluster.id=ours\nnode.id=3\ndirectory.id=directory\n"},
 	} {
 		cfg := all[2]
 		cfg.Store.Dir = t.TempDir()

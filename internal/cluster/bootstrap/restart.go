@@ -14,6 +14,7 @@ import (
 	"sekali/internal/cluster/metacheck"
 	report "sekali/internal/cluster/status"
 	"sekali/internal/vfs"
+	"sekali/store"
 )
 
 // A restarting member holds back for so many election timeouts at most: for voters that do not respond, and for those
@@ -127,9 +128,13 @@ func (m *Member) clearMember(own record) error {
 
 // Findings is what the operator should know about the node's metadata.
 func (m *Member) Findings() (all []report.Finding) {
-	if m.damage != nil {
+	if m.aside != "" {
+		cause := "raft's log or " + store.ClusterFile + " was missing, or a join was interrupted"
+		if m.damage != nil {
+			cause = m.damage.Error()
+		}
 		all = append(all, report.Finding{Kind: "metadata_rebuilt", Resolved: true,
-			Text: fmt.Sprintf("%v; the metadata was copied from the other nodes", m.damage),
+			Text: cause + "; the metadata was copied from the other nodes",
 			Help: "check the disk; the old files are in " + m.aside})
 	}
 	for _, node := range m.Meta().Differing() {
