@@ -44,6 +44,7 @@ type status struct {
 	Etcd map[int32]string `json:"etcd,omitempty"`
 	// Applied is the revision of its etcd member, provided that this knows a leader.
 	Applied *meta.Rev `json:"applied,omitempty"`
+	Leader  int32     `json:"leader,omitempty"`
 	// Position is that of its etcd member, which is Running or about to start.
 	Position *metacheck.Position `json:"position,omitempty"`
 	Running  bool                `json:"running,omitempty"`
@@ -116,7 +117,7 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	}
 	if etcd := m.etcd.Load(); etcd != nil && etcd.Leader() != 0 {
 		_, rev := etcd.Cached()
-		out.Applied = &rev
+		out.Applied, out.Leader = &rev, etcd.Leader()
 	}
 	out.record = *m.record.Load()
 	out.SecretFile = ""

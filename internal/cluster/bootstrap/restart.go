@@ -59,15 +59,17 @@ func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
 		if !clock.SleepUnless(m.clock, 2*pollMin, ctx.Done()) {
 			return ctx.Err()
 		}
-		if s, err = decide(own, m.instance, m.survey(ctx, restartTimeout)); err != nil {
+		if s, err = decide(own, m.instance, m.survey(ctx, 3*restartTimeout)); err != nil {
 			return err
 		}
 	}
 	cfg := m.etcdCfg
 	cfg.Files, cfg.Running = m.files, map[int32]string{}
 	for _, r := range s.from {
-		if r.Applied != nil {
-			cfg.Running[r.node] = etcdAddr(own.roster().Member(r.node).Peer)
+		for _, id := range []int32{r.node, r.Leader} { // a busy leader may have missed the survey
+			if r.Applied != nil && id != m.NodeID && own.roster().Has(id) {
+				cfg.Running[id] = etcdAddr(own.roster().Member(id).Peer)
+			}
 		}
 	}
 	if err := etcdmeta.Consult(ctx, cfg); err != nil {

@@ -155,7 +155,7 @@ func Consult(ctx context.Context, cfg Config) error {
 
 // consultAgain covers the committed entries that a crash had kept from the database. The member still sends nothing.
 func (s *Store) consultAgain() (err error) {
-	if len(s.cfg.Running) == 0 {
+	if len(s.cfg.Running) == 0 || !s.files.Pending {
 		return nil
 	}
 	for s.srv.AppliedIndex() < s.files.Committed.Index {

@@ -184,6 +184,33 @@ func TestOtherHistoryShowsAfterItsRevisionsAreCompacted(t *testing.T) {
 	}
 }
 
+// After a kill the database can be ahead of what the log knows to be committed, or behind it.
+func TestKilledMemberStartsBesideRunningOnes(t *testing.T) {
+	t.Parallel()
+	leader, others := roles(t, startAll(t, configs(t, 3)))
+	s := others[0]
+	for _, pending := range []bool{false, true} {
+		c := s.cfg
+		c.Dir, c.Running = t.TempDir(), map[int32]string{leader.cfg.NodeID: leader.cfg.Listen}
+		var file bytes.Buffer
+		for i := range 3 {
+			if set(t, s, "k", fmt.Sprint(pending, i)); i == 0 || !pending {
+				file.Reset()
+				copied := s.srv.Backend().Snapshot()
+				_, err := copied.WriteTo(&file)
+				must(t, errors.Join(err, copied.Close()))
+			}
+		}
+		snapshot(t, s)
+		must(t, os.CopyFS(c.Dir, os.DirFS(s.cfg.Dir)))
+		must(t, errors.Join(s.Close(), os.WriteFile(datadir.ToBackendFileName(c.Dir), file.Bytes(), 0o600)))
+		if s = start(t, c); s.files.Pending != pending {
+			t.Errorf("pending entries: %v, want %v", s.files.Pending, pending)
+		}
+		expect(t, s, "k", fmt.Sprint(pending, 2))
+	}
+}
+
 func TestShortageIsNoDamage(t *testing.T) {
 	s := &Store{cfg: Config{Dir: "/data/sekali.quorum"}}
 	for errno, want := range map[syscall.Errno]string{

@@ -41,6 +41,8 @@ type Files struct {
 	Claim   Claim
 	Members []*membership.Member
 	Sealed  int64 // see Database
+	// Pending says that the log has entries that it knows to be committed, and that the database lacks.
+	Pending bool
 }
 
 // outdatedFile, in the member's directory, says that its log is known to have lost entries.
@@ -77,7 +79,7 @@ func Inspect(dir string) (*Files, error) {
 	}
 	return &Files{
 		Member: log.member, Cluster: log.cluster, Position: Position{last, log.entries[committed-first.Index]},
-		Claim: d.Claim(), Members: d.Members, Sealed: d.Sealed,
+		Claim: d.Claim(), Members: d.Members, Sealed: d.Sealed, Pending: log.committed > d.Applied,
 	}, nil
 }
 
