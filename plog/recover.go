@@ -90,7 +90,7 @@ type watchRoom struct {
 
 // Fault implements Events.
 func (e watchRoom) Fault(op string, err error) {
-	if vfs.IsNoSpace(err) {
+	if vfs.IsNoSpace(err) && !errors.Is(err, errKeptFree) {
 		e.load.Short.Store(true)
 	}
 	e.Events.Fault(op, err)

@@ -1,6 +1,9 @@
 package plog
 
 import (
+	"fmt"
+	"syscall"
+
 	"sekali/batch"
 	"sekali/internal/space"
 )
@@ -14,15 +17,27 @@ func (l *Log) mayAppend(vs ...batch.View) bool {
 	for _, v := range vs {
 		n += len(v)
 	}
-	return !l.o.Load.Refuses() && l.o.Load.Space.Admit(use, n)
+	return !l.o.Load.Refuses() && l.hasSpace(use, n)
 }
 
 // mayCopy reports whether the disk has space for n bytes of a leader's batches, other than markers alone.
 func (l *Log) mayCopy(n int) bool {
 	if l.o.Needed {
-		return l.o.Load.Space.Admit(space.CopiedJournal, n)
+		return l.hasSpace(space.CopiedJournal, n)
 	}
-	return !l.o.Load.Refuses() && l.o.Load.Space.Admit(space.CopiedRecords, n)
+	return !l.o.Load.Refuses() && l.hasSpace(space.CopiedRecords, n)
+}
+
+// errKeptFree is the fault of an append that Load.Space has stopped. Other writes still find space.
+var errKeptFree = fmt.Errorf("%w, but for what the node keeps free", syscall.ENOSPC)
+
+// hasSpace reports a rejection as the fault that a full disk is; under mu.
+func (l *Log) hasSpace(use space.Use, n int) bool {
+	if l.o.Load.Space.Admit(use, n) {
+		return true
+	}
+	l.todo.any, l.todo.fault, l.todo.err = true, "append", errKeptFree
+	return false
 }
 
 // tight reports whether writes are to take no blocks ahead.

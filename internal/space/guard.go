@@ -79,7 +79,7 @@ type Guard struct {
 	mu      sync.Mutex
 	plan    plan
 	held    int64 // by the spare file
-	restsAt int64 // the free space plus held, as it has been for rested calls of Tend
+	restsAt int64 // the free space plus held, as it was rested calls of Tend ago
 	rested  int
 	stopped [uses]bool
 	graced  [uses]int64

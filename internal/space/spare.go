@@ -18,7 +18,7 @@ const (
 	// startBytes is the free space with which a start needs no spare blocks.
 	startBytes = 64 << 20
 
-	// Spare blocks are freed only when the free space has changed by less than restBytes over restTends calls of Tend.
+	// Spare blocks are freed only when the free space has fallen by less than restBytes over restTends calls of Tend.
 	// A program that is still filling the disk would take them too.
 	restBytes = 64 << 10
 	restTends = 10
@@ -49,11 +49,11 @@ func (g *Guard) Tend() error {
 		return nil
 	}
 	p, all := g.plan, free+g.held
-	if g.rested++; max(all-g.restsAt, g.restsAt-all) >= restBytes {
-		g.rested, g.restsAt = 0, all
-	}
 	least := min(4*p.unit, max(g.held, all/4))
 	want := min(max(all-p.floors[Journal], least), p.spare)
+	if g.rested++; want > g.held-p.unit || g.restsAt-all >= restBytes {
+		g.rested, g.restsAt = 0, all
+	}
 	if want < g.held && g.rested < restTends {
 		return nil
 	}
