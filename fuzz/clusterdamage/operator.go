@@ -94,7 +94,7 @@ func (r *round) tend(ctx context.Context) error {
 func (r *round) follow(ctx context.Context, step string) error {
 	switch step {
 	case repair: // the next start shows whether it has helped
-		out, err := exec.CommandContext(ctx, *binary, "check", "--repair", r.harmed.Dir).CombinedOutput()
+		out, err := exec.CommandContext(ctx, *binary, "check", "--repair", "--yes", r.harmed.Dir).CombinedOutput()
 		if r.note("%s: %v\n%s", step, err, out); trace.Match(out) {
 			return fmt.Errorf("%w: %s: %s", errCrash, step, trace.Find(out))
 		}
