@@ -90,7 +90,8 @@ func (h *hello) match(theirs *hello, addr string) error {
 	case h.purpose == forGuest || theirs.purpose == forGuest || h.from == 0 || theirs.from == 0:
 	case differ(h.cluster, theirs.cluster) && h.purpose != forCall && theirs.purpose != forCall:
 		return fmt.Errorf("%w: the node at %s belongs to another cluster; check the address, and that both nodes "+
-			"were started with their own directories; keep both, since each may hold the only copy of its records", ErrList, addr)
+			"were started with their own directories; keep both, since each may hold the only copy of its records",
+			ErrList, addr)
 	case theirs.list != h.list && h.listMatters(theirs):
 		return fmt.Errorf("%w: the node at %s has %q, this node has %q; give every node the same --cluster, in the "+
 			"same order", ErrList, addr, theirs.list, h.list)
