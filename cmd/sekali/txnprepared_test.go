@@ -67,6 +67,16 @@ func TestPreparedThroughTheTools(t *testing.T) {
 	if _, out, _ := command("", "check", in("data")); !strings.Contains(out, "PREPARED TRANSACTIONS") {
 		t.Errorf("check of a damaged mark: %s", out)
 	}
+	offline(exitOK, "with the token "+token, "check", "--repair", "--yes", in("data"))
+	x = servePrepared(t, in("data"))
+	if got := read[txnResult](x, "txn", "recover", "pay"); got.Token != token {
+		t.Errorf("recover after the repair: %+v", got)
+	}
+	x.must("txn", "complete", "pay", "--token", token, "--commit")
+	if got := x.must("consume", "ledger", "--exit-at-end"); got != "debit\n" {
+		t.Errorf("consumed after the repair: %q", got)
+	}
+	x.d.stop(t)
 
 	x = servePrepared(t, in("restored"))
 	if got := strings.Fields(x.must("txn", "recover", "pay")); len(got) != 2 || got[0] == claim || got[1] != token {

@@ -204,6 +204,7 @@ func (k *checker) check() (*Report, error) {
 		return nil, err
 	}
 	k.transactions(parts)
+	k.keepInDoubt(parts)
 	rep := &Report{fix: k.fix, ring: k.ring, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
 		Partitions: []*Partition{}}
 	for _, p := range parts {

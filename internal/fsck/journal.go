@@ -42,6 +42,7 @@ type journalCheck struct {
 	staged map[int64]map[string]fact // by producer, of open transactions
 
 	ids       map[string]*ledger // __transaction_state
+	last      lastRecords
 	decisions recent[decided]
 	skipped   int // records of a kind that is not known
 
@@ -59,7 +60,7 @@ func (p *partCheck) openJournal() error {
 		return nil
 	}
 	p.journal = &journalCheck{p: p, prefix: prefix, live: map[string]fact{}, staged: map[int64]map[string]fact{},
-		ids: map[string]*ledger{}, met: map[string]bool{}}
+		ids: map[string]*ledger{}, met: map[string]bool{}, last: lastRecords{byID: map[string]lastRecord{}}}
 	p.journal.decisions.most = p.txns.markers.most
 	return p.journal.snapshot()
 }
@@ -77,6 +78,7 @@ func (j *journalCheck) snapshot() error {
 	}
 	asOf, facts, err := j.snapped(n, file)
 	if err != nil {
+		clear(j.last.byID)
 		j.file = name
 		j.tell(0, -1, err.Error())
 		j.file = ""
@@ -102,6 +104,9 @@ func (j *journalCheck) snapped(n int, file []byte) (asOf int64, facts map[string
 		all, derr := coord.DecodeSnapshot(body, n, asOf)
 		for i := range all {
 			err = errors.Join(err, add(all[i].Offset, all[i].Record.Key, all[i].Record.Value))
+			if l, err := coord.DecodeRecord(all[i].Record); err == nil {
+				j.last.add(l, all[i].Offset, 0)
+			}
 		}
 		return asOf, facts, errors.Join(derr, err)
 	}
@@ -242,6 +247,7 @@ func (j *journalCheck) transaction(pos, offset int64, key, value []byte) error {
 	}
 	p := j.p
 	j.placed(pos, offset, l.TxnID, coord.Partition)
+	j.remember(l, offset)
 	if l.Deleted {
 		delete(j.ids, l.TxnID)
 		return nil

@@ -283,7 +283,7 @@ func (p *partCheck) cutTail(pos int64, reason error) {
 	for _, later := range p.segs[p.at+1:] {
 		bytes += later.size
 	}
-	p.tail, p.out.TailBytes = true, bytes
+	p.tail, p.tailAt, p.out.TailBytes = true, spot{seg: p.at, pos: pos}, bytes
 	if p.fix != nil && p.fix.rewritten(s.base) {
 		p.fix.cut(p.at, pos, p.next) // what is written anew ends there
 	}

@@ -69,6 +69,7 @@ type partCheck struct {
 	next    int64 // offset that must come next; -1: none has been read
 	leader  int32 // lowest leader epoch that may follow
 	tail    bool  // the rest is cut by the next start
+	tailAt  spot  // where it begins
 	unnamed bool  // the directory does not bear the topic's id
 	lossy   bool  // some offsets are lost: what their records said is not known
 	newest  int64 // largest time of the batch read last

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"sekali/coord"
-	"sekali/engine"
 	"sekali/store"
 )
 
@@ -24,13 +23,8 @@ func twoPhaseFields(l *coord.Logged) (fields []field) {
 	return fields
 }
 
-// warnOfPrepared says what damage in the transaction log means where transactions are prepared.
-func (k *checker) warnOfPrepared() {
-	if names, err := store.Features(k.fs, k.dir); err == nil && !slices.Contains(names, store.FeaturePrepared) {
-		return
-	}
-	k.note("", ruleTxn, "PREPARED TRANSACTIONS: a damaged record of "+engine.TxnTopic+" may be the only one that marks a "+
-		"transaction as prepared; without it the transaction is aborted, although its database may have committed",
-		"after the repair, compare the last transaction of each program that prepares with its database, and send it again "+
-			"if its records are missing")
+// prepares reports whether the directory may hold prepared transactions.
+func (k *checker) prepares() bool {
+	names, err := store.Features(k.fs, k.dir)
+	return err != nil || slices.Contains(names, store.FeaturePrepared)
 }

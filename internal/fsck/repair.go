@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"sekali/batch"
+	"sekali/coord"
 	"sekali/internal/checkpoint"
 	"sekali/internal/vfs"
 	"sekali/plog"
@@ -59,6 +60,8 @@ type repair struct {
 	told    *epochCheck
 	idFiles []int64
 	badIDs  bool // one of them is wrong
+
+	kept []coord.Logged // appended to __transaction_state, for the transactions that are in doubt
 
 	recovery, mark store.Offsets // of the directory as they were read; nil: unreadable
 	starts         store.Offsets
@@ -167,6 +170,9 @@ func (r *repair) points() (recovery, mark int64) {
 			mark = r.part.Mark
 		}
 	}
+	if len(r.kept) > 0 {
+		mark = r.end() + int64(len(r.kept))
+	}
 	gone := r.goneIndexes()
 	for _, base := range gone {
 		limit = min(limit, base)
@@ -241,6 +247,7 @@ func (r *repair) describe(w io.Writer) {
 		fmt.Fprintf(w, "  remove the index files of %s, to be made anew\n", r.path(segment.Name(base, segment.LogSuffix)))
 	}
 	r.describeIDFiles(w)
+	r.describeKept(w)
 	if r.epochs {
 		fmt.Fprintf(w, "  write %s anew from the batches\n", r.path(epochName))
 	}
@@ -329,6 +336,9 @@ func (r *repair) apply(fs vfs.FS, dir string) error {
 			return err
 		}
 	}
+	if err := r.appendKept(fs); err != nil {
+		return err
+	}
 	if r.epochs {
 		if err := vfs.WriteFileAtomic(fs, r.dir, epochName, encodeEpochs(r.list, r.to)); err != nil {
 			return err
@@ -350,7 +360,7 @@ func encodeEpochs(list []checkpoint.Epoch, end int64) []byte {
 // again, the file has to say so.
 func (r *repair) fileMarks(fs vfs.FS, dir string) error {
 	recovery, mark := r.points()
-	if r.mark == nil && r.cuts() && r.end() > r.to {
+	if r.mark == nil && (r.cuts() && r.end() > r.to || len(r.kept) > 0) {
 		r.mark = store.Offsets{}
 	}
 	for _, f := range []struct {

@@ -106,8 +106,6 @@ func (k *checker) transactions(parts []*partCheck) {
 	if x.coordinator && x.whole {
 		x.owned()
 		x.lostMarkers()
-	} else if x.coordinator {
-		k.warnOfPrepared()
 	}
 	for _, p := range parts {
 		p.out.Damage, p.out.Notes, p.out.Findings = p.finds.damage, p.finds.notes, p.finds.list

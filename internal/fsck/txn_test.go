@@ -37,7 +37,8 @@ func openTeller(t testing.TB, fs vfs.FS) *teller {
 	gc := group.Defaults()
 	gc.SnapshotEvery, gc.RewriteEvery = 1, 1<<40
 	w.e = engine.New(engine.Config{Store: w.Store, Meta: w.Meta, FS: fs, Clock: w.Clock, TxnPartitions: 1,
-		Txns:   coord.Config{TimeoutMaxMs: 900_000, IDExpireMs: 1 << 40, TV: 2, SnapshotEvery: 1, RewriteEvery: 1 << 40},
+		Txns: coord.Config{TimeoutMaxMs: 900_000, IDExpireMs: 1 << 40, TV: 2, SnapshotEvery: 1, RewriteEvery: 1 << 40,
+			TwoPhase: true},
 		Groups: gc, OffsetsPartitions: 1})
 	if err := w.e.Ensure(t.Context()); err != nil {
 		t.Fatal(err)
