@@ -32,7 +32,8 @@ type CorruptError struct {
 
 // Error names the path and the position.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("meta: %s at byte %d: %v; put it back from a copy, or accept the loss: sekali check --repair %s",
+	return fmt.Sprintf("meta: %s at byte %d: %v; copy the directory; then restore the file from a copy that has all its "+
+		"changes, or accept the loss: sekali check --repair %s",
 		e.Path, e.Pos, e.Err, path.Dir(e.Path))
 }
 

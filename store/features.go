@@ -133,7 +133,7 @@ func checkFeatures(fs vfs.FS, dir string) error {
 	}
 	unknown, err := UnknownFeatures(b)
 	if err != nil {
-		return fmt.Errorf("%w: %s is of format %d, but %s is missing or damaged: put it back from a copy, or run: "+
+		return fmt.Errorf("%w: %s is of format %d, but %s is missing or damaged; run: "+
 			"sekali check --repair %s", ErrFormat, dir, FormatFeatures, name, dir)
 	}
 	if len(unknown) > 0 {

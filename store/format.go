@@ -64,7 +64,7 @@ func readMarker(fs vfs.FS, dir string) (int, error) {
 	v, err := DecodeFormat(b)
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("%w: %s is damaged: put it back from a copy, or run: sekali check --repair %s", ErrFormat,
+		return 0, fmt.Errorf("%w: %s is damaged; run: sekali check --repair %s", ErrFormat,
 			path.Join(dir, FormatFile), dir)
 	case v == FormatFeatures:
 		return v, checkFeatures(fs, dir)

@@ -170,8 +170,9 @@ func metaWhole(ctx context.Context, c Config, m meta.MetadataStore) error {
 		return fmt.Errorf("store: metadata: %w", err)
 	}
 	if want := marks[MetaPlace]; int64(rev) < want {
-		return fmt.Errorf("%w: %s ends at revision %d, but those up to %d were acknowledged: put it back from a copy, "+
-			"or accept the loss: sekali check --repair %s", ErrBehind, path.Join(c.Dir, meta.LogName), rev, want, c.Dir)
+		return fmt.Errorf("%w: %s ends at revision %d, but those up to %d were acknowledged: copy the directory; then "+
+			"restore the file from a copy that has them, or accept the loss: sekali check --repair %s", ErrBehind,
+			path.Join(c.Dir, meta.LogName), rev, want, c.Dir)
 	}
 	return nil
 }

@@ -335,8 +335,8 @@ func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
 		err = fmt.Errorf("it is %s", id)
 	}
 	if err != nil {
-		return nil, plog.Report{}, fmt.Errorf("%w: %s does not bear the topic id %s: %w; put the right files back from a "+
-			"copy, or, if these are the topic's, run: sekali check --repair %s", ErrIdentity,
+		return nil, plog.Report{}, fmt.Errorf("%w: %s does not bear the topic id %s: %w; move these files away, keep "+
+			"them and restore from a copy, or, if these are the topic's, run: sekali check --repair %s", ErrIdentity,
 			path.Join(p.dir, TopicIDFile), p.tp.ID, err, s.c.Dir)
 	}
 	s.mu.Lock()

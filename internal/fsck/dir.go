@@ -117,7 +117,7 @@ func (k *checker) format() error {
 	}
 	v, err := store.DecodeFormat(b)
 	if err != nil {
-		k.damage(store.FormatFile, 0, ruleFormat, err.Error(), "put it back from a copy, or rewrite it: "+k.repairCommand())
+		k.damage(store.FormatFile, 0, ruleFormat, err.Error(), "rewrite it: "+k.repairCommand())
 		k.mendFormat()
 	} else if v == store.FormatFeatures {
 		return k.features(k.mendFeatures)
@@ -196,7 +196,7 @@ func (k *checker) metadata(names []string, node int32, cluster string) error {
 	if !found && !k.ours && !slices.Contains(names, meta.SnapshotName) {
 		return nil // Kafka's directory
 	}
-	help := "put it back from a copy, or accept the loss: " + k.repairCommand()
+	help := k.restoreOrRepair()
 	if !found {
 		k.damage(meta.LogName, -1, ruleCatalog, "there is none", help)
 		k.metaLost = true
@@ -254,7 +254,7 @@ func (k *checker) metaEnds() {
 		return
 	}
 	k.damage(meta.LogName, -1, ruleCatalog, fmt.Sprintf("it ends at revision %d, but those up to %d were acknowledged",
-		k.rev, want), "put it back from a copy, or accept the loss: "+k.repairCommand())
+		k.rev, want), k.restoreOrRepair())
 	k.metaLost = true
 }
 
@@ -404,7 +404,7 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 		k.note(name, ruleCatalog, "an unfinished copy from another replica, the next start removes it", "")
 		return nil, nil
 	case moved != "":
-		k.note(name, ruleCatalog, "a partition that was set aside", "remove it when nobody needs it any more")
+		k.note(name, ruleCatalog, "a partition that was set aside", strayAdvice)
 		return nil, nil
 	case gone[tp.Topic]:
 		return nil, nil

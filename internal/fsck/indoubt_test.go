@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -44,6 +45,11 @@ func preparedHome(t *testing.T, killed, followed bool) (Options, twophase.Token)
 	prepared, code := w.twoPhase("pay", twophase.Call{Op: twophase.Prepare, Claim: recovered.Claim})
 	if code != nil {
 		t.Fatal(code, prepared.Reason)
+	}
+	for there := false; !there; time.Sleep(time.Millisecond) { // it is written aside
+		w.Clock.Advance(time.Second)
+		w.e.Tick()
+		there, _ = vfs.Exists(m, path.Join(homeDir, txnSnapshotName))
 	}
 	if followed {
 		w.init("other")
@@ -140,6 +146,18 @@ func TestRepairLeavesAPreparedTransactionInDoubt(t *testing.T) {
 				t.Fatalf("%q, by the recipe %v", id, byRecipe)
 			}
 		})
+	}
+}
+
+func TestRepairTakesTheMarkFromTheSnapshot(t *testing.T) {
+	o, token := preparedHome(t, false, true)
+	snapshot := files(t, o.FS, homeDir)[path.Join(homeDir, txnSnapshotName)]
+	loseRecords(t, o, 4)
+	ok(t, vfs.WriteFileAtomic(o.FS, homeDir, txnSnapshotName, snapshot))
+	repairFully(t, o)
+	change(t, o, txnSnapshotName, removed)
+	if id, byRecipe := commitPrepared(t, o, token); id != "pay" || !byRecipe {
+		t.Fatalf("%q, by the recipe %v", id, byRecipe)
 	}
 }
 

@@ -124,7 +124,7 @@ func (j *journalCheck) tell(pos, offset int64, what string) {
 	}
 	j.stale = true
 	j.p.finds.add(Finding{levelDamage, j.file, pos, offset, "I14", what,
-		"remove it: the next start reads the whole of " + j.p.out.name()})
+		"move it out of the directory and keep it: the next start reads the whole of " + j.p.out.name()})
 }
 
 var sumSeed = maphash.MakeSeed()
@@ -182,7 +182,7 @@ func (j *journalCheck) record(pos, offset, pid int64, key, value []byte) {
 	}
 	if err != nil {
 		j.p.segDamage(pos, offset, ruleFormat, err.Error(), "the coordinator cannot load this partition and refuses what "+
-			"belongs to it; put the file back from a copy")
+			"belongs to it; "+restoreFile)
 		return
 	}
 	sum, written, _ := j.sum(key, value)
@@ -306,7 +306,7 @@ func (j *journalCheck) placed(pos, offset int64, id string, of func(id string, p
 	}
 	if want := of(id, p.peers); want != p.out.Partition {
 		p.segDamage(pos, offset, ruleFormat, fmt.Sprintf("the record is of %q, which belongs to partition %d", clip(id),
-			want), "nobody finds it here; put the file back from a copy")
+			want), "nobody finds it here; "+restoreFile)
 	}
 }
 

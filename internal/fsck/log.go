@@ -126,7 +126,7 @@ func (p *partCheck) holesTo() int64 {
 }
 
 func (p *partCheck) logHelp() string {
-	return "put the file back from a copy that has all its records, or accept the loss: " + p.k.repairCommand()
+	return p.k.restoreOrRepair()
 }
 
 // below tells whether the whole segment lies below the log start, where nobody can ask for it.

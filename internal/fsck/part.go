@@ -193,7 +193,7 @@ func (p *partCheck) checkID() error {
 	case p.id != (store.TopicID{}) && id != p.id:
 		at := int64(bytes.Index(b, []byte(id.String())))
 		p.damage(store.TopicIDFile, at, -1, ruleCatalog, fmt.Sprintf("the files are of topic id %s, the metadata has %s",
-			id, p.id), "put the right files back from a copy; "+help)
+			id, p.id), "move them away and keep them, then restore the right ones from a copy; "+help)
 		p.unnamed = true
 	}
 	return nil
@@ -421,7 +421,7 @@ func (p *partCheck) lastName() string {
 // short is the finding of a log that ends below what was acknowledged. After a clean stop two files and a producer
 // snapshot say where the log was closed; if two of them agree with the log, the third is wrong.
 func (p *partCheck) short() error {
-	help := "put the file back from a copy that has all its records, or accept the loss: " + p.k.repairCommand()
+	help := p.k.restoreOrRepair()
 	end := p.next
 	name, at := p.whoSays()
 	other := p.k.recovery

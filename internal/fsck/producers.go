@@ -267,7 +267,7 @@ func (c *producerCheck) snapshot(at, next int64) error {
 	}
 	if what != "" {
 		p.damage(name, 0, at, "I14", what,
-			"retries may be taken for new records, or new ones for retries; remove it: the next "+
+			"retries may be taken for new records, or new ones for retries; move it away and keep it: the next "+
 				"start takes the one before; or: "+p.k.repairCommand())
 		p.plan().dropSnapshot(at)
 	}

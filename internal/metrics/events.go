@@ -102,7 +102,7 @@ func (e *events) damageHelp(d *segment.DamageError) string {
 		or += fmt.Sprintf("; without a stop, move groups behind the damage: "+
 			"sekali group reset-offsets GROUP --topic %s:%d --to-offset %d --execute", e.tp.Topic, e.tp.Partition, d.Next)
 	}
-	return "put the file back from a copy that has all its records while the daemon is stopped, or " + or
+	return "stop the daemon and copy the directory; then restore the file from a copy that has all its records, or " + or
 }
 
 // Cut counts what recovery removed from the end of a log and says so, if it was anything.
