@@ -96,6 +96,10 @@ func (w *writeAhead) recover() error {
 	r, err := OpenWAL(c.FS, c.Dir)
 	if err == nil && r != nil {
 		err = w.inherit(r)
+	} else if err == nil && wal.HasEntries(c.FS, c.Dir) {
+		w.unreadable = true
+		w.discard(WALStale, path.Join(c.Dir, wal.RingFile)+" holds records, but "+FormatFile+" says that there is no "+
+			"write-ahead log", "one of them is an old copy; the ring is not replayed, and kept under a name that ends in .cut")
 	}
 	if errors.Is(err, wal.ErrDamaged) && w.s.cl != nil {
 		w.doubtful, w.unreadable = true, true

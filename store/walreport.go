@@ -19,7 +19,7 @@ type WALDiscard struct {
 const (
 	WALTorn       = "torn"       // the last round, which may not have been acknowledged
 	WALDamaged    = "damaged"    // rounds that were flushed
-	WALStale      = "stale"      // entries that are older than their segment file
+	WALStale      = "stale"      // entries that are older than the other files
 	WALShortened  = "shortened"  // the end of the ring; only a cluster node starts
 	WALUnreadable = "unreadable" // all of it; only a cluster node starts
 )

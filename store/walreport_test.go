@@ -151,3 +151,12 @@ func TestWALControlFromBeforeACompaction(t *testing.T) {
 	same(t, "discards", discardReasons(n.s), WALStale)
 	same(t, "records", readAll(log(t, n, "t", 0)), want...)
 }
+
+func TestWALUnderAnOldFormatMarker(t *testing.T) {
+	m := twoRounds(t)
+	ok(t, WriteFormat(m, dataDir))
+	n := mustStart(t, m, nil)
+	defer mustClose(t, n)
+	same(t, "discards", discardReasons(n.s), WALStale)
+	equal(t, "the ring is kept", strings.Contains(string(topFile(t, m, wal.RingFile+".cut")), "v1"), true)
+}

@@ -38,6 +38,10 @@ func (k *checker) writeAhead() error {
 		k.lostRing(err)
 		return nil
 	}
+	if r == nil && err == nil && wal.HasEntries(k.fs, k.dir) {
+		k.note(wal.RingFile, ruleWAL, "it holds records, but "+store.FormatFile+" says that there is no write-ahead log",
+			"one of them is an old copy; the next start does not replay the ring, and keeps it under a name that ends in .cut")
+	}
 	if r == nil || err != nil {
 		return err
 	}

@@ -98,3 +98,13 @@ func SetAside(fs vfs.FS, dir string) error {
 	}
 	return fs.SyncDir(dir)
 }
+
+// HasEntries reports whether a directory has a ring that can be read and has anything to replay.
+func HasEntries(fs vfs.FS, dir string) bool {
+	r, err := Open(fs, dir)
+	if err != nil {
+		return false
+	}
+	rep, err := r.Scan(func(Entry) error { return nil })
+	return err == nil && rep.Entries > 0
+}
