@@ -291,6 +291,7 @@ var table = map[string]row{
 		project: []string{
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
+			"internal/twophase",
 			"internal/idmap", "internal/quota",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
