@@ -205,7 +205,8 @@ func replayHelp(dir string, clustered bool) string {
 	if clustered {
 		return "stop this node and run: sekali check --repair " + dir
 	}
-	return "put its log back from a copy, or run: sekali check --repair " + dir
+	return "copy the directory; then restore its log from a copy that has all its records, or run: " +
+		"sekali check --repair " + dir
 }
 
 // start and end are the first offset kept and the one after the last record; 0 and 0 of a log that does not serve.
