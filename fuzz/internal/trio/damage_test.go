@@ -3,7 +3,7 @@ package trio
 const healDir = "internal/cluster/heal/"
 
 var damagePlants = []plant{
-	{"R19 gives a range up while a replica is down", "damaged batches", `lacks|has changed from|differ|no record`, []edit{
+	{"R19 gives a range up while a replica is down", "damaged batches", `committed offset \d+ is missing`, []edit{
 		{healDir + "job.go", "case loss.Accepted:", `case ON && len(a.silent) > 0:
 			err = a.giveUp(g, cluster.Loss{Next: g.Next})
 		case loss.Accepted:`},
