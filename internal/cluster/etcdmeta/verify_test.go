@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
+	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
@@ -211,6 +213,69 @@ func TestKilledMemberStartsBesideRunningOnes(t *testing.T) {
 	}
 }
 
+func TestDatabaseThatHasLostItsLastWriteIsRejected(t *testing.T) {
+	t.Parallel()
+	c := configs(t, 1)[0]
+	s := start(t, c)
+	set(t, s, "k", "1")
+	for _, absent := range []string{"k", "other", "other"} { // rejected, applied, rejected
+		_, err := s.Txn(patient(t), []meta.Cond{{Key: absent}}, []meta.Op{{Key: "k"}, {Key: "other", Value: []byte("v")}})
+		must(t, err)
+	}
+	must(t, s.Close())
+	_, err := metacheck.Inspect(c.Dir)
+	must(t, err)
+	db, err := bolt.Open(datadir.ToBackendFileName(c.Dir), 0o600, nil)
+	must(t, err)
+	must(t, errors.Join(db.Update(func(tx *bolt.Tx) (err error) {
+		for range 3 { // two keys and the slot
+			last, _ := tx.Bucket(schema.Key.Name()).Cursor().Last()
+			err = errors.Join(err, tx.Bucket(schema.Key.Name()).Delete(last))
+		}
+		return err
+	}), db.Close()))
+	_, err = metacheck.Inspect(c.Dir)
+	if wantDamage(t, err); !strings.Contains(err.Error(), "lost the writes") {
+		t.Error(err)
+	}
+}
+
+func TestDatabaseInMidWriteIsNoDamage(t *testing.T) {
+	t.Parallel()
+	all := configs(t, 3)
+	for i := range all {
+		all[i].keep = 20
+	}
+	stores := startAll(t, all)
+	var writers sync.WaitGroup
+	var files [6][20]bytes.Buffer
+	for w := range files {
+		writers.Go(func() {
+			for i := range files[w] {
+				s, key := stores[w%3], fmt.Sprint(i%2)
+				state, _ := s.Cached()
+				it, _ := state.Get(key)
+				_, err := s.Txn(patient(t), []meta.Cond{{Key: key, Rev: it.Rev}},
+					[]meta.Op{{Key: key, Value: []byte("v")}, {Key: fmt.Sprint(1 - i%2 + w/3*2)}})
+				copied := stores[0].srv.Backend().Snapshot()
+				_, unread := copied.WriteTo(&files[w][i])
+				if err := errors.Join(err, unread, copied.Close()); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+	must(t, stores[0].Close())
+	for w := range files {
+		for i := range files[w] {
+			must(t, os.WriteFile(datadir.ToBackendFileName(all[0].Dir), files[w][i].Bytes(), 0o600))
+			_, err := metacheck.Inspect(all[0].Dir)
+			must(t, err)
+		}
+	}
+}
+
 func TestShortageIsNoDamage(t *testing.T) {
 	s := &Store{cfg: Config{Dir: "/data/sekali.quorum"}}
 	for errno, want := range map[syscall.Errno]string{
@@ -224,6 +289,7 @@ func TestShortageIsNoDamage(t *testing.T) {
 }
 
 // Each flipped bit and each cut is either rejected, or changes nothing that the member would show or count votes by.
+// The exception is an earlier state of the same history, which takes the log to notice.
 func TestNoFlippedBitChangesTheContent(t *testing.T) {
 	t.Parallel()
 	c := configs(t, 1)[0]
@@ -250,13 +316,17 @@ func TestNoFlippedBitChangesTheContent(t *testing.T) {
 		if len(bytes.Trim(data[max(at-16, 0):at+1], "\x00")) == 0 {
 			continue // the unused end of a page
 		}
-		bit := byte(1) << (at % 7)
-		data[at] ^= bit
-		got, err := metacheck.ReadDatabase(data, member)
-		if err == nil && (got.Rev != want.Rev || got.Claim().Digest != want.Claim().Digest ||
-			metacheck.SumMembers(got.Members) != metacheck.SumMembers(want.Members)) {
-			t.Errorf("byte %d: accepted other content near %q", at, data[max(at-20, 0):at+1])
+		for bit := range 8 {
+			if bit != at%7 && os.Getenv("SEKALI_SIZE") != "full" {
+				continue
+			}
+			data[at] ^= 1 << bit
+			got, err := metacheck.ReadDatabase(data, member)
+			if err == nil && (!want.Continues(got.Claim()) ||
+				metacheck.SumMembers(got.Members) != metacheck.SumMembers(want.Members)) {
+				t.Errorf("byte %d, bit %d: accepted other content near %q", at, bit, data[max(at-20, 0):at+1])
+			}
+			data[at] ^= 1 << bit
 		}
-		data[at] ^= bit
 	}
 }

@@ -109,7 +109,10 @@ func readRecord(p pair) (record, error) {
 		return r, errors.New("a revision is malformed")
 	}
 	r.rev, r.sub = int64(binary.BigEndian.Uint64(p.key)), int64(binary.BigEndian.Uint64(p.key[9:]))
-	if proto.Unmarshal(p.value, r.KeyValue) != nil || r.rev < 2 || r.sub < 0 || !r.deleted && r.ModRevision != r.rev {
+	// A wrong tag or length can turn a seal into an unknown or repeated field, which the size gives away.
+	err := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(p.value, r.KeyValue)
+	if err != nil || proto.Size(r.KeyValue) != len(p.value) || r.Lease != 0 ||
+		r.rev < 2 || r.sub < 0 || !r.deleted && r.ModRevision != r.rev {
 		return r, fmt.Errorf("a record of revision %d is malformed", r.rev)
 	}
 	return r, nil

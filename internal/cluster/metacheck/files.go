@@ -77,6 +77,9 @@ func Inspect(dir string) (*Files, error) {
 	if committed > last.Index {
 		return nil, &Damage{logDir, fmt.Errorf("it ends at entry %d, but the member had come to %d", last.Index, committed)}
 	}
+	if d.skips(log.requests[:d.Applied-first.Index]) {
+		return nil, &Damage{datadir.ToBackendFileName(dir), fmt.Errorf("it has lost the writes after revision %d", d.Rev)}
+	}
 	return &Files{
 		Member: log.member, Cluster: log.cluster, Position: Position{last, log.entries[committed-first.Index]},
 		Claim: d.Claim(), Members: d.Members, Sealed: d.Sealed, Pending: log.committed > d.Applied,
@@ -101,10 +104,14 @@ func readFile(name string, member uint64) (*Database, error) {
 	return d, nil
 }
 
+// normalEntry is the type of a raft entry that holds a request.
+const normalEntry = 0
+
 type raftLog struct {
 	member, cluster uint64
 	committed       uint64
-	entries         []Entry // the first is that of the latest snapshot
+	entries         []Entry  // the first is that of the latest snapshot
+	requests        [][]byte // of the entries after it; nil for a change of members
 }
 
 // readLog stops at a torn end, which etcd cuts off.
@@ -134,8 +141,12 @@ func readLog(dir string) (log raftLog, err error) {
 	if proto.Unmarshal(header, &ids) != nil || ids.GetNodeID() == 0 {
 		return log, errors.New("it names no member")
 	}
-	log = raftLog{ids.GetNodeID(), ids.GetClusterID(), state.GetCommit(), []Entry{{from.GetTerm(), from.GetIndex()}}}
-	for _, e := range entries {
+	log = raftLog{ids.GetNodeID(), ids.GetClusterID(), state.GetCommit(), []Entry{{from.GetTerm(), from.GetIndex()}},
+		make([][]byte, len(entries))}
+	for i, e := range entries {
+		if e.GetType() == normalEntry {
+			log.requests[i] = e.Data
+		}
 		log.entries = append(log.entries, Entry{e.GetTerm(), e.GetIndex()})
 	}
 	return log, nil
