@@ -22,6 +22,8 @@ type Cluster struct {
 	// Removed is called as Hosts is, and reports whether the partition is known to have its replicas on other nodes; the
 	// copy here is then deleted. It may be nil.
 	Removed func(TP) bool
+	// Spared, unless nil, reports whether another in-sync replica can make good what this copy lacks.
+	Spared func(TP) bool
 	// Dropped is called as Hosts is, for a copy that is Removed or whose topic is gone. Unless it reports evidence that
 	// this was meant, the copy is set aside and not deleted. If it is nil, none is needed.
 	Dropped func(TP) bool

@@ -163,7 +163,7 @@ func TestClusterWithoutQuorum(t *testing.T) {
 		l := a.write("pay", 1, 2, "a", "b")
 		a.tick(10)
 		marks, err := ReadOffsets(a.fs, dataDir, MarkFile)
-		if err != nil || len(marks) != 1 || marks[Place{"pay", 0}] != 2 || l.Offsets().Start == 0 {
+		if err != nil || len(marks) != 2 || marks[Place{"pay", 0}] != 2 || l.Offsets().Start == 0 {
 			t.Fatalf("marks %v, %v; %+v", marks, err, l.Offsets())
 		}
 		wg.Go(func() {

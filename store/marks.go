@@ -81,7 +81,7 @@ func comparePlaces(a, b *part) int {
 func (s *Store) recoveryPoints() Offsets {
 	o := Offsets{}
 	s.parts(func(p *part) { o[p.place()] = p.recovery.Load() })
-	return o
+	return s.withIDs(o)
 }
 
 // logStarts leaves out the partitions whose start was never raised.
@@ -92,7 +92,7 @@ func (s *Store) logStarts() Offsets {
 			o[p.place()] = at
 		}
 	})
-	return o
+	return s.withIDs(o)
 }
 
 func (s *Store) cleanerOffsets() Offsets {
@@ -135,7 +135,7 @@ func (s *Store) writeMarks() error {
 		o[p.place()] = p.seen
 		held = append(held, p)
 	})
-	if err := WriteOffsets(s.c.FS, s.c.Dir, MarkFile, o); err != nil {
+	if err := WriteOffsets(s.c.FS, s.c.Dir, MarkFile, s.withIDs(o)); err != nil {
 		return err
 	}
 	for _, p := range held {

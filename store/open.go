@@ -219,6 +219,7 @@ func (s *Store) loadOffsets() {
 		if err != nil {
 			s.c.notice(Notice{Kind: NoticeCheckpoint, Path: path.Join(s.c.Dir, name), Err: err})
 		}
+		s.dropNamesakes(o)
 		return o // nil after an error
 	}
 	recovery, start, cleaned := read(RecoveryFile), read(StartFile), read(CleanerFile)
@@ -230,7 +231,7 @@ func (s *Store) loadOffsets() {
 		at := p.place()
 		p.recovery.Store(recovery[at])
 		from, filed := start[at]
-		if !filed && (start == nil || s.adopting) {
+		if !filed && (start == nil && s.guessesStart(p) || s.adopting) {
 			from = s.firstBase(p.dir) // Kafka files a log start only where it lies above the first segment
 		}
 		if s.adopting && s.records[at.Topic].Imported {

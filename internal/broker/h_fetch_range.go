@@ -27,8 +27,12 @@ func (f *fetch) confirmRanges() {
 	for _, i := range doubted {
 		p := &f.parts[i]
 		p.code = kerr.NotLeaderForPartition.Code
-		s.core.Replicas().Confirm(cluster.TP{Topic: p.topic.ID, Partition: f.wants[i].Partition}, p.epoch,
-			func(err error) { results <- result{p, err} })
+		tp := cluster.TP{Topic: p.topic.ID, Partition: f.wants[i].Partition}
+		if l := s.core.Replicas().Leader(tp); l == nil || !l.Writable() && s.core.View().LacksMember(tp) {
+			results <- result{p, kerr.NotLeaderForPartition} // no round ends without that member
+			continue
+		}
+		s.core.Replicas().Confirm(tp, p.epoch, func(err error) { results <- result{p, err} })
 	}
 	late := make(chan struct{})
 	defer s.clk.AfterFunc(commitWaitMax, func() { close(late) }).Stop()

@@ -71,16 +71,17 @@ func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (
 		if p == nil || !v.Compares(p) {
 			continue
 		}
-		if slices.ContainsFunc(without(p.ISR, o.reporters(v, p)), v.Live) && now-o.latest < stragglerWait {
+		if ids := o.reporters(v, p); now-o.latest < stragglerWait {
+			if !slices.ContainsFunc(without(p.ISR, ids), v.Live) {
+				changes = append(changes, o.elect(v, p, ids, false))
+			}
 			continue
 		}
 		t := v.TopicByID(tp.Topic)
 		unclean := y.settingsOf(v, t.settings).unclean == "true" && !t.Internal && now-o.latest >= patience
-		if c := o.elect(v, p, unclean); c != nil {
-			changes = append(changes, c)
-		}
+		changes = append(changes, o.conclude(v, p, unclean))
 	}
-	return changes
+	return slices.DeleteFunc(changes, func(c *change) bool { return c == nil })
 }
 
 // force is the unclean election that an operator asks for. An unproven ISR member comes before any other replica.
@@ -88,7 +89,7 @@ func (ps *positions) force(v *View, p *Partition) (*change, error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if o := ps.polls[p.TP]; o != nil && v.Compares(p) {
-		if c := o.elect(v, p, true); c != nil {
+		if c := o.conclude(v, p, true); c != nil {
 			return c, nil
 		}
 	}
@@ -103,10 +104,18 @@ func (o *poll) reporters(v *View, p *Partition) []int32 {
 	})
 }
 
+// conclude decides without waiting for anybody. If the best copy's node is gone again, the others are compared.
+func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
+	ids := o.reporters(v, p)
+	if c := o.elect(v, p, ids, false); c != nil {
+		return c
+	}
+	return o.elect(v, p, slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) }), unclean)
+}
+
 // elect proves the copies that hold the most, and elects one of them; or returns nil. Every member had all committed
 // records, so with one bad disk the better of any two has them. A single report decides only an unclean election.
-func (o *poll) elect(v *View, p *Partition, unclean bool) *change {
-	ids := o.reporters(v, p)
+func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 	if len(ids) < 2-one(unclean) {
 		return nil
 	}

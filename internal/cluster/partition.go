@@ -233,8 +233,8 @@ func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change
 			e.remove(self)
 			return e.takeAlong(e.change()), nil
 		}
-		if why == Unable && e.leaveToComparison() {
-			return e.change(), nil
+		if why == Unable && v.Unproven(p) != nil { // they cannot catch up with a log that is offline
+			return disprove(v, p, self), nil
 		}
 		err = ErrNoCandidate
 	}

@@ -41,6 +41,12 @@ func (v *View) Unproven(p *Partition) (ids []int32) {
 	return ids
 }
 
+// Spared reports whether a partition has an undamaged ISR member beside a node, from which that can be healed.
+func (v *View) Spared(node int32, tp TP) bool {
+	p := v.Partition(tp)
+	return p != nil && v.Verifies() && without(except(p.ISR, node), p.Damaged) != nil
+}
+
 // Compares reports whether a partition gets its next leader by a comparison of copies.
 func (v *View) Compares(p *Partition) bool {
 	return p.Leader == NoNode && v.Verifies() && len(p.ISR) > 1 &&
@@ -103,18 +109,6 @@ func (e *edit) withdraw(id int32) {
 	} else {
 		e.LeaderEpoch++
 	}
-}
-
-// leaveToComparison takes a leader out of an ISR whose other members are unproven but enough to be compared. They
-// cannot catch up with a leader whose log is offline.
-func (e *edit) leaveToComparison() bool {
-	if len(e.v.Unproven(e.p)) < max(e.Floor, 2) {
-		return false
-	}
-	e.ISR = except(e.ISR, e.Leader)
-	e.events |= resigned
-	e.withdraw(e.Leader)
-	return true
 }
 
 // disprove voids the proof of a registered node.

@@ -207,6 +207,12 @@ func (v *View) Hosts(node int32, tp TP) bool {
 	return p != nil && p.HasReplica(node)
 }
 
+// LacksMember reports whether a member of the partition's ISR is fenced.
+func (v *View) LacksMember(tp TP) bool {
+	p := v.Partition(tp)
+	return p != nil && slices.ContainsFunc(p.ISR, func(id int32) bool { return !v.Live(id) })
+}
+
 // Gone reports whether a group shard has committed the tombstones of a topic in deletion.
 func (v *View) Gone(topic [16]byte, shard int32) bool {
 	_, ok := v.state.Get(goneKey(topic, shard))

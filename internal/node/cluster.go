@@ -123,7 +123,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.NodeID, c.NewNodeID, c.Meta, c.MetaElsewhere = m.NodeID, nil, m.Meta, true
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
-		Removed: m.removed, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
+		Removed: m.removed, Spared: m.spared, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {

@@ -24,6 +24,7 @@ type copyEnd struct {
 	Topic     []byte `json:"topic"`
 	Partition int32  `json:"partition"`
 	Epoch     int32  `json:"epoch"`
+	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
 }
 
@@ -43,7 +44,7 @@ func (n *Node) recordStop() {
 	}
 	r := stopRecord{Incarnation: self.Incarnation}
 	for tp, at := range ends {
-		r.Copies = append(r.Copies, copyEnd{tp.Topic[:], tp.Partition, at.Epoch, at.End})
+		r.Copies = append(r.Copies, copyEnd{tp.Topic[:], tp.Partition, at.LastEpoch, at.Start, at.End})
 	}
 	r.CRC = r.checksum()
 	text, err := json.Marshal(r)
@@ -72,12 +73,14 @@ func (n *Node) continued(c store.Config) string {
 		if err != nil {
 			return ""
 		}
-		if at := log.Position(); at.End != was.End || at.LastEpoch != was.Epoch {
+		if at := log.Position(); at.Start != was.Start || at.End != was.End || at.LastEpoch != was.Epoch {
 			return ""
 		}
 	}
 	return r.Incarnation
 }
+
+func (m *member) spared(tp store.TP) bool { return m.next.Load().Spared(m.NodeID, keyOf(tp)) }
 
 // haltFindings names the copies that contradict their leaders.
 func (n *Node) haltFindings() (all []status.Finding) {

@@ -33,6 +33,7 @@ func TestOnlyAnOrderlyStopHandsProofsOn(t *testing.T) {
 			"unchanged":           {func(*stopRecord) {}, true},
 			"an earlier stop":     {func(*stopRecord) { inherits() }, false},
 			"a shorter log":       {func(r *stopRecord) { r.Copies[0].End++; r.CRC = r.checksum() }, false},
+			"another log start":   {func(r *stopRecord) { r.Copies[0].Start++; r.CRC = r.checksum() }, false},
 			"another last epoch":  {func(r *stopRecord) { r.Copies[0].Epoch++; r.CRC = r.checksum() }, false},
 			"a damaged stop file": {func(r *stopRecord) { r.Copies = nil }, false},
 		} {

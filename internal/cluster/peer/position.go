@@ -9,7 +9,7 @@ type Position struct {
 
 	Start     int64
 	End       int64 // of the part of the log that the key's history does not contradict
-	LastEpoch int32 // of that part; -1: it has no batch
+	LastEpoch int32 // of that part; -1: its last batch is deleted or compacted
 	Surplus   bool  // the log goes on past End
 	Epochs    []EpochEnd
 }

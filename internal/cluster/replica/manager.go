@@ -10,6 +10,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/plog"
 	"sekali/store"
 )
 
@@ -50,7 +51,7 @@ type Manager struct {
 	touched    []*partition // to be stepped in this pass
 	events     []Event
 	positions  []peer.Position // for this node's agent
-	ends       map[TP]peer.EpochEnd
+	ends       map[TP]plog.Position
 	reshuffled bool // the published leaders are out of date
 	recheck    bool // a parked request may be decided now
 	copies     copies

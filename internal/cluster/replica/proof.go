@@ -16,18 +16,23 @@ func epochsOf(log *plog.Log, at plog.Position) (epochs []peer.EpochEnd) {
 	return epochs
 }
 
-// agreedEnd returns the end of the part of a log that a history does not contradict (R16).
-func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) int64 {
-	agreed := max(at.High, h.Start)
+// agreedEnd returns the end of the part of a log that a history does not contradict (R16). What is deleted or
+// compacted cannot be compared: it counts as agreed, but with the epoch -1.
+func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) peer.EpochEnd {
+	settled := max(log.DenseFrom(), h.Start)
+	agreed := settled
 	for _, e := range h.Epochs {
 		if end := log.DivergedAt(e.Epoch, e.End); end > agreed && log.EpochAt(end-1) == e.Epoch {
 			agreed = end
 		}
 	}
 	if h.Epoch == 0 || agreed >= log.DivergedAt(h.Epoch-1, at.End) {
-		return at.End
+		agreed = at.End
 	}
-	return agreed
+	if agreed <= settled {
+		return peer.EpochEnd{Epoch: -1, End: agreed}
+	}
+	return peer.EpochEnd{Epoch: log.EpochAt(agreed - 1), End: agreed}
 }
 
 // reportPosition tells all nodes what a copy without a role holds, if the next election may depend on that (R15).
@@ -42,13 +47,10 @@ func (m *Manager) reportPosition(p *partition) {
 		m.wakeAt(p, m.now+tick)
 		return
 	}
-	end := agreedEnd(p.log, at, p.key.History())
+	agreed := agreedEnd(p.log, at, p.key.History())
 	report := peer.Position{
 		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch,
-		Start: at.Start, End: end, LastEpoch: -1, Surplus: end < at.End, Epochs: epochsOf(p.log, at),
-	}
-	if end > at.Start {
-		report.LastEpoch = p.log.EpochAt(end - 1)
+		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
 	}
 	m.positions = append(m.positions, report)
 	for _, k := range m.links {
@@ -95,7 +97,7 @@ func (m *Manager) disprove(p *partition) {
 func (l *leader) beginHistory(p *partition, at plog.Position) {
 	log, key := p.log, p.key
 	l.history = cluster.History{Epoch: key.LeaderEpoch, Start: at.Start, Epochs: epochsOf(log, at)}
-	l.contradicted = agreedEnd(log, at, key.History()) < at.End || p.lostTail()
+	l.contradicted = agreedEnd(log, at, key.History()).End < at.End || p.lostTail()
 }
 
 // unproven reports whether a follower is an ISR member without a proof.
@@ -125,16 +127,15 @@ func (l *leader) proofs(at plog.Position) (out []*progress) {
 
 // Ends returns where each copy ended when the manager was closed, or nil if one had lost its log or a part of it.
 // Nothing beyond these ends was acknowledged. It must be called after Close.
-func (m *Manager) Ends() map[TP]peer.EpochEnd { return m.ends }
+func (m *Manager) Ends() map[TP]plog.Position { return m.ends }
 
 func (m *Manager) noteEnds() {
-	ends := make(map[TP]peer.EpochEnd, len(m.partitions))
+	ends := make(map[TP]plog.Position, len(m.partitions))
 	for tp, p := range m.partitions {
 		if m.endRole(p); p.log == nil || p.short || p.lostTail() || p.log.Err() != nil {
 			return
 		}
-		at := p.log.Position()
-		ends[tp] = peer.EpochEnd{Epoch: at.LastEpoch, End: at.End}
+		ends[tp] = p.log.Position()
 	}
 	m.ends = ends
 }

@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
 	"sekali/internal/vfs"
 	"sekali/plog"
+	"sekali/store"
 )
 
 func (w *world) snapshot(id int32) *vfs.Mem {
@@ -120,5 +122,38 @@ func TestUnprovenFollowerDeposesNobody(t *testing.T) {
 		equal(t, "leader", w.key().Leader, 1)
 		equal(t, "halted copies", m.Halts(), []Halt{{"pay-0", 1, plog.ErrCommitted}})
 		w.kill(2)
+	})
+}
+
+// Without its checkpoint a node cannot tell a missing first segment from a deleted one.
+func TestMissingHeadMovesNoLogStart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.closedSegments()
+		w.sleep(3 * time.Second)
+		disk := w.snapshot(1)
+		ok(t, disk.Remove(dataDir+"/small-0/00000000000000000000.log"))
+		ok(t, disk.Remove(dataDir+"/"+store.StartFile))
+		w.restore(1, disk)
+		w.refill()
+		for id := int32(1); id <= 3; id++ {
+			equal(t, "log start", w.log(id, w.tp).Offsets().Start, 0)
+		}
+	})
+}
+
+// A stored mark is no evidence for the batches below it: the files of one node can be of different ages.
+func TestMarkVouchesForNoTail(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.produce(1, "a", "b", "c")
+		log, epoch := w.log(1, w.tp), w.key().LeaderEpoch
+		for want, h := range map[[2]int64]cluster.History{
+			{3, int64(epoch)}: {Epoch: epoch + 1, Epochs: []peer.EpochEnd{{Epoch: epoch, End: 9}}},
+			{2, int64(epoch)}: {Epoch: epoch + 1, Epochs: []peer.EpochEnd{{Epoch: epoch, End: 2}}},
+			{0, -1}:           {Epoch: epoch + 1, Epochs: []peer.EpochEnd{{Epoch: epoch - 1, End: 3}}},
+			{3, -1}:           {Epoch: epoch + 1, Start: 5, Epochs: []peer.EpochEnd{{Epoch: epoch - 1, End: 9}}},
+		} {
+			got := agreedEnd(log, log.Position(), h)
+			equal(t, "end and epoch", [2]int64{got.End, int64(got.Epoch)}, want)
+		}
 	})
 }

@@ -203,6 +203,7 @@ func (n *node) storeConfig(shared *plog.Shared) store.Config {
 			Prepare: func(state *meta.State, c meta.Change) { n.next = n.next.Next(state, c) },
 			Hosts:   func(tp store.TP) bool { return n.next.Hosts(n.id, TP{Topic: tp.ID, Partition: tp.Partition}) },
 			Removed: func(tp store.TP) bool { return n.next.Removed(n.id, TP{Topic: tp.ID, Partition: tp.Partition}) },
+			Spared:  func(tp store.TP) bool { return n.next.Spared(n.id, TP{Topic: tp.ID, Partition: tp.Partition}) },
 			Applied: func() {
 				n.view.Store(n.next)
 				whenJoined(func() { n.Wake(); n.m.Wake() })

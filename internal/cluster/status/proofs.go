@@ -9,11 +9,14 @@ import (
 
 // judgeProofs names the nodes that elections wait for, and returns how many offline partitions that explains.
 func (s *Status) judgeProofs() (waiting int) {
-	counts, total := map[string]int{}, s.Partitions.Total
+	counts, comparing, total := map[string]int{}, 0, s.Partitions.Total
 	for _, p := range s.Unhealthy {
 		if len(p.Awaited) > 0 {
 			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
 			counts[strings.ReplaceAll(ids, " ", " or ")]++
+			waiting++
+		} else if p.Condition == Offline && len(p.Unproven) > 1 {
+			comparing++
 			waiting++
 		}
 	}
@@ -21,6 +24,10 @@ func (s *Status) judgeProofs() (waiting int) {
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
 			"own: start it. Only if its disk is lost, accept a possible loss with `sekali cluster elect --unclean TOPIC`",
 			counts[nodes], total, nodes)
+	}
+	if comparing > 0 {
+		s.problem(Unavailable, "%d of %d partitions are offline until two of their restarted copies are open and compared: "+
+			"if that lasts, start every node of their ISR and read why its storage has failed", comparing, total)
 	}
 	if rest := s.Partitions.Unproven - waiting; rest > 0 {
 		s.problem(Degraded, "%d of %d partitions have a restarted copy that is not proven yet: stop no further node",
