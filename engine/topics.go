@@ -27,3 +27,13 @@ func (t topics) Names() []string { return slices.Collect(maps.Keys(t.st.Catalog(
 
 // Watch implements group.Topics.
 func (t topics) Watch(fn func(changed []string)) { t.st.Watch(fn) }
+
+// LogStart returns the first offset of this node's replica, which is never above the leader's, or 0 if it has none.
+func (t topics) LogStart(topic string, partition int32) int64 {
+	if found := t.st.Catalog().ByName[topic]; found != nil {
+		if l, err := found.Partition(partition); err == nil {
+			return l.Offsets().Start
+		}
+	}
+	return 0
+}

@@ -47,9 +47,9 @@ func (s *shard) expireStep() {
 func (s *shard) expire(g *group, flying map[string]bool) {
 	now := s.m.cfg.Aged()
 	var keys []tpKey
-	more := false
+	more, held := false, s.holdsPositions(g)
 	for k, c := range g.offsets.live {
-		if !s.expired(g, k, &c, now) || flying[string(offsetKey(g.id, k))] {
+		if held && c.expireMs < 0 || !s.expired(g, k, &c, now) || flying[string(offsetKey(g.id, k))] {
 			continue
 		}
 		if more = len(keys) == expireBatch; more {

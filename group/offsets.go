@@ -78,6 +78,9 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		if in.RetainMs >= 0 && in.PID < 0 {
 			c.expireMs = now + min(in.RetainMs, math.MaxInt64-now)
 		}
+		if _, conditional := in.From[i]; conditional {
+			c.expireMs = neverExpires
+		}
 		recs = append(recs, encodeOffset(in.Group, tpKey{tp.Topic, tp.Partition}, &c))
 	}
 	if len(recs) == 0 {

@@ -1,0 +1,60 @@
+package group
+
+import (
+	"testing"
+	"time"
+)
+
+// trimmedTopics are topics whose logs all begin at start.
+type trimmedTopics struct {
+	Topics
+	start int64
+}
+
+func (t trimmedTopics) LogStart(string, int32) int64 { return t.start }
+
+func TestExpiryOfPositions(t *testing.T) {
+	advance := func(w *world, partition int32) {
+		in := staged("g", 9, partition, 5)
+		in.From = map[int]int64{0: -1}
+		w.mustStage(in)
+		w.end(9, true)
+	}
+	member := func(w *world) {
+		w.mustCommit(w.memberCommit("orders"))
+		w.advance(time.Second)
+		w.leaveAll()
+	}
+	changed := func(change func(*CommitIn)) func(*world) {
+		in := plain("g", 0, 5)
+		change(&in)
+		return func(w *world) { w.mustCommit(in) }
+	}
+	for name, c := range map[string]struct {
+		commit                func(*world)
+		withRecords, withNone int64
+	}{
+		"with a condition":            {func(w *world) { advance(w, 0) }, 5, 5},
+		"then a member came and left": {func(w *world) { advance(w, 0); w.stableGroup("orders"); w.leaveAll() }, 5, 5},
+		"without the mark":            {func(w *world) { w.mustStage(staged("g", 9, 0, 5)); w.end(9, true) }, 5, -1},
+		"reset by an operator":        {func(w *world) { advance(w, 0); w.mustCommit(plain("g", 0, 5)) }, 5, -1},
+		"left to a worker":            {func(w *world) { member(w); advance(w, 1) }, 5, -1},
+		"of a member":                 {member, -1, -1},
+		"with a leader epoch":         {changed(func(in *CommitIn) { in.Offsets[0].LeaderEpoch = 0 }), -1, -1},
+		"with metadata":               {changed(func(in *CommitIn) { in.Offsets[0].Metadata = "m" }), -1, -1},
+		"with its own retention":      {changed(func(in *CommitIn) { in.RetainMs = 1000 }), -1, -1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := expiryWorld(t)
+			c.commit(w)
+			for _, step := range []struct{ start, want int64 }{{0, c.withRecords}, {4, c.withRecords}, {5, c.withNone}} {
+				w.m.topics = trimmedTopics{w.topics, step.start}
+				w.pass(100 * day)
+				w.restart()
+				if got := w.offset("g", 0, false); got != step.want {
+					t.Fatalf("with the log start at %d: offset %d, want %d", step.start, got, step.want)
+				}
+			}
+		})
+	}
+}
