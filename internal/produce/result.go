@@ -16,6 +16,7 @@ const (
 	Committed Outcome = iota + 1
 	Aborted
 	Undecided // the commit was not confirmed
+	Taken     // the producer was fenced, and the transaction may have been prepared, so that another program decides it
 )
 
 // Span is the lines From to To, both included.
@@ -75,6 +76,9 @@ func (r *Result) Report(stored string) string {
 	switch {
 	case r.Transaction == Undecided:
 		return "outcome unknown: either all lines are committed or none is"
+	case r.Transaction == Taken:
+		return "outcome unknown: another program may have prepared the transaction, and then decides whether the lines " +
+			"sent so far are committed; see `sekali txn list --prepared`, and read the topic before sending them again"
 	case r.Transaction == Aborted:
 		return "the transaction is aborted: no line is committed"
 	case r.Next == 1:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -106,11 +107,14 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 		})
 	}
 	switch {
+	case cause != nil && (fenced(err) || errors.Is(err, kerr.InvalidProducerIDMapping)):
+		p.result.Transaction = p.fencedOutcome(ctx)
+		return cause
 	case cause != nil:
 		p.result.Transaction = Aborted
 		if err != nil && transient(err) {
-			p.Notice(fmt.Sprintf("the abort was not confirmed; the broker aborts the transaction %v after its start",
-				p.TransactionTimeout))
+			p.Notice(fmt.Sprintf("the abort was not confirmed; the broker aborts the transaction %v after its start, "+
+				"unless it was prepared", p.TransactionTimeout))
 		}
 		return cause
 	case err == nil:
@@ -118,11 +122,28 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 		return nil
 	}
 	if fenced(err) && !lost {
-		p.result.Transaction = Aborted
+		p.result.Transaction = p.fencedOutcome(ctx)
 		return fmt.Errorf("commit: %w; %s", err, p.fencedText())
 	}
 	p.result.Transaction = Undecided
 	return fmt.Errorf("commit: %w; see: sekali txn describe %s", err, p.TransactionalID)
+}
+
+// fencedOutcome asks what became of a transaction that this producer has not committed and can no longer end. A timeout
+// or a successor aborts it and raises the epoch. A prepared one keeps its epoch until it is decided, and the decision
+// retires its producer id.
+func (p *producer) fencedOutcome(ctx context.Context) Outcome {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	all, err := kadm.NewClient(p.cl).DescribeTransactions(ctx, p.TransactionalID)
+	now, found := all[p.TransactionalID]
+	if err != nil || !found || now.Err != nil || now.ProducerID != p.id || now.ProducerEpoch <= p.epoch {
+		return Taken
+	}
+	if now.ProducerEpoch == p.epoch+1 && strings.HasSuffix(now.State, "Commit") { // decided, and not yet retired
+		return Taken
+	}
+	return Aborted
 }
 
 func (p *producer) coordinator(ctx context.Context) (*kgo.Broker, error) {
