@@ -98,7 +98,7 @@ func (a *API) Routes() map[string]http.Handler {
 	all := map[string]http.Handler{}
 	for pattern, methods := range routes {
 		all[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if err := a.serve(methods, w, r); err != nil {
+			if err := a.serve(methods, w, r); err != nil && !postponeReconnect(w, r, err) {
 				problemOf(err).Write(w)
 			}
 		})

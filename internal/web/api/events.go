@@ -3,8 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,16 +48,47 @@ func (c *call) events() error {
 	c.w.Header().Set("Content-Type", "text/event-stream")
 	c.w.Header().Set("X-Accel-Buffering", "no")
 	ctx := c.r.Context()
+	if isEventSource(c.r) && c.r.Header.Get("Last-Event-ID") == "" {
+		// Some clients ignore an id without data, and would reconnect at the latest offset of that later time.
+		s.text = append(s.appendTo(append(s.text, "event: position\nid: "...)), "\ndata: {}\n\n"...)
+	}
 	for err = s.heartbeat(); err == nil && ctx.Err() == nil; {
 		if err = s.follow(ctx); err == nil {
 			clock.SleepUnless(s.Clock, watchPause, ctx.Done())
 		}
 	}
 	if ctx.Err() == nil {
-		s.text = append(append(append(s.text, "event: problem\ndata: "...), problemOf(err).JSON()...), "\n\n"...)
+		s.text = appendProblem(s.text, err)
 		_ = s.flush() // the client may be gone
 	}
 	return nil
+}
+
+func appendProblem(text []byte, err error) []byte {
+	return append(append(append(text, "event: problem\ndata: "...), problemOf(err).JSON()...), "\n\n"...)
+}
+
+// isEventSource reports whether r asks for a stream as EventSource does. Such a client tells events apart by their type.
+func isEventSource(r *http.Request) bool {
+	return strings.HasSuffix(r.Pattern, "/events") && strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+}
+
+// postponeReconnect responds to an EventSource that resumes during a passing fault, and reports whether it did. The
+// status is 200, because any other ends the client for good. A first request keeps its error status: it has no position
+// yet, so a silent retry would skip records.
+func postponeReconnect(w http.ResponseWriter, r *http.Request, err error) bool {
+	p := problemOf(err)
+	if !p.Retry || !isEventSource(r) {
+		return false
+	}
+	at, ok := parseCursor(r.Header.Get("Last-Event-ID"))
+	if !ok {
+		return false
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	text := at.appendTo(fmt.Appendf(nil, "retry: %d\nid: ", max(p.RetryAfter, time.Second).Milliseconds()))
+	_, _ = w.Write(appendProblem(append(text, '\n'), err)) // the client may be gone
+	return true
 }
 
 // begin finds the first offsets, and so meets every error that can still have a status.
