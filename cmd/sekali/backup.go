@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,6 +31,9 @@ type backupCmd struct {
 // Run asks for a copy and writes it.
 func (c *backupCmd) Run(io streams) error {
 	fs := vfs.OS()
+	if err := requireLocal(c.Target); err != nil {
+		return err
+	}
 	if within(c.Target, c.Dir) {
 		return fmt.Errorf("%s lies in the data directory: a backup belongs elsewhere, best on another disk", c.Target)
 	}
@@ -59,7 +63,23 @@ func (c *backupCmd) Run(io streams) error {
 	}
 	fmt.Fprintf(io.out, "%s is a backup of %s as it was at %s: %d files, %d bytes\n", c.Target, c.Dir, m.Taken, m.Files(),
 		total)
+	switch strings.ToLower(filepath.Ext(c.Target)) {
+	case ".tar", ".tgz", ".gz", ".bz2", ".xz", ".zst", ".zip":
+		fmt.Fprintf(io.err, "warning: %s is a directory, not an archive\n", c.Target)
+	}
 	return nil
+}
+
+// notLocal matches what other tools take for a stream or another machine: -, SCHEME://..., HOST:/... and USER@HOST:...
+var notLocal = regexp.MustCompile(`^(-$|[^/]+:/|[^/@]+@[^/:]+:)`)
+
+// requireLocal rejects a target that would become a directory on this machine although it names something else.
+func requireLocal(target string) error {
+	if !notLocal.MatchString(target) {
+		return nil
+	}
+	return errors.New("the target must be a local directory, not a URL, another host or standard output: write to a " +
+		"directory and copy that. For a directory that really has such a name, put ./ before it")
 }
 
 // within tells whether a path lies in a directory or is it.
@@ -122,6 +142,9 @@ type restoreCmd struct {
 // Run verifies the backup and writes the directory.
 func (c *restoreCmd) Run(io streams) error {
 	fs := vfs.OS()
+	if err := requireLocal(c.Dir); err != nil {
+		return err
+	}
 	m, err := backup.ReadManifest(fs, c.Backup)
 	if err != nil {
 		return err
