@@ -104,6 +104,7 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 			"set what is missing before clients connect")
 		return nil, nil
 	}
+	im.warnOfCopies()
 	for _, feature := range slices.Sorted(maps.Keys(k.Unread)) {
 		im.warn(NoticeNotImported, "", feature)
 	}
@@ -124,6 +125,27 @@ func (im *importer) brokers() (ops []meta.Op, err error) {
 		}
 	}
 	return append(ops, im.groups()...), nil
+}
+
+// namesPerNotice bounds the partitions that one notice names.
+const namesPerNotice = 100
+
+// warnOfCopies names the partitions of which another broker may have acknowledged records that this directory lacks.
+func (im *importer) warnOfCopies() {
+	copies := im.k.Copies()
+	for names := range slices.Chunk(copies.Behind, namesPerNotice) {
+		im.warn(NoticeNotImported, "", "acknowledged records may be missing, because this broker was outside the ISR of "+
+			strings.Join(names, ", ")+". Keep the other brokers' directories; unless producers had stopped by then, import "+
+			"that of the broker that stopped last, before clients connect")
+	}
+	for names := range slices.Chunk(copies.Absent, namesPerNotice) {
+		im.warn(NoticeNotImported, "", "all records are missing, because this broker had no replica of "+
+			strings.Join(names, ", ")+". Keep the other brokers' directories")
+	}
+	if n := len(copies.InSync); n > 0 {
+		im.warn(NoticeNotImported, "", fmt.Sprintf("anything that other brokers acknowledged after this one stopped or "+
+			"lost contact: they have replicas of %d partitions that it last knew to be in sync", n))
+	}
 }
 
 // keepValues are, by topic setting, the values under which it deletes nothing.

@@ -91,6 +91,7 @@ type Metadata struct {
 	// Unread names the features that have records which this package does not decode.
 	Unread map[string]bool
 
+	copies  map[partition]copyState
 	quotas  map[string]Quota // by Name
 	next    int64            // the offset at which the log must continue
 	pending [][]byte         // records of an open metadata transaction; nil outside one
@@ -100,7 +101,7 @@ func newKraft(node int32) *Metadata {
 	return &Metadata{node: node, Sets: map[string]map[string]string{}, Names: map[[16]byte]string{},
 		Held: map[[16]byte]map[int32]bool{}, Brokers: map[string]map[string]string{}, ACLs: map[[16]byte]ACL{},
 		Users: map[User]Credential{}, Unread: map[string]bool{}, Groups: map[string]map[string]string{},
-		quotas: map[string]Quota{}}
+		quotas: map[string]Quota{}, copies: map[partition]copyState{}}
 }
 
 // record applies one record: version of the frame, type and version as varints, then fields of the flexible kind.
@@ -133,14 +134,24 @@ func (k *Metadata) record(b []byte) error {
 		delete(k.Held, id)
 	case kraftPartitionRecord:
 		n, id := f.int32(), f.id()
-		k.hold(id, n, &f)
+		if replicas, isr := f.nodes(), f.nodes(); !f.bad {
+			k.hold(id, n, replicas)
+			k.noteISR(id, n, isr)
+		}
 	case kraftChangeRecord:
 		n, id := f.int32(), f.id()
 		for left := f.uvarint(); left > 0 && !f.bad; left-- {
 			tag, value := f.uvarint(), fields{b: f.bytes(f.uvarint())}
-			if tag == kraftReplicasTag && !f.bad {
-				k.hold(id, n, &value)
-				f.bad = value.bad
+			if f.bad || tag != kraftReplicasTag && tag != isrTag {
+				continue
+			}
+			switch nodes := value.nodes(); {
+			case value.bad:
+				f.bad = true
+			case tag == isrTag:
+				k.noteISR(id, n, nodes)
+			default:
+				k.hold(id, n, nodes)
 			}
 		}
 	case kraftConfigRecord:
@@ -181,21 +192,6 @@ func (k *Metadata) setting(f *fields) {
 		sets[owner] = map[string]string{}
 	}
 	sets[owner][name] = value
-}
-
-// hold notes whether the node is among the replicas of a partition, which are the next field.
-func (k *Metadata) hold(id [16]byte, n int32, replicas *fields) {
-	here := false
-	for left := max(replicas.uvarint(), 1) - 1; left > 0 && !replicas.bad; left-- {
-		here = replicas.int32() == k.node || here
-	}
-	if replicas.bad {
-		return
-	}
-	if k.Held[id] == nil {
-		k.Held[id] = map[int32]bool{}
-	}
-	k.Held[id][n] = here
 }
 
 // fields reads the fields of a record one by one; bad: it ended too early.

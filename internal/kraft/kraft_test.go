@@ -34,7 +34,7 @@ func TestAdoptedRemoved(t *testing.T) {
 func TestKraftCut(t *testing.T) {
 	id := [16]byte{1}
 	for _, whole := range [][]byte{kt.Record(2, kt.Text("t"), id[:]), kt.Record(9, id[:]), kt.Set("t", "a", "b"),
-		kt.Partition(id, 0, 1), kt.Moved(id, 0, 1)} {
+		kt.Partition(id, 0, 1), kt.Moved(id, 0, 1), kt.ISR(id, 0, 1)} {
 		for n := range len(whole) - 1 { // the last byte says that there are no tags
 			k := newKraft(1)
 			if err := k.record(whole[:n]); !errors.Is(err, errKraft) || len(k.Sets)+len(k.Held) > 0 {
@@ -48,7 +48,7 @@ func TestKraftCut(t *testing.T) {
 func FuzzKraft(f *testing.F) {
 	id := [16]byte{1}
 	for _, r := range [][]byte{kt.Record(2, kt.Text("t"), id[:]), kt.Record(9, id[:]), kt.Set("t", "a", "b"),
-		kt.Partition(id, 0, 1), kt.Moved(id, 0, 1)} {
+		kt.Partition(id, 0, 1), kt.Moved(id, 0, 1), kt.ISR(id, 0, 1)} {
 		f.Add(r)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -64,7 +64,14 @@ func User(name string, salt, storedKey, serverKey []byte) []byte {
 
 // Partition says which nodes have a replica of a partition.
 func Partition(id [16]byte, n byte, nodes ...byte) []byte {
-	return Record(3, []byte{0, 0, 0, n}, id[:], nodeList(nodes))
+	return Record(3, []byte{0, 0, 0, n}, id[:], nodeList(nodes), nodeList(nodes))
+}
+
+// ISR changes the in-sync replicas of a partition, which at first are all its replicas.
+func ISR(id [16]byte, n byte, nodes ...byte) []byte {
+	list := nodeList(nodes)
+	b := Record(5, []byte{0, 0, 0, n}, id[:], []byte{1, 0, byte(len(list))}, list)
+	return b[:len(b)-1]
 }
 
 // Moved says that other nodes have the partition now.
