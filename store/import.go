@@ -162,6 +162,11 @@ func (im *importer) broker(node string) map[string]string {
 	var unusable []*rule
 	for _, name := range slices.Sorted(maps.Keys(im.k.Brokers[node])) {
 		value := im.k.Brokers[node][name]
+		if node == "" && name == "min.insync.replicas" && value == "1" {
+			// Kafka 4 stores its default. It means nothing on one node, and would let a cluster that grows from this
+			// directory acknowledge on one copy.
+			continue
+		}
 		_, err := ParseServer(map[string]string{name: value})
 		def, isDefault := serverRules[name]
 		// Only the strongest name of a default can be set at run time; versions of Kafka differ on the others.

@@ -13,6 +13,9 @@ func TestMissingCopiesAreNamed(t *testing.T) {
 	}{
 		"one replica": {func(r *Report) { r.Counts.OneReplica = 4 }, Healthy, []string{
 			"4 of 6 partitions have one replica, and are lost with its disk: run `sekali cluster spread --replicas 3`"}},
+		"a minimum of 1": {func(r *Report) { r.Counts.MinISROne = 2 }, Healthy, []string{
+			"2 of 6 partitions have min.insync.replicas=1, and can acknowledge on one copy: remove that setting from " +
+				"topics, run-time defaults and settings files"}},
 		"two nodes": {func(r *Report) { r.Counts.OneReplica, r.Members = 4, r.Members[:2] }, Healthy, []string{
 			"4 of 6 partitions have one replica, and are lost with its disk: run `sekali cluster spread --replicas 2`"}},
 		"one node": {func(r *Report) { r.Counts.OneReplica, r.Members = 6, r.Members[:1] }, Healthy, nil},

@@ -93,6 +93,10 @@ func (s *Status) judgeCopies() {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have one replica, and are lost with its disk: "+
 			"run `sekali cluster spread --replicas %d`", c.OneReplica, c.Total, min(len(s.Nodes), 3)))
 	}
+	if c.MinISROne > 0 {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have min.insync.replicas=1, and can acknowledge "+
+			"on one copy: remove that setting from topics, run-time defaults and settings files", c.MinISROne, c.Total))
+	}
 }
 
 func (s *Status) problem(h Health, format string, args ...any) {

@@ -81,6 +81,7 @@ type Counts struct {
 	Reassigning     int `json:"reassigning"`
 	OneReplica      int `json:"one_replica"` // and no move under way adds another
 	Unproven        int `json:"unproven"`    // a restarted ISR member is not yet compared with another
+	MinISROne       int `json:"min_isr_one"` // replicated, but one copy is enough for acks=all
 }
 
 // Condition is the worst that is wrong with a partition.
@@ -142,7 +143,7 @@ func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string
 	}
 	c := v.Census()
 	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning, 0,
-		c.Unproven}
+		c.Unproven, 0}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
 			if p != nil {
@@ -197,6 +198,9 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	}
 	if p.Factor() == 1 && len(p.Target()) == 1 {
 		r.Counts.OneReplica++
+	}
+	if p.Factor() > 1 && p.Floor == 1 {
+		r.Counts.MinISROne++
 	}
 	var condition Condition
 	switch {
