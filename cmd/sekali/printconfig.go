@@ -59,11 +59,14 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 		}
 	}
 	for name := range c.From {
-		if strings.HasPrefix(name, "listener.name.") {
+		if strings.HasPrefix(name, "listener.name.") || namesCluster(c) && config.NeedsCluster(name) {
 			all = append(all, printedSetting{name, conf.Get(name), source(name)})
 		}
 	}
 	for i, s := range all {
+		if s.Name == "min.insync.replicas" && s.Source == "default" && namesCluster(c) {
+			all[i].Value, all[i].Source = strconv.Itoa(defaultReplicas(c)/2+1), majoritySource
+		}
 		if written, secret := c.References.Written(s.Name); written != "" && s.Source == c.From[s.Name] {
 			all[i].Source += ", from " + strconv.Quote(written)
 			if secret {
@@ -73,6 +76,22 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 	}
 	slices.SortFunc(all, func(a, b printedSetting) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// majoritySource marks a cluster's default of min.insync.replicas. No number means the same for all topics, so a file
+// has it as a comment.
+const majoritySource = "default: a majority of each partition's replicas"
+
+func namesCluster(c *config.Resolved) bool {
+	return c.Get("sekali.cluster.nodes") != "" || c.Get("sekali.cluster.peer") != ""
+}
+
+// defaultReplicas is the replication factor of a new topic on a cluster of at least three nodes.
+func defaultReplicas(c *config.Resolved) int {
+	if n, err := strconv.Atoi(c.Get("default.replication.factor")); err == nil {
+		return n
+	}
+	return 3
 }
 
 // nodeID is the id that a start with these settings would have.
@@ -116,6 +135,9 @@ func printConfig(w io.Writer, c *config.Resolved, asJSON bool) error {
 		return printJSON(w, all)
 	}
 	for _, s := range all {
+		if s.Source == majoritySource {
+			s.Name = "#" + s.Name
+		}
 		if _, err := fmt.Fprintf(w, "# %s\n%s=%s\n", s.Source, s.Name, escapeProperty(s.Value)); err != nil {
 			return err
 		}

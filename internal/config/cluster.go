@@ -16,8 +16,8 @@ func clustered(layers []Layer) bool {
 	return strings.TrimSpace(nodes+peer) != ""
 }
 
-// needsCluster reports whether one of Kafka's settings has an effect on a cluster node and none on a single node.
-func needsCluster(name string) bool {
+// NeedsCluster reports whether one of Kafka's settings has an effect on a cluster node and none on a single node.
+func NeedsCluster(name string) bool {
 	return name == "default.replication.factor" || name == "replica.lag.time.max.ms" ||
 		name == "auto.leader.rebalance.enable" || name == "leader.imbalance.check.interval.seconds"
 }

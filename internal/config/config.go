@@ -51,7 +51,7 @@ func apply(layers ...Layer) (*Resolved, error) {
 			if refusal := unsafeToIgnore(name, l.Values[name]); refusal != "" {
 				return nil, fmt.Errorf("%s: %s: %s", l.Source, broker.ShownName(name), refusal)
 			}
-			if isIdle(name, l.Values[name]) && (!needsCluster(name) || !clustered(layers)) {
+			if isIdle(name, l.Values[name]) && (!NeedsCluster(name) || !clustered(layers)) {
 				_ = c.Set(name, l.Values[name]) // kept for DescribeConfigs; a malformed value has no effect either
 				idle = append(idle, name)
 				continue
