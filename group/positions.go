@@ -3,7 +3,7 @@ package group
 import "math"
 
 // A worker that joins no group cannot show that it is alive: while its partitions are quiet it commits nothing. If its
-// offset expired, it would process every record below it again. This file has the exceptions to expiry for such workers.
+// offset expired, it would process every record below it again. This file exempts such workers from expiry.
 
 // neverExpires is the expiry time of an offset that was committed with a condition. It is stored in the field for a
 // client's own retention, which every release honors.

@@ -68,7 +68,7 @@ func appendProblem(text []byte, err error) []byte {
 	return append(append(append(text, "event: problem\ndata: "...), problemOf(err).JSON()...), "\n\n"...)
 }
 
-// isEventSource reports whether r asks for a stream as EventSource does. Such a client tells events apart by their type.
+// isEventSource reports whether r asks for a stream as EventSource does. Such a client tells events apart by type.
 func isEventSource(r *http.Request) bool {
 	return strings.HasSuffix(r.Pattern, "/events") && strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 }
