@@ -21,6 +21,10 @@ func (t *txn) needsOperator() bool { return t.isPrepared() && t.two.inits == ini
 // NeedsOperator reports whether the record is of a prepared transaction whose token is a guess of a repair.
 func (l Logged) NeedsOperator() bool { return l.txn().needsOperator() }
 
+// Decided returns the commit or abort that InDoubt has replaced although it may be that of the same transaction, or
+// nil. Below transaction version 2 a decision does not raise the epoch, so the next transaction looks the same.
+func (l Logged) Decided() *Logged { return l.decided }
+
 // InDoubt returns the record that keeps an id's transaction prepared, if it may have been. l is the id's last known
 // record, and up to lost later ones are gone. open is what one of its producer ids has open, under one epoch.
 func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
@@ -37,6 +41,10 @@ func (l Logged) InDoubt(lost int64, open []OpenTxn) (Logged, bool) {
 		return l, false
 	case t.two == nil && (lost < recordsToPrepare || pid == t.pid && epoch-t.epoch < 2): // recover and init raise it
 		return l, false
+	}
+	if same && l.ClientTV < 2 && (t.state == PrepareCommit || t.state == PrepareAbort) {
+		decided := l
+		l.decided = &decided
 	}
 	two := twoPhase{claim: 1}
 	if t.two != nil {

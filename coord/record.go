@@ -329,6 +329,7 @@ type Logged struct {
 
 	two     *twoPhase
 	unknown kmsg.Tags
+	decided *Logged // see Decided; it is not stored
 }
 
 // DecodeRecord reads a record of __transaction_state. It returns an ErrKey for a record to be skipped, and ErrRecord or

@@ -168,16 +168,36 @@ func (p *partCheck) keep(l coord.Logged) {
 	}
 }
 
-func describeDoubt(l *coord.Logged) (what, help string) {
+func partitionsOf(l *coord.Logged) string {
 	var names []string
 	for _, tp := range l.TPs {
 		names = append(names, fmt.Sprint(tp.Topic, "-", tp.Partition))
 	}
-	what = fmt.Sprintf("the transaction of %q in %s prepared, with the token %s", l.TxnID, strings.Join(names, ", "),
+	return strings.Join(names, ", ")
+}
+
+// describeDecision warns of a decision whose markers some partitions may have already. l may be nil.
+func describeDecision(l *coord.Logged) string {
+	if l == nil {
+		return ""
+	}
+	outcome, token := "abort", ""
+	if l.State == coord.PrepareCommit {
+		outcome = "commit"
+	}
+	if _, last, _ := l.TwoPhase(); !last.IsZero() {
+		token = ", and its last decided token is " + last.String()
+	}
+	return fmt.Sprintf("WARNING: the id's last whole record is a decision to %s in %s%s; if the open records belong to "+
+		"that transaction, %[1]s it, or it ends differently in different partitions; ", outcome, partitionsOf(l), token)
+}
+
+func describeDoubt(l *coord.Logged) (what, help string) {
+	what = fmt.Sprintf("the transaction of %q in %s prepared, with the token %s", l.TxnID, partitionsOf(l),
 		l.Prepared.Token)
 	if l.NeedsOperator() {
-		return what, "its program may have stored another token: before that starts, compare the transaction's records " +
-			"with the database, and decide with sekali txn terminate"
+		return what, describeDecision(l.Decided()) + "its program may have stored another token: before that starts, " +
+			"compare the transaction's records with the database, and decide with sekali txn terminate"
 	}
 	return what, "restart its program, which decides by the token in its database"
 }

@@ -187,3 +187,19 @@ func TestTransactionLogIsNotRepairedAlone(t *testing.T) {
 		t.Fatal(done, err)
 	}
 }
+
+func TestDoubtNamesTheDecisionThatItReplaces(t *testing.T) {
+	open := []coord.OpenTxn{{PID: 7}, {PID: 7}}
+	open[0].TP.Topic, open[1].TP.Topic = "debits", "credits"
+	last, _ := coord.Orphan("pay", open, 1)
+	for state, want := range map[coord.State]string{coord.PrepareCommit: "commit", coord.PrepareAbort: "abort"} {
+		for _, version := range []int16{0, 2} {
+			last.State, last.ClientTV = state, version
+			kept, _ := last.InDoubt(2, open[:1])
+			_, help := describeDoubt(&kept)
+			if strings.Contains(help, "decision to "+want+" in credits-0, debits-0") != (version < 2) {
+				t.Errorf("version %d: %s", version, help)
+			}
+		}
+	}
+}
