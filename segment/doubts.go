@@ -36,6 +36,19 @@ func newDoubts(end, next int64, known Known) *doubts {
 	return d
 }
 
+// below returns the doubts of a segment that was cut at a batch border. A replica keeps the damage before it listed.
+func (d *doubts) below(end, next int64) *doubts {
+	n := newDoubts(end, next, d.known)
+	for _, e := range d.all() {
+		if d.known.Keep && e.Pos < end {
+			left := *e
+			left.To, left.Next = min(e.To, end), min(e.Next, next)
+			n.add(&left)
+		}
+	}
+	return n
+}
+
 func (d *doubts) verified(region int64) bool { return d.done[region/64].Load()>>(region%64)&1 == 1 }
 
 // settle notes that a region is done; mu is held.

@@ -38,7 +38,7 @@ func (s *Segment) TruncateTo(offset int64) error {
 		s.old = border{pos, s.next.Load()}
 	}
 	if d := s.doubts.Load(); d != nil && pos < d.end {
-		s.doubts.Store(newDoubts(pos, s.next.Load(), d.known))
+		s.doubts.Store(d.below(pos, s.next.Load()))
 	}
 	if err := s.thaw(h); err != nil {
 		return err

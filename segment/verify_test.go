@@ -247,3 +247,19 @@ func TestTruncatedIsNotDoubted(t *testing.T) {
 		t.Errorf("%d refused", n)
 	}
 }
+
+func TestTruncationKeepsTheDamageBeforeIt(t *testing.T) {
+	o, g := options(newMem(t)), newMaker(3, 0)
+	s := created(t, testDir, 0, o)
+	defer s.Retire(false)
+	g.fill(t, s, 10)
+	s.DoubtAll(Known{Keep: true})
+	first := DamageError{To: int64(len(g.list[0].v)), Next: g.list[1].first}
+	size := s.size.Load()
+	s.doubts.Load().add(&first)
+	s.doubts.Load().add(&DamageError{Pos: size - int64(len(g.list[9].v)), To: size, First: g.list[9].first, Next: g.next})
+	ok(t, s.TruncateTo(g.list[5].first))
+	if left := s.Damage(); len(left) != 1 || *left[0] != first {
+		t.Fatalf("%d stretches are listed, want the first alone", len(left))
+	}
+}

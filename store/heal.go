@@ -45,6 +45,29 @@ func (p *part) generation() int64 { return p.owners.Load() + p.evictions.Load() 
 // Current reports whether the files are still those that c describes.
 func (c *Copy) Current() bool { return c.p.generation() == c.generation && c.p.log.Load() == c.Log }
 
+// Foreign reports whether the directory bears the id of another topic.
+func (c *Copy) Foreign() bool {
+	if c.Log != nil {
+		return false
+	}
+	id, err := ReadPartitionID(c.Files.FS, c.Files.Dir)
+	return errors.Is(c.Fault, ErrIdentity) || err == nil && id != c.p.tp.ID
+}
+
+// MayRewrite is Store.MayGrow for a second copy of the segment that holds an offset, and for its indexes.
+func (c *Copy) MayRewrite(offset int64) error {
+	const indexBytes = 1 << 20
+	s := c.p.s
+	size, err := c.Files.SizeAt(offset)
+	if err != nil {
+		return err
+	}
+	if _, usable, err := s.disks.Data.ForRecords(s.c.FS).Free(s.c.Dir); err == nil && usable < size+indexBytes {
+		return noSpace(s.c.Dir)
+	}
+	return s.MayGrow()
+}
+
 // Change runs fn while nothing opens, replaces or removes the copy. Errors: ErrReplaced, ErrClosed, and those of fn.
 func (c *Copy) Change(fn func() error) error {
 	p, s := c.p, c.p.s

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// lossesMax bounds the losses in a partition's key. The oldest accepted one makes room for another.
-const lossesMax = 32
+// LossesMax bounds the losses in a partition's key. The oldest accepted one makes room for another.
+const LossesMax = 32
 
 // Loss is a range of committed offsets that no replica can read.
 type Loss struct {
@@ -53,10 +53,10 @@ func (a *Agent) ListLoss(ctx context.Context, tp TP, loss Loss) error {
 		if _, listed := e.p.LossAt(loss.First); listed || loss.Next <= loss.First {
 			return
 		}
-		if i := slices.IndexFunc(e.Lost, func(l Loss) bool { return l.Accepted }); i >= 0 && len(e.Lost) >= lossesMax {
+		if i := slices.IndexFunc(e.Lost, func(l Loss) bool { return l.Accepted }); i >= 0 && len(e.Lost) >= LossesMax {
 			e.Lost = slices.Delete(e.Lost, i, i+1)
 		}
-		if len(e.Lost) < lossesMax {
+		if len(e.Lost) < LossesMax {
 			e.Lost = append(e.Lost, loss)
 		}
 	})

@@ -2,6 +2,7 @@ package patch
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"testing"
@@ -183,4 +184,40 @@ func FuzzHeal(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestWrongEpochAtASegmentBorderChangesNoOtherBatch(t *testing.T) {
+	good, second := run("a", 2, 2, 3, 3, 3, 3), segment.Name(3, segment.LogSuffix)
+	for _, bad := range [][]byte{run("a", 2, 2, 67, 3, 3, 3), run("a", 2, 2, 3, 2, 3, 3)} {
+		c := copyOf(t, bad[:len(bad)/2], 6)
+		ok(t, vfs.WriteFileAtomic(c.FS, c.Dir, second, bad[len(bad)/2:]))
+		gaps, err := c.Survey(&segment.CorruptError{Path: second})
+		if ok(t, err); len(gaps) != 1 || gaps[0].Next != gaps[0].First+1 {
+			t.Fatalf("%d gaps, want one of one batch", len(gaps))
+		}
+		own, err := c.Own(gaps[0], 3)
+		ok(t, err)
+		if copy(bad[int(gaps[0].First)*len(own):], own); !bytes.Equal(bad, good) {
+			t.Errorf("offset %d becomes %x", gaps[0].First, own)
+		}
+	}
+}
+
+func TestIndexConfirmsBatchesBetweenDestroyedHeaders(t *testing.T) {
+	log := run("a", make([]int32, 9)...)
+	size := len(log) / 9
+	clear(log[size:][:batch.HeaderLen])
+	clear(log[6*size:][:batch.HeaderLen])
+	for offset, want := range map[uint64][]int64{4: {1, 2, 6, 7}, 5: {1, 7}} { // the second entry is wrong
+		c := copyOf(t, log, 9)
+		entry := binary.BigEndian.AppendUint64(nil, offset<<32|uint64(4*size))
+		ok(t, vfs.WriteFileAtomic(c.FS, c.Dir, segment.Name(0, segment.IndexSuffix), entry))
+		var got []int64
+		for _, g := range survey(t, c) {
+			got = append(got, g.First, g.Next)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the gaps are %v, want %v", got, want)
+		}
+	}
 }

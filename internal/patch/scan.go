@@ -1,11 +1,13 @@
 package patch
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
 	"math"
 	"os"
+	"sort"
 	"syscall"
 
 	"sekali/batch"
@@ -72,6 +74,7 @@ type scanner struct {
 	doubted    int64 // the batch that holds this offset counts as damaged
 	filled     bool  // a range was given up here, so bytes may be left that stand for no offset
 	budget     int64
+	index      []byte // the offset index, during a search
 }
 
 // scan opens the first size bytes of a file, or all with -1.
@@ -167,6 +170,13 @@ func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 		}
 		g.epochs = falls
 		eof := errors.Is(err, io.EOF)
+		if g.First == s.end && rose && !s.last && s.c.EpochAt == nil {
+			if after, ok := s.fallsBehind(previous.before); ok {
+				g = previous
+				g.Next, g.to, g.after, g.epochs, r.Epoch = r.Next, r.Pos, after, true, g.before
+				return &g, nil
+			}
+		}
 		if g.First >= s.end && (eof || s.last && !falls) || eof && s.c.Adopted && !s.last && s.end <= s.holes {
 			break
 		}
@@ -174,6 +184,30 @@ func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 		return &g, s.f.failed
 	}
 	return nil, s.f.failed
+}
+
+// fallsBehind reports whether the following files show that the epoch of this one's last batch is too high, and returns
+// the epoch with which they begin. It reads two batches if there are, since the first may be the one that is wrong.
+func (s *scanner) fallsBehind(before int32) (int32, bool) {
+	var epochs []int32
+	for base, more := s.end, true; more && len(epochs) < 2; {
+		next, err := s.c.scan(base, base, -1)
+		if err != nil {
+			break
+		}
+		for len(epochs) < 2 {
+			h, err := next.r.Skip()
+			if err != nil {
+				break
+			}
+			epochs = append(epochs, h.LeaderEpoch())
+		}
+		base, more = next.r.Next, next.close() == nil && next.r.Next > base
+	}
+	if len(epochs) == 0 {
+		return 0, false
+	}
+	return epochs[0], epochs[0] >= max(before, 0) && epochs[len(epochs)-1] < s.r.Epoch
 }
 
 // measure finds the end of a gap in which reading has failed at a position, and moves there.
@@ -237,6 +271,7 @@ func (s *scanner) hop(g *Gap, pos int64) (int64, batch.View) {
 
 // search tries every position for the next sound batch.
 func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
+	s.index, _ = vfs.ReadFile(s.c.FS, s.c.path(s.base, segment.IndexSuffix)) // without it the headers alone decide
 	for ; from < s.size && s.f.failed == nil; from += searchLen {
 		b := s.f.bytes(from, min(searchLen, s.size-from)+batch.HeaderLen)
 		for i := 0; i+batch.HeaderLen < len(b) && s.budget > 0; i++ {
@@ -252,14 +287,28 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 	return 0, nil
 }
 
-// continued reports whether the headers behind h continue it, for chainLen batches or up to the end.
+// indexed returns the last offset of the batch at a position, or -1 if the index has no entry for it.
+func (s *scanner) indexed(pos int64) int64 {
+	i, found := sort.Find(len(s.index)/index.OffsetEntryLen, func(i int) int {
+		_, at := index.OffsetAt(s.index, i, s.base)
+		return cmp.Compare(pos, at)
+	})
+	if !found {
+		return -1
+	}
+	last, _ := index.OffsetAt(s.index, i, s.base)
+	return last
+}
+
+// continued reports whether the headers behind h continue it: for chainLen batches, up to the end, or up to a batch
+// that the index confirms.
 func (s *scanner) continued(pos int64, h batch.View) bool {
 	for range chainLen {
 		n, next := lengthOf(h), h.LastOffset()+1
 		if pos += n; n < batch.HeaderLen || pos > s.size {
 			return false
 		}
-		if pos == s.size || next >= s.end {
+		if pos == s.size || next >= s.end || s.indexed(pos-n) == next-1 {
 			return true
 		}
 		h = s.f.bytes(pos, batch.HeaderLen)

@@ -72,6 +72,17 @@ func (c *Files) bases() (bases []int64, err error) {
 	return bases, err
 }
 
+// SizeAt returns the size of the file that holds an offset, or 0 if there is none.
+func (c *Files) SizeAt(offset int64) (int64, error) {
+	bases, err := c.bases()
+	i := floor(bases, offset)
+	if err != nil || i < 0 {
+		return 0, err
+	}
+	info, err := c.FS.Stat(c.path(bases[i], segment.LogSuffix))
+	return info.Size, err
+}
+
 // floor is the index of the last base at or below an offset, or -1.
 func floor(bases []int64, offset int64) int {
 	i, found := slices.BinarySearch(bases, offset)

@@ -199,6 +199,20 @@ func (c *Files) Write(g *Gap, data []byte) error {
 	return err
 }
 
+// Extend stores the batches that follow a Short gap as a new last segment, atomically. It comes before the gap is
+// filled, so that no crash leaves a log that opens without them.
+func (c *Files) Extend(g *Gap, data []byte) error {
+	err := c.remove(c.path(g.Next, segment.IndexSuffix), c.path(g.Next, segment.TimeSuffix),
+		c.path(g.Next, segment.TxnSuffix), path.Join(c.Dir, plog.EpochFile))
+	if err == nil {
+		err = vfs.WriteFileAtomic(c.FS, c.Dir, segment.Name(g.Next, segment.LogSuffix), data)
+	}
+	if err == nil {
+		g.Short, g.last = false, false
+	}
+	return err
+}
+
 func (c *Files) remove(names ...string) error {
 	for _, name := range names {
 		if err := vfs.IgnoreMissing(c.FS.Remove(name)); err != nil {

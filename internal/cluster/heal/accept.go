@@ -2,27 +2,37 @@ package heal
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
+	"sekali/internal/space"
+	"sekali/segment"
 )
 
 // Losses lists the ranges that no replica can read, of all partitions or of one that is named as topic-number. With
-// accept it has every replica skip them, but for those that may decide a transaction.
+// accept it has every replica skip them, but for those of a partition that might not open afterwards.
 func (s *Service) Losses(partition string, accept bool) (all []status.Loss, err error) {
-	ctx, done := s.bounded()
-	defer done()
 	v := s.cfg.View()
 	for p := range v.Partitions() {
+		name := placeOf(v, p.TP).String()
+		if partition != "" && partition != name {
+			continue
+		}
+		obstacle := cmp.Or(decidingObstacle(p), s.spaceObstacle(p))
 		for _, l := range p.Losses() {
-			loss := status.Loss{Partition: placeOf(v, p.TP).String(), First: l.First, Last: l.Next - 1}
+			loss := status.Loss{Partition: name, First: l.First, Last: l.Next - 1, Kept: obstacle}
 			switch {
-			case l.Accepted || partition != "" && partition != loss.Partition:
+			case l.Accepted:
 				continue
 			case l.Deciding:
 				loss.Kept = DecidingHelp
-			case accept:
-				if err := s.cfg.Agent.AcceptLoss(ctx, p.TP, l); err != nil {
+			case accept && obstacle == "":
+				ctx, done := s.bounded()
+				err := s.cfg.Agent.AcceptLoss(ctx, p.TP, l)
+				if done(); err != nil {
 					return all, err
 				}
 			}
@@ -33,4 +43,67 @@ func (s *Service) Losses(partition string, accept bool) (all []status.Loss, err 
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
 	})
 	return all, nil
+}
+
+// decidingObstacle names a loss that cannot be skipped, or is empty. Skipping another one rebuilds indexes, and the log
+// would not open over this one.
+func decidingObstacle(p *cluster.Partition) string {
+	for _, l := range p.Losses() {
+		if l.Deciding {
+			return "the partition would not open again over the lost records at " + offsets(l.First, l.Next) + ": " +
+				DecidingHelp
+		}
+	}
+	return ""
+}
+
+// spaceObstacle names a replica that lacks the free space to skip a loss, or is empty.
+func (s *Service) spaceObstacle(p *cluster.Partition) string {
+	for _, id := range p.Replicas {
+		for _, l := range p.Losses() {
+			if l.Accepted {
+				continue
+			}
+			r := s.request(id, peer.RangeRequest{TP: p.TP, First: l.First, Next: l.Next})
+			if r.NoSpace {
+				return fmt.Sprintf("node %d lacks the free space to rewrite a segment; free some and try again", id)
+			}
+			if r.Failed { // it checks for itself before it closes its log
+				break
+			}
+		}
+	}
+	return ""
+}
+
+// lacksSpace reports whether this node could not rewrite the segment in which a range begins.
+func (s *Service) lacksSpace(r peer.RangeRequest) bool {
+	c, err := s.copyOf(r.TP)
+	return err == nil && space.DiskFull(c.MayRewrite(r.First))
+}
+
+// closeToSkip closes an open log whose only known damage is accepted losses, since skipping them moves batches. It
+// keeps serving if it might not open again.
+func (a *attempt) closeToSkip(accepted []*segment.DamageError) error {
+	c := a.copy
+	if obstacle := decidingObstacle(a.key); obstacle != "" {
+		a.conclude(Stuck, "an accepted loss is not skipped in "+c.Files.Dir, obstacle)
+		return nil
+	}
+	for _, e := range accepted {
+		if err := c.MayRewrite(e.First); err != nil {
+			return err
+		}
+	}
+	known := len(c.Log.Damage())
+	if err := cmp.Or(c.Log.Scrub(func(int64) bool { return a.ctx.Err() == nil }), a.ctx.Err()); err != nil {
+		return err
+	}
+	if len(c.Log.Damage()) <= known {
+		if err := c.Close(accepted[0]); err != nil {
+			return err
+		}
+	}
+	a.progress = true
+	return errMoved
 }

@@ -67,6 +67,15 @@ func (s *Service) Receive(from int32, m *peer.Replication) {
 
 // ask returns what a node has of a range; false if it does not say.
 func (s *Service) ask(node int32, tp peer.TP, first, next int64) (patch.Piece, bool) {
+	r := s.request(node, peer.RangeRequest{TP: tp, First: first, Next: next})
+	return patch.Piece{Data: r.Data, High: r.High, Dense: r.Dense, Deleted: r.Deleted, Resumes: r.Resumes}, !r.Failed
+}
+
+// request returns the response of a node, which may be this one. If none comes, it has Failed.
+func (s *Service) request(node int32, r peer.RangeRequest) peer.RangeResponse {
+	if node == s.cfg.ID {
+		return s.respond(r)
+	}
 	c := call{node, make(chan peer.RangeResponse, 1)}
 	s.mu.Lock()
 	s.sessions++
@@ -76,42 +85,53 @@ func (s *Service) ask(node int32, tp peer.TP, first, next int64) (patch.Piece, b
 	}
 	s.mu.Unlock()
 	if !up {
-		return patch.Piece{}, false
+		return peer.RangeResponse{Failed: true}
 	}
-	s.cfg.Net.Send(node, &peer.Replication{
-		RangeRequests: []peer.RangeRequest{{TP: tp, Session: session, First: first, Next: next}},
-	})
+	r.Session = session
+	s.cfg.Net.Send(node, &peer.Replication{RangeRequests: []peer.RangeRequest{r}})
 	ctx, done := s.bounded()
 	defer done()
 	select {
-	case r := <-c.response:
-		return patch.Piece{Data: r.Data, High: r.High, Dense: r.Dense, Deleted: r.Deleted, Resumes: r.Resumes}, !r.Failed
+	case response := <-c.response:
+		return response
 	case <-ctx.Done():
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.calls, session)
-		return patch.Piece{}, false
+		return peer.RangeResponse{Failed: true}
 	}
 }
 
 func (s *Service) serve(to int32, r peer.RangeRequest) {
+	response := s.respond(r)
+	s.sent.Add(int64(len(response.Data)))
+	s.cfg.Net.Send(to, &peer.Replication{RangeResponses: []peer.RangeResponse{response}})
+}
+
+func (s *Service) respond(r peer.RangeRequest) peer.RangeResponse {
 	p, err := s.read(r)
 	if err != nil {
 		p = patch.Piece{}
 	}
-	s.sent.Add(int64(len(p.Data)))
-	s.cfg.Net.Send(to, &peer.Replication{RangeResponses: []peer.RangeResponse{{
-		Session: r.Session, Failed: err != nil,
+	return peer.RangeResponse{
+		Session: r.Session, Failed: err != nil, NoSpace: p.Resumes > 0 && s.lacksSpace(r),
 		Data: p.Data, High: p.High, Dense: p.Dense, Deleted: p.Deleted, Resumes: p.Resumes,
-	}}})
+	}
+}
+
+func (s *Service) copyOf(tp peer.TP) (*store.Copy, error) {
+	v := s.cfg.View()
+	if v.Partition(tp) == nil {
+		return nil, store.ErrUnknownPartition
+	}
+	return s.cfg.Store.Copy(placeOf(v, tp))
 }
 
 func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
-	v := s.cfg.View()
-	if v.Partition(r.TP) == nil {
-		return p, store.ErrUnknownPartition
+	c, err := s.copyOf(r.TP)
+	if err == nil && c.Foreign() { // not an empty response: the id may be what is damaged
+		err = store.ErrIdentity
 	}
-	c, err := s.cfg.Store.Copy(placeOf(v, r.TP))
 	if err != nil {
 		return p, err
 	}

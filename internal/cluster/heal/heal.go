@@ -35,6 +35,8 @@ const (
 	sweepEvery         = 2 * time.Second
 	requestTimeout     = 5 * time.Second
 
+	sweepBytes = 128 << 20 // verified in one sweep, of the copies that are marked as damaged
+
 	historyMax = 32 // findings about ranges that were healed or given up
 )
 
@@ -73,7 +75,6 @@ type Service struct {
 
 	mu       sync.Mutex
 	jobs     map[peer.TP]*job
-	mended   map[peer.TP]bool // copies that were damaged in this process and are whole again
 	history  []status.Finding
 	up       map[int32]bool
 	links    int // how often one has come up
@@ -86,7 +87,7 @@ func New(c Config) *Service {
 	s := &Service{
 		cfg: c, started: make(chan struct{}), sessions: c.Clock.Wall() << 20,
 		healing: make(chan struct{}, workersMax), serving: make(chan struct{}, workersMax),
-		jobs: map[peer.TP]*job{}, mended: map[peer.TP]bool{}, up: map[int32]bool{}, calls: map[int64]call{},
+		jobs: map[peer.TP]*job{}, up: map[int32]bool{}, calls: map[int64]call{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -169,7 +170,7 @@ func (s *Service) sweep() {
 	}
 	ctx, done := s.bounded()
 	defer done()
-	v := s.cfg.View()
+	v, budget := s.cfg.View(), int64(sweepBytes)
 	for p := range v.Partitions() {
 		marked := slices.Contains(p.Damaged, s.cfg.ID) && p.InISR(s.cfg.ID)
 		if !marked && len(p.Losses()) == 0 {
@@ -184,10 +185,13 @@ func (s *Service) sweep() {
 				_ = s.cfg.Agent.UnlistLoss(ctx, p.TP, loss)
 			}
 		}
-		s.mu.Lock()
-		mended := s.mended[p.TP]
-		s.mu.Unlock()
-		if unverified, _ := l.Unverified(); marked && !l.Damaged() && (mended || unverified == 0) {
+		if marked && !l.Damaged() && budget > 0 { // the mark does not say where, and a reopened log does not know
+			_ = l.Scrub(func(n int64) bool { // after an error the bytes stay unverified
+				budget -= n
+				return budget > 0 && ctx.Err() == nil
+			})
+		}
+		if unverified, _ := l.Unverified(); marked && !l.Damaged() && unverified == 0 {
 			_ = s.cfg.Agent.Healed(ctx, p.TP)
 		}
 	}
@@ -231,8 +235,10 @@ const (
 )
 
 // DecidingHelp is the next step for a loss that cannot be accepted.
-const DecidingHelp = "they may hold the outcome of a transaction, so they cannot be skipped; keep every node's " +
-	"directory and see \"Damaged records\" in docs/cluster-operations.md"
+const DecidingHelp = "they may hold the outcome of a transaction, so they cannot be skipped; " + manualHelp
+
+// manualHelp is the next step where healing needs an operator.
+const manualHelp = "keep every node's directory and see \"Damaged records\" in docs/cluster-operations.md"
 
 // Findings lists the copies that are damaged, the ranges that no replica has, and the latest that were healed.
 func (s *Service) Findings() (all []status.Finding) {

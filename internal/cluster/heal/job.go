@@ -50,6 +50,17 @@ func (j *job) damagedCopy() *store.Copy {
 	return c
 }
 
+// whole reports whether nothing is left to heal. A log that was reopened has forgotten its damage, so the ranges that
+// were not restored are read again.
+func (j *job) whole() bool {
+	if l, err := j.cfg.Store.Partition(j.place); err == nil && !l.Damaged() {
+		for next := range j.known {
+			readable(l, next-1)
+		}
+	}
+	return j.damagedCopy() == nil
+}
+
 func (j *job) run() {
 	select {
 	case <-j.started:
@@ -59,7 +70,7 @@ func (j *job) run() {
 	began, pause := j.cfg.Clock.Mono(), retryMin
 	for j.ctx.Err() == nil {
 		before, a := j.situation(), attempt{job: j}
-		if j.work(j.healing, a.run); j.damagedCopy() == nil {
+		if j.work(j.healing, a.run); j.whole() {
 			j.end(a.progress)
 			return
 		}
@@ -115,7 +126,6 @@ func (j *job) end(progress bool) {
 	}
 	j.mu.Lock()
 	delete(j.jobs, j.tp)
-	j.mended[j.tp] = true
 	j.mu.Unlock()
 	j.changed([]store.TP{j.place})
 }
@@ -135,6 +145,8 @@ type attempt struct {
 	stretch *segment.DamageError // of an open log, in which the present gap lies
 	silent  []int32              // replicas that have not responded
 
+	accepted []*segment.DamageError // of an open log: the stretch of each gap that may be skipped
+
 	progress, unheard bool
 	outcome           Verdict
 	what, advice      string
@@ -150,6 +162,11 @@ func (a *attempt) conclude(v Verdict, what, advice string) {
 
 func (a *attempt) replace(what string) {
 	a.conclude(Replace, what, "it is replaced as soon as another replica is whole")
+}
+
+func (a *attempt) awaitSilent(what string) {
+	a.unheard = true
+	a.conclude(Stuck, what, fmt.Sprintf("waiting for the nodes %v, which may have them", a.silent))
 }
 
 func (a *attempt) run() {
@@ -170,7 +187,8 @@ func (a *attempt) run() {
 	switch {
 	case errors.Is(err, errMoved), errors.Is(err, store.ErrReplaced), errors.Is(err, plog.ErrNotDamaged):
 	case space.Shortage(err), errors.Is(err, plog.ErrFull), errors.Is(err, context.Canceled):
-		a.conclude(Stuck, "the copy cannot be healed now: "+err.Error(), "")
+		a.conclude(Stuck, "the copy cannot be healed now: "+err.Error(),
+			"healing goes on once this node has free space and file descriptors")
 	case err != nil:
 		a.replace("the copy cannot be healed: " + err.Error())
 	case a.outcome != Healing:
@@ -185,7 +203,8 @@ func (a *attempt) healOpen() error {
 	l := a.copy.Log
 	for _, a.stretch = range l.Damage() {
 		gaps, err := a.copy.Files.Within(a.stretch)
-		for i := 0; i < len(gaps) && err == nil; i++ {
+		// Listing one more loss would push an accepted one out of the key before it is skipped.
+		for i := 0; i < len(gaps) && err == nil && len(a.accepted) < cluster.LossesMax; i++ {
 			err = a.fill(gaps[i])
 		}
 		if errors.Is(err, patch.ErrFlush) {
@@ -198,6 +217,9 @@ func (a *attempt) healOpen() error {
 			return err
 		}
 	}
+	if len(a.accepted) > 0 && a.outcome == Healing {
+		return a.closeToSkip(a.accepted)
+	}
 	return nil
 }
 
@@ -207,11 +229,18 @@ func (a *attempt) healClosed() error {
 		return err
 	}
 	gaps, err := c.Files.Survey(c.Fault)
-	for i := 0; i < len(gaps) && err == nil; i++ {
+	// Backwards: skipping a loss removes the index, without which only the last of several close gaps is found exactly.
+	for i := len(gaps) - 1; i >= 0 && err == nil; i-- {
 		g := gaps[i]
 		if g.Short && a.reliedOn() {
 			a.replace(a.describe(g) + ", where the copy ends")
 			continue
+		}
+		if g.Short {
+			var restored bool
+			if restored, err = a.restoreTail(g); !restored {
+				continue
+			}
 		}
 		if err = a.fill(g); err == nil && g.Loose() {
 			if err = c.Change(func() error { return c.Files.Trim(g) }); err == nil {
@@ -257,6 +286,9 @@ func (a *attempt) fill(g *patch.Gap) error {
 			return nil
 		case o.data != nil:
 			err = a.write(g, &o)
+		case loss.Accepted && a.copy.Log != nil:
+			a.accepted = append(a.accepted, a.stretch)
+			return nil
 		case loss.Accepted:
 			err = a.giveUp(g, loss)
 		default:
@@ -278,6 +310,7 @@ type offer struct {
 	// Without data:
 	heard   int   // how many have responded
 	differs bool  // one has other batches there, or has deleted them
+	forked  bool  // one has other batches there, and neither compaction nor an accepted loss explains it
 	resumes int64 // the lowest offset behind the front at which one may have a batch
 }
 
@@ -322,6 +355,7 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		}
 		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
 		o.differs = o.differs || p.Deleted || seen > 0 && (!listed || !batch.View(p.Data).GivenUp())
+		o.forked = o.forked || seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp()
 		if !g.Sparse() || seen <= first || seen >= g.Next {
 			o.heard++
 			return nil
@@ -358,16 +392,9 @@ func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
 	return nil
 }
 
-// giveUp skips an accepted loss. That moves batches in the file, so an open log is closed for it.
+// giveUp skips an accepted loss of a closed log.
 func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 	c, first := a.copy, g.First
-	if c.Log != nil {
-		if err := c.Close(a.stretch); err != nil {
-			return err
-		}
-		a.progress = true
-		return errMoved
-	}
 	if err := c.Change(func() error { return c.Files.GiveUp(g, loss.Next, loss.Epoch) }); err != nil {
 		return err
 	}
@@ -383,15 +410,14 @@ func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 func (a *attempt) judge(g *patch.Gap, o *offer, listed bool) error {
 	committed := g.First < a.copy.Files.High
 	switch {
-	case g.Doubt && committed && o.differs:
-		a.conclude(Stuck, "another replica has a different batch at "+offsets(g.First, g.Next), "keep this node's directory")
+	case g.Doubt && committed && o.forked:
+		a.conclude(Stuck, "another replica has a different batch at "+offsets(g.First, g.Next), manualHelp)
 	case o.differs, !committed && o.heard > 0, a.key.Recovering && !a.key.InISR(a.cfg.ID):
 		a.replace(a.describe(g))
 	case len(a.silent) > 0:
-		a.unheard = true
-		a.conclude(Stuck, a.describe(g), fmt.Sprintf("waiting for the nodes %v, which may have them", a.silent))
+		a.awaitSilent(a.describe(g))
 	default:
-		a.conclude(Stuck, a.describe(g)+", nor on any other replica", "")
+		a.conclude(Stuck, a.describe(g)+", nor on any other replica", manualHelp)
 		if !listed && o.resumes == g.Next { // otherwise the replica with the shorter gap lists it
 			return a.list(g)
 		}

@@ -20,6 +20,7 @@ func (e *RangeRequest) fields(c *codec) {
 type RangeResponse struct {
 	Session              int64
 	Failed, Deleted      bool
+	NoSpace              bool // the node is damaged there too, and lacks the free space to skip the range
 	High, Dense, Resumes int64
 	Data                 []byte
 }
@@ -31,5 +32,6 @@ func (e *RangeResponse) fields(c *codec) {
 	integer(c, 4, &e.High)
 	integer(c, 5, &e.Dense)
 	integer(c, 6, &e.Resumes)
-	c.payload(7, &e.Data)
+	c.flag(7, &e.NoSpace)
+	c.payload(8, &e.Data)
 }

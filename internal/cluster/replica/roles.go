@@ -36,6 +36,7 @@ type partition struct {
 	resigning bool
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
+	lastWhy   cluster.Reason // of the latest attempt
 	copy      copyState
 	yielded   struct {
 		backoff
@@ -238,6 +239,9 @@ func (m *Manager) notice(p *partition) {
 // resignFrom asks for another leader (T8), or marks a follower as damaged, unless that was tried a moment ago. The
 // partition keeps its role until the view changes.
 func (m *Manager) resignFrom(p *partition, why cluster.Reason, because string) {
+	if why == cluster.Reopened && p.lastWhy != why { // it needs no other candidate, and nothing is served meanwhile
+		p.resign.until = 0
+	}
 	if p.resigning || !m.mayRetry(p, &p.resign) || why == cluster.Unable && m.circling(p) {
 		return
 	}
@@ -245,7 +249,7 @@ func (m *Manager) resignFrom(p *partition, why cluster.Reason, because string) {
 	if leads && p.resign.pause == 0 {
 		m.log.Warn("leader resigns", "partition", p.place.String(), "epoch", epoch, "reason", because)
 	}
-	p.resigning = true
+	p.resigning, p.lastWhy = true, why
 	m.cfg.Agent.Resign(p.tp, epoch, why, func(err error) {
 		m.call(func() {
 			if p.resigning = false; err == nil && leads {
