@@ -109,7 +109,7 @@ var replicationPlants = []plant{
 // TestCanary checks that every plant still fits the source. With -plants it builds the simulator once over a copy of
 // the product that holds them all, switches on one at a time, and requires that the oracle catches it.
 func TestCanary(t *testing.T) {
-	overlay := writeOverlay(t)
+	overlay := writeOverlay(t, plants)
 	if !*plantsFlag {
 		return
 	}
@@ -142,8 +142,8 @@ func TestCanary(t *testing.T) {
 	}
 }
 
-// writeOverlay returns the path of a build overlay with all plants. The product's own files are not touched.
-func writeOverlay(t *testing.T) string {
+// writeOverlay returns the path of a build overlay with these plants. The product's own files are not touched.
+func writeOverlay(t *testing.T, plants []plant) string {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

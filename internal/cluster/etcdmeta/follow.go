@@ -90,6 +90,9 @@ func (s *Store) applyEvents(written *int64) {
 		if got.CompactRevision != 0 || s.distrust.Load() && revOf(s.srv.KV().Rev()) > s.cache.now.Load().rev {
 			return
 		}
+		if !s.persist() {
+			return
+		}
 		for events := got.Events; len(events) > 0; {
 			change, rest := firstChange(events)
 			if change.Rev != s.cache.now.Load().rev+1 {
@@ -107,6 +110,22 @@ func (s *Store) applyEvents(written *int64) {
 			*written += sizeOf(change.Ops) + int64(len(change.Ops)+1)*keyOverhead
 			s.planCompaction(change.Rev, written)
 		}
+	}
+}
+
+// persist returns true once the database holds all that is applied, or false when the member ends. raft does not flush
+// its commit index, so only then can a restarted member notice that a majority has forgotten what it acted on.
+func (s *Store) persist() bool {
+	done := make(chan struct{})
+	s.srv.GoAttach(func() { // etcd closes the database only after it
+		s.Flush()
+		close(done)
+	})
+	select {
+	case <-done:
+		return true
+	case <-s.life.Done():
+		return false
 	}
 }
 

@@ -330,3 +330,18 @@ func TestNoFlippedBitChangesTheContent(t *testing.T) {
 		}
 	}
 }
+
+func TestShownRevisionIsInTheDatabaseFile(t *testing.T) {
+	t.Parallel()
+	c := configs(t, 1)[0]
+	s := start(t, c)
+	for i := range 5 {
+		value := fmt.Sprint("shown-", i)
+		set(t, s, "k", value)
+		expect(t, s, "k", value)
+		data, err := os.ReadFile(datadir.ToBackendFileName(c.Dir))
+		if must(t, err); !bytes.Contains(data, []byte(value)) {
+			t.Fatalf("the file lacks %q", value)
+		}
+	}
+}

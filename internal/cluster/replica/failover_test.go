@@ -126,6 +126,9 @@ func TestRestartedLeaderDoesNotResumeItsEpoch(t *testing.T) {
 		w.start(2)
 		w.awaitISR(1, 2, 3)
 		equal(t, "truncations", w.nodes[2].m.Stats().Truncations, 1)
+		kept, err := vfs.ReadFile(w.disks[2], dataDir+"/pay-0/00000000000000000001.cut")
+		ok(t, err)
+		equal(t, "bytes kept", len(kept), len(records(-1, 0, 0, "copied but not flushed by the leader")))
 	})
 }
 

@@ -72,6 +72,7 @@ func (m *Manager) onBatches(k *link, b *peer.Batches) {
 	}
 	var err error
 	if end := p.log.Offsets().End; p.follow.accept(b, end) {
+		p.followed = true
 		followIDs(b, p.log)
 		for i := 0; i < len(b.Parts) && err == nil; i++ {
 			err = p.log.Replicate(b.Epoch, b.Parts[i])
@@ -116,12 +117,31 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	}
 	p.follow.end()
 	p.busy = true
-	m.beside(&m.cuts, func() error { return log.Truncate(d.Epoch, offset) }, func(err error) {
+	recovered := !p.followed && p.led < 0 && offset >= log.Offsets().High
+	m.beside(&m.cuts, func() error {
+		if recovered {
+			m.keepTail(log, p.place.String(), offset)
+		}
+		return log.Truncate(d.Epoch, offset)
+	}, func(err error) {
 		if p.busy = false; !p.dropped {
 			m.truncated(p, offset, end, err)
 			m.assign(p.tp)
 		}
 	})
+}
+
+// keepTail saves what a copy is about to cut of its previous run. The stored high watermark trails the true one, so
+// these may be the last copies of records that a majority has forgotten. A full disk does not hold up the truncation.
+func (m *Manager) keepTail(log *plog.Log, partition string, offset int64) {
+	name, err := plog.KeepTail(log, offset)
+	if err != nil {
+		m.log.Error("batches from before the restart, which the leader lacks, are cut without a copy",
+			"partition", partition, "offset", offset, "error", err)
+		return
+	}
+	m.log.Warn("batches from before the restart, which the leader lacks, are cut and kept in a file",
+		"partition", partition, "offset", offset, "path", name)
 }
 
 // truncated takes the outcome of a truncation. What is committed is never cut (R9); only after an unclean election may

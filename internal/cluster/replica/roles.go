@@ -34,6 +34,7 @@ type partition struct {
 	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
 	storing   bool // a new log start
 	resigning bool
+	followed  bool // its log has passed a prefix test since the start
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	lastWhy   cluster.Reason // of the latest attempt

@@ -1,0 +1,42 @@
+package plog
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"path"
+
+	"sekali/internal/vfs"
+	"sekali/segment"
+)
+
+// KeepTail copies the batches from an offset to the end of a log into a new .cut file beside the segments, and returns
+// its path once it is durable.
+func KeepTail(l *Log, from int64) (string, error) {
+	defer l.rep.enterRead().leaveRead()
+	if err := l.lockReplica(ErrNotFollower); err != nil {
+		return "", err
+	}
+	end := spot{offset: l.end.Load(), base: l.active.ID().Base, pos: l.active.Size()}
+	l.mu.Unlock()
+	var tail Fetch
+	defer tail.Release()
+	in := ReadIn{From: from, BytesMax: math.MaxInt32, AtLeast1: true, Copy: true}
+	if _, err := l.collect(&in, from, end, &tail); err != nil {
+		return "", err
+	}
+	if tail.More {
+		return "", fmt.Errorf("plog: only %d bytes from offset %d on can be read", tail.Size, from)
+	}
+	name := segment.Name(from, segment.CutSuffix)
+	for n := 1; ; n++ {
+		taken, err := vfs.Exists(l.o.FS, path.Join(l.o.Dir, name))
+		if err != nil {
+			return "", err
+		}
+		if !taken {
+			return path.Join(l.o.Dir, name), vfs.WriteFileAtomic(l.o.FS, l.o.Dir, name, bytes.Join(tail.Parts, nil))
+		}
+		name = segment.Name(from, fmt.Sprint(segment.CutSuffix, ".", n))
+	}
+}
