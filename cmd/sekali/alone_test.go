@@ -50,9 +50,15 @@ func serveAlone(t *testing.T, dir string, errs io.Writer) *exec.Cmd {
 // would acknowledge is gone with it, or lies in the way of another daemon.
 func TestDirectoryLost(t *testing.T) {
 	for name, lose := range map[string]func(dir string) error{
-		"directory removed": os.RemoveAll,
-		"directory moved":   func(dir string) error { return os.Rename(dir, dir+"-old") },
-		"lock removed":      func(dir string) error { return os.Remove(filepath.Join(dir, store.LockFile)) },
+		"directory removed": func(dir string) error {
+			for { // the daemon creates files until it notices
+				if err := os.RemoveAll(dir); !errors.Is(err, os.ErrExist) {
+					return err
+				}
+			}
+		},
+		"directory moved": func(dir string) error { return os.Rename(dir, dir+"-old") },
+		"lock removed":    func(dir string) error { return os.Remove(filepath.Join(dir, store.LockFile)) },
 		"lock replaced": func(dir string) error {
 			lock := filepath.Join(dir, store.LockFile)
 			return errors.Join(os.Remove(lock), os.WriteFile(lock, nil, 0o600))

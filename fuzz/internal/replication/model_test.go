@@ -18,6 +18,7 @@ var (
 // They begin in the given states, or in new ones.
 func walk(m Mutant, behaviours int, from ...State) (violation string, trace []string, taken int) {
 	steps, r := Steps(), rand.New(rand.NewPCG(1, 2))
+	var next State // outside the loops, since it lives on the heap
 	weights := make([]int, len(steps))
 	for range behaviours {
 		// Each behaviour has some slow steps: that is how messages get late and views stale.
@@ -38,7 +39,7 @@ func walk(m Mutant, behaviours int, from ...State) (violation string, trace []st
 			if r.IntN(32) >= weights[i] {
 				continue
 			}
-			if next := s; steps[i].Do(&next, m) {
+			if next = s; steps[i].Do(&next, m) {
 				s, trace, taken = next, append(trace, steps[i].Name), taken+1
 				if v := s.Violation(); v != "" {
 					return v, trace, taken
@@ -53,9 +54,10 @@ func walk(m Mutant, behaviours int, from ...State) (violation string, trace []st
 func search(m Mutant, b Budget) (violation string, states, committed int) {
 	steps, queue := Steps(), []State{Initial(b)}
 	seen := map[State]struct{}{queue[0]: {}}
+	var next State
 	for ; len(queue) > 0; queue = queue[1:] {
 		for _, step := range steps {
-			next := queue[0]
+			next = queue[0]
 			if !step.Do(&next, m) {
 				continue
 			}
