@@ -32,7 +32,8 @@ var (
 	ErrMoved = front.ErrMoved
 
 	// ErrFenced means that a transaction was aborted because another [Writer] has taken the id, or because it timed
-	// out. After a timeout the Writer can go on; else all its later transactions fail too.
+	// out. After a timeout the Writer can go on; else all its later transactions fail too. If the error matches
+	// [ErrUnknownOutcome] as well, the abort is not certain: another program may have prepared and committed it.
 	ErrFenced = front.ErrFenced
 
 	// ErrOutOfRange means that an offset lies beyond the end of its partition, or that its records were deleted.

@@ -2,6 +2,7 @@ package front
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ type transaction struct {
 
 	mu       sync.Mutex // held during a step
 	begun    bool       // a request has been sent
+	filled   bool       // it may hold a record or an offset
 	prepared bool       // or it may be
 	closed   bool
 	decided  bool // a commit may have reached the coordinator
@@ -103,7 +105,11 @@ func (t *transaction) fail(ctx context.Context, cause error) error {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer t.w.caller.c.clk.AfterFunc(abortWait, cancel).Stop()
-		_, _ = t.w.end(ctx, false) // else the next transaction repeats it, or the timeout aborts
+		_, err := t.w.end(ctx, false) // after a failure the next transaction repeats it, or the timeout aborts
+		fenced := err.is(ErrFenced) || err != nil && errors.Is(cause, ErrFenced)
+		if fenced && t.filled && !t.w.own && !t.w.wasAborted(ctx) {
+			return taken(cause)
+		}
 	}
 	return cause
 }
@@ -126,6 +132,7 @@ func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o Appe
 	t.begun = true
 	a.run(func(parts []*part) { a.deliver(ctx, &t.w.producer, parts) })
 	for _, p := range a.parts {
+		t.filled = t.filled || p.uncertain || !p.err.is(ErrFenced)
 		p.uncertain = false // the abort settles it
 	}
 	results, err := a.finish()
@@ -202,6 +209,7 @@ func (tx *Tx) stage(ctx context.Context, at groupPartition, step advance) *Error
 			}
 			return key.error(resp.Topics[0].Partitions[0].ErrorCode)
 		})
+		tx.t.filled = tx.t.filled || err == nil || mayHaveHappened(err)
 		switch {
 		case err.is(ErrPending) && w.own:
 			err.retriable = c.c.clk.Mono()-began < ownPatience

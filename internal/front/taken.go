@@ -1,0 +1,37 @@
+package front
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// wasAborted reports whether a transaction that this Writer can no longer end has certainly aborted. A timeout or a
+// successor aborts it and raises the epoch. A prepared one keeps its epoch until it is decided, and the decision retires
+// its producer id.
+func (w *Writer) wasAborted(ctx context.Context) (aborted bool) {
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{w.key.name}}
+	err := w.caller.c.retry(ctx, func() *Error {
+		return coordinate(ctx, w.caller, w.key, req, func(resp *kmsg.DescribeTransactionsResponse) *Error {
+			if len(resp.TransactionStates) != 1 {
+				return malformed("the transaction")
+			}
+			now, p := resp.TransactionStates[0], &w.producer
+			committing := now.ProducerEpoch == p.epoch+1 && strings.HasSuffix(now.State, "Commit")
+			aborted = now.ProducerID == p.pid && now.ProducerEpoch > p.epoch && !committing
+			return w.key.error(now.ErrorCode)
+		})
+	})
+	return err == nil && aborted
+}
+
+// taken is the error of a fenced transaction that another program may commit. It matches ErrFenced and the cause too.
+func taken(cause error) *Error {
+	if !errors.Is(cause, ErrFenced) {
+		cause = &Error{Kind: ErrFenced, Cause: cause}
+	}
+	return &Error{Kind: ErrUnknownOutcome, Cause: cause,
+		Message: "another program may have prepared the transaction, and then decides whether it commits"}
+}
