@@ -126,6 +126,11 @@ type Follow struct {
 	LastEpoch int32 // of the follower's last batch; -1: none
 	High      int64
 	LostTail  bool // the log was opened anew, without batches that it had not flushed
+
+	// The last batch, if it lies above High.
+	LastSpan   int64 // how many offsets it has; 0: it is not described
+	LastCRC    int32
+	PriorEpoch int32 // of the batch before it
 }
 
 func (e *Follow) fields(c *codec) {
@@ -135,6 +140,9 @@ func (e *Follow) fields(c *codec) {
 	integer(c, 6, &e.LastEpoch)
 	integer(c, 7, &e.High)
 	c.flag(8, &e.LostTail)
+	integer(c, 9, &e.LastSpan)
+	integer(c, 10, &e.LastCRC)
+	integer(c, 11, &e.PriorEpoch)
 }
 
 // Reason says why a leader rejects a follower. A receiver treats one that it does not know as Unavailable.

@@ -24,10 +24,10 @@ func (m *Manager) stepFollower(p *partition) {
 	case f.phase == idle:
 		at := p.log.Position()
 		f.ask(m.newSession())
-		k.out.Follows = append(k.out.Follows, peer.Follow{
+		k.out.Follows = append(k.out.Follows, withLastBatch(p.log, peer.Follow{
 			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
 			End: at.End, LastEpoch: at.LastEpoch, High: at.High, LostTail: p.lostTail(),
-		})
+		}))
 	case f.phase == streaming:
 		durable, start := p.log.Durable(), p.log.Offsets().Start
 		if f.acknowledge(durable, start) {

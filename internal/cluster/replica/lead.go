@@ -148,7 +148,7 @@ func (m *Manager) unpark() {
 func (m *Manager) serve(k *link, p *partition, f *progress, req peer.Follow, revision int64) {
 	m.closeSession(f)
 	m.touch(p)
-	prefix, err := p.log.CheckPrefix(req.Epoch, req.End, req.LastEpoch, req.High)
+	prefix, err := checkPrefix(p.log, req)
 	switch {
 	case err != nil:
 		k.reject(req.TP, req.Epoch, req.Session, peer.Unavailable)
