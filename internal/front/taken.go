@@ -9,8 +9,8 @@ import (
 )
 
 // wasAborted reports whether a transaction that this Writer can no longer end has certainly aborted. A timeout or a
-// successor aborts it and raises the epoch. A prepared one keeps its epoch until it is decided, and the decision retires
-// its producer id.
+// successor aborts it and raises the epoch. A prepared one keeps its epoch until it is decided, and the decision
+// retires its producer id.
 func (w *Writer) wasAborted(ctx context.Context) (aborted bool) {
 	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{w.key.name}}
 	err := w.caller.c.retry(ctx, func() *Error {
