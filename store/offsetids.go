@@ -8,8 +8,8 @@ import (
 // Offset files go by topic name. An earlier state of one could give a topic the log start of a deleted namesake, and
 // followers would delete up to it. So a cluster node's files also list the ids of their topics.
 
-// idEntry is the partition number of an entry that has a topic id in place of a name.
-const idEntry = math.MaxInt32 - 1
+// IDEntry is the partition number of an entry of an offset file that has a topic id in place of a name.
+const IDEntry = math.MaxInt32 - 1
 
 // withIDs adds the id of each topic that has an offset above 0.
 func (s *Store) withIDs(o Offsets) Offsets {
@@ -23,7 +23,7 @@ func (s *Store) withIDs(o Offsets) Offsets {
 		}
 	})
 	for id := range ids {
-		o[Place{id.String(), idEntry}] = 0
+		o[Place{id.String(), IDEntry}] = 0
 	}
 	return o
 }
@@ -32,7 +32,7 @@ func (s *Store) withIDs(o Offsets) Offsets {
 func (s *Store) dropNamesakes(o Offsets) {
 	ids := map[string]bool{}
 	for at := range o {
-		if at.Partition == idEntry && s.cl != nil {
+		if at.Partition == IDEntry && s.cl != nil {
 			ids[at.Topic] = true
 		}
 	}

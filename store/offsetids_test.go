@@ -18,14 +18,14 @@ func TestLogStartOfANamesakeIsIgnored(t *testing.T) {
 			start int64
 		}{{TopicID{1}, 0}, {id, 2}} {
 			n.stop()
-			want := Offsets{{"pay", 0}: 2, {c.owner.String(), idEntry}: 0}
+			want := Offsets{{"pay", 0}: 2, {c.owner.String(), IDEntry}: 0}
 			ok(t, WriteOffsets(n.fs, dir, StartFile, want))
 			n.start()
 			equal(t, "log start", n.log("pay", 0).Offsets().Start, c.start)
 		}
 		filed, err := ReadOffsets(n.fs, dir, StartFile)
 		ok(t, err)
-		if _, listed := filed[Place{id.String(), idEntry}]; !listed {
+		if _, listed := filed[Place{id.String(), IDEntry}]; !listed {
 			text, _ := vfs.ReadFile(n.fs, path.Join(dir, StartFile))
 			t.Fatalf("the file lacks the topic's id: %q", text)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
+	"sekali/internal/cluster/metacheck"
 	"sekali/internal/config"
 	"sekali/internal/fsck"
 	"sekali/internal/vfs"
@@ -71,6 +72,10 @@ func (c *checkCmd) run(s streams) (code int, err error) {
 	defer hold.Close()
 	bar := newMeter(s.err, "checking")
 	o := fsck.Options{FS: fs, Dir: c.Dir, Config: conf.Config, Only: c.Only, Begin: bar.begin, Read: bar.add, End: bar.end}
+	o.Quorum = func(dir string) error {
+		_, err := metacheck.Inspect(dir)
+		return err
+	}
 	rep, err := fsck.Check(o)
 	if err != nil {
 		return 0, err

@@ -50,7 +50,8 @@ func (c *clusterAcceptLossCmd) Run(io streams) error {
 		return errors.New("some ranges cannot be given up")
 	case !c.Execute && kept < len(out.Losses):
 		fmt.Fprintln(io.out, "Nothing was changed. With --execute every replica skips these offsets for good, and keeps "+
-			"the damaged bytes in a .cut file.")
+			"the damaged bytes in a .cut file. A committed transaction stays committed without the skipped records, and a "+
+			"group whose commit is skipped in __consumer_offsets resumes from an earlier one.")
 	}
 	return nil
 }

@@ -65,6 +65,8 @@ func TestNodeRebuildsItsMetadata(t *testing.T) {
 	data, err := os.ReadFile(name)
 	ok(t, err)
 	ok(t, os.WriteFile(name, bytes.ReplaceAll(data, []byte(`"-1"`), []byte(`"-0"`)), 0o600))
+	says(t, exitFailed, name+" is damaged", "check", a.dir)
+	says(t, exitOK, "clean", "check", b.dir)
 	a.start()
 	a.says(name + " is damaged")
 	startReady(b, c)
@@ -89,7 +91,6 @@ func TestRecordsOfAForgottenHistoryAreRecovered(t *testing.T) {
 	c.signal(syscall.SIGTERM)
 	restore := a.snapshot("")
 	a.run("paid\n", "produce", "newer")
-	b.run("", "topic", "create", "last") // etcd stores with it that all before is committed
 	a.signal(syscall.SIGKILL)
 	b.signal(syscall.SIGKILL)
 	restore()

@@ -87,6 +87,12 @@ func (s *Server) reportCluster(report *status.Report, listener string) {
 	view := s.core.View()
 	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
 	report.NotReady, report.Seeding, report.Failed = s.notReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
+	for p := range view.Partitions() {
+		l, err := s.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
+		if p.Leader == s.nodeID && (errors.Is(err, store.ErrLost) || l != nil && l.Err() != nil) {
+			report.Closed++
+		}
+	}
 	q := s.core.Quorum()
 	report.Etcd = &status.Etcd{
 		Leader: cmp.Or(q.Leader, cluster.NoNode), Term: q.Term, Voters: append([]int32{}, q.Voters...),

@@ -27,6 +27,8 @@ type Options struct {
 	Dir    string
 	Config broker.Config // the daemon's: topic defaults, producer expiry, durability, transaction verification
 	Only   []string      // partitions as TOPIC-N; empty: all
+	// Quorum, unless nil, verifies the etcd member of a cluster node, given store.QuorumDir's path.
+	Quorum func(dir string) error
 
 	// Progress in bytes of log; each may be nil. Any goroutine may call Read.
 	Begin func(total int64)
@@ -37,7 +39,11 @@ type Options struct {
 // Check verifies the directory and changes nothing. Damage is in the report; an error means that it could not be done.
 func Check(o Options) (*Report, error) {
 	k := checker{fs: o.FS, dir: path.Clean(o.Dir), conf: o.Config, only: o.Only, bar: progress{o.Begin, o.Read, o.End}}
-	return k.check()
+	rep, err := k.check()
+	if err == nil && k.node && o.Quorum != nil {
+		err = rep.checkQuorum(o)
+	}
+	return rep, err
 }
 
 // progress holds the callbacks of Options, each of which may be nil.

@@ -101,8 +101,8 @@ func (p *partCheck) spareRecords() {
 	if !marked && (p.fix == nil || !p.fix.changesRecords()) {
 		return
 	}
-	help := "start the node, which restores damaged batches from the other replicas; to have the whole copy " +
-		"replaced instead, mark it as lost first: " + p.k.repairCommand()
+	help := "a running node restores damaged batches from another replica, if there is one, once a read or the scrub " +
+		"meets them; to have the next start see to the copy at once, mark it as lost first: " + p.k.repairCommand()
 	if marked {
 		help = "start the node: it replaces the copy from another replica, unless it is the last one in sync"
 		p.damage("", -1, -1, ruleCatalog, "a repair has marked this copy as lost", "")
@@ -141,6 +141,20 @@ func (r *repair) markLost(fs vfs.FS, dir string) error {
 		return err
 	}
 	return store.WritePartitionID(fs, r.dir, r.id)
+}
+
+// checkQuorum adds the damage of the node's etcd member, if it has one.
+func (r *Report) checkQuorum(o Options) error {
+	dir := path.Join(r.Dir, store.QuorumDir)
+	if there, err := vfs.Exists(o.FS, path.Join(dir, "member")); err != nil || !there {
+		return err
+	}
+	if err := o.Quorum(dir); err != nil {
+		r.Damage++
+		r.Findings = append(r.Findings, Finding{levelDamage, dir, -1, -1, ruleFiles, err.Error(),
+			"start the node while the others are up: it keeps its logs and copies the metadata; see docs/metadata.md"})
+	}
+	return nil
 }
 
 // onlyMarked reports whether there is damage, and all of it in copies that are marked as lost.

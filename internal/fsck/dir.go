@@ -368,7 +368,7 @@ func (k *checker) strangers(known, gone map[string]bool) {
 		places := slices.SortedFunc(maps.Keys(at), func(a, b store.Place) int { return int(at[a] - at[b]) })
 		for _, p := range places {
 			name := store.TP{Topic: p.Topic, Partition: p.Partition}.String()
-			if !known[name] && !gone[p.Topic] && p != store.MetaPlace {
+			if !known[name] && !gone[p.Topic] && p != store.MetaPlace && p.Partition != store.IDEntry {
 				k.own.add(Finding{level, path.Join(k.dir, file), at[p], -1, ruleCatalog, fmt.Sprintf(
 					"an entry for partition %q, which does not exist", clip(name)), "the next start writes the file anew"})
 			}

@@ -323,7 +323,7 @@ var table = map[string]row{
 			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config", "internal/cluster/bootstrap", "internal/cluster/peer", "internal/cluster/status",
-			"internal/cluster", "internal/cluster/convert",
+			"internal/cluster", "internal/cluster/convert", "internal/cluster/metacheck",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",

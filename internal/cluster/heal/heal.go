@@ -235,7 +235,7 @@ const (
 )
 
 // DecidingHelp is the next step for a loss that cannot be accepted.
-const DecidingHelp = "they may hold the outcome of a transaction, so they cannot be skipped; " + manualHelp
+const DecidingHelp = "the range may hold the outcome of a transaction, so it cannot be skipped; " + manualHelp
 
 // manualHelp is the next step where healing needs an operator.
 const manualHelp = "keep every node's directory and see \"Damaged records\" in docs/cluster-operations.md"
@@ -250,7 +250,7 @@ func (s *Service) Findings() (all []status.Finding) {
 			all = append(all, status.Finding{Kind: kind, Partition: placeOf(v, p.TP).String(), Text: text, Help: help})
 		}
 		for _, l := range p.Losses() {
-			help := "to see what skipping them would do, run: sekali cluster accept-loss"
+			help := "to see what skipping it would do, run: sekali cluster accept-loss"
 			if l.Deciding {
 				help = DecidingHelp
 			}

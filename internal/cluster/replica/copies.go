@@ -140,7 +140,23 @@ func (m *Manager) giveUp(p *partition, f fault) {
 }
 
 // keep opens a lost copy as it is, for there is no better one.
+// The mark in the key stays until the copy is verified.
 func (m *Manager) keep(p *partition) {
+	if !m.cfg.Heal.Enabled() {
+		m.openAsItIs(p)
+		return
+	}
+	const noEpoch = -1 // so that no term ends
+	m.cfg.Agent.Resign(p.tp, noEpoch, cluster.Damaged, func(error) {
+		m.call(func() {
+			if !m.stopped() {
+				m.openAsItIs(p)
+			}
+		})
+	})
+}
+
+func (m *Manager) openAsItIs(p *partition) {
 	m.beside(&m.cuts, func() error { return m.cfg.Store.Keep(p.place) }, func(err error) {
 		if err != nil && p.copy.retry.pause == 0 {
 			m.log.Error("the last in-sync copy of a partition does not open; it stays offline",

@@ -403,3 +403,22 @@ func TestCommittedRecordsAreNeverCut(t *testing.T) {
 		w.moveTo(2)
 	})
 }
+
+func TestMarkedLastCopyIsVerifiedAtOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.closedSegments()
+		w.damage(1)
+		for id := int32(2); id <= 3; id++ {
+			w.nodes[id].inbound.set(true)
+			w.nodes[id].GiveUp(w.tp, true, nil)
+		}
+		w.awaitISR(1)
+		w.kill(1)
+		ledger, err := store.ReadReplicas(w.disks[1], dataDir)
+		ok(t, err)
+		ledger.Copies[store.Replica{ID: w.tp.Topic}] = true
+		ok(t, store.WriteReplicas(w.disks[1], dataDir, ledger))
+		n := w.start(1)
+		w.until("the damage is found", 10*time.Second, func() bool { return n.m.cfg.Heal.Stats().Found > 0 })
+	}, healing)
+}

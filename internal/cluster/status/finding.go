@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -21,13 +22,21 @@ type Finding struct {
 func (s *Status) addFindings(reports []*Report) {
 	s.Findings = []Finding{}
 	for _, r := range reports {
-		named := map[string]bool{}
+		open := map[string]int{}
+		for _, f := range r.Findings {
+			if !f.Resolved {
+				open[f.Kind]++
+			}
+		}
 		for _, f := range r.Findings {
 			f.Node = r.Node
 			s.Findings = append(s.Findings, f)
-			if !f.Resolved && !named[f.Kind] {
-				named[f.Kind] = true
-				s.problem(Degraded, "node %d: %s", f.Node, f)
+			if n := open[f.Kind]; !f.Resolved && n > 0 {
+				more := ""
+				if open[f.Kind] = 0; n > 1 {
+					more = fmt.Sprintf(" (and %d more of this kind)", n-1)
+				}
+				s.problem(Degraded, "node %d: %s%s", f.Node, f, more)
 			}
 		}
 	}

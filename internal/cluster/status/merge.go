@@ -194,6 +194,10 @@ func (s *Status) addNode(m Member, reports map[int32]*Report, failure error) {
 		if r.Failed > 0 {
 			s.problem(Degraded, "the storage of %d replicas on node %d has failed: read its log", r.Failed, m.ID)
 		}
+		if r.Closed > 0 {
+			s.Partitions.Offline += r.Closed
+			s.problem(Unavailable, "%d partitions are offline because their log on node %d does not open", r.Closed, m.ID)
+		}
 		if r.Stalled {
 			s.problem(Degraded, "node %d does not report its followers' lag: look at its disk", m.ID)
 		}

@@ -27,7 +27,7 @@ func (s *Status) judgeProofs() (waiting int) {
 	}
 	if comparing > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline until two of their restarted copies are open and compared: "+
-			"if that lasts, start every node of their ISR and read why its storage has failed", comparing, total)
+			"if that lasts, follow the findings, and start any node of their ISR that is down", comparing, total)
 	}
 	if rest := s.Partitions.Unproven - waiting; rest > 0 {
 		s.problem(Degraded, "%d of %d partitions have a restarted copy that is not proven yet: stop no further node",

@@ -5,8 +5,10 @@ import (
 	"testing"
 )
 
-func TestUnprovenCopyIsNotHealthy(t *testing.T) {
+func TestUnprovenOrUnreadableCopyIsNotHealthy(t *testing.T) {
 	for want, r := range map[string]*Report{
+		"does not open":  {Node: 1, Members: []Member{{ID: 1, State: Live}}, Closed: 1},
+		"and 1 more":     {Findings: []Finding{{Kind: "lost"}, {Kind: "lost"}, {Kind: "lost", Resolved: true}}},
 		"not proven yet": {Counts: Counts{Total: 1, Unproven: 1}},
 		"wait for node 2 or 3,": {
 			Counts:    Counts{Total: 1, Offline: 1, Unproven: 1},

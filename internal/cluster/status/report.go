@@ -41,6 +41,7 @@ type Report struct {
 	Lags     []Lag   `json:"lags,omitempty"`     // of the followers of what it leads, the largest first
 	Stalled  bool    `json:"stalled,omitempty"`  // replication did not report its lag in time
 
+	Closed   int       `json:"closed,omitempty"` // partitions that it is to lead, and whose log does not serve
 	Findings []Finding `json:"findings,omitempty"`
 }
 
