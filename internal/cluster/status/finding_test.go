@@ -15,7 +15,8 @@ func TestOpenFindingsComeFirstAndDegrade(t *testing.T) {
 	two := &Report{Node: 2, Findings: append(slices.Repeat([]Finding{healed}, ListedMax), damaged, damaged)}
 	two.Trim()
 	s := Merge([]*Report{one, two}, nil)
-	if s.Health != Degraded || !slices.Equal(s.Problems, []string{"node 2: t-0: offset 7: start node 3 (and 1 more of this kind)"}) {
+	problems := []string{"node 2: t-0: offset 7: start node 3 (and 1 more of this kind)"}
+	if s.Health != Degraded || !slices.Equal(s.Problems, problems) {
 		t.Errorf("%s: %q", s.Health, s.Problems)
 	}
 	if f := s.Findings; len(f) != ListedMax+1 || f[1].Resolved || f[2].Node != 1 {
