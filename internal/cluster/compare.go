@@ -126,6 +126,7 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 		e.events |= electedUnclean
 	}
 	top := slices.MaxFunc(ids, order)
+	top = o.outvote(top, ids)
 	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return order(id, top) != 0 })
 	e.prove(v, best...)
 	winner := e.candidate(best, NoNode)
@@ -135,6 +136,20 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 	e.elect(winner)
 	e.History = History{Epoch: e.LeaderEpoch, Start: o.members[winner].Start, Epochs: o.members[winner].Epochs}
 	return e.change()
+}
+
+// outvote returns top, or another member if at least two others have reported, and all have top's records but agree on
+// another epoch for the last batch. No checksum covers that epoch, and with a wrong one nobody could follow top.
+func (o *poll) outvote(top int32, ids []int32) int32 {
+	t, rest := o.members[top], without(ids, []int32{top})
+	if len(rest) < 2 || t.LastBatch == 0 || slices.ContainsFunc(rest, func(id int32) bool {
+		r := o.members[id]
+		return r.LastBatch != t.LastBatch || r.End != t.End || r.Start != t.Start || r.Surplus ||
+			r.LastEpoch != o.members[rest[0]].LastEpoch
+	}) {
+		return top
+	}
+	return rest[0]
 }
 
 // comparePositions is positive if a should lead rather than b. Among equals, that is the copy which brings back neither

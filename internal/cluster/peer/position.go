@@ -12,6 +12,7 @@ type Position struct {
 	LastEpoch int32 // of that part; -1: its last batch is deleted or compacted
 	Surplus   bool  // the log goes on past End
 	Epochs    []EpochEnd
+	LastBatch int64 // the CRC of the batch that ends at End, and the epoch before it; 0: not known
 }
 
 func (e *Position) fields(c *codec) {
@@ -21,6 +22,7 @@ func (e *Position) fields(c *codec) {
 	integer(c, 6, &e.End)
 	c.flag(7, &e.Surplus)
 	list(c, 8, &e.Epochs)
+	integer(c, 9, &e.LastBatch)
 }
 
 // EpochEnd is the offset at which the batches of a leader epoch end.

@@ -17,6 +17,15 @@ func withLastBatch(log *plog.Log, req peer.Follow) peer.Follow {
 	return req
 }
 
+// fingerprint is equal for logs with the same records before end, whatever epoch their last batch names; 0: not known.
+func fingerprint(log *plog.Log, end int64) int64 {
+	id, ok := plog.IdentifyBatch(log, end-1, false)
+	if !ok || id.Next != end {
+		return 0
+	}
+	return int64(log.EpochAt(id.First-1))<<32 | int64(id.CRC)
+}
+
 // checkPrefix is the prefix test (R1): by epochs, and then by the last batch if the request describes it.
 func checkPrefix(log *plog.Log, req peer.Follow) (plog.Prefix, error) {
 	prefix, err := log.CheckPrefix(req.Epoch, req.End, req.LastEpoch, req.High)

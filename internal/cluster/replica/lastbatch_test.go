@@ -55,3 +55,28 @@ func TestPrefixTestComparesTheLastBatch(t *testing.T) {
 		w.flip(1, 2, inCRC, 1)
 	}, healing)
 }
+
+func TestFlippedEpochIsOutvoted(t *testing.T) {
+	for _, markAge := range []time.Duration{0, 3 * time.Second} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.segments(1 << 20)
+			w.numbered(3)
+			right := w.key().LeaderEpoch
+			w.moveTo(2)
+			bits := byte(right ^ w.key().LeaderEpoch)
+			w.sleep(markAge)
+			sound := w.snapshot(1)
+			w.restore(1, w.snapshot(1))
+			w.flip(1, 2, inEpoch, bits)
+			for id := int32(1); id <= 3; id++ {
+				w.start(id)
+			}
+			w.sleep(time.Minute)
+			equal(t, "halted good copies", len(w.nodes[2].m.Halts())+len(w.nodes[3].m.Halts()), 0)
+			w.numbered(1)
+			equal(t, "epoch", w.log(2, w.tp).EpochAt(2), right)
+			w.kill(1)
+			w.disks[1] = sound
+		}, healing)
+	}
+}

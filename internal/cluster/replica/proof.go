@@ -51,6 +51,7 @@ func (m *Manager) reportPosition(p *partition) {
 	report := peer.Position{
 		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch,
 		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
+		LastBatch: fingerprint(p.log, agreed.End),
 	}
 	m.positions = append(m.positions, report)
 	for _, k := range m.links {
