@@ -23,10 +23,16 @@ const waitForMissing, waitForAhead = 2, 20
 
 // inspect verifies the files of the directory's etcd member, before it can vote with them (R17).
 func (m *Member) inspect() (err error) {
-	if m.record.Load().Phase != member {
+	own, dir := m.record.Load(), quorumDir(m.cfg.Store.Dir)
+	if own.Phase == joining && own.Cluster != "" && len(own.roster().Members) == 1 && !etcdmeta.Exists(dir) {
+		return fmt.Errorf("etcd: %s has no raft log, and no other node has the metadata. If it was moved or is not "+
+			"mounted, put it back. Otherwise copy %s, and then run `sekali cluster detach`, which keeps every "+
+			"partition, and `sekali cluster init`", etcdmeta.MemberDir(dir), m.cfg.Store.Dir)
+	}
+	if own.Phase != member {
 		return nil
 	}
-	m.files, err = metacheck.Inspect(quorumDir(m.cfg.Store.Dir))
+	m.files, err = metacheck.Inspect(dir)
 	return m.distrust(err)
 }
 
@@ -119,6 +125,9 @@ func (m *Member) clearMember(own record) error {
 	keep := there && own.Phase == joining && !m.cleared
 	if m.cleared = true; !keep {
 		return vfs.RemoveAll(files, dir)
+	}
+	if err := etcdmeta.FreeReserved(files, m.etcdCfg.Dir); err != nil {
+		m.log.Warn("cannot free space for the new etcd member", "err", err)
 	}
 	m.aside = fmt.Sprintf("%s.%d-aside", dir, m.clock.Wall())
 	if err := files.Rename(dir, m.aside); err != nil {

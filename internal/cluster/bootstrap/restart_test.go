@@ -172,3 +172,40 @@ func TestEarlyRecordOfANodeThatHasServedFoundsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyNodeWithoutItsLogExits(t *testing.T) {
+	t.Parallel()
+	c := configs(t)[0]
+	c.Nodes = c.Nodes[:1]
+	p := launch(t, c).joins()
+	p.set("kept")
+	p.stop()
+	logs := filepath.Join(c.Store.Dir, filepath.Dir(raftLog))
+	must(t, os.Rename(logs, logs+".away"))
+	launch(t, c).fails("has no raft log")
+	must(t, os.Rename(logs+".away", logs))
+	launch(t, c).joins().has("kept")
+}
+
+type fullFS struct{ vfs.FS }
+
+func (fullFS) Free(string) (total, usable int64, err error) { return 1 << 30, 0, nil }
+
+func TestMemberThatIsSetAsideOnAFullDiskKeepsOnlyItsEntries(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	ps := launchAll(t, all)
+	ps[0].set("kept")
+	ps[0].stop()
+	before, err := os.ReadFile(filepath.Join(all[0].Store.Dir, raftLog))
+	must(t, err)
+	must(t, os.Truncate(filepath.Join(all[0].Store.Dir, database), 0))
+	all[0].Store.FS = fullFS{vfs.OS()}
+	p := launch(t, all[0]).joins()
+	p.has("kept")
+	after, err := os.ReadFile(filepath.Join(p.member.aside, "wal", filepath.Base(raftLog)))
+	must(t, err)
+	if len(after) > len(before)/4 || !bytes.HasPrefix(after, bytes.TrimRight(before, "\x00")) {
+		t.Errorf("the log has lost entries or kept its unused end: %d of %d bytes", len(after), len(before))
+	}
+}

@@ -37,13 +37,14 @@ const (
 func makeSpace(fs vfs.FS, dir string) (tight bool, err error) {
 	logs := datadir.ToWALDir(dir)
 	enough := func() bool {
-		_, free, err := fs.Free(logs)
+		_, free, err := fs.Free(dir)
 		return err != nil || free >= startBytes
 	}
 	if enough() {
 		return false, nil
 	}
 	names, err := fs.ReadDir(logs)
+	err = vfs.IgnoreMissing(err) // a new member has no log yet
 	last := ""
 	for _, name := range names {
 		switch path.Ext(name) {
@@ -53,8 +54,11 @@ func makeSpace(fs vfs.FS, dir string) (tight bool, err error) {
 			last = path.Join(logs, name)
 		}
 	}
-	if err != nil || last == "" || enough() {
+	if err != nil || enough() {
 		return false, err
+	}
+	if last == "" {
+		return true, nil
 	}
 	content, err := vfs.ReadFile(fs, last)
 	// An entry may end in zeros, but in far fewer than are kept.
@@ -62,6 +66,12 @@ func makeSpace(fs vfs.FS, dir string) (tight bool, err error) {
 		err = withFile(fs, last, func(f vfs.File) error { return f.Truncate(int64(keep)) })
 	}
 	return true, err
+}
+
+// FreeReserved frees, if the disk is nearly full, the blocks that a stopped member's log holds for later entries.
+func FreeReserved(fs vfs.FS, dir string) error {
+	_, err := makeSpace(fs, dir)
+	return err
 }
 
 // fitDisk comes before anything is written in the member's directory.

@@ -14,7 +14,10 @@ import (
 
 type fullFS struct{ vfs.FS }
 
-func (fullFS) Free(string) (total, usable int64, err error) { return 1 << 30, 0, nil }
+func (f fullFS) Free(dir string) (total, usable int64, err error) {
+	total, _, err = f.FS.Free(dir)
+	return total, 0, err
+}
 
 func TestMakingSpaceKeepsEveryEntry(t *testing.T) {
 	c := configs(t, 1)[0]
@@ -50,5 +53,11 @@ func TestFailedPurgeDoesNotEndTheMember(t *testing.T) {
 	}
 	if !space.Shortage(s.damaged(syscall.ENOSPC)) {
 		t.Error("a full disk is taken for damage")
+	}
+}
+
+func TestNewMemberOnAFullDiskUsesSmallFiles(t *testing.T) {
+	if tight, err := makeSpace(fullFS{vfs.OS()}, t.TempDir()); !tight || err != nil {
+		t.Errorf("tight: %v, %v", tight, err)
 	}
 }
