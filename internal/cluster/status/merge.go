@@ -143,7 +143,8 @@ func (s *Status) judgePartitions() {
 	}
 	if lost > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline with an empty ISR, because every in-sync copy is lost: "+
-			"accept the loss with `sekali cluster elect --unclean TOPIC`, or delete the topic", lost, c.Total)
+			"accept the loss with `sekali cluster elect --unclean TOPIC`, or delete the topic. Either can erase "+
+			"records that are left, so first copy these partitions' directories from every node and former disk", lost, c.Total)
 	}
 	if rest := c.Offline - lost - s.judgeProofs(); rest > 0 {
 		next := "start a node of their ISR"

@@ -1,0 +1,15 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestAdviceForAnEmptyISRKeepsWhatIsLeft(t *testing.T) {
+	s := Status{Etcd: &Etcd{}, Unhealthy: []Partition{{Condition: Offline}}}
+	s.judgePartitions()
+	if text := fmt.Sprint(s.Problems); !strings.Contains(text, "first copy these partitions' directories") {
+		t.Error(text)
+	}
+}
