@@ -275,7 +275,7 @@ func (a *Agent) applied(c *change) {
 			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
 	case len(r.ISR) == 0:
 		a.cfg.Log.Error("partition offline: every in-sync copy is lost", "topic", r.Topic, "partition", tp.Partition,
-			"help", "delete the topic, or accept the loss with an unclean election")
+			"help", "delete the topic, or accept the loss with an unclean election"+copyFirst)
 	}
 }
 

@@ -15,6 +15,10 @@ var (
 	ErrUnknownPartition = errors.New("unknown partition")
 )
 
+// copyFirst ends every advice to delete a topic or to elect uncleanly.
+const copyFirst = ". Giving records up erases what is left of them, so first copy the partition's directory from " +
+	"every node and former disk"
+
 func (r *partRecord) lead(n *Node) {
 	r.Leader, r.LeaderNodeEpoch, r.LeaderLive = n.ID, n.Epoch, int64(n.liveRev)
 }

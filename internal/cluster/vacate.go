@@ -54,13 +54,16 @@ func (v *View) CheckVacate(id int32) error {
 			case !v.Live(id) && len(p.Replicas) == 1: // no other replica could win an unclean election
 				return fmt.Errorf("%w: node %d is down, and has the only replica of partition %d of topic %q; start the node, "+
 					"delete the topic, or give those records up: run `sekali cluster replace %[2]d --accept-data-loss`, "+
-					"start a successor, and run `sekali cluster elect --unclean %[4]s`", ErrLastCopy, id, p.TP.Partition, t.Name)
+					"start a successor, and run `sekali cluster elect --unclean %[4]s`"+copyFirst,
+					ErrLastCopy, id, p.TP.Partition, t.Name)
 			case !v.Live(id) && len(except(p.ISR, id)) == 0:
 				return fmt.Errorf("%w: node %d is down, and no other is in sync with partition %d of topic %q; start the "+
-					"node, delete the topic, or accept the loss with an unclean election", ErrLastCopy, id, p.TP.Partition, t.Name)
+					"node, delete the topic, or accept the loss with an unclean election"+copyFirst,
+					ErrLastCopy, id, p.TP.Partition, t.Name)
 			case len(p.ISR) == 0: // it could never move
 				return fmt.Errorf("%w: partition %d of topic %q is offline, and every in-sync copy is lost; delete the topic, "+
-					"or accept the loss with `sekali cluster elect --unclean %[3]s`", ErrLastCopy, p.TP.Partition, t.Name)
+					"or accept the loss with `sekali cluster elect --unclean %[3]s`"+copyFirst,
+					ErrLastCopy, p.TP.Partition, t.Name)
 			}
 		}
 	}
