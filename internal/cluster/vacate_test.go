@@ -29,7 +29,8 @@ func TestPartitionWithAnEmptyISRRejectsRemovalAndMove(t *testing.T) {
 	f.create("t", 1, 1)
 	for p := range f.v.Partitions() {
 		p.Leader, p.ISR = NoNode, nil
-		if err := f.v.CheckVacate(1); !errors.Is(err, ErrLastCopy) || !strings.HasSuffix(err.Error(), "--unclean t`") {
+		if err := f.v.CheckVacate(1); !errors.Is(err, ErrLastCopy) ||
+			!strings.HasSuffix(err.Error(), "--unclean t`"+copyFirst) {
 			t.Errorf("removal: %v", err)
 		}
 		_, err := f.policy.alter(f.v, p, &Reassignment{TP: p.TP, Replicas: []int32{2}})
