@@ -36,10 +36,11 @@ func withIDs(inject func(s *scene, one, other int32)) func(*scene) {
 	}
 }
 
-// electAlone makes a live member of its ISR the leader of one partition.
+// electAlone makes a live, proven member of its ISR the leader of one partition.
 func (s *scene) electAlone(partition int32, m *machine) {
 	key := idPlaces[partition].in(s.truth())
-	if key.Leader == m.id || !key.InISR(m.id) || slices.Contains(key.Damaged, m.id) || !s.truth().Live(m.id) {
+	if key.Leader == m.id || !s.truth().Proven(key, m.id) || slices.Contains(key.Damaged, m.id) ||
+		!s.truth().Live(m.id) {
 		return
 	}
 	state, _, err := s.meta.Snapshot(s.ctx)
