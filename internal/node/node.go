@@ -97,7 +97,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 		n.tickers.Go(n.noteHighs)
 	}
 	if c.Store.KeepFree {
-		_ = n.store.Disks().Tend() // so that the spare blocks are held before the node serves; tendDisks reports a failure
+		_ = n.store.Disks().Tend() // holds the spare blocks before the node serves; tendDisks reports a failure
 		n.tickers.Go(n.tendDisks)
 	}
 	n.tickers.Go(n.reload)
