@@ -213,7 +213,9 @@ func (p *plant) run(t *testing.T) string {
 	if p.txns {
 		test, seeds = "^TestTransactions$", "-txnseeds"
 	}
-	run := exec.Command(bin, "-test.run="+test, "-quick", fmt.Sprintf("%s=%d", seeds, p.seeds))
+	// Seeds go in turn: past the first that finds the plant, a broken product may hang the simulator.
+	run := exec.Command(bin, "-test.parallel=1",
+		"-test.run="+test, "-quick", fmt.Sprintf("%s=%d", seeds, p.seeds))
 	out, err := run.CombinedOutput()
 	if err == nil {
 		t.Fatalf("not caught within %d seeds:\n%s", p.seeds, out)
