@@ -47,9 +47,9 @@ func (s *shard) expireStep() {
 func (s *shard) expire(g *group, flying map[string]bool) {
 	now := s.m.cfg.Aged()
 	var keys []tpKey
-	more, held := false, s.holdsPositions(g)
+	more, kept := false, s.keptTopics(g)
 	for k, c := range g.offsets.live {
-		if held && c.expireMs < 0 || !s.expired(g, k, &c, now) || flying[string(offsetKey(g.id, k))] {
+		if kept[k.topic] && c.expireMs < 0 || !s.expired(g, k, &c, now) || flying[string(offsetKey(g.id, k))] {
 			continue
 		}
 		if more = len(keys) == expireBatch; more {
@@ -61,10 +61,13 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 	for i, k := range keys {
 		recs[i].Key = offsetKey(g.id, k)
 	}
-	removed := len(keys)
+	removed, lost := len(keys), s.losesPlace(g, keys)
 	told := func(code *kerr.Error) {
 		if f := s.m.cfg.Events.Expired; f != nil && code == nil && removed > 0 {
 			f(removed)
+		}
+		if f := s.m.cfg.Events.PlaceLost; f != nil && code == nil && lost {
+			f(g.id, removed)
 		}
 	}
 	if removed == len(g.offsets.live) && len(g.offsets.staged) == 0 && g.making == 0 &&

@@ -19,6 +19,7 @@ type committed struct {
 	timeMs   int64 // wall time of the commit
 	expireMs int64 // wall time given by the client; -1: the broker's retention
 	epoch    int32
+	mark     offsetMark
 	metadata string
 }
 
@@ -81,7 +82,9 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		if _, conditional := in.From[i]; conditional {
 			c.expireMs = neverExpires
 		}
-		recs = append(recs, encodeOffset(in.Group, tpKey{tp.Topic, tp.Partition}, &c))
+		k := tpKey{tp.Topic, tp.Partition}
+		c.mark = s.markFor(&in, k, &c)
+		recs = append(recs, encodeOffset(in.Group, k, &c))
 	}
 	if len(recs) == 0 {
 		done(codes, 0)

@@ -1,13 +1,75 @@
 package group
 
-import "math"
+import (
+	"math"
 
-// A worker that joins no group cannot show that it is alive: while its partitions are quiet it commits nothing. If its
-// offset expired, it would process every record below it again. This file exempts such workers from expiry.
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A position is an offset on which a program relies to process each record once. If it expired while the program is
+// stopped or its partitions are quiet, every record below it would be processed again. This file has the exceptions to
+// expiry for positions.
 
 // neverExpires is the expiry time of an offset that was committed with a condition. It is stored in the field for a
 // client's own retention, which every release honors.
 const neverExpires = math.MaxInt64
+
+// offsetMark says whether an offset is a position, where its other fields suggest the opposite.
+type offsetMark byte
+
+const (
+	unmarked offsetMark = iota
+	markPosition
+	markOrdinary
+)
+
+// markTag is the tagged field of an offset's record that holds its mark. Kafka and older releases skip it.
+const markTag = 1000
+
+func (m offsetMark) attach(v *kmsg.OffsetCommitValue) {
+	if m != unmarked {
+		v.Version = offsetValueMax
+		v.UnknownTags.Set(markTag, []byte{byte(m)})
+	}
+}
+
+func markOf(v *kmsg.OffsetCommitValue) (m offsetMark) {
+	v.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == markTag && len(value) == 1 {
+			m = offsetMark(value[0])
+		}
+	})
+	return m
+}
+
+// isPosition reports whether a program may rely on c. Release a2ef75b marks nothing, and its positions hold only the
+// number, so every unmarked offset of that form counts.
+func (c *committed) isPosition() bool {
+	switch {
+	case c.expireMs >= 0:
+		return c.expireMs == neverExpires
+	case c.mark != unmarked:
+		return c.mark != markOrdinary
+	}
+	return c.epoch < 0 && c.metadata == ""
+}
+
+// markFor returns the mark for the new offset c. A transaction's offset is a position, and so is one that replaces a
+// position: a consumer that visits the group commits too. Any other offset of a member is ordinary.
+func (s *shard) markFor(in *CommitIn, k tpKey, c *committed) offsetMark {
+	position := in.PID >= 0 || in.Generation < 0 && c.isPosition()
+	if g := s.groups[in.Group]; g != nil && !position {
+		old, ok := g.offsets.live[k]
+		position = ok && old.isPosition() || g.offsets.isStaged(k)
+	}
+	switch {
+	case c.expireMs >= 0 || position == c.isPosition():
+		return unmarked
+	case position:
+		return markPosition
+	}
+	return markOrdinary
+}
 
 // logStarts is what Topics may offer in addition. Without it, only offsets marked neverExpires are kept.
 type logStarts interface {
@@ -15,30 +77,41 @@ type logStarts interface {
 	LogStart(topic string, partition int32) int64
 }
 
-// holdsPositions reports whether a worker may depend on the offsets of g: one of them looks like a worker's, and one
-// has records below it. All are then kept, because the worker also goes on from those that former members left.
-func (s *shard) holdsPositions(g *group) bool {
+// fromStart is how far an offset lies above the start of its log: 0 if that is unknown, and negative if records were
+// deleted unread.
+func (s *shard) fromStart(k tpKey, offset int64) int64 {
 	logs, ok := s.m.topics.(logStarts)
-	if !ok || !g.empty() {
-		return false
+	if !ok || offset < 0 {
+		return 0
 	}
-	worker, records := false, false
+	return offset - logs.LogStart(k.topic, k.partition)
+}
+
+// keptTopics returns the topics whose offsets in g do not expire: if g has a position, those with records below one of
+// their offsets. Ordinary offsets stay too, because a worker also goes on from those that former members left.
+func (s *shard) keptTopics(g *group) map[string]bool {
+	found := false
+	for _, c := range g.offsets.live {
+		if found = c.isPosition(); found {
+			break
+		}
+	}
+	if !found {
+		return nil
+	}
+	kept := map[string]bool{}
 	for k, c := range g.offsets.live {
-		worker = worker || g.mayBePosition(k, &c)
-		records = records || logs.LogStart(k.topic, k.partition) < c.offset
-		if worker && records {
+		kept[k.topic] = kept[k.topic] || s.fromStart(k, c.offset) > 0
+	}
+	return kept
+}
+
+// losesPlace reports whether a consumer could repeat or miss records unawares once these offsets of g are gone.
+func (s *shard) losesPlace(g *group, keys []tpKey) bool {
+	for _, k := range keys {
+		if s.fromStart(k, g.offsets.live[k].offset) != 0 {
 			return true
 		}
 	}
 	return false
-}
-
-// mayBePosition reports whether an offset of an empty group may be a worker's. One that an operator has set, or that
-// release a2ef75b stored, has no mark: it was committed while the group was empty, and holds only the number.
-func (g *group) mayBePosition(k tpKey, c *committed) bool {
-	if c.expireMs >= 0 {
-		return c.expireMs == neverExpires
-	}
-	emptySince, _ := g.expiresSince(k.topic, c)
-	return c.timeMs >= emptySince && c.epoch < 0 && c.metadata == ""
 }

@@ -25,6 +25,28 @@ func TestExpiryOfPositions(t *testing.T) {
 		w.advance(time.Second)
 		w.leaveAll()
 	}
+	released := func(w *world) { // the record that release a2ef75b writes for a position
+		w.mustStage(staged("g", 9, 0, 5))
+		w.end(9, true)
+		if c := w.group("g").offsets.live[tpKey{"orders", 0}]; c.mark != unmarked || c.expireMs >= 0 {
+			t.Fatalf("stored as %+v", c)
+		}
+		w.advance(time.Second)
+	}
+	visitor := func(w *world) {
+		in := w.memberCommit("orders")
+		in.Offsets[0].LeaderEpoch = 0
+		w.mustCommit(in)
+		w.mustCommit(in)
+		w.leaveAll()
+	}
+	loop := func(w *world) {
+		in := staged("g", 9, 0, 5)
+		in.Member.Member, in.Generation, in.Offsets[0].Metadata = w.stableGroup("orders"), 1, "m"
+		w.mustStage(in)
+		w.end(9, true)
+		w.leaveAll()
+	}
 	changed := func(change func(*CommitIn)) func(*world) {
 		in := plain("g", 0, 5)
 		change(&in)
@@ -36,7 +58,12 @@ func TestExpiryOfPositions(t *testing.T) {
 	}{
 		"with a condition":            {func(w *world) { advance(w, 0) }, 5, 5},
 		"then a member came and left": {func(w *world) { advance(w, 0); w.stableGroup("orders"); w.leaveAll() }, 5, 5},
-		"without the mark":            {func(w *world) { w.mustStage(staged("g", 9, 0, 5)); w.end(9, true) }, 5, -1},
+		"without the mark":            {released, 5, -1},
+		"unmarked, a member left":     {func(w *world) { released(w); w.stableGroup("orders"); w.leaveAll() }, 5, -1},
+		"unmarked, a member stays":    {func(w *world) { released(w); w.stableGroup("bills") }, 5, -1},
+		"unmarked, a member commits":  {func(w *world) { released(w); visitor(w) }, 5, -1},
+		"marked, a member commits":    {func(w *world) { advance(w, 0); visitor(w) }, 5, -1},
+		"of a member's transaction":   {loop, 5, -1},
 		"reset by an operator":        {func(w *world) { advance(w, 0); w.mustCommit(plain("g", 0, 5)) }, 5, -1},
 		"left to a worker":            {func(w *world) { member(w); advance(w, 1) }, 5, -1},
 		"of a member":                 {member, -1, -1},
@@ -47,13 +74,19 @@ func TestExpiryOfPositions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := expiryWorld(t)
 			c.commit(w)
+			w.restart()
+			warned := false
 			for _, step := range []struct{ start, want int64 }{{0, c.withRecords}, {4, c.withRecords}, {5, c.withNone}} {
 				w.m.topics = trimmedTopics{w.topics, step.start}
+				w.m.cfg.Events.PlaceLost = func(string, int) { warned = true }
 				w.pass(100 * day)
 				w.restart()
 				if got := w.offset("g", 0, false); got != step.want {
 					t.Fatalf("with the log start at %d: offset %d, want %d", step.start, got, step.want)
 				}
+			}
+			if want := c.withRecords == -1; warned != want {
+				t.Errorf("warned: %v, want %v", warned, want)
 			}
 		})
 	}

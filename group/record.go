@@ -124,6 +124,7 @@ func encodeOffset(group string, k tpKey, c *committed) Record {
 	v := kmsg.OffsetCommitValue{
 		Version: offsetValue, Offset: c.offset, LeaderEpoch: c.epoch, Metadata: c.metadata, CommitTimestamp: c.timeMs,
 	}
+	c.mark.attach(&v)
 	if c.expireMs >= 0 {
 		v.Version, v.ExpireTimestamp = offsetValueExpire, c.expireMs
 	}

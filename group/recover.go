@@ -117,7 +117,7 @@ func (s *shard) apply(at, pid int64, r *Record) error {
 	}
 	c := committed{
 		offset: v.Offset, at: at, timeMs: v.CommitTimestamp, expireMs: v.ExpireTimestamp, epoch: v.LeaderEpoch,
-		metadata: v.Metadata,
+		metadata: v.Metadata, mark: markOf(v),
 	}
 	g := s.groups[k.group]
 	if g == nil {

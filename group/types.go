@@ -163,6 +163,9 @@ type Events struct {
 	Expired        func(offsets int)
 	Full           func() // a request was refused, or a part of it, for Config.StateBytesMax
 	Loaded         func(partition int32, took time.Duration)
+
+	// PlaceLost follows Expired if one of the offsets was not at the start of its log.
+	PlaceLost func(group string, offsets int)
 }
 
 // Offset is a committed position. LeaderEpoch is -1 where the client gave none.

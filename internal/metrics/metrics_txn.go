@@ -140,6 +140,10 @@ func (m *Metrics) GroupEvents(warn func(msg string, args ...any)) group.Events {
 			}
 		},
 		Expired: func(offsets int) { t.offsetsExpired.Add(float64(offsets)) },
+		PlaceLost: func(id string, offsets int) {
+			warn("offsets expired (offsets.retention.minutes); a consumer that returns may repeat or skip records",
+				"group", id[:min(len(id), labelTextMax)], "offsets", offsets)
+		},
 	}
 }
 
