@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// wasAborted reports whether a transaction that this Writer can no longer end has certainly aborted. A timeout or a
+// wasAborted reports whether a transaction that this Writer failed to end has certainly aborted. A timeout or a
 // successor aborts it and raises the epoch. A prepared one keeps its epoch until it is decided, and the decision
 // retires its producer id.
 func (w *Writer) wasAborted(ctx context.Context) (aborted bool) {
@@ -27,11 +27,12 @@ func (w *Writer) wasAborted(ctx context.Context) (aborted bool) {
 	return err == nil && aborted
 }
 
-// taken is the error of a fenced transaction that another program may commit. It matches ErrFenced and the cause too.
-func taken(cause error) *Error {
-	if !errors.Is(cause, ErrFenced) {
+// unconfirmed is the error of a transaction whose abort failed, so that another program may commit it. It matches the
+// cause too, and ErrFenced if the abort does.
+func unconfirmed(cause error, abort *Error) *Error {
+	if abort.is(ErrFenced) && !errors.Is(cause, ErrFenced) {
 		cause = &Error{Kind: ErrFenced, Cause: cause}
 	}
 	return &Error{Kind: ErrUnknownOutcome, Cause: cause,
-		Message: "another program may have prepared the transaction, and then decides whether it commits"}
+		Message: "the abort was not confirmed; the transaction commits only if another program has prepared it"}
 }

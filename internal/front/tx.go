@@ -2,7 +2,6 @@ package front
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -106,9 +105,8 @@ func (t *transaction) fail(ctx context.Context, cause error) error {
 		defer cancel()
 		defer t.w.caller.c.clk.AfterFunc(abortWait, cancel).Stop()
 		_, err := t.w.end(ctx, false) // after a failure the next transaction repeats it, or the timeout aborts
-		fenced := err.is(ErrFenced) || err != nil && errors.Is(cause, ErrFenced)
-		if fenced && t.filled && !t.w.own && !t.w.wasAborted(ctx) {
-			return taken(cause)
+		if err != nil && t.filled && !t.w.own && !t.w.wasAborted(ctx) {
+			return unconfirmed(cause, err)
 		}
 	}
 	return cause
