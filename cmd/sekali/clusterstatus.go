@@ -72,7 +72,8 @@ func (c *clusterStatusCmd) await() (*status.Status, error) {
 			return nil, errors.New("interrupted")
 		}
 		_, rejected := errors.AsType[*kerr.Error](err)
-		if err == nil && s.Health == status.Healthy || rejected || errors.Is(err, errNoStatus) || clk.Mono() >= c.Wait {
+		final := rejected || errors.Is(err, errNoStatus) || errors.Is(err, errSeveralClusters)
+		if err == nil && s.Health == status.Healthy || final || clk.Mono() >= c.Wait {
 			return s, err
 		}
 		clock.SleepUnless(clk, statusPause, ctx.Done())
@@ -107,8 +108,43 @@ func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) (*status.
 			}
 		})
 	}
-	wg.Wait()
+	err = c.checkOneCluster(ctx, seeds)
+	if wg.Wait(); err != nil {
+		return nil, err
+	}
 	return status.Merge(reports, failures), nil
+}
+
+var errSeveralClusters = errors.New("the addresses belong to different clusters")
+
+// checkOneCluster compares the addresses that respond before ctx ends.
+func (c *clusterStatusCmd) checkOneCluster(ctx context.Context, addrs []string) error {
+	if len(addrs) < 2 {
+		return nil
+	}
+	var wg sync.WaitGroup
+	reports := make([]*status.Report, len(addrs))
+	for i, addr := range addrs {
+		wg.Go(func() { reports[i], _ = c.ask(ctx, addr) })
+	}
+	wg.Wait()
+	var found []string
+	clusters := map[string]bool{}
+	for i, r := range reports {
+		if r == nil {
+			continue
+		}
+		cluster := "in cluster " + r.ClusterID
+		if r.Etcd == nil { // the directories of one Kafka cluster have one id, and are still unrelated nodes
+			cluster = fmt.Sprintf("the single node %d of %s", r.Node, r.ClusterID)
+		}
+		clusters[cluster], found = true, append(found, addrs[i]+" is "+cluster)
+	}
+	if len(clusters) < 2 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s. A client that is given all of them writes to any one, so each may hold records that the "+
+		"others lack: keep every data directory", errSeveralClusters, strings.Join(found, "; "))
 }
 
 // askAny returns the first report that any of the addresses sends.

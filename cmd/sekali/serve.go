@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -44,28 +45,51 @@ type serveCmd struct {
 	InitialPasswordFile string `name:"initial-password-file" placeholder:"FILE" help:"${serve_password}"`
 
 	ClusterFlags clusterFlags `embed:""`
+	SingleNode   bool         `name:"single-node" help:"Be one node with one copy, although the settings ask for more."`
+
+	file func() (config.Layer, error) // reads --config once, since it may be a pipe
 }
 
-// config is resolve over what the directory of a cluster node remembers.
+// config is resolve with what the directory of a cluster node remembers, and what Kafka's settings say of a cluster.
 func (c *serveCmd) config() (*config.Resolved, error) {
 	conf, err := c.resolve(config.Layer{})
 	if err != nil {
 		return nil, err
 	}
-	remembered, err := rememberedSettings(conf)
-	if err != nil || remembered.Values == nil {
-		return conf, conf.References.Hide(err)
+	kafka := planKafkaStart(conf)
+	if kafka.stop != nil && !c.PrintConfig {
+		return nil, conf.References.Hide(kafka.stop)
+	} else if kafka.stop != nil {
+		kafka.warnings = append(kafka.warnings, strings.Split("a start would stop: "+kafka.stop.Error(), "\n")...)
 	}
-	return c.resolve(remembered)
+	if kafka.layer.Values != nil {
+		if conf, err = c.resolve(config.Layer{}, kafka.layer); err != nil {
+			return nil, err
+		}
+	}
+	remembered, err := rememberedSettings(conf)
+	if err != nil {
+		return nil, conf.References.Hide(err)
+	}
+	if remembered.Values != nil {
+		if conf, err = c.resolve(remembered, kafka.layer); err != nil {
+			return nil, err
+		}
+	}
+	conf.Warn(kafka.warnings...)
+	return conf, nil
 }
 
-// resolve lays flags over --set over environment over file over base over defaults.
-func (c *serveCmd) resolve(base config.Layer) (*config.Resolved, error) {
+// resolve lays top over flags over --set over environment over file over base over defaults.
+func (c *serveCmd) resolve(base config.Layer, top ...config.Layer) (*config.Resolved, error) {
 	err := cmp.Or(checkHostPort("--listen", c.Listen), checkHostPort("--admin", c.Admin), checkHostPort("--http", c.HTTP))
 	if err != nil {
 		return nil, err
 	}
-	file, err := config.File(c.Config)
+	if c.file == nil {
+		c.file = sync.OnceValues(func() (config.Layer, error) { return config.File(c.Config) })
+	}
+	file, err := c.file()
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
@@ -82,8 +106,8 @@ func (c *serveCmd) resolve(base config.Layer) (*config.Resolved, error) {
 	if err := c.ClusterFlags.addSettings(flags); err != nil {
 		return nil, err
 	}
-	conf, err := config.Resolve(base, file, kafkaEnv, env, config.Layer{Source: "--set", Values: set},
-		config.Layer{Source: "flag", Values: flags})
+	layers := []config.Layer{base, file, kafkaEnv, env, {Source: "--set", Values: set}, {Source: "flag", Values: flags}}
+	conf, err := config.Resolve(append(layers, top...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -145,6 +169,9 @@ func (c *serveCmd) flags() map[string]string {
 	put("sekali.http.listeners", c.HTTP)
 	put(initialUserSetting, c.InitialUser)
 	put(initialPasswordSetting, c.InitialPasswordFile)
+	if c.SingleNode {
+		put(singleSetting, "true")
+	}
 	if c.Listen != "" {
 		all["listeners"] = c.Listen
 		if !strings.Contains(c.Listen, "://") {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -22,6 +23,8 @@ func joinSettings() []Setting {
 			"With sekali.cluster.join: HOST[:PEER_PORT] at which the other nodes reach this one."),
 		kept("sekali.cluster.secret.file", "", kmsg.ConfigTypeString,
 			"File with the secret that the nodes of a cluster share, in place of SEKALI_CLUSTER_SECRET."),
+		keptBool("sekali.single.node",
+			"Start a new or imported directory as a single node, although Kafka's settings ask for several."),
 		keptNumber("sekali.cluster.etcd.heartbeat.ms", 50, 1, 10_000, "How often etcd's leader sends a heartbeat."),
 		keptNumber("sekali.cluster.etcd.election.ms", 500, 5, 50_000,
 			"After one to two times this without a leader, etcd elects one; at least five heartbeats."),
@@ -39,6 +42,18 @@ func kept(name, byDefault string, kind kmsg.ConfigType, doc string) Setting {
 			c.given = with(c.given, name, given{text: v, stored: v})
 			return nil
 		}}
+}
+
+func keptBool(name, doc string) Setting {
+	s := kept(name, "false", kmsg.ConfigTypeBoolean, doc)
+	keep := s.set
+	s.set = func(c *Config, v string) error {
+		if v = strings.ToLower(strings.TrimSpace(v)); v != "true" && v != "false" {
+			return errors.New("neither true nor false")
+		}
+		return keep(c, v)
+	}
+	return s
 }
 
 func keptNumber(name string, byDefault, least, most int64, doc string) Setting {

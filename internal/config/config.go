@@ -18,7 +18,8 @@ type Layer struct {
 	Values map[string]string
 
 	Warnings  []string
-	fromKafka bool // written for a Kafka node, which may have been a controller too
+	fromKafka bool   // written for a Kafka node, which may have been a controller too
+	listeners string // what its image would listen on if no layer says
 }
 
 // Resolved is a configuration with the place of each value that is not a default.
@@ -63,14 +64,21 @@ func apply(layers ...Layer) (*Resolved, error) {
 			values[name], c.From[name] = l.Values[name], l.Source
 		}
 	}
-	if len(idle) > 0 {
-		slices.Sort(idle)
-		c.Warnings = append(c.Warnings, "Kafka settings without meaning here: "+strings.Join(slices.Compact(idle), ", "))
-	}
 	for _, name := range settingOrder(values) {
 		if err := c.Set(name, values[name]); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.From[name], err)
 		}
+	}
+	if c.From["node.id"] == VotersSetting {
+		idle = slices.DeleteFunc(idle, func(name string) bool { return name == VotersSetting })
+	}
+	idle = append(idle, c.idleTopicDefaults(clustered(layers))...)
+	if len(idle) > 0 {
+		slices.Sort(idle)
+		c.Warnings = append(c.Warnings, "Kafka settings without meaning here: "+strings.Join(slices.Compact(idle), ", "))
+	}
+	if own := c.changedClusterSettings(); len(own) > 0 && !clustered(layers) {
+		c.Warnings = append(c.Warnings, "settings without effect on a single node: "+strings.Join(own, ", "))
 	}
 	return c, nil
 }
@@ -115,6 +123,9 @@ func rivals(name string) []string {
 func KnownSettings() []string {
 	names := []string{"log.dirs"}
 	for _, s := range broker.Settings() {
+		names = append(names, s.Name)
+	}
+	for _, s := range ClusterSettings() {
 		names = append(names, s.Name)
 	}
 	for _, s := range store.Settings() {

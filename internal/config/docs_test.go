@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,7 +56,13 @@ func brokerTable() string {
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, shownDefault(s.Name, value), live, s.Doc)
 	}
-	return b.String()
+	for _, s := range ClusterSettings() {
+		fmt.Fprintf(&b, "| `%s` | %s |  | %s |\n", s.Name, shownDefault(s.Name, s.Default), s.Doc)
+	}
+	lines := slices.Collect(strings.Lines(b.String()))
+	name := func(row string) string { return strings.Split(row, "`")[1] }
+	slices.SortFunc(lines[2:], func(a, b string) int { return strings.Compare(name(a), name(b)) })
+	return strings.Join(lines, "")
 }
 
 func topicTable() string {

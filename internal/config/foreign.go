@@ -64,7 +64,8 @@ func unsafeToIgnore(name, value string) string {
 		base == "principal.builder.class" && set:
 		return "this version does not do that; leave it out to serve without"
 	case name == "process.roles" && set && !strings.Contains(value, "broker"):
-		return "this is a broker; there is no node that is a controller alone"
+		return "this is a broker; there is no node that is a controller alone. Leave Kafka's controllers out, and " +
+			"start each broker with --cluster HOST1,HOST2,HOST3 --node N"
 	}
 	return ""
 }

@@ -13,6 +13,8 @@ import (
 var containerVariable = regexp.MustCompile(`^KAFKA_((\w+_)?(OPTS|SERVICE_(HOST|PORT\w*)|PORT_\d+_(TCP|UDP)\w*)=|` +
 	`(\w+_)?PORT=(tcp|udp)://|(TOOLS_)?LOG4J_|JMX_|(VERSION|HOME|DEBUG)=)`)
 
+const kafkaEnvSource = "KAFKA_* environment"
+
 // variableWords turn a variable into a name as Kafka's container images do.
 var variableWords = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 
@@ -20,13 +22,16 @@ var variableWords = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 // own, so one that names no setting gives a warning, unless it is a near miss of a setting or asks for TLS or SASL:
 // Resolve rejects those.
 func KafkaEnv(environ []string) Layer {
-	l := Layer{Source: "KAFKA_* environment", Values: map[string]string{}, fromKafka: true}
+	l := Layer{Source: kafkaEnvSource, Values: map[string]string{}, fromKafka: true}
 	var unknown []string
 	for _, word := range slices.Sorted(slices.Values(environ)) {
 		variable, value, _ := strings.Cut(word, "=")
 		rest, ok := strings.CutPrefix(variable, "KAFKA_")
 		if ok && strings.Contains(value, "java.security.auth.login.config") {
 			l.warnf("the JAAS file of %s is not read; create its users with: sekali user set NAME", broker.ShownName(variable))
+		}
+		if variable == "CLUSTER_ID" {
+			unknown = append(unknown, variable)
 		}
 		if !ok || containerVariable.MatchString(word) {
 			continue
@@ -37,6 +42,9 @@ func KafkaEnv(environ []string) Layer {
 			unknown = append(unknown, broker.ShownName(variable))
 		} else if _, set := l.Values[name]; wins || !set {
 			l.Values[name] = strings.TrimSpace(value)
+			if name == "advertised.listeners" {
+				l.listeners = imageListeners(l.Values[name], wins)
+			}
 		}
 	}
 	if len(unknown) > 0 {

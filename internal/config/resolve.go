@@ -15,7 +15,9 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	if err != nil {
 		return nil, err
 	}
+	followImages(layers, imageDirs)
 	withoutControllers(layers)
+	withoutOverriddenID(layers)
 	var warnings []string
 	for _, l := range layers {
 		warnings = append(warnings, l.Warnings...)
@@ -29,6 +31,9 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 			}
 		}
 		return nil, shorten(refs.Hide(err))
+	}
+	if clustered(layers) {
+		c.Warnings = append(c.Warnings, c.ClusterRisks()...)
 	}
 	if strings.HasPrefix(c.Store.Dir, "~") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("log.dir=%q is below the working directory: ~ is not expanded; "+
@@ -46,6 +51,13 @@ func Resolve(layers ...Layer) (*Resolved, error) {
 	}
 	c.Warnings, c.References = warnings, refs
 	return c, nil
+}
+
+// Warn adds warnings, without what a provider gave.
+func (c *Resolved) Warn(warnings ...string) {
+	for _, w := range warnings {
+		c.Warnings = append(c.Warnings, c.References.hide(w))
+	}
 }
 
 // shorten cuts the middle out of a message that quotes a very long value: the setting comes first and the reason last.

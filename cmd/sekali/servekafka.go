@@ -1,0 +1,166 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sekali/internal/cluster/bootstrap"
+	"sekali/internal/config"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/store"
+)
+
+const singleSetting = "sekali.single.node"
+
+// kafkaStart is what a start makes of settings that were written for one of several Kafka brokers. They never make a
+// new single node unasked: three such nodes would each acknowledge a part of the records, on one copy.
+type kafkaStart struct {
+	layer    config.Layer // to lay over all other settings
+	warnings []string
+	stop     error // why the node must not start
+}
+
+// planKafkaStart decides by the settings and by what the data directory is already. It changes nothing.
+func planKafkaStart(conf *config.Resolved) (k kafkaStart) {
+	single, t := conf.Get(singleSetting) == "true", conf.Topology()
+	if conf.Get("sekali.cluster.nodes")+conf.Get(joinSetting)+conf.Get(peerSetting) != "" {
+		if single {
+			k.stop = errors.New("--single-node (" + singleSetting + ") contradicts --cluster, --join and --peer")
+		}
+		return k
+	}
+	member, err := store.IsClusterNode(vfs.OS(), conf.Store.Dir)
+	if err != nil { // the start reports a directory that it cannot read
+		return k
+	}
+	holds := func(name string) bool {
+		_, err := os.Stat(filepath.Join(conf.Store.Dir, name))
+		return err == nil
+	}
+	several := "the settings are those of one of several brokers (" + strings.Join(t.Signs, ", ") + ")"
+	switch {
+	case member:
+		return restartAsVoter(conf, t, holds(store.PropertiesFile))
+	case len(t.Signs) == 0 && conf.Get(config.ZooKeeperSetting) != "" && !single:
+		k.warnings = []string{"this is a single node: it finds no other broker through " + config.ZooKeeperSetting +
+			"; if there are others, start all with --cluster"}
+	case len(t.Signs) == 0:
+	case single || holds(store.FormatFile) || holds(meta.LogName):
+		k.warnings = []string{several + ", but this is a single node: it keeps one copy of each record and shares " +
+			"nothing with other nodes, so give clients only its address; `sekali cluster init` lets it grow into a cluster"}
+	case holds(store.PropertiesFile):
+		k.stop = fmt.Errorf("%s, and %s is that broker's directory. The directories of several brokers would become "+
+			"unrelated nodes, so nothing was changed.\nImport one of them (docs/kafka.md says which) by adding:\n"+
+			"  --single-node\nThen run `sekali cluster init` on it, and start the other nodes with --join and new "+
+			"directories", several, conf.Store.Dir)
+	default:
+		if k = foundAsVoter(conf, t); k.stop != nil {
+			k.stop = fmt.Errorf("%s, but no cluster can be formed: %w.\n%s", several, k.stop, clusterAdvice(conf, t))
+		}
+	}
+	return k
+}
+
+// foundAsVoter makes Kafka's voters the founders, in the order of their ids.
+func foundAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
+	nodes, err := votersAsNodes(conf, t)
+	if k.stop = cmp.Or(t.Doubt, err); k.stop != nil {
+		return k
+	}
+	k = numberAsVoter(conf, t)
+	k.layer.Values["sekali.cluster.nodes"] = strings.Join(nodes, ",")
+	if lacksSecret(conf, nodes) {
+		k.stop = errors.New("a cluster beyond loopback needs a secret")
+	}
+	return k
+}
+
+// restartAsVoter gives a cluster node's directory what foundAsVoter gave it. Once the node has served, its directory
+// has the addresses, and the voters may be out of date.
+func restartAsVoter(conf *config.Resolved, t config.Topology, served bool) (k kafkaStart) {
+	place, err := bootstrap.ReadPlace(vfs.OS(), conf.Store.Dir)
+	switch {
+	case err != nil || t.Doubt != nil:
+	case !served || place.Peer == "":
+		k = foundAsVoter(conf, t)
+		k.stop = nil // the directory may remember what is missing, and the start says so if it does not
+	case int(place.Node) == t.Position:
+		k = numberAsVoter(conf, t)
+	}
+	if conf.Get(singleSetting) == "true" {
+		k.warnings = append(k.warnings, "--single-node has no effect: the directory is a cluster node's")
+	}
+	return k
+}
+
+func numberAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
+	k.layer = config.Layer{Source: config.VotersSetting, Values: map[string]string{"node.id": strconv.Itoa(t.Position)}}
+	if id := conf.NewNodeID(); int(id) != t.Position {
+		k.warnings = []string{fmt.Sprintf("Kafka's node %d is node %d here: the ids of a cluster count from 1", id,
+			t.Position)}
+	}
+	return k
+}
+
+// votersAsNodes takes the controllers' addresses for peer addresses, if the port after each is free too.
+func votersAsNodes(conf *config.Resolved, t config.Topology) ([]string, error) {
+	nodes, err := bootstrap.ParseNodes(strings.Join(t.Peers, ","))
+	if err != nil || t.Position == 0 {
+		return nodes, err
+	}
+	own := portNumber(nodes[t.Position-1])
+	for _, l := range conf.Listeners {
+		if port := portNumber(l.Addr); port == own || port == own+1 {
+			return nil, fmt.Errorf("a node needs the controller's port %d and the next, and listener %s has %d",
+				own, l.Name, port)
+		}
+	}
+	return nodes, nil
+}
+
+func portNumber(addr string) int {
+	_, port, _ := net.SplitHostPort(addr)
+	n, _ := strconv.Atoi(port)
+	return n
+}
+
+func lacksSecret(conf *config.Resolved, nodes []string) bool {
+	given := conf.Get("sekali.cluster.secret.file") + strings.TrimSpace(os.Getenv(config.ClusterSecretVariable))
+	return given == "" && bootstrap.CheckSecret(nil, nodes...) != nil
+}
+
+// clusterAdvice is the line that founds the cluster, filled in as far as the settings allow. It has the default peer
+// ports, so that every node prints the same list whatever its own listeners are.
+func clusterAdvice(conf *config.Resolved, t config.Topology) string {
+	var entries []string
+	onHost := map[string]int{}
+	for _, addr := range t.Peers {
+		host, _, _ := net.SplitHostPort(addr)
+		entries = append(entries, net.JoinHostPort(host, strconv.Itoa(bootstrap.DefaultPort+2*onHost[host])))
+		onHost[host]++
+	}
+	position := "N"
+	nodes, err := bootstrap.ParseNodes(strings.Join(entries, ","))
+	if err != nil {
+		nodes = []string{"HOST1", "HOST2", "HOST3"}
+	} else if t.Position > 0 {
+		position = strconv.Itoa(t.Position)
+	}
+	lines := []string{"Start every broker with the same list of brokers, and with its own position in it, by adding:",
+		"  --cluster " + strings.Join(nodes, ",") + " --node " + position,
+		"To enter a cluster that runs, add --join HOST --peer ADDR instead. For one node with one copy of each record, " +
+			"add --single-node"}
+	if lacksSecret(conf, nodes) {
+		lines = slices.Insert(lines, 2, "Make a secret with `sekali cluster secret`, and give it to all in "+
+			config.ClusterSecretVariable+".")
+	}
+	return strings.Join(lines, "\n")
+}
