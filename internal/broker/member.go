@@ -165,6 +165,7 @@ func (s *Server) viewApplied(v *cluster.View) {
 	s.markQuotas()
 	s.settings.follow()
 	s.sameness.compare(s, v)
+	s.clashes.report(s.log, v, s.nodeID)
 }
 
 // readsMetadata reports whether a request describes or changes what the metadata store holds.

@@ -341,6 +341,12 @@ func TestPartitionWhoseInSyncCopiesAreLostWaitsForTheOperator(t *testing.T) {
 		p := partitionIn(v, "t", 0)
 		return v.Census().LiveNodes == 3 && p.Leader == cluster.NoNode && len(p.ISR) == 0
 	})
+	for id := int32(1); id <= 3; id++ {
+		<-c.node(id).core.Ready()
+		if why := c.node(id).notReady(true); why != "" {
+			t.Errorf("node %d is not ready: %s", id, why)
+		}
+	}
 	tp := partitionIn(c.node(1).core.View(), "t", 0).TP
 	if err := errors.Join(c.node(1).core.Elect([]cluster.TP{tp}, true)...); err != nil || c.leader("t", 0) != 3 {
 		t.Fatalf("the unclean election: %v", err)

@@ -146,6 +146,7 @@ type Server struct {
 	foreign    foreignFiles
 	creations  creations
 	sameness   sameness
+	clashes    clashes
 	reports    atomic.Int32   // for the console, under way
 	goroutines sync.WaitGroup // acceptors and connections
 

@@ -137,7 +137,7 @@ func (s *Server) failedLogs() (n int) {
 }
 
 // notReady says why a cluster's node should get no new clients, or nothing. With inSync, a replica of this node that
-// is outside its ISR or unproven is a reason too.
+// is outside its ISR or unproven is a reason too, unless the ISR is empty and there is nothing to catch up with.
 func (s *Server) notReady(inSync bool) string {
 	agent, view := s.core.Agent(), s.core.View()
 	select {
@@ -157,7 +157,7 @@ func (s *Server) notReady(inSync bool) string {
 	}
 	behind := 0
 	for p := range view.Partitions() {
-		if p.HasReplica(s.nodeID) && !view.Proven(p, s.nodeID) && !p.Adds(s.nodeID) {
+		if len(p.ISR) > 0 && p.HasReplica(s.nodeID) && !view.Proven(p, s.nodeID) && !p.Adds(s.nodeID) {
 			behind++
 		}
 	}

@@ -1,0 +1,28 @@
+package broker
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSharedAdvertisedAddressIsLogged(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, func(c *Config) { c.Listeners[0].Advertise = advertised(min(c.Cluster.NodeID, 2)) })
+	for began := time.Now(); !c.log.has("advertises the same address"); time.Sleep(time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			t.Fatal("the start does not name the cause")
+		}
+	}
+	for id, want := range map[int32]int{1: 0, 2: 1, 3: 1} {
+		var said strings.Builder
+		var found clashes
+		for range 2 {
+			found.report(slog.New(slog.NewTextHandler(&said, nil)), c.node(id).core.View(), id)
+		}
+		if got := strings.Count(said.String(), "address="+advertised(2)); got != want {
+			t.Errorf("node %d logged %q, want %d lines", id, &said, want)
+		}
+	}
+}
