@@ -45,6 +45,7 @@ func busyMetrics(t *testing.T) exposed {
 	n.openTxn("t", 0, 7, 1)
 	n.openAges.Look()
 	n.metrics.WatchFindings(findingKinds(someFindings))
+	n.metrics.WatchCertificates(startSecure(t, func(*Config) {}).certificates())
 	n.metrics.Denied(auth.Write)
 	committed := make(chan *kerr.Error, 1)
 	n.engine.Groups().Commit(group.CommitIn{Member: group.Member{Group: "g", Generation: -1}, Version: 8, PID: -1,

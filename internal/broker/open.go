@@ -203,6 +203,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
 	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
 	s.metrics.ShowVersion(s.cfg.Version)
+	s.metrics.WatchCertificates(s.certificates())
 	s.metrics.WatchFindings(findingKinds(s.core.Findings))
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
 	if s.clustered {

@@ -157,7 +157,11 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 			continue
 		}
 		files.keyStore, files.trustStore = key, trust
-		fresh, err := newTLSSource(files, source.fs, source.clk, source.log)
+		fresh := &tlsSource{files: files, fs: source.fs, clk: source.clk, log: source.log}
+		_, err := fresh.read()
+		if err == nil {
+			err = fresh.now.Load().check(source.clk.Wall(), source.inUse().now.Load())
+		}
 		if err == nil && trust == "" && s.cfg.Security.of(name, trustStoreSetting) != "" {
 			err = errors.New("client certificates could no longer be verified")
 		}

@@ -40,12 +40,15 @@ type tlsSource struct {
 	replacement atomic.Pointer[tlsSource] // of other files, named at run time; nil: none
 
 	outer *tls.Config // what every connection begins with: it asks for the one below
-	now   atomic.Pointer[tls.Config]
+	now   atomic.Pointer[datedTLS]
 	next  atomic.Int64 // Mono from which the files are looked at again
 
+	reported atomic.Pointer[datedTLS] // was logged as not valid
+
 	mu         sync.Mutex
-	key, trust []byte // as read last, good or not
-	failure    string // why they could not be read then; empty: they could
+	held       *datedTLS // read last, and kept out of force by its dates
+	key, trust []byte    // as read last, good or not
+	failure    string    // why they could not be read then; empty: they could
 }
 
 // newTLSSource reads the files; an error names the file.
@@ -54,6 +57,7 @@ func newTLSSource(f tlsFiles, fs vfs.FS, clk clock.Clock, log *slog.Logger) (*tl
 	if _, err := s.read(); err != nil {
 		return nil, err
 	}
+	s.reportDates()
 	// The files are read by the goroutine of the connection that shakes hands, not by the one that accepts.
 	s.outer = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		f.policy.Steer(hello)
@@ -71,8 +75,9 @@ func (s *tlsSource) config() *tls.Config {
 		} else if changed {
 			s.log.Info("TLS files read again", "keystore", s.files.keyStore, "truststore", s.files.trustStore)
 		}
+		s.reportDates()
 	}
-	return s.now.Load()
+	return s.now.Load().conf
 }
 
 // read takes the files over if they are not those read last. An error is returned once, until something changes.
@@ -85,9 +90,9 @@ func (s *tlsSource) read() (changed bool, err error) {
 		failure = err.Error()
 	}
 	if s.now.Load() != nil && bytes.Equal(key, s.key) && bytes.Equal(trust, s.trust) && failure == s.failure {
-		return false, nil
+		return s.held != nil && s.adoptHeld() == nil, nil
 	}
-	s.key, s.trust, s.failure = key, trust, failure
+	s.key, s.trust, s.failure, s.held = key, trust, failure, nil
 	if err != nil {
 		return true, err
 	}
@@ -100,8 +105,8 @@ func (s *tlsSource) read() (changed bool, err error) {
 			s.log.Warn("a TLS file is damaged in part", "path", name, "err", err)
 		}
 	}
-	s.now.Store(conf)
-	return true, nil
+	s.held = s.files.dated(conf, key, trust)
+	return true, s.adoptHeld()
 }
 
 // load reads each file that can be read; the error names those that cannot.

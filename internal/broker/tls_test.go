@@ -20,7 +20,7 @@ func TestTLSFileMissing(t *testing.T) {
 	putFile(t, fs, files.keyStore, key)
 	putFile(t, fs, files.trustStore, pem())
 	var said bytes.Buffer
-	s, err := newTLSSource(files, fs, clock.NewSim(0), slog.New(slog.NewTextHandler(&said, nil)))
+	s, err := newTLSSource(files, fs, clock.NewSim(clock.Real().Wall()), slog.New(slog.NewTextHandler(&said, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
