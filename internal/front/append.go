@@ -2,6 +2,7 @@ package front
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,15 @@ type AppendOptions struct {
 	FirstAlone    bool      // the other partitions are sent only after that of record 0 has succeeded
 	NoWait        bool      // ErrPending is returned and not waited out
 	PartitionsMax int       // if above 0, records for more partitions are ErrInvalid
+
+	// Split lets a partition's records take several batches, of which a failure may leave the first ones stored.
+	Split bool
+	// SkipLarge, with Split, fails only the record that is past max.message.bytes, and not the call.
+	SkipLarge bool
+	// Together, if set, places all records without a partition and a key as if they had this id.
+	Together string
+	// While, if set, is asked before each attempt. After false nothing more is sent.
+	While func() bool
 }
 
 // producer is a producer id with its sequence numbers. One call has it at a time.
@@ -36,12 +46,14 @@ type topicPartition struct {
 	partition int32
 }
 
-// part is the records of one call for one partition: one batch.
+// part is one batch of a call.
 type part struct {
 	partition int32
 	indexes   []int // of its records in the call
-	bytes     int   // of keys, values, headers and ids
+	bytes     int   // of its batch
 	ids       bool
+	next      *part // of the same partition
+	follows   bool  // it is the next of another
 
 	batch     batch.View // nil: to be built
 	err       *Error     // of the last attempt
@@ -56,12 +68,15 @@ type appending struct {
 	records  []Record
 	o        AppendOptions
 	idHeader string
+	now      int64   // the timestamp of records that have none
+	skipping bool    // SkipLarge is in effect
 	parts    []*part // that of record 0 first
 	results  []Result
 }
 
-// Append stores records and returns when they are durable. Those of one partition are stored all or not at all. The
-// results are nil if nothing was sent; else there is one for each record, and the error is the first of theirs.
+// Append stores records and returns when they are durable. Those of one partition are stored all or not at all, unless
+// o.Split is set. The results are nil if nothing was sent; else there is one for each record, and the error is the
+// first of theirs.
 func (c Caller) Append(ctx context.Context, topic string, records []Record, o AppendOptions) ([]Result, error) {
 	a, err := c.plan(ctx, topic, records, o)
 	if err != nil || len(records) == 0 {
@@ -102,7 +117,7 @@ func (a *appending) deliverAs(ctx context.Context, lent *loan[producer], parts [
 		for _, p := range parts {
 			if p.err.hasCode(kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch) {
 				if lent.item = nil; !p.uncertain && !replaced {
-					*p = part{partition: p.partition, indexes: p.indexes, bytes: p.bytes, ids: p.ids}
+					p.err, p.done = nil, false
 					lost = append(lost, p)
 				}
 			}
@@ -140,15 +155,6 @@ func (c Caller) initProducer(ctx context.Context, p *producer, timeoutMs int32) 
 	return take(resp, err)
 }
 
-// plan checks the records and divides them among partitions.
-func (c Caller) plan(ctx context.Context, topic string, records []Record, o AppendOptions) (*appending, *Error) {
-	if err := checkRecords(topic, records, &o); err != nil {
-		return nil, err
-	}
-	a := &appending{Caller: c, topic: topic, records: records, o: o}
-	return a, c.c.retry(ctx, func() *Error { return c.withRoute(ctx, topic, a.divide) })
-}
-
 func checkRecords(topic string, records []Record, o *AppendOptions) *Error {
 	switch e := o.Expect; {
 	case e == nil:
@@ -169,69 +175,6 @@ func checkRecords(topic string, records []Record, o *AppendOptions) *Error {
 		}
 	}
 	return nil
-}
-
-func (a *appending) divide(to *route) *Error {
-	a.parts, a.idHeader = nil, to.Dedup.Header
-	var last *part
-	parts, own := map[int32]*part{}, to.nextInTurn()
-	for i := range a.records {
-		r := &a.records[i]
-		n := partitionOf(r, int32(len(to.leaders)), own)
-		if a.o.Expect != nil {
-			n = a.o.Expect.Partition
-		}
-		if last == nil || last.partition != n {
-			last = parts[n]
-		}
-		if last == nil {
-			if _, err := to.leader(n); err.is(ErrNotFound) {
-				return err
-			}
-			last = &part{partition: n, indexes: make([]int, 0, min(len(a.records), 32))}
-			parts[n], a.parts = last, append(a.parts, last)
-		}
-		last.add(i, r)
-		switch {
-		case r.ID != "" && to.Dedup.WindowMs == 0:
-			return errorf(ErrDedupOff, "record %d has an id; set sekali.dedup.window.ms of topic %q", i, a.topic)
-		case last.bytes > int(to.BatchBytesMax):
-			return errorf(ErrTooLarge, "the records for partition %d of topic %q are past its max.message.bytes of %d; "+
-				"append fewer at once, or raise that setting", n, a.topic, to.BatchBytesMax)
-		}
-	}
-	if most := a.o.PartitionsMax; most > 0 && len(a.parts) > most {
-		return errorf(ErrInvalid, "the records go to %d partitions; at most %d are allowed at once", len(a.parts), most)
-	}
-	return nil
-}
-
-// recordBytesMin is the size of a record that has nothing.
-const recordBytesMin = 7
-
-func (p *part) add(i int, r *Record) {
-	p.indexes, p.ids = append(p.indexes, i), p.ids || r.ID != ""
-	p.bytes += recordBytesMin + len(r.Key) + len(r.Value) + len(r.ID)
-	for _, h := range r.Headers {
-		p.bytes += 2 + len(h.Name) + len(h.Value)
-	}
-}
-
-// run delivers the parts in the order that the options ask for.
-func (a *appending) run(deliver func([]*part)) {
-	a.results = make([]Result, len(a.records))
-	if !a.o.FirstAlone || len(a.parts) == 1 {
-		deliver(a.parts)
-		return
-	}
-	first, rest := a.parts[0], a.parts[1:]
-	if deliver(a.parts[:1]); first.err == nil {
-		deliver(rest)
-		return
-	}
-	for _, p := range rest {
-		p.err, p.uncertain = first.err, first.uncertain
-	}
 }
 
 // finish puts the errors into the results.
@@ -257,19 +200,16 @@ func (a *appending) finish() (_ []Result, first *Error) {
 
 // build makes the batch of a part, with the producer's next sequence numbers.
 func (a *appending) build(p *part, by *producer) {
-	now := a.c.clk.Wall()
 	var b batch.Builder
-	b.Grow(p.bytes + len(p.indexes)*(16+len(a.idHeader)))
+	b.Grow(p.bytes)
 	var headers []batch.Header
 	for n, i := range p.indexes {
-		r, ms := &a.records[i], now
-		if !r.Time.IsZero() {
-			ms = r.Time.UnixMilli()
-		}
+		r := &a.records[i]
+		ms := a.timestamp(r)
 		if n == 0 {
 			b.BaseTime = ms
 		}
-		if headers = headers[:0]; r.ID != "" {
+		if headers = slices.Grow(headers[:0], len(r.Headers)); r.ID != "" {
 			headers = append(headers, batch.Header{Key: a.idHeader, Value: []byte(r.ID)})
 		}
 		for _, h := range r.Headers {

@@ -38,6 +38,9 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 		if err != nil {
 			return err
 		}
+		if a.o.While != nil && !a.o.While() {
+			return errorf(ErrUnavailable, "the cluster has changed during the request; send it again")
+		}
 		a.shipAll(ctx, by, to, open)
 		if open = slices.DeleteFunc(open, func(p *part) bool { return p.done }); len(open) == 0 {
 			return nil
@@ -144,6 +147,9 @@ func (a *appending) settle(p *part, resp *kmsg.ProduceResponseTopicPartition) {
 // explain refines the error of a part by the broker's verdict.
 func (a *appending) explain(p *part, outcome *fronttag.Outcome) {
 	err := p.err
+	if err.is(ErrTooLarge) { // the route may have an earlier max.message.bytes
+		a.c.forgetRoute(a.topic)
+	}
 	switch outcome.Verdict {
 	case fronttag.Moved:
 		err.Kind, err.Actual = ErrMoved, outcome.Offset

@@ -25,6 +25,8 @@ const (
 	pageBytesDefault = 1 << 20
 	// recordCost is what a record counts beyond its bytes, so that a page of empty records is bounded too.
 	recordCost = 8
+	// recordMemory and headerMemory are what a Stored and a Header take beyond that.
+	recordMemory, headerMemory = 176, 40
 	// fetchWaitMax bounds one Fetch, so that a leader that is cut off is noticed.
 	fetchWaitMax = 5 * time.Second
 	// checksumFrom is where the bytes begin that a batch's checksum covers.
@@ -38,6 +40,7 @@ type ReadOptions struct {
 	Uncommitted bool
 	TopicID     [16]byte // if set, a topic with another id is ErrRecreated
 	Probe       bool     // only the position of the first record is wanted, so a node charges no quota
+	MemoryMax   int      // if above 0, the page ends before its Memory passes this; the first record may be larger
 }
 
 // Page is records in order, and where to go on.
@@ -46,6 +49,8 @@ type Page struct {
 	Next    Position // behind the records, and behind the markers, holes and aborted records that were passed
 	End     int64    // the last stable offset, or with Uncommitted the high watermark
 	TopicID [16]byte
+	Bytes   int // of the records, as MaxBytes counts them
+	Memory  int // an estimate of what the records take
 }
 
 // reading is one Read.
@@ -211,8 +216,12 @@ func (r *reading) keep(v batch.View, rec *batch.Record, dedup *Dedup) error {
 	for _, h := range rec.Headers {
 		size += recordCost + len(h.Key) + len(h.Value)
 	}
-	if size > r.room && len(r.page.Records) > 0 {
+	memory := r.page.Memory + size + recordMemory + headerMemory*len(rec.Headers)
+	if (size > r.room || r.o.MemoryMax > 0 && memory > r.o.MemoryMax) && len(r.page.Records) > 0 {
 		return errPageFull
+	}
+	if r.page.Bytes, r.page.Memory = r.page.Bytes+size, memory; r.o.Probe {
+		rec = &batch.Record{}
 	}
 	s := Stored{At: at, Record: Record{Key: bytes.Clone(rec.Key), Value: bytes.Clone(rec.Value)}}
 	if ms := v.Time(*rec); ms >= 0 {
@@ -222,7 +231,7 @@ func (r *reading) keep(v batch.View, rec *batch.Record, dedup *Dedup) error {
 		if dedup.WindowMs > 0 && h.Key == dedup.Header && s.ID == "" && len(h.Value) > 0 {
 			s.ID = string(h.Value)
 		} else {
-			s.Headers = append(s.Headers, Header{h.Key, bytes.Clone(h.Value)})
+			s.Headers = append(slices.Grow(s.Headers, len(rec.Headers)-len(s.Headers)), Header{h.Key, bytes.Clone(h.Value)})
 		}
 	}
 	r.page.Records, r.page.Next.Offset, r.room = append(r.page.Records, s), at.Offset+1, r.room-size

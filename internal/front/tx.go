@@ -120,6 +120,7 @@ func (tx *Tx) Append(ctx context.Context, topic string, records []Record, o Appe
 	if err := t.usable(); err != nil {
 		return nil, err
 	}
+	o.Split = o.Expect == nil // the transaction makes several batches atomic
 	a, err := tx.caller.plan(ctx, topic, records, o)
 	if err != nil {
 		return nil, t.doom(err)

@@ -8,17 +8,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Tag is the number of every tag of this package.
+// Tag is the number of every tag of this package but one.
 const Tag = 1000
+
+// retentionTag goes beside a Topic, whose encoding has no room for another field.
+const retentionTag = 1001
 
 var be = binary.BigEndian
 
-func find(tags *kmsg.Tags) (value []byte, ok bool) {
+func find(tags *kmsg.Tags) (value []byte, ok bool) { return findNumber(tags, Tag) }
+
+func findNumber(tags *kmsg.Tags, number uint32) (value []byte, ok bool) {
 	if tags.Len() == 0 {
 		return nil, false
 	}
 	tags.Each(func(key uint32, v []byte) {
-		if key == Tag {
+		if key == number {
 			value, ok = v, true
 		}
 	})
@@ -56,6 +61,19 @@ func TopicOf(tags *kmsg.Tags) (Topic, bool) {
 		return Topic{}, false
 	}
 	return Topic{int64(be.Uint64(b)), int32(be.Uint32(b[8:])), b[12] != 0, string(b[13:])}, true
+}
+
+// AttachRetention tells, beside a Topic, at what age by their writer's timestamps records are deleted.
+func AttachRetention(tags *kmsg.Tags, ms int64) {
+	tags.Set(retentionTag, be.AppendUint64(nil, uint64(ms)))
+}
+
+// RetentionOf reads that tag, and returns -1 without one.
+func RetentionOf(tags *kmsg.Tags) (ms int64) {
+	if b, _ := findNumber(tags, retentionTag); len(b) == 8 {
+		return int64(be.Uint64(b))
+	}
+	return -1
 }
 
 // Conditions travel in a partition of a Produce request, and ask for its Outcome.
