@@ -57,11 +57,15 @@ func (j *fakeJournal) Append(recs []Record, lazy bool, written func(int64, error
 	for _, r := range recs {
 		j.recs = append(j.recs, Record{slices.Clone(r.Key), slices.Clone(r.Value)})
 	}
-	j.dones = append(j.dones, flight{j.end(), done})
 	j.lazy = append(j.lazy, lazy)
-	hold := j.hold
+	hold, end := j.hold, j.end()
 	j.mu.Unlock()
 	written(base, nil)
+	j.mu.Lock() // only now may a flush on another goroutine find done
+	if !j.closed {
+		j.dones = append(j.dones, flight{end, done})
+	}
+	j.mu.Unlock()
 	if !hold {
 		j.flush()
 	}
