@@ -68,6 +68,9 @@ type CorruptError struct {
 
 // Error names the place, the offsets and the command that helps.
 func (e *CorruptError) Error() string {
+	if errors.Is(e.Err, segment.ErrUndecided) {
+		return fmt.Sprintf("plog: %v; the other replicas are asked for offset %d before it is cut", e.Err, e.End)
+	}
 	what := "ends"
 	if e.Err != nil {
 		what = "is damaged (" + e.Err.Error() + ")"

@@ -131,6 +131,7 @@ type Options struct {
 	// high watermark moves by Commit alone, and no offset above it is told to Persist (R9). It excludes Written.
 	Replicated bool
 	LeadFrom   int32 // the lowest epoch that Lead accepts: above the last role of a log that is opened anew (R4)
+	KeepTail   bool  // see segment.Scan
 	Needed     bool  // a coordinator's log: its appends and copies go on when a full disk has stopped the others
 
 	// For message ids. IDGroup is called, under Log.mu, when the log gets a window; nil: its ids count for itself alone.

@@ -82,6 +82,9 @@ func (r *recovery) joins(base int64, last bool) (join, error) {
 		return drop, nil
 	}
 	if next >= r.guarded() && base >= min(next, r.guarded()) {
+		if r.o.KeepTail && base > next {
+			return keep, &segment.CorruptError{Path: name, Err: segment.ErrUndecided}
+		}
 		return end, nil
 	}
 	return keep, &segment.CorruptError{Path: name, Err: segment.ErrBase}
@@ -136,7 +139,7 @@ func (r *recovery) open(i int) (cut bool, err error) {
 	}
 	sc := segment.Scan{
 		From: r.from, Mark: r.guarded(), Epoch: epoch, Holes: r.holes(), Last: last, Batch: r.replay,
-		StrictEpochs: r.o.Replicated,
+		StrictEpochs: r.o.Replicated, KeepTail: r.o.KeepTail,
 	}
 	if !last {
 		sc.Next = r.bases[i+1]

@@ -22,6 +22,8 @@ type Scan struct {
 	// StrictEpochs makes a falling leader epoch corruption above Mark too. The batch before it may be the wrong one, and
 	// a cut would make that the last epoch of the log.
 	StrictEpochs bool
+	// KeepTail ends the recovery with ErrUndecided instead of a cut that may remove acknowledged batches.
+	KeepTail bool
 	// Holes is an offset below which compaction may have removed batches, now or under an earlier policy: up to it a base
 	// offset above the expected one is accepted. What is not flushed yet was never compacted: there a hole is a write
 	// that a power cut took. 0: there are none.
@@ -85,6 +87,9 @@ func (s *Segment) recover(f vfs.File, sc Scan) (c Cut, err error) {
 	case reason != nil && r.Next < sc.Mark, sc.StrictEpochs && errors.Is(reason, ErrEpoch):
 		return c, s.corrupt(r.Pos, reason)
 	case reason != nil:
+		if err := s.keepTail(f, sc, r.Pos, size); err != nil {
+			return c, err
+		}
 		if c, err = s.cutAt(f, r.Pos, size, reason); err != nil {
 			return c, err
 		}

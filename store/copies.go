@@ -225,6 +225,7 @@ func (s *Store) setMarks(parts []*part, m Marks) {
 		p.cleaned.Store(m.FirstDirty)
 		p.durable.Store(m.End)
 		p.seen = m.End
+		p.undecided.flushed.Store(0)
 		p.owners.Add(1)
 	}
 }

@@ -31,6 +31,7 @@ func (s *Store) Copy(tp TP) (*Copy, error) {
 		FS: s.c.FS, Dir: p.dir, Start: max(p.start.Load(), 0), High: max(p.durable.Load(), p.start.Load()),
 		Compacted: p.cleaned.Load() > 0, Adopted: s.gaps,
 	}}
+	c.Files.Undecided, c.Files.Flushed = errors.Is(c.Fault, plog.ErrUndecided), p.undecided.flushed.Load()
 	if c.Log != nil {
 		c.Files.High, c.Files.EpochAt = c.Log.Offsets().High, c.Log.EpochAt
 	} else if !errors.Is(c.Fault, ErrLost) {

@@ -359,7 +359,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 	o.Partition, o.Calm, o.IDGroup = p.tp.Partition, s.calm, func() *plog.IDGroup { return s.ids.join(p.tp.ID) }
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire
 	if o.Needed = IsInternalName(p.tp.Topic); s.cl != nil {
-		o.Replicated, o.LeadFrom = true, p.leadFrom
+		o.Replicated, o.LeadFrom, o.KeepTail = true, p.leadFrom, p.keepsTail()
 	}
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)

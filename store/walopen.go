@@ -166,6 +166,7 @@ func (w *writeAhead) open(p *part, o plog.Options) (*plog.Log, plog.Report, erro
 	}
 	o.Replayed.Base, o.Replayed.Size = found.Base, found.Size
 	l, report, err := plog.Open(o)
+	found.End = p.undecided.opened(found.End, err)
 	if err == nil && l.Offsets().End < found.End { // a replica, whose mark must not pass its high watermark (R9)
 		p.marked = true
 		return nil, report, errors.Join(fmt.Errorf("it ends at offset %d, but the write-ahead log had flushed it up to %d",

@@ -36,13 +36,13 @@ type target struct {
 	directory bool
 }
 
-const sealedSegment = "sealed segment"
+const sealedSegment, activeSegment = "sealed segment", "active segment"
 
 // targets cover every file, so a new kind of file is harmed without being listed.
 var targets = []target{
 	{"segment of an internal topic", 3, regexp.MustCompile(`^__.*\.log$`), false},
 	{sealedSegment, 2, regexp.MustCompile(`\.log$`), false},
-	{"active segment", 6, regexp.MustCompile(`\.log$`), false},
+	{activeSegment, 6, regexp.MustCompile(`\.log$`), false},
 	{"write-ahead log", 3, regexp.MustCompile(`^sekali\.wal`), false},
 	{"etcd's database", 3, regexp.MustCompile(`^sekali\.quorum/member/snap/`), false},
 	{"etcd's log", 3, regexp.MustCompile(`^sekali\.quorum/.*\.wal$`), false},

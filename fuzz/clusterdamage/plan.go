@@ -53,6 +53,9 @@ func newPlan(seed uint64) plan {
 	if p.target.directory {
 		p.harm = pick(rng, missing, earlier, earlier, earlier)
 	}
+	if *recent {
+		p.target, p.harm, p.killAll = target{name: activeSegment}, bit, true
+	}
 	p.large = p.large || p.target.name == sealedSegment
 	if !p.killAll {
 		p.starts = []start{{pick(rng, 0, short, long), p.victim}}

@@ -192,6 +192,10 @@ func (r *round) strike(ctx context.Context) (err error) {
 	if err := errors.Join(r.load.Burst(ctx, r.burst), kill()); err != nil {
 		return err
 	}
+	if *recent {
+		r.did = "flipped a bit in recent batches on every node"
+		return damageRecent(r.cluster)
+	}
 	rng := rand.New(rand.NewPCG(r.seed, 1))
 	// If no file of the target has content yet, or has changed, another target takes its place.
 	for _, r.target = range slices.Concat([]target{r.target}, targets) {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"path"
 	"strings"
@@ -69,6 +70,9 @@ func (s *Server) notice(n store.Notice) {
 		}
 	}
 	kind := noticeKinds[n.Kind]
+	if errors.Is(n.Err, plog.ErrUndecided) { // usual after a power cut
+		kind.level = slog.LevelWarn
+	}
 	attrs := make([]slog.Attr, 0, 6)
 	if n.Text != "" {
 		attrs = append(attrs, slog.String("what", n.Text))

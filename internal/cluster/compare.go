@@ -45,7 +45,9 @@ func (ps *positions) add(now time.Duration, from int32, reports []peer.Position)
 			o = &poll{rev: r.Rev, members: map[int32]peer.Position{}}
 			ps.polls[r.TP] = o
 		}
-		if o.rev == r.Rev && o.members[from].NodeEpoch < r.NodeEpoch {
+		known := o.members[from]
+		opened := known.NodeEpoch == r.NodeEpoch && known.Closed && !r.Closed
+		if o.rev == r.Rev && (known.NodeEpoch < r.NodeEpoch || opened) {
 			o.members[from], o.latest = r, now
 		}
 	}
@@ -96,11 +98,16 @@ func (ps *positions) force(v *View, p *Partition) (*change, error) {
 	return force(v, p)
 }
 
-// reporters returns the members whose reports are of their present start and of the present key.
+// current reports whether a member's report is of its present start and of the present key.
+func (o *poll) current(v *View, p *Partition, id int32) bool {
+	n := v.Node(id)
+	return o.rev == int64(p.Rev) && n != nil && o.members[id].NodeEpoch == n.Epoch
+}
+
+// reporters returns the members whose copies can be compared.
 func (o *poll) reporters(v *View, p *Partition) []int32 {
 	return slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool {
-		n := v.Node(id)
-		return o.rev != int64(p.Rev) || n == nil || o.members[id].NodeEpoch != n.Epoch
+		return !o.current(v, p, id) || o.members[id].Closed
 	})
 }
 
@@ -110,7 +117,10 @@ func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
 	if c := o.elect(v, p, ids, false); c != nil {
 		return c
 	}
-	return o.elect(v, p, slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) }), unclean)
+	if ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) }); len(ids) == 0 && unclean {
+		return o.electClosed(v, p)
+	}
+	return o.elect(v, p, ids, unclean)
 }
 
 // elect proves the copies that hold the most, and elects one of them; or returns nil. Every member had all committed
@@ -126,7 +136,7 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 		e.events |= electedUnclean
 	}
 	top := slices.MaxFunc(ids, order)
-	top = o.outvote(top, ids)
+	top = o.overrule(top, ids, order)
 	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return order(id, top) != 0 })
 	e.prove(v, best...)
 	winner := e.candidate(best, NoNode)
@@ -138,18 +148,33 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 	return e.change()
 }
 
-// outvote returns top, or another member if at least two others have reported, and all have top's records but agree on
-// another epoch for the last batch. No checksum covers that epoch, and with a wrong one nobody could follow top.
-func (o *poll) outvote(top int32, ids []int32) int32 {
-	t, rest := o.members[top], without(ids, []int32{top})
-	if len(rest) < 2 || t.LastBatch == 0 || slices.ContainsFunc(rest, func(id int32) bool {
-		r := o.members[id]
-		return r.LastBatch != t.LastBatch || r.End != t.End || r.Start != t.Start || r.Surplus ||
-			r.LastEpoch != o.members[rest[0]].LastEpoch
-	}) {
+// overrule returns top, or the next best member if top is ahead of it only by the epoch of its last batch, which no
+// checksum covers. If that epoch is right, the two differ in this batch, so it is not committed and either may lead. If
+// one epoch is wrong, the lower does no harm, whereas a higher one would tell consumers that the log was truncated.
+func (o *poll) overrule(top int32, ids []int32, order func(a, b int32) int) int32 {
+	if len(ids) < 2 {
 		return top
 	}
-	return rest[0]
+	second := slices.MaxFunc(except(ids, top), order)
+	t, s := o.members[top], o.members[second]
+	if s.End >= t.End && s.LastEpoch >= max(t.Vouched, 0) && s.LastEpoch < t.LastEpoch {
+		return second
+	}
+	return top
+}
+
+// electClosed is the unclean election of a member that waits for the others before it opens its log; or nil.
+func (o *poll) electClosed(v *View, p *Partition) *change {
+	for _, id := range p.ISR {
+		if o.current(v, p, id) && v.eligible(id) {
+			e := v.edit(p)
+			e.ISR, e.Recovering = []int32{id}, true
+			e.events |= electedUnclean
+			e.elect(id)
+			return e.change()
+		}
+	}
+	return nil
 }
 
 // comparePositions is positive if a should lead rather than b. Among equals, that is the copy which brings back neither

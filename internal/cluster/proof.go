@@ -47,6 +47,12 @@ func (v *View) Spared(node int32, tp TP) bool {
 	return p != nil && v.Verifies() && without(except(p.ISR, node), p.Damaged) != nil
 }
 
+// Shares reports whether a partition has an ISR member beside a node, which can tell it a torn batch from damage.
+func (v *View) Shares(node int32, tp TP) bool {
+	p := v.Partition(tp)
+	return p != nil && v.Verifies() && len(except(p.ISR, node)) > 0
+}
+
 // Compares reports whether a partition gets its next leader by a comparison of copies.
 func (v *View) Compares(p *Partition) bool {
 	return p.Leader == NoNode && v.Verifies() && len(p.ISR) > 1 &&

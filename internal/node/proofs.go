@@ -82,6 +82,8 @@ func (n *Node) continued(c store.Config) string {
 
 func (m *member) spared(tp store.TP) bool { return m.next.Load().Spared(m.NodeID, keyOf(tp)) }
 
+func (m *member) shares(tp store.TP) bool { return m.next.Load().Shares(m.NodeID, keyOf(tp)) }
+
 // haltFindings names the copies that contradict their leaders.
 func (n *Node) haltFindings() (all []status.Finding) {
 	if n.member == nil {

@@ -177,10 +177,12 @@ func (s *scanner) walk(fn func(pos int64, v batch.View) bool) (*Gap, error) {
 				return &g, nil
 			}
 		}
-		if g.First >= s.end && (eof || s.last && !falls) || eof && s.c.Adopted && !s.last && s.end <= s.holes {
+		if g.First >= s.end && (eof || s.last && !falls && !s.c.Undecided) ||
+			eof && s.c.Adopted && !s.last && s.end <= s.holes {
 			break
 		}
 		s.measure(&g, failed, eof)
+		s.classify(&g)
 		return &g, s.f.failed
 	}
 	return nil, s.f.failed
@@ -276,7 +278,7 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 		b := s.f.bytes(from, min(searchLen, s.size-from)+batch.HeaderLen)
 		for i := 0; i+batch.HeaderLen < len(b) && s.budget > 0; i++ {
 			pos, h := from+int64(i), b[i:i+batch.HeaderLen]
-			if !s.follows(g, h) || h.BaseOffset() > s.end || !s.continued(pos, h) {
+			if !s.follows(g, h) || h.BaseOffset() > s.end && !s.openEnded() || !s.continued(pos, h) {
 				continue
 			}
 			if s.budget -= lengthOf(h); s.soundAt(pos) != nil {
@@ -286,6 +288,9 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 	}
 	return 0, nil
 }
+
+// openEnded reports whether batches are also looked for above the offset that the file has to reach.
+func (s *scanner) openEnded() bool { return s.last && s.c.Undecided }
 
 // indexed returns the last offset of the batch at a position, or -1 if the index has no entry for it.
 func (s *scanner) indexed(pos int64) int64 {
@@ -308,10 +313,13 @@ func (s *scanner) continued(pos int64, h batch.View) bool {
 		if pos += n; n < batch.HeaderLen || pos > s.size {
 			return false
 		}
-		if pos == s.size || next >= s.end || s.indexed(pos-n) == next-1 {
+		if pos == s.size || next >= s.end && !s.openEnded() || s.indexed(pos-n) == next-1 {
 			return true
 		}
 		h = s.f.bytes(pos, batch.HeaderLen)
+		if s.openEnded() && (h.BaseOffset() == next || h.BaseOffset() == 0 && lengthOf(h) == posEpoch) {
+			return true // the next batch may be torn or missing
+		}
 		if h.BaseOffset() < next || h.BaseOffset() > max(next, s.holes) {
 			return false
 		}

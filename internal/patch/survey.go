@@ -26,6 +26,8 @@ type Files struct {
 	Start, High int64 // the log start, and the offset below which everything is committed
 	Compacted   bool  // there may be holes even if no plog.HolesFile says so
 	Adopted     bool  // plog.Options.Gaps
+	Undecided   bool  // the log is closed with segment.ErrUndecided, so there are gaps above High too
+	Flushed     int64 // of an Undecided copy: no write below this offset is torn
 	// EpochAt is that of the open log; nil while it is closed.
 	EpochAt func(offset int64) int32
 }
@@ -37,6 +39,8 @@ type Gap struct {
 	Short bool
 	// Doubt says that the gap is one batch that is sound but for its leader epoch, which may be right too.
 	Doubt bool
+	// Recent says that the gap lies above Files.High, and Torn that it looks like a write that a crash has interrupted.
+	Recent, Torn bool
 
 	base          int64 // of its file
 	pos, to       int64 // the bytes that stand in its place
@@ -181,6 +185,8 @@ type Piece struct {
 	Dense   int64  // from this offset on nothing is compacted
 	Deleted bool   // retention or compaction has removed the range
 	Resumes int64  // above 0: the copy is damaged at the first offset too, up to this one
+
+	Borders *Borders // of the range in that copy; nil: not asked for
 }
 
 // Read returns the batches of [first, next): at least one if it has that, and no more once they reach bytesMax.
@@ -221,7 +227,7 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	if g != nil && !g.fresh { // it may begin with the batch that was taken last
 		p.Data = p.Data[:max(min(g.pos-from, int64(len(p.Data))), 0)]
 	}
-	if g != nil && len(p.Data) == 0 {
+	if g != nil && len(p.Data) == 0 && !g.Torn {
 		p.Resumes = g.Next
 	}
 	p.Dense = c.holes().Below // last: compaction raises it before it replaces a file

@@ -104,6 +104,9 @@ func (c *Files) sameHistory(g *Gap, v batch.View, p *Piece, forked bool) bool {
 	if g.sparse || g.Doubt || v.BaseOffset() < p.Dense || v.GivenUp() {
 		return false
 	}
+	if g.Recent {
+		return c.bridges(g, v, p.Borders)
+	}
 	epoch := v.LeaderEpoch()
 	return epoch >= 0 && (epoch == g.after || epoch == c.epochAt(v.BaseOffset())) ||
 		!forked && v.LastOffset() < min(p.High, c.High)

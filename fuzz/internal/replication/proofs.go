@@ -111,8 +111,10 @@ func (s *State) win(m Mutant, n, other int8) bool {
 	}
 	epoch, end := me.agreed(h)
 	rivalEpoch, rivalEnd := rival.agreed(h)
-	if !k.isr.has(other) || epoch < rivalEpoch || epoch == rivalEpoch && end < rivalEnd || me.durable < me.end ||
-		!s.appoint(n) {
+	// An epoch that only the rival's last record shows need not count.
+	overrules := end >= rivalEnd && (rivalEnd < 2 || rival.log[rivalEnd-2].epoch <= epoch)
+	behind := epoch < rivalEpoch && !overrules || epoch == rivalEpoch && end < rivalEnd
+	if !k.isr.has(other) || behind || me.durable < me.end || !s.appoint(n) {
 		return false
 	}
 	if k.history = me.historyBefore(k.epoch); epoch == rivalEpoch && end == rivalEnd && rival.durable >= end {

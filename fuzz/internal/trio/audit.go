@@ -117,6 +117,9 @@ func (h *history) auditISR(key *cluster.Partition) {
 		if h.excuses(err) || !key.InISR(m.id) || m.blank || m.mayLack(key) || end == 0 {
 			continue
 		}
+		if errors.Is(err, plog.ErrUndecided) { // nothing is cut yet; the copy is audited when it opens
+			continue
+		}
 		if errors.Is(err, store.ErrLost) && !errors.Is(err, syscall.EIO) { // a failed flush may keep it from opening
 			h.failf("ISR member %d has lost its copy: %v", m.id, err)
 		}

@@ -65,8 +65,8 @@ func (s *scene) damage() {
 	}
 }
 
-// flipBits returns nil unless every replica serves and has enough batches below its filed mark. Damage above that
-// cannot be told from a torn write.
+// flipBits returns nil unless every replica serves and has enough committed batches. Half of the time it takes the
+// latest, which the filed marks do not cover; but not the very last, whose damage may pass for a torn write.
 func (s *scene) flipBits(at place) *history {
 	if s.key = at.in(s.truth()); s.key == nil || s.key.Reassigning() || s.truth().Level() < cluster.LevelVerified {
 		return nil
@@ -77,21 +77,25 @@ func (s *scene) flipBits(at place) *history {
 	var logs []*plog.Log
 	for _, m := range hosts {
 		l, err := m.log(s.key.TP)
-		marks, _ := store.ReadOffsets(m.disk, "/data", store.MarkFile)
 		if err != nil || !s.key.InISR(m.id) || m.blank || m.restored {
 			return nil
 		}
-		logs, below = append(logs, l), min(below, marks[store.Place{Topic: at.topic, Partition: s.key.TP.Partition}])
+		logs, below = append(logs, l), min(below, l.Offsets().High)
 	}
 	dir := path.Join("/data", store.TP{Topic: at.topic, Partition: s.key.TP.Partition}.String())
 	var chosen []stored
+	recent := s.r.IntN(2) == 0
 	for _, m := range hosts {
-		free := slices.DeleteFunc(storedBatches(m.disk, dir), func(b stored) bool {
-			return b.offset < h.deletable || b.offset >= below ||
+		all := slices.DeleteFunc(storedBatches(m.disk, dir), func(b stored) bool { return b.offset >= below })
+		free := slices.DeleteFunc(all[:max(len(all)-1, 0)], func(b stored) bool {
+			return b.offset < h.deletable ||
 				slices.ContainsFunc(chosen, func(other stored) bool { return other.offset == b.offset })
 		})
 		if len(free) == 0 {
 			return nil
+		}
+		if recent {
+			free = free[max(len(free)-3, 0):]
 		}
 		chosen = append(chosen, pick(s.r, free...))
 	}

@@ -8,6 +8,9 @@ var damagePlants = []plant{
 			err = a.giveUp(g, cluster.Loss{Next: g.Next})
 		case loss.Accepted:`},
 	}},
+	{"R19 cuts recent damage without asking", "damaged batches", `ISR member|committed|no replica`, []edit{
+		{healDir + "recent.go", "if len(gaps) == 0 ||", "if ON || len(gaps) == 0 ||"},
+	}},
 	{"R19 takes ranges only from whole copies", "damaged batches", `is not healed`, []edit{
 		{healDir + "exchange.go", "if !c.Current() {", "if !c.Current() || ON && (c.Log == nil || c.Log.Damaged()) {"},
 	}},

@@ -232,6 +232,8 @@ const (
 	KindLost    = "lost"
 	KindHealed  = "healed"
 	KindGivenUp = "given_up"
+
+	KindDiscarded = "discarded"
 )
 
 // DecidingHelp is the next step for a loss that cannot be accepted.

@@ -77,6 +77,9 @@ func (j *job) run() {
 		if a.progress {
 			continue
 		}
+		if a.waits {
+			pause = retryMin // a node that was not ready to respond gives no sign when it is
+		}
 		if a.unheard && a.outcome == Stuck && j.cfg.Clock.Mono()-began < linkPatience {
 			a.outcome = Healing
 		}
@@ -148,6 +151,7 @@ type attempt struct {
 	accepted []*segment.DamageError // of an open log: the stretch of each gap that may be skipped
 
 	progress, unheard bool
+	waits             bool // for other nodes, although the copy need not be damaged
 	outcome           Verdict
 	what, advice      string
 }
@@ -191,7 +195,7 @@ func (a *attempt) run() {
 			"healing goes on once this node has free space and file descriptors")
 	case err != nil:
 		a.replace("the copy cannot be healed: " + err.Error())
-	case a.outcome != Healing:
+	case a.outcome != Healing, a.waits:
 	case a.copy.Fault != nil:
 		a.replace("the copy does not open: " + a.copy.Fault.Error())
 	default:
@@ -227,6 +231,9 @@ func (a *attempt) healClosed() error {
 	c := a.copy
 	if err := c.Settle(); err != nil {
 		return err
+	}
+	if c.Files.Undecided {
+		return a.healRecent()
 	}
 	gaps, err := c.Files.Survey(c.Fault)
 	// Backwards: skipping a loss removes the index, without which only the last of several close gaps is found exactly.
@@ -268,7 +275,7 @@ func (a *attempt) describe(g *patch.Gap) string {
 
 // fill closes a gap as far as that is possible now.
 func (a *attempt) fill(g *patch.Gap) error {
-	if _, reported := a.known[g.Next]; !reported && !g.Closed() {
+	if _, reported := a.known[g.Next]; !reported && !g.Closed() && !g.Torn {
 		a.known[g.Next] = g.First
 		a.found.Add(1)
 		a.cfg.Log.Warn("replica is damaged; asking the other replicas for the range", "partition", a.place.String(),
@@ -291,6 +298,8 @@ func (a *attempt) fill(g *patch.Gap) error {
 			return nil
 		case loss.Accepted:
 			err = a.giveUp(g, loss)
+		case g.Recent:
+			return a.judgeRecent(g, &o, listed)
 		default:
 			return a.judge(g, &o, listed)
 		}
@@ -312,6 +321,8 @@ type offer struct {
 	differs bool  // one has other batches there, or has deleted them
 	forked  bool  // one has other batches there, and neither compaction nor an accepted loss explains it
 	resumes int64 // the lowest offset behind the front at which one may have a batch
+
+	witnessed bool // an ISR member is not damaged there
 }
 
 func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
@@ -321,6 +332,9 @@ func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
 			return o, err
 		}
 	}
+	if g.Recent && (g.Torn || o.witnessed) {
+		return o, nil // its own bytes need not have been a batch
+	}
 	if !o.differs && (len(a.silent) == 0 || g.Doubt && o.heard > 0) {
 		o.from = a.cfg.ID
 		o.data, err = a.copy.Files.Own(g, a.key.LeaderEpoch)
@@ -328,10 +342,10 @@ func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
 	return o, err
 }
 
-// sources lists the other replicas, those in the ISR first.
+// sources lists the other replicas: the leader first, then those in the ISR.
 func (a *attempt) sources() (ids []int32) {
-	for _, id := range slices.Concat(a.key.ISR, a.key.Replicas) {
-		if id != a.cfg.ID && !slices.Contains(ids, id) && !slices.Contains(a.silent, id) {
+	for _, id := range slices.Concat([]int32{a.key.Leader}, a.key.ISR, a.key.Replicas) {
+		if id != cluster.NoNode && id != a.cfg.ID && !slices.Contains(ids, id) && !slices.Contains(a.silent, id) {
 			ids = append(ids, id)
 		}
 	}
@@ -342,6 +356,9 @@ func (a *attempt) sources() (ids []int32) {
 func (a *attempt) consult(g *patch.Gap, o *offer) error {
 	for first := g.First; ; {
 		p, ok := a.ask(o.from, a.tp, first, g.Next)
+		if ok && g.NeedsBorders(&p) {
+			p, ok = a.askWithBorders(o.from, g)
+		}
 		if !ok {
 			a.silent = append(a.silent, o.from)
 			return nil
@@ -350,6 +367,7 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		if o.data = data; err != nil || data != nil {
 			return err
 		}
+		o.witnessed = o.witnessed || p.Resumes == 0 && a.key.InISR(o.from)
 		if p.Resumes > g.First {
 			o.resumes = min(o.resumes, p.Resumes)
 		}
@@ -380,7 +398,9 @@ func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
 	if err != nil {
 		return err
 	}
-	if a.repeats[first]++; g.Closed() {
+	if a.repeats[first]++; g.Closed() && g.Torn {
+		a.cfg.Log.Info("torn range was completed", "partition", a.place.String(), "last", g.Next-1, "from", o.from)
+	} else if g.Closed() {
 		first = a.known[g.Next]
 		delete(a.known, g.Next)
 		a.healed.Add(1)
@@ -417,10 +437,16 @@ func (a *attempt) judge(g *patch.Gap, o *offer, listed bool) error {
 	case len(a.silent) > 0:
 		a.awaitSilent(a.describe(g))
 	default:
-		a.conclude(Stuck, a.describe(g)+", nor on any other replica", manualHelp)
-		if !listed && o.resumes == g.Next { // otherwise the replica with the shorter gap lists it
-			return a.list(g)
-		}
+		return a.lose(g, o, listed)
+	}
+	return nil
+}
+
+// lose leaves a gap that no replica can fill to the operator.
+func (a *attempt) lose(g *patch.Gap, o *offer, listed bool) error {
+	a.conclude(Stuck, a.describe(g)+", nor on any other replica", manualHelp)
+	if !listed && o.resumes == g.Next { // otherwise the replica with the shorter gap lists it
+		return a.list(g)
 	}
 	return nil
 }

@@ -12,7 +12,10 @@ type Position struct {
 	LastEpoch int32 // of that part; -1: its last batch is deleted or compacted
 	Surplus   bool  // the log goes on past End
 	Epochs    []EpochEnd
-	LastBatch int64 // the CRC of the batch that ends at End, and the epoch before it; 0: not known
+	// Vouched is the epoch before the last batch of that part. Only that batch's header says that LastEpoch is higher.
+	Vouched int32
+	// Closed says that the log waits for other members before it opens. Nothing else is described then.
+	Closed bool
 }
 
 func (e *Position) fields(c *codec) {
@@ -22,7 +25,8 @@ func (e *Position) fields(c *codec) {
 	integer(c, 6, &e.End)
 	c.flag(7, &e.Surplus)
 	list(c, 8, &e.Epochs)
-	integer(c, 9, &e.LastBatch)
+	integer(c, 9, &e.Vouched)
+	c.flag(10, &e.Closed)
 }
 
 // EpochEnd is the offset at which the batches of a leader epoch end.

@@ -117,12 +117,19 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	}
 	p.follow.end()
 	p.busy = true
-	recovered := !p.followed && p.led < 0 && offset >= log.Offsets().High
+	recovered, high := !p.followed && p.led < 0, log.Offsets().High
 	m.beside(&m.cuts, func() error {
-		if recovered {
+		misstamped := offset < high && m.cfg.Heal.DiffersInEpoch(p.tp, k.id, log, offset)
+		if misstamped {
+			offset = high
+		}
+		if recovered && offset >= high && offset < end {
 			m.keepTail(log, p.place.String(), offset)
 		}
-		return log.Truncate(d.Epoch, offset)
+		if err := log.Truncate(d.Epoch, offset); err != nil || !misstamped {
+			return err
+		}
+		return m.cfg.Heal.DoubtLastEpoch(p.place, log)
 	}, func(err error) {
 		if p.busy = false; !p.dropped {
 			m.truncated(p, offset, end, err)

@@ -17,13 +17,12 @@ func withLastBatch(log *plog.Log, req peer.Follow) peer.Follow {
 	return req
 }
 
-// fingerprint is equal for logs with the same records before end, whatever epoch their last batch names; 0: not known.
-func fingerprint(log *plog.Log, end int64) int64 {
-	id, ok := plog.IdentifyBatch(log, end-1, false)
-	if !ok || id.Next != end {
-		return 0
+// vouchedEpoch is peer.Position.Vouched for a part of a log.
+func vouchedEpoch(log *plog.Log, part peer.EpochEnd) int32 {
+	if id, ok := plog.IdentifyBatch(log, part.End-1, false); ok && id.Next == part.End {
+		return log.EpochAt(id.First - 1)
 	}
-	return int64(log.EpochAt(id.First-1))<<32 | int64(id.CRC)
+	return part.Epoch
 }
 
 // checkPrefix is the prefix test (R1): by epochs, and then by the last batch if the request describes it.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -56,27 +57,43 @@ func TestPrefixTestComparesTheLastBatch(t *testing.T) {
 	}, healing)
 }
 
-func TestFlippedEpochIsOutvoted(t *testing.T) {
+func TestRaisedEpochLosesTheComparison(t *testing.T) {
 	for _, markAge := range []time.Duration{0, 3 * time.Second} {
+		for _, first := range [][]int32{{1, 2, 3}, {1, 2}, {1, 3}} {
+			t.Run(fmt.Sprint(markAge, first), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					w.segments(1 << 20)
+					w.numbered(3)
+					right := w.key().LeaderEpoch
+					w.moveTo(2)
+					bits := byte(right ^ w.key().LeaderEpoch)
+					w.sleep(markAge)
+					w.crashAll()
+					w.flip(1, 2, inEpoch, bits)
+					w.resumeWith(first...)
+					for id := int32(1); id <= 3; id++ {
+						equal(t, "epoch", w.log(id, w.tp).EpochAt(2), right)
+					}
+				}, healing)
+			})
+		}
+	}
+}
+
+func TestLoweredEpochStopsNoCopy(t *testing.T) {
+	for _, first := range [][]int32{{1, 2, 3}, {1, 2}} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.segments(1 << 20)
-			w.numbered(3)
-			right := w.key().LeaderEpoch
+			w.numbered(2)
+			old := w.key().LeaderEpoch
 			w.moveTo(2)
-			bits := byte(right ^ w.key().LeaderEpoch)
-			w.sleep(markAge)
-			sound := w.snapshot(1)
-			w.restore(1, w.snapshot(1))
-			w.flip(1, 2, inEpoch, bits)
-			for id := int32(1); id <= 3; id++ {
-				w.start(id)
-			}
-			w.sleep(time.Minute)
-			equal(t, "halted good copies", len(w.nodes[2].m.Halts())+len(w.nodes[3].m.Halts()), 0)
 			w.numbered(1)
-			equal(t, "epoch", w.log(2, w.tp).EpochAt(2), right)
-			w.kill(1)
-			w.disks[1] = sound
+			bits := byte(old ^ w.key().LeaderEpoch)
+			w.sleep(3 * time.Second)
+			w.crashAll()
+			w.flip(1, 2, inEpoch, bits)
+			w.resumeWith(first...)
+			equal(t, "batches", len(w.batches(1, w.tp)), 5)
 		}, healing)
 	}
 }

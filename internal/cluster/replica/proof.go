@@ -37,9 +37,14 @@ func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) peer.EpochEnd
 
 // reportPosition tells all nodes what a copy without a role holds, if the next election may depend on that (R15).
 func (m *Manager) reportPosition(p *partition) {
-	if p.dropped || p.busy || p.short || p.log == nil || p.log.Err() != nil || m.nodeEpoch == 0 ||
-		!p.key.InISR(m.cfg.ID) || p.key.Leader != cluster.NoNode ||
+	if p.dropped || p.busy || p.short || m.nodeEpoch == 0 || !p.key.InISR(m.cfg.ID) || p.key.Leader != cluster.NoNode ||
 		m.view.Proven(p.key, m.cfg.ID) && !m.view.Compares(p.key) {
+		return
+	}
+	if p.undecided {
+		m.broadcast(peer.Position{TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch, Closed: true})
+	}
+	if p.log == nil || p.log.Err() != nil {
 		return
 	}
 	at := p.log.Position()
@@ -48,11 +53,14 @@ func (m *Manager) reportPosition(p *partition) {
 		return
 	}
 	agreed := agreedEnd(p.log, at, p.key.History())
-	report := peer.Position{
+	m.broadcast(peer.Position{
 		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch,
 		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
-		LastBatch: fingerprint(p.log, agreed.End),
-	}
+		Vouched: vouchedEpoch(p.log, agreed),
+	})
+}
+
+func (m *Manager) broadcast(report peer.Position) {
 	m.positions = append(m.positions, report)
 	for _, k := range m.links {
 		if k.up {

@@ -35,6 +35,7 @@ type partition struct {
 	storing   bool // a new log start
 	resigning bool
 	followed  bool // its log has passed a prefix test since the start
+	undecided bool // its log is closed with plog.ErrUndecided
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	lastWhy   cluster.Reason // of the latest attempt
@@ -96,7 +97,7 @@ func (m *Manager) assign(tp TP) {
 	p.key, p.troubled, m.recheck = key, false, true
 	log, err := m.cfg.Store.Partition(p.place)
 	m.attach(p, log)
-	if log != nil {
+	if p.undecided = errors.Is(err, plog.ErrUndecided); log != nil {
 		err = log.Err()
 	}
 	m.touch(p)

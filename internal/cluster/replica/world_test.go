@@ -55,6 +55,7 @@ type world struct {
 	disks [4]*vfs.Mem
 	nodes [4]*node // by id; nil while stopped
 	tune  func(*Config)
+	heals bool // tune gives the nodes a heal.Service
 	tp    TP
 
 	starts    int
@@ -101,12 +102,13 @@ type node struct {
 	m     *Manager
 	end   func()
 
-	next    *cluster.View
-	view    atomic.Pointer[cluster.View]
-	joined  atomic.Bool
-	inbound gate        // replication messages; heartbeats pass
-	cutOff  atomic.Bool // from the metadata store
-	noTicks atomic.Bool // housekeeping would wait on a mutex for a slow flush, and the bubble's clock with it
+	next     *cluster.View
+	prepared atomic.Pointer[cluster.View] // next, for other goroutines
+	view     atomic.Pointer[cluster.View]
+	joined   atomic.Bool
+	inbound  gate        // replication messages; heartbeats pass
+	cutOff   atomic.Bool // from the metadata store
+	noTicks  atomic.Bool // housekeeping would wait on a mutex for a slow flush, and the bubble's clock with it
 
 	mu     sync.Mutex
 	events []Event
@@ -196,14 +198,21 @@ func (n *node) storeConfig(shared *plog.Shared) store.Config {
 			fn()
 		}
 	}
+	heals := n.w.heals
 	return store.Config{
 		Dir: dataDir, FS: n.fs, Clock: clock.Real(), NodeID: n.id, Meta: access{n.w.meta, &n.cutOff}, Shared: shared,
 		Syncers: 1, RecoveryThreads: 1, NoZeros: true, Clean: store.CleanConfig{Bytes: 1 << 20},
 		Cluster: &store.Cluster{
-			Prepare: func(state *meta.State, c meta.Change) { n.next = n.next.Next(state, c) },
+			Prepare: func(state *meta.State, c meta.Change) {
+				n.next = n.next.Next(state, c)
+				n.prepared.Store(n.next)
+			},
 			Hosts:   func(tp store.TP) bool { return n.next.Hosts(n.id, TP{Topic: tp.ID, Partition: tp.Partition}) },
 			Removed: func(tp store.TP) bool { return n.next.Removed(n.id, TP{Topic: tp.ID, Partition: tp.Partition}) },
 			Spared:  func(tp store.TP) bool { return n.next.Spared(n.id, TP{Topic: tp.ID, Partition: tp.Partition}) },
+			Shares: func(tp store.TP) bool {
+				return heals && n.prepared.Load().Shares(n.id, TP{Topic: tp.ID, Partition: tp.Partition})
+			},
 			Applied: func() {
 				n.view.Store(n.next)
 				whenJoined(func() { n.Wake(); n.m.Wake() })
@@ -244,6 +253,7 @@ func (w *world) start(id int32) *node {
 		n.events = append(n.events, events...)
 	}
 	w.tune(&cfg)
+	w.heals = cfg.Heal != nil
 	n.m = New(cfg)
 	n.joined.Store(true)
 	n.Start(nil)

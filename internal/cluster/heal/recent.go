@@ -1,0 +1,98 @@
+package heal
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sekali/internal/patch"
+	"sekali/plog"
+)
+
+// A bad batch above the stored high watermark may be a write that a crash has torn, or damage to an acknowledged one.
+// A copy therefore leaves it in place, and asks the other replicas before it cuts the batches behind it.
+
+// errCut ends an attempt whose gap is to be cut with all that follows it.
+var errCut = errors.New("the gap cannot be filled")
+
+// healRecent fills the gaps of a copy that is patch.Files.Undecided, and cuts it at the first that stays.
+func (a *attempt) healRecent() error {
+	err := a.fillRecent()
+	if errors.Is(err, errCut) {
+		err = a.copy.AllowCut()
+		a.progress = err == nil
+		clear(a.known)
+	}
+	if a.progress {
+		_ = a.cfg.Store.Reopen(a.place) // the next attempt starts from its error
+	}
+	return err
+}
+
+func (a *attempt) fillRecent() error {
+	c := a.copy
+	cause, ok := errors.AsType[*plog.CorruptError](c.Fault)
+	if !ok {
+		return errCut
+	}
+	gaps, err := c.Files.RecentGaps(cause.End)
+	if err != nil {
+		return err
+	}
+	if len(gaps) == 0 || !a.cfg.View().Shares(a.cfg.ID, a.tp) {
+		return a.cutFrom(cause.End, false)
+	}
+	for _, g := range gaps {
+		if err := a.fill(g); err != nil || !g.Closed() {
+			return err
+		}
+		if g.Loose() {
+			return c.Change(func() error { return c.Files.Trim(g) })
+		}
+	}
+	return nil
+}
+
+// judgeRecent decides about a gap for which no replica has offered a batch. Every member had all that was acknowledged,
+// so one that is not damaged there either has those records or shows that there are none.
+func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
+	switch {
+	case o.witnessed:
+		return a.cutFrom(g.First, false)
+	case slices.ContainsFunc(a.silent, a.key.InISR), len(a.silent) > 0 && !g.Torn:
+		a.waits = true
+		a.conclude(Healing, a.describe(g), fmt.Sprintf("waiting for the nodes %v, which may have them; see "+
+			"\"After a crash\" in docs/cluster.md", a.silent))
+		return nil
+	case g.Torn || !g.Followed():
+		return a.cutFrom(g.First, true)
+	}
+	return a.lose(g, o, listed)
+}
+
+// cutFrom reports a cut, and returns errCut. everywhere says that all other members are damaged at the offset.
+func (a *attempt) cutFrom(offset int64, everywhere bool) error {
+	text := fmt.Sprintf("the copy is cut at offset %d, where a batch is torn or damaged", offset)
+	if everywhere {
+		text += " on every in-sync replica; acknowledged records may be lost"
+		a.cfg.Log.Error(text, "partition", a.place.String())
+	}
+	a.remember(KindDiscarded, text)
+	return errCut
+}
+
+// askWithBorders is ask for a Recent gap at which the leader epoch changes. The borders are read on both sides of the
+// request, since a follower may truncate its log meanwhile.
+func (a *attempt) askWithBorders(node int32, g *patch.Gap) (patch.Piece, bool) {
+	borders := func() patch.Borders {
+		before, _ := a.ask(node, a.tp, g.First-1, g.First) // without a response there is no epoch
+		after, _ := a.ask(node, a.tp, g.Next, g.Next+1)
+		return patch.Borders{Before: before.Epoch(), After: after.Epoch()}
+	}
+	first := borders()
+	p, ok := a.ask(node, a.tp, g.First, g.Next)
+	if borders() == first {
+		p.Borders = &first
+	}
+	return p, ok
+}

@@ -1,0 +1,88 @@
+package patch
+
+import (
+	"errors"
+
+	"sekali/batch"
+	"sekali/segment"
+)
+
+// RecentGaps returns the gaps of an Undecided copy in the file that holds an offset, from that offset on.
+func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
+	bases, err := c.bases()
+	i := floor(bases, from)
+	if err != nil || i < 0 {
+		return nil, err
+	}
+	s, err := c.scanAt(bases, i)
+	if err != nil {
+		return nil, err
+	}
+	s.seek(from)
+	found, err := s.gaps()
+	for _, g := range found {
+		if !g.Recent || g.First < from || g.Closed() {
+			continue
+		}
+		if g.before < 0 && g.First > c.Start {
+			g.before = c.readEpoch(g.First - 1)
+		}
+		if g.tail && !g.last {
+			g.after = c.readEpoch(g.Next)
+		}
+		gaps = append(gaps, g)
+	}
+	return gaps, errors.Join(err, s.close())
+}
+
+func (c *Files) readEpoch(offset int64) int32 {
+	p, _ := c.Read(offset, offset+1, 1) // what cannot be read has no epoch
+	return p.Epoch()
+}
+
+// Epoch is the leader epoch of the first batch, or -1.
+func (p *Piece) Epoch() int32 {
+	if len(p.Data) < batch.HeaderLen {
+		return -1
+	}
+	return batch.View(p.Data).LeaderEpoch()
+}
+
+// Borders is the leader epochs of the batches before and behind a gap; -1: not known.
+type Borders struct{ Before, After int32 }
+
+// Followed reports whether the copy has a sound batch right behind a gap.
+func (g *Gap) Followed() bool { return g.after >= 0 }
+
+// NeedsBorders reports whether the epoch of another copy's batches is not enough to place them in a gap.
+func (g *Gap) NeedsBorders(p *Piece) bool {
+	epoch := p.Epoch()
+	return g.Recent && g.Followed() && epoch >= 0 && (epoch != g.before || epoch != g.after)
+}
+
+// bridges reports whether a batch of another copy lies between this copy's batches around a Recent gap. Two logs that
+// have the same epoch at an offset are equal up to there.
+func (c *Files) bridges(g *Gap, v batch.View, theirs *Borders) bool {
+	own := Borders{v.LeaderEpoch(), v.LeaderEpoch()}
+	if theirs == nil {
+		theirs = &own
+	}
+	return (g.First == c.Start || g.before >= 0 && (g.before == own.Before || g.before == theirs.Before)) &&
+		g.after >= 0 && (g.after == own.After || g.after == theirs.After)
+}
+
+// classify completes a gap that measure has found above the stored high watermark of an Undecided copy.
+func (s *scanner) classify(g *Gap) {
+	if g.Recent = s.c.Undecided && g.First >= s.c.High; !g.Recent {
+		return
+	}
+	to := g.to
+	if g.last {
+		g.Next, g.Short = g.First+1, false
+	}
+	if g.tail {
+		to = g.pos + lengthOf(s.f.bytes(g.pos, batch.HeaderLen))
+	}
+	complete, _ := segment.Complete(s.f, g.pos, to, s.size) // s.f keeps the error
+	g.Torn = (g.fresh || !complete) && g.First >= s.c.Flushed
+}
