@@ -11,6 +11,7 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
+	"sekali/engine"
 	"sekali/index"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
@@ -123,7 +124,11 @@ func (c *producerCheck) batch(pos int64, v batch.View) *index.AbortedTxn {
 		b.CRC = 0
 	}
 	txn := v.Attrs().Transactional()
-	c.sequence(pos, v, &b, txn)
+	checked := b
+	if c.p.out.Topic == engine.OffsetsTopic { // Kafka begins every transactional batch there at 0, and checks none
+		checked.FirstSeq, checked.LastSeq = -1, -1
+	}
+	c.sequence(pos, v, &checked, txn)
 	b.Txn = txn
 	c.m.Replay(&b, at)
 	if n, _ := c.m.Evicted(); n > 0 {
