@@ -155,6 +155,8 @@ type Options struct {
 	// for one log. MarkStart returns when durable, with every MarkRecovery told before it; MarkDurable, and a MarkRecovery
 	// that rises, may return before. A log start may be told again. Values only rise, except those of TruncateTo.
 	Persist func(kind MarkKind, offset int64) error
+
+	retention retentionEvents // Events before it is wrapped, if it is one
 }
 
 // Log is one open partition. Its methods may be called from any goroutine; those of the commit round (BeginSync to

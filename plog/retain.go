@@ -100,8 +100,19 @@ func (l *Log) retain(now int64) {
 		}
 	}
 	if n > 0 && n < len(segs) {
-		l.drop(segs[:n], segs[n].ID().Base)
+		end := segs[n].ID().Base
+		newest, _ := segs[n-1].MaxTime()
+		l.drop(segs[:n], end)
+		if l.o.retention != nil && start < end && end <= l.lim.start.Load() {
+			l.o.retention.Retired(start, end, newest, &cfg)
+		}
 	}
+}
+
+// retentionEvents is what Events may offer in addition.
+type retentionEvents interface {
+	// Retired reports that retention deleted the offsets [from, to). newest is the largest time of their last segment.
+	Retired(from, to, newest int64, by *Config)
 }
 
 // expired reports whether a segment at the front, total bytes before the end, must go.

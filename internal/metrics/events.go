@@ -151,6 +151,13 @@ func (e *events) Evicted(producers int, early bool) {
 		"producers", producers)
 }
 
+// Retired logs a deletion by retention.
+func (e *events) Retired(from, to, newest int64, by *plog.Config) {
+	e.log.Info("records deleted by retention", "first_offset", from, "last_offset", to-1,
+		"newest_timestamp", time.UnixMilli(newest).UTC().Format(time.RFC3339),
+		"retention.ms", by.RetainMs, "retention.bytes", by.RetainBytes)
+}
+
 // Cleaned counts what one turn of compaction did to the log.
 func (e *events) Cleaned(c plog.Cleaned) {
 	e.m.cleanedRead.Add(float64(c.Read))

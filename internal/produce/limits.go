@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"sekali/batch"
 	"sekali/internal/recordio"
@@ -37,6 +38,7 @@ type limits struct {
 	known         bool   // the settings were read
 	batchMax      int    // max.message.bytes
 	before, after int64  // message.timestamp.before.max.ms and after.max.ms
+	retainMs      int64  // retention.ms, if records are deleted by their own timestamps; else 0
 	dedups        bool   // sekali.dedup.window.ms is set
 	idHeader      string // sekali.dedup.header
 
@@ -89,8 +91,36 @@ func (p *producer) describe(ctx context.Context) limits {
 		if p.Input.JSON {
 			p.Notice(p.Topic + " has message.timestamp.type=LogAppendTime: the broker replaces the timestamps of the input")
 		}
+	} else if strings.Contains(set["cleanup.policy"], "delete") {
+		l.retainMs = max(number("retention.ms"), 0)
 	}
 	return l
+}
+
+// secondsBelow is a time in 1973. A timestamp in milliseconds that lies before it is most likely one in seconds.
+const secondsBelow = 100_000_000_000
+
+// warnOfAge names the first record of a run that retention may delete at once.
+func (p *producer) warnOfAge(round []recordio.Record) {
+	l, now := &p.limits, p.clock.Wall()
+	for i := 0; i < len(round) && !p.warnedOfAge; i++ {
+		r, text := &round[i], ""
+		switch {
+		case !r.Timed || r.Timestamp < 0:
+			continue
+		case l.retainMs > 0 && now-r.Timestamp > l.retainMs:
+			text = fmt.Sprintf("is past the topic's retention.ms of %d, so the record can be deleted at once", l.retainMs)
+		case !l.known && r.Timestamp < secondsBelow:
+			text = "is so old that retention may delete the record at once"
+		default:
+			continue
+		}
+		if p.warnedOfAge = true; r.Timestamp < secondsBelow {
+			text += "; timestamps are in milliseconds, not seconds"
+		}
+		p.Notice(fmt.Sprintf("warning: line %d: the timestamp %d (%s) %s", r.Line, r.Timestamp,
+			time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339), text))
+	}
 }
 
 // lineMax is the length above which a line is rejected without being read to its end, and what to do about that.

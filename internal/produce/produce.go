@@ -78,6 +78,8 @@ type producer struct {
 	keyed  kgo.TopicPartitioner
 	sticky int32 // where records without a key go
 	result Result
+
+	warnedOfAge bool
 }
 
 // Run stores the lines of src until they end, one fails, or ctx ends. When ctx ends, the lines already read are still
@@ -152,6 +154,7 @@ func (p *producer) sendNext(ctx context.Context, records []recordio.Record) (int
 		return 0, err
 	}
 	round := records[:p.plan(records)]
+	p.warnOfAge(round)
 	failed := p.store(ctx, round)
 	p.result.add(round, failed)
 	for i := range round {

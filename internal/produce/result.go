@@ -17,6 +17,7 @@ const (
 	Aborted
 	Undecided // the commit was not confirmed
 	Taken     // the producer was fenced, and the transaction may have been prepared, so that another program decides it
+	Abandoned // the abort was not confirmed
 )
 
 // Span is the lines From to To, both included.
@@ -79,6 +80,9 @@ func (r *Result) Report(stored string) string {
 	case r.Transaction == Taken:
 		return "outcome unknown: another program may have prepared the transaction, and then decides whether the lines " +
 			"sent so far are committed; see `sekali txn list --prepared`, and read the topic before sending them again"
+	case r.Transaction == Abandoned:
+		return "the abort was not confirmed: unless another program has prepared the transaction, no line is " +
+			"committed, and the broker aborts it after --transaction-timeout"
 	case r.Transaction == Aborted:
 		return "the transaction is aborted: no line is committed"
 	case r.Next == 1:

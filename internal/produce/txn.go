@@ -110,12 +110,11 @@ func (p *producer) endTransaction(ctx context.Context, cause error) error {
 	case cause != nil && (fenced(err) || errors.Is(err, kerr.InvalidProducerIDMapping)):
 		p.result.Transaction = p.fencedOutcome(ctx)
 		return cause
+	case cause != nil && err != nil:
+		p.result.Transaction = Abandoned
+		return cause
 	case cause != nil:
 		p.result.Transaction = Aborted
-		if err != nil && transient(err) {
-			p.Notice(fmt.Sprintf("the abort was not confirmed; the broker aborts the transaction %v after its start, "+
-				"unless it was prepared", p.TransactionTimeout))
-		}
 		return cause
 	case err == nil:
 		p.result.Transaction = Committed
