@@ -89,8 +89,11 @@ func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *re
 		return bad("The controller does not support the given upgrade type.")
 	case level < 0:
 		return bad("A feature version cannot be less than 0.")
+	case unsupportedFeatures[u.Feature] != "" && level == 0:
+		return nil // it is off
 	case unsupportedFeatures[u.Feature] != "":
-		return bad("On this node " + unsupportedFeatures[u.Feature] + ".")
+		return bad("On this node " + unsupportedFeatures[u.Feature] + ". No upgrade is needed: every feature that " +
+			"sekali has is at its highest version.")
 	case i < 0:
 		return bad("This node does not know the feature.")
 	case level != 0 && level < features[i].min || level > features[i].max:

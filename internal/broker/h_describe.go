@@ -88,7 +88,7 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidTopicException.Code, text(kerr.InvalidTopicException.Description)
 		return out
 	}
-	if s.clustered {
+	if s.clustered && !s.hasReplica(topic, partition) {
 		if _, code := s.ledLog(topic, partition, -1); code != 0 {
 			out.ErrorCode, out.ErrorMessage = code, text(kerr.TypedErrorForCode(code).Description)
 			return out

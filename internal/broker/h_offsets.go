@@ -221,6 +221,9 @@ func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low
 		return 0, kerr.OffsetOutOfRange.Code
 	}
 	if offset > at.Start {
+		if s.clustered && s.needsAbsentNode(t, partition) {
+			return 0, kerr.NotEnoughReplicas.Code
+		}
 		if err := l.DeleteBefore(offset); err != nil {
 			return 0, codeOf(err)
 		}

@@ -216,6 +216,12 @@ func (s *Server) ledLog(topic string, partition, epoch int32) (*plog.Log, int16)
 	return log, 0
 }
 
+// hasReplica reports whether a partition has an open log on this node, and the node is in touch with the cluster.
+func (s *Server) hasReplica(topic string, partition int32) bool {
+	_, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
+	return err == nil && !s.core.Outdated()
+}
+
 // awaitRolesOf waits briefly for the partitions and shards of a request about offsets, producers or transactions that
 // are not led here.
 func (s *Server) awaitRolesOf(req kmsg.Request) {
@@ -248,7 +254,9 @@ func (s *Server) awaitRolesOf(req kmsg.Request) {
 	case *kmsg.DescribeProducersRequest:
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
-				want(t.Topic, p)
+				if !s.hasReplica(t.Topic, p) {
+					want(t.Topic, p)
+				}
 			}
 		}
 	case *kmsg.WriteTxnMarkersRequest:
@@ -269,6 +277,16 @@ func (s *Server) awaitRolesOf(req kmsg.Request) {
 func settled(log *plog.Log) bool {
 	role := log.Role()
 	return role.Leader && log.Offsets().High >= role.Start
+}
+
+// needsAbsentNode reports whether a partition's ISR has a node that is down and cannot leave it, so that awaitStarts
+// would wait in vain. A replica that is only behind, as on a full disk, must not prevent a deletion.
+func (s *Server) needsAbsentNode(t *store.Topic, partition int32) bool {
+	v := s.core.View()
+	p := v.Partition(cluster.TP{Topic: t.ID, Partition: partition})
+	l, no := s.core.Led(t, partition)
+	return p != nil && no == nil && !l.Writable() &&
+		slices.ContainsFunc(p.ISR, func(id int32) bool { return !v.Live(id) })
 }
 
 // awaitStarts holds a DeleteRecords response back until every in-sync replica has stored the new log starts.

@@ -129,10 +129,6 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 		}
 		wantError(t, "transaction", produced(t, conn, txn).ErrorCode, kerr.NotLeaderForPartition)
 		wantError(t, "offsets", offsetAt(t, conn, 7, latestOffset).ErrorCode, kerr.NotLeaderForPartition)
-		describe := &kmsg.DescribeProducersRequest{
-			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
-		wantError(t, "producers", call[*kmsg.DescribeProducersResponse](t, conn, describe).Topics[0].Partitions[0].ErrorCode,
-			kerr.NotLeaderForPartition)
 	}
 	conn := c.node(1).dial()
 	for delta, want := range map[int32]*kerr.Error{-1: kerr.FencedLeaderEpoch, 1: kerr.UnknownLeaderEpoch} {
@@ -341,5 +337,40 @@ func TestClientWritesThroughRestarts(t *testing.T) {
 				t.Fatalf("partition %d has %s at offset %d", r.Partition, r.Value, r.Offset)
 			}
 		})
+	}
+}
+
+func TestEveryReplicaDescribesItsProducers(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	c.create("t", 1, 1, 2)
+	acknowledged(t, c.node(1).dial(), idempotent(7, 0, 3), 0)
+	req := &kmsg.DescribeProducersRequest{
+		Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
+	for id := int32(1); id <= 3; id++ {
+		got := call[*kmsg.DescribeProducersResponse](t, c.node(id).dial(), req).Topics[0].Partitions[0]
+		if id == 3 {
+			wantError(t, "without a replica", got.ErrorCode, kerr.NotLeaderForPartition)
+		} else if len(got.ActiveProducers) != 1 || got.ActiveProducers[0].LastSequence != 2 {
+			t.Errorf("node %d: %+v", id, got)
+		}
+	}
+}
+
+func TestDeletionThatNeedsAnAbsentNodeChangesNothing(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	c.create("t", 1, 1, 3)
+	acknowledged(t, c.node(c.leader("t", 0)).dial(), idempotent(7, 0, 100), 0)
+	c.stop(3)
+	n := c.node(1)
+	eventually(t, "the loss of node 3", func() bool { return n.needsAbsentNode(n.store.Catalog().ByName["t"], 0) })
+	conn := n.dial()
+	req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+		Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 50}}}}}
+	wantError(t, "delete", call[*kmsg.DeleteRecordsResponse](t, conn, req).Topics[0].Partitions[0].ErrorCode,
+		kerr.NotEnoughReplicas)
+	if got := offsetAt(t, conn, 7, earliestOffset); got.Offset != 0 {
+		t.Errorf("earliest: %+v", got)
 	}
 }

@@ -15,6 +15,7 @@ const (
 	noShareGroups      = "share groups (KIP-932) are not supported: use a consumer group"
 	noStreamsGroups    = "streams groups (KIP-1071) are not supported: set group.protocol=classic"
 	noDelegationTokens = "delegation tokens (KIP-48) are not supported: use SCRAM users or client certificates"
+	noUnregister       = "a node is not unregistered by a request: use sekali cluster remove"
 )
 
 // coordinatorShare is the key type of FindCoordinator for the state of a share group.
@@ -23,6 +24,7 @@ const coordinatorShare = 2
 // unsupportedKeys are the requests of those features.
 var unsupportedKeys = map[int16]string{
 	38: noDelegationTokens, 39: noDelegationTokens, 40: noDelegationTokens, 41: noDelegationTokens,
+	64: noUnregister,
 	76: noShareGroups, 77: noShareGroups, 78: noShareGroups, 79: noShareGroups,
 	83: noShareGroups, 84: noShareGroups, 85: noShareGroups, 86: noShareGroups, 87: noShareGroups,
 	88: noStreamsGroups, 89: noStreamsGroups, 93: noStreamsGroups,
@@ -30,7 +32,11 @@ var unsupportedKeys = map[int16]string{
 }
 
 // unsupportedFeatures are their names in UpdateFeatures.
-var unsupportedFeatures = map[string]string{"share.version": noShareGroups, "streams.version": noStreamsGroups}
+var unsupportedFeatures = map[string]string{
+	"share.version": noShareGroups, "streams.version": noStreamsGroups,
+	"kraft.version":                    "the metadata is not kept by KRaft",
+	"eligible.leader.replicas.version": "eligible leaders need no feature",
+}
 
 // unservedError is a wire.ErrVersion with the header of the request.
 type unservedError struct{ hdr wire.Header }

@@ -46,7 +46,8 @@ func TestEveryKeyOfAnUnsupportedFeatureNamesIt(t *testing.T) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		name, want := kmsg.NameForKey(key), ""
 		for part, why := range map[string]string{
-			"Share": noShareGroups, "Streams": noStreamsGroups, "DelegationToken": noDelegationTokens} {
+			"Share": noShareGroups, "Streams": noStreamsGroups, "DelegationToken": noDelegationTokens,
+			"UnregisterBroker": noUnregister} {
 			if strings.Contains(name, part) {
 				want = why
 			}
@@ -66,12 +67,18 @@ func TestResponsesNameUnsupportedFeatures(t *testing.T) {
 	if found.ErrorCode != kerr.InvalidRequest.Code || !says(found.ErrorMessage, "share groups") {
 		t.Errorf("FindCoordinator: %+v", found)
 	}
-	for feature, name := range map[string]string{"share.version": "share groups", "streams.version": "streams groups"} {
+	for feature, name := range map[string]string{
+		"share.version": "share groups", "streams.version": "streams groups", "kraft.version": "No upgrade is needed",
+	} {
 		update := kmsg.NewPtrUpdateFeaturesRequest()
 		update.Version, update.FeatureUpdates = 2, []kmsg.UpdateFeaturesRequestFeatureUpdate{
 			{Feature: feature, MaxVersionLevel: 1, UpgradeType: featureUpgrade}}
 		if resp := call[*kmsg.UpdateFeaturesResponse](t, c, update); !says(resp.ErrorMessage, name) {
 			t.Errorf("UpdateFeatures of %s: %+v", feature, resp)
+		}
+		update.FeatureUpdates[0].MaxVersionLevel, update.FeatureUpdates[0].UpgradeType = 0, featureDowngrade
+		if resp := call[*kmsg.UpdateFeaturesResponse](t, c, update); resp.ErrorCode != 0 {
+			t.Errorf("disabling %s: %+v", feature, resp)
 		}
 	}
 	token := []byte("n,,n=id,r=nonce,tokenauth=true")
