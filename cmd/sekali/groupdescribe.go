@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strconv"
 
+	"sekali/internal/consume"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // groupDescribeCmd shows groups whole.
@@ -57,10 +60,33 @@ type describedOffset struct {
 
 // Run prints the groups; one that is missing is told in the error beside the others.
 func (c *groupDescribeCmd) Run(io streams) error {
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		all, err := describeGroups(ctx, adm, c.Groups)
-		return printDescribed(io, c.JSON, all, err, func(io streams, g *describedGroup) error { return g.print(io) })
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		all, err := describeGroups(ctx, kadm.NewClient(cl), c.Groups)
+		for _, g := range all {
+			g.discountDuplicates(ctx, cl)
+		}
+		return unwrapShards(
+			printDescribed(io, c.JSON, all, err, func(io streams, g *describedGroup) error { return g.print(io) }))
 	})
+}
+
+// discountDuplicates takes the dropped duplicates at the end of each partition out of the lag: most consumers never
+// commit past them.
+func (g *describedGroup) discountDuplicates(ctx context.Context, cl *kgo.Client) {
+	starts, ends := consume.Offsets{}, consume.Offsets{}
+	for _, o := range g.Offsets {
+		if p := (consume.Partition{Topic: o.Topic, Number: o.Partition}); o.Lag > 0 {
+			starts[p], ends[p] = o.Committed, o.End
+		}
+	}
+	_ = consume.TrimDuplicates(ctx, cl, starts, ends) // otherwise the lag counts to the end of the log
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
+		if end, ok := ends[consume.Partition{Topic: o.Topic, Number: o.Partition}]; ok {
+			o.Lag -= o.End - end
+			g.Lag -= o.End - end
+		}
+	}
 }
 
 // describeGroups gathers what is known of groups.

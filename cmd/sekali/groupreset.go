@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"sekali/internal/consume"
 
+	"github.com/alecthomas/kong"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
@@ -20,12 +22,12 @@ type groupResetCmd struct {
 	Group      string        `arg:"" name:"group"`
 	Topics     []string      `name:"topic" sep:"none" placeholder:"TOPIC[:0,1,...]" help:"${reset_topic}"`
 	AllTopics  bool          `name:"all-topics" help:"All partitions for which the group has committed."`
-	ToEarliest bool          `name:"to-earliest" xor:"to" required:"" help:"To the first record kept."`
-	ToLatest   bool          `name:"to-latest" xor:"to" required:"" help:"To the end."`
-	ToOffset   *int64        `name:"to-offset" xor:"to" required:"" help:"To this offset."`
-	ShiftBy    *int64        `name:"shift-by" xor:"to" required:"" help:"By so many; back: --shift-by=-N."`
-	ToDatetime string        `name:"to-datetime" xor:"to" required:"" placeholder:"TIME" help:"${reset_time}"`
-	ByDuration time.Duration `name:"by-duration" xor:"to" required:"" help:"${reset_duration}"`
+	ToEarliest bool          `name:"to-earliest" xor:"to" help:"To the first record kept."`
+	ToLatest   bool          `name:"to-latest" xor:"to" help:"To the end."`
+	ToOffset   *int64        `name:"to-offset" xor:"to" help:"To this offset."`
+	ShiftBy    *int64        `name:"shift-by" xor:"to" help:"By so many; back: --shift-by=-N."`
+	ToDatetime string        `name:"to-datetime" xor:"to" placeholder:"TIME" help:"${reset_time}"`
+	ByDuration time.Duration `name:"by-duration" xor:"to" help:"${reset_duration}"`
 	Execute    bool          `name:"execute" xor:"do" help:"Do it."`
 	DryRun     bool          `name:"dry-run" xor:"do" help:"Only show what --execute would do; the default."`
 	JSON       bool          `name:"json" help:"JSON instead of a table."`
@@ -38,6 +40,23 @@ type resetOffset struct {
 	Committed int64  `json:"committed_offset"`
 	New       int64  `json:"new_offset"`
 	Note      string `json:"note,omitempty"`
+}
+
+const resetTargets = "--to-earliest, --to-latest, --to-offset, --shift-by, --to-datetime or --by-duration"
+
+// Help is shown below the command's summary.
+func (*groupResetCmd) Help() string {
+	return "Give --topic or --all-topics, and one of " + resetTargets + "."
+}
+
+// Validate demands a target. The parser's own check would print all of them in the usage line.
+func (*groupResetCmd) Validate(parsed *kong.Context) error {
+	for _, p := range parsed.Path {
+		if p.Flag != nil && slices.Contains(p.Flag.Xor, "to") {
+			return nil
+		}
+	}
+	return errors.New("missing flags: " + resetTargets)
 }
 
 // Run shows the new offsets, and with --execute commits them.

@@ -8,6 +8,7 @@ import (
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/cluster"
+	"sekali/internal/holes"
 	"sekali/internal/web/console"
 	"sekali/plog"
 	"sekali/store"
@@ -137,6 +138,9 @@ func (s *Server) logsOf(t *store.Topic) console.TopicLogs {
 			out.Logs = append(out.Logs, console.Log{
 				Partition: i, Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size(), IDs: ids.IDs, IDAge: ids.Age,
 			})
+			if t.Config.IDs.WindowMs > 0 {
+				out.Logs[len(out.Logs)-1].Dropped = at.Stable - holes.End(l, at.Start, at.Stable)
+			}
 		}
 	}
 	return out

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Partition names one partition of a topic.
@@ -155,32 +154,6 @@ func (o offsetRuns) Write(r *kgo.Record) error {
 	return nil
 }
 
-// trim takes offsets without records off the ends. Repair, compaction and message ids leave such offsets, and a client
-// that is shown nothing of them would wait for more.
-func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, c.Topics...)
-	if err != nil {
-		return err
-	}
-	for p := range ends {
-		for ends[p] > starts[p] {
-			v, err := batchAt(ctx, cl, topics[p.Topic], p.Number, ends[p]-1)
-			if err != nil {
-				return err
-			}
-			if v == nil || v.BaseOffset() >= ends[p] {
-				break
-			}
-			if ends[p] = recordsEnd(v, ends[p]); ends[p] > v.BaseOffset() {
-				break
-			}
-		}
-	}
-	return nil
-}
-
 // recordsEnd is the offset after the last record that a batch has below end, or its base offset if it has none there.
 // Of a batch that cannot be read it is end: the client will report that one.
 func recordsEnd(v batch.View, end int64) int64 {
@@ -202,23 +175,4 @@ func recordsEnd(v batch.View, end int64) int64 {
 		return end
 	}
 	return found
-}
-
-// batchAt is the batch that holds an offset, or at least its header; nil if the broker does not return it.
-func batchAt(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, p int32, offset int64) (batch.View, error) {
-	of := kmsg.NewFetchRequestTopicPartition()
-	of.Partition, of.FetchOffset, of.PartitionMaxBytes = p, offset, 1
-	r := kmsg.NewPtrFetchRequest()
-	r.ReplicaID, r.MaxBytes, r.SessionEpoch = -1, 1, -1
-	r.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID,
-		Partitions: []kmsg.FetchRequestTopicPartition{of}}}
-	resp, err := r.RequestWith(ctx, cl.Broker(int(t.Partitions[p].Leader)))
-	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return nil, err
-	}
-	v := batch.View(resp.Topics[0].Partitions[0].RecordBatches)
-	if len(v) < batch.HeaderLen {
-		return nil, nil
-	}
-	return v, nil
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -58,6 +59,9 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkFrom(starts, ends); err != nil {
+		return err
+	}
 	if c.AtEnd || c.From.kind == atLast {
 		if err := c.trim(ctx, cl, starts, ends); err != nil {
 			return err
@@ -69,7 +73,7 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 	}
 	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out}
 	if c.Group != "" {
-		return s.readGroup(ctx, starts, from)
+		return s.readGroup(ctx, cl, starts, from)
 	}
 	return s.readPartitions(ctx, from)
 }
@@ -89,6 +93,7 @@ type session struct {
 
 	mu   sync.Mutex         // a group's callbacks run in the client's goroutines
 	open map[Partition]bool // not yet read to their end; nil while a member has no assignment
+	next Offsets            // where each partition goes on
 }
 
 func (s *session) dial(opts ...kgo.Opt) (err error) {
@@ -103,7 +108,7 @@ func (s *session) dial(opts ...kgo.Opt) (err error) {
 }
 
 func (s *session) readPartitions(ctx context.Context, from Offsets) error {
-	s.open = map[Partition]bool{}
+	s.open, s.next = map[Partition]bool{}, maps.Clone(from)
 	assign := map[string]map[int32]kgo.Offset{}
 	for p, at := range from {
 		if s.bounded && at >= s.ends[p] {
@@ -168,6 +173,7 @@ func (s *session) deliver(fetches kgo.Fetches) (last []*kgo.Record, counted bool
 		}
 		if passed != nil {
 			last = append(last, passed)
+			s.advance(&f, passed)
 		}
 		if n := len(f.Records); s.bounded && n > 0 && f.Records[n-1].Offset >= end-1 {
 			s.mu.Lock()

@@ -14,7 +14,7 @@ import (
 const sessionTimeout = 10 * time.Second
 
 // readGroup reads as a member of the group. Partitions without a committed offset begin at from.
-func (s *session) readGroup(ctx context.Context, starts, from Offsets) error {
+func (s *session) readGroup(ctx context.Context, cl *kgo.Client, starts, from Offsets) error {
 	s.member = true
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -35,7 +35,11 @@ func (s *session) readGroup(ctx context.Context, starts, from Offsets) error {
 	if err != nil {
 		return err
 	}
-	err = s.loop(ctx)
+	if err = s.loop(ctx); !s.gone && (err == nil || errors.Is(err, ctx.Err())) {
+		brief, cancel := context.WithTimeout(life, min(s.Timeout, pingWait))
+		_ = s.commitHoles(brief, cl) // otherwise the next reader passes them
+		cancel()
+	}
 	leave, cancel := context.WithTimeout(life, min(s.Timeout, pingWait))
 	defer cancel()
 	_ = s.cl.LeaveGroupContext(leave) // otherwise the session timeout removes the member
@@ -48,21 +52,24 @@ type assignment = map[string]map[int32]kgo.Offset
 
 // begin fills in the offsets that the group has not committed, and notes which partitions have records to read.
 func (s *session) begin(at assignment, starts, from Offsets) {
-	open := map[Partition]bool{}
+	open, next := map[Partition]bool{}, Offsets{}
 	for topic, partitions := range at {
 		for number, o := range partitions {
 			p, offset := Partition{topic, number}, o.EpochOffset().Offset
 			if first, ok := from[p]; ok && offset < 0 {
 				offset, partitions[number] = first, kgo.NewOffset().At(first)
 			}
-			if max(offset, starts[p]) < s.ends[p] {
+			if offset >= 0 {
+				s.missed(p, offset, starts[p])
+			}
+			if next[p] = max(offset, starts[p]); next[p] < s.ends[p] {
 				open[p] = true
 			}
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open = open
+	s.open, s.next = open, next
 }
 
 // commit stores the position after each of the records.

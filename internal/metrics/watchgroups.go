@@ -7,6 +7,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/holes"
 	"sekali/internal/metrics/series"
 	"sekali/store"
 
@@ -144,5 +145,9 @@ func behind(c *store.Catalog, tp group.TP, offset int64) int64 {
 		return 0
 	}
 	at := l.Offsets()
-	return max(at.Stable-max(offset, at.Start), 0)
+	from := max(offset, at.Start)
+	if t.Config.IDs.WindowMs > 0 { // most consumers never commit past dropped duplicates at the end
+		return holes.End(l, from, at.Stable) - from
+	}
+	return max(at.Stable-from, 0)
 }

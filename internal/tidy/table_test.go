@@ -193,8 +193,10 @@ var table = map[string]row{
 		project: []string{"internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg", "google.golang.org/protobuf/encoding/protowire"},
 	},
+	"internal/holes": {project: []string{"batch", "plog"}},
 	"internal/web/console": {
 		project: []string{
+			"internal/holes",
 			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
 			"internal/quota",
 		},
@@ -202,6 +204,7 @@ var table = map[string]row{
 	},
 	"internal/metrics": {
 		project: []string{
+			"internal/holes",
 			"internal/space",
 			"internal/telemetry", "internal/quota", "internal/metrics/series",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
@@ -239,7 +242,7 @@ var table = map[string]row{
 	"internal/broker": {
 		project: []string{
 			"internal/connlimit",
-			"internal/telemetry", "internal/web/console", "internal/quota",
+			"internal/telemetry", "internal/web/console", "internal/quota", "internal/holes",
 			"internal/idmap", "internal/metrics/series",
 			"internal/fetchsession", "internal/twophase", "internal/front", "internal/fronttag", "internal/memconn",
 			"internal/rejection",
@@ -313,7 +316,7 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go"},
 	},
 	"internal/consume": {
-		project: []string{"batch", "internal/units", "internal/clock"},
+		project: []string{"batch", "internal/fronttag", "internal/units", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
 

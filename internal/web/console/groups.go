@@ -26,8 +26,9 @@ func (r groupRow) Badge() badge {
 	return badge{"info", r.State}
 }
 
-// lagOf is how many offsets lie between a committed one and the last stable offset, as far as they still exist.
-func lagOf(offset int64, l *Log) int64 { return max(l.Stable-max(offset, l.Start), 0) }
+// lagOf is how many offsets lie between a committed one and the last stable offset, as far as they still exist and
+// a record follows.
+func lagOf(offset int64, l *Log) int64 { return max(l.Stable-l.Dropped-max(offset, l.Start), 0) }
 
 // groupsIn are the groups of all nodes by id, each once, also while its coordinator changes.
 func groupsIn(reports []*Report) []Group {

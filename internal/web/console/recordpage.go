@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sekali/batch"
+	"sekali/internal/holes"
 	"sekali/plog"
 )
 
@@ -30,6 +31,7 @@ type RecordQuery struct {
 type RecordPage struct {
 	Start, Stable, High int64
 	From, Next          int64
+	Back                int64 // how many offsets before From the previous page begins; 0 from older releases
 	Entries             []Entry
 	Fault               string // why it ends early
 }
@@ -96,10 +98,11 @@ func ReadRecords(l *plog.Log, q *RecordQuery) *RecordPage {
 	})
 	from := q.From
 	if from < 0 {
-		from = at.High - pageRows
+		from = pageBefore(l, at.Start, at.High)
 	}
 	from = min(max(from, at.Start), at.High)
-	r.RecordPage = &RecordPage{Start: at.Start, Stable: at.Stable, High: at.High, From: from, Next: from}
+	r.RecordPage = &RecordPage{Start: at.Start, Stable: at.Stable, High: at.High, From: from, Next: from,
+		Back: from - pageBefore(l, at.Start, from)}
 	for reads := 0; r.Next < r.High && reads < readsMax; reads++ {
 		if err := r.read(l); errors.Is(err, errPageFull) {
 			break
@@ -111,11 +114,19 @@ func ReadRecords(l *plog.Log, q *RecordQuery) *RecordPage {
 	return r.RecordPage
 }
 
+// pageBefore returns where the page begins that ends at an offset. A hole is one entry, however long it is.
+func pageBefore(l *plog.Log, start, end int64) int64 {
+	for n := 0; n < pageRows && end > start; n++ {
+		end = min(holes.End(l, start, end), end-1)
+	}
+	return end
+}
+
 // read adds the batches of one read. Below the last stable offset it reads committed, to learn what was aborted.
 func (r *pageReader) read(l *plog.Log) error {
 	defer r.fetch.Release()
 	in := plog.ReadIn{From: r.Next, BytesMax: readBytes, Committed: r.Next < r.Stable, AtLeast1: true, Copy: true,
-		Verify: true}
+		Verify: true, SkipEmpty: true}
 	if err := l.Read(in, &r.fetch); err != nil {
 		return err
 	}

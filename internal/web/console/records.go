@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -75,10 +76,13 @@ func (v *visit) records() (any, *failure) {
 		return nil, unavailable("The partition has no leader that responds.")
 	}
 	if p.From > p.Start {
-		p.Oldest, p.Older = v.linkWith("offset", p.Start), v.linkWith("offset", max(p.From-pageRows, p.Start))
+		p.Oldest = v.linkWith("offset", p.Start)
+		p.Older = v.linkWith("offset", max(p.From-cmp.Or(p.Back, pageRows), p.Start))
 	}
 	if p.Next < p.High {
-		p.Newer, p.Newest = v.linkWith("offset", p.Next), v.linkWith("offset", max(p.High-pageRows, p.Next))
+		newest := maps.Clone(v.query)
+		newest.Del("offset")
+		p.Newer, p.Newest = v.linkWith("offset", p.Next), "?"+newest.Encode()
 	}
 	return p, nil
 }

@@ -95,6 +95,7 @@ type Log struct {
 	Bytes               int64
 	IDs                 int64
 	IDAge               time.Duration // of the oldest message id
+	Dropped             int64         // offsets of dropped duplicates just below Stable
 }
 
 // TP names a partition.

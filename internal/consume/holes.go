@@ -1,0 +1,138 @@
+package consume
+
+import (
+	"context"
+	"maps"
+
+	"sekali/batch"
+	"sekali/internal/fronttag"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The search for the last record goes back by up to searchWindow offsets at a time.
+const searchWindow = 4096
+
+// trim takes offsets without records off the ends. Repair, compaction and message ids leave such offsets, and a client
+// that is shown nothing of them would wait for more.
+func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return trimTopics(ctx, cl, starts, ends, func(fronttag.Topic) bool { return true })
+}
+
+// TrimDuplicates lowers the ends, down to the starts at most, by the offsets of dropped duplicates. It reads only
+// topics with message ids. An end that it could not look at stays as it is.
+func TrimDuplicates(ctx context.Context, cl *kgo.Client, starts, ends Offsets) error {
+	return trimTopics(ctx, cl, starts, ends, func(t fronttag.Topic) bool { return t.WindowMs > 0 })
+}
+
+func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wanted func(fronttag.Topic) bool) error {
+	req, named := kmsg.NewPtrMetadataRequest(), map[string]bool{}
+	for p, end := range ends {
+		if end > starts[p] && !named[p.Topic] {
+			named[p.Topic], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.Topic})
+		}
+	}
+	if len(named) == 0 {
+		return nil
+	}
+	fronttag.Mark(&req.UnknownTags)
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if set, _ := fronttag.TopicOf(&t.UnknownTags); t.Topic == nil || !wanted(set) {
+			continue
+		}
+		for _, part := range t.Partitions {
+			l := remoteLog{Partition{*t.Topic, part.Partition}, t.TopicID, cl.Broker(int(part.Leader))}
+			if end, ok := ends[l.Partition]; ok {
+				if ends[l.Partition], err = l.recordsEnd(ctx, starts[l.Partition], end); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// remoteLog is a partition at its leader.
+type remoteLog struct {
+	Partition
+	id     [16]byte
+	leader *kgo.Broker
+}
+
+// recordsEnd returns the offset after the last record in [start, end), or start. What the broker does not return counts
+// as records, also with an error.
+func (l *remoteLog) recordsEnd(ctx context.Context, start, end int64) (int64, error) {
+	for window := int64(1); end > start; window = min(2*window, searchWindow) {
+		from, found := max(start, end-window), int64(-1)
+		var rest []byte
+		for at := from; at < end; {
+			v, more, err := batch.Next(rest)
+			if err != nil { // nothing is left of the last response, or a part of a batch
+				if rest, err = l.fetch(ctx, at, int32(window)*batch.HeaderLen); err != nil {
+					return end, err
+				}
+				v, more, _ = batch.Next(rest)
+			}
+			if len(v) < batch.HeaderLen || v.LastOffset() < at {
+				return end, nil
+			}
+			if last := recordsEnd(v, min(end, v.LastOffset()+1)); last > v.BaseOffset() {
+				found = last
+			}
+			from, at, rest = min(from, v.BaseOffset()), v.LastOffset()+1, more
+		}
+		if found >= 0 {
+			return max(found, start), nil
+		}
+		end = max(from, start)
+	}
+	return end, nil
+}
+
+// fetch returns batches from the one that holds an offset on; none if the broker rejects the request.
+func (l *remoteLog) fetch(ctx context.Context, offset int64, bytes int32) ([]byte, error) {
+	of := kmsg.NewFetchRequestTopicPartition()
+	of.Partition, of.FetchOffset, of.PartitionMaxBytes = l.Number, offset, bytes
+	r := kmsg.NewPtrFetchRequest()
+	r.ReplicaID, r.MaxBytes, r.SessionEpoch = -1, bytes, -1
+	r.Topics = []kmsg.FetchRequestTopic{{Topic: l.Topic, TopicID: l.id, Partitions: []kmsg.FetchRequestTopicPartition{of}}}
+	resp, err := r.RequestWith(ctx, l.leader)
+	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return nil, err
+	}
+	return resp.Topics[0].Partitions[0].RecordBatches, nil
+}
+
+// commitHoles moves the group to the end of each of the member's partitions that has no record left, so that no tool
+// shows a lag there. It reads with cl, since a Fetch of the member's client would wait behind its poll.
+func (s *session) commitHoles(ctx context.Context, cl *kgo.Client) error {
+	_, ends, err := s.Bounds(ctx, cl)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	next := maps.Clone(s.next)
+	s.mu.Unlock()
+	maps.DeleteFunc(ends, func(p Partition, end int64) bool {
+		at, assigned := next[p]
+		return !assigned || at >= end
+	})
+	trimmed := maps.Clone(ends)
+	if err := s.trim(ctx, cl, next, trimmed); err != nil {
+		return err
+	}
+	var last []*kgo.Record
+	for p, end := range ends {
+		if trimmed[p] == next[p] {
+			last = append(last, &kgo.Record{Topic: p.Topic, Partition: p.Number, Offset: end - 1, LeaderEpoch: -1})
+		}
+	}
+	return s.commit(ctx, last)
+}
