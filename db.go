@@ -1,11 +1,14 @@
 package sekali
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"log/slog"
 	"net"
 	"sync"
 
+	"sekali/internal/clock"
 	"sekali/internal/front"
 )
 
@@ -15,10 +18,12 @@ type DB struct {
 	client *front.Client
 	caller front.Caller
 	close  func() error
+	ages   *ageWarner
 }
 
-func newDB(c *front.Client, stop func() error) *DB {
-	return &DB{client: c, caller: c.As(front.Owner), close: sync.OnceValue(stop)}
+func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {
+	return &DB{client: c, caller: c.As(front.Owner), close: sync.OnceValue(stop),
+		ages: &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
 }
 
 // ConnectOptions are the options of [Connect]. The zero value suits a PLAINTEXT listener.
@@ -31,6 +36,9 @@ type ConnectOptions struct {
 
 	// Mechanism is SCRAM-SHA-256, which is the default, SCRAM-SHA-512 or PLAIN.
 	Mechanism string
+
+	// Log receives warnings, such as that of a [Record.Time] past the retention. If it is nil, they go to [slog.Default].
+	Log *slog.Logger
 }
 
 // Connect reaches a daemon or a cluster through any of its Kafka listeners' addresses, each HOST:PORT. It fails if none
@@ -42,7 +50,7 @@ func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error)
 	if err != nil {
 		return nil, err
 	}
-	return newDB(c, func() error {
+	return newDB(c, cmp.Or(o.Log, slog.Default()), func() error {
 		c.Close()
 		return nil
 	}), nil
@@ -71,13 +79,16 @@ func (db *DB) EnsureTopic(ctx context.Context, name string, partitions int32, se
 }
 
 // Append stores records and returns when they are durable, on a cluster when they are replicated. The DB's own retries
-// never store a record twice. It keeps nothing of rs.
+// never store a record twice: they end with [ErrUnknownOutcome] after an hour, before the broker forgets the producer.
+// It keeps nothing of rs.
 //
 // The records for one partition are stored in order, all or none, and must fit the topic's max.message.bytes together.
 // Partitions succeed or fail each by itself: there is one result for each record, and the error is the first of theirs.
 // A record whose ID is in another writer's open transaction waits for the end of that.
 func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
-	got, err := db.caller.Append(ctx, topic, toFront(rs), front.AppendOptions{})
+	records := toFront(rs)
+	got, err := db.caller.Append(ctx, topic, records, front.AppendOptions{})
+	db.ages.check(ctx, topic, records, got)
 	return resultsOf(topic, len(rs), got, err)
 }
 
@@ -87,6 +98,8 @@ func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result,
 // A repeat succeeds if all its records have IDs and are duplicates. Without IDs the repeat of a call that did store
 // gets ErrMoved. A call that is rejected after one of its own attempts got no response returns [ErrUnknownOutcome].
 func (db *DB) AppendAt(ctx context.Context, end Position, rs ...Record) ([]Result, error) {
-	got, err := db.caller.Append(ctx, end.Topic, toFront(rs), front.AppendOptions{Expect: (*front.Position)(&end)})
+	records := toFront(rs)
+	got, err := db.caller.Append(ctx, end.Topic, records, front.AppendOptions{Expect: (*front.Position)(&end)})
+	db.ages.check(ctx, end.Topic, records, got)
 	return resultsOf(end.Topic, len(rs), got, err)
 }

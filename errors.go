@@ -32,7 +32,8 @@ var (
 	ErrMoved = front.ErrMoved
 
 	// ErrFenced means that a transaction was aborted because another [Writer] has taken the id, or because it timed
-	// out. After a timeout the Writer can go on; else all its later transactions fail too. If the error matches
+	// out, or because the idle id expired. In the first case all later transactions fail too; otherwise the Writer can go
+	// on. To tell which, call [Writer.Transact] with a function that only returns nil. If the error matches
 	// [ErrUnknownOutcome] as well, the abort is not certain: another program may have prepared and committed it.
 	ErrFenced = front.ErrFenced
 

@@ -44,7 +44,7 @@ func Open(ctx context.Context, dir string, o Options) (*DB, error) {
 		}
 		served <- err
 	}()
-	return newDB(server.Front(), func() error {
+	return newDB(server.Front(), config.Log, func() error {
 		select {
 		case err := <-served: // the directory is lost, and Shutdown would write to what has its name now
 			return fmt.Errorf("sekali: %w", err)

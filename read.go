@@ -34,7 +34,7 @@ type Page struct {
 
 // Read returns committed records from a position on. The offset -1, which [DB.Committed] gives for a group without one,
 // stands for the oldest record that is kept. The page is empty only at the end of the partition, or where an open
-// transaction begins.
+// transaction begins. If ctx ends the wait, the error is that of ctx.
 func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, error) {
 	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted})
 	if err != nil {
@@ -55,6 +55,9 @@ func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions) (fro
 		from.Offset = front.Earliest
 	}
 	page, err := db.caller.Read(ctx, front.Position(from), o)
+	if e, ok := errors.AsType[*front.Error](err); ok && e.OnlyContext() {
+		return page, e.Cause
+	}
 	if errors.Is(err, front.ErrRecreated) {
 		err = fmt.Errorf("%w: %w", ErrOutOfRange, err)
 	}

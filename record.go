@@ -18,7 +18,8 @@ type Record struct {
 
 	Headers []Header
 
-	// Time is stored in milliseconds. The zero value stands for the time of the append.
+	// Time is stored in milliseconds. The zero value stands for the time of the append. Retention goes by it: a
+	// record that is older than the topic's retention.ms can be deleted at once, and its append logs a warning.
 	Time time.Time
 
 	// Partition, if set, is where the record goes. Otherwise it goes by its Key as with Kafka's Java producer, else by
@@ -50,8 +51,11 @@ type Result struct {
 	Err error
 }
 
-// Stored is a record that was read. It belongs to the caller. Its Partition is nil, so that it can be appended to
-// another topic as it is; its ID is set if the topic has a window, and is then not among the Headers.
+// Stored is a record that was read. It belongs to the caller. Its ID is set if the topic has a window, and is then
+// not among the Headers.
+//
+// Its Partition is nil, so that its Record can be appended to another topic. Clear the ID if that topic has no window,
+// or the error is [ErrDedupOff]. Clear the Time unless the copy is to age from the original's.
 type Stored struct {
 	Record
 	At Position

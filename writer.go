@@ -13,11 +13,17 @@ import (
 const txnTimeout = time.Minute
 
 // Writer runs the transactions of one transactional id, one after another. It holds nothing that must be closed.
-type Writer struct{ w *front.Writer }
+type Writer struct {
+	w    *front.Writer
+	ages *ageWarner
+}
 
 // Tx is a transaction, valid until the function that received it returns. If any of its calls fails, it does not
 // commit, whatever that function returns. Its calls run one after another.
-type Tx struct{ tx *front.Tx }
+type Tx struct {
+	tx   *front.Tx
+	ages *ageWarner
+}
 
 // Token names one prepared transaction. It is short text, to be stored in a database; the empty one names none.
 type Token string
@@ -31,7 +37,7 @@ func (db *DB) Writer(ctx context.Context, id string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{w}, nil
+	return &Writer{w, db.ages}, nil
 }
 
 // Recover is [DB.Writer] for transactions that commit together with a database. It needs the setting
@@ -65,7 +71,7 @@ func (db *DB) Recover(ctx context.Context, id string, stored func(context.Contex
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{w}, nil
+	return &Writer{w, db.ages}, nil
 }
 
 // Transact runs fn in a transaction, exactly once. It commits if fn returns nil. If fn returns an error, Transact
@@ -73,16 +79,19 @@ func (db *DB) Recover(ctx context.Context, id string, stored func(context.Contex
 // minute is aborted, and fails with [ErrFenced].
 //
 // If the commit gets no response before ctx ends, the error is [ErrUnknownOutcome]; the Writer's next transaction first
-// completes that commit if it can.
+// completes that commit if it can. If an abort is not confirmed, the error matches both its cause and
+// ErrUnknownOutcome: the transaction then commits only if another program has prepared it.
 //
 // After [Tx.Prepare] nothing is aborted. Any failure is then [ErrInDoubt] and ends the Writer: call [DB.Recover].
 func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
-	return w.w.Transact(ctx, func(tx *front.Tx) error { return fn(&Tx{tx}) })
+	return w.w.Transact(ctx, func(tx *front.Tx) error { return fn(&Tx{tx, w.ages}) })
 }
 
 // Append is [DB.Append] in the transaction. Readers see the records, and their IDs count, once it commits.
 func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
-	got, err := tx.tx.Append(ctx, topic, toFront(rs), front.AppendOptions{})
+	records := toFront(rs)
+	got, err := tx.tx.Append(ctx, topic, records, front.AppendOptions{})
+	tx.ages.check(ctx, topic, records, got)
 	return resultsOf(topic, len(rs), got, err)
 }
 

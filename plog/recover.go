@@ -66,8 +66,7 @@ func newLog(o Options) *Log {
 	if o.Load == nil {
 		o.Load = new(Load)
 	}
-	o.retention, _ = o.Events.(retentionEvents)
-	o.Events = watchRoom{o.Events, o.Load}
+	o.retention, o.Events = retentionOf(o.Events), watchRoom{o.Events, o.Load}
 	if o.Dirty == nil {
 		o.Dirty = func() {}
 	}

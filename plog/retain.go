@@ -115,6 +115,11 @@ type retentionEvents interface {
 	Retired(from, to, newest int64, by *Config)
 }
 
+func retentionOf(e Events) retentionEvents {
+	r, _ := e.(retentionEvents)
+	return r
+}
+
 // expired reports whether a segment at the front, total bytes before the end, must go.
 func (l *Log) expired(cfg *Config, s *segment.Segment, next, start, total, now int64) bool {
 	if next <= start {

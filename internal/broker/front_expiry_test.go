@@ -1,12 +1,18 @@
 package broker
 
 import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/twophase"
 )
 
 func TestPositionsOutliveTheRetentionOfOffsets(t *testing.T) {
@@ -61,4 +67,71 @@ func TestWriterWithAnExpiredIDStoresNothingTwice(t *testing.T) {
 	frontWant(t, "the first transaction", w.Transact(ctx, txAppend(ctx, "t", "a")), front.ErrFenced)
 	frontWant(t, "its repeat", w.Transact(ctx, txAppend(ctx, "t", "a")), nil)
 	frontWantValues(t, c, "t", "a")
+}
+
+// The count in a token starts again with an id that has expired, and the database still holds the last token.
+func TestTokenOfAnExpiredIDCommitsNothing(t *testing.T) {
+	t.Parallel()
+	var clk skippingClock
+	clk.Clock = clock.Real()
+	n := start(t, func(c *Config) { frontConfig(c); c.Txns.IDExpireMs, c.Clock = 120_000, &clk })
+	ctx, c := frontContext(t), n.Front().As(front.Owner)
+	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+	var row twophase.Token
+	restart := func() *front.Writer {
+		w, err := c.Recover(ctx, "w", time.Minute, func(context.Context) (twophase.Token, error) { return row, nil })
+		frontWant(t, "recover", err, nil)
+		return w
+	}
+	dies := func(value string, stored *twophase.Token) {
+		frontWant(t, value, restart().Transact(ctx, func(tx *front.Tx) (err error) {
+			frontWant(t, "append", txAppend(ctx, "t", value)(tx), nil)
+			*stored, err = tx.Prepare(ctx)
+			return errors.Join(err, errors.New("the program dies"))
+		}), front.ErrInDoubt)
+	}
+	expire := func(left int) {
+		_, err := c.Writer(ctx, "witness", time.Minute)
+		frontWant(t, "witness", err, nil)
+		clk.skipped.Add(int64(3 * time.Minute))
+		eventually(t, "expiry", func() bool {
+			resp, err := c.RequestAt(ctx, n.nodeID, kmsg.NewPtrListTransactionsRequest())
+			frontWant(t, "list", err, nil)
+			return len(resp.(*kmsg.ListTransactionsResponse).TransactionStates) == left
+		})
+	}
+	dies("in the database", &row)
+	expire(1)
+	restart()
+	frontWantValues(t, c, "t", "in the database")
+	expire(0)
+	dies("not in the database", new(twophase.Token))
+	restart()
+	frontWantValues(t, c, "t", "in the database")
+}
+
+// skippingClock is a clock whose monotonic reading a test moves ahead. Timers are not affected.
+type skippingClock struct {
+	clock.Clock
+	skipped atomic.Int64
+}
+
+func (c *skippingClock) Mono() time.Duration { return c.Clock.Mono() + time.Duration(c.skipped.Load()) }
+
+func TestAppendIsNotRetriedPastItsProducersExpiry(t *testing.T) {
+	n, link, clk := start(t, frontConfig), new(lossyLink), &skippingClock{Clock: clock.Real()}
+	client := front.New(front.Local{Addr: n.addr, Clock: clk, QuotaVersion: func() uint64 { return 0 },
+		Dial: func(addr string, _ front.Identity) (net.Conn, error) {
+			nc, err := net.Dial("tcp", addr)
+			return &lossyConn{Conn: nc, link: link}, err
+		}})
+	defer client.Close()
+	ctx, c := frontContext(t), client.As(front.Owner)
+	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+	link.lose(kmsg.Produce, 1, func() { clk.skipped.Add(int64(50 * time.Minute)) })
+	frontWant(t, "after a short outage", frontAppend(ctx, c, "t", plainRecords("a")), nil)
+	link.lose(kmsg.Produce, 1, func() { clk.skipped.Add(int64(24 * time.Hour)) })
+	frontWant(t, "after a day", frontAppend(ctx, c, "t", plainRecords("b")), front.ErrUnknownOutcome)
+	frontWant(t, "the next append", frontAppend(ctx, c, "t", plainRecords("c")), nil)
+	frontWantValues(t, c, "t", "a", "b", "c")
 }

@@ -1,8 +1,10 @@
 package front
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -66,6 +68,12 @@ func (e *Error) Unwrap() []error {
 		all = append(all, e.Cause)
 	}
 	return all
+}
+
+// OnlyContext reports whether the call met no fault before its context ended. Cause is then the context's error.
+func (e *Error) OnlyContext() bool {
+	ended := slices.Contains([]error{context.Canceled, context.DeadlineExceeded}, e.Cause) // and wraps no other
+	return ended && e.is(ErrUnavailable) && (e.sent || e.Message == "")
 }
 
 // orNil converts to error without making a nil pointer a non-nil error.

@@ -16,6 +16,9 @@ import (
 const (
 	// produceWait is how long a leader may wait for a flush and its replicas, before the batch is sent again.
 	produceWait = 5 * time.Second
+	// resendMax is how long a batch that may be stored is sent again. It lies far below the default of
+	// producer.id.expiration.ms, after which a log would take the batch for a new one.
+	resendMax = time.Hour
 	// requestBytes is where a further batch begins another request.
 	requestBytes = 1 << 20
 )
@@ -33,6 +36,7 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 		a.build(p, by)
 	}
 	open := slices.Clone(parts)
+	mono, wall := a.c.clk.Mono(), a.c.clk.Wall() // only the second counts the time that a machine sleeps
 	err := a.c.retry(ctx, func() *Error {
 		to, _, err := a.route(ctx, a.topic)
 		if err != nil {
@@ -40,6 +44,10 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 		}
 		if a.o.While != nil && !a.o.While() {
 			return errorf(ErrUnavailable, "the cluster has changed during the request; send it again")
+		}
+		late := a.c.clk.Mono()-mono > resendMax || a.c.clk.Wall()-wall > resendMax.Milliseconds()
+		if late && slices.ContainsFunc(open, func(p *part) bool { return p.uncertain }) {
+			return errorf(ErrUnavailable, "no acknowledgement within %v, and a later retry could be stored twice", resendMax)
 		}
 		a.shipAll(ctx, by, to, open)
 		if open = slices.DeleteFunc(open, func(p *part) bool { return p.done }); len(open) == 0 {

@@ -152,7 +152,7 @@ func (c Caller) withRoute(ctx context.Context, topic string, use func(*route) *E
 	if err != nil {
 		return err
 	}
-	if err = use(r); err == nil || fresh {
+	if err = use(r); err == nil || fresh || ctx.Err() != nil {
 		return err
 	}
 	if r, err = c.freshRoute(ctx, topic); err != nil {

@@ -1,0 +1,72 @@
+package sekali_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"sekali"
+	"sekali/sekalitest"
+)
+
+func connect(t *testing.T, o sekali.ConnectOptions) *bed {
+	t.Helper()
+	db, err := sekali.Connect(t.Context(), sekalitest.Start(t).Addrs(), o)
+	b := &bed{DB: db, t: t, ctx: t.Context()}
+	b.is("connect", err, nil)
+	t.Cleanup(func() { b.is("close", db.Close(), nil) })
+	return b
+}
+
+func TestAnIdleReadEndsWithTheContextsError(t *testing.T) {
+	b := connect(t, sekali.ConnectOptions{})
+	b.topic("t", 1, nil)
+	for name, wait := range map[string]func(context.Context) error{
+		"Read": func(ctx context.Context) error {
+			_, err := b.Read(ctx, at("t", 0), sekali.ReadOptions{Wait: time.Minute})
+			return err
+		},
+		"Follow": func(ctx context.Context) (last error) {
+			for _, err := range b.Follow(ctx, at("t", 0)) {
+				last = err
+			}
+			return last
+		},
+	} {
+		b.read(at("t", 0), sekali.ReadOptions{}) // leaves a connection, so that the deadline meets no dial
+		ctx, cancel := context.WithTimeout(b.ctx, 30*time.Millisecond)
+		if err := wait(ctx); err == nil || err.Error() != context.DeadlineExceeded.Error() {
+			t.Errorf("%s: %v", name, err)
+		}
+		cancel()
+	}
+}
+
+func TestAnOldRecordIsStoredWithAWarning(t *testing.T) {
+	var log strings.Builder
+	b := connect(t, sekali.ConnectOptions{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	for _, topic := range []string{"append", "at", "tx", "recent"} {
+		b.topic(topic, 1, nil)
+	}
+	b.topic("ledger", 1, map[string]string{"retention.ms": "-1"})
+	old := sekali.Record{Time: time.UnixMilli(1_790_000_000)}
+	b.put("append", old)
+	b.put("append", old)
+	b.put("ledger", old)
+	b.put("recent", sekali.Record{Time: time.Now().Add(-time.Hour)})
+	_, err := b.AppendAt(b.ctx, at("at", 0), old)
+	b.is("AppendAt", err, nil)
+	w, err := b.Writer(b.ctx, "w")
+	b.is("writer", err, nil)
+	b.is("transaction", w.Transact(b.ctx, func(tx *sekali.Tx) error {
+		_, err := tx.Append(b.ctx, "tx", old)
+		return err
+	}), nil)
+	for topic, want := range map[string]int{"append": 1, "at": 1, "tx": 1, "recent": 0, "ledger": 0} {
+		if got := strings.Count(log.String(), "topic="+topic+" "); got != want {
+			t.Errorf("%d warnings for %s, want %d: %s", got, topic, want, &log)
+		}
+	}
+}
