@@ -14,7 +14,8 @@ var (
 	// ErrNotFound means that the topic, or that partition of it, does not exist. [DB.EnsureTopic] creates a topic.
 	ErrNotFound = front.ErrNotFound
 
-	// ErrTooLarge means that the records for one partition exceed the topic's max.message.bytes.
+	// ErrTooLarge means that the records for one partition exceed the topic's max.message.bytes. In a transaction that
+	// limits only a single record.
 	ErrTooLarge = front.ErrTooLarge
 
 	// ErrRejected is any other rejection by the broker, such as that of a record without a key for a compacted topic.

@@ -2,21 +2,30 @@ package sekali_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"sekali"
-	"sekali/sekalitest"
+	"sekali/internal/broker"
 )
 
 func connect(t *testing.T, o sekali.ConnectOptions) *bed {
 	t.Helper()
-	db, err := sekali.Connect(t.Context(), sekalitest.Start(t).Addrs(), o)
-	b := &bed{DB: db, t: t, ctx: t.Context()}
+	b, c := &bed{t: t, ctx: t.Context()}, broker.DaemonDefaults()
+	c.Store.Dir, c.Admin, c.Log = t.TempDir(), "", slog.New(slog.DiscardHandler)
+	c.TxnPartitions, c.OffsetsPartitions = 1, 1
+	b.is("listener", c.Set("listeners", "PLAINTEXT://127.0.0.1:0"), nil)
+	server, err := broker.Open(b.ctx, c)
+	b.is("open", err, nil)
+	served := make(chan error, 1)
+	go func() { served <- server.Serve() }()
+	t.Cleanup(func() { b.is("stop", errors.Join(server.Shutdown(context.Background()), <-served), nil) })
+	b.DB, err = sekali.Connect(b.ctx, []string{server.Addrs()[0].String()}, o)
 	b.is("connect", err, nil)
-	t.Cleanup(func() { b.is("close", db.Close(), nil) })
+	t.Cleanup(func() { b.is("close", b.Close(), nil) })
 	return b
 }
 

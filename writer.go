@@ -87,7 +87,8 @@ func (w *Writer) Transact(ctx context.Context, fn func(*Tx) error) error {
 	return w.w.Transact(ctx, func(tx *front.Tx) error { return fn(&Tx{tx, w.ages}) })
 }
 
-// Append is [DB.Append] in the transaction. Readers see the records, and their IDs count, once it commits.
+// Append is [DB.Append] in the transaction. Readers see the records, and their IDs count, once it commits. The topic's
+// max.message.bytes limits only a single record.
 func (tx *Tx) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
 	records := toFront(rs)
 	got, err := tx.tx.Append(ctx, topic, records, front.AppendOptions{})

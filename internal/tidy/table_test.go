@@ -268,7 +268,7 @@ var table = map[string]row{
 	},
 
 	".": {project: []string{
-		"internal/broker", "internal/front", "internal/twophase", "internal/proc",
+		"internal/broker", "internal/front", "internal/twophase", "internal/proc", "internal/clock",
 	}},
 
 	"sekalitest": {
