@@ -147,7 +147,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 		if source == nil {
 			continue
 		}
-		files := source.inUse().files
+		files, started := source.inUse().files, source.started.Swap(true)
 		key, trust := conf.Security.of(name, keyStoreSetting), conf.Security.of(name, trustStoreSetting)
 		setting, value := keyStoreSetting, key
 		if key == files.keyStore {
@@ -159,7 +159,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 		files.keyStore, files.trustStore = key, trust
 		fresh := &tlsSource{files: files, fs: source.fs, clk: source.clk, log: source.log}
 		_, err := fresh.read()
-		if err == nil {
+		if err == nil && started {
 			err = fresh.now.Load().check(source.clk.Wall(), source.inUse().now.Load())
 		}
 		if err == nil && trust == "" && s.cfg.Security.of(name, trustStoreSetting) != "" {
@@ -174,6 +174,7 @@ func (s *Server) tlsChanges(conf *Config) (func(), error) {
 	return func() {
 		for source, fresh := range next {
 			source.replacement.Store(fresh)
+			fresh.reportDates()
 		}
 	}, nil
 }

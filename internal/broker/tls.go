@@ -38,6 +38,7 @@ type tlsSource struct {
 	log   *slog.Logger
 
 	replacement atomic.Pointer[tlsSource] // of other files, named at run time; nil: none
+	started     atomic.Bool               // until then, stored settings may name files that have expired
 
 	outer *tls.Config // what every connection begins with: it asks for the one below
 	now   atomic.Pointer[datedTLS]

@@ -85,6 +85,14 @@ func TestCertificateExpiryIsAMetric(t *testing.T) {
 	if _, err := change("/tls/old.pem", time.Unix(1, 0)); err == nil || !strings.Contains(err.Error(), "expired at") {
 		t.Fatalf("naming an expired key store at run time: %v", err)
 	}
+	for _, sec := range s.securities {
+		if sec.tls != nil {
+			sec.tls.started.Store(false)
+		}
+	}
+	if _, err := change("/tls/old.pem", time.Unix(1, 0)); err != nil {
+		t.Fatalf("a stored setting whose key store has expired stops the start: %v", err)
+	}
 	until := time.Now().Add(48 * time.Hour)
 	apply, err := change("/tls/new.pem", until)
 	if err != nil {
