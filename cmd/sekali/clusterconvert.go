@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"sekali/internal/clock"
@@ -88,9 +90,47 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if already {
 		verb = "is already"
 	}
-	fmt.Fprintf(io.out, "%s %s node %d of a cluster, at %s. Start it as before, then add nodes with:\n"+
-		"  sekali serve --join %[4]s --peer ADDR\n", printable(conf.Store.Dir), verb, id, addr)
+	if warning := secretExposure(file); warning != "" {
+		_, _ = fmt.Fprintln(io.err, "sekali: warning:", warning)
+	}
+	fmt.Fprintf(io.out, "%s %s node %d of a cluster, at %s.\n%s", printable(conf.Store.Dir), verb, id, addr,
+		c.nextSteps(conf, addr, file, len(secret) > 0))
 	return nil
+}
+
+// nextSteps has the commands that start the first node and add another.
+func (c *clusterInitCmd) nextSteps(conf *config.Resolved, addr, secretFile string, hasSecret bool) string {
+	first, listen, secret, note := " --data "+shellQuoted(conf.Store.Dir), "127.0.0.1:PORT --admin none", "", ""
+	if c.Node.Config != "" {
+		first += " --config " + shellQuoted(c.Node.Config)
+	}
+	if c.Node.KafkaEnv {
+		first += " --kafka-env"
+	}
+	if !bootstrap.IsLoopback(addr) {
+		_, port, _ := net.SplitHostPort(conf.Listeners[0].Addr)
+		if listen = "0.0.0.0:" + port; !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
+			first += " --listen " + listen
+			note = "That --listen lets other machines in; docs/security.md says how to require TLS and a login.\n"
+		}
+	}
+	if secretFile != "" {
+		secret = " --cluster-secret-file " + shellQuoted(secretFile)
+	} else if hasSecret {
+		note += "Every node needs the same " + config.ClusterSecretVariable + " in its environment.\n"
+	}
+	return fmt.Sprintf("Start it with the other flags that it had, and:\n  sekali serve%s%s\n"+
+		"Then add each node, with its own address as ADDR:\n"+
+		"  sekali serve --data DIR --listen %s --join %s --peer ADDR%[2]s\n%[5]s",
+		first, secret, listen, shellQuoted(addr), note)
+}
+
+// shellQuoted is a word as it can be pasted into a shell.
+func shellQuoted(word string) string {
+	if word = printable(word); strings.ContainsAny(word, " !\"#$&'()*;<>?[\\]`{|}~") {
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return word
 }
 
 type clusterDetachCmd struct {

@@ -58,7 +58,8 @@ func (c *clusterReplaceCmd) Run(io streams) error {
 	}
 	fmt.Fprintf(io.out, "the place of node %d is vacant; keep what is left of its data until the cluster is "+
 		"healthy, and start its successor on a new directory with:\n"+
-		"  sekali serve --join HOST --peer ADDR --node %[1]d\n", c.Node)
+		"  sekali serve --data DIR --listen 0.0.0.0:9092 --join HOST --peer ADDR --node %[1]d --cluster-secret-file FILE\n",
+		c.Node)
 	return nil
 }
 

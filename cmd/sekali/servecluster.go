@@ -134,13 +134,16 @@ func (f clusterFlags) clusterConfig(conf *config.Resolved) (*bootstrap.Config, e
 			return nil, errors.New("--node (node.id) counts from 1 in a cluster; a single node 0 has become node 1")
 		}
 	}
-	reachable := func(l broker.Listener) bool { return l.Advertise != "" || !bootstrap.IsLoopback(l.Addr) }
 	remote := func(addr string) bool { return !bootstrap.IsLoopback(addr) }
-	if slices.ContainsFunc(nodes, remote) && !slices.ContainsFunc(conf.Listeners, reachable) {
+	if slices.ContainsFunc(nodes, remote) && !slices.ContainsFunc(conf.Listeners, reachableFromOutside) {
 		return nil, fmt.Errorf("clients must reach every node of a cluster, but this one listens only at %s; "+
 			"give --listen HOST:9092, or --listen 0.0.0.0:9092 for all interfaces", conf.Listeners[0].Addr)
 	}
 	return c, nil
+}
+
+func reachableFromOutside(l broker.Listener) bool {
+	return l.Advertise != "" || !bootstrap.IsLoopback(l.Addr)
 }
 
 // joinCluster returns once the node has a quorum, and makes conf a cluster node's.
@@ -150,8 +153,10 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 	if c.Secret, c.SecretFile, err = clusterSecret(conf, place.SecretFile); err != nil {
 		return nil, err
 	}
-	// etcd speaks HTTPS between members and would send it to a proxy that the environment names.
-	if err := os.Setenv("NO_PROXY", "*"); err != nil {
+	if warning := secretExposure(c.SecretFile); warning != "" {
+		conf.Log.Warn(warning)
+	}
+	if err := bypassProxies(); err != nil {
 		return nil, err
 	}
 	c.Log = conf.Log
@@ -169,6 +174,12 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}
 	return member, nil
+}
+
+// bypassProxies keeps etcd's HTTPS between members from a proxy that the environment names. Which spelling of the
+// variable wins depends on the version of Go.
+func bypassProxies() error {
+	return errors.Join(os.Setenv("NO_PROXY", "*"), os.Setenv("no_proxy", "*"))
 }
 
 // serveCluster is the daemon as a node of a cluster.

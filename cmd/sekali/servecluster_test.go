@@ -144,6 +144,7 @@ func TestServeCluster(t *testing.T) {
 
 func TestServeRejectsBadClusterFlags(t *testing.T) {
 	t.Setenv("NO_PROXY", "")
+	t.Setenv("no_proxy", "")
 	t.Setenv(config.ClusterSecretVariable, "")
 	list := strings.Join(porttest.Peers(t, 3), ",")
 	for says, words := range map[string][]string{

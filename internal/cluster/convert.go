@@ -17,7 +17,7 @@ func ownsKey(key string) bool {
 			return true
 		}
 	}
-	return key == levelKey || key == RosterKey
+	return key == levelKey || key == RosterKey || key == MovedKey
 }
 
 // DropKeys returns the deletions of the keys that a single node must not have.

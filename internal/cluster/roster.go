@@ -15,6 +15,8 @@ import (
 const (
 	// RosterKey holds the Roster.
 	RosterKey = "members"
+	// MovedKey is put by the metadata store when one of its members changes its address.
+	MovedKey = "moved"
 	// SettingsPrefix, with a node's id, is the key under which it shows the settings that all nodes must share.
 	SettingsPrefix = "settings/"
 	// MembersMax bounds a Roster: every node keeps connections to every other, and a copy of the metadata.
@@ -25,6 +27,8 @@ const (
 type Member struct {
 	ID   int32  `json:"id"`
 	Peer string `json:"peer"`
+	// Moves rises whenever the node takes a new address with its directory. Of two addresses, that with more holds.
+	Moves int64 `json:"moves,omitzero"`
 	// Vacant is set from the moment its data is declared lost until another directory takes its place.
 	Vacant bool `json:"vacant,omitzero"`
 	// Leaving is final: the node holds nothing, and only its member of the metadata store is left to remove.

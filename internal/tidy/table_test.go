@@ -130,7 +130,7 @@ var table = map[string]row{
 		third: []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/bootstrap": {project: []string{
-		"internal/cluster", "internal/cluster/etcdmeta", "internal/cluster/peer", "store", "meta",
+		"internal/cluster", "internal/cluster/etcdmeta", "internal/cluster/names", "internal/cluster/peer", "store", "meta",
 		"internal/cluster/metacheck", "internal/cluster/status", "internal/textfile", "internal/vfs", "internal/clock",
 	}},
 	"internal/cluster/convert": {project: []string{
@@ -167,7 +167,10 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 
-	"internal/cluster/peer": {project: []string{"internal/connlimit", "internal/buf", "internal/clock"}},
+	"internal/cluster/names": {project: []string{"internal/clock"}},
+	"internal/cluster/peer": {
+		project: []string{"internal/cluster/names", "internal/connlimit", "internal/buf", "internal/clock"},
+	},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
 	},

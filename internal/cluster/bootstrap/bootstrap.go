@@ -24,6 +24,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/metacheck"
+	"sekali/internal/cluster/names"
 	"sekali/internal/cluster/peer"
 	"sekali/store"
 )
@@ -53,11 +54,12 @@ type Member struct {
 	cfg      Config
 	log      *slog.Logger
 	clock    clock.Clock
+	names    *names.Resolver
 	instance string
 	etcdCfg  etcdmeta.Config
 	record   atomic.Pointer[record]
 	etcd     atomic.Pointer[etcdmeta.Store]
-	saving   sync.Mutex // a change of record once etcd runs
+	saving   sync.Mutex // a change of record once the node has a cluster
 
 	files   *metacheck.Files  // of the etcd member that the directory had, if they passed inspection
 	damage  *metacheck.Damage // why that member was given up, if it was
@@ -81,12 +83,15 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Member{cfg: cfg, log: cfg.Log, clock: clock.Real(), instance: rand.Text()}
+	m := &Member{cfg: cfg, log: cfg.Log, clock: clock.Real(), names: names.New(clock.Real()), instance: rand.Text()}
 	cfg.Store.Cluster = &store.Cluster{}
 	if m.Lock, err = store.Lock(cfg.Store); err != nil {
 		return nil, err
 	}
-	here := thisMachine()
+	here := thisMachine(net.InterfaceAddrs)
+	if here.blind != nil {
+		m.log.Warn("this node tries each address to learn whether it is its own", "err", here.blind)
+	}
 	if err = m.identify(ctx, here); err == nil && !m.record.Load().roster().Has(m.NodeID) {
 		err = m.enroll(ctx, here.bindAddr(ctx, cfg.Peer), keys)
 	}
@@ -94,7 +99,10 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 		err = m.inspect()
 	}
 	if err == nil {
-		err = m.listen(here.bindAddr(ctx, m.Peer()), keys)
+		err = m.listen(here.bindAddr(ctx, m.record.Load().planned().roster().Member(m.NodeID).Peer), keys)
+	}
+	if err == nil {
+		err = (&mover{Member: m}).run(ctx)
 	}
 	if err == nil {
 		err = m.join(ctx)
@@ -141,7 +149,7 @@ func (m *Member) identify(ctx context.Context, here machine) error {
 	if err != nil {
 		return err
 	}
-	if err := r.checkFlags(dir, m.cfg); err != nil {
+	if err := r.planned().checkFlags(dir, m.cfg); err != nil {
 		return err
 	}
 	if m.NodeID = m.cfg.NodeID; m.NodeID == 0 && len(nodes) > 0 {
@@ -182,6 +190,7 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 	m.etcdCfg = etcdmeta.Config{
 		Dir: quorumDir(m.cfg.Store.Dir), NodeID: m.NodeID, Listen: etcdAddr(addr),
 		Heartbeat: m.cfg.Heartbeat, Election: m.cfg.Election, Quota: m.cfg.Quota, Log: m.log, Clock: m.clock,
+		Route: m.route, Unresolved: m.names.Failing,
 	}
 	ca, cert, key, err := keys.PEM()
 	if err != nil {
@@ -194,7 +203,7 @@ func (m *Member) listen(addr string, keys *peer.Keys) error {
 	}
 	own := m.record.Load()
 	m.Net, err = peer.Open(peer.Config{
-		NodeID: m.NodeID, Nodes: own.Nodes, Members: own.peers(), Keys: keys, Listener: ln, Logger: m.log,
+		NodeID: m.NodeID, Nodes: own.Nodes, Members: own.peers(), Keys: keys, Listener: ln, Logger: m.log, Names: m.names,
 	})
 	if err != nil {
 		_ = ln.Close()

@@ -70,10 +70,12 @@ func decide(own record, instance string, replies []reply) (step, error) {
 		switch err := r.conflict(own); {
 		case errors.Is(r.err, peer.ErrRemoved):
 			return step{}, removedError(own.Node)
+		case own.superseded(r.record) != nil:
+			return step{}, own.superseded(r.record)
 		case err != nil:
 			conflicts = append(conflicts, fmt.Sprintf("%s: %v", who, err))
 		case r.err != nil:
-			missing = append(missing, who+" does not respond")
+			missing = append(missing, who+" "+absence(r.err))
 		case r.Seen != "" && r.Seen != instance:
 			return step{}, fmt.Errorf("node id %d is used twice: %s finds another process at %s; give each node its "+
 				"own position in the list with --node", own.Node, who, addr)
@@ -91,7 +93,7 @@ func decide(own record, instance string, replies []reply) (step, error) {
 	return s, nil
 }
 
-const orDetach = " (if that is lost for good, see `sekali cluster detach`)"
+const orDetach = " (if that is lost for good, see `sekali cluster detach`; if it has moved, `sekali cluster move`)"
 
 // next decides by the peers that are up and agree with this node.
 func next(own record, up []reply) step {

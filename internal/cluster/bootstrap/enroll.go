@@ -33,7 +33,7 @@ func (m *Member) enroll(ctx context.Context, bind string, keys *peer.Keys) error
 	if err != nil {
 		return err
 	}
-	guest, err := peer.Open(peer.Config{Keys: keys, Listener: ln, Logger: m.log})
+	guest, err := peer.Open(peer.Config{Keys: keys, Listener: ln, Logger: m.log, Names: m.names})
 	if err != nil {
 		return errors.Join(err, ln.Close())
 	}
@@ -69,8 +69,8 @@ func askSeeds(ctx context.Context, guest *peer.TCP, seeds []string, ask request)
 			mismatches = append(mismatches, got.err)
 			waits = append(waits, got.err.Error())
 		case got.err != nil:
-			waits = append(waits, fmt.Sprintf("%s does not respond; --join takes a node's peer port (%d by default)",
-				addr, DefaultPort))
+			waits = append(waits, fmt.Sprintf("%s %s; --join takes a node's peer port (%d by default)",
+				addr, absence(got.err), DefaultPort))
 		case got.Rejected != "":
 			return status{}, "", errors.New(got.Rejected)
 		case got.Enrolled != 0 && got.roster().Has(got.Enrolled):

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/metacheck"
+	"sekali/internal/cluster/peer"
 	"sekali/meta"
 )
 
@@ -32,6 +34,8 @@ type request struct {
 	// Enroll, if set, is the address of a sender that asks for a place in the roster: that of Node, unless that is 0.
 	Enroll string `json:"enroll,omitempty"`
 	Node   int32  `json:"node,omitempty"`
+	// Claim, if set, is the new address of a node of Cluster.
+	Claim *claim `json:"claim,omitempty"`
 }
 
 // status is the response to every request.
@@ -53,6 +57,7 @@ type status struct {
 	Enrolled int32  `json:"enrolled,omitempty"`
 	Rejected string `json:"rejected,omitempty"`
 	Pending  string `json:"pending,omitempty"`
+	Granted  bool   `json:"granted,omitempty"` // a claim gets this in place of an id
 
 	ClusterID string `json:"cluster_id,omitempty"` // of the node's data, if it has any
 }
@@ -80,9 +85,16 @@ func exchange[To any](
 	return got
 }
 
-// survey asks all other nodes at once.
+// survey asks all other nodes at once, and follows the moves that they know of.
 func (m *Member) survey(ctx context.Context, timeout time.Duration) []reply {
-	return m.askAll(ctx, request{Instance: m.instance}, timeout)
+	replies := m.askAll(ctx, request{Instance: m.instance}, timeout)
+	for i, r := range replies {
+		if errors.Is(r.err, peer.ErrNodeID) { // its list of nodes may explain that, and a guest is shown it
+			replies[i].record = exchange(ctx, m.Net.CallAt, m.Roster().Member(r.node).Peer, request{}, callTimeout).record
+		}
+		m.learn(replies[i].record, false)
+	}
+	return replies
 }
 
 func (m *Member) askAll(ctx context.Context, r request, timeout time.Duration) []reply {
@@ -104,6 +116,8 @@ func (m *Member) respond(ctx context.Context, from int32, text []byte) []byte {
 	}
 	out := status{Instance: m.instance, ClusterID: m.clusterID()}
 	switch {
+	case r.Claim != nil:
+		m.claimFor(ctx, r, &out)
 	case r.Enroll != "":
 		m.enrollFor(ctx, r, &out)
 	case r.Member != 0:
@@ -154,6 +168,9 @@ func (m *Member) replaceFor(ctx context.Context, from int32, r request) (map[int
 	addr := roster.Member(from).Peer
 	if _, err := m.place(ctx, request{Enroll: addr, Node: from}); err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(etcd.Misplaced(), func(e etcdmeta.Member) bool { return e.Node != from }) {
+		return nil, errors.New("etcd has not stored the new address of every node")
 	}
 	members, err := etcd.Admit(ctx, from, etcdAddr(addr), r.Member)
 	if err != nil {

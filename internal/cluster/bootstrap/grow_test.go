@@ -118,10 +118,10 @@ func TestPlacesAreReplacedAndRemoved(t *testing.T) {
 	// The old node hears from its peers or from etcd, whichever is first. etcd's remedy must not let it back in.
 	old := launch(t, all[2])
 	if <-old.done; !errors.Is(old.err, etcdmeta.ErrReplaced) {
-		old.fails("used twice")
+		old.fails("this node was replaced")
 	}
 	remove(t, all[2], "sekali.quorum")
-	launch(t, all[2]).fails("used twice")
+	launch(t, all[2]).fails("this node was replaced: node 3 has another directory, at " + successor.Peer)
 
 	ps = append(ps, launch(t, joiner(t, all[0], successor.Peer)).joins())
 	ps[3].sees([]int32{1, 2, 3}, []int32{4})

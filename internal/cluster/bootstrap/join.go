@@ -30,7 +30,9 @@ func (m *Member) join(ctx context.Context) error {
 		if own.runs() {
 			timeout = restartTimeout
 		}
-		s, err := decide(own, m.instance, m.survey(ctx, timeout))
+		replies := m.survey(ctx, timeout)
+		own = *m.record.Load() // with what the survey has shown
+		s, err := decide(own, m.instance, replies)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -105,11 +107,16 @@ func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint6
 		if p = m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout); !p.Replaced {
 			continue
 		}
-		own.Nodes, own.Members, own.MembersRev = p.Nodes, p.Members, p.MembersRev
+		m.saving.Lock()
+		roster, _ := withMoves(p.roster(), m.Roster())
+		own.Nodes, own.Members, own.MembersRev = p.Nodes, &roster, p.MembersRev
 		own.Phase, own.Nonce, own.Cluster, own.Founders = joining, "", p.Cluster, p.Founders
-		if err := m.save(own); err != nil {
+		err := m.save(own)
+		m.saving.Unlock()
+		if err != nil {
 			return err
 		}
+		m.warnOfNames(ctx, p.Etcd)
 		cfg := m.etcdCfg
 		cfg.Member, cfg.Peers = id, p.Etcd
 		return m.startEtcd(ctx, own, cfg)

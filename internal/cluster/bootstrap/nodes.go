@@ -131,11 +131,12 @@ func IsLoopback(addr string) bool {
 type machine struct {
 	name   string
 	addrs  []netip.Addr
+	blind  error // why addrs is not known
 	lookup func(ctx context.Context, host string) []netip.Addr
 }
 
 // thisMachine leaves out what it cannot learn; the operator is then asked for --node.
-func thisMachine() machine {
+func thisMachine(interfaceAddrs func() ([]net.Addr, error)) machine {
 	m := machine{lookup: func(ctx context.Context, host string) []netip.Addr {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
@@ -146,7 +147,11 @@ func thisMachine() machine {
 		return ips
 	}}
 	m.name, _ = vfs.Hostname()
-	addrs, _ := net.InterfaceAddrs()
+	addrs, err := interfaceAddrs()
+	if err != nil {
+		m.blind = fmt.Errorf("cannot list this machine's addresses: %w (under systemd, RestrictAddressFamilies= needs "+
+			"AF_NETLINK)", err)
+	}
 	for _, a := range addrs {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
 			m.addrs = append(m.addrs, prefix.Addr())
@@ -156,7 +161,13 @@ func thisMachine() machine {
 }
 
 func (m machine) has(ip netip.Addr) bool {
-	return ip.IsLoopback() || slices.Contains(m.addrs, ip.WithZone(""))
+	return ip.IsLoopback() || slices.Contains(m.addrs, ip.WithZone("")) || m.blind != nil && canBind(ip)
+}
+
+// canBind sends nothing.
+func canBind(ip netip.Addr) bool {
+	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	return err == nil && socket.Close() == nil
 }
 
 // locate finds this node in the list: by the host that clients are served at, by the machine's addresses, or by its
@@ -194,7 +205,11 @@ func (m machine) locate(ctx context.Context, nodes []string, clientAddr string) 
 	if here > 1 {
 		problem = "several of the nodes in --cluster are on this machine"
 	}
-	return 0, fmt.Errorf("%s; give this node's position in the list with --node (1 to %d)", problem, len(nodes))
+	if m.blind != nil {
+		problem += "; " + m.blind.Error()
+	}
+	return 0, fmt.Errorf("%s; give this node's position in the list with --node (1 to %d). A machine that is not "+
+		"listed enters with --join and --peer instead, and must not take the id of a listed node", problem, len(nodes))
 }
 
 // bindAddr is where the node listed as addr listens: at that address if it is this machine's, and otherwise, as behind

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -45,6 +46,7 @@ type record struct {
 	MembersRev meta.Rev        `json:"members_revision,omitempty"`
 	SecretFile string          `json:"secret_file,omitempty"`
 	Single     int32           `json:"single,omitempty"` // importing: the id that it had as a single node
+	Move       Plan            `json:"move,omitempty"`   // to be carried out before the etcd member starts
 
 	clusterID string // of the directory's data at this start; not stored here
 }
@@ -74,6 +76,11 @@ func (r record) runs() bool { return r.Phase == founding || r.Phase == importing
 func (r record) valid() bool {
 	if !r.roster().Has(r.Node) {
 		return false
+	}
+	if r.Move != nil {
+		if plan, err := ParsePlan(r.Move.String()); err != nil || !maps.Equal(plan, r.Move) || plan[r.Node] == "" {
+			return false
+		}
 	}
 	return r.Phase == ready && r.Nonce != "" ||
 		slices.Contains([]phase{founding, joining, importing, member}, r.Phase) && r.Cluster != ""
@@ -151,6 +158,17 @@ func (r record) write(files vfs.FS, dir string) error {
 	return vfs.WriteFileAtomic(files, dir, store.ClusterFile, append(text, '\n'))
 }
 
+// writeAddresses leaves the stored phase alone: the one in memory may only reflect a directory that is not mounted.
+func (r record) writeAddresses(files vfs.FS, dir string) error {
+	raw, err := vfs.ReadFile(files, path.Join(dir, store.ClusterFile))
+	if stored, ok := decodeRecord(raw); ok && stored.Cluster == r.Cluster {
+		r.Phase = stored.Phase
+	} else if vfs.IgnoreMissing(err) != nil {
+		return err
+	}
+	return r.write(files, dir)
+}
+
 // agrees reports whether a list is that of the founders, or gives the nodes that there are their present addresses.
 func (r record) agrees(nodes []string) bool {
 	roster := r.roster()
@@ -160,6 +178,20 @@ func (r record) agrees(nodes []string) bool {
 		}
 	}
 	return true
+}
+
+// updated corrects a list for the moves of other nodes, so that a node which stays restarts with the list it had.
+func (r record) updated(nodes []string) []string {
+	if slices.Equal(r.Nodes, nodes) {
+		return nodes
+	}
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		if node := r.roster().Member(int32(i + 1)); node.Moves > 0 && node.ID != r.Node {
+			nodes[i] = node.Peer
+		}
+	}
+	return nodes
 }
 
 // list is the nodes as a message shows them.
@@ -174,12 +206,14 @@ func (r record) list() string {
 // checkFlags rejects a command line that contradicts the directory, or says too little for it.
 func (r record) checkFlags(dir string, c Config) error {
 	switch own := r.roster().Member(r.Node).Peer; {
-	case r.Cluster != "" && !r.agrees(c.Nodes):
-		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; leave --cluster out, or use a new "+
-			"directory", dir, r.list(), strings.Join(c.Nodes, ","))
+	case r.Cluster != "" && !r.agrees(r.updated(c.Nodes)):
+		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; if the nodes have new addresses, "+
+			"run `sekali cluster move --data %[1]s %[3]s` on each that has moved; otherwise leave --cluster out",
+			dir, r.list(), strings.Join(c.Nodes, ","))
 	case r.Cluster != "" && c.Peer != "" && c.Peer != own:
-		return fmt.Errorf("%s belongs to node %d at %s, but --peer is %s; leave --peer out, or move the node with "+
-			"`sekali cluster replace %[2]d` and a new directory", dir, r.Node, own, c.Peer)
+		return fmt.Errorf("%s belongs to node %d at %s, but --peer is %s; if that is its new address, run "+
+			"`sekali cluster move --data %[1]s %[2]d=%[4]s`, and list the nodes that move with it too; otherwise leave "+
+			"--peer out", dir, r.Node, own, c.Peer)
 	case len(c.Nodes)+len(c.Join) == 0 && own == "":
 		return fmt.Errorf("%s has no %s, which says what cluster it belongs to; start it with --join HOST --peer ADDR, "+
 			"or with the --cluster list of its founding", dir, store.ClusterFile)

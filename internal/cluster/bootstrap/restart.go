@@ -43,6 +43,8 @@ func (m *Member) distrust(err error) error {
 	if !ok {
 		return err
 	}
+	m.saving.Lock()
+	defer m.saving.Unlock()
 	own := *m.record.Load()
 	if len(own.roster().Members) == 1 {
 		return fmt.Errorf("etcd: %w; no other node has the metadata. Copy %s, and then run `sekali cluster detach`, "+
@@ -74,7 +76,7 @@ func (m *Member) restart(ctx context.Context, own record, s step) (err error) {
 	for _, r := range s.from {
 		for _, id := range []int32{r.node, r.Leader} { // a busy leader may have missed the survey
 			if r.Applied != nil && id != m.NodeID && own.roster().Has(id) {
-				cfg.Running[id] = etcdAddr(own.roster().Member(id).Peer)
+				cfg.Running[id] = etcdAddr(m.Roster().Member(id).Peer)
 			}
 		}
 	}

@@ -26,7 +26,7 @@ type Place struct {
 // ReadPlace reads the place of a directory that is a cluster node's.
 func ReadPlace(files vfs.FS, dir string) (Place, error) {
 	r, err := readRecord(files, dir)
-	return Place{r.Node, r.roster().Member(r.Node).Peer, r.SecretFile, r.Phase == importing, r.Single}, err
+	return Place{r.Node, r.planned().roster().Member(r.Node).Peer, r.SecretFile, r.Phase == importing, r.Single}, err
 }
 
 // WritePlace prepares the directory of a single node, whose id is single, for its first start as a cluster of one. It

@@ -29,10 +29,12 @@ func (m *Member) followRoster(ctx context.Context) error {
 	}
 	m.refresh()
 	ctx, m.stop = context.WithCancel(context.Background())
-	for _, round := range []func(){m.refresh, func() { m.steward(ctx) }} {
+	for _, round := range []func(context.Context){
+		func(context.Context) { m.refresh() }, m.steward, m.tendAddresses, m.retryNames,
+	} {
 		m.loops.Go(func() {
 			for clock.SleepUnless(m.clock, rosterEvery, ctx.Done()) {
-				round()
+				round(ctx)
 			}
 		})
 	}
@@ -43,14 +45,14 @@ func (m *Member) followRoster(ctx context.Context) error {
 func (m *Member) refresh() {
 	m.saving.Lock()
 	defer m.saving.Unlock()
-	own := *m.record.Load()
 	state, _ := m.Meta().Cached()
-	if it, _ := state.Get(cluster.RosterKey); it.Rev > own.MembersRev {
-		if roster, rev := cluster.ReadRoster(state, nil); roster.Has(m.NodeID) {
-			own.Members, own.MembersRev = &roster, rev
-		}
+	old := m.record.Load()
+	own := old.following(state)
+	if err := old.superseded(own); err != nil {
+		m.Meta().Fail(err)
+		return
 	}
-	if old := m.record.Load(); own.MembersRev == old.MembersRev && own.SecretFile == m.cfg.SecretFile {
+	if own.MembersRev == old.MembersRev && own.SecretFile == m.cfg.SecretFile {
 		return
 	}
 	own.SecretFile = m.cfg.SecretFile
@@ -71,6 +73,7 @@ func (m *Member) currentRoster(ctx context.Context) (cluster.Roster, meta.Rev, e
 		return roster, 0, errors.New("the cluster has not stored its list of nodes")
 	}
 	m.refresh()
+	roster, _ = withMoves(roster, m.Roster())
 	return roster, rev, nil
 }
 

@@ -248,6 +248,7 @@ func (s *Store) compare(ctx context.Context, hurry bool) bool {
 }
 
 func (s *Store) compareWith(ctx context.Context, m Member, claim metacheck.Claim) verdict {
+	m.Addr = s.route(m)
 	r, err := ask(ctx, s.client, m.Addr,
 		question{uint64(s.srv.Cluster().ID()), uint64(s.srv.MemberID()), s.cfg.NodeID, claim, s.rejected.Load() == m.ID})
 	if errors.Is(err, errEarlierVersion) {

@@ -36,6 +36,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster/metacheck"
 	"sekali/internal/vfs"
+	"sekali/meta"
 )
 
 // Defaults of Config.
@@ -81,6 +82,10 @@ type Config struct {
 	Files *metacheck.Files
 	// Running has the addresses of the other members that know a leader, by node. See Consult.
 	Running map[int32]string
+	// Route, if set, returns where a node's member is, given what this one has applied. Empty: where etcd has it.
+	Route func(state *meta.State, node int32) string
+	// Unresolved, if set, reports whether a host's name is known not to resolve. It is not dialed meanwhile.
+	Unresolved func(host string) bool
 
 	Heartbeat, Election time.Duration // 0: the defaults
 	Quota               int64         // bytes of live keys and values; 0: the default

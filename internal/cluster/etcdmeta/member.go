@@ -171,8 +171,11 @@ func (s *Store) start(lg *zap.Logger) error {
 	}
 	s.srv = srv
 	srv.PauseSending()
+	routes := router{s: s, diverted: map[uint64]bool{}}
 	if err = s.load(); err != nil {
 		err = s.damaged(err)
+	} else if routes.transport, err = transportOf(srv); err == nil {
+		routes.steer()
 	}
 	srv.Start()
 	if err == nil && fresh {
@@ -187,7 +190,7 @@ func (s *Store) start(lg *zap.Logger) error {
 	handler := s.guard(etcdhttp.NewPeerHandler(lg, srv))
 	s.handler.Store(&handler)
 	srv.ResumeSending()
-	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders} {
+	for _, loop := range []func(){s.follow, s.compact, s.audit, s.reportLeaders, routes.run} {
 		srv.GoAttach(loop)
 	}
 	srv.GoAttach(s.reserveAhead)

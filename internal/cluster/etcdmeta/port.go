@@ -22,11 +22,12 @@ import (
 // guard adds comparisons to etcd's port, and keeps from etcd a snapshot that would spoil this member.
 func (s *Store) guard(etcd http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var err error
-		switch r.URL.Path {
-		case comparePath:
+		err := s.screen(r)
+		switch {
+		case err != nil:
+		case r.URL.Path == comparePath:
 			err = s.respond(w, r)
-		case rafthttp.RaftSnapshotPrefix:
+		case r.URL.Path == rafthttp.RaftSnapshotPrefix:
 			if err = s.checkSnapshot(w, r); err == nil {
 				etcd.ServeHTTP(w, r)
 			}

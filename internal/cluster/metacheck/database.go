@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+var errMembers = errors.New("its list of members has a wrong checksum")
+
 // Database is the verified content of a member's database.
 type Database struct {
 	Rev     int64
@@ -23,8 +25,9 @@ type Database struct {
 	Applied uint64 // the index of the last raft entry in it
 	Sealed  int64  // the latest revision whose digest the member has sealed, and that is not compacted; 0: none
 
-	compacted int64    // at least 1, the revision of the empty store
-	digests   []uint64 // from compacted to Rev
+	readdressed bool     // a seal has other addresses for the same members
+	compacted   int64    // at least 1, the revision of the empty store
+	digests     []uint64 // from compacted to Rev
 }
 
 // ReadDatabase verifies the bytes of a database against the seals of the member that it belongs to, or against all if
@@ -49,6 +52,9 @@ func ReadDatabase(data []byte, member uint64) (*Database, error) {
 	}
 	if err := d.replay(buckets[schema.Key.String()], member); err != nil {
 		return nil, err
+	}
+	if d.readdressed && d.Keys[KeyPrefix+MovedKey] == nil {
+		return nil, errMembers
 	}
 	if d.compacted > d.Rev || number(notes, schema.FinishedCompactKeyName) > uint64(d.compacted) ||
 		d.Applied < uint64(d.Rev-1) {
@@ -79,6 +85,9 @@ func (d *Database) readMembers(buckets map[string][]pair) error {
 		m := new(membership.Member)
 		if json.Unmarshal(p.value, m) != nil || m.ID.String() != string(p.key) || len(m.PeerURLs) == 0 {
 			return fmt.Errorf("the entry of member %.20q is malformed", p.key)
+		}
+		if _, err := types.NewURLs(m.PeerURLs); err != nil {
+			return fmt.Errorf("the address of member %s is malformed", m.ID)
 		}
 		d.Members = append(d.Members, m)
 	}
@@ -174,8 +183,11 @@ func (d *Database) checkSeal(slot record, ops Ops, members Members, member uint6
 		return fmt.Errorf("revision %d has a wrong checksum", slot.rev)
 	case member != 0 && seal.Writer != member:
 		return nil
-	case seal.Members.IDs == members.IDs && seal.Members != members:
-		return errors.New("its list of members has a wrong checksum")
+	case seal.Members.IDs != members.IDs:
+	case uint32(seal.Members.Places) != uint32(members.Places):
+		return errMembers
+	case seal.Members != members:
+		d.readdressed = true
 	}
 	if digest, ok := d.digestAt(seal.Rev); ok && digest != seal.Digest {
 		return fmt.Errorf("its content at revision %d has a wrong checksum", seal.Rev)

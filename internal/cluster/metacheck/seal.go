@@ -76,14 +76,20 @@ func (o Ops) explains(stored Ops) bool {
 	return o == stored || o.Puts == stored.Puts && stored.Deleted < o.Deleted
 }
 
-// Members is the checksum of etcd's members. Their places never change while their ids stay the same.
+// MovedKey, after KeyPrefix, is put before the address of a member changes. From then on seals do not vouch for the
+// addresses in etcd's list of members: the nodes dial those of their roster, which is sealed like any key.
+const MovedKey = "moved"
+
+// Members is the checksum of etcd's members. Places has their names in its lower half, and adds their addresses in the
+// upper.
 type Members struct{ IDs, Places uint64 }
 
 // SumMembers does not depend on the order.
 func SumMembers(all []*membership.Member) (sum Members) {
 	for _, m := range all {
 		sum.IDs += checksum(nil, nil, int64(m.ID))
-		sum.Places += checksum([]byte(m.Name), []byte(strings.Join(m.PeerURLs, ",")), int64(m.ID))
+		sum.Places += checksum([]byte(m.Name), nil, int64(m.ID))
+		sum.Places += checksum(nil, []byte(strings.Join(m.PeerURLs, ",")), int64(m.ID)) << 32
 	}
 	return sum
 }

@@ -26,6 +26,8 @@ const (
 	hangupsMax = 3
 )
 
+var errLookup = errors.New("the name of a peer does not resolve")
+
 // keepDialed keeps one connection to the peer established, and finds out when its process has ended.
 func (r *remote) keepDialed(why purpose, l lane) {
 	t := r.t
@@ -51,6 +53,9 @@ func (r *remote) keepDialed(why purpose, l lane) {
 			r.meet(before, 0)
 		}
 		t.warn(r.id, err)
+		if errors.As(err, new(*net.DNSError)) && r.ctx.Err() == nil && t.due(warning{r.id, errLookup}) {
+			t.cfg.Logger.Warn(errLookup.Error(), "peer", r.id, "error", err)
+		}
 		if pause > 0 {
 			r.wait(l, pause)
 		}
@@ -100,7 +105,7 @@ func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
 	}
 	switch {
 	case !stop():
-		err = fmt.Errorf("the node at %s accepts connections but does not respond", r.addr())
+		err = fmt.Errorf("the node at %s %w", r.addr(), ErrSilent)
 	case otherSecret(err):
 		err = r.t.cfg.Keys.secretError(r.addr())
 	case err != nil:
@@ -137,7 +142,7 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	lookup, cancel := r.t.within(ctx, lookupTimeout)
-	ips, err := net.DefaultResolver.LookupIPAddr(lookup, host)
+	ips, err := r.t.cfg.Names.Lookup(lookup, host)
 	cancel()
 	if err != nil {
 		return nil, err

@@ -20,6 +20,7 @@ var (
 	ErrLevel    = errors.New("incompatible peer protocol")
 	ErrRemoved  = errors.New("was removed from the cluster")
 	ErrNotReady = errors.New("the node is not ready")
+	ErrSilent   = errors.New("accepts connections but does not respond")
 )
 
 // mismatches are the errors that no retry mends.

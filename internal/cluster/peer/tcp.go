@@ -19,6 +19,7 @@ import (
 
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/cluster/names"
 )
 
 // Config describes one node's end of the network.
@@ -32,10 +33,11 @@ type Config struct {
 	// Listener is closed with the TCP; nil listens at the node's own address. Its IP address is the source of
 	// outgoing connections.
 	Listener net.Listener
-	Clock    clock.Clock   // nil: the real one
-	Pool     *buf.Pool     // for what is received; nil: one of its own
-	Logger   *slog.Logger  // nil: none
-	Silence  time.Duration // a connection on which nothing arrives for so long is broken; 0: 2 s
+	Clock    clock.Clock     // nil: the real one
+	Names    *names.Resolver // nil: one of its own
+	Pool     *buf.Pool       // for what is received; nil: one of its own
+	Logger   *slog.Logger    // nil: none
+	Silence  time.Duration   // a connection on which nothing arrives for so long is broken; 0: 2 s
 }
 
 // TCP is the Net between processes.
@@ -90,6 +92,7 @@ func Open(cfg Config) (*TCP, error) {
 	if cfg.Pool == nil {
 		cfg.Pool = buf.New(32 << 20)
 	}
+	cfg.Names = cmp.Or(cfg.Names, names.New(cfg.Clock))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Silence = cmp.Or(cfg.Silence, 2*time.Second)
 	var random [8]byte
@@ -191,7 +194,9 @@ func (r *remote) call(ctx context.Context, why purpose, request []byte) ([]byte,
 		return nil, fmt.Errorf("%w: a request of %d bytes is past the limit of %d", ErrFrame, len(request), callMax)
 	}
 	c, _, err := r.dial(ctx, why)
-	if err != nil {
+	if ctx.Err() != nil && (errors.Is(err, ErrSilent) || errors.As(err, new(*net.DNSError))) {
+		return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
+	} else if err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	defer c.finish()
@@ -204,6 +209,12 @@ func (r *remote) call(ctx context.Context, why purpose, request []byte) ([]byte,
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	return []byte(response.body), nil
+}
+
+// Connected reports whether a link or heartbeats connect this node to another.
+func (t *TCP) Connected(id int32) bool {
+	r := t.remote(id)
+	return r != nil && r.connected()
 }
 
 // LinkStats describes the link to one peer. Sent, Received and Queued are bytes.
@@ -235,19 +246,21 @@ type warning struct {
 
 // warn logs a mismatch, at most once a minute for each peer and cause.
 func (t *TCP) warn(peer int32, err error) {
-	key, now := warning{peer, mismatch(err)}, t.cfg.Clock.Mono()
-	if key.cause == nil {
-		return
+	if cause := mismatch(err); cause != nil && t.due(warning{peer, cause}) {
+		t.cfg.Logger.Warn("peer rejected", "error", err)
 	}
+}
+
+// due lets a warning through once a minute.
+func (t *TCP) due(key warning) bool {
+	now := t.cfg.Clock.Mono()
 	t.mu.Lock()
+	defer t.mu.Unlock()
 	due := now >= t.warned[key]
 	if due {
 		t.warned[key] = now + time.Minute
 	}
-	t.mu.Unlock()
-	if due {
-		t.cfg.Logger.Warn("peer rejected", "error", err)
-	}
+	return due
 }
 
 // wrap makes a conn that ends with t.

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"sekali/internal/cluster/bootstrap"
+)
+
+type clusterMoveCmd struct {
+	Node   stoppedNode `embed:""`
+	To     []string    `arg:"" optional:"" name:"addresses" help:"ID=HOST[:PORT],... of all nodes that move together."`
+	Cancel bool        `name:"cancel" help:"Withdraw a move that the node has not made yet."`
+}
+
+// Run notes the new addresses in the directory; it opens no port.
+func (c *clusterMoveCmd) Run(io streams) (err error) {
+	if c.Cancel == (len(c.To) > 0) {
+		return errors.New("give either the new addresses, such as 3=kafka4 or the new --cluster list, or --cancel")
+	}
+	var plan bootstrap.Plan
+	if !c.Cancel {
+		for i, word := range c.To {
+			c.To[i] = strings.TrimSuffix(word, ",")
+		}
+		if plan, err = bootstrap.ParsePlan(strings.Join(c.To, ",")); err != nil {
+			return err
+		}
+	}
+	conf, err := c.Node.resolve(clusterFlags{}, io.err)
+	if err != nil {
+		return err
+	}
+	place, err := bootstrap.WritePlan(conf.Store, plan)
+	if err != nil {
+		return conf.References.Hide(inUse(conf.Store.Dir, err))
+	}
+	text := fmt.Sprintf("node %d stays at %s\n", place.Node, place.Peer)
+	if !c.Cancel {
+		text = fmt.Sprintf("node %d moves to %s at its next start, once every other node is up. Put the new addresses "+
+			"into its --cluster or --peer, and into --listen and --advertise. Never start an earlier copy of %s.\n",
+			place.Node, place.Peer, printable(conf.Store.Dir))
+	}
+	if len(plan) > 1 {
+		text += "Run this command for each of " + plan.String() + ".\n"
+	}
+	_, err = fmt.Fprint(io.out, text)
+	return err
+}
