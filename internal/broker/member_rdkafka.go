@@ -12,6 +12,9 @@ import (
 // send_offsets_to_transaction then waits for that broker for ever. While the broker is listed, it looks the coordinator
 // up again. Producers name their topics, so tools that request all topics or none still see which nodes are live. Other
 // clients are not told of these nodes, because some would send their next request to one.
+//
+// An admin client that names a topic sends the same requests as a producer, so it learns of these nodes too, and its
+// listing of groups waits for them. That wait has a timeout and returns every group, so it is the smaller harm.
 func (p *picture) keptBrokers(c *conn, req *kmsg.MetadataRequest) (kept []wire.Endpoint) {
 	if len(req.Topics) == 0 || !c.librdkafka.Load() {
 		return nil
