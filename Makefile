@@ -134,6 +134,10 @@ compat-cluster: build ## clients, Kafka Streams and Kafka Connect on three nodes
 	./compat/run.sh -run '/(failover|describe|cluster-.*)$$'
 	./compat/ecosystem/run.sh connect-cluster
 
+.PHONY: compat-versions
+compat-versions: build ## releases of Java's client, librdkafka, franz-go and sarama since 2021; or ARGS='-run ^sarama'
+	./compat/versions/run.sh $(ARGS)
+
 example-postgres: build ## transfers in PostgreSQL and a topic, through kills of program, daemon and database at every step
 	./compat/postgres/run.sh
 

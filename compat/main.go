@@ -52,6 +52,7 @@ func matrix(ctx context.Context) (failed int, err error) {
 	home := flag.String("home", ".", "folder that holds java/ and node/")
 	only := flag.String("run", "", "regular expression: only these scenarios (CLIENT/SCENARIO)")
 	part := flag.Bool("part", false, "only a part of the matrix that covers every client and nearly every scenario")
+	named := flag.String("releases", "", "the clients of versions/run.sh, with commas between them; needs -sekali")
 	flag.Parse()
 	chosen, err := regexp.Compile(*only)
 	if err != nil {
@@ -99,6 +100,12 @@ func matrix(ctx context.Context) (failed int, err error) {
 	}
 	all := clients(self, *home)
 	b.clients = all
+	if *named != "" && b.daemon != nil {
+		if all, err = releases(all, *home, strings.Split(*named, ",")); err != nil {
+			return 0, err
+		}
+		b.beginStays(ctx, all, chosen.MatchString)
+	}
 	if !*part {
 		return b.all(ctx, all, *home, chosen.MatchString)
 	}
@@ -122,6 +129,9 @@ func (b *bench) scenariosOf(ctx context.Context, c *client, home string) ([]stri
 	}
 	for _, codec := range names {
 		scenarios[codec] = func() (string, error) { return b.roundTrip(ctx, c, codec, c.idempotent) }
+	}
+	if outcome := b.stays[c.name]; outcome != nil {
+		names, scenarios["stay"] = slices.Insert(names, 0, "stay"), outcome
 	}
 	if c.idempotent && !c.onlyLoops {
 		// What kafkajs and sarama do unless told otherwise, and everyone who has switched it off.

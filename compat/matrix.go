@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"strings"
+	"time"
 
 	"sekali/compat/corpus"
 	"sekali/compat/record"
@@ -42,6 +43,9 @@ type client struct {
 	topics  bool // it is kafka-topics.sh
 
 	resends string // the codec in which it sends again in cluster-ids; "": it does not write there
+
+	idles  time.Duration // added to the time that a run may take
+	stamps bool          // it replaces the timestamps that it is given
 }
 
 // clients gives all seven; self is this program, home the folder with java/ and node/.
@@ -94,7 +98,7 @@ func javaCommand(home, folder string) []string {
 	for _, pattern := range []string{folder + "/kafka-clients-*.jar", "lib/*.jar"} {
 		jars, _ := filepath.Glob(filepath.Join(home, "java/target", pattern)) // the pattern is well formed
 		for _, jar := range jars {
-			if folder == "lib" || !strings.HasPrefix(filepath.Base(jar), "kafka-clients-4") {
+			if filepath.Base(filepath.Dir(jar)) == folder || !strings.HasPrefix(filepath.Base(jar), "kafka-clients-") {
 				path = append(path, jar)
 			}
 		}
@@ -122,6 +126,9 @@ func (c *client) able(items []corpus.Item) []record.Record {
 	var out []record.Record
 	for _, it := range items {
 		if it.Needs&c.cannot == 0 {
+			if c.stamps {
+				it.Time = anyTime
+			}
 			out = append(out, it.Record)
 		}
 	}

@@ -41,6 +41,8 @@ type bench struct {
 
 	clients []client // all of them
 
+	stays map[string]func() (string, error) // by client: waits for the outcome of its scenario stay
+
 	sparse map[bool]*sparseTopic // the topics of the scenario compacted, with transactions and without
 }
 
@@ -188,7 +190,7 @@ type run struct {
 
 // start starts the client's program. It is killed when its time is over.
 func (c *client) start(ctx context.Context, args ...string) *run {
-	ctx, cancel := context.WithTimeout(ctx, runLimit)
+	ctx, cancel := context.WithTimeout(ctx, runLimit+c.idles)
 	args = append(c.command[1:len(c.command):len(c.command)], args...)
 	r := &run{cmd: exec.CommandContext(ctx, c.command[0], args...), ctx: ctx, done: make(chan struct{})}
 	r.cmd.Env = append(os.Environ(), c.env...)
@@ -211,7 +213,7 @@ func (r *run) wait() error {
 	}
 	err := r.err
 	if errors.Is(r.ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("not done after %v", runLimit)
+		err = errors.New("not done in time")
 	}
 	said := strings.Join(strings.Fields(r.output.String()), " ")
 	if len(said) > 500 {
