@@ -1,5 +1,9 @@
 # Alert rules for Prometheus about sekali. docs/monitoring.md says what each metric means and what to do about it.
 # A test of package broker holds every metric named here against the /metrics of a running node.
+# `make alerts-check` tests when each rule fires.
+#
+# increase() misses what a process counts before its first scrape, as during recovery. So a rule about a single event
+# also fires for a counter above zero that is new in its window, or whose process has restarted in it.
 groups:
   - name: sekali-process
     rules:
@@ -40,7 +44,7 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} open findings: {{ $labels.kind }}"
           action: "`sekali cluster status` lists each with its next step. Stop no further node, and remove no files."
       - alert: SekaliStorageFaults
-        expr: sum by (instance, op) (increase(sekali_storage_faults_total{op!="checksum"}[10m])) > 0
+        expr: sum by (instance, op) (increase(sekali_storage_faults_total{op!="checksum"}[10m]) > 0 or (sekali_storage_faults_total{op!="checksum"} > 0 unless (last_over_time(sekali_storage_faults_total{op!="checksum"}[5m] offset 10m) unless on (job, instance) changes(process_start_time_seconds[10m]) > 0)))
         labels: {severity: critical}
         annotations:
           summary: "storage of {{ $labels.instance }} failed: {{ $labels.op }}"
@@ -74,7 +78,7 @@ groups:
   - name: sekali-producers
     rules:
       - alert: SekaliSequenceNumbersReused
-        expr: increase(sekali_duplicates_mismatched_total[1h]) > 0
+        expr: increase(sekali_duplicates_mismatched_total[1h]) > 0 or (sekali_duplicates_mismatched_total > 0 unless (last_over_time(sekali_duplicates_mismatched_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a retry on {{ $labels.instance }} differs from what was stored"
@@ -87,7 +91,7 @@ groups:
           summary: "producers of {{ $labels.instance }} leave gaps in their sequences"
           action: Compare record-error-rate of the clients. docs/monitoring.md lists the causes.
       - alert: SekaliProducersForgottenEarly
-        expr: increase(sekali_producers_evicted_total{early="true"}[1h]) > 0
+        expr: increase(sekali_producers_evicted_total{early="true"}[1h]) > 0 or (sekali_producers_evicted_total{early="true"} > 0 unless (last_over_time(sekali_producers_evicted_total{early="true"}[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} forgot producers that were idle for less than a day"
@@ -135,7 +139,7 @@ groups:
           summary: "markers of decided transactions on {{ $labels.instance }} cannot be written"
           action: A partition is offline; see SekaliPartitionOffline. The transactions are decided and will be completed.
       - alert: SekaliTransactionLogOffline
-        expr: increase(sekali_transaction_log_failures_total[10m]) > 0
+        expr: increase(sekali_transaction_log_failures_total[10m]) > 0 or (sekali_transaction_log_failures_total > 0 unless (last_over_time(sekali_transaction_log_failures_total[5m] offset 10m) unless on (job, instance) changes(process_start_time_seconds[10m]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "part of the transaction log of {{ $labels.instance }} went offline"
@@ -166,13 +170,13 @@ groups:
           summary: "{{ $labels.instance }} gets bytes that are no requests ({{ $labels.reason }})"
           action: A wrong program, or an attack. The log names the addresses.
       - alert: SekaliConnectionsRefused
-        expr: sum by (instance, limit) (increase(sekali_connections_refused_total[5m])) > 0
+        expr: sum by (instance, limit) (increase(sekali_connections_refused_total[5m]) > 0 or (sekali_connections_refused_total > 0 unless (last_over_time(sekali_connections_refused_total[5m] offset 5m) unless on (job, instance) changes(process_start_time_seconds[5m]) > 0)))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses connections: {{ $labels.limit }}"
           action: Raise the limit, or find the client that opens them.
       - alert: SekaliRequestPanic
-        expr: increase(sekali_request_panics_total[1h]) > 0
+        expr: increase(sekali_request_panics_total[1h]) > 0 or (sekali_request_panics_total > 0 unless (last_over_time(sekali_request_panics_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a request broke {{ $labels.instance }}'s handling of it"
@@ -228,19 +232,19 @@ groups:
           summary: "{{ $labels.instance }} was fenced {{ $value }} times while it ran"
           action: Look for packet loss, pauses of the machine, or lack of processor time. If they cannot be avoided, raise sekali.cluster.silence.ms.
       - alert: SekaliClusterUncleanElection
-        expr: increase(sekali_cluster_unclean_elections_total[1h]) > 0
+        expr: increase(sekali_cluster_unclean_elections_total[1h]) > 0 or (sekali_cluster_unclean_elections_total > 0 unless (last_over_time(sekali_cluster_unclean_elections_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} elected a replica outside the ISR"
           action: Acknowledged records may be lost. The log names the partitions.
       - alert: SekaliReplicaTruncationRejected
-        expr: increase(sekali_replication_truncations_rejected_total[1h]) > 0
+        expr: increase(sekali_replication_truncations_rejected_total[1h]) > 0 or (sekali_replication_truncations_rejected_total > 0 unless (last_over_time(sekali_replication_truncations_rejected_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
         annotations:
           summary: "a leader lacks records that are committed on {{ $labels.instance }}"
           action: A data directory may have been put back to an earlier state. Keep a copy of this node's directory; its log names the partitions.
       - alert: SekaliReplicaRebuilt
-        expr: increase(sekali_cluster_copies_given_up_total[1h]) > 0
+        expr: increase(sekali_cluster_copies_given_up_total[1h]) > 0 or (sekali_cluster_copies_given_up_total > 0 unless (last_over_time(sekali_cluster_copies_given_up_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost or discarded {{ $value }} replicas"
@@ -274,7 +278,7 @@ groups:
           summary: "the etcd member of {{ $labels.instance }} knows no leader"
           action: If all nodes say so, nothing fails over and no topic can be changed. A majority of the nodes must run and reach each other.
       - alert: SekaliDiskDamagedRecords
-        expr: sekali_heal_ranges_found_total > 0 unless sekali_heal_ranges_found_total == sekali_heal_ranges_found_total offset 1h
+        expr: increase(sekali_heal_ranges_found_total[1h]) > 0 or (sekali_heal_ranges_found_total > 0 unless (last_over_time(sekali_heal_ranges_found_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} found damaged records in the last hour"
