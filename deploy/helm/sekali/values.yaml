@@ -15,7 +15,50 @@ clusterSecret:
   existingSecret: ""
   key: cluster-secret
 
-# Any setting of docs/configuration.md, such as log.retention.hours: 24. They override the chart's own.
+# TLS for all clients. docs/kubernetes.md lists the names that the certificate needs.
+tls:
+  existingSecret: ""
+  # The entry with both the private key and the certificate chain.
+  key: tls-combined.pem
+  # The entry with the CA that commands in the pods trust; "" for a public CA.
+  caKey: ca.crt
+
+# Logins and ACLs for all clients. The secret has an entry for each user, whose value is the password.
+auth:
+  existingSecret: ""
+  # The first user, who may do everything.
+  admin: admin
+  # Further users with their ACLs, each as the flags of `sekali acl add`. An upgrade adds and never deletes.
+  #   checkout: [{producer: true, topic: payments}]
+  users: {}
+
+# The HTTP API, on port 8080 of the clients' Service.
+http:
+  enabled: false
+
+# Kafka clients outside Kubernetes. Each node gets a Service of its own.
+external:
+  # The HOST:PORT at which those clients reach each node, in the order of the pods.
+  addresses: []
+  # LoadBalancer, NodePort (PORT is the node port), or ClusterIP behind a gateway of your own.
+  type: LoadBalancer
+  # For each Service. $(HOST) stands for the host of its address.
+  annotations: {}
+  # The CIDR ranges that a load balancer admits; empty: all.
+  sourceRanges: []
+  # Allows access from outside without tls or auth.
+  allowInsecure: false
+
+# Who reaches metrics and profiles on port 9644, as the `from` of a network policy.
+# Empty: only the nodes if tls or auth is on, and otherwise every pod.
+admin:
+  allowFrom: []
+
+# Lets an upgrade begin while a node is not ready, at the risk of stopping a second one.
+skipUpgradeCheck: false
+
+# Any setting of docs/configuration.md, such as log.retention.hours: 24. They override the chart's own, but one that
+# would replace what tls, auth, http or external set is rejected.
 settings: {}
 extraArgs: []
 extraEnv: []

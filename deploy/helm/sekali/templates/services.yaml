@@ -24,3 +24,6 @@ spec:
   selector: {{- include "sekali.selector" . | nindent 4 }}
   ports:
     - {name: kafka, port: 9092}
+    {{- if (.Values.http).enabled }}
+    - {name: http, port: 8080, targetPort: http}
+    {{- end }}

@@ -1,11 +1,8 @@
 {{- $name := include "sekali.name" . }}
-{{- $running := dig "spec" "replicas" .Values.nodes (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
-{{- if and (ne (int $running) 0) (ne (int $running) (int .Values.nodes)) }}
-{{- fail (printf "nodes is %d, but this cluster was founded with %d; the chart cannot resize it" (int .Values.nodes) (int $running)) }}
-{{- end }}
-{{- $own := dict
-  "sekali.cluster.nodes" (include "sekali.nodes" .)
-  "advertised.listeners" (printf "PLAINTEXT://$(POD_NAME).%s:9092" (include "sekali.domain" .)) }}
+{{- $secured := include "sekali.secured" . }}
+{{- include "sekali.guardNodes" . }}
+{{- include "sekali.guardSize" . }}
+{{- if and .Release.IsUpgrade (not .Values.skipUpgradeCheck) }}{{ include "sekali.guardReady" . }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -26,18 +23,9 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      # A service named sekali would set SEKALI_PORT and others, which the daemon reads as settings.
-      enableServiceLinks: false
-      automountServiceAccountToken: false
+      {{- include "sekali.pod" . | nindent 6 }}
       # A stop hands over the node's leaderships first, for 30 s at most.
       terminationGracePeriodSeconds: 60
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           {{- $apart := dict "topologyKey" .Values.antiAffinity.topologyKey
@@ -49,20 +37,14 @@ spec:
             - weight: 100
               podAffinityTerm: {{- toYaml $apart | nindent 16 }}
           {{- end }}
-      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
-      {{- with index $.Values $field }}
-      {{ $field }}: {{ toJson . }}
-      {{- end }}
-      {{- end }}
       containers:
         - name: sekali
-          image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "sekali.container" . | nindent 10 }}
           args:
             - serve
             - --config=/etc/sekali/server.properties
-            {{- range $setting, $value := mergeOverwrite $own .Values.settings }}
-            - {{ printf "--set=%s=%s" $setting (include "sekali.value" $value) | quote }}
+            {{- range $setting, $value := include "sekali.settings" . | fromJson }}
+            - {{ printf "--set=%s=%s" $setting $value | quote }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -76,12 +58,24 @@ spec:
                 secretKeyRef:
                   name: {{ .Values.clusterSecret.existingSecret | default $name | quote }}
                   key: {{ .Values.clusterSecret.key | quote }}
+            {{- if $secured }}
+            - {name: SEKALI_COMMAND_CONFIG, value: /etc/sekali/client/client.properties}
+            {{- end }}
+            {{- range $i, $address := (.Values.external).addresses }}
+            - {name: EXTERNAL_{{ $name }}-{{ $i }}, value: {{ quote $address }}}
+            {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: admin, containerPort: 9644}
             - {name: peer, containerPort: 9192}
             - {name: etcd, containerPort: 9193}
+            {{- if (.Values.external).addresses }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
+            {{- if (.Values.http).enabled }}
+            - {name: http, containerPort: 8080}
+            {{- end }}
           # The admin port opens once the node has a majority. It may wait an hour for one.
           startupProbe:
             httpGet: {path: /healthz, port: admin}
@@ -92,22 +86,32 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready means that the node's replicas are in sync, so an eviction never takes a second copy. An update
-          # waits only for the pods that it has replaced: begin one only while `sekali cluster status` says healthy.
+          # Ready means that the node's replicas are in sync, so an eviction never takes a second copy.
           readinessProbe:
             httpGet: {path: "/readyz?in-sync", port: admin}
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/sekali}
+            {{- if $secured }}
+            - {name: sekali-client, mountPath: /etc/sekali/client, readOnly: true}
+            {{- end }}
+            {{- if (.Values.tls).existingSecret }}
+            - {name: sekali-keystore, mountPath: /etc/sekali/keystore, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
-      {{- with .Values.extraVolumes }}
-      volumes: {{- toYaml . | nindent 8 }}
+      {{- if or $secured .Values.extraVolumes }}
+      volumes:
+        {{- if $secured }}{{ include "sekali.clientVolume" . | nindent 8 }}{{ end }}
+        {{- with (.Values.tls).existingSecret }}
+        - name: sekali-keystore
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items: [{key: {{ $.Values.tls.key | default "tls-combined.pem" | quote }}, path: node.pem}]
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:
