@@ -2,23 +2,38 @@
 # Validates the chart and the Compose file with their own tools. Needs helm and Docker Compose, but no cluster or engine.
 set -euo pipefail
 cd "$(dirname "$0")"
-compose=(docker compose)
-"${compose[@]}" version >/dev/null 2>&1 || compose=(docker-compose)
-
-rejected() {
-  if "$@" >/dev/null 2>&1; then
-    echo "accepted, but should be rejected: $*" >&2
-    exit 1
-  fi
-}
+. test/lib.sh
+needs helm
+plain() { helm template pay helm/sekali "$@"; }
+secured() { plain -f test/secured.yaml "$@"; }
+# renders TEXT COMMAND...
+renders() { [[ $("${@:2}") == *"$1"* ]] || fail "${*:2}: no '$1'"; }
 
 helm lint --strict helm/sekali
 helm lint --strict helm/sekali --set nodes=5,antiAffinity.required=false,clusterSecret.existingSecret=mine
-helm template pay helm/sekali --set-json 'settings={"log.segment.bytes":1073741824}' |
-  grep -F -- '--set=log.segment.bytes=1073741824' >/dev/null
-rejected helm template pay helm/sekali --set nodes=2
-rejected helm template pay helm/sekali --set replicas=3
+helm lint --strict helm/sekali -f test/secured.yaml
+renders --set=log.segment.bytes=1073741824 plain --set-json 'settings={"log.segment.bytes":1073741824}'
+renders '=advertised.listeners=SSL://a:1"' plain --set-json 'settings={"advertised.listeners":"SSL://a:1"}'
+rejected nodes plain --set nodes=2
+rejected replicas plain --set replicas=3
 
-SEKALI_CLUSTER_SECRET=only-for-this-check "${compose[@]}" -f compose.yaml config --quiet
-rejected env SEKALI_CLUSTER_SECRET= "${compose[@]}" -f compose.yaml config --quiet
+renders --set=listeners=SSL:// plain --set tls.existingSecret=mine
+renders --set=listeners=SASL_PLAINTEXT:// plain --set auth.existingSecret=mine
+renders '=super.users=User:admin;User:eve' secured --set-json 'settings={"super.users":"User:eve"}'
+renders '"outside.test/hostname":"sekali-2.outside.test"' secured
+renders EXTERNAL:PLAINTEXT plain --set 'external.addresses={a:1,a:2,[::1]:3},external.allowInsecure=true'
+rejected 'settings has listeners' secured --set settings.listeners=PLAINTEXT://:9092
+rejected 'needs tls and auth' secured --set tls.existingSecret=
+rejected 'one for each' secured --set nodes=5
+rejected sourceRanges secured --set external.type=NodePort
+rejected 'needs auth.existingSecret' plain --set-json 'auth.users={"eve":[]}'
+rejected topics secured --set-json 'auth.users={"eve":[{"producer":true,"topics":"a"}]}'
+
+renders 'port: 9194, endPort: 65535' plain
+renders 'port: 9194, endPort: 9643' plain --set auth.existingSecret=mine
+renders 'port: 9194, endPort: 9643' plain --set-json 'admin.allowFrom=[{"podSelector":{}}]'
+
+export SEKALI_CLUSTER_SECRET=only-for-this-check
+BUILDER=mine renders 'BUILDER: mine' compose -f compose.yaml config
+SEKALI_CLUSTER_SECRET='' rejected 'sekali cluster secret' compose -f compose.yaml config --quiet
 echo "the chart and the Compose file are valid"

@@ -7,14 +7,14 @@ x-node: &node
   build:
     context: ..
     dockerfile: Containerfile
+    # The image with Go, if the environment names one.
+    args: [BUILDER]
   restart: unless-stopped
   # A stop hands over the node's leaderships first, for 30 s at most.
   stop_grace_period: 60s
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  ulimits:
-    nofile: 1048576
   # This judges the cluster: while one node is down, all three show as unhealthy. Nothing restarts because of it.
   healthcheck:
     test: [CMD, /usr/bin/sekali, cluster, status, --wait, 5s, -b, "localhost:9092"]

@@ -24,6 +24,23 @@ dist-check: ## the last commit serves a record after make install, from the tarb
 deploy-check: ## the Helm chart and the Compose file, by helm and Docker Compose
 	./deploy/check.sh
 
+.PHONY: alerts-check arm64-check chart-check image-check unit-check
+alerts-check: ## each alert rule fires when it should, and only then; needs promtool
+	./deploy/test/alerts.sh
+
+arm64-check: build ## the linux/arm64 binary under qemu, through a kill; then its data under this machine's binary
+	GO='$(GO)' ./deploy/test/arm64.sh
+
+chart-check: build ## the chart on Kubernetes' control plane: upgrades, volumes, TLS, users, access from outside (as root)
+	released=$$(./packaging/released.sh) && RELEASED=$$released ./deploy/test/chart.sh
+
+image-check: ## the last commit's image, built by buildah; it serves alone and as Compose's three nodes (as root)
+	$(GO) mod download
+	./deploy/test/image.sh
+
+unit-check: build ## the unit under systemd in a container, alone and as a cluster's node (as root)
+	./deploy/test/unit.sh
+
 cross: ## compile for the systems that are not tested: the binary for arm64 and macOS, the libraries for Windows
 	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -trimpath -o /dev/null ./cmd/sekali
 	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) build -trimpath -o /dev/null ./cmd/sekali

@@ -1,0 +1,114 @@
+#!/usr/bin/env bash
+# Tests docs/alerts.yml with promtool. Every rule needs a case in which it fires and one in which it does not.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. deploy/test/lib.sh
+needs promtool
+. compat/workdir.sh sekali-alerts
+declare -A tested
+
+# expect COUNT ALERT MINUTE [SERIES VALUES]...: writes a test. VALUES has a sample for each minute, in promtool's
+# notation: 1x5 is six ones, 0+2x5 rises by two, and _x5 is five missing scrapes.
+expect() {
+  local file=$work/Sekali$2.yml
+  tested[Sekali$2 $1]=yes
+  [ -e "$file" ] || printf '%s\n' "rule_files: [Sekali$2.rules]" tests: >"$file"
+  cat >>"$file" <<END
+  - interval: 1m
+    name: 'Sekali$2 on ${*:4}'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="Sekali$2", alertstate="firing"}) or vector(0)
+        eval_time: $3m
+        exp_samples: [{labels: '{}', value: $1}]
+    input_series:
+END
+  printf "      - {series: '%s', values: '%s'}\n" "${@:4}" >>"$file"
+}
+fires() { expect 1 "$@"; }
+quiet() { expect 0 "$@"; }
+
+# lasting ALERT MINUTES SERIES GOOD BAD [SERIES VALUES]...: fires once the series has been BAD for MINUTES.
+lasting() {
+  quiet "$1" "$2" "$3" "$4x$2" "${@:6}"
+  fires "$1" "$2" "$3" "$5x$2" "${@:6}"
+  [ "$2" = 0 ] || quiet "$1" $(($2 - 1)) "$3" "$5x$2" "${@:6}"
+}
+
+# event ALERT COUNTER: fires for a while after one event, whenever in the life of a process that is.
+event() {
+  local start=process_start_time_seconds
+  quiet "$1" 72 "$2" 0x72 $start '0x70 4200x1'
+  fires "$1" 72 "$2" '0x70 1x1' $start 0x72
+  quiet "$1" 72 "$2" '0 1x71' $start 0x72
+  fires "$1" 1 "$2" 1x1 $start 0x1                              # before the first scrape
+  fires "$1" 72 "$2" 1x72 $start '0x70 4200x1'                  # again, in a restart between two scrapes
+  fires "$1" 72 "$2" '1 _x70 1x1' $start '0 _x70 60x1'          # again, in a start that takes over an hour
+  quiet "$1" 72 "$2" '1x11 stale 1x48 stale 1x9' $start 0x72    # a scrape failed one window ago
+  quiet "$1" 72 "$2" 1x72 "$start{instance=\"b\"}" '0x70 4200x1' # another node restarted
+}
+
+lasting Down 2 'up{job="sekali"}' 1 0
+fires Down 30 'up{job="pods"}' '1 0x30' 'sekali_topics{job="pods"}' '3 stale'
+quiet Down 30 'up{job="other"}' 0x30 'sekali_topics{job="pods"}' 3x30
+
+lasting DiskFillsUp 2 sekali_disk_free_bytes 150 149 sekali_disk_needed_bytes 50x2 sekali_disk_size_bytes 1000x2
+lasting DiskFull 0 sekali_disk_full 0 1
+lasting PartitionOffline 1 sekali_partitions_offline 0 1
+lasting FindingOpen 2 'sekali_findings{state="open"}' 0 1 'sekali_findings{state="resolved"}' 1x2
+event StorageFaults 'sekali_storage_faults_total{op="write"}'
+quiet StorageFaults 5 'sekali_storage_faults_total{op="checksum"}' 0+1x5
+lasting RecordsDamaged 0 sekali_log_damaged_bytes 0 1
+lasting WriteAheadLogWasDamaged 0 sekali_wal_faults 0 1
+lasting FlushSlow 11 'sekali_fsync_seconds_bucket{le="0.5"}' 0+995 0+980 \
+  'sekali_fsync_seconds_bucket{le="1"}' 0+1000x11 'sekali_fsync_seconds_bucket{le="+Inf"}' 0+1000x11
+lasting ReadingPaused 5 sekali_in_flight_bytes 1e8 268435456
+
+event SequenceNumbersReused sekali_duplicates_mismatched_total
+lasting OutOfOrderSequences 6 'sekali_batches_refused_total{reason="out_of_order"}' 7 0+1
+event ProducersForgottenEarly 'sekali_producers_evicted_total{early="true"}'
+lasting MessageIDsFillUp 1 sekali_dedup_fill_ratio 0.8 0.81
+
+lasting TransactionHangs 0 sekali_transaction_oldest_open_seconds 900 1801
+lasting TransactionStaysPrepared 0 sekali_transaction_oldest_prepared_seconds 60 61
+lasting TransactionsTimeOut 11 'sekali_transactions_aborted_total{cause="timeout"}' 7 0+1
+lasting ProducersFenceEachOther 11 'sekali_transactions_aborted_total{cause="fence"}' 0+5 0+100
+lasting MarkersNotWritten 6 sekali_transaction_marker_retries_total 7 0+1
+event TransactionLogOffline sekali_transaction_log_failures_total
+
+lasting GroupFallsBehind 16 sekali_group_lag 20000-10 20000+10
+lasting GroupsRebalanceOften 16 sekali_group_rebalance_seconds_count 0+10 0+200
+lasting BadRequests 6 sekali_bad_requests_total 0+50 0+400
+event ConnectionsRefused sekali_connections_refused_total
+event RequestPanic sekali_request_panics_total
+
+lasting ClusterPartitionsOffline 1 sekali_cluster_partitions_offline 0 1
+lasting ClusterBelowMinISR 1 sekali_cluster_partitions_below_min_isr 0 1
+lasting ClusterUnderReplicated 5 sekali_cluster_partitions_under_replicated 0 1
+lasting ClusterNodeDown 2 sekali_cluster_nodes_live 3 2 sekali_cluster_nodes 3x2
+lasting ClusterNodeNotReady 2 sekali_cluster_node_ready 1 0
+lasting UpgradeUnfinished 1440 sekali_cluster_level 3 2 sekali_cluster_node_level_max 3x1440
+fires ClusterNodeFlaps 40 sekali_cluster_fenced_total '0x30 1 2 3x7'
+quiet ClusterNodeFlaps 40 sekali_cluster_fenced_total '0x30 1x9'
+event ClusterUncleanElection sekali_cluster_unclean_elections_total
+event ReplicaTruncationRejected sekali_replication_truncations_rejected_total
+event ReplicaRebuilt sekali_cluster_copies_given_up_total
+lasting ReplicationLags 5 sekali_replication_lag_seconds 30 31
+lasting ISRFlaps 31 'sekali_replication_removals_total{cause="stall"}' '0 1' 0+1
+lasting PeerLinkDown 2 sekali_peer_link_up 1 0
+event DiskDamagedRecords sekali_heal_ranges_found_total
+lasting ReplicaStaysDamaged 5 sekali_heal_damaged_replicas 0 1
+lasting EtcdNoLeader 1 sekali_etcd_has_leader 1 0
+fires EtcdElectsOften 40 sekali_etcd_leader_changes_total '1x30 7x9'
+quiet EtcdElectsOften 40 sekali_etcd_leader_changes_total '1x30 4x9'
+lasting EtcdFillsUp 5 sekali_etcd_bytes 80 81 sekali_etcd_quota_bytes 100x5
+lasting EtcdAlarm 0 sekali_etcd_alarms 0 1
+
+promtool check rules docs/alerts.yml
+# promtool evaluates all the rules that it is given in every test, so each gets files of its own.
+while read -r alert; do
+  [[ ${tested[$alert 0]:-} && ${tested[$alert 1]:-} ]] || fail "$alert needs a case that fires and a quiet one in $0"
+  awk -v alert="$alert" 'BEGIN { print "groups:\n  - name: one\n    rules:" } $1 == "-" { on = $3 == alert } on' \
+    docs/alerts.yml >"$work/$alert.rules"
+done < <(sed -n 's/^ *- alert: //p' docs/alerts.yml)
+said=$(promtool test rules "$work"/*.yml 2>&1) || fail "$said"
+ok "every rule fires when it should"

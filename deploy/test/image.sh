@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# Builds Containerfile at the last commit without a network: the builder image is this machine's /usr and Go. Then runs
+# the image's command, as its user and on its files, alone and with the variables of each node in the Compose file.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. deploy/test/lib.sh
+needs buildah go jq
+isolate deploy/test/image.sh
+export BUILDAH_ISOLATION=chroot
+echo '{"default": [{"type": "insecureAcceptAnything"}]}' >"$work/policy.json"
+policy=(--signature-policy "$work/policy.json")
+buildah() { command buildah --root "$work/storage" --runroot /run/buildah --storage-driver vfs "$@"; }
+
+build() {
+  local builder root dir
+  builder=$(buildah from scratch)
+  root=$(buildah mount "$builder")
+  for dir in bin lib lib64; do ln -s usr/$dir "$root/$dir"; done
+  mkdir "$root/tmp"
+  install -D -m 644 {,"$root"}/etc/ssl/certs/ca-certificates.crt
+  buildah config --env PATH=/go/root/bin:/usr/bin --env GOCACHE=/go/cache --env GOMODCACHE=/go/mod "$builder"
+  buildah commit "${policy[@]}" "$builder" builder
+  git clone --quiet --depth 1 "file://$PWD" "$work/checkout"
+  buildah build "${policy[@]}" --pull-never --build-arg BUILDER=builder -t sekali -v /usr:/usr:ro \
+    -v "$(go env GOROOT):/go/root:ro" -v "$(go env GOMODCACHE):/go/mod:ro" -v "$(go env GOCACHE):/go/cache" "$work/checkout"
+}
+
+# within N COMMAND...: runs a command in container N.
+within() { nsenter "--net=/run/netns/host$1" chroot --userspec "$user" "${roots[$1]}" "${@:2}"; }
+
+# start N VARIABLE=VALUE...: makes container N and starts the image's command in it.
+start() {
+  roots[$1]=$(buildah mount "$(buildah from "${policy[@]}" --pull-never sekali)")
+  cp /etc/hosts "${roots[$1]}/etc/"
+  mount --mkdir -t proc proc "${roots[$1]}/proc"
+  (for variable in "${@:2}"; do export "${variable?}"; done && within "$1" "${command[@]}") >"$work/node$1.log" 2>&1 &
+}
+
+build >"$work/build.log" 2>&1
+config=$(buildah inspect --type image sekali | jq .OCIv1.config)
+user=$(jq -r .User <<<"$config")
+mapfile -t command < <(jq -r '.Entrypoint[], .Cmd[]' <<<"$config")
+hosts single sekali1 sekali2 sekali3
+
+start 0
+same "the image's commit" "$(within 0 /usr/bin/sekali version --json | jq -r .revision)" \
+  "$(git -C "$work/checkout" rev-parse HEAD)"
+eventually grep -q ' is ready on ' "$work/node0.log"
+seq 100 | within 0 /usr/bin/sekali produce payments -q --transaction
+same "one container" "$(within 0 /usr/bin/sekali consume payments -e)" "$(seq 100)"
+ok "the image builds, and serves as $user"
+
+services=$(SEKALI_CLUSTER_SECRET=$(within 0 /usr/bin/sekali cluster secret) \
+  compose -f deploy/compose.yaml config --format json | jq .services)
+for n in 1 2 3; do
+  mapfile -t variables < <(jq -r ".sekali$n.environment | to_entries[] | .key + \"=\" + .value" <<<"$services")
+  start $n "${variables[@]}"
+done
+mapfile -t health < <(jq -r '.sekali1.healthcheck.test[1:][]' <<<"$services")
+for n in 1 2 3; do eventually within $n "${health[@]}"; done
+seq 200 | within 0 /usr/bin/sekali produce payments -q --transaction -b sekali1:9092
+same "three containers" "$(within 0 /usr/bin/sekali consume payments -e -b sekali3:9092)" "$(seq 200)"
+ok "Compose's three nodes form one cluster and pass their health checks"
