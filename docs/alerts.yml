@@ -14,6 +14,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond to scrapes"
           action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its log, and keep its data directory.
+      - alert: SekaliCertificateExpiresSoon
+        expr: (sekali_tls_certificate_expiry_timestamp_seconds - time()) / 86400 < 21
+        labels: {severity: warning}
+        annotations:
+          summary: 'the {{ $labels.store }} of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | printf "%.1f" }} days left'
+          action: Renew the certificate and replace the file. That needs no restart.
+      - alert: SekaliCertificateExpires
+        expr: (sekali_tls_certificate_expiry_timestamp_seconds - time()) / 86400 < 3
+        labels: {severity: critical}
+        annotations:
+          summary: 'the {{ $labels.store }} of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | printf "%.1f" }} days left'
+          action: Once it has expired, no client can connect. Replace the file now; if you have, the log says why it was rejected.
   - name: sekali-storage
     rules:
       - alert: SekaliDiskFillsUp

@@ -50,6 +50,10 @@ event() {
 lasting Down 2 'up{job="sekali"}' 1 0
 fires Down 30 'up{job="pods"}' '1 0x30' 'sekali_topics{job="pods"}' '3 stale'
 quiet Down 30 'up{job="other"}' 0x30 'sekali_topics{job="pods"}' 3x30
+expiry=sekali_tls_certificate_expiry_timestamp_seconds day=86400
+lasting CertificateExpiresSoon 0 $expiry $((21 * day)) $((21 * day - 1))
+lasting CertificateExpires 0 $expiry $((3 * day)) $((3 * day - 1))
+fires CertificateExpires 5 $expiry 60x5
 
 lasting DiskFillsUp 2 sekali_disk_free_bytes 150 149 sekali_disk_needed_bytes 50x2 sekali_disk_size_bytes 1000x2
 lasting DiskFull 0 sekali_disk_full 0 1
