@@ -142,7 +142,8 @@ func (m *mock) run(t *testing.T, timeout time.Duration, n int, special map[int]s
 		}
 		fmt.Fprintf(&in, `{"partition":%d,%s}`+"\n", i%3, fields)
 	}
-	c := Config{Topic: "t", Acks: -1, Timeout: timeout, Input: recordio.Input{JSON: true, Partition: -1}}
+	c := Config{Notice: func(string) {},
+		Topic: "t", Acks: -1, Timeout: timeout, Input: recordio.Input{JSON: true, Partition: -1}}
 	cl, err := kgo.NewClient(append(c.ClientOptions(), kgo.SeedBrokers(l.Addr().String()))...)
 	if err != nil {
 		t.Fatal(err)
