@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"io"
 	"strings"
 	"testing"
 
@@ -50,6 +52,19 @@ func TestConsumeNamesTheRange(t *testing.T) {
 	x.feeds("", exitFailed, "consume t --from 999 -e", "--from 999 is out of range: t-0 starts at offset 0 and ends at 4")
 	x.feeds("", exitOK, "consume t empty --from 3 -e", "empty-0 starts at offset 0 and ends at 0")
 	x.prints("consume t --from 4 -e", "")
+
+	notices, errs := io.Pipe()
+	var out strings.Builder
+	go func() {
+		run(strings.Fields("consume t --from 999 -n 1 --bootstrap "+x.d.addr), streams{out: &out, err: errs})
+		_ = errs.Close()
+	}()
+	_, err := bufio.NewReader(notices).ReadString('\n')
+	ok(t, err)
+	x.feeds("new\n", exitOK, "produce t")
+	if rest, _ := io.ReadAll(notices); out.String() != "new\n" {
+		t.Errorf("from beyond the end it printed %q and said %q", &out, rest)
+	}
 }
 
 func TestProduceWarnsOfAnOldTimestamp(t *testing.T) {

@@ -51,3 +51,29 @@ func TestProduceReportsATakenTransaction(t *testing.T) {
 		}
 	}
 }
+
+func TestProduceReportsAnAbortWithoutResponse(t *testing.T) {
+	x := servePrepared(t, t.TempDir())
+	x.must("topic", "create", "t")
+	x.feeds("", exitOK, "txn recover id") // creates the internal topics, which may take longer than the timeout below
+	in, feed := io.Pipe()
+	var errs bytes.Buffer
+	status := make(chan int, 1)
+	go func() {
+		status <- run(strings.Fields("produce t -K : --transactional-id id --timeout 3s --bootstrap "+x.d.addr),
+			streams{in: in, out: io.Discard, err: &errs})
+		_ = in.Close()
+	}()
+	_, err := io.WriteString(feed, "k:1\n")
+	ok(t, err)
+	x.prints("consume t -n 1 --isolation read_uncommitted", "1")
+	x.d.stop(t)
+	_, err = io.WriteString(feed, "no key\n")
+	ok(t, err)
+	ok(t, feed.Close())
+	code := <-status
+	said := errs.String()
+	if code != exitFailed || !strings.Contains(said, "not confirmed") || strings.Contains(said, "is aborted") {
+		t.Errorf("status %d, said %q", code, said)
+	}
+}

@@ -88,9 +88,14 @@ func (c *Config) resolve(ctx context.Context, cl *kgo.Client, starts, ends Offse
 	case atEnd:
 		return maps.Clone(ends), nil
 	case atOffset:
-		for p := range from {
-			from[p] = max(from[p], c.From.n)
+		highs, err := c.list(ctx, kadm.NewClient(cl).ListEndOffsets) // an offset may lie in a hole or an open transaction
+		if err != nil {
+			return nil, err
 		}
+		for p := range from {
+			from[p] = min(max(from[p], c.From.n), highs[p]) // from beyond the end the client would go to the start
+		}
+		return from, c.checkFrom(starts, highs)
 	case atLast:
 		return c.last(ctx, starts, ends)
 	case atTime:

@@ -59,9 +59,6 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 	if err != nil {
 		return err
 	}
-	if err := c.checkFrom(starts, ends); err != nil {
-		return err
-	}
 	if c.AtEnd || c.From.kind == atLast {
 		if err := c.trim(ctx, cl, starts, ends); err != nil {
 			return err

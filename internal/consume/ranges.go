@@ -20,9 +20,6 @@ func (p Partition) rangeText(start, end int64) string {
 
 // checkFrom names the partitions that lack the offset of c.From. That is an error if the run could read nothing.
 func (c *Config) checkFrom(starts, ends Offsets) error {
-	if c.From.kind != atOffset {
-		return nil
-	}
 	var outside []string
 	beyond := 0
 	for _, p := range slices.SortedFunc(maps.Keys(ends), func(a, b Partition) int {
