@@ -37,6 +37,7 @@ func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) boo
 		q.outcome(fronttag.DedupOff, 0)
 	default:
 		in.Expect, in.End = c.Expect, c.End
+		q.p.c.s.waiveKeys(in.IDs)
 		return true
 	}
 	q.refuse(kerr.InvalidRecord.Code, -1)

@@ -1,8 +1,12 @@
 package broker
 
 import (
+	"slices"
+
 	"sekali/auth"
+	"sekali/internal/idmap"
 	"sekali/internal/web/api"
+	"sekali/internal/web/console"
 	"sekali/store"
 )
 
@@ -17,7 +21,8 @@ func (s *Server) newAPI() *api.API {
 			RequestBytes: c.RequestBytesMax, ReadBytes: c.ReadBytesMax, Records: c.RecordsMax, Partitions: c.PartitionsMax,
 			Streams: c.StreamsMax, Wait: c.WaitMax, Timeout: c.Timeout, IdempotencyMs: c.IdempotencyMs,
 		},
-		Front: s.front, Clock: s.clk, Pool: s.pool,
+		Front: s.front, Clock: s.clk, Pool: s.pool, Console: console.Path,
+		Upgraded: s.upgraded, Warn: s.complaints.warn, MaySomewhere: s.authorizer.MaySomewhere,
 		Release: func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) bool {
 			if s.authorizer.May(who, op, kind, name) {
@@ -27,6 +32,18 @@ func (s *Server) newAPI() *api.API {
 			return false
 		},
 	})
+}
+
+// upgraded reports whether all nodes place and spell the records of an HTTP request as this one does.
+func (s *Server) upgraded() bool { return !s.clustered || s.core.View().Verifies() }
+
+// waiveKeys lets a tagged batch of a request with an Idempotency-Key have records without keys under the scope
+// partition: that key sends their repeat to the same partition. ids may be nil.
+func (s *Server) waiveKeys(ids *idmap.Batch) {
+	if ids != nil && ids.Keyless != idmap.None && s.upgraded() &&
+		!slices.ContainsFunc(ids.IDs, func(id idmap.ID) bool { return !id.Strict }) {
+		ids.Keyless = idmap.None
+	}
 }
 
 // forgesReceipts reports whether a write to a topic would put a client's records among the nodes' own. Without a window

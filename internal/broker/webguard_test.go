@@ -41,6 +41,14 @@ var webGuards = []struct {
 	{"GET /v1/topics/t", "", 200, []need{onTopic(auth.Describe)}},
 	{produceT, oneRecord, 200, []need{onTopic(auth.Write)}},
 	{"POST /topics/t", oneRecord, 200, []need{onTopic(auth.Write)}},
+	{"POST /topics/t/partitions/0", oneRecord, 200, []need{onTopic(auth.Write)}},
+	{"GET /", "", 200, nil},
+	{"GET /brokers", "", 200, nil},
+	{"GET /topics", "", 200, nil},
+	{"GET /topics/t", "", 200, []need{onTopic(auth.Describe)}},
+	{"GET /topics/t/partitions", "", 200, []need{onTopic(auth.Describe)}},
+	{"GET /topics/t/partitions/0", "", 200, []need{onTopic(auth.Describe)}},
+	{"GET /topics/t/partitions/0/offsets", "", 200, []need{onTopic(auth.Describe)}},
 	{readT, "", 200, []need{onTopic(auth.Read)}},
 	{"GET /v1/topics/t/events", "", 200, []need{onTopic(auth.Read)}},
 	{postWrites, `{"writes": [{"topic": "t", "records": [{}]}],
@@ -57,7 +65,7 @@ var webGuards = []struct {
 }
 
 func guardHeaders(line string, more ...string) []string {
-	if line == "POST /topics/t" {
+	if strings.HasPrefix(line, "POST /topics/t") {
 		return append(more, "Content-Type: application/vnd.kafka.json.v2+json")
 	}
 	return append(more, keyed("k"))
@@ -96,6 +104,7 @@ func TestHTTPRoutesAgainstRights(t *testing.T) {
 			continue
 		}
 		bob.want(403, `"denied"`, g.line, g.body, headers...)
+		bob.want(403, `"denied"`, g.line, "a body that is never decoded", headers...)
 		s.grant("192.0.2.1", g.needs...)
 		alice.want(403, `"denied"`, g.line, g.body, headers...)
 		for i, n := range g.needs { // also a repeat of what has succeeded

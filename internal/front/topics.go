@@ -241,6 +241,24 @@ func (c Caller) Bounds(ctx context.Context, topic string) (all []Bounds, _ error
 	return all, nil
 }
 
+// BoundsOf returns the offsets of one partition, whatever the state of the others.
+func (c Caller) BoundsOf(ctx context.Context, topic string, partition int32) (b Bounds, _ error) {
+	err := c.c.retry(ctx, func() *Error {
+		return c.withRoute(ctx, topic, func(r *route) *Error {
+			addr, err := r.leader(partition)
+			if err != nil {
+				return err
+			}
+			found, err := c.bounds(ctx, addr, topic, []int32{partition})
+			if err == nil {
+				b = found[0]
+			}
+			return err
+		})
+	})
+	return b, err.orNil()
+}
+
 // bounds asks a leader for the three offsets in rising order, so that they are in order although the log moves.
 func (c Caller) bounds(ctx context.Context, addr, topic string, partitions []int32) ([]Bounds, *Error) {
 	var found [3][]int64

@@ -225,12 +225,13 @@ var table = map[string]row{
 		third:   []string{"github.com/prometheus/client_golang"},
 	},
 	"internal/web/admin":   {project: []string{"internal/connlimit"}},
+	"internal/web/respell": {},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
 	"internal/web/api": {
 		project: []string{
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
-			"internal/clock", "internal/buf",
+			"internal/clock", "internal/buf", "internal/web/respell",
 		},
 		third: []string{"github.com/go-json-experiment/json", "github.com/twmb/franz-go/pkg"},
 	},

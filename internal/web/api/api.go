@@ -33,6 +33,8 @@ type Limits struct {
 	Records, Partitions, Streams int
 	Wait, Timeout                time.Duration
 	IdempotencyMs                int64
+
+	recordBytes int // max.message.bytes of one request's topic; 0: not known
 }
 
 // Config is what the routes need.
@@ -45,22 +47,33 @@ type Config struct {
 	Release func(bytes int64)
 	// May asks the ACLs. It only spares work: the broker checks each request of front again.
 	May func(auth.Principal, auth.Operation, auth.ResourceType, string) bool
+	// MaySomewhere is May for any resource of a type.
+	MaySomewhere func(auth.Principal, auth.Operation, auth.ResourceType) bool
+	// Upgraded reports whether no node below feature level 3 can get the repeat of a request.
+	Upgraded func() bool
+	// Warn logs what clients can provoke, so it must limit its rate.
+	Warn    func(msg string, args ...any)
+	Console string // its path
 }
 
 // API serves the routes. Its methods may be called from any goroutine.
 type API struct {
 	Config
-	bodyShare int64        // of the pool's budget
-	bodies    atomic.Int64 // bytes held
-	pages     *buf.Pool    // the budget of records that are being read or sent
-	streams   atomic.Int64
-	receipts  receipts
+	bodyShare   int64        // of the pool's budget
+	bodies      atomic.Int64 // bytes held
+	buffers     atomic.Int64 // bytes allocated for them
+	bufferShare int64
+	writing     *buf.Pool // the budget of records that are being decoded or stored
+	pages       *buf.Pool // the budget of records that are being read or sent
+	streams     atomic.Int64
+	receipts    receipts
 }
 
 // New returns the routes of a node.
 func New(c Config) *API {
 	budget := c.Pool.Usage().Budget
-	return &API{Config: c, bodyShare: budget / 2, pages: buf.New(budget),
+	share := max(budget/4, budgetMin)
+	return &API{Config: c, bodyShare: budget / 2, bufferShare: share, writing: buf.New(share), pages: buf.New(share),
 		receipts: receipts{turn: make(chan struct{}, 1)}}
 }
 
@@ -70,38 +83,56 @@ func (a *API) Streams() int64 { return a.streams.Load() }
 // operation is one method of a route.
 type operation struct {
 	run   func(*call) error
-	query []string      // the parameters that it takes
-	class front.Traffic // whose quota it waits for
+	query []string          // the parameters that it takes
+	class front.Traffic     // whose quota it waits for
+	guard func(*call) error // checks the caller's rights before the body is read
+	proxy bool              // a route of the REST Proxy, which ignores parameters and a final slash
 }
 
 var routes = map[string]map[string]operation{
 	"/v1/topics":                 {"GET": {run: (*call).listTopics}},
 	"/v1/topics/{topic}":         {"GET": {run: (*call).describeTopic}},
-	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes}},
-	"/v1/topics/{topic}/events":  {"GET": {(*call).events, []string{"partitions", "from"}, front.Other}},
+	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce}},
+	"/v1/topics/{topic}/events":  {"GET": {run: (*call).events, query: []string{"partitions", "from"}}},
 	"/v1/topics/{topic}/partitions/{partition}/records": {
-		"GET": {(*call).read, []string{"offset", "wait_ms", "max_bytes", "isolation"}, front.Reads},
+		"GET": {run: (*call).read, query: []string{"offset", "wait_ms", "max_bytes", "isolation"}, class: front.Reads},
 	},
-	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes}},
+	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes, guard: mayWriteSomewhere}},
 	"/v1/groups/{group}/offsets": {
-		"GET": {(*call).getOffsets, []string{"topic"}, front.Other}, "PUT": {run: (*call).putOffsets},
+		"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
 	},
-	"/v1/transactions/{id}/recover":  {"POST": {run: (*call).recoverTxn}},
-	"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn, class: front.Writes}},
-	"/v1/transactions/{id}/complete": {"POST": {run: (*call).completeTxn}},
-	"/topics/{topic}":                {"POST": {run: (*call).proxyProduce, class: front.Writes}},
+	"/v1/transactions/{id}/recover":  {"POST": {run: (*call).recoverTxn, guard: mayPrepare}},
+	"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn, class: front.Writes, guard: mayPrepare}},
+	"/v1/transactions/{id}/complete": {"POST": {run: (*call).completeTxn, guard: mayPrepare}},
 	"/v1/openapi.json":               {"GET": {run: func(c *call) error { return c.send(openAPI) }}},
+
+	"/":               {"GET": {run: (*call).root, proxy: true}},
+	"/brokers":        {"GET": proxyGet((*call).proxyBrokers)},
+	"/topics":         {"GET": proxyGet((*call).proxyTopics)},
+	"/topics/{topic}": {"GET": proxyGet((*call).proxyTopic), "POST": proxyPost},
+
+	"/topics/{topic}/partitions":                     {"GET": proxyGet((*call).proxyPartitions)},
+	"/topics/{topic}/partitions/{partition}":         {"GET": proxyGet((*call).proxyPartition), "POST": proxyPost},
+	"/topics/{topic}/partitions/{partition}/offsets": {"GET": proxyGet((*call).proxyOffsets)},
 }
+
+var proxyPost = operation{run: (*call).proxyProduce, class: front.Writes, guard: mayProduce, proxy: true}
 
 // Routes returns the handlers by the patterns of http.ServeMux. They must run behind a gate.
 func (a *API) Routes() map[string]http.Handler {
 	all := map[string]http.Handler{}
 	for pattern, methods := range routes {
-		all[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := a.serve(methods, w, r); err != nil && !postponeReconnect(w, r, err) {
 				problemOf(err).Write(w)
 			}
 		})
+		if pattern != "/" {
+			all[pattern] = h
+		}
+		if methods[http.MethodGet].proxy {
+			all[strings.TrimSuffix(pattern, "/")+"/{$}"] = h
+		}
 	}
 	return all
 }
@@ -109,13 +140,14 @@ func (a *API) Routes() map[string]http.Handler {
 // call is one request.
 type call struct {
 	*API
-	w     http.ResponseWriter
-	r     *http.Request
-	ctx   context.Context // ends with the timeout
-	who   auth.Principal
-	as    front.Caller
-	query url.Values
-	body  []byte // of POST and PUT; reused after the call
+	w      http.ResponseWriter
+	r      *http.Request
+	ctx    context.Context // ends with the timeout
+	who    auth.Principal
+	as     front.Caller
+	query  url.Values
+	body   []byte // of POST and PUT; reused after the call
+	memory lease  // of API.writing
 }
 
 func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http.Request) (err error) {
@@ -123,31 +155,53 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 	if !ok {
 		return problem.New(http.StatusForbidden, "denied", "the API is served only on sekali.http.listeners")
 	}
-	op, ok := methods[r.Method]
+	method := r.Method
+	if method == http.MethodHead { // net/http drops the body
+		method = http.MethodGet
+	}
+	op, ok := methods[method]
 	if !ok {
-		allowed := strings.Join(slices.Sorted(maps.Keys(methods)), ", ")
+		allowed := strings.Replace(strings.Join(slices.Sorted(maps.Keys(methods)), ", "), "GET", "GET, HEAD", 1)
 		w.Header().Set("Allow", allowed)
 		return problem.New(http.StatusMethodNotAllowed, "method-not-allowed", "this route takes %s", allowed)
 	}
 	c := &call{API: a, w: w, r: r, ctx: r.Context(), who: auth.Principal{Name: caller.Principal, Host: caller.Host},
 		as: a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host})}
+	if op.proxy {
+		if err := c.execute(op); err != nil {
+			return proxyProblem(err)
+		}
+		return nil
+	}
 	if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
 		return err
 	}
+	return c.execute(op)
+}
+
+func (c *call) execute(op operation) error {
 	if err := c.awaitQuota(op.class); err != nil {
 		return err
 	}
-	if r.Method != http.MethodGet {
-		b := body{API: a}
+	if c.r.Method == http.MethodPost || c.r.Method == http.MethodPut {
+		if err := op.guard(c); err != nil {
+			return err
+		}
+		b := body{API: c.API}
 		defer b.release()
-		if err := b.read(r); err != nil {
+		if err := b.read(c.r); err != nil {
 			return err
 		}
 		// A write is finished although its client has left: to break it off would leave its outcome open for longer.
 		c.body, c.ctx = b.bytes, context.WithoutCancel(c.ctx)
+		c.memory.pool = c.writing
+		defer c.memory.release()
+		if err := c.reserve(); err != nil {
+			return err
+		}
 	}
 	var cancel context.CancelFunc
-	c.ctx, cancel = context.WithTimeout(c.ctx, a.Timeout)
+	c.ctx, cancel = context.WithTimeout(c.ctx, c.Timeout)
 	defer cancel()
 	return op.run(c)
 }
@@ -178,6 +232,18 @@ func (c *call) send(text []byte) error {
 	}
 	_, _ = c.w.Write(text) // the client may be gone
 	return nil
+}
+
+// sendIfFull writes and empties the text of a long response once it is worth a write; false: the client is gone.
+func (c *call) sendIfFull(text *[]byte) bool {
+	if len(*text) < sendPiece {
+		return true
+	}
+	_, err := c.w.Write(*text)
+	if *text = (*text)[:0]; cap(*text) > 2*sendPiece {
+		*text = nil
+	}
+	return err == nil
 }
 
 func (c *call) respond(v any) error {

@@ -144,7 +144,7 @@ func FuzzBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		var errs [7]error
+		var errs [9]error
 		var records []front.Record
 		records, _, errs[0] = parseProduce(body, testLimits)
 		_, errs[1] = parseWrites(body, testLimits)
@@ -153,6 +153,14 @@ func FuzzBodies(f *testing.F) {
 		_, errs[4] = parseProxy(body, true, testLimits)
 		_, errs[5] = parsePrepare(body)
 		_, _, errs[6] = parseComplete(body)
+		_, errs[7] = parseProxy(body, true, nil)
+		var lenient *proxyBody
+		if lenient, errs[8] = parseProxy(body, false, nil); errs[8] == nil {
+			_, errs[8] = lenient.ambiguous()
+		}
+		if errs[3] == nil && errs[8] != nil || errs[4] == nil && errs[7] != nil {
+			t.Fatalf("only the strict parser accepts it: %v, %v", errs[7], errs[8])
+		}
 		if !bytes.Equal(sent, body) {
 			t.Fatal("the body was changed")
 		}

@@ -23,6 +23,7 @@ type body struct {
 	bytes   []byte
 	counted int64 // in API.bodies
 	charged int64 // to the pool
+	buffer  int64 // in API.buffers
 }
 
 func (b *body) read(r *http.Request) error {
@@ -35,8 +36,9 @@ func (b *body) read(r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), b.Timeout)
 	defer cancel()
 	for {
-		if len(b.bytes) == cap(b.bytes) { // with one byte more, to find the end or the excess
-			b.bytes = b.Pool.Grow(b.bytes, int(min(max(8*int64(len(b.bytes)), firstPiece), most+1)))
+		// With one byte more, to find the end or the excess.
+		if len(b.bytes) == cap(b.bytes) && !b.grow(min(max(8*int64(len(b.bytes)), firstPiece), most+1)) {
+			return errBusy()
 		}
 		n, err := r.Body.Read(b.bytes[len(b.bytes):cap(b.bytes)])
 		if b.bytes = b.bytes[:len(b.bytes)+n]; int64(len(b.bytes)) > most {
@@ -49,12 +51,23 @@ func (b *body) read(r *http.Request) error {
 		case err != nil && !errors.Is(err, io.EOF):
 			return invalid("the body cannot be read: %v", err)
 		case !b.charge(ctx, int64(n)):
-			return problem.New(http.StatusTooManyRequests, "busy",
-				"the node holds too many requests; try again, or raise queued.max.request.bytes")
+			return errBusy()
 		case err != nil:
 			return nil
 		}
 	}
+}
+
+// grow enlarges the buffer if there is room. The first piece is free, so that large bodies never keep small ones out.
+func (b *body) grow(size int64) bool {
+	if size > firstPiece {
+		all := b.buffers.Add(size - b.buffer)
+		if b.buffer = size; all > b.bufferShare && all > size {
+			return false
+		}
+	}
+	b.bytes = b.Pool.Grow(b.bytes, int(size))
+	return true
 }
 
 func (b *body) tooLarge() error {
@@ -74,6 +87,7 @@ func (b *body) charge(ctx context.Context, n int64) bool {
 
 func (b *body) release() {
 	b.bodies.Add(-b.counted)
+	b.buffers.Add(-b.buffer)
 	b.Release(b.charged)
 	b.Pool.Put(b.bytes)
 }

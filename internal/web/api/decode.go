@@ -21,18 +21,29 @@ type decoder struct {
 	in   *jsontext.Decoder
 	body []byte
 	err  *problem.Problem
+
+	recordBytes int // as in Limits
 }
 
 // decode reads a body that is one object. member is called for each name, and reads the value or returns false for an
 // unknown name.
 func decode(body []byte, member func(d *decoder, name string) bool, required ...string) error {
+	d := newDecoder(body)
+	return d.whole(func(name string) bool { return member(d, name) }, required...)
+}
+
+func newDecoder(body []byte, o ...jsontext.Options) *decoder {
 	body = bytes.TrimPrefix(body, []byte("\ufeff")) // as Windows tools write it; RFC 8259 allows to skip it
-	d := &decoder{in: jsontext.NewDecoder(bytes.NewBuffer(body)), body: body}
-	d.object(func(name string) bool { return member(d, name) }, required...)
+	return &decoder{in: jsontext.NewDecoder(bytes.NewBuffer(body), o...), body: body}
+}
+
+// whole is object for the one that is the body.
+func (d *decoder) whole(member func(name string) bool, required ...string) error {
+	d.object(member, required...)
 	if d.err != nil {
 		return d.err
 	}
-	if len(bytes.TrimLeft(body[d.in.InputOffset():], " \t\r\n")) > 0 {
+	if len(bytes.TrimLeft(d.body[d.in.InputOffset():], " \t\r\n")) > 0 {
 		return invalid("the body goes on after its object, at byte %d; send one object", d.in.InputOffset())
 	}
 	return nil

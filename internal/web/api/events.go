@@ -47,6 +47,9 @@ func (c *call) events() error {
 	}
 	c.w.Header().Set("Content-Type", "text/event-stream")
 	c.w.Header().Set("X-Accel-Buffering", "no")
+	if c.r.Method == http.MethodHead {
+		return nil
+	}
 	ctx := c.r.Context()
 	if isEventSource(c.r) && c.r.Header.Get("Last-Event-ID") == "" {
 		// Some clients ignore an id without data, and would reconnect at the latest offset of that later time.
@@ -165,12 +168,13 @@ func (s *stream) deliver(i int) error {
 	if err := s.pace(s.r.Context()); err != nil {
 		return err
 	}
-	page, release, err := s.readPage(s.position(i),
-		front.ReadOptions{MaxBytes: min(streamPageBytes, s.ReadBytes), TopicID: s.topicID})
+	memory := lease{pool: s.pages}
+	defer memory.release()
+	page, err := s.readPage(s.position(i),
+		front.ReadOptions{MaxBytes: min(streamPageBytes, s.ReadBytes), TopicID: s.topicID}, &memory, s.Timeout)
 	if err != nil {
 		return err
 	}
-	defer release()
 	for n := range page.Records {
 		r := &page.Records[n]
 		s.places[i].next = r.At.Offset + 1

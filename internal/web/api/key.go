@@ -3,7 +3,9 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"sekali/internal/front"
@@ -36,6 +38,30 @@ func (c *call) key() (*requestKey, error) {
 		id:     hashPair(c.who.Name, []byte(text))[:32],
 		digest: []front.Header{{Name: idmap.RequestHeader, Value: []byte(hashPair(c.r.URL.Path, c.body))}},
 	}, nil
+}
+
+func (k *requestKey) recordID(i int) string { return k.id + "/" + strconv.Itoa(i) }
+
+// mark gives record i of the request its id and the digest.
+func (k *requestKey) mark(r *front.Record, i int) {
+	if r.ID = k.recordID(i); r.Headers == nil {
+		r.Headers = k.digest
+	} else {
+		r.Headers = append(r.Headers, k.digest...)
+	}
+}
+
+// explain turns an error about message ids into one about the key. Both may be nil.
+func (k *requestKey) explain(err error, topic string) error {
+	switch {
+	case k == nil:
+	case errors.Is(err, front.ErrDedupOff):
+		return newProblem(front.ErrDedupOff,
+			"an %s needs sekali.dedup.window.ms on topic %q; set it, or use /v1/writes", keyHeader, topic)
+	case errors.Is(err, front.ErrConflict):
+		return keyReused()
+	}
+	return err
 }
 
 // hashPair is SHA-256 in base64. The length keeps the two parts apart.

@@ -1,9 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"slices"
-	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -15,7 +15,8 @@ func parseProduce(body []byte, l *Limits) (records []front.Record, expect *front
 	err = decode(body, func(d *decoder, name string) bool {
 		switch name {
 		case "records":
-			records = d.records(new(int), l.Records, (*decoder).record)
+			d.recordBytes = l.recordBytes
+			records = d.records(new(int), l.Records)
 		case "expect":
 			expect = d.expect()
 		default:
@@ -46,53 +47,115 @@ func (d *decoder) expect() *front.Position {
 }
 
 func (c *call) produce() error {
-	records, expect, err := parseProduce(c.body, &c.Limits)
+	topic, limits := c.r.PathValue("topic"), c.Limits
+	if len(c.body) > smallWrite {
+		t, err := c.as.Topic(c.ctx, topic)
+		if err != nil {
+			return err
+		}
+		limits.recordBytes = int(t.BatchBytesMax)
+	}
+	records, expect, err := parseProduce(c.body, &limits)
 	if err != nil {
 		return err
 	}
-	results, err := c.store(records, expect)
-	if results == nil {
+	c.decoded(write{topic, records})
+	if err := c.checkNamedPartitions(write{topic, records}); err != nil {
 		return err
 	}
-	if err != nil {
-		return problemOf(err).With("results", jsontext.Value(appendResults(nil, results)))
-	}
-	text := append(make([]byte, 0, 16+64*len(results)), `{"results":`...)
-	return c.send(append(appendResults(text, results), "}\n"...))
-}
-
-// store appends to the topic of the path. An unknown outcome goes before other errors, which say that nothing is
-// stored.
-func (c *call) store(records []front.Record, expect *front.Position) ([]front.Result, error) {
-	topic := c.r.PathValue("topic")
 	key, err := c.key()
 	if err == nil && key != nil {
 		err = c.identify(topic, records, key)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	// Record 0 of a changed request conflicts, so nothing of it is stored while that record goes first.
-	results, err := c.as.Append(c.ctx, topic, records,
-		front.AppendOptions{Expect: expect, FirstAlone: key != nil, NoWait: true, PartitionsMax: c.Partitions})
-	if err != nil {
-		for i := range results {
-			if errors.Is(results[i].Err, front.ErrUnknownOutcome) {
-				return results, results[i].Err
+	o := front.AppendOptions{Expect: expect}
+	if !c.Upgraded() { // the repeat may reach a node that counts every partition
+		o.PartitionsMax = c.Partitions
+	}
+	results, err := c.store(topic, records, key, o)
+	if err = key.explain(err, topic); results == nil {
+		return err
+	}
+	if c.warnOfAge(write{topic, records}); err != nil {
+		return problemOf(err).With("results", jsontext.Value(appendResults(nil, results)))
+	}
+	if key != nil && !slices.ContainsFunc(results, func(r front.Result) bool { return !r.Duplicate }) {
+		c.w.Header().Set(replayedHeader, "true")
+	}
+	text := append(make([]byte, 0, 16+64*len(results)), `{"results":`...)
+	return c.send(append(appendResults(text, results), "}\n"...))
+}
+
+// store appends records, which key has marked unless it is nil. An unknown outcome goes before other errors, which say
+// that nothing is stored.
+func (c *call) store(topic string, records []front.Record, key *requestKey,
+	o front.AppendOptions) ([]front.Result, error) {
+	if o.NoWait = true; key != nil {
+		// Record 0 of a changed request conflicts, so nothing of it is stored while that record goes first.
+		o.FirstAlone, o.Together = true, key.recordID(0)
+	}
+	results, err := c.as.Append(c.ctx, topic, records, o)
+	if key != nil && !o.Split && results == nil && errors.Is(err, front.ErrTooLarge) {
+		results, err = c.spread(topic, records, o, err)
+	}
+	for i := 0; err != nil && i < len(results); i++ {
+		if errors.Is(results[i].Err, front.ErrUnknownOutcome) {
+			return results, results[i].Err
+		}
+	}
+	return results, err
+}
+
+// spread places records that do not fit into one batch each by its own id. A node below feature level 3 may have stored
+// them so, and a rejection would deny that. It is safe only where an id counts in all partitions.
+func (c *call) spread(topic string, records []front.Record, o front.AppendOptions,
+	tooLarge error) ([]front.Result, error) {
+	if t, err := c.as.Topic(c.ctx, topic); err != nil || t.Dedup.PerPartition {
+		return nil, cmp.Or(err, tooLarge)
+	}
+	o.Together = ""
+	results, err := c.as.Append(c.ctx, topic, records, o)
+	if results != nil {
+		c.warn(topic, "the records without a key are past max.message.bytes together, so they are spread over the "+
+			"partitions and lose their order; send fewer at once, or use /v1/writes")
+	}
+	return results, err
+}
+
+// checkNamedPartitions applies sekali.http.partitions.max. Where keys lead does not count: a client cannot know it.
+func (c *call) checkNamedPartitions(writes ...write) error {
+	named := map[front.Position]bool{}
+	for _, w := range writes {
+		for i := range w.records {
+			if p := w.records[i].Partition; p != nil {
+				named[front.Position{Topic: w.topic, Partition: *p}] = true
 			}
 		}
 	}
-	switch {
-	case key == nil:
-	case errors.Is(err, front.ErrDedupOff):
-		err = newProblem(front.ErrDedupOff,
-			"an %s needs sekali.dedup.window.ms on topic %q; set it, or use /v1/writes", keyHeader, topic)
-	case errors.Is(err, front.ErrConflict):
-		err = keyReused()
-	case err == nil && !slices.ContainsFunc(results, func(r front.Result) bool { return !r.Duplicate }):
-		c.w.Header().Set(replayedHeader, "true")
+	if len(named) > c.Partitions {
+		return invalid("the records name %d partitions, and sekali.http.partitions.max is %d", len(named), c.Partitions)
 	}
-	return results, err
+	return nil
+}
+
+// warningHeader tells of something that a write may not have meant. A new member of the body could fail strict clients.
+const warningHeader = "Sekali-Warning"
+
+func (c *call) warn(topic, text string) {
+	c.w.Header().Add(warningHeader, text)
+	c.Warn("an HTTP write got a warning", "topic", topic, "principal", c.who.Name, "host", c.who.Host, "warning", text)
+}
+
+// warnOfAge names the first record that retention may delete at once.
+func (c *call) warnOfAge(writes ...write) {
+	for _, w := range writes {
+		if text := c.as.PastRetention(c.ctx, w.topic, w.records); text != "" {
+			c.warn(w.topic, text)
+			return
+		}
+	}
 }
 
 func keyReused() error {
@@ -117,11 +180,7 @@ func (c *call) identify(topic string, records []front.Record, key *requestKey) e
 			return invalid("record %d has an id or a %s header; send either those or an %s", i, idmap.RequestHeader,
 				keyHeader)
 		}
-		if r.ID = key.id + "/" + strconv.Itoa(i); r.Headers == nil {
-			r.Headers = key.digest
-		} else {
-			r.Headers = append(r.Headers, key.digest...)
-		}
+		key.mark(r, i)
 	}
 	return nil
 }

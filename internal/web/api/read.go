@@ -15,6 +15,10 @@ import (
 const (
 	readBytesDefault = 1 << 20
 	sendPiece        = 64 << 10 // of a response's text, gathered for one write
+	// readPiece is how much of a large page is read at a time, and so held for a client that does not take it.
+	readPiece = 1 << 20
+	// readStall is how long a read may hold memory without a result.
+	readStall = time.Second
 )
 
 // number reads a query parameter.
@@ -80,66 +84,78 @@ func (c *call) read() error {
 	if err != nil {
 		return err
 	}
-	page, release, err := c.readPage(from, o)
+	memory, left := lease{pool: c.pages}, o.MaxBytes
+	defer memory.release()
+	o.MaxBytes = min(left, readPiece)
+	page, err := c.readPage(from, o, &memory, readPatience)
 	if err == nil && len(page.Records) == 0 && o.Wait > 0 {
-		release()
 		o.TopicID = page.TopicID
 		if from, err = c.awaitRecord(page.Next, o); err != nil {
 			return err
 		}
-		page, release, err = c.readPage(from, o)
+		page, err = c.readPage(from, o, &memory, c.Timeout) // one record wakes many polls at once
 	}
 	if err != nil {
 		return err
 	}
-	defer release()
 	c.w.Header().Set("Content-Type", "application/json")
-	text := []byte(`{"records":[`)
-	for i := range page.Records {
-		if text = appendRecord(comma(text, i), &page.Records[i]); len(text) >= sendPiece {
-			if _, err := c.w.Write(text); err != nil {
-				return nil // the client is gone
+	text, sent := []byte(`{"records":[`), 0
+	for {
+		for i := range page.Records {
+			if text, sent = appendRecord(comma(text, sent), &page.Records[i]), sent+1; !c.sendIfFull(&text) {
+				return nil
 			}
-			text = text[:0]
 		}
+		if o.MaxBytes == left || page.Bytes >= left || page.Next.Offset >= page.End {
+			break
+		}
+		left -= page.Bytes
+		page.Records, o.TopicID, o.MaxBytes = nil, page.TopicID, min(left, readPiece)
+		more, err := c.readPage(page.Next, o, &memory, readPatience)
+		if err != nil || more.Bytes == 0 || more.Bytes > left { // the next request meets an error that lasts
+			break
+		}
+		page = more
 	}
 	return c.send(append(appendInt(appendInt(text, `],"next":`, page.Next.Offset), `,"end":`, page.End), "}\n"...))
 }
 
-// readPage reads without waiting. The records count against the budget of pages until release is called.
-func (c *call) readPage(from front.Position, o front.ReadOptions) (_ front.Page, release func(), _ error) {
+// readPage reads without waiting for records. The page takes the place of what memory has held.
+func (c *call) readPage(from front.Position, o front.ReadOptions, memory *lease,
+	patience time.Duration) (front.Page, error) {
 	if gate.Revoked(c.r.Context()) {
-		return front.Page{}, nil, errRevoked()
+		return front.Page{}, errRevoked()
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), c.Timeout)
 	defer cancel()
-	held, err := c.pages.Acquire(ctx, int64(o.MaxBytes))
-	if err != nil {
-		return front.Page{}, nil, problem.New(http.StatusTooManyRequests, "busy",
-			"the node holds too many responses; try again, or raise queued.max.request.bytes")
+	o.Wait, o.MemoryMax = 0, 3*o.MaxBytes+sendPiece
+	for need, limit := o.MemoryMax+sendPiece, readStall; ; {
+		memory.release()
+		if err := memory.acquire(ctx, need, patience); err != nil {
+			return front.Page{}, err
+		}
+		attempt, cancel := context.WithTimeout(ctx, limit)
+		page, err := c.as.Read(attempt, from, o)
+		stalled := err != nil && attempt.Err() != nil && ctx.Err() == nil
+		cancel()
+		switch used := pageMemory(&page); {
+		case stalled: // readers of a partition without a leader must not hold the memory that others need
+			memory.release()
+			if _, err := c.seek(ctx, from, o); err != nil {
+				return front.Page{}, err
+			}
+			limit = c.Timeout
+		case used <= need || memory.tryGrow(used):
+			memory.shrink(used)
+			return page, err
+		default: // a large record
+			need = used
+		}
 	}
-	o.Wait = 0
-	page, err := c.as.Read(ctx, from, o)
-	used := min(held, pageBytes(&page))
-	c.pages.Release(held - used)
-	return page, func() { c.pages.Release(used) }, err
 }
 
 func errRevoked() error {
 	return problem.New(http.StatusUnauthorized, "unauthenticated", "the user was deleted, or has another password")
-}
-
-// pageBytes estimates the memory of a page.
-func pageBytes(p *front.Page) (n int64) {
-	const recordCost, headerCost = 160, 40
-	for i := range p.Records {
-		r := &p.Records[i]
-		n += int64(recordCost + len(r.ID) + len(r.Key) + len(r.Value))
-		for _, h := range r.Headers {
-			n += int64(headerCost + len(h.Name) + len(h.Value))
-		}
-	}
-	return n
 }
 
 // awaitRecord is the wait of a long poll, which holds nothing of the budget.

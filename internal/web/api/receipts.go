@@ -2,10 +2,14 @@ package api
 
 import (
 	"errors"
+	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"sekali/internal/front"
+	"sekali/internal/idmap"
+	"sekali/internal/web/problem"
 )
 
 // WritesTopic holds two records for each request to /v1/writes, both with the hash of the Idempotency-Key as their key.
@@ -15,6 +19,8 @@ const WritesTopic = "__sekali_writes"
 
 const (
 	writesPartitions = 8
+	writesIDsMin     = 10_000 // of each partition
+	idMemorySetting  = "sekali.dedup.memory.bytes"
 	receiptHeader    = "receipt"
 )
 
@@ -52,18 +58,45 @@ func (c *call) ensureReceipts() error {
 	switch {
 	case errors.Is(err, front.ErrNotFound):
 		settings["segment.bytes"], settings["segment.ms"] = "134217728", "3600000"
-		err = owner.EnsureTopic(c.ctx, WritesTopic, writesPartitions, settings)
+		err = c.createReceipts(settings)
 	case err != nil:
 	case t.Dedup.WindowMs == 0 || !t.Dedup.PerPartition: // somebody else's records, which retention must not take
-		err = errors.New("a topic of that name without message ids of scope partition exists; delete it")
+		p := newProblem(front.ErrUnavailable, "%s cannot be set up: a topic of that name without message ids of scope "+
+			"partition exists; copy its records elsewhere, and then delete it", WritesTopic)
+		p.Retry = false
+		return p
 	default:
 		err = owner.EnsureTopic(c.ctx, WritesTopic, 1, settings)
 	}
-	if err != nil {
+	if lacksIDMemory(err) {
+		return problem.New(http.StatusInsufficientStorage, "no-room", "%s, which holds the keys, cannot be created; "+
+			"raise %s by %d, or lower sekali.dedup.max.ids of another topic", WritesTopic, idMemorySetting,
+			writesPartitions*idmap.MaxIDsDefault*idmap.BytesPerID)
+	} else if err != nil {
 		return newProblem(front.ErrUnavailable, "%s cannot be set up: %v", WritesTopic, err)
 	}
 	c.receipts.ready.Store(true)
 	return nil
+}
+
+// createReceipts creates the topic with room for as many keys as other topics have left memory for.
+func (c *call) createReceipts(settings map[string]string) error {
+	for ids := idmap.MaxIDsDefault; ; {
+		err := c.Front.As(front.Owner).EnsureTopic(c.ctx, WritesTopic, writesPartitions, settings)
+		if err == nil && ids < idmap.MaxIDsDefault {
+			c.Warn("/v1/writes has room for fewer keys than usual", "keys", ids*writesPartitions,
+				"help", "raise "+idMemorySetting+", and then sekali.dedup.max.ids of topic "+WritesTopic)
+		}
+		if ids /= 2; !lacksIDMemory(err) || ids < writesIDsMin {
+			return err
+		}
+		settings["sekali.dedup.max.ids"] = strconv.Itoa(ids)
+	}
+}
+
+// lacksIDMemory goes by the broker's message: the protocol has one code for every setting that is rejected.
+func lacksIDMemory(err error) bool {
+	return errors.Is(err, front.ErrInvalid) && strings.Contains(err.Error(), idMemorySetting)
 }
 
 // writeReceipt is the first step of the transaction. From then on the key is pending for all others.

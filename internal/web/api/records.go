@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/base64"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -10,23 +11,36 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/internal/front"
+	"sekali/internal/web/problem"
 )
 
 // records reads an array that may not be empty. count is the number of records in the request so far.
-func (d *decoder) records(count *int, most int, one func(*decoder, *front.Record)) (all []front.Record) {
+func (d *decoder) records(count *int, most int) (all []front.Record) {
 	d.array(func() {
 		if *count++; *count > most {
-			d.err = newProblem(front.ErrTooLarge,
-				"the request is past sekali.http.records.max, %d; send fewer records at once", most)
+			d.err = tooManyRecords(most)
 			return
 		}
-		all = append(all, front.Record{})
-		one(d, &all[len(all)-1])
+		all = append(doubled(all), front.Record{})
+		d.record(&all[len(all)-1])
 	})
 	if len(all) == 0 {
 		d.fail("must have at least one record")
 	}
 	return all
+}
+
+func tooManyRecords(most int) *problem.Problem {
+	return newProblem(front.ErrTooLarge,
+		"the request is past sekali.http.records.max, %d; send fewer records at once", most)
+}
+
+// doubled makes room in a full slice. The small steps of append would leave four times its size as garbage.
+func doubled[T any](s []T) []T {
+	if len(s) < cap(s) {
+		return s
+	}
+	return slices.Grow(s, len(s)+1)
 }
 
 func (d *decoder) record(r *front.Record) {
@@ -44,7 +58,7 @@ func (d *decoder) record(r *front.Record) {
 			}
 		case "headers":
 			if !d.null() {
-				d.array(func() { r.Headers = append(r.Headers, d.header()) })
+				r.Headers = d.headers()
 			}
 		case "partition":
 			if !d.null() {
@@ -59,6 +73,20 @@ func (d *decoder) record(r *front.Record) {
 		}
 		return true
 	})
+}
+
+// headers stops as soon as no batch can hold them: decoded, they take twenty times their stored size.
+func (d *decoder) headers() (all []front.Header) {
+	size := 0
+	d.array(func() {
+		h := d.header()
+		all, size = append(doubled(all), h), size+2+len(h.Name)+len(h.Value)
+		if d.err == nil && d.recordBytes > 0 && size > d.recordBytes {
+			d.err = newProblem(front.ErrTooLarge, "the headers of a record are past the topic's max.message.bytes of %d",
+				d.recordBytes)
+		}
+	})
+	return all
 }
 
 func (d *decoder) header() (h front.Header) {

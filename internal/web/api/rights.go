@@ -30,3 +30,23 @@ func (c *call) authorize(needs []need) error {
 	}
 	return nil
 }
+
+func mayProduce(c *call) error {
+	return c.authorize([]need{{auth.Write, auth.Topic, c.r.PathValue("topic")}})
+}
+
+func mayCommit(c *call) error { return c.authorize(readNeeds(c.r.PathValue("group"))) }
+
+func mayPrepare(c *call) error {
+	id := c.r.PathValue("id")
+	return c.authorize([]need{{auth.Write, auth.TransactionalID, id}, {auth.TwoPhaseCommit, auth.TransactionalID, id}})
+}
+
+// mayWriteSomewhere is all that can be asked of a request whose topics and groups are in its body.
+func mayWriteSomewhere(c *call) error {
+	if c.MaySomewhere(c.who, auth.Write, auth.Topic) || c.MaySomewhere(c.who, auth.Read, auth.Group) {
+		return nil
+	}
+	c.May(c.who, auth.Write, auth.Topic, auth.Wildcard) // counts the denial
+	return newProblem(front.ErrDenied, "the caller needs Write on each topic or Read on each group, and has them on none")
+}

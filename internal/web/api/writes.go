@@ -61,7 +61,7 @@ func (d *decoder) write(records *int, most int) (w write) {
 		case "topic":
 			w.topic = string(d.text())
 		case "records":
-			w.records = d.records(records, most, (*decoder).record)
+			w.records = d.records(records, most)
 		default:
 			return false
 		}
@@ -105,6 +105,7 @@ func (c *call) writes() error {
 	if err != nil {
 		return err
 	}
+	c.decoded(set.writes...)
 	if err := c.authorize(set.needs()); err != nil {
 		return err
 	}
@@ -120,6 +121,7 @@ func (c *call) writes() error {
 	if err != nil {
 		return err
 	}
+	c.warnOfAge(set.writes...)
 	return c.send(response)
 }
 
@@ -161,19 +163,14 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 
 // appendAll returns the response.
 func (c *call) appendAll(tx *front.Tx, writes []write) ([]byte, error) {
-	response, partitions := []byte(`{"results":[`), map[front.Position]bool{}
+	if err := c.checkNamedPartitions(writes...); err != nil {
+		return nil, err
+	}
+	response := []byte(`{"results":[`)
 	for i, w := range writes {
-		results, err := tx.Append(c.ctx, w.topic, w.records, front.AppendOptions{NoWait: true, PartitionsMax: c.Partitions})
+		results, err := tx.Append(c.ctx, w.topic, w.records, front.AppendOptions{NoWait: true})
 		if err != nil {
 			return nil, problemOf(err).With("write", i)
-		}
-		for _, r := range results {
-			if !r.Duplicate {
-				partitions[front.Position{Topic: r.Topic, Partition: r.Partition}] = true
-			}
-		}
-		if len(partitions) > c.Partitions {
-			return nil, invalid("the writes are past sekali.http.partitions.max, %d", c.Partitions)
 		}
 		response = appendResults(comma(response, i), results)
 	}

@@ -44,6 +44,8 @@ type Config struct {
 
 	// Admit decides on a new connection from an address; leave is called once when an admitted one is closed.
 	Admit func(listener, host string) (leave func(), ok bool)
+	// Ready reports whether the node serves clients, and with inSync whether its replicas have caught up too.
+	Ready func(inSync bool) bool
 	// Served is called after each request, with the pattern of its route.
 	Served func(route string, status int, took time.Duration)
 	// LoginFailed is called for a wrong password, or a failed handshake.
@@ -71,7 +73,7 @@ func New(c Config) *Gate {
 	for pattern, h := range c.Routes {
 		g.mux.Handle(pattern, h)
 	}
-	g.mux.HandleFunc("/", g.unknownPath)
+	g.mux.HandleFunc("/", unknownPath)
 	var base context.Context
 	base, g.cancel = context.WithCancel(context.Background())
 	g.closing = base.Done()
@@ -133,6 +135,11 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	if isProbe(r) {
+		g.serveProbe(out, r)
+		g.cfg.Served(r.URL.Path, out.status, g.cfg.Clock.Mono()-began)
+		return
+	}
 	if s, rejected := g.admit(l, h, r); rejected != nil {
 		_, r.Pattern = g.mux.Handler(r)
 		rejected.Write(out)
@@ -167,11 +174,7 @@ func (g *Gate) admit(l *Listener, out http.Header, r *http.Request) (*session, *
 	return s, checkBody(r)
 }
 
-func (g *Gate) unknownPath(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == "/" && g.cfg.Routes["/console"] != nil {
-		http.Redirect(w, r, "/console", http.StatusFound)
-		return
-	}
+func unknownPath(w http.ResponseWriter, _ *http.Request) {
 	problem.New(http.StatusNotFound, "unknown-route", "no such route; /v1/openapi.json lists them").Write(w)
 }
 

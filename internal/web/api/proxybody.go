@@ -1,0 +1,165 @@
+package api
+
+import (
+	"bytes"
+	"encoding/base64"
+	"math"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"sekali/internal/front"
+	"sekali/internal/web/respell"
+)
+
+// proxyBody is a produce request of the REST Proxy. It may have millions of records, so they are not kept, but decoded
+// again when they are stored.
+type proxyBody struct {
+	text   []byte
+	binary bool
+	strict bool // as the other routes are; otherwise as lenient as the proxy
+
+	count        int
+	first        front.Record // as each gives it
+	partitionMax int32        // the highest that a record names
+}
+
+// parseProxy checks a whole body. With limits it is strict, and their number of records applies.
+func parseProxy(text []byte, binary bool, l *Limits) (*proxyBody, error) {
+	b := &proxyBody{text: text, binary: binary, strict: l != nil}
+	if !utf8.Valid(text) {
+		return nil, invalid("the body is not valid UTF-8")
+	}
+	err := b.each(func(r front.Record) {
+		if b.count++; b.count == 1 {
+			b.first = r
+		}
+		if r.Partition != nil {
+			b.partitionMax = max(b.partitionMax, *r.Partition)
+		}
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case b.count == 0:
+		return nil, invalid(`"/records": must have at least one record`)
+	case l != nil && b.count > l.Records:
+		return nil, tooManyRecords(l.Records)
+	}
+	return b, nil
+}
+
+// each decodes the records in order. JSON keys and values are as they were sent, with their white space.
+func (b *proxyBody) each(use func(front.Record)) error {
+	d := newDecoder(b.text, jsontext.AllowDuplicateNames(!b.strict), jsontext.AllowInvalidUTF8(!b.strict))
+	lists := 0
+	return d.whole(func(name string) bool {
+		switch name {
+		case "records":
+			if lists++; lists > 1 {
+				d.fail("is given twice")
+			}
+			d.array(func() {
+				if r := b.record(d); d.err == nil {
+					use(r)
+				}
+			})
+		case "key_schema", "key_schema_id", "value_schema", "value_schema_id": // the proxy ignores them for these types
+			if string(d.raw()) != "null" && b.strict {
+				d.fail("schemas are not supported; send the serialized bytes as %s", proxyBinary)
+			}
+		default:
+			return false
+		}
+		return true
+	}, "records")
+}
+
+func (b *proxyBody) record(d *decoder) (r front.Record) {
+	d.object(func(name string) bool {
+		switch {
+		case name == "key" && r.Key == nil:
+			r.Key = b.content(d)
+		case name == "value" && r.Value == nil:
+			r.Value = b.content(d)
+		case name == "partition" && r.Partition == nil:
+			r.Partition = b.partition(d)
+		case name == "key", name == "value", name == "partition":
+			d.fail("is given twice")
+		default:
+			return false
+		}
+		return true
+	})
+	return r
+}
+
+func (b *proxyBody) content(d *decoder) []byte {
+	switch {
+	case d.null():
+		return nil
+	case !b.binary:
+		return d.raw()
+	case b.strict:
+		return d.base64()
+	}
+	v, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(d.text(), "=\r\n"))
+	if err != nil {
+		d.fail("must be base64: %v", err)
+	}
+	return v
+}
+
+func (b *proxyBody) partition(d *decoder) *int32 {
+	if d.null() {
+		return nil
+	}
+	if b.strict || d.in.PeekKind() != '"' {
+		return new(d.partition())
+	}
+	n, err := strconv.ParseUint(string(d.text()), 10, 31)
+	if err != nil {
+		d.fail("must be a whole number from 0 to %d", math.MaxInt32)
+	}
+	return new(int32(n))
+}
+
+// spelling is how JSON keys and values are stored.
+type spelling bool
+
+const (
+	verbatim   spelling = false // with the sender's escapes, as nodes below feature level 3 store them
+	normalized spelling = true
+)
+
+func (b *proxyBody) spell(r front.Record, s spelling) front.Record {
+	if b.binary {
+		return r
+	}
+	key, value := respell.Compact, respell.Compact
+	if s == normalized {
+		key, value = respell.Key, respell.Value
+	}
+	if r.Key != nil {
+		r.Key = key(r.Key)
+	}
+	if r.Value != nil {
+		r.Value = value(r.Value)
+	}
+	return r
+}
+
+// ambiguous reports whether the two spellings differ in any record.
+func (b *proxyBody) ambiguous() (differs bool, err error) {
+	if b.binary {
+		return false, nil
+	}
+	err = b.each(func(r front.Record) {
+		if !differs {
+			one, other := b.spell(r, verbatim), b.spell(r, normalized)
+			differs = !bytes.Equal(one.Key, other.Key) || !bytes.Equal(one.Value, other.Value)
+		}
+	})
+	return differs, err
+}

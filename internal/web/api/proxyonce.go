@@ -1,0 +1,67 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+
+	"sekali/internal/front"
+)
+
+// storeOnce stores a request that has an Idempotency-Key. An earlier attempt may have used the other spelling, whose
+// records have other content and other partitions; then the request is completed in that one.
+//
+// Record 0 tells which it was: nothing is stored before it, and its digest differs between the spellings.
+func (w *proxyWrite) storeOnce() error {
+	own := spelling(!w.records.strict)
+	var err error
+	if w.ambiguous, err = w.records.ambiguous(); err != nil {
+		return err
+	} else if !w.ambiguous {
+		return w.storeAs(own)
+	}
+	t, err := w.as.Topic(w.ctx, w.topic)
+	if err != nil {
+		return err
+	}
+	if t.Dedup.PerPartition && !bytes.Equal(w.firstAs(own).Key, w.firstAs(!own).Key) {
+		// The two may never meet in one table of ids, so no conflict would tell.
+		if begun, err := w.begunAs(!own); err != nil {
+			return err
+		} else if begun {
+			return w.storeAs(!own)
+		}
+		if own == verbatim { // once the level has risen, a repeat that finds nothing is normalized
+			w.while = func() bool { return !w.Upgraded() }
+		}
+	}
+	failure := w.storeAs(own)
+	if w.stored > 0 || !errors.Is(failure, front.ErrConflict) && !errors.Is(failure, front.ErrTooLarge) {
+		return failure
+	}
+	if begun, err := w.begunAs(!own); err != nil {
+		return err
+	} else if !begun {
+		return failure
+	}
+	w.while = nil
+	return w.storeAs(!own)
+}
+
+func (w *proxyWrite) firstAs(s spelling) front.Record { return w.prepare(w.records.first, s) }
+
+// begunAs reports whether record 0 is stored in a spelling.
+func (w *proxyWrite) begunAs(s spelling) (bool, error) {
+	first := w.firstAs(s)
+	w.keyAs(s).mark(&first, 0)
+	return w.as.Holds(w.ctx, w.topic, first)
+}
+
+// keyAs returns the request's key, if it has one, with the digest of a spelling.
+func (w *proxyWrite) keyAs(s spelling) *requestKey {
+	if !w.ambiguous || s == verbatim {
+		return w.once
+	}
+	digest := w.once.digest[0]
+	digest.Value = []byte(hashPair("normalized", digest.Value))
+	return &requestKey{w.once.id, []front.Header{digest}}
+}
