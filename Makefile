@@ -99,6 +99,8 @@ cluster-test: build ## three daemons under producers and a group, through kills,
 cluster-upgrade: build ## from the latest release and back under load, with kills; or SEKALI_RELEASED=FILE for its daemon
 	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
 		-args -sekali '$(CURDIR)/sekali' -released "$$released"
+	released=$$(./packaging/released.sh) && $(GO) test -count=1 -v ./cmd/sekali -run '^TestHTTPRepeats' \
+		-args -http-released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'
