@@ -39,7 +39,7 @@ func compareAll(want, got []record.Record) error {
 
 // compare says what of a record is not as it was written; offset and partition are not looked at.
 func compare(want, got record.Record) error {
-	if want.Time != got.Time {
+	if want.Time != got.Time && want.Time != anyTime {
 		return fmt.Errorf("timestamp %d, want %d", got.Time, want.Time)
 	}
 	if err := same("key", want.Key, got.Key); err != nil {

@@ -3,10 +3,10 @@ package wire
 // Request layouts of groups and transactions, as far as counts and lengths go.
 var (
 	offsetCommitFields = []field{
-		str(), num(4), str(), str().since(7).orNull(7), num(8).until(4),
+		str(), num(4), str(), str().since(7).orNull(7), num(8).since(2).until(4),
 		array(2,
 			str().until(9), num(16).since(10),
-			array(14, num(4), num(8), num(4).since(6), str().orNull(0)),
+			array(14, num(4), num(8), num(8).until(1), num(4).since(6), str().orNull(0)),
 		),
 	}
 	offsetFetchFields = []field{

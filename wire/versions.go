@@ -84,7 +84,7 @@ var apis = []api{
 	{Range{KeyFetch, 4, 18}, 12, true, fetchFields},
 	{Range{KeyListOffsets, 1, 11}, 6, true, listOffsetsFields},
 	{Range{KeyMetadata, 0, 13}, 9, true, metadataFields},
-	{Range{KeyOffsetCommit, 2, 10}, 8, true, offsetCommitFields},
+	{Range{KeyOffsetCommit, 1, 10}, 8, true, offsetCommitFields}, // sarama before 1.41 sends 1 without asking
 	{Range{KeyOffsetFetch, 1, 10}, 6, true, offsetFetchFields},
 	{Range{KeyFindCoordinator, 0, 6}, 3, false, findCoordinatorFields},
 	{Range{KeyJoinGroup, 0, 9}, 6, true, joinGroupFields},

@@ -211,6 +211,9 @@ func servedExpectations() []expectation {
 		no(whyNode, "key 64 *", "key 80 *", "key 81 *", "key 94 *"),
 		{"api-versions", []string{"key 71 *", "key 72 *"}, "not served", "0-0", 2,
 			"Client metrics (KIP-714) are taken for the console. Kafka serves them only with a plugin that receives them."},
+		{"api-versions", []string{"key 8 *"}, "2-10", "1-10", 1,
+			"OffsetCommit 1 is served. sarama before 1.41 sends it without asking and by default hides the failure, " +
+				"so its groups would read everything again."},
 	}
 	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 3,
 		"The finalized features are those that are served; clients choose by them. Share groups, streams groups and the " +

@@ -4,8 +4,8 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 rdkafka=$1 franz=$2 sarama=$3
-source=target/source-$rdkafka
-rm -rf "$source"
+source=$PWD/target/source-$rdkafka
+trap 'rm -rf "$source"' EXIT
 mkdir -p "$source"
 cp -r ../client ../record ../go.mod ../go.sum program "$source"
 cd "$source"

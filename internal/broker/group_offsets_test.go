@@ -43,7 +43,7 @@ func position(t *testing.T, c *rawclient.Client, group, topic string, partition 
 func TestCommitAndFetchInAllVersions(t *testing.T) {
 	n, c := grouped(t, nil)
 	id := n.topic("t1", 2, nil)
-	for v := int16(2); v <= 10; v++ {
+	for v := int16(1); v <= 10; v++ {
 		group := "g" + itoa(int32(v))
 		if code := commitCode(t, c, commitRequest(v, group, id, 100+int64(v))); code != 0 {
 			t.Fatalf("commit version %d: code %d", v, code)

@@ -59,7 +59,7 @@ func (s *Server) handleOffsetCommit(r *request) kmsg.Response {
 	if req.Version >= 7 {
 		c.in.Instance = orEmpty(req.InstanceID)
 	}
-	if req.Version <= 4 {
+	if req.Version >= 2 && req.Version <= 4 {
 		c.in.RetainMs = req.RetentionTimeMillis
 	}
 	cat := s.store.Catalog()
