@@ -121,7 +121,7 @@ var table = withIDRules([]rule{
 		doc: "No effect: with durability fsync every acknowledged batch is flushed, with durability written all are " +
 			"flushed at least once a second."},
 	{name: "follower.replication.throttled.replicas", typ: TypeList, valid: throttled,
-		doc: "No effect on one node: there are no followers."},
+		doc: "On a cluster: the replicas, as PARTITION:NODE or *, that receive at follower.replication.throttled.rate."},
 	{name: "index.interval.bytes", typ: TypeInt, def: "4096", server: byName("log.index.interval.bytes"),
 		max: math.MaxInt32, doc: "How many bytes of a segment lie between two entries of its index.",
 		apply: func(c *TopicConfig, v value) { c.IndexInterval = int(v.n) }},
@@ -129,7 +129,7 @@ var table = withIDRules([]rule{
 		doc:   "Overrides segment.bytes without its lower bound; for tests.",
 		apply: func(c *TopicConfig, v value) { c.segmentOverride = v.n }},
 	{name: "leader.replication.throttled.replicas", typ: TypeList, valid: throttled,
-		doc: "No effect on one node: there are no followers."},
+		doc: "On a cluster: the replicas, as PARTITION:NODE or *, that send at leader.replication.throttled.rate."},
 	{name: "local.retention.bytes", typ: TypeLong, def: "-2", server: byName("log.local.retention.bytes"),
 		min: -2, max: math.MaxInt64, doc: "No effect: there is no tiered storage."},
 	{name: "local.retention.ms", typ: TypeLong, def: "-2", server: byName("log.local.retention.ms"),
@@ -211,7 +211,9 @@ var table = withIDRules([]rule{
 		doc:   "The age of a segment's first record at which a new segment is begun, in milliseconds.",
 		apply: func(c *TopicConfig, v value) { c.SegmentMs = v.n }},
 	{name: "unclean.leader.election.enable", typ: TypeBool, def: "false",
-		server: byName("unclean.leader.election.enable"), doc: "No effect on one node: there is no election."},
+		server: byName("unclean.leader.election.enable"),
+		doc: "On a cluster: with no in-sync replica up, another one leads, and the acknowledged records that it lacks " +
+			"are lost."},
 })
 
 // replicaPair is an element of a list of throttled replicas.

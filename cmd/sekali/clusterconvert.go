@@ -86,6 +86,7 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if err != nil {
 		return conf.References.Hide(inUse(conf.Store.Dir, err))
 	}
+	printWarnings(io.err, growthRisks(conf))
 	verb := "is now"
 	if already {
 		verb = "is already"

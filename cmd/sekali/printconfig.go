@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -9,6 +10,8 @@ import (
 	"strings"
 
 	"sekali/broker"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -20,12 +23,19 @@ type printedSetting struct {
 	Name   string `json:"name"`
 	Value  string `json:"value"`
 	Source string `json:"source"`
+	Note   string `json:"note,omitempty"` // why the value does less than it says
+
+	implied bool // worked out at each start or for each topic, so a file that stated it would mean something else
 }
 
 // effective lists every setting with its value and where it comes from. Changes made at run time are stored in the data
 // directory and win over all else.
 func effective(c *config.Resolved) ([]printedSetting, error) {
-	changed, err := storedChanges(&c.Config)
+	state, err := storedState(c.Store.Dir)
+	if err != nil {
+		return nil, err
+	}
+	changed, err := storedChanges(&c.Config, state)
 	if err != nil {
 		return nil, err
 	}
@@ -50,23 +60,39 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 		}
 	}
 	var all []printedSetting
+	add := func(name, value string, names ...string) *printedSetting {
+		all = append(all, printedSetting{Name: name, Value: value, Source: source(append(names, name)...)})
+		return &all[len(all)-1]
+	}
 	for _, s := range broker.Settings() {
-		all = append(all, printedSetting{s.Name, conf.Get(s.Name), source(s.Name)})
+		add(s.Name, conf.Get(s.Name))
 	}
 	for _, s := range store.Settings() {
-		if s.Server != "" {
-			all = append(all, printedSetting{s.Server, conf.Store.Topic.Value(s.Name), source(s.Synonyms...)})
+		if s.Server == "" {
+			continue
+		}
+		if p := add(s.Server, conf.Store.Topic.Value(s.Name), s.Synonyms...); !s.Acts(namesCluster(c)) {
+			p.Note = "no effect"
 		}
 	}
-	for name := range c.From {
-		if strings.HasPrefix(name, "listener.name.") || namesCluster(c) && config.NeedsCluster(name) {
-			all = append(all, printedSetting{name, conf.Get(name), source(name)})
+	if namesCluster(c) {
+		for _, s := range config.ClusterSettings() {
+			p := add(s.Name, cmp.Or(conf.Get(s.Name), s.Default))
+			p.implied = p.Source == "default"
 		}
 	}
+	named := maps.Clone(c.From)
+	maps.Copy(named, changed)
+	for name := range named {
+		if strings.HasPrefix(name, "listener.name.") && broker.IsSetting(name) {
+			add(name, conf.Get(name))
+		} else if name == cluster.LeaderRateSetting || name == cluster.FollowerRateSetting {
+			add(name, conf.Get(name)).implied = true // only a change at run time sets it
+		}
+	}
+	replicas := defaultReplicas(c, state)
 	for i, s := range all {
-		if s.Name == "min.insync.replicas" && s.Source == "default" && namesCluster(c) {
-			all[i].Value, all[i].Source = strconv.Itoa(defaultReplicas(c)/2+1), majoritySource
-		}
+		all[i].workOut(c, replicas)
 		if written, secret := c.References.Written(s.Name); written != "" && s.Source == c.From[s.Name] {
 			all[i].Source += ", from " + strconv.Quote(written)
 			if secret {
@@ -78,20 +104,42 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 	return all, nil
 }
 
-// majoritySource marks a cluster's default of min.insync.replicas. No number means the same for all topics, so a file
-// has it as a comment.
-const majoritySource = "default: a majority of each partition's replicas"
+// workOut corrects the settings whose values depend on the cluster. A new topic gets so many replicas.
+func (s *printedSetting) workOut(c *config.Resolved, replicas int) {
+	switch unset := s.Source == "default"; {
+	case s.Name == minISRSetting && unset:
+		s.Value, s.implied = strconv.Itoa(cluster.Floor(0, replicas)), true
+		if namesCluster(c) {
+			s.Source = "default: a majority of each partition's replicas"
+		}
+	case s.Name == minISRSetting:
+		if n, _ := strconv.Atoi(s.Value); n > replicas {
+			s.Note = fmt.Sprintf("counts as %d, the replicas of a new topic", replicas)
+		}
+	case s.Name == "default.replication.factor":
+		s.Value = strconv.Itoa(replicas)
+	case s.Name == "node.id" && namesCluster(c) && !c.NamesNode():
+		if _, err := store.ReadIdentity(vfs.OS(), c.Store.Dir); err != nil {
+			s.Value, s.Source, s.implied = "", "default: found at the first start", true
+		}
+	}
+}
 
 func namesCluster(c *config.Resolved) bool {
 	return c.Get("sekali.cluster.nodes") != "" || c.Get("sekali.cluster.peer") != ""
 }
 
-// defaultReplicas is the replication factor of a new topic on a cluster of at least three nodes.
-func defaultReplicas(c *config.Resolved) int {
+// defaultReplicas is the replication factor of a new topic. A cluster of unknown size counts as three nodes.
+func defaultReplicas(c *config.Resolved, state *meta.State) int {
+	if !namesCluster(c) {
+		return 1
+	}
 	if n, err := strconv.Atoi(c.Get("default.replication.factor")); err == nil {
 		return n
 	}
-	return 3
+	founders, _ := bootstrap.ParseNodes(c.Get("sekali.cluster.nodes"))
+	roster, _ := cluster.ReadRoster(state, founders)
+	return min(cmp.Or(len(roster.Members), 3), 3)
 }
 
 // nodeID is the id that a start with these settings would have.
@@ -102,17 +150,17 @@ func nodeID(c *broker.Config) int32 {
 	return c.NewNodeID()
 }
 
-// storedChanges are the settings changed at run time that the data directory remembers, those for this node over those
-// for all. It needs no daemon and changes nothing; a directory that does not exist remembers none.
-func storedChanges(c *broker.Config) (map[string]string, error) {
-	fs := vfs.OS()
-	if ok, err := vfs.Exists(fs, c.Store.Dir); err != nil || !ok {
-		return nil, err
+// storedState needs no daemon and changes nothing; a directory that does not exist has an empty state.
+func storedState(dir string) (*meta.State, error) {
+	if ok, err := vfs.Exists(vfs.OS(), dir); err != nil || !ok {
+		return &meta.State{}, err
 	}
-	state, _, err := meta.Read(c.Store.Dir, fs)
-	if err != nil {
-		return nil, err
-	}
+	state, _, err := meta.Read(dir, vfs.OS())
+	return state, err
+}
+
+// storedChanges are the settings changed at run time, those for this node over those for all.
+func storedChanges(c *broker.Config, state *meta.State) (map[string]string, error) {
 	_, servers, err := store.ReadCatalog(state)
 	if err != nil {
 		return nil, err
@@ -135,7 +183,10 @@ func printConfig(w io.Writer, c *config.Resolved, asJSON bool) error {
 		return printJSON(w, all)
 	}
 	for _, s := range all {
-		if s.Source == majoritySource {
+		if s.Note != "" {
+			s.Source += "; " + s.Note
+		}
+		if s.implied {
 			s.Name = "#" + s.Name
 		}
 		if _, err := fmt.Fprintf(w, "# %s\n%s=%s\n", s.Source, s.Name, escapeProperty(s.Value)); err != nil {

@@ -27,3 +27,21 @@ func TestPrintedConfigKeepsTheDurabilityOfACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintedConfigStatesNothingThatIsWorkedOut(t *testing.T) {
+	for flags, lines := range map[string][]string{
+		"":                            {"\n#min.insync.replicas=1\n", "no effect\nunclean.leader"},
+		"--set min.insync.replicas=2": {"counts as 1", "a start would stop"},
+		"--cluster 127.0.0.1":         {"\n#min.insync.replicas=1\n", "\n#default.replication.factor=1\n"},
+		"--cluster 127.0.0.1,127.0.0.2,127.0.0.3": {"\n#node.id=\n", "\n#default.replication.factor=3\n",
+			"\n#replica.lag.time.max.ms=10000\n", "# default\nunclean.leader"},
+	} {
+		_, out, errs := command("", append([]string{"serve", "--data", t.TempDir(), "--print-config"},
+			strings.Fields(flags)...)...)
+		for _, want := range lines {
+			if !strings.Contains(out+errs, want) {
+				t.Errorf("%q: no %q; standard error: %s", flags, want, errs)
+			}
+		}
+	}
+}

@@ -120,6 +120,7 @@ func (c *topicCreateCmd) Run(io streams) error {
 				errs = append(errs, fmt.Errorf("create %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
 			default:
 				fmt.Fprintf(io.out, "created %s with %d partitions\n", a.Topic, a.NumPartitions)
+				printWarnings(io.err, newTopicRisks(a))
 			}
 		}
 		return errors.Join(errs...)

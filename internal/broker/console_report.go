@@ -103,8 +103,10 @@ func (s *Server) layoutOf(t *store.Topic, settings bool) console.Topic {
 		IDWindow:   time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
 	}
 	var placed *cluster.Topic
+	var view *cluster.View
 	if s.clustered {
-		placed = s.core.View().TopicByID(t.ID)
+		view = s.core.View()
+		placed = view.TopicByID(t.ID)
 	}
 	self := []int32{s.nodeID}
 	for i := range out.Partitions {
@@ -116,15 +118,17 @@ func (s *Server) layoutOf(t *store.Topic, settings bool) console.Topic {
 			*p = console.Placement{Leader: s.nodeID, Replicas: self, ISR: self}
 		case placed != nil && i < len(placed.Partitions) && placed.Partitions[i] != nil:
 			at := placed.Partitions[i]
-			*p = console.Placement{Leader: at.Leader, Replicas: at.Replicas, ISR: at.ISR}
+			*p = console.Placement{Leader: at.Leader, Replicas: at.Replicas}
+			p.ISR, _ = view.SplitISR(at)
 		default:
 			p.Leader = cluster.NoNode
 		}
 	}
 	if settings {
 		for _, c := range showFloor(s.describeTopic(t.Config, nil, false, false), s.factorOf(t)) {
+			value := withEffect(c, s.factorOf(t), s.clustered)
 			out.Settings = append(out.Settings,
-				console.Setting{Name: c.Name, Value: orEmpty(c.Value), Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig})
+				console.Setting{Name: c.Name, Value: value, Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig})
 		}
 	}
 	return out

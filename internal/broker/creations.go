@@ -29,7 +29,7 @@ const (
 // creations is what the server keeps about topic creation: a budget for each kind of log line, so that a flood of one
 // does not hide another, and the names of topics that were rejected although they asked for a retention of their own.
 type creations struct {
-	rejected, harmless, automatic, noEffect lineBudget
+	rejected, harmless, automatic, noEffect, floors lineBudget
 
 	mu    sync.Mutex
 	names map[string]bool // false: created since
@@ -159,7 +159,7 @@ func (s *Server) autoCreate(name string) error {
 		level, reason = slog.LevelWarn, "first use after its CreateTopics was rejected; it has none of the requested "+
 			"settings, and keeps every record until you set cleanup.policy, retention.ms and retention.bytes"
 	}
-	_, err := s.store.CreateTopics(fresh)
+	made, err := s.store.CreateTopics(fresh)
 	switch {
 	case errors.Is(err, store.ErrTopicExists):
 		return nil
@@ -168,6 +168,7 @@ func (s *Server) autoCreate(name string) error {
 		return err
 	}
 	s.creations.set(name, false)
+	s.warnOfFloor(made[0], fresh.Factor)
 	s.logTopic(&s.creations.automatic, level, "topic created automatically", name, "partitions", fresh.Partitions,
 		"reason", reason)
 	return nil

@@ -69,6 +69,11 @@ func (s *Server) nodeSetting(name string, conf *Config) (kmsg.ConfigType, string
 	if !present {
 		kafka.Type = kmsg.ConfigTypeString
 	}
+	if s.clustered {
+		if chain, ok := conf.internalCopies(s.core.View(), name); ok {
+			return kafka.Type, "What the internal topic has; setting it has no effect.", chain
+		}
+	}
 	doc := "No effect on this broker."
 	if t, ok := topicDefault(name); ok && t.Server == name {
 		return kmsg.ConfigType(t.Type), t.Doc, inForce(s.settings.chain(name, t.Synonyms, t.Default), t, conf)

@@ -173,6 +173,9 @@ func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
 			continue
 		}
 		out, next := describedPartitions(s.describeTopicTo(r, t), first, left)
+		if s.clustered {
+			r.picture().addEligible(&out)
+		}
 		resp.Topics = append(resp.Topics, out)
 		if out.ErrorCode == 0 && len(out.Partitions) == left && next < len(t.Partitions) {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: int32(next)}

@@ -30,6 +30,9 @@ func (s *Server) handleCreateTopics(r *request) kmsg.Response {
 	}
 	for i := range plans {
 		resp.Topics = append(resp.Topics, s.createdTopic(&plans[i]))
+		if p := &plans[i]; p.made != nil {
+			s.warnOfFloor(p.made, p.spec.Factor)
+		}
 	}
 	if !req.ValidateOnly {
 		s.creations.remember(req, plans)

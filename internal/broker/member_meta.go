@@ -72,7 +72,8 @@ func (p *picture) topic(id store.TopicID) (kmsg.MetadataResponseTopic, bool) {
 
 func (p *picture) partition(part *cluster.Partition) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.MetadataResponseTopicPartition{Partition: part.TP.Partition, Leader: part.Leader,
-		LeaderEpoch: part.LeaderEpoch, Replicas: part.Replicas, ISR: part.ISR}
+		LeaderEpoch: part.LeaderEpoch, Replicas: part.Replicas}
+	out.ISR, _ = p.view.SplitISR(part)
 	for _, id := range part.Replicas {
 		if !p.lists(id) {
 			out.OfflineReplicas = append(out.OfflineReplicas, id)
@@ -85,6 +86,15 @@ func (p *picture) partition(part *cluster.Partition) kmsg.MetadataResponseTopicP
 		}
 	}
 	return out
+}
+
+// addEligible lists the fenced nodes that hold every acknowledged record of a partition.
+func (p *picture) addEligible(t *kmsg.DescribeTopicPartitionsResponseTopic) {
+	for i := range t.Partitions {
+		out := &t.Partitions[i]
+		_, fenced := p.view.SplitISR(p.view.Partition(cluster.TP{Topic: t.TopicID, Partition: out.Partition}))
+		out.EligibleLeaderReplicas = append(out.EligibleLeaderReplicas, fenced...)
+	}
 }
 
 // describeTopicTo is topicMetadata for the client of a request, on either kind of node.

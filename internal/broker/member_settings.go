@@ -37,7 +37,7 @@ const (
 	moveRateSetting = cluster.MoveRateSetting
 	moveRateDefault = replica.MoveRate
 
-	// sharedPrefix is followed by a node id; the value has that node's sharedSettings as JSON.
+	// sharedPrefix is followed by a node id; the value has that node's sharedSettings and its cordon as JSON.
 	sharedPrefix = cluster.SettingsPrefix
 )
 
@@ -91,6 +91,8 @@ func (c *Config) clusterDoc(name string) (doc string, ok bool) {
 		doc = "Give partitions back to their preferred leaders."
 	case rebalanceIntervalSetting:
 		doc = "How often all partitions are given back to their preferred leaders."
+	case cluster.CordonSetting:
+		doc = "With any directory, or *, this node gets no new replicas."
 	case cluster.LeaderRateSetting:
 		doc = "Bytes a second sent for the replicas in leader.replication.throttled.replicas; set at run time only."
 	case cluster.FollowerRateSetting:
@@ -120,8 +122,6 @@ func (c *Config) clusterValue(name string) (value, doc string, ok bool) {
 	case lagSetting:
 		return strconv.FormatInt(c.lag().Milliseconds(), 10),
 			"A follower that has not caught up for this long leaves the in-sync replicas.", true
-	case "offsets.topic.replication.factor":
-		return strconv.Itoa(c.fittingFactor()), "Fixed on this broker.", true
 	}
 	return "", "", false
 }
@@ -171,7 +171,11 @@ type sameness struct {
 // publish stores this node's values for the others.
 func (a *sameness) publish(ctx context.Context, s *Server) error {
 	a.own, a.seen = s.cfg.shared(), map[int32]meta.Rev{}
-	value, err := json.Marshal(a.own)
+	published := maps.Clone(a.own)
+	if dirs := s.cfg.idle[cluster.CordonSetting]; dirs != "" {
+		published[cluster.CordonSetting] = dirs
+	}
+	value, err := json.Marshal(published)
 	if err == nil {
 		_, err = s.meta.Txn(ctx, nil, []meta.Op{{Key: sharedPrefix + nodeName(s.cfg.NodeID), Value: value}})
 	}

@@ -158,6 +158,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s.warnForeignFiles()
 	s.tellLimits()
 	s.warnOfNodeID()
+	s.warnOfFloors()
 	s.tellUnguarded()
 	s.warnUnenforced()
 	return s, nil

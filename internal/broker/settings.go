@@ -137,6 +137,7 @@ func (st *settings) apply(live *liveSettings) {
 		tuneEngine(st.engine, &live.conf)
 	}
 	old := st.now.Swap(live)
+	st.warnOfChanges(old, live)
 	if st.level != nil && getLevel(&old.conf) != getLevel(&live.conf) {
 		st.level.Set(live.conf.LogLevel.Level())
 	}

@@ -124,7 +124,7 @@ func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) 
 	if no := groupResource(id); no != nil {
 		return no
 	}
-	conf := s.settings.conf()
+	conf, old := s.settings.conf(), s.store.GroupConfig(id)
 	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
 	err := s.store.UpdateGroup(id, validateOnly, func(set map[string]string) error {
 		if err := fn(set, noList); err != nil {
@@ -142,6 +142,9 @@ func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) 
 		return refuseErr(err)
 	}
 	s.settings.followGroups()
+	fresh := slices.Sorted(maps.Keys(changedValues(old, s.store.GroupConfig(id))))
+	warnIdle(s.log, slices.DeleteFunc(fresh, func(name string) bool { return groupDocs[name] != "" }),
+		"group", clipTo(id, store.NameBytesMax))
 	return nil
 }
 

@@ -13,6 +13,8 @@ type layout struct {
 	rows   []*row  // internal topics first
 	topics [][]*row
 	total  *tally
+
+	cordoned []int32 // among nodes; chosen only if no other is left
 }
 
 // row is one unit of a layout.
@@ -53,6 +55,7 @@ func (v *View) sortedTopics() []*Topic {
 // newLayout takes the reassignments that are under way for finished.
 func newLayout(v *View, nodes []int32) *layout {
 	l := &layout{v: v, nodes: nodes, total: newTally()}
+	l.cordoned = slices.DeleteFunc(slices.Clone(nodes), func(id int32) bool { return !v.Cordoned(id) })
 	for _, t := range v.sortedTopics() {
 		own, first := newTally(), len(l.rows)
 		for u := range t.units {
@@ -85,6 +88,9 @@ func (l *layout) best(r *row, replicas []int32) int32 {
 	free := without(l.nodes, replicas)
 	if len(free) == 0 {
 		return NoNode
+	}
+	if open := without(free, l.cordoned); len(open) > 0 {
+		free = open
 	}
 	p := r.unit[0]
 	return slices.MinFunc(free, func(a, b int32) int {

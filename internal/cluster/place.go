@@ -100,7 +100,11 @@ func (y policy) place(v *View, p *Placement, taken seats) ([]partRecord, error) 
 	case factor > len(y.hosts(v)):
 		return nil, tooFewNodes(factor, len(y.hosts(v)))
 	default:
-		rows = y.assign(v, maps.Clone(taken), int(p.Count), factor)
+		hosts, err := y.uncordoned(v, p, factor)
+		if err != nil {
+			return nil, err
+		}
+		rows = assignAmong(v, hosts, maps.Clone(taken), int(p.Count), factor)
 	}
 	if p.ids(t).TopicWide() {
 		if err := sameRows(t, rows, len(p.Assignment) > 0); err != nil {
@@ -156,7 +160,7 @@ func checkReplicas(v *View, members, row, present []int32) error {
 	case slices.ContainsFunc(without(row, present), v.Vacating):
 		return fmt.Errorf("%w: %v names a node that is being removed", ErrAssignment, row)
 	}
-	return nil
+	return v.checkUncordoned(without(row, present))
 }
 
 // rackmates counts the other nodes of a list that are in a node's rack. A node without a rack shares none.
@@ -175,7 +179,11 @@ func (v *View) rackmates(ids []int32, id int32) (mates int) {
 // turns, so that a failed node's partitions spread over the others, and come from as many racks as there are. Nodes
 // that are down are used only if the factor needs them.
 func (y policy) assign(v *View, taken seats, count, factor int) [][]int32 {
-	hosts := y.hosts(v)
+	return assignAmong(v, y.hosts(v), taken, count, factor)
+}
+
+// assignAmong is assign over some of the hosts.
+func assignAmong(v *View, hosts []int32, taken seats, count, factor int) [][]int32 {
 	ring := slices.DeleteFunc(slices.Clone(hosts), func(id int32) bool { return !v.eligible(id) })
 	ring = append(ring, without(hosts, ring)[:max(factor-len(ring), 0)]...)
 	slices.SortFunc(ring, func(a, b int32) int { return cmp.Or(taken.leads(a)-taken.leads(b), int(a-b)) })

@@ -38,6 +38,23 @@ func (s settings) floor(replicas int) int {
 	return min(s.minISR, replicas)
 }
 
+// Floor is how many of so many replicas must have a record before it is acknowledged; a minISR of 0 is not set.
+func Floor(minISR, replicas int) int { return settings{minISR: minISR}.floor(replicas) }
+
+// SplitISR divides the stored ISR into the members that are live, which is what Kafka calls the ISR, and the fenced
+// ones that the floor keeps in it, which Kafka calls eligible leader replicas (KIP-966). live must not be changed.
+func (v *View) SplitISR(p *Partition) (live, fenced []int32) {
+	for _, id := range p.ISR {
+		if !v.Live(id) {
+			fenced = append(fenced, id)
+		}
+	}
+	if fenced == nil {
+		return p.ISR, nil
+	}
+	return without(p.ISR, fenced), fenced
+}
+
 // policy is what decisions take from a node's own configuration.
 type policy struct {
 	nodes    int // until a Roster is stored, the ids are 1 to nodes

@@ -22,7 +22,7 @@ type Move struct {
 // Spread plans the moves, internal topics first, after which replicas and preferred leaders are even over all nodes
 // and each partition is in as many racks as it can be. Every topic gets factor replicas; with 0 it keeps its number.
 // Internal topics get at least the default. Reassignments that are under way count as finished, so a plan that was
-// carried out, or begun, is not planned again. Errors: ErrFactor, ErrNodeDown.
+// carried out, or begun, is not planned again. Errors: ErrFactor, ErrNodeDown, ErrAssignment for a cordoned node.
 func (a *Agent) Spread(factor int) ([]Move, error) { return a.policy.spread(a.view(), factor) }
 
 func (y policy) spread(v *View, factor int) (moves []Move, err error) {
@@ -32,6 +32,9 @@ func (y policy) spread(v *View, factor int) (moves []Move, err error) {
 	}
 	if i := slices.IndexFunc(hosts, func(id int32) bool { return !v.eligible(id) }); i >= 0 {
 		return nil, fmt.Errorf("%w: start node %d, or remove it from the cluster", ErrNodeDown, hosts[i])
+	}
+	if err := v.checkUncordoned(hosts); err != nil {
+		return nil, err
 	}
 	l := newLayout(v, hosts)
 	for _, r := range l.rows {

@@ -37,6 +37,7 @@ type ClusterSetting struct{ Name, Default, Doc string }
 func ClusterSettings() []ClusterSetting {
 	return []ClusterSetting{
 		{"auto.leader.rebalance.enable", "true", "On a cluster: give partitions back to their preferred leaders."},
+		{"cordoned.log.dirs", "", "On a cluster: with any directory, or *, this node gets no new replicas."},
 		{factorSetting, "3", "On a cluster: replicas of a topic whose creator does not say how many. " +
 			"The default is at most the number of nodes."},
 		{"leader.imbalance.check.interval.seconds", "300",
@@ -80,9 +81,8 @@ func withoutOverriddenID(layers []Layer) {
 // idleTopicDefaults names the defaults of topic settings that were changed and do nothing.
 func (c *Resolved) idleTopicDefaults(clustered bool) (names []string) {
 	for _, s := range store.Settings() {
-		idle := strings.HasPrefix(s.Doc, "No effect") && s.Name != uncleanSetting || s.Name == uncleanSetting && !clustered
 		for _, name := range s.Synonyms {
-			if idle && c.From[name] != "" && !strings.EqualFold(c.Store.Topic.Value(s.Name), s.Default) {
+			if !s.Acts(clustered) && c.From[name] != "" && !strings.EqualFold(c.Store.Topic.Value(s.Name), s.Default) {
 				names = append(names, name)
 			}
 		}

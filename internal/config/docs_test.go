@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/kafkaconf"
 	"sekali/internal/units"
 	"sekali/store"
 )
@@ -57,7 +58,11 @@ func brokerTable() string {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, shownDefault(s.Name, value), live, s.Doc)
 	}
 	for _, s := range ClusterSettings() {
-		fmt.Fprintf(&b, "| `%s` | %s |  | %s |\n", s.Name, shownDefault(s.Name, s.Default), s.Doc)
+		live := ""
+		if kafka, _ := kafkaconf.Lookup(s.Name); kafka.Update != kafkaconf.ReadOnly {
+			live = "yes"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, shownDefault(s.Name, s.Default), live, s.Doc)
 	}
 	lines := slices.Collect(strings.Lines(b.String()))
 	name := func(row string) string { return strings.Split(row, "`")[1] }
@@ -70,9 +75,12 @@ func topicTable() string {
 	var idle []string
 	b.WriteString("| topic setting | broker setting | default | meaning |\n|---|---|---|---|\n")
 	for _, s := range store.Settings() {
+		if s.Name == minISRSetting {
+			s.Default = "a majority: 2 of 3"
+		}
 		switch {
 		case s.Hidden:
-		case strings.HasPrefix(s.Doc, "No effect"):
+		case !s.Acts(true):
 			idle = append(idle, "`"+s.Name+"`")
 		case s.Server == "":
 			fmt.Fprintf(&b, "| `%s` | | %s | %s |\n", s.Name, shownDefault(s.Name, s.Default), s.Doc)

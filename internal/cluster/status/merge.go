@@ -72,6 +72,7 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 	s.addLags(reports)
 	s.addMoves(latest, reports)
 	s.judgeCopies()
+	s.Warnings = append(s.Warnings, latest.FloorWarnings()...)
 	s.addLevels(byID)
 	s.addFindings(reports)
 	return s
@@ -92,10 +93,6 @@ func (s *Status) judgeCopies() {
 	if c.OneReplica > 0 && len(s.Nodes) > 1 {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have one replica, and are lost with its disk: "+
 			"run `sekali cluster spread --replicas %d`", c.OneReplica, c.Total, min(len(s.Nodes), 3)))
-	}
-	if c.MinISROne > 0 {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have min.insync.replicas=1, and can acknowledge "+
-			"on one copy: remove that setting from topics, run-time defaults and settings files", c.MinISROne, c.Total))
 	}
 }
 

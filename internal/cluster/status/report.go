@@ -32,6 +32,8 @@ type Report struct {
 	Counts     Counts      `json:"counts"`
 	Unhealthy  []Partition `json:"unhealthy"`
 	Moves      []Move      `json:"moves,omitempty"`
+	MinISROne  []string    `json:"min_isr_one,omitempty"` // the topics behind the two Counts of these names
+	NoSpare    []string    `json:"no_spare_replica,omitempty"`
 
 	Levels   *Levels `json:"levels,omitempty"`   // nil on a single node, and from a program below level 3
 	Etcd     *Etcd   `json:"etcd,omitempty"`     // nil on a single node
@@ -80,9 +82,10 @@ type Counts struct {
 	UnderReplicated int `json:"under_replicated"`
 	NotPreferred    int `json:"not_on_preferred_leader"`
 	Reassigning     int `json:"reassigning"`
-	OneReplica      int `json:"one_replica"` // and no move under way adds another
-	Unproven        int `json:"unproven"`    // a restarted ISR member is not yet compared with another
-	MinISROne       int `json:"min_isr_one"` // replicated, but one copy is enough for acks=all
+	OneReplica      int `json:"one_replica"`      // and no move under way adds another
+	Unproven        int `json:"unproven"`         // a restarted ISR member is not yet compared with another
+	MinISROne       int `json:"min_isr_one"`      // replicated, but one copy is enough for acks=all
+	NoSpare         int `json:"no_spare_replica"` // replicated, but acks=all needs every replica
 }
 
 // Condition is the worst that is wrong with a partition.
@@ -144,7 +147,7 @@ func (r *Report) SetView(v *cluster.View, roster cluster.Roster, listener string
 	}
 	c := v.Census()
 	r.Counts = Counts{c.Partitions, c.Offline, c.BelowFloor, c.UnderReplicated, c.NotPreferred, c.Reassigning, 0,
-		c.Unproven, 0}
+		c.Unproven, 0, 0}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
 			if p != nil {
@@ -200,9 +203,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	if p.Factor() == 1 && len(p.Target()) == 1 {
 		r.Counts.OneReplica++
 	}
-	if p.Factor() > 1 && p.Floor == 1 {
-		r.Counts.MinISROne++
-	}
+	r.addFloor(topic, p)
 	var condition Condition
 	switch {
 	case p.Leader == cluster.NoNode:
