@@ -20,7 +20,7 @@ build() {
   install -D -m 644 {,"$root"}/etc/ssl/certs/ca-certificates.crt
   buildah config --env PATH=/go/root/bin:/usr/bin --env GOCACHE=/go/cache --env GOMODCACHE=/go/mod "$builder"
   buildah commit "${policy[@]}" "$builder" builder
-  git clone --quiet --depth 1 "file://$PWD" "$work/checkout"
+  git -c advice.detachedHead=false clone --quiet --depth 1 "file://$PWD" "$work/checkout"
   buildah build "${policy[@]}" --pull-never --build-arg BUILDER=builder -t sekali -v /usr:/usr:ro \
     -v "$(go env GOROOT):/go/root:ro" -v "$(go env GOMODCACHE):/go/mod:ro" -v "$(go env GOCACHE):/go/cache" "$work/checkout"
 }
