@@ -104,6 +104,7 @@ var saslName = strings.NewReplacer("=2C", ",", "=3D", "=")
 type scramLogin struct {
 	conv  *scram.ServerConversation
 	known bool
+	older repeatedNonce
 }
 
 func (s *Store) newScram(m Mechanism, f scram.HashGeneratorFcn) Login {
@@ -114,6 +115,7 @@ func (s *Store) newScram(m Mechanism, f scram.HashGeneratorFcn) Login {
 		if l.known = c.Iterations > 0; !l.known {
 			c = nobody(m, name)
 		}
+		l.older = repeatedNonce{mechanism: m, credential: c}
 		return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},
 			StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil
 	})
@@ -130,7 +132,13 @@ func (l *scramLogin) Step(in []byte) ([]byte, bool, error) {
 		return nil, false, ErrLogin
 	}
 	out, err := l.conv.Step(string(in))
-	if err != nil || l.conv.Done() && (!l.conv.Valid() || !l.known) {
+	ok := err == nil && (!l.conv.Done() || l.conv.Valid())
+	if !ok {
+		out, ok = l.older.verify(string(in))
+	} else if !l.conv.Done() {
+		l.older.expect(string(in), out)
+	}
+	if !ok || l.conv.Done() && !l.known {
 		return nil, false, ErrLogin
 	}
 	if as := l.conv.AuthzID(); as != "" && as != l.conv.Username() || strings.Contains(string(in), "tokenauth=true") {

@@ -25,6 +25,7 @@ func FuzzLogin(f *testing.F) {
 		"\x00alice\x00pen", "n,,n=alice,r=abc", "y,a=alice,n=alice,r=abc,tokenauth=true", "p=tls-unique,,n=a=2Cb,r=", ""} {
 		for _, proof := range []string{"", strings.Repeat("A", 43) + "=", strings.Repeat("A", 86) + "=="} {
 			f.Add(first, "c=biws,r=NONCE,p="+proof)
+			f.Add(first, "c=biws,r=abcNONCE,p="+proof)
 		}
 	}
 	f.Fuzz(func(t *testing.T, first, second string) {
