@@ -82,7 +82,7 @@ func (b *bench) roundTrip(ctx context.Context, c *client, codec string, idempote
 	if c.groupsOnly {
 		return note, nil
 	}
-	if err := c.start(ctx, "consume", bootstrap, topic, stored.endsText(), got).wait(); err != nil {
+	if _, err := c.start(ctx, "consume", bootstrap, topic, stored.endsText(), got).closing(got); err != nil {
 		return "", fmt.Errorf("read: %w", err)
 	}
 	read, err := record.Read[record.Record](got)
