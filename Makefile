@@ -50,7 +50,7 @@ race: ## all ordinary tests under the race detector, costly invariant checks on
 
 race-part: ## that for the packages whose goroutines share the daemon's state
 	$(GO) test -race -tags sekali_check -timeout 15m ./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
-		$(addprefix ./internal/,actor buf cluster cluster/peer/... cluster/replica consume metrics node produce)
+		$(addprefix ./internal/,actor buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node)
 
 check: ## the rules of the house and the module file
 	$(GO) test ./internal/tidy

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali"
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 )
 
 // BenchmarkAppend compares Append with franz-go over loopback on one node: each caller writes 16 records of 1 KiB to a

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 )
 
 func goCommand(t *testing.T, dir string, args ...string) string {

@@ -14,7 +14,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/store"

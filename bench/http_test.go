@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

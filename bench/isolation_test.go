@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

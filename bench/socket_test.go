@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"sekali/bench/child"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

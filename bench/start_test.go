@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 
 	"github.com/prometheus/procfs"

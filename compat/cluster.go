@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"sekali/internal/cluster/porttest"
 	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
 )
 
 // clusterScenarios each get three nodes of their own.

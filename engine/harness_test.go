@@ -8,7 +8,7 @@ import (
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/clock"
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"

@@ -3,7 +3,7 @@ package export_test
 import (
 	"testing"
 
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/store"

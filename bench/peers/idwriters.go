@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"

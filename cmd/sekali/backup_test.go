@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/consume"
+	"sekali/internal/cli/consume"
 	"sekali/internal/loadgen"
 	"sekali/internal/proc"
 )

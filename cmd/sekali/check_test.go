@@ -10,7 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/fsck"
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/segment"
 	"sekali/store"

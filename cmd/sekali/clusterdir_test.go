@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/store"
 )

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/porttest"
 	"sekali/internal/config"
+	"sekali/internal/testkit/porttest"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"sekali/internal/consume"
-	"sekali/internal/recordio"
+	"sekali/internal/cli/consume"
+	"sekali/internal/cli/recordio"
 )
 
 // consumeCmd writes the records of topics to standard output.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/internal/consume"
+	"sekali/internal/cli/consume"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

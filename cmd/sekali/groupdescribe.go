@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"sekali/internal/consume"
+	"sekali/internal/cli/consume"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/internal/consume"
+	"sekali/internal/cli/consume"
 
 	"github.com/alecthomas/kong"
 	"github.com/twmb/franz-go/pkg/kadm"

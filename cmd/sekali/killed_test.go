@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/store"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/produce"
+	"sekali/internal/cli/produce"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"sekali/internal/lines"
+	"sekali/internal/cli/lines"
 
 	"golang.org/x/term"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/cli/produce"
+	"sekali/internal/cli/recordio"
 	"sekali/internal/proc"
-	"sekali/internal/produce"
-	"sekali/internal/recordio"
 )
 
 // produceCmd writes standard input to a topic.

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"sekali/batch"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

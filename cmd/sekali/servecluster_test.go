@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/porttest"
 	"sekali/internal/config"
+	"sekali/internal/testkit/porttest"
 )
 
 // clusterNode is `sekali serve --cluster` as a process of its own.

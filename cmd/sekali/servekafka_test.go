@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/porttest"
 	"sekali/internal/config"
+	"sekali/internal/testkit/porttest"
 )
 
 // The variables of the second of three brokers, as each image is usually given them.

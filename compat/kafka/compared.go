@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // comparedTool is one run of a tool against both brokers, whose outputs must be the same but for what two brokers cannot

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/compat/client"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // view is what can be seen of the data that moves: lines by what they are about.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // mover is a client at one of the homes of the data that moves.

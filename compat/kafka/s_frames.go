@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // keys are the keys of requests that ApiVersions of Apache Kafka 4.4 tells, 94 is the last.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // newTopic is what a CreateTopics request asks for.

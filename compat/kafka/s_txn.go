@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // actor is one transactional id in one row of a table: it keeps what the coordinator told it last. Every request it

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // marker sends WriteTxnMarkers for one partition.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

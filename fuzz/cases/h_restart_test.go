@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 // H4. A restart with much producer state and a long log: after STOP nothing is read again, after KILL what follows the

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/store"
 

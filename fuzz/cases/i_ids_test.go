@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

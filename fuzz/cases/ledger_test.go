@@ -3,7 +3,7 @@ package cases
 import (
 	"fmt"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

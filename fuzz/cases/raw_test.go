@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"sekali/batch"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/localcluster"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 )
 
 var released = flag.String("released", "", "the daemon to upgrade from, and of the single node that grows")

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/store"
 

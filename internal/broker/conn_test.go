@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/wire"
 

@@ -13,8 +13,8 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
 	"sekali/internal/telemetry"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"sekali/engine"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"

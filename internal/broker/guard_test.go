@@ -7,7 +7,7 @@ import (
 
 	"sekali/auth"
 	"sekali/batch"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

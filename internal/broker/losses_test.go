@@ -7,7 +7,7 @@ import (
 
 	"sekali/internal/clock"
 	corenode "sekali/internal/node"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/store"
 )

@@ -9,7 +9,7 @@ import (
 
 	"sekali/engine"
 	"sekali/internal/cluster"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

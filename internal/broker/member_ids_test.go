@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sekali/internal/cluster"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,7 +10,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -8,7 +8,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/meta"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,7 +10,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/metrics/prom"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/plog"
 	"sekali/store"
 

@@ -12,7 +12,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/front"
 	"sekali/internal/fronttag"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 )
 

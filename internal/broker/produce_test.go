@@ -16,7 +16,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/store"

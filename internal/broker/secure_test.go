@@ -22,7 +22,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kgo"

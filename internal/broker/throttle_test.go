@@ -17,7 +17,7 @@ import (
 	"sekali/internal/front"
 	kt "sekali/internal/kraft/krafttest"
 	"sekali/internal/quota"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

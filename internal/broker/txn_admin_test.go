@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"

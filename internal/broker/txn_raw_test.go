@@ -8,7 +8,7 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/wire"
 

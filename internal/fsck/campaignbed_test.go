@@ -12,7 +12,7 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

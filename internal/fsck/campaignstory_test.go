@@ -10,7 +10,7 @@ import (
 	"sekali/batch"
 	"sekali/broker"
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"sekali/broker"
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sekali/broker"
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/store"
 )

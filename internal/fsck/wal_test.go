@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"sekali/broker"
-	"sekali/internal/storetest"
+	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"

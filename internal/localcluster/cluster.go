@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 )
 
 // Size is the number of nodes that Start runs, and the most replicas of a topic.

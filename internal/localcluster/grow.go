@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 )
 
 // Add starts a node with new addresses and a new directory in dir, and does not wait for it. id is the next one, or

@@ -13,7 +13,7 @@ import (
 	"sekali/engine"
 	"sekali/group"
 	"sekali/internal/clock"
-	"sekali/internal/rawclient"
+	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"

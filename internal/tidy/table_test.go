@@ -137,9 +137,9 @@ var table = map[string]row{
 		"internal/cluster", "internal/cluster/bootstrap", "internal/cluster/etcdmeta", "internal/node", "store", "meta",
 		"internal/vfs",
 	}},
-	"internal/cluster/porttest": {},
+	"internal/testkit/porttest": {},
 	"internal/localcluster": {
-		project: []string{"internal/cluster/porttest", "internal/cluster/status"},
+		project: []string{"internal/testkit/porttest", "internal/cluster/status"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
 	"internal/cluster/status": {project: []string{"internal/cluster"}},
@@ -306,20 +306,20 @@ var table = map[string]row{
 	"internal/loadgen": {project: []string{"internal/vfs"}, third: []string{
 		"github.com/twmb/franz-go", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go",
 	}},
-	"internal/storetest": {
+	"internal/testkit/storetest": {
 		project: []string{"store", "meta", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf"},
 	},
 
-	"internal/lines": {},
-	"internal/recordio": {
-		project: []string{"batch", "internal/idmap", "internal/lines", "internal/render"},
+	"internal/cli/lines": {},
+	"internal/cli/recordio": {
+		project: []string{"batch", "internal/idmap", "internal/cli/lines", "internal/render"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/go-json-experiment/json/jsontext"},
 	},
-	"internal/produce": {
-		project: []string{"batch", "internal/lines", "internal/recordio", "internal/clock"},
+	"internal/cli/produce": {
+		project: []string{"batch", "internal/cli/lines", "internal/cli/recordio", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
-	"internal/consume": {
+	"internal/cli/consume": {
 		project: []string{"batch", "internal/fronttag", "internal/units", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
@@ -327,7 +327,7 @@ var table = map[string]row{
 	"cmd/sekali": {
 		project: []string{
 			"internal/space",
-			"internal/lines", "internal/recordio", "internal/produce", "internal/consume",
+			"internal/cli/lines", "internal/cli/recordio", "internal/cli/produce", "internal/cli/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config", "internal/cluster/bootstrap", "internal/cluster/peer", "internal/cluster/status",
 			"internal/cluster", "internal/cluster/convert", "internal/cluster/metacheck",
@@ -343,10 +343,10 @@ var table = map[string]row{
 			"github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "github.com/schollz/progressbar",
 		},
 	},
-	"bench":              {project: []string{anything}, third: []string{anything}},
-	"fuzz":               {project: []string{anything}, third: []string{anything}},
-	"internal/tidy":      {project: []string{anything}, third: []string{anything}},
-	"internal/rawclient": {project: []string{"batch", "wire"}, third: []string{"github.com/twmb/franz-go"}},
+	"bench":                      {project: []string{anything}, third: []string{anything}},
+	"fuzz":                       {project: []string{anything}, third: []string{anything}},
+	"internal/tidy":              {project: []string{anything}, third: []string{anything}},
+	"internal/testkit/rawclient": {project: []string{"batch", "wire"}, third: []string{"github.com/twmb/franz-go"}},
 }
 
 // prefixRows are families of test packages that share a row.
@@ -355,16 +355,17 @@ var prefixRows = []string{"fuzz", "bench"}
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
 	"internal/cluster/peer", "internal/cluster/peer/peertest",
-	"internal/cluster/porttest",
+	"internal/testkit/porttest",
 	"internal/metrics/metricstest", "internal/metrics/prom",
-	"internal/storetest", "internal/fsck",
+	"internal/testkit/storetest", "internal/fsck",
 	"internal/kraft/krafttest",
-	"internal/rawclient", "internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
+	"internal/testkit/rawclient",
+	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 }
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
 var exempt = []string{
 	"internal/loadgen", "internal/localcluster",
-	"cmd", "fuzz", "bench", "internal/tidy", "internal/rawclient", "meta/metatest",
+	"cmd", "fuzz", "bench", "internal/tidy", "internal/testkit/rawclient", "meta/metatest",
 	"internal/proc", "internal/config",
 }

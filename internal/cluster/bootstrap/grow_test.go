@@ -11,7 +11,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 	"sekali/meta"
 	"sekali/store"
 )

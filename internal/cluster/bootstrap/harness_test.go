@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

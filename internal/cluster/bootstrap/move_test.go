@@ -9,7 +9,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/metacheck"
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 	"sekali/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/porttest"
+	"sekali/internal/testkit/porttest"
 	"sekali/meta"
 )
 

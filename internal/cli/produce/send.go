@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"sekali/batch"
-	"sekali/internal/recordio"
+	"sekali/internal/cli/recordio"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/recordio"
+	"sekali/internal/cli/recordio"
 )
 
 // Outcome is how a transaction ended.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"sekali/internal/recordio"
+	"sekali/internal/cli/recordio"
 )
 
 // The input is read ahead up to queueBytes. After an interrupt, a read in progress gets interruptGrace to deliver

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/recordio"
+	"sekali/internal/cli/recordio"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

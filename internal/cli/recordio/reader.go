@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"sekali/batch"
-	"sekali/internal/lines"
+	"sekali/internal/cli/lines"
 )
 
 // Record is a record to be produced. A nil key or value is null, which differs from an empty one.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/recordio"
+	"sekali/internal/cli/recordio"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

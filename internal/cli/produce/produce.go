@@ -16,9 +16,9 @@ import (
 	"io"
 	"time"
 
+	"sekali/internal/cli/lines"
+	"sekali/internal/cli/recordio"
 	"sekali/internal/clock"
-	"sekali/internal/lines"
-	"sekali/internal/recordio"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
