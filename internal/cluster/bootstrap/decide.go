@@ -72,6 +72,8 @@ func decide(own record, instance string, replies []reply) (step, error) {
 			return step{}, removedError(own.Node)
 		case own.superseded(r.record) != nil:
 			return step{}, own.superseded(r.record)
+		case r.err != nil && own.Cluster != "" && r.Cluster == own.Cluster && r.Node != r.node && r.Node != own.Node:
+			missing = append(missing, fmt.Sprintf("%s has left its address to node %d", who, r.Node))
 		case err != nil:
 			conflicts = append(conflicts, fmt.Sprintf("%s: %v", who, err))
 		case r.err != nil:

@@ -87,10 +87,11 @@ func exchange[To any](
 
 // survey asks all other nodes at once, and follows the moves that they know of.
 func (m *Member) survey(ctx context.Context, timeout time.Duration) []reply {
+	asked := m.Roster()
 	replies := m.askAll(ctx, request{Instance: m.instance}, timeout)
 	for i, r := range replies {
 		if errors.Is(r.err, peer.ErrNodeID) { // its list of nodes may explain that, and a guest is shown it
-			replies[i].record = exchange(ctx, m.Net.CallAt, m.Roster().Member(r.node).Peer, request{}, callTimeout).record
+			replies[i].record = exchange(ctx, m.Net.CallAt, asked.Member(r.node).Peer, request{}, callTimeout).record
 		}
 		m.learn(replies[i].record, false)
 	}

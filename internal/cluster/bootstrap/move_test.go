@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/metacheck"
+	"sekali/internal/cluster/peer"
 	"sekali/internal/testkit/porttest"
 	"sekali/store"
 )
@@ -125,6 +126,43 @@ func TestCopyNeverMovesBesideItsOriginal(t *testing.T) {
 	launch(t, moved(t, third, Plan{3: to[1]})).fails("this node was replaced")
 }
 
+// The leader has to send its database, which has the former addresses of the members.
+func TestNodeThatIsFarBehindMovesWithTheOthers(t *testing.T) {
+	if os.Getenv("SEKALI_SIZE") != "full" {
+		t.Skip("needs SEKALI_SIZE=full")
+	}
+	t.Parallel()
+	all, to := configs(t), porttest.Peers(t, 4)
+	ps := launchAll(t, all)
+	ps[2].stop()
+	all = append(all, joiner(t, all[0], all[0].Nodes[0]))
+	ps = append(ps, launch(t, all[3]).joins())
+	for range 1500 {
+		ps[0].set("1")
+	}
+	ps[0].set("2")
+	stopAll(ps)
+	plan := Plan{1: to[0], 2: to[1], 3: to[2]}
+	all[2] = moved(t, all[2], plan) // it has never heard of node 4
+	plan[4] = to[3]
+	for _, i := range []int{0, 1, 3} {
+		all[i] = moved(t, all[i], plan)
+	}
+	for _, p := range launchAll(t, all) {
+		p.has("2")
+		p.stores(plan)
+	}
+}
+
+func TestOnlyNodeMoves(t *testing.T) {
+	t.Parallel()
+	only := configs(t)[0]
+	plan := Plan{1: only.Nodes[1]}
+	only.Nodes = only.Nodes[:1]
+	launch(t, only).joins().stop()
+	launch(t, moved(t, only, plan)).joins().stores(plan)
+}
+
 // The process ends after one of the two other nodes has stored its claim.
 func TestInterruptedMoveIsFinishedOrRedirected(t *testing.T) {
 	t.Parallel()
@@ -148,6 +186,18 @@ func TestInterruptedMoveIsFinishedOrRedirected(t *testing.T) {
 	ps[0].set("without it")
 }
 
+func TestNodeThatStaysWaitsWhileTheOthersSwap(t *testing.T) {
+	own := record{Phase: member, Cluster: "c", Node: 1, Nodes: []string{"a:1", "b:1", "c:1"}}
+	second, third := own, own
+	second.Node, third.Node = 2, 3
+	s, err := decide(own, "", []reply{
+		{2, status{record: third}, peer.ErrNodeID}, {3, status{record: second}, peer.ErrNodeID},
+	})
+	if err != nil || !strings.Contains(s.why, "node 2 (b:1) has left its address to node 3") {
+		t.Errorf("%q, %v", s.why, err)
+	}
+}
+
 func TestPlansAreChecked(t *testing.T) {
 	r := record{Phase: member, Cluster: "c", Node: 2, Nodes: []string{"a:9192", "b:9192", "c:9192"}}
 	for list, want := range map[string]string{
@@ -167,7 +217,7 @@ func TestPlansAreChecked(t *testing.T) {
 }
 
 func FuzzParsePlan(f *testing.F) {
-	for _, seed := range []string{"a,b,c", "3=[fe80::1%eth0]:7, 1=A"} {
+	for _, seed := range []string{"a,b,c", "::1%a]b", "3=[fe80::1%eth0]:7, 1=A"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, list string) {

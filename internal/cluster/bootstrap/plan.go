@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"sekali/internal/cluster"
 	"sekali/store"
@@ -36,6 +37,10 @@ func ParsePlan(list string) (Plan, error) {
 		}
 		if plan[int32(id)], err = ParseAddr(addr); err != nil {
 			return nil, err
+		}
+		// The zone of an IPv6 address may be any text, which the record could not give back.
+		if again, _ := ParseAddr(plan[int32(id)]); again != plan[int32(id)] || !utf8.ValidString(again) {
+			return nil, fmt.Errorf("%.100q is no peer address", addr)
 		}
 	}
 	return plan, nil
@@ -102,7 +107,8 @@ func (r record) checkPlan(dir string) error {
 	after := r.planned().roster()
 	for _, id := range slices.Sorted(maps.Keys(r.Move)) {
 		if !after.Has(id) {
-			return fmt.Errorf("%s knows no node %d; its cluster is %s", dir, id, r.list())
+			return fmt.Errorf("%s knows no node %d; its cluster is %s. If node %[2]d joined while this one was down, "+
+				"leave it out here", dir, id, r.list())
 		}
 		for _, other := range after.Members {
 			if other.ID != id && other.Peer == r.Move[id] {
