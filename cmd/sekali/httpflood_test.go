@@ -57,7 +57,8 @@ func writesOf(records string) string { return `{"writes":[{"topic":"t","records"
 func (f httpFlood) run(t *testing.T) {
 	n := &clusterNode{t: t, words: append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0",
 		"--admin", "none", "--set", httpOn}, f.settings...)}
-	startReady(n)
+	n.start()
+	n.says(" is ready on ")
 	addr := n.httpAddr()
 	if f.settings == nil {
 		n.addr = regexp.MustCompile(` is ready on ([0-9.:]*[0-9])`).FindStringSubmatch(n.log.String())[1]

@@ -176,3 +176,15 @@ func TestHTTPProbes(t *testing.T) {
 	w.wantStatus(405, "HEAD /v1/writes")
 	s.awaitStreams(0)
 }
+
+// A repeat at another node may be normalized by then, and go to another partition.
+func TestHTTPProxyStopsWhenTheLevelRises(t *testing.T) {
+	n, w := startWeb(t)
+	n.topic("t", 12, scoped("partition"))
+	var asked atomic.Bool
+	n.web.api.Upgraded = func() bool { return asked.Swap(true) }
+	const body = `{"records": [{"key": "Jos\u00e9", "value": 1}]}`
+	w.want(503, "send it again", proxyT, body, proxyAsJSON, keyed("k"))
+	w.want(200, `"partition":11`, proxyT, body, proxyAsJSON, keyed("k"))
+	n.wantValues("t", true, "1")
+}

@@ -7,6 +7,7 @@ package front
 import (
 	"context"
 	"net"
+	"runtime"
 	"sync"
 	"time"
 
@@ -72,6 +73,9 @@ type Client struct {
 	producers *lender[producer]
 	writers   *lender[Writer]
 	throttles throttles
+	// decoding holds an element for each bounded read that decodes a response. A record shows its size only once it is
+	// decoded, so no more of them do that at once than can run.
+	decoding chan struct{}
 
 	mu           sync.Mutex
 	seeds        []string // where to ask for metadata; the first is tried next
@@ -100,7 +104,7 @@ func New(l Local) *Client {
 
 func newClient(clk clock.Clock, seeds []string) *Client {
 	return &Client{
-		clk: clk, seeds: seeds, closed: make(chan struct{}),
+		clk: clk, seeds: seeds, closed: make(chan struct{}), decoding: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		producers: newLender[producer](), writers: newLender[Writer](),
 		nodes: map[int32]string{}, topics: map[string]*route{}, coordinators: map[coordinatorKey]string{},
 	}

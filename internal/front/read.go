@@ -130,6 +130,10 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 	if r.o.Uncommitted {
 		r.page.End = p.HighWatermark
 	}
+	if r.o.MemoryMax > 0 || r.o.Probe {
+		r.c.decoding <- struct{}{}
+		defer func() { <-r.c.decoding }()
+	}
 	if err := r.take(p, &to.Dedup); err != nil && len(r.page.Records) == 0 {
 		return &Error{Kind: ErrStorage, Message: "a batch of topic " + to.Name + " cannot be read", Cause: err}
 	}

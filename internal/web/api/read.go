@@ -129,7 +129,8 @@ func (c *call) readPage(from front.Position, o front.ReadOptions, memory *lease,
 	ctx, cancel := context.WithTimeout(c.r.Context(), c.Timeout)
 	defer cancel()
 	o.Wait, o.MemoryMax = 0, 3*o.MaxBytes+sendPiece
-	for need, limit := o.MemoryMax+sendPiece, readStall; ; {
+	// A whole batch is fetched, however little is asked for.
+	for need, limit := max(o.MemoryMax+sendPiece, readPiece), readStall; ; {
 		memory.release()
 		if err := memory.acquire(ctx, need, patience); err != nil {
 			return front.Page{}, err
