@@ -7,7 +7,8 @@ import (
 	"sekali/segment"
 )
 
-// RecentGaps returns the gaps of an Undecided copy in the file that holds an offset, from that offset on.
+// RecentGaps returns the gaps of an Undecided copy in the file that holds an offset, from that offset on. The
+// first may begin below it, and is Closed if a range was given up and Trim has not followed.
 func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
 	bases, err := c.bases()
 	i := floor(bases, from)
@@ -21,7 +22,11 @@ func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
 	s.seek(from)
 	found, err := s.gaps()
 	for _, g := range found {
-		if !g.Recent || g.First < from || g.Closed() {
+		wanted := g.Next > max(from, c.High)
+		if g.Closed() {
+			wanted = s.filled && g.First >= from && g.Loose()
+		}
+		if !wanted {
 			continue
 		}
 		if g.before < 0 && g.First > c.Start {
@@ -53,6 +58,31 @@ type Borders struct{ Before, After int32 }
 
 // Followed reports whether the copy has a sound batch right behind a gap.
 func (g *Gap) Followed() bool { return g.after >= 0 }
+
+// Padded reports whether what is left of a gap is the unused end of a file, which a recovery removes without Trim.
+func (g *Gap) Padded() bool { return g.Torn && g.tail && !g.kept }
+
+// EpochBehind returns Borders.After of another copy, whose epochs theirs reads. Where that copy is damaged right behind
+// the gap, the same epoch at a later batch shows that it had this copy's.
+func (c *Files) EpochBehind(g *Gap, theirs func(offset int64) int32) int32 {
+	offset := g.Next
+	for range sectorLen/batch.HeaderLen + 2 {
+		own, _ := c.Read(offset, offset+1, 1) // what cannot be read has no epoch
+		if own.Epoch() < 0 {
+			break
+		}
+		if epoch := theirs(offset); epoch == own.Epoch() {
+			return g.after
+		} else if epoch >= 0 {
+			break
+		}
+		offset = batch.View(own.Data).LastOffset() + 1
+	}
+	return -1
+}
+
+// NeedsBefore reports whether Borders.Before decides about another copy's batches.
+func (g *Gap) NeedsBefore(p *Piece) bool { return g.before >= 0 && p.Epoch() > g.before }
 
 // NeedsBorders reports whether the epoch of another copy's batches is not enough to place them in a gap.
 func (g *Gap) NeedsBorders(p *Piece) bool {

@@ -185,6 +185,7 @@ type Piece struct {
 	Dense   int64  // from this offset on nothing is compacted
 	Deleted bool   // retention or compaction has removed the range
 	Resumes int64  // above 0: the copy is damaged at the first offset too, up to this one
+	Unsure  bool   // the copy seems to end before the range, but has to be healed further down before that is known
 
 	Borders *Borders // of the range in that copy; nil: not asked for
 }
@@ -221,7 +222,7 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	}
 	g, err := s.walk(take)
 	for g != nil && g.Next <= first {
-		p.Data = nil
+		p.Data, p.Unsure = nil, g.last && !g.Torn
 		g, err = s.walk(take)
 	}
 	if g != nil && !g.fresh { // it may begin with the batch that was taken last

@@ -68,7 +68,9 @@ func (s *Service) Receive(from int32, m *peer.Replication) {
 // ask returns what a node has of a range; false if it does not say.
 func (s *Service) ask(node int32, tp peer.TP, first, next int64) (patch.Piece, bool) {
 	r := s.request(node, peer.RangeRequest{TP: tp, First: first, Next: next})
-	return patch.Piece{Data: r.Data, High: r.High, Dense: r.Dense, Deleted: r.Deleted, Resumes: r.Resumes}, !r.Failed
+	return patch.Piece{
+		Data: r.Data, High: r.High, Dense: r.Dense, Deleted: r.Deleted, Resumes: r.Resumes, Unsure: r.Unsure,
+	}, !r.Failed
 }
 
 // request returns the response of a node, which may be this one. If none comes, it has Failed.
@@ -115,7 +117,7 @@ func (s *Service) respond(r peer.RangeRequest) peer.RangeResponse {
 	}
 	return peer.RangeResponse{
 		Session: r.Session, Failed: err != nil, NoSpace: p.Resumes > 0 && s.lacksSpace(r),
-		Data: p.Data, High: p.High, Dense: p.Dense, Deleted: p.Deleted, Resumes: p.Resumes,
+		Data: p.Data, High: p.High, Dense: p.Dense, Deleted: p.Deleted, Resumes: p.Resumes, Unsure: p.Unsure,
 	}
 }
 
@@ -140,6 +142,9 @@ func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 		if err = c.Log.SyncFiles(); err == nil { // the latest batches may be in memory only
 			p, err = c.Files.Read(r.First, r.Next, pieceBytes)
 		}
+	}
+	if c.Log == nil && !c.Files.Undecided && len(p.Data) == 0 && p.Resumes == 0 {
+		p.Unsure = true // no recovery has reached its end
 	}
 	if !c.Current() {
 		err = errors.Join(err, store.ErrReplaced)

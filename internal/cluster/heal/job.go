@@ -359,20 +359,21 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		if ok && g.NeedsBorders(&p) {
 			p, ok = a.askWithBorders(o.from, g)
 		}
-		if !ok {
-			a.silent = append(a.silent, o.from)
-			return nil
-		}
 		data, seen, err := a.copy.Files.Fit(g, p, a.key.Recovering)
 		if o.data = data; err != nil || data != nil {
 			return err
 		}
-		o.witnessed = o.witnessed || p.Resumes == 0 && a.key.InISR(o.from)
+		if !ok || g.Recent && p.Unsure && a.key.InISR(o.from) {
+			a.silent = append(a.silent, o.from)
+			return nil
+		}
 		if p.Resumes > g.First {
 			o.resumes = min(o.resumes, p.Resumes)
 		}
 		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
-		o.differs = o.differs || p.Deleted || seen > 0 && (!listed || !batch.View(p.Data).GivenUp())
+		skipped := seen > 0 && listed && batch.View(p.Data).GivenUp()
+		o.witnessed = o.witnessed || p.Resumes == 0 && !skipped && a.key.InISR(o.from)
+		o.differs = o.differs || p.Deleted || seen > 0 && !skipped
 		o.forked = o.forked || seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp()
 		if !g.Sparse() || seen <= first || seen >= g.Next {
 			o.heard++

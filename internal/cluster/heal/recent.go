@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sekali/internal/patch"
+	"sekali/internal/space"
 	"sekali/plog"
 )
 
@@ -43,11 +44,17 @@ func (a *attempt) fillRecent() error {
 		return a.cutFrom(cause.End, false)
 	}
 	for _, g := range gaps {
-		if err := a.fill(g); err != nil || !g.Closed() {
+		err := a.fill(g)
+		if g.Torn && space.DiskFull(err) {
+			return a.cutFrom(g.First, false) // only an open log can free its space
+		}
+		if err != nil || !g.Closed() {
 			return err
 		}
-		if g.Loose() {
-			return c.Change(func() error { return c.Files.Trim(g) })
+		if g.Loose() && !g.Padded() {
+			err = c.Change(func() error { return c.Files.Trim(g) })
+			a.progress = a.progress || err == nil
+			return err
 		}
 	}
 	return nil
@@ -82,17 +89,29 @@ func (a *attempt) cutFrom(offset int64, everywhere bool) error {
 }
 
 // askWithBorders is ask for a Recent gap at which the leader epoch changes. The borders are read on both sides of the
-// request, since a follower may truncate its log meanwhile.
+// request, since a follower may truncate its log meanwhile. With false, batches that do not fit may fit later.
 func (a *attempt) askWithBorders(node int32, g *patch.Gap) (patch.Piece, bool) {
+	heard, damagedBefore := true, false
+	ask := func(first, next int64) (p patch.Piece) {
+		if heard {
+			p, heard = a.ask(node, a.tp, first, next)
+		}
+		return p
+	}
 	borders := func() patch.Borders {
-		before, _ := a.ask(node, a.tp, g.First-1, g.First) // without a response there is no epoch
-		after, _ := a.ask(node, a.tp, g.Next, g.Next+1)
-		return patch.Borders{Before: before.Epoch(), After: after.Epoch()}
+		before := ask(g.First-1, g.First)
+		damagedBefore = len(before.Data) == 0 && !before.Deleted
+		return patch.Borders{Before: before.Epoch(), After: a.copy.Files.EpochBehind(g, func(offset int64) int32 {
+			after := ask(offset, offset+1)
+			return after.Epoch()
+		})}
 	}
 	first := borders()
-	p, ok := a.ask(node, a.tp, g.First, g.Next)
-	if borders() == first {
-		p.Borders = &first
+	p := ask(g.First, g.Next)
+	if borders() != first {
+		return p, false
 	}
-	return p, ok
+	p.Borders = &first
+	// Of two copies, only the one with the later gap waits for the other.
+	return p, heard && (!damagedBefore || !g.NeedsBefore(&p))
 }

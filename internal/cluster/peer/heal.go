@@ -21,6 +21,7 @@ type RangeResponse struct {
 	Session              int64
 	Failed, Deleted      bool
 	NoSpace              bool // the node is damaged there too, and lacks the free space to skip the range
+	Unsure               bool // see patch.Piece
 	High, Dense, Resumes int64
 	Data                 []byte
 }
@@ -34,4 +35,5 @@ func (e *RangeResponse) fields(c *codec) {
 	integer(c, 6, &e.Resumes)
 	c.flag(7, &e.NoSpace)
 	c.payload(8, &e.Data)
+	c.flag(9, &e.Unsure)
 }

@@ -118,8 +118,13 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	p.follow.end()
 	p.busy = true
 	recovered, high := !p.followed && p.led < 0, log.Offsets().High
-	m.beside(&m.cuts, func() error {
-		misstamped := offset < high && m.cfg.Heal.DiffersInEpoch(p.tp, k.id, log, offset)
+	m.beside(&m.cuts, func() (err error) {
+		var misstamped bool
+		if offset < high {
+			if misstamped, err = m.cfg.Heal.DiffersInEpoch(p.tp, k.id, log, offset); err != nil {
+				return err
+			}
+		}
 		if misstamped {
 			offset = high
 		}
