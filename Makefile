@@ -27,13 +27,17 @@ export RAPID_SEED ?= 1
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
 
-run: build ## build and serve on $(LISTEN), data in $(DATA); the log names the console's address
+.PHONY: help
+help: ## this list
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-22s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+run: build ## build and serve on LISTEN, data in DATA; the log names the console's address
 	./sekali serve --listen $(LISTEN) --data $(DATA)
 
 demo: ## payments over a link that loses acknowledgements, with and without idempotence; the console until Ctrl-C
 	@$(GO) run ./cmd/demo
 
-cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in $(DATA)-cluster
+cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl-C, data in DATA-cluster
 	@./packaging/cluster.sh ./sekali $(DATA)-cluster
 
 test: ## all ordinary tests
@@ -182,10 +186,10 @@ bench-cluster-release: build ## failover, throughput, restart and healing beside
 	released=$$(./packaging/released.sh) && \
 		./bench/cluster/run.sh -released "$$released" -page '$(CURDIR)/bench/results/cluster.md' -turn 2s $(ARGS)
 
-cover:
+cover: ## the ordinary tests, and the share of statements that they run
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1
 
-clean:
+clean: ## remove the binary, dist/ and cover.out
 	rm -rf sekali cover.out dist
 
 include packaging/packaging.mk

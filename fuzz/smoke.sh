@@ -4,10 +4,16 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 time=${1:-10s} only=${2:-.}
 found=0 failed=0
-said=$(mktemp)
-trap 'rm -f "$said"' EXIT
+work=$(mktemp -d)
+said=$work/output built=
+trap 'rm -rf "$work"' EXIT
 
-fuzz() { go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$time" -fuzzminimizetime 5s 2>&1 | tee "$said"; }
+# Linking takes longer than a short run, so the targets of a package share one binary.
+fuzz() {
+  [ "$built" = "$1" ] || { go test -c -vet=off -ldflags=-w -fuzz . -o "$work/test" "$1" && built=$1; } || exit
+  (cd "$1" && "$work/test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 5s \
+    -test.fuzzcachedir "$(go env GOCACHE)/fuzz/sekali/$1") </dev/null 2>&1 | tee "$said"
+}
 
 # Go 1.26 now and then takes the end of -fuzztime for a failure: its coordinator (go.dev/issue/75804) sees the deadline
 # before the context of its workers does. All it says then are these words; a finding would have taken their place.

@@ -4,10 +4,11 @@
 #
 #   at the tag v1.2.3   1.2.3
 #   after it            1.2.3+git20261226065834.g10ec83b   (the commit's time in UTC, so that packages sort by it)
-#   before any tag      0.0.0+git20261226065834.g10ec83b
+#   without any tag     the same, after the latest release as the file VERSION names it
 #   with local changes  the longer form and .dirty
 set -eu
 cd "$(dirname "$0")/.."
+released=$(tr -cd '0-9A-Za-z.-' <VERSION)
 commit='' time='' described='' dirty=''
 if [ -e .git ]; then
   commit=$(git rev-parse HEAD)
@@ -26,12 +27,12 @@ case ${1:-version} in
 esac
 
 if [ -z "$commit" ]; then
-  echo 0.0.0+devel
+  echo "$released+devel"
   exit
 fi
 case $described in
   v[0-9]*) tag=$(echo "${described#v}" | sed 's/-[0-9][0-9]*-g[0-9a-f]*$//') ;;
-  *) tag=0.0.0 described='' ;;
+  *) tag=$released described='' ;;
 esac
 if [ "v$tag" = "$described" ] && [ -z "$dirty" ]; then
   echo "$tag"

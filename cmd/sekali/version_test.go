@@ -71,7 +71,7 @@ func TestVersionScript(t *testing.T) {
 	}
 	ok(t, os.WriteFile(filepath.Join(repo, "cmd/sekali/archive.txt"), []byte(placeholder), 0o600))
 	for _, c := range []struct{ do, want string }{
-		{"git add .; git commit -qm first", "0.0.0+git20260102030405.gHASH"},
+		{"echo 0.7.0 >VERSION; git add .; git commit -qm first", "0.7.0+git20260102030405.gHASH"},
 		{"git tag v1.2.3-rc1", "1.2.3-rc1"},
 		{"git commit -qm second --allow-empty", "1.2.3-rc1+git20260102030405.gHASH"},
 	} {
