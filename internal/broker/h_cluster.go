@@ -14,7 +14,7 @@ import (
 )
 
 // What administration tools ask of a cluster, answered by a cluster of one node: nothing moves, nothing is elected, and
-// there is one directory. What differs on a cluster of several is in member_admin.go and member_moves.go.
+// there is one directory. What differs on a cluster of several is in cluster_admin.go and cluster_moves.go.
 
 // handleAlterReplicaLogDirs answers 0 for a partition that is to move where it is, into the one data directory there
 // is, and 57 for any other directory.
