@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"sekali/internal/broker"
+	"sekali/internal/broker/settings"
 )
 
 // The public types are declared in this package, not aliased, so that they keep their identity and their documentation.
@@ -95,7 +96,7 @@ func keepIfEqual(converted *[]Listener, old []Listener) {
 
 // publicError makes an error about a setting match *SettingError.
 func publicError(err error) error {
-	e, ok := errors.AsType[*broker.SettingError](err)
+	e, ok := errors.AsType[*settings.SettingError](err)
 	switch {
 	case !ok:
 		return err

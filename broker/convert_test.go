@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sekali/internal/broker"
+	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 )
 
@@ -108,7 +109,7 @@ func TestErrorsMatchSettingError(t *testing.T) {
 	}
 	c.Groups.SessionMaxMs = 1
 	_, open := Open(t.Context(), c)
-	inner := fmt.Errorf("%w: %w", fs.ErrInvalid, &broker.SettingError{Name: name})
+	inner := fmt.Errorf("%w: %w", fs.ErrInvalid, &settings.SettingError{Name: name})
 	wrapped := publicError(inner)
 	if !errors.Is(wrapped, fs.ErrInvalid) || wrapped.Error() != inner.Error() {
 		t.Errorf("%q became %q", inner, wrapped)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math"
 	"sync"
 	"time"
 )
@@ -22,8 +23,8 @@ func (r *acceptRate) delay(now time.Duration, perSecond int) time.Duration {
 
 // paceAccept holds an acceptor back while connections come faster than allowed, or until the server stops.
 func (s *Server) paceAccept() {
-	if conf := s.settings.conf(); conf.acceptRate < connsPerIPDefault {
-		if d := s.acceptRate.delay(s.clk.Mono(), conf.acceptRate); d > 0 {
+	if conf := s.settings.Current(); conf.AcceptRate() < math.MaxInt32 {
+		if d := s.acceptRate.delay(s.clk.Mono(), conf.AcceptRate()); d > 0 {
 			s.sleep(d)
 		}
 	}

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	corenode "sekali/internal/node"
 	"sekali/store"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Cluster makes a server one node of several. Open fills in its listeners, its rack and the timers that have settings.
@@ -35,37 +35,17 @@ const (
 	commitWaitMax = time.Second
 )
 
-// validateCluster rejects what a cluster node cannot do.
-func (c *Config) validateCluster() error {
-	bad := func(name, reason string) error { return &SettingError{Name: name, Value: c.Get(name), Reason: reason} }
-	roster := c.Cluster.Members()
-	most := len(roster.Members)
-	if c.Get("sekali.cluster.peer") != "" || len(roster.Removed) > 0 { // the cluster may be growing towards that number
-		most = cluster.MembersMax
-	}
-	switch id := c.Cluster.NodeID; {
-	case c.Store.Written:
-		return bad("sekali.durability", "a cluster acknowledges only what is flushed; use fsync")
-	case c.NewNodeID() != id && (c.NodeID != 0 || c.isGiven("node.id") || c.brokerID != nil):
-		return bad(choice(c.NodeID != 0 || c.brokerID == nil, "node.id", "broker.id"),
-			fmt.Sprintf("this is node %d of its cluster; leave the setting out", id))
-	case c.defaultFactor() < 1 || c.defaultFactor() > most:
-		return bad(factorSetting, fmt.Sprintf("not between 1 and the number of nodes, at most %d", most))
-	}
-	return nil
-}
-
 // configureMember adds what the node needs in a cluster. The listeners open once the logs are recovered, and before the
 // node registers their addresses.
 func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
 	c.Cluster, c.ViewApplied = s.cfg.Cluster, s.viewApplied
 	c.Cluster.Tunneled = s.tunneled
-	c.Cluster.MoveRate = func() int64 { return s.settings.now.Load().conf.moveRate }
+	c.Cluster.MoveRate = func() int64 { return s.settings.Current().MoveRate() }
 	c.StoreOpened = func(st *store.Store) error {
 		if err := s.storeOpened(st); err != nil {
 			return err
 		}
-		if err := s.sameness.publish(ctx, s); err != nil {
+		if err := s.settingsDrift.Publish(ctx, s.meta, &s.cfg); err != nil {
 			s.log.Warn("other nodes cannot compare their settings with this one's", "err", err)
 		}
 		return s.register(ctx)
@@ -91,7 +71,8 @@ func (s *Server) register(ctx context.Context) error {
 			s.log.Warn("clients on other machines cannot reach this node", "listener", l.cfg.Name, "advertised", l.host,
 				"help", "listen on an address of this machine, or set advertised.listeners")
 		}
-		c.Listeners = append(c.Listeners, cluster.Listener{Name: listenerName(l.cfg.Name), Host: l.host, Port: l.port})
+		c.Listeners = append(c.Listeners, cluster.Listener{Name: settings.ListenerName(l.cfg.Name), Host: l.host,
+			Port: l.port})
 	}
 	return nil
 }
@@ -143,13 +124,13 @@ func endpointIn(v *cluster.View, l *listener, id int32) (wire.Endpoint, bool) {
 }
 
 func endpointOf(n *cluster.Node, l *listener) (wire.Endpoint, bool) {
-	at, ok := n.Listener(listenerName(l.cfg.Name))
+	at, ok := n.Listener(settings.ListenerName(l.cfg.Name))
 	if l.inProcess {
 		at.Host, at.Port, ok = fmt.Sprintf(inProcessHost, n.ID), inProcessPort, true
 	}
 	e := wire.Endpoint{ID: n.ID, Host: at.Host, Port: at.Port}
 	if n.Rack != "" {
-		e.Rack = text(n.Rack)
+		e.Rack = new(n.Rack)
 	}
 	return e, ok
 }
@@ -163,8 +144,8 @@ func (s *Server) viewApplied(v *cluster.View) {
 		s.complaints.warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
 	}
 	s.markQuotas()
-	s.settings.follow()
-	s.sameness.compare(s, v)
+	s.settings.Follow()
+	s.settingsDrift.Compare(s.log, v, s.nodeID)
 	s.clashes.report(s.log, v, s.nodeID)
 }
 
@@ -290,4 +271,10 @@ func (c *conn) mayPass(p *pending) bool {
 	return false
 }
 
-func nodeName(id int32) string { return strconv.Itoa(int(id)) }
+// view is nil on a single node.
+func (s *Server) view() *cluster.View {
+	if !s.clustered {
+		return nil
+	}
+	return s.core.View()
+}

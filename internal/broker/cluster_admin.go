@@ -4,14 +4,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // planReplicas gives a new topic the replication factor or the assignment of its request, which has partitions 0 to
@@ -19,7 +18,7 @@ import (
 func (s *Server) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsRequestTopic) {
 	if len(t.ReplicaAssignment) == 0 {
 		if spec.Factor = t.ReplicationFactor; spec.Factor < 0 {
-			spec.Factor = int16(s.cfg.defaultFactor())
+			spec.Factor = int16(s.cfg.DefaultFactor())
 		}
 		return
 	}
@@ -48,21 +47,6 @@ func (s *Server) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
 	})
 }
 
-// showFloor reports, for a topic that does not set min.insync.replicas, the value in force: a majority of its replicas.
-func showFloor(configs []describedConfig, replicas int) []describedConfig {
-	for i := range configs {
-		c := &configs[i]
-		if c.Name != minISRSetting || c.Source != kmsg.ConfigSourceDefaultConfig {
-			continue
-		}
-		c.Value = text(strconv.Itoa(replicas/2 + 1))
-		for j := range c.ConfigSynonyms {
-			c.ConfigSynonyms[j].Value = c.Value
-		}
-	}
-	return configs
-}
-
 // factorOf is the replication factor of a topic's first partition.
 func (s *Server) factorOf(t *store.Topic) int {
 	if !s.clustered {
@@ -71,7 +55,7 @@ func (s *Server) factorOf(t *store.Topic) int {
 	if p := s.core.View().Partition(cluster.TP{Topic: t.ID}); p != nil {
 		return p.Factor()
 	}
-	return s.cfg.defaultFactor()
+	return s.cfg.DefaultFactor()
 }
 
 // electOnCluster is ElectLeaders. Without topics it covers all partitions, and leaves out those that need no election.

@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"sekali/auth"
-	"sekali/internal/cluster"
-	"sekali/internal/testkit/rawclient"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/settings"
+	"sekali/internal/cluster"
+	"sekali/internal/testkit/rawclient"
 )
 
 // metadataOn asks on a new connection, with leave to create the topic.
@@ -67,7 +68,7 @@ func TestEveryNodeDescribesTheCluster(t *testing.T) {
 			t.Fatalf("node %d: %+v", n.nodeID, resp)
 		}
 		wantSettingOn(n, kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "2")
-		wantSettingOn(n, kmsg.ConfigResourceTypeBroker, nodeName(n.nodeID), "default.replication.factor", "3")
+		wantSettingOn(n, kmsg.ConfigResourceTypeBroker, settings.NodeName(n.nodeID), "default.replication.factor", "3")
 	}
 	c.create("alone", 1, 3)
 	c.kill(3)
@@ -161,7 +162,7 @@ func TestSettingsHoldOnAllNodes(t *testing.T) {
 	}
 	wantError(t, "shared setting", alterOn(c.node(3), broker, "3", "log.retention.ms", "1"), kerr.InvalidRequest)
 	for id, want := range map[int32]int{1: 77, 2: 77, 3: 88} {
-		eventually(t, "the limit", func() bool { return c.node(id).settings.conf().ConnsMax == want })
+		eventually(t, "the limit", func() bool { return c.node(id).settings.Current().ConnsMax == want })
 		wantSettingOn(c.node(id), kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "5000")
 	}
 }
@@ -370,7 +371,7 @@ func TestSettingsThatAClusterRejects(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Open(t.Context(), cfg)
-		if bad, ok := errors.AsType[*SettingError](err); !ok || bad.Name != name {
+		if bad, ok := errors.AsType[*settings.SettingError](err); !ok || bad.Name != name {
 			t.Errorf("%s=%s: %v", name, value, err)
 		}
 	}

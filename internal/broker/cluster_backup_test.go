@@ -386,7 +386,8 @@ func TestBackupLeavesTheThrottlesOfMovesBehind(t *testing.T) {
 		"follower.replication.throttled.replicas": "*"})
 	const broker = kmsg.ConfigResourceTypeBroker
 	one := c.node(1)
-	if code := max(alterOn(one, broker, "", moveRateSetting, "1"), alterOn(one, broker, "", "max.connections", "77"),
+	if code := max(alterOn(one, broker, "", cluster.MoveRateSetting, "1"),
+		alterOn(one, broker, "", "max.connections", "77"),
 		alterOn(one, broker, "", cluster.FollowerRateSetting, "1"),
 		alterOn(one, broker, "1", cluster.LeaderRateSetting, "1")); code != 0 {
 		t.Fatalf("code %d", code)

@@ -277,7 +277,7 @@ func wantNoGuess(t *testing.T, resp *kmsg.MetadataResponse) (served bool) {
 
 func TestConsumerInTheRackOfASlowFollowerReadsFromTheLeader(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, func(c *Config) { c.rack = fmt.Sprint("rack", c.Cluster.NodeID) })
+	c := startTrio(t, func(c *Config) { givenSettings(t, "broker.rack", fmt.Sprint("rack", c.Cluster.NodeID))(c) })
 	c.create("t", 1, 1, 2, 3)
 	w, consumer := c.writeSteadily(), c.client(kgo.ConsumeTopics("t"), kgo.Rack("rack3"))
 	w.goesOn()

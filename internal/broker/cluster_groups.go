@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/coord"
 	"sekali/engine"
 	"sekali/group"
+	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // findInCluster is FindCoordinator on a cluster node. The coordinator of a group or a transactional id is the leader
@@ -69,7 +70,7 @@ func (s *Server) coordinatorOf(l *listener, topic *cluster.Topic, n int32) kmsg.
 	host, port, ok := s.endpoint(l, p.Leader)
 	if !ok {
 		return noCoordinator(kerr.CoordinatorNotAvailable,
-			fmt.Sprintf("node %d is down or has no listener %s", p.Leader, listenerName(l.cfg.Name)))
+			fmt.Sprintf("node %d is down or has no listener %s", p.Leader, settings.ListenerName(l.cfg.Name)))
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{NodeID: p.Leader, Host: host, Port: port}
 }

@@ -34,7 +34,7 @@ func (s *Server) picture(c *conn, version int16) *picture {
 		}
 	}
 	if len(p.brokers) == 0 {
-		p.brokers = []wire.Endpoint{{ID: s.nodeID, Host: c.lis.host, Port: c.lis.port, Rack: s.rack()}}
+		p.brokers = []wire.Endpoint{{ID: s.nodeID, Host: c.lis.host, Port: c.lis.port, Rack: s.cfg.Rack()}}
 	}
 	return p
 }
@@ -57,7 +57,7 @@ func (p *picture) topic(id store.TopicID) (kmsg.MetadataResponseTopic, bool) {
 	if t == nil || t.Deleting {
 		return kmsg.MetadataResponseTopic{}, false
 	}
-	out := kmsg.MetadataResponseTopic{Topic: text(t.Name), TopicID: t.ID, IsInternal: t.Internal || t.Name == writesTopic,
+	out := kmsg.MetadataResponseTopic{Topic: new(t.Name), TopicID: t.ID, IsInternal: t.Internal || t.Name == writesTopic,
 		AuthorizedOperations: noOperations}
 	if !p.current || slices.Contains(t.Partitions, nil) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
@@ -104,7 +104,7 @@ func (s *Server) describeTopicTo(r *request, t *store.Topic) kmsg.MetadataRespon
 	}
 	out, ok := r.picture().topic(t.ID)
 	if !ok {
-		out = topicError(text(t.Name), kerr.LeaderNotAvailable.Code)
+		out = topicError(new(t.Name), kerr.LeaderNotAvailable.Code)
 		out.TopicID, out.IsInternal = t.ID, t.Internal || t.Name == writesTopic
 	}
 	return out

@@ -30,7 +30,7 @@ func (s *Server) reassignOnCluster(r *request, req *kmsg.AlterPartitionAssignmen
 				no, results = moveResult(results[0]), results[1:]
 			}
 			if no != nil {
-				part.ErrorCode, part.ErrorMessage = no.code, text(no.why)
+				part.ErrorCode, part.ErrorMessage = no.code, new(no.why)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}
@@ -99,7 +99,7 @@ func (s *Server) listOnCluster(r *request, req *kmsg.ListPartitionReassignmentsR
 	resp *kmsg.ListPartitionReassignmentsResponse) {
 	no := r.change(func() *refused { return s.addPlan(req, resp) })
 	if no != nil {
-		resp.ErrorCode, resp.ErrorMessage = no.code, text(no.why)
+		resp.ErrorCode, resp.ErrorMessage = no.code, new(no.why)
 		return
 	}
 	view, asked := s.core.View(), map[string][]int32{}

@@ -184,7 +184,7 @@ func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
 
 func TestMoveRateChangesAtRunTime(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, func(c *Config) { watched(c); c.moveRate = 1 })
+	c := startTrio(t, func(c *Config) { watched(c); givenSettings(t, cluster.MoveRateSetting, fmt.Sprint(1))(c) })
 	c.create("t", 1, 1)
 	conn := c.node(1).dial()
 	for i := range int64(10) {
@@ -195,7 +195,7 @@ func TestMoveRateChangesAtRunTime(t *testing.T) {
 	size := c.node(1).store.Catalog().ByName["t"].Partitions[0].Size() // the first chunk is not acknowledged by itself
 	awaitPage(c.node(1), "/metrics", fmt.Sprint("sekali_reassignment_remaining_bytes ", float64(size)),
 		"sekali_cluster_partitions_reassigning 1", "sekali_cluster_partitions_under_replicated 0")
-	if code := alterOn(c.node(3), kmsg.ConfigResourceTypeBroker, "", moveRateSetting, "1GiB"); code != 0 {
+	if code := alterOn(c.node(3), kmsg.ConfigResourceTypeBroker, "", cluster.MoveRateSetting, "1GiB"); code != 0 {
 		t.Fatalf("code %d", code)
 	}
 	c.awaitReplicas(2)
@@ -234,19 +234,4 @@ func TestRejectedReassignments(t *testing.T) {
 		wantError(t, body, call[*kmsg.ListPartitionReassignmentsResponse](t, c.node(1).dial(), req).ErrorCode, code)
 	}
 	c.awaitReplicas(1, 2)
-}
-
-func TestSettingsOfPreferredElections(t *testing.T) {
-	for _, x := range []struct{ name, value, want string }{
-		{rebalanceSetting, "true", "0s"}, {rebalanceSetting, "FALSE", "-1ns"}, {rebalanceIntervalSetting, "30", "30s"},
-	} {
-		c := Defaults()
-		c.Cluster = &Cluster{}
-		if err := c.Set(x.name, x.value); err != nil {
-			t.Fatal(err)
-		}
-		if c.joinCluster(); c.Cluster.Timers.Rebalance.String() != x.want {
-			t.Errorf("%s=%s: the interval is %v", x.name, x.value, c.Cluster.Timers.Rebalance)
-		}
-	}
 }

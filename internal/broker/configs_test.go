@@ -3,12 +3,14 @@ package broker
 import (
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
-	"sekali/internal/vfs"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
+	"sekali/internal/vfs"
 )
 
 const (
@@ -63,7 +65,7 @@ func TestDescribeTopicConfigs(t *testing.T) {
 	if all.ErrorCode != 0 || len(all.Configs) < 20 {
 		t.Fatalf("error %d, %d settings", all.ErrorCode, len(all.Configs))
 	}
-	if !slices.IsSortedFunc(all.Configs, func(a, b describedConfig) int { return strings.Compare(a.Name, b.Name) }) {
+	if !slices.IsSortedFunc(all.Configs, func(a, b settings.Described) int { return strings.Compare(a.Name, b.Name) }) {
 		t.Error("settings are not sorted")
 	}
 	for _, cfg := range all.Configs {
@@ -80,7 +82,7 @@ func TestDescribeTopicConfigs(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
-	i := slices.IndexFunc(all.Configs, func(c describedConfig) bool { return c.Name == "retention.ms" })
+	i := slices.IndexFunc(all.Configs, func(c settings.Described) bool { return c.Name == "retention.ms" })
 	if got := all.Configs[i]; got.ConfigType != kmsg.ConfigTypeLong || len(got.ConfigSynonyms) < 2 ||
 		*got.ConfigSynonyms[0].Value != "5000" || !strings.HasPrefix(got.ConfigSynonyms[1].Name, "log.retention.") {
 		t.Errorf("retention.ms: %+v", got)
@@ -152,14 +154,14 @@ func TestDescribeNodeConfigs(t *testing.T) {
 	for name, want := range map[string]string{
 		"num.partitions": "7/4", "node.id": self + "/4", "log.dir": "/data/4", "sekali.durability": "fsync/5",
 		"log.segment.bytes": "1073741824/5", "log.retention.ms": "604800000/5", "message.max.bytes": "1048588/5",
-		"sekali.log.level": "info/5", "max.connections": itoa(connsDefault) + "/5",
+		"sekali.log.level": "info/5", "max.connections": strconv.Itoa(Defaults().ConnsMax) + "/5",
 	} {
 		if v := value(got, name); v != want {
 			t.Errorf("%s: %q, want %q", name, v, want)
 		}
 	}
 	for _, cfg := range got.Configs {
-		if cfg.ReadOnly == isDynamic(cfg.Name) {
+		if cfg.ReadOnly == settings.IsDynamic(cfg.Name) {
 			t.Errorf("%s: read-only %v", cfg.Name, cfg.ReadOnly)
 		}
 		if *cfg.Documentation == "" || cfg.ConfigType == 0 {
@@ -191,8 +193,8 @@ func TestIncrementalAlterTopic(t *testing.T) {
 		{[]op{set("retention.ms", "1"), set("nope", "1")}, 40, "retention.ms", "6000/1"}, // all or nothing
 		{[]op{set("retention.ms", "1"), unset("retention.ms")}, 42, "retention.ms", "6000/1"},
 		{[]op{{Name: "retention.ms", Op: 0}}, 42, "retention.ms", "6000/1"},
-		{[]op{{Name: "retention.ms", Op: 7, Value: text("1")}}, 42, "retention.ms", "6000/1"},
-		{[]op{{Name: "retention.ms", Op: -1, Value: text("1")}}, 42, "retention.ms", "6000/1"},
+		{[]op{{Name: "retention.ms", Op: 7, Value: new("1")}}, 42, "retention.ms", "6000/1"},
+		{[]op{{Name: "retention.ms", Op: -1, Value: new("1")}}, 42, "retention.ms", "6000/1"},
 		{[]op{add("retention.ms", "5")}, 40, "retention.ms", "6000/1"},
 		{[]op{sub("retention.ms", "5")}, 40, "retention.ms", "6000/1"},
 		{[]op{unset("retention.ms")}, 0, "retention.ms", "604800000/5"},
@@ -296,7 +298,7 @@ func TestAlterConfigsReplacesTheSet(t *testing.T) {
 		return ask[*kmsg.AlterConfigsResponse](c, at(r, version)).Resources[0].ErrorCode
 	}
 	type cfg = kmsg.AlterConfigsRequestResourceConfig
-	bytes := cfg{Name: "retention.bytes", Value: text("77")}
+	bytes := cfg{Name: "retention.bytes", Value: new("77")}
 	for version := int16(0); version <= 2; version++ {
 		for _, tc := range []struct {
 			what string
@@ -306,7 +308,7 @@ func TestAlterConfigsReplacesTheSet(t *testing.T) {
 		}{
 			{"no value", topicKind, []cfg{{Name: "retention.ms"}}, 42},
 			{"twice", topicKind, []cfg{bytes, bytes}, 42},
-			{"unknown", topicKind, []cfg{{Name: "nope", Value: text("1")}}, 40},
+			{"unknown", topicKind, []cfg{{Name: "nope", Value: new("1")}}, 40},
 			{"logger", loggerKind, nil, 42},
 		} {
 			if code := legacy(version, false, tc.kind, "t", tc.in...); code != tc.want {

@@ -278,12 +278,12 @@ func TestIdle(t *testing.T) {
 	idle, parked := n.dial(), n.dial()
 	call[*kmsg.ApiVersionsResponse](t, idle, &kmsg.ApiVersionsRequest{})
 	n.answered()
-	r := wait(12, "t", 0, 1, int32(2*idleDefault/time.Millisecond))
+	r := wait(12, "t", 0, 1, int32(2*Defaults().IdleMax/time.Millisecond))
 	if err := parked.Send(r); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "parked", func() bool { return n.parked() == 1 })
-	sim.Advance(idleDefault - 2*time.Second)
+	sim.Advance(Defaults().IdleMax - 2*time.Second)
 	if !silent(idle, 20*time.Millisecond) {
 		t.Fatal("closed before its time")
 	}
@@ -294,7 +294,7 @@ func TestIdle(t *testing.T) {
 	if n.parked() != 1 {
 		t.Fatal("a parked request is not idleness")
 	}
-	sim.Advance(idleDefault)
+	sim.Advance(Defaults().IdleMax)
 	receive[*kmsg.FetchResponse](t, parked, r)
 }
 
@@ -340,7 +340,7 @@ func TestSlowReader(t *testing.T) {
 			t.Errorf("%d answers are held for a client that takes none", k)
 		}
 	}
-	sim.Advance(writeTimeoutDefault - time.Second)
+	sim.Advance(Defaults().WriteTimeout - time.Second)
 	if n.sent() == 0 {
 		t.Fatal("cut off before its time")
 	}
@@ -355,8 +355,8 @@ func TestOwnStandstill(t *testing.T) {
 	c := n.dial()
 	call[*kmsg.ApiVersionsResponse](t, c, &kmsg.ApiVersionsRequest{})
 	n.answered()
-	n.open()[0].writeEnds.Store(int64(sim.Mono() + writeTimeoutDefault))
-	sim.Advance(2 * writeTimeoutDefault)
+	n.open()[0].writeEnds.Store(int64(sim.Mono() + Defaults().WriteTimeout))
+	sim.Advance(2 * Defaults().WriteTimeout)
 	call[*kmsg.ApiVersionsResponse](t, c, &kmsg.ApiVersionsRequest{})
 }
 

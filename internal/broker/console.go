@@ -141,12 +141,12 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 func (s *Server) handleConsoleQuery(r *request, query []byte) kmsg.Response {
 	resp := r.msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if !r.conn.lis.inProcess || r.conn.who().Name != ownerPrincipal {
-		resp.ErrorCode, resp.ErrorMessage = noCluster.Code, text("only nodes may ask for the console's reports")
+		resp.ErrorCode, resp.ErrorMessage = noCluster.Code, new("only nodes may ask for the console's reports")
 		return resp
 	}
 	body, err := s.encodedReport(r.conn.ctx, query)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, text(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, new(err.Error())
 		return resp
 	}
 	resp.UnknownTags.Set(console.Tag, body)

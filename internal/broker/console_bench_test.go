@@ -87,7 +87,7 @@ func (n *crowd) addTopic(suffix string) {
 	}
 	n.call(commit)
 	init := kmsg.NewPtrInitProducerIDRequest()
-	init.Version, init.TransactionalID, init.TransactionTimeoutMillis = 4, text("x"+suffix), 600_000
+	init.Version, init.TransactionalID, init.TransactionTimeoutMillis = 4, new("x"+suffix), 600_000
 	x := n.call(init).(*kmsg.InitProducerIDResponse)
 	record := rawclient.Batch(batch.AttrTransactional, x.ProducerID, x.ProducerEpoch, 0, 1, 9)
 	write := rawclient.Produce(12, topic, 1, record)

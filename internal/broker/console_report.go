@@ -5,16 +5,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/coord"
 	"sekali/group"
+	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
 	"sekali/internal/holes"
 	"sekali/internal/web/console"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // consoleReport is what this node knows of a query. It changes nothing, and starts no coordinator.
@@ -95,7 +96,7 @@ func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
 	return t.Partitions[partition]
 }
 
-func (s *Server) layoutOf(t *store.Topic, settings bool) console.Topic {
+func (s *Server) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 	ids := &t.Config.IDs
 	out := console.Topic{
 		Name: t.Name, Internal: t.Internal || t.Name == writesTopic,
@@ -124,9 +125,9 @@ func (s *Server) layoutOf(t *store.Topic, settings bool) console.Topic {
 			p.Leader = cluster.NoNode
 		}
 	}
-	if settings {
-		for _, c := range showFloor(s.describeTopic(t.Config, nil, false, false), s.factorOf(t)) {
-			value := withEffect(c, s.factorOf(t), s.clustered)
+	if withSettings {
+		for _, c := range settings.ShowFloor(s.settings.DescribeTopic(t.Config, nil, false, false), s.factorOf(t)) {
+			value := settings.WithEffect(c, s.factorOf(t), s.clustered)
 			out.Settings = append(out.Settings,
 				console.Setting{Name: c.Name, Value: value, Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig})
 		}

@@ -12,7 +12,7 @@ func TestCoordinatorRequestComesFirst(t *testing.T) {
 	few := func(c *Config) { c.TxnPartitions, c.OffsetsPartitions = 1, 1 }
 
 	init := kmsg.NewPtrInitProducerIDRequest()
-	init.Version, init.TransactionalID, init.TransactionTimeoutMillis = 4, text("payments"), 10_000
+	init.Version, init.TransactionalID, init.TransactionTimeoutMillis = 4, new("payments"), 10_000
 	if got := call[*kmsg.InitProducerIDResponse](t, start(t, few).dial(), init); got.ErrorCode != 0 {
 		t.Errorf("InitProducerId: %+v", got)
 	}

@@ -8,12 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"sekali/internal/clock"
-	"sekali/internal/retention"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
+	"sekali/internal/retention"
+	"sekali/store"
 )
 
 const (
@@ -149,9 +150,9 @@ func (c *creations) wasRejected(name string) bool {
 // writing after their CreateTopics was rejected. Such a topic keeps every record, since the default retention would
 // delete what its own was meant to keep.
 func (s *Server) autoCreate(name string) error {
-	fresh := store.NewTopic{Name: name, Partitions: s.settings.conf().NumPartitions}
+	fresh := store.NewTopic{Name: name, Partitions: s.settings.Current().NumPartitions}
 	if s.clustered {
-		fresh.Factor = int16(s.cfg.defaultFactor())
+		fresh.Factor = int16(s.cfg.DefaultFactor())
 	}
 	level, reason := slog.LevelInfo, "first use with auto.create.topics.enable=true; it has the default settings"
 	if s.creations.wasRejected(name) {
@@ -172,4 +173,11 @@ func (s *Server) autoCreate(name string) error {
 	s.logTopic(&s.creations.automatic, level, "topic created automatically", name, "partitions", fresh.Partitions,
 		"reason", reason)
 	return nil
+}
+
+// warnOfFloor logs what a new topic risks with its replicas and its min.insync.replicas.
+func (s *Server) warnOfFloor(t *store.Topic, replicas int16) {
+	if risk := status.FloorRisk(int(t.Config.StatedMinISR()), int(replicas)); risk != "" {
+		s.logTopic(&s.creations.floors, slog.LevelWarn, "the failure of one node can harm a new topic", t.Name, "why", risk)
+	}
 }

@@ -76,7 +76,7 @@ func testOfflinePartitionIsTold(t *testing.T, way flushWay) {
 		t.Error("watermarks of a partition that is offline")
 	}
 	// It can still be deleted, and its name is free then.
-	if gone := deleteTopics(c, 6, kmsg.DeleteTopicsRequestTopic{Topic: text("t")}); gone[0].ErrorCode != 0 {
+	if gone := deleteTopics(c, 6, kmsg.DeleteTopicsRequestTopic{Topic: new("t")}); gone[0].ErrorCode != 0 {
 		t.Errorf("delete: %+v", gone[0])
 	}
 	c.makeTopic("t", 1)

@@ -60,11 +60,11 @@ func (s *Server) handleUpdateFeatures(r *request) kmsg.Response {
 		}
 		out := kmsg.UpdateFeaturesResponseResult{Feature: u.Feature}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		}
 		if no != nil && req.Version >= 2 && resp.ErrorCode == 0 {
 			resp.ErrorCode = no.code
-			resp.ErrorMessage = text("The update failed for all features: " + no.why)
+			resp.ErrorMessage = new("The update failed for all features: " + no.why)
 		}
 		resp.Results = append(resp.Results, out)
 	}

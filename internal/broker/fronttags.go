@@ -31,9 +31,9 @@ func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) boo
 	c, ok := fronttag.ConditionsOf(tags)
 	switch ids := &t.Config.IDs; {
 	case !ok:
-		q.answer.ErrorMessage = text("malformed conditions in the private tag of the partition")
+		q.answer.ErrorMessage = new("malformed conditions in the private tag of the partition")
 	case c.IDHeader != "" && (!ids.On() || ids.Header != c.IDHeader):
-		q.answer.ErrorMessage = text("its sekali.dedup settings have just changed; check them and append again")
+		q.answer.ErrorMessage = new("its sekali.dedup settings have just changed; check them and append again")
 		q.outcome(fronttag.DedupOff, 0)
 	default:
 		in.Expect, in.End = c.Expect, c.End

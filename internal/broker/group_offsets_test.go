@@ -14,7 +14,7 @@ func commitRequest(version int16, group string, id [16]byte, offset int64) *kmsg
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation, r.RetentionTimeMillis = version, group, -1, -1
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Offset, p.LeaderEpoch, p.Metadata = offset, 3, text("note")
+	p.Offset, p.LeaderEpoch, p.Metadata = offset, 3, new("note")
 	r.Topics = []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t1", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
 	return r
@@ -149,7 +149,7 @@ func TestCommitTable(t *testing.T) {
 		{"unknown topic id", edit(member(10, 1), func(r *kmsg.OffsetCommitRequest) { r.Topics[0].TopicID[3]++ }),
 			kerr.UnknownTopicID.Code},
 		{"long metadata", edit(member(8, 1), func(r *kmsg.OffsetCommitRequest) {
-			r.Topics[0].Partitions[0].Metadata = text(string(long))
+			r.Topics[0].Partitions[0].Metadata = new(string(long))
 		}), kerr.OffsetMetadataTooLarge.Code},
 		{"null metadata", edit(member(8, 1), func(r *kmsg.OffsetCommitRequest) {
 			r.Topics[0].Partitions[0].Metadata = nil

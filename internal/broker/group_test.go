@@ -65,7 +65,7 @@ func joinAlone(t *testing.T, c *rawclient.Client, version int16, group string) *
 func syncRequest(version int16, group string, j *kmsg.JoinGroupResponse, assign string) *kmsg.SyncGroupRequest {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = version, group, j.MemberID, j.Generation
-	r.ProtocolType, r.Protocol = text("consumer"), text("range")
+	r.ProtocolType, r.Protocol = new("consumer"), new("range")
 	if assign != "" {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = j.MemberID, []byte(assign)

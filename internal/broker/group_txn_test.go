@@ -61,7 +61,7 @@ func (p *txnClient) stage(version int16, group string, topic [16]byte, offset in
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = version, p.id, p.pid, p.epoch, group
 	r.Generation = -1
 	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-	part.Offset, part.LeaderEpoch, part.Metadata = offset, 2, text("m")
+	part.Offset, part.LeaderEpoch, part.Metadata = offset, 2, new("m")
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
 		{Topic: "t1", TopicID: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{part}}}
 	return r

@@ -14,7 +14,7 @@ func the[R kmsg.Response](g *guarded, op auth.Operation, fill func(R, int16, *st
 		return nil
 	}
 	resp := g.msg.ResponseKind().(R)
-	fill(resp, noCluster.Code, text(noCluster.Description))
+	fill(resp, noCluster.Code, new(noCluster.Description))
 	return resp
 }
 

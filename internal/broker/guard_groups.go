@@ -158,7 +158,7 @@ func guardOffsetFetch(g *guarded) kmsg.Response {
 				for _, p := range t.Partitions {
 					h.Partitions = append(h.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p,
 						Offset:      -1,
-						LeaderEpoch: -1, Metadata: text(""), ErrorCode: noTopic.Code})
+						LeaderEpoch: -1, Metadata: new(""), ErrorCode: noTopic.Code})
 				}
 				if out.ErrorCode == 0 {
 					out.Topics = append(out.Topics, h)
@@ -178,7 +178,7 @@ func guardFetchOne(g *guarded, req *kmsg.OffsetFetchRequest) kmsg.Response {
 		out := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			out.Partitions = append(out.Partitions, kmsg.OffsetFetchResponseTopicPartition{Partition: p, Offset: -1,
-				LeaderEpoch: -1, Metadata: text(""), ErrorCode: code})
+				LeaderEpoch: -1, Metadata: new(""), ErrorCode: code})
 		}
 		return out
 	}
@@ -255,7 +255,7 @@ func guardDeleteGroups(g *guarded) kmsg.Response {
 		func(resp *kmsg.DeleteGroupsResponse, id *string) {
 			out := kmsg.DeleteGroupsResponseGroup{Group: *id, ErrorCode: noGroup.Code}
 			if req.Version >= 3 {
-				out.ErrorMessage = text(noGroup.Description)
+				out.ErrorMessage = new(noGroup.Description)
 			}
 			resp.Groups = append(resp.Groups, out)
 		})
@@ -292,12 +292,12 @@ func guardConsumerGroupHeartbeat(g *guarded) kmsg.Response {
 	req := g.msg.(*kmsg.ConsumerGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	if !g.group(auth.Read, req.Group) {
-		resp.ErrorCode, resp.ErrorMessage = noGroup.Code, text(noGroup.Description)
+		resp.ErrorCode, resp.ErrorMessage = noGroup.Code, new(noGroup.Description)
 		return resp
 	}
 	for _, name := range req.SubscribedTopicNames {
 		if !g.topic(auth.Describe, name) {
-			resp.ErrorCode, resp.ErrorMessage = noTopic.Code, text(noTopic.Description)
+			resp.ErrorCode, resp.ErrorMessage = noTopic.Code, new(noTopic.Description)
 			return resp
 		}
 	}

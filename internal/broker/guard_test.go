@@ -81,7 +81,7 @@ func guardCases(id [16]byte) []guardCase {
 	records := rawclient.Batch(0, -1, -1, -1, 1, 10)
 	txnRecords := rawclient.Batch(batch.AttrTransactional, 1, 0, 0, 1, 10)
 	txnProduce := rawclient.Produce(11, "t", 0, txnRecords)
-	txnProduce.TransactionID = text("x")
+	txnProduce.TransactionID = new("x")
 	fetch13 := rawclient.Fetch(13, "t", 0, 0)
 	fetch13.Topics[0].TopicID = id
 	commit := func(version int16) kmsg.Request {
@@ -111,11 +111,11 @@ func guardCases(id [16]byte) []guardCase {
 		{rawclient.Fetch(11, "t", 0, 0), []need{onTopic(auth.Read)}, []int16{29}},
 		{fetch13, []need{onTopic(auth.Read)}, []int16{29}},
 		{endOf("t"), []need{onTopic(auth.Describe)}, []int16{29}},
-		{v(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: text("t")}}}, 9),
+		{v(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}, 9),
 			[]need{onTopic(auth.Describe)}, []int16{29}},
 		{v(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: id}}}, 12),
 			[]need{onTopic(auth.Describe)}, []int16{29}},
-		{v(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: text("t")}}}, 0),
+		{v(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}, 0),
 			[]need{onTopic(auth.Describe)}, []int16{29}},
 		{commit(2), []need{onGroup(auth.Read), onTopic(auth.Read)}, []int16{30, 29}},
 		{commit(10), []need{onGroup(auth.Read), onTopic(auth.Read)}, []int16{30, 29}},
@@ -141,7 +141,7 @@ func guardCases(id [16]byte) []guardCase {
 		{v(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 0), // its member has to do with the topic
 			[]need{onGroup(auth.Describe), onTopic(auth.Describe)}, []int16{30, 29}},
 
-		{v(&kmsg.InitProducerIDRequest{TransactionalID: text("x"), TransactionTimeoutMillis: 1000, ProducerID: -1,
+		{v(&kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 1000, ProducerID: -1,
 			ProducerEpoch: -1}, 4), []need{onTxn(auth.Write)}, []int16{53}},
 		{v(&kmsg.InitProducerIDRequest{ProducerID: -1, ProducerEpoch: -1}, 4), []need{onAll(auth.IdempotentWrite)},
 			[]int16{31}},
@@ -170,7 +170,7 @@ func guardCases(id [16]byte) []guardCase {
 			ReplicationFactor: 1}}}, 5), []need{onAll(auth.Create)}, []int16{29}},
 		{v(&kmsg.DeleteTopicsRequest{TopicNames: []string{"nope"}}, 5), []need{{auth.Delete, auth.Topic, "nope"}},
 			[]int16{29}},
-		{v(&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: text("nope")}}}, 6),
+		{v(&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("nope")}}}, 6),
 			[]need{{auth.Delete, auth.Topic, "nope"}}, []int16{29}},
 		{v(&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t",
 			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{}}}}}, 2), []need{onTopic(auth.Delete)},
@@ -280,7 +280,7 @@ func TestListsAreFiltered(t *testing.T) {
 		if code := commitCode(t, s.dial(), r); code != 0 {
 			t.Fatal(code)
 		}
-		init := &kmsg.InitProducerIDRequest{TransactionalID: text(name), TransactionTimeoutMillis: 1000,
+		init := &kmsg.InitProducerIDRequest{TransactionalID: new(name), TransactionTimeoutMillis: 1000,
 			ProducerID: -1, ProducerEpoch: -1}
 		if resp := call[*kmsg.InitProducerIDResponse](t, s.dial(), at(init, 4)); resp.ErrorCode != 0 {
 			t.Fatal(resp.ErrorCode)
@@ -362,7 +362,7 @@ func TestNothingIsWrittenWithoutARule(t *testing.T) {
 		}
 	}
 	// Nobody makes a topic by asking for it without the rule.
-	m := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: text("new")}}}
+	m := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("new")}}}
 	s.allow("alice", auth.Describe, auth.Topic, "new")
 	if code := call[*kmsg.MetadataResponse](t, s.loggedIn("alice"), at(m, 9)).Topics[0].ErrorCode; code != 29 {
 		t.Errorf("a new topic: code %d, want 29", code)
@@ -471,7 +471,7 @@ func TestEmptyListsAreGuarded(t *testing.T) {
 	if got := call[*kmsg.OffsetFetchResponse](t, c, at(many, 8)).Groups[0].Topics; len(got) != 1 {
 		t.Errorf("offsets of groups: %+v", got)
 	}
-	init := &kmsg.InitProducerIDRequest{TransactionalID: text("x"), TransactionTimeoutMillis: 60_000,
+	init := &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 60_000,
 		ProducerID: -1, ProducerEpoch: -1}
 	p := call[*kmsg.InitProducerIDResponse](t, s.dial(), at(init, 4))
 	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}

@@ -80,7 +80,7 @@ func (g *guarded) maySee(req *kmsg.MetadataRequest, t *kmsg.MetadataRequestTopic
 	if !g.topic(auth.Describe, *t.Topic) {
 		return false
 	}
-	create := g.s.settings.conf().AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation)
+	create := g.s.settings.Current().AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation)
 	if !create || g.s.store.Catalog().ByName[*t.Topic] != nil {
 		return true
 	}
@@ -110,7 +110,7 @@ func guardCreateTopics(g *guarded) kmsg.Response {
 		}
 		for _, t := range no {
 			resp.Topics = append(resp.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic, NumPartitions: -1,
-				ReplicationFactor: -1, ErrorCode: noTopic.Code, ErrorMessage: text("Authorization failed."),
+				ReplicationFactor: -1, ErrorCode: noTopic.Code, ErrorMessage: new("Authorization failed."),
 				Configs: []kmsg.CreateTopicsResponseTopicConfig{}})
 		}
 	})
@@ -141,7 +141,7 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 		return !known || g.topic(auth.Delete, name)
 	})
 	for _, name := range names {
-		no = append(no, kmsg.DeleteTopicsRequestTopic{Topic: text(name)})
+		no = append(no, kmsg.DeleteTopicsRequestTopic{Topic: new(name)})
 	}
 	g.amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DeleteTopicsResponse)
@@ -151,7 +151,7 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 				why = kerr.UnknownTopicOrPartition
 			}
 			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID,
-				ErrorCode: why.Code, ErrorMessage: text(why.Description)})
+				ErrorCode: why.Code, ErrorMessage: new(why.Description)})
 		}
 	})
 	return nil
@@ -163,7 +163,7 @@ func guardCreatePartitions(g *guarded) kmsg.Response {
 		func(t *kmsg.CreatePartitionsRequestTopic) bool { return g.topic(auth.Alter, t.Topic) },
 		func(resp *kmsg.CreatePartitionsResponse, t *kmsg.CreatePartitionsRequestTopic) {
 			resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic,
-				ErrorCode: noTopic.Code, ErrorMessage: text(noTopic.Description)})
+				ErrorCode: noTopic.Code, ErrorMessage: new(noTopic.Description)})
 		})
 	return nil
 }
@@ -209,7 +209,7 @@ func guardDescribeProducers(g *guarded) kmsg.Response {
 			out := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
 				out.Partitions = append(out.Partitions, kmsg.DescribeProducersResponseTopicPartition{Partition: p,
-					ErrorCode: noTopic.Code, ErrorMessage: text(noTopic.Description)})
+					ErrorCode: noTopic.Code, ErrorMessage: new(noTopic.Description)})
 			}
 			resp.Topics = append(resp.Topics, out)
 		})
@@ -234,7 +234,7 @@ func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
 	}
 	refuse := func(resp *kmsg.DescribeTopicPartitionsResponse) {
 		for _, t := range no {
-			resp.Topics = append(resp.Topics, kmsg.DescribeTopicPartitionsResponseTopic{Topic: text(t.Topic),
+			resp.Topics = append(resp.Topics, kmsg.DescribeTopicPartitionsResponseTopic{Topic: new(t.Topic),
 				ErrorCode: noTopic.Code, AuthorizedOperations: noOperations})
 		}
 	}
@@ -302,7 +302,7 @@ func guardDescribeConfigs(g *guarded) kmsg.Response {
 	}, func(resp *kmsg.DescribeConfigsResponse, r *kmsg.DescribeConfigsRequestResource) {
 		code := noConfig(r.ResourceType)
 		resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{ResourceType: r.ResourceType,
-			ResourceName: r.ResourceName, ErrorCode: code.Code, ErrorMessage: text(code.Description)})
+			ResourceName: r.ResourceName, ErrorCode: code.Code, ErrorMessage: new(code.Description)})
 	})
 	return nil
 }
@@ -314,7 +314,7 @@ func guardAlterConfigs(g *guarded) kmsg.Response {
 	}, func(resp *kmsg.AlterConfigsResponse, r *kmsg.AlterConfigsRequestResource) {
 		code := noConfig(r.ResourceType)
 		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{ResourceType: r.ResourceType,
-			ResourceName: r.ResourceName, ErrorCode: code.Code, ErrorMessage: text(code.Description)})
+			ResourceName: r.ResourceName, ErrorCode: code.Code, ErrorMessage: new(code.Description)})
 	})
 	return nil
 }
@@ -327,7 +327,7 @@ func guardIncrementalAlterConfigs(g *guarded) kmsg.Response {
 		code := noConfig(r.ResourceType)
 		resp.Resources = append(resp.Resources,
 			kmsg.IncrementalAlterConfigsResponseResource{ResourceType: r.ResourceType,
-				ResourceName: r.ResourceName, ErrorCode: code.Code, ErrorMessage: text(code.Description)})
+				ResourceName: r.ResourceName, ErrorCode: code.Code, ErrorMessage: new(code.Description)})
 	})
 	return nil
 }

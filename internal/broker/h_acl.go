@@ -18,14 +18,14 @@ func (s *Server) handleDescribeACLs(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.DescribeACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	if s.authorizer == nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, text(noAuthorizer)
+		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, new(noAuthorizer)
 		return resp
 	}
 	f := auth.Filter{Type: auth.ResourceType(req.ResourceType), Name: req.ResourceName,
 		Pattern: auth.PatternType(req.ResourcePatternType), Principal: req.Principal, Host: req.Host,
 		Operation: auth.Operation(req.Operation), Permission: auth.Permission(req.PermissionType)}
 	if err := f.Check(); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, text(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, new(err.Error())
 		return resp
 	}
 	for _, b := range s.auth.Find(f) {
@@ -58,9 +58,9 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 			Operation: auth.Operation(c.Operation), Permission: auth.Permission(c.PermissionType)}
 		out := &resp.Results[i]
 		if s.authorizer == nil {
-			out.ErrorCode, out.ErrorMessage = kerr.SecurityDisabled.Code, text(noAuthorizer)
+			out.ErrorCode, out.ErrorMessage = kerr.SecurityDisabled.Code, new(noAuthorizer)
 		} else if err := cmp.Or(b.Check(), auth.CheckHost(b.Host)); err != nil {
-			out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, text(err.Error())
+			out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, new(err.Error())
 		} else {
 			bs, at = append(bs, b), append(at, i)
 		}
@@ -101,9 +101,9 @@ func (s *Server) handleDeleteACLs(r *request) kmsg.Response {
 			Operation: auth.Operation(c.Operation), Permission: auth.Permission(c.PermissionType)}
 		out := &resp.Results[i]
 		if s.authorizer == nil {
-			out.ErrorCode, out.ErrorMessage = kerr.SecurityDisabled.Code, text(noAuthorizer)
+			out.ErrorCode, out.ErrorMessage = kerr.SecurityDisabled.Code, new(noAuthorizer)
 		} else if err := f.Check(); err != nil {
-			out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, text(err.Error())
+			out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, new(err.Error())
 		} else {
 			fs, at = append(fs, f), append(at, i)
 		}
@@ -143,7 +143,7 @@ func (s *Server) handleDeleteACLs(r *request) kmsg.Response {
 // authCode is the code of a change of rules or users that was not stored.
 func authCode(err error) (int16, *string) {
 	if errors.Is(err, auth.ErrBinding) {
-		return kerr.InvalidRequest.Code, text(err.Error())
+		return kerr.InvalidRequest.Code, new(err.Error())
 	}
-	return codeOf(err), text(err.Error())
+	return codeOf(err), new(err.Error())
 }

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/kafkaconf"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
+	"sekali/store"
 )
 
 // resource names one thing that has settings.
@@ -34,7 +34,7 @@ func (s *Server) handleAlterConfigs(r *request) kmsg.Response {
 			no = r.change(func() *refused { return s.replaceConfigs(at, res.Configs, req.ValidateOnly) })
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -85,7 +85,7 @@ func (s *Server) handleIncrementalAlterConfigs(r *request) kmsg.Response {
 			no = r.change(change)
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -151,8 +151,8 @@ func applyOp(own map[string]string, op kmsg.IncrementalAlterConfigsRequestResour
 	if v, set := own[op.Name]; set {
 		value = v
 	}
-	parts := splitList(value)
-	for _, p := range splitList(*op.Value) {
+	parts := settings.SplitList(value)
+	for _, p := range settings.SplitList(*op.Value) {
 		i := slices.Index(parts, p)
 		switch {
 		case op.Op == kmsg.IncrementalAlterConfigOpAppend && i < 0:
@@ -163,16 +163,6 @@ func applyOp(own map[string]string, op kmsg.IncrementalAlterConfigsRequestResour
 	}
 	own[op.Name] = strings.Join(parts, ",")
 	return nil
-}
-
-func splitList(v string) []string {
-	var parts []string
-	for p := range strings.SplitSeq(v, ",") {
-		if p = strings.TrimSpace(p); p != "" {
-			parts = append(parts, p)
-		}
-	}
-	return parts
 }
 
 // alterFunc changes a resource's own settings in place. list returns the value that a list setting has by default,
@@ -198,8 +188,8 @@ func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *re
 				return no
 			}
 		}
-		err := s.settings.change(at.name == "", validateOnly, func(own map[string]string) error {
-			return fn(own, s.serverList)
+		err := s.settings.Change(at.name == "", validateOnly, func(own map[string]string) error {
+			return fn(own, s.settings.ListValue)
 		})
 		if err != nil {
 			return refuseErr(err)
@@ -232,24 +222,6 @@ func topicList(name string) bool {
 	})
 }
 
-// serverList returns the value of a server-wide list setting as it is without run-time changes for this resource.
-func (s *Server) serverList(name string) (string, bool) {
-	if t, ok := settingNamed(name); ok {
-		return t.get(s.settings.conf()), t.Type == kmsg.ConfigTypeList
-	}
-	for _, t := range store.Settings() {
-		if t.Server == name {
-			return s.store.Defaults().Value(t.Name), kmsg.ConfigType(t.Type) == kmsg.ConfigTypeList
-		}
-	}
-	kafka, _ := kafkaconf.Lookup(name)
-	value, given := s.settings.conf().idle[name]
-	if !given {
-		value = kafka.Default
-	}
-	return value, kafka.Type == kmsg.ConfigTypeList
-}
-
 // refused says that one item of an administrative request is not done: the code, and where the version has room, why.
 type refused struct {
 	code int16
@@ -265,13 +237,13 @@ func refuse(e *kerr.Error, why string) *refused { return &refused{e.Code, why} }
 // refuseErr makes a refusal from an error of the store or of the settings.
 func refuseErr(err error) *refused {
 	var no *refused
-	var setting *SettingError
+	var setting *settings.SettingError
 	switch {
 	case errors.As(err, &no):
 		return no
 	case errors.As(err, &setting):
-		return refuse(kerr.InvalidConfig, "Setting "+setting.told())
-	case errors.Is(err, errReadOnly):
+		return refuse(kerr.InvalidConfig, "Setting "+setting.Told())
+	case errors.Is(err, settings.ErrReadOnly):
 		return refuse(kerr.InvalidRequest, strings.TrimPrefix(err.Error(), "broker: "))
 	}
 	return &refused{codeOf(err), clientText(err)}

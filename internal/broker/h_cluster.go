@@ -111,7 +111,7 @@ func elect(c *store.Catalog, topic string, partition int32, unclean bool) *refus
 }
 
 func elected(partition int32, no *refused) kmsg.ElectLeadersResponseTopicPartition {
-	return kmsg.ElectLeadersResponseTopicPartition{Partition: partition, ErrorCode: no.code, ErrorMessage: text(no.why)}
+	return kmsg.ElectLeadersResponseTopicPartition{Partition: partition, ErrorCode: no.code, ErrorMessage: new(no.why)}
 }
 
 // handleAlterPartitionReassignments accepts the assignment every partition has, this node, and refuses any other.
@@ -130,7 +130,7 @@ func (s *Server) handleAlterPartitionReassignments(r *request) kmsg.Response {
 		for _, p := range t.Partitions {
 			part := kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition}
 			if no := s.reassign(catalog, t.Topic, &p); no != nil {
-				part.ErrorCode, part.ErrorMessage = no.code, text(no.why)
+				part.ErrorCode, part.ErrorMessage = no.code, new(no.why)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}
@@ -176,7 +176,7 @@ func (s *Server) handleDescribeQuorum(r *request) kmsg.Response {
 	}
 	rev, err := s.meta.Barrier(context.Background())
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), text(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), new(err.Error())
 		return resp
 	}
 	now := s.clk.Wall()

@@ -4,19 +4,17 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"strings"
-
-	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
+	"sekali/store"
 )
 
 // rootLogger is the one logger of the node, by Kafka's name for it (KIP-412). Changes of its level last until the next
 // start; the setting sekali.log.level lasts.
 const rootLogger = "root"
-
-type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
 
 // handleDescribeConfigs tells the settings of topics, of the node, of all nodes and of the logger, with their sources,
 // synonyms, types and documentation (KIP-133, KIP-226, KIP-569).
@@ -32,7 +30,7 @@ func (s *Server) handleDescribeConfigs(r *request) kmsg.Response {
 			out.Configs, no = s.describeResource(&res, req.IncludeSynonyms, req.IncludeDocumentation)
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -40,24 +38,24 @@ func (s *Server) handleDescribeConfigs(r *request) kmsg.Response {
 }
 
 func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, synonyms, docs bool) (
-	[]describedConfig, *refused) {
+	[]settings.Described, *refused) {
 	switch res.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		t, no := s.topicResource(res.ResourceName)
 		if no != nil {
 			return nil, no
 		}
-		return showFloor(s.describeTopic(t.Config, res.ConfigNames, synonyms, docs), s.factorOf(t)), nil
+		return settings.ShowFloor(s.settings.DescribeTopic(t.Config, res.ConfigNames, synonyms, docs), s.factorOf(t)), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if res.ResourceName == "" {
-			return s.describeNode(res.ConfigNames, true, synonyms, docs), nil
+			return s.settings.DescribeNode(s.view(), res.ConfigNames, true, synonyms, docs), nil
 		}
 		if no := s.nodeResource(res.ResourceName); no != nil {
 			return nil, no
 		}
-		configs := s.describeNode(res.ConfigNames, false, synonyms, docs)
+		configs := s.settings.DescribeNode(s.view(), res.ConfigNames, false, synonyms, docs)
 		if s.clustered {
-			configs = showFloor(configs, s.cfg.defaultFactor())
+			configs = settings.ShowFloor(configs, s.cfg.DefaultFactor())
 		}
 		return configs, nil
 	case kmsg.ConfigResourceTypeBrokerLogger:
@@ -66,7 +64,10 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 		}
 		return s.describeLogger(res.ConfigNames), nil
 	case kmsg.ConfigResourceTypeGroupConfig:
-		return s.describeGroupSettings(res.ResourceName, res.ConfigNames, synonyms, docs)
+		if no := groupResource(res.ResourceName); no != nil {
+			return nil, no
+		}
+		return s.settings.DescribeGroup(res.ResourceName, res.ConfigNames, synonyms, docs), nil
 	}
 	return nil, unknownResource(res.ResourceType)
 }
@@ -103,56 +104,11 @@ func (s *Server) nodeResource(name string) *refused {
 	return nil
 }
 
-// asked reports whether a setting is among the names of a request; no names mean all.
-func asked(names []string, name string) bool { return len(names) == 0 || slices.Contains(names, name) }
-
-// describeTopic tells the settings of a topic: its own come first, then what holds for the node.
-func (s *Server) describeTopic(c store.TopicConfig, names []string, synonyms, docs bool) []describedConfig {
-	var all []describedConfig
-	for _, t := range store.Settings() {
-		if t.Hidden || !asked(names, t.Name) {
-			continue
-		}
-		_, set := c.Set[t.Name]
-		if strings.HasPrefix(t.Name, store.IDSettingPrefix) && !set && !c.IDs.On() && len(names) == 0 {
-			continue // tools that copy all settings of a topic to Kafka would be rejected there
-		}
-		var chain []sourced
-		if v, ok := c.Set[t.Name]; ok {
-			chain = append(chain, sourced{t.Name, v, kmsg.ConfigSourceDynamicTopicConfig})
-		}
-		if t.Server != "" {
-			chain = append(chain, s.settings.chain(t.Server, t.Synonyms, t.Default)...)
-		} else {
-			chain = append(chain, sourced{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig})
-		}
-		all = append(all, described(t.Name, c.Value(t.Name), kmsg.ConfigType(t.Type), t.Doc, chain, synonyms, docs))
-	}
-	return all
-}
-
-// described builds one answer from a chain of sources, of which the first holds.
-func described(name, value string, kind kmsg.ConfigType, doc string, chain []sourced, synonyms,
-	docs bool) describedConfig {
-	d := describedConfig{Name: name, Value: text(value), ConfigType: kind, Source: chain[0].source,
-		IsDefault: chain[0].source == kmsg.ConfigSourceDefaultConfig}
-	if docs {
-		d.Documentation = text(doc)
-	}
-	if synonyms {
-		for _, c := range chain {
-			d.ConfigSynonyms = append(d.ConfigSynonyms, kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
-				Name: c.name, Value: text(c.value), Source: c.source})
-		}
-	}
-	return d
-}
-
-func (s *Server) describeLogger(names []string) []describedConfig {
-	if !asked(names, rootLogger) || s.cfg.LogLevel == nil {
+func (s *Server) describeLogger(names []string) []settings.Described {
+	if !settings.Asked(names, rootLogger) || s.cfg.LogLevel == nil {
 		return nil
 	}
-	return []describedConfig{{Name: rootLogger, Value: text(s.cfg.LogLevel.Level().String()),
+	return []settings.Described{{Name: rootLogger, Value: new(s.cfg.LogLevel.Level().String()),
 		Source: kmsg.ConfigSourceDynamicBrokerLoggerConfig}}
 }
 
@@ -182,11 +138,11 @@ func (s *Server) handleListConfigResources(r *request) kmsg.Response {
 			}
 		case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
 			if !s.clustered {
-				add(s.settings.nodeName(), t)
+				add(s.settings.NodeName(), t)
 				continue
 			}
 			for _, n := range s.core.View().Nodes() {
-				add(nodeName(n.ID), t)
+				add(settings.NodeName(n.ID), t)
 			}
 		case kmsg.ConfigResourceTypeGroupConfig:
 			for _, id := range s.configuredGroups() {
@@ -214,7 +170,7 @@ func (s *Server) setLogger(ops []kmsg.IncrementalAlterConfigsRequestResourceConf
 		switch op.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
 			var ok bool
-			if level, ok = parseLevel(*op.Value); !ok {
+			if level, ok = settings.ParseLevel(*op.Value); !ok {
 				return refuse(kerr.InvalidConfig, "Cannot set the log level of "+op.Name+" to "+*op.Value)
 			}
 			change = true

@@ -52,11 +52,11 @@ func (s *Server) handleConsumerGroupHeartbeat(r *request) kmsg.Response {
 				s.complaints.warn("group member rejected", "group", clip(in.Group), "client_id", clip(in.ClientID),
 					"reason", strings.Replace(out.Reason, in.Group, clip(in.Group), 1))
 			}
-			resp.ErrorCode, resp.ErrorMessage = code.Code, text(cmp.Or(out.Reason, code.Description))
+			resp.ErrorCode, resp.ErrorMessage = code.Code, new(cmp.Or(out.Reason, code.Description))
 			answer(resp)
 			return
 		}
-		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = text(out.Member), out.Epoch, out.HeartbeatMs
+		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = new(out.Member), out.Epoch, out.HeartbeatMs
 		if out.Changed {
 			resp.Assignment = assignmentOf(out.Assigned)
 		}
@@ -89,7 +89,7 @@ func (s *Server) handleConsumerGroupDescribe(r *request) kmsg.Response {
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group = id
 		if no := again(seen[id]); no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 			resp.Groups = append(resp.Groups, out)
 			continue
 		}

@@ -4,11 +4,12 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/pidmap"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
+	"sekali/pidmap"
+	"sekali/store"
 )
 
 // topicNameValid reports whether a topic could bear this name.
@@ -71,7 +72,7 @@ func (s *Server) handleDescribeProducers(r *request) kmsg.Response {
 			at := partitionKey{t.Topic, p}
 			if no := again(seen[at]); no != nil {
 				topic.Partitions = append(topic.Partitions, kmsg.DescribeProducersResponseTopicPartition{
-					Partition: p, ErrorCode: no.code, ErrorMessage: text(no.why)})
+					Partition: p, ErrorCode: no.code, ErrorMessage: new(no.why)})
 				continue
 			}
 			seen[at] = true
@@ -85,12 +86,12 @@ func (s *Server) handleDescribeProducers(r *request) kmsg.Response {
 func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.DescribeProducersResponseTopicPartition{Partition: partition}
 	if !topicNameValid(topic) {
-		out.ErrorCode, out.ErrorMessage = kerr.InvalidTopicException.Code, text(kerr.InvalidTopicException.Description)
+		out.ErrorCode, out.ErrorMessage = kerr.InvalidTopicException.Code, new(kerr.InvalidTopicException.Description)
 		return out
 	}
 	if s.clustered && !s.hasReplica(topic, partition) {
 		if _, code := s.ledLog(topic, partition, -1); code != 0 {
-			out.ErrorCode, out.ErrorMessage = code, text(kerr.TypedErrorForCode(code).Description)
+			out.ErrorCode, out.ErrorMessage = code, new(kerr.TypedErrorForCode(code).Description)
 			return out
 		}
 	}
@@ -99,7 +100,7 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 		err = l.Err()
 	}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = codeOf(err), text(err.Error())
+		out.ErrorCode, out.ErrorMessage = codeOf(err), new(err.Error())
 		return out
 	}
 	l.Producers(func(p pidmap.Producer) bool {
@@ -139,7 +140,7 @@ func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
 	if c := req.Cursor; c != nil && (c.Partition < 0 || !all && !slices.Contains(names, c.Topic)) {
 		for _, name := range names {
 			resp.Topics = append(resp.Topics, kmsg.DescribeTopicPartitionsResponseTopic{
-				Topic: text(name), ErrorCode: kerr.InvalidRequest.Code, AuthorizedOperations: noOperations})
+				Topic: new(name), ErrorCode: kerr.InvalidRequest.Code, AuthorizedOperations: noOperations})
 		}
 		return resp
 	}
@@ -148,7 +149,7 @@ func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	left := int(max(min(req.ResponsePartitionLimit, describePartitionsMax), 1))
+	left := int(max(min(req.ResponsePartitionLimit, settings.DescribePartitionsMax), 1))
 	for _, name := range names {
 		first := 0
 		if c := req.Cursor; c != nil {

@@ -71,11 +71,11 @@ func joinAnswer(req *kmsg.JoinGroupRequest, out *group.JoinOut, code *kerr.Error
 	resp.ErrorCode, resp.Generation, resp.MemberID = codeNumber(code), out.Generation, out.Member
 	if code != nil {
 		if req.Version < 7 {
-			resp.Protocol = text("")
+			resp.Protocol = new("")
 		}
 		return resp
 	}
-	resp.ProtocolType, resp.Protocol = text(out.ProtocolType), text(out.Protocol)
+	resp.ProtocolType, resp.Protocol = new(out.ProtocolType), new(out.Protocol)
 	resp.LeaderID, resp.SkipAssignment = out.Leader, out.SkipAssignment
 	for _, m := range out.Members {
 		resp.Members = append(resp.Members, kmsg.JoinGroupResponseMember{
@@ -108,7 +108,7 @@ func (s *Server) handleSyncGroup(r *request) kmsg.Response {
 	s.engine.Groups().Sync(in, func(out group.SyncOut, code *kerr.Error) {
 		resp.ErrorCode, resp.MemberAssignment = codeNumber(code), out.Assignment
 		if code == nil {
-			resp.ProtocolType, resp.Protocol = text(out.ProtocolType), text(out.Protocol)
+			resp.ProtocolType, resp.Protocol = new(out.ProtocolType), new(out.Protocol)
 		}
 		answer(resp)
 	})

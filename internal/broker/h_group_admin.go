@@ -114,7 +114,7 @@ func (s *Server) handleDeleteGroups(r *request) kmsg.Response {
 			})
 		}
 		if out.ErrorCode = codeNumber(code); code != nil && req.Version >= 3 {
-			out.ErrorMessage = text(code.Description)
+			out.ErrorMessage = new(code.Description)
 		}
 		resp.Groups = append(resp.Groups, out)
 	}

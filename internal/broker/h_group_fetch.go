@@ -148,13 +148,13 @@ func (t *wantedTopic) answer(found map[group.TP]group.Fetched, ids bool) kmsg.Of
 	}
 	for _, p := range t.partitions {
 		part := kmsg.OffsetFetchResponseGroupTopicPartition{
-			Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: text(""), ErrorCode: kerr.UnknownTopicID.Code}
+			Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: kerr.UnknownTopicID.Code}
 		if !t.unknown {
 			f, ok := found[t.tp(p)]
 			if !ok { // of a topic that was made anew meanwhile
 				f.Offset.Offset, f.LeaderEpoch = -1, -1
 			}
-			part.Offset, part.LeaderEpoch, part.Metadata = f.Offset.Offset, f.LeaderEpoch, text(f.Metadata)
+			part.Offset, part.LeaderEpoch, part.Metadata = f.Offset.Offset, f.LeaderEpoch, new(f.Metadata)
 			part.ErrorCode = fetchedCode(&f)
 		}
 		out.Partitions = append(out.Partitions, part)
@@ -193,9 +193,9 @@ func (s *Server) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFe
 		out := kmsg.OffsetFetchResponseTopic{Topic: t.name}
 		for _, p := range t.partitions {
 			part := kmsg.OffsetFetchResponseTopicPartition{
-				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: text(""), ErrorCode: codeNumber(code)}
+				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: codeNumber(code)}
 			if f, ok := found[t.tp(p)]; ok {
-				part.Offset, part.LeaderEpoch, part.Metadata = f.Offset.Offset, f.LeaderEpoch, text(f.Metadata)
+				part.Offset, part.LeaderEpoch, part.Metadata = f.Offset.Offset, f.LeaderEpoch, new(f.Metadata)
 				part.ErrorCode = fetchedCode(&f)
 			}
 			out.Partitions = append(out.Partitions, part)

@@ -31,7 +31,7 @@ func (s *Server) handleMetadata(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	host, port := r.conn.advertised()
-	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.rack()}}
+	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.cfg.Rack()}}
 	resp.ClusterID = &s.clusterID
 	resp.ControllerID = s.nodeID
 	if s.clustered {
@@ -62,7 +62,7 @@ func (s *Server) metadataTopics(r *request, req *kmsg.MetadataRequest) []kmsg.Me
 	}) {
 		return refusedTopics(req.Topics)
 	}
-	create := s.settings.conf().AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation)
+	create := s.settings.Current().AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation)
 	topics := make([]kmsg.MetadataResponseTopic, 0, len(req.Topics))
 	names, ids := map[string]bool{}, map[store.TopicID]bool{}
 	for _, t := range req.Topics {
@@ -137,7 +137,7 @@ func (s *Server) topicByName(r *request, name string, create bool) kmsg.Metadata
 		unknown.IsInternal = store.IsInternalName(name)
 		return unknown
 	}
-	if topicNameValid(name) && r.mutate(int(s.settings.conf().NumPartitions)) != nil {
+	if topicNameValid(name) && r.mutate(int(s.settings.Current().NumPartitions)) != nil {
 		return topicError(&name, kerr.UnknownTopicOrPartition.Code)
 	}
 	if err := s.autoCreate(name); errors.Is(err, store.ErrNoQuorum) {
@@ -184,14 +184,14 @@ func (s *Server) handleDescribeCluster(r *request) kmsg.Response {
 		if req.EndpointType == endpointController {
 			resp.ErrorCode = kerr.MismatchedEndpointType.Code
 		}
-		resp.ErrorMessage = text("this is a broker endpoint")
+		resp.ErrorMessage = new("this is a broker endpoint")
 		resp.ControllerID = -1
 		return resp
 	}
 	host, port := r.conn.advertised()
 	resp.ClusterID = s.clusterID
 	resp.ControllerID = s.nodeID
-	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.rack()}}
+	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.cfg.Rack()}}
 	if s.clustered {
 		resp.Brokers = r.picture().clusterBrokers(r.conn.lis, req.IncludeFencedBrokers)
 		resp.ControllerID = r.picture().controller()
@@ -207,6 +207,3 @@ const (
 	endpointBroker     = 1
 	endpointController = 2
 )
-
-// text is a pointer to a copy of v, for nullable strings of answers.
-func text(v string) *string { return &v }

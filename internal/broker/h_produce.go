@@ -232,7 +232,7 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
 	case q.p.c.forgesReceipts(t):
-		q.answer.ErrorMessage = text("the topic is internal and written by the nodes alone")
+		q.answer.ErrorMessage = new("the topic is internal and written by the nodes alone")
 		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
 		return
 	}

@@ -29,7 +29,7 @@ func (q *part) nameRecords(v batch.View, l batch.Limits, err error) {
 	v.RecordErrors(l, err, func(r batch.RecordError) bool {
 		e := kmsg.ProduceResponseTopicPartitionErrorRecord{RelativeOffset: r.Index}
 		if p.named < recordMessagesMax {
-			e.ErrorMessage = text(r.Text)
+			e.ErrorMessage = new(r.Text)
 		}
 		named = append(named, e)
 		p.named++

@@ -20,7 +20,7 @@ func (s *Server) handleDescribeClientQuotas(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.DescribeClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	if no := checkQuotaFilter(req.Components); no != nil {
-		resp.ErrorCode, resp.ErrorMessage = no.code, text(no.why)
+		resp.ErrorCode, resp.ErrorMessage = no.code, new(no.why)
 		return resp
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
@@ -81,7 +81,7 @@ type quotaChange struct {
 func (s *Server) handleAlterClientQuotas(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.AlterClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	all := planQuotas(req, s.hostResolver(r.conn.ctx))
+	all := planQuotas(req, s.settings.HostResolver(r.conn.ctx))
 	var valid []quota.Change
 	for i := range all {
 		if all[i].no == nil {
@@ -98,7 +98,7 @@ func (s *Server) handleAlterClientQuotas(r *request) kmsg.Response {
 			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}
 		if no := cmp.Or(c.no, failed); no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		} else if !req.ValidateOnly {
 			s.log.Info("quotas changed", "by", r.conn.who().Name, "entity", clip(c.Entity.String()),
 				"now", s.quotas.Table().Values(c.Entity).Named())

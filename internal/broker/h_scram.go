@@ -34,7 +34,7 @@ func (s *Server) handleDescribeUserScram(r *request) kmsg.Response {
 		default:
 			resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{
 				User: u.Name, ErrorCode: kerr.DuplicateResource.Code,
-				ErrorMessage: text("Cannot describe SCRAM credentials for the same user twice in a single request.")})
+				ErrorMessage: new("Cannot describe SCRAM credentials for the same user twice in a single request.")})
 		}
 		count[u.Name] = 0
 	}
@@ -46,7 +46,7 @@ func (s *Server) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResp
 	c, ok := s.auth.User(name)
 	if !ok {
 		out.ErrorCode = kerr.ResourceNotFound.Code
-		out.ErrorMessage = text("Attempt to describe a user credential that does not exist: " + clip(name))
+		out.ErrorMessage = new("Attempt to describe a user credential that does not exist: " + clip(name))
 		return out
 	}
 	for _, m := range c.Has() {
@@ -103,7 +103,7 @@ func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
 	for _, user := range order {
 		out := kmsg.AlterUserSCRAMCredentialsResponseResult{User: user}
 		if no := cmp.Or(noQuorum, refusals[user]); no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		} else if err := r.changeErr(func() error { return s.applyTo(changes[user]) }); err != nil {
 			s.log.Error("credentials were not stored", "user", clip(user), "err", err)
 			out.ErrorCode, out.ErrorMessage = authCode(err)

@@ -1,52 +1,29 @@
 package broker
 
 import (
-	"math"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
 	"sekali/internal/idmap"
 	"sekali/internal/telemetry"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // claimedRecordsMax bounds the records that a batch counts for before it is validated.
 const claimedRecordsMax = 1 << 20
 
-// clientMetrics are the settings of KIP-714.
-type clientMetrics struct {
-	off        bool
-	intervalMs int32
-	seriesMax  int
-}
-
-func clientMetricsSettings() []Setting {
-	return []Setting{
-		unless("sekali.client.metrics.enable", "Ask producers for their retry and error rates (KIP-714).",
-			func(c *Config) *bool { return &c.clientMetrics.off }),
-		integer("sekali.client.metrics.interval.ms", "How often producers push those rates; the same on every node.",
-			100, 3_600_000, func(c *Config) *int32 { return &c.clientMetrics.intervalMs }),
-		integer("sekali.metrics.clients.max", "How many of the busiest client ids are exported as metrics.",
-			0, math.MaxInt32, func(c *Config) *int { return &c.clientMetrics.seriesMax }),
-	}
-}
-
-func (c *clientMetrics) fillZeros() {
-	setDefault(&c.intervalMs, int32(telemetry.IntervalDefault.Milliseconds()))
-}
-
 func (s *Server) openTelemetry() {
-	c := &s.cfg.clientMetrics
-	s.clients = telemetry.New(s.clk, time.Duration(c.intervalMs)*time.Millisecond)
-	s.metrics.WatchClients(s.clients, c.seriesMax)
+	c := s.cfg.ClientMetrics()
+	s.clients = telemetry.New(s.clk, time.Duration(c.IntervalMs)*time.Millisecond)
+	s.metrics.WatchClients(s.clients, c.SeriesMax)
 }
 
 // offered is how much of KIP-714 the connection's client is shown.
 func (c *conn) offered() telemetry.Offer {
-	if c.s.cfg.clientMetrics.off {
+	if c.s.cfg.ClientMetrics().Off {
 		return telemetry.Hidden
 	}
 	return telemetry.Offer(c.offer.Load())
@@ -75,7 +52,7 @@ func (s *Server) handleGetTelemetrySubscriptions(r *request) kmsg.Response {
 func (s *Server) handlePushTelemetry(r *request) kmsg.Response {
 	req := r.msg.(*kmsg.PushTelemetryRequest)
 	resp := req.ResponseKind().(*kmsg.PushTelemetryResponse)
-	if s.cfg.clientMetrics.off {
+	if s.cfg.ClientMetrics().Off {
 		resp.ErrorCode = kerr.UnknownSubscriptionID.Code
 	} else {
 		resp.ErrorCode = codeNumber(s.clients.Push(r.conn.client(r.hdr.ClientID), req))

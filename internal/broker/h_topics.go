@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
+	"sekali/store"
 )
 
 // plannedTopic is a topic of a CreateTopics request: what to create, or why not.
@@ -65,7 +66,7 @@ func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []planned
 			})
 		}
 		if plan.no == nil {
-			if total += int64(plan.spec.Partitions); total > partitionsPerRequestMax {
+			if total += int64(plan.spec.Partitions); total > settings.PartitionsPerRequestMax {
 				plan.no = tooMany()
 			} else if !req.ValidateOnly {
 				plan.no = r.mutate(int(plan.spec.Partitions))
@@ -78,7 +79,8 @@ func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []planned
 
 // tooMany refuses to make so many partitions in one request.
 func tooMany() *refused {
-	return refuse(kerr.PolicyViolation, fmt.Sprintf("More than %d partitions in one request.", partitionsPerRequestMax))
+	return refuse(kerr.PolicyViolation,
+		fmt.Sprintf("More than %d partitions in one request.", settings.PartitionsPerRequestMax))
 }
 
 // planTopic checks one topic in the order Kafka does: name and existence, settings, then counts and assignments.
@@ -107,7 +109,7 @@ func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *r
 	if spec.Partitions, no = s.plannedPartitions(t); no != nil {
 		return spec, no
 	}
-	if spec.Partitions > partitionsPerRequestMax {
+	if spec.Partitions > settings.PartitionsPerRequestMax {
 		return spec, tooMany()
 	}
 	if s.clustered {
@@ -134,7 +136,7 @@ func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *re
 		return 0, refuse(kerr.InvalidReplicationFactor,
 			fmt.Sprintf("Replication factor %d on one node: only 1 can be had.", t.ReplicationFactor))
 	case t.NumPartitions == -1:
-		return s.settings.conf().NumPartitions, nil
+		return s.settings.Current().NumPartitions, nil
 	}
 	return t.NumPartitions, nil
 }
@@ -211,7 +213,7 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 	t := kmsg.CreateTopicsResponseTopic{Topic: p.spec.Name, NumPartitions: -1, ReplicationFactor: -1,
 		Configs: []kmsg.CreateTopicsResponseTopicConfig{}}
 	if p.no != nil {
-		t.ErrorCode, t.ErrorMessage = p.no.code, text(p.no.why)
+		t.ErrorCode, t.ErrorMessage = p.no.code, new(p.no.why)
 		return t
 	}
 	if p.made != nil {
@@ -220,7 +222,8 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 		_, _ = rand.Read(t.TopicID[:]) // never fails
 	}
 	t.NumPartitions, t.ReplicationFactor = p.spec.Partitions, max(p.spec.Factor, 1)
-	for _, c := range showFloor(s.describeTopic(p.spec.Config, nil, false, false), int(t.ReplicationFactor)) {
+	for _, c := range settings.ShowFloor(s.settings.DescribeTopic(p.spec.Config, nil, false, false),
+		int(t.ReplicationFactor)) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{
 			Name: c.Name, Value: c.Value, ReadOnly: c.ReadOnly, Source: int8(c.Source), IsSensitive: c.IsSensitive})
 	}
@@ -236,7 +239,7 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 	if req.Version < 6 {
 		asked = nil
 		for _, name := range req.TopicNames {
-			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: text(name)})
+			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: new(name)})
 		}
 	}
 	_ = r.change(func() *refused { return nil }) // brings a cluster node's catalog up to date
@@ -271,11 +274,11 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 				return no
 			})
 			if gone != nil {
-				out.Topic, out.TopicID = text(gone.Name), gone.ID
+				out.Topic, out.TopicID = new(gone.Name), gone.ID
 			}
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 			if no.code == kerr.TopicDeletionDisabled.Code && req.Version < 3 {
 				out.ErrorCode = kerr.InvalidRequest.Code
 			}
@@ -304,7 +307,7 @@ func (s *Server) deleteTopic(r *request, c *store.Catalog, t kmsg.DeleteTopicsRe
 		return nil, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 	case t.Topic != nil && byID:
 		return nil, refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-	case s.settings.conf().KeepTopics:
+	case s.settings.Current().KeepTopics:
 		return nil, refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled.")
 	}
 	found := findTopic(c, t)
@@ -356,7 +359,7 @@ func (s *Server) handleCreatePartitions(r *request) kmsg.Response {
 			no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, text(no.why)
+			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
@@ -377,7 +380,7 @@ func (s *Server) createPartitions(r *request, t *kmsg.CreatePartitionsRequestTop
 	case t.Count < have:
 		return refuse(kerr.InvalidPartitions, fmt.Sprintf(
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, have, t.Count))
-	case t.Count-have > partitionsPerRequestMax:
+	case t.Count-have > settings.PartitionsPerRequestMax:
 		return tooMany()
 	case t.Assignment != nil && len(t.Assignment) != int(t.Count-have):
 		return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf(

@@ -214,7 +214,7 @@ func (s *Server) handleFindCoordinator(r *request) kmsg.Response {
 	} else if err := s.engine.Ensure(context.Background()); err != nil {
 		s.complaints.warn("coordinators are not available", "err", err)
 		found.ErrorCode = kerr.CoordinatorNotAvailable.Code
-		found.ErrorMessage = text(kerr.CoordinatorNotAvailable.Description)
+		found.ErrorMessage = new(kerr.CoordinatorNotAvailable.Description)
 	} else {
 		found.NodeID = s.nodeID
 		found.Host, found.Port = r.conn.advertised()

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/broker/settings"
 	"sekali/internal/kraft"
 	"sekali/store"
 )
@@ -36,9 +37,9 @@ func (s *Server) importKafka(k *kraft.Metadata) error {
 			if store.IsServerSetting(name) {
 				continue // the store decides about the defaults of topics
 			}
-			if _, err := s.settings.resolve(nil, map[string]string{name: set[name]}); err != nil || mayBeSecret(name) {
+			if _, err := s.settings.With(name, set[name]); err != nil || mayBeSecret(name) {
 				delete(set, name)
-				s.log.Warn(notImported, "what", "a run-time setting of the broker", "setting", ShownName(name),
+				s.log.Warn(notImported, "what", "a run-time setting of the broker", "setting", settings.ShownName(name),
 					"help", "if it is needed here, put it into the file given as --config")
 			}
 		}
@@ -98,7 +99,7 @@ func (s *Server) importUsers(ctx context.Context, k *kraft.Metadata) error {
 		return nil
 	}
 	s.log.Info("SCRAM users imported from Kafka", "credentials", len(all))
-	for i, l := range s.cfg.allListeners() {
+	for i, l := range s.cfg.AllListeners() {
 		if len(s.securities[i].mechanisms) == 0 {
 			s.log.Warn("Kafka had SCRAM users, but this listener asks for no password", "listener", l.Name,
 				"help", "start with Kafka's server.properties as --config, or use a SASL_SSL listener")

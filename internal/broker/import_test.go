@@ -40,8 +40,8 @@ func TestImportAccessAndSettings(t *testing.T) {
 	}
 
 	n = start(t, func(c *Config) { c.Store.FS, c.Security.Authorizer = m, "acl" })
-	if ms := n.store.Catalog().ByName["orders"].Config.RetainMs; ms != -1 || n.settings.conf().ConnsMax != 77 {
-		t.Errorf("retention %d, %d connections", ms, n.settings.conf().ConnsMax)
+	if ms := n.store.Catalog().ByName["orders"].Config.RetainMs; ms != -1 || n.settings.Current().ConnsMax != 77 {
+		t.Errorf("retention %d, %d connections", ms, n.settings.Current().ConnsMax)
 	}
 	for user, want := range map[string]bool{"User:alice": true, "User:eve": false} {
 		who := auth.Principal{Name: user, Host: "192.0.2.1"}

@@ -3,18 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// initialUserSettings are read by `sekali serve`. The server only keeps and reports them.
-func initialUserSettings() []Setting {
-	return []Setting{
-		kept("sekali.initial.user", "", kmsg.ConfigTypeString, "A user to create at the start if no user exists."),
-		kept("sekali.initial.password.file", "", kmsg.ConfigTypeString,
-			"File whose first line is the password of sekali.initial.user; read only if no user exists."),
-	}
-}
 
 // CreateInitialUser creates a user if none exists; only then is password called. Call it between Open and Serve. On a
 // cluster it waits for a quorum until ctx ends, and one of the nodes that call it creates its user.

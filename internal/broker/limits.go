@@ -1,45 +1,8 @@
 package broker
 
-import (
-	"math"
-	"time"
-)
-
-// Defaults of Config, used where a field is zero.
-const (
-	inFlightDefault      = 256 << 20 // bytes of requests held at a time
-	connsDefault         = 10_000
-	connsPerIPDefault    = math.MaxInt32
-	pipelineDefault      = 64 // answers outstanding on one connection
-	idleDefault          = 10 * time.Minute
-	writeTimeoutDefault  = 30 * time.Second
-	fetchWaitDefault     = 5 * 60 * 1000 // ms
-	fetchBytesDefault    = 55 << 20
-	numPartitionsDefault = 1
-	syncersDefault       = 8
-	recoveryDefault      = 2         // logs opened at a time
-	producersDefault     = 1<<24 - 1 // remembered by one partition
-
-	// producerExpireDefault: a producer idle for so long is forgotten.
-	producerExpireDefault = 24 * time.Hour
-	pidBlockDefault       = 1000
-
-	internalPartitionsDefault = 50        // of each internal topic
-	internalSegmentDefault    = 100 << 20 // bytes
-
-	stateBytesDefault = 512 << 20 // kept of groups, and as much of transactional ids
-	stateBytesMax     = 1 << 50
-
-	txnTimeoutMaxDefault = 15 * 60 * 1000          // ms
-	txnIDExpireDefault   = 7 * 24 * 60 * 60 * 1000 // ms
-	txnSnapshotEvery     = 16 << 20                // bytes of a journal
-	txnSnapshotLeast     = 1 << 20                 // the same, of few transactional ids
-	txnRewriteEvery      = 16 << 20                // bytes of a journal beyond what is live
-)
+import "time"
 
 const (
-	// pipelineMax bounds what PipelineMax may be set to: the ring of answers of every connection is that long.
-	pipelineMax = 1 << 12
 
 	// readBuffer is the buffered reader of one connection: small requests that arrive together cost one read.
 	readBuffer = 16 << 10
@@ -91,9 +54,6 @@ const (
 	farewellMax  = time.Second
 	tlsLookEvery = 5 * time.Second
 
-	// failDelayDefault is how long a failed login waits for its answer.
-	failDelayDefault = 100 * time.Millisecond
-
 	// drainMax is how long a stop waits for connections to take their answers.
 	drainMax = 5 * time.Second
 
@@ -118,14 +78,6 @@ const (
 )
 
 const (
-	// partitionsPerRequestMax bounds the partitions one CreateTopics or CreatePartitions request may make.
-	partitionsPerRequestMax = 10_000
-
-	// describePartitionsMax bounds the partitions of one DescribeTopicPartitions answer.
-	describePartitionsMax = 2000
-
-	// watermarksDefault is the number of partitions above which watermarks are not shown as metrics.
-	watermarksDefault = 1000
 
 	// copyStallMax is how long whoever takes a copy of the data directory may read nothing.
 	copyStallMax = time.Minute

@@ -116,7 +116,7 @@ func (s *Server) handleSASLAuthenticate(r *request) kmsg.Response {
 	c := r.conn
 	if c.login.exchange == nil || c.login.bare {
 		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code,
-			text("SaslAuthenticate without a SaslHandshake.")
+			new("SaslAuthenticate without a SaslHandshake.")
 		if c.ident.Load() != nil {
 			return resp
 		}
@@ -125,7 +125,7 @@ func (s *Server) handleSASLAuthenticate(r *request) kmsg.Response {
 	out, lifetime, err := c.step(req.SASLAuthBytes)
 	if err != nil {
 		resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
-		resp.ErrorMessage = text("Authentication failed: " + loginFault(c.login.mechanism, req.SASLAuthBytes) + ".")
+		resp.ErrorMessage = new("Authentication failed: " + loginFault(c.login.mechanism, req.SASLAuthBytes) + ".")
 		return r.lastAnswer(resp, s.cfg.Security.FailDelay)
 	}
 	resp.SASLAuthBytes = orBytes(out)

@@ -14,7 +14,7 @@ func metadataOf(c *rawConn, version int16, create bool, names ...string) *kmsg.M
 	r.AllowAutoTopicCreation = create
 	r.Topics = []kmsg.MetadataRequestTopic{}
 	for _, name := range names {
-		r.Topics = append(r.Topics, kmsg.MetadataRequestTopic{Topic: text(name)})
+		r.Topics = append(r.Topics, kmsg.MetadataRequestTopic{Topic: new(name)})
 	}
 	return ask[*kmsg.MetadataResponse](c, at(r, version))
 }
@@ -105,7 +105,7 @@ func TestMetadataByID(t *testing.T) {
 	c := n.dial()
 	id := c.makeTopic("byid", 1).TopicID
 	r := kmsg.NewPtrMetadataRequest()
-	r.Topics = []kmsg.MetadataRequestTopic{{TopicID: id}, {TopicID: [16]byte{1}}, {Topic: text("byid")}, {}}
+	r.Topics = []kmsg.MetadataRequestTopic{{TopicID: id}, {TopicID: [16]byte{1}}, {Topic: new("byid")}, {}}
 	resp := ask[*kmsg.MetadataResponse](c, at(r, 12))
 	if got := resp.Topics[0]; got.ErrorCode != 0 || *got.Topic != "byid" || len(got.Partitions) != 1 {
 		t.Errorf("known id: %+v", got)

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"path"
+	"strconv"
 	"strings"
 
+	"sekali/internal/broker/settings"
+	"sekali/internal/cluster/status"
 	"sekali/internal/metrics"
 	"sekali/internal/metrics/series"
 	"sekali/plog"
@@ -19,7 +22,7 @@ var NewRegistry = func() series.Registry { return series.Discard{} }
 
 // newMetrics returns the metrics of one server.
 func newMetrics() *metrics.Metrics {
-	return metrics.New(NewRegistry(), groupBytesSetting, txnBytesSetting)
+	return metrics.New(NewRegistry(), settings.GroupBytesSetting, settings.TxnBytesSetting)
 }
 
 // events returns what the store hands to the log of tp. It needs s.metrics and s.log alone, so it may be used while
@@ -114,5 +117,30 @@ func (s *Server) warnForeignFiles() {
 		s.log.Warn("the data directory holds other files; they are left alone", "path", s.cfg.Store.Dir,
 			"files", s.foreign.count, "first", strings.Join(s.foreign.first, ", "),
 			"help", "if this is the wrong folder, stop and give --data (log.dir) a folder of its own")
+	}
+}
+
+// warnOfFloors logs at the start what `sekali cluster status` says of the same risks.
+func (s *Server) warnOfFloors() {
+	if !s.clustered {
+		return
+	}
+	var r status.Report
+	view := s.core.View()
+	r.SetView(view, s.cfg.Cluster.RosterOf(view), "")
+	for _, warning := range r.FloorWarnings() {
+		s.log.Warn(warning)
+	}
+}
+
+// warnOfNodeID logs an id that was asked for and is not in force. Directories exist that were given id 1 under
+// node.id=0 or under broker.id, so these two do not stop the start.
+func (s *Server) warnOfNodeID() {
+	for _, name := range []string{"node.id", "broker.id"} {
+		asked := s.cfg.Get(name)
+		if s.cfg.IsGiven(name) && asked != "-1" && asked != strconv.Itoa(int(s.nodeID)) {
+			s.log.Warn("the node keeps the id of its data directory", "id", s.nodeID, "setting", name, "value", asked,
+				"help", "set "+name+"="+strconv.Itoa(int(s.nodeID))+", or leave it out")
+		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"net"
 
 	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
 	"sekali/internal/metrics"
@@ -18,114 +18,11 @@ import (
 	"sekali/store"
 )
 
-// Defaults is the configuration of a server nobody configured: one plain listener on the loopback address, data in
-// ./data. Clock, Log and Store.FS stay nil, which stands for the real ones.
-func Defaults() Config {
-	c := Config{
-		Listeners:  []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:9092"}},
-		Admin:      "127.0.0.1:9644",
-		AutoCreate: true,
-	}
-	c.Store.Dir = "./data"
-	c.Groups.InitialDelayMs = group.Defaults().InitialDelayMs
-	c.fill()
-	return c
-}
-
-// DaemonDefaults is Defaults with the write-ahead log, which a program that embeds the broker has to ask for.
-func DaemonDefaults() Config {
-	c := Defaults()
-	c.Store.WAL = true
-	return c
-}
-
-// fill sets what is zero and may not be.
-func (c *Config) fill() { c.keepZeros(c.fillZeros) }
-
-func (c *Config) fillZeros() {
-	setDefault(&c.acceptRate, connsPerIPDefault)
-	setDefault(&c.silence, silenceDefault)
-	setDefault(&c.stall, stallDefault)
-	setDefault(&c.moveRate, moveRateDefault)
-	setDefault(&c.InFlightBytesMax, inFlightDefault)
-	setDefault(&c.ConnsMax, connsDefault)
-	setDefault(&c.ConnsMaxPerIP, connsPerIPDefault)
-	setDefault(&c.PipelineMax, pipelineDefault)
-	setDefault(&c.IdleMax, idleDefault)
-	setDefault(&c.Security.FailDelay, failDelayDefault)
-	setDefault(&c.WriteTimeout, writeTimeoutDefault)
-	setDefault(&c.FetchWaitMaxMs, fetchWaitDefault)
-	setDefault(&c.FetchBytesMax, fetchBytesDefault)
-	setDefault(&c.NumPartitions, numPartitionsDefault)
-	setDefault(&c.PIDBlock, pidBlockDefault)
-	setDefault(&c.WatermarksMax, watermarksDefault)
-	setDefault(&c.Store.WALBytes, store.WALBytesDefault)
-	setDefault(&c.Store.Syncers, syncersDefault)
-	setDefault(&c.Store.RecoveryThreads, recoveryDefault)
-	setDefault(&c.Store.ProducersMax, producersDefault)
-	setDefault(&c.Store.IDBytesMax, store.IDBytesDefault)
-	setDefault(&c.Store.ProducerExpire, producerExpireDefault)
-	c.Store.Clean, c.Store.Scrub = c.Store.Clean.WithDefaults(), c.Store.Scrub.WithDefaults()
-	setDefault(&c.Txns.TimeoutMaxMs, txnTimeoutMaxDefault)
-	setDefault(&c.Txns.IDExpireMs, txnIDExpireDefault)
-	setDefault(&c.Txns.SnapshotEvery, txnSnapshotEvery)
-	setDefault(&c.Txns.SnapshotLeast, txnSnapshotLeast)
-	setDefault(&c.Txns.RewriteEvery, txnRewriteEvery)
-	setDefault(&c.Txns.StateBytesMax, stateBytesDefault)
-	c.Txns.TV = 2 // the finalized transaction.version
-	fillGroups(&c.Groups)
-	c.HTTP.fillZeros()
-	c.clientMetrics.fillZeros()
-	c.quotas.fillZeros()
-	setDefault(&c.TxnPartitions, internalPartitionsDefault)
-	setDefault(&c.OffsetsPartitions, internalPartitionsDefault)
-	setDefault(&c.TxnSegmentBytes, internalSegmentDefault)
-	setDefault(&c.OffsetsSegmentBytes, internalSegmentDefault)
-	c.PipelineMax = min(c.PipelineMax, pipelineMax)
-	c.Limits = c.Limits.Defaults()
-}
-
-// fillGroups sets what is zero in the settings of groups; no setting of groups may be zero but the initial delay.
-func fillGroups(c *group.Config) {
-	d := group.Defaults()
-	setDefault(&c.SessionMinMs, d.SessionMinMs)
-	setDefault(&c.SessionMaxMs, d.SessionMaxMs)
-	setDefault(&c.SizeMax, d.SizeMax)
-	setDefault(&c.MetadataMax, d.MetadataMax)
-	setDefault(&c.RetainMs, d.RetainMs)
-	setDefault(&c.RetainCheckMs, d.RetainCheckMs)
-	setDefault(&c.ConsumerSessionMs, d.ConsumerSessionMs)
-	setDefault(&c.ConsumerHeartbeatMs, d.ConsumerHeartbeatMs)
-	setDefault(&c.ConsumerSizeMax, d.ConsumerSizeMax)
-	setDefault(&c.RegexRefreshMs, d.RegexRefreshMs)
-	setDefault(&c.AssignIntervalMs, d.AssignIntervalMs)
-	setDefault(&c.AssignAtOnceMax, d.AssignAtOnceMax)
-	setDefault(&c.Migration, d.Migration)
-	setDefault(&c.SnapshotEvery, d.SnapshotEvery)
-	setDefault(&c.RewriteEvery, d.RewriteEvery)
-	setDefault(&c.RewriteBytes, d.RewriteBytes)
-	setDefault(&c.StateBytesMax, stateBytesDefault)
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
-}
-
 // Open locks the data directory, raises the start epoch in the metadata, opens and recovers the store, and listens. No
 // connection is accepted before Serve. An error leaves nothing open.
 func Open(ctx context.Context, c Config) (*Server, error) {
-	c.fill()
-	if err := c.validate(); err != nil {
+	if err := c.Complete(); err != nil {
 		return nil, err
-	}
-	if c.Cluster != nil {
-		if err := c.validateCluster(); err != nil {
-			return nil, err
-		}
-		c.joinCluster()
 	}
 	if c.Clock == nil {
 		c.Clock = clock.Real()
@@ -139,11 +36,12 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(), clustered: c.Cluster != nil,
 		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
-		sessions: fetchsession.New(c.Clock), settings: newSettings(c, DaemonDefaults()),
-		budget: newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
+		sessions: fetchsession.New(c.Clock),
+		budget:   newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),
 	}
 	s.complaints.log, s.complaints.clk = c.Log, c.Clock
+	s.settings = settings.NewLive(c, DaemonDefaults(), s.tlsChanges)
 	s.pool = s.budget.all
 	s.openTelemetry()
 	s.openLimiter()
@@ -177,7 +75,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	c := &s.cfg.Store
 	c.Clock, c.Events, c.Notice, c.NodeID = s.clk, s.events, s.notice, s.cfg.NodeID
 	c.Conns, c.Import = s.door.count, s.importKafka
-	c.NewNodeID, s.settings.tls = new(s.cfg.NewNodeID()), s.tlsChanges
+	c.NewNodeID = new(s.cfg.NewNodeID())
 	if err := s.secureAll(); err != nil {
 		return err
 	}
@@ -186,9 +84,9 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.warn)
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.warn)
-	s.cfg.Groups.Settings = s.settings.ofGroup
+	s.cfg.Groups.Settings = s.settings.OfGroup
 	core := corenode.Config{
-		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.preload,
+		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
 	}
 	if s.clustered {
@@ -198,7 +96,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 		return err
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
-	s.settings.attachEngine(s.engine)
+	s.settings.AttachEngine(s.engine)
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
@@ -232,10 +130,10 @@ func (s *Server) storeOpened(st *store.Store) error {
 	s.store, s.clusterID, s.nodeID = st, st.ClusterID(), st.NodeID()
 	s.openAges = s.metrics.WatchOpenAges(st, s.clk)
 	s.markQuotas()
-	if err := s.settings.attach(st); err != nil {
+	if err := s.settings.Attach(st); err != nil {
 		return err
 	}
-	s.settings.followGroups() // before groups are loaded, which starts the sessions of their members
+	s.settings.FollowGroups() // before groups are loaded, which starts the sessions of their members
 	return nil
 }
 

@@ -33,7 +33,7 @@ func TestInitProducerID(t *testing.T) {
 		epoch int16
 		want  int16
 	}{
-		{"transactional, empty", text(""), -1, -1, 42},
+		{"transactional, empty", new(""), -1, -1, 42},
 		{"id without epoch", nil, 5, -1, 42},
 		{"epoch without id", nil, -1, 0, 42},
 		{"id and epoch of its own: a fresh one all the same", nil, 5, 3, 0},
@@ -69,7 +69,7 @@ func TestCaseB6ProducerIDsAreUnique(t *testing.T) {
 				for k := range each {
 					if k%50 == 0 { // a transactional one in between takes no id
 						r := initPID(4)
-						r.TransactionalID = text("t")
+						r.TransactionalID = new("t")
 						_, _ = c.try(r)
 					}
 					resp, err := c.try(initPID(int16(k % 6)))

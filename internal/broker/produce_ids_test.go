@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"sekali/batch"
-	"sekali/internal/testkit/rawclient"
-	"sekali/internal/vfs"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/batch"
+	"sekali/internal/broker/settings"
+	"sekali/internal/testkit/rawclient"
+	"sekali/internal/vfs"
 )
 
 func dedupFor(maxIDs int) map[string]string {
@@ -100,8 +101,8 @@ func TestOnlyTopicsWithMessageIDsDescribeTheirSettings(t *testing.T) {
 		names []string
 		want  int
 	}{{"plain", nil, 0}, {"plain", []string{"sekali.dedup.window.ms"}, 1}, {"t", nil, 7}} {
-		all := n.describeTopic(n.store.Catalog().ByName[c.topic].Config, c.names, false, false)
-		own := slices.DeleteFunc(all, func(d describedConfig) bool { return !strings.HasPrefix(d.Name, "sekali.") })
+		all := n.settings.DescribeTopic(n.store.Catalog().ByName[c.topic].Config, c.names, false, false)
+		own := slices.DeleteFunc(all, func(d settings.Described) bool { return !strings.HasPrefix(d.Name, "sekali.") })
 		if len(own) != c.want {
 			t.Errorf("%+v: %d settings", c, len(own))
 		}

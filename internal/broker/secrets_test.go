@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"sekali/internal/broker/settings"
 )
 
 // TestSecretsAtRunTime: neither the answer to a change nor the log of one that was stored holds a secret.
@@ -15,7 +17,7 @@ func TestSecretsAtRunTime(t *testing.T) {
 		"ssl.keystore.password": secret, "listener.name.a.ssl.key.pasword": secret, "ssl.key.password" + secret: "",
 		"log.retention.ms": "1,ssl.key.password=" + secret,
 	} {
-		err := n.settings.change(true, false, func(own map[string]string) error {
+		err := n.settings.Change(true, false, func(own map[string]string) error {
 			own[name] = value
 			return nil
 		})
@@ -27,8 +29,10 @@ func TestSecretsAtRunTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		var said bytes.Buffer
-		n.settings.log = slog.New(slog.NewTextHandler(&said, nil))
-		if err := n.settings.attach(n.store); err != nil || said.Len() == 0 || strings.Contains(said.String(), secret) {
+		c := n.cfg
+		c.Log = slog.New(slog.NewTextHandler(&said, nil))
+		if err := settings.NewLive(c, DaemonDefaults(), n.tlsChanges).Attach(n.store); err != nil || said.Len() == 0 ||
+			strings.Contains(said.String(), secret) {
 			t.Errorf("%s, stored: %v, log %q", name, err, &said)
 		}
 	}

@@ -79,7 +79,7 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 		refused("a topic while the reserve is lent", got.ErrorCode, orEmpty(got.ErrorMessage))
 	})
 	there := func() (users, rules int) {
-		return len(s.auth.Users()), len(s.auth.Find(auth.Filter{Principal: text("User:alice"), Type: 1, Pattern: 1,
+		return len(s.auth.Users()), len(s.auth.Find(auth.Filter{Principal: new("User:alice"), Type: 1, Pattern: 1,
 			Operation: 1, Permission: 1}))
 	}
 	if users, rules := there(); users != last+2 || rules != 0 || slices.Contains(s.auth.Users(), fmt.Sprint("u", last)) {

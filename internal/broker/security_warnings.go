@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/broker/settings"
 )
 
 // warnSecurity logs the security settings and ACLs that have no effect, or another one than in Kafka.
@@ -13,16 +14,16 @@ func (s *Server) warnSecurity() {
 	c := &s.cfg.Security
 	used := map[string]bool{}
 	for _, l := range slices.Concat(s.listeners, s.web.listeners) {
-		name := strings.ToLower(listenerName(l.cfg.Name))
+		name := strings.ToLower(settings.ListenerName(l.cfg.Name))
 		own := c.ByListener[name]
 		has := map[string]bool{"ssl": l.security.tls != nil, "sasl": len(l.security.mechanisms) > 0}
 		used["ssl"], used["sasl"] = used["ssl"] || has["ssl"], used["sasl"] || has["sasl"]
-		s.warnUnused(listenerPrefix+name+".", own, has)
+		s.warnUnused(settings.ListenerPrefix+name+".", own, has)
 		_, overridden := own["ssl.client.auth"]
-		if v := c.of(name, "ssl.client.auth"); has["ssl"] && has["sasl"] && !overridden && v != "none" {
+		if v := c.Of(name, "ssl.client.auth"); has["ssl"] && has["sasl"] && !overridden && v != "none" {
 			s.log.Warn("ssl.client.auth="+v+" also applies to this SASL_SSL listener, unlike in Kafka",
 				"listener", l.cfg.Name, "help", "to admit clients with a password and no certificate, set "+
-					listenerPrefix+name+".ssl.client.auth=none; to keep this, set it to "+v)
+					settings.ListenerPrefix+name+".ssl.client.auth=none; to keep this, set it to "+v)
 		}
 	}
 	s.warnUnused("", c.Set, used)
@@ -49,7 +50,7 @@ func (s *Server) warnUnused(prefix string, set map[string]string, used map[strin
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		layer, _, _ := strings.Cut(name, ".")
-		if (layer == "ssl" || layer == "sasl") && !used[layer] && set[name] != listenerSettings[name].value {
+		if (layer == "ssl" || layer == "sasl") && !used[layer] && set[name] != settings.ListenerDefault(name) {
 			names = append(names, prefix+name)
 		}
 	}

@@ -17,9 +17,8 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/coord"
 	"sekali/engine"
-	"sekali/group"
+	"sekali/internal/broker/settings"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
@@ -32,65 +31,7 @@ import (
 	"sekali/internal/web/admin"
 	"sekali/meta"
 	"sekali/store"
-	"sekali/wire"
 )
-
-// Listener is one address to serve. An empty Advertise means the address the connection came in on; a wildcard is
-// never advertised.
-type Listener struct {
-	Name, Addr, Advertise string
-	Ln                    net.Listener // already open; Addr is then not listened on
-}
-
-// Config is everything a server needs; Open fills zero values with the defaults of limits.go. Bytes, milliseconds and
-// durations as the names say.
-type Config struct {
-	Listeners             []Listener
-	Admin                 string // metrics, health, pprof; empty: none
-	Socket                string // file over which copies of the data directory are taken; empty: none
-	Limits                wire.Limits
-	InFlightBytesMax      int64
-	ConnsMax, PipelineMax int
-	ConnsMaxPerIP         int            // negative: none but from the addresses of ConnsMaxPerIPOf
-	ConnsMaxPerIPOf       map[string]int // by address, in place of ConnsMaxPerIP
-	IdleMax, WriteTimeout time.Duration
-	FetchWaitMaxMs        int32
-	FetchBytesMax         int32
-	Security              Security
-	AutoCreate            bool
-	KeepTopics            bool  // delete.topic.enable=false
-	NumPartitions         int32 // of topics made on first use or with -1
-	NodeID                int32 // 0: as the data directory says
-	PIDBlock              int64 // producer ids reserved at a time
-	Txns                  coord.Config
-	Groups                group.Config
-	TxnPartitions         int32 // of __transaction_state, when it is made
-	TxnSegmentBytes       int64
-	OffsetsPartitions     int32 // of __consumer_offsets, when it is made
-	OffsetsSegmentBytes   int64
-	VerifyOff             bool         // transaction.partition.verification.enable=false
-	WatermarksMax         int          // partitions whose watermarks are shown as metrics
-	Store                 store.Config // Epoch, Meta, Shared, Events are filled in by Open
-	Clock                 clock.Clock
-	Log                   *slog.Logger
-	LogLevel              *slog.LevelVar
-	Cluster               *Cluster // nil: a single node
-	HTTP                  HTTP
-	Version               string // of the program, for the status and the metrics
-
-	// What only Set can reach. A map is replaced, never changed: copies of a Config share it.
-	given          map[string]given
-	idle           map[string]string // Kafka's settings that have no effect here
-	hostLimits     map[string]int    // by address: the limits of the host names in ConnsMaxPerIPOf
-	brokerID       *int32
-	rack           string
-	acceptRate     int
-	silence, stall time.Duration
-	levelMax       int
-	moveRate       int64
-	clientMetrics  clientMetrics
-	quotas         quotaConfig
-}
 
 // listener is a Listener that is open.
 type listener struct {
@@ -119,7 +60,7 @@ type Server struct {
 	metrics    *metrics.Metrics
 	clients    *telemetry.Table
 	openAges   *metrics.OpenAges
-	settings   *settings
+	settings   *settings.Live
 	admin      *admin.Server
 	copies     *copyServer // nil: none can be taken
 	log        *slog.Logger
@@ -140,15 +81,15 @@ type Server struct {
 	front      *front.Client
 	web        web
 
-	door       door
-	acceptRate acceptRate
-	complaints complaints
-	foreign    foreignFiles
-	creations  creations
-	sameness   sameness
-	clashes    clashes
-	reports    atomic.Int32   // for the console, under way
-	goroutines sync.WaitGroup // acceptors and connections
+	door          door
+	acceptRate    acceptRate
+	complaints    complaints
+	foreign       foreignFiles
+	creations     creations
+	settingsDrift settings.Drift
+	clashes       clashes
+	reports       atomic.Int32   // for the console, under way
+	goroutines    sync.WaitGroup // acceptors and connections
 
 	quotasMarked atomic.Bool // the directory lists the feature
 
@@ -240,8 +181,8 @@ func (s *Server) sleep(d time.Duration) bool { return clock.SleepUnless(s.clk, d
 // admit starts a connection, or refuses it.
 func (s *Server) admit(l *listener, nc net.Conn) {
 	ip := hostOf(nc.RemoteAddr())
-	conf := s.settings.conf()
-	why, ok := s.door.enter(ip, conf.ConnsMax, conf.connsMaxFrom(ip), s.store.ConnsMax())
+	conf := s.settings.Current()
+	why, ok := s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax())
 	if !ok {
 		s.metrics.ConnRefused(why)
 		s.complaints.warn("connection refused", "remote", ip, "listener", l.cfg.Name, "limit", string(why))

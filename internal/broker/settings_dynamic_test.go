@@ -22,7 +22,7 @@ func TestKeyStoreChangesAtRunTime(t *testing.T) {
 	}
 	const name = "listener.name.ssl.ssl.keystore.location"
 	change := func(validateOnly bool, file string) error {
-		return s.settings.change(false, validateOnly, func(own map[string]string) error {
+		return s.settings.Change(false, validateOnly, func(own map[string]string) error {
 			if own[name] = file; file == "" {
 				delete(own, name)
 			}
@@ -61,6 +61,30 @@ func TestVerificationChangesAtRunTime(t *testing.T) {
 		codes := n.engine.Confirm(coord.Part{TxnID: "unknown", TPs: make([]coord.TP, 1)}, false, nil)
 		if (codes[0] != nil) != (on == "true") {
 			t.Errorf("verification %s: a write outside any transaction gets %v", on, codes[0])
+		}
+	}
+}
+
+// A stored setting that this version cannot take is left out and told; the node starts and the others hold.
+func TestStoredSettingsThatCannotBe(t *testing.T) {
+	n := startNode(t)
+	put := func(map[string]string) (map[string]string, error) {
+		return map[string]string{"num.partitions": "3", "gone.setting": "1", "log.retention.ms": "x",
+			"max.connections": "9"}, nil
+	}
+	if err := n.store.UpdateBroker("", put); err != nil {
+		t.Fatal(err)
+	}
+	fs := n.fs
+	n.stop()
+	var lines logLines
+	n = startNodeOn(t, fs, func(c *Config) { c.Log = lines.logger() })
+	if got := n.settings.Current().ConnsMax; got != 9 {
+		t.Errorf("max.connections is %d, want 9", got)
+	}
+	for _, name := range []string{"num.partitions", "gone.setting", "log.retention.ms"} {
+		if said := lines.with("setting", name); len(said) != 1 {
+			t.Errorf("%s: log lines %v, want one", name, said)
 		}
 	}
 }

@@ -20,8 +20,8 @@ func TestTopicsThatNeedEveryReplica(t *testing.T) {
 		t.Errorf("a warning of the defaults: %s", c.log.String())
 	}
 	c.create("pair", 1, 1, 3)
-	c.createWith("three", 1, map[string]string{minISRSetting: "4"}, 1, 2, 3)
-	c.createWith("thin", 1, map[string]string{minISRSetting: "1"}, 1, 2, 3)
+	c.createWith("three", 1, map[string]string{"min.insync.replicas": "4"}, 1, 2, 3)
+	c.createWith("thin", 1, map[string]string{"min.insync.replicas": "1"}, 1, 2, 3)
 	n := c.node(1)
 	said := c.log.String() + strings.Join(n.consoleReport(&console.Query{Health: true}).Status.FloorWarnings(), "\n")
 	for _, want := range []string{"needs all 2", "needs all 3", "(of pair, three) need every", "(of thin) have min"} {
@@ -47,7 +47,8 @@ func TestTopicsThatNeedEveryReplica(t *testing.T) {
 		}
 	}
 	shown := n.consoleReport(&console.Query{Layout: true, Topic: "three"}).Layout[0].Settings
-	if !slices.Contains(shown, console.Setting{Name: minISRSetting, Value: "3 (all replicas; set to 4)", Own: true}) ||
+	if !slices.Contains(shown, console.Setting{Name: "min.insync.replicas", Value: "3 (all replicas; set to 4)",
+		Own: true}) ||
 		!slices.Contains(shown, console.Setting{Name: "preallocate", Value: "false (no effect)"}) {
 		t.Errorf("the console shows %+v", shown)
 	}
@@ -79,9 +80,9 @@ func TestClusterSettingsInForce(t *testing.T) {
 	change("2", cluster.CordonSetting, "")
 	change("2", cluster.LeaderRateSetting, "5")
 	c.createWith("t", 1, map[string]string{"unclean.leader.election.enable": "true"}, 1, 2, 3)
-	change("", minISRSetting, "1")
+	change("", "min.insync.replicas", "1")
 	wantSettingOn(n, brokerKind, "2", floor, "1")
-	if c.log.has("do nothing") || c.log.has("no election") || !c.log.has("--delete-config "+minISRSetting) {
+	if c.log.has("do nothing") || c.log.has("no election") || !c.log.has("--delete-config "+"min.insync.replicas") {
 		t.Error(c.log.String())
 	}
 }

@@ -3,6 +3,8 @@ package broker
 import (
 	"errors"
 	"testing"
+
+	"sekali/internal/broker/settings"
 )
 
 // The settings of transactions and groups have Kafka's defaults and arrive where they are used.
@@ -31,7 +33,7 @@ func TestEngineSettings(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	c.fill()
+	c.Fill()
 	if c.Groups.RetainMs != 120_000 || !c.VerifyOff || c.Groups.InitialDelayMs != 0 || c.Txns.TimeoutMaxMs != 1000 {
 		t.Errorf("values did not arrive: %+v %+v", c.Txns, c.Groups)
 	}
@@ -46,7 +48,7 @@ func TestSettingsThatContradict(t *testing.T) {
 		c := Defaults()
 		set(&c)
 		_, err := Open(t.Context(), c)
-		if bad, ok := errors.AsType[*SettingError](err); !ok || bad.Name != name {
+		if bad, ok := errors.AsType[*settings.SettingError](err); !ok || bad.Name != name {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

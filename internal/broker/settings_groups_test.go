@@ -112,16 +112,6 @@ func TestOwnSessionHoldsFromTheRestartOn(t *testing.T) {
 	})
 }
 
-func TestLimitsOfGroupSettingsAreComparedBetweenNodes(t *testing.T) {
-	c := *startNode(t).settings.conf()
-	shared := c.shared()
-	for _, s := range groupSettings() {
-		if value := shared[s.Name]; value == "" || value != c.Get(s.Name) {
-			t.Errorf("%s is compared as %q", s.Name, value)
-		}
-	}
-}
-
 func TestGroupSettingsNeedRightsOnTheGroup(t *testing.T) {
 	n := startNode(t, func(c *Config) { c.Security.Authorizer = "acl" })
 	grant := func(id string, operation auth.Operation) auth.Binding {

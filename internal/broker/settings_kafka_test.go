@@ -10,10 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
 	"sekali/internal/kafkaconf"
 	"sekali/internal/vfs"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // givenSettings sets pairs of names and values.
@@ -66,7 +67,7 @@ func TestKafkasValuesAreAccepted(t *testing.T) {
 	for _, s := range kafkaconf.All() {
 		for _, v := range kafkaValues(s) {
 			c := Defaults()
-			if !IsSetting(s.Name) && kafkaconf.Protects(s.Name) && !s.IsDefault(v) {
+			if !settings.IsSetting(s.Name) && kafkaconf.Protects(s.Name) && !s.IsDefault(v) {
 				if c.Set(s.Name, v) == nil {
 					t.Errorf("%s=%s is accepted and protects nothing", s.Name, v)
 				}
@@ -98,7 +99,7 @@ func TestDefaultsAreKafkas(t *testing.T) {
 	}
 	c := Defaults()
 	for _, s := range kafkaconf.All() {
-		if IsSetting(s.Name) && s.HasDefault && (c.Get(s.Name) == s.Default) != (own[s.Name] == "") {
+		if settings.IsSetting(s.Name) && s.HasDefault && (c.Get(s.Name) == s.Default) != (own[s.Name] == "") {
 			t.Errorf("%s is %q by default, in Kafka %q", s.Name, c.Get(s.Name), s.Default)
 		}
 	}
@@ -134,7 +135,7 @@ func TestSpecialValuesAndUnits(t *testing.T) {
 	} {
 		c := Defaults()
 		givenSettings(t, tc.name, tc.value)(&c)
-		c.fill()
+		c.Fill()
 		if got := c.Get(tc.name); got != tc.reported || !tc.holds(&c) {
 			t.Errorf("%s=%s: reported as %s, want %s; in force: %v", tc.name, tc.value, got, tc.reported, tc.holds(&c))
 		}
@@ -149,7 +150,7 @@ func TestErrorsNameTheSettingOnceAndTheUnit(t *testing.T) {
 	} {
 		c := Defaults()
 		err := c.Set(tc[0], tc[1])
-		bad, ok := errors.AsType[*SettingError](err)
+		bad, ok := errors.AsType[*settings.SettingError](err)
 		if !ok || !strings.Contains(bad.Reason, tc[2]) || strings.Count(err.Error(), tc[0]) != 1 ||
 			strings.Count(err.Error(), tc[1]) != 1 {
 			t.Errorf("%s=%s: %v", tc[0], tc[1], err)
@@ -211,7 +212,7 @@ func TestKafkasSettingsAreDescribed(t *testing.T) {
 	n := startNode(t, givenSettings(t, "default.replication.factor", "3", "num.io.threads", "16",
 		"log.retention.hours", "2", "delegation.token.secret.key", "hush"))
 	got := describe(n.dial(), brokerKind, itoa(n.nodeID))
-	byName := map[string]describedConfig{}
+	byName := map[string]settings.Described{}
 	for _, d := range got.Configs {
 		byName[d.Name] = d
 	}
@@ -311,22 +312,22 @@ func TestUnsupportedResourcesAreNamed(t *testing.T) {
 
 func TestConnectionLimitsByHostName(t *testing.T) {
 	n := startNode(t)
-	n.settings.hosts.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
+	n.settings.SetResolver(func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		if host != "app.test" {
 			return nil, errors.New("no such host")
 		}
 		return []netip.Addr{netip.MustParseAddr("::ffff:192.0.2.1"), netip.MustParseAddr("2001:db8::1")}, nil
-	}
+	})
 	c := n.dial()
 	const overrides = "max.connections.per.ip.overrides"
 	mustAlter(t, c, "", set(overrides, "app.test:200"))
 	if code, why := alter(c, false, brokerKind, "", set(overrides, "gone.test:1")); code != 40 {
 		t.Errorf("a name without an address: error %d: %s", code, why)
 	}
-	conf := n.settings.conf()
-	if conf.connsMaxFrom("192.0.2.1") != 200 || conf.connsMaxFrom("2001:db8::1") != 200 ||
-		conf.connsMaxFrom("192.0.2.2") == 200 || conf.Get(overrides) != "app.test:200" {
-		t.Errorf("limits %v of %s", conf.hostLimits, conf.Get(overrides))
+	conf := n.settings.Current()
+	if conf.ConnsMaxFrom("192.0.2.1") != 200 || conf.ConnsMaxFrom("2001:db8::1") != 200 ||
+		conf.ConnsMaxFrom("192.0.2.2") == 200 || conf.Get(overrides) != "app.test:200" {
+		t.Errorf("limits %v of %s", conf.ConnsMaxFrom("192.0.2.1"), conf.Get(overrides))
 	}
 }
 
@@ -350,7 +351,7 @@ func TestStoredExpiryHoldsFromTheStart(t *testing.T) {
 	n.stop()
 	n = startNodeOn(t, n.fs)
 	opened := n.cfg.Store
-	if err := n.settings.preload(t.Context(), n.meta, &opened); err != nil {
+	if err := n.settings.Preload(t.Context(), n.meta, &opened); err != nil {
 		t.Fatal(err)
 	}
 	if opened.ProducerExpire != 72*time.Hour || opened.RecoveryThreads != 5 {

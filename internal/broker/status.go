@@ -51,7 +51,7 @@ func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	body, err := json.Marshal(report)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, text(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, new(err.Error())
 		return resp
 	}
 	resp.UnknownTags.Set(status.Tag, body)

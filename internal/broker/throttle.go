@@ -41,7 +41,7 @@ var waitingKeys = map[kmsg.Key]bool{
 var errConnectionRate = errors.New("broker: connection_creation_rate exceeded")
 
 func (s *Server) limitsConnections() bool {
-	return s.limiter.Active() && !s.cfg.quotas.connectionsSuspended
+	return s.limiter.Active() && !s.cfg.Quotas().ConnectionsSuspended
 }
 
 // awaitConnectionQuota holds a new connection back while its address connects too often. An error closes it.

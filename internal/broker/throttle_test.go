@@ -129,9 +129,9 @@ func passTime(t *testing.T, clk *clock.Sim, d time.Duration, waiting *rawclient.
 func TestQuotasAreValidatedAndStored(t *testing.T) {
 	fs := vfs.NewMem()
 	n := start(t, func(c *Config) { c.Store.FS = fs })
-	n.settings.hosts.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
+	n.settings.SetResolver(func(context.Context, string, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr("192.0.2.7")}, nil
-	}
+	})
 	good, twice := quotaEntry("user=alice client-id", quota.Produce, 1024), quotaEntry("user=bob", quota.Fetch, 1)
 	bad := []kmsg.AlterClientQuotasRequestEntry{twice, twice, quotaEntry("user", quota.Fetch, -1),
 		quotaEntry("ip=1::2::3", quota.Connections, 1), quotaEntry("user=carol", quota.Fetch, 0)}
@@ -277,7 +277,7 @@ func TestMutationQuota(t *testing.T) {
 	wantError(t, "deleting", call[*kmsg.DeleteTopicsResponse](t, n.dial(), drop).Topics[0].ErrorCode,
 		kerr.ThrottlingQuotaExceeded)
 	call[*kmsg.MetadataResponse](t, n.dial(), &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true,
-		Topics: []kmsg.MetadataRequestTopic{{Topic: text("auto")}}})
+		Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}})
 	if all := n.store.Catalog().ByName; len(all) != 3 || len(all["t"].Partitions) != 1 {
 		t.Errorf("topics: %v", all)
 	}

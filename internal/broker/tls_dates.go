@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
 	"sekali/internal/tlsconf"
 )
@@ -65,11 +66,11 @@ func (s *tlsSource) reportDates() {
 
 // certificates yields the stores of all listeners. It looks for renewed files, which an idle listener does not.
 func (s *Server) certificates() iter.Seq[metrics.Certificate] {
-	listeners := s.cfg.allListeners()
+	listeners := s.cfg.AllListeners()
 	return func(yield func(metrics.Certificate) bool) {
 		seen := map[string]bool{}
 		for i, l := range listeners {
-			name := listenerName(l.Name)
+			name := settings.ListenerName(l.Name)
 			if s.securities[i].tls == nil || seen[name] {
 				continue
 			}

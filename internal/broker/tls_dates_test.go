@@ -76,11 +76,11 @@ func TestCertificateExpiryIsAMetric(t *testing.T) {
 	s := startSecure(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
 	change := func(path string, until time.Time) (func(), error) {
 		putFile(t, s.fs, path, s.ca.fileValid(time.Unix(0, 0), until))
-		live, err := s.settings.resolve(nil, map[string]string{"listener.name.ssl.ssl.keystore.location": path})
+		conf, err := s.settings.With("listener.name.ssl.ssl.keystore.location", path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s.tlsChanges(&live.conf)
+		return s.tlsChanges(conf)
 	}
 	if _, err := change("/tls/old.pem", time.Unix(1, 0)); err == nil || !strings.Contains(err.Error(), "expired at") {
 		t.Fatalf("naming an expired key store at run time: %v", err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/textfile"
@@ -65,7 +66,7 @@ func TestTCPProbeIsNoFailedAuthentication(t *testing.T) {
 
 func TestSecurityWarnings(t *testing.T) {
 	plainOnly := "listeners=PLAINTEXT://127.0.0.1:0"
-	for want, settings := range map[string][]string{
+	for want, given := range map[string][]string{
 		"": {"ssl.client.auth=required", "listener.name.SASL_SSL.ssl.client.auth=NONE"},
 
 		"listener.name.sasl_ssl.ssl.client.auth=none":         {"ssl.client.auth=required"},
@@ -75,13 +76,13 @@ func TestSecurityWarnings(t *testing.T) {
 	} {
 		s := startSecure(t, func(c *Config) {
 			c.Security.ByListener = nil
-			securitySet(t, settings...)(c)
+			securitySet(t, given...)(c)
 		})
 		var logged bytes.Buffer
 		probe := &Server{cfg: s.cfg, listeners: s.listeners, auth: s.auth, log: slog.New(slog.NewTextHandler(&logged, nil))}
 		probe.warnSecurity()
 		if got := logged.String(); !strings.Contains(got, want) || strings.Count(got, "\n") != min(len(want), 1) {
-			t.Errorf("%v: logged %q, want %q", settings, got, want)
+			t.Errorf("%v: logged %q, want %q", given, got, want)
 		}
 	}
 }
@@ -89,7 +90,7 @@ func TestSecurityWarnings(t *testing.T) {
 func TestProtocolMapIgnoresCase(t *testing.T) {
 	c := Defaults()
 	securitySet(t, "listener.security.protocol.map=plaintext : ssl")(&c)
-	if got, err := c.Security.protocol("PLAINTEXT"); got != protocolTLS {
+	if got, err := c.Security.Protocol("PLAINTEXT"); got != settings.ProtocolTLS {
 		t.Errorf("the listener has the protocol %q, %v", got, err)
 	}
 }
@@ -114,7 +115,7 @@ func TestShownNameIsShortAndVisible(t *testing.T) {
 	for name, want := range map[string]string{
 		strings.Repeat("ü", 5000): strings.Repeat("ü", 120) + "...", "\u200bnum.\x1bx": `\u200bnum.\u001bx`,
 	} {
-		if got := ShownName(name); got != want {
+		if got := settings.ShownName(name); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -7,7 +7,8 @@ import (
 
 func TestCipherSuitesAreInForce(t *testing.T) {
 	const aes256 = tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384
-	s := startSecure(t, securitySet(t, "ssl.protocol=TLSv1.2", "principal.builder.class="+defaultPrincipalBuilder,
+	s := startSecure(t, securitySet(t, "ssl.protocol=TLSv1.2",
+		"principal.builder.class="+"org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 		"ssl.cipher.suites=TLS_AES_256_GCM_SHA384,"+tls.CipherSuiteName(aes256)))
 	for _, c := range []struct {
 		version uint16

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/settings"
 )
 
 func createCode(c *rawConn, name string) int16 {
@@ -51,7 +53,7 @@ func TestCreateTopicsDecisions(t *testing.T) {
 		{"counts", topic{NumPartitions: 3, ReplicationFactor: 1}, 0, 3},
 		{"defaults", topic{NumPartitions: -1, ReplicationFactor: -1}, 0, 5},
 		{"assignment", topic{NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: assigned(self, self)}, 0, 2},
-		{"setting", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("retention.ms", text("77"))}, 0, 1},
+		{"setting", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("retention.ms", new("77"))}, 0, 1},
 		{"no partitions", topic{NumPartitions: 0, ReplicationFactor: 1}, 37, 0},
 		{"fewer than none", topic{NumPartitions: -2, ReplicationFactor: 1}, 37, 0},
 		{"far too many", topic{NumPartitions: 1<<31 - 1, ReplicationFactor: 1}, 44, 0},
@@ -70,8 +72,8 @@ func TestCreateTopicsDecisions(t *testing.T) {
 			ReplicaAssignment: assigned([]int32{n.nodeID, n.nodeID})}, 39, 0},
 		{"assignment with a gap", topic{NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: gap}, 39, 0},
 		{"partition assigned twice", topic{NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: twice}, 39, 0},
-		{"unknown setting", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("nope", text("1"))}, 40, 0},
-		{"malformed setting", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("retention.ms", text("x"))}, 40,
+		{"unknown setting", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("nope", new("1"))}, 40, 0},
+		{"malformed setting", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("retention.ms", new("x"))}, 40,
 			0},
 		{"setting without value", topic{NumPartitions: 1, ReplicationFactor: 1, Configs: config("retention.ms", nil)}, 40, 0},
 		{"name taken", topic{Topic: "taken", NumPartitions: 1, ReplicationFactor: 1}, 36, 0},
@@ -122,7 +124,7 @@ func TestCreateTopicsVersions(t *testing.T) {
 	for version := int16(2); version <= 7; version++ {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		good := kmsg.CreateTopicsRequestTopic{Topic: "v" + itoa(int32(version)), NumPartitions: 2, ReplicationFactor: 1,
-			Configs: config("retention.ms", text("5000"))}
+			Configs: config("retention.ms", new("5000"))}
 		dup := kmsg.CreateTopicsRequestTopic{Topic: "dup", NumPartitions: 1, ReplicationFactor: 1}
 		r.Topics = []kmsg.CreateTopicsRequestTopic{dup, good, dup}
 		resp := ask[*kmsg.CreateTopicsResponse](c, at(r, version))
@@ -166,13 +168,13 @@ func TestCreateTopicsTogether(t *testing.T) {
 		t.Errorf("%d topics, want 3", len(all.Topics))
 	}
 	r.Topics = []kmsg.CreateTopicsRequestTopic{
-		{Topic: "big", NumPartitions: partitionsPerRequestMax, ReplicationFactor: 1},
+		{Topic: "big", NumPartitions: settings.PartitionsPerRequestMax, ReplicationFactor: 1},
 		{Topic: "more", NumPartitions: 1, ReplicationFactor: 1}}
 	r.ValidateOnly = true
 	got := ask[*kmsg.CreateTopicsResponse](c, at(r, 7)).Topics
 	if got[0].ErrorCode != 0 || got[1].ErrorCode != 44 {
 		t.Errorf("%d partitions and one more: errors %d and %d, want 0 and 44",
-			partitionsPerRequestMax, got[0].ErrorCode, got[1].ErrorCode)
+			settings.PartitionsPerRequestMax, got[0].ErrorCode, got[1].ErrorCode)
 	}
 }
 
@@ -229,7 +231,7 @@ func TestDeleteTopics(t *testing.T) {
 	type topic = kmsg.DeleteTopicsRequestTopic
 	for version := int16(1); version <= 5; version++ {
 		c.makeTopic("gone", 2)
-		got := deleteTopics(c, version, topic{Topic: text("gone")}, topic{Topic: text("never")})
+		got := deleteTopics(c, version, topic{Topic: new("gone")}, topic{Topic: new("never")})
 		if len(got) != 2 || *got[0].Topic != "gone" || got[0].ErrorCode != 0 || got[1].ErrorCode != 3 {
 			t.Fatalf("version %d: %+v, want 0 and 3", version, got)
 		}
@@ -245,12 +247,12 @@ func TestDeleteTopics(t *testing.T) {
 	}{
 		{"unknown id", []topic{{TopicID: [16]byte{7}}}, []int16{100}},
 		{"neither", []topic{{}}, []int16{42}},
-		{"both", []topic{{Topic: text("a"), TopicID: a}}, []int16{42}},
-		{"name twice", []topic{{Topic: text("a")}, {Topic: text("a")}}, []int16{42}},
+		{"both", []topic{{Topic: new("a"), TopicID: a}}, []int16{42}},
+		{"name twice", []topic{{Topic: new("a")}, {Topic: new("a")}}, []int16{42}},
 		{"id twice", []topic{{TopicID: a}, {TopicID: a}}, []int16{42}},
-		{"name and id of one", []topic{{Topic: text("a")}, {TopicID: a}}, []int16{42, 42}},
-		{"by id and by name", []topic{{TopicID: a}, {Topic: text("b")}}, []int16{0, 0}},
-		{"again", []topic{{TopicID: a}, {TopicID: b}, {Topic: text("a")}}, []int16{100, 100, 3}},
+		{"name and id of one", []topic{{Topic: new("a")}, {TopicID: a}}, []int16{42, 42}},
+		{"by id and by name", []topic{{TopicID: a}, {Topic: new("b")}}, []int16{0, 0}},
+		{"again", []topic{{TopicID: a}, {TopicID: b}, {Topic: new("a")}}, []int16{100, 100, 3}},
 	} {
 		got := deleteTopics(c, 6, tc.in...)
 		var codes []int16
@@ -294,7 +296,7 @@ func TestDeletionDisabled(t *testing.T) {
 	c := n.dial()
 	id := c.makeTopic("kept", 1).TopicID
 	for version, want := range map[int16]int16{1: 42, 2: 42, 3: 73, 5: 73} {
-		if got := deleteTopics(c, version, kmsg.DeleteTopicsRequestTopic{Topic: text("kept")}); got[0].ErrorCode != want {
+		if got := deleteTopics(c, version, kmsg.DeleteTopicsRequestTopic{Topic: new("kept")}); got[0].ErrorCode != want {
 			t.Errorf("version %d: error %d, want %d", version, got[0].ErrorCode, want)
 		}
 	}

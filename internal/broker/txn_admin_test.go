@@ -133,7 +133,7 @@ func TestDescribeAndListTransactions(t *testing.T) {
 		{0, func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Odd"} }, "[]", "[Odd]"},
 		{0, func(r *kmsg.ListTransactionsRequest) { r.ProducerIDFilters = []int64{b.pid} }, "[b-1:CompleteAbort]", "[]"},
 		{1, func(r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 3_600_000 }, "[c-1:Empty]", "[]"}, // as Kafka
-		{2, func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = text("[ac]-.*") },
+		{2, func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = new("[ac]-.*") },
 			"[a-1:Ongoing c-1:Empty]", "[]"},
 	} {
 		names, resp := list(w.version, w.edit)
@@ -142,7 +142,7 @@ func TestDescribeAndListTransactions(t *testing.T) {
 				w.unknown)
 		}
 	}
-	_, resp := list(2, func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = text("(") })
+	_, resp := list(2, func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = new("(") })
 	if resp.ErrorCode != 128 {
 		t.Errorf("a bad pattern: code %d, want 128", resp.ErrorCode)
 	}

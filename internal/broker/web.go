@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 
+	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
 	"sekali/internal/web/api"
 	"sekali/internal/web/console"
@@ -29,9 +30,6 @@ func (s *Server) HTTPURLs() []string {
 	}
 	return all
 }
-
-// allListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.
-func (c *Config) allListeners() []Listener { return slices.Concat(c.Listeners, c.HTTP.Listeners) }
 
 // webRoutes are the handlers of the HTTP listeners, by the patterns of http.ServeMux.
 func (s *Server) webRoutes() map[string]http.Handler {
@@ -57,7 +55,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 			}
 		}
 		s.web.listeners = append(s.web.listeners, l)
-		g := webgate.Listener{Name: listenerName(cfg.Name), Ln: l.ln, Passwords: len(l.security.mechanisms) > 0,
+		g := webgate.Listener{Name: settings.ListenerName(cfg.Name), Ln: l.ln, Passwords: len(l.security.mechanisms) > 0,
 			Names: l.security.names}
 		if l.security.tls != nil {
 			g.TLS = l.security.tls.outer
@@ -102,8 +100,8 @@ func (s *Server) admitWeb(listener, ip string) (leave func(), ok bool) {
 	if !s.withinConnectionQuota(listener, ip) {
 		return nil, false
 	}
-	conf := s.settings.conf()
-	if why, ok := s.door.enter(ip, conf.ConnsMax, conf.connsMaxFrom(ip), s.store.ConnsMax()); !ok {
+	conf := s.settings.Current()
+	if why, ok := s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax()); !ok {
 		s.metrics.ConnRefused(why)
 		s.complaints.warn("connection refused", "remote", ip, "listener", listener, "limit", string(why))
 		return nil, false
@@ -143,4 +141,11 @@ func (s *Server) releaseWeb() {
 	if s.web.gate != nil {
 		s.web.gate.Wait()
 	}
+}
+
+func choice(is bool, yes, no string) string {
+	if is {
+		return yes
+	}
+	return no
 }

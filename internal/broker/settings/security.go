@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"errors"
@@ -26,12 +26,12 @@ type listenerSetting struct {
 var listenerSettings = map[string]listenerSetting{
 	"connections.max.reauth.ms": {"How long until a SASL client must authenticate again; 0: never.", "0",
 		kmsg.ConfigTypeLong, func(v string) error {
-			_, err := parseBetween(v, 0, math.MaxInt64)
+			_, err := ParseBetween(v, 0, math.MaxInt64)
 			return err
 		}},
 	"sasl.enabled.mechanisms": {"Mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512.",
 		auth.ScramSHA256 + "," + auth.ScramSHA512, kmsg.ConfigTypeList, func(v string) error {
-			return allOf(splitList(v), auth.Mechanisms)
+			return allOf(SplitList(v), auth.Mechanisms)
 		}},
 	"ssl.client.auth": {"Whether clients present a certificate: none, requested or required.", "none",
 		kmsg.ConfigTypeString, func(v string) error {
@@ -175,11 +175,12 @@ func with[V any](m map[string]V, k string, v V) map[string]V {
 	return next
 }
 
-const listenerPrefix = "listener.name."
+// ListenerPrefix begins the settings of one listener.
+const ListenerPrefix = "listener.name."
 
 // listenersOwn finds the setting of one listener by its name.
 func listenersOwn(name string) (Setting, bool) {
-	rest, ok := strings.CutPrefix(name, listenerPrefix)
+	rest, ok := strings.CutPrefix(name, ListenerPrefix)
 	listener, base, dot := strings.Cut(rest, ".")
 	if _, known := listenerSettings[base]; !ok || !dot || !known || listener == "" {
 		return Setting{}, false
@@ -223,3 +224,6 @@ func setProtocols(c *Config, v string) error {
 	c.Security.Protocols = next
 	return nil
 }
+
+// ListenerDefault is the default of a setting that each listener may have of its own.
+func ListenerDefault(name string) string { return listenerSettings[name].value }

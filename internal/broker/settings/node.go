@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ func nodeSettings() []Setting {
 				return strconv.Itoa(int(*c.brokerID))
 			},
 			set: func(c *Config, v string) error {
-				n, err := parseBetween(v, -1, math.MaxInt32)
+				n, err := ParseBetween(v, -1, math.MaxInt32)
 				if err != nil {
 					return err
 				}
@@ -51,7 +51,7 @@ func nodeSettings() []Setting {
 // if Set gave it.
 func (c *Config) NewNodeID() int32 {
 	switch {
-	case c.NodeID != 0 || c.isGiven("node.id"):
+	case c.NodeID != 0 || c.IsGiven("node.id"):
 		return c.NodeID
 	case c.brokerID != nil:
 		return *c.brokerID
@@ -59,22 +59,10 @@ func (c *Config) NewNodeID() int32 {
 	return 1
 }
 
-// warnOfNodeID logs an id that was asked for and is not in force. Directories exist that were given id 1 under
-// node.id=0 or under broker.id, so these two do not stop the start.
-func (s *Server) warnOfNodeID() {
-	for _, name := range []string{"node.id", "broker.id"} {
-		asked := s.cfg.Get(name)
-		if s.cfg.isGiven(name) && asked != "-1" && asked != strconv.Itoa(int(s.nodeID)) {
-			s.log.Warn("the node keeps the id of its data directory", "id", s.nodeID, "setting", name, "value", asked,
-				"help", "set "+name+"="+strconv.Itoa(int(s.nodeID))+", or leave it out")
-		}
-	}
-}
-
-// rack returns broker.rack as responses carry it: nil if there is none.
-func (s *Server) rack() *string {
-	if s.cfg.rack == "" {
+// Rack returns broker.rack as responses carry it: nil if there is none.
+func (c *Config) Rack() *string {
+	if c.rack == "" {
 		return nil
 	}
-	return &s.cfg.rack
+	return &c.rack
 }

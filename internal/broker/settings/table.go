@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"fmt"
@@ -28,9 +28,9 @@ type Setting struct {
 	special func(*Config, string) bool // stores a value that set does not read, and reports whether it was one
 }
 
-// Settings lists every server-wide setting that is not a default of the topic settings (store.Settings lists those),
+// All lists every server-wide setting that is not a default of the topic settings (store.Settings lists those),
 // sorted by name. The slice is the caller's.
-func Settings() []Setting { return slices.Clone(serverSettings) }
+func All() []Setting { return slices.Clone(serverSettings) }
 
 // Get returns the value of a setting as text, "" if there is no such setting; topic defaults are known by their
 // server-wide names too.
@@ -68,10 +68,10 @@ func (c *Config) Set(name, value string) error {
 type SettingError struct{ Name, Value, Reason string }
 
 // Error names setting and reason, and the value unless it may be a secret.
-func (e *SettingError) Error() string { return "broker: setting " + e.told() }
+func (e *SettingError) Error() string { return "broker: setting " + e.Told() }
 
-// told is what anybody may read of the error.
-func (e *SettingError) told() string {
+// Told is what anybody may read of the error.
+func (e *SettingError) Told() string {
 	switch {
 	case e.Reason == unknownSetting:
 		return ShownName(e.Name) + ": " + e.Reason
@@ -87,7 +87,7 @@ func (e *SettingError) told() string {
 const unknownSetting = "unknown setting"
 
 func settingNamed(name string) (Setting, bool) {
-	if strings.HasPrefix(name, listenerPrefix) {
+	if strings.HasPrefix(name, ListenerPrefix) {
 		return listenersOwn(name)
 	}
 	i, ok := slices.BinarySearchFunc(serverSettings, name, func(s Setting, n string) int {
@@ -141,7 +141,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		Doc: "Limits of single hosts in place of max.connections.per.ip, as HOST:NUMBER,...",
 		get: getPerIPOf, set: setPerIPOf},
 	integer("num.partitions", "Partitions of a topic whose creator does not say how many.",
-		1, partitionsPerRequestMax, func(c *Config) *int32 { return &c.NumPartitions }),
+		1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.NumPartitions }),
 	dynamic(clamped("num.recovery.threads.per.data.dir", "Logs opened and recovered at the same time during a start.",
 		1, 1024, func(c *Config) *int { return &c.Store.RecoveryThreads })),
 	dynamic(duration("producer.id.expiration.ms",
@@ -231,7 +231,7 @@ func integer[T int | int32 | int64](name, doc string, least, most int64, at func
 	return Setting{Name: name, Type: kind, Doc: doc,
 		get: func(c *Config) string { return strconv.FormatInt(int64(*at(c)), 10) },
 		set: func(c *Config, v string) error {
-			n, err := parseBetween(v, least, most)
+			n, err := ParseBetween(v, least, most)
 			if err == nil {
 				*at(c) = T(n)
 			}
@@ -261,7 +261,7 @@ func millis(name, doc string, at func(*Config) *time.Duration) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Doc: doc,
 		get: func(c *Config) string { return strconv.FormatInt(at(c).Milliseconds(), 10) },
 		set: func(c *Config, v string) error {
-			n, err := parseBetween(v, 1, int64(math.MaxInt64/time.Millisecond))
+			n, err := ParseBetween(v, 1, int64(math.MaxInt64/time.Millisecond))
 			if err == nil {
 				*at(c) = time.Duration(n) * time.Millisecond
 			}
@@ -269,7 +269,8 @@ func millis(name, doc string, at func(*Config) *time.Duration) Setting {
 		}}
 }
 
-func parseBetween(v string, least, most int64) (int64, error) {
+// ParseBetween reads a whole number from least to most.
+func ParseBetween(v string, least, most int64) (int64, error) {
 	n, err := strconv.ParseInt(strings.TrimSpace(v), 10, 64)
 	if err != nil {
 		return 0, fmt.Errorf("not a whole number")
@@ -314,7 +315,7 @@ func getLevel(c *Config) string {
 
 // setLevel makes a LevelVar of its own, so that a Config that is only being tried changes nothing.
 func setLevel(c *Config, v string) error {
-	level, ok := parseLevel(v)
+	level, ok := ParseLevel(v)
 	if !ok {
 		return fmt.Errorf("not debug, info, warn or error")
 	}
@@ -325,8 +326,8 @@ func setLevel(c *Config, v string) error {
 
 func levelName(l slog.Level) string { return strings.ToLower(l.String()) }
 
-// parseLevel takes the names of slog and those of Kafka's loggers.
-func parseLevel(v string) (slog.Level, bool) {
+// ParseLevel takes the names of slog and those of Kafka's loggers.
+func ParseLevel(v string) (slog.Level, bool) {
 	switch strings.ToLower(strings.TrimSpace(v)) {
 	case "trace", "debug":
 		return slog.LevelDebug, true
@@ -343,7 +344,7 @@ func parseLevel(v string) (slog.Level, bool) {
 func getListeners(c *Config) string {
 	var all []string
 	for _, l := range c.Listeners {
-		all = append(all, listenerName(l.Name)+"://"+l.Addr)
+		all = append(all, ListenerName(l.Name)+"://"+l.Addr)
 	}
 	return strings.Join(all, ",")
 }
@@ -352,13 +353,14 @@ func getAdvertised(c *Config) string {
 	var all []string
 	for _, l := range c.Listeners {
 		if l.Advertise != "" {
-			all = append(all, listenerName(l.Name)+"://"+l.Advertise)
+			all = append(all, ListenerName(l.Name)+"://"+l.Advertise)
 		}
 	}
 	return strings.Join(all, ",")
 }
 
-func listenerName(name string) string { return choice(name == "", "PLAINTEXT", name) }
+// ListenerName returns the name of a listener, or PLAINTEXT if it has none.
+func ListenerName(name string) string { return choice(name == "", "PLAINTEXT", name) }
 
 func setListeners(c *Config, v string) error {
 	addrs, err := parseListeners(v)
@@ -367,7 +369,7 @@ func setListeners(c *Config, v string) error {
 	}
 	advertise := map[string]string{}
 	for _, l := range c.Listeners {
-		advertise[listenerName(l.Name)] = l.Advertise
+		advertise[ListenerName(l.Name)] = l.Advertise
 	}
 	c.Listeners = nil
 	for _, a := range addrs {
@@ -388,9 +390,9 @@ func setAdvertised(c *Config, v string) error {
 		c.Listeners[i].Advertise = ""
 	}
 	for _, a := range addrs {
-		i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return listenerName(l.Name) == a.name })
+		i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return ListenerName(l.Name) == a.name })
 		if i < 0 { // Kafka ignores the case of listener names
-			i = slices.IndexFunc(c.Listeners, func(l Listener) bool { return strings.EqualFold(listenerName(l.Name), a.name) })
+			i = slices.IndexFunc(c.Listeners, func(l Listener) bool { return strings.EqualFold(ListenerName(l.Name), a.name) })
 		}
 		if i < 0 {
 			return fmt.Errorf("no listener is named %s", a.name)
@@ -405,7 +407,7 @@ type listenerAddr struct{ name, addr string }
 // parseListeners reads NAME://HOST:PORT,... with each name once.
 func parseListeners(v string) ([]listenerAddr, error) {
 	var all []listenerAddr
-	parts := splitList(v)
+	parts := SplitList(v)
 	if len(parts) == 0 {
 		return nil, fmt.Errorf("expected NAME://HOST:PORT")
 	}

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"fmt"
@@ -63,7 +63,7 @@ func httpSettings() []Setting {
 
 func setHTTPListeners(c *Config, v string) error {
 	var all []Listener
-	for _, part := range splitList(v) {
+	for _, part := range SplitList(v) {
 		if strings.EqualFold(strings.TrimSpace(v), "none") {
 			break
 		}
@@ -81,7 +81,7 @@ func setHTTPListeners(c *Config, v string) error {
 }
 
 func setHTTPHosts(c *Config, v string) error {
-	hosts := splitList(v)
+	hosts := SplitList(v)
 	for _, h := range hosts {
 		if !hostName.MatchString(h) {
 			return fmt.Errorf("%q is not a host name; list each name, without scheme, port or wildcard", h)

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"log/slog"
@@ -7,11 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/internal/cluster"
-	"sekali/internal/cluster/status"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/cluster"
+	"sekali/store"
 )
 
 // acts reports whether a broker setting that was changed at run time has an effect on this node.
@@ -24,7 +23,7 @@ func (c *Config) acts(name string) bool {
 }
 
 // warnOfChanges names the run-time changes that are new in live and do nothing, or put acknowledged records at risk.
-func (st *settings) warnOfChanges(old, live *liveSettings) {
+func (st *Live) warnOfChanges(old, live *liveSettings) {
 	fresh := changedValues(old.cluster, live.cluster)
 	maps.Copy(fresh, changedValues(old.node, live.node))
 	warnIdle(st.log, slices.DeleteFunc(slices.Sorted(maps.Keys(fresh)), live.conf.acts))
@@ -53,29 +52,12 @@ func warnIdle(log *slog.Logger, names []string, args ...any) {
 	}
 }
 
-// warnOfFloor logs what a new topic risks with its replicas and its min.insync.replicas.
-func (s *Server) warnOfFloor(t *store.Topic, replicas int16) {
-	if risk := status.FloorRisk(int(t.Config.StatedMinISR()), int(replicas)); risk != "" {
-		s.logTopic(&s.creations.floors, slog.LevelWarn, "the failure of one node can harm a new topic", t.Name, "why", risk)
+// WithEffect is the value of a topic setting for a person to read, with a note if it does less than it says.
+func WithEffect(c Described, replicas int, clustered bool) string {
+	var value string
+	if c.Value != nil {
+		value = *c.Value
 	}
-}
-
-// warnOfFloors logs at the start what `sekali cluster status` says of the same risks.
-func (s *Server) warnOfFloors() {
-	if !s.clustered {
-		return
-	}
-	var r status.Report
-	view := s.core.View()
-	r.SetView(view, s.cfg.Cluster.RosterOf(view), "")
-	for _, warning := range r.FloorWarnings() {
-		s.log.Warn(warning)
-	}
-}
-
-// withEffect is the value of a topic setting for a person to read, with a note if it does less than it says.
-func withEffect(c describedConfig, replicas int, clustered bool) string {
-	value := orEmpty(c.Value)
 	if n, _ := strconv.Atoi(value); c.Name == minISRSetting && n > replicas {
 		return strconv.Itoa(replicas) + " (all replicas; set to " + value + ")"
 	}

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"cmp"
@@ -63,11 +63,20 @@ func keptNumber(name string, byDefault, least, most int64, doc string) Setting {
 	}
 	keep := s.set
 	s.set = func(c *Config, v string) error {
-		n, err := parseBetween(v, least, most)
+		n, err := ParseBetween(v, least, most)
 		if err != nil {
 			return err
 		}
 		return keep(c, strconv.FormatInt(n, 10))
 	}
 	return s
+}
+
+// initialUserSettings are read by `sekali serve`. The server only keeps and reports them.
+func initialUserSettings() []Setting {
+	return []Setting{
+		kept("sekali.initial.user", "", kmsg.ConfigTypeString, "A user to create at the start if no user exists."),
+		kept("sekali.initial.password.file", "", kmsg.ConfigTypeString,
+			"File whose first line is the password of sekali.initial.user; read only if no user exists."),
+	}
 }

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// connsMaxFrom is how many connections one address may have open.
-func (c *Config) connsMaxFrom(ip string) int {
+// ConnsMaxFrom is how many connections one address may have open.
+func (c *Config) ConnsMaxFrom(ip string) int {
 	if n, ok := c.ConnsMaxPerIPOf[ip]; ok {
 		return n
 	}
@@ -23,7 +23,7 @@ func (c *Config) connsMaxFrom(ip string) int {
 
 // setPerIP keeps 0 as -1, since a zero field stands for the default.
 func setPerIP(c *Config, v string) error {
-	n, err := parseBetween(v, 0, math.MaxInt32)
+	n, err := ParseBetween(v, 0, math.MaxInt32)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func setPerIPOf(c *Config, v string) error {
 		} else if !hostName.MatchString(host) {
 			return fmt.Errorf("%q is neither an address nor a host name", host)
 		}
-		n, err := parseBetween(part[at+1:], 0, math.MaxInt32)
+		n, err := ParseBetween(part[at+1:], 0, math.MaxInt32)
 		if err != nil {
 			return fmt.Errorf("%s: %w", host, err)
 		}
@@ -68,3 +68,6 @@ func setPerIPOf(c *Config, v string) error {
 	c.ConnsMaxPerIPOf = limits
 	return nil
 }
+
+// AcceptRate is max.connection.creation.rate; math.MaxInt32 means no limit.
+func (c *Config) AcceptRate() int { return c.acceptRate }

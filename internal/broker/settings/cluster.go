@@ -1,10 +1,11 @@
-package broker
+package settings
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"slices"
@@ -57,8 +58,8 @@ func memberSettings() []Setting {
 	}
 }
 
-// defaultFactor is the replication factor of a cluster's topics that name none.
-func (c *Config) defaultFactor() int {
+// DefaultFactor is the replication factor of a cluster's topics that name none.
+func (c *Config) DefaultFactor() int {
 	if n, err := strconv.Atoi(c.idle[factorSetting]); err == nil {
 		return n
 	}
@@ -70,7 +71,7 @@ func (c *Config) fittingFactor() int { return min(factorDefault, len(c.Cluster.M
 
 func (c *Config) lag() time.Duration {
 	if ms, err := strconv.ParseInt(c.idle[lagSetting], 10, 64); err == nil && ms > 0 {
-		return time.Duration(min(ms, longestMs)) * time.Millisecond
+		return time.Duration(min(ms, LongestMs)) * time.Millisecond
 	}
 	return lagDefault
 }
@@ -81,7 +82,7 @@ func (c *Config) rebalance() time.Duration {
 		return -1
 	}
 	seconds, _ := strconv.ParseInt(c.idle[rebalanceIntervalSetting], 10, 64) // 0 if it is not set
-	return time.Duration(min(seconds, longestMs/1000)) * time.Second
+	return time.Duration(min(seconds, LongestMs/1000)) * time.Second
 }
 
 // clusterDoc returns the meaning of one of Kafka's settings that only a cluster uses, with Kafka's default.
@@ -118,7 +119,7 @@ func (c *Config) clusterValue(name string) (value, doc string, ok bool) {
 	}
 	switch name {
 	case factorSetting:
-		return strconv.Itoa(c.defaultFactor()), "Replicas of a topic whose creator does not say how many.", true
+		return strconv.Itoa(c.DefaultFactor()), "Replicas of a topic whose creator does not say how many.", true
 	case lagSetting:
 		return strconv.FormatInt(c.lag().Milliseconds(), 10),
 			"A follower that has not caught up for this long leaves the in-sync replicas.", true
@@ -160,24 +161,24 @@ func (c *Config) shared() map[string]string {
 	return values
 }
 
-// sameness finds shared settings that differ between nodes. That is logged and does not stop a node, since a setting
+// Drift finds shared settings that differ between nodes. That is logged and does not stop a node, since a setting
 // is changed by restarting one node after the other.
-type sameness struct {
+type Drift struct {
 	mu   sync.Mutex
 	own  map[string]string
 	seen map[int32]meta.Rev
 }
 
-// publish stores this node's values for the others.
-func (a *sameness) publish(ctx context.Context, s *Server) error {
-	a.own, a.seen = s.cfg.shared(), map[int32]meta.Rev{}
+// Publish stores this node's values for the others.
+func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, c *Config) error {
+	a.own, a.seen = c.shared(), map[int32]meta.Rev{}
 	published := maps.Clone(a.own)
-	if dirs := s.cfg.idle[cluster.CordonSetting]; dirs != "" {
+	if dirs := c.idle[cluster.CordonSetting]; dirs != "" {
 		published[cluster.CordonSetting] = dirs
 	}
 	value, err := json.Marshal(published)
 	if err == nil {
-		_, err = s.meta.Txn(ctx, nil, []meta.Op{{Key: sharedPrefix + nodeName(s.cfg.NodeID), Value: value}})
+		_, err = m.Txn(ctx, nil, []meta.Op{{Key: sharedPrefix + NodeName(c.NodeID), Value: value}})
 	}
 	if err != nil {
 		return fmt.Errorf("broker: store this node's settings: %w", err)
@@ -185,13 +186,13 @@ func (a *sameness) publish(ctx context.Context, s *Server) error {
 	return nil
 }
 
-// compare logs once for each start of another node in what its values differ.
-func (a *sameness) compare(s *Server, v *cluster.View) {
+// Compare logs once for each start of another node in what its values differ.
+func (a *Drift) Compare(log *slog.Logger, v *cluster.View, self int32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, n := range v.Nodes() {
-		it, ok := v.State().Get(sharedPrefix + nodeName(n.ID))
-		if !ok || !n.Live || n.ID == s.nodeID || a.seen[n.ID] >= it.Rev {
+		it, ok := v.State().Get(sharedPrefix + NodeName(n.ID))
+		if !ok || !n.Live || n.ID == self || a.seen[n.ID] >= it.Rev {
 			continue
 		}
 		a.seen[n.ID] = it.Rev
@@ -201,17 +202,17 @@ func (a *sameness) compare(s *Server, v *cluster.View) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(a.own)) {
 			if value, ok := theirs[name]; ok && value != a.own[name] {
-				s.log.Warn("a setting differs between nodes", "setting", name, "here", a.own[name], "node", n.ID,
+				log.Warn("a setting differs between nodes", "setting", name, "here", a.own[name], "node", n.ID,
 					"there", value, "help", "give it the same value on every node")
 			}
 		}
 	}
 }
 
-// follow applies run-time changes that were stored through any node.
-func (st *settings) follow() {
-	st.followGroups()
-	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.nodeName())}
+// Follow applies run-time changes that were stored through any node.
+func (st *Live) Follow() {
+	st.FollowGroups()
+	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
 	if was := st.followed.Load(); was != nil && maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
 		return
 	}
@@ -223,8 +224,8 @@ func (st *settings) follow() {
 }
 
 // changeOnCluster is change where another node may change the same settings at the same time; under mu.
-func (st *settings) changeOnCluster(all, validateOnly bool, fn func(map[string]string) error) error {
-	resource := choice(all, "", st.nodeName())
+func (st *Live) changeOnCluster(all, validateOnly bool, fn func(map[string]string) error) error {
+	resource := choice(all, "", st.NodeName())
 	edit := func(old map[string]string) (map[string]string, error) {
 		set := map[string]string{}
 		maps.Copy(set, old)
@@ -245,14 +246,14 @@ func (st *settings) changeOnCluster(all, validateOnly bool, fn func(map[string]s
 }
 
 // check tests the run-time changes for all nodes, or those for this one, beside the others that are in force.
-func (st *settings) check(all bool, set map[string]string) error {
+func (st *Live) check(all bool, set map[string]string) error {
 	was := st.now.Load()
 	forAll, forNode := set, was.node
 	if !all {
 		forAll, forNode = was.cluster, set
 		for _, name := range slices.Sorted(maps.Keys(set)) {
-			if isShared(name) && isDynamic(name) {
-				return fmt.Errorf("%w for one node: %s; change the default for all brokers", errReadOnly, name)
+			if isShared(name) && IsDynamic(name) {
+				return fmt.Errorf("%w for one node: %s; change the default for all brokers", ErrReadOnly, name)
 			}
 		}
 	}
@@ -265,3 +266,29 @@ func (st *settings) check(all bool, set map[string]string) error {
 	}
 	return err
 }
+
+// MoveRate is how many bytes a second the node sends, and receives, of partitions that move.
+func (c *Config) MoveRate() int64 { return c.moveRate }
+
+// validateCluster rejects what a cluster node cannot do.
+func (c *Config) validateCluster() error {
+	bad := func(name, reason string) error { return &SettingError{Name: name, Value: c.Get(name), Reason: reason} }
+	roster := c.Cluster.Members()
+	most := len(roster.Members)
+	if c.Get("sekali.cluster.peer") != "" || len(roster.Removed) > 0 { // the cluster may be growing towards that number
+		most = cluster.MembersMax
+	}
+	switch id := c.Cluster.NodeID; {
+	case c.Store.Written:
+		return bad("sekali.durability", "a cluster acknowledges only what is flushed; use fsync")
+	case c.NewNodeID() != id && (c.NodeID != 0 || c.IsGiven("node.id") || c.brokerID != nil):
+		return bad(choice(c.NodeID != 0 || c.brokerID == nil, "node.id", "broker.id"),
+			fmt.Sprintf("this is node %d of its cluster; leave the setting out", id))
+	case c.DefaultFactor() < 1 || c.DefaultFactor() > most:
+		return bad(factorSetting, fmt.Sprintf("not between 1 and the number of nodes, at most %d", most))
+	}
+	return nil
+}
+
+// NodeName is the name of a node as a resource that has settings.
+func NodeName(id int32) string { return strconv.Itoa(int(id)) }

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"math"
@@ -11,8 +11,8 @@ const minuteMs = 60 * 1000
 
 // Settings that log lines name.
 const (
-	groupBytesSetting = "sekali.groups.max.bytes"
-	txnBytesSetting   = "sekali.transactions.max.bytes"
+	GroupBytesSetting = "sekali.groups.max.bytes"
+	TxnBytesSetting   = "sekali.transactions.max.bytes"
 )
 
 // engineSettings are the rows of serverSettings about transactions and groups. Names, defaults and bounds are those of
@@ -26,7 +26,7 @@ func engineSettings() []Setting {
 			1, math.MaxInt32, func(c *Config) *int64 { return &c.Txns.IDExpireMs }),
 		integer("transaction.state.log.num.partitions",
 			"Partitions of __transaction_state when it is created.",
-			1, partitionsPerRequestMax, func(c *Config) *int32 { return &c.TxnPartitions }),
+			1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.TxnPartitions }),
 		clamped("transaction.state.log.segment.bytes", "Segment size of __transaction_state when it is created.",
 			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.TxnSegmentBytes }),
 		{Name: "transaction.partition.verification.enable", Type: kmsg.ConfigTypeBoolean, Dynamic: true,
@@ -46,21 +46,21 @@ func engineSettings() []Setting {
 			}},
 		integer("offsets.topic.num.partitions",
 			"Partitions of __consumer_offsets when it is created.",
-			1, partitionsPerRequestMax, func(c *Config) *int32 { return &c.OffsetsPartitions }),
+			1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.OffsetsPartitions }),
 		clamped("offsets.topic.segment.bytes", "Segment size of __consumer_offsets when it is created.",
 			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.OffsetsSegmentBytes }),
 		{Name: "offsets.retention.minutes", Type: kmsg.ConfigTypeInt,
 			Doc: "Offsets of a group without members, or of a topic it no longer reads, are kept for this long.",
 			get: func(c *Config) string { return strconv.FormatInt(c.Groups.RetainMs/minuteMs, 10) },
 			set: func(c *Config, v string) error {
-				n, err := parseBetween(v, 1, math.MaxInt32)
+				n, err := ParseBetween(v, 1, math.MaxInt32)
 				if err == nil {
 					c.Groups.RetainMs = n * minuteMs
 				}
 				return err
 			}},
 		clamped("offsets.retention.check.interval.ms", "How often expired offsets are removed.",
-			1, longestMs, func(c *Config) *int64 { return &c.Groups.RetainCheckMs }),
+			1, LongestMs, func(c *Config) *int64 { return &c.Groups.RetainCheckMs }),
 		integer("offset.metadata.max.bytes", "The longest metadata of a committed offset.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.Groups.MetadataMax }),
 		integer("group.initial.rebalance.delay.ms", "How long the first rebalance of an empty group waits for more members.",
@@ -84,9 +84,9 @@ func engineSettings() []Setting {
 			0, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.AssignIntervalMs })),
 		integer("group.consumer.max.size", "Members a group of the consumer protocol may have.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.Groups.ConsumerSizeMax }),
-		integer(groupBytesSetting, "Bytes of all groups' state; beyond it new groups, members and offsets are rejected.",
+		integer(GroupBytesSetting, "Bytes of all groups' state; beyond it new groups, members and offsets are rejected.",
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Groups.StateBytesMax }),
-		integer(txnBytesSetting, "Bytes of all transactional ids' state; beyond it new ones are rejected.",
+		integer(TxnBytesSetting, "Bytes of all transactional ids' state; beyond it new ones are rejected.",
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Txns.StateBytesMax }),
 	}...)
 }

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"errors"
@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// settings holds the server-wide settings of a running node: what it was started with, and the changes made at run
+// Live holds the server-wide settings of a running node: what it was started with, and the changes made at run
 // time, which are stored in the metadata and win (KIP-226). Changes for this node win over those for all nodes.
 // Owner: the Server; any goroutine may read, changes are made one at a time.
-type settings struct {
+type Live struct {
 	static   Config // as Open completed it
 	defaults Config // without any setting made
 	level    *slog.LevelVar
@@ -45,10 +45,10 @@ type liveSettings struct {
 	cluster, node map[string]string // changes made at run time, for all nodes and for this one
 }
 
-// newSettings returns settings without run-time changes. c has its defaults filled in, and defaults is what it would be
-// had nothing been set.
-func newSettings(c, defaults Config) *settings {
-	st := &settings{static: c, defaults: defaults, level: c.LogLevel, log: c.Log}
+// NewLive returns settings without run-time changes. c has its defaults filled in, and defaults is what it would be
+// had nothing been set. tls reads the TLS files that a change names, and returns a function that switches to them.
+func NewLive(c, defaults Config, tls func(*Config) (func(), error)) *Live {
+	st := &Live{static: c, defaults: defaults, level: c.LogLevel, log: c.Log, tls: tls}
 	// The level a change falls back to is kept apart from the one that moves.
 	st.static.LogLevel = new(slog.LevelVar)
 	if c.LogLevel != nil {
@@ -58,12 +58,12 @@ func newSettings(c, defaults Config) *settings {
 	return st
 }
 
-// conf returns the settings that hold now. They are not to be changed.
-func (st *settings) conf() *Config { return &st.now.Load().conf }
+// Current returns the settings that hold now. They are not to be changed.
+func (st *Live) Current() *Config { return &st.now.Load().conf }
 
-// attach loads the changes made at earlier run times from the opened store and applies them; later ones need it. A
+// Attach loads the changes made at earlier run times from the opened store and applies them; later ones need it. A
 // stored change that this version cannot take is left out and said in the log: it must not keep the node from starting.
-func (st *settings) attach(s *store.Store) error {
+func (st *Live) Attach(s *store.Store) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.store = s
@@ -78,8 +78,8 @@ func (st *settings) attach(s *store.Store) error {
 }
 
 // reload applies the stored changes; under mu.
-func (st *settings) reload() error {
-	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.nodeName())}
+func (st *Live) reload() error {
+	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
 	defer st.followed.Store(&stored)
 	usable := func(resource string, changes map[string]string) map[string]string {
 		kept := map[string]string{}
@@ -96,7 +96,7 @@ func (st *settings) reload() error {
 		}
 		return kept
 	}
-	live, err := st.resolve(usable("", stored[0]), usable(st.nodeName(), stored[1]))
+	live, err := st.resolve(usable("", stored[0]), usable(st.NodeName(), stored[1]))
 	if err != nil {
 		return fmt.Errorf("broker: stored settings: %w", err)
 	}
@@ -110,12 +110,12 @@ func (st *settings) reload() error {
 	return nil
 }
 
-// attachEngine applies the settings in force to the coordinators, and later changes too.
-func (st *settings) attachEngine(e *engine.Engine) {
+// AttachEngine applies the settings in force to the coordinators, and later changes too.
+func (st *Live) AttachEngine(e *engine.Engine) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.engine = e
-	tuneEngine(e, st.conf())
+	tuneEngine(e, st.Current())
 }
 
 func tuneEngine(e *engine.Engine, c *Config) {
@@ -123,14 +123,14 @@ func tuneEngine(e *engine.Engine, c *Config) {
 	e.Groups().SetAssignInterval(c.Groups.AssignIntervalMs)
 }
 
-// nodeName is the resource name of this node.
-func (st *settings) nodeName() string { return strconv.Itoa(int(st.static.NodeID)) }
+// NodeName is the resource name of this node.
+func (st *Live) NodeName() string { return strconv.Itoa(int(st.static.NodeID)) }
 
-// errReadOnly is wrapped by the *SettingError of a setting that cannot change while the server runs.
-var errReadOnly = errors.New("broker: setting cannot change at run time")
+// ErrReadOnly is wrapped by the *SettingError of a setting that cannot change while the server runs.
+var ErrReadOnly = errors.New("broker: setting cannot change at run time")
 
 // apply makes a state hold: topic defaults reach the running logs, the log level changes, and readers of conf see it.
-func (st *settings) apply(live *liveSettings) {
+func (st *Live) apply(live *liveSettings) {
 	st.store.SetDefaults(live.conf.Store.Topic)
 	st.store.Tune(live.conf.Store.Clean, live.conf.Store.ProducerExpire)
 	if st.engine != nil {
@@ -143,17 +143,17 @@ func (st *settings) apply(live *liveSettings) {
 	}
 }
 
-// change replaces the run-time changes for this node, or with all those for all nodes, by what fn makes of them. They
+// Change replaces the run-time changes for this node, or with all those for all nodes, by what fn makes of them. They
 // are durable and hold when it returns; with validateOnly every check is made and nothing else. fn gets a map of its
 // own.
-func (st *settings) change(all, validateOnly bool, fn func(map[string]string) error) error {
+func (st *Live) Change(all, validateOnly bool, fn func(map[string]string) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if st.static.Cluster != nil {
 		return st.changeOnCluster(all, validateOnly, fn)
 	}
 	was := st.now.Load()
-	cluster, node, resource := maps.Clone(was.cluster), maps.Clone(was.node), st.nodeName()
+	cluster, node, resource := maps.Clone(was.cluster), maps.Clone(was.node), st.NodeName()
 	set := &node
 	if all {
 		set, resource = &cluster, ""
@@ -192,7 +192,7 @@ type sourced struct {
 }
 
 // changed lists the run-time changes of a setting: that for this node, then that for all.
-func (st *settings) changed(name string) []sourced {
+func (st *Live) changed(name string) []sourced {
 	live := st.now.Load()
 	var all []sourced
 	if v, ok := live.node[name]; ok {
@@ -206,7 +206,7 @@ func (st *settings) changed(name string) []sourced {
 
 // chain lists where the value of a server-wide setting comes from, the one that holds first: changed for this node,
 // changed for all, set at start, built in. text is the built-in default of a topic setting.
-func (st *settings) chain(name string, synonyms []string, text string) []sourced {
+func (st *Live) chain(name string, synonyms []string, text string) []sourced {
 	all := st.changed(name)
 	if s, ok := settingNamed(name); ok {
 		at, given := s.value(&st.static)

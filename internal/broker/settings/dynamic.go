@@ -1,8 +1,7 @@
-package broker
+package settings
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,8 +14,8 @@ import (
 	"sekali/store"
 )
 
-// isDynamic reports whether a setting may get another value at run time.
-func isDynamic(name string) bool {
+// IsDynamic reports whether a setting may get another value at run time.
+func IsDynamic(name string) bool {
 	if s, ok := settingNamed(name); ok {
 		return s.Dynamic || isTLSLocation(name)
 	}
@@ -32,12 +31,13 @@ func isDynamic(name string) bool {
 // isTLSLocation reports whether a setting names the key store or the trust store of one listener.
 func isTLSLocation(name string) bool {
 	listener, base := kafkaconf.SplitListener(name)
-	return listener != "" && (base == keyStoreSetting || base == trustStoreSetting)
+	return listener != "" && (base == KeyStoreSetting || base == TrustStoreSetting)
 }
 
+// The TLS settings that a listener can change at run time.
 const (
-	keyStoreSetting   = "ssl.keystore.location"
-	trustStoreSetting = "ssl.truststore.location"
+	KeyStoreSetting   = "ssl.keystore.location"
+	TrustStoreSetting = "ssl.truststore.location"
 )
 
 // setAtRunTime applies one run-time change, made for all nodes or for this one. The error is a *SettingError, or wraps
@@ -49,28 +49,28 @@ func (c *Config) setAtRunTime(name, value string, all bool) error {
 	case !IsSetting(name) && !store.IsServerSetting(name) && !kafkaconf.Known(name):
 		return &SettingError{Name: name, Value: value, Reason: unknownSetting}
 	case all && kafka.Update == kafkaconf.PerBroker:
-		return fmt.Errorf("%w for all brokers: %s; name a broker", errReadOnly, name)
+		return fmt.Errorf("%w for all brokers: %s; name a broker", ErrReadOnly, name)
 	case isTLSLocation(name) && !c.usesTLS(listener):
 		return &SettingError{Name: name, Value: value, Reason: "no listener of that name, in lower case, uses TLS"}
-	case isDynamic(name):
+	case IsDynamic(name):
 		return c.Set(name, value)
 	case kafka.Update == kafkaconf.PerBroker && c.holds(name, value):
 		return nil // tools write back what they have read
 	}
 	if t, ok := topicDefault(name); ok {
-		return fmt.Errorf("%w: %s; change %s instead", errReadOnly, name, t.Server)
+		return fmt.Errorf("%w: %s; change %s instead", ErrReadOnly, name, t.Server)
 	}
 	if kafkaconf.Protects(name) && !IsSetting(name) {
-		return fmt.Errorf("%w: %s; this protection is not supported", errReadOnly, name)
+		return fmt.Errorf("%w: %s; this protection is not supported", ErrReadOnly, name)
 	}
-	return fmt.Errorf("%w: %s; change it in the configuration and restart", errReadOnly, name)
+	return fmt.Errorf("%w: %s; change it in the configuration and restart", ErrReadOnly, name)
 }
 
 // usesTLS reports whether there is a listener with TLS whose name in lower case is the one given.
 func (c *Config) usesTLS(listener string) bool {
-	return slices.ContainsFunc(c.allListeners(), func(l Listener) bool {
-		protocol, _ := c.Security.protocol(listenerName(l.Name))
-		return strings.ToLower(listenerName(l.Name)) == listener && strings.HasSuffix(protocol, protocolTLS)
+	return slices.ContainsFunc(c.AllListeners(), func(l Listener) bool {
+		protocol, _ := c.Security.Protocol(ListenerName(l.Name))
+		return strings.ToLower(ListenerName(l.Name)) == listener && strings.HasSuffix(protocol, ProtocolTLS)
 	})
 }
 
@@ -81,7 +81,7 @@ func (c *Config) holds(name, value string) bool {
 		return kafka.HasDefault && kafka.IsDefault(value)
 	}
 	if listener, base := kafkaconf.SplitListener(name); listener != "" {
-		return c.Security.of(listener, base) == strings.TrimSpace(value)
+		return c.Security.Of(listener, base) == strings.TrimSpace(value)
 	}
 	return c.Get(name) == strings.TrimSpace(value)
 }
@@ -97,7 +97,7 @@ func plainValues(changes map[string]string) {
 var errLockout = &SettingError{Name: "max.connections", Value: "0", Reason: "no client could connect to undo it"}
 
 // resolve computes what holds with these changes; the error is a *SettingError, or wraps errReadOnly.
-func (st *settings) resolve(cluster, node map[string]string) (*liveSettings, error) {
+func (st *Live) resolve(cluster, node map[string]string) (*liveSettings, error) {
 	live := &liveSettings{conf: st.static, cluster: cluster, node: node}
 	for i, changes := range []map[string]string{cluster, node} {
 		for _, name := range slices.Sorted(maps.Keys(changes)) {
@@ -112,9 +112,9 @@ func (st *settings) resolve(cluster, node map[string]string) (*liveSettings, err
 	return live, st.hosts.resolve(&live.conf)
 }
 
-// preload gives the store's configuration the stored changes that matter while logs are recovered: without them a
+// Preload gives the store's configuration the stored changes that matter while logs are recovered: without them a
 // restart would forget producers earlier than the operator has asked for. Bad values are left for attach to log.
-func (st *settings) preload(ctx context.Context, m meta.MetadataStore, c *store.Config) error {
+func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Config) error {
 	state, _, err := m.Snapshot(ctx)
 	if err != nil {
 		return fmt.Errorf("broker: stored settings: %w", err)
@@ -138,51 +138,11 @@ func (st *settings) preload(ctx context.Context, m meta.MetadataStore, c *store.
 	return nil
 }
 
-// tlsChanges reads the TLS files of the listeners for which conf names others than those in use, and returns a function
-// that switches to them. The error is a *SettingError.
-func (s *Server) tlsChanges(conf *Config) (func(), error) {
-	next := map[*tlsSource]*tlsSource{}
-	for i, l := range s.cfg.allListeners() {
-		name, source := listenerName(l.Name), s.securities[i].tls
-		if source == nil {
-			continue
-		}
-		files, started := source.inUse().files, source.started.Swap(true)
-		key, trust := conf.Security.of(name, keyStoreSetting), conf.Security.of(name, trustStoreSetting)
-		setting, value := keyStoreSetting, key
-		if key == files.keyStore {
-			setting, value = trustStoreSetting, trust
-		}
-		if key == files.keyStore && trust == files.trustStore {
-			continue
-		}
-		files.keyStore, files.trustStore = key, trust
-		fresh := &tlsSource{files: files, fs: source.fs, clk: source.clk, log: source.log}
-		_, err := fresh.read()
-		if err == nil && started {
-			err = fresh.now.Load().check(source.clk.Wall(), source.inUse().now.Load())
-		}
-		if err == nil && trust == "" && s.cfg.Security.of(name, trustStoreSetting) != "" {
-			err = errors.New("client certificates could no longer be verified")
-		}
-		if err != nil {
-			return nil, &SettingError{Name: listenerPrefix + strings.ToLower(name) + "." + setting, Value: value,
-				Reason: strings.TrimPrefix(err.Error(), "broker: ")}
-		}
-		next[source] = fresh
+// With returns the configuration of the start with one run-time change for this node. Nothing is stored or applied.
+func (st *Live) With(name, value string) (*Config, error) {
+	live, err := st.resolve(nil, map[string]string{name: value})
+	if err != nil {
+		return nil, err
 	}
-	return func() {
-		for source, fresh := range next {
-			source.replacement.Store(fresh)
-			fresh.reportDates()
-		}
-	}, nil
-}
-
-// inUse returns the source whose files new connections get: s itself, until a run-time change names other files.
-func (s *tlsSource) inUse() *tlsSource {
-	if r := s.replacement.Load(); r != nil {
-		return r
-	}
-	return s
+	return &live.conf, nil
 }

@@ -1,7 +1,8 @@
-package broker
+package settings
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -9,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"sekali/internal/quota"
 )
 
 // lookupTimeout bounds the lookups of all host names in one setting.
@@ -51,4 +54,31 @@ func (h *hosts) resolve(c *Config) error {
 	}
 	h.known, c.hostLimits = known, limits
 	return nil
+}
+
+// SetResolver replaces the system's resolver of host names. Call it before any request names a host.
+func (st *Live) SetResolver(lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) {
+	st.hosts.lookup = lookup
+}
+
+// HostResolver looks up the host names of one request or import, within one timeout for all.
+func (st *Live) HostResolver(ctx context.Context) quota.Resolver {
+	ends := st.static.Clock.Mono() + lookupTimeout
+	return func(host string) (ips []string, _ error) {
+		if !hostName.MatchString(host) {
+			return nil, errors.New("check its spelling")
+		}
+		ctx, cancel := context.WithTimeout(ctx, ends-st.static.Clock.Mono())
+		defer cancel()
+		lookup := st.hosts.lookup
+		if lookup == nil {
+			lookup = net.DefaultResolver.LookupNetIP
+		}
+		addrs, err := lookup(ctx, "ip", host)
+		for _, a := range addrs {
+			ips = append(ips, a.Unmap().String())
+		}
+		slices.Sort(ips)
+		return ips, err
+	}
 }

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"errors"
@@ -78,14 +78,14 @@ func (c *Config) fixedValue(name string) (string, bool) {
 	case "max.incremental.fetch.session.cache.slots":
 		return strconv.Itoa(fetchsession.Slots), true
 	case "max.request.partition.size.limit":
-		return strconv.Itoa(describePartitionsMax), true
+		return strconv.Itoa(DescribePartitionsMax), true
 	}
 	return "", false
 }
 
 // idleChain lists where the value of a setting without effect comes from, strongest first. It is empty for a setting
 // that has no value.
-func (st *settings) idleChain(name string) []sourced {
+func (st *Live) idleChain(name string) []sourced {
 	if v, ok := st.static.fixedValue(name); ok {
 		return []sourced{{name, v, kmsg.ConfigSourceStaticBrokerConfig}}
 	}

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"errors"
@@ -31,8 +31,8 @@ func (s Setting) value(c *Config) (string, bool) {
 	return stored, false
 }
 
-// isGiven reports whether Set gave a setting its present value.
-func (c *Config) isGiven(name string) bool {
+// IsGiven reports whether Set gave a setting its present value.
+func (c *Config) IsGiven(name string) bool {
 	s, ok := settingNamed(name)
 	if ok {
 		_, ok = s.value(c)
@@ -101,7 +101,7 @@ func clamped[T int | int32 | int64](name, doc string, least, most int64, at func
 	kafka, _ := kafkaconf.Lookup(name)
 	low, high, _ := kafka.Bounds()
 	s.set = func(c *Config, v string) error {
-		n, err := parseBetween(v, max(low, 0), max(high, most))
+		n, err := ParseBetween(v, max(low, 0), max(high, most))
 		if err == nil {
 			*at(c) = T(min(max(n, least), most))
 		}
@@ -124,23 +124,23 @@ func unlimited(s Setting, upTo int64, lift func(*Config)) Setting {
 	return s
 }
 
-// longestMs is where durations are cut, about 146 years, so that adding one to a clock reading cannot overflow.
-const longestMs = int64(math.MaxInt64/time.Millisecond) / 2
+// LongestMs is where durations are cut, about 146 years, so that adding one to a clock reading cannot overflow.
+const LongestMs = int64(math.MaxInt64/time.Millisecond) / 2
 
 // duration is a setting in milliseconds with Kafka's range, from least to the largest long.
 func duration(name, doc string, least int64, at func(*Config) *time.Duration) Setting {
 	s := millis(name, doc, at)
 	s.set = func(c *Config, v string) error {
-		n, err := parseBetween(v, least, math.MaxInt64)
+		n, err := ParseBetween(v, least, math.MaxInt64)
 		if err == nil {
 			// A zero field would stand for the default.
-			*at(c) = max(time.Duration(min(n, longestMs))*time.Millisecond, time.Nanosecond)
+			*at(c) = max(time.Duration(min(n, LongestMs))*time.Millisecond, time.Nanosecond)
 		}
 		return err
 	}
 	s.special = func(c *Config, v string) bool { // reported as given, although it is cut
 		n, err := strconv.ParseInt(v, 10, 64)
-		return err == nil && n > longestMs && s.set(c, v) == nil
+		return err == nil && n > LongestMs && s.set(c, v) == nil
 	}
 	return s
 }
@@ -206,4 +206,15 @@ func topicDefault(name string) (store.Setting, bool) {
 		}
 	}
 	return store.Setting{}, false
+}
+
+// SplitList returns the parts of a list with commas, trimmed and without empty ones.
+func SplitList(v string) []string {
+	var parts []string
+	for p := range strings.SplitSeq(v, ",") {
+		if p = strings.TrimSpace(p); p != "" {
+			parts = append(parts, p)
+		}
+	}
+	return parts
 }

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 )
 
 func TestSettingsTable(t *testing.T) {
-	all := Settings()
+	all := All()
 	if !slices.IsSortedFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) }) {
 		t.Error("the table is not sorted")
 	}
@@ -62,7 +62,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	}
 	c := Config{Listeners: []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:9092"}}}
 	names := []string{"log.segment.bytes", "log.retention.ms"}
-	for _, s := range Settings() {
+	for _, s := range All() {
 		names = append(names, s.Name)
 	}
 	slices.Sort(names) // advertised.listeners comes before listeners, which keeps what was advertised
@@ -109,12 +109,12 @@ func TestDefaultsRoundTrip(t *testing.T) {
 	c := Defaults()
 	c.Listeners = []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:9092"}}
 	again := Config{Listeners: c.Listeners}
-	for _, s := range Settings() {
+	for _, s := range All() {
 		if err := again.Set(s.Name, c.Get(s.Name)); err != nil {
 			t.Errorf("%v", err)
 		}
 	}
-	for _, s := range Settings() {
+	for _, s := range All() {
 		if a, b := c.Get(s.Name), again.Get(s.Name); a != b {
 			t.Errorf("%s: %q became %q", s.Name, a, b)
 		}
@@ -144,30 +144,6 @@ func TestSettingsRefuse(t *testing.T) {
 		}
 		if c.Get("log.retention.ms") != "5" || c.Store.Topic.RetainMs != 5 {
 			t.Errorf("%s=%q changed another setting", bad[0], bad[1])
-		}
-	}
-}
-
-// A stored setting that this version cannot take is left out and told; the node starts and the others hold.
-func TestStoredSettingsThatCannotBe(t *testing.T) {
-	n := startNode(t)
-	put := func(map[string]string) (map[string]string, error) {
-		return map[string]string{"num.partitions": "3", "gone.setting": "1", "log.retention.ms": "x",
-			"max.connections": "9"}, nil
-	}
-	if err := n.store.UpdateBroker("", put); err != nil {
-		t.Fatal(err)
-	}
-	fs := n.fs
-	n.stop()
-	var lines logLines
-	n = startNodeOn(t, fs, func(c *Config) { c.Log = lines.logger() })
-	if got := n.settings.conf().ConnsMax; got != 9 {
-		t.Errorf("max.connections is %d, want 9", got)
-	}
-	for _, name := range []string{"num.partitions", "gone.setting", "log.retention.ms"} {
-		if said := lines.with("setting", name); len(said) != 1 {
-			t.Errorf("%s: log lines %v, want one", name, said)
 		}
 	}
 }

@@ -1,18 +1,16 @@
-package broker
+package settings
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/group"
 	"sekali/internal/kafkaconf"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // groupSettings are the rows of serverSettings for the migration of groups, and the limits of their own settings.
@@ -48,8 +46,8 @@ var groupDocs = map[string]string{
 	kafkaconf.GroupAssignInterval: "The least time between two assignments; if set, it holds for a group of any size.",
 }
 
-// followGroups puts the stored settings of groups into force, if they have changed.
-func (st *settings) followGroups() {
+// FollowGroups puts the stored settings of groups into force, if they have changed.
+func (st *Live) FollowGroups() {
 	st.groupsMu.Lock()
 	defer st.groupsMu.Unlock()
 	stored, version := st.store.GroupSettings(st.groupsVersion)
@@ -61,7 +59,7 @@ func (st *settings) followGroups() {
 			st.log.Error("group settings are not listed among the directory's features", "err", err)
 		}
 	}
-	conf, all := st.conf(), make(map[string]group.Settings, len(stored))
+	conf, all := st.Current(), make(map[string]group.Settings, len(stored))
 	for id, set := range stored {
 		session, _ := kafkaconf.GroupValue(kafkaconf.GroupSession, set, conf.Get)
 		beat, _ := kafkaconf.GroupValue(kafkaconf.GroupHeartbeat, set, conf.Get)
@@ -78,36 +76,26 @@ func (st *settings) followGroups() {
 	st.groupsVersion = version
 }
 
-// ofGroup is group.Config.Settings.
-func (st *settings) ofGroup(id string) (own group.Settings, ok bool) {
+// OfGroup is group.Config.Settings.
+func (st *Live) OfGroup(id string) (own group.Settings, ok bool) {
 	if all := st.groups.Load(); all != nil {
 		own, ok = (*all)[id]
 	}
 	return own, ok
 }
 
-func groupResource(id string) *refused {
-	if id == "" {
-		return refuse(kerr.InvalidRequest, "Name a group; the defaults for all groups are the broker's group.* settings.")
-	}
-	return nil
-}
-
-// describeGroupSettings reports the settings of a group, which need not exist: its own, then the broker's.
-func (s *Server) describeGroupSettings(id string, names []string, synonyms, docs bool) ([]describedConfig, *refused) {
-	if no := groupResource(id); no != nil {
-		return nil, no
-	}
-	conf, set := s.settings.conf(), s.store.GroupConfig(id)
-	var all []describedConfig
+// DescribeGroup reports the settings of a group, which need not exist: its own, then the broker's.
+func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []Described {
+	conf, set := st.Current(), st.store.GroupConfig(id)
+	var all []Described
 	for _, t := range kafkaconf.GroupSettings() {
 		value, own := set[t.Name]
-		if !asked(names, t.Name) || t.Internal && !own {
+		if !Asked(names, t.Name) || t.Internal && !own {
 			continue
 		}
 		chain := []sourced{{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig}}
 		if t.Broker != "" {
-			_, _, chain = s.nodeSetting(t.Broker, conf)
+			_, _, chain = st.nodeSetting(nil, t.Broker, conf)
 		}
 		if own {
 			chain = slices.Insert(chain, 0, sourced{t.Name, value, kmsg.ConfigSourceGroupConfig})
@@ -117,39 +105,11 @@ func (s *Server) describeGroupSettings(id string, names []string, synonyms, docs
 		doc := cmp.Or(groupDocs[t.Name], "No effect on this broker.")
 		all = append(all, described(t.Name, value, t.Type, doc, chain, synonyms, docs))
 	}
-	return all, nil
+	return all
 }
 
-func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *refused {
-	if no := groupResource(id); no != nil {
-		return no
-	}
-	conf, old := s.settings.conf(), s.store.GroupConfig(id)
-	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
-	err := s.store.UpdateGroup(id, validateOnly, func(set map[string]string) error {
-		if err := fn(set, noList); err != nil {
-			return err
-		}
-		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
-			return refuse(kerr.InvalidConfig, "Setting "+err.Error())
-		}
-		return nil
-	})
-	switch {
-	case errors.Is(err, store.ErrGroupSettings):
-		return refuse(kerr.PolicyViolation, clientText(err))
-	case err != nil:
-		return refuseErr(err)
-	}
-	s.settings.followGroups()
-	fresh := slices.Sorted(maps.Keys(changedValues(old, s.store.GroupConfig(id))))
-	warnIdle(s.log, slices.DeleteFunc(fresh, func(name string) bool { return groupDocs[name] != "" }),
-		"group", clipTo(id, store.NameBytesMax))
-	return nil
-}
-
-// configuredGroups lists the groups that have settings of their own.
-func (s *Server) configuredGroups() []string {
-	all, _ := s.store.GroupSettings(0)
-	return slices.Sorted(maps.Keys(all))
+// WarnOfGroup logs the settings of a group that are new in set and have no effect.
+func (st *Live) WarnOfGroup(id string, old, set map[string]string) {
+	fresh := slices.Sorted(maps.Keys(changedValues(old, set)))
+	warnIdle(st.log, slices.DeleteFunc(fresh, func(name string) bool { return groupDocs[name] != "" }), "group", id)
 }

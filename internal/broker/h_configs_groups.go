@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/kafkaconf"
+	"sekali/store"
+)
+
+func groupResource(id string) *refused {
+	if id == "" {
+		return refuse(kerr.InvalidRequest, "Name a group; the defaults for all groups are the broker's group.* settings.")
+	}
+	return nil
+}
+
+func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *refused {
+	if no := groupResource(id); no != nil {
+		return no
+	}
+	conf, old := s.settings.Current(), s.store.GroupConfig(id)
+	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
+	err := s.store.UpdateGroup(id, validateOnly, func(set map[string]string) error {
+		if err := fn(set, noList); err != nil {
+			return err
+		}
+		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
+			return refuse(kerr.InvalidConfig, "Setting "+err.Error())
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, store.ErrGroupSettings):
+		return refuse(kerr.PolicyViolation, clientText(err))
+	case err != nil:
+		return refuseErr(err)
+	}
+	s.settings.FollowGroups()
+	s.settings.WarnOfGroup(clipTo(id, store.NameBytesMax), old, s.store.GroupConfig(id))
+	return nil
+}
+
+// configuredGroups lists the groups that have settings of their own.
+func (s *Server) configuredGroups() []string {
+	all, _ := s.store.GroupSettings(0)
+	return slices.Sorted(maps.Keys(all))
+}

@@ -1,0 +1,32 @@
+package settings
+
+import (
+	"testing"
+
+	corenode "sekali/internal/node"
+)
+
+func TestSettingsOfPreferredElections(t *testing.T) {
+	for _, x := range []struct{ name, value, want string }{
+		{rebalanceSetting, "true", "0s"}, {rebalanceSetting, "FALSE", "-1ns"}, {rebalanceIntervalSetting, "30", "30s"},
+	} {
+		c := Defaults()
+		c.Cluster = &corenode.Cluster{}
+		if err := c.Set(x.name, x.value); err != nil {
+			t.Fatal(err)
+		}
+		if c.joinCluster(); c.Cluster.Timers.Rebalance.String() != x.want {
+			t.Errorf("%s=%s: the interval is %v", x.name, x.value, c.Cluster.Timers.Rebalance)
+		}
+	}
+}
+
+func TestLimitsOfGroupSettingsAreComparedBetweenNodes(t *testing.T) {
+	c := DaemonDefaults()
+	shared := c.shared()
+	for _, s := range groupSettings() {
+		if value := shared[s.Name]; value == "" || value != c.Get(s.Name) {
+			t.Errorf("%s is compared as %q", s.Name, value)
+		}
+	}
+}

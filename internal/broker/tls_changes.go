@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"errors"
+	"strings"
+
+	"sekali/internal/broker/settings"
+)
+
+// tlsChanges reads the TLS files of the listeners for which conf names others than those in use, and returns a function
+// that switches to them. The error is a *SettingError.
+func (s *Server) tlsChanges(conf *Config) (func(), error) {
+	next := map[*tlsSource]*tlsSource{}
+	for i, l := range s.cfg.AllListeners() {
+		name, source := settings.ListenerName(l.Name), s.securities[i].tls
+		if source == nil {
+			continue
+		}
+		files, started := source.inUse().files, source.started.Swap(true)
+		key, trust := conf.Security.Of(name, settings.KeyStoreSetting), conf.Security.Of(name, settings.TrustStoreSetting)
+		setting, value := settings.KeyStoreSetting, key
+		if key == files.keyStore {
+			setting, value = settings.TrustStoreSetting, trust
+		}
+		if key == files.keyStore && trust == files.trustStore {
+			continue
+		}
+		files.keyStore, files.trustStore = key, trust
+		fresh := &tlsSource{files: files, fs: source.fs, clk: source.clk, log: source.log}
+		_, err := fresh.read()
+		if err == nil && started {
+			err = fresh.now.Load().check(source.clk.Wall(), source.inUse().now.Load())
+		}
+		if err == nil && trust == "" && s.cfg.Security.Of(name, settings.TrustStoreSetting) != "" {
+			err = errors.New("client certificates could no longer be verified")
+		}
+		if err != nil {
+			return nil, &settings.SettingError{Name: settings.ListenerPrefix + strings.ToLower(name) + "." + setting,
+				Value:  value,
+				Reason: strings.TrimPrefix(err.Error(), "broker: ")}
+		}
+		next[source] = fresh
+	}
+	return func() {
+		for source, fresh := range next {
+			source.replacement.Store(fresh)
+			fresh.reportDates()
+		}
+	}, nil
+}
+
+// inUse returns the source whose files new connections get: s itself, until a run-time change names other files.
+func (s *tlsSource) inUse() *tlsSource {
+	if r := s.replacement.Load(); r != nil {
+		return r
+	}
+	return s
+}
