@@ -244,7 +244,7 @@ var table = map[string]row{
 			"internal/broker", "internal/broker/settings", "internal/metrics/prom", "store", "coord", "group", "wire",
 			"internal/clock",
 		},
-		third:   []string{"github.com/twmb/franz-go/pkg/kmsg"},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/broker": {
 		project: []string{

@@ -17,15 +17,13 @@ func clientMetricsSettings() []Setting {
 	return []Setting{
 		unless("sekali.client.metrics.enable", "Ask producers for their retry and error rates (KIP-714).",
 			func(c *Config) *bool { return &c.clientMetrics.Off }),
-		integer("sekali.client.metrics.interval.ms", "How often producers push those rates; the same on every node.",
+		withDefault(integer("sekali.client.metrics.interval.ms",
+			"How often producers push those rates; the same on every node.",
 			100, 3_600_000, func(c *Config) *int32 { return &c.clientMetrics.IntervalMs }),
+			telemetry.IntervalDefault.Milliseconds()),
 		integer("sekali.metrics.clients.max", "How many of the busiest client ids are exported as metrics.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.clientMetrics.SeriesMax }),
 	}
-}
-
-func (c *ClientMetrics) fillZeros() {
-	setDefault(&c.IntervalMs, int32(telemetry.IntervalDefault.Milliseconds()))
 }
 
 // ClientMetrics returns the settings of the metrics that clients push.
@@ -40,26 +38,20 @@ type Quotas struct {
 
 func quotaSettings() []Setting {
 	return []Setting{
-		integer("quota.window.size.seconds", "A client may use this many seconds of a quota at once.",
-			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.WindowSeconds }),
-		integer("quota.window.num",
+		withDefault(integer("quota.window.size.seconds", "A client may use this many seconds of a quota at once.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.WindowSeconds }), 1),
+		withDefault(integer("quota.window.num",
 			"For how many such windows a Produce waits for other connections of its quota, and usage is averaged.",
-			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.Windows }),
-		integer("controller.quota.window.size.seconds", "The length of a window of controller_mutation_rate.",
-			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindowSeconds }),
-		integer("controller.quota.window.num", "A client may use this many windows of controller_mutation_rate at once.",
-			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindows }),
+			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.Windows }), 11),
+		withDefault(integer("controller.quota.window.size.seconds", "The length of a window of controller_mutation_rate.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindowSeconds }), 1),
+		withDefault(integer("controller.quota.window.num",
+			"A client may use this many windows of controller_mutation_rate at once.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.quotas.MutationWindows }), 11),
 		unless("sekali.connection.quotas.enable",
 			"Enforce connection_creation_rate. Turn it off to get back in when such a quota locks you out.",
 			func(c *Config) *bool { return &c.quotas.ConnectionsSuspended }),
 	}
-}
-
-func (c *Quotas) fillZeros() {
-	setDefault(&c.Windows, 11)
-	setDefault(&c.WindowSeconds, 1)
-	setDefault(&c.MutationWindows, 11)
-	setDefault(&c.MutationWindowSeconds, 1)
 }
 
 // Quotas returns the settings of quotas.

@@ -38,23 +38,25 @@ const (
 	moveRateSetting = cluster.MoveRateSetting
 	moveRateDefault = replica.MoveRate
 
-	// sharedPrefix is followed by a node id; the value has that node's sharedSettings and its cordon as JSON.
+	// sharedPrefix is followed by a node id; the value has that node's shared settings and its cordon as JSON.
 	sharedPrefix = cluster.SettingsPrefix
 )
 
 // memberSettings are the rows of serverSettings that only a cluster node uses.
 func memberSettings() []Setting {
 	return []Setting{
-		millis("sekali.cluster.silence.ms", "On a cluster: a node that is silent for this long loses its leaderships.",
-			func(c *Config) *time.Duration { return &c.silence }),
-		millis("sekali.replica.stall.ms",
+		shared(withDefault(millis("sekali.cluster.silence.ms",
+			"On a cluster: a node that is silent for this long loses its leaderships.",
+			func(c *Config) *time.Duration { return &c.silence }), silenceDefault)),
+		withDefault(millis("sekali.replica.stall.ms",
 			"On a cluster: a follower that holds acknowledgements back for this long leaves the in-sync replicas.",
-			func(c *Config) *time.Duration { return &c.stall }),
+			func(c *Config) *time.Duration { return &c.stall }), stallDefault),
 		integer("sekali.cluster.level.max",
 			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.levelMax }),
-		dynamic(integer(moveRateSetting, "On a cluster: how fast each node sends, and receives, partitions that move.",
-			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate })),
+		dynamic(shared(withDefault(integer(moveRateSetting,
+			"On a cluster: how fast each node sends, and receives, partitions that move.",
+			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate }), moveRateDefault))),
 	}
 }
 
@@ -127,29 +129,24 @@ func (c *Config) clusterValue(name string) (value, doc string, ok bool) {
 	return "", "", false
 }
 
-// sharedSettings must be equal on all nodes, besides the defaults of topic settings: otherwise what a client gets, or
-// what a replica keeps, depends on which node leads.
-var sharedSettings = []string{
-	"authorizer.class.name", "allow.everyone.if.no.acl.found", "super.users",
-	"auto.create.topics.enable", "delete.topic.enable", "num.partitions",
-	"offsets.retention.minutes", "offsets.topic.num.partitions",
-	"producer.id.expiration.ms", "sekali.producers.max", "sekali.cluster.silence.ms",
-	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
-	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms",
-	"group.consumer.max.heartbeat.interval.ms", "group.consumer.min.assignment.interval.ms",
-	"group.consumer.max.assignment.interval.ms",
-	"group.consumer.migration.policy", moveRateSetting, rebalanceSetting, rebalanceIntervalSetting,
-}
+// sharedWithoutRow are Kafka's settings that only a cluster reads, and that must be equal on all its nodes.
+var sharedWithoutRow = []string{rebalanceSetting, rebalanceIntervalSetting}
 
 // isShared reports whether a setting must be equal on all nodes.
 func isShared(name string) bool {
-	return slices.Contains(sharedSettings, name) || store.IsServerSetting(name)
+	s, _ := settingNamed(name)
+	return s.Shared || slices.Contains(sharedWithoutRow, name) || store.IsServerSetting(name)
 }
 
 // shared returns the values, as configured at start, of the settings that must be equal on all nodes.
 func (c *Config) shared() map[string]string {
 	values := map[string]string{factorSetting: cmp.Or(c.idle[factorSetting], strconv.Itoa(factorDefault))}
-	for _, name := range sharedSettings {
+	for _, s := range serverSettings {
+		if s.Shared {
+			values[s.Name] = c.Get(s.Name)
+		}
+	}
+	for _, name := range sharedWithoutRow {
 		values[name] = c.Get(name)
 	}
 	for _, t := range store.Settings() {

@@ -30,3 +30,15 @@ func TestLimitsOfGroupSettingsAreComparedBetweenNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestTransactionSettingsAreComparedBetweenNodes(t *testing.T) {
+	for name, value := range map[string]string{
+		"transaction.two.phase.commit.enable": "true", "transactional.id.expiration.ms": "7",
+		"transaction.max.timeout.ms": "7", "transaction.state.log.num.partitions": "7",
+	} {
+		c := Defaults()
+		if err := c.Set(name, value); err != nil || c.shared()[name] != value {
+			t.Errorf("%s is compared as %q, %v", name, c.shared()[name], err)
+		}
+	}
+}

@@ -79,7 +79,7 @@ type Listener struct {
 	Ln                    net.Listener // already open; Addr is then not listened on
 }
 
-// Config is everything a server needs; Open fills zero values with the defaults of defaults.go. Bytes, milliseconds and
+// Config is everything a server needs; Open fills zero values with their defaults. Bytes, milliseconds and
 // durations as the names say.
 type Config struct {
 	Listeners             []Listener

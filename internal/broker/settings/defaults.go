@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"sekali/group"
-	"sekali/store"
 )
 
 // Defaults of Config, used where a field is zero.
@@ -80,44 +79,18 @@ func DaemonDefaults() Config {
 func (c *Config) Fill() { c.keepZeros(c.fillZeros) }
 
 func (c *Config) fillZeros() {
-	setDefault(&c.acceptRate, connsPerIPDefault)
-	setDefault(&c.silence, silenceDefault)
-	setDefault(&c.stall, stallDefault)
-	setDefault(&c.moveRate, moveRateDefault)
-	setDefault(&c.InFlightBytesMax, inFlightDefault)
-	setDefault(&c.ConnsMax, connsDefault)
+	for i := range serverSettings {
+		if s := &serverSettings[i]; s.byDefault != 0 {
+			s.fill(c, s.byDefault)
+		}
+	}
 	setDefault(&c.ConnsMaxPerIP, connsPerIPDefault)
-	setDefault(&c.PipelineMax, pipelineDefault)
-	setDefault(&c.IdleMax, idleDefault)
-	setDefault(&c.Security.FailDelay, failDelayDefault)
-	setDefault(&c.WriteTimeout, writeTimeoutDefault)
-	setDefault(&c.FetchWaitMaxMs, fetchWaitDefault)
-	setDefault(&c.FetchBytesMax, fetchBytesDefault)
-	setDefault(&c.NumPartitions, numPartitionsDefault)
-	setDefault(&c.PIDBlock, pidBlockDefault)
-	setDefault(&c.WatermarksMax, watermarksDefault)
-	setDefault(&c.Store.WALBytes, store.WALBytesDefault)
-	setDefault(&c.Store.Syncers, syncersDefault)
-	setDefault(&c.Store.RecoveryThreads, recoveryDefault)
-	setDefault(&c.Store.ProducersMax, producersDefault)
-	setDefault(&c.Store.IDBytesMax, store.IDBytesDefault)
-	setDefault(&c.Store.ProducerExpire, producerExpireDefault)
 	c.Store.Clean, c.Store.Scrub = c.Store.Clean.WithDefaults(), c.Store.Scrub.WithDefaults()
-	setDefault(&c.Txns.TimeoutMaxMs, txnTimeoutMaxDefault)
-	setDefault(&c.Txns.IDExpireMs, txnIDExpireDefault)
 	setDefault(&c.Txns.SnapshotEvery, txnSnapshotEvery)
 	setDefault(&c.Txns.SnapshotLeast, txnSnapshotLeast)
 	setDefault(&c.Txns.RewriteEvery, txnRewriteEvery)
-	setDefault(&c.Txns.StateBytesMax, stateBytesDefault)
 	c.Txns.TV = 2 // the finalized transaction.version
 	fillGroups(&c.Groups)
-	c.HTTP.fillZeros()
-	c.clientMetrics.fillZeros()
-	c.quotas.fillZeros()
-	setDefault(&c.TxnPartitions, internalPartitionsDefault)
-	setDefault(&c.OffsetsPartitions, internalPartitionsDefault)
-	setDefault(&c.TxnSegmentBytes, internalSegmentDefault)
-	setDefault(&c.OffsetsSegmentBytes, internalSegmentDefault)
 	c.PipelineMax = min(c.PipelineMax, pipelineMax)
 	c.Limits = c.Limits.Defaults()
 }

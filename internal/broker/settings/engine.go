@@ -19,16 +19,16 @@ const (
 // Kafka 4.4, where it has them.
 func engineSettings() []Setting {
 	return append(groupSettings(), []Setting{
-		integer("transaction.max.timeout.ms", "The longest transaction.timeout.ms a producer may ask for.",
-			1, math.MaxInt32, func(c *Config) *int64 { return &c.Txns.TimeoutMaxMs }),
-		integer("transactional.id.expiration.ms",
+		shared(withDefault(integer("transaction.max.timeout.ms", "The longest transaction.timeout.ms a producer may ask for.",
+			1, math.MaxInt32, func(c *Config) *int64 { return &c.Txns.TimeoutMaxMs }), txnTimeoutMaxDefault)),
+		shared(withDefault(integer("transactional.id.expiration.ms",
 			"A transactional id unused for this long is forgotten, unless a transaction of it is open.",
-			1, math.MaxInt32, func(c *Config) *int64 { return &c.Txns.IDExpireMs }),
-		integer("transaction.state.log.num.partitions",
+			1, math.MaxInt32, func(c *Config) *int64 { return &c.Txns.IDExpireMs }), txnIDExpireDefault)),
+		shared(withDefault(integer("transaction.state.log.num.partitions",
 			"Partitions of __transaction_state when it is created.",
-			1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.TxnPartitions }),
-		clamped("transaction.state.log.segment.bytes", "Segment size of __transaction_state when it is created.",
-			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.TxnSegmentBytes }),
+			1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.TxnPartitions }), internalPartitionsDefault)),
+		withDefault(clamped("transaction.state.log.segment.bytes", "Segment size of __transaction_state when it is created.",
+			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.TxnSegmentBytes }), internalSegmentDefault),
 		{Name: "transaction.partition.verification.enable", Type: kmsg.ConfigTypeBoolean, Dynamic: true,
 			Doc: "The first write of a transaction into a partition asks the coordinator whether it is open.",
 			get: func(c *Config) string { return strconv.FormatBool(!c.VerifyOff) },
@@ -37,19 +37,19 @@ func engineSettings() []Setting {
 				c.VerifyOff = err == nil && !on
 				return err
 			}},
-		{Name: "transaction.two.phase.commit.enable", Type: kmsg.ConfigTypeBoolean,
+		{Name: "transaction.two.phase.commit.enable", Type: kmsg.ConfigTypeBoolean, Shared: true,
 			Doc: "Serve prepared transactions (sekali txn recover and prepare); has no effect with durability=written.",
 			get: func(c *Config) string { return strconv.FormatBool(c.Txns.TwoPhase) },
 			set: func(c *Config, v string) (err error) {
 				c.Txns.TwoPhase, err = parseBool(v)
 				return err
 			}},
-		integer("offsets.topic.num.partitions",
+		shared(withDefault(integer("offsets.topic.num.partitions",
 			"Partitions of __consumer_offsets when it is created.",
-			1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.OffsetsPartitions }),
-		clamped("offsets.topic.segment.bytes", "Segment size of __consumer_offsets when it is created.",
-			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.OffsetsSegmentBytes }),
-		{Name: "offsets.retention.minutes", Type: kmsg.ConfigTypeInt,
+			1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.OffsetsPartitions }), internalPartitionsDefault)),
+		withDefault(clamped("offsets.topic.segment.bytes", "Segment size of __consumer_offsets when it is created.",
+			1<<20, math.MaxInt32, func(c *Config) *int64 { return &c.OffsetsSegmentBytes }), internalSegmentDefault),
+		{Name: "offsets.retention.minutes", Type: kmsg.ConfigTypeInt, Shared: true,
 			Doc: "Offsets of a group without members, or of a topic it no longer reads, are kept for this long.",
 			get: func(c *Config) string { return strconv.FormatInt(c.Groups.RetainMs/minuteMs, 10) },
 			set: func(c *Config, v string) error {
@@ -71,11 +71,11 @@ func engineSettings() []Setting {
 			0, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.SessionMaxMs }),
 		integer("group.max.size", "Members a group of the classic protocol may have.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.Groups.SizeMax }),
-		integer("group.consumer.session.timeout.ms",
+		shared(integer("group.consumer.session.timeout.ms",
 			"A member of the consumer protocol silent for this long is removed.",
-			1, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.ConsumerSessionMs }),
-		integer("group.consumer.heartbeat.interval.ms", "How often members of the consumer protocol send a heartbeat.",
-			1, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.ConsumerHeartbeatMs }),
+			1, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.ConsumerSessionMs })),
+		shared(integer("group.consumer.heartbeat.interval.ms", "How often members of the consumer protocol send a heartbeat.",
+			1, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.ConsumerHeartbeatMs })),
 		integer("group.consumer.regex.refresh.interval.ms",
 			"Subscriptions by regular expression are resolved again after this long, since ACLs may change.",
 			10_000, math.MaxInt32, func(c *Config) *int32 { return &c.Groups.RegexRefreshMs }),
@@ -86,8 +86,8 @@ func engineSettings() []Setting {
 			1, math.MaxInt32, func(c *Config) *int { return &c.Groups.ConsumerSizeMax }),
 		integer(GroupBytesSetting, "Bytes of all groups' state; beyond it new groups, members and offsets are rejected.",
 			1, stateBytesMax, func(c *Config) *int64 { return &c.Groups.StateBytesMax }),
-		integer(TxnBytesSetting, "Bytes of all transactional ids' state; beyond it new ones are rejected.",
-			1, stateBytesMax, func(c *Config) *int64 { return &c.Txns.StateBytesMax }),
+		withDefault(integer(TxnBytesSetting, "Bytes of all transactional ids' state; beyond it new ones are rejected.",
+			1, stateBytesMax, func(c *Config) *int64 { return &c.Txns.StateBytesMax }), stateBytesDefault),
 	}...)
 }
 

@@ -16,7 +16,7 @@ import (
 // groupSettings are the rows of serverSettings for the migration of groups, and the limits of their own settings.
 func groupSettings() []Setting {
 	const policy = "group.consumer.migration.policy"
-	all := []Setting{{Name: policy, Type: kmsg.ConfigTypeString,
+	all := []Setting{{Name: policy, Type: kmsg.ConfigTypeString, Shared: true,
 		Doc: "How a group with members may change its protocol: bidirectional, upgrade, downgrade or disabled.",
 		get: func(c *Config) string { return string(cmp.Or(c.Groups.Migration, group.Defaults().Migration)) },
 		set: func(c *Config, v string) error {
@@ -30,7 +30,7 @@ func groupSettings() []Setting {
 	for _, of := range slices.Sorted(maps.Keys(groupDocs)) {
 		for which, word := range map[string]string{"min": "least", "max": "greatest"} {
 			kafka, _ := kafkaconf.Lookup("group." + strings.Replace(of, ".", "."+which+".", 1))
-			all = append(all, Setting{Name: kafka.Name, Type: kafka.Type,
+			all = append(all, Setting{Name: kafka.Name, Type: kafka.Type, Shared: true,
 				Doc: "The " + word + " " + of + " that a group may set for itself.",
 				get: func(c *Config) string { return cmp.Or(c.idle[kafka.Name], kafka.Default) },
 				set: func(c *Config, v string) error { return c.setIdle(kafka.Name, v) }})

@@ -22,17 +22,6 @@ type HTTP struct {
 	IdempotencyMs                         int64 // how long a key of /v1/writes is remembered
 }
 
-func (h *HTTP) fillZeros() {
-	setDefault(&h.RequestBytesMax, 8<<20)
-	setDefault(&h.ReadBytesMax, 8<<20)
-	setDefault(&h.RecordsMax, 10_000)
-	setDefault(&h.PartitionsMax, 64)
-	setDefault(&h.StreamsMax, 1000)
-	setDefault(&h.WaitMax, 30*time.Second)
-	setDefault(&h.Timeout, 30*time.Second)
-	setDefault(&h.IdempotencyMs, (24 * time.Hour).Milliseconds())
-}
-
 func httpSettings() []Setting {
 	return []Setting{
 		{Name: "sekali.http.listeners", Type: kmsg.ConfigTypeList,
@@ -42,22 +31,25 @@ func httpSettings() []Setting {
 		{Name: "sekali.http.hosts", Type: kmsg.ConfigTypeList,
 			Doc: "Host names that HTTP callers without a login may use, beside localhost and IP addresses.",
 			get: func(c *Config) string { return strings.Join(c.HTTP.Hosts, ",") }, set: setHTTPHosts},
-		integer("sekali.http.idempotency.ms", "How long an Idempotency-Key of /v1/writes is remembered, at least.",
-			1000, (30 * 24 * time.Hour).Milliseconds(), func(c *Config) *int64 { return &c.HTTP.IdempotencyMs }),
-		integer("sekali.http.partitions.max", "Partitions that one HTTP request may name or follow.",
-			1, 1000, func(c *Config) *int { return &c.HTTP.PartitionsMax }),
-		integer("sekali.http.read.max.bytes", "The largest max_bytes of an HTTP read, after decompression.",
-			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.ReadBytesMax }),
-		integer("sekali.http.records.max", "Records in one HTTP request under /v1.",
-			1, 100_000, func(c *Config) *int { return &c.HTTP.RecordsMax }),
-		integer("sekali.http.request.max.bytes", "The largest body of an HTTP request.",
-			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.RequestBytesMax }),
-		integer("sekali.http.streams.max", "Event streams and long polls open at one time.",
-			1, math.MaxInt32, func(c *Config) *int { return &c.HTTP.StreamsMax }),
-		millis("sekali.http.timeout.ms", "Time to read an HTTP request, to execute it, and for each write of its response.",
-			func(c *Config) *time.Duration { return &c.HTTP.Timeout }),
-		millis("sekali.http.wait.max.ms", "The largest wait_ms of a long poll.",
-			func(c *Config) *time.Duration { return &c.HTTP.WaitMax }),
+		withDefault(integer("sekali.http.idempotency.ms",
+			"How long an Idempotency-Key of /v1/writes is remembered, at least.",
+			1000, (30*24*time.Hour).Milliseconds(), func(c *Config) *int64 { return &c.HTTP.IdempotencyMs }),
+			(24 * time.Hour).Milliseconds()),
+		withDefault(integer("sekali.http.partitions.max", "Partitions that one HTTP request may name or follow.",
+			1, 1000, func(c *Config) *int { return &c.HTTP.PartitionsMax }), 64),
+		withDefault(integer("sekali.http.read.max.bytes", "The largest max_bytes of an HTTP read, after decompression.",
+			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.ReadBytesMax }), 8<<20),
+		withDefault(integer("sekali.http.records.max", "Records in one HTTP request under /v1.",
+			1, 100_000, func(c *Config) *int { return &c.HTTP.RecordsMax }), 10_000),
+		withDefault(integer("sekali.http.request.max.bytes", "The largest body of an HTTP request.",
+			1<<10, 1<<30, func(c *Config) *int { return &c.HTTP.RequestBytesMax }), 8<<20),
+		withDefault(integer("sekali.http.streams.max", "Event streams and long polls open at one time.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.HTTP.StreamsMax }), 1000),
+		withDefault(millis("sekali.http.timeout.ms",
+			"Time to read an HTTP request, to execute it, and for each write of its response.",
+			func(c *Config) *time.Duration { return &c.HTTP.Timeout }), 30*time.Second),
+		withDefault(millis("sekali.http.wait.max.ms", "The largest wait_ms of a long poll.",
+			func(c *Config) *time.Duration { return &c.HTTP.WaitMax }), 30*time.Second),
 	}
 }
 

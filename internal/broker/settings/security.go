@@ -101,9 +101,9 @@ func allOf(words, known []string) error {
 // securitySettings are the rows of the table of settings about who may come in and what they may do.
 func securitySettings() []Setting {
 	all := []Setting{
-		boolean("allow.everyone.if.no.acl.found", "With an authorizer: a resource without ACLs is open to everybody.",
-			func(c *Config) *bool { return &c.Security.Open }),
-		{Name: "authorizer.class.name", Type: kmsg.ConfigTypeString,
+		shared(boolean("allow.everyone.if.no.acl.found", "With an authorizer: a resource without ACLs is open to everybody.",
+			func(c *Config) *bool { return &c.Security.Open })),
+		{Name: "authorizer.class.name", Type: kmsg.ConfigTypeString, Shared: true,
 			Doc: "acl, or Kafka's class name, switches ACLs on; empty: everybody may do everything.",
 			get: func(c *Config) string { return c.Security.Authorizer },
 			set: func(c *Config, v string) error {
@@ -113,14 +113,15 @@ func securitySettings() []Setting {
 				c.Security.Authorizer = v
 				return nil
 			}},
-		duration("connection.failed.authentication.delay.ms", "How long the response to a failed authentication is delayed.",
-			0, func(c *Config) *time.Duration { return &c.Security.FailDelay }),
+		withDefault(duration("connection.failed.authentication.delay.ms",
+			"How long the response to a failed authentication is delayed.",
+			0, func(c *Config) *time.Duration { return &c.Security.FailDelay }), failDelayDefault),
 		{Name: "listener.security.protocol.map", Type: kmsg.ConfigTypeList,
 			Doc: "Protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; without one, that of its name.",
 			get: getProtocols, set: setProtocols},
 		clamped("sasl.server.max.receive.size", "The largest request before authentication.",
 			1<<10, math.MaxInt32, func(c *Config) *int { return &c.Limits.BeforeLogin }),
-		{Name: "super.users", Type: kmsg.ConfigTypeString,
+		{Name: "super.users", Type: kmsg.ConfigTypeString, Shared: true,
 			Doc: "Principals that may do everything, whatever the ACLs say, as User:NAME;User:NAME.",
 			get: func(c *Config) string { return c.Security.Supers },
 			set: func(c *Config, v string) error {

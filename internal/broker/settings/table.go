@@ -21,11 +21,17 @@ type Setting struct {
 	Type    kmsg.ConfigType
 	Doc     string
 	Dynamic bool
+	// Shared settings must be equal on all nodes: otherwise what a client gets, or what a replica keeps, depends on
+	// which node leads.
+	Shared bool
 
 	get func(*Config) string
 	set func(*Config, string) error
 
 	special func(*Config, string) bool // stores a value that set does not read, and reports whether it was one
+
+	byDefault int64
+	fill      func(c *Config, byDefault int64) // replaces a zero in the field of a number or a duration
 }
 
 // All lists every server-wide setting that is not a default of the topic settings (store.Settings lists those),
@@ -105,19 +111,22 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 	{Name: "advertised.listeners", Type: kmsg.ConfigTypeList,
 		Doc: "Addresses that clients get, by listener. Not set: the address connected to; no host: the machine's name.",
 		get: getAdvertised, set: setAdvertised},
-	boolean("auto.create.topics.enable", "Create a topic when a client that allows it asks for its metadata.",
-		func(c *Config) *bool { return &c.AutoCreate }),
-	unlimited(duration("connections.max.idle.ms", "A connection that is idle for this long is closed; -1: never.",
-		1, func(c *Config) *time.Duration { return &c.IdleMax }), -1, func(c *Config) { c.IdleMax = math.MaxInt64 }),
-	{Name: "delete.topic.enable", Type: kmsg.ConfigTypeBoolean, Doc: "Topics may be deleted by clients.",
+	shared(boolean("auto.create.topics.enable", "Create a topic when a client that allows it asks for its metadata.",
+		func(c *Config) *bool { return &c.AutoCreate })),
+	unlimited(withDefault(duration("connections.max.idle.ms",
+		"A connection that is idle for this long is closed; -1: never.",
+		1, func(c *Config) *time.Duration { return &c.IdleMax }), idleDefault), -1,
+		func(c *Config) { c.IdleMax = math.MaxInt64 }),
+	{Name: "delete.topic.enable", Type: kmsg.ConfigTypeBoolean, Shared: true, Doc: "Topics may be deleted by clients.",
 		get: func(c *Config) string { return strconv.FormatBool(!c.KeepTopics) },
 		set: func(c *Config, v string) error {
 			on, err := parseBool(v)
 			c.KeepTopics = err == nil && !on
 			return err
 		}},
-	integer("fetch.max.bytes", "The most bytes of batches in one Fetch response; the first batch may be larger.",
-		1024, math.MaxInt32, func(c *Config) *int32 { return &c.FetchBytesMax }),
+	withDefault(integer("fetch.max.bytes",
+		"The most bytes of batches in one Fetch response; the first batch may be larger.",
+		1024, math.MaxInt32, func(c *Config) *int32 { return &c.FetchBytesMax }), fetchBytesDefault),
 	{Name: "listeners", Type: kmsg.ConfigTypeList, Doc: "Addresses to serve, as NAME://HOST:PORT.",
 		get: getListeners, set: setListeners},
 	dynamic(duration("log.cleaner.backoff.ms", "How long compaction waits where no log is dirty enough.",
@@ -130,25 +139,27 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 	{Name: "log.dir", Type: kmsg.ConfigTypeString, Doc: "The data directory.",
 		get: func(c *Config) string { return c.Store.Dir },
 		set: func(c *Config, v string) error { c.Store.Dir = v; return nil }},
-	dynamic(integer("max.connections", "Connections open at one time; beyond it new ones are closed at once.",
-		0, math.MaxInt32, func(c *Config) *int { return &c.ConnsMax })),
-	dynamic(integer("max.connection.creation.rate", "New connections a second; further ones wait.",
-		0, math.MaxInt32, func(c *Config) *int { return &c.acceptRate })),
+	dynamic(withDefault(integer("max.connections", "Connections open at one time; beyond it new ones are closed at once.",
+		0, math.MaxInt32, func(c *Config) *int { return &c.ConnsMax }), connsDefault)),
+	dynamic(withDefault(integer("max.connection.creation.rate", "New connections a second; further ones wait.",
+		0, math.MaxInt32, func(c *Config) *int { return &c.acceptRate }), connsPerIPDefault)),
 	{Name: "max.connections.per.ip", Type: kmsg.ConfigTypeInt, Dynamic: true,
 		Doc: "Connections open at one time from one address; 0: only the hosts in max.connections.per.ip.overrides.",
 		get: func(c *Config) string { return strconv.Itoa(max(0, c.ConnsMaxPerIP)) }, set: setPerIP},
 	{Name: "max.connections.per.ip.overrides", Type: kmsg.ConfigTypeString, Dynamic: true,
 		Doc: "Limits of single hosts in place of max.connections.per.ip, as HOST:NUMBER,...",
 		get: getPerIPOf, set: setPerIPOf},
-	integer("num.partitions", "Partitions of a topic whose creator does not say how many.",
-		1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.NumPartitions }),
-	dynamic(clamped("num.recovery.threads.per.data.dir", "Logs opened and recovered at the same time during a start.",
-		1, 1024, func(c *Config) *int { return &c.Store.RecoveryThreads })),
-	dynamic(duration("producer.id.expiration.ms",
+	shared(withDefault(integer("num.partitions", "Partitions of a topic whose creator does not say how many.",
+		1, PartitionsPerRequestMax, func(c *Config) *int32 { return &c.NumPartitions }), numPartitionsDefault)),
+	dynamic(withDefault(clamped("num.recovery.threads.per.data.dir",
+		"Logs opened and recovered at the same time during a start.",
+		1, 1024, func(c *Config) *int { return &c.Store.RecoveryThreads }), recoveryDefault)),
+	dynamic(shared(withDefault(duration("producer.id.expiration.ms",
 		"A producer idle for this long is forgotten, unless a transaction of it is open.",
-		1, func(c *Config) *time.Duration { return &c.Store.ProducerExpire })),
-	unlimited(clamped("queued.max.request.bytes", "Bytes of requests held at one time, then reading pauses; -1: no limit.",
-		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.InFlightBytesMax }),
+		1, func(c *Config) *time.Duration { return &c.Store.ProducerExpire }), producerExpireDefault))),
+	unlimited(withDefault(clamped("queued.max.request.bytes",
+		"Bytes of requests held at one time, then reading pauses; -1: no limit.",
+		1<<20, math.MaxInt64, func(c *Config) *int64 { return &c.InFlightBytesMax }), inFlightDefault),
 		0, func(c *Config) { c.InFlightBytesMax = stateBytesMax }),
 	{Name: "sekali.admin", Type: kmsg.ConfigTypeString,
 		Doc: "Address of the console, metrics, health and profiles; none or empty: off.",
@@ -159,8 +170,8 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 			}
 			return nil
 		}},
-	integer("sekali.dedup.memory.bytes", "Memory that the tables of message ids may reserve on this node.",
-		1, math.MaxInt64, func(c *Config) *int64 { return &c.Store.IDBytesMax }),
+	withDefault(integer("sekali.dedup.memory.bytes", "Memory that the tables of message ids may reserve on this node.",
+		1, math.MaxInt64, func(c *Config) *int64 { return &c.Store.IDBytesMax }), store.IDBytesDefault),
 	{Name: "sekali.durability", Type: kmsg.ConfigTypeString,
 		Doc: "fsync: a write is acknowledged and visible once it is on the device; written: once it is in the page cache.",
 		get: func(c *Config) string { return choice(c.Store.Written, "written", "fsync") },
@@ -168,8 +179,8 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 			c.Store.Written, err = parseChoice(v, "written", "fsync")
 			return err
 		}},
-	integer("sekali.fetch.max.wait.ms", "The longest a Fetch waits for data, whatever it asks for.",
-		0, math.MaxInt32, func(c *Config) *int32 { return &c.FetchWaitMaxMs }),
+	withDefault(integer("sekali.fetch.max.wait.ms", "The longest a Fetch waits for data, whatever it asks for.",
+		0, math.MaxInt32, func(c *Config) *int32 { return &c.FetchWaitMaxMs }), fetchWaitDefault),
 	{Name: "sekali.flush", Type: kmsg.ConfigTypeString,
 		Doc: "fdatasync: flush file by file; syncfs: flush the whole file system, for a disk of its own.",
 		get: func(c *Config) string { return choice(c.Store.SyncFS, "syncfs", "fdatasync") },
@@ -180,31 +191,34 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 	{Name: "sekali.log.level", Type: kmsg.ConfigTypeString, Dynamic: true,
 		Doc: "The least severe log lines written: debug, info, warn or error.",
 		get: getLevel, set: setLevel},
-	integer("sekali.metrics.partitions.max",
+	withDefault(integer("sekali.metrics.partitions.max",
 		"With more partitions than this, watermarks are not exported as metrics; -1: no limit.",
-		-1, math.MaxInt32, func(c *Config) *int { return &c.WatermarksMax }),
-	integer("sekali.pipeline.max", "Requests of one connection read ahead of their responses.",
-		1, 1<<16, func(c *Config) *int { return &c.PipelineMax }),
-	integer("sekali.producer.id.block", "Producer ids reserved at a time.",
-		1, 1<<32, func(c *Config) *int64 { return &c.PIDBlock }),
-	integer("sekali.producers.max", "Producers remembered by a partition; beyond it the longest idle one is forgotten.",
-		1, 1<<24-1, func(c *Config) *int { return &c.Store.ProducersMax }),
+		-1, math.MaxInt32, func(c *Config) *int { return &c.WatermarksMax }), watermarksDefault),
+	withDefault(integer("sekali.pipeline.max", "Requests of one connection read ahead of their responses.",
+		1, 1<<16, func(c *Config) *int { return &c.PipelineMax }), pipelineDefault),
+	withDefault(integer("sekali.producer.id.block", "Producer ids reserved at a time.",
+		1, 1<<32, func(c *Config) *int64 { return &c.PIDBlock }), pidBlockDefault),
+	shared(withDefault(integer("sekali.producers.max",
+		"Producers remembered by a partition; beyond it the longest idle one is forgotten.",
+		1, 1<<24-1, func(c *Config) *int { return &c.Store.ProducersMax }), producersDefault)),
 	integer("sekali.request.other.max.bytes", "The largest request that is not a Produce.",
 		1<<10, 1<<30, func(c *Config) *int { return &c.Limits.Other }),
 	millis("sekali.scrub.interval.ms", "Checksums of stored records are verified again after this long.",
 		func(c *Config) *time.Duration { return &c.Store.Scrub.Every }),
 	integer("sekali.scrub.io.max.bytes.per.second", "Bytes a second read to verify checksums in the background.",
 		1<<16, math.MaxInt64, func(c *Config) *int64 { return &c.Store.Scrub.Rate }),
-	integer("sekali.syncers", "Workers that flush logs to the device.",
-		1, 1024, func(c *Config) *int { return &c.Store.Syncers }),
+	withDefault(integer("sekali.syncers", "Workers that flush logs to the device.",
+		1, 1024, func(c *Config) *int { return &c.Store.Syncers }), syncersDefault),
 	boolean("sekali.unsafe.fs", "Serve a data directory on a network or user-space file system.",
 		func(c *Config) *bool { return &c.Store.UnsafeFS }),
 	boolean("sekali.wal", "Partitions that are written at the same time share one flush, through a write-ahead log.",
 		func(c *Config) *bool { return &c.Store.WAL }),
-	integer("sekali.wal.bytes", "Disk space of the write-ahead log; it takes at most a sixteenth of what is free.",
-		1<<20, 16<<30, func(c *Config) *int64 { return &c.Store.WALBytes }),
-	millis("sekali.write.timeout.ms", "A client that reads no byte of a response for this long is disconnected.",
-		func(c *Config) *time.Duration { return &c.WriteTimeout }),
+	withDefault(integer("sekali.wal.bytes",
+		"Disk space of the write-ahead log; it takes at most a sixteenth of what is free.",
+		1<<20, 16<<30, func(c *Config) *int64 { return &c.Store.WALBytes }), store.WALBytesDefault),
+	withDefault(millis("sekali.write.timeout.ms",
+		"A client that reads no byte of a response for this long is disconnected.",
+		func(c *Config) *time.Duration { return &c.WriteTimeout }), writeTimeoutDefault),
 	unless("sekali.zeros.ahead",
 		"Write zeros ahead of small appends: each flush is quicker, at up to twice the bytes written.",
 		func(c *Config) *bool { return &c.Store.NoZeros }),
@@ -229,7 +243,8 @@ func integer[T int | int32 | int64](name, doc string, least, most int64, at func
 		kind = kmsg.ConfigTypeLong
 	}
 	return Setting{Name: name, Type: kind, Doc: doc,
-		get: func(c *Config) string { return strconv.FormatInt(int64(*at(c)), 10) },
+		fill: func(c *Config, n int64) { setDefault(at(c), T(n)) },
+		get:  func(c *Config) string { return strconv.FormatInt(int64(*at(c)), 10) },
 		set: func(c *Config, v string) error {
 			n, err := ParseBetween(v, least, most)
 			if err == nil {
@@ -259,7 +274,8 @@ func truth(name, doc string, on bool, at func(*Config) *bool) Setting {
 // millis makes a setting of a positive duration told in milliseconds.
 func millis(name, doc string, at func(*Config) *time.Duration) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Doc: doc,
-		get: func(c *Config) string { return strconv.FormatInt(at(c).Milliseconds(), 10) },
+		fill: func(c *Config, n int64) { setDefault(at(c), time.Duration(n)) },
+		get:  func(c *Config) string { return strconv.FormatInt(at(c).Milliseconds(), 10) },
 		set: func(c *Config, v string) error {
 			n, err := ParseBetween(v, 1, int64(math.MaxInt64/time.Millisecond))
 			if err == nil {

@@ -218,3 +218,14 @@ func SplitList(v string) []string {
 	}
 	return parts
 }
+
+func shared(s Setting) Setting {
+	s.Shared = true
+	return s
+}
+
+// withDefault gives a number or a duration the value that a zero in its field stands for.
+func withDefault[T int64 | int | time.Duration](s Setting, value T) Setting {
+	s.byDefault = int64(value)
+	return s
+}
