@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -11,7 +12,7 @@ import (
 // citedTest is a test's name in backquotes, after the name of its package or alone.
 var citedTest = regexp.MustCompile("(?:(?:\\| |, |; |^)([a-z]+) )?`(Test\\w+)`")
 
-// TestCitedTestsExist: the tests that the tables of failures name are there, and no row of the matrix lacks one.
+// TestCitedTestsExist: every test that docs/cases.md names exists.
 func TestCitedTestsExist(t *testing.T) {
 	exists := map[string]bool{}
 	for _, s := range sources(t) {
@@ -21,26 +22,32 @@ func TestCitedTestsExist(t *testing.T) {
 			}
 		}
 	}
-	rows := 0
-	for _, name := range []string{"docs/cases.md", "docs/cluster.md"} {
-		inMatrix := false
-		for _, l := range lines(t, name) {
-			cited := citedTest.FindAllStringSubmatch(l, -1)
-			for _, m := range cited {
-				if !strings.HasPrefix(l, "|") {
-					m[1] = "" // in prose any word may come before it
-				}
-				if !exists[m[1]+" "+m[2]] {
-					t.Errorf("%s: there is no test %s %s", name, m[1], m[2])
-				}
+	for _, l := range lines(t, "docs/cases.md") {
+		for _, m := range citedTest.FindAllStringSubmatch(l, -1) {
+			if !strings.HasPrefix(l, "|") {
+				m[1] = "" // in prose any word may come before it
 			}
-			if inMatrix && strings.HasPrefix(l, "| ") {
-				if rows++; len(cited) == 0 {
-					t.Errorf("%s: this row names no test: %s", name, l)
-				}
+			if !exists[m[1]+" "+m[2]] {
+				t.Errorf("docs/cases.md: there is no test %s %s", m[1], m[2])
 			}
-			inMatrix = strings.HasPrefix(l, "| failure |") || inMatrix && strings.HasPrefix(l, "|")
 		}
+	}
+}
+
+// TestEveryFailureHasATest: each failure in the table of docs/cluster.md has a row in docs/cases.md that names a test.
+func TestEveryFailureHasATest(t *testing.T) {
+	cases := lines(t, "docs/cases.md")
+	rows, inTable := 0, false
+	for _, l := range lines(t, "docs/cluster.md") {
+		if inTable && strings.HasPrefix(l, "| ") {
+			rows++
+			failure, _, _ := strings.Cut(l, " | ")
+			covers := func(c string) bool { return strings.HasPrefix(c, failure+" | ") && citedTest.MatchString(c) }
+			if !slices.ContainsFunc(cases, covers) {
+				t.Errorf("docs/cases.md has no row that begins with %q and names a test", failure)
+			}
+		}
+		inTable = strings.HasPrefix(l, "| failure |") || inTable && strings.HasPrefix(l, "|")
 	}
 	if rows == 0 {
 		t.Error("docs/cluster.md has no table of failures")
