@@ -20,6 +20,8 @@ type expectation struct {
 const (
 	whyPermanent = "Kafka returns UNKNOWN_SERVER_ERROR for bytes that can never be right. Some clients retry that " +
 		"for ever; INVALID_RECORD tells them that the batch itself is at fault."
+	whyOldCommit = "OffsetCommit 1 is served. sarama before 1.41 sends it without asking and by default hides the " +
+		"failure, so its groups would read everything again."
 	whyStart = "The log start is returned with every rejection of a batch. Kafka leaves it out where the request " +
 		"parser finds the fault before the log does. Clients look at it only with OUT_OF_ORDER_SEQUENCE_NUMBER and " +
 		"UNKNOWN_PRODUCER_ID."
@@ -211,9 +213,8 @@ func servedExpectations() []expectation {
 		no(whyNode, "key 64 *", "key 80 *", "key 81 *", "key 94 *"),
 		{"api-versions", []string{"key 71 *", "key 72 *"}, "not served", "0-0", 2,
 			"Client metrics (KIP-714) are taken for the console. Kafka serves them only with a plugin that receives them."},
-		{"api-versions", []string{"key 8 *"}, "2-10", "1-10", 1,
-			"OffsetCommit 1 is served. sarama before 1.41 sends it without asking and by default hides the failure, " +
-				"so its groups would read everything again."},
+		{"api-versions", []string{"key 8 *"}, "2-10", "1-10", 1, whyOldCommit},
+		{"group-offsets", []string{"no group, every version: *. commit v1"}, "closed", "0 code 0", 1, whyOldCommit},
 	}
 	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 3,
 		"The finalized features are those that are served; clients choose by them. Share groups, streams groups and the " +
