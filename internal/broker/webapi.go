@@ -23,6 +23,7 @@ func (s *Server) newAPI() *api.API {
 		},
 		Front: s.front, Clock: s.clk, Pool: s.pool, Console: console.Path,
 		Upgraded: s.upgraded, Warn: s.complaints.warn, MaySomewhere: s.authorizer.MaySomewhere,
+		CatchUp: func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
 		Release: func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) bool {
 			if s.authorizer.May(who, op, kind, name) {

@@ -177,14 +177,27 @@ func TestHTTPProbes(t *testing.T) {
 	s.awaitStreams(0)
 }
 
-// A repeat at another node may be normalized by then, and go to another partition.
-func TestHTTPProxyStopsWhenTheLevelRises(t *testing.T) {
+// Two attempts at nodes that disagree on the level may run at once, so they have to meet in one partition.
+func TestHTTPProxyPlacesAlikeAtEveryLevel(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("t", 12, scoped("partition"))
-	var asked atomic.Bool
-	n.web.api.Upgraded = func() bool { return asked.Swap(true) }
-	const body = `{"records": [{"key": "Jos\u00e9", "value": 1}]}`
-	w.want(503, "send it again", proxyT, body, proxyAsJSON, keyed("k"))
-	w.want(200, `"partition":11`, proxyT, body, proxyAsJSON, keyed("k"))
-	n.wantValues("t", true, "1")
+	var upgraded atomic.Bool
+	n.web.api.Upgraded = upgraded.Load
+	for _, level := range []bool{false, true} {
+		upgraded.Store(level)
+		w.want(200, `"partition":2,`, proxyT, `{"records": [{"key": "Jos\u00e9", "value": 1}]}`, proxyAsJSON, keyed(level))
+	}
+}
+
+func TestHTTPNodeBehindTheLevelRejectsNoStoredRequest(t *testing.T) {
+	n, w := startWeb(t)
+	n.topic("t", 1, scoped("topic"))
+	var behind atomic.Bool
+	n.web.api.Upgraded = func() bool { return !behind.Load() }
+	n.web.api.CatchUp = func() bool { return behind.Swap(false) }
+	const body = `{"value_schema": "ignored", "records": [{"value": 1}]}`
+	w.want(200, `"offset":0`, proxyT, body, proxyAsJSON, keyed("k"))
+	behind.Store(true)
+	w.want(503, "send the request again", proxyT, body, proxyAsJSON, keyed("k"))
+	w.want(200, `"offset":0`, proxyT, body, proxyAsJSON, keyed("k"))
 }

@@ -29,8 +29,6 @@ type AppendOptions struct {
 	SkipLarge bool
 	// Together, if set, places all records without a partition and a key as if they had this id.
 	Together string
-	// While, if set, is asked before each attempt. After false nothing more is sent.
-	While func() bool
 }
 
 // producer is a producer id with its sequence numbers. One call has it at a time.

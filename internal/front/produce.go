@@ -42,9 +42,6 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 		if err != nil {
 			return err
 		}
-		if a.o.While != nil && !a.o.While() {
-			return errorf(ErrUnavailable, "the cluster has changed during the request; send it again")
-		}
 		late := a.c.clk.Mono()-mono > resendMax || a.c.clk.Wall()-wall > resendMax.Milliseconds()
 		if late && slices.ContainsFunc(open, func(p *part) bool { return p.uncertain }) {
 			return errorf(ErrUnavailable, "no acknowledgement within %v, and a later retry could be stored twice", resendMax)

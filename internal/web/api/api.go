@@ -51,6 +51,8 @@ type Config struct {
 	MaySomewhere func(auth.Principal, auth.Operation, auth.ResourceType) bool
 	// Upgraded reports whether no node below feature level 3 can get the repeat of a request.
 	Upgraded func() bool
+	// CatchUp reports whether Upgraded knows of every change before the call. It may wait for that.
+	CatchUp func() bool
 	// Warn logs what clients can provoke, so it must limit its rate.
 	Warn    func(msg string, args ...any)
 	Console string // its path
@@ -203,7 +205,24 @@ func (c *call) execute(op operation) error {
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithTimeout(c.ctx, c.Timeout)
 	defer cancel()
-	return op.run(c)
+	limited := c.r.Method == http.MethodPost && !c.Upgraded()
+	err := op.run(c)
+	if limited && err != nil && problemOf(err).Extra["results"] == nil &&
+		c.rejectsOnStaleLevel(problemOf(err).Status) {
+		return problem.New(http.StatusServiceUnavailable, "unavailable",
+			"the cluster's feature level may have changed; send the request again")
+	}
+	return err
+}
+
+// rejectsOnStaleLevel reports whether a rejection under the limits of a lower feature level may be wrong. A node that
+// has seen the level rise may have stored an earlier attempt.
+func (c *call) rejectsOnStaleLevel(status int) bool {
+	switch status {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		return !c.CatchUp() || c.Upgraded()
+	}
+	return false
 }
 
 func parseQuery(raw string, known []string) (url.Values, error) {

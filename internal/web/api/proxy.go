@@ -44,7 +44,6 @@ type proxyWrite struct {
 
 	once      *requestKey // nil without an Idempotency-Key
 	ambiguous bool        // with one: the spellings differ
-	while     func() bool // of front.AppendOptions
 
 	progress
 }
@@ -134,7 +133,7 @@ func (w *proxyWrite) prepare(r front.Record, s spelling) front.Record {
 // storeAs stores the records from the first on. It returns nil if all are stored.
 func (w *proxyWrite) storeAs(s spelling) error {
 	w.progress = progress{placed: slices.Grow(w.placed[:0], w.records.count)}
-	key, o := w.keyAs(s), front.AppendOptions{Split: true, SkipLarge: w.once == nil, While: w.while}
+	key, o := w.keyAs(s), front.AppendOptions{Split: true, SkipLarge: w.once == nil}
 	if w.records.strict && s == verbatim {
 		o.Split, o.PartitionsMax = false, w.Partitions
 	}

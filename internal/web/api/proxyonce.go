@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"errors"
 
 	"sekali/internal/front"
@@ -23,16 +22,9 @@ func (w *proxyWrite) storeOnce() error {
 	if err != nil {
 		return err
 	}
-	if t.Dedup.PerPartition && !bytes.Equal(w.firstAs(own).Key, w.firstAs(!own).Key) {
-		// The two may never meet in one table of ids, so no conflict would tell.
-		if begun, err := w.begunAs(!own); err != nil {
-			return err
-		} else if begun {
-			return w.storeAs(!own)
-		}
-		if own == verbatim { // once the level has risen, a repeat that finds nothing is normalized
-			w.while = func() bool { return !w.Upgraded() }
-		}
+	if t.Dedup.PerPartition {
+		// Two attempts in different spellings need not meet in one table of ids, so no conflict would tell.
+		return w.storeAs(verbatim)
 	}
 	failure := w.storeAs(own)
 	if w.stored > 0 || !errors.Is(failure, front.ErrConflict) && !errors.Is(failure, front.ErrTooLarge) {
@@ -43,15 +35,12 @@ func (w *proxyWrite) storeOnce() error {
 	} else if !begun {
 		return failure
 	}
-	w.while = nil
 	return w.storeAs(!own)
 }
 
-func (w *proxyWrite) firstAs(s spelling) front.Record { return w.prepare(w.records.first, s) }
-
 // begunAs reports whether record 0 is stored in a spelling.
 func (w *proxyWrite) begunAs(s spelling) (bool, error) {
-	first := w.firstAs(s)
+	first := w.prepare(w.records.first, s)
 	w.keyAs(s).mark(&first, 0)
 	return w.as.Holds(w.ctx, w.topic, first)
 }
