@@ -19,27 +19,12 @@ type answers struct {
 	largest map[int16]*atomic.Int64 // bytes, by key; the keys never change
 }
 
-// listings are the kinds that are bounded. None of their handlers waits for what another client does.
-var listings = []int16{
-	3,  // Metadata
-	9,  // OffsetFetch
-	15, // DescribeGroups
-	16, // ListGroups
-	29, // DescribeAcls
-	32, // DescribeConfigs
-	35, // DescribeLogDirs
-	50, // DescribeUserScramCredentials
-	61, // DescribeProducers
-	65, // DescribeTransactions
-	66, // ListTransactions
-	69, // ConsumerGroupDescribe
-	74, // ListConfigResources
-	75, // DescribeTopicPartitions
-}
-
-func newAnswers(bytes int64) *answers {
+func newAnswers(bytes int64, routes map[int16]route) *answers {
 	a := &answers{all: buf.New(bytes), largest: map[int16]*atomic.Int64{}}
-	for _, key := range listings {
+	for key, r := range routes {
+		if !r.is(largeResponse) {
+			continue
+		}
 		a.largest[key] = new(atomic.Int64)
 		a.largest[key].Store(answerLeast)
 	}

@@ -2,12 +2,10 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/settings"
@@ -15,7 +13,6 @@ import (
 	"sekali/internal/cluster"
 	corenode "sekali/internal/node"
 	"sekali/store"
-	"sekali/wire"
 )
 
 // Cluster makes a server one node of several. Open fills in its listeners, its rack and the timers that have settings.
@@ -26,10 +23,6 @@ type Cluster = corenode.Cluster
 type Quorum = corenode.Quorum
 
 const (
-	// catchUpBrief and catchUpPatient bound how long a request waits until the view is current: one that can be served
-	// well from an old view, and any other.
-	catchUpBrief   = 100 * time.Millisecond
-	catchUpPatient = time.Second
 
 	// commitWaitMax is how long a request waits until what its connection wrote with acks=0 or 1 is committed.
 	commitWaitMax = time.Second
@@ -110,154 +103,18 @@ func (s *Server) handOver(ctx context.Context) {
 	}
 }
 
-// endpoint is where clients of a listener reach a node. It has none unless it is live and has a listener of that name.
-func (s *Server) endpoint(l *listener, id int32) (host string, port int32, ok bool) {
-	e, ok := endpointIn(s.core.View(), l, id)
-	return e.Host, e.Port, ok
-}
-
-func endpointIn(v *cluster.View, l *listener, id int32) (wire.Endpoint, bool) {
-	if n := v.Node(id); n != nil && n.Live {
-		return endpointOf(n, l)
-	}
-	return wire.Endpoint{}, false
-}
-
-func endpointOf(n *cluster.Node, l *listener) (wire.Endpoint, bool) {
-	at, ok := n.Listener(settings.ListenerName(l.cfg.Name))
-	if l.inProcess {
-		at.Host, at.Port, ok = fmt.Sprintf(inProcessHost, n.ID), inProcessPort, true
-	}
-	e := wire.Endpoint{ID: n.ID, Host: at.Host, Port: at.Port}
-	if n.Rack != "" {
-		e.Rack = new(n.Rack)
-	}
-	return e, ok
-}
-
 // viewApplied puts users, ACLs, quotas and settings into force that were changed through any node.
 func (s *Server) viewApplied(v *cluster.View) {
 	if err := s.auth.Follow(v.State(), v.Rev()); err != nil {
-		s.complaints.warn("changed users and ACLs cannot be read; the earlier ones stay in force", "err", err)
+		s.complaints.Warn("changed users and ACLs cannot be read; the earlier ones stay in force", "err", err)
 	}
 	if err := s.quotas.Follow(v.State(), v.Rev()); err != nil {
-		s.complaints.warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
+		s.complaints.Warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
 	}
 	s.markQuotas()
 	s.settings.Follow()
 	s.settingsDrift.Compare(s.log, v, s.nodeID)
 	s.clashes.report(s.log, v, s.nodeID)
-}
-
-// readsMetadata reports whether a request describes or changes what the metadata store holds.
-func readsMetadata(req kmsg.Request) bool {
-	switch req.(type) {
-	case *kmsg.CreateTopicsRequest, *kmsg.DeleteTopicsRequest, *kmsg.CreatePartitionsRequest,
-		*kmsg.DescribeConfigsRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest,
-		*kmsg.DescribeACLsRequest, *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest,
-		*kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.AlterUserSCRAMCredentialsRequest,
-		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest, *kmsg.ElectLeadersRequest,
-		*kmsg.AlterPartitionAssignmentsRequest, *kmsg.ListPartitionReassignmentsRequest,
-		*kmsg.DescribeClientQuotasRequest, *kmsg.AlterClientQuotasRequest:
-		return true
-	}
-	return false
-}
-
-// catchUp lets a request see what was done through other nodes before it was sent. If the metadata store does not
-// respond in time, the request is marked as stale and goes on with the view that there is.
-func (s *Server) catchUp(r *request) {
-	switch req := r.msg.(type) {
-	case *kmsg.MetadataRequest:
-		s.awaitReady()
-		s.core.AwaitFailover()
-		if s.namesUnknownTopic(req) {
-			r.stale = !s.core.CatchUp(catchUpPatient)
-		} else if leader := s.cfg.Cluster.MetaLeader; leader == nil || leader() != 0 {
-			r.stale = !s.core.CatchUp(catchUpBrief)
-		}
-	case *kmsg.FindCoordinatorRequest:
-		s.awaitReady()
-		s.core.AwaitFailover()
-	case *kmsg.DescribeClusterRequest:
-		s.awaitReady()
-	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest:
-		if s.namesUnknownOffsets(req) {
-			r.stale = !s.core.CatchUp(catchUpPatient)
-		}
-	default:
-		if readsMetadata(req) {
-			s.awaitReady()
-			r.stale = !s.core.CatchUp(catchUpPatient)
-			s.viewApplied(s.core.View())
-		}
-	}
-}
-
-// awaitReady spares clients of a node that has just started an error.
-func (s *Server) awaitReady() {
-	select {
-	case <-s.core.Ready():
-		return
-	default:
-	}
-	late := make(chan struct{})
-	defer s.clk.AfterFunc(catchUpPatient, func() { close(late) }).Stop()
-	select {
-	case <-s.core.Ready():
-	case <-late:
-	case <-s.stopped:
-	}
-}
-
-// sendsAway reports whether the connection is to be closed behind a response. Clients send these requests to any node
-// that they are connected to, and would retry for ever on one that is cut off.
-func (s *Server) sendsAway(resp kmsg.Response) bool {
-	switch resp := resp.(type) {
-	case *kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse:
-		return !s.core.Current()
-	case *kmsg.InitProducerIDResponse:
-		return resp.ErrorCode == kerr.CoordinatorLoadInProgress.Code
-	}
-	return false
-}
-
-// change runs one item of an administrative request. On a cluster node that lacks the quorum it rejects the item
-// instead, so that no verdict comes from an old view and a request waits for one timeout in all.
-func (r *request) change(item func() *refused) *refused {
-	s := r.conn.s
-	if !s.clustered {
-		return item()
-	}
-	if r.stale && r.noQuorum == nil {
-		if r.stale = !s.core.CatchUp(s.core.Timeout()); r.stale {
-			r.noQuorum = refuseErr(store.ErrNoQuorum)
-		} else {
-			s.viewApplied(s.core.View())
-		}
-	}
-	if r.noQuorum != nil {
-		return r.noQuorum
-	}
-	no := item()
-	if no != nil && no.code == kerr.RequestTimedOut.Code {
-		r.noQuorum = no
-	}
-	return no
-}
-
-// changeErr is change for an item that fails with an error.
-func (r *request) changeErr(item func() error) (err error) {
-	no := r.change(func() *refused {
-		if err = item(); errors.Is(err, store.ErrNoQuorum) {
-			return refuseErr(err)
-		}
-		return nil
-	})
-	if err == nil && no != nil {
-		return store.ErrNoQuorum
-	}
-	return err
 }
 
 // mayPass reports whether a request has waited enough for what its connection wrote with acks=0 or 1: a leader that is
@@ -269,12 +126,4 @@ func (c *conn) mayPass(p *pending) bool {
 	}
 	c.arm(ends)
 	return false
-}
-
-// view is nil on a single node.
-func (s *Server) view() *cluster.View {
-	if !s.clustered {
-		return nil
-	}
-	return s.core.View()
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/api"
+	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
-	"sekali/plog"
 	"sekali/store"
 )
 
@@ -47,19 +48,8 @@ func (s *Server) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
 	})
 }
 
-// factorOf is the replication factor of a topic's first partition.
-func (s *Server) factorOf(t *store.Topic) int {
-	if !s.clustered {
-		return 1
-	}
-	if p := s.core.View().Partition(cluster.TP{Topic: t.ID}); p != nil {
-		return p.Factor()
-	}
-	return s.cfg.DefaultFactor()
-}
-
 // electOnCluster is ElectLeaders. Without topics it covers all partitions, and leaves out those that need no election.
-func (s *Server) electOnCluster(r *request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
+func (s *Server) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
 	unclean bool) {
 	catalog, topics := s.store.Catalog(), req.Topics
 	if topics == nil {
@@ -78,7 +68,7 @@ func (s *Server) electOnCluster(r *request, req *kmsg.ElectLeadersRequest, resp 
 		}
 	}
 	var results []error
-	noQuorum := r.change(func() *refused {
+	noQuorum := r.Change(func() *api.Refused {
 		results = s.core.Elect(tps, unclean)
 		return nil
 	})
@@ -91,7 +81,7 @@ func (s *Server) electOnCluster(r *request, req *kmsg.ElectLeadersRequest, resp 
 			}
 			if no == nil {
 				out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: p})
-			} else if req.Topics != nil || no.code != kerr.ElectionNotNeeded.Code {
+			} else if req.Topics != nil || no.Code != kerr.ElectionNotNeeded.Code {
 				out.Partitions = append(out.Partitions, elected(p, no))
 			}
 		}
@@ -99,7 +89,7 @@ func (s *Server) electOnCluster(r *request, req *kmsg.ElectLeadersRequest, resp 
 	}
 }
 
-func electionResult(err error, unclean bool) *refused {
+func electionResult(err error, unclean bool) *api.Refused {
 	code := kerr.RequestTimedOut
 	switch {
 	case err == nil:
@@ -113,24 +103,41 @@ func electionResult(err error, unclean bool) *refused {
 	case errors.Is(err, cluster.ErrNoCandidate):
 		code = kerr.PreferredLeaderNotAvailable
 	}
-	return refuse(code, code.Description)
+	return api.Refuse(code, code.Description)
 }
 
-// clusterCode is the code of an error that only a cluster node has; 0 for any other.
-func clusterCode(err error) int16 {
-	switch {
-	case errors.Is(err, store.ErrNoQuorum), errors.Is(err, cluster.ErrNoQuorum), errors.Is(err, plog.ErrDeposed):
-		return kerr.RequestTimedOut.Code
-	case errors.Is(err, plog.ErrNotLeader), errors.Is(err, store.ErrNotHosted):
-		return kerr.NotLeaderForPartition.Code
-	case errors.Is(err, plog.ErrBacklog):
-		return kerr.NotEnoughReplicas.Code
-	case errors.Is(err, cluster.ErrFactor):
-		return kerr.InvalidReplicationFactor.Code
-	case errors.Is(err, cluster.ErrAssignment):
-		return kerr.InvalidReplicaAssignment.Code
-	case errors.Is(err, cluster.ErrClosed):
-		return kerr.NotController.Code
+// describeVoters puts the members of the metadata store into a DescribeQuorum response. The others' positions are those
+// of their latest heartbeats, or -1 without one.
+func (s *Server) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumResponse) {
+	part, health := &resp.Topics[0].Partitions[0], s.core.Quorum()
+	own, v := part.CurrentVoters[0], s.core.View()
+	part.LeaderID, part.LeaderEpoch, part.CurrentVoters, resp.Nodes = health.Leader, int32(health.Term), nil, nil
+	if health.Leader == 0 {
+		part.LeaderID = -1
 	}
-	return 0
+	for _, id := range s.cfg.Cluster.RosterOf(v).IDs() {
+		learner := slices.Contains(health.Learners, id)
+		if health.Voters != nil && !slices.Contains(health.Voters, id) && !learner {
+			continue
+		}
+		voter := own
+		if voter.ReplicaID = id; id != s.nodeID && id != health.Leader {
+			voter.LogEndOffset, voter.LastFetchTimestamp = -1, -1
+			if p, ok := s.core.Progress(id); ok {
+				voter.LogEndOffset = min(int64(p.Rev), own.LogEndOffset)
+				voter.LastFetchTimestamp = own.LastFetchTimestamp - (s.clk.Mono() - p.At).Milliseconds()
+			}
+			voter.LastCaughtUpTimestamp = voter.LastFetchTimestamp
+		}
+		if learner {
+			part.Observers = append(part.Observers, voter)
+			continue
+		}
+		part.CurrentVoters = append(part.CurrentVoters, voter)
+		if e, ok := topology.EndpointIn(v, r.Caller, id); ok {
+			resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: id,
+				Listeners: []kmsg.DescribeQuorumResponseNodeListener{{
+					Name: r.Caller.Listener(), Host: e.Host, Port: uint16(e.Port)}}})
+		}
+	}
 }

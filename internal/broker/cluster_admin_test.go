@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
+	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
 	"sekali/internal/testkit/rawclient"
 )
@@ -96,7 +98,7 @@ func TestEveryNodeDescribesTheCluster(t *testing.T) {
 	}
 	eventually(t, "a quorum in which only node 3 lags", func() bool {
 		quorum := call[*kmsg.DescribeQuorumResponse](t, conn, &kmsg.DescribeQuorumRequest{Version: 2,
-			Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: metadataTopic,
+			Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: api.MetadataTopic,
 				Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
 		p := quorum.Topics[0].Partitions[0]
 		return len(quorum.Nodes) == 2 && len(p.CurrentVoters) == 3 &&
@@ -322,7 +324,7 @@ func TestMetadataWaitsForAFailover(t *testing.T) {
 	if err := conn.Send(req); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(2 * catchUpBrief)
+	time.Sleep(2 * topology.CatchUpBrief)
 	c.heal()
 	if p := receive[*kmsg.MetadataResponse](t, conn, req).Topics[0].Partitions[0]; p.Leader < 2 {
 		t.Fatalf("partition %+v", p)

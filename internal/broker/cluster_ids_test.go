@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/cluster"
-	"sekali/internal/testkit/rawclient"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/cluster"
+	"sekali/internal/testkit/rawclient"
+	"sekali/store"
 )
 
 func startIDTrio(t *testing.T, change func(*Config)) *trio {
@@ -175,11 +176,11 @@ func TestEveryReplicaNeedsRoomForItsIDs(t *testing.T) {
 	moved := c.askMove(moveRequest("t", 1, 3))
 	created := createOn(c.node(1), kmsg.CreateTopicsRequestTopic{Topic: "u", NumPartitions: 1, ReplicationFactor: 3,
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "sekali.dedup.window.ms", Value: new("1h")}}})
-	changed := refuseErr(c.node(1).store.Alter(c.node(1).store.Catalog().ByName["small"].ID, dedupFor(1001)))
-	for _, no := range []refused{
+	changed := api.RefuseErr(c.node(1).store.Alter(c.node(1).store.Catalog().ByName["small"].ID, dedupFor(1001)))
+	for _, no := range []api.Refused{
 		{moved.ErrorCode, *moved.ErrorMessage}, {created.ErrorCode, *created.ErrorMessage}, *changed,
 	} {
-		if no.code != kerr.InvalidConfig.Code || !strings.Contains(no.why, "on node 3") {
+		if no.Code != kerr.InvalidConfig.Code || !strings.Contains(no.Why, "on node 3") {
 			t.Errorf("%+v", no)
 		}
 	}

@@ -6,15 +6,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/batch"
+	"sekali/internal/broker/api"
+	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
 	"sekali/internal/fetchsession"
 	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // What requests about one partition's log need on a cluster node: its leadership, and hints at the true leader.
@@ -50,7 +52,7 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	if p == nil {
 		return nil
 	}
-	e, ok := endpointIn(v, c.lis, p.Leader)
+	e, ok := topology.EndpointIn(v, c, p.Leader)
 	if !ok {
 		return nil
 	}
@@ -84,7 +86,7 @@ type earlyBatch struct {
 // leaderLog is logOf on a cluster node. A rejected first batch must hold back those that are pipelined behind it: the
 // node may lead by the time they come, and would take one of them for the producer's first.
 func (q *part) leaderLog(s *Server, named store.TP, t *store.Topic, records []byte) (*plog.Log, int16) {
-	log, code := logOf(t, named.Partition, q.ids)
+	log, code := api.LogOf(t, named.Partition, q.ids)
 	if code == 0 || code == kerr.KafkaStorageError.Code {
 		var no *kerr.Error
 		if q.leader, no = s.core.Led(t, named.Partition); no == nil {
@@ -142,7 +144,7 @@ func (p *produce) nameLeaders() {
 			if a.ErrorCode == 0 {
 				continue
 			}
-			topic := topicOf(p.c.s.store.Catalog(), p.version >= 13, t.Topic, t.TopicID)
+			topic := api.TopicOf(p.c.s.store.Catalog(), p.version >= 13, t.Topic, t.TopicID)
 			if l := h.leader(p.c, topic, a.Partition, a.ErrorCode); l != nil {
 				a.CurrentLeader.LeaderID, a.CurrentLeader.LeaderEpoch = l.ID, l.Epoch
 			}
@@ -161,7 +163,7 @@ func (f *fetch) awaitRoles() {
 	var missing []store.TP
 	for i := range f.wants {
 		w := &f.wants[i]
-		t := topicOf(catalog, f.cx.IDs, w.Topic, w.ID)
+		t := api.TopicOf(catalog, f.cx.IDs, w.Topic, w.ID)
 		if !s.core.Leads(t, w.Partition) {
 			missing = append(missing, store.TP{Topic: w.Topic, ID: w.ID, Partition: w.Partition})
 		}
@@ -172,7 +174,7 @@ func (f *fetch) awaitRoles() {
 // resolveLed is the part of resolve that differs on a cluster node.
 func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 	if p.topic == nil {
-		p.code = byID(kerr.UnknownTopicOrPartition.Code, f.cx.IDs)
+		p.code = api.ByID(kerr.UnknownTopicOrPartition.Code, f.cx.IDs)
 		return
 	}
 	log, led, no := f.c.s.core.Leader(store.TP{ID: p.topic.ID, Partition: w.Partition}, w.LeaderEpoch)
@@ -201,82 +203,10 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 // rangeCode is the code for a failed read. A log that has lost its role meanwhile may have been truncated, and its end
 // must not make a consumer reset its offset.
 func (s *Server) rangeCode(log *plog.Log, err error) int16 {
-	if s.clustered && errors.Is(err, plog.ErrRange) && !log.Role().Leader {
+	if errors.Is(err, plog.ErrRange) && !s.topology.Leads(log) {
 		return kerr.NotLeaderForPartition.Code
 	}
-	return codeOf(err)
-}
-
-// ledLog is leaderLog on a cluster node.
-func (s *Server) ledLog(topic string, partition, epoch int32) (*plog.Log, int16) {
-	log, _, no := s.core.Leader(store.TP{Topic: topic, Partition: partition}, epoch)
-	if no != nil {
-		return nil, no.Code
-	}
-	return log, 0
-}
-
-// hasReplica reports whether a partition has an open log on this node, and the node is in touch with the cluster.
-func (s *Server) hasReplica(topic string, partition int32) bool {
-	_, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
-	return err == nil && !s.core.Outdated()
-}
-
-// awaitRolesOf waits briefly for the partitions and shards of a request about offsets, producers or transactions that
-// are not led here.
-func (s *Server) awaitRolesOf(req kmsg.Request) {
-	var missing []store.TP
-	catalog := s.store.Catalog()
-	want := func(topic string, partition int32) {
-		if !s.core.Leads(catalog.ByName[topic], partition) {
-			missing = append(missing, store.TP{Topic: topic, Partition: partition})
-		}
-	}
-	switch req := req.(type) {
-	case *kmsg.ListOffsetsRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				want(t.Topic, p.Partition)
-			}
-		}
-	case *kmsg.OffsetForLeaderEpochRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				want(t.Topic, p.Partition)
-			}
-		}
-	case *kmsg.DeleteRecordsRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				want(t.Topic, p.Partition)
-			}
-		}
-	case *kmsg.DescribeProducersRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				if !s.hasReplica(t.Topic, p) {
-					want(t.Topic, p)
-				}
-			}
-		}
-	case *kmsg.WriteTxnMarkersRequest:
-		for _, m := range req.Markers {
-			for _, t := range m.Topics {
-				for _, p := range t.Partitions {
-					want(t.Topic, p)
-				}
-			}
-		}
-	default:
-		s.awaitTxnRoles(req)
-	}
-	s.core.AwaitRoles(missing)
-}
-
-// settled reports whether a log's high watermark is at least what any earlier leader has shown. Ask before reading it.
-func settled(log *plog.Log) bool {
-	role := log.Role()
-	return role.Leader && log.Offsets().High >= role.Start
+	return api.CodeOf(err)
 }
 
 // needsAbsentNode reports whether a partition's ISR has a node that is down and cannot leave it, so that awaitStarts
@@ -317,7 +247,7 @@ func (s *Server) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32) 
 		}
 	}
 	late := make(chan struct{})
-	wait := min(max(time.Duration(timeoutMs)*time.Millisecond, catchUpPatient), deleteRecordsWaitMax)
+	wait := min(max(time.Duration(timeoutMs)*time.Millisecond, topology.CatchUpPatient), deleteRecordsWaitMax)
 	defer s.clk.AfterFunc(wait, func() { close(late) }).Stop()
 	for len(open) > 0 {
 		select {

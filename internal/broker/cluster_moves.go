@@ -6,19 +6,20 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/internal/cluster"
-	"sekali/internal/cluster/status"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
 	"sekali/wire"
 )
 
 // reassignOnCluster is AlterPartitionReassignments. It responds when the moves have begun.
-func (s *Server) reassignOnCluster(r *request, req *kmsg.AlterPartitionAssignmentsRequest,
+func (s *Server) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAssignmentsRequest,
 	resp *kmsg.AlterPartitionAssignmentsResponse) {
 	var results []error
-	noQuorum := r.change(func() *refused {
+	noQuorum := r.Change(func() *api.Refused {
 		results = s.reassignAll(req)
 		return nil
 	})
@@ -30,7 +31,7 @@ func (s *Server) reassignOnCluster(r *request, req *kmsg.AlterPartitionAssignmen
 				no, results = moveResult(results[0]), results[1:]
 			}
 			if no != nil {
-				part.ErrorCode, part.ErrorMessage = no.code, new(no.why)
+				part.ErrorCode, part.ErrorMessage = no.Code, new(no.Why)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}
@@ -68,7 +69,7 @@ func (s *Server) reassignAll(req *kmsg.AlterPartitionAssignmentsRequest) []error
 	return results
 }
 
-func moveResult(err error) *refused {
+func moveResult(err error) *api.Refused {
 	code := kerr.InvalidReplicaAssignment
 	switch {
 	case err == nil:
@@ -87,19 +88,19 @@ func moveResult(err error) *refused {
 		code = kerr.NotController
 	case !errors.Is(err, cluster.ErrAssignment) && !errors.Is(err, cluster.ErrLastCopy) &&
 		!errors.Is(err, cluster.ErrNodeDown):
-		return refuse(kerr.RequestTimedOut, "The cluster's metadata store did not respond in time; the change may "+
+		return api.Refuse(kerr.RequestTimedOut, "The cluster's metadata store did not respond in time; the change may "+
 			"still take effect.")
 	}
-	return refuse(code, err.Error())
+	return api.Refuse(code, err.Error())
 }
 
 // listOnCluster is ListPartitionReassignments. With status.PlanTag it is the request of `sekali cluster spread` for its
 // plan.
-func (s *Server) listOnCluster(r *request, req *kmsg.ListPartitionReassignmentsRequest,
+func (s *Server) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassignmentsRequest,
 	resp *kmsg.ListPartitionReassignmentsResponse) {
-	no := r.change(func() *refused { return s.addPlan(req, resp) })
+	no := r.Change(func() *api.Refused { return s.addPlan(req, resp) })
 	if no != nil {
-		resp.ErrorCode, resp.ErrorMessage = no.code, new(no.why)
+		resp.ErrorCode, resp.ErrorMessage = no.Code, new(no.Why)
 		return
 	}
 	view, asked := s.core.View(), map[string][]int32{}
@@ -134,14 +135,14 @@ func (s *Server) listOnCluster(r *request, req *kmsg.ListPartitionReassignmentsR
 
 // addPlan gives the response a plan if the request asks for one.
 func (s *Server) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
-	resp *kmsg.ListPartitionReassignmentsResponse) *refused {
+	resp *kmsg.ListPartitionReassignmentsResponse) *api.Refused {
 	body, _ := wire.TaggedField(&req.UnknownTags, status.PlanTag)
 	if body == nil {
 		return nil
 	}
 	var asked status.PlanRequest
 	if err := json.Unmarshal(body, &asked); err != nil {
-		return refuse(kerr.InvalidRequest, "The request for a plan is malformed.")
+		return api.Refuse(kerr.InvalidRequest, "The request for a plan is malformed.")
 	}
 	moves, err := s.core.Agent().Spread(asked.Replicas)
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *Server) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 			Together: m.Together}
 	}
 	if body, err = json.Marshal(plan); err != nil {
-		return refuseErr(err)
+		return api.RefuseErr(err)
 	}
 	resp.UnknownTags.Set(status.PlanTag, body)
 	return nil

@@ -7,20 +7,21 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // handleChange responds to `sekali cluster remove`, `replace` and `accept-loss`, whose request is DescribeQuorum with
 // status.ChangeTag.
-func (s *Server) handleChange(r *request, body []byte) kmsg.Response {
-	resp := r.msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	if !s.may(r.conn, auth.Alter, auth.Cluster, auth.ClusterName) {
+func (s *Server) handleChange(r *api.Request, body []byte) kmsg.Response {
+	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	if !s.may(r.Caller, auth.Alter, auth.Cluster, auth.ClusterName) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp
 	}
@@ -33,11 +34,11 @@ func (s *Server) handleChange(r *request, body []byte) kmsg.Response {
 	switch {
 	case err == nil && change.Action == status.SkipLost:
 		if change.AcceptLoss && len(out.Losses) > 0 {
-			s.log.Warn("accepted the loss of records", "ranges", out.Losses, "principal", r.conn.who().Name)
+			s.log.Warn("accepted the loss of records", "ranges", out.Losses, "principal", r.Caller.Who().Name)
 		}
 	case err == nil && out.Done:
 		s.log.Info("changed the cluster's nodes", "action", change.Action, "node", change.Node,
-			"accept_data_loss", change.AcceptLoss, "principal", r.conn.who().Name)
+			"accept_data_loss", change.AcceptLoss, "principal", r.Caller.Who().Name)
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, store.ErrNoQuorum):
 		out.Stalled = cluster.ErrNoQuorum.Error()
 	case errors.Is(err, cluster.ErrBusy), errors.Is(err, cluster.ErrClosed), errors.Is(err, store.ErrClosed):

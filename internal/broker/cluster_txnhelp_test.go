@@ -8,15 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/engine"
+	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/testkit/rawclient"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // txnProtocol is the request versions of one transaction protocol.
@@ -154,7 +155,7 @@ func (x *trioProducer) coordinator() (n *node) {
 	asked := c.connected()[0].dial()
 	eventually(c.t, "a coordinator of "+x.id, func() bool {
 		found := call[*kmsg.FindCoordinatorResponse](c.t, asked, &kmsg.FindCoordinatorRequest{Version: 4,
-			CoordinatorType: coordinatorTxn, CoordinatorKeys: []string{x.id}}).Coordinators[0]
+			CoordinatorType: api.CoordinatorTxn, CoordinatorKeys: []string{x.id}}).Coordinators[0]
 		if found.ErrorCode == 0 {
 			n = c.node(found.NodeID)
 		}
@@ -200,7 +201,7 @@ func (x *trioProducer) write(value string, topics ...string) {
 func (x *trioProducer) stage(group string, offset int64) {
 	c := x.c
 	c.t.Helper()
-	if x.offsets < txnCommitAdds {
+	if x.offsets < api.TxnCommitAdds {
 		x.insist("AddOffsetsToTxn", func() int16 {
 			return call[*kmsg.AddOffsetsToTxnResponse](c.t, x.coordinator().dial(), &kmsg.AddOffsetsToTxnRequest{Version: 3,
 				TransactionalID: x.id, ProducerID: x.pid, ProducerEpoch: x.epoch, Group: group}).ErrorCode
@@ -278,7 +279,7 @@ func (c *trio) wantValues(want []string, topics ...string) {
 	for _, topic := range topics {
 		n := c.node(c.leader(topic, 0))
 		log := n.store.Catalog().ByName[topic].Partitions[0]
-		eventually(c.t, "the high watermark of "+topic, func() bool { return settled(log) })
+		eventually(c.t, "the high watermark of "+topic, func() bool { return n.topology.Settled(log) })
 		if got, open := committedValues(c.t, n.dial(), topic); open || !slices.Equal(got, want) {
 			c.t.Fatalf("%s has %q, open %v; want %q", topic, got, open, want)
 		}

@@ -14,7 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/batch"
+	"sekali/internal/broker/api"
 	"sekali/internal/check"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
@@ -22,8 +25,6 @@ import (
 	"sekali/internal/telemetry"
 	"sekali/internal/vfs"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var (
@@ -140,8 +141,8 @@ func (c *conn) drain() {
 
 var past = time.Unix(1, 0)
 
-// advertised is the address clients of this connection are told: the listener's, or the one they came in on.
-func (c *conn) advertised() (host string, port int32) {
+// Advertised is the address clients of this connection are told: the listener's, or the one they came in on.
+func (c *conn) Advertised() (host string, port int32) {
 	if c.lis.host != "" {
 		return c.lis.host, c.lis.port
 	}
@@ -376,11 +377,11 @@ func (c *conn) complain(err error) {
 		return
 	}
 	c.s.metrics.BadRequest(reason)
-	about := []any{"client", clip(c.clientID)}
+	about := []any{"client", api.Clip(c.clientID)}
 	if u, ok := errors.AsType[*unservedError](err); ok {
 		about = u.logAttrs()
 	}
-	c.s.complaints.warn("bad request, connection closed",
+	c.s.complaints.Warn("bad request, connection closed",
 		slices.Concat([]any{"remote", c.remote, "listener", c.lis.cfg.Name}, about, []any{"err", err})...)
 }
 
@@ -465,7 +466,7 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 	}
 	switch {
 	case late(&c.writeEnds) && vfs.BackedUp(c.raw), late(&c.frameEnds), hurry && late(&c.listing.ends):
-		c.s.complaints.warn("peer too slow, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name)
+		c.s.complaints.Warn("peer too slow, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name)
 		c.close(errStall)
 	case now-time.Duration(c.active.Load()) > c.s.cfg.IdleMax && c.slots.idle() && c.frameEnds.Load() == 0 &&
 		!c.throttledLately(now):

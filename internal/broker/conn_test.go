@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"runtime"
@@ -17,27 +16,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// TestHandlers: what is advertised has a handler, and nothing else has.
-func TestHandlers(t *testing.T) {
-	for _, r := range wire.Versions() {
-		own := r.Key == wire.KeyProduce || r.Key == wire.KeyFetch
-		if (handlers[r.Key] == nil) != own {
-			t.Errorf("key %d: handler %v", r.Key, handlers[r.Key] != nil)
-		}
-	}
-	if len(handlers) != len(wire.Versions())-2 {
-		t.Errorf("%d handlers for %d keys", len(handlers), len(wire.Versions()))
-	}
-}
 
 // G2, small: every advertised version of every key gets a well-formed answer of that version; what is not advertised
 // closes the connection, and Produce 0 to 2 too.
@@ -191,12 +178,13 @@ func TestBareConnection(t *testing.T) {
 func TestPanicCostsOneConnection(t *testing.T) {
 	var logged lines
 	n := open(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
-	n.handlers = maps.Clone(handlers)
-	n.handlers[wire.KeyDescribeCluster] = func(*Server, *request) kmsg.Response {
+	broken := n.routes[wire.KeyDescribeCluster]
+	broken.handle = func(*api.Request) kmsg.Response {
 		var none []int
 		_ = none[len(none)]
 		return nil
 	}
+	n.routes[wire.KeyDescribeCluster] = broken
 	n.serve()
 	n.topic("t", 1, nil)
 	c, other := n.dial(), n.dial()
@@ -246,7 +234,7 @@ func TestBadRequestsAreTold(t *testing.T) {
 		}
 		c.Close()
 	}
-	if k := strings.Count(logged.String(), "bad request"); k == 0 || k > 3*complaintsPerSecond {
+	if k := strings.Count(logged.String(), "bad request"); k == 0 || k > 3*api.ComplaintsPerSecond {
 		t.Errorf("%d lines for 50 bad requests", k)
 	}
 }

@@ -11,13 +11,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/check"
 	"sekali/internal/front"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"sekali/wire"
 )
 
@@ -134,17 +135,17 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 	if body, ok := wire.TaggedField(&resp.UnknownTags, console.Tag); ok {
 		return console.Decode[console.Report](body)
 	}
-	return nil, fmt.Errorf("it sent no report: %s", orEmpty(resp.ErrorMessage))
+	return nil, fmt.Errorf("it sent no report: %s", api.OrEmpty(resp.ErrorMessage))
 }
 
 // handleConsoleQuery reports to the console of another node, which applies the ACLs. No client may ask.
-func (s *Server) handleConsoleQuery(r *request, query []byte) kmsg.Response {
-	resp := r.msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	if !r.conn.lis.inProcess || r.conn.who().Name != ownerPrincipal {
+func (s *Server) handleConsoleQuery(r *api.Request, query []byte) kmsg.Response {
+	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	if !r.Caller.InProcess() || r.Caller.Who().Name != api.OwnerPrincipal {
 		resp.ErrorCode, resp.ErrorMessage = noCluster.Code, new("only nodes may ask for the console's reports")
 		return resp
 	}
-	body, err := s.encodedReport(r.conn.ctx, query)
+	body, err := s.encodedReport(r.Caller.Context(), query)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, new(err.Error())
 		return resp

@@ -10,6 +10,7 @@ import (
 
 	"sekali/coord"
 	"sekali/group"
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
 	"sekali/internal/holes"
@@ -89,7 +90,7 @@ func (s *Server) topicsOf(q *console.Query) iter.Seq[*store.Topic] {
 
 // servedLog is the log of a partition that this node serves, else nil.
 func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
-	if partition < 0 || int(partition) >= len(t.Partitions) || offline(t, partition) ||
+	if partition < 0 || int(partition) >= len(t.Partitions) || api.Offline(t, partition) ||
 		s.clustered && !s.core.Leads(t, partition) {
 		return nil
 	}
@@ -99,7 +100,7 @@ func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
 func (s *Server) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 	ids := &t.Config.IDs
 	out := console.Topic{
-		Name: t.Name, Internal: t.Internal || t.Name == writesTopic,
+		Name: t.Name, Internal: t.Internal || t.Name == api.WritesTopic,
 		Partitions: make([]console.Placement, len(t.Partitions)),
 		IDWindow:   time.Duration(ids.WindowMs) * time.Millisecond, IDsMax: int64(ids.MaxIDs),
 	}
@@ -113,7 +114,7 @@ func (s *Server) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 	for i := range out.Partitions {
 		p := &out.Partitions[i]
 		switch {
-		case !s.clustered && offline(t, int32(i)):
+		case !s.clustered && api.Offline(t, int32(i)):
 			*p = console.Placement{Leader: cluster.NoNode, Replicas: self}
 		case !s.clustered:
 			*p = console.Placement{Leader: s.nodeID, Replicas: self, ISR: self}
@@ -126,8 +127,8 @@ func (s *Server) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 		}
 	}
 	if withSettings {
-		for _, c := range settings.ShowFloor(s.settings.DescribeTopic(t.Config, nil, false, false), s.factorOf(t)) {
-			value := settings.WithEffect(c, s.factorOf(t), s.clustered)
+		for _, c := range settings.ShowFloor(s.settings.DescribeTopic(t.Config, nil, false, false), s.topology.Factor(t)) {
+			value := settings.WithEffect(c, s.topology.Factor(t), s.clustered)
 			out.Settings = append(out.Settings,
 				console.Setting{Name: c.Name, Value: value, Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig})
 		}
@@ -178,11 +179,11 @@ func (s *Server) appendHeld(all []console.Held, t *store.Topic) []console.Held {
 }
 
 func (s *Server) reportTxns(r *console.Report) {
-	r.Loading = r.Loading || s.clustered && s.adoptsTxnShards()
+	r.Loading = r.Loading || s.topology.AdoptsTxns()
 	open := coord.Filter{
 		States: []coord.State{coord.Ongoing, coord.PrepareCommit, coord.PrepareAbort, coord.PrepareEpochFence}, LongerMs: -1,
 	}
-	infos, code := await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(open, done) })
+	infos, code := api.Await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(open, done) })
 	r.Loading = r.Loading || code != nil
 	now := s.clk.Wall()
 	for _, in := range infos {
@@ -201,7 +202,7 @@ func (s *Server) reportTxns(r *console.Report) {
 }
 
 func (s *Server) reportGroups(r *console.Report, q *console.Query) {
-	r.Loading = r.Loading || s.clustered && s.adoptsShards() || !s.clustered && !s.engine.Loaded()
+	r.Loading = r.Loading || s.topology.AdoptsGroups() || !s.clustered && !s.engine.Loaded()
 	listed := make(chan []group.Summary, 1)
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
 	for _, g := range <-listed {

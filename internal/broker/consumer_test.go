@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 )
 
 func consumerJoin(group, member string, topics ...string) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -72,7 +74,8 @@ func TestConsumerHeartbeatAnswers(t *testing.T) {
 		t.Errorf("a classic group: code %d", d[0].ErrorCode)
 	}
 	x := call[*kmsg.ConsumerGroupHeartbeatResponse](t, c, consumerJoin("classic", "x", "t1"))
-	if why := orEmpty(x.ErrorMessage); x.ErrorCode != kerr.GroupIDNotFound.Code || !strings.Contains(why, "malformed") {
+	if why := api.OrEmpty(x.ErrorMessage); x.ErrorCode != kerr.GroupIDNotFound.Code ||
+		!strings.Contains(why, "malformed") {
 		t.Errorf("joining a classic group with a member: %+v", x)
 	}
 }

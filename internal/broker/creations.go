@@ -6,22 +6,18 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/clock"
+	"sekali/internal/broker/api"
 	"sekali/internal/cluster/status"
 	"sekali/internal/retention"
 	"sekali/store"
 )
 
 const (
-	// topicLinesPerMinute bounds each kind of log line about topic creation. It is large because tools such as
-	// MirrorMaker create hundreds of topics in one request.
-	topicLinesPerMinute = 1000
-	reasonBytesMax      = 400
+	reasonBytesMax = 400
 
 	// rejectedNamesMax bounds the names that creations remembers; the oldest is forgotten first.
 	rejectedNamesMax = 10_000
@@ -30,39 +26,16 @@ const (
 // creations is what the server keeps about topic creation: a budget for each kind of log line, so that a flood of one
 // does not hide another, and the names of topics that were rejected although they asked for a retention of their own.
 type creations struct {
-	rejected, harmless, automatic, noEffect, floors lineBudget
+	rejected, harmless, automatic, noEffect, floors api.LineBudget
 
 	mu    sync.Mutex
 	names map[string]bool // false: created since
 	order []string        // the keys of names, oldest first
 }
 
-// lineBudget admits topicLinesPerMinute log lines a minute.
-type lineBudget struct {
-	mu            sync.Mutex
-	since         time.Duration
-	used, skipped int
-}
-
-// allow reports whether a line may be logged, and how many were skipped before it.
-func (b *lineBudget) allow(clk clock.Clock) (skipped int, ok bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if now := clk.Mono(); now-b.since >= time.Minute {
-		b.since, b.used = now, 0
-	}
-	if b.used >= topicLinesPerMinute {
-		b.skipped++
-		return 0, false
-	}
-	b.used++
-	skipped, b.skipped = b.skipped, 0
-	return skipped, true
-}
-
 // logTopic logs a line about a topic if the budget allows it.
-func (s *Server) logTopic(b *lineBudget, level slog.Level, msg, topic string, args ...any) {
-	skipped, ok := b.allow(s.clk)
+func (s *Server) logTopic(b *api.LineBudget, level slog.Level, msg, topic string, args ...any) {
+	skipped, ok := b.Allow(s.clk)
 	if !ok {
 		return
 	}
@@ -118,7 +91,7 @@ func (c *creations) remember(req *kmsg.CreateTopicsRequest, plans []plannedTopic
 	}
 	for _, p := range plans {
 		name := p.spec.Name
-		c.set(name, p.no != nil && p.no.code != kerr.TopicAlreadyExists.Code && asked[name] && topicNameValid(name))
+		c.set(name, p.no != nil && p.no.Code != kerr.TopicAlreadyExists.Code && asked[name] && topicNameValid(name))
 	}
 }
 
@@ -165,7 +138,7 @@ func (s *Server) autoCreate(name string) error {
 	case errors.Is(err, store.ErrTopicExists):
 		return nil
 	case err != nil:
-		s.logAutoRejected(name, clientText(err))
+		s.logAutoRejected(name, api.ClientText(err))
 		return err
 	}
 	s.creations.set(name, false)

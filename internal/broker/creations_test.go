@@ -8,9 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/clock"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/clock"
 )
 
 // loggedRun runs fn against a node and returns the node's log.
@@ -90,15 +91,15 @@ func TestCreationsAreBounded(t *testing.T) {
 	clk, logged := clock.NewSim(0), 0
 	for i := range rejectedNamesMax + 1 {
 		c.set(fmt.Sprint(i), true)
-		if _, ok := c.rejected.allow(clk); ok {
+		if _, ok := c.rejected.Allow(clk); ok {
 			logged++
 		}
 	}
-	if logged != topicLinesPerMinute || len(c.names) != rejectedNamesMax || c.wasRejected("0") || !c.wasRejected("1") {
+	if logged != api.TopicLinesPerMinute || len(c.names) != rejectedNamesMax || c.wasRejected("0") || !c.wasRejected("1") {
 		t.Errorf("%d lines, %d names", logged, len(c.names))
 	}
 	clk.Advance(time.Minute)
-	if skipped, ok := c.rejected.allow(clk); !ok || skipped != rejectedNamesMax+1-logged {
+	if skipped, ok := c.rejected.Allow(clk); !ok || skipped != rejectedNamesMax+1-logged {
 		t.Errorf("a minute later: %d skipped, %v", skipped, ok)
 	}
 }

@@ -77,7 +77,7 @@ func (c *conn) execute(p *pending) {
 	c.waiting.Add(1)
 	defer c.drop(p)
 	if p.quota != nil {
-		p.slot.beginTiming()
+		p.slot.beginTiming(c.s.routes)
 		defer p.quota.End()
 	}
 	switch key := p.slot.hdr.Key; key {
@@ -86,25 +86,24 @@ func (c *conn) execute(p *pending) {
 	case wire.KeyFetch:
 		c.s.fetch(c, p)
 	default:
-		r := &request{hdr: p.slot.hdr, msg: p.msg, conn: c, slot: p.slot}
-		if c.s.clustered {
-			c.s.catchUp(r)
-			c.s.awaitRolesOf(r.msg)
+		r, route := &newConnRequest(c, p).Request, c.s.routes[key]
+		if c.s.clustered && route.needs != nil {
+			route.needs(r)
 			if p.quota != nil {
-				p.slot.beginTiming() // these waits are not the client's
+				p.slot.beginTiming(c.s.routes) // these waits are not the client's
 			}
 		}
-		resp := c.s.refusal(r)
+		resp := c.s.refusal(r, route.guard)
 		if resp == nil {
-			if needsCoordinator(r.msg) {
-				c.s.startCoordinators()
+			if route.is(coordinated) {
+				c.s.topology.StartCoordinators()
 			}
-			if resp = c.s.handlers[key](c.s, r); r.deferred {
+			if resp = route.handle(r); r.Deferred {
 				return
 			}
-			resp = r.amended(resp)
+			resp = r.Amended(resp)
 		}
-		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.clustered && c.s.sendsAway(resp)
+		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.topology.SendsAway(resp)
 		c.complete(p.slot)
 		c.slots.flush()
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 )
 
 // feature is one feature of the node (KIP-584): the levels it knows, and the one that holds, which is fixed.
@@ -49,29 +51,29 @@ const (
 
 // handleUpdateFeatures checks changes of feature levels as Kafka does and refuses those that would change something:
 // each feature has one level here. Versions 0 and 1 answer for each feature, later ones for all together.
-func (s *Server) handleUpdateFeatures(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.UpdateFeaturesRequest)
+func (s *Server) handleUpdateFeatures(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.UpdateFeaturesRequest)
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	seen := map[string]bool{}
 	for _, u := range req.FeatureUpdates {
-		no := again(seen[u.Feature])
+		no := api.Again(seen[u.Feature])
 		if seen[u.Feature] = true; no == nil {
 			no = checkFeature(&u, req.Version)
 		}
 		out := kmsg.UpdateFeaturesResponseResult{Feature: u.Feature}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 		}
 		if no != nil && req.Version >= 2 && resp.ErrorCode == 0 {
-			resp.ErrorCode = no.code
-			resp.ErrorMessage = new("The update failed for all features: " + no.why)
+			resp.ErrorCode = no.Code
+			resp.ErrorMessage = new("The update failed for all features: " + no.Why)
 		}
 		resp.Results = append(resp.Results, out)
 	}
 	return resp
 }
 
-func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *refused {
+func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *api.Refused {
 	how := u.UpgradeType
 	if version == 0 {
 		how = featureUpgrade
@@ -79,9 +81,9 @@ func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *re
 			how = featureDowngrade
 		}
 	}
-	bad := func(why string) *refused {
-		return refuse(kerr.InvalidUpdateVersion,
-			fmt.Sprintf("Invalid update version %d for feature %s. %s", u.MaxVersionLevel, clip(u.Feature), why))
+	bad := func(why string) *api.Refused {
+		return api.Refuse(kerr.InvalidUpdateVersion,
+			fmt.Sprintf("Invalid update version %d for feature %s. %s", u.MaxVersionLevel, api.Clip(u.Feature), why))
 	}
 	i := slices.IndexFunc(features, func(f feature) bool { return f.name == u.Feature })
 	switch level := u.MaxVersionLevel; {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/fronttag"
 	"sekali/plog"
 	"sekali/store"
@@ -60,7 +61,7 @@ func (q *part) judged(err error) {
 		q.outcome(fronttag.IDsFull, 0)
 	case errors.Is(err, plog.ErrFull):
 		q.outcome(fronttag.DiskFull, 0)
-	case codeOf(err) == kerr.KafkaStorageError.Code: // recovery may find the batch
+	case api.CodeOf(err) == kerr.KafkaStorageError.Code: // recovery may find the batch
 		q.outcome(fronttag.Unknown, 0)
 	}
 }

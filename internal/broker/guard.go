@@ -1,11 +1,12 @@
 package broker
 
 import (
-	"sekali/auth"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/store"
 )
 
 // Access control stands before the handlers: with an authorizer a guard looks at each request first. It refuses the
@@ -18,90 +19,31 @@ type guard func(g *guarded) kmsg.Response
 
 // guarded is one request before its guard.
 type guarded struct {
-	*request
-	s   *Server
-	who auth.Principal
+	*api.Request
+	s *Server
 }
-
-// guards has a row for every key a handler has, but those that anybody may send.
-var guards = map[int16]guard{
-	2:  guardListOffsets,
-	3:  guardMetadata,
-	8:  guardOffsetCommit,
-	9:  guardOffsetFetch,
-	10: guardFindCoordinator,
-	11: guardJoinGroup,
-	12: guardHeartbeat,
-	13: guardLeaveGroup,
-	14: guardSyncGroup,
-	15: guardDescribeGroups,
-	16: guardListGroups,
-	19: guardCreateTopics,
-	20: guardDeleteTopics,
-	21: guardDeleteRecords,
-	22: guardInitProducerID,
-	23: guardOffsetForLeaderEpoch,
-	24: guardAddPartitionsToTxn,
-	25: guardAddOffsetsToTxn,
-	26: guardEndTxn,
-	27: guardWriteTxnMarkers,
-	28: guardTxnOffsetCommit,
-	29: guardDescribeACLs,
-	30: guardCreateACLs,
-	31: guardDeleteACLs,
-	32: guardDescribeConfigs,
-	33: guardAlterConfigs,
-	34: guardAlterReplicaLogDirs,
-	35: guardDescribeLogDirs,
-	37: guardCreatePartitions,
-	42: guardDeleteGroups,
-	43: guardElectLeaders,
-	44: guardIncrementalAlterConfigs,
-	45: guardAlterPartitionReassignments,
-	46: guardListPartitionReassignments,
-	47: guardOffsetDelete,
-	48: guardDescribeClientQuotas,
-	49: guardAlterClientQuotas,
-	50: guardDescribeUserScram,
-	51: guardAlterUserScram,
-	55: guardDescribeQuorum,
-	57: guardUpdateFeatures,
-	60: guardDescribeCluster,
-	61: guardDescribeProducers,
-	65: guardDescribeTransactions,
-	66: guardListTransactions,
-	68: guardConsumerGroupHeartbeat,
-	69: guardConsumerGroupDescribe,
-	74: guardListConfigResources,
-	75: guardDescribeTopicPartitions,
-}
-
-// unguarded are the keys that anybody may send.
-var unguarded = map[int16]bool{17: true, 18: true, 36: true, 71: true, 72: true}
 
 // refusal asks the guard of a request; nil: go on.
-func (s *Server) refusal(r *request) kmsg.Response {
-	if resp := r.conn.rejectReserved(r.msg); resp != nil || s.authorizer == nil {
+func (s *Server) refusal(r *api.Request, rule guard) kmsg.Response {
+	if resp := rejectReserved(r.Caller, r.Msg); resp != nil || s.authorizer == nil {
 		return resp
 	}
-	key := r.hdr.Key
-	if unguarded[key] {
-		return nil
-	}
-	// A key without a guard is a fault of this program (a test holds the tables together): the call below costs the
-	// connection, and nobody gets in by it.
-	return guards[key](&guarded{request: r, s: s, who: r.conn.who()})
+	// A route without a guard is a fault of this program: the call below costs the connection, and nobody gets in by it.
+	return rule(&guarded{Request: r, s: s})
 }
 
+// guardAnyone lets every request pass, also before a login.
+func guardAnyone(*guarded) kmsg.Response { return nil }
+
 // may asks the authorizer; a denial is counted and told in the log at debug level.
-func (s *Server) may(c *conn, op auth.Operation, kind auth.ResourceType, name string) bool {
+func (s *Server) may(c api.Caller, op auth.Operation, kind auth.ResourceType, name string) bool {
 	if s.authorizer == nil {
 		return true
 	}
-	if kind == auth.TransactionalID && isReservedID(name) && (c.reserved || op != auth.Describe) {
-		return c.reserved
+	if kind == auth.TransactionalID && isReservedID(name) && (c.Reserved() || op != auth.Describe) {
+		return c.Reserved()
 	}
-	who := c.who()
+	who := c.Who()
 	if s.authorizer.May(who, op, kind, name) {
 		return true
 	}
@@ -112,12 +54,12 @@ func (s *Server) may(c *conn, op auth.Operation, kind auth.ResourceType, name st
 func (s *Server) denied(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) {
 	s.metrics.Denied(op)
 	s.log.Debug("denied", "principal", who.Name, "host", who.Host, "operation", op.String(), "resource", kind.String(),
-		"name", clip(name))
+		"name", api.Clip(name))
 }
 
 // mayTopic is may for a topic by the name it has; t is nil for one that does not exist, and what an id alone names is
 // nobody's then.
-func (s *Server) mayTopic(c *conn, op auth.Operation, t *store.Topic, name string) bool {
+func (s *Server) mayTopic(c api.Caller, op auth.Operation, t *store.Topic, name string) bool {
 	if t != nil {
 		name = t.Name
 	}
@@ -125,7 +67,7 @@ func (s *Server) mayTopic(c *conn, op auth.Operation, t *store.Topic, name strin
 }
 
 func (g *guarded) may(op auth.Operation, kind auth.ResourceType, name string) bool {
-	return g.s.may(g.conn, op, kind, name)
+	return g.s.may(g.Caller, op, kind, name)
 }
 
 func (g *guarded) topic(op auth.Operation, name string) bool { return g.may(op, auth.Topic, name) }
@@ -135,20 +77,7 @@ func (g *guarded) cluster(op auth.Operation) bool            { return g.may(op, 
 
 // quietly is may without counting: what is left out of a list is no refusal.
 func (g *guarded) quietly(op auth.Operation, kind auth.ResourceType, name string) bool {
-	return g.s.authorizer.May(g.who, op, kind, name)
-}
-
-// amend has fn complete the answer of the handler, whenever it comes.
-func (r *request) amend(fn func(kmsg.Response)) { r.amends = append(r.amends, fn) }
-
-// amended is the answer with what guards add to it.
-func (r *request) amended(resp kmsg.Response) kmsg.Response {
-	if resp != nil {
-		for _, fn := range r.amends {
-			fn(resp)
-		}
-	}
-	return resp
+	return g.s.authorizer.May(g.Caller.Who(), op, kind, name)
 }
 
 // nameOf is the name of a topic that a request names by id in the versions that have ids; false: there is none.
@@ -178,7 +107,7 @@ func split[T any](all []T, may func(*T) bool) (yes, no []T) {
 func hold[T any, R kmsg.Response](g *guarded, all []T, may func(*T) bool, told func(R, *T)) []T {
 	yes, no := split(all, may)
 	if len(no) > 0 {
-		g.amend(func(r kmsg.Response) {
+		g.Amend(func(r kmsg.Response) {
 			for i := range no {
 				told(r.(R), &no[i])
 			}

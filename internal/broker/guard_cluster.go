@@ -1,9 +1,10 @@
 package broker
 
 import (
-	"sekali/auth"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
 )
 
 // What is asked of the cluster as a whole: one operation of the cluster, and 31 without it.
@@ -13,7 +14,7 @@ func the[R kmsg.Response](g *guarded, op auth.Operation, fill func(R, int16, *st
 	if g.cluster(op) {
 		return nil
 	}
-	resp := g.msg.ResponseKind().(R)
+	resp := g.Msg.ResponseKind().(R)
 	fill(resp, noCluster.Code, new(noCluster.Description))
 	return resp
 }
@@ -26,7 +27,7 @@ func guardDescribeACLs(g *guarded) kmsg.Response {
 
 func guardCreateACLs(g *guarded) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.CreateACLsResponse, code int16, why *string) {
-		for range g.msg.(*kmsg.CreateACLsRequest).Creations {
+		for range g.Msg.(*kmsg.CreateACLsRequest).Creations {
 			r.Results = append(r.Results, kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: why})
 		}
 	})
@@ -34,7 +35,7 @@ func guardCreateACLs(g *guarded) kmsg.Response {
 
 func guardDeleteACLs(g *guarded) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.DeleteACLsResponse, code int16, why *string) {
-		for range g.msg.(*kmsg.DeleteACLsRequest).Filters {
+		for range g.Msg.(*kmsg.DeleteACLsRequest).Filters {
 			r.Results = append(r.Results, kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: why})
 		}
 	})
@@ -42,7 +43,7 @@ func guardDeleteACLs(g *guarded) kmsg.Response {
 
 func guardAlterReplicaLogDirs(g *guarded) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.AlterReplicaLogDirsResponse, code int16, _ *string) {
-		for _, d := range g.msg.(*kmsg.AlterReplicaLogDirsRequest).Dirs {
+		for _, d := range g.Msg.(*kmsg.AlterReplicaLogDirsRequest).Dirs {
 			for _, t := range d.Topics {
 				out := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
 				for _, p := range t.Partitions {
@@ -62,7 +63,7 @@ func guardDescribeLogDirs(g *guarded) kmsg.Response {
 func guardElectLeaders(g *guarded) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.ElectLeadersResponse, code int16, why *string) {
 		r.ErrorCode = code
-		for _, t := range g.msg.(*kmsg.ElectLeadersRequest).Topics {
+		for _, t := range g.Msg.(*kmsg.ElectLeadersRequest).Topics {
 			out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
 				out.Partitions = append(out.Partitions,
@@ -93,7 +94,7 @@ func guardDescribeClientQuotas(g *guarded) kmsg.Response {
 
 func guardAlterClientQuotas(g *guarded) kmsg.Response {
 	return the(g, auth.AlterConfigs, func(r *kmsg.AlterClientQuotasResponse, code int16, why *string) {
-		for _, e := range g.msg.(*kmsg.AlterClientQuotasRequest).Entries {
+		for _, e := range g.Msg.(*kmsg.AlterClientQuotasRequest).Entries {
 			out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: why}
 			for _, x := range e.Entity {
 				out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: x.Type, Name: x.Name})
@@ -119,7 +120,7 @@ func guardAlterUserScram(g *guarded) kmsg.Response {
 					kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: code, ErrorMessage: why})
 			}
 		}
-		req := g.msg.(*kmsg.AlterUserSCRAMCredentialsRequest)
+		req := g.Msg.(*kmsg.AlterUserSCRAMCredentialsRequest)
 		for _, d := range req.Deletions {
 			add(d.Name)
 		}
@@ -149,9 +150,9 @@ func guardListConfigResources(g *guarded) kmsg.Response {
 
 // guardDescribeCluster lets everybody see the nodes; what may be done is told to those who may describe the cluster.
 func guardDescribeCluster(g *guarded) kmsg.Response {
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DescribeClusterResponse)
-		if resp.ClusterAuthorizedOperations != noOperations {
+		if resp.ClusterAuthorizedOperations != api.NoOperations {
 			resp.ClusterAuthorizedOperations = 0
 			if g.quietly(auth.Describe, auth.Cluster, auth.ClusterName) {
 				resp.ClusterAuthorizedOperations = g.operations(auth.Cluster, auth.ClusterName)

@@ -3,19 +3,20 @@ package broker
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/auth"
 	"sekali/group"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/internal/broker/api"
 )
 
 func guardFindCoordinator(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.FindCoordinatorRequest)
+	req := g.Msg.(*kmsg.FindCoordinatorRequest)
 	may := func(key string) (bool, int16) {
 		switch {
-		case req.Version >= 1 && req.CoordinatorType == coordinatorTxn:
+		case req.Version >= 1 && req.CoordinatorType == api.CoordinatorTxn:
 			return g.txn(auth.Describe, key), noTxn.Code
-		case req.Version == 0 || req.CoordinatorType == coordinatorGroup:
+		case req.Version == 0 || req.CoordinatorType == api.CoordinatorGroup:
 			return g.group(auth.Describe, key), noGroup.Code
 		}
 		return true, 0 // refused by the handler
@@ -43,7 +44,7 @@ func guardFindCoordinator(g *guarded) kmsg.Response {
 		resp.Coordinators = refused
 		return resp
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.FindCoordinatorResponse)
 		resp.Coordinators = append(resp.Coordinators, refused...)
 	})
@@ -51,15 +52,15 @@ func guardFindCoordinator(g *guarded) kmsg.Response {
 }
 
 func guardJoinGroup(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.JoinGroupRequest)
+	req := g.Msg.(*kmsg.JoinGroupRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
 	}
-	return joinAnswer(req, &group.JoinOut{Generation: -1}, noGroup)
+	return api.JoinAnswer(req, &group.JoinOut{Generation: -1}, noGroup)
 }
 
 func guardHeartbeat(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.HeartbeatRequest)
+	req := g.Msg.(*kmsg.HeartbeatRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
 	}
@@ -69,7 +70,7 @@ func guardHeartbeat(g *guarded) kmsg.Response {
 }
 
 func guardLeaveGroup(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.LeaveGroupRequest)
+	req := g.Msg.(*kmsg.LeaveGroupRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
 	}
@@ -79,7 +80,7 @@ func guardLeaveGroup(g *guarded) kmsg.Response {
 }
 
 func guardSyncGroup(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.SyncGroupRequest)
+	req := g.Msg.(*kmsg.SyncGroupRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
 	}
@@ -90,8 +91,8 @@ func guardSyncGroup(g *guarded) kmsg.Response {
 
 // guardOffsetCommit: Read of the group and of each topic.
 func guardOffsetCommit(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.OffsetCommitRequest)
-	ids := req.Version >= commitByID
+	req := g.Msg.(*kmsg.OffsetCommitRequest)
+	ids := req.Version >= api.CommitByID
 	answer := func(t *kmsg.OffsetCommitRequestTopic, code int16) kmsg.OffsetCommitResponseTopic {
 		out := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
@@ -118,7 +119,7 @@ func guardOffsetCommit(g *guarded) kmsg.Response {
 
 // guardOffsetFetch: Describe of the group and of each topic. Of all topics those that may not be seen are left out.
 func guardOffsetFetch(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.OffsetFetchRequest)
+	req := g.Msg.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
 		return guardFetchOne(g, req)
 	}
@@ -127,7 +128,7 @@ func guardOffsetFetch(g *guarded) kmsg.Response {
 		return g.group(auth.Describe,
 			f.Group)
 	})
-	ids := req.Version >= commitByID
+	ids := req.Version >= api.CommitByID
 	hidden := make([][]kmsg.OffsetFetchRequestGroupTopic, len(req.Groups))
 	all := make([]bool, len(req.Groups))
 	for i := range req.Groups {
@@ -143,7 +144,7 @@ func guardOffsetFetch(g *guarded) kmsg.Response {
 			f.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
 		}
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.OffsetFetchResponse)
 		for i := range resp.Groups {
 			out := &resp.Groups[i]
@@ -202,7 +203,7 @@ func guardFetchOne(g *guarded, req *kmsg.OffsetFetchRequest) kmsg.Response {
 			req.Topics = []kmsg.OffsetFetchRequestTopic{}
 		}
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.OffsetFetchResponse)
 		if all {
 			resp.Topics, _ = split(resp.Topics, func(t *kmsg.OffsetFetchResponseTopic) bool {
@@ -217,19 +218,19 @@ func guardFetchOne(g *guarded, req *kmsg.OffsetFetchRequest) kmsg.Response {
 }
 
 func guardDescribeGroups(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DescribeGroupsRequest)
+	req := g.Msg.(*kmsg.DescribeGroupsRequest)
 	var no []string
 	req.Groups, no = split(req.Groups, func(id *string) bool { return g.group(auth.Describe, *id) })
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DescribeGroupsResponse)
 		for i := range resp.Groups {
-			if out := &resp.Groups[i]; out.AuthorizedOperations != noOperations {
+			if out := &resp.Groups[i]; out.AuthorizedOperations != api.NoOperations {
 				out.AuthorizedOperations = g.operations(auth.Group, out.Group)
 			}
 		}
 		for _, id := range no {
 			resp.Groups = append(resp.Groups, kmsg.DescribeGroupsResponseGroup{
-				Group: id, ErrorCode: noGroup.Code, AuthorizedOperations: noOperations})
+				Group: id, ErrorCode: noGroup.Code, AuthorizedOperations: api.NoOperations})
 		}
 	})
 	return nil
@@ -240,7 +241,7 @@ func guardListGroups(g *guarded) kmsg.Response {
 	if g.quietly(auth.Describe, auth.Cluster, auth.ClusterName) {
 		return nil
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.ListGroupsResponse)
 		resp.Groups, _ = split(resp.Groups, func(l *kmsg.ListGroupsResponseGroup) bool {
 			return g.quietly(auth.Describe, auth.Group, l.Group)
@@ -250,7 +251,7 @@ func guardListGroups(g *guarded) kmsg.Response {
 }
 
 func guardDeleteGroups(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DeleteGroupsRequest)
+	req := g.Msg.(*kmsg.DeleteGroupsRequest)
 	req.Groups = hold(g, req.Groups, func(id *string) bool { return g.group(auth.Delete, *id) },
 		func(resp *kmsg.DeleteGroupsResponse, id *string) {
 			out := kmsg.DeleteGroupsResponseGroup{Group: *id, ErrorCode: noGroup.Code}
@@ -264,7 +265,7 @@ func guardDeleteGroups(g *guarded) kmsg.Response {
 
 // guardOffsetDelete: Delete of the group, Read of each topic.
 func guardOffsetDelete(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.OffsetDeleteRequest)
+	req := g.Msg.(*kmsg.OffsetDeleteRequest)
 	if !g.group(auth.Delete, req.Group) {
 		resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		resp.ErrorCode = noGroup.Code
@@ -289,7 +290,7 @@ func guardOffsetDelete(g *guarded) kmsg.Response {
 // guardConsumerGroupHeartbeat: Read of the group, Describe of the topics subscribed to by name. An expression finds no
 // others (group.ConsumerIn.MayDescribe).
 func guardConsumerGroupHeartbeat(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.ConsumerGroupHeartbeatRequest)
+	req := g.Msg.(*kmsg.ConsumerGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	if !g.group(auth.Read, req.Group) {
 		resp.ErrorCode, resp.ErrorMessage = noGroup.Code, new(noGroup.Description)
@@ -307,7 +308,7 @@ func guardConsumerGroupHeartbeat(g *guarded) kmsg.Response {
 // guardConsumerGroupDescribe: Describe of the group, and of every topic a member has to do with: a group with another
 // is told without its members.
 func guardConsumerGroupDescribe(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.ConsumerGroupDescribeRequest)
+	req := g.Msg.(*kmsg.ConsumerGroupDescribeRequest)
 	var no []string
 	req.Groups, no = split(req.Groups, func(id *string) bool { return g.group(auth.Describe, *id) })
 	refuse := func(out *kmsg.ConsumerGroupDescribeResponseGroup, code int16, why string) {
@@ -315,11 +316,11 @@ func guardConsumerGroupDescribe(g *guarded) kmsg.Response {
 		*out = kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group, out.ErrorCode, out.ErrorMessage = id, code, &why
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range resp.Groups {
 			out := &resp.Groups[i]
-			if out.AuthorizedOperations != noOperations {
+			if out.AuthorizedOperations != api.NoOperations {
 				out.AuthorizedOperations = g.operations(auth.Group, out.Group)
 			}
 			if slices.ContainsFunc(out.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {

@@ -13,20 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestGuards: every key but those of a login has a guard, or asks for itself.
-func TestGuards(t *testing.T) {
-	for key := range handlers {
-		if (guards[key] == nil) != unguarded[key] {
-			t.Errorf("%s: guard %v, unguarded %v", kmsg.NameForKey(key), guards[key] != nil, unguarded[key])
-		}
-	}
-	for key := range guards {
-		if handlers[key] == nil {
-			t.Errorf("a guard of key %d, which has no handler", key)
-		}
-	}
-}
-
 // codesIn collects every error code of an answer.
 func codesIn(v reflect.Value) (codes []int16) {
 	switch v.Kind() {
@@ -258,7 +244,7 @@ func TestEveryRequestIsGuarded(t *testing.T) {
 			t.Errorf("%s version %d with its rules: codes %v", kmsg.NameForKey(gc.r.Key()), gc.r.GetVersion(), codes)
 		}
 	}
-	for key := range guards {
+	for key := range guardedRoutes() {
 		switch key {
 		case wire.KeyListGroups, wire.KeyListTransactions, wire.KeyDescribeCluster: // lists: TestListsAreFiltered
 		default:

@@ -4,15 +4,16 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/auth"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/store"
 )
 
 func guardListOffsets(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.ListOffsetsRequest)
+	req := g.Msg.(*kmsg.ListOffsetsRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.ListOffsetsRequestTopic) bool { return g.topic(auth.Describe, t.Topic) },
 		func(resp *kmsg.ListOffsetsResponse, t *kmsg.ListOffsetsRequestTopic) {
@@ -29,20 +30,20 @@ func guardListOffsets(g *guarded) kmsg.Response {
 // guardMetadata: Describe of each topic; Create of the cluster or the topic where asking for it would make it. Of all
 // topics those that may not be seen are left out.
 func guardMetadata(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.MetadataRequest)
+	req := g.Msg.(*kmsg.MetadataRequest)
 	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 	var no []kmsg.MetadataRequestTopic
 	if !all {
 		req.Topics, no = split(req.Topics, func(t *kmsg.MetadataRequestTopic) bool { return g.maySee(req, t) })
 		if req.Version == 0 && len(req.Topics) == 0 {
 			req.Version = 1 // an empty list is not all of them
-			g.amend(func(r kmsg.Response) { r.SetVersion(0) })
+			g.Amend(func(r kmsg.Response) { r.SetVersion(0) })
 		}
 		if req.Topics == nil {
 			req.Topics = []kmsg.MetadataRequestTopic{}
 		}
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.MetadataResponse)
 		if all {
 			resp.Topics, _ = split(resp.Topics, func(t *kmsg.MetadataResponseTopic) bool {
@@ -50,18 +51,18 @@ func guardMetadata(g *guarded) kmsg.Response {
 			})
 		}
 		for i := range resp.Topics {
-			if t := &resp.Topics[i]; t.Topic != nil && t.AuthorizedOperations != noOperations {
+			if t := &resp.Topics[i]; t.Topic != nil && t.AuthorizedOperations != api.NoOperations {
 				t.AuthorizedOperations = g.operations(auth.Topic, *t.Topic)
 			}
 		}
-		if resp.AuthorizedOperations != noOperations {
+		if resp.AuthorizedOperations != api.NoOperations {
 			resp.AuthorizedOperations = 0
 			if g.quietly(auth.Describe, auth.Cluster, auth.ClusterName) {
 				resp.AuthorizedOperations = g.operations(auth.Cluster, auth.ClusterName)
 			}
 		}
 		for _, t := range no {
-			out := topicError(t.Topic, noTopic.Code)
+			out := api.TopicError(t.Topic, noTopic.Code)
 			out.TopicID = t.TopicID
 			resp.Topics = append(resp.Topics, out)
 		}
@@ -97,10 +98,10 @@ func (g *guarded) mayCreate(name string) bool {
 
 // guardCreateTopics: Create of the cluster or of the topic; its settings are told to those who may see them.
 func guardCreateTopics(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.CreateTopicsRequest)
+	req := g.Msg.(*kmsg.CreateTopicsRequest)
 	var no []kmsg.CreateTopicsRequestTopic
 	req.Topics, no = split(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool { return g.mayCreate(t.Topic) })
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.CreateTopicsResponse)
 		for i := range resp.Topics {
 			t := &resp.Topics[i]
@@ -118,7 +119,7 @@ func guardCreateTopics(g *guarded) kmsg.Response {
 }
 
 func guardDeleteTopics(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DeleteTopicsRequest)
+	req := g.Msg.(*kmsg.DeleteTopicsRequest)
 	var names []string
 	var no []kmsg.DeleteTopicsRequestTopic
 	// Whoever may describe a topic may learn that it is missing. The handler never sees such a name: the topic could
@@ -143,7 +144,7 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 	for _, name := range names {
 		no = append(no, kmsg.DeleteTopicsRequestTopic{Topic: new(name)})
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DeleteTopicsResponse)
 		for _, t := range no {
 			why := noTopic
@@ -158,7 +159,7 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 }
 
 func guardCreatePartitions(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.CreatePartitionsRequest)
+	req := g.Msg.(*kmsg.CreatePartitionsRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.CreatePartitionsRequestTopic) bool { return g.topic(auth.Alter, t.Topic) },
 		func(resp *kmsg.CreatePartitionsResponse, t *kmsg.CreatePartitionsRequestTopic) {
@@ -169,7 +170,7 @@ func guardCreatePartitions(g *guarded) kmsg.Response {
 }
 
 func guardDeleteRecords(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DeleteRecordsRequest)
+	req := g.Msg.(*kmsg.DeleteRecordsRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.DeleteRecordsRequestTopic) bool { return g.topic(auth.Delete, t.Topic) },
 		func(resp *kmsg.DeleteRecordsResponse, t *kmsg.DeleteRecordsRequestTopic) {
@@ -187,7 +188,7 @@ func guardOffsetForLeaderEpoch(g *guarded) kmsg.Response {
 	if g.quietly(auth.ClusterAction, auth.Cluster, auth.ClusterName) {
 		return nil
 	}
-	req := g.msg.(*kmsg.OffsetForLeaderEpochRequest)
+	req := g.Msg.(*kmsg.OffsetForLeaderEpochRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.OffsetForLeaderEpochRequestTopic) bool { return g.topic(auth.Describe, t.Topic) },
 		func(resp *kmsg.OffsetForLeaderEpochResponse, t *kmsg.OffsetForLeaderEpochRequestTopic) {
@@ -202,7 +203,7 @@ func guardOffsetForLeaderEpoch(g *guarded) kmsg.Response {
 }
 
 func guardDescribeProducers(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DescribeProducersRequest)
+	req := g.Msg.(*kmsg.DescribeProducersRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.DescribeProducersRequestTopic) bool { return g.topic(auth.Read, t.Topic) },
 		func(resp *kmsg.DescribeProducersResponse, t *kmsg.DescribeProducersRequestTopic) {
@@ -218,7 +219,7 @@ func guardDescribeProducers(g *guarded) kmsg.Response {
 
 // guardDescribeTopicPartitions: Describe of each topic; of all topics those that may not be seen are left out.
 func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DescribeTopicPartitionsRequest)
+	req := g.Msg.(*kmsg.DescribeTopicPartitionsRequest)
 	var no []kmsg.DescribeTopicPartitionsRequestTopic
 	if len(req.Topics) == 0 {
 		for name := range g.s.store.Catalog().ByName {
@@ -235,7 +236,7 @@ func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
 	refuse := func(resp *kmsg.DescribeTopicPartitionsResponse) {
 		for _, t := range no {
 			resp.Topics = append(resp.Topics, kmsg.DescribeTopicPartitionsResponseTopic{Topic: new(t.Topic),
-				ErrorCode: noTopic.Code, AuthorizedOperations: noOperations})
+				ErrorCode: noTopic.Code, AuthorizedOperations: api.NoOperations})
 		}
 	}
 	if len(req.Topics) == 0 { // none left would stand for all of them
@@ -243,10 +244,10 @@ func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
 		refuse(resp)
 		return resp
 	}
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DescribeTopicPartitionsResponse)
 		for i := range resp.Topics {
-			if t := &resp.Topics[i]; t.Topic != nil && t.AuthorizedOperations != noOperations {
+			if t := &resp.Topics[i]; t.Topic != nil && t.AuthorizedOperations != api.NoOperations {
 				t.AuthorizedOperations = g.operations(auth.Topic, *t.Topic)
 			}
 		}
@@ -296,7 +297,7 @@ func noConfig(kind kmsg.ConfigResourceType) *kerr.Error {
 }
 
 func guardDescribeConfigs(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DescribeConfigsRequest)
+	req := g.Msg.(*kmsg.DescribeConfigsRequest)
 	req.Resources = hold(g, req.Resources, func(r *kmsg.DescribeConfigsRequestResource) bool {
 		return g.config(auth.DescribeConfigs, r.ResourceType, r.ResourceName)
 	}, func(resp *kmsg.DescribeConfigsResponse, r *kmsg.DescribeConfigsRequestResource) {
@@ -308,7 +309,7 @@ func guardDescribeConfigs(g *guarded) kmsg.Response {
 }
 
 func guardAlterConfigs(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.AlterConfigsRequest)
+	req := g.Msg.(*kmsg.AlterConfigsRequest)
 	req.Resources = hold(g, req.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
 		return g.config(auth.AlterConfigs, r.ResourceType, r.ResourceName)
 	}, func(resp *kmsg.AlterConfigsResponse, r *kmsg.AlterConfigsRequestResource) {
@@ -320,7 +321,7 @@ func guardAlterConfigs(g *guarded) kmsg.Response {
 }
 
 func guardIncrementalAlterConfigs(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.IncrementalAlterConfigsRequest)
+	req := g.Msg.(*kmsg.IncrementalAlterConfigsRequest)
 	req.Resources = hold(g, req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return g.config(auth.AlterConfigs, r.ResourceType, r.ResourceName)
 	}, func(resp *kmsg.IncrementalAlterConfigsResponse, r *kmsg.IncrementalAlterConfigsRequestResource) {

@@ -1,20 +1,21 @@
 package broker
 
 import (
-	"sekali/auth"
-	"sekali/internal/twophase"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/internal/twophase"
 )
 
 // guardInitProducerID: Write of the transactional id; without one IdempotentWrite, or Write of any topic (KIP-679).
 func guardInitProducerID(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.InitProducerIDRequest)
+	req := g.Msg.(*kmsg.InitProducerIDRequest)
 	code := noTxn.Code
 	if req.TransactionalID == nil {
 		if g.quietly(auth.IdempotentWrite, auth.Cluster, auth.ClusterName) ||
-			g.s.authorizer.MaySomewhere(g.who, auth.Write, auth.Topic) {
+			g.s.authorizer.MaySomewhere(g.Caller.Who(), auth.Write, auth.Topic) {
 			return nil
 		}
 		g.s.metrics.Denied(auth.IdempotentWrite)
@@ -30,7 +31,7 @@ func guardInitProducerID(g *guarded) kmsg.Response {
 // guardAddPartitionsToTxn: Write of the transactional id and of each topic; where one is refused nothing of the
 // transaction is registered. From version 4 on only nodes may ask.
 func guardAddPartitionsToTxn(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.AddPartitionsToTxnRequest)
+	req := g.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	if req.Version >= 4 {
 		if g.cluster(auth.ClusterAction) {
@@ -63,7 +64,7 @@ func guardAddPartitionsToTxn(g *guarded) kmsg.Response {
 
 // guardAddOffsetsToTxn: Write of the transactional id, Read of the group.
 func guardAddOffsetsToTxn(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.AddOffsetsToTxnRequest)
+	req := g.Msg.(*kmsg.AddOffsetsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	switch {
 	case !g.txn(auth.Write, req.TransactionalID):
@@ -77,7 +78,7 @@ func guardAddOffsetsToTxn(g *guarded) kmsg.Response {
 }
 
 func guardEndTxn(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.EndTxnRequest)
+	req := g.Msg.(*kmsg.EndTxnRequest)
 	_, isCall := twophase.CallOf(req)
 	if g.txn(auth.Write, req.TransactionalID) && (!isCall || g.txn(auth.TwoPhaseCommit, req.TransactionalID)) {
 		return nil
@@ -92,7 +93,7 @@ func guardWriteTxnMarkers(g *guarded) kmsg.Response {
 	if g.quietly(auth.Alter, auth.Cluster, auth.ClusterName) || g.cluster(auth.ClusterAction) {
 		return nil
 	}
-	req := g.msg.(*kmsg.WriteTxnMarkersRequest)
+	req := g.Msg.(*kmsg.WriteTxnMarkersRequest)
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	for _, m := range req.Markers {
 		out := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
@@ -111,7 +112,7 @@ func guardWriteTxnMarkers(g *guarded) kmsg.Response {
 
 // guardTxnOffsetCommit: Write of the transactional id, Read of the group and of each topic.
 func guardTxnOffsetCommit(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.TxnOffsetCommitRequest)
+	req := g.Msg.(*kmsg.TxnOffsetCommitRequest)
 	answer := func(t *kmsg.TxnOffsetCommitRequestTopic, code int16) kmsg.TxnOffsetCommitResponseTopic {
 		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
@@ -135,7 +136,7 @@ func guardTxnOffsetCommit(g *guarded) kmsg.Response {
 		return resp
 	}
 	req.Topics = hold(g, req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
-		name, known := g.nameOf(req.Version >= txnCommitByID, t.Topic, t.TopicID)
+		name, known := g.nameOf(req.Version >= api.TxnCommitByID, t.Topic, t.TopicID)
 		return !known || g.topic(auth.Read, name)
 	},
 		func(resp *kmsg.TxnOffsetCommitResponse, t *kmsg.TxnOffsetCommitRequestTopic) {
@@ -146,10 +147,10 @@ func guardTxnOffsetCommit(g *guarded) kmsg.Response {
 
 // guardDescribeTransactions: Describe of the transactional id; topics that may not be seen are left out.
 func guardDescribeTransactions(g *guarded) kmsg.Response {
-	req := g.msg.(*kmsg.DescribeTransactionsRequest)
+	req := g.Msg.(*kmsg.DescribeTransactionsRequest)
 	var no []string
 	req.TransactionalIDs, no = split(req.TransactionalIDs, func(id *string) bool { return g.txn(auth.Describe, *id) })
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DescribeTransactionsResponse)
 		for i := range resp.TransactionStates {
 			st := &resp.TransactionStates[i]
@@ -167,7 +168,7 @@ func guardDescribeTransactions(g *guarded) kmsg.Response {
 
 // guardListTransactions leaves out what may not be seen.
 func guardListTransactions(g *guarded) kmsg.Response {
-	g.amend(func(r kmsg.Response) {
+	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.ListTransactionsResponse)
 		resp.TransactionStates, _ = split(resp.TransactionStates,
 			func(t *kmsg.ListTransactionsResponseTransactionState) bool {

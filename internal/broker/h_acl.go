@@ -5,17 +5,18 @@ import (
 	"context"
 	"errors"
 
-	"sekali/auth"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
 )
 
 const noAuthorizer = "No Authorizer is configured."
 
 // handleDescribeACLs lists the rules that a filter finds, by resource; 54 without an authorizer.
-func (s *Server) handleDescribeACLs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeACLsRequest)
+func (s *Server) handleDescribeACLs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	if s.authorizer == nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, new(noAuthorizer)
@@ -46,8 +47,8 @@ func (s *Server) handleDescribeACLs(r *request) kmsg.Response {
 }
 
 // handleCreateACLs stores rules durably. One that is none is refused by itself.
-func (s *Server) handleCreateACLs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.CreateACLsRequest)
+func (s *Server) handleCreateACLs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.CreateACLsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	var bs []auth.Binding
@@ -70,7 +71,7 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 	}
 	err := s.store.MayGrow()
 	if err == nil {
-		err = r.changeErr(func() error { return s.auth.Add(context.Background(), bs) })
+		err = r.ChangeErr(func() error { return s.auth.Add(context.Background(), bs) })
 	}
 	if err != nil {
 		s.log.Error("rules were not stored", "err", err)
@@ -81,16 +82,16 @@ func (s *Server) handleCreateACLs(r *request) kmsg.Response {
 	}
 	s.warnIdleACLs(bs)
 	for _, b := range bs {
-		s.log.Info("rule added", "by", r.conn.who().Name, "resource", b.Type.String(), "name", clip(b.Name),
-			"pattern", b.Pattern.String(), "principal", clip(b.Principal), "host", clip(b.Host),
+		s.log.Info("rule added", "by", r.Caller.Who().Name, "resource", b.Type.String(), "name", api.Clip(b.Name),
+			"pattern", b.Pattern.String(), "principal", api.Clip(b.Principal), "host", api.Clip(b.Host),
 			"operation", b.Operation.String(), "permission", b.Permission.String())
 	}
 	return resp
 }
 
 // handleDeleteACLs removes the rules that filters find and tells which those were.
-func (s *Server) handleDeleteACLs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DeleteACLsRequest)
+func (s *Server) handleDeleteACLs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DeleteACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
 	var fs []auth.Filter
@@ -112,7 +113,7 @@ func (s *Server) handleDeleteACLs(r *request) kmsg.Response {
 		return resp
 	}
 	var removed [][]auth.Binding
-	err := r.changeErr(func() error {
+	err := r.ChangeErr(func() error {
 		return s.store.Needed(func() (err error) { // a right has to go on a full disk, too
 			removed, err = s.auth.Remove(context.Background(), fs)
 			return err
@@ -129,8 +130,8 @@ func (s *Server) handleDeleteACLs(r *request) kmsg.Response {
 				ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name,
 				ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern), Principal: b.Principal, Host: b.Host,
 				Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission)})
-			s.log.Info("rule removed", "by", r.conn.who().Name, "resource", b.Type.String(), "name", clip(b.Name),
-				"pattern", b.Pattern.String(), "principal", clip(b.Principal), "host", clip(b.Host),
+			s.log.Info("rule removed", "by", r.Caller.Who().Name, "resource", b.Type.String(), "name", api.Clip(b.Name),
+				"pattern", b.Pattern.String(), "principal", api.Clip(b.Principal), "host", api.Clip(b.Host),
 				"operation", b.Operation.String(), "permission", b.Permission.String())
 		}
 	}
@@ -145,5 +146,5 @@ func authCode(err error) (int16, *string) {
 	if errors.Is(err, auth.ErrBinding) {
 		return kerr.InvalidRequest.Code, new(err.Error())
 	}
-	return codeOf(err), new(err.Error())
+	return api.CodeOf(err), new(err.Error())
 }

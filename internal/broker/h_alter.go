@@ -1,13 +1,13 @@
 package broker
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/store"
 )
@@ -19,8 +19,8 @@ type resource struct {
 }
 
 // handleAlterConfigs replaces the whole set of a resource's own settings; what is not named falls back to its default.
-func (s *Server) handleAlterConfigs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AlterConfigsRequest)
+func (s *Server) handleAlterConfigs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	count := map[resource]int{}
 	for _, res := range req.Resources {
@@ -31,10 +31,10 @@ func (s *Server) handleAlterConfigs(r *request) kmsg.Response {
 		out := kmsg.AlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
 		if no == nil {
-			no = r.change(func() *refused { return s.replaceConfigs(at, res.Configs, req.ValidateOnly) })
+			no = r.Change(func() *api.Refused { return s.replaceConfigs(at, res.Configs, req.ValidateOnly) })
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -42,14 +42,14 @@ func (s *Server) handleAlterConfigs(r *request) kmsg.Response {
 }
 
 func (s *Server) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestResourceConfig,
-	validateOnly bool) *refused {
+	validateOnly bool) *api.Refused {
 	set := map[string]string{}
 	for _, c := range configs {
 		if _, dup := set[c.Name]; dup {
-			return refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
+			return api.Refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
 		}
 		if c.Value == nil {
-			return refuse(kerr.InvalidRequest, "Null value not supported for : "+c.Name)
+			return api.Refuse(kerr.InvalidRequest, "Null value not supported for : "+c.Name)
 		}
 		set[c.Name] = *c.Value
 	}
@@ -67,8 +67,8 @@ func (s *Server) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestR
 
 // handleIncrementalAlterConfigs sets, deletes, appends to and subtracts from single settings (KIP-339). All changes of
 // one resource hold or none does.
-func (s *Server) handleIncrementalAlterConfigs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.IncrementalAlterConfigsRequest)
+func (s *Server) handleIncrementalAlterConfigs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.IncrementalAlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	count := map[resource]int{}
 	for _, res := range req.Resources {
@@ -78,42 +78,33 @@ func (s *Server) handleIncrementalAlterConfigs(r *request) kmsg.Response {
 		at := resource{res.ResourceType, res.ResourceName}
 		out := kmsg.IncrementalAlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
-		change := func() *refused { return s.changeConfigs(at, res.Configs, req.ValidateOnly) }
+		change := func() *api.Refused { return s.changeConfigs(at, res.Configs, req.ValidateOnly) }
 		if no == nil && at.kind == kmsg.ConfigResourceTypeBrokerLogger { // not stored, so it needs no quorum
 			no = change()
 		} else if no == nil {
-			no = r.change(change)
+			no = r.Change(change)
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
 }
 
-func twice(n int) *refused { return again(n > 1) }
-
-// again refuses what a request has named before: an answer for each time it is named could be many thousand times as
-// large as the request.
-func again(before bool) *refused {
-	if before {
-		return refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
-	}
-	return nil
-}
+func twice(n int) *api.Refused { return api.Again(n > 1) }
 
 func (s *Server) changeConfigs(at resource, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig,
-	validateOnly bool) *refused {
+	validateOnly bool) *api.Refused {
 	seen := map[string]bool{}
 	for _, op := range ops {
 		switch {
 		case seen[op.Name]:
-			return refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
+			return api.Refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
 		case op.Op < kmsg.IncrementalAlterConfigOpSet || op.Op > kmsg.IncrementalAlterConfigOpSubtract:
-			return refuse(kerr.InvalidRequest, "Unknown operation on "+op.Name)
+			return api.Refuse(kerr.InvalidRequest, "Unknown operation on "+op.Name)
 		case op.Op != kmsg.IncrementalAlterConfigOpDelete && op.Value == nil:
-			return refuse(kerr.InvalidRequest, "Null value not supported for : "+op.Name)
+			return api.Refuse(kerr.InvalidRequest, "Null value not supported for : "+op.Name)
 		}
 		seen[op.Name] = true
 	}
@@ -135,7 +126,7 @@ func (s *Server) changeConfigs(at resource, ops []kmsg.IncrementalAlterConfigsRe
 
 // applyOp changes one setting. list returns the value a list setting has now, false if the setting is no list.
 func applyOp(own map[string]string, op kmsg.IncrementalAlterConfigsRequestResourceConfig,
-	list func(string) (string, bool)) *refused {
+	list func(string) (string, bool)) *api.Refused {
 	switch op.Op {
 	case kmsg.IncrementalAlterConfigOpSet:
 		own[op.Name] = *op.Value
@@ -146,7 +137,7 @@ func applyOp(own map[string]string, op kmsg.IncrementalAlterConfigsRequestResour
 	}
 	value, ok := list(op.Name)
 	if !ok {
-		return refuse(kerr.InvalidConfig, "Config value append or subtract is not allowed for config key: "+op.Name)
+		return api.Refuse(kerr.InvalidConfig, "Config value append or subtract is not allowed for config key: "+op.Name)
 	}
 	if v, set := own[op.Name]; set {
 		value = v
@@ -171,11 +162,11 @@ type alterFunc func(own map[string]string, list func(string) (string, bool)) err
 
 // alterResource changes the own settings of a topic, a group, this node or all nodes; they are durable and hold when it
 // returns. With validateOnly every check is made and nothing else.
-func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *refused {
+func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *api.Refused {
 	switch at.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if at.name == "" {
-			return refuse(kerr.InvalidRequest, "Name a topic; the defaults for all topics are the broker's settings.")
+			return api.Refuse(kerr.InvalidRequest, "Name a topic; the defaults for all topics are the broker's settings.")
 		}
 		t, no := s.topicResource(at.name)
 		if no != nil {
@@ -192,7 +183,7 @@ func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *re
 			return fn(own, s.settings.ListValue)
 		})
 		if err != nil {
-			return refuseErr(err)
+			return api.RefuseErr(err)
 		}
 		return nil
 	case kmsg.ConfigResourceTypeGroupConfig:
@@ -201,7 +192,7 @@ func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *re
 	return unknownResource(at.kind)
 }
 
-func (s *Server) alterTopic(t *store.Topic, validateOnly bool, fn alterFunc) *refused {
+func (s *Server) alterTopic(t *store.Topic, validateOnly bool, fn alterFunc) *api.Refused {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
 	change := func(own map[string]string) (map[string]string, error) { return own, fn(own, list) }
@@ -210,7 +201,7 @@ func (s *Server) alterTopic(t *store.Topic, validateOnly bool, fn alterFunc) *re
 		update = s.store.ValidateUpdate
 	}
 	if err := update(t.ID, change); err != nil {
-		return refuseErr(err)
+		return api.RefuseErr(err)
 	}
 	return nil
 }
@@ -220,41 +211,4 @@ func topicList(name string) bool {
 	return slices.ContainsFunc(store.Settings(), func(t store.Setting) bool {
 		return t.Name == name && kmsg.ConfigType(t.Type) == kmsg.ConfigTypeList
 	})
-}
-
-// refused says that one item of an administrative request is not done: the code, and where the version has room, why.
-type refused struct {
-	code int16
-	why  string
-}
-
-// Error is what the client is told.
-func (r *refused) Error() string { return r.why }
-
-// refuse makes a refusal from an error of the protocol.
-func refuse(e *kerr.Error, why string) *refused { return &refused{e.Code, why} }
-
-// refuseErr makes a refusal from an error of the store or of the settings.
-func refuseErr(err error) *refused {
-	var no *refused
-	var setting *settings.SettingError
-	switch {
-	case errors.As(err, &no):
-		return no
-	case errors.As(err, &setting):
-		return refuse(kerr.InvalidConfig, "Setting "+setting.Told())
-	case errors.Is(err, settings.ErrReadOnly):
-		return refuse(kerr.InvalidRequest, strings.TrimPrefix(err.Error(), "broker: "))
-	}
-	return &refused{codeOf(err), clientText(err)}
-}
-
-// clientText is what a client is told of an error: without the places in our code, which say nothing to it.
-func clientText(err error) string {
-	if t, ok := errors.AsType[*store.TopicError](err); ok {
-		if err = t.Err; errors.Is(err, store.ErrTopicExists) {
-			return "Topic '" + t.Topic + "' already exists."
-		}
-	}
-	return strings.TrimPrefix(err.Error(), "store: ")
 }

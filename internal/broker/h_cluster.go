@@ -7,10 +7,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/store"
 )
 
 // What administration tools ask of a cluster, answered by a cluster of one node: nothing moves, nothing is elected, and
@@ -18,8 +19,8 @@ import (
 
 // handleAlterReplicaLogDirs answers 0 for a partition that is to move where it is, into the one data directory there
 // is, and 57 for any other directory.
-func (s *Server) handleAlterReplicaLogDirs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AlterReplicaLogDirsRequest)
+func (s *Server) handleAlterReplicaLogDirs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 	catalog := s.store.Catalog()
 	for _, dir := range req.Dirs {
@@ -46,7 +47,7 @@ func (s *Server) movable(c *store.Catalog, topic string, partition int32) int16 
 		return kerr.UnknownTopicOrPartition.Code
 	case t.Partitions[partition] == nil && errors.Is(t.Faults[partition], store.ErrNotHosted):
 		return kerr.ReplicaNotAvailable.Code
-	case offline(t, partition):
+	case api.Offline(t, partition):
 		return kerr.KafkaStorageError.Code
 	}
 	return 0
@@ -60,8 +61,8 @@ const (
 
 // handleElectLeaders answers that no election is needed where this node leads, and that there is nobody to elect where
 // the log is offline. No topics mean all; then only partitions without a leader are told.
-func (s *Server) handleElectLeaders(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ElectLeadersRequest)
+func (s *Server) handleElectLeaders(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ElectLeadersRequest)
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	if req.Version >= 1 && req.ElectionType != electPreferred && req.ElectionType != electUnclean {
 		resp.ErrorCode = kerr.InvalidRequest.Code
@@ -77,7 +78,7 @@ func (s *Server) handleElectLeaders(r *request) kmsg.Response {
 		for _, name := range slices.Sorted(maps.Keys(catalog.ByName)) {
 			out := kmsg.ElectLeadersResponseTopic{Topic: name}
 			for p := range catalog.ByName[name].Partitions {
-				if no := elect(catalog, name, int32(p), unclean); no.code != kerr.ElectionNotNeeded.Code {
+				if no := elect(catalog, name, int32(p), unclean); no.Code != kerr.ElectionNotNeeded.Code {
 					out.Partitions = append(out.Partitions, elected(int32(p), no))
 				}
 			}
@@ -96,28 +97,28 @@ func (s *Server) handleElectLeaders(r *request) kmsg.Response {
 }
 
 // elect says why nobody is elected: it never has anything to do.
-func elect(c *store.Catalog, topic string, partition int32, unclean bool) *refused {
+func elect(c *store.Catalog, topic string, partition int32, unclean bool) *api.Refused {
 	switch t := c.ByName[topic]; {
 	case t == nil:
-		return refuse(kerr.UnknownTopicOrPartition, "No such topic.")
+		return api.Refuse(kerr.UnknownTopicOrPartition, "No such topic.")
 	case partition < 0 || int(partition) >= len(t.Partitions):
-		return refuse(kerr.UnknownTopicOrPartition, "No such partition.")
-	case !offline(t, partition):
-		return refuse(kerr.ElectionNotNeeded, kerr.ElectionNotNeeded.Description)
+		return api.Refuse(kerr.UnknownTopicOrPartition, "No such partition.")
+	case !api.Offline(t, partition):
+		return api.Refuse(kerr.ElectionNotNeeded, kerr.ElectionNotNeeded.Description)
 	case unclean:
-		return refuse(kerr.EligibleLeadersNotAvailable, kerr.EligibleLeadersNotAvailable.Description)
+		return api.Refuse(kerr.EligibleLeadersNotAvailable, kerr.EligibleLeadersNotAvailable.Description)
 	}
-	return refuse(kerr.PreferredLeaderNotAvailable, kerr.PreferredLeaderNotAvailable.Description)
+	return api.Refuse(kerr.PreferredLeaderNotAvailable, kerr.PreferredLeaderNotAvailable.Description)
 }
 
-func elected(partition int32, no *refused) kmsg.ElectLeadersResponseTopicPartition {
-	return kmsg.ElectLeadersResponseTopicPartition{Partition: partition, ErrorCode: no.code, ErrorMessage: new(no.why)}
+func elected(partition int32, no *api.Refused) kmsg.ElectLeadersResponseTopicPartition {
+	return kmsg.ElectLeadersResponseTopicPartition{Partition: partition, ErrorCode: no.Code, ErrorMessage: new(no.Why)}
 }
 
 // handleAlterPartitionReassignments accepts the assignment every partition has, this node, and refuses any other.
 // Nothing is ever in progress, so there is nothing to cancel.
-func (s *Server) handleAlterPartitionReassignments(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AlterPartitionAssignmentsRequest)
+func (s *Server) handleAlterPartitionReassignments(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	if s.clustered {
@@ -130,7 +131,7 @@ func (s *Server) handleAlterPartitionReassignments(r *request) kmsg.Response {
 		for _, p := range t.Partitions {
 			part := kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition}
 			if no := s.reassign(catalog, t.Topic, &p); no != nil {
-				part.ErrorCode, part.ErrorMessage = no.code, new(no.why)
+				part.ErrorCode, part.ErrorMessage = no.Code, new(no.Why)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}
@@ -140,29 +141,26 @@ func (s *Server) handleAlterPartitionReassignments(r *request) kmsg.Response {
 }
 
 func (s *Server) reassign(c *store.Catalog, topic string,
-	p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *refused {
+	p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *api.Refused {
 	switch t := c.ByName[topic]; {
 	case t == nil:
-		return refuse(kerr.UnknownTopicOrPartition, "Unable to find a topic of this name.")
+		return api.Refuse(kerr.UnknownTopicOrPartition, "Unable to find a topic of this name.")
 	case p.Partition < 0 || int(p.Partition) >= len(t.Partitions):
-		return refuse(kerr.UnknownTopicOrPartition, "Unable to find this partition.")
+		return api.Refuse(kerr.UnknownTopicOrPartition, "Unable to find this partition.")
 	case p.Replicas == nil:
-		return refuse(kerr.NoReassignmentInProgress, kerr.NoReassignmentInProgress.Description)
+		return api.Refuse(kerr.NoReassignmentInProgress, kerr.NoReassignmentInProgress.Description)
 	case len(p.Replicas) != 1 || p.Replicas[0] != s.nodeID:
-		return refuse(kerr.InvalidReplicaAssignment, "The only possible assignment is this node alone.")
+		return api.Refuse(kerr.InvalidReplicaAssignment, "The only possible assignment is this node alone.")
 	}
 	return nil
 }
 
-// metadataTopic is what the quorum of a Kafka cluster keeps its metadata in.
-const metadataTopic = "__cluster_metadata"
-
 // handleDescribeQuorum tells a quorum of one voter, this node, whose log is the metadata store: its revision stands for
 // both ends of the log. Only partition 0 of the metadata topic can be asked for.
-func (s *Server) handleDescribeQuorum(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeQuorumRequest)
+func (s *Server) handleDescribeQuorum(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeQuorumRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	if len(req.Topics) != 1 || req.Topics[0].Topic != metadataTopic || len(req.Topics[0].Partitions) != 1 ||
+	if len(req.Topics) != 1 || req.Topics[0].Topic != api.MetadataTopic || len(req.Topics[0].Partitions) != 1 ||
 		req.Topics[0].Partitions[0].Partition != 0 {
 		for _, t := range req.Topics {
 			out := kmsg.DescribeQuorumResponseTopic{Topic: t.Topic}
@@ -176,21 +174,21 @@ func (s *Server) handleDescribeQuorum(r *request) kmsg.Response {
 	}
 	rev, err := s.meta.Barrier(context.Background())
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = api.CodeOf(err), new(err.Error())
 		return resp
 	}
 	now := s.clk.Wall()
-	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataTopic,
+	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: api.MetadataTopic,
 		Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{
 			LeaderID: s.nodeID, LeaderEpoch: s.epoch, HighWatermark: int64(rev),
 			CurrentVoters: []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{{ReplicaID: s.nodeID,
 				LogEndOffset: int64(rev), LastFetchTimestamp: now, LastCaughtUpTimestamp: now}},
 		}},
 	}}
-	host, port := r.conn.advertised()
+	host, port := r.Caller.Advertised()
 	resp.Nodes = []kmsg.DescribeQuorumResponseNode{{NodeID: s.nodeID,
 		Listeners: []kmsg.DescribeQuorumResponseNodeListener{{
-			Name: r.conn.lis.cfg.Name, Host: host, Port: uint16(port)}}}}
+			Name: r.Caller.Listener(), Host: host, Port: uint16(port)}}}}
 	if s.clustered {
 		s.describeVoters(r, resp)
 	}

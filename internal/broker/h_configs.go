@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/store"
 )
@@ -18,19 +19,19 @@ const rootLogger = "root"
 
 // handleDescribeConfigs tells the settings of topics, of the node, of all nodes and of the logger, with their sources,
 // synonyms, types and documentation (KIP-133, KIP-226, KIP-569).
-func (s *Server) handleDescribeConfigs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeConfigsRequest)
+func (s *Server) handleDescribeConfigs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	seen := map[resource]bool{}
 	for _, res := range req.Resources {
 		out := kmsg.DescribeConfigsResponseResource{ResourceType: res.ResourceType, ResourceName: res.ResourceName}
 		at := resource{res.ResourceType, res.ResourceName}
-		no := again(seen[at])
+		no := api.Again(seen[at])
 		if seen[at] = true; no == nil {
 			out.Configs, no = s.describeResource(&res, req.IncludeSynonyms, req.IncludeDocumentation)
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -38,22 +39,23 @@ func (s *Server) handleDescribeConfigs(r *request) kmsg.Response {
 }
 
 func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, synonyms, docs bool) (
-	[]settings.Described, *refused) {
+	[]settings.Described, *api.Refused) {
 	switch res.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		t, no := s.topicResource(res.ResourceName)
 		if no != nil {
 			return nil, no
 		}
-		return settings.ShowFloor(s.settings.DescribeTopic(t.Config, res.ConfigNames, synonyms, docs), s.factorOf(t)), nil
+		return settings.ShowFloor(s.settings.DescribeTopic(t.Config, res.ConfigNames, synonyms, docs),
+			s.topology.Factor(t)), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if res.ResourceName == "" {
-			return s.settings.DescribeNode(s.view(), res.ConfigNames, true, synonyms, docs), nil
+			return s.settings.DescribeNode(s.topology.View(), res.ConfigNames, true, synonyms, docs), nil
 		}
 		if no := s.nodeResource(res.ResourceName); no != nil {
 			return nil, no
 		}
-		configs := s.settings.DescribeNode(s.view(), res.ConfigNames, false, synonyms, docs)
+		configs := s.settings.DescribeNode(s.topology.View(), res.ConfigNames, false, synonyms, docs)
 		if s.clustered {
 			configs = settings.ShowFloor(configs, s.cfg.DefaultFactor())
 		}
@@ -72,7 +74,7 @@ func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, syno
 	return nil, unknownResource(res.ResourceType)
 }
 
-func unknownResource(t kmsg.ConfigResourceType) *refused {
+func unknownResource(t kmsg.ConfigResourceType) *api.Refused {
 	why := "Unsupported resource type " + strconv.Itoa(int(t))
 	switch t {
 	case kmsg.ConfigResourceTypeClientMetrics:
@@ -80,25 +82,25 @@ func unknownResource(t kmsg.ConfigResourceType) *refused {
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		why += ": a log level is changed with IncrementalAlterConfigs."
 	}
-	return refuse(kerr.InvalidRequest, why)
+	return api.Refuse(kerr.InvalidRequest, why)
 }
 
 // topicResource finds the topic a resource names.
-func (s *Server) topicResource(name string) (*store.Topic, *refused) {
+func (s *Server) topicResource(name string) (*store.Topic, *api.Refused) {
 	if t := s.store.Catalog().ByName[name]; t != nil {
 		return t, nil
 	}
 	if !topicNameValid(name) {
-		return nil, refuse(kerr.InvalidTopicException, kerr.InvalidTopicException.Description)
+		return nil, api.Refuse(kerr.InvalidTopicException, kerr.InvalidTopicException.Description)
 	}
-	return nil, refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
+	return nil, api.Refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
 }
 
 // nodeResource checks that a resource names this node. There is one way to write its number, so that asking for a
 // resource twice cannot hide.
-func (s *Server) nodeResource(name string) *refused {
+func (s *Server) nodeResource(name string) *api.Refused {
 	if name != strconv.Itoa(int(s.nodeID)) {
-		return refuse(kerr.InvalidRequest,
+		return api.Refuse(kerr.InvalidRequest,
 			"Unexpected broker id, expected "+strconv.Itoa(int(s.nodeID))+", but received "+name)
 	}
 	return nil
@@ -114,8 +116,8 @@ func (s *Server) describeLogger(names []string) []settings.Described {
 
 // handleListConfigResources tells which resources have settings: topics, groups, this node and its logger. Version 0
 // asks for client metrics alone, of which there are none (KIP-714, KIP-1142).
-func (s *Server) handleListConfigResources(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ListConfigResourcesRequest)
+func (s *Server) handleListConfigResources(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ListConfigResourcesRequest)
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	if req.Version == 0 {
 		return resp
@@ -137,12 +139,8 @@ func (s *Server) handleListConfigResources(r *request) kmsg.Response {
 				add(name, t)
 			}
 		case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
-			if !s.clustered {
-				add(s.settings.NodeName(), t)
-				continue
-			}
-			for _, n := range s.core.View().Nodes() {
-				add(settings.NodeName(n.ID), t)
+			for _, id := range s.topology.NodeIDs() {
+				add(settings.NodeName(id), t)
 			}
 		case kmsg.ConfigResourceTypeGroupConfig:
 			for _, id := range s.configuredGroups() {
@@ -160,24 +158,24 @@ func (s *Server) handleListConfigResources(r *request) kmsg.Response {
 }
 
 // setLogger changes the level of the one logger; it is not stored.
-func (s *Server) setLogger(ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) *refused {
+func (s *Server) setLogger(ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) *api.Refused {
 	level := slog.Level(0)
 	change := false
 	for _, op := range ops {
 		if op.Name != rootLogger {
-			return refuse(kerr.InvalidConfig, "Logger "+op.Name+" does not exist!")
+			return api.Refuse(kerr.InvalidConfig, "Logger "+op.Name+" does not exist!")
 		}
 		switch op.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
 			var ok bool
 			if level, ok = settings.ParseLevel(*op.Value); !ok {
-				return refuse(kerr.InvalidConfig, "Cannot set the log level of "+op.Name+" to "+*op.Value)
+				return api.Refuse(kerr.InvalidConfig, "Cannot set the log level of "+op.Name+" to "+*op.Value)
 			}
 			change = true
 		case kmsg.IncrementalAlterConfigOpDelete:
-			return refuse(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed.")
+			return api.Refuse(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed.")
 		default:
-			return refuse(kerr.InvalidRequest, "Only a set is allowed for the level of a logger.")
+			return api.Refuse(kerr.InvalidRequest, "Only a set is allowed for the level of a logger.")
 		}
 	}
 	if change && !validateOnly && s.cfg.LogLevel != nil {

@@ -7,18 +7,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/kafkaconf"
 	"sekali/store"
 )
 
-func groupResource(id string) *refused {
+func groupResource(id string) *api.Refused {
 	if id == "" {
-		return refuse(kerr.InvalidRequest, "Name a group; the defaults for all groups are the broker's group.* settings.")
+		return api.Refuse(kerr.InvalidRequest, "Name a group; the defaults for all groups are the broker's group.* settings.")
 	}
 	return nil
 }
 
-func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *refused {
+func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *api.Refused {
 	if no := groupResource(id); no != nil {
 		return no
 	}
@@ -29,15 +30,15 @@ func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) 
 			return err
 		}
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
-			return refuse(kerr.InvalidConfig, "Setting "+err.Error())
+			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
 		return nil
 	})
 	switch {
 	case errors.Is(err, store.ErrGroupSettings):
-		return refuse(kerr.PolicyViolation, clientText(err))
+		return api.Refuse(kerr.PolicyViolation, api.ClientText(err))
 	case err != nil:
-		return refuseErr(err)
+		return api.RefuseErr(err)
 	}
 	s.settings.FollowGroups()
 	s.settings.WarnOfGroup(clipTo(id, store.NameBytesMax), old, s.store.GroupConfig(id))

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/auth"
-	"sekali/group"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/group"
+	"sekali/internal/broker/api"
 )
 
 // The protocol that a member speaks, in ConsumerGroupDescribe version 1.
@@ -20,13 +21,13 @@ const (
 
 // handleConsumerGroupHeartbeat is all that a member of the consumer protocol says and hears (KIP-848). The answer comes
 // when what the heartbeat changed is durable.
-func (s *Server) handleConsumerGroupHeartbeat(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ConsumerGroupHeartbeatRequest)
+func (s *Server) handleConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ConsumerGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	in := group.ConsumerIn{
-		Member: group.Member{Group: req.Group, Member: req.MemberID, Instance: orEmpty(req.InstanceID),
+		Member: group.Member{Group: req.Group, Member: req.MemberID, Instance: api.OrEmpty(req.InstanceID),
 			Generation: req.MemberEpoch},
-		Version: req.Version, ClientID: r.hdr.ClientID, Host: r.conn.host(), Rack: req.RackID,
+		Version: req.Version, ClientID: r.Header.ClientID, Host: memberHost(r.Caller), Rack: req.RackID,
 		RebalanceMs: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Assignor: req.ServerAssignor,
 		InstanceGiven: req.InstanceID != nil,
 	}
@@ -34,7 +35,7 @@ func (s *Server) handleConsumerGroupHeartbeat(r *request) kmsg.Response {
 		in.Regex = req.SubscribedTopicRegex
 	}
 	if s.authorizer != nil {
-		who := r.conn.who()
+		who := r.Caller.Who()
 		in.MayDescribe = func(topic string) bool { return s.authorizer.May(who, auth.Describe, auth.Topic, topic) }
 	}
 	if req.Topics != nil {
@@ -45,12 +46,12 @@ func (s *Server) handleConsumerGroupHeartbeat(r *request) kmsg.Response {
 			in.Owned = append(in.Owned, group.TP{ID: t.TopicID, Partition: p})
 		}
 	}
-	answer := r.later()
+	answer := r.Later()
 	s.engine.Groups().ConsumerHeartbeat(in, func(out group.ConsumerOut, code *kerr.Error) {
 		if code != nil {
 			if out.Reason != "" { // librdkafka shows only the text of the error code
-				s.complaints.warn("group member rejected", "group", clip(in.Group), "client_id", clip(in.ClientID),
-					"reason", strings.Replace(out.Reason, in.Group, clip(in.Group), 1))
+				s.complaints.Warn("group member rejected", "group", api.Clip(in.Group), "client_id", api.Clip(in.ClientID),
+					"reason", strings.Replace(out.Reason, in.Group, api.Clip(in.Group), 1))
 			}
 			resp.ErrorCode, resp.ErrorMessage = code.Code, new(cmp.Or(out.Reason, code.Description))
 			answer(resp)
@@ -81,15 +82,15 @@ func assignmentOf(tps []group.TP) *kmsg.ConsumerGroupHeartbeatResponseAssignment
 
 // handleConsumerGroupDescribe tells of groups of the consumer protocol. Any other is GROUP_ID_NOT_FOUND, upon which
 // administration clients ask DescribeGroups.
-func (s *Server) handleConsumerGroupDescribe(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ConsumerGroupDescribeRequest)
+func (s *Server) handleConsumerGroupDescribe(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ConsumerGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	seen := map[string]bool{}
 	for _, id := range req.Groups {
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group = id
-		if no := again(seen[id]); no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+		if no := api.Again(seen[id]); no != nil {
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 			resp.Groups = append(resp.Groups, out)
 			continue
 		}
@@ -122,14 +123,14 @@ func describeConsumer(out *kmsg.ConsumerGroupDescribeResponseGroup, info *group.
 	out.AssignorName = info.Assignor
 	for _, m := range info.Members {
 		member := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		member.MemberID, member.InstanceID = m.Member, nonEmpty(m.Instance)
+		member.MemberID, member.InstanceID = m.Member, api.NonEmpty(m.Instance)
 		member.ClientID, member.ClientHost = m.ClientID, m.Host
 		member.MemberType = memberTypeConsumer
 		if c := m.Consumer; c != nil {
 			if c.Classic {
 				member.MemberType = memberTypeClassic
 			}
-			member.RackID, member.MemberEpoch = nonEmpty(c.Rack), c.Epoch
+			member.RackID, member.MemberEpoch = api.NonEmpty(c.Rack), c.Epoch
 			member.SubscribedTopics, member.SubscribedTopicRegex = c.Topics, new(c.Regex)
 			member.Assignment.TopicPartitions = topicPartitions(c.Assigned)
 			member.TargetAssignment.TopicPartitions = topicPartitions(c.Target)

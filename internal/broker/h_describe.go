@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/pidmap"
 	"sekali/store"
@@ -17,8 +18,8 @@ func topicNameValid(name string) bool { return store.CheckName(name) == nil }
 
 // handleDescribeLogDirs tells the one data directory, the size of each log in it and the room on its file system. No
 // topics (null) means all; what does not exist is left out.
-func (s *Server) handleDescribeLogDirs(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeLogDirsRequest)
+func (s *Server) handleDescribeLogDirs(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	dir := kmsg.DescribeLogDirsResponseDir{Dir: s.store.Dir(), TotalBytes: -1, UsableBytes: -1}
 	if total, usable, err := s.cfg.Store.FS.Free(s.store.Dir()); err == nil {
@@ -62,17 +63,17 @@ func logSizes(t *store.Topic, partitions []int32) kmsg.DescribeLogDirsResponseDi
 }
 
 // handleDescribeProducers tells what is known of the producers of partitions (KIP-664).
-func (s *Server) handleDescribeProducers(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeProducersRequest)
+func (s *Server) handleDescribeProducers(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeProducersRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	seen := map[partitionKey]bool{}
 	for _, t := range req.Topics {
 		topic := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			at := partitionKey{t.Topic, p}
-			if no := again(seen[at]); no != nil {
+			if no := api.Again(seen[at]); no != nil {
 				topic.Partitions = append(topic.Partitions, kmsg.DescribeProducersResponseTopicPartition{
-					Partition: p, ErrorCode: no.code, ErrorMessage: new(no.why)})
+					Partition: p, ErrorCode: no.Code, ErrorMessage: new(no.Why)})
 				continue
 			}
 			seen[at] = true
@@ -89,18 +90,16 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidTopicException.Code, new(kerr.InvalidTopicException.Description)
 		return out
 	}
-	if s.clustered && !s.hasReplica(topic, partition) {
-		if _, code := s.ledLog(topic, partition, -1); code != 0 {
-			out.ErrorCode, out.ErrorMessage = code, new(kerr.TypedErrorForCode(code).Description)
-			return out
-		}
+	if code := s.topology.CheckReplica(topic, partition); code != 0 {
+		out.ErrorCode, out.ErrorMessage = code, new(kerr.TypedErrorForCode(code).Description)
+		return out
 	}
 	l, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
 	if err == nil {
 		err = l.Err()
 	}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = codeOf(err), new(err.Error())
+		out.ErrorCode, out.ErrorMessage = api.CodeOf(err), new(err.Error())
 		return out
 	}
 	l.Producers(func(p pidmap.Producer) bool {
@@ -117,10 +116,10 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 }
 
 // handleListPartitionReassignments answers that nothing moves on a single node: partitions have one place.
-func (s *Server) handleListPartitionReassignments(r *request) kmsg.Response {
-	resp := r.msg.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+func (s *Server) handleListPartitionReassignments(r *api.Request) kmsg.Response {
+	resp := r.Msg.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	if s.clustered {
-		s.listOnCluster(r, r.msg.(*kmsg.ListPartitionReassignmentsRequest), resp)
+		s.listOnCluster(r, r.Msg.(*kmsg.ListPartitionReassignmentsRequest), resp)
 	}
 	return resp
 }
@@ -128,8 +127,8 @@ func (s *Server) handleListPartitionReassignments(r *request) kmsg.Response {
 // handleDescribeTopicPartitions tells topics and partitions in pieces (KIP-966): topics sorted by name, at most so many
 // partitions as the request and the node allow, and a cursor where to go on. No topics mean all. A cursor that cannot
 // be is answered with 42 for each topic asked for.
-func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeTopicPartitionsRequest)
+func (s *Server) handleDescribeTopicPartitions(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	catalog := s.store.Catalog()
 	all := len(req.Topics) == 0
@@ -140,7 +139,7 @@ func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
 	if c := req.Cursor; c != nil && (c.Partition < 0 || !all && !slices.Contains(names, c.Topic)) {
 		for _, name := range names {
 			resp.Topics = append(resp.Topics, kmsg.DescribeTopicPartitionsResponseTopic{
-				Topic: new(name), ErrorCode: kerr.InvalidRequest.Code, AuthorizedOperations: noOperations})
+				Topic: new(name), ErrorCode: kerr.InvalidRequest.Code, AuthorizedOperations: api.NoOperations})
 		}
 		return resp
 	}
@@ -167,16 +166,14 @@ func (s *Server) handleDescribeTopicPartitions(r *request) kmsg.Response {
 		t := catalog.ByName[name]
 		if t == nil {
 			unknown := unknownTopicPartitions(name)
-			if r.unsure() && topicNameValid(name) {
+			if r.Unsure() && topicNameValid(name) {
 				unknown.ErrorCode = kerr.LeaderNotAvailable.Code
 			}
 			resp.Topics = append(resp.Topics, unknown)
 			continue
 		}
-		out, next := describedPartitions(s.describeTopicTo(r, t), first, left)
-		if s.clustered {
-			r.picture().addEligible(&out)
-		}
+		out, next := describedPartitions(r.Snapshot().Topic(t), first, left)
+		r.Snapshot().AddEligible(&out)
 		resp.Topics = append(resp.Topics, out)
 		if out.ErrorCode == 0 && len(out.Partitions) == left && next < len(t.Partitions) {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: int32(next)}
@@ -193,14 +190,14 @@ func unknownTopicPartitions(name string) kmsg.DescribeTopicPartitionsResponseTop
 		code = kerr.InvalidTopicException.Code
 	}
 	return kmsg.DescribeTopicPartitionsResponseTopic{Topic: &name, ErrorCode: code,
-		IsInternal: store.IsInternalName(name), AuthorizedOperations: topicOperations}
+		IsInternal: store.IsInternalName(name), AuthorizedOperations: api.TopicOperations}
 }
 
 // describedPartitions tells at most most partitions of a topic from first on, and where to go on.
 func describedPartitions(meta kmsg.MetadataResponseTopic, first, most int) (
 	kmsg.DescribeTopicPartitionsResponseTopic, int) {
 	out := kmsg.DescribeTopicPartitionsResponseTopic{Topic: meta.Topic, TopicID: meta.TopicID,
-		ErrorCode: meta.ErrorCode, IsInternal: meta.IsInternal, AuthorizedOperations: topicOperations}
+		ErrorCode: meta.ErrorCode, IsInternal: meta.IsInternal, AuthorizedOperations: api.TopicOperations}
 	first = min(first, len(meta.Partitions))
 	next := min(first+most, len(meta.Partitions))
 	for _, p := range meta.Partitions[first:next] {

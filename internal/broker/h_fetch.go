@@ -4,14 +4,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/fetchsession"
 	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // replicaDebug is the replica id of Kafka's debug consumer. It reads what any consumer reads: nothing is visible here
@@ -81,7 +82,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	wait := time.Duration(max(0, min(req.MaxWaitMillis, s.cfg.FetchWaitMaxMs))) * time.Millisecond
 	f.ends = p.slot.read + wait
 	var code int16
-	if f.cx, f.wants, code = s.sessions.Begin(c.who().Name, req, f.wants[:0]); code != 0 {
+	if f.cx, f.wants, code = s.sessions.Begin(c.Who().Name, req, f.wants[:0]); code != 0 {
 		f.send(code, 0)
 		return
 	}
@@ -180,7 +181,7 @@ func (p *fetchPart) resolve(cat *store.Catalog, w *fetchsession.Want, f *fetch) 
 		p.resolveLed(w, f)
 		return
 	}
-	if p.log, p.code = logOf(p.topic, w.Partition, f.cx.IDs); p.code != 0 {
+	if p.log, p.code = api.LogOf(p.topic, w.Partition, f.cx.IDs); p.code != 0 {
 		p.code = old(p.code, f.version)
 		return
 	}
@@ -215,7 +216,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
 	}
 	if err := p.log.Read(in, &p.read); err != nil {
-		p.code = old(byID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)
+		p.code = old(api.ByID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)
 		return
 	}
 	p.bytes = p.read.Size
@@ -264,7 +265,7 @@ func (f *fetch) finish() {
 	default:
 		id := int32(0)
 		if f.cx.Create {
-			id = t.Create(f.c.who().Name, f.cx.IDs, f.wants, f.answered)
+			id = t.Create(f.c.Who().Name, f.cx.IDs, f.wants, f.answered)
 		}
 		for i := range f.parts {
 			f.add(i)

@@ -3,10 +3,11 @@ package broker
 import (
 	"fmt"
 
-	"sekali/group"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/group"
+	"sekali/internal/broker/api"
 )
 
 // groupOperations is the bit field of KIP-430 for a group, with everything allowed: read, delete, describe, describe
@@ -21,19 +22,19 @@ func (s *Server) describeGroup(id string) (group.Info, *kerr.Error) {
 	if s.engine.Idle() {
 		return group.Info{Group: id}, kerr.GroupIDNotFound
 	}
-	return await(func(done func(group.Info, *kerr.Error)) { s.engine.Groups().Describe(id, done) })
+	return api.Await(func(done func(group.Info, *kerr.Error)) { s.engine.Groups().Describe(id, done) })
 }
 
 // handleDescribeGroups tells of groups of the classic protocol. Any other is "Dead", which is no error before version
 // 6.
-func (s *Server) handleDescribeGroups(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeGroupsRequest)
+func (s *Server) handleDescribeGroups(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	seen := map[string]bool{}
 	for _, id := range req.Groups {
-		out := kmsg.DescribeGroupsResponseGroup{Group: id, AuthorizedOperations: noOperations}
-		if no := again(seen[id]); no != nil {
-			out.ErrorCode = no.code
+		out := kmsg.DescribeGroupsResponseGroup{Group: id, AuthorizedOperations: api.NoOperations}
+		if no := api.Again(seen[id]); no != nil {
+			out.ErrorCode = no.Code
 			resp.Groups = append(resp.Groups, out)
 			continue
 		}
@@ -66,34 +67,26 @@ func describeClassic(out *kmsg.DescribeGroupsResponseGroup, info *group.Info) {
 	out.State, out.ProtocolType, out.Protocol = info.State, info.ProtocolType, info.Protocol
 	for _, m := range info.Members {
 		out.Members = append(out.Members, kmsg.DescribeGroupsResponseGroupMember{
-			MemberID: m.Member, InstanceID: nonEmpty(m.Instance), ClientID: m.ClientID, ClientHost: m.Host,
-			ProtocolMetadata: orBytes(m.Metadata), MemberAssignment: orBytes(m.LastAssignment)})
+			MemberID: m.Member, InstanceID: api.NonEmpty(m.Instance), ClientID: m.ClientID, ClientHost: m.Host,
+			ProtocolMetadata: api.OrBytes(m.Metadata), MemberAssignment: api.OrBytes(m.LastAssignment)})
 	}
-}
-
-// orBytes is b, or an empty slice for nil, which is encoded as null otherwise.
-func orBytes(b []byte) []byte {
-	if b == nil {
-		return []byte{}
-	}
-	return b
 }
 
 // handleListGroups lists all groups, of the states and types asked for.
-func (s *Server) handleListGroups(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ListGroupsRequest)
+func (s *Server) handleListGroups(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ListGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	if s.engine.Idle() {
 		return resp
 	}
-	if s.clustered && s.adoptsShards() {
+	if s.topology.AdoptsGroups() {
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp
 	}
-	all, code := await(func(done func([]group.Info, *kerr.Error)) {
+	all, code := api.Await(func(done func([]group.Info, *kerr.Error)) {
 		s.engine.Groups().List(req.StatesFilter, req.TypesFilter, done)
 	})
-	resp.ErrorCode = codeNumber(code)
+	resp.ErrorCode = api.CodeNumber(code)
 	for _, g := range all {
 		resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
 			Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
@@ -102,18 +95,18 @@ func (s *Server) handleListGroups(r *request) kmsg.Response {
 }
 
 // handleDeleteGroups deletes groups without members, durably. Version 3 says why it did not.
-func (s *Server) handleDeleteGroups(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DeleteGroupsRequest)
+func (s *Server) handleDeleteGroups(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DeleteGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, id := range req.Groups {
 		out := kmsg.DeleteGroupsResponseGroup{Group: id}
 		code := kerr.GroupIDNotFound
 		if !s.engine.Idle() {
-			_, code = await(func(done func(struct{}, *kerr.Error)) {
+			_, code = api.Await(func(done func(struct{}, *kerr.Error)) {
 				s.engine.Groups().Delete(id, func(code *kerr.Error) { done(struct{}{}, code) })
 			})
 		}
-		if out.ErrorCode = codeNumber(code); code != nil && req.Version >= 3 {
+		if out.ErrorCode = api.CodeNumber(code); code != nil && req.Version >= 3 {
 			out.ErrorMessage = new(code.Description)
 		}
 		resp.Groups = append(resp.Groups, out)
@@ -122,21 +115,21 @@ func (s *Server) handleDeleteGroups(r *request) kmsg.Response {
 }
 
 // handleOffsetDelete removes committed offsets of topics that no member of the group reads.
-func (s *Server) handleOffsetDelete(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.OffsetDeleteRequest)
+func (s *Server) handleOffsetDelete(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.OffsetDeleteRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	cat := s.store.Catalog()
 	var tps []group.TP
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			if _, code := logOf(cat.ByName[t.Topic], p.Partition, false); code != kerr.UnknownTopicOrPartition.Code {
+			if _, code := api.LogOf(cat.ByName[t.Topic], p.Partition, false); code != kerr.UnknownTopicOrPartition.Code {
 				tps = append(tps, group.TP{Topic: t.Topic, Partition: p.Partition})
 			}
 		}
 	}
 	codes, code := []*kerr.Error(nil), kerr.GroupIDNotFound
 	if !s.engine.Idle() {
-		codes, code = await(func(done func([]*kerr.Error, *kerr.Error)) {
+		codes, code = api.Await(func(done func([]*kerr.Error, *kerr.Error)) {
 			s.engine.Groups().OffsetDelete(req.Group, tps, done)
 		})
 	}
@@ -150,7 +143,7 @@ func (s *Server) handleOffsetDelete(r *request) kmsg.Response {
 			part := kmsg.OffsetDeleteResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: kerr.UnknownTopicOrPartition.Code}
 			if len(tps) > 0 && tps[0] == (group.TP{Topic: t.Topic, Partition: p.Partition}) {
-				part.ErrorCode = codeNumber(codes[0])
+				part.ErrorCode = api.CodeNumber(codes[0])
 				tps, codes = tps[1:], codes[1:]
 			}
 			out.Partitions = append(out.Partitions, part)

@@ -3,21 +3,13 @@ package broker
 import (
 	"slices"
 
-	"sekali/group"
-	"sekali/internal/fronttag"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-const (
-	// commitByID is the version from which OffsetCommit and OffsetFetch name topics by id, txnCommitByID that of
-	// TxnOffsetCommit.
-	commitByID    = 10
-	txnCommitByID = 6
-	// txnCommitAdds is the version from which TxnOffsetCommit registers the partition of the group (KIP-890).
-	txnCommitAdds = 5
+	"sekali/group"
+	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
+	"sekali/store"
 )
 
 // commit is what an OffsetCommit or TxnOffsetCommit asks for: the partitions that exist go to the group.
@@ -29,7 +21,7 @@ type commit struct {
 
 // offer adds one partition of the request.
 func (c *commit) offer(t *store.Topic, ids bool, partition int32, o group.Offset) {
-	_, code := logOf(t, partition, ids)
+	_, code := api.LogOf(t, partition, ids)
 	if code == kerr.KafkaStorageError.Code {
 		code = 0 // its offsets are kept elsewhere
 	}
@@ -49,24 +41,24 @@ func (c *commit) settle(codes []*kerr.Error, number func(*kerr.Error) int16) {
 }
 
 // handleOffsetCommit stores positions of a group. The answer comes when they are durable.
-func (s *Server) handleOffsetCommit(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.OffsetCommitRequest)
-	ids := req.Version >= commitByID
+func (s *Server) handleOffsetCommit(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.OffsetCommitRequest)
+	ids := req.Version >= api.CommitByID
 	c := commit{in: group.CommitIn{
 		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: req.Generation},
 		Version: req.Version, PID: -1, Epoch: -1, RetainMs: -1,
 	}}
 	if req.Version >= 7 {
-		c.in.Instance = orEmpty(req.InstanceID)
+		c.in.Instance = api.OrEmpty(req.InstanceID)
 	}
 	if req.Version >= 2 && req.Version <= 4 {
 		c.in.RetainMs = req.RetentionTimeMillis
 	}
 	cat := s.store.Catalog()
 	for _, t := range req.Topics {
-		topic := topicOf(cat, ids, t.Topic, t.TopicID)
+		topic := api.TopicOf(cat, ids, t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
-			o := group.Offset{Offset: p.Offset, LeaderEpoch: -1, Metadata: orEmpty(p.Metadata)}
+			o := group.Offset{Offset: p.Offset, LeaderEpoch: -1, Metadata: api.OrEmpty(p.Metadata)}
 			if req.Version >= 6 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
@@ -76,20 +68,12 @@ func (s *Server) handleOffsetCommit(r *request) kmsg.Response {
 	if len(c.in.TPs) == 0 {
 		return commitAnswer(req, c.codes)
 	}
-	answer := r.later()
+	answer := r.Later()
 	s.engine.Groups().Commit(c.in, func(codes []*kerr.Error, _ uint64) {
-		c.settle(codes, func(code *kerr.Error) int16 { return byID(codeNumber(code), ids) })
+		c.settle(codes, func(code *kerr.Error) int16 { return api.ByID(api.CodeNumber(code), ids) })
 		answer(commitAnswer(req, c.codes))
 	})
 	return nil
-}
-
-// topicOf finds the topic a request names, by its id in the versions that have ids; nil: there is none.
-func topicOf(cat *store.Catalog, ids bool, name string, id store.TopicID) *store.Topic {
-	if ids {
-		return cat.ByID[id]
-	}
-	return cat.ByName[name]
 }
 
 func commitAnswer(req *kmsg.OffsetCommitRequest, codes []int16) kmsg.Response {
@@ -108,22 +92,22 @@ func commitAnswer(req *kmsg.OffsetCommitRequest, codes []int16) kmsg.Response {
 
 // handleTxnOffsetCommit stages positions of a group in a transaction: they hold from its commit marker on (I12). The
 // answer comes when they, and where the request registers the partition of the group the registration, are durable.
-func (s *Server) handleTxnOffsetCommit(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.TxnOffsetCommitRequest)
-	ids := req.Version >= txnCommitByID
+func (s *Server) handleTxnOffsetCommit(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.TxnOffsetCommitRequest)
+	ids := req.Version >= api.TxnCommitByID
 	c := commit{in: group.CommitIn{
 		Member:  group.Member{Group: req.Group, Generation: -1},
 		Version: req.Version, PID: req.ProducerID, Epoch: req.ProducerEpoch, RetainMs: -1,
 	}}
 	if req.Version >= 3 {
 		c.in.Generation, c.in.Member.Member = req.Generation, req.MemberID
-		c.in.Instance = orEmpty(req.InstanceID)
+		c.in.Instance = api.OrEmpty(req.InstanceID)
 	}
 	cat := s.store.Catalog()
 	for _, t := range req.Topics {
-		topic := topicOf(cat, ids, t.Topic, t.TopicID)
+		topic := api.TopicOf(cat, ids, t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
-			o := group.Offset{Offset: p.Offset, LeaderEpoch: -1, Metadata: orEmpty(p.Metadata)}
+			o := group.Offset{Offset: p.Offset, LeaderEpoch: -1, Metadata: api.OrEmpty(p.Metadata)}
 			if req.Version >= 2 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
@@ -138,8 +122,8 @@ func (s *Server) handleTxnOffsetCommit(r *request) kmsg.Response {
 		}
 	}
 	if len(c.in.TPs) > 0 {
-		c.settle(s.commitTxn(r.conn, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
-			return byID(txnCode(req.Key(), req.Version, code), ids)
+		c.settle(s.commitTxn(r.Caller, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
+			return api.ByID(txnCode(req.Key(), req.Version, code), ids)
 		})
 	}
 	return txnCommitAnswer(req, c.codes)
@@ -160,15 +144,15 @@ func txnCommitAnswer(req *kmsg.TxnOffsetCommitRequest, codes []int16) kmsg.Respo
 }
 
 // commitTxn checks who asks, and stages the offsets.
-func (s *Server) commitTxn(c *conn, in *group.CommitIn, txnID string) []*kerr.Error {
+func (s *Server) commitTxn(c api.Caller, in *group.CommitIn, txnID string) []*kerr.Error {
 	switch {
 	case in.Group == "":
 		return slices.Repeat([]*kerr.Error{kerr.InvalidGroupID}, len(in.TPs))
 	case in.PID < 0:
 		return slices.Repeat([]*kerr.Error{kerr.InvalidProducerIDMapping}, len(in.TPs))
 	}
-	if code := s.owns(c, txnID, in.PID); code != nil {
+	if code := c.Owns(txnID, in.PID); code != nil {
 		return slices.Repeat([]*kerr.Error{code}, len(in.TPs))
 	}
-	return s.engine.CommitTxn(*in, txnID, in.Version >= txnCommitAdds)
+	return s.engine.CommitTxn(*in, txnID, in.Version >= api.TxnCommitAdds)
 }

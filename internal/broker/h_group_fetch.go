@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"slices"
 
-	"sekali/group"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/group"
+	"sekali/internal/broker/api"
+	"sekali/store"
 )
 
 // handleOffsetFetch tells what groups have committed: one group up to version 7, many above. What is not known, group,
 // topic or partition, is no error but offset -1 (only an unknown topic id is one).
-func (s *Server) handleOffsetFetch(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.OffsetFetchRequest)
+func (s *Server) handleOffsetFetch(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.OffsetFetchRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if req.Version < 8 {
 		s.fetchOneGroup(req, resp)
@@ -24,25 +25,25 @@ func (s *Server) handleOffsetFetch(r *request) kmsg.Response {
 	seen := map[string]bool{}
 	for i := range req.Groups {
 		g := &req.Groups[i]
-		if no := again(seen[g.Group]); no != nil {
-			resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: no.code})
+		if no := api.Again(seen[g.Group]); no != nil {
+			resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: no.Code})
 			continue
 		}
 		seen[g.Group] = true
 		in := group.FetchIn{Member: group.Member{Group: g.Group, Generation: -1}, StableOnly: req.RequireStable}
 		if req.Version >= 9 {
-			in.Member.Member, in.Generation = orEmpty(g.MemberID), g.MemberEpoch
+			in.Member.Member, in.Generation = api.OrEmpty(g.MemberID), g.MemberEpoch
 		}
 		out := kmsg.OffsetFetchResponseGroup{Group: g.Group}
-		wanted := resolveTopics(g, req.Version >= commitByID, cat)
+		wanted := resolveTopics(g, req.Version >= api.CommitByID, cat)
 		in.TPs = partitionsOf(wanted)
 		found, code := s.fetchOffsets(in)
-		if out.ErrorCode = codeNumber(code); code == nil {
+		if out.ErrorCode = api.CodeNumber(code); code == nil {
 			if in.TPs == nil {
 				wanted = allTopics(found)
 			}
 			for _, t := range wanted {
-				out.Topics = append(out.Topics, t.answer(found, req.Version >= commitByID))
+				out.Topics = append(out.Topics, t.answer(found, req.Version >= api.CommitByID))
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
@@ -53,7 +54,7 @@ func (s *Server) handleOffsetFetch(r *request) kmsg.Response {
 // fetchOffsets asks the group; before there are internal topics none has committed anything, which is for
 // FindCoordinator to change.
 func (s *Server) fetchOffsets(in group.FetchIn) (map[group.TP]group.Fetched, *kerr.Error) {
-	return await(func(done func(map[group.TP]group.Fetched, *kerr.Error)) { s.engine.Groups().Fetch(in, done) })
+	return api.Await(func(done func(map[group.TP]group.Fetched, *kerr.Error)) { s.engine.Groups().Fetch(in, done) })
 }
 
 // wantedTopic is one topic of a request about offsets. unknown: its id is nobody's.
@@ -183,7 +184,7 @@ func (s *Server) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFe
 	in := group.FetchIn{Member: group.Member{Group: req.Group, Generation: -1}, TPs: partitionsOf(topics),
 		StableOnly: req.RequireStable}
 	found, code := s.fetchOffsets(in)
-	if resp.ErrorCode = codeNumber(code); code != nil && req.Version >= 2 {
+	if resp.ErrorCode = api.CodeNumber(code); code != nil && req.Version >= 2 {
 		return
 	}
 	if topics == nil {
@@ -193,7 +194,7 @@ func (s *Server) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFe
 		out := kmsg.OffsetFetchResponseTopic{Topic: t.name}
 		for _, p := range t.partitions {
 			part := kmsg.OffsetFetchResponseTopicPartition{
-				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: codeNumber(code)}
+				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: api.CodeNumber(code)}
 			if f, ok := found[t.tp(p)]; ok {
 				part.Offset, part.LeaderEpoch, part.Metadata = f.Offset.Offset, f.LeaderEpoch, new(f.Metadata)
 				part.ErrorCode = fetchedCode(&f)

@@ -5,19 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/internal/fronttag"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// The operations a client may do, as bit fields over Kafka's AclOperation numbers. There is no authorizer: everything a
-// resource knows is allowed.
-const (
-	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
-	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
-	noOperations      = -1 << 31 // not asked for
+	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
+	"sekali/store"
 )
 
 // reserved reports whether clients may neither create nor delete a topic of this name: coordinators make theirs, and
@@ -27,19 +20,14 @@ func reserved(name string) bool { return store.IsInternalName(name) || name == "
 // handleMetadata tells the node, its topics and their partitions. A named topic that does not exist is created if the
 // node and the request allow it. This answer says that it does not exist, as Kafka's does, and the next one has it: who
 // looks whether a topic is gone makes it again, but must see first that it was.
-func (s *Server) handleMetadata(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.MetadataRequest)
+func (s *Server) handleMetadata(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	host, port := r.conn.advertised()
-	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.cfg.Rack()}}
 	resp.ClusterID = &s.clusterID
-	resp.ControllerID = s.nodeID
-	if s.clustered {
-		resp.Brokers, resp.ControllerID = r.picture().metadataBrokers(), r.picture().controller()
-	}
-	resp.AuthorizedOperations = noOperations
+	resp.Brokers, resp.ControllerID = r.Snapshot().MetadataBrokers(), r.Snapshot().Controller()
+	resp.AuthorizedOperations = api.NoOperations
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = api.ClusterOperations
 	}
 	resp.Topics = s.metadataTopics(r, req)
 	if fronttag.Marked(&req.UnknownTags) {
@@ -47,13 +35,13 @@ func (s *Server) handleMetadata(r *request) kmsg.Response {
 	}
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
-			resp.Topics[i].AuthorizedOperations = topicOperations
+			resp.Topics[i].AuthorizedOperations = api.TopicOperations
 		}
 	}
 	return resp
 }
 
-func (s *Server) metadataTopics(r *request, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
+func (s *Server) metadataTopics(r *api.Request, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		return s.allTopics(r)
 	}
@@ -74,7 +62,7 @@ func (s *Server) metadataTopics(r *request, req *kmsg.MetadataRequest) []kmsg.Me
 			continue
 		}
 		if t.Topic == nil {
-			topics = append(topics, topicError(nil, kerr.InvalidRequest.Code))
+			topics = append(topics, api.TopicError(nil, kerr.InvalidRequest.Code))
 		} else if !names[*t.Topic] {
 			names[*t.Topic] = true
 			topics = append(topics, s.topicByName(r, *t.Topic, create))
@@ -90,94 +78,67 @@ func refusedTopics(asked []kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTop
 		if t.Topic == nil {
 			t.Topic = new(string)
 		}
-		topics[i] = topicError(t.Topic, kerr.InvalidRequest.Code)
+		topics[i] = api.TopicError(t.Topic, kerr.InvalidRequest.Code)
 		topics[i].TopicID = t.TopicID
 	}
 	return topics
 }
 
-func (s *Server) allTopics(r *request) []kmsg.MetadataResponseTopic {
+func (s *Server) allTopics(r *api.Request) []kmsg.MetadataResponseTopic {
 	byName := s.store.Catalog().ByName
 	topics := make([]kmsg.MetadataResponseTopic, 0, len(byName))
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		topics = append(topics, s.describeTopicTo(r, byName[name]))
+		topics = append(topics, r.Snapshot().Topic(byName[name]))
 	}
 	return topics
 }
 
-func topicError(name *string, code int16) kmsg.MetadataResponseTopic {
-	return kmsg.MetadataResponseTopic{Topic: name, ErrorCode: code, AuthorizedOperations: noOperations}
-}
-
-func (s *Server) topicByID(r *request, id store.TopicID) kmsg.MetadataResponseTopic {
+func (s *Server) topicByID(r *api.Request, id store.TopicID) kmsg.MetadataResponseTopic {
 	if t := s.store.Catalog().ByID[id]; t != nil {
-		return s.describeTopicTo(r, t)
+		return r.Snapshot().Topic(t)
 	}
-	unknown := topicError(nil, kerr.UnknownTopicID.Code)
-	if r.unsure() {
+	unknown := api.TopicError(nil, kerr.UnknownTopicID.Code)
+	if r.Unsure() {
 		unknown.ErrorCode = kerr.LeaderNotAvailable.Code
 	}
 	unknown.TopicID = id
 	return unknown
 }
 
-func (s *Server) topicByName(r *request, name string, create bool) kmsg.MetadataResponseTopic {
+func (s *Server) topicByName(r *api.Request, name string, create bool) kmsg.MetadataResponseTopic {
 	if t := s.store.Catalog().ByName[name]; t != nil {
-		return s.describeTopicTo(r, t)
+		return r.Snapshot().Topic(t)
 	}
-	if r.unsure() && topicNameValid(name) {
-		return topicError(&name, kerr.LeaderNotAvailable.Code)
+	if r.Unsure() && topicNameValid(name) {
+		return api.TopicError(&name, kerr.LeaderNotAvailable.Code)
 	}
 	if reserved(name) || !create {
 		code := kerr.UnknownTopicOrPartition.Code
 		if !topicNameValid(name) {
 			code = kerr.InvalidTopicException.Code
 		}
-		unknown := topicError(&name, code)
+		unknown := api.TopicError(&name, code)
 		unknown.IsInternal = store.IsInternalName(name)
 		return unknown
 	}
-	if topicNameValid(name) && r.mutate(int(s.settings.Current().NumPartitions)) != nil {
-		return topicError(&name, kerr.UnknownTopicOrPartition.Code)
+	if topicNameValid(name) && r.Mutate(int(s.settings.Current().NumPartitions)) != nil {
+		return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
 	}
 	if err := s.autoCreate(name); errors.Is(err, store.ErrNoQuorum) {
-		r.stale = true
-		return topicError(&name, kerr.LeaderNotAvailable.Code)
+		r.Stale = true
+		return api.TopicError(&name, kerr.LeaderNotAvailable.Code)
 	} else if err != nil {
-		return topicError(&name, codeOf(err))
+		return api.TopicError(&name, api.CodeOf(err))
 	}
-	return topicError(&name, kerr.UnknownTopicOrPartition.Code)
-}
-
-func (s *Server) topicMetadata(t *store.Topic) kmsg.MetadataResponseTopic {
-	name := t.Name
-	parts := make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
-	self := []int32{s.nodeID}
-	for i := range parts {
-		parts[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: int32(i), Leader: s.nodeID, LeaderEpoch: s.epoch, Replicas: self, ISR: self}
-		if offline(t, int32(i)) {
-			parts[i].ErrorCode = kerr.LeaderNotAvailable.Code
-			parts[i].Leader = -1
-			parts[i].OfflineReplicas = self
-		}
-	}
-	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: t.Internal || name == writesTopic,
-		Partitions: parts, AuthorizedOperations: noOperations}
-}
-
-// offline reports whether a partition of the topic has no log that takes requests.
-func offline(t *store.Topic, partition int32) bool {
-	l := t.Partitions[partition]
-	return l == nil || l.Err() != nil
+	return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
 }
 
 // handleDescribeCluster tells the node, asked as a broker; asked as a controller it answers 114, as anything else 115
 // (KIP-919).
-func (s *Server) handleDescribeCluster(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeClusterRequest)
+func (s *Server) handleDescribeCluster(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeClusterRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
-	resp.ClusterAuthorizedOperations = noOperations
+	resp.ClusterAuthorizedOperations = api.NoOperations
 	resp.EndpointType = endpointBroker
 	if req.Version >= 1 && req.EndpointType != endpointBroker {
 		resp.ErrorCode = kerr.UnsupportedEndpointType.Code
@@ -188,16 +149,10 @@ func (s *Server) handleDescribeCluster(r *request) kmsg.Response {
 		resp.ControllerID = -1
 		return resp
 	}
-	host, port := r.conn.advertised()
 	resp.ClusterID = s.clusterID
-	resp.ControllerID = s.nodeID
-	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: s.nodeID, Host: host, Port: port, Rack: s.cfg.Rack()}}
-	if s.clustered {
-		resp.Brokers = r.picture().clusterBrokers(r.conn.lis, req.IncludeFencedBrokers)
-		resp.ControllerID = r.picture().controller()
-	}
+	resp.Brokers, resp.ControllerID = r.Snapshot().ClusterBrokers(req.IncludeFencedBrokers), r.Snapshot().Controller()
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = api.ClusterOperations
 	}
 	return resp
 }

@@ -1,11 +1,11 @@
 package broker
 
 import (
-	"sekali/plog"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/plog"
 )
 
 // Timestamps of ListOffsets that are questions of their own, each from the version that knows it on.
@@ -31,8 +31,8 @@ type partitionKey struct {
 
 // handleListOffsets finds offsets by time, or the ends of logs. What is not visible to the request's isolation level is
 // not told.
-func (s *Server) handleListOffsets(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ListOffsetsRequest)
+func (s *Server) handleListOffsets(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	count := map[partitionKey]int{}
 	for _, t := range req.Topics {
@@ -62,37 +62,19 @@ func (s *Server) handleListOffsets(r *request) kmsg.Response {
 	return resp
 }
 
-// leaderLog finds the log of a partition and holds the leader epoch a client believes in against ours: 74 below it, 75
-// above it, -1 is not tested (KIP-320).
-func (s *Server) leaderLog(topic string, partition, epoch int32) (*plog.Log, int16) {
-	if s.clustered {
-		return s.ledLog(topic, partition, epoch)
-	}
-	l, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
-	switch {
-	case err != nil:
-		return nil, codeOf(err)
-	case epoch >= 0 && epoch < s.epoch:
-		return nil, kerr.FencedLeaderEpoch.Code
-	case epoch > s.epoch:
-		return nil, kerr.UnknownLeaderEpoch.Code
-	}
-	return l, 0
-}
-
 // listOffset answers one partition. Nothing found is no error: offset and timestamp stay -1.
 func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic string,
 	p *kmsg.ListOffsetsRequestTopicPartition, committed bool) {
-	l, code := s.leaderLog(topic, p.Partition, p.CurrentLeaderEpoch)
+	l, code := s.topology.Log(topic, p.Partition, p.CurrentLeaderEpoch)
 	if code != 0 {
 		out.ErrorCode = code
 		return
 	}
 	if err := l.Err(); err != nil {
-		out.ErrorCode = codeOf(err)
+		out.ErrorCode = api.CodeOf(err)
 		return
 	}
-	lags := s.clustered && !settled(l) // a new leader's end of what is visible may lie below the last one's
+	lags := !s.topology.Settled(l) // a new leader's end of what is visible may lie below the last one's
 	at := l.Offsets()
 	limit := at.High
 	if committed {
@@ -120,7 +102,7 @@ func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic s
 		offset, ms, err = l.OffsetForTime(p.Timestamp)
 	}
 	if err != nil {
-		out.ErrorCode = codeOf(err)
+		out.ErrorCode = api.CodeOf(err)
 		return
 	}
 	switch found := offset >= 0 && offset < limit; {
@@ -136,28 +118,25 @@ func (s *Server) epochOf(l *plog.Log, offset, end int64) int32 {
 	if offset < end {
 		return l.EpochAt(offset)
 	}
-	if s.clustered {
-		return l.Epoch()
-	}
-	return s.epoch
+	return s.topology.Epoch(l)
 }
 
 // handleOffsetForLeaderEpoch tells the end of an epoch: the largest epoch not above the one asked for and the start of
 // the next one, or the log end (KIP-101, KIP-279). Consumers learn by it that a log was cut.
-func (s *Server) handleOffsetForLeaderEpoch(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.OffsetForLeaderEpochRequest)
+func (s *Server) handleOffsetForLeaderEpoch(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, LeaderEpoch: -1, EndOffset: -1}
-			l, code := s.leaderLog(t.Topic, p.Partition, p.CurrentLeaderEpoch)
+			l, code := s.topology.Log(t.Topic, p.Partition, p.CurrentLeaderEpoch)
 			if code == 0 {
-				code = codeOf(l.Err())
+				code = api.CodeOf(l.Err())
 			}
 			if out.ErrorCode = code; code == 0 {
 				out.LeaderEpoch, out.EndOffset = l.EpochEnd(p.LeaderEpoch)
-				if s.clustered && !l.Role().Leader { // it may have been truncated meanwhile
+				if !s.topology.Leads(l) { // it may have been truncated meanwhile
 					out.ErrorCode, out.LeaderEpoch, out.EndOffset = kerr.NotLeaderForPartition.Code, -1, -1
 				}
 			}
@@ -172,8 +151,8 @@ func (s *Server) handleOffsetForLeaderEpoch(r *request) kmsg.Response {
 const deleteToHigh = -1
 
 // handleDeleteRecords raises log starts (KIP-107). The new start is durable before the answer; segments go later.
-func (s *Server) handleDeleteRecords(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DeleteRecordsRequest)
+func (s *Server) handleDeleteRecords(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	for _, t := range req.Topics {
 		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
@@ -194,7 +173,7 @@ func (s *Server) handleDeleteRecords(r *request) kmsg.Response {
 }
 
 func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low int64, code int16) {
-	l, code := s.leaderLog(topic, partition, -1)
+	l, code := s.topology.Log(topic, partition, -1)
 	if code != 0 {
 		return 0, code
 	}
@@ -207,9 +186,9 @@ func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low
 	case t.Config.Compact && !t.Config.Delete:
 		return 0, kerr.PolicyViolation.Code
 	case l.Err() != nil:
-		return 0, codeOf(l.Err())
+		return 0, api.CodeOf(l.Err())
 	}
-	lags := s.clustered && !settled(l)
+	lags := !s.topology.Settled(l)
 	at := l.Offsets()
 	if lags && (offset == deleteToHigh || offset > at.High) {
 		return 0, kerr.LeaderNotAvailable.Code
@@ -225,7 +204,7 @@ func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low
 			return 0, kerr.NotEnoughReplicas.Code
 		}
 		if err := l.DeleteBefore(offset); err != nil {
-			return 0, codeOf(err)
+			return 0, api.CodeOf(err)
 		}
 	}
 	return l.Offsets().Start, 0

@@ -6,17 +6,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/broker/api"
 	"sekali/internal/cluster/replica"
 	"sekali/internal/fronttag"
 	"sekali/internal/metrics"
 	"sekali/internal/telemetry"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // acks of a Produce request.
@@ -206,13 +207,13 @@ func (s *Server) requestCode(req *kmsg.ProduceRequest) (code int16, transactiona
 }
 
 func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) *store.Topic {
-	return topicOf(s.store.Catalog(), version >= 13, t.Topic, t.TopicID)
+	return api.TopicOf(s.store.Catalog(), version >= 13, t.Topic, t.TopicID)
 }
 
 // append validates and appends one partition's batch; checks come in the order of spec/batch.md 7.
 func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *kmsg.ProduceRequestTopic,
 	in *kmsg.ProduceRequestTopicPartition) {
-	log, code := logOf(t, in.Partition, q.ids)
+	log, code := api.LogOf(t, in.Partition, q.ids)
 	if s.clustered {
 		log, code = q.leaderLog(s, store.TP{Topic: named.Topic, ID: named.TopicID, Partition: in.Partition}, t, in.Records)
 	}
@@ -270,9 +271,9 @@ func (q *part) appended(s *Server, log *plog.Log, v batch.View, tp store.TP, err
 		s.metrics.Appended(len(v), keptRecords(v, &q.out))
 	} else if q.out.Mismatch {
 		s.metrics.Mismatched()
-		s.complaints.warn("a producer used the sequence numbers of a stored batch for other bytes", "remote",
+		s.complaints.Warn("a producer used the sequence numbers of a stored batch for other bytes", "remote",
 			q.p.c.remote,
-			"client", clip(q.p.slot.hdr.ClientID), "topic", tp.Topic, "partition", tp.Partition, "offset", q.out.Base)
+			"client", api.Clip(q.p.slot.hdr.ClientID), "topic", tp.Topic, "partition", tp.Partition, "offset", q.out.Base)
 	}
 	q.settle(log)
 }
@@ -485,5 +486,5 @@ func (q *part) lost(err error) int16 {
 	if errors.Is(err, plog.ErrClosed) {
 		return kerr.RequestTimedOut.Code
 	}
-	return byID(codeOf(err), q.ids)
+	return api.ByID(api.CodeOf(err), q.ids)
 }

@@ -1,9 +1,10 @@
 package broker
 
 import (
-	"sekali/batch"
-
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/batch"
 )
 
 const (
@@ -40,3 +41,6 @@ func (q *part) nameRecords(v batch.View, l batch.Limits, err error) {
 	p.slot.parts += len(named)
 	p.c.slots.parts.Add(int64(len(named)))
 }
+
+// errSeveral refuses what Kafka would cut or merge: one batch for each partition of a request, nothing behind it.
+var errSeveral = &batch.RecordError{Code: kerr.InvalidRecord.Code, Text: "more than one batch for a partition"}

@@ -3,19 +3,20 @@ package broker
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
 	"sekali/internal/fronttag"
 	"sekali/internal/rejection"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // rejected handles a rejection by the log. A proven duplicate whose offset nobody knows any more (46) vouches for
 // stored data, so it waits like a duplicate (D3).
 func (q *part) rejected(log *plog.Log, tp store.TP, err error) {
-	code := byID(codeOf(err), q.ids)
+	code := api.ByID(api.CodeOf(err), q.ids)
 	switch {
 	case code == kerr.DuplicateSequenceNumber.Code:
 		q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, log.Offsets().Start

@@ -88,11 +88,11 @@ func (q *part) addTxn(log *plog.Log, t *store.Topic, partition int32, in *plog.A
 // executor waits for the coordinator's answer, so that what the client has pipelined stays in order; what is to become
 // durable is waited for by the answer alone.
 func (s *Server) produceTxn(p *produce, req *kmsg.ProduceRequest) {
-	s.startCoordinators()
+	s.topology.StartCoordinators()
 	x := p.txn
 	pid, epoch := x.parts[0].b.In.Batch.Producer()
 	in := coord.Part{TxnID: *req.TransactionID, PID: pid, Epoch: epoch}
-	if code := s.owns(p.c, in.TxnID, pid); code != nil {
+	if code := p.c.Owns(in.TxnID, pid); code != nil {
 		for i := range x.parts {
 			t := &x.parts[i]
 			t.q.unconfirmed(t, produceTxnCode(req.Version, code))

@@ -8,19 +8,20 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/internal/quota"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/quota"
+	"sekali/store"
 )
 
 // handleDescribeClientQuotas lists the entities that a filter finds, with their quotas.
-func (s *Server) handleDescribeClientQuotas(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeClientQuotasRequest)
+func (s *Server) handleDescribeClientQuotas(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	if no := checkQuotaFilter(req.Components); no != nil {
-		resp.ErrorCode, resp.ErrorMessage = no.code, new(no.why)
+		resp.ErrorCode, resp.ErrorMessage = no.Code, new(no.Why)
 		return resp
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
@@ -43,28 +44,29 @@ func (s *Server) handleDescribeClientQuotas(r *request) kmsg.Response {
 	return resp
 }
 
-func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *refused {
+func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *api.Refused {
 	seen := map[string]bool{}
 	for _, c := range components {
 		switch {
 		case c.EntityType == "":
-			return refuse(kerr.InvalidRequest, "Invalid empty entity type.")
+			return api.Refuse(kerr.InvalidRequest, "Invalid empty entity type.")
 		case seen[c.EntityType]:
-			return refuse(kerr.InvalidRequest,
-				"Entity type "+clip(c.EntityType)+" cannot appear more than once in the filter.")
+			return api.Refuse(kerr.InvalidRequest,
+				"Entity type "+api.Clip(c.EntityType)+" cannot appear more than once in the filter.")
 		case !slices.Contains([]string{quota.TypeUser, quota.TypeClient, quota.TypeIP}, c.EntityType):
-			return refuse(kerr.UnsupportedVersion, "Unsupported entity type "+clip(c.EntityType))
+			return api.Refuse(kerr.UnsupportedVersion, "Unsupported entity type "+api.Clip(c.EntityType))
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
-			return refuse(kerr.InvalidRequest, fmt.Sprintf("Unknown match type %d", c.MatchType))
+			return api.Refuse(kerr.InvalidRequest, fmt.Sprintf("Unknown match type %d", c.MatchType))
 		case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
-			return refuse(kerr.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null.")
+			return api.Refuse(kerr.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null.")
 		case c.MatchType != kmsg.QuotasMatchTypeExact && c.Match != nil:
-			return refuse(kerr.InvalidRequest, "Request specified "+c.MatchType.String()+", but also specified a match string.")
+			return api.Refuse(kerr.InvalidRequest,
+				"Request specified "+c.MatchType.String()+", but also specified a match string.")
 		}
 		seen[c.EntityType] = true
 	}
 	if seen[quota.TypeIP] && (seen[quota.TypeUser] || seen[quota.TypeClient]) {
-		return refuse(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should "+
+		return api.Refuse(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should "+
 			"not be used with user or clientId filter component.")
 	}
 	return nil
@@ -74,23 +76,23 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *r
 type quotaChange struct {
 	quota.Change
 	parts []quota.Part
-	no    *refused
+	no    *api.Refused
 }
 
 // handleAlterClientQuotas stores the valid entries of a request in one durable step.
-func (s *Server) handleAlterClientQuotas(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AlterClientQuotasRequest)
+func (s *Server) handleAlterClientQuotas(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AlterClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	all := planQuotas(req, s.settings.HostResolver(r.conn.ctx))
+	all := planQuotas(req, s.settings.HostResolver(r.Caller.Context()))
 	var valid []quota.Change
 	for i := range all {
 		if all[i].no == nil {
 			valid = append(valid, all[i].Change)
 		}
 	}
-	var failed *refused
+	var failed *api.Refused
 	if len(valid) > 0 {
-		failed = r.change(func() *refused { return s.storeQuotas(valid, req.ValidateOnly) })
+		failed = r.Change(func() *api.Refused { return s.storeQuotas(valid, req.ValidateOnly) })
 	}
 	for _, c := range all {
 		var out kmsg.AlterClientQuotasResponseEntry
@@ -98,9 +100,9 @@ func (s *Server) handleAlterClientQuotas(r *request) kmsg.Response {
 			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}
 		if no := cmp.Or(c.no, failed); no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 		} else if !req.ValidateOnly {
-			s.log.Info("quotas changed", "by", r.conn.who().Name, "entity", clip(c.Entity.String()),
+			s.log.Info("quotas changed", "by", r.Caller.Who().Name, "entity", api.Clip(c.Entity.String()),
 				"now", s.quotas.Table().Values(c.Entity).Named())
 		}
 		resp.Entries = append(resp.Entries, out)
@@ -118,7 +120,7 @@ func planQuotas(req *kmsg.AlterClientQuotasRequest, resolve quota.Resolver) (all
 		}
 		entity, err := quota.ParseEntity(c.parts)
 		if first, twice := seen[entity]; twice {
-			all[first].no = refuse(kerr.InvalidRequest, "The entity is named more than once.")
+			all[first].no = api.Refuse(kerr.InvalidRequest, "The entity is named more than once.")
 			continue
 		}
 		if err == nil {
@@ -130,14 +132,14 @@ func planQuotas(req *kmsg.AlterClientQuotasRequest, resolve quota.Resolver) (all
 			c.Change, err = quota.NewChange(entity, ops, resolve)
 		}
 		if err != nil {
-			c.no = refuse(kerr.InvalidRequest, "Invalid quota: "+err.Error()+".")
+			c.no = api.Refuse(kerr.InvalidRequest, "Invalid quota: "+err.Error()+".")
 		}
 		all = append(all, c)
 	}
 	return all
 }
 
-func (s *Server) storeQuotas(changes []quota.Change, validateOnly bool) *refused {
+func (s *Server) storeQuotas(changes []quota.Change, validateOnly bool) *api.Refused {
 	ctx := context.Background()
 	apply := func() error { return s.quotas.Apply(ctx, changes, validateOnly) }
 	var err error
@@ -153,8 +155,8 @@ func (s *Server) storeQuotas(changes []quota.Change, validateOnly bool) *refused
 	case err == nil:
 		return nil
 	case errors.Is(err, quota.ErrTooMany):
-		return refuse(kerr.PolicyViolation, err.Error())
+		return api.Refuse(kerr.PolicyViolation, err.Error())
 	}
 	s.log.Error("quotas were not stored", "err", err)
-	return refuseErr(err)
+	return api.RefuseErr(err)
 }

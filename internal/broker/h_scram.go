@@ -5,15 +5,16 @@ import (
 	"context"
 	"slices"
 
-	"sekali/auth"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
 )
 
 // handleDescribeUserScram tells who can log in by which mechanism (KIP-554), never a key. No names mean everybody.
-func (s *Server) handleDescribeUserScram(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeUserSCRAMCredentialsRequest)
+func (s *Server) handleDescribeUserScram(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	if len(req.Users) == 0 {
 		for _, name := range s.auth.Users() {
@@ -46,7 +47,7 @@ func (s *Server) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResp
 	c, ok := s.auth.User(name)
 	if !ok {
 		out.ErrorCode = kerr.ResourceNotFound.Code
-		out.ErrorMessage = new("Attempt to describe a user credential that does not exist: " + clip(name))
+		out.ErrorMessage = new("Attempt to describe a user credential that does not exist: " + api.Clip(name))
 		return out
 	}
 	for _, m := range c.Has() {
@@ -57,25 +58,25 @@ func (s *Server) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResp
 }
 
 // handleAlterUserScram sets and deletes credentials. A user is altered whole or not at all, and once in a request.
-func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AlterUserSCRAMCredentialsRequest)
+func (s *Server) handleAlterUserScram(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
-	noQuorum := r.change(func() *refused { return nil }) // brings a cluster node's users up to date
+	noQuorum := r.Change(func() *api.Refused { return nil }) // brings a cluster node's users up to date
 	var order []string
 	changes := map[string][]auth.Change{}
-	refusals := map[string]*refused{}
+	refusals := map[string]*api.Refused{}
 	seen := map[auth.Change]bool{}
-	take := func(user string, m auth.Mechanism, no *refused, c *auth.Credential) {
+	take := func(user string, m auth.Mechanism, no *api.Refused, c *auth.Credential) {
 		if _, met := changes[user]; !met {
 			order = append(order, user)
 			changes[user] = []auth.Change{}
 		}
 		key := auth.Change{User: user, Mechanism: m}
 		if seen[key] {
-			no = refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
+			no = api.Refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
 		}
 		seen[key] = true
-		if no != nil && (refusals[user] == nil || no.code == kerr.DuplicateResource.Code) {
+		if no != nil && (refusals[user] == nil || no.Code == kerr.DuplicateResource.Code) {
 			refusals[user] = no
 		}
 		changes[user] = append(changes[user], auth.Change{User: user, Mechanism: m, Credential: c})
@@ -84,7 +85,7 @@ func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
 		m := auth.Mechanism(d.Mechanism)
 		no := checkScram(d.Name, m)
 		if no == nil && !s.auth.HasCredential(d.Name, m) {
-			no = refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+			no = api.Refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 		}
 		take(d.Name, m, no, nil)
 	}
@@ -103,12 +104,12 @@ func (s *Server) handleAlterUserScram(r *request) kmsg.Response {
 	for _, user := range order {
 		out := kmsg.AlterUserSCRAMCredentialsResponseResult{User: user}
 		if no := cmp.Or(noQuorum, refusals[user]); no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
-		} else if err := r.changeErr(func() error { return s.applyTo(changes[user]) }); err != nil {
-			s.log.Error("credentials were not stored", "user", clip(user), "err", err)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
+		} else if err := r.ChangeErr(func() error { return s.applyTo(changes[user]) }); err != nil {
+			s.log.Error("credentials were not stored", "user", api.Clip(user), "err", err)
 			out.ErrorCode, out.ErrorMessage = authCode(err)
 		} else {
-			s.log.Info("credentials changed", "user", clip(user), "by", r.conn.who().Name)
+			s.log.Info("credentials changed", "user", api.Clip(user), "by", r.Caller.Who().Name)
 		}
 		resp.Results = append(resp.Results, out)
 	}
@@ -130,26 +131,26 @@ func (s *Server) applyTo(changes []auth.Change) error {
 // saltMax bounds the salt of a credential in bytes.
 const saltMax = 255
 
-func checkScram(user string, m auth.Mechanism) *refused {
+func checkScram(user string, m auth.Mechanism) *api.Refused {
 	if err := auth.CheckUser(user); err != nil {
-		return refuse(kerr.UnacceptableCredential, err.Error())
+		return api.Refuse(kerr.UnacceptableCredential, err.Error())
 	}
 	if !m.Known() {
-		return refuse(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
+		return api.Refuse(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
 	}
 	return nil
 }
 
-func checkUpsertion(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) *refused {
+func checkUpsertion(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) *api.Refused {
 	switch {
 	case u.Iterations < auth.IterationsMin:
-		return refuse(kerr.UnacceptableCredential, "Too few iterations")
+		return api.Refuse(kerr.UnacceptableCredential, "Too few iterations")
 	case u.Iterations > auth.IterationsMax:
-		return refuse(kerr.UnacceptableCredential, "Too many iterations")
+		return api.Refuse(kerr.UnacceptableCredential, "Too many iterations")
 	case len(u.Salt) == 0, len(u.SaltedPassword) == 0:
-		return refuse(kerr.UnacceptableCredential, "Neither salt nor salted password may be empty")
+		return api.Refuse(kerr.UnacceptableCredential, "Neither salt nor salted password may be empty")
 	case len(u.Salt) > saltMax:
-		return refuse(kerr.UnacceptableCredential, "The salt is too long")
+		return api.Refuse(kerr.UnacceptableCredential, "The salt is too long")
 	}
 	return nil
 }

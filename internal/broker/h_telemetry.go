@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
+	"sekali/internal/broker/api"
 	"sekali/internal/idmap"
 	"sekali/internal/telemetry"
 	"sekali/wire"
@@ -35,27 +36,27 @@ func (c *conn) advertises(key int16) bool {
 }
 
 func (c *conn) client(id string) telemetry.Client {
-	who := c.who()
+	who := c.Who()
 	return telemetry.Client{Principal: who.Name, ID: id, Host: who.Host}
 }
 
 // handleGetTelemetrySubscriptions returns the one subscription. A client that is not offered it gets an empty one, and
 // pushes nothing.
-func (s *Server) handleGetTelemetrySubscriptions(r *request) kmsg.Response {
-	resp := s.clients.Subscribe(r.conn.client(r.hdr.ClientID), r.msg.(*kmsg.GetTelemetrySubscriptionsRequest))
+func (s *Server) handleGetTelemetrySubscriptions(r *connRequest) kmsg.Response {
+	resp := s.clients.Subscribe(r.conn.client(r.Header.ClientID), r.Msg.(*kmsg.GetTelemetrySubscriptionsRequest))
 	if r.conn.offered() != telemetry.Subscription {
 		resp.RequestedMetrics = nil
 	}
 	return resp
 }
 
-func (s *Server) handlePushTelemetry(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.PushTelemetryRequest)
+func (s *Server) handlePushTelemetry(r *connRequest) kmsg.Response {
+	req := r.Msg.(*kmsg.PushTelemetryRequest)
 	resp := req.ResponseKind().(*kmsg.PushTelemetryResponse)
 	if s.cfg.ClientMetrics().Off {
 		resp.ErrorCode = kerr.UnknownSubscriptionID.Code
 	} else {
-		resp.ErrorCode = codeNumber(s.clients.Push(r.conn.client(r.hdr.ClientID), req))
+		resp.ErrorCode = api.CodeNumber(s.clients.Push(r.conn.client(r.Header.ClientID), req))
 	}
 	return resp
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/store"
 )
@@ -16,14 +17,14 @@ import (
 // plannedTopic is a topic of a CreateTopics request: what to create, or why not.
 type plannedTopic struct {
 	spec store.NewTopic
-	no   *refused
+	no   *api.Refused
 	made *store.Topic
 }
 
 // handleCreateTopics creates topics in one durable step; a Metadata request after the answer sees them. With
 // validateOnly every check is made and nothing else. timeoutMs is not looked at: the work is done before the answer.
-func (s *Server) handleCreateTopics(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.CreateTopicsRequest)
+func (s *Server) handleCreateTopics(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.CreateTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	plans := s.planTopics(r, req)
 	if !req.ValidateOnly {
@@ -39,12 +40,12 @@ func (s *Server) handleCreateTopics(r *request) kmsg.Response {
 		s.creations.remember(req, plans)
 	}
 	// As the last amendment it also sees the topics that the authorizer has rejected.
-	r.amend(func(kmsg.Response) { s.logRejected(resp, req.ValidateOnly) })
+	r.Amend(func(kmsg.Response) { s.logRejected(resp, req.ValidateOnly) })
 	return resp
 }
 
 // planTopics checks every topic of the request. A name that occurs more than once is refused, and told once.
-func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []plannedTopic {
+func (s *Server) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []plannedTopic {
 	count := map[string]int{}
 	for _, t := range req.Topics {
 		count[t.Topic]++
@@ -58,9 +59,9 @@ func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []planned
 		plan := plannedTopic{spec: store.NewTopic{Name: t.Topic}}
 		if count[t.Topic] > 1 {
 			count[t.Topic] = 0
-			plan.no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
+			plan.no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
 		} else {
-			plan.no = r.change(func() (no *refused) {
+			plan.no = r.Change(func() (no *api.Refused) {
 				plan.spec, no = s.planTopic(&t)
 				return no
 			})
@@ -69,7 +70,7 @@ func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []planned
 			if total += int64(plan.spec.Partitions); total > settings.PartitionsPerRequestMax {
 				plan.no = tooMany()
 			} else if !req.ValidateOnly {
-				plan.no = r.mutate(int(plan.spec.Partitions))
+				plan.no = r.Mutate(int(plan.spec.Partitions))
 			}
 		}
 		plans = append(plans, plan)
@@ -78,34 +79,34 @@ func (s *Server) planTopics(r *request, req *kmsg.CreateTopicsRequest) []planned
 }
 
 // tooMany refuses to make so many partitions in one request.
-func tooMany() *refused {
-	return refuse(kerr.PolicyViolation,
+func tooMany() *api.Refused {
+	return api.Refuse(kerr.PolicyViolation,
 		fmt.Sprintf("More than %d partitions in one request.", settings.PartitionsPerRequestMax))
 }
 
 // planTopic checks one topic in the order Kafka does: name and existence, settings, then counts and assignments.
-func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *refused) {
+func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *api.Refused) {
 	spec := store.NewTopic{Name: t.Topic, Partitions: 1}
 	if reserved(t.Topic) {
-		return spec, refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal and made by the node alone.")
+		return spec, api.Refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal and made by the node alone.")
 	}
 	if err := s.store.Validate(spec); errors.Is(err, store.ErrInvalidName) || errors.Is(err, store.ErrTopicExists) ||
 		errors.Is(err, store.ErrNoQuorum) {
-		return spec, refuseErr(err)
+		return spec, api.RefuseErr(err)
 	}
 	set := map[string]string{}
 	for _, c := range t.Configs {
 		if c.Value == nil {
-			return spec, refuse(kerr.InvalidConfig, "Null value not supported for topic config "+c.Name)
+			return spec, api.Refuse(kerr.InvalidConfig, "Null value not supported for topic config "+c.Name)
 		}
 		set[c.Name] = *c.Value
 	}
 	config, err := store.ParseTopic(set, s.store.Defaults())
 	if err != nil {
-		return spec, refuseErr(err)
+		return spec, api.RefuseErr(err)
 	}
 	spec.Config = config
-	var no *refused
+	var no *api.Refused
 	if spec.Partitions, no = s.plannedPartitions(t); no != nil {
 		return spec, no
 	}
@@ -116,24 +117,24 @@ func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *r
 		s.planReplicas(&spec, t)
 	}
 	if err := s.store.Validate(spec); err != nil {
-		return spec, refuseErr(err)
+		return spec, api.RefuseErr(err)
 	}
 	return spec, nil
 }
 
 // plannedPartitions is the number of partitions asked for, by count or by assignment.
-func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *refused) {
+func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *api.Refused) {
 	if len(t.ReplicaAssignment) > 0 {
 		return s.assignedPartitions(t)
 	}
 	switch {
 	case t.ReplicationFactor == 0 || t.ReplicationFactor < -1:
-		return 0, refuse(kerr.InvalidReplicationFactor,
+		return 0, api.Refuse(kerr.InvalidReplicationFactor,
 			"Replication factor must be larger than 0, or -1 to use the default value.")
 	case t.NumPartitions == 0 || t.NumPartitions < -1:
-		return 0, refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+		return 0, api.Refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	case t.ReplicationFactor > 1 && !s.clustered:
-		return 0, refuse(kerr.InvalidReplicationFactor,
+		return 0, api.Refuse(kerr.InvalidReplicationFactor,
 			fmt.Sprintf("Replication factor %d on one node: only 1 can be had.", t.ReplicationFactor))
 	case t.NumPartitions == -1:
 		return s.settings.Current().NumPartitions, nil
@@ -142,15 +143,15 @@ func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *re
 }
 
 // assignedPartitions checks a manual assignment: partitions 0 to n-1 once each, and this node as the only replica.
-func (s *Server) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *refused) {
+func (s *Server) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *api.Refused) {
 	if t.ReplicationFactor != -1 || t.NumPartitions != -1 {
-		return 0, refuse(kerr.InvalidRequest,
+		return 0, api.Refuse(kerr.InvalidRequest,
 			"A manual partition assignment was specified, but partitions or replication factor were not set to -1.")
 	}
 	seen := map[int32]bool{}
 	for _, a := range t.ReplicaAssignment {
 		if seen[a.Partition] {
-			return 0, refuse(kerr.InvalidReplicaAssignment,
+			return 0, api.Refuse(kerr.InvalidReplicaAssignment,
 				fmt.Sprintf("Partition %d is assigned more than once.", a.Partition))
 		}
 		seen[a.Partition] = true
@@ -160,15 +161,15 @@ func (s *Server) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *r
 	}
 	for i := range int32(len(seen)) {
 		if !seen[i] {
-			return 0, refuse(kerr.InvalidReplicaAssignment, "Partitions should be a consecutive 0-based sequence.")
+			return 0, api.Refuse(kerr.InvalidReplicaAssignment, "Partitions should be a consecutive 0-based sequence.")
 		}
 	}
 	return int32(len(seen)), nil
 }
 
-func (s *Server) checkReplicas(replicas []int32) *refused {
+func (s *Server) checkReplicas(replicas []int32) *api.Refused {
 	if !s.clustered && (len(replicas) != 1 || replicas[0] != s.nodeID) {
-		return refuse(kerr.InvalidReplicaAssignment,
+		return api.Refuse(kerr.InvalidReplicaAssignment,
 			fmt.Sprintf("Replicas %v: the only possible assignment is [%d].", replicas, s.nodeID))
 	}
 	return nil
@@ -195,15 +196,15 @@ func (s *Server) createPlanned(plans []plannedTopic) {
 		case len(todo) > 1 && errors.As(err, &one):
 			p.made, p.no = s.createOne(p.spec)
 		default:
-			p.no = refuseErr(err)
+			p.no = api.RefuseErr(err)
 		}
 	}
 }
 
-func (s *Server) createOne(spec store.NewTopic) (*store.Topic, *refused) {
+func (s *Server) createOne(spec store.NewTopic) (*store.Topic, *api.Refused) {
 	made, err := s.store.CreateTopics(spec)
 	if err != nil {
-		return nil, refuseErr(err)
+		return nil, api.RefuseErr(err)
 	}
 	return made[0], nil
 }
@@ -213,7 +214,7 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 	t := kmsg.CreateTopicsResponseTopic{Topic: p.spec.Name, NumPartitions: -1, ReplicationFactor: -1,
 		Configs: []kmsg.CreateTopicsResponseTopicConfig{}}
 	if p.no != nil {
-		t.ErrorCode, t.ErrorMessage = p.no.code, new(p.no.why)
+		t.ErrorCode, t.ErrorMessage = p.no.Code, new(p.no.Why)
 		return t
 	}
 	if p.made != nil {
@@ -232,8 +233,8 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 
 // handleDeleteTopics deletes topics by name or, from version 6 on, by id. A topic is gone from Metadata when the answer
 // leaves. Each topic may be named once.
-func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DeleteTopicsRequest)
+func (s *Server) handleDeleteTopics(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DeleteTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	asked := req.Topics
 	if req.Version < 6 {
@@ -242,7 +243,7 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: new(name)})
 		}
 	}
-	_ = r.change(func() *refused { return nil }) // brings a cluster node's catalog up to date
+	_ = r.Change(func() *api.Refused { return nil }) // brings a cluster node's catalog up to date
 	catalog := s.store.Catalog()
 	names, ids, targets := map[string]int{}, map[store.TopicID]int{}, map[store.TopicID]int{}
 	for _, t := range asked {
@@ -257,19 +258,19 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 	}
 	for _, t := range asked {
 		out := kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		var no *refused
+		var no *api.Refused
 		switch {
 		case t.Topic != nil && names[*t.Topic] == 0 || t.Topic == nil && ids[t.TopicID] == 0:
 			continue // told already
 		case t.Topic != nil && names[*t.Topic] > 1:
 			names[*t.Topic] = 0
-			no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
+			no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
 		case t.Topic == nil && t.TopicID != [16]byte{} && ids[t.TopicID] > 1:
 			ids[t.TopicID] = 0
-			no = refuse(kerr.InvalidRequest, "Duplicate topic id.")
+			no = api.Refuse(kerr.InvalidRequest, "Duplicate topic id.")
 		default:
 			var gone *store.Topic
-			no = r.change(func() (no *refused) {
+			no = r.Change(func() (no *api.Refused) {
 				gone, no = s.deleteTopic(r, catalog, t, targets)
 				return no
 			})
@@ -278,8 +279,8 @@ func (s *Server) handleDeleteTopics(r *request) kmsg.Response {
 			}
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
-			if no.code == kerr.TopicDeletionDisabled.Code && req.Version < 3 {
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
+			if no.Code == kerr.TopicDeletionDisabled.Code && req.Version < 3 {
 				out.ErrorCode = kerr.InvalidRequest.Code
 			}
 		}
@@ -299,29 +300,29 @@ func findTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic) *store.Topic {
 }
 
 // deleteTopic deletes one topic; it returns the topic it was about, if there is one.
-func (s *Server) deleteTopic(r *request, c *store.Catalog, t kmsg.DeleteTopicsRequestTopic,
-	targets map[store.TopicID]int) (*store.Topic, *refused) {
+func (s *Server) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTopicsRequestTopic,
+	targets map[store.TopicID]int) (*store.Topic, *api.Refused) {
 	byID := t.TopicID != [16]byte{}
 	switch {
 	case t.Topic == nil && !byID:
-		return nil, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
+		return nil, api.Refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 	case t.Topic != nil && byID:
-		return nil, refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
+		return nil, api.Refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 	case s.settings.Current().KeepTopics:
-		return nil, refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled.")
+		return nil, api.Refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled.")
 	}
 	found := findTopic(c, t)
 	switch {
 	case found == nil && byID:
-		return nil, refuse(kerr.UnknownTopicID, kerr.UnknownTopicID.Description)
+		return nil, api.Refuse(kerr.UnknownTopicID, kerr.UnknownTopicID.Description)
 	case found == nil:
-		return nil, refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
+		return nil, api.Refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
 	case targets[found.ID] > 1:
-		return found, refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+		return found, api.Refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 	case found.Internal:
-		return found, refuse(kerr.InvalidRequest, "Topic "+found.Name+" is internal and cannot be deleted.")
+		return found, api.Refuse(kerr.InvalidRequest, "Topic "+found.Name+" is internal and cannot be deleted.")
 	}
-	if no := r.mutate(len(found.Partitions)); no != nil {
+	if no := r.Mutate(len(found.Partitions)); no != nil {
 		return found, no
 	}
 	var err error
@@ -331,16 +332,16 @@ func (s *Server) deleteTopic(r *request, c *store.Catalog, t kmsg.DeleteTopicsRe
 		err = s.store.DeleteTopic(found.ID, s.engine.BeforeDelete)
 	}
 	if err != nil {
-		s.complaints.warn("topic was not deleted", "topic", found.Name, "err", err)
-		return found, refuseErr(err)
+		s.complaints.Warn("topic was not deleted", "topic", found.Name, "err", err)
+		return found, api.RefuseErr(err)
 	}
 	return found, nil
 }
 
 // handleCreatePartitions raises the number of partitions of topics. With validateOnly every check is made and nothing
 // else.
-func (s *Server) handleCreatePartitions(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.CreatePartitionsRequest)
+func (s *Server) handleCreatePartitions(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.CreatePartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	count := map[string]int{}
 	for _, t := range req.Topics {
@@ -348,42 +349,43 @@ func (s *Server) handleCreatePartitions(r *request) kmsg.Response {
 	}
 	for _, t := range req.Topics {
 		out := kmsg.CreatePartitionsResponseTopic{Topic: t.Topic}
-		var no *refused
+		var no *api.Refused
 		switch count[t.Topic] {
 		case 0:
 			continue // told already
 		case 1:
-			no = r.change(func() *refused { return s.createPartitions(r, &t, req.ValidateOnly) })
+			no = r.Change(func() *api.Refused { return s.createPartitions(r, &t, req.ValidateOnly) })
 		default:
 			count[t.Topic] = 0
-			no = refuse(kerr.InvalidRequest, "Duplicate topic name.")
+			no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.code, new(no.why)
+			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
 }
 
-func (s *Server) createPartitions(r *request, t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) *refused {
+func (s *Server) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequestTopic,
+	validateOnly bool) *api.Refused {
 	topic := s.store.Catalog().ByName[t.Topic]
 	if topic == nil {
-		return refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
+		return api.Refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
 	}
 	have := int32(len(topic.Partitions))
 	switch {
 	case topic.Internal:
-		return refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal; its partitions are fixed.")
+		return api.Refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal; its partitions are fixed.")
 	case t.Count == have:
-		return refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic already has %d partition(s).", have))
+		return api.Refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic already has %d partition(s).", have))
 	case t.Count < have:
-		return refuse(kerr.InvalidPartitions, fmt.Sprintf(
+		return api.Refuse(kerr.InvalidPartitions, fmt.Sprintf(
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, have, t.Count))
 	case t.Count-have > settings.PartitionsPerRequestMax:
 		return tooMany()
 	case t.Assignment != nil && len(t.Assignment) != int(t.Count-have):
-		return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf(
+		return api.Refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf(
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			t.Count-have, len(t.Assignment)))
 	}
@@ -395,15 +397,15 @@ func (s *Server) createPartitions(r *request, t *kmsg.CreatePartitionsRequestTop
 	add := s.store.AddPartitions
 	if validateOnly {
 		add = s.store.ValidatePartitions
-	} else if no := r.mutate(int(t.Count - have)); no != nil {
+	} else if no := r.Mutate(int(t.Count - have)); no != nil {
 		return no
 	}
 	if s.clustered {
 		add = func(string, int32) error { return s.addPartitionsOnCluster(t, validateOnly) }
 	}
 	if err := add(t.Topic, t.Count); err != nil {
-		s.complaints.warn("partitions were not added", "topic", t.Topic, "total", t.Count, "err", err)
-		return refuseErr(err)
+		s.complaints.Warn("partitions were not added", "topic", t.Topic, "total", t.Count, "err", err)
+		return api.RefuseErr(err)
 	}
 	return nil
 }

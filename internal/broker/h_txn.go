@@ -1,21 +1,23 @@
 package broker
 
 import (
-	"context"
-
-	"sekali/coord"
-	"sekali/internal/twophase"
-	"sekali/store"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/coord"
+	"sekali/internal/broker/api"
+	"sekali/internal/twophase"
+	"sekali/store"
 )
 
 // handleInitProducerID gives a producer an id and an epoch. An idempotent one gets an id that nobody else has or had,
 // with epoch 0, every time it asks; one with a transactional id gets that of the transactional id, with an epoch that
 // fences whoever had it before (KIP-98, KIP-360).
-func (s *Server) handleInitProducerID(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.InitProducerIDRequest)
+func (s *Server) handleInitProducerID(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.InitProducerIDRequest)
+	if api.OrEmpty(req.TransactionalID) != "" {
+		s.topology.StartCoordinators()
+	}
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	in := coord.InitIn{TimeoutMs: req.TransactionTimeoutMillis, PID: -1, Epoch: -1}
@@ -38,7 +40,7 @@ func (s *Server) handleInitProducerID(r *request) kmsg.Response {
 		return resp
 	}
 	in.TxnID = *req.TransactionalID
-	out, code := await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
+	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
 	if code != nil {
 		resp.ErrorCode = txnCode(req.Key(), req.Version, code)
 		return resp
@@ -47,23 +49,11 @@ func (s *Server) handleInitProducerID(r *request) kmsg.Response {
 	return resp
 }
 
-// await turns a call with a callback into one that waits.
-func await[T any](call func(done func(T, *kerr.Error))) (T, *kerr.Error) {
-	type answer struct {
-		v    T
-		code *kerr.Error
-	}
-	ch := make(chan answer, 1)
-	call(func(v T, code *kerr.Error) { ch <- answer{v, code} })
-	a := <-ch
-	return a.v, a.code
-}
-
 // handleAddPartitionsToTxn registers partitions in a transaction: of one client up to version 3, of many, verified or
 // added, from version 4 on, which brokers and test tools send. If a partition does not exist, nothing of its
 // transaction is registered.
-func (s *Server) handleAddPartitionsToTxn(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AddPartitionsToTxnRequest)
+func (s *Server) handleAddPartitionsToTxn(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	txns := req.Transactions
 	if req.Version < 4 {
@@ -133,7 +123,7 @@ func (s *Server) addPartitions(version int16, t *kmsg.AddPartitionsToTxnRequestT
 			}
 		}
 	case t.VerifyOnly:
-		all, _ := await(func(done func([]*kerr.Error, *kerr.Error)) {
+		all, _ := api.Await(func(done func([]*kerr.Error, *kerr.Error)) {
 			s.engine.Txns().Verify(in, func(codes []*kerr.Error) { done(codes, nil) })
 		})
 		for i, code := range all {
@@ -161,8 +151,8 @@ func participant(t *store.Topic, partition int32, version int16) (coord.TP, int1
 }
 
 // handleAddOffsetsToTxn registers the partition that keeps a group's offsets in a transaction.
-func (s *Server) handleAddOffsetsToTxn(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.AddOffsetsToTxnRequest)
+func (s *Server) handleAddOffsetsToTxn(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AddOffsetsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	tp, ok := s.engine.OffsetsTP(req.Group)
 	if !ok {
@@ -176,8 +166,8 @@ func (s *Server) handleAddOffsetsToTxn(r *request) kmsg.Response {
 
 // handleEndTxn commits or aborts a transaction. From version 5 on the answer carries the producer id and epoch of the
 // next one (KIP-890).
-func (s *Server) handleEndTxn(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.EndTxnRequest)
+func (s *Server) handleEndTxn(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.EndTxnRequest)
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	if call, ok := twophase.CallOf(req); ok {
@@ -188,43 +178,33 @@ func (s *Server) handleEndTxn(r *request) kmsg.Response {
 	if req.Version >= 5 {
 		in.TV = 2
 	}
-	out, code := await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().End(in, done) })
+	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().End(in, done) })
 	if resp.ErrorCode = txnCode(req.Key(), req.Version, code); code == nil {
 		resp.ProducerID, resp.ProducerEpoch = out.PID, out.Epoch
 	}
 	return resp
 }
 
-// The key types of FindCoordinator.
-const (
-	coordinatorGroup = 0
-	coordinatorTxn   = 1
-)
-
-// handleFindCoordinator answers this node for groups and transactional ids, 42 for any other key type. The first one
+// handleFindCoordinator names the node for groups and transactional ids, 42 for any other key type. The first one
 // makes the internal topics; while that fails the answer is 15, which clients repeat.
-func (s *Server) handleFindCoordinator(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.FindCoordinatorRequest)
+func (s *Server) handleFindCoordinator(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	found := kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1}
-	if req.Version >= 1 && req.CoordinatorType != coordinatorGroup && req.CoordinatorType != coordinatorTxn {
+	find := func(string) kmsg.FindCoordinatorResponseCoordinator { return found }
+	if req.Version >= 1 && req.CoordinatorType != api.CoordinatorGroup && req.CoordinatorType != api.CoordinatorTxn {
 		found.ErrorCode, found.ErrorMessage = kerr.InvalidRequest.Code, s.rejectCoordinatorType(r, req.CoordinatorType)
-	} else if s.clustered {
-		return s.findInCluster(r, req)
-	} else if err := s.engine.Ensure(context.Background()); err != nil {
-		s.complaints.warn("coordinators are not available", "err", err)
-		found.ErrorCode = kerr.CoordinatorNotAvailable.Code
-		found.ErrorMessage = new(kerr.CoordinatorNotAvailable.Description)
 	} else {
-		found.NodeID = s.nodeID
-		found.Host, found.Port = r.conn.advertised()
+		find = s.topology.Coordinators(r.Caller, req.Version >= 1 && req.CoordinatorType == api.CoordinatorTxn)
 	}
 	if req.Version < 4 {
+		found = find(req.CoordinatorKey)
 		resp.ErrorCode, resp.ErrorMessage = found.ErrorCode, found.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = found.NodeID, found.Host, found.Port
 		return resp
 	}
 	for _, key := range req.CoordinatorKeys {
+		found = find(key)
 		found.Key = key
 		resp.Coordinators = append(resp.Coordinators, found)
 	}

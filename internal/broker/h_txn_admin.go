@@ -4,20 +4,21 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/engine"
+	"sekali/internal/broker/api"
 	"sekali/pidmap"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // handleWriteTxnMarkers writes markers into partitions without asking the coordinator: so an administrator ends a
 // hanging transaction (KIP-664). The rules of the partition decide (KIP-1228): an older producer epoch is 47, an older
 // coordinator epoch 52. Every code is given once the marker is durable.
-func (s *Server) handleWriteTxnMarkers(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.WriteTxnMarkersRequest)
+func (s *Server) handleWriteTxnMarkers(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.WriteTxnMarkersRequest)
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	at := map[int64]int{} // producer id to its place in the answer
 	var wait sync.WaitGroup
@@ -75,21 +76,21 @@ func (s *Server) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string,
 		case errors.Is(err, pidmap.ErrCoordFenced):
 			done(kerr.TransactionCoordinatorFenced.Code)
 		default:
-			done(codeOf(err))
+			done(api.CodeOf(err))
 		}
 	})
 }
 
 // handleDescribeTransactions tells the state of transactional ids (KIP-664). Before there are internal topics there is
 // none.
-func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeTransactionsRequest)
+func (s *Server) handleDescribeTransactions(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	seen := map[string]bool{}
 	for _, id := range req.TransactionalIDs {
 		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
-		if no := again(seen[id]); no != nil {
-			out.ErrorCode = no.code
+		if no := api.Again(seen[id]); no != nil {
+			out.ErrorCode = no.Code
 			resp.TransactionStates = append(resp.TransactionStates, out)
 			continue
 		}
@@ -100,7 +101,7 @@ func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
 		case id == "":
 			code = kerr.InvalidRequest
 		case !s.engine.Idle():
-			info, code = await(func(done func(coord.Info, *kerr.Error)) { s.engine.Txns().Describe(id, done) })
+			info, code = api.Await(func(done func(coord.Info, *kerr.Error)) { s.engine.Txns().Describe(id, done) })
 		}
 		if code != nil {
 			out.ErrorCode = code.Code
@@ -128,8 +129,8 @@ func (s *Server) handleDescribeTransactions(r *request) kmsg.Response {
 
 // handleListTransactions lists transactional ids (KIP-664, filters of KIP-994 and KIP-1152). Names of states nobody
 // knows match nothing and are told.
-func (s *Server) handleListTransactions(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ListTransactionsRequest)
+func (s *Server) handleListTransactions(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	f := coord.Filter{PIDs: req.ProducerIDFilters, LongerMs: -1}
 	for _, name := range req.StateFilters {
@@ -148,11 +149,11 @@ func (s *Server) handleListTransactions(r *request) kmsg.Response {
 	if s.engine.Idle() || len(req.StateFilters) > 0 && len(f.States) == 0 {
 		return resp
 	}
-	if s.clustered && s.adoptsTxnShards() {
+	if s.topology.AdoptsTxns() {
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp
 	}
-	all, code := await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(f, done) })
+	all, code := api.Await(func(done func([]coord.Info, *kerr.Error)) { s.engine.Txns().List(f, done) })
 	if code != nil {
 		resp.ErrorCode = code.Code
 		return resp

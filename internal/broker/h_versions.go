@@ -12,11 +12,11 @@ import (
 // handleApiVersions tells which versions of which keys are served (KIP-35, KIP-511, KIP-584, KIP-1242). A request of a
 // version above ours is not decoded by the caller and arrives with the body of version 0: the answer is error 35 in the
 // layout of version 0 with the range of this key alone.
-func (s *Server) handleApiVersions(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.ApiVersionsRequest)
+func (s *Server) handleApiVersions(r *connRequest) kmsg.Response {
+	req := r.Msg.(*kmsg.ApiVersionsRequest)
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	for _, v := range wire.Versions() {
-		if v.Key == req.Key() && (r.hdr.Version < v.Min || r.hdr.Version > v.Max) {
+		if v.Key == req.Key() && (r.Header.Version < v.Min || r.Header.Version > v.Max) {
 			resp.Version = 0
 			resp.ErrorCode = kerr.UnsupportedVersion.Code
 			resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max}}

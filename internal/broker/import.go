@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/kraft"
 	"sekali/store"
@@ -60,8 +61,8 @@ func (s *Server) importACLs(ctx context.Context, k *kraft.Metadata) error {
 			Pattern: auth.PatternType(a.PatternType), Principal: a.Principal, Host: a.Host,
 			Operation: auth.Operation(a.Operation), Permission: auth.Permission(a.Permission)}
 		if err := b.Check(); err != nil {
-			s.log.Error(notImported, "what", "an ACL", "permission", b.Permission.String(), "principal", clip(b.Principal),
-				"host", clip(b.Host), "operation", b.Operation.String(), "resource", b.Type.String(), "name", clip(b.Name),
+			s.log.Error(notImported, "what", "an ACL", "permission", b.Permission.String(), "principal", api.Clip(b.Principal),
+				"host", api.Clip(b.Host), "operation", b.Operation.String(), "resource", b.Type.String(), "name", api.Clip(b.Name),
 				"err", err, "help", "replace it with sekali acl add before clients connect")
 			continue
 		}
@@ -83,7 +84,7 @@ func (s *Server) importUsers(ctx context.Context, k *kraft.Metadata) error {
 	for user, c := range k.Users {
 		m := auth.Mechanism(user.Mechanism)
 		if auth.CheckUser(user.Name) != nil || !usableCredential(m, c) {
-			s.log.Error(notImported, "what", "a SCRAM credential", "user", clip(user.Name), "mechanism", m.String(),
+			s.log.Error(notImported, "what", "a SCRAM credential", "user", api.Clip(user.Name), "mechanism", m.String(),
 				"help", "the user cannot authenticate with it; set a password with sekali user set")
 			continue
 		}

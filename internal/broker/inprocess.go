@@ -11,28 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/front"
 	"sekali/internal/memconn"
-)
-
-const (
-	// inProcessName names the listener of connections in memory, which every node has.
-	inProcessName = "IN_PROCESS"
-	// inProcessHost is what that listener advertises. No resolver knows such a name.
-	inProcessHost = "node-%d.sekali.invalid"
-	inProcessPort = 9092
-
-	// ownerPrincipal is a super user that no login can be: those are all of the type User.
-	ownerPrincipal = "Process:sekali"
-	ownerHost      = "127.0.0.1"
 )
 
 var errNotServing = errors.New("broker: the node does not serve yet")
 
 // openInProcess lets connections in memory in, once the node is assembled.
 func (s *Server) openInProcess() {
-	l := &listener{cfg: Listener{Name: inProcessName}, inProcess: true, port: inProcessPort,
-		host: fmt.Sprintf(inProcessHost, s.nodeID)}
+	l := &listener{cfg: Listener{Name: api.InProcessName}, inProcess: true, port: api.InProcessPort,
+		host: fmt.Sprintf(api.InProcessHost, s.nodeID)}
 	s.front = front.New(front.Local{Node: s.nodeID, Addr: fmt.Sprintf("%s:%d", l.host, l.port), Clock: s.clk,
 		Dial: s.dialAs, QuotaVersion: s.limiter.Version})
 	s.mu.Lock()
@@ -50,7 +39,7 @@ func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 	default:
 	}
 	var node int32
-	if _, err := fmt.Sscanf(addr, inProcessHost, &node); err == nil && node != s.nodeID && s.clustered {
+	if _, err := fmt.Sscanf(addr, api.InProcessHost, &node); err == nil && node != s.nodeID && s.clustered {
 		caller, err := json.Marshal(tunneledCaller{[]byte(as.Principal), as.Host, as.Owner, as.Reserved})
 		if err != nil {
 			return nil, err
@@ -89,7 +78,7 @@ func (s *Server) tunneled(nc net.Conn, caller string) {
 func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
 	who := auth.Principal{Name: cmp.Or(as.Principal, auth.Anonymous), Host: as.Host}
 	if as.Owner {
-		who = auth.Principal{Name: ownerPrincipal, Host: ownerHost}
+		who = auth.Principal{Name: api.OwnerPrincipal, Host: api.OwnerHost}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,14 +101,14 @@ func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
 func isReservedID(txnID string) bool { return strings.HasPrefix(txnID, front.ReservedIDs) }
 
 // rejectReserved keeps clients from taking or ending the transactional ids of nodes, also without an authorizer.
-func (c *conn) rejectReserved(req kmsg.Request) kmsg.Response {
+func rejectReserved(c api.Caller, req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.InitProducerIDRequest:
-		if !c.reserved && isReservedID(orEmpty(req.TransactionalID)) {
+		if !c.Reserved() && isReservedID(api.OrEmpty(req.TransactionalID)) {
 			return &kmsg.InitProducerIDResponse{Version: req.Version, ErrorCode: noTxn.Code, ProducerID: -1, ProducerEpoch: -1}
 		}
 	case *kmsg.EndTxnRequest:
-		if !c.reserved && isReservedID(req.TransactionalID) {
+		if !c.Reserved() && isReservedID(req.TransactionalID) {
 			return &kmsg.EndTxnResponse{Version: req.Version, ErrorCode: noTxn.Code, ProducerID: -1, ProducerEpoch: -1}
 		}
 	}

@@ -60,12 +60,6 @@ const (
 	// acceptPause follows a failed accept (no descriptors left); it doubles up to acceptPauseMax.
 	acceptPause    = 5 * time.Millisecond
 	acceptPauseMax = time.Second
-
-	// complaintsPerSecond bounds the log lines about bad requests and refused connections.
-	complaintsPerSecond = 10
-
-	// clientTextMax is how much of a text that a client chose goes into a log line, in bytes.
-	clientTextMax = 100
 )
 
 const (

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"sekali/auth"
-	"sekali/wire"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/wire"
 )
 
 // identity is who a connection belongs to. Immutable.
@@ -34,8 +35,8 @@ var (
 	errNobody     = errors.New("broker: no principal for the client certificate")
 )
 
-// who is the principal of the connection; only called once it has one.
-func (c *conn) who() auth.Principal { return c.ident.Load().Principal }
+// Who is the principal of the connection; only called once it has one.
+func (c *conn) Who() auth.Principal { return c.ident.Load().Principal }
 
 // identify gives the connection its identity where no SASL is asked for: the name in the client certificate, or
 // nobody's.
@@ -48,8 +49,8 @@ func (c *conn) identify() error {
 		if certs := t.ConnectionState().PeerCertificates; len(certs) > 0 {
 			name, ok := c.lis.security.names.Principal(certs[0].RawSubject)
 			if !ok {
-				c.s.complaints.warn("client certificate without a principal, connection closed", "remote", c.remote,
-					"subject", clip(certs[0].Subject.String()))
+				c.s.complaints.Warn("client certificate without a principal, connection closed", "remote", c.remote,
+					"subject", api.Clip(certs[0].Subject.String()))
 				return errNobody
 			}
 			id.Name = name
@@ -87,8 +88,8 @@ func (c *conn) budgetOf(h wire.Head) *budget {
 }
 
 // handleSASLHandshake begins a login, or the renewal of one.
-func (s *Server) handleSASLHandshake(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.SASLHandshakeRequest)
+func (s *Server) handleSASLHandshake(r *connRequest) kmsg.Response {
+	req := r.Msg.(*kmsg.SASLHandshakeRequest)
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	c, sec := r.conn, &r.conn.lis.security
 	resp.SupportedMechanisms = sec.mechanisms
@@ -109,8 +110,8 @@ func (s *Server) handleSASLHandshake(r *request) kmsg.Response {
 }
 
 // handleSASLAuthenticate takes the client's next token.
-func (s *Server) handleSASLAuthenticate(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.SASLAuthenticateRequest)
+func (s *Server) handleSASLAuthenticate(r *connRequest) kmsg.Response {
+	req := r.Msg.(*kmsg.SASLAuthenticateRequest)
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	resp.SASLAuthBytes = []byte{}
 	c := r.conn
@@ -128,7 +129,7 @@ func (s *Server) handleSASLAuthenticate(r *request) kmsg.Response {
 		resp.ErrorMessage = new("Authentication failed: " + loginFault(c.login.mechanism, req.SASLAuthBytes) + ".")
 		return r.lastAnswer(resp, s.cfg.Security.FailDelay)
 	}
-	resp.SASLAuthBytes = orBytes(out)
+	resp.SASLAuthBytes = api.OrBytes(out)
 	if req.Version >= 1 {
 		resp.SessionLifetimeMillis = lifetime.Milliseconds()
 	}
@@ -145,7 +146,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	}
 	if err != nil {
 		c.s.metrics.AuthFailed(c.login.mechanism)
-		c.s.complaints.warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
+		c.s.complaints.Warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
 			"mechanism", c.login.mechanism, "err", loginFault(c.login.mechanism, in))
 		return nil, 0, err
 	}
@@ -159,13 +160,13 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	}
 	c.login = login{}
 	c.ident.Store(id)
-	c.s.log.Debug("logged in", "remote", c.remote, "principal", clip(id.Name), "mechanism", id.mechanism)
+	c.s.log.Debug("logged in", "remote", c.remote, "principal", api.Clip(id.Name), "mechanism", id.mechanism)
 	return out, lifetime, nil
 }
 
 // lastAnswer closes the connection behind the answer, which leaves after a while: who guesses has to wait.
-func (r *request) lastAnswer(resp kmsg.Response, after time.Duration) kmsg.Response {
-	r.deferred = true
+func (r *connRequest) lastAnswer(resp kmsg.Response, after time.Duration) kmsg.Response {
+	r.Deferred = true
 	c, s := r.conn, r.slot
 	answer := func() {
 		s.msg, s.hangup = resp, true

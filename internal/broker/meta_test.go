@@ -4,9 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/vfs"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/vfs"
 )
 
 func metadataOf(c *rawConn, version int16, create bool, names ...string) *kmsg.MetadataResponse {
@@ -51,7 +52,7 @@ func TestMetadataAllVersions(t *testing.T) {
 				t.Errorf("version %d: leader epoch %d, want the start epoch %d", version, p.LeaderEpoch, n.epoch)
 			}
 		}
-		if topic.AuthorizedOperations != noOperations || resp.AuthorizedOperations != noOperations {
+		if topic.AuthorizedOperations != api.NoOperations || resp.AuthorizedOperations != api.NoOperations {
 			t.Errorf("version %d: operations told that were not asked for", version)
 		}
 	}
@@ -227,7 +228,7 @@ func TestDescribeCluster(t *testing.T) {
 		r := kmsg.NewPtrDescribeClusterRequest()
 		r.IncludeClusterAuthorizedOperations = version == 1
 		resp := ask[*kmsg.DescribeClusterResponse](c, at(r, version))
-		want := int32(noOperations)
+		want := int32(api.NoOperations)
 		if version == 1 {
 			want = 8096
 		}

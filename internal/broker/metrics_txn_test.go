@@ -29,7 +29,7 @@ func TestTxnEventsAreCounted(t *testing.T) {
 	e.Retried(coord.TP{Topic: "t"}, errors.New("x"))
 	e.GaveUp(coord.TP{Topic: "t"}, coord.ErrFenced)
 	e.Failed(3, errors.New("x"))
-	g := n.metrics.GroupEvents(n.complaints.warn)
+	g := n.metrics.GroupEvents(n.complaints.Warn)
 	g.Rebalanced(group.TypeClassic, time.Second, 3)
 	g.SessionExpired(group.TypeConsumer)
 	g.Committed(4, false)

@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"sekali/batch"
-	"sekali/internal/testkit/rawclient"
-	"sekali/internal/vfs"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
+
+	"sekali/batch"
+	"sekali/internal/broker/api"
+	"sekali/internal/testkit/rawclient"
+	"sekali/internal/vfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -101,7 +102,7 @@ func (n *node) topic(name string, partitions int32, set map[string]string) [16]b
 func (n *node) coordinate() {
 	n.t.Helper()
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorType, r.CoordinatorKeys = 4, coordinatorTxn, []string{"x"}
+	r.Version, r.CoordinatorType, r.CoordinatorKeys = 4, api.CoordinatorTxn, []string{"x"}
 	resp := call[*kmsg.FindCoordinatorResponse](n.t, n.dial(), r)
 	if resp.Coordinators[0].ErrorCode != 0 {
 		n.t.Fatalf("no coordinator: %+v", resp.Coordinators[0])

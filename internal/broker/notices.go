@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster/status"
 	"sekali/internal/metrics"
@@ -68,7 +69,7 @@ func (s *Server) notice(n store.Notice) {
 	case store.NoticeCheckpoint:
 		s.metrics.Fault("offset file")
 	case store.NoticeNoEffect:
-		if _, ok := s.creations.noEffect.allow(s.clk); !ok {
+		if _, ok := s.creations.noEffect.Allow(s.clk); !ok {
 			return
 		}
 	}
@@ -103,7 +104,7 @@ type foreignFiles struct {
 
 func (f *foreignFiles) add(name string) {
 	const shown = 10
-	if base := path.Base(name); base == metadataTopic+"-0" || base == "bootstrap.checkpoint" {
+	if base := path.Base(name); base == api.MetadataTopic+"-0" || base == "bootstrap.checkpoint" {
 		return // Kafka's, and expected after an import
 	}
 	if f.count++; f.count <= shown {

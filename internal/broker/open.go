@@ -36,11 +36,11 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(), clustered: c.Cluster != nil,
 		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
-		sessions: fetchsession.New(c.Clock),
-		budget:   newBudget(c.InFlightBytesMax), answers: newAnswers(c.InFlightBytesMax), handlers: handlers,
+		sessions:  fetchsession.New(c.Clock),
+		budget:    newBudget(c.InFlightBytesMax),
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),
 	}
-	s.complaints.log, s.complaints.clk = c.Log, c.Clock
+	s.complaints.Log, s.complaints.Clock = c.Log, c.Clock
 	s.settings = settings.NewLive(c, DaemonDefaults(), s.tlsChanges)
 	s.pool = s.budget.all
 	s.openTelemetry()
@@ -82,8 +82,8 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	if err := s.startAdmin(); err != nil {
 		return err
 	}
-	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.warn)
-	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.warn)
+	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.Warn)
+	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.Warn)
 	s.cfg.Groups.Settings = s.settings.OfGroup
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
@@ -105,11 +105,15 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchCertificates(s.certificates())
 	s.metrics.WatchFindings(findingKinds(s.core.Findings))
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
+	if !s.clustered {
+		if err := s.listen(ctx); err != nil {
+			return err
+		}
+	}
+	s.openRoutes()
 	if s.clustered {
 		s.watchCluster()
 		s.viewApplied(s.core.View())
-	} else if err := s.listen(ctx); err != nil {
-		return err
 	}
 	s.startCopies()
 	s.openInProcess()

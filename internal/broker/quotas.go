@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/kraft"
 	"sekali/internal/quota"
 	"sekali/store"
@@ -36,7 +37,7 @@ func (s *Server) markQuotas() {
 		return
 	}
 	if err := s.store.UseFeature(store.FeatureQuotas); err != nil {
-		s.complaints.warn("quotas are not listed among the directory's features", "err", err)
+		s.complaints.Warn("quotas are not listed among the directory's features", "err", err)
 		return
 	}
 	s.quotasMarked.Store(true)
@@ -64,7 +65,7 @@ func (s *Server) importQuotas(ctx context.Context, k *kraft.Metadata) error {
 			err = quota.ErrTooMany
 		}
 		if err != nil {
-			s.log.Error(notImported, "what", "a quota", "entity", clip(q.Name), "err", err,
+			s.log.Error(notImported, "what", "a quota", "entity", api.Clip(q.Name), "err", err,
 				"help", "replace it with sekali quota set")
 			continue
 		}

@@ -3,9 +3,10 @@ package broker
 import (
 	"testing"
 
-	"sekali/internal/quota"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/quota"
 )
 
 func TestConnectionQuotasCanBeSuspended(t *testing.T) {
@@ -45,7 +46,7 @@ func TestRejectedMigrationIsLogged(t *testing.T) {
 	call[*kmsg.ConsumerGroupHeartbeatResponse](t, c, consumerJoin("new", "a", "t1"))
 	call[*kmsg.JoinGroupResponse](t, c, joinRequest(9, "new", ""))
 	lines := log.with("msg", "group member rejected")
-	if len(lines) != 2 || lines[0]["reason"] != orEmpty(upgrade.ErrorMessage) || lines[1]["group"] != "new" {
+	if len(lines) != 2 || lines[0]["reason"] != api.OrEmpty(upgrade.ErrorMessage) || lines[1]["group"] != "new" {
 		t.Errorf("logged %v", lines)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 )
 
@@ -21,7 +22,7 @@ func TestSecretsAtRunTime(t *testing.T) {
 			own[name] = value
 			return nil
 		})
-		if err == nil || strings.Contains(err.Error()+refuseErr(err).why, secret) {
+		if err == nil || strings.Contains(err.Error()+api.RefuseErr(err).Why, secret) {
 			t.Errorf("%s: %v", name, err)
 		}
 		stored := func(map[string]string) (map[string]string, error) { return map[string]string{name: value}, nil }

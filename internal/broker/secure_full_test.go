@@ -8,14 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestUsersAndRulesOnAFullDisk: a user or rules that find no room are refused with the reason and are not there in
@@ -34,7 +35,7 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 				Mechanism: int8(m), Iterations: auth.IterationsMin, Salt: make([]byte, 255), SaltedPassword: []byte(name)})
 		}
 		got := call[*kmsg.AlterUserSCRAMCredentialsResponse](t, c, r).Results[0]
-		return got.ErrorCode, orEmpty(got.ErrorMessage)
+		return got.ErrorCode, api.OrEmpty(got.ErrorMessage)
 	}
 	rules := func(n int) (int16, string) {
 		t.Helper()
@@ -51,7 +52,7 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 				t.Errorf("some rules were stored, others not: %+v", got)
 			}
 		}
-		return got[0].ErrorCode, orEmpty(got[0].ErrorMessage)
+		return got[0].ErrorCode, api.OrEmpty(got[0].ErrorMessage)
 	}
 	refused := func(what string, code int16, why string) {
 		t.Helper()
@@ -76,7 +77,7 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.Topics = 7, []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}}
 		got := call[*kmsg.CreateTopicsResponse](t, c, r).Topics[0]
-		refused("a topic while the reserve is lent", got.ErrorCode, orEmpty(got.ErrorMessage))
+		refused("a topic while the reserve is lent", got.ErrorCode, api.OrEmpty(got.ErrorMessage))
 	})
 	there := func() (users, rules int) {
 		return len(s.auth.Users()), len(s.auth.Find(auth.Filter{Principal: new("User:alice"), Type: 1, Pattern: 1,
@@ -94,7 +95,7 @@ func TestUsersAndRulesOnAFullDisk(t *testing.T) {
 				Mechanism: int8(m)})
 		}
 		if got := call[*kmsg.AlterUserSCRAMCredentialsResponse](t, c, gone).Results[0]; got.ErrorCode != 0 {
-			t.Fatalf("user %d cannot be taken back on a full disk: code %d, %s", i, got.ErrorCode, orEmpty(got.ErrorMessage))
+			t.Fatalf("user %d cannot be taken back on a full disk: code %d, %s", i, got.ErrorCode, api.OrEmpty(got.ErrorMessage))
 		}
 	}
 

@@ -354,7 +354,7 @@ func TestCaseI3SkippingLogin(t *testing.T) {
 	s := startSecure(t, nil)
 	s.topic("t", 1, nil)
 	s.loggedIn("alice")
-	for key := range guards {
+	for key := range guardedRoutes() {
 		c := s.raw("SASL_PLAINTEXT")
 		v, _ := versionsOf(t, key)
 		if err := c.Send(minimal(key, v)); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/tlsconf"
 )
@@ -117,7 +118,7 @@ func (s *Server) openAuth(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("broker: super.users: %w", err)
 	}
-	supers[ownerPrincipal] = true
+	supers[api.OwnerPrincipal] = true
 	s.authorizer = &auth.Authorizer{Store: s.auth, Supers: supers, Open: c.Open}
 	return nil
 }

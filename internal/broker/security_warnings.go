@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 )
 
@@ -39,8 +40,8 @@ func (s *Server) warnSecurity() {
 func (s *Server) warnIdleACLs(acls []auth.Binding) {
 	for _, b := range acls {
 		if err := b.CheckEffect(); err != nil {
-			s.complaints.warn("an ACL has no effect", "err", err, "host", clip(b.Host), "principal", clip(b.Principal),
-				"name", clip(b.Name), "permission", b.Permission.String(), "help", "see: sekali acl list")
+			s.complaints.Warn("an ACL has no effect", "err", err, "host", api.Clip(b.Host), "principal", api.Clip(b.Principal),
+				"name", api.Clip(b.Name), "permission", b.Permission.String(), "help", "see: sekali acl list")
 		}
 	}
 }

@@ -1,6 +1,9 @@
 // Package broker is the Kafka front end: it opens a node and serves the protocol. Requests of one connection
 // are executed in order and answered in order (I13); limits of bytes, connections and time hold before anything is
-// believed; storage and decode errors become codes in one place (errmap.go).
+// believed; storage and decode errors become codes in one place (api/errmap.go).
+//
+// This package has the assembly, the connections, Produce and Fetch. routes.go leads every other request to its
+// handler.
 //
 // Package sekali/broker is its public face; an exported field that is added to Config is added there too.
 package broker
@@ -18,7 +21,9 @@ import (
 
 	"sekali/auth"
 	"sekali/engine"
+	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
+	"sekali/internal/broker/topology"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/fetchsession"
@@ -75,7 +80,9 @@ type Server struct {
 	limiter    *quota.Limiter
 	sessions   *fetchsession.Cache
 	parkings   parkings
-	handlers   map[int16]handler
+	routes     map[int16]route
+	topology   api.Topology
+	needs      *topology.Needs    // nil on a single node
 	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
 	front      *front.Client
@@ -83,7 +90,7 @@ type Server struct {
 
 	door          door
 	acceptRate    acceptRate
-	complaints    complaints
+	complaints    api.Complaints
 	foreign       foreignFiles
 	creations     creations
 	settingsDrift settings.Drift
@@ -166,7 +173,7 @@ func (s *Server) acceptAll(l *listener) {
 			return
 		default:
 			// Out of descriptors, or a peer gone before it was accepted: wait and go on.
-			s.complaints.warn("accept failed", "listener", l.cfg.Name, "err", err)
+			s.complaints.Warn("accept failed", "listener", l.cfg.Name, "err", err)
 			if !s.sleep(pause) {
 				return
 			}
@@ -185,7 +192,7 @@ func (s *Server) admit(l *listener, nc net.Conn) {
 	why, ok := s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax())
 	if !ok {
 		s.metrics.ConnRefused(why)
-		s.complaints.warn("connection refused", "remote", ip, "listener", l.cfg.Name, "limit", string(why))
+		s.complaints.Warn("connection refused", "remote", ip, "listener", l.cfg.Name, "limit", string(why))
 		s.hangUp(nc)
 		return
 	}

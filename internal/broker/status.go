@@ -10,6 +10,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
@@ -18,9 +22,6 @@ import (
 	"sekali/internal/metrics"
 	"sekali/internal/web/console"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"sekali/wire"
 )
 
@@ -29,8 +30,8 @@ const lagWait = time.Second
 
 // handleQuorumOrStatus responds to DescribeQuorum. With status.Tag it is the request of `sekali cluster status`, which
 // thus passes the listener's TLS, SASL and the ACL to describe the cluster.
-func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
-	req := r.msg.(*kmsg.DescribeQuorumRequest)
+func (s *Server) handleQuorumOrStatus(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeQuorumRequest)
 	if query, asked := wire.TaggedField(&req.UnknownTags, console.Tag); asked {
 		return s.handleConsoleQuery(r, query)
 	}
@@ -42,9 +43,9 @@ func (s *Server) handleQuorumOrStatus(r *request) kmsg.Response {
 	}
 	report := s.newReport()
 	if s.clustered {
-		s.reportCluster(report, r.conn.lis.cfg.Name)
+		s.reportCluster(report, r.Caller.Listener())
 	} else {
-		host, port := r.conn.advertised()
+		host, port := r.Caller.Advertised()
 		s.reportAlone(report, net.JoinHostPort(host, strconv.Itoa(int(port))))
 	}
 	report.Trim()
@@ -68,7 +69,7 @@ func (s *Server) reportAlone(report *status.Report, address string) {
 	for name, t := range s.store.Catalog().ByName {
 		report.Counts.Total += len(t.Partitions)
 		for i := range int32(len(t.Partitions)) {
-			if offline(t, i) {
+			if api.Offline(t, i) {
 				report.Unhealthy = append(report.Unhealthy, status.Partition{
 					Topic: name, Partition: i, Condition: status.Offline, Leader: cluster.NoNode, Replicas: self, ISR: self,
 					MinISR: 1,

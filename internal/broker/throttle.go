@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
 	"sekali/internal/quota"
 	"sekali/internal/vfs"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // How quotas act on connections and requests. A request to which none applies has no session in its slot.
@@ -28,15 +28,6 @@ const (
 	// waitingAllowance bounds the request time of a handler that mostly waits, for a flush or for other nodes.
 	waitingAllowance = 200 * time.Microsecond
 )
-
-// waitingKeys are the requests with such handlers.
-var waitingKeys = map[kmsg.Key]bool{
-	kmsg.InitProducerID: true, kmsg.AddPartitionsToTxn: true, kmsg.AddOffsetsToTxn: true, kmsg.EndTxn: true,
-	kmsg.WriteTxnMarkers: true, kmsg.CreateTopics: true, kmsg.DeleteTopics: true, kmsg.CreatePartitions: true,
-	kmsg.DeleteRecords: true, kmsg.DeleteGroups: true, kmsg.OffsetDelete: true, kmsg.AlterConfigs: true,
-	kmsg.IncrementalAlterConfigs: true, kmsg.CreateACLs: true, kmsg.DeleteACLs: true, kmsg.AlterClientQuotas: true,
-	kmsg.AlterUserSCRAMCredentials: true, kmsg.ElectLeaders: true, kmsg.AlterPartitionAssignments: true,
-}
 
 var errConnectionRate = errors.New("broker: connection_creation_rate exceeded")
 
@@ -74,14 +65,15 @@ func (s *Server) withinConnectionQuota(listener, ip string) bool {
 
 func (s *Server) rejectedForRate(listener, ip string) {
 	s.metrics.ConnRefused(metrics.RefusedRate)
-	s.complaints.warn("connection refused", "remote", ip, "listener", listener, "limit", string(metrics.RefusedRate))
+	s.complaints.Warn("connection refused", "remote", ip, "listener", listener, "limit", string(metrics.RefusedRate))
 }
 
 // throttle waits until the request that h announces may be read, and returns the session that it is charged to, or
 // nil. Nothing of the request is held meanwhile. Reader only.
 func (c *conn) throttle(h wire.Head) (*quota.Session, error) {
 	who := c.ident.Load()
-	if who == nil || who.Name == ownerPrincipal || h.Key == wire.KeySASLHandshake || h.Key == wire.KeySASLAuthenticate {
+	if who == nil || who.Name == api.OwnerPrincipal || h.Key == wire.KeySASLHandshake ||
+		h.Key == wire.KeySASLAuthenticate {
 		return nil, nil
 	}
 	id, err := c.peekClientID(h)
@@ -135,9 +127,9 @@ func (c *conn) throttledLately(now time.Duration) bool {
 }
 
 // beginTiming starts the request time of a slot that has a session.
-func (s *slot) beginTiming() {
+func (s *slot) beginTiming(routes map[int16]route) {
 	allowance := time.Hour
-	if waitingKeys[kmsg.Key(s.hdr.Key)] {
+	if routes[s.hdr.Key].is(mostlyWaits) {
 		allowance = waitingAllowance
 	}
 	s.quota.Begin(allowance)
@@ -173,18 +165,4 @@ func (f *fetch) withheld() bool {
 	}
 	f.send(0, session)
 	return true
-}
-
-// strictSince are the first versions whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). A topic that Metadata
-// would create is reported as unknown, and its client asks again.
-var strictSince = map[kmsg.Key]int16{kmsg.CreateTopics: 6, kmsg.CreatePartitions: 3, kmsg.DeleteTopics: 5}
-
-// mutate charges partitions that the request is about to create or delete, or rejects them.
-func (r *request) mutate(partitions int) *refused {
-	if r.slot.quota.Mutate(partitions, r.hdr.Version >= strictSince[kmsg.Key(r.hdr.Key)]) {
-		return nil
-	}
-	wait := time.Duration(r.slot.quota.Throttle(false)) * time.Millisecond
-	return refuse(kerr.ThrottlingQuotaExceeded, "The controller_mutation_rate of this client is used up; try again in "+
-		(wait+time.Second-1).Truncate(time.Second).String()+".")
 }

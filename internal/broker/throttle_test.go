@@ -13,6 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	kt "sekali/internal/kraft/krafttest"
@@ -21,9 +25,6 @@ import (
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // quotaEntry reads an entity as "user=alice client-id", where a type without a name is its default. 0 removes.
@@ -70,7 +71,7 @@ func (n *node) wantQuotas(want string) {
 	var got []string
 	for _, e := range n.asOwner(&kmsg.DescribeClientQuotasRequest{}).(*kmsg.DescribeClientQuotasResponse).Entries {
 		for _, p := range e.Entity {
-			got = append(got, p.Type+"="+orEmpty(p.Name))
+			got = append(got, p.Type+"="+api.OrEmpty(p.Name))
 		}
 		for _, v := range e.Values {
 			got = append(got, fmt.Sprint(v.Key, "=", v.Value))

@@ -5,17 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"sekali/wire"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// Why the requests of a whole feature of Kafka are rejected, and what to use in its place.
-const (
-	noShareGroups      = "share groups (KIP-932) are not supported: use a consumer group"
-	noStreamsGroups    = "streams groups (KIP-1071) are not supported: set group.protocol=classic"
-	noDelegationTokens = "delegation tokens (KIP-48) are not supported: use SCRAM users or client certificates"
-	noUnregister       = "a node is not unregistered by a request: use sekali cluster remove"
+	"sekali/internal/broker/api"
+	"sekali/wire"
 )
 
 // coordinatorShare is the key type of FindCoordinator for the state of a share group.
@@ -23,17 +16,17 @@ const coordinatorShare = 2
 
 // unsupportedKeys are the requests of those features.
 var unsupportedKeys = map[int16]string{
-	38: noDelegationTokens, 39: noDelegationTokens, 40: noDelegationTokens, 41: noDelegationTokens,
-	64: noUnregister,
-	76: noShareGroups, 77: noShareGroups, 78: noShareGroups, 79: noShareGroups,
-	83: noShareGroups, 84: noShareGroups, 85: noShareGroups, 86: noShareGroups, 87: noShareGroups,
-	88: noStreamsGroups, 89: noStreamsGroups, 93: noStreamsGroups,
-	90: noShareGroups, 91: noShareGroups, 92: noShareGroups,
+	38: api.NoDelegationTokens, 39: api.NoDelegationTokens, 40: api.NoDelegationTokens, 41: api.NoDelegationTokens,
+	64: api.NoUnregister,
+	76: api.NoShareGroups, 77: api.NoShareGroups, 78: api.NoShareGroups, 79: api.NoShareGroups,
+	83: api.NoShareGroups, 84: api.NoShareGroups, 85: api.NoShareGroups, 86: api.NoShareGroups, 87: api.NoShareGroups,
+	88: api.NoStreamsGroups, 89: api.NoStreamsGroups, 93: api.NoStreamsGroups,
+	90: api.NoShareGroups, 91: api.NoShareGroups, 92: api.NoShareGroups,
 }
 
 // unsupportedFeatures are their names in UpdateFeatures.
 var unsupportedFeatures = map[string]string{
-	"share.version": noShareGroups, "streams.version": noStreamsGroups,
+	"share.version": api.NoShareGroups, "streams.version": api.NoStreamsGroups,
 	"kraft.version":                    "the metadata is not kept by KRaft",
 	"eligible.leader.replicas.version": "eligible leaders need no feature",
 }
@@ -65,16 +58,16 @@ func (e *unservedError) reason() string {
 // logAttrs identify the request and its sender.
 func (e *unservedError) logAttrs() []any {
 	h := e.hdr
-	return []any{"client", clip(h.ClientID), "key", h.Key, "request", kmsg.NameForKey(h.Key), "version", h.Version}
+	return []any{"client", api.Clip(h.ClientID), "key", h.Key, "request", kmsg.NameForKey(h.Key), "version", h.Version}
 }
 
 // rejectCoordinatorType logs a FindCoordinator for a key type that has no coordinator here and returns the message.
-func (s *Server) rejectCoordinatorType(r *request, keyType int8) *string {
+func (s *Server) rejectCoordinatorType(r *api.Request, keyType int8) *string {
 	why := "no coordinator of this key type"
 	if keyType == coordinatorShare {
-		why = noShareGroups
+		why = api.NoShareGroups
 	}
-	s.complaints.warn("FindCoordinator rejected", "remote", r.conn.remote, "client", clip(r.hdr.ClientID),
+	s.complaints.Warn("FindCoordinator rejected", "remote", r.Caller.Remote(), "client", api.Clip(r.Header.ClientID),
 		"key_type", keyType, "err", why)
 	return &why
 }
@@ -82,7 +75,7 @@ func (s *Server) rejectCoordinatorType(r *request, keyType int8) *string {
 // loginFault is the reason to give for a rejected SASL message. It says nothing about the user or the password.
 func loginFault(mechanism string, message []byte) string {
 	if strings.HasPrefix(mechanism, "SCRAM-") && bytes.Contains(message, []byte(",tokenauth=true")) {
-		return noDelegationTokens
+		return api.NoDelegationTokens
 	}
 	return "invalid credentials"
 }

@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/testkit/rawclient"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/testkit/rawclient"
 )
 
 func TestUnservedRequestIsLogged(t *testing.T) {
@@ -46,8 +47,8 @@ func TestEveryKeyOfAnUnsupportedFeatureNamesIt(t *testing.T) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		name, want := kmsg.NameForKey(key), ""
 		for part, why := range map[string]string{
-			"Share": noShareGroups, "Streams": noStreamsGroups, "DelegationToken": noDelegationTokens,
-			"UnregisterBroker": noUnregister} {
+			"Share": api.NoShareGroups, "Streams": api.NoStreamsGroups, "DelegationToken": api.NoDelegationTokens,
+			"UnregisterBroker": api.NoUnregister} {
 			if strings.Contains(name, part) {
 				want = why
 			}
@@ -82,7 +83,7 @@ func TestResponsesNameUnsupportedFeatures(t *testing.T) {
 		}
 	}
 	token := []byte("n,,n=id,r=nonce,tokenauth=true")
-	if scram, plain := loginFault("SCRAM-SHA-256", token), loginFault("PLAIN", token); scram != noDelegationTokens ||
+	if scram, plain := loginFault("SCRAM-SHA-256", token), loginFault("PLAIN", token); scram != api.NoDelegationTokens ||
 		plain != "invalid credentials" {
 		t.Errorf("authentication with a token: SCRAM %q, PLAIN %q", scram, plain)
 	}

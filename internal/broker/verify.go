@@ -13,15 +13,15 @@ type ownership struct {
 	pid   int64
 }
 
-// owns refuses a producer id that is not of the transactional id for which the right was checked: a partition in which
+// Owns refuses a producer id that is not of the transactional id for which the right was checked: a partition in which
 // the transaction is open takes a batch without asking whose it is. Without an authorizer there is nothing to protect.
 // Under the execution turn; it waits for the coordinator when the pair is another than the connection's last.
-func (s *Server) owns(c *conn, txnID string, pid int64) *kerr.Error {
+func (c *conn) Owns(txnID string, pid int64) *kerr.Error {
 	claim := ownership{txnID, pid}
-	if s.authorizer == nil || txnID != "" && c.owned == claim {
+	if c.s.authorizer == nil || txnID != "" && c.owned == claim {
 		return nil
 	}
-	code := s.engine.Owns(txnID, pid)
+	code := c.s.engine.Owns(txnID, pid)
 	if code == nil {
 		c.owned = ownership{strings.Clone(txnID), pid} // it may lie in a frame
 	}

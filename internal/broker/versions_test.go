@@ -89,6 +89,7 @@ func TestCaseG2AdvertisedRangesAreTrue(t *testing.T) {
 
 // Every key that is advertised has a handler and the other way round.
 func TestHandlersMatchVersions(t *testing.T) {
+	handlers := new(Server).newRoutes()
 	for _, v := range wire.Versions() {
 		if _, ok := handlers[v.Key]; ok == (v.Key < 2) {
 			t.Errorf("key %d: in the table of handlers %v", v.Key, ok)

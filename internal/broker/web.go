@@ -10,7 +10,7 @@ import (
 
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
-	"sekali/internal/web/api"
+	webapi "sekali/internal/web/api"
 	"sekali/internal/web/console"
 	webgate "sekali/internal/web/gate"
 )
@@ -19,7 +19,7 @@ import (
 type web struct {
 	listeners []*listener
 	gate      *webgate.Gate
-	api       *api.API
+	api       *webapi.API
 }
 
 // HTTPURLs are those of the HTTP listeners, such as http://127.0.0.1:8080, in the order of Config.HTTP.Listeners.
@@ -66,7 +66,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 	s.web.gate = webgate.New(webgate.Config{
 		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Clock: s.clk,
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
-		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.warn,
+		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.Warn,
 		Ready:       func(inSync bool) bool { return !s.clustered || s.notReady(inSync) == "" },
 		LoginFailed: func(handshake bool) { s.metrics.AuthFailed(choice(handshake, metrics.AuthTLS, metrics.AuthBasic)) },
 	})
@@ -103,7 +103,7 @@ func (s *Server) admitWeb(listener, ip string) (leave func(), ok bool) {
 	conf := s.settings.Current()
 	if why, ok := s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax()); !ok {
 		s.metrics.ConnRefused(why)
-		s.complaints.warn("connection refused", "remote", ip, "listener", listener, "limit", string(why))
+		s.complaints.Warn("connection refused", "remote", ip, "listener", listener, "limit", string(why))
 		return nil, false
 	}
 	s.metrics.ConnOpened()

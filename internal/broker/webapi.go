@@ -4,25 +4,23 @@ import (
 	"slices"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/idmap"
-	"sekali/internal/web/api"
+	webapi "sekali/internal/web/api"
 	"sekali/internal/web/console"
 	"sekali/store"
 )
 
-// writesTopic keeps the Idempotency-Keys of /v1/writes. To the store it is a topic like any other.
-const writesTopic = api.WritesTopic
-
 // newAPI makes the routes of the HTTP API.
-func (s *Server) newAPI() *api.API {
+func (s *Server) newAPI() *webapi.API {
 	c := &s.cfg.HTTP
-	return api.New(api.Config{
-		Limits: api.Limits{
+	return webapi.New(webapi.Config{
+		Limits: webapi.Limits{
 			RequestBytes: c.RequestBytesMax, ReadBytes: c.ReadBytesMax, Records: c.RecordsMax, Partitions: c.PartitionsMax,
 			Streams: c.StreamsMax, Wait: c.WaitMax, Timeout: c.Timeout, IdempotencyMs: c.IdempotencyMs,
 		},
 		Front: s.front, Clock: s.clk, Pool: s.pool, Console: console.Path,
-		Upgraded: s.upgraded, Warn: s.complaints.warn, MaySomewhere: s.authorizer.MaySomewhere,
+		Upgraded: s.upgraded, Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
 		CatchUp: func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
 		Release: func(n int64) { s.budget.release(&charge{n: n}) },
 		May: func(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) bool {
@@ -50,5 +48,5 @@ func (s *Server) waiveKeys(ids *idmap.Batch) {
 // forgesReceipts reports whether a write to a topic would put a client's records among the nodes' own. Without a window
 // the topic is not theirs, whatever its name.
 func (c *conn) forgesReceipts(t *store.Topic) bool {
-	return t.Name == writesTopic && t.Config.IDs.On() && c.who().Name != ownerPrincipal
+	return t.Name == api.WritesTopic && t.Config.IDs.On() && c.Who().Name != api.OwnerPrincipal
 }

@@ -8,9 +8,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"sekali/internal/broker/api"
 	"sekali/internal/front"
 	"sekali/internal/vfs"
-	"sekali/internal/web/api"
+	webapi "sekali/internal/web/api"
 )
 
 const postWrites = "POST /v1/writes"
@@ -69,9 +70,9 @@ func TestHTTPWrites(t *testing.T) {
 	n.wantValues("out", false, "a1", "b1", "a2", "b2")
 
 	w.want(200, `"name":"__sekali_writes"`, "GET /v1/topics", "")
-	w.want(200, `"internal":true,"dedup":{"window_ms":86400000`, "GET /v1/topics/"+api.WritesTopic, "")
-	w.want(400, "", "POST /v1/topics/"+api.WritesTopic+"/records", `{"records": [{"key": "k"}]}`)
-	n.deleteTopic(api.WritesTopic)
+	w.want(200, `"internal":true,"dedup":{"window_ms":86400000`, "GET /v1/topics/"+webapi.WritesTopic, "")
+	w.want(400, "", "POST /v1/topics/"+webapi.WritesTopic+"/records", `{"records": [{"key": "k"}]}`)
+	n.deleteTopic(webapi.WritesTopic)
 	w.want(200, "", postWrites, booking(3, 1), keyed("k"))
 }
 
@@ -92,18 +93,18 @@ func TestConsoleMarksTheWritesTopic(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("out", 2, nil)
 	w.want(200, "", postWrites, booking(1, -1), keyed("k"))
-	resp, err := w.open("GET /console/topics?q="+api.WritesTopic, nil)
+	resp, err := w.open("GET /console/topics?q="+webapi.WritesTopic, nil)
 	w.must(err)
-	pageOf(t, resp).has(api.WritesTopic, "internal")
+	pageOf(t, resp).has(webapi.WritesTopic, "internal")
 }
 
 func TestHTTPWritesLeaveAForeignTopicAlone(t *testing.T) {
 	n, w := startWeb(t)
 	n.topic("out", 2, nil)
-	n.topic(api.WritesTopic, 1, nil)
-	w.want(200, "", "POST /v1/topics/"+api.WritesTopic+"/records", oneRecord)
+	n.topic(webapi.WritesTopic, 1, nil)
+	w.want(200, "", "POST /v1/topics/"+webapi.WritesTopic+"/records", oneRecord)
 	w.want(503, "delete it", postWrites, booking(1, -1), keyed("k"))
-	n.wantValues(api.WritesTopic, true, "v")
+	n.wantValues(webapi.WritesTopic, true, "v")
 }
 
 func startWebTrio(t *testing.T) (*trio, [2]*webClient) {
@@ -178,7 +179,7 @@ func (n *node) dieAt(step int32, kill func()) *mortalFront {
 	m := &mortalFront{kill: kill}
 	m.left.Store(step)
 	m.Client = front.New(front.Local{
-		Node: n.nodeID, Addr: fmt.Sprintf(inProcessHost+":%d", n.nodeID, inProcessPort), Clock: n.clk,
+		Node: n.nodeID, Addr: fmt.Sprintf(api.InProcessHost+":%d", n.nodeID, api.InProcessPort), Clock: n.clk,
 		Dial: func(addr string, as front.Identity) (net.Conn, error) {
 			nc, err := n.dialAs(addr, as)
 			return &mortalConn{Conn: nc, of: m}, err

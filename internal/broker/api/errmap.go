@@ -1,23 +1,21 @@
-package broker
+package api
 
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"sekali/batch"
+	"sekali/internal/cluster"
 	"sekali/pidmap"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// errSeveral refuses what Kafka would cut or merge: one batch for each partition of a request, nothing behind it.
-var errSeveral = &batch.RecordError{Code: kerr.InvalidRecord.Code, Text: "more than one batch for a partition"}
-
-// codeOf is the one place where errors of the storage packages become codes of the protocol. What it does not know is
+// CodeOf is the one place where errors of the storage packages become codes of the protocol. What it does not know is
 // a storage error: clients retry it, and no client takes it for the proof that nothing was written (-1 makes some
 // reuse sequence numbers).
-func codeOf(err error) int16 {
+func CodeOf(err error) int16 {
 	if err == nil {
 		return 0
 	}
@@ -30,7 +28,7 @@ func codeOf(err error) int16 {
 	if code := batch.Code(err); code != kerr.UnknownServerError.Code {
 		return code
 	}
-	if code := idCode(err); code != 0 {
+	if code := IdCode(err); code != 0 {
 		return code
 	}
 	if code := catalogCode(err); code != 0 {
@@ -93,19 +91,19 @@ func verdictCode(v pidmap.Verdict) int16 {
 	return kerr.OutOfOrderSequenceNumber.Code
 }
 
-// byID turns the unknown topic of a request that names topics by name into that of one that names them by id.
-func byID(code int16, ids bool) int16 {
+// ByID turns the unknown topic of a request that names topics by name into that of one that names them by id.
+func ByID(code int16, ids bool) int16 {
 	if ids && code == kerr.UnknownTopicOrPartition.Code {
 		return kerr.UnknownTopicID.Code
 	}
 	return code
 }
 
-// logOf finds a partition of a topic, which may be nil. A partition that could not be opened is a storage error. An
+// LogOf finds a partition of a topic, which may be nil. A partition that could not be opened is a storage error. An
 // unknown partition of a known topic is 3 whether the topic was named by name or by id.
-func logOf(t *store.Topic, partition int32, ids bool) (*plog.Log, int16) {
+func LogOf(t *store.Topic, partition int32, ids bool) (*plog.Log, int16) {
 	if t == nil {
-		return nil, byID(kerr.UnknownTopicOrPartition.Code, ids)
+		return nil, ByID(kerr.UnknownTopicOrPartition.Code, ids)
 	}
 	if partition < 0 || int(partition) >= len(t.Partitions) {
 		return nil, kerr.UnknownTopicOrPartition.Code
@@ -114,4 +112,58 @@ func logOf(t *store.Topic, partition int32, ids bool) (*plog.Log, int16) {
 		return log, 0
 	}
 	return nil, kerr.KafkaStorageError.Code
+}
+
+// clusterCode is the code of an error that only a cluster node has; 0 for any other.
+func clusterCode(err error) int16 {
+	switch {
+	case errors.Is(err, store.ErrNoQuorum), errors.Is(err, cluster.ErrNoQuorum), errors.Is(err, plog.ErrDeposed):
+		return kerr.RequestTimedOut.Code
+	case errors.Is(err, plog.ErrNotLeader), errors.Is(err, store.ErrNotHosted):
+		return kerr.NotLeaderForPartition.Code
+	case errors.Is(err, plog.ErrBacklog):
+		return kerr.NotEnoughReplicas.Code
+	case errors.Is(err, cluster.ErrFactor):
+		return kerr.InvalidReplicationFactor.Code
+	case errors.Is(err, cluster.ErrAssignment):
+		return kerr.InvalidReplicaAssignment.Code
+	case errors.Is(err, cluster.ErrClosed):
+		return kerr.NotController.Code
+	}
+	return 0
+}
+
+// CodeNumber is the number of a code; nil is 0.
+func CodeNumber(code *kerr.Error) int16 {
+	if code == nil {
+		return 0
+	}
+	return code.Code
+}
+
+// TopicOf finds the topic a request names, by its id in the versions that have ids; nil: there is none.
+func TopicOf(cat *store.Catalog, ids bool, name string, id store.TopicID) *store.Topic {
+	if ids {
+		return cat.ByID[id]
+	}
+	return cat.ByName[name]
+}
+
+// Offline reports whether a partition of the topic has no log that takes requests.
+func Offline(t *store.Topic, partition int32) bool {
+	l := t.Partitions[partition]
+	return l == nil || l.Err() != nil
+}
+
+// IdCode is the code of an error about message ids that names no record; 0 for any other.
+func IdCode(err error) int16 {
+	switch {
+	case errors.Is(err, plog.ErrIDPending), errors.Is(err, plog.ErrIDsUnavailable), errors.Is(err, plog.ErrIDsFull):
+		return kerr.NotEnoughReplicas.Code // the one that every producer retries without refreshing or resetting anything
+	case errors.Is(err, plog.ErrIDsTooMany):
+		return kerr.MessageTooLarge.Code
+	case errors.Is(err, cluster.ErrIDs):
+		return kerr.InvalidConfig.Code
+	}
+	return 0
 }

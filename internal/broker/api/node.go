@@ -1,0 +1,32 @@
+// Package api is what the broker's handlers share: a Request with its Caller, the parts of the Node, the Topology
+// that hides whether there is one node or several, and the mapping of errors to the protocol's codes.
+package api
+
+import (
+	"sekali/auth"
+	"sekali/engine"
+	"sekali/internal/broker/settings"
+	"sekali/internal/metrics"
+	corenode "sekali/internal/node"
+	"sekali/internal/quota"
+	"sekali/meta"
+	"sekali/store"
+)
+
+// Node has the parts of an open node. Each package of handlers takes those that it uses.
+type Node struct {
+	Config     *settings.Config // as at the start; it has the clock and the logger
+	Settings   *settings.Live
+	Core       *corenode.Node
+	Store      *store.Store
+	Meta       meta.MetadataStore
+	Engine     *engine.Engine
+	Topology   Topology
+	Auth       *auth.Store
+	Authorizer *auth.Authorizer // nil: everybody may do everything
+	Quotas     *quota.Store
+	Limiter    *quota.Limiter
+	Metrics    *metrics.Metrics
+	Complaints *Complaints
+	Stopped    <-chan struct{} // closed when the server begins to stop
+}

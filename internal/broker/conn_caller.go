@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+)
+
+// A connection is the api.Caller of its requests.
+
+func (c *conn) Remote() string           { return c.remote }
+func (c *conn) Listener() string         { return c.lis.cfg.Name }
+func (c *conn) InProcess() bool          { return c.lis.inProcess }
+func (c *conn) Reserved() bool           { return c.reserved }
+func (c *conn) Librdkafka() bool         { return c.librdkafka.Load() }
+func (c *conn) Context() context.Context { return c.ctx }
+
+// connRequest is a request with its connection and the slot of its response.
+type connRequest struct {
+	api.Request
+	conn *conn
+	slot *slot
+}
+
+func newConnRequest(c *conn, p *pending) *connRequest {
+	r := &connRequest{conn: c, slot: p.slot}
+	r.Request = api.Request{Header: p.slot.hdr, Msg: p.msg, Caller: c, Topology: c.s.topology, Quota: p.quota,
+		Responder: r}
+	return r
+}
+
+// Respond implements api.Responder.
+func (r *connRequest) Respond(resp kmsg.Response) {
+	r.slot.msg, r.slot.hangup = resp, resp == nil
+	r.conn.complete(r.slot)
+	r.conn.signal()
+}

@@ -1,0 +1,43 @@
+package broker
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// guardedRoutes leaves out the requests that anybody may send. They are listed here, so that a row cannot exempt itself
+// from the tests of authorization.
+func guardedRoutes() map[int16]route {
+	routes := new(Server).newRoutes()
+	for _, key := range []kmsg.Key{
+		kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
+	} {
+		delete(routes, key.Int16())
+	}
+	return routes
+}
+
+func TestEveryRouteIsComplete(t *testing.T) {
+	var s Server
+	seen := map[kmsg.Key]bool{}
+	for _, r := range slices.Concat(s.connRoutes(), s.coordRoutes(), s.adminRoutes()) {
+		if r.guard == nil || r.handle == nil || seen[r.key] {
+			t.Errorf("%s lacks a guard or a handler, or has two rows", r.key.Name())
+		}
+		seen[r.key] = true
+	}
+}
+
+func TestListingsReserveTheirMemory(t *testing.T) {
+	bounded := startNode(t).answers.largest
+	small := []kmsg.Key{kmsg.ListOffsets, kmsg.DescribeCluster, kmsg.DescribeQuorum}
+	for key, r := range guardedRoutes() {
+		lists := strings.HasPrefix(r.key.Name(), "List") || strings.Contains(r.key.Name(), "Describe")
+		if lists && !slices.Contains(small, r.key) && bounded[key] == nil {
+			t.Errorf("the memory of responses to %s has no bound", r.key.Name())
+		}
+	}
+}
