@@ -21,7 +21,7 @@ import (
 // status.ChangeTag.
 func (s *Server) handleChange(r *api.Request, body []byte) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	if !s.may(r.Caller, auth.Alter, auth.Cluster, auth.ClusterName) {
+	if !s.guard.May(r.Caller, auth.Alter, auth.Cluster, auth.ClusterName) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp
 	}

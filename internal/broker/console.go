@@ -142,7 +142,8 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 func (s *Server) handleConsoleQuery(r *api.Request, query []byte) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if !r.Caller.InProcess() || r.Caller.Who().Name != api.OwnerPrincipal {
-		resp.ErrorCode, resp.ErrorMessage = noCluster.Code, new("only nodes may ask for the console's reports")
+		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code,
+			new("only nodes may ask for the console's reports")
 		return resp
 	}
 	body, err := s.encodedReport(r.Caller.Context(), query)

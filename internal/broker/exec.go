@@ -93,7 +93,7 @@ func (c *conn) execute(p *pending) {
 				p.slot.beginTiming(c.s.routes) // these waits are not the client's
 			}
 		}
-		resp := c.s.refusal(r, route.guard)
+		resp := c.s.guard.Check(r, route.guard)
 		if resp == nil {
 			if route.is(coordinated) {
 				c.s.topology.StartCoordinators()

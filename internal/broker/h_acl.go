@@ -80,7 +80,7 @@ func (s *Server) handleCreateACLs(r *api.Request) kmsg.Response {
 		}
 		return resp
 	}
-	s.warnIdleACLs(bs)
+	s.guard.WarnIdleACLs(bs)
 	for _, b := range bs {
 		s.log.Info("rule added", "by", r.Caller.Who().Name, "resource", b.Type.String(), "name", api.Clip(b.Name),
 			"pattern", b.Pattern.String(), "principal", api.Clip(b.Principal), "host", api.Clip(b.Host),

@@ -173,7 +173,7 @@ func (p *fetchPart) resolve(cat *store.Catalog, w *fetchsession.Want, f *fetch) 
 		p.code = kerr.InconsistentTopicID.Code
 		return
 	}
-	if !f.c.s.mayTopic(f.c, auth.Read, p.topic, w.Topic) {
+	if !f.c.s.guard.MayTopic(f.c, auth.Read, p.topic, w.Topic) {
 		p.code = kerr.TopicAuthorizationFailed.Code
 		return
 	}

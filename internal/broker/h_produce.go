@@ -80,7 +80,7 @@ func (s *Server) produce(c *conn, r *pending) {
 	req := r.msg.(*kmsg.ProduceRequest)
 	p := newProduce(c, r.slot, req)
 	code, transactional := s.requestCode(req)
-	if transactional && !s.may(c, auth.Write, auth.TransactionalID, *req.TransactionID) {
+	if transactional && !s.guard.May(c, auth.Write, auth.TransactionalID, *req.TransactionID) {
 		code = kerr.TransactionalIDAuthorizationFailed.Code
 	}
 	if s.clustered && code == 0 {
@@ -118,7 +118,7 @@ func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest, code int16) {
 		t := &req.Topics[i]
 		topic := s.produceTopic(req.Version, t)
 		code := code
-		if code == 0 && !s.mayTopic(p.c, auth.Write, topic, t.Topic) {
+		if code == 0 && !s.guard.MayTopic(p.c, auth.Write, topic, t.Topic) {
 			code = kerr.TopicAuthorizationFailed.Code
 		}
 		var limits batch.Limits

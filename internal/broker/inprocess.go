@@ -6,9 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
@@ -95,22 +92,5 @@ func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
 	s.metrics.ConnOpened()
 	s.goroutines.Go(c.read)
 	s.goroutines.Go(c.write)
-	return nil
-}
-
-func isReservedID(txnID string) bool { return strings.HasPrefix(txnID, front.ReservedIDs) }
-
-// rejectReserved keeps clients from taking or ending the transactional ids of nodes, also without an authorizer.
-func rejectReserved(c api.Caller, req kmsg.Request) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.InitProducerIDRequest:
-		if !c.Reserved() && isReservedID(api.OrEmpty(req.TransactionalID)) {
-			return &kmsg.InitProducerIDResponse{Version: req.Version, ErrorCode: noTxn.Code, ProducerID: -1, ProducerEpoch: -1}
-		}
-	case *kmsg.EndTxnRequest:
-		if !c.Reserved() && isReservedID(req.TransactionalID) {
-			return &kmsg.EndTxnResponse{Version: req.Version, ErrorCode: noTxn.Code, ProducerID: -1, ProducerEpoch: -1}
-		}
-	}
 	return nil
 }

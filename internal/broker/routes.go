@@ -6,13 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/guard"
 	"sekali/internal/broker/topology"
 )
 
 // route is all that the broker knows of one kind of request, besides its versions, which package wire lists.
 type route struct {
 	key    kmsg.Key
-	guard  guard // required
+	guard  guard.Rule // required
 	handle api.Handler
 	needs  func(*api.Request) // what a cluster node waits for before the guard runs; nil: nothing
 	traits traits
@@ -49,81 +50,81 @@ func (s *Server) connRoutes() []route {
 		return func(r *api.Request) kmsg.Response { return handle(r.Responder.(*connRequest)) }
 	}
 	return []route{
-		{kmsg.SASLHandshake, guardAnyone, onConn(s.handleSASLHandshake), nil, 0},
-		{kmsg.ApiVersions, guardAnyone, onConn(s.handleApiVersions), nil, 0},
-		{kmsg.SASLAuthenticate, guardAnyone, onConn(s.handleSASLAuthenticate), nil, 0},
-		{kmsg.GetTelemetrySubscriptions, guardAnyone, onConn(s.handleGetTelemetrySubscriptions), nil, 0},
-		{kmsg.PushTelemetry, guardAnyone, onConn(s.handlePushTelemetry), nil, 0},
+		{kmsg.SASLHandshake, guard.Anyone, onConn(s.handleSASLHandshake), nil, 0},
+		{kmsg.ApiVersions, guard.Anyone, onConn(s.handleApiVersions), nil, 0},
+		{kmsg.SASLAuthenticate, guard.Anyone, onConn(s.handleSASLAuthenticate), nil, 0},
+		{kmsg.GetTelemetrySubscriptions, guard.Anyone, onConn(s.handleGetTelemetrySubscriptions), nil, 0},
+		{kmsg.PushTelemetry, guard.Anyone, onConn(s.handlePushTelemetry), nil, 0},
 	}
 }
 
 func (s *Server) coordRoutes() []route {
 	needs := s.needs
 	return []route{
-		{kmsg.OffsetCommit, guardOffsetCommit, s.handleOffsetCommit, needs.OffsetCommit, coordinated},
-		{kmsg.OffsetFetch, guardOffsetFetch, s.handleOffsetFetch, needs.OffsetFetch, largeResponse | coordinated},
-		{kmsg.JoinGroup, guardJoinGroup, s.handleJoinGroup, nil, coordinated},
-		{kmsg.Heartbeat, guardHeartbeat, s.handleHeartbeat, nil, coordinated},
-		{kmsg.LeaveGroup, guardLeaveGroup, s.handleLeaveGroup, nil, coordinated},
-		{kmsg.SyncGroup, guardSyncGroup, s.handleSyncGroup, nil, coordinated},
-		{kmsg.DescribeGroups, guardDescribeGroups, s.handleDescribeGroups, nil, largeResponse},
-		{kmsg.ListGroups, guardListGroups, s.handleListGroups, nil, largeResponse},
-		{kmsg.TxnOffsetCommit, guardTxnOffsetCommit, s.handleTxnOffsetCommit, needs.TxnOffsetCommit, coordinated},
-		{kmsg.DeleteGroups, guardDeleteGroups, s.handleDeleteGroups, nil, mostlyWaits},
-		{kmsg.OffsetDelete, guardOffsetDelete, s.handleOffsetDelete, nil, mostlyWaits},
-		{kmsg.ConsumerGroupHeartbeat, guardConsumerGroupHeartbeat, s.handleConsumerGroupHeartbeat, nil, coordinated},
-		{kmsg.ConsumerGroupDescribe, guardConsumerGroupDescribe, s.handleConsumerGroupDescribe, nil, largeResponse},
+		{kmsg.OffsetCommit, guard.OffsetCommit, s.handleOffsetCommit, needs.OffsetCommit, coordinated},
+		{kmsg.OffsetFetch, guard.OffsetFetch, s.handleOffsetFetch, needs.OffsetFetch, largeResponse | coordinated},
+		{kmsg.JoinGroup, guard.JoinGroup, s.handleJoinGroup, nil, coordinated},
+		{kmsg.Heartbeat, guard.Heartbeat, s.handleHeartbeat, nil, coordinated},
+		{kmsg.LeaveGroup, guard.LeaveGroup, s.handleLeaveGroup, nil, coordinated},
+		{kmsg.SyncGroup, guard.SyncGroup, s.handleSyncGroup, nil, coordinated},
+		{kmsg.DescribeGroups, guard.DescribeGroups, s.handleDescribeGroups, nil, largeResponse},
+		{kmsg.ListGroups, guard.ListGroups, s.handleListGroups, nil, largeResponse},
+		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, s.handleTxnOffsetCommit, needs.TxnOffsetCommit, coordinated},
+		{kmsg.DeleteGroups, guard.DeleteGroups, s.handleDeleteGroups, nil, mostlyWaits},
+		{kmsg.OffsetDelete, guard.OffsetDelete, s.handleOffsetDelete, nil, mostlyWaits},
+		{kmsg.ConsumerGroupHeartbeat, guard.ConsumerGroupHeartbeat, s.handleConsumerGroupHeartbeat, nil, coordinated},
+		{kmsg.ConsumerGroupDescribe, guard.ConsumerGroupDescribe, s.handleConsumerGroupDescribe, nil, largeResponse},
 
-		{kmsg.FindCoordinator, guardFindCoordinator, s.handleFindCoordinator, needs.FindCoordinator, 0},
-		{kmsg.InitProducerID, guardInitProducerID, s.handleInitProducerID, needs.InitProducerID, mostlyWaits},
-		{kmsg.AddPartitionsToTxn, guardAddPartitionsToTxn, s.handleAddPartitionsToTxn, needs.AddPartitionsToTxn,
+		{kmsg.FindCoordinator, guard.FindCoordinator, s.handleFindCoordinator, needs.FindCoordinator, 0},
+		{kmsg.InitProducerID, guard.InitProducerID, s.handleInitProducerID, needs.InitProducerID, mostlyWaits},
+		{kmsg.AddPartitionsToTxn, guard.AddPartitionsToTxn, s.handleAddPartitionsToTxn, needs.AddPartitionsToTxn,
 			mostlyWaits | coordinated},
-		{kmsg.AddOffsetsToTxn, guardAddOffsetsToTxn, s.handleAddOffsetsToTxn, needs.AddOffsetsToTxn,
+		{kmsg.AddOffsetsToTxn, guard.AddOffsetsToTxn, s.handleAddOffsetsToTxn, needs.AddOffsetsToTxn,
 			mostlyWaits | coordinated},
-		{kmsg.EndTxn, guardEndTxn, s.handleEndTxn, needs.EndTxn, mostlyWaits | coordinated},
-		{kmsg.WriteTxnMarkers, guardWriteTxnMarkers, s.handleWriteTxnMarkers, needs.WriteTxnMarkers, mostlyWaits},
-		{kmsg.DescribeTransactions, guardDescribeTransactions, s.handleDescribeTransactions, needs.DescribeTransactions,
+		{kmsg.EndTxn, guard.EndTxn, s.handleEndTxn, needs.EndTxn, mostlyWaits | coordinated},
+		{kmsg.WriteTxnMarkers, guard.WriteTxnMarkers, s.handleWriteTxnMarkers, needs.WriteTxnMarkers, mostlyWaits},
+		{kmsg.DescribeTransactions, guard.DescribeTransactions, s.handleDescribeTransactions, needs.DescribeTransactions,
 			largeResponse},
-		{kmsg.ListTransactions, guardListTransactions, s.handleListTransactions, nil, largeResponse},
+		{kmsg.ListTransactions, guard.ListTransactions, s.handleListTransactions, nil, largeResponse},
 	}
 }
 
 func (s *Server) adminRoutes() []route {
 	needs := s.needs
 	return []route{
-		{kmsg.ListOffsets, guardListOffsets, s.handleListOffsets, needs.ListOffsets, 0},
-		{kmsg.Metadata, guardMetadata, s.handleMetadata, needs.Metadata, largeResponse},
-		{kmsg.CreateTopics, guardCreateTopics, s.handleCreateTopics, needs.CurrentView, mostlyWaits},
-		{kmsg.DeleteTopics, guardDeleteTopics, s.handleDeleteTopics, needs.CurrentView, mostlyWaits},
-		{kmsg.DeleteRecords, guardDeleteRecords, s.handleDeleteRecords, needs.DeleteRecords, mostlyWaits},
-		{kmsg.OffsetForLeaderEpoch, guardOffsetForLeaderEpoch, s.handleOffsetForLeaderEpoch, needs.OffsetForLeaderEpoch, 0},
-		{kmsg.DescribeACLs, guardDescribeACLs, s.handleDescribeACLs, needs.CurrentView, largeResponse},
-		{kmsg.CreateACLs, guardCreateACLs, s.handleCreateACLs, needs.CurrentView, mostlyWaits},
-		{kmsg.DeleteACLs, guardDeleteACLs, s.handleDeleteACLs, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeConfigs, guardDescribeConfigs, s.handleDescribeConfigs, needs.CurrentView, largeResponse},
-		{kmsg.AlterConfigs, guardAlterConfigs, s.handleAlterConfigs, needs.CurrentView, mostlyWaits},
-		{kmsg.AlterReplicaLogDirs, guardAlterReplicaLogDirs, s.handleAlterReplicaLogDirs, nil, 0},
-		{kmsg.DescribeLogDirs, guardDescribeLogDirs, s.handleDescribeLogDirs, nil, largeResponse},
-		{kmsg.CreatePartitions, guardCreatePartitions, s.handleCreatePartitions, needs.CurrentView, mostlyWaits},
-		{kmsg.ElectLeaders, guardElectLeaders, s.handleElectLeaders, needs.CurrentView, mostlyWaits},
-		{kmsg.IncrementalAlterConfigs, guardIncrementalAlterConfigs, s.handleIncrementalAlterConfigs, needs.CurrentView,
+		{kmsg.ListOffsets, guard.ListOffsets, s.handleListOffsets, needs.ListOffsets, 0},
+		{kmsg.Metadata, guard.Metadata, s.handleMetadata, needs.Metadata, largeResponse},
+		{kmsg.CreateTopics, guard.CreateTopics, s.handleCreateTopics, needs.CurrentView, mostlyWaits},
+		{kmsg.DeleteTopics, guard.DeleteTopics, s.handleDeleteTopics, needs.CurrentView, mostlyWaits},
+		{kmsg.DeleteRecords, guard.DeleteRecords, s.handleDeleteRecords, needs.DeleteRecords, mostlyWaits},
+		{kmsg.OffsetForLeaderEpoch, guard.OffsetForLeaderEpoch, s.handleOffsetForLeaderEpoch, needs.OffsetForLeaderEpoch, 0},
+		{kmsg.DescribeACLs, guard.DescribeACLs, s.handleDescribeACLs, needs.CurrentView, largeResponse},
+		{kmsg.CreateACLs, guard.CreateACLs, s.handleCreateACLs, needs.CurrentView, mostlyWaits},
+		{kmsg.DeleteACLs, guard.DeleteACLs, s.handleDeleteACLs, needs.CurrentView, mostlyWaits},
+		{kmsg.DescribeConfigs, guard.DescribeConfigs, s.handleDescribeConfigs, needs.CurrentView, largeResponse},
+		{kmsg.AlterConfigs, guard.AlterConfigs, s.handleAlterConfigs, needs.CurrentView, mostlyWaits},
+		{kmsg.AlterReplicaLogDirs, guard.AlterReplicaLogDirs, s.handleAlterReplicaLogDirs, nil, 0},
+		{kmsg.DescribeLogDirs, guard.DescribeLogDirs, s.handleDescribeLogDirs, nil, largeResponse},
+		{kmsg.CreatePartitions, guard.CreatePartitions, s.handleCreatePartitions, needs.CurrentView, mostlyWaits},
+		{kmsg.ElectLeaders, guard.ElectLeaders, s.handleElectLeaders, needs.CurrentView, mostlyWaits},
+		{kmsg.IncrementalAlterConfigs, guard.IncrementalAlterConfigs, s.handleIncrementalAlterConfigs, needs.CurrentView,
 			mostlyWaits},
-		{kmsg.AlterPartitionAssignments, guardAlterPartitionReassignments, s.handleAlterPartitionReassignments,
+		{kmsg.AlterPartitionAssignments, guard.AlterPartitionReassignments, s.handleAlterPartitionReassignments,
 			needs.CurrentView, mostlyWaits},
-		{kmsg.ListPartitionReassignments, guardListPartitionReassignments, s.handleListPartitionReassignments,
+		{kmsg.ListPartitionReassignments, guard.ListPartitionReassignments, s.handleListPartitionReassignments,
 			needs.CurrentView, largeResponse},
-		{kmsg.DescribeClientQuotas, guardDescribeClientQuotas, s.handleDescribeClientQuotas, needs.CurrentView,
+		{kmsg.DescribeClientQuotas, guard.DescribeClientQuotas, s.handleDescribeClientQuotas, needs.CurrentView,
 			largeResponse},
-		{kmsg.AlterClientQuotas, guardAlterClientQuotas, s.handleAlterClientQuotas, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeUserSCRAMCredentials, guardDescribeUserScram, s.handleDescribeUserScram, needs.CurrentView,
+		{kmsg.AlterClientQuotas, guard.AlterClientQuotas, s.handleAlterClientQuotas, needs.CurrentView, mostlyWaits},
+		{kmsg.DescribeUserSCRAMCredentials, guard.DescribeUserScram, s.handleDescribeUserScram, needs.CurrentView,
 			largeResponse},
-		{kmsg.AlterUserSCRAMCredentials, guardAlterUserScram, s.handleAlterUserScram, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeQuorum, guardDescribeQuorum, s.handleQuorumOrStatus, nil, 0},
-		{kmsg.UpdateFeatures, guardUpdateFeatures, s.handleUpdateFeatures, nil, 0},
-		{kmsg.DescribeCluster, guardDescribeCluster, s.handleDescribeCluster, needs.Ready, 0},
-		{kmsg.DescribeProducers, guardDescribeProducers, s.handleDescribeProducers, needs.DescribeProducers, largeResponse},
-		{kmsg.ListConfigResources, guardListConfigResources, s.handleListConfigResources, needs.CurrentView, largeResponse},
-		{kmsg.DescribeTopicPartitions, guardDescribeTopicPartitions, s.handleDescribeTopicPartitions, needs.CurrentView,
+		{kmsg.AlterUserSCRAMCredentials, guard.AlterUserScram, s.handleAlterUserScram, needs.CurrentView, mostlyWaits},
+		{kmsg.DescribeQuorum, guard.DescribeQuorum, s.handleQuorumOrStatus, nil, 0},
+		{kmsg.UpdateFeatures, guard.UpdateFeatures, s.handleUpdateFeatures, nil, 0},
+		{kmsg.DescribeCluster, guard.DescribeCluster, s.handleDescribeCluster, needs.Ready, 0},
+		{kmsg.DescribeProducers, guard.DescribeProducers, s.handleDescribeProducers, needs.DescribeProducers, largeResponse},
+		{kmsg.ListConfigResources, guard.ListConfigResources, s.handleListConfigResources, needs.CurrentView, largeResponse},
+		{kmsg.DescribeTopicPartitions, guard.DescribeTopicPartitions, s.handleDescribeTopicPartitions, needs.CurrentView,
 			largeResponse},
 	}
 }
@@ -141,6 +142,7 @@ func (s *Server) openRoutes() {
 		n.Topology = topology.NewSingle(n)
 	}
 	s.topology = n.Topology
+	s.guard = guard.New(n, func(topic, reason string) { s.logAutoRejected(topic, reason) })
 	s.routes = s.newRoutes()
 	s.answers = newAnswers(s.cfg.InFlightBytesMax, s.routes)
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"sekali/auth"
-	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 )
 
@@ -33,17 +32,7 @@ func (s *Server) warnSecurity() {
 	if c.Authorizer == "" && c.Supers != "" {
 		s.log.Warn("super.users has no effect without an authorizer", "help", "set authorizer.class.name=acl")
 	}
-	s.warnIdleACLs(acls)
-}
-
-// warnIdleACLs logs the ACLs that can match no request.
-func (s *Server) warnIdleACLs(acls []auth.Binding) {
-	for _, b := range acls {
-		if err := b.CheckEffect(); err != nil {
-			s.complaints.Warn("an ACL has no effect", "err", err, "host", api.Clip(b.Host), "principal", api.Clip(b.Principal),
-				"name", api.Clip(b.Name), "permission", b.Permission.String(), "help", "see: sekali acl list")
-		}
-	}
+	s.guard.WarnIdleACLs(acls)
 }
 
 // warnUnused logs the ssl.* and sasl.* settings that differ from their defaults although that layer is not used.

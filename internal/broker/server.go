@@ -22,6 +22,7 @@ import (
 	"sekali/auth"
 	"sekali/engine"
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/guard"
 	"sekali/internal/broker/settings"
 	"sekali/internal/broker/topology"
 	"sekali/internal/buf"
@@ -82,7 +83,8 @@ type Server struct {
 	parkings   parkings
 	routes     map[int16]route
 	topology   api.Topology
-	needs      *topology.Needs    // nil on a single node
+	needs      *topology.Needs // nil on a single node
+	guard      *guard.Guard
 	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
 	front      *front.Client

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -325,7 +326,8 @@ func TestHTTPPreparedTransactions(t *testing.T) {
 	w.want(403, `"denied"`, "POST /v1/transactions/"+front.ReservedIDs+"1.0/recover", "")
 	req := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: new(front.ReservedIDs + "1.0"),
 		TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
-	if code := call[*kmsg.InitProducerIDResponse](t, n.dial(), req).ErrorCode; code != noTxn.Code {
+	if code := call[*kmsg.InitProducerIDResponse](t, n.dial(),
+		req).ErrorCode; code != kerr.TransactionalIDAuthorizationFailed.Code {
 		t.Errorf("a client gets code %d for an id of the node", code)
 	}
 }

@@ -27,7 +27,7 @@ func (s *Server) newAPI() *webapi.API {
 			if s.authorizer.May(who, op, kind, name) {
 				return true
 			}
-			s.denied(who, op, kind, name)
+			s.guard.Denied(who, op, kind, name)
 			return false
 		},
 	})

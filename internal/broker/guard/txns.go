@@ -1,4 +1,4 @@
-package broker
+package guard
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,8 +9,8 @@ import (
 	"sekali/internal/twophase"
 )
 
-// guardInitProducerID: Write of the transactional id; without one IdempotentWrite, or Write of any topic (KIP-679).
-func guardInitProducerID(g *guarded) kmsg.Response {
+// InitProducerID: Write of the transactional id; without one IdempotentWrite, or Write of any topic (KIP-679).
+func InitProducerID(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.InitProducerIDRequest)
 	code := noTxn.Code
 	if req.TransactionalID == nil {
@@ -28,9 +28,9 @@ func guardInitProducerID(g *guarded) kmsg.Response {
 	return resp
 }
 
-// guardAddPartitionsToTxn: Write of the transactional id and of each topic; where one is refused nothing of the
+// AddPartitionsToTxn: Write of the transactional id and of each topic; where one is refused nothing of the
 // transaction is registered. From version 4 on only nodes may ask.
-func guardAddPartitionsToTxn(g *guarded) kmsg.Response {
+func AddPartitionsToTxn(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	if req.Version >= 4 {
@@ -62,8 +62,8 @@ func guardAddPartitionsToTxn(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardAddOffsetsToTxn: Write of the transactional id, Read of the group.
-func guardAddOffsetsToTxn(g *guarded) kmsg.Response {
+// AddOffsetsToTxn: Write of the transactional id, Read of the group.
+func AddOffsetsToTxn(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.AddOffsetsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	switch {
@@ -77,7 +77,8 @@ func guardAddOffsetsToTxn(g *guarded) kmsg.Response {
 	return resp
 }
 
-func guardEndTxn(g *guarded) kmsg.Response {
+// EndTxn needs Write on the transactional id, and TwoPhaseCommit too for a call about a prepared transaction.
+func EndTxn(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.EndTxnRequest)
 	_, isCall := twophase.CallOf(req)
 	if g.txn(auth.Write, req.TransactionalID) && (!isCall || g.txn(auth.TwoPhaseCommit, req.TransactionalID)) {
@@ -88,8 +89,8 @@ func guardEndTxn(g *guarded) kmsg.Response {
 	return resp
 }
 
-// guardWriteTxnMarkers: Alter of the cluster, for administrators, or ClusterAction, for nodes.
-func guardWriteTxnMarkers(g *guarded) kmsg.Response {
+// WriteTxnMarkers: Alter of the cluster, for administrators, or ClusterAction, for nodes.
+func WriteTxnMarkers(g *Request) kmsg.Response {
 	if g.quietly(auth.Alter, auth.Cluster, auth.ClusterName) || g.cluster(auth.ClusterAction) {
 		return nil
 	}
@@ -110,8 +111,8 @@ func guardWriteTxnMarkers(g *guarded) kmsg.Response {
 	return resp
 }
 
-// guardTxnOffsetCommit: Write of the transactional id, Read of the group and of each topic.
-func guardTxnOffsetCommit(g *guarded) kmsg.Response {
+// TxnOffsetCommit: Write of the transactional id, Read of the group and of each topic.
+func TxnOffsetCommit(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.TxnOffsetCommitRequest)
 	answer := func(t *kmsg.TxnOffsetCommitRequestTopic, code int16) kmsg.TxnOffsetCommitResponseTopic {
 		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -145,8 +146,8 @@ func guardTxnOffsetCommit(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardDescribeTransactions: Describe of the transactional id; topics that may not be seen are left out.
-func guardDescribeTransactions(g *guarded) kmsg.Response {
+// DescribeTransactions: Describe of the transactional id; topics that may not be seen are left out.
+func DescribeTransactions(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DescribeTransactionsRequest)
 	var no []string
 	req.TransactionalIDs, no = split(req.TransactionalIDs, func(id *string) bool { return g.txn(auth.Describe, *id) })
@@ -166,8 +167,8 @@ func guardDescribeTransactions(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardListTransactions leaves out what may not be seen.
-func guardListTransactions(g *guarded) kmsg.Response {
+// ListTransactions leaves out what may not be seen.
+func ListTransactions(g *Request) kmsg.Response {
 	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.ListTransactionsResponse)
 		resp.TransactionStates, _ = split(resp.TransactionStates,

@@ -1,4 +1,4 @@
-package broker
+package guard
 
 import (
 	"slices"
@@ -12,7 +12,8 @@ import (
 	"sekali/store"
 )
 
-func guardListOffsets(g *guarded) kmsg.Response {
+// ListOffsets needs Describe on each topic.
+func ListOffsets(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.ListOffsetsRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.ListOffsetsRequestTopic) bool { return g.topic(auth.Describe, t.Topic) },
@@ -27,9 +28,9 @@ func guardListOffsets(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardMetadata: Describe of each topic; Create of the cluster or the topic where asking for it would make it. Of all
+// Metadata: Describe of each topic; Create of the cluster or the topic where asking for it would make it. Of all
 // topics those that may not be seen are left out.
-func guardMetadata(g *guarded) kmsg.Response {
+func Metadata(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.MetadataRequest)
 	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 	var no []kmsg.MetadataRequestTopic
@@ -70,7 +71,7 @@ func guardMetadata(g *guarded) kmsg.Response {
 	return nil
 }
 
-func (g *guarded) maySee(req *kmsg.MetadataRequest, t *kmsg.MetadataRequestTopic) bool {
+func (g *Request) maySee(req *kmsg.MetadataRequest, t *kmsg.MetadataRequestTopic) bool {
 	if id := store.TopicID(t.TopicID); id != (store.TopicID{}) {
 		name, known := g.nameOf(true, "", id)
 		return !known || g.topic(auth.Describe, name)
@@ -92,12 +93,12 @@ func (g *guarded) maySee(req *kmsg.MetadataRequest, t *kmsg.MetadataRequestTopic
 	return may
 }
 
-func (g *guarded) mayCreate(name string) bool {
+func (g *Request) mayCreate(name string) bool {
 	return g.quietly(auth.Create, auth.Cluster, auth.ClusterName) || g.topic(auth.Create, name)
 }
 
-// guardCreateTopics: Create of the cluster or of the topic; its settings are told to those who may see them.
-func guardCreateTopics(g *guarded) kmsg.Response {
+// CreateTopics: Create of the cluster or of the topic; its settings are told to those who may see them.
+func CreateTopics(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.CreateTopicsRequest)
 	var no []kmsg.CreateTopicsRequestTopic
 	req.Topics, no = split(req.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool { return g.mayCreate(t.Topic) })
@@ -118,7 +119,8 @@ func guardCreateTopics(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardDeleteTopics(g *guarded) kmsg.Response {
+// DeleteTopics needs Delete on each topic.
+func DeleteTopics(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DeleteTopicsRequest)
 	var names []string
 	var no []kmsg.DeleteTopicsRequestTopic
@@ -158,7 +160,8 @@ func guardDeleteTopics(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardCreatePartitions(g *guarded) kmsg.Response {
+// CreatePartitions needs Alter on each topic.
+func CreatePartitions(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.CreatePartitionsRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.CreatePartitionsRequestTopic) bool { return g.topic(auth.Alter, t.Topic) },
@@ -169,7 +172,8 @@ func guardCreatePartitions(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardDeleteRecords(g *guarded) kmsg.Response {
+// DeleteRecords needs Delete on each topic.
+func DeleteRecords(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DeleteRecordsRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.DeleteRecordsRequestTopic) bool { return g.topic(auth.Delete, t.Topic) },
@@ -184,7 +188,8 @@ func guardDeleteRecords(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardOffsetForLeaderEpoch(g *guarded) kmsg.Response {
+// OffsetForLeaderEpoch needs Describe on each topic, or ClusterAction on the cluster.
+func OffsetForLeaderEpoch(g *Request) kmsg.Response {
 	if g.quietly(auth.ClusterAction, auth.Cluster, auth.ClusterName) {
 		return nil
 	}
@@ -202,7 +207,8 @@ func guardOffsetForLeaderEpoch(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardDescribeProducers(g *guarded) kmsg.Response {
+// DescribeProducers needs Read on each topic.
+func DescribeProducers(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DescribeProducersRequest)
 	req.Topics = hold(g, req.Topics,
 		func(t *kmsg.DescribeProducersRequestTopic) bool { return g.topic(auth.Read, t.Topic) },
@@ -217,8 +223,8 @@ func guardDescribeProducers(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardDescribeTopicPartitions: Describe of each topic; of all topics those that may not be seen are left out.
-func guardDescribeTopicPartitions(g *guarded) kmsg.Response {
+// DescribeTopicPartitions: Describe of each topic; of all topics those that may not be seen are left out.
+func DescribeTopicPartitions(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DescribeTopicPartitionsRequest)
 	var no []kmsg.DescribeTopicPartitionsRequestTopic
 	if len(req.Topics) == 0 {
@@ -275,7 +281,7 @@ func resumeAmongTopics(req *kmsg.DescribeTopicPartitionsRequest) {
 }
 
 // config asks for the settings of a resource.
-func (g *guarded) config(op auth.Operation, kind kmsg.ConfigResourceType, name string) bool {
+func (g *Request) config(op auth.Operation, kind kmsg.ConfigResourceType, name string) bool {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		return g.topic(op, name)
@@ -296,7 +302,8 @@ func noConfig(kind kmsg.ConfigResourceType) *kerr.Error {
 	return noCluster
 }
 
-func guardDescribeConfigs(g *guarded) kmsg.Response {
+// DescribeConfigs needs that operation on each topic or group, and on the cluster for other resources.
+func DescribeConfigs(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DescribeConfigsRequest)
 	req.Resources = hold(g, req.Resources, func(r *kmsg.DescribeConfigsRequestResource) bool {
 		return g.config(auth.DescribeConfigs, r.ResourceType, r.ResourceName)
@@ -308,7 +315,8 @@ func guardDescribeConfigs(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardAlterConfigs(g *guarded) kmsg.Response {
+// AlterConfigs needs that operation on each topic or group, and on the cluster for other resources.
+func AlterConfigs(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.AlterConfigsRequest)
 	req.Resources = hold(g, req.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
 		return g.config(auth.AlterConfigs, r.ResourceType, r.ResourceName)
@@ -320,7 +328,8 @@ func guardAlterConfigs(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardIncrementalAlterConfigs(g *guarded) kmsg.Response {
+// IncrementalAlterConfigs needs the same rights as AlterConfigs.
+func IncrementalAlterConfigs(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.IncrementalAlterConfigsRequest)
 	req.Resources = hold(g, req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return g.config(auth.AlterConfigs, r.ResourceType, r.ResourceName)

@@ -1,4 +1,4 @@
-package broker
+package guard
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,7 +10,7 @@ import (
 // What is asked of the cluster as a whole: one operation of the cluster, and 31 without it.
 
 // the lets a request pass if its sender may do op with the cluster, else fill puts 31 into the answer.
-func the[R kmsg.Response](g *guarded, op auth.Operation, fill func(R, int16, *string)) kmsg.Response {
+func the[R kmsg.Response](g *Request, op auth.Operation, fill func(R, int16, *string)) kmsg.Response {
 	if g.cluster(op) {
 		return nil
 	}
@@ -19,13 +19,15 @@ func the[R kmsg.Response](g *guarded, op auth.Operation, fill func(R, int16, *st
 	return resp
 }
 
-func guardDescribeACLs(g *guarded) kmsg.Response {
+// DescribeACLs needs Describe on the cluster.
+func DescribeACLs(g *Request) kmsg.Response {
 	return the(g, auth.Describe, func(r *kmsg.DescribeACLsResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardCreateACLs(g *guarded) kmsg.Response {
+// CreateACLs needs Alter on the cluster.
+func CreateACLs(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.CreateACLsResponse, code int16, why *string) {
 		for range g.Msg.(*kmsg.CreateACLsRequest).Creations {
 			r.Results = append(r.Results, kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: why})
@@ -33,7 +35,8 @@ func guardCreateACLs(g *guarded) kmsg.Response {
 	})
 }
 
-func guardDeleteACLs(g *guarded) kmsg.Response {
+// DeleteACLs needs Alter on the cluster.
+func DeleteACLs(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.DeleteACLsResponse, code int16, why *string) {
 		for range g.Msg.(*kmsg.DeleteACLsRequest).Filters {
 			r.Results = append(r.Results, kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: why})
@@ -41,7 +44,8 @@ func guardDeleteACLs(g *guarded) kmsg.Response {
 	})
 }
 
-func guardAlterReplicaLogDirs(g *guarded) kmsg.Response {
+// AlterReplicaLogDirs needs Alter on the cluster.
+func AlterReplicaLogDirs(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.AlterReplicaLogDirsResponse, code int16, _ *string) {
 		for _, d := range g.Msg.(*kmsg.AlterReplicaLogDirsRequest).Dirs {
 			for _, t := range d.Topics {
@@ -56,11 +60,13 @@ func guardAlterReplicaLogDirs(g *guarded) kmsg.Response {
 	})
 }
 
-func guardDescribeLogDirs(g *guarded) kmsg.Response {
+// DescribeLogDirs needs Describe on the cluster.
+func DescribeLogDirs(g *Request) kmsg.Response {
 	return the(g, auth.Describe, func(r *kmsg.DescribeLogDirsResponse, code int16, _ *string) { r.ErrorCode = code })
 }
 
-func guardElectLeaders(g *guarded) kmsg.Response {
+// ElectLeaders needs Alter on the cluster.
+func ElectLeaders(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.ElectLeadersResponse, code int16, why *string) {
 		r.ErrorCode = code
 		for _, t := range g.Msg.(*kmsg.ElectLeadersRequest).Topics {
@@ -74,25 +80,29 @@ func guardElectLeaders(g *guarded) kmsg.Response {
 	})
 }
 
-func guardAlterPartitionReassignments(g *guarded) kmsg.Response {
+// AlterPartitionReassignments needs Alter on the cluster.
+func AlterPartitionReassignments(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.AlterPartitionAssignmentsResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardListPartitionReassignments(g *guarded) kmsg.Response {
+// ListPartitionReassignments needs Describe on the cluster.
+func ListPartitionReassignments(g *Request) kmsg.Response {
 	return the(g, auth.Describe, func(r *kmsg.ListPartitionReassignmentsResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardDescribeClientQuotas(g *guarded) kmsg.Response {
+// DescribeClientQuotas needs DescribeConfigs on the cluster.
+func DescribeClientQuotas(g *Request) kmsg.Response {
 	return the(g, auth.DescribeConfigs, func(r *kmsg.DescribeClientQuotasResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardAlterClientQuotas(g *guarded) kmsg.Response {
+// AlterClientQuotas needs AlterConfigs on the cluster.
+func AlterClientQuotas(g *Request) kmsg.Response {
 	return the(g, auth.AlterConfigs, func(r *kmsg.AlterClientQuotasResponse, code int16, why *string) {
 		for _, e := range g.Msg.(*kmsg.AlterClientQuotasRequest).Entries {
 			out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: why}
@@ -104,13 +114,15 @@ func guardAlterClientQuotas(g *guarded) kmsg.Response {
 	})
 }
 
-func guardDescribeUserScram(g *guarded) kmsg.Response {
+// DescribeUserScram needs Describe on the cluster.
+func DescribeUserScram(g *Request) kmsg.Response {
 	return the(g, auth.Describe, func(r *kmsg.DescribeUserSCRAMCredentialsResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardAlterUserScram(g *guarded) kmsg.Response {
+// AlterUserScram needs Alter on the cluster.
+func AlterUserScram(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.AlterUserSCRAMCredentialsResponse, code int16, why *string) {
 		told := map[string]bool{}
 		add := func(user string) {
@@ -130,26 +142,29 @@ func guardAlterUserScram(g *guarded) kmsg.Response {
 	})
 }
 
-func guardDescribeQuorum(g *guarded) kmsg.Response {
+// DescribeQuorum needs Describe on the cluster.
+func DescribeQuorum(g *Request) kmsg.Response {
 	return the(g, auth.Describe, func(r *kmsg.DescribeQuorumResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardUpdateFeatures(g *guarded) kmsg.Response {
+// UpdateFeatures needs Alter on the cluster.
+func UpdateFeatures(g *Request) kmsg.Response {
 	return the(g, auth.Alter, func(r *kmsg.UpdateFeaturesResponse, code int16, why *string) {
 		r.ErrorCode, r.ErrorMessage = code, why
 	})
 }
 
-func guardListConfigResources(g *guarded) kmsg.Response {
+// ListConfigResources needs DescribeConfigs on the cluster.
+func ListConfigResources(g *Request) kmsg.Response {
 	return the(g, auth.DescribeConfigs, func(r *kmsg.ListConfigResourcesResponse, code int16, _ *string) {
 		r.ErrorCode = code
 	})
 }
 
-// guardDescribeCluster lets everybody see the nodes; what may be done is told to those who may describe the cluster.
-func guardDescribeCluster(g *guarded) kmsg.Response {
+// DescribeCluster lets everybody see the nodes; what may be done is told to those who may describe the cluster.
+func DescribeCluster(g *Request) kmsg.Response {
 	g.Amend(func(r kmsg.Response) {
 		resp := r.(*kmsg.DescribeClusterResponse)
 		if resp.ClusterAuthorizedOperations != api.NoOperations {

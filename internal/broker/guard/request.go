@@ -1,4 +1,4 @@
-package broker
+package guard
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,29 +14,29 @@ import (
 // put into the answer about that. Handlers know nothing of it. Produce and Fetch, which have paths of their own, ask
 // for themselves. The operations and codes are those of Kafka's KafkaApis and ControllerApis.
 
-// guard returns the answer that refuses a request, nil if its handler may go on with what is left of it.
-type guard func(g *guarded) kmsg.Response
+// Rule returns the answer that refuses a request, nil if its handler may go on with what is left of it.
+type Rule func(g *Request) kmsg.Response
 
-// guarded is one request before its guard.
-type guarded struct {
+// Request is one request before its guard.
+type Request struct {
 	*api.Request
-	s *Server
+	s *Guard
 }
 
-// refusal asks the guard of a request; nil: go on.
-func (s *Server) refusal(r *api.Request, rule guard) kmsg.Response {
+// Check asks the guard of a request; nil: go on.
+func (s *Guard) Check(r *api.Request, rule Rule) kmsg.Response {
 	if resp := rejectReserved(r.Caller, r.Msg); resp != nil || s.authorizer == nil {
 		return resp
 	}
 	// A route without a guard is a fault of this program: the call below costs the connection, and nobody gets in by it.
-	return rule(&guarded{Request: r, s: s})
+	return rule(&Request{Request: r, s: s})
 }
 
-// guardAnyone lets every request pass, also before a login.
-func guardAnyone(*guarded) kmsg.Response { return nil }
+// Anyone lets every request pass.
+func Anyone(*Request) kmsg.Response { return nil }
 
-// may asks the authorizer; a denial is counted and told in the log at debug level.
-func (s *Server) may(c api.Caller, op auth.Operation, kind auth.ResourceType, name string) bool {
+// May asks the authorizer; a denial is counted and told in the log at debug level.
+func (s *Guard) May(c api.Caller, op auth.Operation, kind auth.ResourceType, name string) bool {
 	if s.authorizer == nil {
 		return true
 	}
@@ -47,41 +47,42 @@ func (s *Server) may(c api.Caller, op auth.Operation, kind auth.ResourceType, na
 	if s.authorizer.May(who, op, kind, name) {
 		return true
 	}
-	s.denied(who, op, kind, name)
+	s.Denied(who, op, kind, name)
 	return false
 }
 
-func (s *Server) denied(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) {
+// Denied counts and logs a denial.
+func (s *Guard) Denied(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) {
 	s.metrics.Denied(op)
 	s.log.Debug("denied", "principal", who.Name, "host", who.Host, "operation", op.String(), "resource", kind.String(),
 		"name", api.Clip(name))
 }
 
-// mayTopic is may for a topic by the name it has; t is nil for one that does not exist, and what an id alone names is
+// MayTopic is may for a topic by the name it has; t is nil for one that does not exist, and what an id alone names is
 // nobody's then.
-func (s *Server) mayTopic(c api.Caller, op auth.Operation, t *store.Topic, name string) bool {
+func (s *Guard) MayTopic(c api.Caller, op auth.Operation, t *store.Topic, name string) bool {
 	if t != nil {
 		name = t.Name
 	}
-	return name == "" || s.may(c, op, auth.Topic, name)
+	return name == "" || s.May(c, op, auth.Topic, name)
 }
 
-func (g *guarded) may(op auth.Operation, kind auth.ResourceType, name string) bool {
-	return g.s.may(g.Caller, op, kind, name)
+func (g *Request) may(op auth.Operation, kind auth.ResourceType, name string) bool {
+	return g.s.May(g.Caller, op, kind, name)
 }
 
-func (g *guarded) topic(op auth.Operation, name string) bool { return g.may(op, auth.Topic, name) }
-func (g *guarded) group(op auth.Operation, name string) bool { return g.may(op, auth.Group, name) }
-func (g *guarded) txn(op auth.Operation, id string) bool     { return g.may(op, auth.TransactionalID, id) }
-func (g *guarded) cluster(op auth.Operation) bool            { return g.may(op, auth.Cluster, auth.ClusterName) }
+func (g *Request) topic(op auth.Operation, name string) bool { return g.may(op, auth.Topic, name) }
+func (g *Request) group(op auth.Operation, name string) bool { return g.may(op, auth.Group, name) }
+func (g *Request) txn(op auth.Operation, id string) bool     { return g.may(op, auth.TransactionalID, id) }
+func (g *Request) cluster(op auth.Operation) bool            { return g.may(op, auth.Cluster, auth.ClusterName) }
 
 // quietly is may without counting: what is left out of a list is no refusal.
-func (g *guarded) quietly(op auth.Operation, kind auth.ResourceType, name string) bool {
+func (g *Request) quietly(op auth.Operation, kind auth.ResourceType, name string) bool {
 	return g.s.authorizer.May(g.Caller.Who(), op, kind, name)
 }
 
 // nameOf is the name of a topic that a request names by id in the versions that have ids; false: there is none.
-func (g *guarded) nameOf(ids bool, name string, id [16]byte) (string, bool) {
+func (g *Request) nameOf(ids bool, name string, id [16]byte) (string, bool) {
 	if !ids {
 		return name, true
 	}
@@ -104,7 +105,7 @@ func split[T any](all []T, may func(*T) bool) (yes, no []T) {
 }
 
 // hold parts a list by whether each may be done, gives what is left and has told put the rest into the answer.
-func hold[T any, R kmsg.Response](g *guarded, all []T, may func(*T) bool, told func(R, *T)) []T {
+func hold[T any, R kmsg.Response](g *Request, all []T, may func(*T) bool, told func(R, *T)) []T {
 	yes, no := split(all, may)
 	if len(no) > 0 {
 		g.Amend(func(r kmsg.Response) {
@@ -117,7 +118,7 @@ func hold[T any, R kmsg.Response](g *guarded, all []T, may func(*T) bool, told f
 }
 
 // operations are those of all that the sender may do with a resource, as a bit field (KIP-430).
-func (g *guarded) operations(kind auth.ResourceType, name string) int32 {
+func (g *Request) operations(kind auth.ResourceType, name string) int32 {
 	bits := int32(0)
 	for _, op := range auth.Operations(kind) {
 		if g.quietly(op, kind, name) {

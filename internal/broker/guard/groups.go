@@ -1,4 +1,4 @@
-package broker
+package guard
 
 import (
 	"slices"
@@ -10,7 +10,8 @@ import (
 	"sekali/internal/broker/api"
 )
 
-func guardFindCoordinator(g *guarded) kmsg.Response {
+// FindCoordinator needs Describe on each group or transactional id.
+func FindCoordinator(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.FindCoordinatorRequest)
 	may := func(key string) (bool, int16) {
 		switch {
@@ -51,7 +52,8 @@ func guardFindCoordinator(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardJoinGroup(g *guarded) kmsg.Response {
+// JoinGroup needs Read on the group.
+func JoinGroup(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.JoinGroupRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
@@ -59,7 +61,8 @@ func guardJoinGroup(g *guarded) kmsg.Response {
 	return api.JoinAnswer(req, &group.JoinOut{Generation: -1}, noGroup)
 }
 
-func guardHeartbeat(g *guarded) kmsg.Response {
+// Heartbeat needs Read on the group.
+func Heartbeat(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.HeartbeatRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
@@ -69,7 +72,8 @@ func guardHeartbeat(g *guarded) kmsg.Response {
 	return resp
 }
 
-func guardLeaveGroup(g *guarded) kmsg.Response {
+// LeaveGroup needs Read on the group.
+func LeaveGroup(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.LeaveGroupRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
@@ -79,7 +83,8 @@ func guardLeaveGroup(g *guarded) kmsg.Response {
 	return resp
 }
 
-func guardSyncGroup(g *guarded) kmsg.Response {
+// SyncGroup needs Read on the group.
+func SyncGroup(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.SyncGroupRequest)
 	if g.group(auth.Read, req.Group) {
 		return nil
@@ -89,8 +94,8 @@ func guardSyncGroup(g *guarded) kmsg.Response {
 	return resp
 }
 
-// guardOffsetCommit: Read of the group and of each topic.
-func guardOffsetCommit(g *guarded) kmsg.Response {
+// OffsetCommit: Read of the group and of each topic.
+func OffsetCommit(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.OffsetCommitRequest)
 	ids := req.Version >= api.CommitByID
 	answer := func(t *kmsg.OffsetCommitRequestTopic, code int16) kmsg.OffsetCommitResponseTopic {
@@ -117,8 +122,8 @@ func guardOffsetCommit(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardOffsetFetch: Describe of the group and of each topic. Of all topics those that may not be seen are left out.
-func guardOffsetFetch(g *guarded) kmsg.Response {
+// OffsetFetch: Describe of the group and of each topic. Of all topics those that may not be seen are left out.
+func OffsetFetch(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
 		return guardFetchOne(g, req)
@@ -173,8 +178,8 @@ func guardOffsetFetch(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardFetchOne is guardOffsetFetch for the versions that ask for one group.
-func guardFetchOne(g *guarded, req *kmsg.OffsetFetchRequest) kmsg.Response {
+// guardFetchOne is OffsetFetch for the versions that ask for one group.
+func guardFetchOne(g *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	answer := func(t *kmsg.OffsetFetchRequestTopic, code int16) kmsg.OffsetFetchResponseTopic {
 		out := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -217,7 +222,8 @@ func guardFetchOne(g *guarded, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	return nil
 }
 
-func guardDescribeGroups(g *guarded) kmsg.Response {
+// DescribeGroups needs Describe on each group.
+func DescribeGroups(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DescribeGroupsRequest)
 	var no []string
 	req.Groups, no = split(req.Groups, func(id *string) bool { return g.group(auth.Describe, *id) })
@@ -236,8 +242,8 @@ func guardDescribeGroups(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardListGroups leaves out what may not be seen, unless the whole cluster may.
-func guardListGroups(g *guarded) kmsg.Response {
+// ListGroups leaves out what may not be seen, unless the whole cluster may.
+func ListGroups(g *Request) kmsg.Response {
 	if g.quietly(auth.Describe, auth.Cluster, auth.ClusterName) {
 		return nil
 	}
@@ -250,7 +256,8 @@ func guardListGroups(g *guarded) kmsg.Response {
 	return nil
 }
 
-func guardDeleteGroups(g *guarded) kmsg.Response {
+// DeleteGroups needs Delete on each group.
+func DeleteGroups(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.DeleteGroupsRequest)
 	req.Groups = hold(g, req.Groups, func(id *string) bool { return g.group(auth.Delete, *id) },
 		func(resp *kmsg.DeleteGroupsResponse, id *string) {
@@ -263,8 +270,8 @@ func guardDeleteGroups(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardOffsetDelete: Delete of the group, Read of each topic.
-func guardOffsetDelete(g *guarded) kmsg.Response {
+// OffsetDelete: Delete of the group, Read of each topic.
+func OffsetDelete(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.OffsetDeleteRequest)
 	if !g.group(auth.Delete, req.Group) {
 		resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
@@ -287,9 +294,9 @@ func guardOffsetDelete(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardConsumerGroupHeartbeat: Read of the group, Describe of the topics subscribed to by name. An expression finds no
+// ConsumerGroupHeartbeat: Read of the group, Describe of the topics subscribed to by name. An expression finds no
 // others (group.ConsumerIn.MayDescribe).
-func guardConsumerGroupHeartbeat(g *guarded) kmsg.Response {
+func ConsumerGroupHeartbeat(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.ConsumerGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	if !g.group(auth.Read, req.Group) {
@@ -305,9 +312,9 @@ func guardConsumerGroupHeartbeat(g *guarded) kmsg.Response {
 	return nil
 }
 
-// guardConsumerGroupDescribe: Describe of the group, and of every topic a member has to do with: a group with another
+// ConsumerGroupDescribe: Describe of the group, and of every topic a member has to do with: a group with another
 // is told without its members.
-func guardConsumerGroupDescribe(g *guarded) kmsg.Response {
+func ConsumerGroupDescribe(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.ConsumerGroupDescribeRequest)
 	var no []string
 	req.Groups, no = split(req.Groups, func(id *string) bool { return g.group(auth.Describe, *id) })
@@ -340,7 +347,7 @@ func guardConsumerGroupDescribe(g *guarded) kmsg.Response {
 }
 
 // seesAll reports whether the sender may see every topic that a member has to do with.
-func (g *guarded) seesAll(m *kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+func (g *Request) seesAll(m *kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 	for _, a := range [][]kmsg.AssignmentTopicPartition{m.Assignment.TopicPartitions,
 		m.TargetAssignment.TopicPartitions} {
 		for _, t := range a {
