@@ -216,7 +216,7 @@ func (s *Server) reportGroups(r *console.Report, q *console.Query) {
 			}
 		}
 		if q.Members {
-			info, code := s.describeGroup(g.Group)
+			info, code := s.coordAPI.Group(g.Group)
 			out.Members, r.Loading = consoleMembers(&info), r.Loading || code != nil && code != kerr.GroupIDNotFound
 		}
 		r.Groups = append(r.Groups, out)

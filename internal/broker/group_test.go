@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/testkit/rawclient"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/testkit/rawclient"
 )
 
 // grouped starts a node whose groups have no initial delay and whose internal topics are made.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/topology"
 )
@@ -59,33 +60,33 @@ func (s *Server) connRoutes() []route {
 }
 
 func (s *Server) coordRoutes() []route {
-	needs := s.needs
+	h, needs := s.coordAPI, s.needs
 	return []route{
-		{kmsg.OffsetCommit, guard.OffsetCommit, s.handleOffsetCommit, needs.OffsetCommit, coordinated},
-		{kmsg.OffsetFetch, guard.OffsetFetch, s.handleOffsetFetch, needs.OffsetFetch, largeResponse | coordinated},
-		{kmsg.JoinGroup, guard.JoinGroup, s.handleJoinGroup, nil, coordinated},
-		{kmsg.Heartbeat, guard.Heartbeat, s.handleHeartbeat, nil, coordinated},
-		{kmsg.LeaveGroup, guard.LeaveGroup, s.handleLeaveGroup, nil, coordinated},
-		{kmsg.SyncGroup, guard.SyncGroup, s.handleSyncGroup, nil, coordinated},
-		{kmsg.DescribeGroups, guard.DescribeGroups, s.handleDescribeGroups, nil, largeResponse},
-		{kmsg.ListGroups, guard.ListGroups, s.handleListGroups, nil, largeResponse},
-		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, s.handleTxnOffsetCommit, needs.TxnOffsetCommit, coordinated},
-		{kmsg.DeleteGroups, guard.DeleteGroups, s.handleDeleteGroups, nil, mostlyWaits},
-		{kmsg.OffsetDelete, guard.OffsetDelete, s.handleOffsetDelete, nil, mostlyWaits},
-		{kmsg.ConsumerGroupHeartbeat, guard.ConsumerGroupHeartbeat, s.handleConsumerGroupHeartbeat, nil, coordinated},
-		{kmsg.ConsumerGroupDescribe, guard.ConsumerGroupDescribe, s.handleConsumerGroupDescribe, nil, largeResponse},
+		{kmsg.OffsetCommit, guard.OffsetCommit, h.OffsetCommit, needs.OffsetCommit, coordinated},
+		{kmsg.OffsetFetch, guard.OffsetFetch, h.OffsetFetch, needs.OffsetFetch, largeResponse | coordinated},
+		{kmsg.JoinGroup, guard.JoinGroup, h.JoinGroup, nil, coordinated},
+		{kmsg.Heartbeat, guard.Heartbeat, h.Heartbeat, nil, coordinated},
+		{kmsg.LeaveGroup, guard.LeaveGroup, h.LeaveGroup, nil, coordinated},
+		{kmsg.SyncGroup, guard.SyncGroup, h.SyncGroup, nil, coordinated},
+		{kmsg.DescribeGroups, guard.DescribeGroups, h.DescribeGroups, nil, largeResponse},
+		{kmsg.ListGroups, guard.ListGroups, h.ListGroups, nil, largeResponse},
+		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, h.TxnOffsetCommit, needs.TxnOffsetCommit, coordinated},
+		{kmsg.DeleteGroups, guard.DeleteGroups, h.DeleteGroups, nil, mostlyWaits},
+		{kmsg.OffsetDelete, guard.OffsetDelete, h.OffsetDelete, nil, mostlyWaits},
+		{kmsg.ConsumerGroupHeartbeat, guard.ConsumerGroupHeartbeat, h.ConsumerGroupHeartbeat, nil, coordinated},
+		{kmsg.ConsumerGroupDescribe, guard.ConsumerGroupDescribe, h.ConsumerGroupDescribe, nil, largeResponse},
 
-		{kmsg.FindCoordinator, guard.FindCoordinator, s.handleFindCoordinator, needs.FindCoordinator, 0},
-		{kmsg.InitProducerID, guard.InitProducerID, s.handleInitProducerID, needs.InitProducerID, mostlyWaits},
-		{kmsg.AddPartitionsToTxn, guard.AddPartitionsToTxn, s.handleAddPartitionsToTxn, needs.AddPartitionsToTxn,
+		{kmsg.FindCoordinator, guard.FindCoordinator, h.FindCoordinator, needs.FindCoordinator, 0},
+		{kmsg.InitProducerID, guard.InitProducerID, h.InitProducerID, needs.InitProducerID, mostlyWaits},
+		{kmsg.AddPartitionsToTxn, guard.AddPartitionsToTxn, h.AddPartitionsToTxn, needs.AddPartitionsToTxn,
 			mostlyWaits | coordinated},
-		{kmsg.AddOffsetsToTxn, guard.AddOffsetsToTxn, s.handleAddOffsetsToTxn, needs.AddOffsetsToTxn,
+		{kmsg.AddOffsetsToTxn, guard.AddOffsetsToTxn, h.AddOffsetsToTxn, needs.AddOffsetsToTxn,
 			mostlyWaits | coordinated},
-		{kmsg.EndTxn, guard.EndTxn, s.handleEndTxn, needs.EndTxn, mostlyWaits | coordinated},
-		{kmsg.WriteTxnMarkers, guard.WriteTxnMarkers, s.handleWriteTxnMarkers, needs.WriteTxnMarkers, mostlyWaits},
-		{kmsg.DescribeTransactions, guard.DescribeTransactions, s.handleDescribeTransactions, needs.DescribeTransactions,
+		{kmsg.EndTxn, guard.EndTxn, h.EndTxn, needs.EndTxn, mostlyWaits | coordinated},
+		{kmsg.WriteTxnMarkers, guard.WriteTxnMarkers, h.WriteTxnMarkers, needs.WriteTxnMarkers, mostlyWaits},
+		{kmsg.DescribeTransactions, guard.DescribeTransactions, h.DescribeTransactions, needs.DescribeTransactions,
 			largeResponse},
-		{kmsg.ListTransactions, guard.ListTransactions, s.handleListTransactions, nil, largeResponse},
+		{kmsg.ListTransactions, guard.ListTransactions, h.ListTransactions, nil, largeResponse},
 	}
 }
 
@@ -143,6 +144,7 @@ func (s *Server) openRoutes() {
 	}
 	s.topology = n.Topology
 	s.guard = guard.New(n, func(topic, reason string) { s.logAutoRejected(topic, reason) })
+	s.coordAPI = coordapi.New(n)
 	s.routes = s.newRoutes()
 	s.answers = newAnswers(s.cfg.InFlightBytesMax, s.routes)
 }

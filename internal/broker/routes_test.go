@@ -41,3 +41,9 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 		}
 	}
 }
+
+// Numbers of the protocol for which kmsg has no names.
+const (
+	coordinatorShare = 2
+	groupOperations  = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
+)

@@ -22,6 +22,7 @@ import (
 	"sekali/auth"
 	"sekali/engine"
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/settings"
 	"sekali/internal/broker/topology"
@@ -85,6 +86,7 @@ type Server struct {
 	topology   api.Topology
 	needs      *topology.Needs // nil on a single node
 	guard      *guard.Guard
+	coordAPI   *coordapi.Handlers
 	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
 	front      *front.Client

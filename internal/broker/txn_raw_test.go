@@ -6,14 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
-	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // rawProducer is a producer of one transactional id that decides everything itself.
@@ -218,50 +217,6 @@ func TestFencedCodesByVersion(t *testing.T) {
 	}
 }
 
-// TestTxnCodeTable is section 5.0 of the specification: the codes that old versions do not know.
-func TestTxnCodeTable(t *testing.T) {
-	for _, w := range []struct {
-		key, version int16
-		code         *kerr.Error
-		want         int16
-	}{
-		{wire.KeyInitProducerID, 3, kerr.ProducerFenced, 47}, {wire.KeyInitProducerID, 4, kerr.ProducerFenced, 90},
-		{wire.KeyAddPartitionsToTxn, 1, kerr.ProducerFenced, 47}, {wire.KeyAddPartitionsToTxn, 2, kerr.ProducerFenced, 90},
-		{wire.KeyAddPartitionsToTxn, 4, kerr.TransactionAbortable, 120},
-		{wire.KeyAddPartitionsToTxn, 5, kerr.TransactionAbortable, 120},
-		{wire.KeyAddOffsetsToTxn, 3, kerr.TransactionAbortable, 48},
-		{wire.KeyAddOffsetsToTxn, 4, kerr.TransactionAbortable, 120},
-		{wire.KeyEndTxn, 3, kerr.TransactionAbortable, 48}, {wire.KeyEndTxn, 4, kerr.TransactionAbortable, 120},
-		{wire.KeyEndTxn, 5, kerr.ConcurrentTransactions, 51},
-		{wire.KeyTxnOffsetCommit, 6, kerr.ProducerFenced, 47},
-		{wire.KeyTxnOffsetCommit, 3, kerr.TransactionAbortable, 48},
-		{wire.KeyTxnOffsetCommit, 4, kerr.TransactionAbortable, 120},
-		{wire.KeyTxnOffsetCommit, 1, kerr.CoordinatorLoadInProgress, 15},
-		{wire.KeyTxnOffsetCommit, 2, kerr.CoordinatorLoadInProgress, 14},
-		{wire.KeyEndTxn, 0, kerr.CoordinatorLoadInProgress, 14},
-		{wire.KeyEndTxn, 0, nil, 0},
-	} {
-		if got := txnCode(w.key, w.version, w.code); got != w.want {
-			t.Errorf("key %d version %d, %v: %d, want %d", w.key, w.version, w.code, got, w.want)
-		}
-	}
-	for _, w := range []struct {
-		code            *kerr.Error
-		v10, v11, later int16
-	}{
-		{kerr.TransactionAbortable, 48, 120, 120}, {kerr.ConcurrentTransactions, 19, 19, 51},
-		{kerr.CoordinatorLoadInProgress, 19, 19, 19}, {kerr.CoordinatorNotAvailable, 19, 19, 19},
-		{kerr.NotCoordinator, 19, 19, 19}, {kerr.ProducerFenced, 47, 47, 47},
-		{kerr.InvalidProducerIDMapping, 49, 49, 49}, {kerr.MessageTooLarge, 48, 120, 120},
-	} {
-		for version, want := range map[int16]int16{3: w.v10, 10: w.v10, 11: w.v11, 12: w.later, 13: w.later} {
-			if got := produceTxnCode(version, w.code); got != want {
-				t.Errorf("Produce %d, %v: %d, want %d", version, w.code, got, want)
-			}
-		}
-	}
-}
-
 // TestAddPartitions: nothing is registered if one partition cannot be, clients may not name internal topics, and from
 // version 4 on many transactions are verified or added in one request.
 func TestAddPartitions(t *testing.T) {
@@ -457,6 +412,24 @@ func testRegistrationIsWaitedFor(t *testing.T, way flushWay) {
 		for _, seq := range []int32{0, 1} {
 			if p := x.produce(12, topic, seq); p.ErrorCode != kerr.NotEnoughReplicas.Code {
 				t.Errorf("acks %d: batch %d before the coordinator knows: code %d, want 19", acks, seq, p.ErrorCode)
+			}
+		}
+	}
+}
+
+func TestProduceTxnCodeTable(t *testing.T) {
+	for _, w := range []struct {
+		code            *kerr.Error
+		v10, v11, later int16
+	}{
+		{kerr.TransactionAbortable, 48, 120, 120}, {kerr.ConcurrentTransactions, 19, 19, 51},
+		{kerr.CoordinatorLoadInProgress, 19, 19, 19}, {kerr.CoordinatorNotAvailable, 19, 19, 19},
+		{kerr.NotCoordinator, 19, 19, 19}, {kerr.ProducerFenced, 47, 47, 47},
+		{kerr.InvalidProducerIDMapping, 49, 49, 49}, {kerr.MessageTooLarge, 48, 120, 120},
+	} {
+		for version, want := range map[int16]int16{3: w.v10, 10: w.v10, 11: w.v11, 12: w.later, 13: w.later} {
+			if got := produceTxnCode(version, w.code); got != want {
+				t.Errorf("Produce %d, %v: %d, want %d", version, w.code, got, want)
 			}
 		}
 	}

@@ -11,9 +11,6 @@ import (
 	"sekali/wire"
 )
 
-// coordinatorShare is the key type of FindCoordinator for the state of a share group.
-const coordinatorShare = 2
-
 // unsupportedKeys are the requests of those features.
 var unsupportedKeys = map[int16]string{
 	38: api.NoDelegationTokens, 39: api.NoDelegationTokens, 40: api.NoDelegationTokens, 41: api.NoDelegationTokens,
@@ -59,17 +56,6 @@ func (e *unservedError) reason() string {
 func (e *unservedError) logAttrs() []any {
 	h := e.hdr
 	return []any{"client", api.Clip(h.ClientID), "key", h.Key, "request", kmsg.NameForKey(h.Key), "version", h.Version}
-}
-
-// rejectCoordinatorType logs a FindCoordinator for a key type that has no coordinator here and returns the message.
-func (s *Server) rejectCoordinatorType(r *api.Request, keyType int8) *string {
-	why := "no coordinator of this key type"
-	if keyType == coordinatorShare {
-		why = api.NoShareGroups
-	}
-	s.complaints.Warn("FindCoordinator rejected", "remote", r.Caller.Remote(), "client", api.Clip(r.Header.ClientID),
-		"key_type", keyType, "err", why)
-	return &why
 }
 
 // loginFault is the reason to give for a rejected SASL message. It says nothing about the user or the password.

@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"cmp"
@@ -12,9 +12,9 @@ import (
 	"sekali/store"
 )
 
-// handleOffsetFetch tells what groups have committed: one group up to version 7, many above. What is not known, group,
+// OffsetFetch tells what groups have committed: one group up to version 7, many above. What is not known, group,
 // topic or partition, is no error but offset -1 (only an unknown topic id is one).
-func (s *Server) handleOffsetFetch(r *api.Request) kmsg.Response {
+func (s *Handlers) OffsetFetch(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.OffsetFetchRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if req.Version < 8 {
@@ -53,7 +53,7 @@ func (s *Server) handleOffsetFetch(r *api.Request) kmsg.Response {
 
 // fetchOffsets asks the group; before there are internal topics none has committed anything, which is for
 // FindCoordinator to change.
-func (s *Server) fetchOffsets(in group.FetchIn) (map[group.TP]group.Fetched, *kerr.Error) {
+func (s *Handlers) fetchOffsets(in group.FetchIn) (map[group.TP]group.Fetched, *kerr.Error) {
 	return api.Await(func(done func(map[group.TP]group.Fetched, *kerr.Error)) { s.engine.Groups().Fetch(in, done) })
 }
 
@@ -172,7 +172,7 @@ func fetchedCode(f *group.Fetched) int16 {
 
 // fetchOneGroup answers the versions that know one group. Version 1 has no place for the error of the group: every
 // partition bears it.
-func (s *Server) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
+func (s *Handlers) fetchOneGroup(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
 	var topics []wantedTopic
 	if req.Topics != nil {
 		topics = make([]wantedTopic, len(req.Topics))

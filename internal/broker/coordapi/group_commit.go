@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"slices"
@@ -40,8 +40,8 @@ func (c *commit) settle(codes []*kerr.Error, number func(*kerr.Error) int16) {
 	}
 }
 
-// handleOffsetCommit stores positions of a group. The answer comes when they are durable.
-func (s *Server) handleOffsetCommit(r *api.Request) kmsg.Response {
+// OffsetCommit stores positions of a group. The answer comes when they are durable.
+func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
 	ids := req.Version >= api.CommitByID
 	c := commit{in: group.CommitIn{
@@ -90,9 +90,9 @@ func commitAnswer(req *kmsg.OffsetCommitRequest, codes []int16) kmsg.Response {
 	return resp
 }
 
-// handleTxnOffsetCommit stages positions of a group in a transaction: they hold from its commit marker on (I12). The
+// TxnOffsetCommit stages positions of a group in a transaction: they hold from its commit marker on (I12). The
 // answer comes when they, and where the request registers the partition of the group the registration, are durable.
-func (s *Server) handleTxnOffsetCommit(r *api.Request) kmsg.Response {
+func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.TxnOffsetCommitRequest)
 	ids := req.Version >= api.TxnCommitByID
 	c := commit{in: group.CommitIn{
@@ -144,7 +144,7 @@ func txnCommitAnswer(req *kmsg.TxnOffsetCommitRequest, codes []int16) kmsg.Respo
 }
 
 // commitTxn checks who asks, and stages the offsets.
-func (s *Server) commitTxn(c api.Caller, in *group.CommitIn, txnID string) []*kerr.Error {
+func (s *Handlers) commitTxn(c api.Caller, in *group.CommitIn, txnID string) []*kerr.Error {
 	switch {
 	case in.Group == "":
 		return slices.Repeat([]*kerr.Error{kerr.InvalidGroupID}, len(in.TPs))

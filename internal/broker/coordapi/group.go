@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,9 +11,9 @@ import (
 // memberHost is how groups name the machine of a member: as Java prints an address that has no name.
 func memberHost(c api.Caller) string { return "/" + c.Who().Host }
 
-// handleJoinGroup makes a client a member of a group, or tells a member about the next generation. The answer comes
+// JoinGroup makes a client a member of a group, or tells a member about the next generation. The answer comes
 // when the rebalance ends, which may be minutes later.
-func (s *Server) handleJoinGroup(r *api.Request) kmsg.Response {
+func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.JoinGroupRequest)
 	in := group.JoinIn{
 		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: -1, Reason: api.OrEmpty(req.Reason)},
@@ -41,9 +41,9 @@ func (s *Server) handleJoinGroup(r *api.Request) kmsg.Response {
 	return nil
 }
 
-// handleSyncGroup takes the assignment from the leader and gives every member its own. The answer comes when the
+// SyncGroup takes the assignment from the leader and gives every member its own. The answer comes when the
 // leader's is durable.
-func (s *Server) handleSyncGroup(r *api.Request) kmsg.Response {
+func (s *Handlers) SyncGroup(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.SyncGroupRequest)
 	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
 	in := group.SyncIn{
@@ -72,8 +72,8 @@ func (s *Server) handleSyncGroup(r *api.Request) kmsg.Response {
 	return nil
 }
 
-// handleHeartbeat keeps the session of a member and tells it of a rebalance.
-func (s *Server) handleHeartbeat(r *api.Request) kmsg.Response {
+// Heartbeat keeps the session of a member and tells it of a rebalance.
+func (s *Handlers) Heartbeat(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.HeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
 	in := group.Member{Group: req.Group, Member: req.MemberID, Generation: req.Generation}
@@ -88,8 +88,8 @@ func (s *Server) handleHeartbeat(r *api.Request) kmsg.Response {
 	return nil
 }
 
-// handleLeaveGroup lets members go: one up to version 2, with its code at the top, any number above.
-func (s *Server) handleLeaveGroup(r *api.Request) kmsg.Response {
+// LeaveGroup lets members go: one up to version 2, with its code at the top, any number above.
+func (s *Handlers) LeaveGroup(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.LeaveGroupRequest)
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
 	members := []group.Member{{Group: req.Group, Member: req.MemberID}}

@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"errors"
@@ -14,10 +14,10 @@ import (
 	"sekali/pidmap"
 )
 
-// handleWriteTxnMarkers writes markers into partitions without asking the coordinator: so an administrator ends a
+// WriteTxnMarkers writes markers into partitions without asking the coordinator: so an administrator ends a
 // hanging transaction (KIP-664). The rules of the partition decide (KIP-1228): an older producer epoch is 47, an older
 // coordinator epoch 52. Every code is given once the marker is durable.
-func (s *Server) handleWriteTxnMarkers(r *api.Request) kmsg.Response {
+func (s *Handlers) WriteTxnMarkers(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.WriteTxnMarkersRequest)
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	at := map[int64]int{} // producer id to its place in the answer
@@ -57,7 +57,7 @@ func (s *Server) handleWriteTxnMarkers(r *api.Request) kmsg.Response {
 }
 
 // writeMarker writes one marker and calls done with its code, perhaps later and on another goroutine.
-func (s *Server) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(int16)) {
+func (s *Handlers) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(int16)) {
 	if m.ProducerID < 0 || m.ProducerEpoch < 0 {
 		done(kerr.InvalidRequest.Code)
 		return
@@ -81,9 +81,9 @@ func (s *Server) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string,
 	})
 }
 
-// handleDescribeTransactions tells the state of transactional ids (KIP-664). Before there are internal topics there is
+// DescribeTransactions tells the state of transactional ids (KIP-664). Before there are internal topics there is
 // none.
-func (s *Server) handleDescribeTransactions(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeTransactions(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	seen := map[string]bool{}
@@ -127,9 +127,9 @@ func (s *Server) handleDescribeTransactions(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleListTransactions lists transactional ids (KIP-664, filters of KIP-994 and KIP-1152). Names of states nobody
+// ListTransactions lists transactional ids (KIP-664, filters of KIP-994 and KIP-1152). Names of states nobody
 // knows match nothing and are told.
-func (s *Server) handleListTransactions(r *api.Request) kmsg.Response {
+func (s *Handlers) ListTransactions(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ListTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	f := coord.Filter{PIDs: req.ProducerIDFilters, LongerMs: -1}
@@ -163,4 +163,9 @@ func (s *Server) handleListTransactions(r *api.Request) kmsg.Response {
 			TransactionalID: info.TxnID, ProducerID: info.PID, TransactionState: info.State.String()})
 	}
 	return resp
+}
+
+// deleted reports whether the topic of a participant is gone. On a cluster it stays in its transaction until the end.
+func (s *Handlers) deleted(tp coord.TP) bool {
+	return tp.ID != [16]byte{} && s.store.Catalog().ByID[tp.ID] == nil
 }

@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"cmp"
@@ -19,9 +19,9 @@ const (
 	memberTypeConsumer = 1
 )
 
-// handleConsumerGroupHeartbeat is all that a member of the consumer protocol says and hears (KIP-848). The answer comes
+// ConsumerGroupHeartbeat is all that a member of the consumer protocol says and hears (KIP-848). The answer comes
 // when what the heartbeat changed is durable.
-func (s *Server) handleConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
+func (s *Handlers) ConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ConsumerGroupHeartbeatRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	in := group.ConsumerIn{
@@ -80,9 +80,9 @@ func assignmentOf(tps []group.TP) *kmsg.ConsumerGroupHeartbeatResponseAssignment
 	return a
 }
 
-// handleConsumerGroupDescribe tells of groups of the consumer protocol. Any other is GROUP_ID_NOT_FOUND, upon which
+// ConsumerGroupDescribe tells of groups of the consumer protocol. Any other is GROUP_ID_NOT_FOUND, upon which
 // administration clients ask DescribeGroups.
-func (s *Server) handleConsumerGroupDescribe(r *api.Request) kmsg.Response {
+func (s *Handlers) ConsumerGroupDescribe(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ConsumerGroupDescribeRequest)
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	seen := map[string]bool{}
@@ -95,7 +95,7 @@ func (s *Server) handleConsumerGroupDescribe(r *api.Request) kmsg.Response {
 			continue
 		}
 		seen[id] = true
-		info, code := s.describeGroup(id)
+		info, code := s.Group(id)
 		why := fmt.Sprintf("Group %s not found.", id)
 		switch {
 		case id == "":

@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 )
 
 // handleTwoPhase serves recover, prepare and complete, which travel in a private tag of EndTxn.
-func (s *Server) handleTwoPhase(r *api.Request, txnID string, call twophase.Call, resp *kmsg.EndTxnResponse) {
+func (s *Handlers) handleTwoPhase(r *api.Request, txnID string, call twophase.Call, resp *kmsg.EndTxnResponse) {
 	var res twophase.Result
 	var code *kerr.Error
 	if v := s.topology.View(); v != nil && v.Level() < cluster.LevelBeyondKafka {

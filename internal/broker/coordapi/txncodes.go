@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"sekali/wire"

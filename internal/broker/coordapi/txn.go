@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,10 +10,10 @@ import (
 	"sekali/store"
 )
 
-// handleInitProducerID gives a producer an id and an epoch. An idempotent one gets an id that nobody else has or had,
+// InitProducerID gives a producer an id and an epoch. An idempotent one gets an id that nobody else has or had,
 // with epoch 0, every time it asks; one with a transactional id gets that of the transactional id, with an epoch that
 // fences whoever had it before (KIP-98, KIP-360).
-func (s *Server) handleInitProducerID(r *api.Request) kmsg.Response {
+func (s *Handlers) InitProducerID(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.InitProducerIDRequest)
 	if api.OrEmpty(req.TransactionalID) != "" {
 		s.topology.StartCoordinators()
@@ -49,10 +49,10 @@ func (s *Server) handleInitProducerID(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleAddPartitionsToTxn registers partitions in a transaction: of one client up to version 3, of many, verified or
+// AddPartitionsToTxn registers partitions in a transaction: of one client up to version 3, of many, verified or
 // added, from version 4 on, which brokers and test tools send. If a partition does not exist, nothing of its
 // transaction is registered.
-func (s *Server) handleAddPartitionsToTxn(r *api.Request) kmsg.Response {
+func (s *Handlers) AddPartitionsToTxn(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	txns := req.Transactions
@@ -99,7 +99,7 @@ func oneTransaction(in []kmsg.AddPartitionsToTxnResponseTransactionTopic) []kmsg
 }
 
 // addPartitions answers one transaction of the request: a code for every partition in its order.
-func (s *Server) addPartitions(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) []int16 {
+func (s *Handlers) addPartitions(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) []int16 {
 	var codes []int16
 	in := coord.Part{TxnID: t.TransactionalID, PID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if version >= 4 {
@@ -150,8 +150,8 @@ func participant(t *store.Topic, partition int32, version int16) (coord.TP, int1
 	return coord.TP{Topic: t.Name, ID: t.ID, Partition: partition}, 0
 }
 
-// handleAddOffsetsToTxn registers the partition that keeps a group's offsets in a transaction.
-func (s *Server) handleAddOffsetsToTxn(r *api.Request) kmsg.Response {
+// AddOffsetsToTxn registers the partition that keeps a group's offsets in a transaction.
+func (s *Handlers) AddOffsetsToTxn(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AddOffsetsToTxnRequest)
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	tp, ok := s.engine.OffsetsTP(req.Group)
@@ -164,9 +164,9 @@ func (s *Server) handleAddOffsetsToTxn(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleEndTxn commits or aborts a transaction. From version 5 on the answer carries the producer id and epoch of the
+// EndTxn commits or aborts a transaction. From version 5 on the answer carries the producer id and epoch of the
 // next one (KIP-890).
-func (s *Server) handleEndTxn(r *api.Request) kmsg.Response {
+func (s *Handlers) EndTxn(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.EndTxnRequest)
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
@@ -185,9 +185,9 @@ func (s *Server) handleEndTxn(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleFindCoordinator names the node for groups and transactional ids, 42 for any other key type. The first one
+// FindCoordinator names the node for groups and transactional ids, 42 for any other key type. The first one
 // makes the internal topics; while that fails the answer is 15, which clients repeat.
-func (s *Server) handleFindCoordinator(r *api.Request) kmsg.Response {
+func (s *Handlers) FindCoordinator(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	found := kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1}
@@ -209,4 +209,18 @@ func (s *Server) handleFindCoordinator(r *api.Request) kmsg.Response {
 		resp.Coordinators = append(resp.Coordinators, found)
 	}
 	return resp
+}
+
+// coordinatorShare is the key type of FindCoordinator for the state of a share group.
+const coordinatorShare = 2
+
+// rejectCoordinatorType logs a FindCoordinator for a key type that has no coordinator here and returns the message.
+func (s *Handlers) rejectCoordinatorType(r *api.Request, keyType int8) *string {
+	why := "no coordinator of this key type"
+	if keyType == coordinatorShare {
+		why = api.NoShareGroups
+	}
+	s.complaints.Warn("FindCoordinator rejected", "remote", r.Caller.Remote(), "client", api.Clip(r.Header.ClientID),
+		"key_type", keyType, "err", why)
+	return &why
 }

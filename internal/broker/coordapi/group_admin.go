@@ -1,4 +1,4 @@
-package broker
+package coordapi
 
 import (
 	"fmt"
@@ -17,17 +17,17 @@ const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 // stateDead is what DescribeGroups calls a group that is not there.
 const stateDead = "Dead"
 
-// describeGroup tells of a group; there is none while there are no internal topics.
-func (s *Server) describeGroup(id string) (group.Info, *kerr.Error) {
+// Group tells of a group; there is none while there are no internal topics.
+func (s *Handlers) Group(id string) (group.Info, *kerr.Error) {
 	if s.engine.Idle() {
 		return group.Info{Group: id}, kerr.GroupIDNotFound
 	}
 	return api.Await(func(done func(group.Info, *kerr.Error)) { s.engine.Groups().Describe(id, done) })
 }
 
-// handleDescribeGroups tells of groups of the classic protocol. Any other is "Dead", which is no error before version
+// DescribeGroups tells of groups of the classic protocol. Any other is "Dead", which is no error before version
 // 6.
-func (s *Server) handleDescribeGroups(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeGroups(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	seen := map[string]bool{}
@@ -39,7 +39,7 @@ func (s *Server) handleDescribeGroups(r *api.Request) kmsg.Response {
 			continue
 		}
 		seen[id] = true
-		info, code := s.describeGroup(id)
+		info, code := s.Group(id)
 		why := fmt.Sprintf("Group %s not found.", id)
 		if code == nil && info.Type != group.TypeClassic {
 			code, why = kerr.GroupIDNotFound, fmt.Sprintf("Group %s is not a classic group.", id)
@@ -72,8 +72,8 @@ func describeClassic(out *kmsg.DescribeGroupsResponseGroup, info *group.Info) {
 	}
 }
 
-// handleListGroups lists all groups, of the states and types asked for.
-func (s *Server) handleListGroups(r *api.Request) kmsg.Response {
+// ListGroups lists all groups, of the states and types asked for.
+func (s *Handlers) ListGroups(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ListGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	if s.engine.Idle() {
@@ -94,8 +94,8 @@ func (s *Server) handleListGroups(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleDeleteGroups deletes groups without members, durably. Version 3 says why it did not.
-func (s *Server) handleDeleteGroups(r *api.Request) kmsg.Response {
+// DeleteGroups deletes groups without members, durably. Version 3 says why it did not.
+func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, id := range req.Groups {
@@ -114,8 +114,8 @@ func (s *Server) handleDeleteGroups(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleOffsetDelete removes committed offsets of topics that no member of the group reads.
-func (s *Server) handleOffsetDelete(r *api.Request) kmsg.Response {
+// OffsetDelete removes committed offsets of topics that no member of the group reads.
+func (s *Handlers) OffsetDelete(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.OffsetDeleteRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	cat := s.store.Catalog()

@@ -1,0 +1,33 @@
+// Package coordapi serves the requests of groups and transactions. It translates between the versions of the
+// protocol and the coordinators in package engine, which keep all state.
+package coordapi
+
+import (
+	"log/slog"
+
+	"sekali/auth"
+	"sekali/engine"
+	"sekali/internal/broker/api"
+	"sekali/internal/clock"
+	"sekali/store"
+)
+
+// Handlers has one method for each request. Any goroutine may call it.
+type Handlers struct {
+	store      *store.Store
+	engine     *engine.Engine
+	topology   api.Topology
+	authorizer *auth.Authorizer // nil: everybody may do everything
+	log        *slog.Logger
+	clk        clock.Clock
+	complaints *api.Complaints
+	clustered  bool
+}
+
+// New returns the handlers of a node.
+func New(n *api.Node) *Handlers {
+	return &Handlers{
+		store: n.Store, engine: n.Engine, topology: n.Topology, authorizer: n.Authorizer, log: n.Config.Log,
+		clk: n.Config.Clock, complaints: n.Complaints, clustered: n.Config.Cluster != nil,
+	}
+}
