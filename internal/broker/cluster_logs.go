@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,14 +21,9 @@ import (
 // What requests about one partition's log need on a cluster node: its leadership, and hints at the true leader.
 
 const (
-	// offsetNotAvailableVersion is the first version of ListOffsets that knows that code (KIP-207).
-	offsetNotAvailableVersion = 5
 
 	// earlyMax bounds the first batches that a connection remembers as rejected for want of a log.
 	earlyMax = 4096
-
-	// deleteRecordsWaitMax bounds the wait of DeleteRecords, whatever timeout it asks for.
-	deleteRecordsWaitMax = 30 * time.Second
 )
 
 // hints collects the leaders that a response names (KIP-951).
@@ -207,70 +201,4 @@ func (s *Server) rangeCode(log *plog.Log, err error) int16 {
 		return kerr.NotLeaderForPartition.Code
 	}
 	return api.CodeOf(err)
-}
-
-// needsAbsentNode reports whether a partition's ISR has a node that is down and cannot leave it, so that awaitStarts
-// would wait in vain. A replica that is only behind, as on a full disk, must not prevent a deletion.
-func (s *Server) needsAbsentNode(t *store.Topic, partition int32) bool {
-	v := s.core.View()
-	p := v.Partition(cluster.TP{Topic: t.ID, Partition: partition})
-	l, no := s.core.Led(t, partition)
-	return p != nil && no == nil && !l.Writable() &&
-		slices.ContainsFunc(p.ISR, func(id int32) bool { return !v.Live(id) })
-}
-
-// awaitStarts holds a DeleteRecords response back until every in-sync replica has stored the new log starts.
-func (s *Server) awaitStarts(resp *kmsg.DeleteRecordsResponse, timeoutMs int32) {
-	type result struct {
-		out *kmsg.DeleteRecordsResponseTopicPartition
-		err error
-	}
-	total := 0
-	for _, t := range resp.Topics {
-		total += len(t.Partitions)
-	}
-	results, open := make(chan result, total), map[*kmsg.DeleteRecordsResponseTopicPartition]bool{}
-	for _, t := range resp.Topics {
-		topic := s.store.Catalog().ByName[t.Topic]
-		for i := range t.Partitions {
-			out := &t.Partitions[i]
-			if out.ErrorCode != 0 || topic == nil {
-				continue
-			}
-			open[out] = true
-			if epoch, ok := s.startEpoch(topic, out); ok {
-				s.core.Replicas().AfterStart(cluster.TP{Topic: topic.ID, Partition: out.Partition}, epoch, out.LowWatermark,
-					func(err error) { results <- result{out, err} })
-			} else {
-				results <- result{out, plog.ErrDeposed}
-			}
-		}
-	}
-	late := make(chan struct{})
-	wait := min(max(time.Duration(timeoutMs)*time.Millisecond, topology.CatchUpPatient), deleteRecordsWaitMax)
-	defer s.clk.AfterFunc(wait, func() { close(late) }).Stop()
-	for len(open) > 0 {
-		select {
-		case r := <-results:
-			if delete(open, r.out); r.err != nil {
-				r.out.ErrorCode, r.out.LowWatermark = kerr.NotLeaderForPartition.Code, -1
-			}
-			continue
-		case <-late:
-		case <-s.stopped:
-		}
-		for out := range open {
-			out.ErrorCode, out.LowWatermark = kerr.RequestTimedOut.Code, -1
-		}
-		return
-	}
-}
-
-// startEpoch returns the epoch under which this node leads a partition whose log has the start that out reports.
-func (s *Server) startEpoch(t *store.Topic, out *kmsg.DeleteRecordsResponseTopicPartition) (int32, bool) {
-	l, no := s.core.Led(t, out.Partition)
-	if no != nil || l.Log.Offsets().Start < out.LowWatermark {
-		return 0, false
-	}
-	return l.Epoch, true
 }

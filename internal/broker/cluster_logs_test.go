@@ -364,7 +364,8 @@ func TestDeletionThatNeedsAnAbsentNodeChangesNothing(t *testing.T) {
 	acknowledged(t, c.node(c.leader("t", 0)).dial(), idempotent(7, 0, 100), 0)
 	c.stop(3)
 	n := c.node(1)
-	eventually(t, "the loss of node 3", func() bool { return n.needsAbsentNode(n.store.Catalog().ByName["t"], 0) })
+	eventually(t, "the loss of node 3",
+		func() bool { return n.topology.NeedsAbsentNode(n.store.Catalog().ByName["t"], 0) })
 	conn := n.dial()
 	req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
 		Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 50}}}}}

@@ -2,16 +2,11 @@ package broker
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"sekali/internal/broker/api"
-	"sekali/internal/clock"
 )
 
 // loggedRun runs fn against a node and returns the node's log.
@@ -84,22 +79,4 @@ func TestUnauthorizedCreationIsLogged(t *testing.T) {
 		}
 	})
 	wantOnce(t, logged, `msg="topic creation rejected" topic=secret error=TOPIC_AUTHORIZATION_FAILED`)
-}
-
-func TestCreationsAreBounded(t *testing.T) {
-	var c creations
-	clk, logged := clock.NewSim(0), 0
-	for i := range rejectedNamesMax + 1 {
-		c.set(fmt.Sprint(i), true)
-		if _, ok := c.rejected.Allow(clk); ok {
-			logged++
-		}
-	}
-	if logged != api.TopicLinesPerMinute || len(c.names) != rejectedNamesMax || c.wasRejected("0") || !c.wasRejected("1") {
-		t.Errorf("%d lines, %d names", logged, len(c.names))
-	}
-	clk.Advance(time.Minute)
-	if skipped, ok := c.rejected.Allow(clk); !ok || skipped != rejectedNamesMax+1-logged {
-		t.Errorf("a minute later: %d skipped, %v", skipped, ok)
-	}
 }

@@ -12,21 +12,6 @@ import (
 	"sekali/store"
 )
 
-// tagTopics adds to a Metadata response what a writer must know of each topic's settings.
-func (s *Server) tagTopics(topics []kmsg.MetadataResponseTopic) {
-	catalog := s.store.Catalog()
-	for i := range topics {
-		if t := catalog.ByID[topics[i].TopicID]; t != nil && topics[i].ErrorCode == 0 {
-			ids := &t.Config.IDs
-			fronttag.Topic{WindowMs: ids.WindowMs, PerPartition: ids.PerPartition, IDHeader: ids.Header,
-				BatchBytesMax: int32(t.Config.BatchBytesMax)}.Attach(&topics[i].UnknownTags)
-			if t.Config.Delete && !t.Config.AppendTime {
-				fronttag.AttachRetention(&topics[i].UnknownTags, t.Config.RetainMs)
-			}
-		}
-	}
-}
-
 // condition puts the conditions of a tagged partition into its append, or rejects the batch and returns false.
 func (q *part) condition(t *store.Topic, tags *kmsg.Tags, in *plog.AppendIn) bool {
 	c, ok := fronttag.ConditionsOf(tags)

@@ -1,12 +1,13 @@
 package broker
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/adminapi"
 	"sekali/internal/fronttag"
 	"sekali/internal/telemetry"
 	"sekali/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // handleApiVersions tells which versions of which keys are served (KIP-35, KIP-511, KIP-584, KIP-1242). A request of a
@@ -36,7 +37,7 @@ func (s *Server) handleApiVersions(r *connRequest) kmsg.Response {
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
 	r.conn.librdkafka.Store(telemetry.IsLibrdkafka(req.ClientSoftwareName))
-	tellFeatures(req.Version, resp)
+	adminapi.TellFeatures(req.Version, resp)
 	if fronttag.Marked(&req.UnknownTags) {
 		fronttag.Mark(&resp.UnknownTags)
 		r.conn.front.Store(true)

@@ -69,7 +69,7 @@ func (s *Server) notice(n store.Notice) {
 	case store.NoticeCheckpoint:
 		s.metrics.Fault("offset file")
 	case store.NoticeNoEffect:
-		if _, ok := s.creations.noEffect.Allow(s.clk); !ok {
+		if _, ok := s.noEffect.Allow(s.clk); !ok {
 			return
 		}
 	}

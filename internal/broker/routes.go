@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/adminapi"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
@@ -91,41 +92,41 @@ func (s *Server) coordRoutes() []route {
 }
 
 func (s *Server) adminRoutes() []route {
-	needs := s.needs
+	h, needs := s.adminAPI, s.needs
 	return []route{
-		{kmsg.ListOffsets, guard.ListOffsets, s.handleListOffsets, needs.ListOffsets, 0},
-		{kmsg.Metadata, guard.Metadata, s.handleMetadata, needs.Metadata, largeResponse},
-		{kmsg.CreateTopics, guard.CreateTopics, s.handleCreateTopics, needs.CurrentView, mostlyWaits},
-		{kmsg.DeleteTopics, guard.DeleteTopics, s.handleDeleteTopics, needs.CurrentView, mostlyWaits},
-		{kmsg.DeleteRecords, guard.DeleteRecords, s.handleDeleteRecords, needs.DeleteRecords, mostlyWaits},
-		{kmsg.OffsetForLeaderEpoch, guard.OffsetForLeaderEpoch, s.handleOffsetForLeaderEpoch, needs.OffsetForLeaderEpoch, 0},
-		{kmsg.DescribeACLs, guard.DescribeACLs, s.handleDescribeACLs, needs.CurrentView, largeResponse},
-		{kmsg.CreateACLs, guard.CreateACLs, s.handleCreateACLs, needs.CurrentView, mostlyWaits},
-		{kmsg.DeleteACLs, guard.DeleteACLs, s.handleDeleteACLs, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeConfigs, guard.DescribeConfigs, s.handleDescribeConfigs, needs.CurrentView, largeResponse},
-		{kmsg.AlterConfigs, guard.AlterConfigs, s.handleAlterConfigs, needs.CurrentView, mostlyWaits},
-		{kmsg.AlterReplicaLogDirs, guard.AlterReplicaLogDirs, s.handleAlterReplicaLogDirs, nil, 0},
-		{kmsg.DescribeLogDirs, guard.DescribeLogDirs, s.handleDescribeLogDirs, nil, largeResponse},
-		{kmsg.CreatePartitions, guard.CreatePartitions, s.handleCreatePartitions, needs.CurrentView, mostlyWaits},
-		{kmsg.ElectLeaders, guard.ElectLeaders, s.handleElectLeaders, needs.CurrentView, mostlyWaits},
-		{kmsg.IncrementalAlterConfigs, guard.IncrementalAlterConfigs, s.handleIncrementalAlterConfigs, needs.CurrentView,
+		{kmsg.ListOffsets, guard.ListOffsets, h.ListOffsets, needs.ListOffsets, 0},
+		{kmsg.Metadata, guard.Metadata, h.Metadata, needs.Metadata, largeResponse},
+		{kmsg.CreateTopics, guard.CreateTopics, h.CreateTopics, needs.CurrentView, mostlyWaits},
+		{kmsg.DeleteTopics, guard.DeleteTopics, h.DeleteTopics, needs.CurrentView, mostlyWaits},
+		{kmsg.DeleteRecords, guard.DeleteRecords, h.DeleteRecords, needs.DeleteRecords, mostlyWaits},
+		{kmsg.OffsetForLeaderEpoch, guard.OffsetForLeaderEpoch, h.OffsetForLeaderEpoch, needs.OffsetForLeaderEpoch, 0},
+		{kmsg.DescribeACLs, guard.DescribeACLs, h.DescribeACLs, needs.CurrentView, largeResponse},
+		{kmsg.CreateACLs, guard.CreateACLs, h.CreateACLs, needs.CurrentView, mostlyWaits},
+		{kmsg.DeleteACLs, guard.DeleteACLs, h.DeleteACLs, needs.CurrentView, mostlyWaits},
+		{kmsg.DescribeConfigs, guard.DescribeConfigs, h.DescribeConfigs, needs.CurrentView, largeResponse},
+		{kmsg.AlterConfigs, guard.AlterConfigs, h.AlterConfigs, needs.CurrentView, mostlyWaits},
+		{kmsg.AlterReplicaLogDirs, guard.AlterReplicaLogDirs, h.AlterReplicaLogDirs, nil, 0},
+		{kmsg.DescribeLogDirs, guard.DescribeLogDirs, h.DescribeLogDirs, nil, largeResponse},
+		{kmsg.CreatePartitions, guard.CreatePartitions, h.CreatePartitions, needs.CurrentView, mostlyWaits},
+		{kmsg.ElectLeaders, guard.ElectLeaders, h.ElectLeaders, needs.CurrentView, mostlyWaits},
+		{kmsg.IncrementalAlterConfigs, guard.IncrementalAlterConfigs, h.IncrementalAlterConfigs, needs.CurrentView,
 			mostlyWaits},
-		{kmsg.AlterPartitionAssignments, guard.AlterPartitionReassignments, s.handleAlterPartitionReassignments,
+		{kmsg.AlterPartitionAssignments, guard.AlterPartitionReassignments, h.AlterPartitionReassignments,
 			needs.CurrentView, mostlyWaits},
-		{kmsg.ListPartitionReassignments, guard.ListPartitionReassignments, s.handleListPartitionReassignments,
+		{kmsg.ListPartitionReassignments, guard.ListPartitionReassignments, h.ListPartitionReassignments,
 			needs.CurrentView, largeResponse},
-		{kmsg.DescribeClientQuotas, guard.DescribeClientQuotas, s.handleDescribeClientQuotas, needs.CurrentView,
+		{kmsg.DescribeClientQuotas, guard.DescribeClientQuotas, h.DescribeClientQuotas, needs.CurrentView,
 			largeResponse},
-		{kmsg.AlterClientQuotas, guard.AlterClientQuotas, s.handleAlterClientQuotas, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeUserSCRAMCredentials, guard.DescribeUserScram, s.handleDescribeUserScram, needs.CurrentView,
+		{kmsg.AlterClientQuotas, guard.AlterClientQuotas, h.AlterClientQuotas, needs.CurrentView, mostlyWaits},
+		{kmsg.DescribeUserSCRAMCredentials, guard.DescribeUserScram, h.DescribeUserScram, needs.CurrentView,
 			largeResponse},
-		{kmsg.AlterUserSCRAMCredentials, guard.AlterUserScram, s.handleAlterUserScram, needs.CurrentView, mostlyWaits},
+		{kmsg.AlterUserSCRAMCredentials, guard.AlterUserScram, h.AlterUserScram, needs.CurrentView, mostlyWaits},
 		{kmsg.DescribeQuorum, guard.DescribeQuorum, s.handleQuorumOrStatus, nil, 0},
-		{kmsg.UpdateFeatures, guard.UpdateFeatures, s.handleUpdateFeatures, nil, 0},
-		{kmsg.DescribeCluster, guard.DescribeCluster, s.handleDescribeCluster, needs.Ready, 0},
-		{kmsg.DescribeProducers, guard.DescribeProducers, s.handleDescribeProducers, needs.DescribeProducers, largeResponse},
-		{kmsg.ListConfigResources, guard.ListConfigResources, s.handleListConfigResources, needs.CurrentView, largeResponse},
-		{kmsg.DescribeTopicPartitions, guard.DescribeTopicPartitions, s.handleDescribeTopicPartitions, needs.CurrentView,
+		{kmsg.UpdateFeatures, guard.UpdateFeatures, h.UpdateFeatures, nil, 0},
+		{kmsg.DescribeCluster, guard.DescribeCluster, h.DescribeCluster, needs.Ready, 0},
+		{kmsg.DescribeProducers, guard.DescribeProducers, h.DescribeProducers, needs.DescribeProducers, largeResponse},
+		{kmsg.ListConfigResources, guard.ListConfigResources, h.ListConfigResources, needs.CurrentView, largeResponse},
+		{kmsg.DescribeTopicPartitions, guard.DescribeTopicPartitions, h.DescribeTopicPartitions, needs.CurrentView,
 			largeResponse},
 	}
 }
@@ -143,8 +144,9 @@ func (s *Server) openRoutes() {
 		n.Topology = topology.NewSingle(n)
 	}
 	s.topology = n.Topology
-	s.guard = guard.New(n, func(topic, reason string) { s.logAutoRejected(topic, reason) })
+	s.guard = guard.New(n, func(topic, reason string) { s.adminAPI.LogAutoRejected(topic, reason) })
 	s.coordAPI = coordapi.New(n)
+	s.adminAPI = adminapi.New(n, s.guard)
 	s.routes = s.newRoutes()
 	s.answers = newAnswers(s.cfg.InFlightBytesMax, s.routes)
 }

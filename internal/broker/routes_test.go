@@ -44,6 +44,9 @@ func TestListingsReserveTheirMemory(t *testing.T) {
 
 // Numbers of the protocol for which kmsg has no names.
 const (
-	coordinatorShare = 2
-	groupOperations  = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
+	latestOffset, earliestOffset     = -1, -2
+	featureUpgrade, featureDowngrade = 1, 2
+	endpointBroker                   = 1
+	coordinatorShare                 = 2
+	groupOperations                  = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 )

@@ -21,6 +21,7 @@ import (
 
 	"sekali/auth"
 	"sekali/engine"
+	"sekali/internal/broker/adminapi"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
@@ -87,6 +88,7 @@ type Server struct {
 	needs      *topology.Needs // nil on a single node
 	guard      *guard.Guard
 	coordAPI   *coordapi.Handlers
+	adminAPI   *adminapi.Handlers
 	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
 	front      *front.Client
@@ -96,7 +98,7 @@ type Server struct {
 	acceptRate    acceptRate
 	complaints    api.Complaints
 	foreign       foreignFiles
-	creations     creations
+	noEffect      api.LineBudget // of topic settings without effect
 	settingsDrift settings.Drift
 	clashes       clashes
 	reports       atomic.Int32   // for the console, under way

@@ -80,12 +80,12 @@ func TestGroupSettingsAreCheckedStoredAndInForce(t *testing.T) {
 	if got := describe(c, groupKind, "g"); value(got, ownBeat) != "9000/8" || value(got, ownSession) != "45000/5" {
 		t.Errorf("described %s and %s", value(got, ownBeat), value(got, ownSession))
 	}
-	if got := intervalOf(n.node, "g"); got != 8000 || !slices.Equal(n.configuredGroups(), []string{"g"}) {
-		t.Errorf("under a lower limit: interval %d, groups %v", got, n.configuredGroups())
+	if got := intervalOf(n.node, "g"); got != 8000 || !slices.Equal(groupsWithSettings(n.node), []string{"g"}) {
+		t.Errorf("under a lower limit: interval %d, groups %v", got, groupsWithSettings(n.node))
 	}
 	if code, _ := alter(c, false, groupKind, "g", unset(ownBeat)); code != 0 || intervalOf(n.node, "g") != 5000 ||
-		len(n.configuredGroups()) != 0 {
-		t.Errorf("after the deletion: code %d, groups %v", code, n.configuredGroups())
+		len(groupsWithSettings(n.node)) != 0 {
+		t.Errorf("after the deletion: code %d, groups %v", code, groupsWithSettings(n.node))
 	}
 }
 
@@ -186,4 +186,12 @@ func TestMixedGroupAndItsSettingsOutliveTheCoordinator(t *testing.T) {
 	if code, interval := beat(t, next.dial(), 4, "g", member), intervalOf(next, "g"); code != 0 || interval != 7000 {
 		t.Errorf("heartbeat of the classic member: %d; interval of the other: %d", code, interval)
 	}
+}
+
+func groupsWithSettings(n *node) (ids []string) {
+	req := &kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{int8(groupKind)}}
+	for _, r := range call[*kmsg.ListConfigResourcesResponse](n.t, n.dial(), req).ConfigResources {
+		ids = append(ids, r.Name)
+	}
+	return ids
 }

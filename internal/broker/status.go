@@ -36,10 +36,10 @@ func (s *Server) handleQuorumOrStatus(r *api.Request) kmsg.Response {
 		return s.handleConsoleQuery(r, query)
 	}
 	if change, asked := wire.TaggedField(&req.UnknownTags, status.ChangeTag); asked {
-		return s.handleChange(r, change)
+		return s.adminAPI.ChangeNodes(r, change)
 	}
 	if _, asked := wire.TaggedField(&req.UnknownTags, status.Tag); !asked {
-		return s.handleDescribeQuorum(r)
+		return s.adminAPI.DescribeQuorum(r)
 	}
 	report := s.newReport()
 	if s.clustered {

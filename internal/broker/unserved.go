@@ -21,13 +21,6 @@ var unsupportedKeys = map[int16]string{
 	90: api.NoShareGroups, 91: api.NoShareGroups, 92: api.NoShareGroups,
 }
 
-// unsupportedFeatures are their names in UpdateFeatures.
-var unsupportedFeatures = map[string]string{
-	"share.version": api.NoShareGroups, "streams.version": api.NoStreamsGroups,
-	"kraft.version":                    "the metadata is not kept by KRaft",
-	"eligible.leader.replicas.version": "eligible leaders need no feature",
-}
-
 // unservedError is a wire.ErrVersion with the header of the request.
 type unservedError struct{ hdr wire.Header }
 

@@ -37,6 +37,9 @@ type Topology interface {
 	Leads(*plog.Log) bool
 	// Settled reports whether a log's high watermark is at least what any earlier leader has shown. Ask before reading it.
 	Settled(*plog.Log) bool
+	// NeedsAbsentNode reports whether a partition's ISR has a node that is down and cannot leave it, so that a wait for
+	// all in-sync replicas would be in vain. A replica that is only behind, as on a full disk, does not count.
+	NeedsAbsentNode(t *store.Topic, partition int32) bool
 
 	// Coordinators creates the internal topics if need be, and returns a function that finds the coordinator of a
 	// transactional id, if txn is set, or of a group.

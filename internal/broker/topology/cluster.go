@@ -4,6 +4,7 @@ package topology
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -157,3 +158,11 @@ const (
 	CatchUpBrief   = 100 * time.Millisecond
 	CatchUpPatient = time.Second
 )
+
+func (s *clusterNode) NeedsAbsentNode(t *store.Topic, partition int32) bool {
+	v := s.core.View()
+	p := v.Partition(cluster.TP{Topic: t.ID, Partition: partition})
+	l, no := s.core.Led(t, partition)
+	return p != nil && no == nil && !l.Writable() &&
+		slices.ContainsFunc(p.ISR, func(id int32) bool { return !v.Live(id) })
+}

@@ -42,6 +42,8 @@ func (s *single) Settled(*plog.Log) bool           { return true }
 func (s *single) AdoptsGroups() bool               { return false }
 func (s *single) AdoptsTxns() bool                 { return false }
 
+func (s *single) NeedsAbsentNode(*store.Topic, int32) bool { return false }
+
 func (s *single) Log(topic string, partition, epoch int32) (*plog.Log, int16) {
 	l, err := s.store.Partition(store.TP{Topic: topic, Partition: partition})
 	switch {

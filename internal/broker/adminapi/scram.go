@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"cmp"
@@ -12,8 +12,8 @@ import (
 	"sekali/internal/broker/api"
 )
 
-// handleDescribeUserScram tells who can log in by which mechanism (KIP-554), never a key. No names mean everybody.
-func (s *Server) handleDescribeUserScram(r *api.Request) kmsg.Response {
+// DescribeUserScram tells who can log in by which mechanism (KIP-554), never a key. No names mean everybody.
+func (s *Handlers) DescribeUserScram(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	if len(req.Users) == 0 {
@@ -42,7 +42,7 @@ func (s *Server) handleDescribeUserScram(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+func (s *Handlers) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 	out := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}
 	c, ok := s.auth.User(name)
 	if !ok {
@@ -57,8 +57,8 @@ func (s *Server) describeUser(name string) kmsg.DescribeUserSCRAMCredentialsResp
 	return out
 }
 
-// handleAlterUserScram sets and deletes credentials. A user is altered whole or not at all, and once in a request.
-func (s *Server) handleAlterUserScram(r *api.Request) kmsg.Response {
+// AlterUserScram sets and deletes credentials. A user is altered whole or not at all, and once in a request.
+func (s *Handlers) AlterUserScram(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	noQuorum := r.Change(func() *api.Refused { return nil }) // brings a cluster node's users up to date
@@ -117,7 +117,7 @@ func (s *Server) handleAlterUserScram(r *api.Request) kmsg.Response {
 }
 
 // applyTo stores changes of a user. To take credentials back has to be possible on a full disk, too.
-func (s *Server) applyTo(changes []auth.Change) error {
+func (s *Handlers) applyTo(changes []auth.Change) error {
 	apply := func() error { return s.auth.Apply(context.Background(), changes) }
 	if slices.ContainsFunc(changes, func(c auth.Change) bool { return c.Credential != nil }) {
 		if err := s.store.MayGrow(); err != nil {

@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 
 const noAuthorizer = "No Authorizer is configured."
 
-// handleDescribeACLs lists the rules that a filter finds, by resource; 54 without an authorizer.
-func (s *Server) handleDescribeACLs(r *api.Request) kmsg.Response {
+// DescribeACLs lists the rules that a filter finds, by resource; 54 without an authorizer.
+func (s *Handlers) DescribeACLs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	if s.authorizer == nil {
@@ -46,8 +46,8 @@ func (s *Server) handleDescribeACLs(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleCreateACLs stores rules durably. One that is none is refused by itself.
-func (s *Server) handleCreateACLs(r *api.Request) kmsg.Response {
+// CreateACLs stores rules durably. One that is none is refused by itself.
+func (s *Handlers) CreateACLs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.CreateACLsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
@@ -89,8 +89,8 @@ func (s *Server) handleCreateACLs(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// handleDeleteACLs removes the rules that filters find and tells which those were.
-func (s *Server) handleDeleteACLs(r *api.Request) kmsg.Response {
+// DeleteACLs removes the rules that filters find and tells which those were.
+func (s *Handlers) DeleteACLs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))

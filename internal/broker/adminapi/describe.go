@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"maps"
@@ -16,9 +16,9 @@ import (
 // topicNameValid reports whether a topic could bear this name.
 func topicNameValid(name string) bool { return store.CheckName(name) == nil }
 
-// handleDescribeLogDirs tells the one data directory, the size of each log in it and the room on its file system. No
+// DescribeLogDirs tells the one data directory, the size of each log in it and the room on its file system. No
 // topics (null) means all; what does not exist is left out.
-func (s *Server) handleDescribeLogDirs(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeLogDirs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	dir := kmsg.DescribeLogDirsResponseDir{Dir: s.store.Dir(), TotalBytes: -1, UsableBytes: -1}
@@ -62,8 +62,8 @@ func logSizes(t *store.Topic, partitions []int32) kmsg.DescribeLogDirsResponseDi
 	return out
 }
 
-// handleDescribeProducers tells what is known of the producers of partitions (KIP-664).
-func (s *Server) handleDescribeProducers(r *api.Request) kmsg.Response {
+// DescribeProducers tells what is known of the producers of partitions (KIP-664).
+func (s *Handlers) DescribeProducers(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeProducersRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	seen := map[partitionKey]bool{}
@@ -84,7 +84,7 @@ func (s *Server) handleDescribeProducers(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
+func (s *Handlers) describeProducers(topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.DescribeProducersResponseTopicPartition{Partition: partition}
 	if !topicNameValid(topic) {
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidTopicException.Code, new(kerr.InvalidTopicException.Description)
@@ -115,8 +115,8 @@ func (s *Server) describeProducers(topic string, partition int32) kmsg.DescribeP
 	return out
 }
 
-// handleListPartitionReassignments answers that nothing moves on a single node: partitions have one place.
-func (s *Server) handleListPartitionReassignments(r *api.Request) kmsg.Response {
+// ListPartitionReassignments answers that nothing moves on a single node: partitions have one place.
+func (s *Handlers) ListPartitionReassignments(r *api.Request) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	if s.clustered {
 		s.listOnCluster(r, r.Msg.(*kmsg.ListPartitionReassignmentsRequest), resp)
@@ -124,10 +124,10 @@ func (s *Server) handleListPartitionReassignments(r *api.Request) kmsg.Response 
 	return resp
 }
 
-// handleDescribeTopicPartitions tells topics and partitions in pieces (KIP-966): topics sorted by name, at most so many
+// DescribeTopicPartitions tells topics and partitions in pieces (KIP-966): topics sorted by name, at most so many
 // partitions as the request and the node allow, and a cursor where to go on. No topics mean all. A cursor that cannot
 // be is answered with 42 for each topic asked for.
-func (s *Server) handleDescribeTopicPartitions(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeTopicPartitions(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	catalog := s.store.Catalog()

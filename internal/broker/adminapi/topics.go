@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"crypto/rand"
@@ -21,9 +21,9 @@ type plannedTopic struct {
 	made *store.Topic
 }
 
-// handleCreateTopics creates topics in one durable step; a Metadata request after the answer sees them. With
+// CreateTopics creates topics in one durable step; a Metadata request after the answer sees them. With
 // validateOnly every check is made and nothing else. timeoutMs is not looked at: the work is done before the answer.
-func (s *Server) handleCreateTopics(r *api.Request) kmsg.Response {
+func (s *Handlers) CreateTopics(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.CreateTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	plans := s.planTopics(r, req)
@@ -45,7 +45,7 @@ func (s *Server) handleCreateTopics(r *api.Request) kmsg.Response {
 }
 
 // planTopics checks every topic of the request. A name that occurs more than once is refused, and told once.
-func (s *Server) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []plannedTopic {
+func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []plannedTopic {
 	count := map[string]int{}
 	for _, t := range req.Topics {
 		count[t.Topic]++
@@ -85,7 +85,7 @@ func tooMany() *api.Refused {
 }
 
 // planTopic checks one topic in the order Kafka does: name and existence, settings, then counts and assignments.
-func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *api.Refused) {
+func (s *Handlers) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *api.Refused) {
 	spec := store.NewTopic{Name: t.Topic, Partitions: 1}
 	if reserved(t.Topic) {
 		return spec, api.Refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal and made by the node alone.")
@@ -123,7 +123,7 @@ func (s *Server) planTopic(t *kmsg.CreateTopicsRequestTopic) (store.NewTopic, *a
 }
 
 // plannedPartitions is the number of partitions asked for, by count or by assignment.
-func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *api.Refused) {
+func (s *Handlers) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *api.Refused) {
 	if len(t.ReplicaAssignment) > 0 {
 		return s.assignedPartitions(t)
 	}
@@ -143,7 +143,7 @@ func (s *Server) plannedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *ap
 }
 
 // assignedPartitions checks a manual assignment: partitions 0 to n-1 once each, and this node as the only replica.
-func (s *Server) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *api.Refused) {
+func (s *Handlers) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *api.Refused) {
 	if t.ReplicationFactor != -1 || t.NumPartitions != -1 {
 		return 0, api.Refuse(kerr.InvalidRequest,
 			"A manual partition assignment was specified, but partitions or replication factor were not set to -1.")
@@ -167,7 +167,7 @@ func (s *Server) assignedPartitions(t *kmsg.CreateTopicsRequestTopic) (int32, *a
 	return int32(len(seen)), nil
 }
 
-func (s *Server) checkReplicas(replicas []int32) *api.Refused {
+func (s *Handlers) checkReplicas(replicas []int32) *api.Refused {
 	if !s.clustered && (len(replicas) != 1 || replicas[0] != s.nodeID) {
 		return api.Refuse(kerr.InvalidReplicaAssignment,
 			fmt.Sprintf("Replicas %v: the only possible assignment is [%d].", replicas, s.nodeID))
@@ -177,7 +177,7 @@ func (s *Server) checkReplicas(replicas []int32) *api.Refused {
 
 // createPlanned creates all that was not refused in one step. If that fails because of one topic (somebody created it
 // meanwhile, say) the others are created one by one, so that each gets the answer that is its own.
-func (s *Server) createPlanned(plans []plannedTopic) {
+func (s *Handlers) createPlanned(plans []plannedTopic) {
 	var todo []*plannedTopic
 	var specs []store.NewTopic
 	for i := range plans {
@@ -201,7 +201,7 @@ func (s *Server) createPlanned(plans []plannedTopic) {
 	}
 }
 
-func (s *Server) createOne(spec store.NewTopic) (*store.Topic, *api.Refused) {
+func (s *Handlers) createOne(spec store.NewTopic) (*store.Topic, *api.Refused) {
 	made, err := s.store.CreateTopics(spec)
 	if err != nil {
 		return nil, api.RefuseErr(err)
@@ -210,7 +210,7 @@ func (s *Server) createOne(spec store.NewTopic) (*store.Topic, *api.Refused) {
 }
 
 // createdTopic is the answer for one topic; versions 5 and up tell its settings, also when it was only validated.
-func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
+func (s *Handlers) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 	t := kmsg.CreateTopicsResponseTopic{Topic: p.spec.Name, NumPartitions: -1, ReplicationFactor: -1,
 		Configs: []kmsg.CreateTopicsResponseTopicConfig{}}
 	if p.no != nil {
@@ -231,9 +231,9 @@ func (s *Server) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic {
 	return t
 }
 
-// handleDeleteTopics deletes topics by name or, from version 6 on, by id. A topic is gone from Metadata when the answer
+// DeleteTopics deletes topics by name or, from version 6 on, by id. A topic is gone from Metadata when the answer
 // leaves. Each topic may be named once.
-func (s *Server) handleDeleteTopics(r *api.Request) kmsg.Response {
+func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	asked := req.Topics
@@ -300,7 +300,7 @@ func findTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic) *store.Topic {
 }
 
 // deleteTopic deletes one topic; it returns the topic it was about, if there is one.
-func (s *Server) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTopicsRequestTopic,
+func (s *Handlers) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTopicsRequestTopic,
 	targets map[store.TopicID]int) (*store.Topic, *api.Refused) {
 	byID := t.TopicID != [16]byte{}
 	switch {
@@ -338,9 +338,9 @@ func (s *Server) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTopi
 	return found, nil
 }
 
-// handleCreatePartitions raises the number of partitions of topics. With validateOnly every check is made and nothing
+// CreatePartitions raises the number of partitions of topics. With validateOnly every check is made and nothing
 // else.
-func (s *Server) handleCreatePartitions(r *api.Request) kmsg.Response {
+func (s *Handlers) CreatePartitions(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.CreatePartitionsRequest)
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	count := map[string]int{}
@@ -367,7 +367,7 @@ func (s *Server) handleCreatePartitions(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequestTopic,
+func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequestTopic,
 	validateOnly bool) *api.Refused {
 	topic := s.store.Catalog().ByName[t.Topic]
 	if topic == nil {

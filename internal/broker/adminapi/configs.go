@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"log/slog"
@@ -17,9 +17,9 @@ import (
 // start; the setting sekali.log.level lasts.
 const rootLogger = "root"
 
-// handleDescribeConfigs tells the settings of topics, of the node, of all nodes and of the logger, with their sources,
+// DescribeConfigs tells the settings of topics, of the node, of all nodes and of the logger, with their sources,
 // synonyms, types and documentation (KIP-133, KIP-226, KIP-569).
-func (s *Server) handleDescribeConfigs(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeConfigs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	seen := map[resource]bool{}
@@ -38,7 +38,7 @@ func (s *Server) handleDescribeConfigs(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) describeResource(res *kmsg.DescribeConfigsRequestResource, synonyms, docs bool) (
+func (s *Handlers) describeResource(res *kmsg.DescribeConfigsRequestResource, synonyms, docs bool) (
 	[]settings.Described, *api.Refused) {
 	switch res.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
@@ -86,7 +86,7 @@ func unknownResource(t kmsg.ConfigResourceType) *api.Refused {
 }
 
 // topicResource finds the topic a resource names.
-func (s *Server) topicResource(name string) (*store.Topic, *api.Refused) {
+func (s *Handlers) topicResource(name string) (*store.Topic, *api.Refused) {
 	if t := s.store.Catalog().ByName[name]; t != nil {
 		return t, nil
 	}
@@ -98,7 +98,7 @@ func (s *Server) topicResource(name string) (*store.Topic, *api.Refused) {
 
 // nodeResource checks that a resource names this node. There is one way to write its number, so that asking for a
 // resource twice cannot hide.
-func (s *Server) nodeResource(name string) *api.Refused {
+func (s *Handlers) nodeResource(name string) *api.Refused {
 	if name != strconv.Itoa(int(s.nodeID)) {
 		return api.Refuse(kerr.InvalidRequest,
 			"Unexpected broker id, expected "+strconv.Itoa(int(s.nodeID))+", but received "+name)
@@ -106,7 +106,7 @@ func (s *Server) nodeResource(name string) *api.Refused {
 	return nil
 }
 
-func (s *Server) describeLogger(names []string) []settings.Described {
+func (s *Handlers) describeLogger(names []string) []settings.Described {
 	if !settings.Asked(names, rootLogger) || s.cfg.LogLevel == nil {
 		return nil
 	}
@@ -114,9 +114,9 @@ func (s *Server) describeLogger(names []string) []settings.Described {
 		Source: kmsg.ConfigSourceDynamicBrokerLoggerConfig}}
 }
 
-// handleListConfigResources tells which resources have settings: topics, groups, this node and its logger. Version 0
+// ListConfigResources tells which resources have settings: topics, groups, this node and its logger. Version 0
 // asks for client metrics alone, of which there are none (KIP-714, KIP-1142).
-func (s *Server) handleListConfigResources(r *api.Request) kmsg.Response {
+func (s *Handlers) ListConfigResources(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ListConfigResourcesRequest)
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	if req.Version == 0 {
@@ -158,7 +158,7 @@ func (s *Server) handleListConfigResources(r *api.Request) kmsg.Response {
 }
 
 // setLogger changes the level of the one logger; it is not stored.
-func (s *Server) setLogger(ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) *api.Refused {
+func (s *Handlers) setLogger(ops []kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) *api.Refused {
 	level := slog.Level(0)
 	change := false
 	for _, op := range ops {

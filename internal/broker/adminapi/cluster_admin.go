@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ import (
 
 // planReplicas gives a new topic the replication factor or the assignment of its request, which has partitions 0 to
 // n-1 once each. The cluster's placement checks both.
-func (s *Server) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsRequestTopic) {
+func (s *Handlers) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsRequestTopic) {
 	if len(t.ReplicaAssignment) == 0 {
 		if spec.Factor = t.ReplicationFactor; spec.Factor < 0 {
 			spec.Factor = int16(s.cfg.DefaultFactor())
@@ -30,7 +30,7 @@ func (s *Server) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsRequestT
 	spec.Factor = int16(min(len(spec.Assignment[0]), cluster.MembersMax))
 }
 
-func (s *Server) addPartitionsOnCluster(t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {
+func (s *Handlers) addPartitionsOnCluster(t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {
 	var assignment [][]int32
 	for _, a := range t.Assignment {
 		assignment = append(assignment, a.Replicas)
@@ -40,7 +40,7 @@ func (s *Server) addPartitionsOnCluster(t *kmsg.CreatePartitionsRequestTopic, va
 
 // awaitFreed lets the names of deleted topics become free, so that they can be used again at once. The deletions hold
 // and go on if that takes longer.
-func (s *Server) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
+func (s *Handlers) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
 	s.core.Await(s.core.Timeout(), func(v *cluster.View) bool {
 		return !slices.ContainsFunc(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) bool {
 			return t.ErrorCode == 0 && v.TopicByID(t.TopicID) != nil
@@ -49,7 +49,7 @@ func (s *Server) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
 }
 
 // electOnCluster is ElectLeaders. Without topics it covers all partitions, and leaves out those that need no election.
-func (s *Server) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
+func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
 	unclean bool) {
 	catalog, topics := s.store.Catalog(), req.Topics
 	if topics == nil {
@@ -108,7 +108,7 @@ func electionResult(err error, unclean bool) *api.Refused {
 
 // describeVoters puts the members of the metadata store into a DescribeQuorum response. The others' positions are those
 // of their latest heartbeats, or -1 without one.
-func (s *Server) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumResponse) {
+func (s *Handlers) describeVoters(r *api.Request, resp *kmsg.DescribeQuorumResponse) {
 	part, health := &resp.Topics[0].Partitions[0], s.core.Quorum()
 	own, v := part.CurrentVoters[0], s.core.View()
 	part.LeaderID, part.LeaderEpoch, part.CurrentVoters, resp.Nodes = health.Leader, int32(health.Term), nil, nil

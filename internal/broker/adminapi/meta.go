@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"errors"
@@ -17,10 +17,10 @@ import (
 // one name is taken in every Kafka cluster.
 func reserved(name string) bool { return store.IsInternalName(name) || name == "__cluster_metadata" }
 
-// handleMetadata tells the node, its topics and their partitions. A named topic that does not exist is created if the
+// Metadata tells the node, its topics and their partitions. A named topic that does not exist is created if the
 // node and the request allow it. This answer says that it does not exist, as Kafka's does, and the next one has it: who
 // looks whether a topic is gone makes it again, but must see first that it was.
-func (s *Server) handleMetadata(r *api.Request) kmsg.Response {
+func (s *Handlers) Metadata(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.MetadataRequest)
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	resp.ClusterID = &s.clusterID
@@ -41,7 +41,7 @@ func (s *Server) handleMetadata(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) metadataTopics(r *api.Request, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
+func (s *Handlers) metadataTopics(r *api.Request, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		return s.allTopics(r)
 	}
@@ -84,7 +84,7 @@ func refusedTopics(asked []kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTop
 	return topics
 }
 
-func (s *Server) allTopics(r *api.Request) []kmsg.MetadataResponseTopic {
+func (s *Handlers) allTopics(r *api.Request) []kmsg.MetadataResponseTopic {
 	byName := s.store.Catalog().ByName
 	topics := make([]kmsg.MetadataResponseTopic, 0, len(byName))
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
@@ -93,7 +93,7 @@ func (s *Server) allTopics(r *api.Request) []kmsg.MetadataResponseTopic {
 	return topics
 }
 
-func (s *Server) topicByID(r *api.Request, id store.TopicID) kmsg.MetadataResponseTopic {
+func (s *Handlers) topicByID(r *api.Request, id store.TopicID) kmsg.MetadataResponseTopic {
 	if t := s.store.Catalog().ByID[id]; t != nil {
 		return r.Snapshot().Topic(t)
 	}
@@ -105,7 +105,7 @@ func (s *Server) topicByID(r *api.Request, id store.TopicID) kmsg.MetadataRespon
 	return unknown
 }
 
-func (s *Server) topicByName(r *api.Request, name string, create bool) kmsg.MetadataResponseTopic {
+func (s *Handlers) topicByName(r *api.Request, name string, create bool) kmsg.MetadataResponseTopic {
 	if t := s.store.Catalog().ByName[name]; t != nil {
 		return r.Snapshot().Topic(t)
 	}
@@ -133,9 +133,9 @@ func (s *Server) topicByName(r *api.Request, name string, create bool) kmsg.Meta
 	return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
 }
 
-// handleDescribeCluster tells the node, asked as a broker; asked as a controller it answers 114, as anything else 115
+// DescribeCluster tells the node, asked as a broker; asked as a controller it answers 114, as anything else 115
 // (KIP-919).
-func (s *Server) handleDescribeCluster(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeCluster(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeClusterRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	resp.ClusterAuthorizedOperations = api.NoOperations
@@ -162,3 +162,18 @@ const (
 	endpointBroker     = 1
 	endpointController = 2
 )
+
+// tagTopics adds to a Metadata response what a writer must know of each topic's settings.
+func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
+	catalog := s.store.Catalog()
+	for i := range topics {
+		if t := catalog.ByID[topics[i].TopicID]; t != nil && topics[i].ErrorCode == 0 {
+			ids := &t.Config.IDs
+			fronttag.Topic{WindowMs: ids.WindowMs, PerPartition: ids.PerPartition, IDHeader: ids.Header,
+				BatchBytesMax: int32(t.Config.BatchBytesMax)}.Attach(&topics[i].UnknownTags)
+			if t.Config.Delete && !t.Config.AppendTime {
+				fronttag.AttachRetention(&topics[i].UnknownTags, t.Config.RetainMs)
+			}
+		}
+	}
+}

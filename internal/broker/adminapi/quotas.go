@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 	"sekali/store"
 )
 
-// handleDescribeClientQuotas lists the entities that a filter finds, with their quotas.
-func (s *Server) handleDescribeClientQuotas(r *api.Request) kmsg.Response {
+// DescribeClientQuotas lists the entities that a filter finds, with their quotas.
+func (s *Handlers) DescribeClientQuotas(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	if no := checkQuotaFilter(req.Components); no != nil {
@@ -79,8 +79,8 @@ type quotaChange struct {
 	no    *api.Refused
 }
 
-// handleAlterClientQuotas stores the valid entries of a request in one durable step.
-func (s *Server) handleAlterClientQuotas(r *api.Request) kmsg.Response {
+// AlterClientQuotas stores the valid entries of a request in one durable step.
+func (s *Handlers) AlterClientQuotas(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterClientQuotasRequest)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	all := planQuotas(req, s.settings.HostResolver(r.Caller.Context()))
@@ -139,7 +139,7 @@ func planQuotas(req *kmsg.AlterClientQuotasRequest, resolve quota.Resolver) (all
 	return all
 }
 
-func (s *Server) storeQuotas(changes []quota.Change, validateOnly bool) *api.Refused {
+func (s *Handlers) storeQuotas(changes []quota.Change, validateOnly bool) *api.Refused {
 	ctx := context.Background()
 	apply := func() error { return s.quotas.Apply(ctx, changes, validateOnly) }
 	var err error

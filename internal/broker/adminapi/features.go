@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"fmt"
@@ -29,8 +29,8 @@ var features = []feature{
 	{"transaction.version", 0, 2, 2},
 }
 
-// tellFeatures fills in the features of an ApiVersions answer. Clients that ask in version 3 refuse a least level of 0.
-func tellFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
+// TellFeatures fills in the features of an ApiVersions answer. Clients that ask in version 3 refuse a least level of 0.
+func TellFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	resp.FinalizedFeaturesEpoch = featureEpoch
 	for _, f := range features {
 		if version > 3 || f.min > 0 {
@@ -49,9 +49,9 @@ const (
 	featureUnsafeDowngrade = 3
 )
 
-// handleUpdateFeatures checks changes of feature levels as Kafka does and refuses those that would change something:
+// UpdateFeatures checks changes of feature levels as Kafka does and refuses those that would change something:
 // each feature has one level here. Versions 0 and 1 answer for each feature, later ones for all together.
-func (s *Server) handleUpdateFeatures(r *api.Request) kmsg.Response {
+func (s *Handlers) UpdateFeatures(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.UpdateFeaturesRequest)
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	seen := map[string]bool{}
@@ -107,4 +107,11 @@ func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *ap
 		return bad(fmt.Sprintf("On this node its version is always %d.", features[i].level))
 	}
 	return nil
+}
+
+// unsupportedFeatures are their names in UpdateFeatures.
+var unsupportedFeatures = map[string]string{
+	"share.version": api.NoShareGroups, "streams.version": api.NoStreamsGroups,
+	"kraft.version":                    "the metadata is not kept by KRaft",
+	"eligible.leader.replicas.version": "eligible leaders need no feature",
 }

@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ func groupResource(id string) *api.Refused {
 	return nil
 }
 
-func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *api.Refused {
 	if no := groupResource(id); no != nil {
 		return no
 	}
@@ -46,7 +46,7 @@ func (s *Server) alterGroupSettings(id string, validateOnly bool, fn alterFunc) 
 }
 
 // configuredGroups lists the groups that have settings of their own.
-func (s *Server) configuredGroups() []string {
+func (s *Handlers) configuredGroups() []string {
 	all, _ := s.store.GroupSettings(0)
 	return slices.Sorted(maps.Keys(all))
 }

@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"context"
@@ -26,7 +26,7 @@ const (
 // creations is what the server keeps about topic creation: a budget for each kind of log line, so that a flood of one
 // does not hide another, and the names of topics that were rejected although they asked for a retention of their own.
 type creations struct {
-	rejected, harmless, automatic, noEffect, floors api.LineBudget
+	rejected, harmless, automatic, floors api.LineBudget
 
 	mu    sync.Mutex
 	names map[string]bool // false: created since
@@ -34,7 +34,7 @@ type creations struct {
 }
 
 // logTopic logs a line about a topic if the budget allows it.
-func (s *Server) logTopic(b *api.LineBudget, level slog.Level, msg, topic string, args ...any) {
+func (s *Handlers) logTopic(b *api.LineBudget, level slog.Level, msg, topic string, args ...any) {
 	skipped, ok := b.Allow(s.clk)
 	if !ok {
 		return
@@ -54,7 +54,7 @@ func clipTo(s string, n int) string {
 }
 
 // logRejected logs each topic that a CreateTopics response rejects. An existing topic and a dry run are routine.
-func (s *Server) logRejected(resp *kmsg.CreateTopicsResponse, validateOnly bool) {
+func (s *Handlers) logRejected(resp *kmsg.CreateTopicsResponse, validateOnly bool) {
 	for _, t := range resp.Topics {
 		if t.ErrorCode == 0 {
 			continue
@@ -74,7 +74,8 @@ func (s *Server) logRejected(resp *kmsg.CreateTopicsResponse, validateOnly bool)
 	}
 }
 
-func (s *Server) logAutoRejected(name, reason string) {
+// LogAutoRejected logs why a topic was not created on its first use.
+func (s *Handlers) LogAutoRejected(name, reason string) {
 	s.logTopic(&s.creations.rejected, slog.LevelWarn, "automatic topic creation rejected", name,
 		"reason", clipTo(reason, reasonBytesMax))
 }
@@ -122,7 +123,7 @@ func (c *creations) wasRejected(name string) bool {
 // autoCreate creates a topic on first use; it is no error if somebody else was faster. MirrorMaker and others go on
 // writing after their CreateTopics was rejected. Such a topic keeps every record, since the default retention would
 // delete what its own was meant to keep.
-func (s *Server) autoCreate(name string) error {
+func (s *Handlers) autoCreate(name string) error {
 	fresh := store.NewTopic{Name: name, Partitions: s.settings.Current().NumPartitions}
 	if s.clustered {
 		fresh.Factor = int16(s.cfg.DefaultFactor())
@@ -138,7 +139,7 @@ func (s *Server) autoCreate(name string) error {
 	case errors.Is(err, store.ErrTopicExists):
 		return nil
 	case err != nil:
-		s.logAutoRejected(name, api.ClientText(err))
+		s.LogAutoRejected(name, api.ClientText(err))
 		return err
 	}
 	s.creations.set(name, false)
@@ -149,7 +150,7 @@ func (s *Server) autoCreate(name string) error {
 }
 
 // warnOfFloor logs what a new topic risks with its replicas and its min.insync.replicas.
-func (s *Server) warnOfFloor(t *store.Topic, replicas int16) {
+func (s *Handlers) warnOfFloor(t *store.Topic, replicas int16) {
 	if risk := status.FloorRisk(int(t.Config.StatedMinISR()), int(replicas)); risk != "" {
 		s.logTopic(&s.creations.floors, slog.LevelWarn, "the failure of one node can harm a new topic", t.Name, "why", risk)
 	}

@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"slices"
@@ -18,8 +18,8 @@ type resource struct {
 	name string
 }
 
-// handleAlterConfigs replaces the whole set of a resource's own settings; what is not named falls back to its default.
-func (s *Server) handleAlterConfigs(r *api.Request) kmsg.Response {
+// AlterConfigs replaces the whole set of a resource's own settings; what is not named falls back to its default.
+func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	count := map[resource]int{}
@@ -41,7 +41,7 @@ func (s *Server) handleAlterConfigs(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestResourceConfig,
+func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestResourceConfig,
 	validateOnly bool) *api.Refused {
 	set := map[string]string{}
 	for _, c := range configs {
@@ -65,9 +65,9 @@ func (s *Server) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestR
 	})
 }
 
-// handleIncrementalAlterConfigs sets, deletes, appends to and subtracts from single settings (KIP-339). All changes of
+// IncrementalAlterConfigs sets, deletes, appends to and subtracts from single settings (KIP-339). All changes of
 // one resource hold or none does.
-func (s *Server) handleIncrementalAlterConfigs(r *api.Request) kmsg.Response {
+func (s *Handlers) IncrementalAlterConfigs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.IncrementalAlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	count := map[resource]int{}
@@ -94,7 +94,7 @@ func (s *Server) handleIncrementalAlterConfigs(r *api.Request) kmsg.Response {
 
 func twice(n int) *api.Refused { return api.Again(n > 1) }
 
-func (s *Server) changeConfigs(at resource, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+func (s *Handlers) changeConfigs(at resource, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig,
 	validateOnly bool) *api.Refused {
 	seen := map[string]bool{}
 	for _, op := range ops {
@@ -162,7 +162,7 @@ type alterFunc func(own map[string]string, list func(string) (string, bool)) err
 
 // alterResource changes the own settings of a topic, a group, this node or all nodes; they are durable and hold when it
 // returns. With validateOnly every check is made and nothing else.
-func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterResource(at resource, validateOnly bool, fn alterFunc) *api.Refused {
 	switch at.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if at.name == "" {
@@ -192,7 +192,7 @@ func (s *Server) alterResource(at resource, validateOnly bool, fn alterFunc) *ap
 	return unknownResource(at.kind)
 }
 
-func (s *Server) alterTopic(t *store.Topic, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterTopic(t *store.Topic, validateOnly bool, fn alterFunc) *api.Refused {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
 	change := func(own map[string]string) (map[string]string, error) { return own, fn(own, list) }

@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 // What administration tools ask of a cluster, answered by a cluster of one node: nothing moves, nothing is elected, and
 // there is one directory. What differs on a cluster of several is in cluster_admin.go and cluster_moves.go.
 
-// handleAlterReplicaLogDirs answers 0 for a partition that is to move where it is, into the one data directory there
+// AlterReplicaLogDirs answers 0 for a partition that is to move where it is, into the one data directory there
 // is, and 57 for any other directory.
-func (s *Server) handleAlterReplicaLogDirs(r *api.Request) kmsg.Response {
+func (s *Handlers) AlterReplicaLogDirs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 	catalog := s.store.Catalog()
@@ -41,7 +41,7 @@ func (s *Server) handleAlterReplicaLogDirs(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) movable(c *store.Catalog, topic string, partition int32) int16 {
+func (s *Handlers) movable(c *store.Catalog, topic string, partition int32) int16 {
 	switch t := c.ByName[topic]; {
 	case t == nil || partition < 0 || int(partition) >= len(t.Partitions):
 		return kerr.UnknownTopicOrPartition.Code
@@ -59,9 +59,9 @@ const (
 	electUnclean   = 1
 )
 
-// handleElectLeaders answers that no election is needed where this node leads, and that there is nobody to elect where
+// ElectLeaders answers that no election is needed where this node leads, and that there is nobody to elect where
 // the log is offline. No topics mean all; then only partitions without a leader are told.
-func (s *Server) handleElectLeaders(r *api.Request) kmsg.Response {
+func (s *Handlers) ElectLeaders(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ElectLeadersRequest)
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	if req.Version >= 1 && req.ElectionType != electPreferred && req.ElectionType != electUnclean {
@@ -115,9 +115,9 @@ func elected(partition int32, no *api.Refused) kmsg.ElectLeadersResponseTopicPar
 	return kmsg.ElectLeadersResponseTopicPartition{Partition: partition, ErrorCode: no.Code, ErrorMessage: new(no.Why)}
 }
 
-// handleAlterPartitionReassignments accepts the assignment every partition has, this node, and refuses any other.
+// AlterPartitionReassignments accepts the assignment every partition has, this node, and refuses any other.
 // Nothing is ever in progress, so there is nothing to cancel.
-func (s *Server) handleAlterPartitionReassignments(r *api.Request) kmsg.Response {
+func (s *Handlers) AlterPartitionReassignments(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
@@ -140,7 +140,7 @@ func (s *Server) handleAlterPartitionReassignments(r *api.Request) kmsg.Response
 	return resp
 }
 
-func (s *Server) reassign(c *store.Catalog, topic string,
+func (s *Handlers) reassign(c *store.Catalog, topic string,
 	p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *api.Refused {
 	switch t := c.ByName[topic]; {
 	case t == nil:
@@ -155,9 +155,9 @@ func (s *Server) reassign(c *store.Catalog, topic string,
 	return nil
 }
 
-// handleDescribeQuorum tells a quorum of one voter, this node, whose log is the metadata store: its revision stands for
+// DescribeQuorum tells a quorum of one voter, this node, whose log is the metadata store: its revision stands for
 // both ends of the log. Only partition 0 of the metadata topic can be asked for.
-func (s *Server) handleDescribeQuorum(r *api.Request) kmsg.Response {
+func (s *Handlers) DescribeQuorum(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeQuorumRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if len(req.Topics) != 1 || req.Topics[0].Topic != api.MetadataTopic || len(req.Topics[0].Partitions) != 1 ||

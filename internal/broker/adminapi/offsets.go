@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,9 +29,9 @@ type partitionKey struct {
 	partition int32
 }
 
-// handleListOffsets finds offsets by time, or the ends of logs. What is not visible to the request's isolation level is
+// ListOffsets finds offsets by time, or the ends of logs. What is not visible to the request's isolation level is
 // not told.
-func (s *Server) handleListOffsets(r *api.Request) kmsg.Response {
+func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	count := map[partitionKey]int{}
@@ -63,7 +63,7 @@ func (s *Server) handleListOffsets(r *api.Request) kmsg.Response {
 }
 
 // listOffset answers one partition. Nothing found is no error: offset and timestamp stay -1.
-func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic string,
+func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic string,
 	p *kmsg.ListOffsetsRequestTopicPartition, committed bool) {
 	l, code := s.topology.Log(topic, p.Partition, p.CurrentLeaderEpoch)
 	if code != 0 {
@@ -114,16 +114,16 @@ func (s *Server) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic s
 }
 
 // epochOf is the leader epoch under which the record at offset was written; of the log end the present one.
-func (s *Server) epochOf(l *plog.Log, offset, end int64) int32 {
+func (s *Handlers) epochOf(l *plog.Log, offset, end int64) int32 {
 	if offset < end {
 		return l.EpochAt(offset)
 	}
 	return s.topology.Epoch(l)
 }
 
-// handleOffsetForLeaderEpoch tells the end of an epoch: the largest epoch not above the one asked for and the start of
+// OffsetForLeaderEpoch tells the end of an epoch: the largest epoch not above the one asked for and the start of
 // the next one, or the log end (KIP-101, KIP-279). Consumers learn by it that a log was cut.
-func (s *Server) handleOffsetForLeaderEpoch(r *api.Request) kmsg.Response {
+func (s *Handlers) OffsetForLeaderEpoch(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	for _, t := range req.Topics {
@@ -150,8 +150,8 @@ func (s *Server) handleOffsetForLeaderEpoch(r *api.Request) kmsg.Response {
 // deleteToHigh asks DeleteRecords for everything that is visible.
 const deleteToHigh = -1
 
-// handleDeleteRecords raises log starts (KIP-107). The new start is durable before the answer; segments go later.
-func (s *Server) handleDeleteRecords(r *api.Request) kmsg.Response {
+// DeleteRecords raises log starts (KIP-107). The new start is durable before the answer; segments go later.
+func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	for _, t := range req.Topics {
@@ -172,7 +172,7 @@ func (s *Server) handleDeleteRecords(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low int64, code int16) {
+func (s *Handlers) deleteRecords(topic string, partition int32, offset int64) (low int64, code int16) {
 	l, code := s.topology.Log(topic, partition, -1)
 	if code != 0 {
 		return 0, code
@@ -200,7 +200,7 @@ func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low
 		return 0, kerr.OffsetOutOfRange.Code
 	}
 	if offset > at.Start {
-		if s.clustered && s.needsAbsentNode(t, partition) {
+		if s.topology.NeedsAbsentNode(t, partition) {
 			return 0, kerr.NotEnoughReplicas.Code
 		}
 		if err := l.DeleteBefore(offset); err != nil {
@@ -209,3 +209,6 @@ func (s *Server) deleteRecords(topic string, partition int32, offset int64) (low
 	}
 	return l.Offsets().Start, 0
 }
+
+// offsetNotAvailableVersion is the first version of ListOffsets that knows that code (KIP-207).
+const offsetNotAvailableVersion = 5

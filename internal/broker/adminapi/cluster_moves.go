@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"encoding/json"
@@ -16,7 +16,7 @@ import (
 )
 
 // reassignOnCluster is AlterPartitionReassignments. It responds when the moves have begun.
-func (s *Server) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAssignmentsRequest,
+func (s *Handlers) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAssignmentsRequest,
 	resp *kmsg.AlterPartitionAssignmentsResponse) {
 	var results []error
 	noQuorum := r.Change(func() *api.Refused {
@@ -42,7 +42,7 @@ func (s *Server) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAssig
 var errNamedTwice = errors.New("the request names the partition more than once")
 
 // reassignAll returns a result for each partition of the request, in its order.
-func (s *Server) reassignAll(req *kmsg.AlterPartitionAssignmentsRequest) []error {
+func (s *Handlers) reassignAll(req *kmsg.AlterPartitionAssignmentsRequest) []error {
 	var all []cluster.Reassignment
 	view, named := s.core.View(), map[cluster.TP]int{}
 	for _, t := range req.Topics {
@@ -96,7 +96,7 @@ func moveResult(err error) *api.Refused {
 
 // listOnCluster is ListPartitionReassignments. With status.PlanTag it is the request of `sekali cluster spread` for its
 // plan.
-func (s *Server) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassignmentsRequest,
+func (s *Handlers) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassignmentsRequest,
 	resp *kmsg.ListPartitionReassignmentsResponse) {
 	no := r.Change(func() *api.Refused { return s.addPlan(req, resp) })
 	if no != nil {
@@ -134,7 +134,7 @@ func (s *Server) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassignme
 }
 
 // addPlan gives the response a plan if the request asks for one.
-func (s *Server) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
+func (s *Handlers) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	resp *kmsg.ListPartitionReassignmentsResponse) *api.Refused {
 	body, _ := wire.TaggedField(&req.UnknownTags, status.PlanTag)
 	if body == nil {

@@ -1,4 +1,4 @@
-package broker
+package adminapi
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 	"sekali/store"
 )
 
-// handleChange responds to `sekali cluster remove`, `replace` and `accept-loss`, whose request is DescribeQuorum with
+// ChangeNodes responds to `sekali cluster remove`, `replace` and `accept-loss`, whose request is DescribeQuorum with
 // status.ChangeTag.
-func (s *Server) handleChange(r *api.Request, body []byte) kmsg.Response {
+func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if !s.guard.May(r.Caller, auth.Alter, auth.Cluster, auth.ClusterName) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
@@ -51,7 +51,7 @@ func (s *Server) handleChange(r *api.Request, body []byte) kmsg.Response {
 	return resp
 }
 
-func (s *Server) applyChange(c status.Change) (out status.Outcome, err error) {
+func (s *Handlers) applyChange(c status.Change) (out status.Outcome, err error) {
 	if !s.clustered {
 		return out, errors.New("this is a single node, not a cluster")
 	}
