@@ -343,7 +343,7 @@ func TestPartitionWhoseInSyncCopiesAreLostWaitsForTheOperator(t *testing.T) {
 	})
 	for id := int32(1); id <= 3; id++ {
 		<-c.node(id).core.Ready()
-		if why := c.node(id).notReady(true); why != "" {
+		if why := c.node(id).reporter.NotReady(true); why != "" {
 			t.Errorf("node %d is not ready: %s", id, why)
 		}
 	}

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/web/console"
 	"sekali/meta"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // startNodes is startTrio with another number of nodes.
@@ -157,13 +158,12 @@ func TestThrottledMoveShowsProgressAndIsCanceled(t *testing.T) {
 	if all, one := movesOn(c.node(2)), movesOn(c.node(5), named); all != want || one != want {
 		t.Fatalf("moves: %q and %q", all, one)
 	}
-	report := &status.Report{}
-	c.node(1).reportCluster(report, "PLAINTEXT")
+	report := c.node(1).reportOn(&console.Query{Health: true}).Status
 	if m := status.Merge([]*status.Report{report}, nil).Moves; len(m) != 1 || m[0].Bytes < 10<<20 || m[0].Left < 9<<20 ||
 		!slices.Equal(m[0].Waiting, []int32{4, 5}) {
 		t.Fatalf("status: %+v", m)
 	}
-	if why := c.node(4).notReady(true); why != "" || c.log.has("no followers") {
+	if why := c.node(4).reporter.NotReady(true); why != "" || c.log.has("no followers") {
 		t.Errorf("node 4 is not ready (%s), or the throttle is said to have no effect", why)
 	}
 

@@ -3,35 +3,18 @@ package broker
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
-	"runtime/debug"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
-	"sekali/internal/check"
 	"sekali/internal/front"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
 	"sekali/wire"
-)
-
-const (
-	// reportsMax bounds the reports under way. One that a stalled disk holds outlives its page.
-	reportsMax = 32
-	// reportWait is how long a node works on a report for another.
-	reportWait = 3 * time.Second
-)
-
-var (
-	errReportsStalled = errors.New("earlier reports are stalled: look at its disk")
-	errReportFailed   = errors.New("its report failed: read its log")
 )
 
 // ConsoleURLs are the addresses at which the console is shown: those of the HTTP listeners, then that of the admin port
@@ -119,7 +102,7 @@ func (c consoleSource) Nodes() (live, down []int32) {
 // Ask implements console.Source.
 func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*console.Report, error) {
 	if node == c.s.nodeID {
-		return c.s.reportWithin(ctx, q)
+		return c.s.reporter.Console(ctx, q)
 	}
 	body, err := console.Encode(q)
 	if err != nil {
@@ -138,71 +121,10 @@ func (c consoleSource) Ask(ctx context.Context, node int32, q *console.Query) (*
 	return nil, fmt.Errorf("it sent no report: %s", api.OrEmpty(resp.ErrorMessage))
 }
 
-// handleConsoleQuery reports to the console of another node, which applies the ACLs. No client may ask.
-func (s *Server) handleConsoleQuery(r *api.Request, query []byte) kmsg.Response {
-	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	if !r.Caller.InProcess() || r.Caller.Who().Name != api.OwnerPrincipal {
-		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code,
-			new("only nodes may ask for the console's reports")
-		return resp
+// firstListener returns the name and the address of the first listener, if there is one.
+func (s *Server) firstListener() (name, address string) {
+	if len(s.listeners) == 0 {
+		return "", ""
 	}
-	body, err := s.encodedReport(r.Caller.Context(), query)
-	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, new(err.Error())
-		return resp
-	}
-	resp.UnknownTags.Set(console.Tag, body)
-	return resp
-}
-
-func (s *Server) encodedReport(ctx context.Context, query []byte) ([]byte, error) {
-	q, err := console.Decode[console.Query](query)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer s.clk.AfterFunc(reportWait, cancel).Stop()
-	report, err := s.reportWithin(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	return console.Encode(report)
-}
-
-// reportWithin is consoleReport, but returns when ctx ends.
-func (s *Server) reportWithin(ctx context.Context, q *console.Query) (*console.Report, error) {
-	if s.reports.Add(1) > reportsMax {
-		s.reports.Add(-1)
-		return nil, errReportsStalled
-	}
-	done := make(chan *console.Report, 1)
-	go func() {
-		defer s.reports.Add(-1)
-		defer close(done)
-		defer s.catchReport()
-		done <- s.consoleReport(q)
-	}()
-	select {
-	case r, ok := <-done:
-		if !ok {
-			return nil, errReportFailed
-		}
-		return r, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// catchReport keeps a panic from costing more than the page, unless it is a broken invariant.
-func (s *Server) catchReport() {
-	v := recover()
-	if v == nil {
-		return
-	}
-	s.metrics.Panicked()
-	s.log.Error("panic while reporting to the console", "panic", v, "stack", string(debug.Stack()))
-	if broken, ok := v.(*check.Violation); ok {
-		check.Fail("%s", broken.Text)
-	}
+	return s.listeners[0].cfg.Name, reachable(s.listeners[0])
 }

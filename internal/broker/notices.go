@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"path"
 	"strconv"
@@ -142,6 +143,17 @@ func (s *Server) warnOfNodeID() {
 		if s.cfg.IsGiven(name) && asked != "-1" && asked != strconv.Itoa(int(s.nodeID)) {
 			s.log.Warn("the node keeps the id of its data directory", "id", s.nodeID, "setting", name, "value", asked,
 				"help", "set "+name+"="+strconv.Itoa(int(s.nodeID))+", or leave it out")
+		}
+	}
+}
+
+// findingKinds yields the kind of each finding and whether it is resolved, reading them anew for every pass.
+func findingKinds(read func() []status.Finding) iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		for _, f := range read() {
+			if !yield(f.Kind, f.Resolved) {
+				return
+			}
 		}
 	}
 }

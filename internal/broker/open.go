@@ -112,7 +112,10 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.openRoutes()
 	if s.clustered {
-		s.watchCluster()
+		if s.admin != nil {
+			s.admin.SetCheck(s.reporter.NotReady)
+		}
+		s.reporter.WatchCluster()
 		s.viewApplied(s.core.View())
 	}
 	s.startCopies()

@@ -9,6 +9,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
+	"sekali/internal/broker/report"
 	"sekali/internal/broker/topology"
 )
 
@@ -121,7 +122,7 @@ func (s *Server) adminRoutes() []route {
 		{kmsg.DescribeUserSCRAMCredentials, guard.DescribeUserScram, h.DescribeUserScram, needs.CurrentView,
 			largeResponse},
 		{kmsg.AlterUserSCRAMCredentials, guard.AlterUserScram, h.AlterUserScram, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeQuorum, guard.DescribeQuorum, s.handleQuorumOrStatus, nil, 0},
+		{kmsg.DescribeQuorum, guard.DescribeQuorum, s.reporter.DescribeQuorum, nil, 0},
 		{kmsg.UpdateFeatures, guard.UpdateFeatures, h.UpdateFeatures, nil, 0},
 		{kmsg.DescribeCluster, guard.DescribeCluster, h.DescribeCluster, needs.Ready, 0},
 		{kmsg.DescribeProducers, guard.DescribeProducers, h.DescribeProducers, needs.DescribeProducers, largeResponse},
@@ -136,7 +137,7 @@ func (s *Server) openRoutes() {
 	n := &api.Node{
 		Config: &s.cfg, Settings: s.settings, Core: s.core, Store: s.store, Meta: s.meta, Engine: s.engine,
 		Auth: s.auth, Authorizer: s.authorizer, Quotas: s.quotas, Limiter: s.limiter,
-		Metrics: s.metrics, Complaints: &s.complaints, Stopped: s.stopped,
+		Metrics: s.metrics, OpenAges: s.openAges, Clients: s.clients, Complaints: &s.complaints, Stopped: s.stopped,
 	}
 	if s.clustered {
 		n.Topology, s.needs = topology.NewCluster(n, s.viewApplied)
@@ -147,6 +148,7 @@ func (s *Server) openRoutes() {
 	s.guard = guard.New(n, func(topic, reason string) { s.adminAPI.LogAutoRejected(topic, reason) })
 	s.coordAPI = coordapi.New(n)
 	s.adminAPI = adminapi.New(n, s.guard)
+	s.reporter = report.New(n, s.adminAPI, s.coordAPI, s.firstListener)
 	s.routes = s.newRoutes()
 	s.answers = newAnswers(s.cfg.InFlightBytesMax, s.routes)
 }

@@ -25,6 +25,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
+	"sekali/internal/broker/report"
 	"sekali/internal/broker/settings"
 	"sekali/internal/broker/topology"
 	"sekali/internal/buf"
@@ -89,6 +90,7 @@ type Server struct {
 	guard      *guard.Guard
 	coordAPI   *coordapi.Handlers
 	adminAPI   *adminapi.Handlers
+	reporter   *report.Reporter
 	securities []listenerSecurity // of Config.allListeners, in their order
 	listeners  []*listener
 	front      *front.Client
@@ -101,7 +103,6 @@ type Server struct {
 	noEffect      api.LineBudget // of topic settings without effect
 	settingsDrift settings.Drift
 	clashes       clashes
-	reports       atomic.Int32   // for the console, under way
 	goroutines    sync.WaitGroup // acceptors and connections
 
 	quotasMarked atomic.Bool // the directory lists the feature

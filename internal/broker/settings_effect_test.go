@@ -23,7 +23,7 @@ func TestTopicsThatNeedEveryReplica(t *testing.T) {
 	c.createWith("three", 1, map[string]string{"min.insync.replicas": "4"}, 1, 2, 3)
 	c.createWith("thin", 1, map[string]string{"min.insync.replicas": "1"}, 1, 2, 3)
 	n := c.node(1)
-	said := c.log.String() + strings.Join(n.consoleReport(&console.Query{Health: true}).Status.FloorWarnings(), "\n")
+	said := c.log.String() + strings.Join(n.reportOn(&console.Query{Health: true}).Status.FloorWarnings(), "\n")
 	for _, want := range []string{"needs all 2", "needs all 3", "(of pair, three) need every", "(of thin) have min"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("no %q in %s", want, said)
@@ -40,13 +40,13 @@ func TestTopicsThatNeedEveryReplica(t *testing.T) {
 		}
 		p := call[*kmsg.DescribeTopicPartitionsResponse](t, n.dial(), &kmsg.DescribeTopicPartitionsRequest{
 			Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}}).Topics[0].Partitions[0]
-		shown := n.consoleReport(&console.Query{Layout: true, Topic: topic}).Layout[0].Partitions[0]
+		shown := n.reportOn(&console.Query{Layout: true, Topic: topic}).Layout[0].Partitions[0]
 		if !slices.Equal(p.ISR, want) || !slices.Equal(p.EligibleLeaderReplicas, []int32{3}) ||
 			!slices.Equal(shown.ISR, want) {
 			t.Errorf("%s: %+v; in the console %+v", topic, p, shown)
 		}
 	}
-	shown := n.consoleReport(&console.Query{Layout: true, Topic: "three"}).Layout[0].Settings
+	shown := n.reportOn(&console.Query{Layout: true, Topic: "three"}).Layout[0].Settings
 	if !slices.Contains(shown, console.Setting{Name: "min.insync.replicas", Value: "3 (all replicas; set to 4)",
 		Own: true}) ||
 		!slices.Contains(shown, console.Setting{Name: "preallocate", Value: "false (no effect)"}) {
@@ -100,4 +100,13 @@ func TestIdleChangesAreNamedOnce(t *testing.T) {
 			t.Errorf("%s: %v", names, got)
 		}
 	}
+}
+
+func (n *node) reportOn(q *console.Query) *console.Report {
+	n.t.Helper()
+	r, err := n.reporter.Console(n.t.Context(), q)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return r
 }

@@ -67,7 +67,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Clock: s.clk,
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
 		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.Warn,
-		Ready:       func(inSync bool) bool { return !s.clustered || s.notReady(inSync) == "" },
+		Ready:       func(inSync bool) bool { return !s.clustered || s.reporter.NotReady(inSync) == "" },
 		LoginFailed: func(handshake bool) { s.metrics.AuthFailed(choice(handshake, metrics.AuthTLS, metrics.AuthBasic)) },
 	})
 	s.warnOpenWeb()

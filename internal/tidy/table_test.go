@@ -249,14 +249,14 @@ var table = map[string]row{
 	"internal/broker": {
 		project: []string{
 			"auth", "backup", "batch", "coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api",
-			"internal/broker/coordapi", "internal/broker/guard", "internal/broker/settings", "internal/broker/topology",
-			"internal/buf", "internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer",
-			"internal/cluster/replica", "internal/cluster/status", "internal/connlimit", "internal/fetchsession",
-			"internal/front", "internal/fronttag", "internal/holes", "internal/idmap", "internal/kafkaconf",
-			"internal/kraft", "internal/memconn", "internal/metrics", "internal/metrics/series", "internal/node",
-			"internal/quota", "internal/rejection", "internal/telemetry", "internal/textfile", "internal/tlsconf",
-			"internal/twophase", "internal/vfs", "internal/web/admin", "internal/web/api", "internal/web/console",
-			"internal/web/gate", "meta", "plog", "store", "wire",
+			"internal/broker/coordapi", "internal/broker/guard", "internal/broker/report", "internal/broker/settings",
+			"internal/broker/topology", "internal/buf", "internal/check", "internal/clock", "internal/cluster",
+			"internal/cluster/peer", "internal/cluster/replica", "internal/cluster/status", "internal/connlimit",
+			"internal/fetchsession", "internal/front", "internal/fronttag", "internal/holes", "internal/idmap",
+			"internal/kafkaconf", "internal/kraft", "internal/memconn", "internal/metrics", "internal/metrics/series",
+			"internal/node", "internal/quota", "internal/rejection", "internal/telemetry", "internal/textfile",
+			"internal/tlsconf", "internal/twophase", "internal/vfs", "internal/web/admin", "internal/web/api",
+			"internal/web/console", "internal/web/gate", "meta", "plog", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -272,8 +272,8 @@ var table = map[string]row{
 	"internal/broker/api": {
 		project: []string{
 			"auth", "batch", "engine", "group", "internal/broker/settings", "internal/clock", "internal/cluster",
-			"internal/metrics", "internal/node", "internal/quota", "internal/web/api", "meta", "pidmap", "plog", "store",
-			"wire",
+			"internal/metrics", "internal/node", "internal/quota", "internal/telemetry", "internal/web/api", "meta",
+			"pidmap", "plog", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -288,6 +288,15 @@ var table = map[string]row{
 		project: []string{
 			"auth", "group", "internal/broker/api", "internal/broker/settings", "internal/front", "internal/metrics",
 			"internal/twophase", "store",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
+	},
+	"internal/broker/report": {
+		project: []string{
+			"coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi",
+			"internal/broker/settings", "internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer",
+			"internal/cluster/replica", "internal/cluster/status", "internal/holes", "internal/metrics", "internal/node",
+			"internal/quota", "internal/telemetry", "internal/web/console", "plog", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},

@@ -9,6 +9,7 @@ import (
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
 	"sekali/internal/quota"
+	"sekali/internal/telemetry"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -27,6 +28,8 @@ type Node struct {
 	Quotas     *quota.Store
 	Limiter    *quota.Limiter
 	Metrics    *metrics.Metrics
+	OpenAges   *metrics.OpenAges
+	Clients    *telemetry.Table
 	Complaints *Complaints
 	Stopped    <-chan struct{} // closed when the server begins to stop
 }

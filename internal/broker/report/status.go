@@ -1,11 +1,10 @@
-package broker
+package report
 
 import (
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"net"
 	"strconv"
 	"time"
@@ -28,9 +27,9 @@ import (
 // lagWait is how long a status report waits for replication, which a stalled disk can hold.
 const lagWait = time.Second
 
-// handleQuorumOrStatus responds to DescribeQuorum. With status.Tag it is the request of `sekali cluster status`, which
+// DescribeQuorum responds to DescribeQuorum. With status.Tag it is the request of `sekali cluster status`, which
 // thus passes the listener's TLS, SASL and the ACL to describe the cluster.
-func (s *Server) handleQuorumOrStatus(r *api.Request) kmsg.Response {
+func (s *Reporter) DescribeQuorum(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeQuorumRequest)
 	if query, asked := wire.TaggedField(&req.UnknownTags, console.Tag); asked {
 		return s.handleConsoleQuery(r, query)
@@ -60,11 +59,11 @@ func (s *Server) handleQuorumOrStatus(r *api.Request) kmsg.Response {
 }
 
 // newReport has what a single node and a cluster's node report alike.
-func (s *Server) newReport() *status.Report {
+func (s *Reporter) newReport() *status.Report {
 	return &status.Report{ClusterID: s.clusterID, Node: s.nodeID, Version: s.cfg.Version, Findings: s.core.Findings()}
 }
 
-func (s *Server) reportAlone(report *status.Report, address string) {
+func (s *Reporter) reportAlone(report *status.Report, address string) {
 	self := []int32{s.nodeID}
 	for name, t := range s.store.Catalog().ByName {
 		report.Counts.Total += len(t.Partitions)
@@ -84,10 +83,10 @@ func (s *Server) reportAlone(report *status.Report, address string) {
 	}}
 }
 
-func (s *Server) reportCluster(report *status.Report, listener string) {
+func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	view := s.core.View()
 	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
-	report.NotReady, report.Seeding, report.Failed = s.notReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
+	report.NotReady, report.Seeding, report.Failed = s.NotReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
 	for p := range view.Partitions() {
 		l, err := s.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
 		if p.Leader == s.nodeID && (errors.Is(err, store.ErrLost) || l != nil && l.Err() != nil) {
@@ -126,7 +125,7 @@ func (s *Server) reportCluster(report *status.Report, listener string) {
 
 // failedLogs counts this node's replicas whose storage has failed. The view does not show one that is the last of
 // its ISR.
-func (s *Server) failedLogs() (n int) {
+func (s *Reporter) failedLogs() (n int) {
 	for _, t := range s.store.Catalog().ByName {
 		for i, l := range t.Partitions {
 			if (l == nil || l.Err() != nil) && !errors.Is(t.Faults[i], store.ErrNotHosted) {
@@ -137,9 +136,9 @@ func (s *Server) failedLogs() (n int) {
 	return n
 }
 
-// notReady says why a cluster's node should get no new clients, or nothing. With inSync, a replica of this node that
+// NotReady says why a cluster's node should get no new clients, or nothing. With inSync, a replica of this node that
 // is outside its ISR or unproven is a reason too, unless the ISR is empty and there is nothing to catch up with.
-func (s *Server) notReady(inSync bool) string {
+func (s *Reporter) NotReady(inSync bool) string {
 	agent, view := s.core.Agent(), s.core.View()
 	select {
 	case <-agent.Ready():
@@ -168,33 +167,19 @@ func (s *Server) notReady(inSync bool) string {
 	return ""
 }
 
-func (s *Server) links() []peer.LinkStats {
+func (s *Reporter) links() []peer.LinkStats {
 	if n, ok := s.cfg.Cluster.Net.(interface{ Stats() []peer.LinkStats }); ok {
 		return n.Stats()
 	}
 	return nil
 }
 
-// findingKinds yields the kind of each finding and whether it is resolved, reading them anew for every pass.
-func findingKinds(read func() []status.Finding) iter.Seq2[string, bool] {
-	return func(yield func(string, bool) bool) {
-		for _, f := range read() {
-			if !yield(f.Kind, f.Resolved) {
-				return
-			}
-		}
-	}
-}
-
-// watchCluster makes the metrics and /readyz of a cluster's node cover the cluster.
-func (s *Server) watchCluster() {
-	if s.admin != nil {
-		s.admin.SetCheck(s.notReady)
-	}
+// WatchCluster makes the metrics of a cluster's node cover the cluster.
+func (s *Reporter) WatchCluster() {
 	s.metrics.WatchCluster(func() metrics.Cluster {
 		q := s.core.Quorum()
 		return metrics.Cluster{
-			NodeID: s.nodeID, Nodes: s.cfg.Cluster.Members().IDs(), Ready: s.notReady(false) == "", View: s.core.View(),
+			NodeID: s.nodeID, Nodes: s.cfg.Cluster.Members().IDs(), Ready: s.NotReady(false) == "", View: s.core.View(),
 			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.links(),
 			EtcdLeader: q.Leader, EtcdLeaderChanges: q.LeaderChanges, EtcdAlarms: len(q.Alarms),
 			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes, Heal: s.core.Healer().Stats(),

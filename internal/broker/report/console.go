@@ -1,4 +1,4 @@
-package broker
+package report
 
 import (
 	"iter"
@@ -20,7 +20,7 @@ import (
 )
 
 // consoleReport is what this node knows of a query. It changes nothing, and starts no coordinator.
-func (s *Server) consoleReport(q *console.Query) *console.Report {
+func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	r := &console.Report{Node: s.nodeID}
 	if q.Health {
 		s.reportHealth(r)
@@ -61,12 +61,9 @@ func (s *Server) consoleReport(q *console.Query) *console.Report {
 	return r
 }
 
-func (s *Server) reportHealth(r *console.Report) {
+func (s *Reporter) reportHealth(r *console.Report) {
 	r.Status = s.newReport()
-	var name, address string
-	if len(s.listeners) > 0 {
-		name, address = s.listeners[0].cfg.Name, reachable(s.listeners[0])
-	}
+	name, address := s.listener()
 	if s.clustered {
 		s.reportCluster(r.Status, name)
 	} else {
@@ -78,7 +75,7 @@ func (s *Server) reportHealth(r *console.Report) {
 	}
 }
 
-func (s *Server) topicsOf(q *console.Query) iter.Seq[*store.Topic] {
+func (s *Reporter) topicsOf(q *console.Query) iter.Seq[*store.Topic] {
 	return func(yield func(*store.Topic) bool) {
 		for _, t := range s.store.Catalog().ByName {
 			if (q.Topic == "" || q.Topic == t.Name) && !yield(t) {
@@ -89,7 +86,7 @@ func (s *Server) topicsOf(q *console.Query) iter.Seq[*store.Topic] {
 }
 
 // servedLog is the log of a partition that this node serves, else nil.
-func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
+func (s *Reporter) servedLog(t *store.Topic, partition int32) *plog.Log {
 	if partition < 0 || int(partition) >= len(t.Partitions) || api.Offline(t, partition) ||
 		s.clustered && !s.core.Leads(t, partition) {
 		return nil
@@ -97,7 +94,7 @@ func (s *Server) servedLog(t *store.Topic, partition int32) *plog.Log {
 	return t.Partitions[partition]
 }
 
-func (s *Server) layoutOf(t *store.Topic, withSettings bool) console.Topic {
+func (s *Reporter) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 	ids := &t.Config.IDs
 	out := console.Topic{
 		Name: t.Name, Internal: t.Internal || t.Name == api.WritesTopic,
@@ -136,7 +133,7 @@ func (s *Server) layoutOf(t *store.Topic, withSettings bool) console.Topic {
 	return out
 }
 
-func (s *Server) logsOf(t *store.Topic) console.TopicLogs {
+func (s *Reporter) logsOf(t *store.Topic) console.TopicLogs {
 	out := console.TopicLogs{Topic: t.Name}
 	for i := range int32(len(t.Partitions)) {
 		if l := s.servedLog(t, i); l != nil {
@@ -153,7 +150,7 @@ func (s *Server) logsOf(t *store.Topic) console.TopicLogs {
 }
 
 // appendHeld takes the lock only of logs whose stable offset is behind.
-func (s *Server) appendHeld(all []console.Held, t *store.Topic) []console.Held {
+func (s *Reporter) appendHeld(all []console.Held, t *store.Topic) []console.Held {
 	for i := range int32(len(t.Partitions)) {
 		l := s.servedLog(t, i)
 		if l == nil {
@@ -178,7 +175,7 @@ func (s *Server) appendHeld(all []console.Held, t *store.Topic) []console.Held {
 	return all
 }
 
-func (s *Server) reportTxns(r *console.Report) {
+func (s *Reporter) reportTxns(r *console.Report) {
 	r.Loading = r.Loading || s.topology.AdoptsTxns()
 	open := coord.Filter{
 		States: []coord.State{coord.Ongoing, coord.PrepareCommit, coord.PrepareAbort, coord.PrepareEpochFence}, LongerMs: -1,
@@ -201,7 +198,7 @@ func (s *Server) reportTxns(r *console.Report) {
 	}
 }
 
-func (s *Server) reportGroups(r *console.Report, q *console.Query) {
+func (s *Reporter) reportGroups(r *console.Report, q *console.Query) {
 	r.Loading = r.Loading || s.topology.AdoptsGroups() || !s.clustered && !s.engine.Loaded()
 	listed := make(chan []group.Summary, 1)
 	s.engine.Groups().Summaries(func(all []group.Summary) { listed <- all })
