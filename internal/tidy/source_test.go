@@ -38,9 +38,15 @@ func nested(root, dir string) bool {
 	return err == nil
 }
 
+// parsed is what sources has read. The tests of this package run one after the other.
+var parsed []*source
+
 // sources reads every Go file of this module, nested modules and testdata left out.
 func sources(t *testing.T) []*source {
 	t.Helper()
+	if parsed != nil {
+		return slices.Clone(parsed)
+	}
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -75,6 +81,7 @@ func sources(t *testing.T) []*source {
 	if len(out) == 0 {
 		t.Fatal("no source found: the test looks in the wrong folder")
 	}
+	parsed = slices.Clone(out)
 	return out
 }
 
