@@ -7,6 +7,7 @@ import (
 	iofs "io/fs"
 	"math"
 	"path"
+	"slices"
 
 	"sekali/batch"
 	"sekali/index"
@@ -278,11 +279,20 @@ func (x *indexes) end(next int64) error {
 		if c.err != nil {
 			return c.err
 		}
-		if c.bad != nil {
+		if c.bad != nil && !x.preallocated(c) {
 			x.tell(c)
 		}
 	}
 	return nil
+}
+
+// preallocated reports whether the right entries of a file are followed by space that Kafka has reserved. Kafka trims
+// those zeros only when it closes a segment, and the next start rebuilds such an index.
+func (x *indexes) preallocated(c *cursor) bool {
+	if x.p.k.ours || x.p.k.clean || c == &x.txn {
+		return false
+	}
+	return c.peek() != nil && slices.Max(c.buf) == 0
 }
 
 // tell makes the wrong entry of a file a finding, and the files something to make anew.
