@@ -118,7 +118,7 @@ func present(r cluster.Roster) []cluster.Member {
 	return slices.DeleteFunc(slices.Clone(r.Members), func(m cluster.Member) bool { return m.Vacant || m.Leaving })
 }
 
-// ask sends a claim to all other nodes, and returns the highest count of moves that any has for this one.
+// ask sends a claim to all other nodes, and returns the count of moves that the claim's own must exceed.
 func (m *mover) ask(ctx context.Context, c claim) (latest int64, _ error) {
 	own := *m.record.Load()
 	nodes := present(own.roster())
@@ -147,6 +147,9 @@ func (m *mover) ask(ctx context.Context, c claim) (latest int64, _ error) {
 		theirs := r.roster().Member(m.NodeID)
 		if err := own.superseded(r.record); err != nil && theirs.Moves == self.Moves {
 			return 0, rejection{err}
+		}
+		if theirs.Peer == c.Peer { // an earlier attempt, whose count serves again while another node cannot store it
+			theirs.Moves--
 		}
 		latest = max(latest, theirs.Moves)
 		m.learn(r.record, true)
