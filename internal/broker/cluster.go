@@ -23,7 +23,6 @@ type Cluster = corenode.Cluster
 type Quorum = corenode.Quorum
 
 const (
-
 	// commitWaitMax is how long a request waits until what its connection wrote with acks=0 or 1 is committed.
 	commitWaitMax = time.Second
 )

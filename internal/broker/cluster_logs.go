@@ -21,7 +21,6 @@ import (
 // What requests about one partition's log need on a cluster node: its leadership, and hints at the true leader.
 
 const (
-
 	// earlyMax bounds the first batches that a connection remembers as rejected for want of a log.
 	earlyMax = 4096
 )
@@ -77,8 +76,9 @@ type earlyBatch struct {
 	pid int64
 }
 
-// leaderLog is logOf on a cluster node. A rejected first batch must hold back those that are pipelined behind it: the
-// node may lead by the time they come, and would take one of them for the producer's first.
+// leaderLog returns the log of a partition if this cluster node leads it. A rejected first batch must hold back those
+// that are pipelined behind it: the node may lead by the time they come, and would take one of them for the producer's
+// first.
 func (q *part) leaderLog(s *Server, named store.TP, t *store.Topic, records []byte) (*plog.Log, int16) {
 	log, code := api.LogOf(t, named.Partition, q.ids)
 	if code == 0 || code == kerr.KafkaStorageError.Code {
@@ -165,7 +165,7 @@ func (f *fetch) awaitRoles() {
 	s.core.AwaitRoles(missing)
 }
 
-// resolveLed is the part of resolve that differs on a cluster node.
+// resolveLed finds the log of a partition that this cluster node leads, and where the client's history diverges.
 func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 	if p.topic == nil {
 		p.code = api.ByID(kerr.UnknownTopicOrPartition.Code, f.cx.IDs)

@@ -3,7 +3,6 @@ package broker
 import "time"
 
 const (
-
 	// readBuffer is the buffered reader of one connection: small requests that arrive together cost one read.
 	readBuffer = 16 << 10
 	// wideReadBuffer is for a connection whose requests need it, as one with a full batch of Java's default size does.
@@ -72,7 +71,6 @@ const (
 )
 
 const (
-
 	// copyStallMax is how long whoever takes a copy of the data directory may read nothing.
 	copyStallMax = time.Minute
 

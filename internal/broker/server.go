@@ -91,7 +91,7 @@ type Server struct {
 	coordAPI   *coordapi.Handlers
 	adminAPI   *adminapi.Handlers
 	reporter   *report.Reporter
-	securities []listenerSecurity // of Config.allListeners, in their order
+	securities []listenerSecurity // of Config.AllListeners, in their order
 	listeners  []*listener
 	front      *front.Client
 	web        web

@@ -51,7 +51,7 @@ func (c *conn) awaitConnectionQuota() error {
 	return nil
 }
 
-// withinConnectionQuota is awaitConnectionQuota for an HTTP listener, whose one acceptor cannot wait for an address.
+// withinConnectionQuota admits or rejects an HTTP connection at once: its one acceptor cannot wait for an address.
 func (s *Server) withinConnectionQuota(listener, ip string) bool {
 	if !s.limitsConnections() {
 		return true

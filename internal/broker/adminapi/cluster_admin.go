@@ -48,7 +48,7 @@ func (s *Handlers) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
 	})
 }
 
-// electOnCluster is ElectLeaders. Without topics it covers all partitions, and leaves out those that need no election.
+// electOnCluster elects leaders. Without topics it covers all partitions, and leaves out those that need no election.
 func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
 	unclean bool) {
 	catalog, topics := s.store.Catalog(), req.Topics

@@ -15,7 +15,7 @@ import (
 	"sekali/wire"
 )
 
-// reassignOnCluster is AlterPartitionReassignments. It responds when the moves have begun.
+// reassignOnCluster moves partitions. It responds when the moves have begun.
 func (s *Handlers) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAssignmentsRequest,
 	resp *kmsg.AlterPartitionAssignmentsResponse) {
 	var results []error
@@ -94,7 +94,7 @@ func moveResult(err error) *api.Refused {
 	return api.Refuse(code, err.Error())
 }
 
-// listOnCluster is ListPartitionReassignments. With status.PlanTag it is the request of `sekali cluster spread` for its
+// listOnCluster lists the moves under way. With status.PlanTag it is the request of `sekali cluster spread` for its
 // plan.
 func (s *Handlers) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassignmentsRequest,
 	resp *kmsg.ListPartitionReassignmentsResponse) {

@@ -83,7 +83,7 @@ func (r *Request) Unsure() bool { return r.Stale || !r.Snapshot().Current() }
 // instead, so that no verdict comes from an old view and a request waits for one timeout in all.
 func (r *Request) Change(item func() *Refused) *Refused { return r.Topology.Change(r, item) }
 
-// ChangeErr is Change for an item that fails with an error.
+// ChangeErr runs an item as Change does, and returns its error or store.ErrNoQuorum.
 func (r *Request) ChangeErr(item func() error) (err error) {
 	no := r.Change(func() *Refused {
 		if err = item(); errors.Is(err, store.ErrNoQuorum) {

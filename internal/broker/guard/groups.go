@@ -178,7 +178,7 @@ func OffsetFetch(g *Request) kmsg.Response {
 	return nil
 }
 
-// guardFetchOne is OffsetFetch for the versions that ask for one group.
+// guardFetchOne is the rule of OffsetFetch for the versions that ask for one group.
 func guardFetchOne(g *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	answer := func(t *kmsg.OffsetFetchRequestTopic, code int16) kmsg.OffsetFetchResponseTopic {
 		out := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}

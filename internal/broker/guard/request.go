@@ -58,7 +58,7 @@ func (s *Guard) Denied(who auth.Principal, op auth.Operation, kind auth.Resource
 		"name", api.Clip(name))
 }
 
-// MayTopic is may for a topic by the name it has; t is nil for one that does not exist, and what an id alone names is
+// MayTopic is May for a topic by the name it has; t is nil for one that does not exist, and what an id alone names is
 // nobody's then.
 func (s *Guard) MayTopic(c api.Caller, op auth.Operation, t *store.Topic, name string) bool {
 	if t != nil {

@@ -220,7 +220,7 @@ func (st *Live) Follow() {
 	}
 }
 
-// changeOnCluster is change where another node may change the same settings at the same time; under mu.
+// changeOnCluster edits the stored settings, which another node may change at the same time; under mu.
 func (st *Live) changeOnCluster(all, validateOnly bool, fn func(map[string]string) error) error {
 	resource := choice(all, "", st.NodeName())
 	edit := func(old map[string]string) (map[string]string, error) {

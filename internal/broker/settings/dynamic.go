@@ -41,7 +41,7 @@ const (
 )
 
 // setAtRunTime applies one run-time change, made for all nodes or for this one. The error is a *SettingError, or wraps
-// errReadOnly.
+// ErrReadOnly.
 func (c *Config) setAtRunTime(name, value string, all bool) error {
 	kafka, _ := kafkaconf.Lookup(name)
 	listener, _ := kafkaconf.SplitListener(name)
@@ -96,7 +96,7 @@ func plainValues(changes map[string]string) {
 // errLockout rejects what Kafka accepts, since a stored limit of 0 would keep out the client that could raise it again.
 var errLockout = &SettingError{Name: "max.connections", Value: "0", Reason: "no client could connect to undo it"}
 
-// resolve computes what holds with these changes; the error is a *SettingError, or wraps errReadOnly.
+// resolve computes what holds with these changes; the error is a *SettingError, or wraps ErrReadOnly.
 func (st *Live) resolve(cluster, node map[string]string) (*liveSettings, error) {
 	live := &liveSettings{conf: st.static, cluster: cluster, node: node}
 	for i, changes := range []map[string]string{cluster, node} {

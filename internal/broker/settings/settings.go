@@ -25,7 +25,7 @@ type Live struct {
 	level    *slog.LevelVar
 	log      *slog.Logger
 	store    *store.Store
-	engine   *engine.Engine                // nil until attachEngine
+	engine   *engine.Engine                // nil until AttachEngine
 	tls      func(*Config) (func(), error) // reads the TLS files that a change names; the result switches to them
 
 	mu    sync.Mutex // held while a change is stored and applied
