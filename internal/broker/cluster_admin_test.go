@@ -321,10 +321,8 @@ func TestMetadataWaitsForAFailover(t *testing.T) {
 	c.gate(3).shut()
 	c.kill(1)
 	req := &kmsg.MetadataRequest{Version: 12}
-	if err := conn.Send(req); err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(2 * topology.CatchUpBrief)
+	c.node(2).sendFirst(conn, req)
+	time.Sleep(2 * topology.CatchUpBrief) // a request that ignored the failover would be served by now
 	c.heal()
 	if p := receive[*kmsg.MetadataResponse](t, conn, req).Topics[0].Partitions[0]; p.Leader < 2 {
 		t.Fatalf("partition %+v", p)

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -9,14 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/engine"
 	"sekali/group"
 	"sekali/internal/cluster"
 	"sekali/internal/testkit/rawclient"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func findGroup(t *testing.T, c *rawclient.Client, id string) kmsg.FindCoordinatorResponseCoordinator {
@@ -185,10 +184,8 @@ func TestDeposedCoordinatorNeitherAcknowledgesNorReturnsOldOffsets(t *testing.T)
 	mustCommitOn(next, other, 3)
 	fetcher, lister := old.dial(), old.dial()
 	fetch, list := offsetFetchRequest(other), &kmsg.ListGroupsRequest{Version: 4}
-	if err := errors.Join(fetcher.Send(fetch), lister.Send(list)); err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(50 * time.Millisecond) // they are to arrive while the node is cut off
+	old.sendFirst(fetcher, fetch)
+	old.sendFirst(lister, list)
 	c.heal()
 
 	for what, code := range map[string]int16{

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,9 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
 	"sekali/internal/front"
 	"sekali/internal/twophase"
 	"sekali/internal/vfs"
+	"sekali/wire"
 )
 
 var frontWindow = map[string]string{"sekali.dedup.window.ms": "3600000"}
@@ -339,7 +342,15 @@ func TestFrontWriterOutlivesATimeout(t *testing.T) {
 // A commit that meets the abort of its transaction by somebody else has certainly not happened.
 func TestFrontCommitDuringAnAbortIsFenced(t *testing.T) {
 	faults := vfs.Inject(vfs.NewMem())
-	n := start(t, func(c *Config) { frontConfig(c); c.Store.FS, c.Store.WAL = faults, true })
+	n := open(t, func(c *Config) { frontConfig(c); c.Store.FS, c.Store.WAL = faults, true })
+	committed, endTxn := make(chan struct{}), n.routes[wire.KeyEndTxn]
+	signal := sync.OnceFunc(func() { close(committed) })
+	endTxn.handle = func(r *api.Request) kmsg.Response {
+		defer signal()
+		return n.coordAPI.EndTxn(r)
+	}
+	n.routes[wire.KeyEndTxn] = endTxn
+	n.serve()
 	ctx, c := frontContext(t), n.Front().As(front.Owner)
 	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
 	w, err := c.Writer(ctx, "w", time.Minute)
@@ -349,7 +360,10 @@ func TestFrontCommitDuringAnAbortIsFenced(t *testing.T) {
 		frontWant(t, "append", txAppend(ctx, "t", "old")(tx), nil)
 		faults.Add(vfs.Rule{Op: "datasync", Match: "*.ring", Nth: 1, Do: func() {
 			close(aborting)
-			time.Sleep(200 * time.Millisecond)
+			select {
+			case <-committed:
+			case <-ctx.Done():
+			}
 		}})
 		go func() {
 			_, err := c.Writer(ctx, "w", time.Minute)

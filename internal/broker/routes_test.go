@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/testkit/rawclient"
 )
 
 // guardedRoutes leaves out the requests that anybody may send. They are listed here, so that a row cannot exempt itself
@@ -50,3 +52,16 @@ const (
 	coordinatorShare                 = 2
 	groupOperations                  = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 )
+
+// sendFirst sends the first request of a connection, and returns when the node has begun to execute it.
+func (n *node) sendFirst(client *rawclient.Client, req kmsg.Request) {
+	n.t.Helper()
+	if err := client.Send(req); err != nil {
+		n.t.Fatal(err)
+	}
+	eventually(n.t, "the start of "+kmsg.NameForKey(req.Key()), func() bool {
+		return slices.ContainsFunc(n.open(), func(c *conn) bool {
+			return c.remote == client.Conn.LocalAddr().String() && (c.waiting.Load() > 0 || c.slots.head.Load() > 0)
+		})
+	})
+}
