@@ -29,7 +29,7 @@ type controller struct {
 	clean   *View // the last view in which nothing was to be done
 	invalid map[string]error
 
-	returns   map[int32]*comeback
+	returns   map[int32]*liveSince
 	nextRound time.Duration
 	inRound   bool // all preferred leaders are being restored
 	// restored has the leader epochs that were to be ended in this interval. A partition that has moved on since is left
@@ -43,14 +43,14 @@ type controller struct {
 	doomed    map[string]meta.Rev // at the last two
 }
 
-// comeback is when a node's present live key was first seen.
-type comeback struct {
+// liveSince is when a node's present live key was first seen.
+type liveSince struct {
 	liveRev meta.Rev
 	since   time.Duration
 }
 
 func newController(self int32, y policy, timers Timers, log *slog.Logger) *controller {
-	return &controller{self: self, policy: y, timers: timers, log: log, returns: map[int32]*comeback{},
+	return &controller{self: self, policy: y, timers: timers, log: log, returns: map[int32]*liveSince{},
 		restored: map[TP]int32{}, gathered: map[[16]byte]time.Duration{}, positions: new(positions)}
 }
 
@@ -79,7 +79,7 @@ func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 func (c *controller) observe(v *View, now time.Duration) {
 	for _, n := range v.nodes {
 		if r := c.returns[n.ID]; n.Live && (r == nil || r.liveRev != n.liveRev) {
-			c.returns[n.ID] = &comeback{liveRev: n.liveRev, since: now}
+			c.returns[n.ID] = &liveSince{liveRev: n.liveRev, since: now}
 			clear(c.restored)
 		}
 	}

@@ -23,8 +23,8 @@ const (
 	requestBytes = 1 << 20
 )
 
-// shipment is one Produce request.
-type shipment struct {
+// produceCall is one Produce request.
+type produceCall struct {
 	addr  string
 	parts []*part
 	bytes int
@@ -68,16 +68,18 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 
 // shipAll makes one attempt at each part, at all leaders at once.
 func (a *appending) shipAll(ctx context.Context, by *producer, to *route, parts []*part) {
-	var all []*shipment
+	var all []*produceCall
 	for _, p := range parts {
 		var addr string
 		if addr, p.err = to.leader(p.partition); p.err != nil {
 			p.done = !p.err.retriable
 			continue
 		}
-		i := slices.IndexFunc(all, func(s *shipment) bool { return s.addr == addr && s.bytes+len(p.batch) <= requestBytes })
+		i := slices.IndexFunc(all, func(s *produceCall) bool {
+			return s.addr == addr && s.bytes+len(p.batch) <= requestBytes
+		})
 		if i < 0 {
-			i, all = len(all), append(all, &shipment{addr: addr})
+			i, all = len(all), append(all, &produceCall{addr: addr})
 		}
 		all[i].parts, all[i].bytes = append(all[i].parts, p), all[i].bytes+len(p.batch)
 	}
@@ -92,7 +94,7 @@ func (a *appending) shipAll(ctx context.Context, by *producer, to *route, parts 
 	wg.Wait()
 }
 
-func (a *appending) ship(ctx context.Context, by *producer, s *shipment) {
+func (a *appending) ship(ctx context.Context, by *producer, s *produceCall) {
 	t := kmsg.ProduceRequestTopic{Topic: a.topic, Partitions: make([]kmsg.ProduceRequestTopicPartition, len(s.parts))}
 	for i, p := range s.parts {
 		var c fronttag.Conditions

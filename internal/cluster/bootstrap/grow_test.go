@@ -175,11 +175,11 @@ func TestAssign(t *testing.T) {
 }
 
 // Each letter is a node: a voter or a learner, in capitals if it is up.
-func TestNextChore(t *testing.T) {
+func TestNextMemberChange(t *testing.T) {
 	for _, c := range []struct {
 		nodes   string
 		leaving int32
-		do      choreKind
+		do      changeKind
 		node    int32
 	}{
 		{"VL", 0, idle, 0}, {"VLl", 0, idle, 0}, {"VLL", 0, promote, 2}, {"VVL", 0, promote, 3},
@@ -194,7 +194,7 @@ func TestNextChore(t *testing.T) {
 				members = append(members, etcdmeta.Member{Node: int32(i + 1), Learner: letter == 'l'})
 			}
 		}
-		got := nextChore(roster, members, func(id int32) bool { return c.nodes[id-1] < 'a' })
+		got := nextMemberChange(roster, members, func(id int32) bool { return c.nodes[id-1] < 'a' })
 		if got.do != c.do || got.member.Node != c.node {
 			t.Errorf("%+v: %+v", c, got)
 		}

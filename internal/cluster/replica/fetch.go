@@ -45,12 +45,12 @@ type fetch struct {
 	retry           backoff
 
 	mu      sync.Mutex
-	parcels []parcel
+	events  []fetchEvent
 	arrived signal
 }
 
-// parcel is what the manager hands to the worker of a fetch: one of its fields.
-type parcel struct {
+// fetchEvent is what the manager hands to the worker of a fetch: one of its fields.
+type fetchEvent struct {
 	begin *request
 	chunk *peer.SeedChunk
 	end   *peer.SeedEnd
@@ -75,20 +75,20 @@ func (f *fetch) expects(from int32, session int64) bool {
 	return f != nil && session != 0 && from == f.from && session == f.session
 }
 
-func (f *fetch) deliver(p parcel) {
+func (f *fetch) deliver(p fetchEvent) {
 	f.mu.Lock()
-	f.parcels = append(f.parcels, p)
+	f.events = append(f.events, p)
 	f.mu.Unlock()
 	f.arrived.send()
 }
 
-// next waits for a parcel.
-func (f *fetch) next(stop <-chan struct{}) parcel {
+// next waits for an event.
+func (f *fetch) next(stop <-chan struct{}) fetchEvent {
 	for {
 		f.mu.Lock()
-		if len(f.parcels) > 0 {
-			p := f.parcels[0]
-			f.parcels[0], f.parcels = parcel{}, f.parcels[1:]
+		if len(f.events) > 0 {
+			p := f.events[0]
+			f.events[0], f.events = fetchEvent{}, f.events[1:]
 			f.mu.Unlock()
 			return p
 		}
@@ -96,7 +96,7 @@ func (f *fetch) next(stop <-chan struct{}) parcel {
 		select {
 		case <-f.arrived:
 		case <-stop:
-			return parcel{err: errCanceled}
+			return fetchEvent{err: errCanceled}
 		}
 	}
 }
@@ -118,7 +118,7 @@ func (m *Manager) stepFetch(p *partition) {
 		f.queued, m.copies.queued = true, append(m.copies.queued, p)
 	default:
 		f.from, f.epoch, f.session = leader, p.key.LeaderEpoch, m.newSession()
-		f.deliver(parcel{begin: &request{leader, int64(m.view.Rev()), peer.SeedRequest{
+		f.deliver(fetchEvent{begin: &request{leader, int64(m.view.Rev()), peer.SeedRequest{
 			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
 		}}})
 		if !f.running {
@@ -137,7 +137,7 @@ func (m *Manager) interrupt(p *partition, why error) {
 	if f := p.fetch; f.session != 0 {
 		f.session, f.idleSince = 0, min(f.idleSince, m.now)
 		f.retry.fail(m.now, retryMin, troubleMax)
-		f.deliver(parcel{err: why})
+		f.deliver(fetchEvent{err: why})
 	}
 }
 
@@ -147,7 +147,7 @@ func (m *Manager) cancelFetch(p *partition) {
 		m.endFetch(p)
 	} else if !f.canceled {
 		f.canceled = true
-		f.deliver(parcel{err: errCanceled})
+		f.deliver(fetchEvent{err: errCanceled})
 	}
 }
 
@@ -176,14 +176,14 @@ func (m *Manager) receiveImages(k *link, r *peer.Replication) {
 			buffer := newChunkBuffer()
 			c.Data = append(buffer[:0], c.Data...)
 			p.fetch.idleSince = never
-			p.fetch.deliver(parcel{chunk: &c, buffer: buffer})
+			p.fetch.deliver(fetchEvent{chunk: &c, buffer: buffer})
 		} else {
 			k.cancelRemote(c.TP, c.Epoch, c.Session)
 		}
 	}
 	for _, e := range r.SeedEnds {
 		if p := m.partitions[e.TP]; p != nil && p.fetch.expects(k.id, e.Session) {
-			p.fetch.deliver(parcel{end: &e})
+			p.fetch.deliver(fetchEvent{end: &e})
 		}
 	}
 }
@@ -201,8 +201,8 @@ type receiver struct {
 	sum             *xxhash.Digest
 }
 
-// next waits for a parcel, and is done with the one before.
-func (r *receiver) next() parcel {
+// next waits for an event, and is done with the one before.
+func (r *receiver) next() fetchEvent {
 	p := r.fetch.next(r.m.stop)
 	r.buffer.release()
 	r.buffer = p.buffer

@@ -13,8 +13,8 @@ import (
 // unknown is a position that a follower has not reported in its session. It lies below every offset.
 const unknown = -1
 
-// standing is what is known of another node, for all partitions alike.
-type standing struct {
+// peerState is what is known of another node, for all partitions alike.
+type peerState struct {
 	id             int32
 	epoch          int64 // its node epoch in the view
 	lineage        int64 // which its proofs bear
@@ -47,7 +47,7 @@ type leader struct {
 
 // progress is what a leader knows of one follower.
 type progress struct {
-	node      *standing
+	node      *peerState
 	session   int64 // 0: none
 	nodeEpoch int64 // of the session
 
@@ -76,7 +76,7 @@ func newLeader(self int32, start int64, timers Timers) *leader {
 
 // update takes the partition's key as a view shows it under this leader's epoch, and returns the followers that are no
 // replicas any more. A proposal stays in force until the key has a newer revision (R2).
-func (l *leader) update(key *cluster.Partition, now time.Duration, node func(int32) *standing) (gone []*progress) {
+func (l *leader) update(key *cluster.Partition, now time.Duration, node func(int32) *peerState) (gone []*progress) {
 	if l.key == nil || key.Rev > l.key.Rev {
 		l.proposed = nil
 	}

@@ -15,7 +15,7 @@ const frameEntries = 1 << 14
 
 // link is this node's dealings with another.
 type link struct {
-	standing
+	peerState
 	up     bool
 	parked map[TP]parked
 	images map[TP]*image // being sent
@@ -39,14 +39,14 @@ func (m *Manager) link(id int32) *link {
 			return k
 		}
 	}
-	k := &link{standing: standing{id: id, heard: never}, parked: map[TP]parked{}, images: map[TP]*image{}}
+	k := &link{peerState: peerState{id: id, heard: never}, parked: map[TP]parked{}, images: map[TP]*image{}}
 	k.observe(m.view)
 	m.links = append(m.links, k)
 	return k
 }
 
-// observe takes a node's standing from a view, and reports whether it has changed.
-func (s *standing) observe(v *cluster.View) bool {
+// observe takes a node's state from a view, and reports whether it has changed.
+func (s *peerState) observe(v *cluster.View) bool {
 	before := *s
 	if n := v.Node(s.id); n != nil {
 		s.epoch, s.lineage, s.live, s.draining = n.Epoch, n.Lineage, n.Live, n.Draining

@@ -149,7 +149,7 @@ func (m *Manager) lead(p *partition) {
 		defer m.stepLeader(p) // at once: it must be judged writable, and compaction held, before anybody sees it
 	}
 	p.lead.verifies = m.view.Verifies()
-	for _, f := range p.lead.update(p.key, m.now, func(id int32) *standing { return &m.link(id).standing }) {
+	for _, f := range p.lead.update(p.key, m.now, func(id int32) *peerState { return &m.link(id).peerState }) {
 		m.closeSession(f)
 	}
 }

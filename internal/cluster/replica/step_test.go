@@ -22,7 +22,7 @@ type bench struct {
 	*leader
 	now   time.Duration
 	at    plog.Position
-	nodes [4]standing
+	nodes [4]peerState
 	last  verdict
 	asked []int32 // the ISR last proposed
 }
@@ -30,7 +30,7 @@ type bench struct {
 func newBench(isr ...int32) *bench {
 	b := &bench{leader: newLeader(1, 10, Timers{}.withDefaults()), at: plog.Position{High: 4, Durable: 10, End: 10}}
 	for id := range int32(4) {
-		b.nodes[id] = standing{id: id, epoch: 100 + int64(id), live: true, heard: never}
+		b.nodes[id] = peerState{id: id, epoch: 100 + int64(id), live: true, heard: never}
 	}
 	b.see(1, isr...)
 	b.join(2)
@@ -40,7 +40,7 @@ func newBench(isr ...int32) *bench {
 
 func (b *bench) see(rev meta.Rev, isr ...int32) {
 	key := &cluster.Partition{Rev: rev, Replicas: []int32{1, 2, 3}, ISR: isr, Leader: 1, LeaderEpoch: testEpoch, Floor: 2}
-	b.update(key, b.now, func(id int32) *standing { return &b.nodes[id] })
+	b.update(key, b.now, func(id int32) *peerState { return &b.nodes[id] })
 	b.settle()
 }
 

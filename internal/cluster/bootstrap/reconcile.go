@@ -30,7 +30,7 @@ func (m *Member) followRoster(ctx context.Context) error {
 	m.refresh()
 	ctx, m.stop = context.WithCancel(context.Background())
 	for _, round := range []func(context.Context){
-		func(context.Context) { m.refresh() }, m.steward, m.tendAddresses, m.retryNames,
+		func(context.Context) { m.refresh() }, m.reconcileMembers, m.tendAddresses, m.retryNames,
 	} {
 		m.loops.Go(func() {
 			for clock.SleepUnless(m.clock, rosterEvery, ctx.Done()) {
@@ -77,24 +77,25 @@ func (m *Member) currentRoster(ctx context.Context) (cluster.Roster, meta.Rev, e
 	return roster, rev, nil
 }
 
-// chore is the next change that brings etcd's members in line with the roster.
-type chore struct {
-	do     choreKind
+// memberChange is the next change that brings etcd's members in line with the roster.
+type memberChange struct {
+	do     changeKind
 	member etcdmeta.Member
 }
 
-type choreKind int
+type changeKind int
 
 const (
-	idle choreKind = iota
+	idle changeKind = iota
 	promote
 	dismiss // remove the member
 	forget  // the node has no member any more
 )
 
-// nextChore removes the members of nodes that are leaving or vacant, and promotes learners that are up. A voter that is
-// up goes after the promotions and one that is down before them, which keeps the most failures survivable meanwhile.
-func nextChore(roster cluster.Roster, members []etcdmeta.Member, up func(node int32) bool) chore {
+// nextMemberChange removes the members of nodes that are leaving or vacant, and promotes learners that are up. A voter
+// that is up goes after the promotions and one that is down before them, which keeps the most failures survivable
+// meanwhile.
+func nextMemberChange(roster cluster.Roster, members []etcdmeta.Member, up func(node int32) bool) memberChange {
 	var out, learners []etcdmeta.Member
 	voters := 0
 	for _, e := range members {
@@ -104,7 +105,7 @@ func nextChore(roster cluster.Roster, members []etcdmeta.Member, up func(node in
 				continue
 			}
 			if e.Learner || !up(e.Node) {
-				return chore{dismiss, e}
+				return memberChange{dismiss, e}
 			}
 			out = append(out, e)
 		case !e.Learner:
@@ -114,17 +115,17 @@ func nextChore(roster cluster.Roster, members []etcdmeta.Member, up func(node in
 		}
 	}
 	if cluster.Promotable(voters, len(learners)) > 0 {
-		return chore{promote, learners[0]}
+		return memberChange{promote, learners[0]}
 	}
 	if len(out) > 0 {
-		return chore{dismiss, out[0]}
+		return memberChange{dismiss, out[0]}
 	}
 	for _, node := range roster.Members {
 		if node.Leaving && !slices.ContainsFunc(members, func(e etcdmeta.Member) bool { return e.Node == node.ID }) {
-			return chore{forget, etcdmeta.Member{Node: node.ID}}
+			return memberChange{forget, etcdmeta.Member{Node: node.ID}}
 		}
 	}
-	return chore{}
+	return memberChange{}
 }
 
 // checkMajority tests that a majority of the voters other than node is up.
@@ -173,21 +174,21 @@ func (m *Member) CheckWithout(ctx context.Context, node int32) error {
 	return checkMajority(voters, node, up)
 }
 
-// steward does the next chore if this node leads etcd. There is thus one at a time, and any leader finishes what
-// another has begun.
-func (m *Member) steward(ctx context.Context) {
+// reconcileMembers makes the next change if this node leads etcd. There is thus one at a time, and any leader finishes
+// what another has begun.
+func (m *Member) reconcileMembers(ctx context.Context) {
 	etcd, all := m.Meta(), func(int32) bool { return true }
-	if etcd.Leader() != m.NodeID || nextChore(m.Roster(), etcd.Members(), all).do == idle {
+	if etcd.Leader() != m.NodeID || nextMemberChange(m.Roster(), etcd.Members(), all).do == idle {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout+replaceTimeout)
 	defer cancel()
-	if err := m.doChore(ctx, m.whoIsUp(ctx)); err != nil {
+	if err := m.changeMembers(ctx, m.whoIsUp(ctx)); err != nil {
 		m.log.Debug("etcd's members were not changed", "err", err)
 	}
 }
 
-func (m *Member) doChore(ctx context.Context, up func(int32) bool) error {
+func (m *Member) changeMembers(ctx context.Context, up func(int32) bool) error {
 	etcd := m.Meta()
 	// Members first: one is added only after the roster has its place, so none that is new can pass for one that is out.
 	members, err := etcd.CurrentMembers(ctx)
@@ -198,7 +199,7 @@ func (m *Member) doChore(ctx context.Context, up func(int32) bool) error {
 	if err != nil {
 		return err
 	}
-	c, done := nextChore(roster, members, up), ""
+	c, done := nextMemberChange(roster, members, up), ""
 	switch {
 	case c.do == idle:
 		clock.SleepUnless(m.clock, 5*rosterEvery, ctx.Done()) // a node that it needs is down
