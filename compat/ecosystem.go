@@ -12,12 +12,13 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	library "sekali/compat/client"
+	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
 )
 
 const (
@@ -95,7 +96,7 @@ func flinkSink(broker, dir, naming string) pipeline {
 }
 
 func connectSource(name, broker, dir string, more ...string) (pipeline, error) {
-	addrs, err := freeAddrs(1)
+	addrs, err := porttest.Free(1)
 	if err != nil {
 		return pipeline{}, err
 	}
@@ -142,31 +143,23 @@ func putUntilAccepted(ctx context.Context, url, body string) error {
 
 // start runs the program until the returned function kills it. If it ends by itself, fail is called.
 func (p *pipeline) start(home, dir string, fail func(error)) (kill func(), err error) {
-	log, err := os.OpenFile(filepath.Join(dir, p.name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return nil, err
-	}
 	target := filepath.Join(home, p.module, "target")
 	cmd := exec.Command("java", append([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
 		"-Djava.io.tmpdir=" + dir, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", target + "/classes:" + target + "/lib/*"}, p.args...)...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
+	program, err := localcluster.Launch(cmd, filepath.Join(dir, p.name+".log"))
+	if err != nil {
 		return nil, err
 	}
 	var killed atomic.Bool
-	ended := make(chan struct{})
 	go func() {
-		defer close(ended)
-		if _ = cmd.Wait(); !killed.Load() {
+		if <-program.Done(); !killed.Load() {
 			fail(fmt.Errorf("the program ended: %s", cmd.ProcessState))
 		}
 	}()
 	return func() {
 		killed.Store(true)
-		_ = cmd.Process.Kill()
-		<-ended
+		program.Kill()
 	}, nil
 }
 

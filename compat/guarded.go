@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	library "sekali/compat/client"
+	"sekali/internal/testkit/porttest"
 )
 
 // way is one way into the guarded daemon. The user of each has its name and may write and read topics that begin with
@@ -63,7 +64,7 @@ func startGuarded(ctx context.Context, binary, dir, run string) (*guarded, error
 		return nil, err
 	}
 	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
-	addrs, err := freeAddrs(len(protocols))
+	addrs, err := porttest.Free(len(protocols))
 	if err != nil {
 		return nil, err
 	}

@@ -2,12 +2,13 @@
 package child
 
 import (
-	"bufio"
 	"fmt"
+	"math"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
+
+	"sekali/internal/localcluster"
 )
 
 // Process is a server that runs. It belongs to one goroutine, and on Linux dies with the thread that started it.
@@ -15,54 +16,46 @@ type Process struct {
 	Addr string // HOST:PORT
 	PID  int
 	cmd  *exec.Cmd
+	run  *localcluster.Process
 	said strings.Builder
 }
 
 // Serve is the command by which a sekali serves a directory on a free port of this machine.
 func Serve(program, dir string, flags ...string) *exec.Cmd {
-	return exec.Command(program,
-		append([]string{"serve", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "none"}, flags...)...)
+	cmd := localcluster.Serve(program, dir, "127.0.0.1:0")
+	cmd.Args = append(cmd.Args, flags...)
+	return cmd
 }
 
-var ready = regexp.MustCompile(` is ready on ([0-9.:]+)`)
+const forever = math.MaxInt64
 
 // Start returns when the command has said where it "is ready on". An error holds what it complained of.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd}
-	cmd.Stderr, cmd.SysProcAttr = &p.said, dieWithParent()
-	out, err := cmd.StdoutPipe()
-	if err != nil {
+	cmd.Stderr = &p.said
+	var err error
+	if p.run, err = localcluster.Launch(cmd, ""); err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
+	if p.Addr, err = p.run.Ready(forever); err != nil {
+		return nil, fmt.Errorf("%w%s", err, &p.said)
 	}
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if m := ready.FindStringSubmatch(lines.Text()); m != nil {
-			p.Addr, p.PID = m[1], cmd.Process.Pid
-			return p, nil
-		}
-	}
-	err = cmd.Wait()
-	return nil, fmt.Errorf("%s did not start: %v: %s", cmd.Path, err, &p.said)
+	p.PID = p.run.PID()
+	return p, nil
 }
 
 // Kill sends SIGKILL and waits; once. It is an error if the process had exited by itself.
 func (p *Process) Kill() error {
-	_ = p.cmd.Process.Kill() // an end before is told by Wait
-	if err := p.cmd.Wait(); p.cmd.ProcessState.Exited() {
-		return fmt.Errorf("%s had ended: %v: %s", p.cmd.Path, err, &p.said)
+	if p.run.Kill(); p.cmd.ProcessState.Exited() {
+		return fmt.Errorf("%w%s", p.run.Alive(), &p.said)
 	}
 	return nil
 }
 
 // Stop sends SIGTERM and waits for the orderly end.
 func (p *Process) Stop() error {
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	if err := p.cmd.Wait(); err != nil {
-		return fmt.Errorf("%s did not stop: %w: %s", p.cmd.Path, err, &p.said)
+	if err := p.run.Stop(syscall.SIGTERM, forever); err != nil {
+		return fmt.Errorf("%w%s", err, &p.said)
 	}
 	return nil
 }

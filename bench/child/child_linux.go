@@ -1,13 +1,10 @@
 package child
 
 import (
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
-
-func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
 // CPU is the processor time of all threads so far (clock_getcpuclockid(3)); an error means that the process is gone.
 func (p *Process) CPU() (time.Duration, error) {

@@ -5,11 +5,8 @@ package child
 import (
 	"errors"
 	"fmt"
-	"syscall"
 	"time"
 )
-
-func dieWithParent() *syscall.SysProcAttr { return nil }
 
 // CPU fails: only Linux has a clock for the CPU time of another process.
 func (*Process) CPU() (time.Duration, error) {

@@ -43,7 +43,7 @@ func startBroker(ctx context.Context, s setup, name string) (b *broker, err erro
 		program = traced(program, s.slow)
 	}
 	if *cpus != "" {
-		program = confined(program, *cpus)
+		program = program.Under(func(*localcluster.Node) []string { return []string{"taskset", "-c", *cpus} })
 	}
 	b = &broker{program: name}
 	if b.home, err = os.MkdirTemp(*dir, name); err != nil {
@@ -57,14 +57,6 @@ func startBroker(ctx context.Context, s setup, name string) (b *broker, err erro
 
 func (b *broker) close() error { return errors.Join(b.Close(), os.RemoveAll(b.home)) }
 
-// confined runs a program on some processors only.
-func confined(program localcluster.Program, cpus string) localcluster.Program {
-	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
-		command, err := program(c, n)
-		return append([]string{"taskset", "-c", cpus}, command...), err
-	}
-}
-
 // flushSyscalls are the calls that wait for the device. Kafka flushes its indexes with msync.
 const flushSyscalls = "fsync,fdatasync,syncfs,msync"
 
@@ -72,15 +64,14 @@ func traceFile(n *localcluster.Node) string { return n.Dir + ".trace" }
 
 // traced runs a program under strace, which stops it at flush calls only. With -D the broker stays our child.
 func traced(program localcluster.Program, slow bool) localcluster.Program {
-	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
+	return program.Under(func(n *localcluster.Node) []string {
 		strace := []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", traceFile(n),
 			"-e", "signal=none", "-e", "trace=" + flushSyscalls}
 		if slow {
 			strace = append(strace, "-e", "inject="+flushSyscalls+":delay_exit=1000")
 		}
-		command, err := program(c, n)
-		return append(strace, command...), err
-	}
+		return strace
+	})
 }
 
 // warmUp creates the rows' topics and writes to them. Kafka then gets their loads for -warm, so that its JIT compiler

@@ -39,7 +39,7 @@ func byJava(ctx context.Context, b *bench, s *server) ([]figure, error) {
 		if err := touch(int(ms) * javaMost / 1000); err != nil {
 			return nil, err
 		}
-		if _, err := fmt.Fprintln(b.java.in, s.addr, s.cmd.Process.Pid, ms); err != nil {
+		if _, err := fmt.Fprintln(b.java.in, s.addr, s.process.PID(), ms); err != nil {
 			return nil, err
 		}
 		if _, err := fmt.Fscanln(b.java.out, &w.MBPS, &w.Server.CPUPerGB, &r.MBPS, &r.Server.CPUPerGB); err != nil {

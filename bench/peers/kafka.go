@@ -17,7 +17,7 @@ type kafkaClient struct{ sekali string }
 
 func (k kafkaClient) bench(ctx context.Context, s *server, words ...string) (*result, error) {
 	words = append([]string{"bench"}, append(words, "--json", "--bootstrap", s.addr, "--timeout", "60s",
-		"--server-pid", strconv.Itoa(s.cmd.Process.Pid))...)
+		"--server-pid", strconv.Itoa(s.process.PID()))...)
 	defer s.settle()
 	out, err := exec.CommandContext(ctx, k.sekali, words...).Output()
 	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {

@@ -117,7 +117,7 @@ func waitFor(at time.Time) {
 
 // measured runs fn and adds up what it did to so many messages.
 func measured(s *server, size int, fn func() (messages int, err error)) (*result, error) {
-	p, err := procfs.NewProc(s.cmd.Process.Pid)
+	p, err := procfs.NewProc(s.process.PID())
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,11 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
 )
 
 // server is one broker with one promise of what an acknowledgement means, over all of its lives.
@@ -23,10 +26,9 @@ type server struct {
 	client
 	command func(dir, addr string) (*exec.Cmd, error) // prepares an empty directory and says what serves it
 
-	dir    string
-	addr   string
-	cmd    *exec.Cmd
-	exited chan struct{}
+	dir     string
+	addr    string
+	process *localcluster.Process
 }
 
 // kind is what program a server is; kinds can be joined to a set.
@@ -113,46 +115,26 @@ func (s *server) begin(ctx context.Context) error {
 }
 
 // start begins a life, the first one in an empty directory.
-func (s *server) start() (err error) {
+func (s *server) start() error {
 	if s.addr == "" {
-		l, err := net.Listen("tcp4", "127.0.0.1:0")
+		addrs, err := porttest.Free(1)
 		if err != nil {
 			return err
 		}
-		s.addr = l.Addr().String()
-		l.Close()
+		s.addr = addrs[0]
 	}
-	if s.cmd, err = s.command(s.dir, s.addr); err != nil {
-		return err
-	}
-	log, err := os.OpenFile(filepath.Join(s.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	cmd, err := s.command(s.dir, s.addr)
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	s.cmd.Stdout, s.cmd.Stderr = log, log
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := s.cmd.Start(); err != nil {
-		return err
-	}
-	exited := make(chan struct{})
-	s.exited = exited
-	go func() {
-		_ = s.cmd.Wait() // how it ended is in the log
-		close(exited)
-	}()
-	return nil
+	p, err := localcluster.Launch(cmd, filepath.Join(s.dir, "log"))
+	s.process = cmp.Or(p, s.process)
+	return err
 }
 
 // end sends a signal and waits until the process is gone; one that takes more than a minute is killed.
 func (s *server) end(signal syscall.Signal) {
-	_ = s.cmd.Process.Signal(signal)
-	select {
-	case <-s.exited:
-	case <-time.After(time.Minute):
-		_ = s.cmd.Process.Kill()
-		<-s.exited
-	}
+	_ = s.process.Stop(signal, time.Minute) // how it ended is in the log
 }
 
 // restarted ends the server with a signal and tells how long the next one takes from exec to its first acknowledgement.
@@ -189,7 +171,7 @@ func (s *server) settle() {
 // memory is what is resident of the process in MiB, and the same without the pages of files, which the kernel takes
 // back when it needs them.
 func (s *server) memory() (all, own float64, err error) {
-	p, err := procfs.NewProc(s.cmd.Process.Pid)
+	p, err := procfs.NewProc(s.process.PID())
 	if err != nil {
 		return 0, 0, err
 	}
@@ -201,8 +183,7 @@ func (s *server) memory() (all, own float64, err error) {
 func servers(sekali, nats, lib string) []*server {
 	sekaliWith := func(durability string) func(dir, addr string) (*exec.Cmd, error) {
 		return func(dir, addr string) (*exec.Cmd, error) {
-			return exec.Command(sekali, "serve", "--data", filepath.Join(dir, "data"), "--listen", addr, "--admin", "none",
-				"--durability", durability), nil
+			return localcluster.Serve(sekali, filepath.Join(dir, "data"), addr, "sekali.durability="+durability), nil
 		}
 	}
 	kafkaWith := func(settings ...string) func(dir, addr string) (*exec.Cmd, error) {
@@ -233,33 +214,12 @@ func servers(sekali, nats, lib string) []*server {
 
 // kafka is a broker that is its own controller, with 1 GiB of heap and the Java options of Kafka's start script.
 func kafka(lib, dir, addr string, settings []string) (*exec.Cmd, error) {
-	file, classes := filepath.Join(dir, "server.properties"), filepath.Join(lib, "*")
-	serve := exec.Command("java", "-server", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
-		"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent", "-cp", classes, "kafka.Kafka", file)
-	if _, err := os.Stat(file); err == nil {
-		return serve, nil
-	}
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	controller := l.Addr().String()
-	l.Close()
-	text := strings.Join(append([]string{
-		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + controller,
-		"listeners=PLAINTEXT://" + addr + ",CONTROLLER://" + controller, "advertised.listeners=PLAINTEXT://" + addr,
-		"controller.listener.names=CONTROLLER", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
-		"log.dirs=" + filepath.Join(dir, "data"), "offsets.topic.replication.factor=1",
-		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+	data := filepath.Join(dir, "data")
+	k := localcluster.KafkaBroker{Lib: lib, Settings: append([]string{
 		"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=1000", // see settle
-	}, settings...), "\n")
-	if err := os.WriteFile(file, []byte(text+"\n"), 0o644); err != nil {
-		return nil, err
+	}, settings...)}
+	if _, err := os.Stat(data); err == nil {
+		return k.Command(data), nil
 	}
-	out, err := exec.Command("java", "-cp", classes, "kafka.tools.StorageTool", "format", "-t", "c2VrYWxpLXBlZXJzLTAwMQ",
-		"-c", file).CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("format: %w: %s", err, out)
-	}
-	return serve, nil
+	return k.Command(data), k.Format(context.Background(), data, addr)
 }

@@ -1,111 +1,42 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
 )
 
 // freePorts finds so many ports that nobody listens on.
-func freePorts(n int) (ports []string, err error) {
-	for range n {
-		l, err := net.Listen("tcp4", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close()
-		ports = append(ports, fmt.Sprint(l.Addr().(*net.TCPAddr).Port))
+func freePorts(n int) ([]string, error) {
+	ports, err := porttest.Free(n)
+	for i, addr := range ports {
+		_, ports[i], _ = strings.Cut(addr, ":")
 	}
-	return ports, nil
+	return ports, err
 }
 
 // process is a broker that this program started. It dies with this program, however that ends.
 type process struct {
-	addr   string
-	cmd    *exec.Cmd
-	log    string
-	exited chan struct{}
-	err    error
+	*localcluster.Process
+	addr string
 }
 
-// spawn starts a program whose output goes to a file; ready decides when it serves.
-func spawn(addr, log string, cmd *exec.Cmd, ready func() bool) (*process, error) {
-	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	defer out.Close()
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	p := &process{addr: addr, cmd: cmd, log: log, exited: make(chan struct{})}
-	go func() {
-		p.err = cmd.Wait()
-		close(p.exited)
-	}()
-	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		select {
-		case <-p.exited:
-			return nil, fmt.Errorf("%s ended at once: %w: %s", filepath.Base(cmd.Path), p.err, tail(log))
-		default:
-		}
-		if ready() {
-			return p, nil
-		}
-		if time.Since(began) > 2*time.Minute {
-			p.kill()
-			return nil, fmt.Errorf("%s does not serve: %s", filepath.Base(cmd.Path), tail(log))
-		}
-	}
-}
-
-func tail(file string) string {
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return err.Error()
-	}
-	return string(b[max(0, len(b)-2000):])
-}
+const startLimit = 2 * time.Minute
 
 // kill is kill -9.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.exited
-}
+func (p *process) kill() { p.Kill() }
 
 // stop is the orderly end, within a minute.
-func (p *process) stop() error {
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	select {
-	case <-p.exited:
-		return p.err
-	case <-time.After(time.Minute):
-		p.kill()
-		return errors.New("not stopped within a minute")
-	}
-}
-
-// accepts tells whether somebody listens.
-func accepts(addr string) bool {
-	c, err := net.DialTimeout("tcp", addr, time.Second)
-	if err != nil {
-		return false
-	}
-	return c.Close() == nil
-}
+func (p *process) stop() error { return p.Stop(syscall.SIGTERM, time.Minute) }
 
 // groupSettings are those that both brokers are given so that groups can be looked at without waiting.
 var groupSettings = []string{"group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=500",
@@ -115,16 +46,13 @@ var groupSettings = []string{"group.initial.rebalance.delay.ms=0", "group.min.se
 // startDaemon serves dir/name with these settings on a port, and waits for the line that says so.
 func startDaemon(binary, dir, name, port string, settings ...string) (*process, error) {
 	addr := "127.0.0.1:" + port
-	args := []string{"serve", "--data", filepath.Join(dir, name), "--listen", addr, "--admin", "none"}
-	for _, s := range settings {
-		args = append(args, "--set", s)
+	cmd := localcluster.Serve(binary, filepath.Join(dir, name), addr, settings...)
+	p, err := localcluster.Launch(cmd, filepath.Join(dir, name+".log"))
+	if err != nil {
+		return nil, err
 	}
-	log := filepath.Join(dir, name+".log")
-	began, _ := os.ReadFile(log)
-	return spawn(addr, log, exec.Command(binary, args...), func() bool {
-		b, err := os.ReadFile(log)
-		return err == nil && bytes.Contains(b[len(began):], []byte("is ready on"))
-	})
+	_, err = p.Ready(startLimit)
+	return &process{p, addr}, err
 }
 
 // java is a Java with Kafka's libraries.
@@ -161,42 +89,38 @@ func (j java) run(ctx context.Context, input, class string, args ...string) (str
 
 // kafkaNode is a broker of Apache Kafka with a controller of its own, and its data directory, over all of its lives.
 type kafkaNode struct {
-	j        java
-	name     string // of its files
-	data     string // directory
-	addr     string
-	settings string // file
+	j      java
+	name   string // of its files
+	data   string // directory
+	addr   string
+	broker localcluster.KafkaBroker
 }
 
 // newKafka formats a directory for a broker.
 func (j java) newKafka(ctx context.Context, name string, settings ...string) (*kafkaNode, error) {
-	ports, err := freePorts(2)
+	addrs, err := porttest.Free(1)
 	if err != nil {
 		return nil, err
 	}
-	addr, controller := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1]
-	k := &kafkaNode{j: j, name: name, data: filepath.Join(j.dir, name+"-data"), addr: addr,
-		settings: filepath.Join(j.dir, name+".properties")}
-	all := slices.Concat([]string{
-		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + controller,
-		"listeners=PLAINTEXT://" + addr + ",CONTROLLER://" + controller, "advertised.listeners=PLAINTEXT://" + addr,
-		"controller.listener.names=CONTROLLER",
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
-		"log.dirs=" + k.data, "offsets.topic.replication.factor=1",
-		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
-	}, groupSettings, settings)
-	if err := os.WriteFile(k.settings, []byte(strings.Join(all, "\n")+"\n"), 0o644); err != nil {
-		return nil, err
-	}
-	const cluster = "c2VrYWxpLWNvbXBhdC0xMg"
-	_, err = j.run(ctx, "", "kafka.tools.StorageTool", "format", "-t", cluster, "-c", k.settings)
-	return k, err
+	k := &kafkaNode{j: j, name: name, data: filepath.Join(j.dir, name+"-data"), addr: addrs[0]}
+	k.broker = localcluster.KafkaBroker{Lib: j.lib, JVM: []string{"-Xmx512m", "-XX:+UseSerialGC"},
+		Settings: slices.Concat(groupSettings, settings)}
+	return k, k.broker.Format(ctx, k.data, k.addr)
 }
 
 // start begins a life of the broker.
 func (k *kafkaNode) start() (*process, error) {
-	server := exec.Command("java", "-Xmx512m", "-XX:+UseSerialGC", "-cp", filepath.Join(k.j.lib, "*"), "kafka.Kafka", k.settings)
-	return spawn(k.addr, filepath.Join(k.j.dir, k.name+".log"), server, func() bool { return accepts(k.addr) })
+	p, err := localcluster.Launch(k.broker.Command(k.data), filepath.Join(k.j.dir, k.name+".log"))
+	if err != nil {
+		return nil, err
+	}
+	return &process{p, k.addr}, p.Await(startLimit, func() error {
+		c, err := net.DialTimeout("tcp", k.addr, time.Second)
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
 }
 
 // startKafka starts the broker that the daemon is compared with.

@@ -1,11 +1,9 @@
 package cases
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
 	"sekali/internal/vfs"
 )
 
@@ -63,8 +63,7 @@ type process struct {
 	top   string // folder of this case
 	mount string // the file system of options.disk, empty without
 	admin string
-	cmd   *exec.Cmd
-	ended chan error
+	run   *localcluster.Process
 	lines *lines
 	addr  string
 }
@@ -92,7 +91,7 @@ func newProcess(t *testing.T, o options) *process {
 }
 
 func (p *process) clear() {
-	if p.cmd != nil {
+	if p.run != nil {
 		p.kill()
 	}
 	if p.mount != "" {
@@ -121,20 +120,11 @@ func (p *process) replace() {
 	}
 }
 
-var readyLine = regexp.MustCompile(` is ready on ([0-9.:]+) `)
-
 func (p *process) start() error {
 	args := []string{"serve", "--data", p.dir(), "--listen", "127.0.0.1:0", "--admin", "none"}
 	if p.o.counters {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
-		p.admin = ln.Addr().String()
+		p.admin = porttest.Peers(p.t, 1)[0]
 		args[len(args)-1] = p.admin
-		if err := ln.Close(); err != nil {
-			return err
-		}
 	}
 	if p.o.advertise != "" {
 		args = append(args, "--advertise", p.o.advertise)
@@ -143,76 +133,22 @@ func (p *process) start() error {
 		args = append(args, "--set", k+"="+v)
 	}
 	p.lines = new(lines)
-	p.cmd = exec.Command(program, args...)
+	cmd := exec.Command(program, args...)
 	if p.o.files > 0 {
 		limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, p.o.files)
-		p.cmd = exec.Command("sh", append([]string{"-c", limited, program}, args...)...)
+		cmd = exec.Command("sh", append([]string{"-c", limited, program}, args...)...)
 	}
-	p.cmd.Stderr = p.lines
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "SEKALI_") { // those are settings of the broker
-			p.cmd.Env = append(p.cmd.Env, v)
-		}
+	cmd.Stderr, cmd.Env = p.lines, localcluster.Environ()
+	var err error
+	if p.run, err = localcluster.Launch(cmd, ""); err == nil {
+		p.addr, err = p.run.Ready(time.Minute)
 	}
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := p.cmd.Start(); err != nil {
-		p.cmd = nil
-		return err
-	}
-	ready, ended := make(chan string, 1), make(chan error, 1)
-	p.ended = ended
-	go func() {
-		for s := bufio.NewScanner(out); s.Scan(); {
-			if m := readyLine.FindStringSubmatch(s.Text()); m != nil {
-				ready <- m[1]
-			}
-		}
-		ended <- p.cmd.Wait()
-	}()
-	select {
-	case p.addr = <-ready:
-		return nil
-	case err := <-ended:
-		ended <- err
-		return fmt.Errorf("ended before it was ready: %w", err)
-	case <-time.After(60 * time.Second):
-		return errors.New("not ready after a minute")
-	}
+	return err
 }
 
-func (p *process) stop() error {
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	select {
-	case err := <-p.ended:
-		p.cmd = nil
-		return err
-	case <-time.After(60 * time.Second):
-		p.kill()
-		return errors.New("still running a minute after SIGTERM")
-	}
-}
-
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended by itself
-	<-p.ended
-	p.cmd = nil
-}
-
-func (p *process) alive() error {
-	select {
-	case err := <-p.ended:
-		p.ended <- err
-		return fmt.Errorf("the process has ended: %w", err)
-	default:
-		return nil
-	}
-}
-
+func (p *process) stop() error          { return p.run.Stop(syscall.SIGTERM, time.Minute) }
+func (p *process) kill()                { p.run.Kill() }
+func (p *process) alive() error         { return p.run.Alive() }
 func (p *process) address() string      { return p.addr }
 func (p *process) files() vfs.FS        { return vfs.OS() }
 func (p *process) log() string          { return p.lines.String() }
@@ -280,7 +216,7 @@ func (p *process) freeze(on bool) error {
 
 // heap is what /proc says of memory that is not the page cache's.
 func (p *process) heap() int64 {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.run.PID()))
 	if err != nil {
 		return 0
 	}
@@ -320,11 +256,11 @@ func (p *process) allocs() uint64 {
 }
 
 func (p *process) handles() (files, maps int) {
-	fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.cmd.Process.Pid))
+	fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.run.PID()))
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.run.PID()))
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -356,7 +292,7 @@ func (p *process) scanned() int64 {
 const clockTick = 10 * time.Millisecond
 
 func (p *process) cpu() time.Duration {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.run.PID()))
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -3,20 +3,20 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
+
+	"sekali/internal/localcluster"
 )
 
 const readyWithin = time.Minute
@@ -31,10 +31,7 @@ type daemon struct {
 	address    string
 	rng        *rand.Rand
 
-	cmd   *exec.Cmd
-	log   *os.File
-	ready chan string
-	ended chan error
+	process *localcluster.Process
 }
 
 // settings make everything that grows small, so that a second of load rolls, deletes and compacts.
@@ -46,82 +43,38 @@ var settings = []string{
 }
 
 // launch starts the process and does not wait for it.
-func (d *daemon) launch() error {
-	log, err := os.Create(d.logName)
-	if err != nil {
+func (d *daemon) launch() (err error) {
+	if err := os.WriteFile(d.logName, nil, 0o644); err != nil {
 		return err
 	}
-	args := []string{
-		"serve", "--data", d.data, "--listen", "127.0.0.1:0", "--admin", "none",
-		"--durability", d.durability, "--log-format", "json",
-		"--set", fmt.Sprint("sekali.wal.bytes=", ringSizes[d.rng.IntN(len(ringSizes))]),
-	}
-	for _, s := range settings {
-		args = append(args, "--set", s)
-	}
-	cmd := exec.Command(d.program, args...)
-	cmd.Stderr = log // a file, no pipe: what was said before a line on the other stream is there when that is read
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "SEKALI_") { // those are settings of the daemon
-			cmd.Env = append(cmd.Env, v)
-		}
-	}
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		return errors.Join(err, log.Close())
-	}
-	d.cmd, d.log, d.ready, d.ended = cmd, log, make(chan string, 1), make(chan error, 1)
-	go func(ready chan<- string, ended chan<- error) {
-		for s := bufio.NewScanner(out); s.Scan(); {
-			if m := readyLine.FindStringSubmatch(s.Text()); m != nil {
-				ready <- m[1]
-			}
-		}
-		ended <- cmd.Wait()
-	}(d.ready, d.ended)
-	return nil
+	cmd := localcluster.Serve(d.program, d.data, "127.0.0.1:0", settings...)
+	cmd.Args = append(cmd.Args, "--durability", d.durability, "--log-format", "json",
+		"--set", fmt.Sprint("sekali.wal.bytes=", ringSizes[d.rng.IntN(len(ringSizes))]))
+	cmd.Stdout = io.Discard // the log holds only JSON
+	cmd.Env, cmd.SysProcAttr = localcluster.Environ(), &syscall.SysProcAttr{Setpgid: true}
+	d.process, err = localcluster.Launch(cmd, d.logName)
+	return err
 }
-
-var readyLine = regexp.MustCompile(` is ready on ([0-9.:]+) `)
 
 // start launches the process and waits until it serves.
 func (d *daemon) start() error {
-	if err := d.launch(); err != nil {
-		return err
+	err := d.launch()
+	if err == nil {
+		d.address, err = d.process.Ready(readyWithin)
 	}
-	select {
-	case d.address = <-d.ready:
-		return nil
-	case err := <-d.ended:
-		d.ended <- err
-		return fmt.Errorf("the daemon ended before it was ready: %w\n%s", err, d.tail())
-	case <-time.After(readyWithin):
-		return fmt.Errorf("the daemon is not ready after %v\n%s", readyWithin, d.tail())
-	}
+	return err
 }
 
 // alive is nil while the process has not ended by itself.
-func (d *daemon) alive() error {
-	select {
-	case err := <-d.ended:
-		d.ended <- err
-		return fmt.Errorf("the daemon ended by itself: %w\n%s", err, d.tail())
-	default:
-		return nil
-	}
-}
+func (d *daemon) alive() error { return d.process.Alive() }
 
 // freeze stops the process and returns when none of its threads runs any more, also none inside the kernel.
 func (d *daemon) freeze() error {
-	if err := syscall.Kill(-d.cmd.Process.Pid, syscall.SIGSTOP); err != nil && !errors.Is(err, syscall.ESRCH) {
+	if err := syscall.Kill(-d.process.PID(), syscall.SIGSTOP); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
 	for begin := time.Now(); time.Since(begin) < readyWithin; time.Sleep(time.Millisecond) {
-		standing, err := stands(d.cmd.Process.Pid)
+		standing, err := stands(d.process.PID())
 		if standing || err != nil {
 			return err
 		}
@@ -152,35 +105,16 @@ func stands(pid int) (bool, error) {
 }
 
 // terminate asks for an orderly stop and does not wait for it.
-func (d *daemon) terminate() error { return d.cmd.Process.Signal(syscall.SIGTERM) }
+func (d *daemon) terminate() error { return d.process.Signal(syscall.SIGTERM) }
 
 // stop ends the process in order.
-func (d *daemon) stop() error {
-	if err := d.terminate(); err != nil {
-		return err
-	}
-	select {
-	case err := <-d.ended:
-		d.ended <- err
-		if err != nil {
-			return fmt.Errorf("orderly stop: %w\n%s", err, d.tail())
-		}
-	case <-time.After(readyWithin):
-		return fmt.Errorf("still running %v after SIGTERM\n%s", readyWithin, d.tail())
-	}
-	d.kill()
-	return nil
-}
+func (d *daemon) stop() error { return d.process.Stop(syscall.SIGTERM, readyWithin) }
 
 // kill ends the process, if there is one, and returns when it is gone.
 func (d *daemon) kill() {
-	if d.cmd == nil {
-		return
+	if d.process != nil {
+		d.process.Kill()
 	}
-	_ = d.cmd.Process.Kill() // it may have ended already
-	<-d.ended
-	d.log.Close()
-	d.cmd = nil
 }
 
 // check has the program verify the data directory while no process serves it.
@@ -222,11 +156,4 @@ func (d *daemon) losses() (map[place]int64, error) {
 }
 
 // tail is the end of what the present process has said.
-func (d *daemon) tail() string {
-	b, err := os.ReadFile(d.logName)
-	if err != nil {
-		return err.Error()
-	}
-	lines := strings.Split(strings.TrimSpace(string(b)), "\n")
-	return strings.Join(lines[max(0, len(lines)-30):], "\n")
-}
+func (d *daemon) tail() string { return localcluster.Tail(d.logName) }

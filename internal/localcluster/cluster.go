@@ -1,5 +1,6 @@
 // Package localcluster runs brokers as processes on loopback, for tests and benchmarks that kill, pause and
 // restart them. It observes them through the Kafka protocol alone, so they can be sekali's or Apache Kafka's.
+// A Cluster chooses its nodes' addresses and directories. A caller that needs its own launches a Process.
 package localcluster
 
 import (
@@ -8,7 +9,9 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -32,6 +35,29 @@ type Cluster struct {
 // Program prepares what a node needs and returns the command line that runs it.
 type Program func(c *Cluster, n *Node) ([]string, error)
 
+// Under runs the program through the wrapper, such as taskset or strace -D, that prefix gives for a node. The broker
+// must keep the wrapper's process id.
+func (p Program) Under(prefix func(*Node) []string) Program {
+	return func(c *Cluster, n *Node) ([]string, error) {
+		command, err := p(c, n)
+		return slices.Concat(prefix(n), command), err
+	}
+}
+
+// Serve is the command of a daemon without an admin port, with its data in dir. Append other flags to its Args.
+func Serve(binary, dir, addr string, settings ...string) *exec.Cmd {
+	cmd := exec.Command(binary, "serve", "--data", dir, "--listen", addr, "--admin", "none")
+	for _, setting := range settings {
+		cmd.Args = append(cmd.Args, "--set", setting)
+	}
+	return cmd
+}
+
+// Environ is this process's environment without the SEKALI_ variables, which a daemon would read as settings.
+func Environ() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SEKALI_") })
+}
+
 // Sekali runs the daemon at the path binary with these settings. The only node of a Cluster is a single node; several
 // share a cluster secret.
 func Sekali(binary string, settings ...string) Program {
@@ -41,7 +67,7 @@ func Sekali(binary string, settings ...string) Program {
 			peers = append(peers, n.Peer)
 		}
 		secret := filepath.Join(filepath.Dir(n.Dir), "secret")
-		command := []string{binary, "serve", "--data", n.Dir, "--listen", n.Addr, "--admin", "none"}
+		command := Serve(binary, n.Dir, n.Addr).Args
 		if len(peers) > 1 {
 			command = append(command,
 				"--cluster", strings.Join(peers, ","), "--node", strconv.Itoa(int(n.ID)), "--cluster-secret-file", secret)
@@ -78,11 +104,8 @@ func StartNodes(ctx context.Context, dir string, nodes int, program Program) (*C
 
 func (c *Cluster) start(ctx context.Context, dir string, peers []string, program Program) error {
 	for i, peer := range peers {
-		at, home := netip.MustParseAddrPort(peer), filepath.Join(dir, fmt.Sprint("node", i+1))
-		n := &Node{ID: int32(i + 1), Peer: peer, Addr: netip.AddrPortFrom(at.Addr(), at.Port()+2).String(),
-			Dir: home, Log: home + ".log"}
-		var err error
-		if n.client, err = kgo.NewClient(kgo.SeedBrokers(n.Addr)); err != nil {
+		n, err := newNode(int32(i+1), peer, filepath.Join(dir, fmt.Sprint("node", i+1)))
+		if err != nil {
 			return err
 		}
 		c.Nodes = append(c.Nodes, n)
@@ -99,6 +122,13 @@ func (c *Cluster) start(ctx context.Context, dir string, peers []string, program
 		}
 	}
 	return c.AwaitInSync(ctx)
+}
+
+func newNode(id int32, peer, dir string) (n *Node, err error) {
+	at := netip.MustParseAddrPort(peer)
+	n = &Node{ID: id, Peer: peer, Addr: netip.AddrPortFrom(at.Addr(), at.Port()+2).String(), Dir: dir, Log: dir + ".log"}
+	n.client, err = kgo.NewClient(kgo.SeedBrokers(n.Addr))
+	return n, err
 }
 
 // Addrs are the nodes' addresses for clients.

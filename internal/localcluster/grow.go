@@ -5,8 +5,6 @@ import (
 	"net/netip"
 	"path/filepath"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"sekali/internal/testkit/porttest"
 )
 
@@ -22,11 +20,9 @@ func (c *Cluster) Add(dir string, id int32, program Program) error {
 		before()
 		release()
 	}
-	at := netip.MustParseAddrPort(peers[0])
-	home := filepath.Join(dir, fmt.Sprint("node", id, "-", at.Port()))
-	n := &Node{ID: id, Peer: peers[0], Addr: netip.AddrPortFrom(at.Addr(), at.Port()+2).String(), Dir: home,
-		Log: home + ".log"}
-	if n.client, err = kgo.NewClient(kgo.SeedBrokers(n.Addr)); err != nil {
+	port := netip.MustParseAddrPort(peers[0]).Port()
+	n, err := newNode(id, peers[0], filepath.Join(dir, fmt.Sprint("node", id, "-", port)))
+	if err != nil {
 		return err
 	}
 	if int(id) > len(c.Nodes) {

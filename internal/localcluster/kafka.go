@@ -6,7 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"sekali/internal/testkit/porttest"
 )
 
 // Kafka runs brokers of Apache Kafka that are controllers too, with these settings and the JVM options of
@@ -15,31 +18,61 @@ func Kafka(ctx context.Context, folder string, settings ...string) (Program, err
 	if out, err := exec.CommandContext(ctx, filepath.Join(folder, "libraries.sh")).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("fetch Apache Kafka: %w: %s", err, out)
 	}
-	classes := filepath.Join(folder, "target", "lib", "*")
+	k := KafkaBroker{Lib: filepath.Join(folder, "target", "lib"), Settings: settings}
 	return func(c *Cluster, n *Node) ([]string, error) {
-		var voters []string
-		for _, n := range c.Nodes {
-			voters = append(voters, fmt.Sprint(n.ID, "@", n.Peer))
-		}
-		file, lines := n.Dir+".properties", append([]string{
-			"process.roles=broker,controller", fmt.Sprint("node.id=", n.ID), "log.dirs=" + n.Dir,
-			"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
-			"listeners=PLAINTEXT://" + n.Addr + ",CONTROLLER://" + n.Peer, "advertised.listeners=PLAINTEXT://" + n.Addr,
-		}, settings...)
-		if len(voters) == 1 {
-			lines = append(lines, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
-				"transaction.state.log.min.isr=1")
-		}
-		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
-			return nil, err
-		}
-		format := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", classes,
-			"kafka.tools.StorageTool", "format", "-t", "c2VrYWxpLWNsdXN0ZXItMQ", "-c", file)
-		if out, err := format.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("format node %d: %w: %s", n.ID, err, out)
-		}
-		return []string{"java", "-server", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
-			"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent", "-cp", classes,
-			"kafka.Kafka", file}, nil
+		return k.Command(n.Dir).Args, k.format(ctx, n, c.Nodes)
 	}, nil
+}
+
+// KafkaBroker says how a broker of Apache Kafka runs.
+type KafkaBroker struct {
+	Lib      string   // the directory of its jars
+	JVM      []string // nil: the options of kafka-server-start.sh
+	Settings []string
+}
+
+// Format prepares dir, and a file of settings beside it, for a single broker on addr.
+func (k KafkaBroker) Format(ctx context.Context, dir, addr string) error {
+	controller, err := porttest.Free(1)
+	if err != nil {
+		return err
+	}
+	n := &Node{ID: 1, Addr: addr, Peer: controller[0], Dir: dir}
+	return k.format(ctx, n, []*Node{n})
+}
+
+func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
+	var voters []string
+	for _, n := range all {
+		voters = append(voters, fmt.Sprint(n.ID, "@", n.Peer))
+	}
+	file, lines := n.Dir+".properties", []string{
+		"process.roles=broker,controller", fmt.Sprint("node.id=", n.ID), "log.dirs=" + n.Dir,
+		"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
+		"listeners=PLAINTEXT://" + n.Addr + ",CONTROLLER://" + n.Peer, "advertised.listeners=PLAINTEXT://" + n.Addr,
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+	}
+	if len(voters) == 1 {
+		lines = append(lines, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
+			"transaction.state.log.min.isr=1")
+	}
+	if err := os.WriteFile(file, []byte(strings.Join(append(lines, k.Settings...), "\n")+"\n"), 0o600); err != nil {
+		return err
+	}
+	format := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(k.Lib, "*"),
+		"kafka.tools.StorageTool", "format", "-t", "c2VrYWxpLWNvbXBhdC0xMg", "-c", file)
+	if out, err := format.CombinedOutput(); err != nil {
+		return fmt.Errorf("format node %d: %w: %s", n.ID, err, out)
+	}
+	return nil
+}
+
+// Command serves a directory that has been formatted.
+func (k KafkaBroker) Command(dir string) *exec.Cmd {
+	if k.JVM == nil {
+		k.JVM = []string{"-server", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+			"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent"}
+	}
+	broker := []string{"-cp", filepath.Join(k.Lib, "*"), "kafka.Kafka", dir + ".properties"}
+	return exec.Command("java", slices.Concat(k.JVM, broker)...)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"syscall"
 
@@ -21,59 +20,48 @@ type Node struct {
 
 	command []string
 	client  *kgo.Client
-	cmd     *exec.Cmd
-	exited  chan struct{} // nil while the node is meant to be down
+	process *Process // of the latest life
+	up      bool     // it is meant to run
 	paused  bool
 }
 
 // Start begins a life and does not wait for it to serve.
 func (n *Node) Start() error {
-	log, err := os.OpenFile(n.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	p, err := Launch(exec.Command(n.command[0], n.command[1:]...), n.Log)
+	if err == nil {
+		n.process, n.up, n.paused = p, true, false
 	}
-	cmd, exited := exec.Command(n.command[0], n.command[1:]...), make(chan struct{})
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, dieWithParent()
-	if err := cmd.Start(); err != nil {
-		return errors.Join(err, log.Close())
-	}
-	n.cmd, n.exited, n.paused = cmd, exited, false
-	go func() {
-		_ = cmd.Wait() // the status is read from cmd
-		close(exited)
-	}()
-	return log.Close()
+	return err
 }
 
 // PID is the process id of the latest life.
-func (n *Node) PID() int { return n.cmd.Process.Pid }
+func (n *Node) PID() int { return n.process.PID() }
 
 // Kill sends SIGKILL and waits. It is an error if the process had ended by itself.
 func (n *Node) Kill() error {
-	if n.exited == nil {
+	if !n.up {
 		return nil
 	}
 	err := n.crashed()
-	_ = n.cmd.Process.Kill() // fails only if it has ended
-	<-n.exited
-	n.exited = nil
+	n.process.Kill()
+	n.up = false
 	return err
 }
 
 // Stop sends SIGTERM and waits for an orderly end.
 func (n *Node) Stop(ctx context.Context) error {
-	if err := errors.Join(n.crashed(), n.cmd.Process.Signal(syscall.SIGTERM)); err != nil {
+	if err := errors.Join(n.crashed(), n.process.Signal(syscall.SIGTERM)); err != nil {
 		return err
 	}
 	select {
-	case <-n.exited:
+	case <-n.process.Done():
 	case <-ctx.Done():
 		return fmt.Errorf("node %d does not stop: %w", n.ID, ctx.Err())
 	}
-	n.exited = nil
+	n.up = false
 	const terminatedJVM = 128 + int(syscall.SIGTERM)
-	if code := n.cmd.ProcessState.ExitCode(); code != 0 && code != terminatedJVM {
-		return fmt.Errorf("node %d stopped with %v:\n%s", n.ID, n.cmd.ProcessState, n.Tail())
+	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 && code != terminatedJVM {
+		return fmt.Errorf("node %d stopped with %v:\n%s", n.ID, n.process.cmd.ProcessState, n.Tail())
 	}
 	return nil
 }
@@ -81,40 +69,32 @@ func (n *Node) Stop(ctx context.Context) error {
 // Pause sends SIGSTOP.
 func (n *Node) Pause() error {
 	n.paused = true
-	return n.cmd.Process.Signal(syscall.SIGSTOP)
+	return n.process.Signal(syscall.SIGSTOP)
 }
 
 // Resume sends SIGCONT.
 func (n *Node) Resume() error {
 	n.paused = false
-	return n.cmd.Process.Signal(syscall.SIGCONT)
+	return n.process.Signal(syscall.SIGCONT)
 }
 
 // Tail is the end of the node's log.
-func (n *Node) Tail() string {
-	text, err := os.ReadFile(n.Log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text[max(0, len(text)-6000):])
-}
+func (n *Node) Tail() string { return Tail(n.Log) }
 
 // Exited reports whether the process has ended by itself. The node then counts as down, and can be started again.
 func (n *Node) Exited() bool {
 	if n.crashed() == nil {
 		return false
 	}
-	n.exited = nil
+	n.up = false
 	return true
 }
 
-func (n *Node) running() bool { return n.exited != nil && !n.paused }
+func (n *Node) running() bool { return n.up && !n.paused }
 
 func (n *Node) crashed() error {
-	select {
-	case <-n.exited:
-		return fmt.Errorf("node %d ended by itself with %v:\n%s", n.ID, n.cmd.ProcessState, n.Tail())
-	default:
+	if !n.up || n.process.Alive() == nil {
 		return nil
 	}
+	return fmt.Errorf("node %d ended by itself with %v:\n%s", n.ID, n.process.cmd.ProcessState, n.Tail())
 }

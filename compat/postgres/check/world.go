@@ -5,17 +5,20 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
 )
 
 const topic = "ledger"
@@ -35,41 +38,27 @@ type world struct {
 
 // server is a process that can be killed and started again.
 type server struct {
-	args  []string
-	log   string
-	user  *syscall.Credential
-	death syscall.Signal
-	ready func(context.Context) error
-	cmd   *exec.Cmd
+	args    []string
+	log     string
+	user    *syscall.Credential
+	death   syscall.Signal
+	ready   func(context.Context) error
+	process *localcluster.Process
 }
 
-func (s *server) start(ctx context.Context) error {
-	log, err := os.OpenFile(s.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
+func (s *server) start(ctx context.Context) (err error) {
+	if s.process, err = localcluster.Launch(command(s.user, s.args...), s.log); err != nil {
 		return err
 	}
-	cmd := command(s.user, s.args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
-		return err
-	}
-	s.cmd = cmd
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for err = s.ready(ctx); err != nil && ctx.Err() == nil; err = s.ready(ctx) {
-		time.Sleep(20 * time.Millisecond)
-	}
-	if err != nil {
-		return fmt.Errorf("%s does not start, see %s: %w", s.args[0], s.log, err)
-	}
-	return nil
+	defer context.AfterFunc(ctx, s.process.Kill)()
+	return s.process.Await(time.Minute, func() error { return s.ready(ctx) })
 }
 
 func (s *server) kill() {
-	if s != nil && s.cmd != nil {
-		_ = s.cmd.Process.Signal(s.death) // it may have ended by itself
-		_ = s.cmd.Wait()
-		s.cmd = nil
+	if s != nil && s.process != nil {
+		_ = s.process.Stop(s.death, time.Minute) // no clean exit is expected
 	}
 }
 
@@ -86,14 +75,6 @@ func run(as *syscall.Credential, args ...string) error {
 	return nil
 }
 
-func freePort() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port), l.Close()
-}
-
 func (w *world) open(ctx context.Context) (err error) {
 	for _, path := range []*string{&w.sekali, &w.pgBin, &w.dir} {
 		if *path, err = filepath.Abs(*path); err != nil {
@@ -106,22 +87,17 @@ func (w *world) open(ctx context.Context) (err error) {
 	if err := w.openDatabase(ctx); err != nil {
 		return err
 	}
-	port, err := freePort()
+	addrs, err := porttest.Free(2)
 	if err != nil {
 		return err
 	}
-	w.bootstrap = "127.0.0.1:" + port
-	for first := port; port == first; {
-		if port, err = freePort(); err != nil {
-			return err
-		}
-	}
-	w.httpAddr = "127.0.0.1:" + port
+	w.bootstrap, w.httpAddr = addrs[0], addrs[1]
+	serve := localcluster.Serve(w.sekali, filepath.Join(w.dir, "data"), w.bootstrap,
+		"transaction.two.phase.commit.enable=true", "transaction.state.log.num.partitions=2",
+		"offsets.topic.num.partitions=2")
 	w.daemon = &server{
-		args: []string{w.sekali, "serve", "--data", filepath.Join(w.dir, "data"), "--listen", w.bootstrap, "--admin", "none",
-			"--http", w.httpAddr, "--set", "transaction.two.phase.commit.enable=true",
-			"--set", "transaction.state.log.num.partitions=2", "--set", "offsets.topic.num.partitions=2"},
-		log: filepath.Join(w.dir, "sekali.log"), death: syscall.SIGKILL,
+		args: append(serve.Args, "--http", w.httpAddr),
+		log:  filepath.Join(w.dir, "sekali.log"), death: syscall.SIGKILL,
 		ready: func(context.Context) error { return run(nil, w.sekali, "txn", "list", "-b", w.bootstrap) },
 	}
 	if err := w.daemon.start(ctx); err != nil {
@@ -165,10 +141,11 @@ func (w *world) openDatabase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	port, err := freePort()
+	addrs, err := porttest.Free(1)
 	if err != nil {
 		return err
 	}
+	_, port, _ := strings.Cut(addrs[0], ":")
 	w.url = fmt.Sprintf("postgres://example:%s@127.0.0.1:%s/postgres?sslmode=disable", password, port)
 	w.database = &server{
 		args: []string{filepath.Join(w.pgBin, "postgres"), "-D", data, "-h", "127.0.0.1", "-p", port, "-k", ""},

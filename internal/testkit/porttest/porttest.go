@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"sync"
 	"testing"
 )
 
@@ -48,6 +49,16 @@ func Reserve(n int) (addrs []string, release func(), err error) {
 		}
 	}
 	return addrs, release, nil
+}
+
+// held keeps the claims of Free from the garbage collector, which would close them.
+var held sync.Map
+
+// Free returns n free loopback addresses that stay reserved until this process ends.
+func Free(n int) ([]string, error) {
+	addrs, release, err := Reserve(n)
+	held.Store(&release, nil)
+	return addrs, err
 }
 
 func reserve(port int) io.Closer {
