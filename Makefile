@@ -157,34 +157,34 @@ compat-kafka: build ## the same and a raw differential against Apache Kafka 4.4.
 	./compat/run-kafka.sh
 
 bench: build ## each layer beside its floor, held against its goal: a table in bench/results; or ROUNDS=1
-	$(GO) run ./bench/report -rounds $(ROUNDS)
-	-./bench/partitions/run.sh -rounds $(ROUNDS) -turn $(TURN) -sides sekali,written,baseline
+	$(GO) run ./bench/run floors -rounds $(ROUNDS)
+	-$(GO) run ./bench/run partitions -rounds $(ROUNDS) -turn $(TURN) -sides sekali,written,baseline
 
 bench-compare: build ## this tree against the commit REF, in turn; fails if it is more than 5 % worse
-	./bench/compare/run.sh $(REF)
+	./bench/compare/run.sh $(REF) $(ARGS)
 
 bench-kafka: build ## commits per second beside Apache Kafka 4.4.0 with one Java client, in turn
-	./compat/bench/run.sh
+	$(GO) run ./bench/run commits $(ARGS)
 
 bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and plots in bench/results; or ROUNDS=1 SCALE=small
 	./bench/peers/run.sh $(ROUNDS) $(SCALE) $(TURN)
+	-$(GO) run ./bench/run partitions -rounds $(ROUNDS) -turn $(TURN)
 
 bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
 	./bench/peers/ids.sh
-	-./bench/partitions/run.sh -rounds $(ROUNDS) -turn $(TURN)
 
 bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
 	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
 
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
-	./bench/partitions/run.sh $(ARGS)
+	$(GO) run ./bench/run partitions $(ARGS)
 
 bench-cluster: build ## failover, throughput and memory of three nodes beside Apache Kafka 4.4.0; or ARGS='-sides sekali'
-	./bench/cluster/run.sh $(ARGS)
+	$(GO) run ./bench/run cluster $(ARGS)
 
 bench-cluster-release: build ## failover, throughput, restart and healing beside the latest release: a table in bench/results
 	released=$$(./packaging/released.sh) && \
-		./bench/cluster/run.sh -released "$$released" -page '$(CURDIR)/bench/results/cluster.md' -turn 2s $(ARGS)
+		$(GO) run ./bench/run cluster -released "$$released" -turn 2s $(ARGS)
 
 cover: ## the ordinary tests, and the share of statements that they run
 	$(GO) test -coverprofile=cover.out ./... && $(GO) tool cover -func=cover.out | tail -1

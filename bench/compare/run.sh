@@ -6,4 +6,4 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git archive "$1" | tar -x -C "$work"
 go build -C "$work" -o sekali ./cmd/sekali
-go run ./bench/compare "${@:2}" "$work/sekali" ./sekali
+go run ./bench/run compare "${@:2}" "$work/sekali" ./sekali

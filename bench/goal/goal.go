@@ -1,5 +1,5 @@
 // Package goal holds measured values against what they should be, and writes them down: as a table for people and as a
-// line of bench/history.jsonl. Nothing in it is shared between calls.
+// line of JSON. Nothing in it is shared between calls.
 package goal
 
 import (

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 )
 
 // startLimit is how long a broker may take until its first acknowledgement, measureLimit that for an answer.
@@ -87,10 +88,7 @@ func main() {
 	for round := range b.rounds {
 		for _, durable := range []bool{false, true} {
 			of := slices.DeleteFunc(slices.Clone(all), func(s *server) bool { return s.durable != durable })
-			if round%2 == 1 {
-				slices.Reverse(of)
-			}
-			b.round(ctx, round, of)
+			b.round(ctx, round, suite.InTurn(round, of...))
 			b.loads = append(b.loads, loadAverage())
 		}
 	}

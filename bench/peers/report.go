@@ -99,8 +99,7 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 		}
 		fmt.Fprintf(&t, "![%s](%s)\n", p.title, p.file)
 	}
-	return errors.Join(os.WriteFile(filepath.Join(dir, "README.md"), t.Bytes(), 0o644),
-		run.Remember(filepath.Join(dir, "..", "history.jsonl")))
+	return os.WriteFile(filepath.Join(dir, "README.md"), t.Bytes(), 0o644)
 }
 
 func loadAverage() float64 {

@@ -1,10 +1,9 @@
-package main
+package partitions
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -12,30 +11,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/bench/internal/suite"
 	"sekali/bench/shape"
 	"sekali/internal/localcluster"
 )
 
 // broker is the nodes of one program in a setup.
 type broker struct {
-	*localcluster.Cluster
+	*suite.Brokers
 	program string
-	home    string
 }
 
 func startBroker(ctx context.Context, s setup, name string) (b *broker, err error) {
-	program := localcluster.Sekali(*binary)
+	program := localcluster.Sekali(opt.Sekali)
 	switch {
 	case name == ours && s.setting != "":
-		program = localcluster.Sekali(*binary, s.setting)
+		program = localcluster.Sekali(opt.Sekali, s.setting)
 	case name == written:
-		program = localcluster.Sekali(*binary, "sekali.durability=written")
+		program = localcluster.Sekali(opt.Sekali, "sekali.durability=written")
 	case name == baseline && *before != "":
 		program = localcluster.Sekali(*before)
 	case name == baseline:
-		program = localcluster.Sekali(*binary, "sekali.wal=false")
+		program = localcluster.Sekali(opt.Sekali, "sekali.wal=false")
 	case name == apache:
-		if program, err = localcluster.Kafka(ctx, *kafka); err != nil {
+		if program, err = localcluster.Kafka(ctx, opt.Kafka); err != nil {
 			return nil, err
 		}
 	}
@@ -45,17 +44,9 @@ func startBroker(ctx context.Context, s setup, name string) (b *broker, err erro
 	if *cpus != "" {
 		program = program.Under(func(*localcluster.Node) []string { return []string{"taskset", "-c", *cpus} })
 	}
-	b = &broker{program: name}
-	if b.home, err = os.MkdirTemp(*dir, name); err != nil {
-		return nil, err
-	}
-	if b.Cluster, err = localcluster.StartNodes(ctx, b.home, s.nodes, program); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(b.home))
-	}
-	return b, nil
+	nodes, err := opt.Start(ctx, s.nodes, program)
+	return &broker{nodes, name}, err
 }
-
-func (b *broker) close() error { return errors.Join(b.Close(), os.RemoveAll(b.home)) }
 
 // flushSyscalls are the calls that wait for the device. Kafka flushes its indexes with msync.
 const flushSyscalls = "fsync,fdatasync,syncfs,msync"
@@ -88,7 +79,7 @@ func (b *broker) warmUp(ctx context.Context, rows []row) error {
 	if b.program != apache {
 		return nil
 	}
-	each := *warm * time.Duration(min(len(b.Nodes), 2)) / time.Duration(len(rows))
+	each := opt.Warm * time.Duration(min(len(b.Nodes), 2)) / time.Duration(len(rows))
 	for _, r := range slices.Backward(rows) {
 		r.shape.Clients = writers.Clients
 		if _, err := r.shape.Run(ctx, b.Cluster, r.name, each); err != nil {

@@ -1,4 +1,4 @@
-package main
+package partitions
 
 import (
 	"context"
@@ -39,7 +39,7 @@ var units = []string{
 
 func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
 	began, compiled := time.Now(), b.compilerSeconds()
-	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, opt.Turn)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func flushCalls(ctx context.Context, b *broker, r row) (map[string]float64, erro
 		return nil, err
 	}
 	r.shape.Total = 1 << 40 // no lead-in, whose transactions would not be counted
-	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, opt.Turn)
 	if err != nil {
 		return nil, err
 	}
@@ -91,16 +91,16 @@ func flushCalls(ctx context.Context, b *broker, r row) (map[string]float64, erro
 
 // deviceBytes counts the writes of the whole device, so the machine must be otherwise idle.
 func deviceBytes(ctx context.Context, b *broker, r row) (map[string]float64, error) {
-	earlier, err := writtenToDevice(b.home)
+	earlier, err := writtenToDevice(b.Home)
 	if err != nil {
 		return nil, err
 	}
-	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, opt.Turn)
 	if err != nil {
 		return nil, err
 	}
 	syscall.Sync()
-	later, err := writtenToDevice(b.home)
+	later, err := writtenToDevice(b.Home)
 	return map[string]float64{megabytes: got.MBPS, amplification: float64(later-earlier) / float64(got.Bytes)}, err
 }
 
@@ -145,7 +145,7 @@ func restarts(ctx context.Context, b *broker, r row) (map[string]float64, error)
 }
 
 func memory(ctx context.Context, b *broker, r row) (map[string]float64, error) {
-	got, err := r.shape.Run(ctx, b.Cluster, r.name, *turn)
+	got, err := r.shape.Run(ctx, b.Cluster, r.name, opt.Turn)
 	if err != nil {
 		return nil, err
 	}

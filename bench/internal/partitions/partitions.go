@@ -1,57 +1,36 @@
-// Command partitions measures what flushing every write costs when keys are spread over many partitions: on one node,
+// Package partitions measures what flushing every write costs when keys are spread over many partitions: on one node,
 // on a slow disk and on three nodes, beside Apache Kafka. The brokers of a setup run at the same time and take the load
-// in turn. It prints the targets and the figures, and exits with status 1 if sekali misses a target.
-package main
+// in turn. It prints the targets and the figures.
+package partitions
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
+	"io"
 	"os"
-	"os/signal"
-	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 )
 
 var (
-	binary = flag.String("sekali", "./sekali", "the daemon")
-	before = flag.String("baseline", "", "another build for the side baseline; default: the daemon with sekali.wal=false")
-	kafka  = flag.String("kafka", "compat/kafka", "the folder whose libraries.sh fetches Apache Kafka")
-	dir    = flag.String("dir", "", "where data are kept meanwhile, on a disk; default: the temporary directory")
-	cpus   = flag.String("cpus", "", "the processors of every broker, as for taskset -c; default: those of the clients")
-	sides  = flag.String("sides", strings.Join(allSides, ","), "what to measure")
-	only   = flag.String("rows", "", "regular expression for rows: "+rowNames())
-	rounds = flag.Int("rounds", 3, "of each figure that a target needs; the others are taken once")
-	turn   = flag.Duration("turn", 3*time.Second, "of one load")
-	warm   = flag.Duration("warm", 100*time.Second, "of load before Kafka is measured; twice as long for three nodes")
+	opt = suite.Options{Rounds: 3, Turn: 3 * time.Second, Warm: 100 * time.Second, Sides: allSides,
+		Page: "bench/results/partitions.md"}
+	before = opt.Flags.String("baseline", "", "another build for the side baseline; default: sekali.wal=false")
+	cpus   = opt.Flags.String("cpus", "", "the processors of every broker, as for taskset -c; default: the clients'")
 )
 
-func main() {
-	flag.Parse()
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	met, err := run(ctx)
-	cancel()
-	switch {
-	case err != nil:
-		fmt.Fprintln(os.Stderr, "partitions:", err)
-		os.Exit(2)
-	case !met:
-		os.Exit(1)
+// Run is the suite.
+func Run(ctx context.Context, args []string) (met bool, err error) {
+	if err := opt.Parse("partitions", args, rowNames()...); err != nil {
+		return false, err
 	}
-}
-
-func run(ctx context.Context) (met bool, err error) {
-	if *rounds < 1 || *turn <= 0 || *warm <= 0 {
-		return false, errors.New("-rounds, -turn and -warm must be above 0")
-	}
-	chosen, err := choose(*only, strings.Split(*sides, ","))
+	chosen, err := choose(opt.Rows, opt.Sides)
 	if err != nil {
 		return false, err
 	}
@@ -66,16 +45,22 @@ func run(ctx context.Context) (met bool, err error) {
 		}
 		rest = rest[n:]
 	}
-	command := fmt.Sprintf("make bench-partitions ARGS='-rounds %d -turn %v -warm %v'", *rounds, *turn, *warm)
+	command := fmt.Sprintf("make bench-partitions ARGS='-rounds %d -turn %v -warm %v'", opt.Rounds, opt.Turn, opt.Warm)
 	if *cpus != "" {
 		command = strings.TrimSuffix(command, "'") + " -cpus " + *cpus + "'"
 	}
-	return printTables(os.Stdout, goal.NewRun(command, *binary, judge(found)), chosen, found), cmp.Or(ctx.Err(), err)
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		opt.Page = ""
+	}
+	unsaved := opt.Publish("Many partitions beside Apache Kafka", func(w io.Writer) {
+		met = printTables(w, goal.NewRun(command, opt.Sekali, judge(found)), chosen, found)
+	})
+	return met, errors.Join(err, unsaved)
 }
 
 // choose returns the rows whose names match, with only these sides.
 func choose(pattern string, sides []string) ([]row, error) {
-	matcher, err := regexp.Compile("^(" + cmp.Or(pattern, ".*") + ")$")
+	matcher, err := suite.Matcher(pattern)
 	if err != nil {
 		return nil, fmt.Errorf("-rows: %w", err)
 	}
@@ -94,25 +79,26 @@ func choose(pattern string, sides []string) ([]row, error) {
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, errors.New("-rows matches no row of these sides; -h lists them")
+		return nil, suite.ErrNoRow
 	}
 	return chosen, nil
 }
 
 // measure runs the rows of one setup. The order of the sides is reversed in every other round.
 func measure(ctx context.Context, rows []row, found figures) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+4**warm+time.Duration(*rounds*len(rows)*len(allSides))**turn)
+	ctx, cancel := context.WithTimeout(ctx,
+		10*time.Minute+4*opt.Warm+time.Duration(opt.Rounds*len(rows)*len(allSides))*opt.Turn)
 	defer cancel()
 	brokers := map[string]*broker{}
 	defer func() {
 		for _, b := range brokers {
-			err = errors.Join(err, b.close())
+			err = errors.Join(err, b.Close())
 		}
 	}()
 	if err := prepare(ctx, rows, brokers); err != nil {
 		return err
 	}
-	for round := range *rounds {
+	for round := range opt.Rounds {
 		for _, r := range rows {
 			for _, side := range r.sidesOf(round) {
 				values, err := brokers[programOf(side)].measure(ctx, r, side)

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -18,7 +18,7 @@ func restartAll(ctx context.Context, c *localcluster.Cluster, partitions int32) 
 	}
 	defer client.Close()
 	p, r := &probe{client: client, partitions: partitions}, &result{}
-	for range *rounds {
+	for range opt.Rounds {
 		if err := errors.Join(c.Rebalance(ctx), p.sweep(ctx), c.KillAll()); err != nil {
 			return nil, err
 		}

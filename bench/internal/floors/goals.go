@@ -1,4 +1,4 @@
-package main
+package floors
 
 import "sekali/bench/goal"
 

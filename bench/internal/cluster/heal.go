@@ -1,10 +1,9 @@
-package main
+package cluster
 
 import (
 	"context"
-	byteorder "encoding/binary"
+	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,7 +20,7 @@ import (
 	"sekali/internal/localcluster"
 )
 
-var healMiB = flag.Int64("heal-mib", 2<<10, "size of the partition in which one batch is damaged, in MiB")
+var healMiB = opt.Flags.Int64("heal-mib", 2<<10, "size of the partition in which one batch is damaged, in MiB")
 
 // healOneBatch flips a bit in the leader's first segment, and lets a consumer run into it. It measures all MiB that the
 // nodes send each other until that file is right again, and second the longest wait of a producer.
@@ -88,8 +87,8 @@ func flipInTheMiddle(path string) (_ *flip, err error) {
 		if _, err := file.ReadAt(head, f.at+1); err != nil {
 			return nil, err
 		}
-		f.offset = int64(byteorder.BigEndian.Uint64(head))
-		f.at += int64(len(head)) + int64(byteorder.BigEndian.Uint32(head[8:]))
+		f.offset = int64(binary.BigEndian.Uint64(head))
+		f.at += int64(len(head)) + int64(binary.BigEndian.Uint32(head[8:]))
 	}
 	if f.was, err = f.read(); err == nil {
 		_, err = file.WriteAt([]byte{f.was ^ 1}, f.at)

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -12,10 +12,7 @@ import (
 	"sekali/internal/localcluster"
 )
 
-const (
-	probeEvery = 5 * time.Millisecond
-	settle     = time.Second // before a fault, and after the acknowledgements have resumed
-)
+const probeEvery = 5 * time.Millisecond
 
 // newProducer has short timeouts and backoff, so that it shows the brokers' pause and not its own.
 func newProducer(c *localcluster.Cluster, opts ...kgo.Opt) (*kgo.Client, error) {
@@ -68,7 +65,7 @@ func (p *probe) sweep(ctx context.Context) error {
 			return fmt.Errorf("acknowledgements do not resume: %w", ctx.Err())
 		}
 	}
-	return sleep(ctx, settle)
+	return sleep(ctx, *settle)
 }
 
 // take returns the longest wait since the last call.
@@ -155,7 +152,7 @@ func pauses(inject fault) func(context.Context, *localcluster.Cluster, int32) (*
 		defer cancel()
 		p, pause, healthy := &probe{client: client, partitions: partitions}, &result{}, &result{}
 		go p.run(ctx)
-		for round := range *rounds {
+		for round := range opt.Rounds {
 			if err := errors.Join(c.Rebalance(ctx), p.sweep(ctx)); err != nil {
 				return nil, err
 			}
@@ -178,7 +175,7 @@ func pauses(inject fault) func(context.Context, *localcluster.Cluster, int32) (*
 
 func pauseText(pause, healthy *result) string {
 	return fmt.Sprintf("median %.2f s, worst %.2f s of %d (no fault: %.2f s)",
-		pause.median(), pause.worst(), *rounds, healthy.median())
+		pause.median(), pause.worst(), opt.Rounds, healthy.median())
 }
 
 // note adds the longest wait up to the end of a sweep to r.

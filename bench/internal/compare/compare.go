@@ -1,12 +1,13 @@
-// Command compare puts the same loads of `sekali bench` on two builds of the daemon, or on two running Kafka brokers,
+// Package compare puts the same loads of `sekali bench` on two builds of the daemon, or on two running Kafka brokers,
 // in turn: compare [flags] OLD NEW, each a program or HOST:PORT. It exits with 1 if NEW is more than 5 % worse in
 // anything, and with 2 if it could not run.
-package main
+package compare
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -17,55 +18,56 @@ import (
 
 	"sekali/bench/child"
 	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 )
 
 var (
-	client     = flag.String("client", "./sekali", "the program that makes the load")
-	rounds     = flag.Int("rounds", 9, fmt.Sprint("turns of each side at each load, at least ", roundsMin))
-	duration   = flag.Duration("duration", time.Second, "of a turn")
-	durability = flag.String("durability", "fsync", "of the builds")
-	loads      = flag.String("loads", usualLoads, "arguments of `sekali bench`, with commas between the loads")
+	opt        = suite.Options{Rounds: 9, Turn: time.Second, Operands: 2}
+	durability = opt.Flags.String("durability", "fsync", "of the builds")
+	loads      = opt.Flags.String("loads", usualLoads, "arguments of `sekali bench`, with commas between the loads")
 )
 
 const usualLoads = "produce,produce --size 100,consume --records 500000,txn,txn --clients 64,roundtrip," +
 	"produce --clients 16 --records-per-write 8 --partitions 128 --spread --warm-up 300ms," +
 	"txn --clients 16 --records-per-transaction 16 --partitions 64 --spread --warm-up 300ms"
 
-func main() {
-	if flag.Parse(); flag.NArg() != 2 || *rounds < roundsMin {
-		fmt.Fprintln(os.Stderr, "compare [flags] OLD NEW, each a build of sekali or HOST:PORT")
-		flag.PrintDefaults()
-		os.Exit(2)
+// Run is the suite.
+func Run(ctx context.Context, args []string) (met bool, err error) {
+	opt.Flags.StringVar(&opt.Sekali, "client", "", "the same as -sekali, which makes the load")
+	opt.Flags.DurationVar(&opt.Turn, "duration", opt.Turn, "the same as -turn")
+	if err := opt.Parse("compare [flags] OLD NEW, each a build of sekali or HOST:PORT", args); err != nil {
+		return false, err
 	}
-	status, table := 0, tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	if opt.Rounds < roundsMin {
+		return false, fmt.Errorf("-rounds must be at least %d", roundsMin)
+	}
+	met, table := true, tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LOAD\tCOST\tOLD\tNEW\tNEW/OLD\t95 % INTERVAL\t")
 	for load := range strings.SplitSeq(*loads, ",") {
 		fmt.Fprintln(os.Stderr, "compare:", load)
-		costs, err := inTurn(flag.Args(), load)
+		costs, err := inTurn(ctx, opt.Flags.Args(), load)
 		if err != nil {
-			fmt.Fprintln(os.Stderr, "compare:", err)
-			os.Exit(2)
+			return false, err
 		}
 		for _, c := range costs {
 			ratio, low, high, verdict := c.judge()
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.3f\t%.3f–%.3f\t%s\n", load, c.unit, goal.Cell(c.of[0]),
 				goal.Cell(c.of[1]), ratio, low, high, verdict)
 			if verdict == worse || verdict == noisy {
-				status = 1
+				met = false
 			}
 		}
 	}
-	table.Flush()
-	os.Exit(status)
+	return met, table.Flush()
 }
 
 // inTurn measures one load; who goes first changes with each round. Processor time is known of local daemons alone.
-func inTurn(sides []string, load string) ([]cost, error) {
+func inTurn(ctx context.Context, sides []string, load string) ([]cost, error) {
 	wall, cpu := cost{unit: "µs a record"}, cost{unit: "server CPU µs a record"}
-	for turn := range 2 * *rounds {
+	for turn := range 2 * opt.Rounds {
 		side := (turn + 1) / 2 % 2
 		r, err := measure(sides[side], load)
-		if err != nil {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", sides[side], load, err)
 		}
 		wall.of[side] = append(wall.of[side], 1e6*r.Seconds/r.Records)
@@ -73,7 +75,7 @@ func inTurn(sides []string, load string) ([]cost, error) {
 			cpu.of[side] = append(cpu.of[side], 1e6*r.Server.CPU/r.Records)
 		}
 	}
-	if len(cpu.of[0])+len(cpu.of[1]) < 2**rounds {
+	if len(cpu.of[0])+len(cpu.of[1]) < 2*opt.Rounds {
 		return []cost{wall}, nil
 	}
 	return []cost{wall, cpu}, nil
@@ -92,7 +94,7 @@ func measure(side, load string) (r result, err error) {
 	if _, _, err := net.SplitHostPort(side); err == nil {
 		return bench(load, "--bootstrap", side)
 	}
-	dir, err := os.MkdirTemp("", "sekali-compare-")
+	dir, err := os.MkdirTemp(opt.Dir, "sekali-compare-")
 	if err != nil {
 		return r, err
 	}
@@ -106,8 +108,8 @@ func measure(side, load string) (r result, err error) {
 }
 
 func bench(load string, where ...string) (r result, err error) {
-	words := strings.Fields("bench " + load + " --json --duration " + duration.String())
-	cmd := exec.Command(*client, append(words, where...)...)
+	words := strings.Fields("bench " + load + " --json --duration " + opt.Turn.String())
+	cmd := exec.Command(opt.Sekali, append(words, where...)...)
 	var said strings.Builder
 	cmd.Stderr = &said
 	out, err := cmd.Output()

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -28,8 +28,8 @@ var (
 func throughput(s shape.Shape, unit string) func(context.Context, *localcluster.Cluster, int32) (*result, error) {
 	return func(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
 		r := &result{}
-		for range *rounds {
-			got, err := s.Over(partitions).Run(ctx, c, topic, *turn)
+		for range opt.Rounds {
+			got, err := s.Over(partitions).Run(ctx, c, topic, opt.Turn)
 			if err != nil {
 				return nil, err
 			}

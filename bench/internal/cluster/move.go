@@ -1,9 +1,8 @@
-package main
+package cluster
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"time"
 
@@ -15,8 +14,8 @@ import (
 )
 
 var (
-	moveMiB   = flag.Int64("move-mib", 5<<10, "size of the partition that moves, in MiB")
-	moveQuiet = flag.Duration("move-quiet", 20*time.Second, "of load without a move, before it and after it")
+	moveMiB   = opt.Flags.Int64("move-mib", 5<<10, "size of the partition that moves, in MiB")
+	moveQuiet = opt.Flags.Duration("move-quiet", 20*time.Second, "of load without a move, before it and after it")
 )
 
 // bystanders is the load whose acknowledgements are timed. It writes to the partition that moves, among others.
@@ -30,9 +29,6 @@ var moveRow = row{
 // latencyInAMove fills partition 0 on nodes 1 and 2, and moves it to 3 and 2 at the default throttle, so its leader
 // changes too. The move is compared with the mean of a run before it and one after it.
 func latencyInAMove(ctx context.Context, c *localcluster.Cluster, partitions int32) (*result, error) {
-	if *moveMiB < 1 || *moveQuiet <= 0 {
-		return nil, errors.New("-move-mib and -move-quiet must be above 0")
-	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...))
 	if err != nil {
 		return nil, err

@@ -1,11 +1,11 @@
-// Command report runs the benchmarks that have goals, round after round, and writes their table. It is started at the
+// Package floors runs the benchmarks that have goals, round after round, and writes their table. It is started at the
 // top of the repository by `make bench`. A missed goal is a line of the table; one that was not measured is an error.
-package main
+package floors
 
 import (
 	"bytes"
+	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -15,47 +15,50 @@ import (
 	"strings"
 
 	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 )
 
-func main() {
-	rounds := flag.Int("rounds", 5, "how often each benchmark runs")
-	flag.Parse()
-	if err := run(*rounds); err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
-}
-
-func run(rounds int) (err error) {
+// Run is the suite.
+func Run(ctx context.Context, args []string) (met bool, err error) {
 	var names []string
 	for _, g := range goals {
 		if name, _, _ := strings.Cut(g.benchmark, "/"); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
+	opt := suite.Options{Rounds: 5, Page: "bench/results/floors.md"}
+	err = opt.Parse("floors", args, names...)
+	chosen, bad := suite.Matcher(opt.Rows)
+	if err != nil || bad != nil {
+		return false, errors.Join(err, bad)
+	}
+	if names = slices.DeleteFunc(names, func(name string) bool { return !chosen.MatchString(name) }); len(names) == 0 {
+		return false, suite.ErrNoRow
+	}
 	var said bytes.Buffer
-	for range rounds {
-		cmd := exec.Command("go", "test", "./bench", "-run", "^$", "-timeout", "1h", "-benchtime", "1s",
+	for range opt.Rounds {
+		cmd := exec.CommandContext(ctx, "go", "test", "./bench", "-run", "^$", "-timeout", "1h", "-benchtime", "1s",
 			"-bench", "^Benchmark("+strings.Join(names, "|")+")$")
+		cmd.Env = append(os.Environ(), "TMPDIR="+opt.Dir)
 		cmd.Stdout, cmd.Stderr = io.MultiWriter(&said, os.Stderr), os.Stderr
 		if err := cmd.Run(); err != nil {
-			return err
+			return false, err
 		}
 	}
 	values := parse(said.String())
 	var results []goal.Result
 	for _, g := range goals {
+		if name, _, _ := strings.Cut(g.benchmark, "/"); !chosen.MatchString(name) {
+			continue
+		}
 		r := g.bound.Judge(g.id, g.what, values[metric{g.benchmark, g.unit}])
 		if r.Verdict == goal.NotMeasured {
 			err = errors.Join(err, fmt.Errorf("%s told no %s", g.benchmark, g.unit))
 		}
 		results = append(results, r)
 	}
-	r := goal.NewRun(fmt.Sprint("make bench ROUNDS=", rounds), "./sekali", results)
-	page := bytes.NewBufferString("# sekali beside the baselines of the machine\n\n")
-	r.Table(io.MultiWriter(page, os.Stdout))
-	return errors.Join(err, os.WriteFile("bench/results/floors.md", page.Bytes(), 0o644),
-		r.Remember("bench/history.jsonl"))
+	r := goal.NewRun(fmt.Sprint("make bench ROUNDS=", opt.Rounds), opt.Sekali, results)
+	return true, errors.Join(err, opt.Publish("sekali beside the baselines of the machine", r.Table))
 }
 
 // metric names a column of the output of go test.

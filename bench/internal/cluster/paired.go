@@ -1,27 +1,22 @@
-package main
+package cluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"regexp"
 	"slices"
 
 	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 )
 
 const earlier = "release"
 
-var (
-	released = flag.String("released", "", "the daemon of an earlier release, to compare with in place of Kafka; "+
-		"the rows are then kill, throughput, restart and heal")
-	page = flag.String("page", "", "with -released: the file to which the table is written too")
-)
+var released = opt.Flags.String("released", "", "the daemon of an earlier release, to compare with in place of Kafka; "+
+	"the rows are then kill, throughput, restart and heal")
 
 // pairing is a row that is measured on this build and on a release in turn, each time on a new cluster.
 type pairing struct {
@@ -82,9 +77,9 @@ func noise(ours, theirs *result) float64 {
 
 // run lets the sides take turns to go first, so that a drift of the machine favours neither.
 func (p pairing) run(ctx context.Context) ([]goal.Result, error) {
-	order, all := []string{ours, earlier}, map[string]*result{ours: {}, earlier: {}}
-	for range min(p.pairs, *rounds) {
-		for _, side := range order {
+	all := map[string]*result{ours: {}, earlier: {}}
+	for pair := range min(p.pairs, opt.Rounds) {
+		for _, side := range suite.InTurn(pair, ours, earlier) {
 			got, err := measure(ctx, side, p.row)
 			if err != nil {
 				return []goal.Result{{Verdict: goal.NotMeasured}}, fmt.Errorf("%s, %s: %w", p.name, side, err)
@@ -93,7 +88,6 @@ func (p pairing) run(ctx context.Context) ([]goal.Result, error) {
 			sum := all[side]
 			sum.values, sum.second = append(sum.values, got.values...), append(sum.second, got.second...)
 		}
-		slices.Reverse(order)
 	}
 	return p.judge(all[ours], all[earlier]), nil
 }
@@ -115,12 +109,10 @@ func runPaired(ctx context.Context, pattern *regexp.Regexp) (met bool, err error
 		err = errors.Join(err, failure)
 	}
 	if len(lines) == 0 {
-		return false, errNoRow
+		return false, suite.ErrNoRow
 	}
-	text := bytes.NewBufferString("# Three nodes beside the latest release\n\n")
-	goal.NewRun("make bench-cluster-release", *binary, lines).Table(io.MultiWriter(text, os.Stdout))
-	if *page != "" {
-		err = errors.Join(err, os.WriteFile(*page, text.Bytes(), 0o644))
-	}
+	opt.Page = "bench/results/cluster.md"
+	run := goal.NewRun("make bench-cluster-release", opt.Sekali, lines)
+	err = errors.Join(err, opt.Publish("Three nodes beside the latest release", run.Table))
 	return !slices.ContainsFunc(lines, func(r goal.Result) bool { return r.Verdict == goal.Missed }), err
 }

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"sekali/bench/goal"
 	"sekali/bench/shape"
 	"sekali/internal/localcluster"
 )
@@ -35,8 +36,8 @@ type result struct {
 func (r *result) worst() float64 { return slices.Max(r.values) }
 
 func (r *result) median() float64 {
-	sorted := slices.Sorted(slices.Values(r.values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+	median, _, _ := goal.Spread(r.values)
+	return median
 }
 
 func atMost(limit float64) func(_, _ *result) bool {

@@ -1,11 +1,11 @@
-package main
+package partitions
 
 import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
+	"sekali/bench/internal/suite"
 	"sekali/bench/shape"
 	"sekali/store"
 )
@@ -55,14 +55,10 @@ type row struct {
 }
 
 func (r row) sidesOf(round int) []string {
-	sides := slices.Clone(r.sides)
 	if round == 0 {
-		return append(sides, r.once...)
+		return slices.Concat(r.sides, r.once)
 	}
-	if round%2 == 1 {
-		slices.Reverse(sides)
-	}
-	return sides
+	return suite.InTurn(round, r.sides...)
 }
 
 var (
@@ -108,10 +104,9 @@ var rows = []row{
 		nil, withBaseline, memory},
 }
 
-func rowNames() string {
-	var names []string
+func rowNames() (names []string) {
 	for _, r := range rows {
 		names = append(names, r.name)
 	}
-	return strings.Join(names, ", ")
+	return names
 }

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -79,7 +79,7 @@ func (m *committer) note(ctx context.Context, c *localcluster.Cluster, partition
 	if err != nil {
 		return err
 	}
-	err = sleep(ctx, settle)
+	err = sleep(ctx, *settle)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r.values, m.longest = append(r.values, max(m.longest, time.Since(m.last)).Seconds()), 0
@@ -92,7 +92,7 @@ func commitPauses(ctx context.Context, c *localcluster.Cluster, partitions int32
 	defer cancel()
 	m, pause, healthy := &committer{last: time.Now()}, &result{}, &result{}
 	go m.run(ctx, c, partitions)
-	for range *rounds {
+	for range opt.Rounds {
 		err := errors.Join(c.Rebalance(ctx), m.note(ctx, c, partitions, &result{}), m.note(ctx, c, partitions, healthy))
 		if err != nil {
 			return nil, err

@@ -1,0 +1,32 @@
+// Command run runs a benchmark suite from the top of the repository: go run ./bench/run SUITE [flags].
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"sekali/bench/internal/cluster"
+	"sekali/bench/internal/commits"
+	"sekali/bench/internal/compare"
+	"sekali/bench/internal/floors"
+	"sekali/bench/internal/partitions"
+	"sekali/bench/internal/suite"
+)
+
+var suites = map[string]suite.Run{
+	"cluster":    cluster.Run,
+	"commits":    commits.Run,
+	"compare":    compare.Run,
+	"floors":     floors.Run,
+	"partitions": partitions.Run,
+}
+
+func main() {
+	if len(os.Args) < 2 || suites[os.Args[1]] == nil {
+		fmt.Fprintln(os.Stderr, "usage: run SUITE [-h], where SUITE is one of", slices.Sorted(maps.Keys(suites)))
+		os.Exit(2)
+	}
+	suite.Main(suites[os.Args[1]], os.Args[2:])
+}
