@@ -2,9 +2,10 @@ package coord
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/actor"
 	"sekali/internal/clock"
 )
 
@@ -20,25 +21,24 @@ type Coordinator struct {
 	sink   Sink
 	snaps  Snapshots
 	clk    clock.Clock
-	shards atomic.Pointer[[]*shard] // nil before Recover
-	closed atomic.Bool
+	shards actor.Shards[*shard] // none before Recover
 	wg     sync.WaitGroup
-
-	replacing sync.Mutex // held while a shard of a cluster is replaced, and while closed is set
 }
 
 // New returns a coordinator that answers COORDINATOR_LOAD_IN_PROGRESS until Recover has loaded its journals. ids is
 // shared with the plain idempotent producers and closed by its owner, before the coordinator.
 func New(c Config, ids *ProducerIDs, sink Sink, snaps Snapshots, clk clock.Clock) *Coordinator {
-	return &Coordinator{cfg: c, ids: ids, sink: sink, snaps: snaps, clk: clk}
+	co := &Coordinator{cfg: c, ids: ids, sink: sink, snaps: snaps, clk: clk}
+	co.shards.Placeholder, co.shards.Retire = co.placeholder, func(s *shard) { s.stop(kerr.NotCoordinator) }
+	return co
 }
 
 // Close answers what waits with COORDINATOR_NOT_AVAILABLE and ends the goroutines. Decided transactions go on at the
 // next start. It may be called more than once, but not from a callback.
 func (c *Coordinator) Close() {
-	c.replacing.Lock()
-	c.closed.Store(true)
-	c.replacing.Unlock()
+	c.shards.Lock()
+	c.shards.Closed.Store(true)
+	c.shards.Unlock()
 	for _, s := range c.all() {
 		s.stop(kerr.CoordinatorNotAvailable)
 	}
@@ -56,18 +56,13 @@ func (c *Coordinator) Tick() {
 }
 
 // all are the shards there are.
-func (c *Coordinator) all() []*shard {
-	if p := c.shards.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
+func (c *Coordinator) all() []*shard { return c.shards.All() }
 
 // background runs fn, which may wait for the disk, outside the shards: inline at once, else in a goroutine that Close
 // waits for; not at all once the coordinator is closed.
 func (c *Coordinator) background(fn func()) {
 	switch {
-	case c.closed.Load():
+	case c.shards.Closed.Load():
 	case c.cfg.Inline:
 		fn()
 	default:
@@ -83,7 +78,7 @@ func (c *Coordinator) to(id string, fn func(*shard), refuse func(*kerr.Error)) {
 	case id == "":
 		refuse(kerr.InvalidRequest)
 		return
-	case c.closed.Load():
+	case c.shards.Closed.Load():
 		refuse(kerr.CoordinatorNotAvailable)
 		return
 	case len(shards) == 0:

@@ -13,7 +13,7 @@ import (
 // Describe tells about one transactional id. Codes: TRANSACTIONAL_ID_NOT_FOUND for an id that is unknown or expires
 // just now, INVALID_REQUEST for an empty one, and those of a shard that does not serve. Before Recover nothing exists.
 func (c *Coordinator) Describe(txnID string, done func(Info, *kerr.Error)) {
-	if txnID != "" && len(c.all()) == 0 && !c.closed.Load() {
+	if txnID != "" && len(c.all()) == 0 && !c.shards.Closed.Load() {
 		done(Info{}, kerr.TransactionalIDNotFound)
 		return
 	}
@@ -64,7 +64,7 @@ func (c *Coordinator) List(f Filter, done func([]Info, *kerr.Error)) {
 		}
 	}
 	shards := c.all()
-	if c.closed.Load() {
+	if c.shards.Closed.Load() {
 		done(nil, kerr.CoordinatorNotAvailable)
 		return
 	}

@@ -102,7 +102,7 @@ func highest(shards []*shard, open []OpenTxn) int64 {
 // called after Recover returned, not from a callback, and calls must not overlap.
 func (c *Coordinator) Reload(index int, j Journal, open []OpenTxn) error {
 	old := c.all()
-	if index < 0 || index >= len(old) || c.closed.Load() {
+	if index < 0 || index >= len(old) || c.shards.Closed.Load() {
 		return &LoadError{Shard: index, Offset: -1, Err: ErrClosed}
 	}
 	old[index].seal()
@@ -112,7 +112,7 @@ func (c *Coordinator) Reload(index int, j Journal, open []OpenTxn) error {
 	shards[index] = s
 	c.shards.Store(&shards)
 	old[index].stop(kerr.NotCoordinator)
-	if c.closed.Load() {
+	if c.shards.Closed.Load() {
 		s.stop(kerr.CoordinatorNotAvailable)
 		return &LoadError{Shard: index, Offset: -1, Err: ErrClosed}
 	}

@@ -14,7 +14,7 @@ import (
 // called from any goroutine but not from a callback, and does nothing before Recover has returned.
 func (c *Coordinator) Reconcile(open []OpenTxn, still func(OpenTxn) bool, settled func()) {
 	shards := c.all()
-	if len(open) == 0 || len(shards) == 0 || c.closed.Load() {
+	if len(open) == 0 || len(shards) == 0 || c.shards.Closed.Load() {
 		settled()
 		return
 	}

@@ -36,56 +36,29 @@ type Term struct {
 // until Expect or Adopt. Requests for such a partition get NOT_COORDINATOR. A call that changes the number resigns all.
 // Nothing is reconciled: a transaction that is unknown here may be known elsewhere, and R10 leaves none without an
 // owner.
-func (c *Coordinator) Share(partitions int) {
-	c.replacing.Lock()
-	defer c.replacing.Unlock()
-	old := c.all()
-	if c.closed.Load() || len(old) == partitions {
-		return
-	}
-	shards := make([]*shard, partitions)
-	for i := range shards {
-		shards[i] = c.placeholder(i, false)
-	}
-	c.shards.Store(&shards)
-	for _, s := range old {
-		s.stop(kerr.NotCoordinator)
-	}
-}
+func (c *Coordinator) Share(partitions int) { c.shards.Share(partitions, func() {}) }
 
 // Expect makes a partition respond COORDINATOR_LOAD_IN_PROGRESS until Adopt or Resign: this node leads it, but its
 // journal is not known to be committed yet. An earlier term ends as by Resign.
-func (c *Coordinator) Expect(partition int) {
-	c.replacing.Lock()
-	defer c.replacing.Unlock()
-	if c.has(partition) {
-		c.replace(c.placeholder(partition, true))
-	}
-}
+func (c *Coordinator) Expect(partition int) { c.shards.Vacate(partition, true) }
 
 // Resign forgets the transactional ids of a partition. Every request that waits for it gets NOT_COORDINATOR, whatever
 // becomes of its record, and so does every later one. It does not wait.
-func (c *Coordinator) Resign(partition int) {
-	c.replacing.Lock()
-	defer c.replacing.Unlock()
-	if c.has(partition) {
-		c.replace(c.placeholder(partition, false))
-	}
-}
+func (c *Coordinator) Resign(partition int) { c.shards.Vacate(partition, false) }
 
 // Adopt loads a partition from the journal of a term, serves it, and sends the markers of every decided transaction
 // again. An earlier term ends as by Resign. It does not wait: loaded runs once, with the outcome, and must neither
 // block nor call the Coordinator. After an error the partition responds NOT_COORDINATOR until it is adopted again.
 func (c *Coordinator) Adopt(partition int, t Term, loaded func(error)) {
-	c.replacing.Lock()
-	defer c.replacing.Unlock()
-	if !c.has(partition) {
+	c.shards.Lock()
+	defer c.shards.Unlock()
+	if !c.shards.Has(partition) {
 		loaded(ErrClosed)
 		return
 	}
 	s := newShard(c, partition, t.Journal)
 	s.term, s.epoch = &t, t.Epoch
-	c.replace(s)
+	c.shards.Replace(partition, s)
 	load := func() {
 		err := s.replay(context.Background())
 		if err != nil {
@@ -109,20 +82,6 @@ func (c *Coordinator) placeholder(partition int, loading bool) *shard {
 	s.asks.prev, s.asks.next = &s.asks, &s.asks
 	s.ticking.Store(true) // nothing is ever due
 	return s
-}
-
-// has reports whether the partition's shard may be replaced; under replacing.
-func (c *Coordinator) has(partition int) bool {
-	return !c.closed.Load() && partition >= 0 && partition < len(c.all())
-}
-
-// replace puts s in the place of its partition; under replacing.
-func (c *Coordinator) replace(s *shard) {
-	shards := slices.Clone(c.all())
-	old := shards[s.index]
-	shards[s.index] = s
-	c.shards.Store(&shards)
-	old.stop(kerr.NotCoordinator)
 }
 
 // confirmed runs respond, which ends a request with what the shard has in memory. On a cluster a confirm round comes

@@ -17,7 +17,7 @@ func (c *Coordinator) TopicsDeleted(ids [][16]byte, done func(error)) {
 		gone[id] = true
 	}
 	shards := c.all()
-	if c.closed.Load() {
+	if c.shards.Closed.Load() {
 		done(ErrClosed)
 		return
 	}

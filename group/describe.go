@@ -27,7 +27,7 @@ func (m *Manager) Describe(id string, done func(Info, *kerr.Error)) {
 func (m *Manager) List(states, types []string, done func([]Info, *kerr.Error)) {
 	shards := m.all()
 	switch {
-	case m.closed.Load():
+	case m.shards.Closed.Load():
 		done(nil, kerr.CoordinatorNotAvailable)
 		return
 	case slices.ContainsFunc(shards, func(s *shard) bool { return !s.ready.Load() && !s.broken.Load() }):

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
+	"sekali/internal/actor"
 	"sekali/internal/clock"
 )
 
@@ -24,9 +25,7 @@ type Manager struct {
 	snaps  Snapshots
 	clk    clock.Clock
 
-	shards atomic.Pointer[[]*shard] // nil before Load
-	closed atomic.Bool
-	mu     sync.Mutex // replacing shards
+	shards actor.Shards[*shard] // none before Load
 	wg     sync.WaitGroup
 
 	assignMs atomic.Int32 // Config.AssignIntervalMs as it is now
@@ -39,6 +38,7 @@ func New(c Config, topics Topics, snaps Snapshots, clk clock.Clock) *Manager {
 		c.Aged = clk.Wall
 	}
 	m := &Manager{cfg: c, topics: topics, snaps: snaps, clk: clk}
+	m.shards.Placeholder, m.shards.Retire = m.placeholder, (*shard).resign
 	m.SetAssignInterval(c.AssignIntervalMs)
 	return m
 }
@@ -55,16 +55,16 @@ func (m *Manager) Load(ctx context.Context, journals []Journal) error {
 	for i, j := range journals {
 		shards[i] = newShard(m, int32(i), j)
 	}
-	m.mu.Lock()
-	if m.closed.Load() {
-		m.mu.Unlock()
+	m.shards.Lock()
+	if m.shards.Closed.Load() {
+		m.shards.Unlock()
 		return ErrClosed
 	}
 	m.shards.Store(&shards)
 	for _, s := range shards {
 		m.start(s, func(err error) { loaded <- err })
 	}
-	m.mu.Unlock()
+	m.shards.Unlock()
 	m.topics.Watch(m.topicsChanged)
 	var first error
 	for range shards {
@@ -84,10 +84,10 @@ func (m *Manager) Load(ctx context.Context, journals []Journal) error {
 // NOT_COORDINATOR, then the partition is replayed. It returns when the partition is served.
 func (m *Manager) Reload(partition int, j Journal) error {
 	loaded := make(chan error, 1)
-	m.mu.Lock()
+	m.shards.Lock()
 	list := m.shards.Load()
-	if m.closed.Load() || list == nil || partition < 0 || partition >= len(*list) {
-		m.mu.Unlock()
+	if m.shards.Closed.Load() || list == nil || partition < 0 || partition >= len(*list) {
+		m.shards.Unlock()
 		return fmt.Errorf("group: reload of partition %d: %w", partition, ErrClosed)
 	}
 	shards := slices.Clone(*list)
@@ -96,11 +96,11 @@ func (m *Manager) Reload(partition int, j Journal) error {
 	m.shards.Store(&shards)
 	old.post(func() { old.close(kerr.NotCoordinator) })
 	m.start(s, func(err error) { loaded <- err })
-	m.mu.Unlock()
+	m.shards.Unlock()
 	return <-loaded
 }
 
-// start runs the shard and posts its load. The caller holds m.mu.
+// start runs the shard and posts its load. The caller holds the lock of m.shards.
 func (m *Manager) start(s *shard, loaded func(error)) {
 	if !m.cfg.Inline {
 		m.wg.Go(s.queue.Run)
@@ -128,21 +128,16 @@ func (m *Manager) start(s *shard, loaded func(error)) {
 // Close answers everything that waits with COORDINATOR_NOT_AVAILABLE and ends the goroutines once the appends on their
 // way are done; it waits for that, so the journals are closed after it. It may be called twice.
 func (m *Manager) Close() {
-	m.mu.Lock()
-	m.closed.Store(true)
+	m.shards.Lock()
+	m.shards.Closed.Store(true)
 	for _, s := range m.all() {
 		s.post(func() { s.close(kerr.CoordinatorNotAvailable) })
 	}
-	m.mu.Unlock()
+	m.shards.Unlock()
 	m.wg.Wait()
 }
 
-func (m *Manager) all() []*shard {
-	if p := m.shards.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
+func (m *Manager) all() []*shard { return m.shards.All() }
 
 // Tick runs the timers that are due. It is called every 100 ms or so and costs nothing for shards without a due timer.
 func (m *Manager) Tick() {
@@ -168,7 +163,7 @@ func (m *Manager) topicsChanged(changed []string) {
 // on runs fn on the shard of a group, or refuse at once.
 func (m *Manager) on(id string, refuse codeDone, fn func(s *shard)) {
 	shards := m.all()
-	if m.closed.Load() {
+	if m.shards.Closed.Load() {
 		refuse(kerr.CoordinatorNotAvailable)
 		return
 	}

@@ -23,32 +23,12 @@ type Term struct {
 // Share takes the place of Load on a cluster node: there are so many partitions, and another node coordinates each
 // until Expect or Adopt. Requests for such a partition get NOT_COORDINATOR. A call that changes the number resigns all.
 func (m *Manager) Share(partitions int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	old := m.all()
-	if m.closed.Load() || len(old) == partitions {
-		return
-	}
-	if old == nil {
-		m.topics.Watch(m.topicsChanged)
-	}
-	shards := make([]*shard, partitions)
-	for i := range shards {
-		shards[i] = m.placeholder(i, false)
-	}
-	m.shards.Store(&shards)
-	for _, s := range old {
-		s.resign()
-	}
+	m.shards.Share(partitions, func() { m.topics.Watch(m.topicsChanged) })
 }
 
 // Expect makes a partition respond COORDINATOR_LOAD_IN_PROGRESS until Adopt or Resign: this node leads it, but its
 // journal is not known to be committed yet. An earlier term ends as by Resign.
-func (m *Manager) Expect(partition int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.replace(m.placeholder(partition, true))
-}
+func (m *Manager) Expect(partition int) { m.shards.Vacate(partition, true) }
 
 // Adopt loads a partition from the journal of a term and serves it; the sessions of its members begin anew. An earlier
 // term ends as by Resign. It does not wait: loaded runs once, with the outcome, and must neither block nor call the
@@ -56,41 +36,25 @@ func (m *Manager) Expect(partition int) {
 func (m *Manager) Adopt(partition int, t Term, loaded func(error)) {
 	s := newShard(m, int32(partition), t.Journal)
 	s.snaps, s.replies = t.Snapshots, &replies{confirm: t.Confirm, open: map[uint64]*reply{}}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.replace(s) {
+	m.shards.Lock()
+	defer m.shards.Unlock()
+	if !m.shards.Has(partition) {
 		loaded(ErrClosed)
 		return
 	}
+	m.shards.Replace(partition, s)
 	m.start(s, loaded)
 }
 
 // Resign forgets the groups of a partition. Every request that waits for it gets NOT_COORDINATOR, whatever becomes of
 // its records, and so does every later one. It does not wait.
-func (m *Manager) Resign(partition int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.replace(m.placeholder(partition, false))
-}
+func (m *Manager) Resign(partition int) { m.shards.Vacate(partition, false) }
 
 // placeholder is a shard without journal, groups and goroutine.
 func (m *Manager) placeholder(partition int, loading bool) *shard {
 	s := &shard{m: m, id: int32(partition), queue: actor.NewQueue(actor.Options{Inline: true})}
 	s.broken.Store(!loading)
 	return s
-}
-
-// replace puts s in the place of its partition, unless there is none or the Manager is closed. The caller holds m.mu.
-func (m *Manager) replace(s *shard) bool {
-	shards := slices.Clone(m.all())
-	if m.closed.Load() || s.id < 0 || int(s.id) >= len(shards) {
-		return false
-	}
-	old := shards[s.id]
-	shards[s.id] = s
-	m.shards.Store(&shards)
-	old.resign()
-	return true
 }
 
 func (s *shard) resign() {
