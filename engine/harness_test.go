@@ -4,18 +4,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/goleak"
+
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/clock"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/storetest"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -123,16 +124,7 @@ func soon[T any](t *testing.T, what string, ch <-chan T) T {
 }
 
 // eventually polls, on the machine's clock, for what other goroutines do.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for range 4000 {
-		if ok() {
-			return
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	t.Fatal("never: " + what)
-}
+var eventually = testkit.Eventually
 
 // init gives a transactional id its producer.
 func (w *world) init(id string) coord.InitOut {

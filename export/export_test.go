@@ -333,10 +333,6 @@ func TestExportRefused(t *testing.T) {
 	}
 }
 
-func writeText(m *vfs.Mem, dir, name, text string) error {
-	return vfs.WriteFileAtomic(m, dir, name, []byte(text))
-}
-
 func removeOffsets(m *vfs.Mem) (err error) {
 	for n := range kafkaTopics["__consumer_offsets"] {
 		err = errors.Join(err, vfs.RemoveAll(m, fmt.Sprintf("%s/__consumer_offsets-%d", kafkaDir, n)))

@@ -251,7 +251,7 @@ func (a *Agent) catchUp(ctx context.Context, v *View, res result, failure error)
 		return a.await(ctx, func(v *View) bool { return v.rev >= res.rev })
 	}
 	if !errors.Is(failure, errTimeout) {
-		pause, cancel := withTimeout(ctx, a.cfg.Clock, attemptMin)
+		pause, cancel := clock.WithTimeout(ctx, a.cfg.Clock, attemptMin)
 		defer cancel()
 		_ = a.await(pause, func(next *View) bool { return next.rev > v.rev }) // the pause ends either way
 	}

@@ -72,7 +72,7 @@ func (a *Agent) updateCurrent(now time.Duration) {
 func (a *Agent) probe() {
 	lag := a.detector.metaLag()
 	for {
-		ctx, cancel := withTimeout(a.ctx, a.cfg.Clock, lag)
+		ctx, cancel := clock.WithTimeout(a.ctx, a.cfg.Clock, lag)
 		rev, err := a.cfg.Meta.Barrier(ctx)
 		if err == nil {
 			err = a.await(ctx, func(v *View) bool { return v.rev >= rev })

@@ -1,6 +1,10 @@
 package cluster
 
-import "context"
+import (
+	"context"
+
+	"sekali/internal/clock"
+)
 
 // stage is how far a node has come with an orderly stop.
 type stage int
@@ -43,7 +47,7 @@ func (a *Agent) stop(ctx context.Context, to stage, done func(*View, *Node) bool
 		return n == nil || n.Epoch != a.Epoch() || !n.Live || done(v, n)
 	}
 	for {
-		step, cancel := withTimeout(ctx, a.cfg.Clock, a.cfg.Timers.Heartbeat)
+		step, cancel := clock.WithTimeout(ctx, a.cfg.Clock, a.cfg.Timers.Heartbeat)
 		err := a.await(step, finished)
 		cancel()
 		a.mu.Lock()

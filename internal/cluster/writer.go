@@ -120,7 +120,7 @@ var errTimeout = errors.New("the metadata store did not respond in time")
 func (w *writer) attempt(parent context.Context, batch []*change) (meta.Outcome, error) {
 	conds, ops := transaction(batch)
 	limit := max(w.limit, attemptMin)
-	ctx, cancel := withTimeout(parent, w.clock, limit)
+	ctx, cancel := clock.WithTimeout(parent, w.clock, limit)
 	defer cancel()
 	out, err := w.store.Txn(ctx, conds, ops)
 	w.limit = 0
@@ -165,15 +165,5 @@ func (w *writer) resolve(v *View) {
 		if bytes.Equal(it.Value, c.ops[0].Value) {
 			w.applied(c)
 		}
-	}
-}
-
-// withTimeout is context.WithTimeout by the given clock.
-func withTimeout(parent context.Context, c clock.Clock, d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(parent)
-	timer := c.AfterFunc(d, cancel)
-	return ctx, func() {
-		timer.Stop()
-		cancel()
 	}
 }

@@ -11,16 +11,6 @@ import (
 	"sekali/store"
 )
 
-// withTimeout is context.WithTimeout on an injected clock; the cause is context.DeadlineExceeded.
-func withTimeout(parent context.Context, clk clock.Clock, d time.Duration) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	timer := clk.AfterFunc(d, func() { cancel(context.DeadlineExceeded) })
-	return ctx, func() {
-		timer.Stop()
-		cancel(nil)
-	}
-}
-
 // boundedMeta ends each call after a timeout with an error that wraps store.ErrNoQuorum, for users of the metadata
 // store that set no deadline of their own.
 type boundedMeta struct {
@@ -30,7 +20,7 @@ type boundedMeta struct {
 }
 
 func (b boundedMeta) call(parent context.Context, fn func(context.Context) error) error {
-	ctx, cancel := withTimeout(parent, b.clk, b.timeout)
+	ctx, cancel := clock.WithTimeout(parent, b.clk, b.timeout)
 	defer cancel()
 	switch err := fn(ctx); {
 	case err == nil || ctx.Err() == nil || parent.Err() != nil:

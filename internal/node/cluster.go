@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/imaging"
@@ -270,10 +271,10 @@ func (n *Node) Handover(ctx context.Context) error {
 		return nil
 	}
 	m.handedOver.Store(true)
-	ctx, cancel := withTimeout(ctx, n.clk, handoverMax)
+	ctx, cancel := clock.WithTimeout(ctx, n.clk, handoverMax)
 	defer cancel()
 	if m.MoveLeadership != nil {
-		moving, cancel := withTimeout(ctx, n.clk, leaveMax)
+		moving, cancel := clock.WithTimeout(ctx, n.clk, leaveMax)
 		if err := m.MoveLeadership(moving); err != nil {
 			n.log.Info("leadership of the metadata store was not moved", "err", err)
 		}
@@ -289,7 +290,7 @@ func (n *Node) leave(ctx context.Context) {
 		return
 	}
 	if m.handedOver.Load() {
-		ctx, cancel := withTimeout(context.WithoutCancel(ctx), n.clk, leaveMax)
+		ctx, cancel := clock.WithTimeout(context.WithoutCancel(ctx), n.clk, leaveMax)
 		defer cancel()
 		if err := m.agent.Leave(ctx); err != nil {
 			n.log.Info("the node stops without leaving the cluster; the others will fence it", "err", err)
@@ -311,7 +312,7 @@ func (n *Node) Timeout() time.Duration { return n.member.timeout }
 
 // Elect is cluster.Agent.Elect within the Timeout.
 func (n *Node) Elect(tps []cluster.TP, unclean bool) []error {
-	ctx, cancel := withTimeout(context.Background(), n.clk, n.member.timeout)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
 	return n.member.agent.Elect(ctx, tps, unclean)
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/store"
 )
@@ -11,7 +12,7 @@ func (m *member) removed(tp store.TP) bool { return m.next.Load().Removed(m.Node
 
 // Reassign is cluster.Agent.Reassign within the Timeout.
 func (n *Node) Reassign(requests []cluster.Reassignment) []error {
-	ctx, cancel := withTimeout(context.Background(), n.clk, n.member.timeout)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
 	return n.member.agent.Reassign(ctx, requests)
 }

@@ -44,7 +44,7 @@ func (c *Cluster) RosterOf(v *cluster.View) cluster.Roster {
 func (n *Node) Remove(id int32) (done bool, hosted int, err error) {
 	m := n.member
 	removed := func(v *cluster.View) bool { return slices.Contains(m.RosterOf(v).Removed, id) }
-	ctx, cancel := withTimeout(context.Background(), n.clk, m.timeout)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, m.timeout)
 	defer cancel()
 	if err := n.store.CatchUp(ctx); err != nil || removed(n.View()) {
 		return err == nil, 0, err
@@ -60,7 +60,7 @@ func (n *Node) Remove(id int32) (done bool, hosted int, err error) {
 
 // Keep ends a removal that has not come to its last step. The node keeps the replicas that it still has.
 func (n *Node) Keep(id int32) error {
-	ctx, cancel := withTimeout(context.Background(), n.clk, n.member.timeout)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, n.member.timeout)
 	defer cancel()
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (n *Node) Keep(id int32) error {
 // The errors are those of Cluster.CheckWithout and cluster.Agent.Abandon. After the Timeout it may be called again.
 func (n *Node) Replace(id int32, acceptLoss bool) error {
 	m := n.member
-	ctx, cancel := withTimeout(context.Background(), n.clk, m.timeout)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, m.timeout)
 	defer cancel()
 	if err := n.store.CatchUp(ctx); err != nil {
 		return err

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"time"
+
+	"sekali/internal/clock"
 )
 
 // settleMax bounds the reconciliation, which does not end while a write that it needs fails.
@@ -16,7 +18,7 @@ func Settle(ctx context.Context, c Config) (lock io.Closer, err error) {
 	c.Store.Clean.Off = true
 	n := newNode(c)
 	if err = n.assemble(ctx); err == nil {
-		settling, cancel := withTimeout(ctx, n.clk, settleMax)
+		settling, cancel := clock.WithTimeout(ctx, n.clk, settleMax)
 		err = n.engine.Settle(settling)
 		cancel()
 	}

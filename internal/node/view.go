@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/meta"
@@ -86,7 +87,7 @@ func (n *Node) followViews() {
 // CatchUp waits at most so long until the view has every change that was acknowledged before the call, and reports
 // whether it has. It is for cluster nodes, as is the rest of this file.
 func (n *Node) CatchUp(limit time.Duration) bool {
-	ctx, cancel := withTimeout(context.Background(), n.clk, limit)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, limit)
 	defer cancel()
 	return n.store.CatchUp(ctx) == nil
 }
@@ -94,7 +95,7 @@ func (n *Node) CatchUp(limit time.Duration) bool {
 // Await waits at most so long until ok holds, and reports whether it does. It tests ok again whenever the view or the
 // role of a log changes.
 func (n *Node) Await(limit time.Duration, ok func(*cluster.View) bool) bool {
-	ctx, cancel := withTimeout(context.Background(), n.clk, limit)
+	ctx, cancel := clock.WithTimeout(context.Background(), n.clk, limit)
 	defer cancel()
 	for {
 		changed := n.member.changed.next()

@@ -137,6 +137,7 @@ var table = map[string]row{
 		"internal/cluster", "internal/cluster/bootstrap", "internal/cluster/etcdmeta", "internal/node", "store", "meta",
 		"internal/vfs",
 	}},
+	"internal/testkit":          {project: []string{"internal/clock"}},
 	"internal/testkit/porttest": {},
 	"internal/localcluster": {
 		project: []string{"internal/testkit/porttest", "internal/cluster/status"},
@@ -407,7 +408,7 @@ var prefixRows = []string{"fuzz", "bench"}
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
 	"internal/cluster/peer", "internal/cluster/peer/peertest",
-	"internal/testkit/porttest",
+	"internal/testkit", "internal/testkit/porttest",
 	"internal/metrics/metricstest", "internal/metrics/prom",
 	"internal/testkit/storetest", "internal/fsck",
 	"internal/kraft/krafttest",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/cluster/peer"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/porttest"
 	"sekali/meta"
 )
@@ -98,14 +99,7 @@ func expect(t *testing.T, s *Store, key, value string) {
 	}
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for ctx := patient(t); !holds(); time.Sleep(2 * time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}
+var eventually = testkit.Eventually
 
 // roles returns the leader and the others.
 func roles(t *testing.T, stores []*Store) (leader *Store, others []*Store) {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"sekali/internal/clock"
 )
 
 const (
@@ -69,21 +71,11 @@ func hungUp(err error) bool {
 
 // wait pauses the dialer of a lane, until a new incarnation of the peer is met at the latest.
 func (r *remote) wait(l lane, d time.Duration) {
-	ctx, cancel := r.t.within(r.ctx, d)
+	ctx, cancel := clock.WithTimeout(r.ctx, r.t.cfg.Clock, d)
 	defer cancel()
 	select {
 	case <-ctx.Done():
 	case <-r.hurried[l]:
-	}
-}
-
-// within is context.WithTimeout by the node's clock.
-func (t *TCP) within(ctx context.Context, d time.Duration) (context.Context, func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	timer := t.cfg.Clock.AfterFunc(d, cancel)
-	return ctx, func() {
-		timer.Stop()
-		cancel()
 	}
 }
 
@@ -94,7 +86,7 @@ func (r *remote) dial(ctx context.Context, why purpose) (*conn, *hello, error) {
 		return nil, nil, err
 	}
 	c := r.t.wrap(raw, tls.Client)
-	ctx, cancel := r.t.within(ctx, helloTimeout)
+	ctx, cancel := clock.WithTimeout(ctx, r.t.cfg.Clock, helloTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, c.sock.abort)
 	mine := r.t.hello(r.id)
@@ -141,7 +133,7 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	lookup, cancel := r.t.within(ctx, lookupTimeout)
+	lookup, cancel := clock.WithTimeout(ctx, r.t.cfg.Clock, lookupTimeout)
 	ips, err := r.t.cfg.Names.Lookup(lookup, host)
 	cancel()
 	if err != nil {
@@ -150,7 +142,7 @@ func (r *remote) connect(ctx context.Context) (net.Conn, error) {
 	// IPv4 first, as net.Listen chooses.
 	slices.SortStableFunc(ips, func(a, b net.IPAddr) int { return len(b.IP.To4()) - len(a.IP.To4()) })
 	for _, ip := range ips {
-		attempt, cancel := r.t.within(ctx, connectTimeout)
+		attempt, cancel := clock.WithTimeout(ctx, r.t.cfg.Clock, connectTimeout)
 		dialer := net.Dialer{LocalAddr: r.t.source(ip.IP), KeepAlive: -1}
 		raw, failed := dialer.DialContext(attempt, "tcp", net.JoinHostPort(ip.String(), port))
 		if failed != nil && attempt.Err() != nil {
