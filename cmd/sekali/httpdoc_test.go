@@ -11,17 +11,15 @@ import (
 	"time"
 )
 
-// manualStep is a command of docs/http.md with the lines that it prints, in which "..." stands for any text.
+// manualStep is a command of the manual with the lines that it prints. In docs/http.md, "..." stands for any text.
 type manualStep struct {
 	command string
 	output  []string
 }
 
-func httpManualSteps(t *testing.T) (steps []manualStep) {
-	text, err := os.ReadFile("../../docs/http.md")
-	ok(t, err)
+func manualSteps(page string) (steps []manualStep) {
 	inBlock := false
-	for line := range strings.SplitSeq(string(text), "\n") {
+	for line := range strings.SplitSeq(page, "\n") {
 		code, indented := strings.CutPrefix(line, "    ")
 		switch last := len(steps) - 1; {
 		case indented && (strings.HasPrefix(code, "$ ") || strings.HasPrefix(code, "sekali topic ")):
@@ -35,6 +33,13 @@ func httpManualSteps(t *testing.T) (steps []manualStep) {
 			steps[last].output = append(steps[last].output, code)
 		}
 	}
+	return steps
+}
+
+func httpManualSteps(t *testing.T) []manualStep {
+	text, err := os.ReadFile("../../docs/http.md")
+	ok(t, err)
+	steps := manualSteps(string(text))
 	if n := strings.Count(string(text), "curl "); n < 10 || len(steps) != n+strings.Count(string(text), "sekali topic ") {
 		t.Fatalf("%d steps found, with %d uses of curl", len(steps), n)
 	}

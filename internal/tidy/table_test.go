@@ -412,7 +412,7 @@ var testOnly = []string{
 	"internal/metrics/metricstest", "internal/metrics/prom",
 	"internal/testkit/storetest", "internal/fsck",
 	"internal/kraft/krafttest",
-	"internal/testkit/rawclient",
+	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 }
 
