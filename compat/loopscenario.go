@@ -289,7 +289,8 @@ func (b *bench) loopRebalances(ctx context.Context, c *client) (string, error) {
 			joined = true
 		}
 		if e.name == "polled" && e.count >= 2 && !came.Load() {
-			time.Sleep(rebalanceWait) // there has to be something left for the second
+			// There has to be something left for the second, however slowly it starts.
+			time.Sleep(rebalanceWait * time.Duration(1+e.count/4))
 		}
 		return "go", nil
 	})
