@@ -10,7 +10,7 @@
 //
 // Calls wait out leader changes and lost connections until their context ends, so give each a deadline. An error that
 // the context caused matches its Err. Unless an error matches [ErrUnknownOutcome] or [ErrInDoubt], what failed was not
-// stored.
+// stored by that call. An earlier call may have stored it, so keep the same ids for every repeat.
 //
 // The package changes nothing global: it installs no signal handler, adds no route to the default mux of net/http and
 // changes no setting of the process. But if the node of [Open] finds one of its invariants broken, it ends the process

@@ -82,7 +82,7 @@ func (c Caller) Append(ctx context.Context, topic string, records []Record, o Ap
 	}
 	lent, err := c.c.producers.borrow(ctx, c.c)
 	if err != nil {
-		return nil, err
+		return nil, err.about(records)
 	}
 	defer c.c.producers.giveBack(lent)
 	a.run(func(parts []*part) { a.deliverAs(ctx, lent, parts) })
@@ -185,6 +185,8 @@ func (a *appending) finish() (_ []Result, first *Error) {
 		// the log has forgotten.
 		if p.uncertain {
 			p.err = p.err.unknown("append the records again with the same ids")
+		} else if p.ids {
+			p.err = p.err.about(a.records[p.indexes[0]:])
 		}
 		for _, i := range p.indexes {
 			a.results[i] = Result{Position: Position{a.topic, p.partition, -1}, Err: p.err}

@@ -22,7 +22,7 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 		a.skipping = true
 		err = c.c.retry(ctx, divide)
 	}
-	return a, err
+	return a, err.about(records)
 }
 
 func (a *appending) divide(to *route) *Error {

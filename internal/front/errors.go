@@ -44,6 +44,22 @@ type Error struct {
 
 	retriable bool
 	sent      bool // the request may have reached the broker, and no response came
+	ids       bool // the text ends with IDsAdvice
+}
+
+// IDsAdvice ends the text of an error that records with ids get whether or not an earlier call has stored them. Even a
+// duplicate needs a leader and free space, since it takes an offset.
+const IDsAdvice = "; this tells nothing of earlier attempts, so keep the same ids when you repeat the records"
+
+// about returns the error, which may be nil, as the failure to append records.
+func (e *Error) about(records []Record) *Error {
+	if e == nil || e.is(ErrConflict) || e.is(ErrMoved) || e.is(ErrUnknownOutcome) ||
+		!slices.ContainsFunc(records, func(r Record) bool { return r.ID != "" }) {
+		return e
+	}
+	advised := *e
+	advised.ids = true
+	return &advised
 }
 
 // Error gives kind, message and cause.
@@ -54,6 +70,9 @@ func (e *Error) Error() string {
 	}
 	if e.Cause != nil {
 		text += ": " + e.Cause.Error()
+	}
+	if e.ids {
+		text += IDsAdvice
 	}
 	return text
 }

@@ -89,17 +89,18 @@ type operation struct {
 	class front.Traffic     // whose quota it waits for
 	guard func(*call) error // checks the caller's rights before the body is read
 	proxy bool              // a route of the REST Proxy, which ignores parameters and a final slash
+	keyed bool              // it takes an Idempotency-Key
 }
 
 var routes = map[string]map[string]operation{
 	"/v1/topics":                 {"GET": {run: (*call).listTopics}},
 	"/v1/topics/{topic}":         {"GET": {run: (*call).describeTopic}},
-	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce}},
+	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce, keyed: true}},
 	"/v1/topics/{topic}/events":  {"GET": {run: (*call).events, query: []string{"partitions", "from"}}},
 	"/v1/topics/{topic}/partitions/{partition}/records": {
 		"GET": {run: (*call).read, query: []string{"offset", "wait_ms", "max_bytes", "isolation"}, class: front.Reads},
 	},
-	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes, guard: mayWriteSomewhere}},
+	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes, guard: mayWriteSomewhere, keyed: true}},
 	"/v1/groups/{group}/offsets": {
 		"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
 	},
@@ -118,7 +119,7 @@ var routes = map[string]map[string]operation{
 	"/topics/{topic}/partitions/{partition}/offsets": {"GET": proxyGet((*call).proxyOffsets)},
 }
 
-var proxyPost = operation{run: (*call).proxyProduce, class: front.Writes, guard: mayProduce, proxy: true}
+var proxyPost = operation{run: (*call).proxyProduce, class: front.Writes, guard: mayProduce, proxy: true, keyed: true}
 
 // Routes returns the handlers by the patterns of http.ServeMux. They must run behind a gate.
 func (a *API) Routes() map[string]http.Handler {
@@ -169,16 +170,18 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 	}
 	c := &call{API: a, w: w, r: r, ctx: r.Context(), who: auth.Principal{Name: caller.Principal, Host: caller.Host},
 		as: a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host})}
-	if op.proxy {
-		if err := c.execute(op); err != nil {
-			return proxyProblem(err)
+	if !op.proxy {
+		if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
+			return err
 		}
-		return nil
 	}
-	if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
-		return err
+	if err = c.execute(op); err != nil && op.keyed {
+		err = c.writeProblem(err)
 	}
-	return c.execute(op)
+	if err != nil && op.proxy {
+		return proxyProblem(err)
+	}
+	return err
 }
 
 func (c *call) execute(op operation) error {

@@ -5,11 +5,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 
 	"sekali/internal/front"
 	"sekali/internal/idmap"
+	"sekali/internal/web/problem"
 )
 
 const (
@@ -62,6 +64,21 @@ func (k *requestKey) explain(err error, topic string) error {
 		return keyReused()
 	}
 	return err
+}
+
+// keyAdvice keeps a client that has lost a response from taking the failure of its repeat for "not stored".
+const keyAdvice = "; this tells nothing of earlier attempts: if one may be stored, repeat the request unchanged with " +
+	"the same " + keyHeader
+
+// writeProblem is problemOf for a route that takes an Idempotency-Key. It adds keyAdvice, unless the problem follows
+// from a lookup of the key or already calls the outcome unknown.
+func (c *call) writeProblem(err error) *problem.Problem {
+	p := *problemOf(err)
+	if _, keyed := unquoteKey(c.r.Header.Get(keyHeader)); keyed && p.Code != kinds[front.ErrConflict].code &&
+		p.Status != http.StatusPreconditionFailed && p.Status != http.StatusGatewayTimeout {
+		p.Detail = strings.Replace(p.Detail, front.IDsAdvice, "", 1) + keyAdvice
+	}
+	return &p
 }
 
 // hashPair is SHA-256 in base64. The length keeps the two parts apart.

@@ -82,6 +82,8 @@ func (c *call) proxyProduce() error {
 		err = w.storeOnce()
 	}
 	switch {
+	case w.stored == 0 && w.records.strict && errors.Is(err, front.ErrTooLarge):
+		return belowLevel(problemOf(err))
 	case w.stored == 0:
 		return w.once.explain(err, w.topic)
 	case err != nil: // many producers look only at the status
@@ -91,6 +93,12 @@ func (c *call) proxyProduce() error {
 		c.w.Header().Set(replayedHeader, "true")
 	}
 	return w.sendOffsets()
+}
+
+// belowLevel adds why a request is held to limits that this route otherwise lacks.
+func belowLevel(p *problem.Problem) error {
+	p.Detail += "; until the cluster reaches feature level 3, a request with an " + keyHeader + " has the limits of /v1"
+	return p
 }
 
 func (w *proxyWrite) parse() (err error) {
@@ -107,6 +115,9 @@ func (w *proxyWrite) parse() (err error) {
 		strict = &w.Limits
 	}
 	if w.records, err = parseProxy(w.body, kind == proxyBinary, strict); err != nil {
+		if p := problemOf(err); strict != nil && p.Status == http.StatusRequestEntityTooLarge {
+			return belowLevel(p)
+		}
 		return err
 	}
 	w.memory.shrink(w.writeMemory(w.records.count, 0))
@@ -190,13 +201,17 @@ func (p *progress) note(r front.Result) {
 func (w *proxyWrite) sendOffsets() error {
 	w.memory.shrink(placedMemory * len(w.placed))
 	w.w.Header().Set("Content-Type", proxyResponse)
+	problems := make([]*problem.Problem, len(w.failures))
+	for i, err := range w.failures {
+		problems[i] = w.writeProblem(err)
+	}
 	text := []byte(`{"offsets":[`)
 	for i, at := range w.placed {
 		if text = comma(text, i); at.failure == 0 {
 			text = appendInt(appendInt(text, `{"partition":`, int64(at.partition)), `,"offset":`, at.offset)
 			text = append(text, `,"error_code":null,"error":null}`...)
 		} else {
-			text = appendFailure(text, problemOf(w.failures[at.failure-1]))
+			text = appendFailure(text, problems[at.failure-1])
 		}
 		if !w.sendIfFull(&text) {
 			return nil
