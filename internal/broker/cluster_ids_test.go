@@ -178,7 +178,7 @@ func TestEveryReplicaNeedsRoomForItsIDs(t *testing.T) {
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "sekali.dedup.window.ms", Value: new("1h")}}})
 	changed := api.RefuseErr(c.node(1).store.Alter(c.node(1).store.Catalog().ByName["small"].ID, dedupFor(1001)))
 	for _, no := range []api.Refused{
-		{moved.ErrorCode, *moved.ErrorMessage}, {created.ErrorCode, *created.ErrorMessage}, *changed,
+		{Code: moved.ErrorCode, Why: *moved.ErrorMessage}, {Code: created.ErrorCode, Why: *created.ErrorMessage}, *changed,
 	} {
 		if no.Code != kerr.InvalidConfig.Code || !strings.Contains(no.Why, "on node 3") {
 			t.Errorf("%+v", no)
