@@ -76,11 +76,7 @@ func (b *bench) withCluster(
 
 // command is a node's command line, with an admin port.
 func (on *cluster) command(binary string, c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
-	command, err := localcluster.Sekali(binary, loopSettings...)(c, n)
-	if err == nil {
-		command[slices.Index(command, "--admin")+1] = on.admins[n.ID-1]
-	}
-	return command, err
+	return localcluster.Sekali(binary, loopSettings...).WithAdmin(on.admins[n.ID-1])(c, n)
 }
 
 // role finds the node that has it now.

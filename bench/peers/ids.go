@@ -16,6 +16,9 @@ import (
 	"syscall"
 	"text/tabwriter"
 	"time"
+
+	"sekali/bench/goal"
+	"sekali/internal/testkit/porttest"
 )
 
 // heapIDs is how many ids a server holds when its memory is measured.
@@ -37,14 +40,11 @@ type idLoad struct {
 }
 
 func (b *idBench) run(ctx context.Context, out io.Writer) error {
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	addrs, err := porttest.Free(1)
 	if err != nil {
 		return err
 	}
-	b.profile = l.Addr().String()
-	if err := l.Close(); err != nil {
-		return err
-	}
+	b.profile = addrs[0]
 	fmt.Fprintf(out, "load average %.1f; medians of %d rounds of %v\n", loadAverage(), b.rounds, b.turn)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "records/s\tsekali, no ids\tsekali, ids\tof no ids\tNATS, ids\tsekali/NATS")
@@ -90,8 +90,7 @@ func (b *idBench) rates(ctx context.Context, sekali, nats *server, size int) (me
 		}
 	}
 	for i, r := range rates {
-		slices.Sort(r)
-		medians[i] = r[len(r)/2]
+		medians[i], _, _ = goal.Spread(r)
 	}
 	return medians, nil
 }

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
-	"slices"
 	"testing"
 
 	"sekali/internal/localcluster"
@@ -23,11 +22,9 @@ func TestLeakedConnectionsLeaveDescriptors(t *testing.T) {
 	const filesMax = 1024
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	limited := func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
-		command, err := localcluster.Sekali(*binary)(c, n)
-		command[slices.Index(command, "--admin")+1] = "127.0.0.1:0"
-		return append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, filesMax), "sh"}, command...), err
-	}
+	limited := localcluster.Sekali(*binary).WithAdmin("127.0.0.1:0").Under(func(*localcluster.Node) []string {
+		return []string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, filesMax), "sh"}
+	})
 	c, err := localcluster.Start(ctx, t.TempDir(), limited)
 	ok(t, err)
 	closeAtEnd(t, c)

@@ -38,13 +38,9 @@ type growing struct {
 // serve runs a daemon without any flag of a cluster but those that more returns.
 func serve(daemon string, more func(*localcluster.Node) []string) localcluster.Program {
 	return func(_ *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
-		command := []string{daemon, "serve", "--data", n.Dir, "--listen", n.Addr, "--admin", "none"}
-		for _, setting := range []string{
+		command := localcluster.Serve(daemon, n.Dir, n.Addr,
 			"group.initial.rebalance.delay.ms=0", "log.retention.ms=-1", "offsets.retention.minutes=2000000000",
-			"producer.id.expiration.ms=2000000000",
-		} {
-			command = append(command, "--set", setting)
-		}
+			"producer.id.expiration.ms=2000000000").Args
 		if more != nil {
 			command = append(command, more(n)...)
 		}

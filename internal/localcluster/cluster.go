@@ -44,6 +44,17 @@ func (p Program) Under(prefix func(*Node) []string) Program {
 	}
 }
 
+// WithAdmin gives a daemon an admin port. With port 0, its log names the address.
+func (p Program) WithAdmin(addr string) Program {
+	return func(c *Cluster, n *Node) ([]string, error) {
+		command, err := p(c, n)
+		if err == nil {
+			command[slices.Index(command, "--admin")+1] = addr
+		}
+		return command, err
+	}
+}
+
 // Serve is the command of a daemon without an admin port, with its data in dir. Append other flags to its Args.
 func Serve(binary, dir, addr string, settings ...string) *exec.Cmd {
 	cmd := exec.Command(binary, "serve", "--data", dir, "--listen", addr, "--admin", "none")
@@ -67,13 +78,10 @@ func Sekali(binary string, settings ...string) Program {
 			peers = append(peers, n.Peer)
 		}
 		secret := filepath.Join(filepath.Dir(n.Dir), "secret")
-		command := Serve(binary, n.Dir, n.Addr).Args
+		command := Serve(binary, n.Dir, n.Addr, settings...).Args
 		if len(peers) > 1 {
 			command = append(command,
 				"--cluster", strings.Join(peers, ","), "--node", strconv.Itoa(int(n.ID)), "--cluster-secret-file", secret)
-		}
-		for _, setting := range settings {
-			command = append(command, "--set", setting)
 		}
 		return command, os.WriteFile(secret, []byte(loopbackSecret), 0o600)
 	}

@@ -87,7 +87,7 @@ func measure(ctx context.Context, side string, r row) (got *result, err error) {
 		}
 	}
 	if r.metrics {
-		program = withMetrics(program)
+		program = program.WithAdmin("127.0.0.1:0")
 	}
 	c, err := opt.Start(ctx, localcluster.Size, program)
 	if err != nil {

@@ -131,17 +131,6 @@ func readAt(ctx context.Context, c *localcluster.Cluster, offset int64) error {
 	return nil
 }
 
-// withMetrics gives each node an admin port, which its log names.
-func withMetrics(program localcluster.Program) localcluster.Program {
-	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
-		command, err := program(c, n)
-		if err == nil {
-			command[slices.Index(command, "--admin")+1] = "127.0.0.1:0"
-		}
-		return command, err
-	}
-}
-
 var (
 	lastAdminAddress = regexp.MustCompile(`(?s).* admin=(127\.0\.0\.1:\d+)`)
 	sentSeries       = regexp.MustCompile(`(?m)^sekali_peer_bytes_total\{.*direction="sent".*\} (\S+)$`)
