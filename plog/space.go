@@ -29,7 +29,7 @@ func (l *Log) mayCopy(n int) bool {
 }
 
 // errKeptFree is the fault of an append that Load.Space has stopped. Other writes still find space.
-var errKeptFree = fmt.Errorf("%w, but for what the node keeps free", syscall.ENOSPC)
+var errKeptFree = fmt.Errorf("%w (the remaining space is reserved for the node's own files)", syscall.ENOSPC)
 
 // hasSpace reports a rejection as the fault that a full disk is; under mu.
 func (l *Log) hasSpace(use space.Use, n int) bool {

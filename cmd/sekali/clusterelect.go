@@ -84,7 +84,8 @@ func printElections(w io.Writer, all []election) error {
 		fmt.Fprintf(w, "partition %d of %s: %s\n", e.Partition, cell(e.Topic), why)
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf("%d partitions kept their leader, or have none; see `sekali cluster status`", len(failed))
+		return fmt.Errorf("%s; see `sekali cluster status`",
+			counted(len(failed), "partition kept its leader, or has none", "partitions kept their leader, or have none"))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sekali/internal/cluster/bootstrap"
+	"sekali/internal/vfs"
 )
 
 type clusterMoveCmd struct {
@@ -33,17 +34,21 @@ func (c *clusterMoveCmd) Run(io streams) (err error) {
 		return err
 	}
 	place, err := bootstrap.WritePlan(conf.Store, plan)
+	if errors.Is(err, vfs.ErrLocked) {
+		err = fmt.Errorf("%w; stop the daemon first", err)
+	}
 	if err != nil {
-		return conf.References.Hide(inUse(conf.Store.Dir, err))
+		return conf.References.Hide(err)
 	}
 	text := fmt.Sprintf("node %d stays at %s\n", place.Node, place.Peer)
 	if !c.Cancel {
 		text = fmt.Sprintf("node %d moves to %s at its next start, once every other node is up. Put the new addresses "+
-			"into its --cluster or --peer, and into --listen and --advertise. Never start an earlier copy of %s.\n",
+			"into its --cluster or --peer, and into --listen and --advertise; in a server.properties, into "+
+			"controller.quorum.voters, listeners and advertised.listeners. Never start an earlier copy of %s.\n",
 			place.Node, place.Peer, printable(conf.Store.Dir))
 	}
 	if len(plan) > 1 {
-		text += "Run this command for each of " + plan.String() + ".\n"
+		text += "Run this command, with the same list, on each node that moves: " + plan.String() + ".\n"
 	}
 	_, err = fmt.Fprint(io.out, text)
 	return err

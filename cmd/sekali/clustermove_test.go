@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,6 +43,9 @@ func TestClusterMovesWithoutCopying(t *testing.T) {
 		segments[name] = info
 	}
 	list := strings.Join(peers, ",")
+	says(t, exitOK, "node 1 moves to", "cluster", "move", "--data", a.dir, "1=127.0.0.1:1")
+	mistyped := &clusterNode{t: t, dir: a.dir, words: slices.Concat(a.words, []string{"--cluster", list})}
+	mistyped.startFails("has a pending move to 1=127.0.0.1:1, but --cluster lists " + list)
 	says(t, exitOK, "node 1 moves to", "cluster", "move", "--data", a.dir, list)
 	says(t, exitOK, "node 1 stays at", "cluster", "move", "--data", a.dir, "--cancel")
 	for i, n := range nodes {

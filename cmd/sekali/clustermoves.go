@@ -34,7 +34,8 @@ func (c *clusterStatusCmd) printMoves(w io.Writer, s *status.Status) error {
 	if len(s.Moves) == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "\n%d partitions are moving%s\n", s.Partitions.Reassigning, movesSummary(s))
+	fmt.Fprintf(w, "\n%s moving%s\n", counted(s.Partitions.Reassigning, "partition is", "partitions are"),
+		movesSummary(s))
 	var rows [][]string
 	for _, m := range s.Moves {
 		if c.All || len(rows) < statusRows {

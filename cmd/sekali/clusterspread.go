@@ -92,7 +92,7 @@ func (s *spreading) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "done: %d partitions reassigned\n", s.total)
+	fmt.Fprintf(s.out, "done: %s reassigned\n", counted(s.total, "partition", "partitions"))
 	return printElections(s.out, elected)
 }
 
@@ -155,7 +155,8 @@ func (s *spreading) printPlan(moves []status.Move) error {
 			rows = append(rows, []string{cell(m.Topic), fmt.Sprint(m.Partition), nodesCell(m.From), nodesCell(m.To)})
 		}
 	}
-	fmt.Fprintf(s.out, "plan: %d partitions to reassign, %d new copies\n", len(moves), copies)
+	fmt.Fprintf(s.out, "plan: %s to reassign, %s\n", counted(len(moves), "partition", "partitions"),
+		counted(copies, "new copy", "new copies"))
 	if len(moves) == 0 {
 		return nil
 	}

@@ -65,7 +65,7 @@ func TestStatusShowsMoves(t *testing.T) {
 	var out strings.Builder
 	ok(t, (&clusterStatusCmd{}).print(&out, s))
 	if got := out.String(); strings.Contains(got, "\x1b") || !strings.Contains(got, "orders") ||
-		!strings.Contains(got, "1 partitions are moving, 3.0 KiB of 4.0 KiB copied, node 4 is fenced") {
+		!strings.Contains(got, "1 partition is moving, 3.0 KiB of 4.0 KiB copied, node 4 is fenced") {
 		t.Errorf("%q", got)
 	}
 }

@@ -239,7 +239,7 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if err := printTable(w, head, rows); err != nil {
 		return err
 	}
-	if err := c.printPartitions(w, s.Unhealthy); err != nil {
+	if err := c.printPartitions(w, s); err != nil {
 		return err
 	}
 	if err := c.printMoves(w, s); err != nil {
@@ -260,12 +260,12 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	return nil
 }
 
-func (c *clusterStatusCmd) printPartitions(w io.Writer, all []status.Partition) error {
+func (c *clusterStatusCmd) printPartitions(w io.Writer, s *status.Status) error {
 	var rows [][]string
-	for _, p := range all {
+	for _, p := range s.Unhealthy {
 		rows = append(rows, []string{
 			cell(p.Topic), fmt.Sprint(p.Partition), cell(string(p.Condition)), nodeCell(p.Leader), nodesCell(p.Replicas),
-			nodesCell(p.ISR), fmt.Sprint(p.Lag),
+			isrCell(p.ISR, s.Nodes), fmt.Sprint(p.Lag),
 		})
 	}
 	return c.printFirst(w, []string{"TOPIC", "PARTITION", "CONDITION", "LEADER", "REPLICAS", "ISR", "LAG"}, rows)
@@ -308,6 +308,20 @@ func nodeCell(id int32) string {
 		return "none"
 	}
 	return strconv.Itoa(int(id))
+}
+
+// isrCell marks the members that are fenced or do not respond, since an ISR can keep a node that has stopped.
+func isrCell(isr []int32, nodes []status.Node) string {
+	words := make([]string, len(isr))
+	for i, id := range isr {
+		words[i] = nodeCell(id)
+		for _, n := range nodes {
+			if n.ID == id && (!n.Responds || n.State == status.Fenced) {
+				words[i] += "(down)"
+			}
+		}
+	}
+	return orDash(strings.Join(words, ","))
 }
 
 func nodesCell(ids []int32) string {

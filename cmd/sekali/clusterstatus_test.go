@@ -95,3 +95,15 @@ func TestStatusTableIsShortAndStaysText(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusMarksISRMembersThatAreDown(t *testing.T) {
+	s := &status.Status{Unhealthy: []status.Partition{{ISR: []int32{1, 2, 3}}}, Nodes: []status.Node{
+		{Member: status.Member{ID: 1, State: status.Live}, Responds: true},
+		{Member: status.Member{ID: 2, State: status.Fenced}, Responds: true},
+		{Member: status.Member{ID: 3, State: status.Unreachable}},
+	}}
+	var out strings.Builder
+	if ok(t, new(clusterStatusCmd).print(&out, s)); !strings.Contains(out.String(), " 1,2(down),3(down) ") {
+		t.Error(out.String())
+	}
+}

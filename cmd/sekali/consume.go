@@ -57,6 +57,9 @@ func (c *consumeCmd) Run(io streams) error {
 		Partitions: c.Partition, From: from, Count: c.Count, AtEnd: c.AtEnd, Timeout: c.Timeout,
 		Uncommitted: c.Isolation == "read_uncommitted", Dial: c.client, Notice: (&notices{w: io.err}).say,
 	}
+	if text := from.Warning(); text != "" {
+		conf.Notice(text)
+	}
 	io.throttles.notify(conf.Notice)
 	if c.Group != nil {
 		if f, ok := io.out.(*os.File); ok && wasClosed(f) {

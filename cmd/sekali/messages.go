@@ -105,3 +105,11 @@ func isType[T error](err error) bool {
 	var target T
 	return errors.As(err, &target)
 }
+
+// counted is a number with the words that agree with it.
+func counted(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return strconv.Itoa(n) + " " + several
+}

@@ -43,7 +43,7 @@ func TestHTTPFailedRepeatDoesNotDenyTheOriginal(t *testing.T) {
 		}
 	}
 	large := "{" + sizedRecords(1, 900<<10) + "}"
-	if got := w.want(507, "disk is full", produceT, large); strings.Contains(got.body, "the same") {
+	if got := w.want(507, `disk is full"`, produceT, large); strings.Contains(got.body, "the same") {
 		t.Errorf("without a key or ids: %s", got.body)
 	}
 	fs.SetCapacity(1 << 40)

@@ -172,7 +172,13 @@ func (a *appending) explain(p *part, outcome *fronttag.Outcome) {
 	case fronttag.IDsFull:
 		err.Kind, err.retriable = ErrFull, false
 	case fronttag.DiskFull:
-		err.Kind, err.Cause, err.retriable = ErrStorage, ErrFull, false
-		err.Message = fmt.Sprintf("topic %q: the leader's disk is full", a.topic)
+		err.Kind, err.Cause, err.retriable = ErrStorage, diskFull{}, false
+		err.Message = fmt.Sprintf("topic %q", a.topic)
 	}
 }
+
+// diskFull matches ErrFull, and says which of its two causes it is.
+type diskFull struct{}
+
+func (diskFull) Error() string { return "the leader's disk is full" }
+func (diskFull) Unwrap() error { return ErrFull }

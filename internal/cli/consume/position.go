@@ -2,6 +2,7 @@ package consume
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -54,6 +55,16 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	}
 	return Position{}, errors.New("not start, end, an offset, -N (the last N), @MS, " +
 		"a time such as 2026-01-31 or 2026-01-31T12:00:00Z, or a time ago such as -1h")
+}
+
+// Warning returns a line for a time that looks like seconds since 1970, and otherwise "". Ten digits are the years 2001
+// to 2286 as seconds, but early 1970 as milliseconds.
+func (p Position) Warning() string {
+	if p.kind != atTime || p.n < 1e9 || p.n >= 1e10 {
+		return ""
+	}
+	return fmt.Sprintf("warning: --from counts milliseconds, so @%d is %s; for %s write @%[1]d000", p.n,
+		time.UnixMilli(p.n).UTC().Format(time.DateOnly), time.Unix(p.n, 0).UTC().Format(time.RFC3339))
 }
 
 // ParseTime reads a time as RFC 3339 has it, or a leading part of one. Without a zone it is UTC, as in Kafka's tools.

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -21,6 +22,18 @@ func TestParsePosition(t *testing.T) {
 	for _, text := range []string{"", "-", "@", "1h", "--1", "31/01/2026", "2026-02-30", "99999999999999999999"} {
 		if got, err := ParsePosition(text, now); err == nil {
 			t.Errorf("%q was read as %+v", text, got)
+		}
+	}
+}
+
+func TestSecondsForMillisecondsGetAWarning(t *testing.T) {
+	if got := (Position{atTime, 1_769_817_600}).Warning(); !strings.HasSuffix(got,
+		"is 1970-01-21; for 2026-01-31T00:00:00Z write @1769817600000") {
+		t.Error(got)
+	}
+	for _, p := range []Position{{atTime, 0}, {atTime, 1_769_817_600_000}, {atOffset, 1_769_817_600}} {
+		if got := p.Warning(); got != "" {
+			t.Errorf("%+v: %s", p, got)
 		}
 	}
 }

@@ -206,6 +206,10 @@ func (r record) list() string {
 // checkFlags rejects a command line that contradicts the directory, or says too little for it.
 func (r record) checkFlags(dir string, c Config) error {
 	switch own := r.roster().Member(r.Node).Peer; {
+	case r.Move != nil && !r.agrees(r.updated(c.Nodes)):
+		return r.pendingMoveError(dir, "--cluster lists "+strings.Join(c.Nodes, ","))
+	case r.Move != nil && c.Peer != "" && c.Peer != own:
+		return r.pendingMoveError(dir, "--peer is "+c.Peer)
 	case r.Cluster != "" && !r.agrees(r.updated(c.Nodes)):
 		return fmt.Errorf("%s belongs to a cluster of %s, but --cluster lists %s; if the nodes have new addresses, "+
 			"run `sekali cluster move --data %[1]s %[3]s` on each that has moved; otherwise leave --cluster out",
@@ -219,6 +223,13 @@ func (r record) checkFlags(dir string, c Config) error {
 			"or with the --cluster list of its founding", dir, store.ClusterFile)
 	}
 	return nil
+}
+
+// pendingMoveError is for a flag that contradicts the move. Either may be the one that is wrong.
+func (r record) pendingMoveError(dir, flag string) error {
+	return fmt.Errorf("%s has a pending move to %s, but %s; if the move is wrong, run `sekali cluster move --data %[1]s` "+
+		"again with the right addresses, or with --cancel; otherwise put the new addresses into that flag",
+		dir, r.Move, flag)
 }
 
 func quorumDir(dir string) string { return path.Join(dir, store.QuorumDir) }
