@@ -5,5 +5,5 @@ cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git archive "$1" | tar -x -C "$work"
-go build -C "$work" -o sekali ./cmd/sekali
+CGO_ENABLED=0 go build -C "$work" -trimpath -o sekali ./cmd/sekali
 go run ./bench/run compare "${@:2}" "$work/sekali" ./sekali
