@@ -37,3 +37,6 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 		}
 	}
 }
+
+// Revision is that of the metadata from which the rules in force were read. It rises whenever they change.
+func (s *Store) Revision() meta.Rev { return s.now.Load().rev }

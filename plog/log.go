@@ -232,6 +232,8 @@ type Log struct {
 	highWait   list // AfterReadable, read_uncommitted
 	stableWait list // AfterReadable, read_committed
 
+	subscribers subscribers
+
 	ck     checkpoint // of the housekeeper; ck.begun under mu
 	gather gather     // scratch of AppendAll
 	marker [batch.MarkerLen]byte
@@ -291,6 +293,7 @@ func (l *Log) do(t *todo) {
 // takeDown ends the service for good; under mu. The first cause stays, except that a close or deletion follows an
 // offline log. All waiters are fired with the error once mu is free.
 func (l *Log) takeDown(d *down, op string) {
+	l.subscribers.deliver()
 	if old := l.down.Load(); old == nil || op == "" {
 		l.down.Store(d)
 	} else {

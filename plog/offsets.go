@@ -67,6 +67,7 @@ func (l *Log) raise(high spot) {
 	check.AtMost(high.offset, l.end.Load(), "I1: high watermark above the end")
 	stable := l.stableBelow(high, l.lim.start.Load())
 	check.AtMost(l.lim.stable.Load(), stable.offset, "I1: stable offset goes back")
+	l.subscribers.deliver()
 	l.lim.set(high, stable)
 	if moved := &l.o.Load.Moved; !moved.Load() { // a store would take the line from all others
 		moved.Store(true)
@@ -98,6 +99,7 @@ func (l *Log) raiseStart(start int64) {
 	high, old, _ := l.lim.get()
 	check.AtMost(l.lim.start.Load(), start, "I1: log start goes back")
 	check.AtMost(start, high.offset, "I1: log start above the high watermark")
+	l.subscribers.deliver()
 	if stable := l.stableBelow(high, start); stable.offset > old.offset {
 		l.lim.set(high, stable)
 		l.wake(&l.stableWait, stable.offset-1)

@@ -137,6 +137,7 @@ func (l *Log) Resign() {
 // setRole publishes a role and ends everything that belonged to the one before; under mu.
 func (l *Log) setRole(role Role) {
 	r := l.rep
+	l.subscribers.deliver()
 	r.role.Store(&role)
 	r.leaderHigh, r.leaderStart, r.denseFrom = 0, 0, math.MaxInt64
 	l.epoch = role.Epoch

@@ -112,6 +112,9 @@ func (f *fetch) grow(n int) {
 }
 
 func (f *fetch) refuseAll(code int16) {
+	if f.cx.Sess != nil && !f.selectActive(fetchsession.Conditions{}) {
+		return
+	}
 	for i := range f.parts {
 		f.parts[i].code = code
 	}
@@ -121,6 +124,9 @@ func (f *fetch) refuseAll(code int16) {
 // attempt reads, and answers if that is enough, if a partition has an error, if the time is up, if there is nothing to
 // wait for or if too many others wait; else it parks. Nothing stays pinned while it is parked.
 func (f *fetch) attempt() {
+	if f.cx.Sess != nil && !f.selectActive(f.conditions()) {
+		return
+	}
 	if f.c.s.clustered {
 		f.awaitRoles()
 	}
@@ -128,19 +134,16 @@ func (f *fetch) attempt() {
 	if failed && f.c.s.clustered {
 		f.confirmRanges()
 	}
-	done := failed || more || total >= f.minBytes || len(f.parts) == 0 || f.c.s.clk.Mono() >= f.ends
+	empty := len(f.parts) == 0 && f.cx.Sess == nil
+	done := failed || more || total >= f.minBytes || empty || f.c.s.clk.Mono() >= f.ends
 	if done || f.c.draining.Load() || !f.c.s.parkings.enter(len(f.parts)) {
 		f.finish()
 		return
 	}
 	above := make([]int64, len(f.parts))
 	for i := range f.parts {
-		r := &f.parts[i].read
-		above[i] = r.High
-		if f.committed {
-			above[i] = r.Stable
-		}
-		r.Release()
+		above[i] = f.parts[i].limit(f.committed)
+		f.parts[i].read.Release()
 	}
 	f.wait(above)
 }
@@ -250,6 +253,7 @@ func (f *fetch) finish() {
 		if p.code == 0 {
 			a.High, _ = p.watermarks(w)
 			a.Start, a.Bytes, a.Diverged = p.read.Start, p.bytes, p.diverging != nil
+			a.AtEnd = p.atEnd(w, f.committed)
 		}
 		f.answered = append(f.answered, a)
 	}
@@ -314,13 +318,19 @@ func (f *fetch) send(code int16, session int32) {
 	c.slots.flush()
 }
 
-// release unpins what was read and gives the fetch back to the pool.
-func (f *fetch) release() {
+// clearParts unpins and forgets what was read.
+func (f *fetch) clearParts() {
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.read.Release()
 		p.log, p.topic, p.code, p.aborted, p.bytes, p.diverging = nil, nil, 0, nil, 0, nil
 	}
+}
+
+// release unpins what was read and gives the fetch back to the pool.
+func (f *fetch) release() {
+	f.clearParts()
+	clear(f.answered)
 	clear(f.answer.Parts)
 	f.answer.Parts, f.answer.Nodes, f.answer.ThrottleMs = f.answer.Parts[:0], nil, 0
 	f.c, f.slot, f.cx, f.park = nil, nil, fetchsession.Context{}, nil

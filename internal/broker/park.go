@@ -31,8 +31,9 @@ func (k *parkings) enter(n int) bool {
 
 func (k *parkings) leave(n int) { k.parts.Add(-int64(n)) }
 
-// wait parks the fetch: it wakes when what partition i lets its readers see passes above[i]. The caller holds the
-// execution turn and looks at parked fetches again before it gives the turn back, so no wake is lost.
+// wait parks the fetch: it wakes when what partition i lets its readers see passes above[i], or when an idle partition
+// of its session has more. The caller holds the execution turn and looks at parked fetches again before it gives the
+// turn back, so no wake is lost.
 func (f *fetch) wait(above []int64) {
 	k := &parking{c: f.c, waiters: make([]plog.Waiter, len(above)), cancels: make([]func(), 0, len(above))}
 	f.park = k
@@ -46,6 +47,9 @@ func (f *fetch) wait(above []int64) {
 		if k.woken.Load() {
 			break
 		}
+	}
+	if f.cx.Sess != nil {
+		f.cx.Notify(k.wake)
 	}
 	k.timer = f.c.s.clk.AfterFunc(f.ends-f.c.s.clk.Mono(), k.wake)
 }

@@ -255,6 +255,7 @@ func (s *Server) sweep() {
 	}
 	s.clients.Gather()
 	s.limiter.Sweep()
+	s.sessions.Sweep()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopping {

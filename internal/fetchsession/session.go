@@ -1,14 +1,17 @@
 // Package fetchsession is the cache of incremental fetch sessions (KIP-227): it remembers which partitions a consumer
-// reads and what it was last sent about each, so that requests and responses list only changes.
+// reads and what it was last sent about each, so that requests and responses list only changes. It also knows
+// which partitions have nothing new, so that a request need not read them.
 package fetchsession
 
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/plog"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,12 +50,13 @@ type Want struct {
 	Name        string // last known name of a topic that is named by id
 }
 
-// sessionPart is a partition a session remembers: what the client asked for last, and what it was told last. Its list
-// is the order in which partitions are read.
+// sessionPart is a partition a session remembers: what the client asked for last, and what it was told last.
 type sessionPart struct {
 	Want
 	high, start int64 // told last; high is -1 after an error, so that the end of the error is told
-	prev, next  *sessionPart
+
+	turn uint64             // partitions are read in this order
+	idle *plog.Subscription // nil: it is active
 }
 
 // Session is one fetch session. It is bound to a user, not to a connection; mu guards what stands below it.
@@ -61,14 +65,22 @@ type Session struct {
 	user string
 	ids  bool // topics are named by id
 
+	inbox plog.Inbox
+	bell  bell
+
 	mu      sync.Mutex
 	epoch   int32 // expected next
 	parts   map[PartKey]*sessionPart
-	root    sessionPart // ring
-	weight  int         // of parts
+	weight  int // of parts
 	created time.Duration
 	used    time.Duration // under Cache.mu
 	size    int           // under Cache.mu: weight as last counted
+	swept   time.Duration // under Cache.mu
+
+	active     []*sessionPart
+	turns      uint64     // the highest turn
+	conditions Conditions // under which the idle partitions were read
+	removed    bool       // from the cache
 }
 
 // weight is what a partition counts for in the room for sessions: 1, and more for a name that is longer than that of
@@ -85,6 +97,8 @@ type Cache struct {
 	byID  map[int32]*Session
 	parts int
 	max   int // of parts
+
+	removed []*Session // not released yet
 }
 
 // New returns an empty cache.
@@ -100,8 +114,8 @@ type Context struct {
 	IDs    bool
 }
 
-// Begin applies a request to the sessions and returns the partitions to read, in order, appended to dst. A code other
-// than 0 is the whole answer.
+// Begin applies a request to the sessions. It appends the partitions of a full request to dst; those of an incremental
+// one come from Context.Active. A code other than 0 is the whole answer.
 func (t *Cache) Begin(user string, req *kmsg.FetchRequest, dst []Want) (Context, []Want, int16) {
 	cx := Context{IDs: req.Version >= 13}
 	id, epoch := req.SessionID, req.SessionEpoch
@@ -111,6 +125,7 @@ func (t *Cache) Begin(user string, req *kmsg.FetchRequest, dst []Want) (Context,
 	if epoch == epochFull || epoch == epochFinal {
 		if id != 0 && t.find(user, id) != nil {
 			t.drop(id)
+			t.releaseRemoved()
 		}
 		cx.Create = epoch == epochFull
 		return cx, wants(dst, req), 0
@@ -119,6 +134,8 @@ func (t *Cache) Begin(user string, req *kmsg.FetchRequest, dst []Want) (Context,
 	if s == nil {
 		return cx, dst, kerr.FetchSessionIDNotFound.Code
 	}
+	defer t.releaseRemoved()
+	defer s.bell.ring(nil) // for a request that this one overtakes
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.epoch != epoch {
@@ -137,9 +154,6 @@ func (t *Cache) Begin(user string, req *kmsg.FetchRequest, dst []Want) (Context,
 	}
 	s.epoch = nextEpoch(s.epoch)
 	cx.Sess, cx.epoch = s, s.epoch
-	for p := s.root.next; p != &s.root; p = p.next {
-		dst = append(dst, p.Want)
-	}
 	return cx, dst, 0
 }
 
@@ -183,6 +197,7 @@ func (s *Session) update(req *kmsg.FetchRequest) {
 			if p := s.parts[w.PartKey]; p != nil {
 				w.Name = p.Name
 				p.Want = w
+				s.activate(p)
 			} else {
 				s.add(&sessionPart{Want: w, high: -1, start: -1})
 			}
@@ -195,30 +210,25 @@ func (s *Session) update(req *kmsg.FetchRequest) {
 			if p := s.parts[k]; p != nil {
 				delete(s.parts, k)
 				s.weight -= p.weight()
-				p.unlink()
+				s.activate(p) // ends its subscription
 			}
 		}
+	}
+	if len(req.ForgottenTopics) > 0 {
+		s.active = slices.DeleteFunc(s.active, func(p *sessionPart) bool { return s.parts[p.PartKey] != p })
 	}
 }
 
 func (s *Session) add(p *sessionPart) {
-	if s.parts == nil {
-		s.parts = map[PartKey]*sessionPart{}
-		s.root.prev, s.root.next = &s.root, &s.root
-	}
 	s.parts[p.PartKey] = p
 	s.weight += p.weight()
-	s.append(p)
+	s.active = append(s.active, p)
+	s.moveToEnd(p)
 }
 
-func (s *Session) append(p *sessionPart) {
-	p.prev, p.next = s.root.prev, &s.root
-	p.prev.next, p.next.prev = p, p
-}
-
-func (p *sessionPart) unlink() {
-	p.prev.next, p.next.prev = p.next, p.prev
-	p.prev, p.next = nil, nil
+func (s *Session) moveToEnd(p *sessionPart) {
+	s.turns++
+	p.turn = s.turns
 }
 
 // Answered is what an answer says of one partition.
@@ -229,6 +239,9 @@ type Answered struct {
 	High, Start int64
 	Bytes       int
 	Diverged    bool // it carries a diverging epoch
+
+	// AtEnd is set if the read found neither an error nor any offset that the client may read and has not.
+	AtEnd plog.Seen
 }
 
 // Changed calls add with the index of each partition that the response to an incremental request has to carry, and
@@ -245,6 +258,7 @@ func (cx Context) Changed(answered []Answered, add func(i int)) (id int32, ok bo
 			add(i)
 		}
 	}
+	s.active = slices.DeleteFunc(s.active, func(p *sessionPart) bool { return p.idle != nil })
 	return s.id, true
 }
 
@@ -264,9 +278,9 @@ func (s *Session) told(a *Answered) bool {
 		p.high = -1
 	}
 	if a.Bytes > 0 {
-		p.unlink()
-		s.append(p)
+		s.moveToEnd(p)
 	}
+	s.rest(p, a)
 	return send
 }
 
@@ -309,12 +323,14 @@ func (t *Cache) remove(s *Session) {
 	if s != nil {
 		delete(t.byID, s.id)
 		t.parts -= s.size
+		t.removed = append(t.removed, s)
 	}
 }
 
 // Create makes a session of what a full answer told, and returns its id: 0 if there is no room for it.
 func (t *Cache) Create(user string, ids bool, asked []Want, told []Answered) int32 {
-	s := &Session{user: user, ids: ids, epoch: 1}
+	s := &Session{user: user, ids: ids, epoch: 1, parts: map[PartKey]*sessionPart{}}
+	s.inbox.Readable = s.bell.ring
 	for i, w := range asked {
 		if p := s.parts[w.PartKey]; p != nil {
 			p.Want = w
@@ -330,6 +346,7 @@ func (t *Cache) Create(user string, ids bool, asked []Want, told []Answered) int
 	if len(s.parts) == 0 {
 		return 0
 	}
+	defer t.releaseRemoved()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.clk.Mono()

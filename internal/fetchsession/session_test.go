@@ -53,6 +53,15 @@ func numbers(ws []Want) (out []int32) {
 	return out
 }
 
+// begin applies a request of either kind and lists what it reads.
+func begin(ss *Cache, req *kmsg.FetchRequest) (Context, []Want, int16) {
+	cx, ws, code := ss.Begin("", req, nil)
+	if cx.Sess != nil {
+		ws, _ = cx.Active(Conditions{}, nil)
+	}
+	return cx, ws, code
+}
+
 // full makes a session of the partitions of a full request, all told to be at high watermark 5.
 func full(t *testing.T, ss *Cache, version int16, parts ...int32) int32 {
 	t.Helper()
@@ -100,7 +109,7 @@ func TestSessionTable(t *testing.T) {
 			{"0,0: create", fetchReq(version, 0, 0, 1), 0, []int32{1}, true, 0},
 			{"id,0 of a session that is gone", fetchReq(version, id, 0, 1), 0, []int32{1}, true, 0},
 		} {
-			cx, ws, code := ss.Begin("", c.req, nil)
+			cx, ws, code := begin(ss, c.req)
 			if code != c.code || !slices.Equal(numbers(ws), c.parts) || cx.Create != c.create || len(ss.byID) != c.left {
 				t.Errorf("v%d %s: code %d want %d, parts %v want %v, create %v, %d sessions",
 					version, c.what, code, c.code, numbers(ws), c.parts, cx.Create, len(ss.byID))
@@ -160,7 +169,7 @@ func TestSessionTold(t *testing.T) {
 			t.Errorf("%s: send %v", c.what, got)
 		}
 	}
-	_, ws, _ := ss.Begin("", fetchReq(12, id, 1), nil)
+	_, ws, _ := begin(ss, fetchReq(12, id, 1))
 	if got := numbers(ws); !slices.Equal(got, []int32{2, 3, 1}) {
 		t.Errorf("order %v: what returned data moves to the end", got)
 	}

@@ -237,7 +237,7 @@ var table = map[string]row{
 		third: []string{"github.com/go-json-experiment/json", "github.com/twmb/franz-go/pkg"},
 	},
 	"internal/fetchsession": {
-		project: []string{"store", "internal/clock"},
+		project: []string{"auth", "meta", "plog", "store", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"broker": {

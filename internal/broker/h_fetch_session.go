@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/fetchsession"
+	"sekali/plog"
+)
+
+// conditions is what resolve and read1 consult besides the partition's log. Whatever else they come to depend on must
+// be added here, or a session would miss its changes.
+func (f *fetch) conditions() fetchsession.Conditions {
+	s := f.c.s
+	if s.clustered && s.core.Outdated() { // leadership is in doubt, which no log reports
+		return fetchsession.Conditions{}
+	}
+	now := fetchsession.Conditions{Catalog: s.store.Catalog(), Committed: f.committed}
+	if s.authorizer != nil {
+		now.Who, now.Rights = f.c.Who(), s.auth.Revision()
+	}
+	return now
+}
+
+// selectActive sets the partitions that an incremental request reads. If a later request of the session has overtaken
+// it, selectActive sends the error and returns false.
+func (f *fetch) selectActive(now fetchsession.Conditions) (ok bool) {
+	clear(f.wants)
+	f.clearParts()
+	f.wants, ok = f.cx.Active(now, f.wants[:0])
+	f.grow(len(f.wants))
+	if !ok {
+		f.send(kerr.InvalidFetchSessionEpoch.Code, 0)
+	}
+	return ok
+}
+
+// limit is the offset below which the client may read.
+func (p *fetchPart) limit(committed bool) int64 {
+	if committed {
+		return p.read.Stable
+	}
+	return p.read.High
+}
+
+// atEnd is fetchsession.Answered.AtEnd for a partition without an error.
+func (p *fetchPart) atEnd(w *fetchsession.Want, committed bool) plog.Seen {
+	if p.diverging != nil || w.Offset < p.limit(committed) {
+		return plog.Seen{}
+	}
+	return plog.Seen{Log: p.log, Epoch: p.epoch, Start: p.read.Start, Stable: p.read.Stable, High: p.read.High}
+}
