@@ -38,5 +38,5 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 	}
 }
 
-// Revision is that of the metadata from which the rules in force were read. It rises whenever they change.
+// Revision identifies the rules and credentials in force: it changes whenever they do.
 func (s *Store) Revision() meta.Rev { return s.now.Load().rev }

@@ -85,12 +85,14 @@ var walPlants = []walPlant{
 			"n := size\nif ON { n = 1 }\nif err = f.Allocate(n);"}},
 }
 
-// TestCanaryWAL checks that every plant still fits the source. With -plants above 1 it builds the tests over a copy of
-// the product that holds them all, and requires each test to pass without its plant and to fail with it.
-func TestCanaryWAL(t *testing.T) {
+func TestCanaryWAL(t *testing.T) { trySwitchedPlants(t, walPlants) }
+
+// trySwitchedPlants checks that every plant still fits the source. With -plants above 1 it builds the tests over a copy
+// of the product that holds them all, and requires each test to pass without its plant and to fail with it.
+func trySwitchedPlants(t *testing.T, all []walPlant) {
 	var edits []edit
 	switched := map[string]bool{}
-	for _, p := range walPlants {
+	for _, p := range all {
 		e, pkg := p.edit, path.Dir(p.edit.file)
 		e.new = strings.ReplaceAll(e.new, "ON", fmt.Sprintf("(planted == %q)", p.name))
 		if edits = append(edits, e); !switched[pkg] {
@@ -103,7 +105,7 @@ func TestCanaryWAL(t *testing.T) {
 	if *plantsFlag <= 1 {
 		return
 	}
-	for _, p := range walPlants {
+	for _, p := range all {
 		t.Run(p.name, func(t *testing.T) {
 			pkg, test, _ := strings.Cut(p.by, " ")
 			bin := filepath.Join(bins, path.Base(pkg))

@@ -1,0 +1,32 @@
+package sim
+
+import "testing"
+
+// TestCanaryFetch makes fetch sessions miss one kind of change at a time.
+func TestCanaryFetch(t *testing.T) {
+	const (
+		by      = "internal/broker TestSessionsAddUp"
+		handler = "internal/broker/h_fetch_session.go"
+		session = "internal/fetchsession/session.go"
+		idle    = "internal/fetchsession/idle.go"
+		deliver = "l.subscribers.deliver()"
+	)
+	omit := func(file, statement, after string) edit {
+		return edit{file, statement + after, "if !ON { " + statement + " }" + after}
+	}
+	trySwitchedPlants(t, []walPlant{
+		{"new records", by, omit("plog/offsets.go", deliver, "\n\tl.lim.set")},
+		{"the log start", by, omit("plog/offsets.go", deliver, "\n\tif stable")},
+		{"a lost leadership", by, omit("plog/role.go", deliver, "")},
+		{"a log that goes down", by, omit("plog/log.go", deliver, "")},
+		{"revoked rights", by, omit(handler, "now.Who, now.Rights = f.c.Who(), s.auth.Revision()", "")},
+		{"an outdated view", by, edit{handler, "s.core.Outdated()", "s.core.Outdated() && !ON"}},
+		{"the isolation level", by, edit{handler, "Committed: f.committed", "Committed: f.committed && !ON"}},
+		{"records beyond the byte limit", by,
+			edit{handler, "w.Offset < p.limit(committed)", "w.Offset < p.limit(committed) && (!ON || p.bytes > 0)"}},
+		{"a seek", by, omit(session, "s.activate(p)", "\n")},
+		{"whose turn it is", by, omit(session, "s.moveToEnd(p)", "\n\t}")},
+		{"the wake-up", by, omit("internal/broker/park.go", "f.cx.Notify(k.wake)", "")},
+		{"an eviction during a wait", by, omit(idle, "s.bell.ring(nil)", "")},
+	})
+}
