@@ -23,16 +23,17 @@ type Options struct {
 	Topic       string
 	Records     int64         // of all clients; 0: no limit
 	Duration    time.Duration // 0: no limit; a load that writes runs for 10 s if it has neither limit
-	WarmUp      time.Duration // Produce and Txn run for so long before the measurement begins
-	Spread      int32         // Produce and Txn send each record to one of so many partitions at random; 0: off
+	WarmUp      time.Duration // a load that writes runs for so long before the measurement begins
+	Spread      int32         // Produce, Txn and Stream send each record to one of so many random partitions; 0: off
 	Size        int           // bytes of a value
+	Repetitive  bool          // half of each value repeats, so that lz4 and snappy shrink it too
 	Clients     int
 	Compression kgo.CompressionCodec
 	Timeout     time.Duration // how long the broker may stall
 	ServerPID   int           // the broker's process on this machine; 0: not measured
 }
 
-// Load is one of Produce, Txn, Consume and Roundtrip.
+// Load is one of Produce, Txn, Consume, Roundtrip and Stream.
 type Load interface {
 	run(ctx context.Context, o *Options) (*Result, error)
 }

@@ -187,10 +187,11 @@ func (c *consumeLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[t
 type roundtripLoad struct {
 	*Options
 	Roundtrip
+	window int // the most records on their way at a rate
 }
 
 func (l Roundtrip) run(ctx context.Context, o *Options) (*Result, error) {
-	return o.writing(ctx, "round trip", 1, l.Rate, &roundtripLoad{o, l})
+	return o.writing(ctx, "round trip", 1, l.Rate, &roundtripLoad{o, l, benchWindow})
 }
 
 func (c *roundtripLoad) options() []kgo.Opt {
@@ -215,7 +216,7 @@ const benchWindow = 10_000
 func (c *roundtripLoad) work(ctx context.Context, x *benchClient, turns iter.Seq[time.Time]) error {
 	away := make(chan struct{}, 1)
 	if c.Rate > 0 {
-		away = make(chan struct{}, benchWindow)
+		away = make(chan struct{}, c.window)
 	}
 	reading, stop := context.WithCancel(ctx)
 	var reader sync.WaitGroup
@@ -238,7 +239,9 @@ func (c *roundtripLoad) work(ctx context.Context, x *benchClient, turns iter.Seq
 			due = time.Now() // until now the trip before was under way
 		}
 		r := x.record()
-		r.Partition = x.partition
+		if x.spread == 0 {
+			r.Partition = x.partition
+		}
 		r.Key = binary.BigEndian.AppendUint64(x.mark[:len(x.mark):len(x.mark)], uint64(due.Sub(x.began)))
 		x.Produce(ctx, r, func(_ *kgo.Record, err error) {
 			if err != nil {

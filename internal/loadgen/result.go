@@ -27,6 +27,7 @@ type Result struct {
 	Latency   Latency  `json:"latency_ms"`
 	Client    Process  `json:"client"`
 	Server    *Process `json:"server,omitempty"`
+	WarmUp    Latency  `json:"-"` // of the turns before the measurement
 }
 
 // Latency is how long turns took, in milliseconds from when each was due.
@@ -77,14 +78,25 @@ func lookAt(pids ...int) ([]Process, error) {
 	return all, nil
 }
 
-// newBenchResult adds up what the clients did. before and after are this process and, if it is here, the broker's.
-func newBenchResult(of string, began time.Time, all []*benchClient, before, after []Process) (
-	*Result, error) {
-	r := &Result{Of: of}
-	latency, last := hdrhistogram.New(1, benchLatencyMax.Microseconds(), 3), began
+func latencyOf(all []*benchClient) Latency {
+	latency := hdrhistogram.New(1, benchLatencyMax.Microseconds(), 3)
 	for _, x := range all {
 		x.mu.Lock()
 		latency.Merge(x.latency)
+		x.mu.Unlock()
+	}
+	ms := func(percentile float64) float64 { return float64(latency.ValueAtPercentile(percentile)) / 1000 }
+	return Latency{ms(50), ms(99), ms(99.9), float64(latency.Max()) / 1000}
+}
+
+// newBenchResult adds up what the clients did. before and after are this process and, if it is here, the broker's.
+func newBenchResult(of string, began time.Time, all []*benchClient, before, after []Process) (
+	*Result, error) {
+	r := &Result{Of: of, Latency: latencyOf(all)}
+	last := began
+	for _, x := range all {
+		x.mu.Lock()
+		r.Turns += x.latency.TotalCount()
 		r.Records += x.records
 		r.Bytes += x.bytes
 		if x.last.After(last) {
@@ -95,11 +107,9 @@ func newBenchResult(of string, began time.Time, all []*benchClient, before, afte
 	if r.Records == 0 {
 		return nil, errors.New("nothing was measured: no record was written or read")
 	}
-	r.Turns, r.Seconds = latency.TotalCount(), last.Sub(began).Seconds()
+	r.Seconds = last.Sub(began).Seconds()
 	r.RecordsPS, r.TurnsPS = float64(r.Records)/r.Seconds, float64(r.Turns)/r.Seconds
 	r.MBPS = float64(r.Bytes) / 1e6 / r.Seconds
-	ms := func(percentile float64) float64 { return float64(latency.ValueAtPercentile(percentile)) / 1000 }
-	r.Latency = Latency{ms(50), ms(99), ms(99.9), float64(latency.Max()) / 1000}
 	for i := range after {
 		after[i].CPU -= before[i].CPU
 		after[i].CPUPerGB = after[i].CPU / (float64(r.Bytes) / 1e9)

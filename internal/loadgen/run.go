@@ -26,6 +26,7 @@ type benchLimits struct {
 	rate     float64 // turns a second of all clients; 0: each when the one before is taken
 	bytes    int64   // of a turn
 	warmUp   time.Duration
+	sleepMin time.Duration // the turns that fall due within one sleep are taken together, which saves CPU time
 }
 
 // total is how many bytes the run will write, -1 if that cannot be told.
@@ -51,6 +52,9 @@ func (l benchLimits) due(ctx context.Context, began time.Time, client int) iter.
 			at := time.Now()
 			if l.rate > 0 {
 				at = began.Add(time.Duration(float64(n) / l.rate * float64(time.Second)))
+			}
+			if l.sleepMin > 0 && time.Until(at) > 0 {
+				time.Sleep(max(time.Until(at), l.sleepMin))
 			}
 			if l.duration > 0 && at.Sub(began) >= l.duration || !waitFor(ctx, at) || !yield(at) {
 				return
@@ -105,9 +109,12 @@ const benchText = 4 << 20
 const benchLatencyMax = 10 * time.Minute
 
 // benchValues is text that shrinks to about half when compressed, for values of so many bytes.
-func benchValues(size int) []byte {
+func benchValues(size int, repetitive bool) []byte {
 	b := make([]byte, (benchText+size+1)/2)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // it always fills b
+	for i := 0; repetitive && i+64 <= len(b); i += 64 {
+		clear(b[i : i+32])
+	}
 	return hex.AppendEncode(nil, b)
 }
 
@@ -160,7 +167,7 @@ func (x *benchClient) written() int64 {
 // measure opens the clients of a load, lets them work side by side and tells what they did.
 func (f *Options) measure(ctx context.Context, l benchLimits, load benchLoad) (*Result, error) {
 	var all []*benchClient
-	values := benchValues(f.Size)
+	values := benchValues(f.Size, f.Repetitive)
 	for i := range f.Clients {
 		// With the usual age a client that has to look for its broker again may wait for itself, up to five seconds.
 		opts := append(load.options(), kgo.MetadataMinAge(100*time.Millisecond),
@@ -182,12 +189,16 @@ func (f *Options) measure(ctx context.Context, l benchLimits, load benchLoad) (*
 		return nil, err
 	}
 	if l.warmUp > 0 {
+		for _, x := range all {
+			x.reset()
+		}
 		warm := l
 		warm.turns, warm.duration = 0, l.warmUp
 		if err := f.together(ctx, all, warm, func(int64) {}, load.work); err != nil {
 			return nil, err
 		}
 	}
+	warmUp := latencyOf(all)
 	for _, x := range all {
 		x.reset()
 	}
@@ -206,7 +217,11 @@ func (f *Options) measure(ctx context.Context, l benchLimits, load benchLoad) (*
 	if err != nil {
 		return nil, err
 	}
-	return newBenchResult(l.of, began, all, before, after)
+	r, err := newBenchResult(l.of, began, all, before, after)
+	if err == nil {
+		r.WarmUp = warmUp
+	}
+	return r, err
 }
 
 // together lets each client do its work, and returns when all are through. The first that fails ends it for all, and
