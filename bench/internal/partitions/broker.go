@@ -39,30 +39,13 @@ func startBroker(ctx context.Context, s setup, name string) (b *broker, err erro
 		}
 	}
 	if s.traced {
-		program = traced(program, s.slow)
+		program = suite.Traced(program, s.slow)
 	}
 	if *cpus != "" {
 		program = program.Under(func(*localcluster.Node) []string { return []string{"taskset", "-c", *cpus} })
 	}
 	nodes, err := opt.Start(ctx, s.nodes, program)
 	return &broker{nodes, name}, err
-}
-
-// flushSyscalls are the calls that wait for the device. Kafka flushes its indexes with msync.
-const flushSyscalls = "fsync,fdatasync,syncfs,msync"
-
-func traceFile(n *localcluster.Node) string { return n.Dir + ".trace" }
-
-// traced runs a program under strace, which stops it at flush calls only. With -D the broker stays our child.
-func traced(program localcluster.Program, slow bool) localcluster.Program {
-	return program.Under(func(n *localcluster.Node) []string {
-		strace := []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", traceFile(n),
-			"-e", "signal=none", "-e", "trace=" + flushSyscalls}
-		if slow {
-			strace = append(strace, "-e", "inject="+flushSyscalls+":delay_exit=1000")
-		}
-		return strace
-	})
 }
 
 // warmUp creates the rows' topics and writes to them. Kafka then gets their loads for -warm, so that its JIT compiler

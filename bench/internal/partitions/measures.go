@@ -11,10 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"sekali/bench/shape"
+	"sekali/bench/internal/suite"
 )
 
 // The units of the figures, in the order of the table. A turn is a write or a transaction.
@@ -38,14 +37,14 @@ var units = []string{
 }
 
 func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
-	began, compiled := time.Now(), b.compilerSeconds()
+	began, compiled := time.Now(), b.CompilerSeconds()
 	got, err := r.shape.Run(ctx, b.Cluster, r.name, opt.Turn)
 	if err != nil {
 		return nil, err
 	}
 	values := map[string]float64{turnsPerSecond: got.TurnsPS, tailLatency: got.Latency.P999}
 	if compiled > 0 {
-		values[compiling] = 100 * max(b.compilerSeconds()-compiled, 0) / time.Since(began).Seconds()
+		values[compiling] = 100 * max(b.CompilerSeconds()-compiled, 0) / time.Since(began).Seconds()
 	}
 	if got.Server != nil {
 		values[cpuPerTurn] = got.Server.CPU / float64(got.Turns) * 1e6
@@ -53,25 +52,12 @@ func rate(ctx context.Context, b *broker, r row) (map[string]float64, error) {
 	return values, nil
 }
 
-// compilerSeconds is the CPU time of the nodes' JIT compiler threads so far. While it grows, a JVM is not warm.
-func (b *broker) compilerSeconds() (seconds float64) {
-	for _, n := range b.Nodes {
-		threads, _ := procfs.AllThreads(n.PID()) // none where there is no /proc
-		for _, thread := range threads {
-			if stat, err := thread.Stat(); err == nil && strings.Contains(stat.Comm, "CompilerThre") {
-				seconds += stat.CPUTime()
-			}
-		}
-	}
-	return seconds
-}
-
 // flushCall matches the line of a trace on which a call begins; one that another thread interrupts has a second line.
 var flushCall = regexp.MustCompile(`(?m)^\d+ +\w+\(`)
 
 // flushCalls counts all of the daemon's, those in the background too.
 func flushCalls(ctx context.Context, b *broker, r row) (map[string]float64, error) {
-	file := traceFile(b.Nodes[0])
+	file := suite.TraceFile(b.Nodes[0])
 	earlier, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -128,18 +114,11 @@ func restarts(ctx context.Context, b *broker, r row) (map[string]float64, error)
 	}
 	values := map[string]float64{}
 	for _, unit := range []string{startFull, startEmpty} {
-		if err := b.Nodes[0].Kill(); err != nil {
+		took, err := b.StartAfterKill(ctx, r.name, r.shape.Partitions)
+		if err != nil {
 			return nil, err
 		}
-		began := time.Now()
-		if err := errors.Join(b.Nodes[0].Start(), b.AwaitInSync(ctx)); err != nil {
-			return nil, err
-		}
-		first := shape.Shape{Clients: 1, Records: 1, Partitions: r.shape.Partitions, Total: 1}
-		if _, err := first.Run(ctx, b.Cluster, r.name, 0); err != nil {
-			return nil, err
-		}
-		values[unit] = time.Since(began).Seconds()
+		values[unit] = took.Seconds()
 	}
 	return values, nil
 }

@@ -18,8 +18,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"sekali/internal/localcluster"
 )
 
 // Run measures a suite, and reports whether sekali met its targets.
@@ -73,7 +71,7 @@ func (o *Options) Parse(usage string, args []string, rows ...string) error {
 		f.StringVar(&o.Rows, "rows", "", "regular expression for rows: "+strings.Join(rows, ", "))
 	}
 	if o.Page != "" {
-		f.String("page", "", "file for the results; default: one in bench/results, unless -rows or -sides is given")
+		f.String("page", "", "file for the results; default: "+o.Page+", which a trial run leaves alone")
 	}
 	err := f.Parse(args)
 	o.Sides = strings.Split(sides, ",")
@@ -122,25 +120,3 @@ func (o *Options) Publish(title string, write func(io.Writer)) error {
 	}
 	return os.WriteFile(page, text.Bytes(), 0o644)
 }
-
-// Brokers is a cluster in a directory of its own.
-type Brokers struct {
-	*localcluster.Cluster
-	Home string
-}
-
-// Start returns when so many new nodes serve.
-func (o *Options) Start(ctx context.Context, nodes int, program localcluster.Program) (*Brokers, error) {
-	home, err := os.MkdirTemp(o.Dir, "sekali-bench-")
-	if err != nil {
-		return nil, err
-	}
-	c, err := localcluster.StartNodes(ctx, home, nodes, program)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(home))
-	}
-	return &Brokers{c, home}, nil
-}
-
-// Close kills the nodes and removes their files.
-func (b *Brokers) Close() error { return errors.Join(b.Cluster.Close(), os.RemoveAll(b.Home)) }

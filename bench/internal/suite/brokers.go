@@ -1,0 +1,103 @@
+package suite
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"sekali/bench/shape"
+	"sekali/internal/localcluster"
+)
+
+// Brokers is a cluster in a directory of its own.
+type Brokers struct {
+	*localcluster.Cluster
+	Home string
+}
+
+// Start returns when so many new nodes serve.
+func (o *Options) Start(ctx context.Context, nodes int, program localcluster.Program) (*Brokers, error) {
+	home, err := os.MkdirTemp(o.Dir, "sekali-bench-")
+	if err != nil {
+		return nil, err
+	}
+	c, err := localcluster.StartNodes(ctx, home, nodes, program)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(home))
+	}
+	return &Brokers{c, home}, nil
+}
+
+// Close kills the nodes and removes their files.
+func (b *Brokers) Close() error { return errors.Join(b.Cluster.Close(), os.RemoveAll(b.Home)) }
+
+// flushSyscalls are the calls that wait for the device. Kafka flushes its indexes with msync.
+const flushSyscalls = "fsync,fdatasync,syncfs,msync"
+
+// TraceFile lists the flush calls of a node that is Traced.
+func TraceFile(n *localcluster.Node) string { return n.Dir + ".trace" }
+
+// Traced runs a program under strace, which stops it at flush calls only. With -D the broker stays our child.
+// With slow, each call returns 1 ms late.
+func Traced(program localcluster.Program, slow bool) localcluster.Program {
+	return program.Under(func(n *localcluster.Node) []string {
+		strace := []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", TraceFile(n),
+			"-e", "signal=none", "-e", "trace=" + flushSyscalls}
+		if slow {
+			strace = append(strace, "-e", "inject="+flushSyscalls+":delay_exit=1000")
+		}
+		return strace
+	})
+}
+
+// CompilerSeconds is the CPU time of the nodes' JIT compiler threads so far. While it grows, a JVM is not warm.
+func (b *Brokers) CompilerSeconds() (seconds float64) {
+	for _, n := range b.Nodes {
+		threads, _ := procfs.AllThreads(n.PID()) // none where there is no /proc
+		for _, thread := range threads {
+			if stat, err := thread.Stat(); err == nil && strings.Contains(stat.Comm, "CompilerThre") {
+				seconds += stat.CPUTime()
+			}
+		}
+	}
+	return seconds
+}
+
+// StartAfterKill kills the first node, and returns the time from its start until it acknowledges a record.
+func (b *Brokers) StartAfterKill(ctx context.Context, topic string, partitions int32) (time.Duration, error) {
+	if err := b.Nodes[0].Kill(); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	if err := errors.Join(b.Nodes[0].Start(), b.AwaitInSync(ctx)); err != nil {
+		return 0, err
+	}
+	_, err := shape.Shape{Clients: 1, Records: 1, Partitions: partitions, Total: 1}.Run(ctx, b.Cluster, topic, 0)
+	return time.Since(began), err
+}
+
+// PromptDeletion are the settings with which Kafka removes a deleted topic's files at once, not a minute later.
+var PromptDeletion = []string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=1000"}
+
+// Files are those that match a pattern in the data directory of any node.
+func (b *Brokers) Files(pattern string) (files []string) {
+	for _, n := range b.Nodes {
+		found, _ := filepath.Glob(filepath.Join(n.Dir, pattern)) // a malformed pattern matches nothing
+		files = append(files, found...)
+	}
+	return files
+}
+
+// Status is what Linux reports of a process, such as its memory.
+func Status(pid int) (procfs.ProcStatus, error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return procfs.ProcStatus{}, err
+	}
+	return p.NewStatus()
+}
