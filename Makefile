@@ -182,6 +182,10 @@ bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, bes
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	$(GO) run ./bench/run partitions $(ARGS)
 
+.PHONY: bench-load
+bench-load: build ## heavy load, consumers and stalls beside Apache Kafka 4.4.0, with a plot; or ARGS='-rows cold'
+	$(GO) run ./bench/run load $(ARGS)
+
 bench-cluster: build ## failover, throughput and memory of three nodes beside Apache Kafka 4.4.0; or ARGS='-sides sekali'
 	$(GO) run ./bench/run cluster $(ARGS)
 

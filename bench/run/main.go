@@ -11,6 +11,7 @@ import (
 	"sekali/bench/internal/commits"
 	"sekali/bench/internal/compare"
 	"sekali/bench/internal/floors"
+	"sekali/bench/internal/load"
 	"sekali/bench/internal/partitions"
 	"sekali/bench/internal/suite"
 )
@@ -20,6 +21,7 @@ var suites = map[string]suite.Run{
 	"commits":    commits.Run,
 	"compare":    compare.Run,
 	"floors":     floors.Run,
+	"load":       load.Run,
 	"partitions": partitions.Run,
 }
 

@@ -11,11 +11,13 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
+	"gonum.org/v1/plot/vg/vgsvg"
 
 	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
@@ -34,7 +36,8 @@ func run() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&spec); err != nil {
 		return err
 	}
-	p := plot.New()
+	plot.DefaultFont.Variant = "Sans"
+	p, legend := plot.New(), plot.NewLegend()
 	p.Title.Text, p.X.Label.Text, p.Y.Label.Text = spec.Title, spec.X, spec.Y
 	p.X.Scale, p.Y.Scale = plot.LogScale{}, plot.LogScale{}
 	p.Y.Tick.Marker = plot.LogTicks{Prec: -1}
@@ -65,18 +68,27 @@ func run() error {
 			lines.Dashes = []vg.Length{vg.Points(4), vg.Points(3)}
 		}
 		p.Add(lines, dots)
-		p.Legend.Add(l.Name, lines, dots)
+		legend.Add(l.Name, lines, dots)
 	}
 	if len(ticks) == 0 {
 		return errors.New("nothing to plot")
 	}
-	// A quarter of the width is for the legend.
-	p.X.Tick.Marker, p.X.Max = ticks, p.X.Max*math.Cbrt(max(2, p.X.Max/p.X.Min))
+	p.X.Tick.Marker, p.X.Max = ticks, p.X.Max*1.1
 	p.Y.Min, p.Y.Max = math.Pow(10, math.Floor(math.Log10(p.Y.Min))), math.Pow(10, math.Floor(math.Log10(p.Y.Max))+1)
-	p.Legend.Top, p.Legend.Left, p.Legend.XOffs = true, true, 14*vg.Centimeter
-	svg, err := p.WriterTo(20*vg.Centimeter, 10*vg.Centimeter, "svg")
-	if err == nil {
-		_, err = svg.WriteTo(os.Stdout)
+	const cm = vg.Centimeter
+	p.Title.Padding, p.X.Label.Padding = cm/3, cm/5
+	legend.Top, legend.Left, legend.Padding = true, true, cm/5
+	canvas := vgsvg.New(23*cm, 11*cm)
+	whole := draw.New(canvas)
+	whole.SetColor(color.White)
+	whole.Fill(whole.Path())
+	p.Draw(draw.Crop(whole, cm/3, -6*cm, cm/3, -cm/3))
+	legend.Draw(draw.Crop(whole, 17.3*cm, 0, 0, -1.3*cm))
+	var svg strings.Builder
+	if _, err := canvas.WriteTo(&svg); err != nil {
+		return err
 	}
+	// Most viewers lack gonum's font. These have its widths.
+	_, err := os.Stdout.WriteString(strings.ReplaceAll(svg.String(), "Liberation Sans", "Arial,Helvetica,sans-serif"))
 	return err
 }

@@ -1,0 +1,165 @@
+package load
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/bench/internal/suite"
+	"sekali/internal/loadgen"
+	"sekali/internal/localcluster"
+	"sekali/internal/testkit/porttest"
+)
+
+// broker is the nodes of one side.
+type broker struct {
+	*suite.Brokers
+	overTLS []kgo.Opt // how a client reaches the second listener of a single node
+	topics  []string
+}
+
+func start(ctx context.Context, r row, side string) (b *broker, err error) {
+	if side == release && *released == "" {
+		build := exec.CommandContext(ctx, "packaging/released.sh")
+		build.Stderr = os.Stderr
+		path, err := build.Output()
+		if err != nil {
+			return nil, fmt.Errorf("build the latest release: %w", err)
+		}
+		*released = strings.TrimSpace(string(path))
+	}
+	b = &broker{}
+	program := func(c *localcluster.Cluster, n *localcluster.Node) (command []string, err error) {
+		binary, listeners, settings := opt.Sekali, "PLAINTEXT://"+n.Addr, []string(nil)
+		if r.secure {
+			addr, err := b.prepareTLS(n.Dir + ".pem")
+			if err != nil {
+				return nil, err
+			}
+			listeners += ",SSL://" + addr
+			settings = []string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + n.Dir + ".pem"}
+		}
+		switch side {
+		case apache:
+			kafka, err := localcluster.Kafka(ctx, opt.Kafka, slices.Concat(settings, suite.PromptDeletion, []string{
+				"listeners=" + listeners + ",CONTROLLER://" + n.Peer, "advertised.listeners=" + listeners,
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"})...)
+			if err != nil {
+				return nil, err
+			}
+			return kafka(c, n)
+		case written:
+			settings = append(settings, "sekali.durability=written")
+		case release:
+			binary = *released
+		}
+		if command, err = localcluster.Sekali(binary, settings...)(c, n); r.secure {
+			command[slices.Index(command, "--listen")+1] = listeners
+		}
+		return command, err
+	}
+	if r.slow {
+		program = suite.Traced(program, true)
+	}
+	b.Brokers, err = opt.Start(ctx, r.nodes, program)
+	return b, err
+}
+
+// prepareTLS writes a key with a self-signed certificate, and chooses the listener's address.
+func (b *broker) prepareTLS(keyStore string) (addr string, _ error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return "", err
+	}
+	self := &x509.Certificate{Subject: pkix.Name{CommonName: "bench"}, IPAddresses: []net.IP{{127, 0, 0, 1}},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
+	cert, certErr := x509.CreateCertificate(rand.Reader, self, self, key.Public(), key)
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	addrs, portErr := porttest.Free(1)
+	if err := errors.Join(certErr, keyErr, portErr); err != nil {
+		return "", err
+	}
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})...)
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM(text)
+	b.overTLS = []kgo.Opt{kgo.SeedBrokers(addrs...), kgo.DialTLSConfig(&tls.Config{RootCAs: trusted})}
+	return addrs[0], os.WriteFile(keyStore, text, 0o600)
+}
+
+// newTopic returns when every replica has its directory. Kafka lists a topic well before that.
+func (b *broker) newTopic(ctx context.Context, partitions int32) (string, error) {
+	topic := loadgen.Name()
+	if err := b.CreateTopic(ctx, topic, partitions, nil); err != nil {
+		return "", err
+	}
+	b.topics = append(b.topics, topic)
+	return topic, b.awaitDirectories(ctx, topic, int(partitions)*len(b.Nodes))
+}
+
+func (b *broker) awaitDirectories(ctx context.Context, topic string, want int) error {
+	return b.Await(ctx, func() error {
+		if n := len(b.Files(topic + "-*")); n != want {
+			return fmt.Errorf("%s has %d directories, not %d", topic, n, want)
+		}
+		return nil
+	})
+}
+
+// deleteTopics returns when their files are gone.
+func (b *broker) deleteTopics(ctx context.Context) error {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(b.Addrs()...))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	for _, topic := range b.topics {
+		if _, err := admin.DeleteTopic(ctx, topic); err != nil {
+			return fmt.Errorf("delete %s: %w", topic, err)
+		}
+		if err := b.awaitDirectories(ctx, topic, 0); err != nil {
+			return err
+		}
+	}
+	b.topics = nil
+	return nil
+}
+
+// usage is what all nodes have used until a time.
+type usage struct {
+	at            time.Time
+	cpu, compiler float64 // seconds
+	read          uint64  // bytes from the device
+	err           error
+}
+
+func (b *broker) usage() usage {
+	u := usage{at: time.Now(), compiler: b.CompilerSeconds()}
+	for _, n := range b.Nodes {
+		p, err := procfs.NewProc(n.PID())
+		if err != nil {
+			return usage{err: err}
+		}
+		stat, statErr := p.Stat()
+		io, ioErr := p.IO()
+		u.cpu, u.read, u.err = u.cpu+stat.CPUTime(), u.read+io.ReadBytes, errors.Join(u.err, statErr, ioErr)
+	}
+	return u
+}

@@ -1,0 +1,185 @@
+// Package load measures sekali beside Apache Kafka under a heavy load, with consumers, and where writes may stall.
+// Kafka is warmed up once for each number of nodes and keeps running. Every run of sekali gets new nodes. A row is
+// saved as soon as it is complete, so the page can be measured in parts.
+package load
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"sekali/bench/internal/suite"
+)
+
+// Only a run of at least these lengths changes the page in bench/results.
+const (
+	fullTurn = 30 * time.Second
+	fullWarm = 100 * time.Second
+)
+
+var (
+	opt = suite.Options{Rounds: 3, Turn: fullTurn, Warm: fullWarm, Sides: allSides, Page: "bench/results/load.md"}
+
+	otherRounds = opt.Flags.Int("other-rounds", 1, "-rounds for the rows without a target, and for the side release")
+	released    = opt.Flags.String("released", "", "the daemon of the side release; default: the latest release")
+)
+
+// Run is the suite.
+func Run(ctx context.Context, args []string) (met bool, err error) {
+	if err := opt.Parse("load", args, rowNames()...); err != nil {
+		return false, err
+	}
+	chosen, err := choose(opt.Rows, opt.Sides)
+	if err != nil {
+		return false, err
+	}
+	page := opt.Flags.Lookup("page").Value.String()
+	if page == "" && fullLength(&opt) {
+		page = opt.Page
+	}
+	var b bench
+	found, err := measureAll(ctx, chosen, page, b.measure)
+	fmt.Print(found.tables(chosen))
+	return found.met(), errors.Join(err, b.closeKafka())
+}
+
+func fullLength(o *suite.Options) bool {
+	return o.Turn >= fullTurn && o.Warm >= fullWarm &&
+		!slices.ContainsFunc(allSides, func(side string) bool { return !slices.Contains(o.Sides, side) })
+}
+
+// choose returns the rows whose names match, with only these sides.
+func choose(pattern string, sides []string) (chosen []row, _ error) {
+	matcher, err := suite.Matcher(pattern)
+	if err != nil {
+		return nil, fmt.Errorf("-rows: %w", err)
+	}
+	for _, side := range sides {
+		if !slices.Contains(allSides, side) {
+			return nil, fmt.Errorf("-sides: %q is none of %s", side, strings.Join(allSides, ", "))
+		}
+	}
+	for _, r := range rows {
+		r.sides = slices.DeleteFunc(slices.Clone(r.sides), func(side string) bool { return !slices.Contains(sides, side) })
+		if matcher.MatchString(r.name) && len(r.sides) > 0 {
+			chosen = append(chosen, r)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, suite.ErrNoRow
+	}
+	return chosen, nil
+}
+
+// measureAll saves each row to the page, unless that is "". A row that fails keeps its earlier figures there.
+func measureAll(
+	ctx context.Context, chosen []row, page string, measure func(context.Context, row) (suite.Figures, error),
+) (found results, failures error) {
+	found = results{}
+	for _, r := range chosen {
+		began := time.Now()
+		figures, err := measure(ctx, r)
+		if ctx.Err() != nil {
+			return found, errors.Join(failures, ctx.Err())
+		}
+		if err == nil {
+			if found[r.name] = newResult(r, figures); page != "" {
+				err = save(page, r, found[r.name])
+			}
+		}
+		fmt.Fprintf(os.Stderr, "%s took %v\n", r.name, time.Since(began).Round(time.Second))
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "%s failed: %v\n", r.name, err)
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.name, err))
+		}
+	}
+	return found, failures
+}
+
+// bench keeps Kafka warm from row to row.
+type bench struct{ kafka *broker }
+
+func (b *bench) closeKafka() (err error) {
+	if b.kafka != nil {
+		err = b.kafka.Close()
+	}
+	b.kafka = nil
+	return err
+}
+
+func (b *bench) measure(ctx context.Context, r row) (found suite.Figures, err error) {
+	if b.kafka != nil && len(b.kafka.Nodes) != r.nodes {
+		if err := b.closeKafka(); err != nil {
+			return nil, err
+		}
+	}
+	if b.kafka == nil && slices.Contains(r.sides, apache) {
+		if b.kafka, err = warmKafka(ctx, r.nodes); err != nil {
+			return nil, fmt.Errorf("warm up Kafka: %w", err)
+		}
+	}
+	for round := range r.rounds() {
+		for _, side := range suite.InTurn(round, r.sides...) {
+			if side == release && round >= *otherRounds {
+				continue
+			}
+			note := func(unit string, value float64) { found.Add(r.name, unit, side, value) }
+			if err := b.turn(ctx, run{row: r, side: side, length: opt.Turn, note: note}); err != nil {
+				return nil, fmt.Errorf("%s: %w", side, err)
+			}
+		}
+	}
+	return found, nil
+}
+
+// turn gives a run its brokers, and deletes its data afterwards.
+func (b *bench) turn(ctx context.Context, r run) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute+6*r.length)
+	defer cancel()
+	syscall.Sync() // no run pays for what the one before has left in the page cache
+	if r.side != apache {
+		if r.broker, err = start(ctx, r.row, r.side); err != nil {
+			return err
+		}
+		return errors.Join(r.measure(r, ctx), ctx.Err(), r.Close())
+	}
+	r.broker = b.kafka
+	if err = cmp.Or(r.measure(r, ctx), ctx.Err()); err == nil {
+		err = r.deleteTopics(ctx)
+	}
+	if err != nil {
+		return errors.Join(err, b.closeKafka()) // its state is unknown, so the next row starts another
+	}
+	return nil
+}
+
+// warmKafka runs each kind of load for a share of -warm. Three JVMs share the cores, and get twice the time.
+func warmKafka(ctx context.Context, nodes int) (_ *broker, err error) {
+	total := opt.Warm * time.Duration(min(nodes, 2))
+	starting, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	var b bench
+	if b.kafka, err = start(starting, row{nodes: nodes, secure: nodes == 1}, apache); err != nil {
+		return nil, err
+	}
+	fmt.Fprintln(os.Stderr, "warming up Kafka for", total)
+	loads := []row{
+		{partitions: 16, secure: nodes == 1, measure: run.heavy},
+		{partitions: 16, rate: 2500, measure: run.stream},
+		{partitions: 100, rate: 10_000, measure: run.stream},
+		{partitions: 128, measure: run.heavy},
+	}
+	for _, l := range loads {
+		r := run{row: l, side: apache, length: total / time.Duration(len(loads)), note: func(string, float64) {}}
+		if err := b.turn(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	return b.kafka, nil
+}

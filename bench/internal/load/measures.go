@@ -1,0 +1,257 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/bench/internal/suite"
+	"sekali/bench/shape"
+	"sekali/internal/loadgen"
+)
+
+// The units that ratios and the plot refer to.
+const (
+	perSecond   = "records/s"
+	consumed    = "records/s consumed"
+	p50         = "ms at p50"
+	p99         = "ms at p99"
+	earlyP99    = "ms at p99 in the lead-in"
+	cores       = "cores"
+	idleOwn     = "MiB idle, without files"
+	peak        = "MiB at the peak"
+	startLoaded = "s to start, killed after the load"
+	startEmpty  = "s to start, killed with an empty ring"
+)
+
+const (
+	diskBytesMax        = 17e9 // of one run on all nodes; a run that has written so much ends early
+	coldBytes           = 2e9
+	fewQuiet, manyQuiet = 10, 5000 // partitions
+)
+
+// run is one turn of a side in a row.
+type run struct {
+	row
+	*broker
+	side   string
+	topic  string // of the load; "": a new one
+	length time.Duration
+	note   func(unit string, value float64)
+}
+
+// scale is the share of a full turn that the run has. Lead-ins and fixed amounts of data shrink with it.
+func (r run) scale() float64 { return min(1, r.length.Seconds()/fullTurn.Seconds()) }
+
+func (r run) scaled(d time.Duration) time.Duration { return time.Duration(r.scale() * float64(d)) }
+
+// apply measures a load and notes its rate, latency and CPU time.
+func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (got *loadgen.Result, err error) {
+	if o.Topic = r.topic; o.Topic == "" {
+		if o.Topic, err = r.newTopic(ctx, r.partitions); err != nil {
+			return nil, err
+		}
+	}
+	o.Duration, o.Spread, o.Size, o.Timeout = r.length, r.partitions, shape.ValueBytes, 2*time.Minute
+	reach := []kgo.Opt{kgo.SeedBrokers(r.Addrs()...)}
+	if o.Compression = kgo.NoCompression(); r.secure {
+		reach, o.Compression, o.Repetitive = r.overTLS, kgo.Lz4Compression(), true
+	}
+	o.NewClient = func(opts ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(append(opts, reach...)...) }
+	var before, after usage
+	o.Progress = func(string, int64) (func(int64), func()) {
+		before = r.usage()
+		return func(int64) {}, func() { after = r.usage() }
+	}
+	got, err = loadgen.Run(ctx, load, o)
+	if err := errors.Join(err, before.err, after.err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	seconds := after.at.Sub(before.at).Seconds()
+	r.note(perSecond, got.RecordsPS)
+	r.note(p50, got.Latency.P50)
+	r.note(p99, got.Latency.P99)
+	r.note("ms at most", got.Latency.Max)
+	r.note(cores, (after.cpu-before.cpu)/seconds)
+	if r.side == apache {
+		r.note("cores in the JIT compiler", max(0, after.compiler-before.compiler)/seconds)
+	}
+	if o.Records > 0 && got.Records >= o.Records {
+		r.note("s until the limit of disk space", seconds)
+	}
+	return got, nil
+}
+
+// heavy keeps 8 MB in flight.
+func (r run) heavy(ctx context.Context) error {
+	_, err := r.apply(ctx, loadgen.Produce{Each: 2000, Producer: []kgo.Opt{kgo.ProducerLinger(0)}}, loadgen.Options{
+		Clients: 4, WarmUp: r.scaled(time.Second), Records: diskBytesMax / int64(shape.ValueBytes*len(r.Nodes))})
+	return err
+}
+
+// heavyWithLimits also takes sekali's memory before and during the load, and its start after a kill.
+func (r run) heavyWithLimits(ctx context.Context) error {
+	if r.side == apache || r.side == written {
+		return r.heavy(ctx)
+	}
+	time.Sleep(r.scaled(2 * time.Second))
+	idle, idleErr := suite.Status(r.Nodes[0].PID())
+	loadErr := r.heavy(ctx)
+	busy, busyErr := suite.Status(r.Nodes[0].PID())
+	if err := errors.Join(idleErr, loadErr, busyErr); err != nil {
+		return err
+	}
+	r.note("MiB idle", float64(idle.VmRSS)/(1<<20))
+	r.note(idleOwn, float64(idle.RssAnon)/(1<<20))
+	r.note(peak, float64(busy.VmHWM)/(1<<20))
+	took, err := r.StartAfterKill(ctx, r.topics[0], r.partitions)
+	if err != nil {
+		return err
+	}
+	r.note(startLoaded, took.Seconds())
+	if err := r.restart(ctx); err != nil {
+		return err
+	}
+	took, err = r.StartAfterKill(ctx, r.topics[0], r.partitions)
+	r.note(startEmpty, took.Seconds())
+	return err
+}
+
+// restart shuts a single node down cleanly, which empties its ring, and starts it.
+func (r run) restart(ctx context.Context) error {
+	if err := r.Nodes[0].Stop(ctx); err != nil {
+		return err
+	}
+	return errors.Join(r.Nodes[0].Start(), r.AwaitInSync(ctx))
+}
+
+// stream has a lead-in that, on sekali, is the first load after a start.
+func (r run) stream(ctx context.Context) error {
+	got, err := r.streamAfter(ctx, 5*time.Second)
+	if err == nil {
+		r.note(earlyP99, got.WarmUp.P99)
+	}
+	return err
+}
+
+func (r run) streamAfter(ctx context.Context, leadIn time.Duration) (*loadgen.Result, error) {
+	return r.apply(ctx, loadgen.Stream{Rate: float64(r.rate)}, loadgen.Options{Clients: 1, WarmUp: r.scaled(leadIn)})
+}
+
+func over(unit string, partitions int32) string {
+	return fmt.Sprintf("%s, %d partitions", unit, partitions)
+}
+
+func (r run) quiet(ctx context.Context) error {
+	for _, partitions := range []int32{fewQuiet, manyQuiet} {
+		part := r
+		part.partitions, part.rate = partitions, 200
+		part.note = func(unit string, value float64) { r.note(over(unit, partitions), value) }
+		if _, err := part.streamAfter(ctx, 2*time.Second); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// besideColdRead runs a stream while another topic is read from the device again and again.
+func (r run) besideColdRead(ctx context.Context) error {
+	fill := shape.Shape{Clients: 1, Partitions: 4, Total: 1 + int64(r.scale()*coldBytes/shape.ValueBytes)}
+	topic, err := r.newTopic(ctx, fill.Partitions)
+	if err == nil {
+		_, err = fill.Run(ctx, r.Cluster, topic, 0)
+	}
+	if err == nil {
+		r.topic, err = r.newTopic(ctx, r.partitions)
+	}
+	if syscall.Sync(); err == nil && r.side != apache { // a restart would cost Kafka its compiled code
+		err = r.restart(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	reading, stop := context.WithCancel(ctx)
+	before, reader := r.usage(), make(chan error)
+	go func() { reader <- r.readCold(reading, topic) }()
+	_, err = r.streamAfter(ctx, time.Second)
+	stop()
+	after := r.usage()
+	if err := errors.Join(err, <-reader, before.err, after.err); err != nil {
+		return err
+	}
+	if after.read == before.read {
+		return errors.New("the broker read nothing from a device; choose a -dir on a disk")
+	}
+	r.note("MB/s read from the device", float64(after.read-before.read)/1e6/after.at.Sub(before.at).Seconds())
+	return nil
+}
+
+// readCold drops a topic from the page cache and reads it, until ctx ends. The reader is a process of its own, so that
+// its garbage collection does not delay the stream's client.
+func (r run) readCold(ctx context.Context, topic string) error {
+	var commands [][]string
+	for _, segment := range r.Files(topic + "-*/*.log") {
+		commands = append(commands, []string{"dd", "if=" + segment, "iflag=nocache", "count=0"})
+	}
+	commands = append(commands, []string{opt.Sekali, "bench", "consume", "--bootstrap", r.Nodes[0].Addr, "--topic", topic})
+	for {
+		for _, c := range commands {
+			switch out, err := exec.CommandContext(ctx, c[0], c[1:]...).CombinedOutput(); {
+			case ctx.Err() != nil:
+				return nil
+			case err != nil:
+				return fmt.Errorf("%v: %w: %s", c, err, out)
+			}
+		}
+	}
+}
+
+// The summaries of Kafka's tools: the number of records, and the rate. The consumer's leaves out joining the group.
+var (
+	producerSummary = regexp.MustCompile(`(?m)^(\d+) records sent, ([\d.]+) records/sec.* 99\.9th`)
+	consumerSummary = regexp.MustCompile(`(?m)^\d{4}-(?:[^,\n]+, ){4}(\d+), (?:[^,\n]+, ){4}([\d.]+)$`)
+)
+
+// javaTools runs ProducerPerformance and then ConsumerPerformance. They take a number of records and no duration.
+func (r run) javaTools(ctx context.Context) error {
+	const expectedRate = 120_000
+	topic, err := r.newTopic(ctx, r.partitions)
+	if err != nil {
+		return err
+	}
+	records := int(min(expectedRate*r.length.Seconds(), diskBytesMax/shape.ValueBytes))
+	tool := func(name, unit string, summary *regexp.Regexp, args ...string) error {
+		out, err := exec.CommandContext(ctx, "java", append([]string{"-Xmx512m", "-Duser.language=en", "-Duser.country=US",
+			"-cp", opt.Kafka + "/target/lib/*", "org.apache.kafka.tools." + name, "--bootstrap-server", r.Nodes[0].Addr,
+			"--topic", topic, "--num-records", strconv.Itoa(records), "--command-property", "enable.metrics.push=false",
+		}, args...)...).CombinedOutput()
+		rate, incomplete := rateIn(out, summary, records)
+		if err := errors.Join(err, incomplete); err != nil {
+			return fmt.Errorf("%s: %w: %s", name, err, out[max(0, len(out)-2000):])
+		}
+		r.note(unit, rate)
+		r.note("s of "+name, float64(records)/rate)
+		return nil
+	}
+	if err := tool("ProducerPerformance", perSecond, producerSummary, "batch.size=131072", "linger.ms=1",
+		"--record-size", strconv.Itoa(shape.ValueBytes), "--throughput", "-1"); err != nil {
+		return err
+	}
+	return tool("ConsumerPerformance", consumed, consumerSummary, "--timeout", "60000")
+}
+
+// rateIn rejects a summary of fewer records: the tools exit with status 0 even after failed sends or a timeout.
+func rateIn(out []byte, summary *regexp.Regexp, records int) (float64, error) {
+	m := summary.FindSubmatch(out)
+	if m == nil || string(m[1]) != strconv.Itoa(records) {
+		return 0, fmt.Errorf("no summary of %d records", records)
+	}
+	return strconv.ParseFloat(string(m[2]), 64)
+}

@@ -1,0 +1,118 @@
+package load
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
+)
+
+// result is the figures of a row, and how they were taken.
+type result struct {
+	Build, Machine string
+	Time           time.Time
+	Rounds         int
+	Turn           time.Duration
+	Figures        suite.Figures
+}
+
+// results are by the name of the row. A JSON file beside the page keeps them from run to run.
+type results map[string]result
+
+func newResult(r row, figures suite.Figures) result {
+	now := goal.NewRun("", opt.Sekali, nil)
+	build, machine, _ := strings.Cut(now.Machine, "; ")
+	if strings.Contains(build, "devel") { // only make build puts the commit into the daemon
+		if commit, err := exec.Command("git", "rev-parse", "--short", "HEAD").Output(); err == nil {
+			build += " in a checkout of " + strings.TrimSpace(string(commit))
+		}
+	}
+	return result{build, machine, now.Time, r.rounds(), opt.Turn, figures}
+}
+
+func (all results) met() bool {
+	return !slices.ContainsFunc(rows, func(r row) bool {
+		return slices.ContainsFunc(r.judge(all[r.name].Figures), func(x goal.Result) bool { return x.Verdict == goal.Missed })
+	})
+}
+
+const introduction = "# Heavy load, consumers and stalls beside Apache Kafka\n\n" +
+	"Written by `make bench-load`. sekali flushes every write, and Kafka 4.4.0 flushes none. Records have 1 KiB.\n" +
+	"[docs/performance.md](../../docs/performance.md#heavy-load-consumers-and-stalls) describes the method.\n\n"
+
+// save replaces one row of the page, and of the files beside it.
+func save(page string, r row, got result) error {
+	base, all := strings.TrimSuffix(page, ".md"), results{}
+	kept, err := os.ReadFile(base + ".json")
+	if err == nil {
+		err = json.Unmarshal(kept, &all)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read %s.json: %w", base, err)
+	}
+	all[r.name] = got
+	if kept, err = json.Marshal(all); err != nil {
+		return err
+	}
+	if err := os.WriteFile(base+".json.new", append(kept, '\n'), 0o644); err != nil {
+		return err
+	}
+	if err := os.Rename(base+".json.new", base+".json"); err != nil {
+		return err
+	}
+	if r.plotted {
+		err = all.plot().Save(base + ".svg")
+	}
+	text := introduction
+	if _, missing := os.Stat(base + ".svg"); missing == nil {
+		text += "![Latency against offered rate](" + filepath.Base(base) + ".svg)\n\n"
+	}
+	return errors.Join(err, os.WriteFile(page, []byte(text+all.tables(rows)), 0o644))
+}
+
+// tables is Markdown with the targets, the figures and the origin of these rows.
+func (all results) tables(rows []row) string {
+	targets := "## Targets\n\n| row | load | what | target | median (least–most) | |\n|---|---|---|---|---:|---|\n"
+	runs := "\n## Runs\n\n| row | load | rounds | build | UTC | machine |\n|---|---|---|---|---|---|\n"
+	var figures suite.Figures
+	for _, r := range rows {
+		got, measured := all[r.name]
+		for _, x := range r.judge(got.Figures) {
+			targets += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n",
+				r.name, r.title, x.What, x.Goal, goal.Cell(x.Values), x.Verdict)
+		}
+		if measured {
+			figures = append(figures, got.Figures...)
+			runs += fmt.Sprintf("| %s | %s | %d of %v | %s | %s | %s |\n",
+				r.name, r.title, got.Rounds, got.Turn, got.Build, got.Time.Format("2006-01-02 15:04"), got.Machine)
+		}
+	}
+	return targets + "\n## Figures\n\n" + figures.Table([]string{ours, apache, written, release}) + runs
+}
+
+func (all results) plot() suite.Plot {
+	p := suite.Plot{Title: "Latency against offered rate: sekali flushes every write, Kafka none",
+		X: "records of 1 KiB offered a second, over 100 partitions of one node", Y: "ms from due to consumed"}
+	for hue, name := range []string{"sekali", "Kafka 4.4.0"} {
+		for _, unit := range []string{p99, p50} {
+			l := suite.Line{Name: name + ", " + strings.TrimPrefix(unit, "ms at "), Hue: hue, Dashed: unit == p50,
+				Points: map[int][]float64{}}
+			for _, r := range rows {
+				if r.plotted {
+					l.Points[r.rate] = all[r.name].Figures.Of(r.name, unit, both[hue])
+				}
+			}
+			p.Lines = append(p.Lines, l)
+		}
+	}
+	return p
+}
