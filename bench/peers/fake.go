@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -12,12 +13,12 @@ import (
 // fakeWith is this program once more, as kfake: a process of its own has processor time of its own.
 func fakeWith(store string) func(dir, addr string) (*exec.Cmd, error) {
 	return func(dir, addr string) (*exec.Cmd, error) {
-		return exec.Command(os.Args[0], "-kfake", store, "-dir", filepath.Join(dir, "data"), addr), nil
+		return exec.Command(os.Args[0], "-kfake", store, "-dir", filepath.Join(dir, "data"), "-listen", addr), nil
 	}
 }
 
-// serveFake returns only if it cannot serve.
-func serveFake(store, dir, addr string) error {
+// serveFake serves until ctx ends.
+func serveFake(ctx context.Context, store, dir, addr string) error {
 	at, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return err
@@ -29,5 +30,6 @@ func serveFake(store, dir, addr string) error {
 	if _, err := kfake.NewCluster(opts...); err != nil {
 		return err
 	}
-	select {}
+	<-ctx.Done()
+	return nil
 }

@@ -4,19 +4,12 @@ import (
 	"fmt"
 
 	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 )
-
-// ratios divides round by round; nothing, if one side has missed a round.
-func ratios(a, b []float64) (all []float64) {
-	for i := 0; i < len(a) && len(a) == len(b); i++ {
-		all = append(all, a[i]/b[i])
-	}
-	return all
-}
 
 // goals holds what was found against what the project has set out to reach.
 func (b *bench) goals() []goal.Result {
-	of := func(r row, name string) []float64 { return b.found.values[r][name] }
+	of, ratios := b.of, suite.Ratios
 	written := func(r row, peer string) []float64 { return ratios(of(r, oursWritten), of(r, peer)) }
 	flushed := func(r row, peer string) []float64 { return ratios(of(r, oursFlushed), of(r, peer)) }
 	in := func(what, unit string) row { return row{what: what, unit: unit} }

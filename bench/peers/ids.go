@@ -14,10 +14,8 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
-	"text/tabwriter"
-	"time"
 
-	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
 	"sekali/internal/testkit/porttest"
 )
 
@@ -26,10 +24,9 @@ const heapIDs = 1_000_000
 
 // idBench compares message ids with JetStream's Nats-Msg-Id. Each load gets a new server with one partition or stream.
 type idBench struct {
+	*suite.Options
 	servers []*server
-	dir     string
-	rounds  int
-	turn    time.Duration
+	found   suite.Figures
 	profile string // the address of each server's profiles
 }
 
@@ -39,34 +36,28 @@ type idLoad struct {
 	ids bool
 }
 
-func (b *idBench) run(ctx context.Context, out io.Writer) error {
+func (b *idBench) run(ctx context.Context) error {
 	addrs, err := porttest.Free(1)
 	if err != nil {
 		return err
 	}
 	b.profile = addrs[0]
-	fmt.Fprintf(out, "load average %.1f; medians of %d rounds of %v\n", loadAverage(), b.rounds, b.turn)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "records/s\tsekali, no ids\tsekali, ids\tof no ids\tNATS, ids\tsekali/NATS")
+	fmt.Printf("load average %.1f; medians of %d rounds of %v\n", loadAverage(), b.Rounds, b.Turn)
 	for _, pair := range [][2]string{{oursFlushed, natsFlushed}, {oursWritten, natsWritten}} {
 		for _, size := range []int{100, 1 << 10} {
-			r, err := b.rates(ctx, b.named(pair[0]), b.named(pair[1]), size)
-			if err != nil {
+			if err := b.rates(ctx, b.named(pair[0]), b.named(pair[1]), size); err != nil {
 				return err
 			}
-			fmt.Fprintf(w, "%s, %d B\t%.0f\t%.0f\t%.2f\t%.0f\t%.1f\n", pair[0], size, r[0], r[1], r[1]/r[0], r[2], r[1]/r[2])
 		}
 	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
+	fmt.Print(b.found.Table(idColumns))
 	var perID [2]float64
 	for i, name := range []string{oursWritten, natsWritten} {
 		if perID[i], err = b.bytesPerID(ctx, b.named(name)); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(out, "live heap for each of %d ids: sekali %.1f B, NATS %.1f B, sekali/NATS %.2f\n", heapIDs, perID[0],
+	fmt.Printf("live heap for each of %d ids: sekali %.1f B, NATS %.1f B, sekali/NATS %.2f\n", heapIDs, perID[0],
 		perID[1], perID[0]/perID[1])
 	return nil
 }
@@ -75,24 +66,23 @@ func (b *idBench) named(name string) *server {
 	return b.servers[slices.IndexFunc(b.servers, func(s *server) bool { return s.name == name })]
 }
 
-// rates returns the medians of sekali without ids, with them, and of NATS with them, measured in turns.
-func (b *idBench) rates(ctx context.Context, sekali, nats *server, size int) (medians [3]float64, err error) {
-	var rates [3][]float64
-	for range b.rounds {
-		for i, s := range []*server{sekali, sekali, nats} {
-			err := b.with(ctx, *s, idLoad{load{size: size, duration: b.turn}, i > 0}, func(rate float64) error {
-				rates[i] = append(rates[i], rate)
-				return nil
-			})
-			if err != nil {
-				return medians, err
+var idColumns = []string{"sekali, no ids", "sekali, ids", "NATS, ids", "ids/no ids", "sekali/NATS"}
+
+// rates measures a line of idColumns.
+func (b *idBench) rates(ctx context.Context, sekali, nats *server, size int) error {
+	for round := range b.Rounds {
+		var r [3]float64
+		for _, i := range suite.InTurn(round, 0, 1, 2) {
+			s, l := []*server{sekali, sekali, nats}[i], idLoad{load{size: size, duration: b.Turn}, i > 0}
+			if err := b.with(ctx, *s, l, func(rate float64) error { r[i] = rate; return nil }); err != nil {
+				return err
 			}
 		}
+		for i, value := range append(r[:], r[1]/r[0], r[1]/r[2]) {
+			b.found.Add(fmt.Sprintf("%s, %d B", sekali.name, size), "records/s", idColumns[i], value)
+		}
 	}
-	for i, r := range rates {
-		medians[i], _, _ = goal.Spread(r)
-	}
-	return medians, nil
+	return nil
 }
 
 // bytesPerID is the live heap after records with ids, less that after the same records without.
@@ -116,7 +106,7 @@ func (b *idBench) with(ctx context.Context, s server, l idLoad, then func(rate f
 	if s.kind == jetStream {
 		connect = connectNATS
 	}
-	s.dir = filepath.Join(b.dir, "ids")
+	s.dir = filepath.Join(b.Dir, fmt.Sprint("sekali-ids-", os.Getpid()))
 	s.command = func(dir, addr string) (*exec.Cmd, error) {
 		cmd, err := command(dir, addr)
 		if i := slices.Index(cmd.Args, "--admin"); i >= 0 {

@@ -5,20 +5,16 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"log"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
-	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
+	"sekali/internal/localcluster"
 )
 
 // startLimit is how long a broker may take until its first acknowledgement, measureLimit that for an answer.
@@ -32,34 +28,35 @@ const warm = 10 * time.Second
 
 // bench is one run over all rounds.
 type bench struct {
-	seconds   time.Duration // of one load
+	suite.Options
 	java      *javaClient
 	reopen    int // MiB to open again
 	producers int // that a broker has to remember
-	rounds    int
-	dir       string // for the data of the brokers
-	found     found
+	found     suite.Figures
 	loads     []float64 // load averages before, between and after the rounds
 	failed    []error
 	only      *regexp.Regexp // the names of the measures that are asked
 }
 
-func main() {
-	b := &bench{only: new(regexp.Regexp)}
-	sekali := flag.String("sekali", "", "the program")
+func main() { suite.Main(run, os.Args[1:]) }
+
+// run fails only if something cannot be measured. The verdicts are on the page.
+func run(ctx context.Context, args []string) (met bool, err error) {
+	b := &bench{Options: suite.Options{Rounds: 5, Turn: 3 * time.Second}, only: new(regexp.Regexp)}
+	flag := &b.Flags
 	nats := flag.String("nats", "", "the program nats-server")
 	lib := flag.String("lib", "", "directory with Kafka's libraries")
 	scale := flag.String("scale", "full", "small, or full: 10 GiB to open again, a million producers")
 	out := flag.String("out", "", "directory for the table and the plots")
-	flag.IntVar(&b.rounds, "rounds", 5, "how often all is measured")
-	flag.StringVar(&b.dir, "dir", "", "empty directory for the data of the brokers")
-	flag.DurationVar(&b.seconds, "turn", 3*time.Second, "time of one load")
 	flag.TextVar(b.only, "only", regexp.MustCompile(""), "regular expression: the measures to ask, see measures.go")
-	store := flag.String("kfake", "", "be franz-go's fake broker on the address that follows: memory, hole or sync")
+	store := flag.String("kfake", "", "be franz-go's fake broker on -listen: memory, hole or sync")
+	listen := flag.String("listen", "", "the address of -kfake")
 	ids := flag.Bool("ids", false, "compare only message ids with NATS, and print the table")
-	flag.Parse()
+	if err := b.Parse("peers", args); err != nil {
+		return false, err
+	}
 	if *store != "" {
-		log.Fatal(serveFake(*store, b.dir, flag.Arg(0)))
+		return true, serveFake(ctx, *store, b.Dir, *listen)
 	}
 	switch *scale {
 	case "small":
@@ -67,46 +64,34 @@ func main() {
 	case "full":
 		b.reopen, b.producers = 10<<10, 1_000_000
 	default:
-		fmt.Fprintf(os.Stderr, "bench-peers: scale %s is neither small nor full\n", *scale)
-		os.Exit(2)
+		return false, fmt.Errorf("scale %s is neither small nor full", *scale)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
 	if *ids {
-		only := idBench{servers: servers(*sekali, *nats, ""), dir: b.dir, rounds: max(b.rounds, 1), turn: b.seconds}
-		if err := only.run(ctx, os.Stdout); err != nil {
-			log.Fatal(err)
-		}
-		return
+		return true, (&idBench{Options: &b.Options, servers: servers(b.Sekali, *nats, "")}).run(ctx)
 	}
-	var err error
 	if b.java, err = startJava(ctx, *lib); err != nil {
-		log.Fatal(err)
+		return false, err
 	}
-	all := servers(*sekali, *nats, *lib)
+	all := servers(b.Sekali, *nats, *lib)
 	b.loads = append(b.loads, loadAverage())
-	for round := range b.rounds {
+	for round := range b.Rounds {
 		for _, durable := range []bool{false, true} {
 			of := slices.DeleteFunc(slices.Clone(all), func(s *server) bool { return s.durable != durable })
 			b.round(ctx, round, suite.InTurn(round, of...))
 			b.loads = append(b.loads, loadAverage())
 		}
 	}
-	err = ctx.Err()
-	if err == nil {
-		err = errors.Join(append(b.failed, b.write(*out, *scale, *sekali, all))...)
+	if ctx.Err() != nil {
+		return false, ctx.Err()
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench-peers:", err)
-		os.Exit(1)
-	}
+	return true, errors.Join(append(b.failed, b.write(*out, *scale, b.Sekali, all))...)
 }
 
 // round starts brokers on empty directories, asks every question of each in turn, and ends them.
 func (b *bench) round(ctx context.Context, round int, of []*server) {
 	var up []*server
 	for i, s := range of {
-		s.dir = filepath.Join(b.dir, strconv.Itoa(i))
+		s.dir = filepath.Join(b.Dir, fmt.Sprint("sekali-peers-", os.Getpid(), "-", i))
 		defer os.RemoveAll(s.dir)
 		if err := s.begin(ctx); err != nil {
 			b.fail(s, "start", err)
@@ -129,9 +114,7 @@ func (b *bench) round(ctx context.Context, round int, of []*server) {
 				continue
 			}
 			for _, f := range figures {
-				b.found.add(s.name, f)
-				fmt.Fprintf(os.Stderr, "round %d, %s: %s: %s %s\n", round+1, s.name, f.row, goal.Short(f.value),
-					f.row.unit)
+				b.found.Add(f.row.String(), f.row.unit, s.name, f.value)
 			}
 		}
 	}
@@ -139,9 +122,6 @@ func (b *bench) round(ctx context.Context, round int, of []*server) {
 
 func (b *bench) fail(s *server, what string, err error) {
 	err = fmt.Errorf("%s, %s: %w", s.name, what, err)
-	fmt.Fprintln(os.Stderr, "bench-peers:", err)
-	if said, err := os.ReadFile(filepath.Join(s.dir, "log")); err == nil {
-		fmt.Fprintf(os.Stderr, "the end of its log:\n%s\n", said[max(len(said)-2000, 0):])
-	}
+	fmt.Fprintf(os.Stderr, "bench-peers: %v\n%s\n", err, localcluster.Tail(filepath.Join(s.dir, "log")))
 	b.failed = append(b.failed, err)
 }

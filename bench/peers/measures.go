@@ -6,6 +6,8 @@ import (
 	"math"
 	"syscall"
 	"time"
+
+	"sekali/bench/internal/suite"
 )
 
 // measure is one question to a running broker. Those before it in the list have been asked of all brokers that make the
@@ -44,7 +46,8 @@ func (m measure) of(s *server) bool { return m.kinds&s.kind != 0 && !(m.written 
 // resting is the memory of a broker that has had nothing to do for a while.
 func resting(s *server, of row) ([]figure, error) {
 	time.Sleep(3 * time.Second)
-	all, own, err := s.memory()
+	st, err := suite.Status(s.process.PID())
+	all, own := float64(st.VmRSS)/(1<<20), float64(st.RssAnon)/(1<<20)
 	return []figure{{row{of.what, of.x, "MiB"}, all}, {row{of.what, of.x, "MiB without files"}, own}}, err
 }
 
@@ -77,7 +80,7 @@ func warmUp(ctx context.Context, b *bench, s *server) (_ []figure, err error) {
 		_, err = s.commit(ctx, s, load{size: 1024, each: 10, duration: warm, more: []string{"--clients", "64"}})
 	}
 	if err == nil {
-		_, err = s.produce(ctx, s, load{size: 1024, duration: b.seconds})
+		_, err = s.produce(ctx, s, load{size: 1024, duration: b.Turn})
 	}
 	if err == nil && s.kind == apache && !s.durable {
 		_, err = s.consume(ctx, s, gigabyte())
@@ -87,7 +90,7 @@ func warmUp(ctx context.Context, b *bench, s *server) (_ []figure, err error) {
 
 func produce(ctx context.Context, b *bench, s *server) (all []figure, err error) {
 	for _, size := range []int{100, 1024, 10 * 1024} {
-		r, err := s.produce(ctx, s, load{size: size, duration: b.seconds})
+		r, err := s.produce(ctx, s, load{size: size, duration: b.Turn})
 		if err != nil {
 			return nil, err
 		}
@@ -106,12 +109,12 @@ func latency(what, written, flushed string) func(context.Context, *bench, *serve
 		if s.durable {
 			peer = flushed
 		}
-		most := b.found.values[row{"write records of %d B", 1024, "records/s"}][peer]
+		most := b.of(row{"write records of %d B", 1024, "records/s"}, peer)
 		if len(most) == 0 {
 			return nil, fmt.Errorf("the rate of %s is not known", peer)
 		}
 		steady := math.Ceil(most[0] / 5)
-		r, err := s.produce(ctx, s, load{size: 1024, duration: b.seconds, rate: steady})
+		r, err := s.produce(ctx, s, load{size: 1024, duration: b.Turn, rate: steady})
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +124,7 @@ func latency(what, written, flushed string) func(context.Context, *bench, *serve
 }
 
 func consume(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	r, err := s.consume(ctx, s, load{size: 1024, records: int(b.seconds.Seconds() * 100_000)})
+	r, err := s.consume(ctx, s, load{size: 1024, records: int(b.Turn.Seconds() * 100_000)})
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +136,7 @@ func consume(ctx context.Context, b *bench, s *server) ([]figure, error) {
 func transactions(sizes ...int) func(context.Context, *bench, *server) ([]figure, error) {
 	return func(ctx context.Context, b *bench, s *server) (all []figure, err error) {
 		for _, each := range sizes {
-			r, err := s.commit(ctx, s, load{size: 1024, duration: b.seconds, each: each})
+			r, err := s.commit(ctx, s, load{size: 1024, duration: b.Turn, each: each})
 			if err != nil {
 				return nil, err
 			}
@@ -147,7 +150,7 @@ func transactions(sizes ...int) func(context.Context, *bench, *server) ([]figure
 }
 
 func committers(ctx context.Context, b *bench, s *server) ([]figure, error) {
-	r, err := s.commit(ctx, s, load{size: 1024, duration: b.seconds, each: 1, more: []string{"--clients", "64"}})
+	r, err := s.commit(ctx, s, load{size: 1024, duration: b.Turn, each: 1, more: []string{"--clients", "64"}})
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +175,9 @@ const (
 	cpu  = "server CPU s/GB"
 )
 
-// figures are rate and processor time of a result.
-func (r *result) figures(what string) []figure {
-	return []figure{{row{what: what, unit: rate}, r.MBPS}, {row{what: what, unit: cpu}, r.Server.CPUPerGB}}
+// figures are rate and processor time of a load.
+func figures(what string, mbps, cpuPerGB float64) []figure {
+	return []figure{{row{what: what, unit: rate}, mbps}, {row{what: what, unit: cpu}, cpuPerGB}}
 }
 
 // gigabyte is a load of so many records of 1 KiB to four partitions; kfake keeps it in memory.
@@ -188,14 +191,15 @@ func batched(ctx context.Context, _ *bench, s *server) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
+	wrote := figures(batchedWrite, w.MBPS, w.Server.CPUPerGB)
 	if s.durable || s.kind == hole {
-		return w.figures(batchedWrite), nil
+		return wrote, nil
 	}
 	r, err := s.consume(ctx, s, gigabyte())
 	if err != nil {
 		return nil, err
 	}
-	return append(w.figures(batchedWrite), r.figures(batchedRead)...), nil
+	return append(wrote, figures(batchedRead, r.MBPS, r.Server.CPUPerGB)...), nil
 }
 
 // balanced is an order of four loads in which each takes each place once, and follows each other one once.
@@ -214,7 +218,7 @@ func guarantees(ctx context.Context, _ *bench, s *server) (all []figure, err err
 		ask  func(context.Context, *server, load) (*result, error)
 		each int
 		more []string
-		mean result
+		mean struct{ rate, cpu float64 }
 	}{
 		{what: plainWrite, ask: s.produce, more: []string{"--no-idempotent"}},
 		{what: onceWrite, ask: s.produce},
@@ -229,11 +233,11 @@ func guarantees(ctx context.Context, _ *bench, s *server) (all []figure, err err
 		if err != nil {
 			return nil, err
 		}
-		c.mean.MBPS += r.MBPS / turns
-		c.mean.Server.CPUPerGB += r.Server.CPUPerGB / turns
+		c.mean.rate += r.MBPS / turns
+		c.mean.cpu += r.Server.CPUPerGB / turns
 	}
 	for _, c := range loads {
-		all = append(all, c.mean.figures(c.what)...)
+		all = append(all, figures(c.what, c.mean.rate, c.mean.cpu)...)
 	}
 	return all, nil
 }

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/procfs"
+
+	"sekali/internal/loadgen"
 )
 
 // natsClient does with nats.go what `sekali bench` does with franz-go. Messages have a Nats-Msg-Id, by which the server
@@ -82,7 +83,7 @@ func (r *natsRun) publish(ctx context.Context, l load) error {
 		due := time.Now()
 		if l.rate > 0 {
 			due = began.Add(time.Duration(float64(n) / l.rate * float64(time.Second)))
-			waitFor(due)
+			loadgen.WaitFor(ctx, due)
 		}
 		if l.duration > 0 && due.Sub(began) >= l.duration {
 			break
@@ -106,15 +107,6 @@ func (r *natsRun) publish(ctx context.Context, l load) error {
 	return r.err
 }
 
-// waitFor sleeps until a time, as exactly as `sekali bench` does.
-func waitFor(at time.Time) {
-	time.Sleep(time.Until(at) - 2*time.Millisecond)
-	for d := time.Until(at); d > 0; d = time.Until(at) {
-		t := syscall.NsecToTimespec(int64(d))
-		_ = syscall.Nanosleep(&t, nil) // a signal may end it early
-	}
-}
-
 // measured runs fn and adds up what it did to so many messages.
 func measured(s *server, size int, fn func() (messages int, err error)) (*result, error) {
 	p, err := procfs.NewProc(s.process.PID())
@@ -133,7 +125,7 @@ func measured(s *server, size int, fn func() (messages int, err error)) (*result
 	seconds := time.Since(began).Seconds()
 	after, err := p.Stat()
 	r := &result{Records: int64(n), RecordsPS: float64(n) / seconds, MBPS: float64(n*size) / 1e6 / seconds}
-	r.Server.CPUPerGB = (after.CPUTime() - before.CPUTime()) / (float64(n*size) / 1e9)
+	r.Server = &loadgen.Process{CPUPerGB: (after.CPUTime() - before.CPUTime()) / (float64(n*size) / 1e9)}
 	return r, err
 }
 

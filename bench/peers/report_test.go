@@ -9,20 +9,21 @@ import (
 
 // TestReport: medians with least and most, a dash where a broker was not asked, and plots of those that were.
 func TestReport(t *testing.T) {
+	t.Chdir("../..")
 	all := servers("sekali", "nats-server", "lib")
-	b := &bench{rounds: 3, loads: []float64{1.5, 0.5}}
+	b := &bench{loads: []float64{1.5, 0.5}}
 	for i, s := range all[:2] {
 		for _, v := range []float64{1234, 5, 66} {
 			for _, l := range plots {
 				for _, x := range []int{1, 10, 1000} {
-					b.found.add(s.name, figure{row{l.what, x, l.unit}, v * float64(i+x)})
+					b.found.Add(row{what: l.what, x: x}.String(), l.unit, s.name, v*float64(i+x))
 				}
 			}
 		}
 	}
 	for _, pair := range [][2]float64{{30, 10}, {10, 20}, {80, 40}} {
-		b.found.add(oursWritten, figure{row{what: javaWrite, unit: rate}, pair[0]})
-		b.found.add(kafkaWritten, figure{row{what: javaWrite, unit: rate}, pair[1]})
+		b.found.Add(javaWrite, rate, oursWritten, pair[0])
+		b.found.Add(javaWrite, rate, kafkaWritten, pair[1])
 	}
 	dir := filepath.Join(t.TempDir(), "results")
 	if err := b.write(dir, "small", "sekali", all); err != nil {

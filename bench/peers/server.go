@@ -9,11 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
-	"github.com/prometheus/procfs"
-
+	"sekali/bench/internal/suite"
+	"sekali/internal/loadgen"
 	"sekali/internal/localcluster"
 	"sekali/internal/testkit/porttest"
 )
@@ -81,21 +82,8 @@ type load struct {
 	more     []string // flags of `sekali bench`
 }
 
-// result is what `sekali bench --json` tells of a load, as far as it is looked at here.
-type result struct {
-	Records   int64   `json:"records"`
-	RecordsPS float64 `json:"records_per_second"`
-	TurnsPS   float64 `json:"turns_per_second"`
-	MBPS      float64 `json:"mb_per_second"`
-	Latency   struct {
-		P50  float64 `json:"p50"`
-		P99  float64 `json:"p99"`
-		P999 float64 `json:"p99.9"`
-	} `json:"latency_ms"`
-	Server struct {
-		CPUPerGB float64 `json:"cpu_seconds_per_gb"`
-	} `json:"server"`
-}
+// result is what `sekali bench --json` prints.
+type result = loadgen.Result
 
 // begin starts the server on an empty directory and returns when it has taken a record; after an error it is gone.
 func (s *server) begin(ctx context.Context) error {
@@ -168,17 +156,6 @@ func (s *server) settle() {
 	}
 }
 
-// memory is what is resident of the process in MiB, and the same without the pages of files, which the kernel takes
-// back when it needs them.
-func (s *server) memory() (all, own float64, err error) {
-	p, err := procfs.NewProc(s.process.PID())
-	if err != nil {
-		return 0, 0, err
-	}
-	st, err := p.NewStatus()
-	return float64(st.VmRSS) / (1 << 20), float64(st.RssAnon) / (1 << 20), err
-}
-
 // servers are the brokers that are compared, those without flushes first.
 func servers(sekali, nats, lib string) []*server {
 	sekaliWith := func(durability string) func(dir, addr string) (*exec.Cmd, error) {
@@ -215,9 +192,7 @@ func servers(sekali, nats, lib string) []*server {
 // kafka is a broker that is its own controller, with 1 GiB of heap and the Java options of Kafka's start script.
 func kafka(lib, dir, addr string, settings []string) (*exec.Cmd, error) {
 	data := filepath.Join(dir, "data")
-	k := localcluster.KafkaBroker{Lib: lib, Settings: append([]string{
-		"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=1000", // see settle
-	}, settings...)}
+	k := localcluster.KafkaBroker{Lib: lib, Settings: slices.Concat(suite.PromptDeletion, settings)}
 	if _, err := os.Stat(data); err == nil {
 		return k.Command(data), nil
 	}

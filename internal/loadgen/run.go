@@ -56,15 +56,15 @@ func (l benchLimits) due(ctx context.Context, began time.Time, client int) iter.
 			if l.sleepMin > 0 && time.Until(at) > 0 {
 				time.Sleep(max(time.Until(at), l.sleepMin))
 			}
-			if l.duration > 0 && at.Sub(began) >= l.duration || !waitFor(ctx, at) || !yield(at) {
+			if l.duration > 0 && at.Sub(began) >= l.duration || !WaitFor(ctx, at) || !yield(at) {
 				return
 			}
 		}
 	}
 }
 
-// waitFor sleeps until a time, and tells whether the context still holds.
-func waitFor(ctx context.Context, at time.Time) bool {
+// WaitFor sleeps until a time, and tells whether the context still holds.
+func WaitFor(ctx context.Context, at time.Time) bool {
 	const rest = 2 * time.Millisecond
 	if d := time.Until(at) - rest; d > 0 {
 		select {
