@@ -28,6 +28,8 @@ type Result struct {
 	Client    Process  `json:"client"`
 	Server    *Process `json:"server,omitempty"`
 	WarmUp    Latency  `json:"-"` // of the turns before the measurement
+
+	latencies *hdrhistogram.Histogram
 }
 
 // Latency is how long turns took, in milliseconds from when each was due.
@@ -78,13 +80,26 @@ func lookAt(pids ...int) ([]Process, error) {
 	return all, nil
 }
 
-func latencyOf(all []*benchClient) Latency {
+// Pooled is the latency of all turns of several results of Run.
+func Pooled(results []*Result) Latency {
+	all := latenciesOf(nil)
+	for _, r := range results {
+		all.Merge(r.latencies)
+	}
+	return percentiles(all)
+}
+
+func latenciesOf(all []*benchClient) *hdrhistogram.Histogram {
 	latency := hdrhistogram.New(1, benchLatencyMax.Microseconds(), 3)
 	for _, x := range all {
 		x.mu.Lock()
 		latency.Merge(x.latency)
 		x.mu.Unlock()
 	}
+	return latency
+}
+
+func percentiles(latency *hdrhistogram.Histogram) Latency {
 	ms := func(percentile float64) float64 { return float64(latency.ValueAtPercentile(percentile)) / 1000 }
 	return Latency{ms(50), ms(99), ms(99.9), float64(latency.Max()) / 1000}
 }
@@ -92,11 +107,11 @@ func latencyOf(all []*benchClient) Latency {
 // newBenchResult adds up what the clients did. before and after are this process and, if it is here, the broker's.
 func newBenchResult(of string, began time.Time, all []*benchClient, before, after []Process) (
 	*Result, error) {
-	r := &Result{Of: of, Latency: latencyOf(all)}
+	r := &Result{Of: of, latencies: latenciesOf(all)}
+	r.Turns, r.Latency = r.latencies.TotalCount(), percentiles(r.latencies)
 	last := began
 	for _, x := range all {
 		x.mu.Lock()
-		r.Turns += x.latency.TotalCount()
 		r.Records += x.records
 		r.Bytes += x.bytes
 		if x.last.After(last) {

@@ -198,7 +198,7 @@ func (f *Options) measure(ctx context.Context, l benchLimits, load benchLoad) (*
 			return nil, err
 		}
 	}
-	warmUp := latencyOf(all)
+	warmUp := percentiles(latenciesOf(all))
 	for _, x := range all {
 		x.reset()
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Stream writes at a fixed rate to random partitions of an empty topic, while each client reads all of them. Latency
+// Stream writes at a fixed rate to random partitions, while each client reads all of them from the start. Latency
 // runs from when a record was due until it is consumed. It needs Options.Spread and Options.Duration.
 type Stream struct {
 	Rate float64 // records per second of all clients

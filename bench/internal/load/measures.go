@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"regexp"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,8 +31,7 @@ const (
 )
 
 const (
-	diskBytesMax        = 17e9 // of one run on all nodes; a run that has written so much ends early
-	coldBytes           = 2e9
+	diskBytesMax        = 17e9     // of one run on all nodes; a run that has written so much ends early
 	fewQuiet, manyQuiet = 10, 5000 // partitions
 )
 
@@ -45,6 +43,7 @@ type run struct {
 	topic  string // of the load; "": a new one
 	length time.Duration
 	note   func(unit string, value float64)
+	begin  func() // if not nil, it is called at the end of the lead-in
 }
 
 // scale is the share of a full turn that the run has. Lead-ins and fixed amounts of data shrink with it.
@@ -67,18 +66,18 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 	o.NewClient = func(opts ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(append(opts, reach...)...) }
 	var before, after usage
 	o.Progress = func(string, int64) (func(int64), func()) {
-		before = r.usage()
+		if before = r.usage(); r.begin != nil {
+			r.begin()
+		}
 		return func(int64) {}, func() { after = r.usage() }
 	}
 	got, err = loadgen.Run(ctx, load, o)
-	if err := errors.Join(err, before.err, after.err, ctx.Err()); err != nil {
+	if err := errors.Join(err, before.err, after.err); err != nil {
 		return nil, err
 	}
 	seconds := after.at.Sub(before.at).Seconds()
 	r.note(perSecond, got.RecordsPS)
-	r.note(p50, got.Latency.P50)
-	r.note(p99, got.Latency.P99)
-	r.note("ms at most", got.Latency.Max)
+	r.noteLatency(got.Latency)
 	r.note(cores, (after.cpu-before.cpu)/seconds)
 	if r.side == apache {
 		r.note("cores in the JIT compiler", max(0, after.compiler-before.compiler)/seconds)
@@ -87,6 +86,12 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 		r.note("s until the limit of disk space", seconds)
 	}
 	return got, nil
+}
+
+func (r run) noteLatency(l loadgen.Latency) {
+	r.note(p50, l.P50)
+	r.note(p99, l.P99)
+	r.note("ms at most", l.Max)
 }
 
 // heavy keeps 8 MB in flight.
@@ -159,58 +164,6 @@ func (r run) quiet(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// besideColdRead runs a stream while another topic is read from the device again and again.
-func (r run) besideColdRead(ctx context.Context) error {
-	fill := shape.Shape{Clients: 1, Partitions: 4, Total: 1 + int64(r.scale()*coldBytes/shape.ValueBytes)}
-	topic, err := r.newTopic(ctx, fill.Partitions)
-	if err == nil {
-		_, err = fill.Run(ctx, r.Cluster, topic, 0)
-	}
-	if err == nil {
-		r.topic, err = r.newTopic(ctx, r.partitions)
-	}
-	if syscall.Sync(); err == nil && r.side != apache { // a restart would cost Kafka its compiled code
-		err = r.restart(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	reading, stop := context.WithCancel(ctx)
-	before, reader := r.usage(), make(chan error)
-	go func() { reader <- r.readCold(reading, topic) }()
-	_, err = r.streamAfter(ctx, time.Second)
-	stop()
-	after := r.usage()
-	if err := errors.Join(err, <-reader, before.err, after.err); err != nil {
-		return err
-	}
-	if after.read == before.read {
-		return errors.New("the broker read nothing from a device; choose a -dir on a disk")
-	}
-	r.note("MB/s read from the device", float64(after.read-before.read)/1e6/after.at.Sub(before.at).Seconds())
-	return nil
-}
-
-// readCold drops a topic from the page cache and reads it, until ctx ends. The reader is a process of its own, so that
-// its garbage collection does not delay the stream's client.
-func (r run) readCold(ctx context.Context, topic string) error {
-	var commands [][]string
-	for _, segment := range r.Files(topic + "-*/*.log") {
-		commands = append(commands, []string{"dd", "if=" + segment, "iflag=nocache", "count=0"})
-	}
-	commands = append(commands, []string{opt.Sekali, "bench", "consume", "--bootstrap", r.Nodes[0].Addr, "--topic", topic})
-	for {
-		for _, c := range commands {
-			switch out, err := exec.CommandContext(ctx, c[0], c[1:]...).CombinedOutput(); {
-			case ctx.Err() != nil:
-				return nil
-			case err != nil:
-				return fmt.Errorf("%v: %w: %s", c, err, out)
-			}
-		}
-	}
 }
 
 // The summaries of Kafka's tools: the number of records, and the rate. The consumer's leaves out joining the group.
