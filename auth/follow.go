@@ -26,9 +26,9 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 		if old != nil && old.rev >= rev {
 			return nil
 		}
-		next := &snapshot{rev: rev, keys: summarize(state)}
+		next := &snapshot{rev: rev, since: rev, keys: summarize(state)}
 		if old != nil && old.keys == next.keys {
-			next.rules, next.users = old.rules, old.users
+			next.rules, next.users, next.since = old.rules, old.users, old.since
 		} else if err := next.read(state); err != nil {
 			return err
 		}
@@ -39,4 +39,4 @@ func (s *Store) Follow(state *meta.State, rev meta.Rev) error {
 }
 
 // Revision identifies the rules and credentials in force: it changes whenever they do.
-func (s *Store) Revision() meta.Rev { return s.now.Load().rev }
+func (s *Store) Revision() meta.Rev { return s.now.Load().since }

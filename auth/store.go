@@ -39,6 +39,7 @@ type snapshot struct {
 	users map[string]Credentials // by user
 	rev   meta.Rev               // of the state that it was read from
 	keys  keySummary
+	since meta.Rev // the first revision at which these rules and users were seen
 }
 
 // Open reads what the metadata store holds.

@@ -67,7 +67,9 @@ func (l *Log) raise(high spot) {
 	check.AtMost(high.offset, l.end.Load(), "I1: high watermark above the end")
 	stable := l.stableBelow(high, l.lim.start.Load())
 	check.AtMost(l.lim.stable.Load(), stable.offset, "I1: stable offset goes back")
-	l.subscribers.deliver()
+	if high.offset > l.lim.high.Load() || stable.offset > l.lim.stable.Load() {
+		l.subscribers.deliver()
+	}
 	l.lim.set(high, stable)
 	if moved := &l.o.Load.Moved; !moved.Load() { // a store would take the line from all others
 		moved.Store(true)

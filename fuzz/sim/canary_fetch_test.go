@@ -15,7 +15,7 @@ func TestCanaryFetch(t *testing.T) {
 		return edit{file, statement + after, "if !ON { " + statement + " }" + after}
 	}
 	trySwitchedPlants(t, []walPlant{
-		{"new records", by, omit("plog/offsets.go", deliver, "\n\tl.lim.set")},
+		{"new records", by, omit("plog/offsets.go", deliver, "\n\t}")},
 		{"the log start", by, omit("plog/offsets.go", deliver, "\n\tif stable")},
 		{"a lost leadership", by, omit("plog/role.go", deliver, "")},
 		{"a log that goes down", by, omit("plog/log.go", deliver, "")},

@@ -127,7 +127,6 @@ func (w *sessionWorld) play(n int, rare ...func()) {
 }
 
 func (w *sessionWorld) wantSeen(also *kerr.Error) {
-	w.t.Log("compared, by error code:", w.seen)
 	for _, e := range []*kerr.Error{kerr.UnknownTopicID, kerr.TopicAuthorizationFailed, also} {
 		if w.seen[e.Code] == 0 {
 			w.t.Errorf("no response had %s", e.Message)
