@@ -174,7 +174,7 @@ var (
 
 // javaTools runs ProducerPerformance and then ConsumerPerformance. They take a number of records and no duration.
 func (r run) javaTools(ctx context.Context) error {
-	const expectedRate = 120_000
+	const expectedRate = 200_000
 	topic, err := r.newTopic(ctx, r.partitions)
 	if err != nil {
 		return err

@@ -100,8 +100,8 @@ func (all results) tables(rows []row) string {
 }
 
 func (all results) plot() suite.Plot {
-	p := suite.Plot{Title: "Latency against offered rate: sekali flushes every write, Kafka none",
-		X: "records of 1 KiB offered a second, over 100 partitions of one node", Y: "ms from due to consumed"}
+	p := suite.Plot{Title: "From due to consumed; only sekali flushes",
+		X: "offered records/s (1 KiB, 100 partitions)", Y: "latency, ms"}
 	for hue, name := range []string{"sekali", "Kafka 4.4.0"} {
 		for _, unit := range []string{p99, p50} {
 			l := suite.Line{Name: name + ", " + strings.TrimPrefix(unit, "ms at "), Hue: hue, Dashed: unit == p50,
