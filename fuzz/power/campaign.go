@@ -28,6 +28,7 @@ type campaign struct {
 	strict     bool // nothing acknowledged may be lost
 	proof      bool // there to find losses
 	cuts       int
+	profile    profile
 	keep       string // folder for the data directory if it fails; empty: it goes with the image
 
 	rng *rand.Rand
@@ -46,16 +47,19 @@ type campaign struct {
 	reported int64 // records the daemon has reported as lost
 }
 
-// Shape of the load. Segments are small and little is retained, so that every second has rolls, deletions and
-// compactions, and a partition is read as a whole after each cut.
-var plan = []struct {
+// topicPlan is a topic and its producers.
+type topicPlan struct {
 	topic      string
 	partitions int
 	writers    int // on each partition
 	size       int // of a record, at the most
 	keys       int
 	set        map[string]string
-}{
+}
+
+// Shape of the load. Segments are small and little is retained, so that every second has rolls, deletions and
+// compactions, and a partition is read as a whole after each cut.
+var plan = []topicPlan{
 	{"kept", 2, 2, 400, 0, map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "4194304"}},
 	{"rolled", 1, 2, 400, 0, map[string]string{"internal.segment.bytes": "16384", "retention.bytes": "131072"}},
 	{"keyed", 1, 2, 400, 50, map[string]string{"internal.segment.bytes": "32768", "cleanup.policy": "compact"}},
@@ -74,14 +78,14 @@ func (c *campaign) run(ctx context.Context, program, folder string) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(top)) }()
-	c.v, err = newVolume(c.kind, top)
+	c.v, err = newVolume(c.kind, top, c.profile.imageBytes)
 	defer func() { err = errors.Join(err, c.v.close()) }()
 	if err != nil {
 		return err
 	}
 	c.d = &daemon{
 		program: program, data: filepath.Join(c.v.at, "data"), durability: c.durability, logName: filepath.Join(top, "log"),
-		rng: c.fork(),
+		ringSizes: c.profile.ringSizes, rng: c.fork(),
 	}
 	defer c.d.kill()
 	if err := c.d.start(); err != nil {
@@ -126,7 +130,7 @@ func (c *campaign) populate() error {
 		c.l.streams = append(c.l.streams, s)
 		return s
 	}
-	for _, p := range plan {
+	for _, p := range slices.Concat(plan, c.profile.topics) {
 		if err := mustMake(conn, p.topic, p.partitions, p.set); err != nil {
 			return err
 		}
@@ -197,6 +201,9 @@ func coordinated(c *rawclient.Client, id string) error {
 
 // round has the clients write for a while, cuts the power under them, and looks at what is left.
 func (c *campaign) round() error {
+	if err := c.v.awaitRetention(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var refused error
 	var working sync.WaitGroup

@@ -29,6 +29,7 @@ type daemon struct {
 	durability string
 	logName    string // what the present process says; outside of the volume
 	address    string
+	ringSizes  []int
 	rng        *rand.Rand
 
 	process *localcluster.Process
@@ -49,7 +50,7 @@ func (d *daemon) launch() (err error) {
 	}
 	cmd := localcluster.Serve(d.program, d.data, "127.0.0.1:0", settings...)
 	cmd.Args = append(cmd.Args, "--durability", d.durability, "--log-format", "json",
-		"--set", fmt.Sprint("sekali.wal.bytes=", ringSizes[d.rng.IntN(len(ringSizes))]))
+		"--set", fmt.Sprint("sekali.wal.bytes=", d.ringSizes[d.rng.IntN(len(d.ringSizes))]))
 	cmd.Stdout = io.Discard // the log holds only JSON
 	cmd.Env, cmd.SysProcAttr = localcluster.Environ(), &syscall.SysProcAttr{Setpgid: true}
 	d.process, err = localcluster.Launch(cmd, d.logName)

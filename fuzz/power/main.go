@@ -30,6 +30,7 @@ func main() {
 	seed := flag.Uint64("seed", uint64(time.Now().UnixNano()), "of what chance chooses; the timing is the machine's")
 	durability := flag.String("durability", "", "only this one: fsync or written")
 	keep := flag.String("keep", "", "an empty folder for the data directories of what fails")
+	heavy := flag.Bool("heavy", false, "add 10 MB in flight over 128 partitions; it needs 4 GiB of disk")
 	flag.Parse()
 	// Whoever started it may be killed alone; it then ends as by SIGTERM, and clears up.
 	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(syscall.SIGTERM), 0, 0, 0); err != nil {
@@ -43,6 +44,9 @@ func main() {
 	var failed error
 	for i, c := range all {
 		c.rng, c.keep = rand.New(rand.NewPCG(*seed, uint64(i))), *keep
+		if c.profile = ordinaryLoad; *heavy {
+			c.profile = heavyLoad
+		}
 		if ctx.Err() != nil {
 			break
 		}

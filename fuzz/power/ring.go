@@ -16,9 +16,6 @@ import (
 	"sekali/store"
 )
 
-// ringSizes are those of the write-ahead log, one for each start: the load wraps them, and fills them at times.
-var ringSizes = []int{1 << 20, 1 << 20, 2 << 20}
-
 // ringCuts counts the cuts that have put the write-ahead log to the test.
 type ringCuts struct {
 	needed int // it held the only copy of some records

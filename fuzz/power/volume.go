@@ -17,8 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const imageBytes = 512 << 20 // mkfs.xfs wants 300 MiB at least; the file has holes
-
 // The call of ext4 and xfs that ends a file system on the spot: EXT4_IOC_SHUTDOWN, XFS_IOC_GOINGDOWN. Without a flush
 // of the log whatever was not made durable stays in memory and is gone with the unmount.
 const (
@@ -35,7 +33,7 @@ type volume struct {
 }
 
 // newVolume makes and mounts a file system in a folder of its own. The caller closes it, also after an error.
-func newVolume(kind, folder string) (*volume, error) {
+func newVolume(kind, folder string, imageBytes int64) (*volume, error) {
 	v := &volume{kind: kind, image: filepath.Join(folder, "image"), at: filepath.Join(folder, "disk")}
 	if err := os.Mkdir(v.at, 0o755); err != nil {
 		return v, err

@@ -1,0 +1,44 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"sekali/internal/vfs"
+)
+
+// profile is what differs between the ordinary load and the heavy one.
+type profile struct {
+	topics     []topicPlan // beside those of plan
+	ringSizes  []int       // of the write-ahead log, one for each start: the load wraps them, and fills them at times
+	imageBytes int64       // mkfs.xfs wants 300 MiB at least; the file has holes
+}
+
+var (
+	ordinaryLoad = profile{ringSizes: []int{1 << 20, 1 << 20, 2 << 20}, imageBytes: 512 << 20}
+
+	// The heavy load keeps about 10 MB in flight over 128 partitions, in batches of 16 KiB on average, and larger batches
+	// on a few more. Commit rounds then read bytes back, take several rounds of the ring, and flush some files directly.
+	heavyLoad = profile{
+		topics:    []topicPlan{{"heavy", 128, 1, 13 << 10, 0, oneMiB}, {"large", 4, 1, 64 << 10, 0, oneMiB}},
+		ringSizes: []int{16 << 20, 32 << 20, 64 << 20, 128 << 20}, imageBytes: 4 << 30,
+	}
+
+	oneMiB = map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "1048576"}
+)
+
+// awaitRetention waits until half of the volume is free. A daemon that is cut within seconds of each start deletes less
+// than a heavy load writes.
+func (v *volume) awaitRetention() error {
+	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+		total, free, err := vfs.OS().Free(v.at)
+		if err != nil || free >= total/2 {
+			return err
+		}
+		if time.Since(begin) > drainWithin {
+			return fmt.Errorf("retention leaves only %d of %d bytes free", free, total)
+		}
+	}
+}
