@@ -1,6 +1,7 @@
 package plog
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -22,12 +23,17 @@ type Load struct {
 	Roomy func() bool
 	// Space, if set before the first log is opened, stops appends while the disk still has space for other writes.
 	Space *space.Guard
+	// CopiesMax, if set before the first log is opened, lowers the number of Bytes up to which appends are copied for a
+	// write-ahead log.
+	CopiesMax int64
 
 	turns atomic.Int64 // monotonic: the last one that turn gave out
 }
 
 // Refuses reports whether a write that is not needed has to leave the room to others. Any goroutine may ask.
 func (d *Load) Refuses() bool { return d.Full.Load() && (d.Roomy == nil || !d.Roomy()) }
+
+func (d *Load) copiesMax() int64 { return min(cmp.Or(d.CopiesMax, stagedLoadMax), stagedLoadMax) }
 
 // turn gives out the monotonic time from which on the caller may make a checkpoint that is in no hurry, in the order of
 // asking: checkpointBurst of them at once, and then one every checkpointPace.

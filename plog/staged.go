@@ -13,10 +13,14 @@ import (
 // before it are flushed: at most one file of a log is ever behind.
 
 const (
-	// StagedBytesMax is the most that a round offers of one log. More is cheaper to flush than to write twice.
+	// StagedBytesMax is the most that one log copies for a round. Round.Stage reads more than that back from the file.
 	StagedBytesMax = 128 << 10
 	// stagedLoadMax bounds the memory of the copies: none are made while more bytes wait for a flush on the device.
 	stagedLoadMax = 3 << 20
+	// offeredBytesMax is the most that a round offers of one log.
+	offeredBytesMax = 1 << 20
+	// zerosLoadMax: while more bytes wait for a flush, the device has no time to spare for zeros ahead.
+	zerosLoadMax = 1 << 20
 
 	// bufferedBytesMax bounds the appends that all logs together have not written to their segment files yet.
 	bufferedBytesMax = 3 << 20
@@ -28,18 +32,23 @@ const (
 type stage struct{ b []byte }
 
 // stagePools holds idle stages by capacity, each class twice the one before.
-var stagePools [7]sync.Pool
+var stagePools [10]sync.Pool
 
 func stageClass(n int) int { return bits.Len(uint(n-1) >> stageShift) }
+
+// newStage returns an empty stage with capacity for n bytes, which are at most offeredBytesMax.
+func newStage(n int) *stage {
+	class := stageClass(n)
+	if s, ok := stagePools[class].Get().(*stage); ok {
+		return s
+	}
+	return &stage{make([]byte, 0, 1<<(stageShift+class))}
+}
 
 // with returns a stage that holds the bytes of s, which may be nil, and then b.
 func (s *stage) with(b []byte) *stage {
 	if n := s.len() + len(b); s == nil || n > cap(s.b) {
-		class := stageClass(n)
-		next, _ := stagePools[class].Get().(*stage)
-		if next == nil {
-			next = &stage{make([]byte, 0, 1<<(stageShift+class))}
-		}
+		next := newStage(n)
 		if s != nil {
 			next.b = append(next.b, s.b...)
 			s.free()
@@ -66,8 +75,10 @@ func (s *stage) free() {
 
 // staging is a log's state towards the write-ahead log; under Log.mu.
 type staging struct {
-	copy    *stage // of the appends since the last round began
+	bytes   int64  // appended since the last round began
+	copy    *stage // of those appends
 	skipped bool   // one of them was not copied
+	voided  bool   // the log's entries were voided since then: the next round flushes the file itself
 	zeros   bool   // the last round flushed a few bytes in the file itself: zeros ahead pay
 
 	seg  *segment.Segment // the last one that a round offered
@@ -85,30 +96,34 @@ func (g *staging) skip() {
 
 // keep copies a batch that was written; under mu.
 func (l *Log) keep(b []byte) {
-	switch g := &l.staging; {
+	g := &l.staging
+	switch g.bytes += int64(len(b)); {
 	case g.skipped:
-	case g.copy.len()+len(b) > StagedBytesMax || l.o.Load.Bytes.Load() > stagedLoadMax:
+	case g.copy.len()+len(b) > StagedBytesMax || l.o.Load.Bytes.Load() > l.o.Load.copiesMax():
 		g.skip()
 	default:
 		g.copy = g.copy.with(b)
 	}
 }
 
-// offer hands the copy to a round if it is all that the round has to make durable; under mu.
+// offer lets a round use the write-ahead log if the last appends are all that it has to make durable; under mu.
 func (l *Log) offer(r *Round) {
 	g := &l.staging
-	if g.copy != nil && int64(g.copy.len()) == r.size-r.from && len(r.sealed) == 0 && !r.dir {
+	whole := g.bytes > 0 && g.bytes <= offeredBytesMax && g.bytes == r.size-r.from && !g.voided
+	if whole && len(r.sealed) == 0 && !r.dir {
 		if !g.behind() {
 			g.from = l.durable
 		}
+		r.offered, r.first, r.copied = true, l.durable, g.copy != nil
+		r.light = l.o.Load.Bytes.Load() <= zerosLoadMax
 		r.staged, g.copy, g.seg, g.size = g.copy, nil, r.seg, r.size
 	}
 	g.copy.free()
-	g.copy, g.skipped = nil, false
+	g.bytes, g.copy, g.skipped, g.voided = 0, nil, false, false
 }
 
 // Staged returns the bytes that the round has to make durable, with the base offset of their segment and their position
-// in it. They are valid until EndSync. Without data the round needs Datasync.
+// in it. They are valid until EndSync. Without data the round needs Stage or Datasync.
 func (r *Round) Staged() (base, pos int64, data []byte) {
 	if r.staged == nil {
 		return 0, 0, nil
@@ -120,11 +135,12 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
 // chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush the log's
-// own file, and buffered appends where they do not. Followers read each append of a replicated log at once.
+// own file, and buffered appends where they do not. Buffering gains nothing if the appends are read at once, by Stage
+// or by followers.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
-		l.staging.zeros = r.staged != nil && !r.logged
-		l.active.Buffer(r.logged && l.rep == nil)
+		l.staging.zeros = r.copied && r.light && !r.logged
+		l.active.Buffer(r.logged && r.copied && l.rep == nil)
 	}
 	l.active.ExpectFlush(l.staging.zeros)
 }
@@ -219,6 +235,7 @@ func (l *Log) voidEntries() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.staging.voided = true
 	if l.staging.skip(); !l.staging.behind() {
 		l.staging.seg = nil
 	}

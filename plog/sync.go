@@ -19,8 +19,13 @@ type Round struct {
 	top        peak
 	bytes      int64
 	took       time.Duration
-	staged     *stage // a copy of the bytes of seg, if they are all that is to be flushed
-	logged     bool
+
+	offered bool   // the bytes of seg are all that is to be flushed, and a write-ahead log may take them
+	first   int64  // their first offset
+	staged  *stage // a copy of them
+	copied  bool   // it was made by the appends
+	light   bool   // few bytes of all logs waited for a flush
+	logged  bool   // the write-ahead log has taken them
 }
 
 // peak is the largest timestamp of a segment, and the last offset of the first batch that holds it.

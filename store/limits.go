@@ -37,6 +37,9 @@ const (
 	syncersDefault  = 8
 	recoverersUsual = 2
 
+	// shareBytes is how much of a commit round is worth a goroutine of its own.
+	shareBytes = 512 << 10
+
 	// choresAtOnce: to complete indexes and snapshots is mostly to wait for flushes, and those that meet share one of
 	// the device.
 	choresAtOnce = 8

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +46,7 @@ type syncer struct {
 	shared  []*part     // of the round, those that go through the write-ahead log
 	entries []wal.Entry // theirs
 	lone    loneLog
+	cost    deviceCost
 
 	crowds [crowdRounds]int64 // of each of the last rounds: waiters it fired, and those there were when it ended
 	number int                // of the next round
@@ -257,11 +259,23 @@ func (y *syncer) round(whole bool) (err error) {
 }
 
 func (y *syncer) startWrites() {
-	for _, p := range y.batch {
-		p.begun = nil
-		if len(y.batch) > 1 { // alone it would only be a call more before the flush
-			p.begun = p.round.StartWrite()
-		}
+	if len(y.batch) == 1 { // alone it would only be a call more before the flush
+		y.batch[0].begun = nil
+		return
+	}
+	y.each(y.batch, func(p *part) { p.begun = p.round.StartWrite() })
+}
+
+// each calls fn with every part, for work that takes processor time in proportion to the bytes. Under a heavy load it
+// uses several processors, so that the one goroutine of the rounds does not limit a node.
+func (y *syncer) each(parts []*part, fn func(*part)) {
+	if shares := int(y.s.load.Bytes.Load() / shareBytes); shares > 1 {
+		workers := min(shares, y.s.choreWorkers(), runtime.GOMAXPROCS(0))
+		inParallel(len(parts), workers, func(i int) bool { fn(parts[i]); return true })
+		return
+	}
+	for _, p := range parts {
+		fn(p)
 	}
 }
 

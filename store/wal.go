@@ -19,6 +19,11 @@ const (
 	walAge   = 30 * time.Second // a checkpoint begins this long after a round at the latest
 	walRetry = 5 * time.Second  // after a checkpoint that failed
 
+	// Copies of appends take no more memory than this part of the ring's size.
+	walCopiesShare = 32
+	// An entry above plog.StagedBytesMax takes no more than this part of the ring.
+	walEntryShare = 16
+
 	// A log flushes its own file if it has more than walAloneMax bytes after walAloneRounds rounds without another log.
 	walAloneMax    = 32 << 10
 	walAloneRounds = 8
@@ -49,11 +54,15 @@ type writeAhead struct {
 
 	since, retryAt atomic.Int64 // monotonic: the ring was last empty or checkpointed; no checkpoint before
 
+	createTook atomic.Int64 // the duration of the ring's creation
+	roundBytes atomic.Int64 // the moving average of a round
+
 	rounds, bytes, full, checkpoints atomic.Int64
 }
 
 func (w *writeAhead) init(s *Store) {
 	w.s, w.owners = s, map[wal.Key]*part{}
+	s.load.CopiesMax = max(s.c.WALBytes, 0) / walCopiesShare
 	w.wake, w.resume = make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
@@ -116,6 +125,7 @@ func (w *writeAhead) append(r *wal.Ring, entries []wal.Entry) (n int) {
 			bytes += len(entries[i].Data)
 		}
 		w.rounds.Add(1)
+		w.roundBytes.Add((int64(bytes) - w.roundBytes.Load()) / walPieceRounds)
 		w.bytes.Add(int64(bytes))
 	}
 	u := r.Usage()
@@ -186,8 +196,8 @@ func (w *writeAhead) checkpointIfDue() {
 // meanwhile. The pages of a log that is down may only look clean (I15): its entries are replayed instead.
 func (w *writeAhead) checkpoint(r *wal.Ring) error {
 	head, keys := r.Head()
-	now := w.s.c.Clock.Mono()
-	down := w.flushFiles(keys, w.newPace(r, now-time.Duration(w.since.Swap(int64(now)))))
+	w.since.Store(int64(w.s.c.Clock.Mono()))
+	down := w.flushFiles(keys, w.newPace(r))
 	w.files.Lock()
 	defer w.files.Unlock()
 	if err := w.restore(down...); err != nil {

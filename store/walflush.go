@@ -11,18 +11,21 @@ import (
 )
 
 const (
-	walAtOnce = 64 // segment files whose write-back is under way
+	// A checkpoint writes a piece at a time, and pauses after each. A round that meets a piece waits for it, so a piece
+	// is as large as walPieceRounds of the recent rounds: a light load gets short delays, and a heavy one few flushes.
+	walPieceRounds = 16
+	walPieceMin    = 256 << 10
+	walPieceShare  = 64 // a piece is at most this part of the ring
+	walPieceMax    = 2 << 20
+	walPause       = 20 * time.Millisecond
+	walPausesMax   = 2 * time.Second // of one checkpoint, about
 
-	// A checkpoint writes a share of the ring at a time, up to walPieceMax, and pauses after each piece.
-	walPieceShare = 64
-	walPieceMax   = 2 << 20
-	walPause      = 20 * time.Millisecond
-	walPausesMax  = 2 * time.Second // of one checkpoint, about
+	// Files are flushed in groups, with one file for each walFileBytes of the piece, up to walAtOnce.
+	walFileBytes = 32 << 10
+	walAtOnce    = 64
 
-	// Each piece delays the writes that meet it. If the ring took walSlowFill to fill, the load is light, and fewer and
-	// larger pieces delay fewer writes, each for longer. A heavy load is served better by small ones.
-	walSlowFill   = 3 * time.Second
-	walSlowPieces = 4 // that are written as one
+	// walSpread is the part of the ring's free space that the rounds may use up during a checkpoint.
+	walSpread = 0.75
 )
 
 // flushFiles flushes the segment files of some partitions, and returns those whose logs are down.
@@ -48,7 +51,7 @@ func (w *writeAhead) flushFiles(keys []wal.Key, pace *checkpointPace) (down []*p
 		if l != nil {
 			pace.startFiles(l, flush)
 		}
-		if parts, logs = append(parts, p), append(logs, l); len(parts) == walAtOnce {
+		if parts, logs = append(parts, p), append(logs, l); len(parts) >= pace.atOnce() {
 			flush()
 		}
 	}
@@ -58,46 +61,58 @@ func (w *writeAhead) flushFiles(keys []wal.Key, pace *checkpointPace) (down []*p
 
 // checkpointPace spreads the writes of a checkpoint between the rounds. Written at once, they would keep every round
 // waiting until the device has taken them all. The faster the ring fills, the sooner a pause ends, and there is none
-// once half of the room that the ring had at the beginning is used.
+// once walSpread of the space that the ring had at the beginning is used.
 type checkpointPace struct {
 	w     *writeAhead
 	ring  *wal.Ring
 	began wal.Usage
-	piece int64
+	piece int64 // bytes of the current piece
+	rest  int64 // of those, not begun yet
 	total int64 // bytes that it expects to write: the files grow meanwhile
 	done  int64 // bytes whose write-back has begun
 }
 
-// newPace is for a checkpoint that begins so long after the one before.
-func (w *writeAhead) newPace(r *wal.Ring, after time.Duration) *checkpointPace {
+func (w *writeAhead) newPace(r *wal.Ring) *checkpointPace {
 	u := r.Usage()
-	piece := min(max(u.Size/walPieceShare, wal.BlockBytes), walPieceMax)
-	if after >= walSlowFill {
-		piece *= walSlowPieces
+	c := &checkpointPace{w: w, ring: r, began: u, total: max(u.Used+u.Used/4, 1)}
+	c.nextPiece()
+	return c
+}
+
+// nextPiece sizes the next piece. It is larger than usual if the checkpoint has fallen behind the rounds.
+func (c *checkpointPace) nextPiece() {
+	u := c.ring.Usage()
+	if !u.Open || c.w.s.closing.Load() || u.Used >= c.due(c.total) {
+		c.piece = math.MaxInt64
+	} else {
+		usual := min(max(c.w.roundBytes.Load()*walPieceRounds, walPieceMin), walPieceMax, u.Size/walPieceShare)
+		share := float64(u.Used-c.began.Used) / float64(c.due(c.total)-c.began.Used)
+		c.piece = max(usual, wal.BlockBytes, int64(share*float64(c.total))-c.done)
 	}
-	return &checkpointPace{w: w, ring: r, began: u, piece: piece, total: max(u.Used+u.Used/4, piece)}
+	c.rest = c.piece
+}
+
+func (c *checkpointPace) atOnce() int {
+	return int(min(max(c.piece/walFileBytes, choresAtOnce), walAtOnce))
 }
 
 // startFiles begins the write-back of a log. Before each pause it calls flush.
 func (c *checkpointPace) startFiles(l *plog.Log, flush func()) {
 	for from := int64(0); ; {
-		rest := c.piece - c.done%c.piece
-		if !c.early(c.done + rest) {
-			rest = math.MaxInt64
-		}
-		to, n := l.StartFiles(from, rest)
-		if from, c.done = to, c.done+n; n < rest {
+		to, n := l.StartFiles(from, c.rest)
+		if from, c.done, c.rest = to, c.done+n, c.rest-n; c.rest > 0 {
 			return
 		}
 		flush()
 		c.pause()
+		c.nextPiece()
 	}
 }
 
 // due is how full the ring may be by the time that so many bytes are written.
 func (c *checkpointPace) due(done int64) int64 {
 	share := float64(done) / float64(c.total)
-	return c.began.Used + int64(share*float64(c.began.Size-c.began.Used)/2)
+	return c.began.Used + int64(share*float64(c.began.Size-c.began.Used)*walSpread)
 }
 
 // early reports whether the checkpoint has time for a pause after so many bytes.

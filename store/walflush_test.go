@@ -44,15 +44,14 @@ type pacedNode struct {
 
 func pacedValue(i int) string { return fmt.Sprint(i, strings.Repeat("x", wal.BlockBytes-200)) }
 
-// startPaced returns during the first pause of the first checkpoint, which begins so long after the start.
-func startPaced(t *testing.T, after time.Duration) *pacedNode {
+// startPaced returns during the first pause of the first checkpoint.
+func startPaced(t *testing.T) *pacedNode {
 	n := &pacedNode{t: t, mem: vfs.NewMem()}
 	n.faults = vfs.Inject(n.mem)
 	n.node = mustStart(t, n.faults, func(c *Config) {
 		c.WAL, c.WALBytes, c.Clock = true, pacedRing, heldClock{c.Clock, &n.pauseEnds}
 	})
 	n.create(t, "t", pacedPartitions, nil)
-	n.clk.Advance(after)
 	for n.s.WAL().Used < pacedRing/2 {
 		n.write()
 	}
@@ -101,11 +100,11 @@ func (n *pacedNode) survivesPowerCut() {
 }
 
 func TestCheckpointKeepsPaceWithTheRing(t *testing.T) {
-	n := startPaced(t, 0)
+	n := startPaced(t)
 	pieces := n.faults.Add(vfs.Rule{Op: "startwriteback"})
 	began := n.count
 	for n.paused() {
-		if used := n.s.WAL().Used; used >= pacedRing*3/4 {
+		if used := n.s.WAL().Used; used >= pacedRing*7/8 {
 			t.Fatalf("it pauses with %d bytes in the ring", used)
 		}
 		before := pieces.Hits()
@@ -121,22 +120,31 @@ func TestCheckpointKeepsPaceWithTheRing(t *testing.T) {
 	n.survivesPowerCut()
 }
 
-// Nearly half of the ring has to be written, in pieces of a 64th, or of a 16th after a light load.
+// Nearly half of the ring has to be written, in pieces of a 64th.
 func TestCheckpointOfAnIdleRingEnds(t *testing.T) {
-	for after, want := range map[time.Duration]int{0: 31, walSlowFill: 7} {
-		n, pauses := startPaced(t, after), 0
-		for ; n.paused(); pauses++ {
-			n.clk.Advance(walPause)
-		}
-		equal(t, "pauses", pauses, want)
-		equal(t, "bytes left in the ring", n.s.WAL().Used, 0)
-		n.survivesPowerCut()
+	n, pauses := startPaced(t), 0
+	for ; n.paused(); pauses++ {
+		n.clk.Advance(walPause)
+	}
+	equal(t, "pauses", pauses, 31)
+	equal(t, "bytes left in the ring", n.s.WAL().Used, 0)
+	n.survivesPowerCut()
+}
+
+func TestCheckpointPiecesFollowTheRounds(t *testing.T) {
+	t.Parallel()
+	n := mustStart(t, vfs.NewMem(), withRing(16<<10))
+	defer mustClose(t, n)
+	w := &n.s.wal
+	for round, want := range map[int64]int64{100: walPieceMin, 32 << 10: 512 << 10, 4 << 20: 1 << 20} {
+		w.roundBytes.Store(round)
+		equal(t, fmt.Sprint("piece after rounds of ", round), w.newPace(w.ring.Load()).piece, want)
 	}
 }
 
 func TestPowerCutDuringACheckpoint(t *testing.T) {
 	for rounds, ended := 0, false; !ended; rounds += 7 {
-		n := startPaced(t, 0)
+		n := startPaced(t)
 		for i := 0; i < rounds && n.paused(); i++ {
 			n.write()
 		}

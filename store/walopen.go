@@ -248,10 +248,12 @@ func (w *writeAhead) create() error {
 	if _, err := io.ReadFull(source, salt[:]); err != nil {
 		return err
 	}
+	began := c.Clock.Mono()
 	r, err := wal.Create(c.FS, c.Dir, size, salt)
 	if err != nil {
 		return err
 	}
+	w.createTook.Store(int64(c.Clock.Mono() - began))
 	if err := w.s.UseFeature(featureWAL); err != nil {
 		return errors.Join(err, r.Close())
 	}

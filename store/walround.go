@@ -1,6 +1,12 @@
 package store
 
-import "sekali/internal/wal"
+import (
+	"slices"
+	"time"
+
+	"sekali/internal/wal"
+	"sekali/plog"
+)
 
 // loneLog follows a log that has the rounds to itself. If it is busy it flushes its own file, and stays with that: each
 // change to the ring and back wastes its zeros ahead. While other logs are written too it uses the ring, whose flush
@@ -11,15 +17,15 @@ type loneLog struct {
 	busy bool
 }
 
-// flushesItself notes the entries of a round, and reports whether they are to stay out of the ring.
-func (l *loneLog) flushesItself(entries []wal.Entry) bool {
-	switch first := &entries[0]; {
-	case len(entries) > 1 || first.Key != l.key && l.key != (wal.Key{}):
-		*l = loneLog{key: first.Key, wait: walAloneRounds}
+// flushesItself notes the parts that a round offers to the ring, and reports whether they are to stay out of it.
+func (l *loneLog) flushesItself(parts []*part) bool {
+	switch key := parts[0].walKey(); {
+	case len(parts) > 1 || key != l.key && l.key != (wal.Key{}):
+		*l = loneLog{key: key, wait: walAloneRounds}
 	case l.wait > 0:
 		l.wait--
 	default:
-		l.key, l.busy = first.Key, l.busy || len(first.Data) > walAloneMax
+		l.key, l.busy = key, l.busy || parts[0].round.Offered() > walAloneMax
 	}
 	return l.busy
 }
@@ -27,21 +33,27 @@ func (l *loneLog) flushesItself(entries []wal.Entry) bool {
 // divide moves the parts that go through the write-ahead log from the batch to shared, and returns the ring.
 func (y *syncer) divide() *wal.Ring {
 	r := y.s.wal.ring.Load()
-	if r == nil || !r.Usage().Open {
+	if r == nil {
 		return nil
 	}
+	u := r.Usage()
+	if !u.Open {
+		return nil
+	}
+	if y.cost.flush.count == 0 { // a heavy load may never have a small round
+		y.cost.flush.add(time.Duration(y.s.wal.createTook.Load()) / createFlushes)
+	}
+	most := min(y.cost.limit(len(y.batch), y.workers), max(u.Size/walEntryShare, plog.StagedBytesMax))
 	own := y.batch[:0]
 	for _, p := range y.batch {
-		base, pos, data := p.round.Staged()
-		if data == nil {
+		if n := p.round.Offered(); n == 0 || n > most {
 			own = append(own, p)
-			continue
+		} else {
+			y.shared = append(y.shared, p)
 		}
-		y.shared = append(y.shared, p)
-		y.entries = append(y.entries, wal.Entry{Key: p.walKey(), Base: base, Pos: pos, End: p.round.End, Data: data})
 	}
-	if len(y.shared) > 0 && y.lone.flushesItself(y.entries) {
-		own, y.shared, y.entries = append(own, y.shared[0]), y.shared[:0], y.entries[:0]
+	if len(y.shared) > 0 && y.lone.flushesItself(y.shared) {
+		own, y.shared = append(own, y.shared[0]), y.shared[:0]
 	}
 	y.batch = own
 	return r
@@ -49,25 +61,46 @@ func (y *syncer) divide() *wal.Ring {
 
 // flushShared makes the shared parts durable in the ring and ends them. Those that it does not take stay in shared.
 func (y *syncer) flushShared(r *wal.Ring) {
-	for _, p := range y.shared {
-		y.s.wal.own(p)
-	}
 	done := 0
 	for done < len(y.shared) {
-		began := y.s.c.Clock.Mono()
-		n := y.s.wal.append(r, y.entries[done:])
+		n := y.logSome(r, y.shared[done:])
 		if n == 0 {
 			break
 		}
-		took := y.s.c.Clock.Mono() - began
-		for _, p := range y.shared[done : done+n] {
-			p.round.Logged(took)
-			y.end(p, nil)
-		}
 		done += n
 	}
+	y.shared = slices.Delete(y.shared, 0, done)
+}
+
+// logSome writes the first n parts as one round of the ring and ends them. Only their bytes are read back, so memory
+// does not grow with the load.
+func (y *syncer) logSome(r *wal.Ring, parts []*part) (n int) {
+	parts = parts[:max(r.Fitting(len(parts), func(i int) int64 { return parts[i].round.Offered() }), 1)]
+	y.each(parts, func(p *part) { p.round.Stage() })
+	for _, p := range parts {
+		base, pos, data := p.round.Staged()
+		if data == nil {
+			break
+		}
+		y.s.wal.own(p)
+		y.entries = append(y.entries, wal.Entry{Key: p.walKey(), Base: base, Pos: pos, End: p.round.End, Data: data})
+	}
+	if len(y.entries) == 0 {
+		return 0
+	}
+	began := y.s.c.Clock.Mono()
+	n = y.s.wal.append(r, y.entries)
 	clear(y.entries)
-	rest := copy(y.shared, y.shared[done:])
-	clear(y.shared[rest:])
-	y.shared, y.entries = y.shared[:rest], y.entries[:0]
+	y.entries = y.entries[:0]
+	took := y.s.c.Clock.Mono() - began
+	bytes := int64(0)
+	for _, p := range parts[:n] {
+		bytes += p.round.Offered()
+		p.round.Logged(took)
+		y.end(p, nil)
+	}
+	if n > 0 && len(y.batch) == 0 { // no file was flushed beside it
+		y.cost.logged(bytes, took)
+	}
+	return n
 }

@@ -74,6 +74,11 @@ var plants = []plant{
 		finds: lostData, seeds: 300,
 	},
 	{
+		name:  "logs other bytes than it has read back",
+		edits: []edit{{"plog/readback.go", "r.staged = s", "clear(s.b)\nr.staged = s"}},
+		finds: lostData, seeds: 300,
+	},
+	{
 		name: "sends markers before the decision is durable",
 		edits: []edit{
 			{"coord/end.go", "s.change(e, st, nothing, func(code *kerr.Error) {", "s.change(e, st, func(code *kerr.Error) {"},

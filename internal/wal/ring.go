@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -16,12 +17,12 @@ import (
 var ErrFull = errors.New("wal: the ring is full")
 
 // Zeros go ahead in steps between these, so that few flushes of the first lap change its metadata. Behind a
-// round above growRoundMax the zeros would cost more than that saves. Each step stalls the rounds, so there are few.
+// round above growRoundMax the zeros would cost more than that saves. A round waits for its step, so steps are short.
 const (
 	growRoundMax = 128 << 10
 
 	growMin = 64 << 10
-	growMax = 8 << 20
+	growMax = 512 << 10
 )
 
 // Ring is the writer of a ring. Append and Close are for one goroutine at a time; the other methods for any.
@@ -30,7 +31,8 @@ type Ring struct {
 	dir string
 
 	f      vfs.File // nil: it takes no rounds
-	buf    []byte
+	buf    roundBuffer
+	zeros  []byte
 	filled int64  // the blocks before it are written
 	sealed uint64 // the number in the last seal
 
@@ -86,7 +88,7 @@ func Create(fs vfs.FS, dir string, size int64, salt Salt) (*Ring, error) {
 // if nothing was written. After any other error the entries may or may not be replayed, and the ring stays full for
 // good: a flush that failed is never repeated (I15).
 func (r *Ring) Append(entries []Entry) (n int, err error) {
-	length, most := int64(headerLen), min(RoundBytesMax, r.size()/2&^(BlockBytes-1))
+	length, most := int64(headerLen), r.roundMax()
 	for ; n < len(entries) && length+entryLen+int64(len(entries[n].Data)) <= most; n++ {
 		length += entryLen + int64(len(entries[n].Data))
 	}
@@ -105,10 +107,20 @@ func (r *Ring) Append(entries []Entry) (n int, err error) {
 	return n, nil
 }
 
-func (r *Ring) size() int64 {
+// Fitting returns how many of count entries, from the first on, one round holds.
+func (r *Ring) Fitting(count int, dataLen func(i int) int64) (n int) {
+	for rest := r.roundMax() - headerLen; n < count; n++ {
+		if rest -= entryLen + dataLen(n); rest < 0 {
+			break
+		}
+	}
+	return n
+}
+
+func (r *Ring) roundMax() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.c.Size
+	return min(RoundBytesMax, r.c.Size/2&^(BlockBytes-1))
 }
 
 // reserve finds the place of a round, and counts its entries before any byte of them can reach the disk.
@@ -139,11 +151,12 @@ func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 		}
 		r.filled = end + zeros
 	}
-	if int64(len(r.buf)) < length {
-		r.buf = vfs.Aligned(int(length + growMin))
-	}
-	encodeRound(r.buf[:length], c.Salt, at.seq, entries)
-	if _, err := r.f.WriteAt(r.buf[:length], pos); err != nil {
+	err := r.buf.use(at.seq, length, func(b []byte) error {
+		encodeRound(b, c.Salt, at.seq, entries)
+		_, err := r.f.WriteAt(b, pos)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	if zeros > 0 {
@@ -155,10 +168,12 @@ func (r *Ring) write(c *Control, at Mark, length int64, entries []Entry) error {
 }
 
 func (r *Ring) writeZeros(pos, n int64) error {
-	zeros := vfs.Aligned(growMin)
+	if r.zeros == nil {
+		r.zeros = vfs.Aligned(growMin)
+	}
 	var pieces [][]byte
 	for ; n > 0; n -= growMin {
-		pieces = append(pieces, zeros[:min(n, growMin)])
+		pieces = append(pieces, r.zeros[:min(n, growMin)])
 	}
 	_, err := r.f.WritevAt(pieces, pos)
 	return err
@@ -203,6 +218,7 @@ func (r *Ring) Advance(m Mark) error {
 	if m.seq <= c.Tail {
 		return nil
 	}
+	r.buf.shrink(m.seq)
 	c.Tail = m.seq
 	maps.DeleteFunc(c.Voids, func(_ Key, below uint64) bool { return below <= m.seq })
 	if err := c.write(r.fs, r.dir); err != nil {
@@ -265,7 +281,7 @@ func (r *Ring) Close() error {
 	f := r.f
 	r.f = nil
 	r.mu.Unlock()
-	if r.buf = nil; f == nil {
+	if r.buf.shrink(math.MaxUint64); f == nil {
 		return nil
 	}
 	return f.Close()

@@ -28,11 +28,14 @@ func (r *Ring) Seal() error {
 		return nil
 	}
 	r.sealed = next
-	b := r.buf[:BlockBytes]
-	encodeRound(b, c.Salt, next, nil)
-	copy(b, sealMagic)
-	be.PutUint32(b[44:], sum(b[:44]))
-	if _, err := r.f.WriteAt(b, head%c.Size); err != nil {
+	err := r.buf.use(next, BlockBytes, func(b []byte) error {
+		encodeRound(b, c.Salt, next, nil)
+		copy(b, sealMagic)
+		be.PutUint32(b[44:], sum(b[:44]))
+		_, err := r.f.WriteAt(b, head%c.Size)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("wal: %w", err)
 	}
 	return nil

@@ -1,0 +1,19 @@
+package vfs
+
+import "unsafe"
+
+// hugePage is the size of a huge page on systems whose ordinary pages have 4 KiB.
+const hugePage = 2 << 20
+
+// Contiguous returns n zero bytes, aligned like those of Aligned, in huge pages where the system grants them. A device
+// takes a direct write as a list of physically contiguous pieces, and a short list is faster. The bytes are valid until
+// free is called.
+func Contiguous(n int) (b []byte, free func()) {
+	all, err := mapAnonymous(int64(n + hugePage))
+	if err != nil {
+		return Aligned(n), func() {}
+	}
+	b = all[-uintptr(unsafe.Pointer(&all[0]))&(hugePage-1):][:n:n]
+	adviseHuge(b)
+	return b, func() { _ = unmapOS(all) } // it fails only for a range that is not a mapping
+}

@@ -1,0 +1,41 @@
+package plog
+
+import "sekali/batch"
+
+// Offered is the number of bytes that a write-ahead log may take in the place of Datasync; 0: the round needs Datasync.
+func (r *Round) Offered() int64 {
+	if !r.offered {
+		return 0
+	}
+	return r.size - r.from
+}
+
+// Stage makes Staged return the offered bytes. Those that were not copied at their append are read back from the
+// segment file. The system may have dropped pages whose write-back failed, and only a flush reports that (I15), so the
+// batches are verified. If Staged still has no data, the round needs Datasync.
+func (r *Round) Stage() {
+	if n := int(r.Offered()); n > 0 && r.staged == nil {
+		s := newStage(n)
+		s.b = s.b[:n]
+		if _, err := r.seg.ReadAt(s.b, r.from); err != nil || !holdsOffsets(s.b, r.first, r.End) {
+			s.free()
+			return
+		}
+		r.staged = s
+	}
+}
+
+// holdsOffsets reports whether b consists of undamaged batches with exactly the offsets [next, end).
+func holdsOffsets(b []byte, next, end int64) bool {
+	for len(b) > 0 {
+		v, rest, err := batch.Next(b)
+		if err == nil {
+			_, err = v.Validate(batch.Limits{Stored: true})
+		}
+		if err != nil || v.BaseOffset() != next {
+			return false
+		}
+		b, next = rest, v.LastOffset()+1
+	}
+	return next == end
+}
