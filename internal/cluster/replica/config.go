@@ -4,7 +4,7 @@
 //
 // Decisions are made by two types that do no I/O and read no clock: leader (leader.go, isr.go) and follower
 // (follower.go). One goroutine drives them for all partitions; whatever may wait for the disk runs in workers beside
-// it. Each safety rule has one place:
+// it, and batches are read and appended on all cores (parallel.go). Each safety rule has one place:
 //
 //	R1   leader.screen, leader.acknowledged, follower.expects
 //	R2   leader.counts

@@ -109,9 +109,9 @@ func newPayload() *payload {
 	return p
 }
 
-// feed sends each follower what it lacks. Followers that stand at the same offset share one read.
-func (m *Manager) feed(p *partition, at plog.Position) {
-	var last *tail
+// feed sends each follower what it lacks. Followers that stand at the same offset share one read. It takes over
+// last, a read that was made for them, which may be nil.
+func (m *Manager) feed(p *partition, at plog.Position, last *tail) {
 	idFloor := p.log.IDProgress(0, 0).Floor
 	for _, f := range p.lead.followers {
 		d := &f.feed

@@ -66,28 +66,31 @@ func (m *Manager) following(k *link, tp TP, epoch int32, session int64) *partiti
 }
 
 func (m *Manager) onBatches(k *link, b *peer.Batches) {
-	p := m.following(k, b.TP, b.Epoch, b.Session)
-	if p == nil {
-		return
+	if p := m.following(k, b.TP, b.Epoch, b.Session); p != nil {
+		m.arrivals.add(p, b)
 	}
-	var err error
-	if end := p.log.Offsets().End; p.follow.accept(b, end) {
-		p.followed = true
-		followIDs(b, p.log)
-		for i := 0; i < len(b.Parts) && err == nil; i++ {
-			err = p.log.Replicate(b.Epoch, b.Parts[i])
-			m.count.bytesReceived.Add(int64(len(b.Parts[i])))
-		}
-		p.log.Commit(b.Epoch, b.High)
-	} else {
-		err = fmt.Errorf("batches begin at offset %d, the log ends at %d", b.From, end)
+}
+
+// storeBatches appends one entry. It runs beside calls for other partitions, and so may change nothing but p.
+func (m *Manager) storeBatches(p *partition, b *peer.Batches) (err error) {
+	if end := p.log.Offsets().End; !p.follow.accept(b, end) {
+		return fmt.Errorf("batches begin at offset %d, the log ends at %d", b.From, end)
 	}
-	if err != nil {
-		m.warn("follower cannot store batches", p, "error", err)
-		m.storeStart(p) // on a full disk this is what makes room
-		m.withdraw(p)
-		p.follow.fail(m.now, retryMax)
+	p.followed = true
+	followIDs(b, p.log)
+	for i := 0; i < len(b.Parts) && err == nil; i++ {
+		err = p.log.Replicate(b.Epoch, b.Parts[i])
+		m.count.bytesReceived.Add(int64(len(b.Parts[i])))
 	}
+	p.log.Commit(b.Epoch, b.High)
+	return err
+}
+
+func (m *Manager) storeFailed(p *partition, err error) {
+	m.warn("follower cannot store batches", p, "error", err)
+	m.storeStart(p) // on a full disk this is what makes room
+	m.withdraw(p)
+	p.follow.fail(m.now, retryMax)
 }
 
 // withdraw tells the leader that a follower has ended its session, so that nothing more is sent.

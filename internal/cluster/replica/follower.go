@@ -39,6 +39,9 @@ type follower struct {
 
 	durable, start int64 // as last acknowledged in the session
 	leaderStart    int64
+
+	arrived  []*peer.Batches // see arrivals
+	storeErr error           // of the latest entry that was appended
 }
 
 // ask begins a session. Nothing of an earlier one counts from here on.

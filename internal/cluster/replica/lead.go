@@ -35,7 +35,7 @@ func (m *Manager) stepLeader(p *partition) {
 	m.obey(p, &v)
 	t.confirms.finish(t.confirmedRound(), nil)
 	t.starts.finish(t.storedStart(at.Start), nil)
-	m.feed(p, at)
+	m.feedInPass(p, at)
 }
 
 func (l *leader) joiners() (n int) {

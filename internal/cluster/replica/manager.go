@@ -49,6 +49,8 @@ type Manager struct {
 	links      []*link
 	windows    [lanes]int64
 	touched    []*partition // to be stepped in this pass
+	arrivals   arrivals
+	departures []departure
 	events     []Event
 	positions  []peer.Position // for this node's agent
 	ends       map[TP]plog.Position
@@ -233,9 +235,11 @@ func (m *Manager) pass() {
 		if in.message != nil {
 			m.receive(m.link(in.from), in.message)
 		} else {
+			m.storeArrivals()
 			in.fn()
 		}
 	}
+	m.storeArrivals()
 	for _, p := range noticed {
 		m.notice(p)
 	}
@@ -246,6 +250,7 @@ func (m *Manager) pass() {
 	for _, p := range touched {
 		m.step(p)
 	}
+	m.feedDepartures()
 	for _, k := range m.links {
 		m.catchUp(k)
 		m.send(k)
@@ -268,7 +273,10 @@ func (m *Manager) pass() {
 
 // receive handles the entries of a message. A request comes before the entry that may withdraw it.
 func (m *Manager) receive(k *link, r *peer.Replication) {
-	defer r.Done()
+	streams := onlyStreams(r)
+	if !streams || m.arrivals.cost >= gatheredMax {
+		m.storeArrivals()
+	}
 	for i := range r.Acks {
 		m.onAck(k, &r.Acks[i])
 	}
@@ -278,7 +286,12 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 	for _, f := range r.Follows {
 		m.onFollow(k, f, r.Revision)
 	}
-	m.receiveBatches(k, r.Batches)
+	for i := range r.Batches {
+		m.onBatches(k, &r.Batches[i])
+	}
+	if !streams {
+		m.storeArrivals()
+	}
 	for _, c := range r.Confirms {
 		m.onConfirm(k, c)
 	}
@@ -295,17 +308,7 @@ func (m *Manager) receive(k *link, r *peer.Replication) {
 	for _, f := range r.Refused {
 		m.onRefused(k, f)
 	}
-}
-
-// receiveBatches appends the batches of a message within one commit round.
-func (m *Manager) receiveBatches(k *link, all []peer.Batches) {
-	if len(all) > 1 {
-		m.cfg.Store.Expect()
-		defer m.cfg.Store.Arrived()
-	}
-	for i := range all {
-		m.onBatches(k, &all[i])
-	}
+	m.arrivals.messages = append(m.arrivals.messages, r)
 }
 
 // touch has a partition stepped: in this pass if its steps have not begun, else in the next.

@@ -65,6 +65,8 @@ type term struct {
 	gateOpen         bool  // for message ids
 	announced        bool  // Settled was reported
 	appended, full   bool  // what the log has reported since the last step
+
+	lastRead int // bytes of the latest read for followers, as a guess at the next
 }
 
 func newTerm(self int32, shown *Leader, timers Timers) *term {
