@@ -18,40 +18,38 @@ type expectation struct {
 
 // The reasons that several expectations share.
 const (
-	whyPermanent = "Kafka returns UNKNOWN_SERVER_ERROR for bytes that can never be right. Some clients retry that " +
-		"for ever; INVALID_RECORD tells them that the batch itself is at fault."
-	whyOldCommit = "OffsetCommit 1 is served. sarama before 1.41 sends it without asking and by default hides the " +
-		"failure, so its groups would read everything again."
-	whyStart = "The log start is returned with every rejection of a batch. Kafka leaves it out where the request " +
-		"parser finds the fault before the log does. Clients look at it only with OUT_OF_ORDER_SEQUENCE_NUMBER and " +
-		"UNKNOWN_PRODUCER_ID."
-	whyBlame = "The record at fault is named where one is (KIP-467). Kafka names records for faults of keys, timestamps " +
-		"and offsets only."
-	whyMalformed = "The records are walked to the end whatever the codec, and lengths, counts and offset deltas have to " +
-		"be exact. Kafka stores these bytes as they are; a consumer that reads them stops at this offset for good, or " +
-		"sees offsets twice."
-	whyReencode = "A batch whose offset deltas do not count up from 0 would have to be rewritten, and stored " +
-		"batches are the bytes that were sent."
-	whySecond = "One batch and nothing else for a partition (KIP-98). Kafka drops a part of a second one silently."
-	whyHeader = "Bits and ids that no client may set are rejected before they are stored: they would reach " +
-		"consumers, or the producer state, with a meaning the producer did not intend."
-	whyDuplicate = "On a topic with CreateTime a duplicate gets its original's time, -1: the response field is the " +
-		"append time of LogAppendTime topics. Clients that get a time there take it for the record's."
-	whyCovered = "Proven duplicates older than the five remembered batches, or with other boundaries, succeed with " +
-		"the true offset if the original is found, and else get DUPLICATE_SEQUENCE_NUMBER. On " +
-		"OUT_OF_ORDER_SEQUENCE_NUMBER modern clients raise their epoch and send the same records again, so that " +
-		"they are stored twice; librdkafka gives up."
-	whyEmpty = "An empty log has lost nothing, so a producer that begins above 0 has lost its first batches on the way; " +
-		"they come first. Kafka takes any first number from a producer it does not know."
-	whyTwice = "Every element of the request is executed and gets a response, in order. Kafka's hash tables drop " +
-		"repetitions."
-	whyCodecs = "A stream that only some readers can read is rejected: a second gzip member or snappy-java header, bytes " +
-		"after a gzip member or an LZ4 frame, and a wrong content checksum. librdkafka skips the records of a second member."
-	whyShare  = "Share groups and streams groups are not served."
-	whyNode   = "Requests between Kafka's brokers and controllers are not served."
+	whyPermanent = "A batch that cannot be decoded gets an error that blames the batch. Some clients retry Kafka's " +
+		"error for ever."
+	whyOldCommit = "sekali supports OffsetCommit version 1. sarama before 1.41 sends it unasked and by default hides " +
+		"the failure, so its groups would read everything again."
+	whyStart = "Every rejection of a batch includes the log start offset. Kafka omits it if it rejects the batch before " +
+		"the log sees it. Clients use it only with OUT_OF_ORDER_SEQUENCE_NUMBER and UNKNOWN_PRODUCER_ID."
+	whyBlame = "If one record makes a batch invalid, the response names it (KIP-467). Kafka does so only for invalid " +
+		"keys, timestamps and offsets."
+	whyMalformed = "Records with wrong lengths, counts or offset deltas are rejected even if they are compressed. Kafka " +
+		"stores them, and a consumer then stalls at that offset or sees offsets twice."
+	whyReencode = "A batch whose offset deltas do not count up from 0 is rejected, because sekali does not rewrite " +
+		"records."
+	whySecond = "Bytes after a partition's batch are rejected (KIP-98). Kafka silently drops a partial second batch."
+	whyHeader = "A batch with flags or producer ids that no client may set is rejected, because they would mislead " +
+		"consumers or the check for duplicates."
+	whyDuplicate = "On a topic with CreateTime, the response to a duplicate has the append time -1, as the original's " +
+		"had. Kafka returns a time, which clients take for the record's timestamp."
+	whyCovered = "A retry is recognized even if it is older than the producer's last five batches or is batched " +
+		"differently. It succeeds with the original offset if that is found, and otherwise gets " +
+		"DUPLICATE_SEQUENCE_NUMBER. After Kafka's error, librdkafka gives up, and other modern clients send the records " +
+		"again under a new epoch, which stores them twice."
+	whyEmpty = "On an empty log, a new producer must begin with sequence 0, since a higher one means that earlier " +
+		"batches are missing. Kafka accepts any first sequence, and then rejects the earlier batches."
+	whyTwice = "If any request names a partition or topic twice, each entry is executed and gets a response, in order. " +
+		"Kafka drops the repetition."
+	whyCodecs = "Compressed data that some consumers cannot read is rejected: a second gzip member (which librdkafka " +
+		"skips) or snappy-java header, bytes after a gzip member or an LZ4 frame, or a wrong content checksum."
+	whyShare  = "Share groups and streams groups are not supported."
+	whyNode   = "The requests between Kafka's brokers and controllers are not supported."
 	whySecure = "There are no delegation tokens."
-	whyBomb   = "A batch may not decompress without bound in memory: 64 MiB unless the topic says otherwise."
-	whySyn    = "Synonyms of a setting are those server settings that can give its value, with their values."
+	whyBomb   = "`max.decompressed.message.bytes` is 64 MiB by default, to bound memory. Kafka allows 2 GiB."
+	whySyn    = "A topic setting's synonyms include the broker settings that it can inherit. Kafka omits some."
 )
 
 // expectations is the list of every difference in codes and bytes. docs/kafka-differences.md has the same list.
@@ -75,12 +73,11 @@ func produceExpectations() []expectation {
 			"magic 0", "magic 1"}, "code 87, base -1, time -1, start -1", "code 87, base -1, time -1, start 0", 6, whyStart},
 		{"versions", []string{"version * zstd"}, "code 76, base -1, time -1, start -1", "code 76, base -1, time -1, start 0",
 			2, whyStart},
-		{"headers", []string{"two batches"}, "code 87, base -1, time -1, start -1", "code 87, *, start 0, records 0", 1,
-			whyStart + " " + whyBlame},
+		{"headers", []string{"two batches"}, "code 87, base -1, time -1, start -1", "code 87, *, start 0, records 0", 1, whyBlame},
 		{"headers", []string{"one batch and *"}, ok, "code 87, *", 2, whySecond},
 		{"headers", []string{"one batch and *: stored"}, stored, nothing, 2, whySecond},
 		{"headers", []string{"length 49"}, "code 2, *", "code 87, *", 1,
-			"The length says that the batch ends before its records do, so bytes are left after it. " + whySecond},
+			"A batch whose length field is too small for its records is rejected for the bytes that follow it."},
 		{"headers", []string{"length 2147483647", "codec 5", "codec 6", "codec 7"}, "code -1, *", "code 87, *", 4,
 			whyPermanent},
 		{"headers", bits, ok, "code *", 4, whyHeader},
@@ -88,13 +85,13 @@ func produceExpectations() []expectation {
 		{"requests", []string{"transactional bit without a producer"}, ok, "code 87, *", 1, whyHeader},
 		{"requests", []string{"stored in 1"}, "1 batches, *", nothing, 1, whyHeader},
 		{"requests", []string{"damaged transactional batch*"}, "code 53, *", "code 2, *", 1,
-			"What the header of a damaged batch says is not believed: its checksum is wrong, so nobody knows whether it was " +
-				"transactional."},
+			"A batch with a wrong checksum is reported as corrupt even if its header says that it is transactional, because " +
+				"the header cannot be trusted."},
 		{"requests", []string{"a partition twice"}, "code 0, base 2, *", "requests0 code 0, base 2, *; requests0 code 0, base 3, *",
 			1, whyTwice},
 		{"requests", []string{"stored in 0"}, "3 batches, *", "4 batches, *", 1, whyTwice},
 		{"requests", []string{"records null: connection"}, "stays open", "answers", 1,
-			"Kafka never responds to a Produce whose records are null; here it is INVALID_RECORD."},
+			"A Produce request with null records gets INVALID_RECORD. Kafka never responds."},
 		{"append-time", []string{"offset deltas 0, 0"}, "code 0, *", "code 87, *", 1, whyReencode},
 		{"append-time", []string{"offset deltas 0, 0, gzip"}, "code -1, *", "code 87, *", 1, whyPermanent},
 		{"append-time", []string{"stored"}, "8 batches, *", "7 batches, *", 1, whyReencode},
@@ -141,22 +138,21 @@ func readExpectations() []expectation {
 	return []expectation{
 		{"list-offsets", []string{"a partition twice"}, "code 42, *", "code 42, *; code 42, *", 1, whyTwice},
 		{"list-offsets", []string{"all deleted, timestamp -3"}, "code 0, offset 16, *", "code 0, offset -1, time -1, epoch -1", 1,
-			"Kafka returns an offset below the log start; what was deleted has no largest timestamp."},
+			"Once all records are deleted, a search for the largest timestamp finds nothing. Kafka returns a deleted offset."},
 		{"fetch-places", []string{"as a follower"}, "*code 6, *", "*code 29, *", 1,
-			"Replication is not served, and no client may ask for it; Kafka finds that the sender is not a replica."},
+			"A client that fetches as a follower is never authorized, because nodes do not replicate through Fetch."},
 		{"fetch-places", []string{"isolation 2"}, "code -1, *", "code 0, *", 1,
-			"Isolation levels other than 0 and 1 do not exist; Kafka fails on them."},
+			"A Fetch request with an isolation level other than 0 or 1 is accepted."},
 		{"fetch-places", []string{"a partition twice"}, "*places 0: *", "*places 0: *places 0: *", 1, whyTwice},
 		{"fetch-sizes", []string{"two and a half batches a partition"}, "*a torn batch*", "*[0..0 1..1 *", 1,
 			"Batches are sent whole. Kafka cuts the last one at the byte limit, and clients throw that part away."},
 		{"fetch-sizes", []string{"negative", "negative a partition"}, "*code -1, *", "*code 0, *", 2,
-			"A negative byte limit is taken as 0; Kafka fails on it."},
+			"A negative byte limit is treated as 0."},
 		{"fetch-sizes", []string{"an error ends the wait: waited"}, "true", "false", 1,
-			"An error is returned at once. Kafka lets the client wait for the other partitions where the partition is " +
-				"unknown."},
+			"A Fetch request that names an unknown partition returns at once. Kafka waits for the other partitions."},
 		{"topic-made-again", []string{"after its deletion"}, "*code 3, *", "*code 100, *", 1,
-			"A fetch session that knows a deleted topic by id gets the error for an id, which franz-go reports to its " +
-				"caller. It retries Kafka's silently."},
+			"If a fetch session names a deleted topic by id, the error says that the id is unknown. franz-go reports this " +
+				"error to its caller, but retries Kafka's silently."},
 	}
 }
 
@@ -164,41 +160,41 @@ func adminExpectations() []expectation {
 	const made = "*: code 0, 1 partitions, *"
 	return []expectation{
 		{"internal-topics", []string{"create *"}, made, "*: code 42, *", 2,
-			"The coordinators create their topics themselves, with the settings they need."},
+			"Clients cannot create the internal topics. The coordinators create them with the settings they need."},
 		{"create-topics", []string{"told max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1, whyBomb},
 		{"describe-configs", []string{"topic max.decompressed.message.bytes"}, "\"2147483639\", *", "\"67108864\", *", 1,
 			whyBomb},
 		{"create-topics", []string{"told min.insync.replicas"}, "\"1\", source 3, *", "\"1\", source 5, *", 1,
-			"Kafka stores this default when the feature eligible.leader.replicas.version is on; one node has no such feature."},
+			"A topic's default `min.insync.replicas` is reported as built in. Kafka reports it as a stored cluster default."},
 		{"delete-topics", []string{"name and id of one topic"}, "\"deleted-3\": code 42, *",
 			"\"deleted-3\": code 42, *; \"deleted-3\": code 42, *", 1, whyTwice},
 		{"describe-configs", []string{"topic *"}, "*, synonyms", "*, synonyms *", 9, whySyn},
 		{"describe-configs", []string{"topic min.insync.replicas"}, "\"1\", type 3, source 3, *", "\"1\", type 3, source 5, *", 1,
-			"Kafka stores this default when the feature eligible.leader.replicas.version is on; one node has no such feature."},
+			"A topic's default `min.insync.replicas` is reported as built in. Kafka reports it as a stored cluster default."},
 		{"describe-configs", []string{"topic retention.ms"}, "*, synonyms retention.ms=\"5000\"(1)",
 			"*, synonyms retention.ms=\"5000\"(1) log.retention.ms=\"604800000\"(5)", 1, whySyn},
 		{"describe-configs", []string{"version *"}, "*, 1 synonyms, *", "*, 2 synonyms, *", 4, whySyn},
 		{"describe-configs", []string{"broker log.retention.ms", "broker log.roll.ms"}, "null, *", "\"604800000\", *", 2,
-			"The value in force is reported under its strongest name. Kafka has it under log.retention.hours and " +
-				"log.roll.hours."},
+			"`log.retention.ms` and `log.roll.ms` show the value in force. Kafka shows the defaults only under " +
+				"`log.retention.hours` and `log.roll.hours`."},
 		{"describe-configs", []string{"broker listeners"}, "*read only false*", "*read only true*", 1,
-			"Listeners are added and removed by a restart."},
+			"`listeners` is read-only, so adding or removing a listener takes a restart."},
 		{"describe-configs", []string{"broker producer.id.expiration.ms"}, "*, type 3, *", "*, type 5, *", 1,
-			"producer.id.expiration.ms is a long, so it may exceed 24 days."},
+			"`producer.id.expiration.ms` has the type long, so it may exceed 24 days. In Kafka it is an int."},
 		{"describe-configs", []string{"broker queued.max.request.bytes", "broker max.connections"}, "\"*\", *", "\"*\", *", 2,
-			"Bounds on memory and connections are on by default."},
+			"`queued.max.request.bytes` and `max.connections` set a limit by default. In Kafka they do not."},
 		{"describe-configs", []string{"all brokers"}, "code 0, 1 settings", "code 0, 0 settings", 1,
-			"Kafka stores min.insync.replicas when it is formatted; nothing is stored here."},
+			"A new node has no stored cluster defaults. Kafka stores `min.insync.replicas` when it is formatted."},
 		{"describe-configs", []string{"client metrics"}, "code 0, *", "code 42, *", 1,
-			"The one subscription to client metrics (KIP-714) is fixed, and is no config resource."},
-		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1, "An unknown config operation is the " +
-			"request's fault, not the server's."},
+			"The subscription to client metrics (KIP-714) is fixed, so it cannot be described as a config resource."},
+		{"alter-configs", []string{"operation 9"}, "code -1, *", "code 42, *", 1,
+			"An unknown operation in IncrementalAlterConfigs is reported as the client's error."},
 		{"alter-configs", []string{"broker, unknown"}, "code 0", "code 40", 1,
-			"A setting that nobody knows has no effect; saying so reveals a misspelling."},
-		{"alter-configs", []string{"broker, bad value"}, "code 42", "code 40", 1, "A bad value for a broker is " +
-			"rejected like one for a topic."},
+			"An unknown broker setting is rejected, which reveals a misspelled name."},
+		{"alter-configs", []string{"broker, bad value"}, "code 42", "code 40", 1,
+			"An invalid value gets the same error for a broker as for a topic."},
 		{"metadata", []string{"by id, version 11", "neither name nor id"}, "no broker, controller -1, *", "broker 1 at *", 2,
-			"A rejected topic does not make the rest of the response unknown."},
+			"Metadata lists the brokers and the controller even if a topic entry is invalid. Kafka lists none."},
 	}
 }
 
@@ -212,13 +208,13 @@ func servedExpectations() []expectation {
 		no(whySecure, "key 38 *", "key 39 *", "key 40 *", "key 41 *"),
 		no(whyNode, "key 64 *", "key 80 *", "key 81 *", "key 94 *"),
 		{"api-versions", []string{"key 71 *", "key 72 *"}, "not served", "0-0", 2,
-			"Client metrics (KIP-714) are taken for the console. Kafka serves them only with a plugin that receives them."},
+			"Client metrics (KIP-714) are accepted and shown in the console. Kafka accepts them only with a plugin."},
 		{"api-versions", []string{"key 8 *"}, "2-10", "1-10", 1, whyOldCommit},
 		{"group-offsets", []string{"no group, every version: *. commit v1"}, "closed", "0 code 0", 1, whyOldCommit},
 	}
 	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 3,
-		"The finalized features are those that are served; clients choose by them. Share groups, streams groups and the " +
-			"replicas of other nodes are not."})
+		"ApiVersions lists only supported features, because clients choose by them. Those for share groups, streams groups " +
+			"and eligible leader replicas are absent."})
 }
 
 // matches tells whether '*' of a pattern can stand for what text has there.

@@ -5,19 +5,19 @@ func groupExpectations() []expectation {
 		"intervals, and an empty group counts as assigned."
 	return []expectation{
 		{"group-admin", []string{"delete: *. delete v3 *"}, "code *, text false", "code *, text true", 3,
-			"An error says what is wrong where the response has room for it."},
+			"DeleteGroups version 3 returns a message with each error. Kafka returns only the code."},
 		{"group-new", []string{"join: *. first epoch"}, "2", "1", 1,
 			"A group begins with epoch 1. Kafka raises the epoch of a new group twice, for its member and for its topics."},
 		{"group-new", []string{"regex: *. A join"}, "*, assignment []", "*, assignment [*", 1,
-			"A regular expression is resolved at once; Kafka does it after the first response."},
+			"A subscription by regular expression is resolved at once. Kafka resolves it after the first response."},
 		{"group-new", []string{"leave: *. describe new"}, "*, assigned E+1 *", "*, assigned E+0 *", 1, soon},
 		{"group-new", []string{"two members: *. B join"}, "*, epoch E+0, *", "*, epoch E+1, *", 1, soon},
 		{"group-mixed", []string{"standard assignor with user data: *. A join"}, "code 69, *", "code 0, *", 1,
-			"A group with one of the four standard assignors is upgraded even if its assignments carry user data, as " +
-				"those of librdkafka's cooperative-sticky do. Kafka takes any user data for a custom assignor, so " +
-				"such a group cannot be rolled."},
+			"A group with one of the four standard assignors can move to the consumer protocol even if its assignments carry " +
+				"user data, as with librdkafka's cooperative-sticky. Kafka takes user data for a sign of a custom assignor and " +
+				"rejects the new member."},
 		{"group-mixed", []string{"downgrade during a rebalance: *. X heartbeat *"}, "code 22", "code 27", 1,
-			"A group is downgraded when its rebalance has ended. Kafka does it at once, so that a classic member that " +
-				"is still at an older epoch loses its partitions without a commit, and their records are read twice."},
+			"A group returns to the classic protocol only after its rebalance. Kafka converts it at once, so a classic member " +
+				"at an older epoch loses its partitions without a commit, and their records are read twice."},
 	}
 }

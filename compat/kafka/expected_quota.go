@@ -3,7 +3,7 @@ package main
 func quotaExpectations() []expectation {
 	return []expectation{
 		{"invalid-quotas", []string{"after an entity twice"}, "code 0, user=*", "code 0, ", 1,
-			"An entity that a request names twice gets INVALID_REQUEST and stays as it was. Kafka returns that error " +
+			"A quota entity that is named twice gets INVALID_REQUEST and stays as it was. Kafka returns that error " +
 				"too, but stores the first entry."},
 	}
 }

@@ -2,20 +2,18 @@ package main
 
 // The reasons of differences in transactions.
 const (
-	whyRepeat = "A retry of a stored batch gets its offset, also when its transaction is over, and the coordinator " +
-		"is not asked: the client has lost the response and must not be told that nothing was written. Kafka " +
-		"verifies first, and a Produce of version 12 opens a new transaction for the retry."
-	whyOwner = "A pair that has been replaced belongs to an instance that is fenced; it may not abort the transaction of the " +
-		"one that fenced it. Kafka looks at the pair only when no transaction is open."
-	whyAborted = "The list of aborted transactions is in the order of their first offsets, which clients that do not sort " +
-		"need, and has those that reach into the records sent. Kafka has the order of the markers and all up to the next " +
-		"index entry."
-	whyIsolation = "Isolation levels other than 0 and 1 do not exist; whoever asks for one sees what is committed. " +
-		"Kafka fails on them."
-	whyAgain = "An id that a request names again is rejected with INVALID_REQUEST: a response for each time " +
-		"could be thousands of times as large as the request. Kafka responds to each."
-	whyTimedOut = "The client committed, and the coordinator had aborted before: the client has been fenced " +
-		"(KAFKA-20785). Kafka 4.4.0 returns INVALID_TXN_STATE, which is fatal to clients in another way."
+	whyRepeat = "A retry of a stored batch gets its offset even after its transaction has ended, so a client that lost " +
+		"the response learns that it was written. Kafka rejects the retry or, with Produce version 12, opens a new " +
+		"transaction for it."
+	whyOwner = "InitProducerId with an outdated producer id and epoch cannot abort the newer producer's transaction. " +
+		"Kafka checks them only while no transaction is open."
+	whyAborted = "Fetch lists the aborted transactions that overlap the returned records, sorted by first offset, which " +
+		"some clients rely on. Kafka lists them in the order of their markers, up to the next index entry."
+	whyIsolation = "An isolation level other than 0 or 1 is treated as `read_committed`."
+	whyAgain     = "DescribeTransactions rejects a repeated id, because the response could otherwise be thousands of times " +
+		"as large as the request."
+	whyTimedOut = "A producer that commits after the coordinator has aborted its transaction learns that it is fenced " +
+		"(KAFKA-20785). Kafka's error is fatal to clients too."
 )
 
 func transactionExpectations() []expectation {
@@ -51,10 +49,10 @@ func transactionExpectations() []expectation {
 		{"txn-end-2", []string{"CompleteAbort, commit, retry: *. commit *"}, "code 48, -1/-1", "code 90, -1/-1", 1, whyTimedOut},
 		{"txn-markers", []string{"retry of the aborted *. write *"}, dup, plain, 1, whyDuplicate},
 		{"txn-markers", []string{"retry of the aborted *. write *, 1 from 1"}, "code 45, *", "code 0, base 2, *", 1,
-			"The retry of an aborted batch does not ask the coordinator, so the next batch is in sequence. In Kafka the " +
-				"retry begins a verification, which rejects that batch."},
+			"After a retry of an aborted batch, the next batch is accepted. In Kafka the retry begins a verification, which " +
+				"rejects that batch."},
 		{"txn-markers", []string{"retry of the aborted *. log"}, "*; 1..1 *", "*; 2..2 *", 1,
-			"The batch that follows such a retry is stored."},
+			"The log therefore has the batch that follows the retry of an aborted one. Kafka's log lacks it."},
 		{"txn-markers", []string{"two transactions, *. log"}, "*, P12 aborted from 1, P11 aborted from 0; *",
 			"*, P11 aborted from 0, P12 aborted from 1; *", 1, whyAborted},
 		{"txn-isolation", []string{"open: isolation 1, *", "decided: isolation 1, *", "*: one byte from 3"},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,7 +17,8 @@ const (
 	tableEnd   = "<!-- end of differences -->"
 )
 
-// differencesTable is the list of expectations as a table, with a row for each reason.
+// differencesTable is the list of expectations as a table for each area, with a row for each reason. A row leaves out
+// later steps in which the two brokers have swapped their codes.
 func differencesTable() string {
 	var b strings.Builder
 	var order []string
@@ -27,34 +29,39 @@ func differencesTable() string {
 		}
 		groups[e.reason] = append(groups[e.reason], e)
 	}
-	b.WriteString(tableBegin + "\n\n| | area | difference | Kafka returns | sekali returns |\n|---|---|---|---|---|\n")
-	for i, reason := range order {
-		var areas, kafka, sekali []string
+	rows := map[string]string{}
+	for _, reason := range order {
+		var kafka, sekali []string
 		for _, e := range groups[reason] {
-			areas = append(areas, area(e.script))
-			if k, s := errorName(e.kafka), errorName(e.sekali); k != s && k != "" && s != "" {
+			if k, s := errorName(e.kafka), errorName(e.sekali); k != s && k != "" && s != "" && !slices.Contains(sekali, k) {
 				kafka, sekali = append(kafka, k), append(sekali, s)
 			}
 		}
-		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, cell(areas), reason, cell(kafka), cell(sekali))
+		rows[area(groups[reason][0].script)] += fmt.Sprintf("| %s | %s | %s |\n",
+			errorWord.ReplaceAllString(reason, "`$0`"), cell(kafka), cell(sekali))
 	}
-	b.WriteString("\n" + tableEnd + "\n")
-	return b.String()
+	for _, title := range slices.Sorted(maps.Keys(rows)) {
+		fmt.Fprintf(&b, "## %s\n\n| What sekali does | Kafka returns | sekali returns |\n|---|---|---|\n%s\n",
+			title, rows[title])
+	}
+	return tableBegin + "\n\n" + b.String() + tableEnd + "\n"
 }
 
 // area names what a script is about.
 func area(script string) string {
 	for _, a := range [][2]string{
-		{"^txn-", "transactions"}, {"^group-", "groups"}, {"-configs$", "settings"}, {"^fetch-", "fetch"},
-		{"topic|^metadata$|^delete-records$", "topics"}, {"^api-versions$", "requests"}, {"^list-offsets$", "offsets"},
-		{"-quotas$|^throttling$", "quotas"},
+		{"^txn-", "Transactions"}, {"^group-", "Consumer groups"}, {"^fetch-|^list-offsets$|-made-again$", "Fetching"},
+		{"-configs$|topic|^metadata$|^delete-records$|-quotas$|^throttling$", "Topics, settings and quotas"},
+		{"^api-versions$", "Available requests"},
 	} {
 		if regexp.MustCompile(a[0]).MatchString(script) {
 			return a[1]
 		}
 	}
-	return "produce"
+	return "Producing"
 }
+
+var errorWord = regexp.MustCompile(`[A-Z]+(_[A-Z]+)+`)
 
 var firstCode = regexp.MustCompile(`code (-?\d+)`)
 
@@ -74,5 +81,5 @@ func errorName(response string) string {
 // cell lists each of the words once.
 func cell(words []string) string {
 	slices.Sort(words)
-	return strings.Join(slices.Compact(words), ", ")
+	return strings.Join(slices.Compact(words), " or ")
 }
