@@ -22,10 +22,8 @@ type Cluster = corenode.Cluster
 // Quorum is the health of a cluster's metadata store.
 type Quorum = corenode.Quorum
 
-const (
-	// commitWaitMax is how long a request waits until what its connection wrote with acks=0 or 1 is committed.
-	commitWaitMax = time.Second
-)
+// commitWaitMax is how long a request waits until what its connection wrote with acks=0 or 1 is committed.
+const commitWaitMax = time.Second
 
 // configureMember adds what the node needs in a cluster. The listeners open once the logs are recovered, and before the
 // node registers their addresses.

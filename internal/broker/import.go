@@ -115,17 +115,3 @@ func usableCredential(m auth.Mechanism, c kraft.Credential) bool {
 	size := len(auth.FromSalted(m, nil, nil, 1).StoredKey)
 	return m.Known() && len(c.Salt) > 0 && len(c.StoredKey) == size && len(c.ServerKey) == size && c.Iterations > 0
 }
-
-// warnUnenforced says at each start if ACLs are stored that nothing applies, as after an import without Kafka's
-// server.properties.
-func (s *Server) warnUnenforced() {
-	if s.authorizer != nil {
-		return
-	}
-	every := auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
-		Permission: auth.AnyPermission}
-	if n := len(s.auth.Find(every)); n > 0 {
-		s.log.Warn("ACLs are stored but not enforced: every client may do everything", "acls", n,
-			"help", "set authorizer.class.name=acl and super.users")
-	}
-}

@@ -58,7 +58,6 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	s.warnOfNodeID()
 	s.warnOfFloors()
 	s.tellUnguarded()
-	s.warnUnenforced()
 	return s, nil
 }
 

@@ -32,6 +32,10 @@ func (s *Server) warnSecurity() {
 	if c.Authorizer == "" && c.Supers != "" {
 		s.log.Warn("super.users has no effect without an authorizer", "help", "set authorizer.class.name=acl")
 	}
+	if c.Authorizer == "" && len(acls) > 0 { // as after an import without Kafka's server.properties
+		s.log.Warn("ACLs are stored but not enforced: every client may do everything", "acls", len(acls),
+			"help", "set authorizer.class.name=acl and super.users")
+	}
 	s.guard.WarnIdleACLs(acls)
 }
 

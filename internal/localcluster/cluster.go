@@ -87,11 +87,6 @@ func Sekali(binary string, settings ...string) Program {
 	}
 }
 
-// PerNode gives node 1 the first program, node 2 the second, and so on. StartAs changes a node's program later.
-func PerNode(programs ...Program) Program {
-	return func(c *Cluster, n *Node) ([]string, error) { return programs[n.ID-1](c, n) }
-}
-
 // Start runs Size nodes with their data and logs in dir, and returns when each lists all.
 func Start(ctx context.Context, dir string, program Program) (*Cluster, error) {
 	return StartNodes(ctx, dir, Size, program)
