@@ -18,11 +18,12 @@ type DB struct {
 	client *front.Client
 	caller front.Caller
 	close  func() error
+	log    *slog.Logger
 	ages   *ageWarner
 }
 
 func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {
-	return &DB{client: c, caller: c.As(front.Owner), close: sync.OnceValue(stop),
+	return &DB{client: c, caller: c.As(front.Owner), close: sync.OnceValue(stop), log: log,
 		ages: &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
 }
 
@@ -37,6 +38,9 @@ type ConnectOptions struct {
 	// Mechanism is SCRAM-SHA-256, which is the default, SCRAM-SHA-512 or PLAIN.
 	Mechanism string
 
+	// ClientID names the program in quotas, in the console and in the broker's log. The default is sekali-front.
+	ClientID string
+
 	// Log receives warnings, such as that of a [Record.Time] past the retention. If it is nil, they go to [slog.Default].
 	Log *slog.Logger
 }
@@ -45,8 +49,8 @@ type ConnectOptions struct {
 // responds, if the login is rejected, or if the broker is too old, or no sekali, and would ignore this package's
 // conditions. Later it reconnects by itself, also to nodes that addrs does not name.
 func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error) {
-	c, err := front.Connect(ctx,
-		front.Remote{Addrs: addrs, TLS: o.TLS, User: o.User, Password: o.Password, Mechanism: o.Mechanism})
+	c, err := front.Connect(ctx, front.Remote{Addrs: addrs, TLS: o.TLS, User: o.User, Password: o.Password,
+		Mechanism: o.Mechanism, ClientID: o.ClientID})
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@
 //   - A [Record] with an ID is stored once within its topic's window, however often it is appended.
 //   - [DB.AppendAt] stores only if nothing was appended since the caller read.
 //   - [Writer.Transact] commits records and a reader's progress together, and with [DB.Recover] together with a
-//     database transaction.
+//     database transaction. [DB.Process] runs such transactions over a whole topic.
 //
 // Calls wait out leader changes and lost connections until their context ends, so give each a deadline. An error that
 // the context caused matches its Err. Unless an error matches [ErrUnknownOutcome] or [ErrInDoubt], what failed was not

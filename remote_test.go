@@ -3,7 +3,9 @@ package sekali_test
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -77,5 +79,25 @@ func TestAnOldRecordIsStoredWithAWarning(t *testing.T) {
 		if got := strings.Count(log.String(), "topic="+topic+" "); got != want {
 			t.Errorf("%d warnings for %s, want %d: %s", got, topic, want, &log)
 		}
+	}
+}
+
+func TestRequestsHaveTheClientID(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	defer func() { check(listener.Close()) }()
+	header := make(chan string, 1)
+	go func() {
+		conn, err := listener.Accept()
+		check(err)
+		got := make([]byte, 14+len("billing")) // size, key, version, correlation id and the length of the client id
+		_, err = io.ReadFull(conn, got)
+		check(errors.Join(err, conn.Close()))
+		header <- string(got)
+	}()
+	_, err = sekali.Connect(t.Context(), []string{listener.Addr().String()}, sekali.ConnectOptions{ClientID: "billing"})
+	if got := <-header; !strings.HasSuffix(got, "\x07billing") {
+		t.Errorf("the request begins with %q: %v", got, err)
 	}
 }

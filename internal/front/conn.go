@@ -33,12 +33,11 @@ const (
 	keptBytesMax     = 256 << 10
 )
 
-var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
-
 // conn carries one request at a time.
 type conn struct {
 	nc       net.Conn
 	in       *bufio.Reader
+	format   *kmsg.RequestFormatter
 	addr     string
 	as       Identity
 	versions map[int16]int16 // the highest of each key
@@ -64,7 +63,7 @@ func (k *conn) exchange(ctx context.Context, req kmsg.Request, wait time.Duratio
 		defer context.AfterFunc(ctx, func() { _ = k.nc.Close() })()
 	}
 	k.serial++
-	k.out = formatter.AppendRequest(k.out[:0], req, k.serial)
+	k.out = k.format.AppendRequest(k.out[:0], req, k.serial)
 	_, err := k.nc.Write(k.out)
 	if cap(k.out) > keptBytesMax {
 		k.out = nil
@@ -121,7 +120,7 @@ func (c Caller) connect(ctx context.Context, addr string) (*conn, *Error) {
 	if err != nil {
 		return nil, dialError(addr, err)
 	}
-	k := &conn{nc: nc, in: bufio.NewReader(nc), addr: addr, as: c.as}
+	k := &conn{nc: nc, in: bufio.NewReader(nc), format: c.c.format, addr: addr, as: c.as}
 	k.timer = c.c.clk.AfterFunc(responseWait, func() {
 		k.late.Store(true)
 		_ = nc.Close()

@@ -16,7 +16,7 @@ const testBatchBytes = 20_000
 // splitRecords divides random records among two partitions.
 func splitRecords(t *testing.T) *appending {
 	rng := rand.New(rand.NewPCG(1, 2))
-	a := &appending{Caller: newClient(clock.Real(), nil).As(Owner), o: AppendOptions{Split: true}}
+	a := &appending{Caller: newClient(clock.Real(), clientID, nil).As(Owner), o: AppendOptions{Split: true}}
 	for range 5000 {
 		r := Record{ID: strings.Repeat("i", rng.IntN(2)*rng.IntN(100)), Value: make([]byte, rng.IntN(1<<rng.IntN(12))),
 			Headers: make([]Header, rng.IntN(70)), Partition: new(rng.Int32N(2))}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali/internal/clock"
 )
 
@@ -59,7 +61,8 @@ type Result struct {
 // Stored is a record that was read.
 type Stored struct {
 	Record
-	At Position
+	At    Position
+	Bytes int // as ReadOptions.MaxBytes counts them
 }
 
 // Client holds the connections and producers that its Callers share. Its methods may be called from any goroutine.
@@ -67,6 +70,7 @@ type Client struct {
 	clk    clock.Clock
 	local  *Local // nil with remote
 	remote *Remote
+	format *kmsg.RequestFormatter
 	closed chan struct{}
 
 	conns     connPool
@@ -97,14 +101,15 @@ type Local struct {
 
 // New returns the client of a node in this process. It connects on first use.
 func New(l Local) *Client {
-	c := newClient(l.Clock, []string{l.Addr})
+	c := newClient(l.Clock, clientID, []string{l.Addr})
 	c.local = &l
 	return c
 }
 
-func newClient(clk clock.Clock, seeds []string) *Client {
+func newClient(clk clock.Clock, id string, seeds []string) *Client {
 	return &Client{
 		clk: clk, seeds: seeds, closed: make(chan struct{}), decoding: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		format:    kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)),
 		producers: newLender[producer](), writers: newLender[Writer](),
 		nodes: map[int32]string{}, topics: map[string]*route{}, coordinators: map[coordinatorKey]string{},
 	}

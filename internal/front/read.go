@@ -36,6 +36,7 @@ const (
 // ReadOptions are the options of Read.
 type ReadOptions struct {
 	MaxBytes    int           // of the records after decompression; 0: 1 MiB
+	MaxRecords  int           // 0: any number
 	Wait        time.Duration // for the first record
 	Uncommitted bool
 	TopicID     [16]byte // if set, a topic with another id is ErrRecreated
@@ -120,8 +121,12 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return cmp.Or(partitionError(resp.ErrorCode, nil, to.Name), malformed("the partition"))
 	}
-	p := &resp.Topics[0].Partitions[0]
-	if err = partitionError(p.ErrorCode, nil, to.Name); err.is(ErrOutOfRange) {
+	return r.accept(ctx, to, addr, &resp.Topics[0].Partitions[0])
+}
+
+// accept fills the page from the response of the leader at addr.
+func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.FetchResponseTopicPartition) *Error {
+	if err := partitionError(p.ErrorCode, nil, to.Name); err.is(ErrOutOfRange) {
 		return r.outOfRange(ctx, addr)
 	} else if err != nil {
 		return err
@@ -216,6 +221,9 @@ func (r *reading) keep(v batch.View, rec *batch.Record, dedup *Dedup) error {
 	if at.Offset = v.BaseOffset() + int64(rec.OffsetDelta); at.Offset < r.page.Next.Offset {
 		return nil
 	}
+	if r.o.MaxRecords > 0 && len(r.page.Records) == r.o.MaxRecords {
+		return errPageFull
+	}
 	size := recordCost + len(rec.Key) + len(rec.Value)
 	for _, h := range rec.Headers {
 		size += recordCost + len(h.Key) + len(h.Value)
@@ -227,7 +235,7 @@ func (r *reading) keep(v batch.View, rec *batch.Record, dedup *Dedup) error {
 	if r.page.Bytes, r.page.Memory = r.page.Bytes+size, memory; r.o.Probe {
 		rec = &batch.Record{}
 	}
-	s := Stored{At: at, Record: Record{Key: bytes.Clone(rec.Key), Value: bytes.Clone(rec.Value)}}
+	s := Stored{At: at, Bytes: size, Record: Record{Key: bytes.Clone(rec.Key), Value: bytes.Clone(rec.Value)}}
 	if ms := v.Time(*rec); ms >= 0 {
 		s.Time = time.UnixMilli(ms)
 	}

@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -27,6 +28,7 @@ type Remote struct {
 	TLS            *tls.Config
 	User, Password string
 	Mechanism      string // SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN; empty: the first
+	ClientID       string // empty: that of a node's own client
 	// Dial replaces net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -36,7 +38,7 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	c := newClient(clock.Real(), slices.Clone(r.Addrs))
+	c := newClient(clock.Real(), cmp.Or(r.ClientID, clientID), slices.Clone(r.Addrs))
 	c.remote = &r
 	var err *Error
 	for range r.Addrs {
@@ -67,6 +69,8 @@ func (r *Remote) check() *Error {
 		}
 	}
 	switch {
+	case len(r.ClientID) > nameBytesMax:
+		return checkName("client id", r.ClientID)
 	case r.mechanism() == nil:
 		return errorf(ErrInvalid, "unknown mechanism %.100q; use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN", r.Mechanism)
 	case (r.User == "") != (r.Password == ""), r.User == "" && r.Mechanism != "":

@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -142,15 +143,13 @@ func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, 
 	if partitions < 1 {
 		return errorf(ErrInvalid, "a topic has at least 1 partition, not %d", partitions)
 	}
-	for setting, value := range settings {
-		if len(setting) > nameBytesMax || len(value) > nameBytesMax {
-			return errorf(ErrInvalid, "the setting %.100q or its value has more than %d bytes", setting, nameBytesMax)
-		}
+	if err := checkSettings(settings); err != nil {
+		return err
 	}
 	defer c.c.forgetRoute(name)
 	t, err := c.topic(ctx, name)
 	if err.is(ErrNotFound) {
-		if err = c.create(ctx, name, partitions, settings); !err.hasCode(kerr.TopicAlreadyExists) {
+		if err = c.create(ctx, NewTopic{name, partitions, -1, settings}, true); !err.hasCode(kerr.TopicAlreadyExists) {
 			return err.orNil()
 		}
 		t, err = c.topic(ctx, name)
@@ -165,8 +164,41 @@ func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, 
 	return c.configure(ctx, name, settings)
 }
 
-func (c Caller) create(ctx context.Context, name string, partitions int32, settings map[string]string) *Error {
-	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1}
+func checkSettings(settings map[string]string) *Error {
+	for setting, value := range settings {
+		if len(setting) > nameBytesMax || len(value) > nameBytesMax {
+			return errorf(ErrInvalid, "the setting %.100q or its value has more than %d bytes", setting, nameBytesMax)
+		}
+	}
+	return nil
+}
+
+// NewTopic is a topic to create. -1 stands for the default number of partitions or replicas.
+type NewTopic struct {
+	Name       string
+	Partitions int32
+	Replicas   int16
+	Settings   map[string]string
+}
+
+// What the errors of CreateTopic can match beside their kind.
+var (
+	ErrExists    error = kerr.TopicAlreadyExists
+	ErrThrottled error = kerr.ThrottlingQuotaExceeded
+)
+
+// CreateTopic creates a topic. It changes none that exists, and does not wait for a quota.
+func (c Caller) CreateTopic(ctx context.Context, t NewTopic) error {
+	if err := cmp.Or(checkName("topic name", t.Name), checkSettings(t.Settings)); err != nil {
+		return err
+	}
+	defer c.c.forgetRoute(t.Name)
+	return c.create(ctx, t, false).orNil()
+}
+
+func (c Caller) create(ctx context.Context, want NewTopic, awaitQuota bool) *Error {
+	name, settings := want.Name, want.Settings
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: want.Partitions, ReplicationFactor: want.Replicas}
 	for _, setting := range slices.Sorted(maps.Keys(settings)) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: setting, Value: new(settings[setting])})
 	}
@@ -176,7 +208,11 @@ func (c Caller) create(ctx context.Context, name string, partitions int32, setti
 		if len(resp.Topics) != 1 {
 			return malformed("the topic")
 		}
-		return codeError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "topic", name)
+		err := codeError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "topic", name)
+		if err.hasCode(kerr.ThrottlingQuotaExceeded) {
+			err.retriable = awaitQuota
+		}
+		return err
 	})
 }
 

@@ -27,6 +27,7 @@ type transaction struct {
 	decided  bool // a commit may have reached the coordinator
 	failed   *Error
 	staged   map[groupPartition]advance
+	claimed  [2]string // the group and the topic of Claim
 }
 
 type groupPartition struct {
@@ -157,6 +158,9 @@ func (tx *Tx) advance(ctx context.Context, group string, from, to Position) *Err
 	}
 	if err := checkName("topic name", to.Topic); err != nil {
 		return err
+	}
+	if t.claimed == [2]string{group, to.Topic} {
+		return errorf(ErrInvalid, "Process moves group %q in topic %q by itself; leave out Advance", group, to.Topic)
 	}
 	key, step := groupPartition{group, topicPartition{to.Topic, to.Partition}}, advance{from.Offset, to.Offset}
 	if before, ok := t.staged[key]; ok { // the broker compares with what is committed

@@ -324,8 +324,10 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg"},
 	},
 
+	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
+
 	".": {project: []string{
-		"internal/broker", "internal/front", "internal/twophase", "internal/proc", "internal/clock",
+		"internal/broker", "internal/worker", "internal/front", "internal/twophase", "internal/proc", "internal/clock",
 	}},
 
 	"sekalitest": {

@@ -1,0 +1,182 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"sekali/internal/front"
+)
+
+// partition is what an instance knows of one partition of the input.
+type partition struct {
+	active bool  // false: paused until a refresh finds the group's offset settled
+	stored int64 // the group's offset, or -1
+	at     int64 // where processing goes on: stored, unless the group has lost it
+	// unsaved asks for a commit even without records. An offset that a consumer has left can expire, and a claim's cannot.
+	unsaved bool
+
+	records []front.Stored // read from at on
+	next    int64          // behind them, or front.Earliest
+	gap     *front.Error   // at is outside the log
+}
+
+// share is the part of one partition in a transaction.
+type share struct {
+	front.Move
+	records []front.Stored
+	gap     *front.Error
+}
+
+// rewind drops what was read.
+func (p *partition) rewind() {
+	if p.records, p.next, p.gap = nil, p.at, nil; p.at < 0 {
+		p.next = front.Earliest
+	}
+}
+
+// refresh finds new partitions, a new topic of the same name, and offsets that others have moved.
+func (w *worker) refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callWait)
+	defer cancel()
+	t, err := w.Caller.Topic(ctx, w.Topic)
+	if err != nil {
+		return err
+	}
+	if w.partitions != nil && t.ID != w.input.ID {
+		w.Log.Warn("sekali: the worker's topic was deleted and created again; it goes on with the new one")
+		w.partitions = nil
+	}
+	for w.input = t; len(w.partitions) < len(t.Partitions); {
+		w.partitions = append(w.partitions, partition{stored: -1, at: -1})
+	}
+	if w.writer == nil { // this also settles a transaction whose outcome is unknown
+		if w.writer, err = w.Caller.Writer(ctx, w.id, w.Timeout); err != nil {
+			return err
+		}
+	}
+	offsets, err := w.Caller.Settled(ctx, w.Group, &t)
+	if err != nil {
+		return err
+	}
+	w.refreshAt = w.Clock.Mono() + refreshEvery
+	for n := range int32(len(w.partitions)) {
+		switch offset, settled := offsets[n]; {
+		case !settled:
+			w.pause(n)
+		case !w.partitions[n].active || offset != w.partitions[n].stored:
+			w.resume(n, offset)
+		}
+	}
+	return nil
+}
+
+func (w *worker) pause(n int32) {
+	w.partitions[n].active = false
+	w.partitions[n].rewind()
+	w.refreshAt = min(w.refreshAt, w.Clock.Mono()+refreshSoon)
+}
+
+func (w *worker) resume(n int32, stored int64) {
+	p := &w.partitions[n]
+	switch {
+	case stored >= 0:
+		p.at, p.unsaved = stored, p.unsaved || p.at < 0
+	case p.at >= 0:
+		w.warn("sekali: the group has lost its offsets; the worker restores those that it saw last")
+		p.unsaved = true
+	}
+	p.active, p.stored = true, stored
+	p.rewind()
+}
+
+// ask starts to read what follows the records that the partitions have.
+func (w *worker) ask() ([]front.Piece, error) {
+	var from []front.Position
+	for n := range w.partitions {
+		if p := &w.partitions[n]; p.active {
+			from = append(from, front.Position{Topic: w.Topic, Partition: int32(n), Offset: p.next})
+		}
+	}
+	return w.feed.Ask(w.input.ID, from)
+}
+
+// poll reads records. No partition may have any left.
+func (w *worker) poll() error {
+	failed, err := w.ask()
+	if err != nil {
+		return err
+	}
+	backlog := false
+	for _, piece := range append(failed, w.feed.Collect()...) {
+		if piece.TopicID != w.input.ID || int(piece.From.Partition) >= len(w.partitions) {
+			continue
+		}
+		switch p := &w.partitions[piece.From.Partition]; {
+		case !p.active || piece.From.Offset != p.next || len(p.records) > 0 || p.gap != nil: // of an earlier poll
+		case piece.Err == nil:
+			p.records, p.next = piece.Records, piece.Next.Offset
+			backlog = backlog || p.next < piece.End
+		case errors.Is(piece.Err, front.ErrOutOfRange) && errors.As(piece.Err, &p.gap):
+			p.next = p.gap.Start
+		case w.temporary(piece.Err):
+			w.warn("sekali: the worker cannot read a partition, and retries", "partition", piece.From.Partition,
+				"err", piece.Err)
+			w.pause(piece.From.Partition)
+		default:
+			return piece.Err
+		}
+	}
+	if backlog { // without one, to read ahead would only make the next transaction smaller
+		_, err = w.ask()
+	}
+	return err
+}
+
+// sharesMax bounds the offsets of a transaction, which must fit into one batch of the coordinator's log.
+const sharesMax = 256
+
+// nextShares takes the partitions in turn. One without records has a share if its offset is to be stored: the first
+// one, or one behind markers and aborted records. Otherwise their deletion would look like a loss, or hide one.
+func (w *worker) nextShares() (shares []share) {
+	for left, room := len(w.partitions), w.limit; left > 0 && room > 0 && len(shares) < sharesMax; left-- {
+		n := w.turn % len(w.partitions)
+		p := &w.partitions[n]
+		if w.turn = n + 1; !p.active || p.next <= p.at && !p.unsaved && p.gap == nil {
+			continue
+		}
+		s := share{front.Move{Partition: int32(n), From: p.stored, To: p.next}, p.records, p.gap}
+		if len(p.records) > room {
+			s.records, s.To = p.records[:room], p.records[room].At.Offset
+		}
+		shares, room = append(shares, s), room-len(s.records)
+	}
+	return shares
+}
+
+// advance notes that a share has committed.
+func (w *worker) advance(s share) {
+	p := &w.partitions[s.Partition]
+	if s.gap != nil {
+		w.Log.Warn("sekali: the worker skipped offsets that were deleted before it read them", "partition", s.Partition,
+			"from", p.at, "to", s.To)
+	}
+	p.stored, p.at, p.unsaved = s.To, s.To, false
+	if p.records = p.records[len(s.records):]; len(p.records) == 0 {
+		p.rewind()
+	}
+}
+
+// checkGap ends a worker whose offset is outside the log. The share must be claimed: until then another instance may
+// have processed the missing records.
+func (w *worker) checkGap(s share) error {
+	switch {
+	case s.gap == nil:
+	case w.partitions[s.Partition].at > s.gap.End:
+		return &finalError{fmt.Errorf("%w; group %q is beyond the end, see sekali group reset-offsets", s.gap, w.Group)}
+	case !w.SkipDeleted:
+		return &finalError{fmt.Errorf("%w; the offsets between were deleted before group %q read them; to go on "+
+			"without them, set SkipDeleted", s.gap, w.Group)}
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+// Package worker is the read-process-write loop of the Go API.
+//
+// Instances of a worker do not know of each other, and each has a transactional id of its own. A transaction first
+// claims its input: it stages the group's next offsets on the condition that the group is where the records begin. The
+// coordinator grants that to one transaction at a time, so exactly-once rests on the claim alone, and what an instance
+// believes of the group's offsets may be stale. An instance that loses a partition goes on with the others.
+package worker
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/front"
+)
+
+const (
+	// refreshEvery is how often the topic and the group's offsets are read; refreshSoon, while a partition is paused.
+	refreshEvery, refreshSoon = time.Second, 100 * time.Millisecond
+	// The pause after a failure doubles from the first to the last.
+	pauseFirst, pauseLast = 5 * time.Millisecond, time.Second
+	// callWait bounds a call outside a transaction, so that an outage is logged.
+	callWait = 10 * time.Second
+	// stopGrace is how long a commit may go on after the worker is stopped. An open transaction holds back readers.
+	stopGrace = 2 * time.Second
+	warnEvery = time.Minute
+)
+
+// Config describes a worker. Only SkipDeleted may be zero.
+type Config struct {
+	Caller       front.Caller
+	Group, Topic string
+	MaxRecords   int           // of a transaction
+	Timeout      time.Duration // of a transaction
+	SkipDeleted  bool
+	Process      func(context.Context, *front.Tx, []front.Stored) error
+	Log          *slog.Logger
+	Clock        clock.Clock
+}
+
+type worker struct {
+	Config
+	id     string
+	writer *front.Writer // nil after a failure
+	feed   *front.Feed
+
+	input      front.Topic
+	partitions []partition
+	turn       int           // the partition that goes first into the next transaction
+	limit      int           // records of the next transaction
+	refreshAt  time.Duration // on Clock.Mono
+	warned     map[string]time.Duration
+}
+
+// finalError ends the worker, whatever its cause matches.
+type finalError struct{ cause error }
+
+func (e *finalError) Error() string { return e.cause.Error() }
+
+// Run works until ctx ends, or until an error that no retry can mend.
+func Run(ctx context.Context, c Config) error {
+	w := &worker{Config: c, id: c.Group + "." + strings.ToLower(rand.Text()), feed: c.Caller.Feed(ctx, c.Topic),
+		limit: c.MaxRecords, warned: map[string]time.Duration{}}
+	defer w.feed.Close()
+	for pause := pauseFirst; ctx.Err() == nil; {
+		committed, err := w.step(ctx)
+		if final, ok := errors.AsType[*finalError](err); ok {
+			return final.cause
+		}
+		switch {
+		case committed:
+			pause = pauseFirst
+		case err == nil, ctx.Err() != nil:
+		case errors.Is(err, front.ErrGroupActive):
+			return fmt.Errorf("%w: Kafka consumers have joined group %q; give the worker a group of its own",
+				front.ErrRejected, w.Group)
+		case !w.temporary(err):
+			return err
+		default:
+			w.warn("sekali: the worker retries after an error", "err", err)
+			clock.SleepUnless(w.Clock, pause, ctx.Done())
+			pause, w.refreshAt = min(2*pause, pauseLast), 0
+		}
+	}
+	return ctx.Err()
+}
+
+// temporary counts a missing input topic only once the worker has seen it.
+func (w *worker) temporary(err error) bool {
+	return front.Temporary(err) || errors.Is(err, front.ErrRecreated) ||
+		errors.Is(err, front.ErrNotFound) && w.partitions != nil
+}
+
+// warn logs each message at most once in warnEvery.
+func (w *worker) warn(msg string, args ...any) {
+	if at, ok := w.warned[msg]; !ok || w.Clock.Mono()-at >= warnEvery {
+		w.warned[msg] = w.Clock.Mono()
+		w.Log.Warn(msg, args...)
+	}
+}
+
+// step runs one transaction, or else waits briefly for records.
+func (w *worker) step(ctx context.Context) (committed bool, _ error) {
+	if w.writer == nil || w.Clock.Mono() >= w.refreshAt {
+		if err := w.refresh(ctx); err != nil {
+			return false, err
+		}
+	}
+	shares := w.nextShares()
+	if len(shares) == 0 {
+		return false, w.poll()
+	}
+	won, err := w.transact(ctx, shares)
+	for _, s := range shares {
+		if err == nil && won[s.Partition] {
+			w.advance(s)
+		} else {
+			w.pause(s.Partition)
+		}
+	}
+	if errors.Is(err, front.ErrMoved) && !errors.Is(err, front.ErrUnknownOutcome) {
+		return false, nil
+	}
+	if err != nil {
+		w.writer = nil
+	}
+	return err == nil, err
+}
+
+// transact processes the shares that it can claim, and returns their partitions.
+func (w *worker) transact(ctx context.Context, shares []share) (won map[int32]bool, err error) {
+	working, stopWork := context.WithTimeout(ctx, w.Timeout)
+	defer stopWork()
+	ending, stopEnd := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopEnd()
+	defer context.AfterFunc(working, func() {
+		clock.SleepUnless(w.Clock, stopGrace, ending.Done())
+		stopEnd()
+	})()
+	moves := make([]front.Move, len(shares))
+	for i, s := range shares {
+		moves[i] = s.Move
+	}
+	var records []front.Stored
+	began := w.Clock.Mono()
+	err = w.writer.Transact(ending, func(tx *front.Tx) (err error) {
+		if won, err = tx.Claim(working, w.Group, &w.input, moves); err != nil {
+			return err
+		}
+		for _, s := range shares {
+			if !won[s.Partition] {
+				continue
+			}
+			if err := w.checkGap(s); err != nil {
+				return err
+			}
+			records = append(records, s.records...)
+		}
+		return w.process(working, tx, records)
+	})
+	switch took := w.Clock.Mono() - began; {
+	case err != nil && working.Err() != nil && len(records) > 0: // as many records might never fit into the timeout
+		w.limit = max(len(records)/2, 1)
+	case err == nil && took < w.Timeout/4:
+		w.limit += min(w.limit, w.MaxRecords-w.limit)
+	}
+	return won, err
+}
+
+// process calls the user's function. Its error is final unless the broker or the end of ctx has caused it.
+func (w *worker) process(ctx context.Context, tx *front.Tx, records []front.Stored) error {
+	if len(records) == 0 {
+		return nil
+	}
+	err := w.Process(ctx, tx, records)
+	switch failed := tx.Failed(); {
+	case err == nil && failed == nil:
+		return nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return &front.Error{Kind: front.ErrUnavailable,
+			Message: fmt.Sprintf("%d records were not processed within the Timeout of %v: %v", len(records), w.Timeout, err)}
+	case front.Temporary(failed):
+		return failed
+	case err == nil:
+		err = failed
+	}
+	return &finalError{err}
+}

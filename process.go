@@ -1,0 +1,64 @@
+package sekali
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/front"
+	"sekali/internal/worker"
+)
+
+// ProcessOptions are the options of [DB.Process].
+type ProcessOptions struct {
+	// MaxRecords bounds the input records of a transaction; 0 stands for 500.
+	MaxRecords int
+
+	// Timeout is how long a transaction may take; 0 stands for 10 seconds. One that takes longer is aborted, and retried
+	// with half the records. An instance that dies holds back its input, and the readers of its output, for this long.
+	Timeout time.Duration
+
+	// SkipDeleted goes on with a warning if records were deleted before the group read them. Without it, Process
+	// returns [ErrOutOfRange].
+	SkipDeleted bool
+}
+
+// Process passes the committed records of a topic to fn, and commits what fn appends to tx together with the group's
+// progress. So each record takes effect exactly once, however many instances run and wherever they die. It reads all
+// partitions, also those that are added later, from the group's position or else from the oldest record.
+//
+// Calls of fn run one after another. Each gets at least one record, those of a partition in order, and a context that
+// ends with the transaction's timeout. After an abort fn gets the records again, so whatever it does outside tx can
+// happen twice.
+//
+// Process logs and retries temporary failures, those of tx too: outages, timeouts, unknown outcomes and full disks. If
+// the topic is deleted, it waits for a new one of that name. It never returns nil, but the error of ctx, an error of
+// fn's own, or one that no retry can mend, such as [ErrDenied]. It is always safe to call Process again.
+//
+// The group must have no members. Each call has a transactional id of its own, which begins with the group and a dot.
+func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions,
+	fn func(ctx context.Context, tx *Tx, records []Stored) error) error {
+	o.MaxRecords, o.Timeout = cmp.Or(o.MaxRecords, 500), cmp.Or(o.Timeout, 10*time.Second)
+	switch {
+	case group == "" || fn == nil:
+		return fmt.Errorf("%w: Process needs a group and a function", ErrInvalid)
+	case o.MaxRecords < 0:
+		return fmt.Errorf("%w: MaxRecords is negative", ErrInvalid)
+	case o.Timeout < time.Millisecond || o.Timeout.Milliseconds() > math.MaxInt32:
+		return fmt.Errorf("%w: the Timeout %v is not between 1ms and transaction.max.timeout.ms", ErrInvalid, o.Timeout)
+	}
+	return worker.Run(ctx, worker.Config{
+		Caller: db.caller, Group: group, Topic: topic, Log: db.log.With("group", group, "topic", topic), Clock: clock.Real(),
+		MaxRecords: o.MaxRecords, Timeout: o.Timeout, SkipDeleted: o.SkipDeleted,
+		Process: func(ctx context.Context, tx *front.Tx, in []front.Stored) error {
+			records := make([]Stored, len(in))
+			for i := range in {
+				records[i] = storedOf(&in[i])
+			}
+			return fn(ctx, &Tx{tx, db.ages}, records)
+		},
+	})
+}

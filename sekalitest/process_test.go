@@ -1,0 +1,291 @@
+package sekalitest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali"
+	"sekali/sekalitest"
+)
+
+// shop has workers of the group g that copy the topic in to the topic out.
+type shop struct {
+	*sekalitest.Broker
+	t     *testing.T
+	ctx   context.Context
+	admin *kadm.Client
+	want  map[string][]string // values by key, which is the input's partition
+	count int
+}
+
+type processFunc = func(context.Context, *sekali.Tx, []sekali.Stored) error
+
+func openShop(t *testing.T, o ...sekalitest.Option) *shop {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	s := &shop{t: t, ctx: ctx, want: map[string][]string{},
+		Broker: sekalitest.Start(t, append(o, sekalitest.Topic("in", 3), sekalitest.Topic("out", 2))...)}
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addrs()...))
+	s.must(err)
+	t.Cleanup(client.Close)
+	s.admin = kadm.NewClient(client)
+	return s
+}
+
+func (s *shop) must(errs ...error) {
+	s.t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *shop) await(what string, done func() bool) {
+	s.t.Helper()
+	for !done() {
+		select {
+		case <-s.ctx.Done():
+			s.t.Fatal("waited in vain for", what)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
+
+func (s *shop) order(each int, partitions ...int32) {
+	s.t.Helper()
+	var records []sekali.Record
+	for _, p := range slices.Repeat(partitions, each) {
+		key, value := fmt.Sprint(p), strconv.Itoa(s.count)
+		s.want[key], s.count = append(s.want[key], value), s.count+1
+		records = append(records, sekali.Record{Key: []byte(key), Value: []byte(value), Partition: &p})
+	}
+	_, err := s.DB().Append(s.ctx, "in", records...)
+	s.must(err)
+}
+
+func copyOut(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+	var out []sekali.Record
+	for _, r := range in {
+		out = append(out, r.Record)
+	}
+	_, err := tx.Append(ctx, "out", out...)
+	return err
+}
+
+// work starts a worker with connections of its own. kill closes them, so that it cannot end its transaction.
+func (s *shop) work(o sekali.ProcessOptions, fn processFunc) (kill func()) {
+	db, err := sekali.Connect(s.ctx, s.Addrs(), sekali.ConnectOptions{})
+	s.must(err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := db.Process(s.ctx, "g", "in", o, fn); !errors.Is(err, sekali.ErrClosed) && s.ctx.Err() == nil {
+			s.t.Errorf("the worker ended: %v", err)
+		}
+	})
+	kill = func() {
+		s.must(db.Close())
+		running.Wait()
+	}
+	s.t.Cleanup(kill)
+	return kill
+}
+
+// exact waits until the input is processed, and expects each record once and in order.
+func (s *shop) exact() {
+	s.t.Helper()
+	s.await("the end of the input", func() bool {
+		in, err1 := s.DB().Bounds(s.ctx, "in")
+		at, err2 := s.DB().Committed(s.ctx, "g", "in")
+		out, err3 := s.DB().Bounds(s.ctx, "out")
+		s.must(err1, err2, err3)
+		return slices.EqualFunc(in, at, func(b sekali.Bounds, p sekali.Position) bool { return b.End == p }) &&
+			!slices.ContainsFunc(out, func(b sekali.Bounds) bool { return b.Stable != b.End })
+	})
+	got := map[string][]string{}
+	for _, r := range s.Records("out") {
+		got[string(r.Key)] = append(got[string(r.Key)], string(r.Value))
+	}
+	if fmt.Sprint(got) != fmt.Sprint(s.want) {
+		s.t.Fatalf("the output is not exact:\n%v, want\n%v", got, s.want)
+	}
+}
+
+// The seed chooses the faults; the scheduler still decides which worker meets them.
+func TestTwoWorkersUnderFaults(t *testing.T) {
+	t.Parallel()
+	seeds := uint64(2)
+	if os.Getenv("SEKALI_SIZE") == "full" {
+		seeds = 24
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { twoWorkers(t, seed) })
+	}
+}
+
+func twoWorkers(t *testing.T, seed uint64) {
+	nodes, random := 1+2*int(seed%2), rand.New(rand.NewPCG(seed, 0))
+	s, o := openShop(t, sekalitest.Nodes(nodes)), sekali.ProcessOptions{MaxRecords: 4, Timeout: time.Second}
+	kills := []func(){s.work(o, copyOut), s.work(o, copyOut)}
+	rules := []sekalitest.Rule{
+		{Request: kmsg.Fetch, Do: sekalitest.Refuse(kerr.NotLeaderForPartition.Code)},
+		{Request: kmsg.Produce, Topic: "out", Do: sekalitest.Refuse(kerr.KafkaStorageError.Code)},
+	}
+	for _, do := range []sekalitest.Action{sekalitest.LoseRequest, sekalitest.LoseAnswer,
+		sekalitest.Delay(20 * time.Millisecond), sekalitest.Refuse(kerr.InvalidProducerEpoch.Code)} {
+		rules = append(rules, sekalitest.Rule{Request: kmsg.Produce, Topic: "out", Do: do},
+			sekalitest.Rule{Request: kmsg.TxnOffsetCommit, Do: do}, sekalitest.Rule{Request: kmsg.EndTxn, Do: do})
+	}
+	for round, i := range random.Perm(len(rules)) {
+		fault := s.Inject(rules[i])
+		s.order(2+random.IntN(5), 0, 1, 2)
+		fault.Wait()
+		switch round {
+		case 3, 9:
+			kills[0]()
+			kills = append(kills[1:], s.work(o, copyOut))
+		case 6:
+			s.PowerCut(1 + random.IntN(nodes))
+			s.Restart()
+		}
+	}
+	s.exact()
+}
+
+func TestWorkerAfterAnUnknownCommit(t *testing.T) {
+	t.Parallel()
+	for name, do := range map[string]sekalitest.Action{"done": sekalitest.LoseAnswer, "lost": sekalitest.LoseRequest} {
+		t.Run(name, func(t *testing.T) {
+			s := openShop(t)
+			s.order(2, 0, 1, 2)
+			s.Inject(sekalitest.Rule{Request: kmsg.EndTxn, Do: do})
+			retry := s.Inject(sekalitest.Rule{Request: kmsg.EndTxn, Do: sekalitest.Refuse(kerr.ProducerFenced.Code)})
+			s.work(sekali.ProcessOptions{MaxRecords: 3}, copyOut)
+			retry.Wait()
+			s.exact()
+		})
+	}
+}
+
+func TestAStalledWorkerHoldsOnlyItsPartition(t *testing.T) {
+	s, stalled, release := openShop(t), make(chan struct{}), make(chan struct{})
+	s.order(1, 0, 1, 2)
+	stall := sync.OnceFunc(func() {
+		close(stalled)
+		<-release
+	})
+	s.work(sekali.ProcessOptions{MaxRecords: 1, Timeout: 5 * time.Minute},
+		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+			stall()
+			return copyOut(ctx, tx, in)
+		})
+	<-stalled
+	func() {
+		defer close(release)
+		defer s.work(sekali.ProcessOptions{}, copyOut)()
+		s.await("the other partitions", func() bool { return len(s.Records("out")) >= 2 })
+	}()
+	s.order(1, 0, 1, 2)
+	s.exact()
+}
+
+func TestWorkerFollowsItsTopic(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) {
+			s := openShop(t, sekalitest.Nodes(nodes))
+			s.work(sekali.ProcessOptions{}, copyOut)
+			s.order(2, 0, 1, 2)
+			s.exact()
+			added, err := s.admin.UpdatePartitions(s.ctx, 4, "in")
+			s.must(err, added.Error())
+			s.await("the partition", func() bool { return s.DB().EnsureTopic(s.ctx, "in", 4, nil) == nil })
+			s.order(2, 3)
+			s.exact()
+			s.must(s.DB().DeleteTopic(s.ctx, "in"), s.DB().EnsureTopic(s.ctx, "in", 2, nil))
+			s.order(3, 0, 1)
+			s.exact()
+		})
+	}
+}
+
+// The worker has read all partitions of the old topic, and the group is at -1 in both topics.
+func TestWorkerDropsWhatItReadOfADeletedTopic(t *testing.T) {
+	s, stalled, release := openShop(t), make(chan struct{}), make(chan struct{})
+	s.order(1, 0, 1, 2)
+	stall := sync.OnceFunc(func() {
+		close(stalled)
+		<-release
+	})
+	s.work(sekali.ProcessOptions{MaxRecords: 1, Timeout: 5 * time.Minute},
+		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+			stall()
+			return copyOut(ctx, tx, in)
+		})
+	<-stalled
+	func() {
+		defer close(release)
+		s.must(s.DB().DeleteTopic(s.ctx, "in"), s.DB().EnsureTopic(s.ctx, "in", 3, nil))
+		s.want["1"], s.want["2"] = nil, nil
+		s.order(2, 0, 1, 2)
+	}()
+	s.exact()
+}
+
+func TestWorkerOutlivesItsIDAndOffsets(t *testing.T) {
+	s := openShop(t, sekalitest.Set("transactional.id.expiration.ms", "200"),
+		sekalitest.Set("transaction.remove.expired.transaction.cleanup.interval.ms", "20"))
+	s.work(sekali.ProcessOptions{}, copyOut)
+	s.order(2, 0, 1, 2)
+	s.exact()
+	s.await("the id to expire", func() bool {
+		ids, err := s.admin.ListTransactions(s.ctx, nil, nil)
+		return err == nil && len(ids) == 0
+	})
+	_, err := s.admin.DeleteGroup(s.ctx, "g")
+	s.must(err)
+	s.order(1, 0)
+	s.exact()
+}
+
+func TestWorkerAfterDeletedRecords(t *testing.T) {
+	s := openShop(t)
+	kill := s.work(sekali.ProcessOptions{}, copyOut)
+	s.exact()
+	kill()
+	s.order(3, 0)
+	deleted, err := s.admin.DeleteRecords(s.ctx, kadm.OffsetsList{{Topic: "in", At: 2}}.Offsets())
+	s.must(err, deleted.Error())
+	if err := s.DB().Process(s.ctx, "g", "in", sekali.ProcessOptions{}, copyOut); !errors.Is(err, sekali.ErrOutOfRange) {
+		t.Fatal(err)
+	}
+	s.want["0"] = s.want["0"][2:]
+	s.work(sekali.ProcessOptions{SkipDeleted: true}, copyOut)
+	s.exact()
+}
+
+func TestWorkerTakesFewerRecordsAfterATimeout(t *testing.T) {
+	s := openShop(t)
+	s.order(2, 0)
+	s.work(sekali.ProcessOptions{Timeout: 300 * time.Millisecond},
+		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+			err := copyOut(ctx, tx, in)
+			if len(in) > 1 {
+				<-ctx.Done()
+			}
+			return errors.Join(err, ctx.Err())
+		})
+	s.exact()
+}
