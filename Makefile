@@ -173,6 +173,10 @@ bench-peers: build ## beside Apache Kafka 4.4.0 and NATS JetStream: table and pl
 	./bench/peers/run.sh $(ROUNDS) $(SCALE) $(TURN)
 	-$(GO) run ./bench/run partitions -rounds $(ROUNDS) -turn $(TURN)
 
+.PHONY: bench-worker
+bench-worker: build ## the Go API's worker beside franz-go's GroupTransactSession: a table in bench/results
+	$(GO) run ./bench/run worker $(ARGS)
+
 bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and memory for each id
 	./bench/peers/ids.sh
 

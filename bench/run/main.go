@@ -14,6 +14,7 @@ import (
 	"sekali/bench/internal/load"
 	"sekali/bench/internal/partitions"
 	"sekali/bench/internal/suite"
+	"sekali/bench/internal/worker"
 )
 
 var suites = map[string]suite.Run{
@@ -23,6 +24,7 @@ var suites = map[string]suite.Run{
 	"floors":     floors.Run,
 	"load":       load.Run,
 	"partitions": partitions.Run,
+	"worker":     worker.Run,
 }
 
 func main() {
