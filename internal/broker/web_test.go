@@ -91,7 +91,7 @@ func TestHTTPProduceAndRead(t *testing.T) {
 	if all := w.want(200, `"name":"t"`, "GET /v1/topics", ""); strings.Contains(all.body, "other") {
 		t.Errorf("a topic was created: %s", all.body)
 	}
-	for _, query := range []string{"offset=-1", "offset=", "ofset=1", "offset=1&offset=2", "isolation=x", "a=%zz"} {
+	for _, query := range []string{"offset=-2", "offset=", "ofset=1", "offset=1&offset=2", "isolation=x", "a=%zz"} {
 		w.want(400, `"invalid"`, readT+"?"+query, "")
 	}
 	const counter = `sekali_http_requests_total{route="/v1/topics/{topic}/records",status="404"}`

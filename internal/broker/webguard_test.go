@@ -39,6 +39,9 @@ var webGuards = []struct {
 	{"GET /v1/openapi.json", "", 200, nil},
 	{"GET /v1/topics", "", 200, nil},
 	{"GET /v1/topics/t", "", 200, []need{onTopic(auth.Describe)}},
+	{"GET /v1/groups", "", 200, nil},
+	{"PUT /v1/topics/t", "{}", 409, []need{onTopic(auth.Create)}},
+	{"POST /v1/topics/t/record", "{}", 200, []need{onTopic(auth.Write)}},
 	{produceT, oneRecord, 200, []need{onTopic(auth.Write)}},
 	{"POST /topics/t", oneRecord, 200, []need{onTopic(auth.Write)}},
 	{"POST /topics/t/partitions/0", oneRecord, 200, []need{onTopic(auth.Write)}},
@@ -68,7 +71,7 @@ func guardHeaders(line string, more ...string) []string {
 	if strings.HasPrefix(line, "POST /topics/t") {
 		return append(more, "Content-Type: application/vnd.kafka.json.v2+json")
 	}
-	return append(more, keyed("k"))
+	return append(more, keyed(line))
 }
 
 // grant replaces all ACLs by those that give alice these rights, from a host.
@@ -127,6 +130,7 @@ func TestHTTPRoutesAgainstRights(t *testing.T) {
 		}
 	}
 	bob.want(200, `{"topics":[]}`, "GET /v1/topics", "")
+	bob.want(200, `{"groups":[]}`, "GET /v1/groups", "")
 }
 
 func TestHTTPRoutesAgainstForeignPages(t *testing.T) {

@@ -99,6 +99,7 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, src io.Reader) (*Result,
 			limit, remedy = int(most), fmt.Sprintf("the most that this process's memory limit of %d MiB allows; "+
 				"raise that (ulimit -d, ulimit -v or the container's)", c.Memory>>20)
 		}
+		c.Input.TopicIDHeader = p.topicIDHeader()
 		reader := recordio.NewReader(src, c.Input, limit, c.Notice)
 		q := newQueue(reader)
 		err = p.pump(ctx, q)

@@ -21,15 +21,21 @@ const headersMax = 1 << 19
 
 var (
 	recordFields = []string{
-		"key", "key_base64", "value", "value_base64", "headers", "timestamp", "partition", "topic", "offset",
+		"key", "key_base64", "value", "value_base64", "headers", "timestamp", "partition", "topic", "offset", "id",
 	}
-	headerFields = recordFields[:4]
+	headerFields = []string{"key", "key_base64", "value", "value_base64", "name"}
 )
 
 // jsonParser reads one JSON line at a time. It uses jsontext because encoding/json replaces invalid UTF-8 and unpaired
 // surrogates, and drops repeated fields, without an error.
 type jsonParser struct {
-	dec jsontext.Decoder
+	dec    jsontext.Decoder
+	notice func(string) // nil once it was called
+
+	// Of the last line.
+	id     field
+	form   form
+	unwrap bool
 }
 
 // parse ignores topic and offset, so that what was consumed can be produced elsewhere.
@@ -37,6 +43,20 @@ func (p *jsonParser) parse(line []byte) (Record, error) {
 	if !utf8.Valid(line) {
 		return Record{}, errors.New("not UTF-8 (Latin-1?); convert the input with iconv, or give bytes as value_base64")
 	}
+	r, err := p.record(line, false)
+	switch {
+	case err != nil || !p.form.wrappers:
+	case p.form.ofHTTP():
+		return p.record(line, true)
+	case p.notice != nil:
+		p.notice(wrapperNotice)
+		p.notice = nil
+	}
+	return r, err
+}
+
+func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
+	p.id, p.form, p.unwrap = field{}, form{}, unwrap
 	p.dec.Reset(bytes.NewBuffer(line))
 	r := Record{Partition: -1}
 	var key, value field
@@ -55,8 +75,12 @@ func (p *jsonParser) parse(line []byte) (Record, error) {
 			if err = bad; given {
 				r.Partition = int32(n)
 			}
-		default:
-			err = p.dec.SkipValue()
+		case "id":
+			p.form.named, err = true, p.field(name, &p.id)
+		case "offset":
+			p.form.offset, err = true, p.dec.SkipValue()
+		case "topic":
+			p.form.topic, err = true, p.dec.SkipValue()
 		}
 		return err
 	})
@@ -143,20 +167,28 @@ func (p *jsonParser) field(name string, f *field) error {
 	if err != nil || v.Kind() == 'n' {
 		return err
 	}
+	into, encoded, verbatim := &f.text, strings.HasSuffix(name, "_base64"), false
+	if encoded {
+		into = &f.binary
+	} else if kind, content := wrapper(v); kind != "" {
+		if p.form.wrappers = true; p.unwrap {
+			name, v, encoded, verbatim = name+"."+kind, content, kind == "base64", kind == "json"
+		}
+	}
 	b := make([]byte, 0, len(v))
-	if v.Kind() != '"' {
+	if v.Kind() != '"' || verbatim {
 		b = append(b, v...)
 	} else if b, err = jsontext.AppendUnquote(b, v); err != nil {
 		return err
 	}
-	if !strings.HasSuffix(name, "_base64") {
+	if !encoded {
 		f.text = b
 		return nil
 	}
 	if v.Kind() != '"' {
 		return fmt.Errorf("%s is a string, not %s", name, kindName(v.Kind()))
 	}
-	if f.binary, err = base64.StdEncoding.AppendDecode([]byte{}, b); err != nil {
+	if *into, err = base64.StdEncoding.AppendDecode([]byte{}, b); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
@@ -197,8 +229,12 @@ func (p *jsonParser) headers() ([]batch.Header, error) {
 	}
 	var all []batch.Header
 	for p.dec.PeekKind() != ']' {
-		var key, value field
+		var key, named, value field
 		err := p.object("a header", headerFields, func(name string) error {
+			if name == "name" {
+				p.form.named = true
+				return p.field(name, &named)
+			}
 			if strings.HasPrefix(name, "key") {
 				return p.field(name, &key)
 			}
@@ -209,6 +245,11 @@ func (p *jsonParser) headers() ([]batch.Header, error) {
 		}
 		if key.binary != nil { // Writer gives both, because readers rely on "key" being there
 			key.text = key.binary
+		}
+		if named.text != nil && key.text != nil {
+			return nil, errors.New("a header has both a key and a name; give one of the two")
+		} else if named.text != nil {
+			key = named
 		}
 		h := batch.Header{Key: string(key.text)}
 		if h.Value, err = value.bytes("the value of a header"); err != nil {

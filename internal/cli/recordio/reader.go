@@ -47,6 +47,9 @@ type Input struct {
 	Partition    int32          // replaces the partition of every record, unless negative
 	AnyPartition bool           // the partition in a JSON line is ignored
 	IDHeader     string         // if set, every record gets its key as the message id in this header
+
+	// TopicIDHeader names the header for the id of a JSON line. It is nil if the topic has no message ids.
+	TopicIDHeader func() string
 }
 
 // LineError is a fault of one line of the input.
@@ -97,7 +100,7 @@ func NewReader(src io.Reader, in Input, lineMax int, notice func(string)) *Reade
 	} else if in.Raw {
 		mode = lines.Raw
 	}
-	return &Reader{in: in, lines: lines.NewReader(src, mode, lineMax, notice)}
+	return &Reader{in: in, lines: lines.NewReader(src, mode, lineMax, notice), json: jsonParser{notice: notice}}
 }
 
 // Read waits for one line and returns the records of all lines that have arrived with it. The error, io.EOF or a
@@ -166,7 +169,10 @@ func (r *Reader) record(line []byte) (rec Record, err error) {
 	} else {
 		rec.Headers = append(rec.Headers, r.in.Headers...)
 	}
-	if r.in.IDHeader != "" {
+	if id := r.json.id.text; id != nil {
+		err = r.addID(&rec, id)
+	}
+	if err == nil && r.in.IDHeader != "" {
 		err = rec.keyAsID(r.in.IDHeader)
 	}
 	return rec, err

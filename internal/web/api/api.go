@@ -93,13 +93,21 @@ type operation struct {
 }
 
 var routes = map[string]map[string]operation{
-	"/v1/topics":                 {"GET": {run: (*call).listTopics}},
-	"/v1/topics/{topic}":         {"GET": {run: (*call).describeTopic}},
-	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce, keyed: true}},
-	"/v1/topics/{topic}/events":  {"GET": {run: (*call).events, query: []string{"partitions", "from"}}},
-	"/v1/topics/{topic}/partitions/{partition}/records": {
-		"GET": {run: (*call).read, query: []string{"offset", "wait_ms", "max_bytes", "isolation"}, class: front.Reads},
+	"/v1/topics": {"GET": {run: (*call).listTopics}},
+	"/v1/topics/{topic}": {
+		"GET": {run: (*call).describeTopic}, "PUT": {run: (*call).createTopic, guard: mayCreate},
 	},
+	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce, keyed: true}},
+	"/v1/topics/{topic}/events":  {"GET": {run: (*call).events, query: []string{"partitions", "from", "values"}}},
+	"/v1/topics/{topic}/partitions/{partition}/records": {
+		"GET": {run: (*call).read, class: front.Reads,
+			query: []string{"offset", "since", "last", "limit", "wait_ms", "max_bytes", "isolation", "values"}},
+	},
+	"/v1/topics/{topic}/record": {
+		"POST": {run: (*call).produceOne, class: front.Writes, guard: mayProduce, keyed: true,
+			query: []string{"key", "id", "partition"}},
+	},
+	"/v1/groups": {"GET": {run: (*call).listGroups}},
 	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes, guard: mayWriteSomewhere, keyed: true}},
 	"/v1/groups/{group}/offsets": {
 		"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
@@ -242,6 +250,8 @@ func parseQuery(raw string, known []string) (url.Values, error) {
 			return nil, invalid("unknown parameter %.100q; this route takes %q", name, known)
 		case len(values) > 1 || values[0] == "":
 			return nil, invalid("give the parameter %s once, with a value", name)
+		case name == "values" && values[0] != "text" && values[0] != "json":
+			return nil, invalid("values must be text or json")
 		}
 	}
 	return query, nil

@@ -133,6 +133,7 @@ func TestKeys(t *testing.T) {
 func FuzzBodies(f *testing.F) {
 	for _, seed := range []string{
 		fullBody, `{"claim": "00000000000000ab"}`, `{"token": "1:0:1", "commit": true}`,
+		`{"partitions": 2, "settings": {"a": "b"}}`, `{"records": [{"key_base64": "", "headers": [{"key": "k"}]}]}`,
 		`{"offsets": [{"topic": "t", "partition": 0, "offset": 1}]}`,
 		`{"writes": [{"topic": "t", "records": [{"value": "v"}]}],
 		"offsets": [{"group": "g", "topic": "t", "partition": 0, "from": -1, "to": 1}]}`,
@@ -144,7 +145,7 @@ func FuzzBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		var errs [9]error
+		var errs [10]error
 		var records []front.Record
 		records, _, errs[0] = parseProduce(body, testLimits)
 		_, errs[1] = parseWrites(body, testLimits)
@@ -154,6 +155,7 @@ func FuzzBodies(f *testing.F) {
 		_, errs[5] = parsePrepare(body)
 		_, _, errs[6] = parseComplete(body)
 		_, errs[7] = parseProxy(body, true, nil)
+		_, errs[9] = parseCreate(body)
 		var lenient *proxyBody
 		if lenient, errs[8] = parseProxy(body, false, nil); errs[8] == nil {
 			_, errs[8] = lenient.ambiguous()
@@ -193,12 +195,12 @@ func FuzzBodies(f *testing.F) {
 
 // FuzzBytes: any bytes are written on one line, and read as they were.
 func FuzzBytes(f *testing.F) {
-	for _, seed := range []string{"", "a\r\n\ndata: b", "\xff", "\xed\xa0\x80", "\"\\\x00\u2028"} {
+	for _, seed := range []string{"", "[\r\n1]\n", "a\r\n\ndata: b", "\xff", "\xed\xa0\x80", "\"\\\x00\u2028"} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, v []byte) {
-		line := appendRecord(nil, &front.Stored{Record: front.Record{ID: string(v), Key: v,
-			Headers: []front.Header{{Name: string(v), Value: v}}}})
+		line := appendRecordWith(nil, &front.Stored{Record: front.Record{ID: string(v), Key: v, Value: v,
+			Headers: []front.Header{{Name: string(v), Value: v}}}}, appendJSON)
 		if !json.Valid(line) || !utf8.Valid(line) || bytes.ContainsAny(line, "\r\n") {
 			t.Fatalf("%q", line)
 		}

@@ -178,7 +178,7 @@ func (s *stream) deliver(i int) error {
 	for n := range page.Records {
 		r := &page.Records[n]
 		s.places[i].next = r.At.Offset + 1
-		s.text = append(appendRecord(append(s.appendTo(append(s.text, "id: "...)), "\ndata: "...), r), "\n\n"...)
+		s.text = append(s.appendStored(append(s.appendTo(append(s.text, "id: "...)), "\ndata: "...), r), "\n\n"...)
 		if len(s.text) >= sendPiece || n == len(page.Records)-1 {
 			if err := s.flush(); err != nil {
 				return err

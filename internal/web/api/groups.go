@@ -94,3 +94,19 @@ func (c *call) sendOffsets(offsets []front.Position) error {
 	}
 	return c.send(append(text, "]}\n"...))
 }
+
+func (c *call) listGroups() error {
+	groups, err := c.as.Groups(c.ctx)
+	if err != nil {
+		return err
+	}
+	type groupJSON struct {
+		Name  string `json:"name"`
+		State string `json:"state"`
+	}
+	all := make([]groupJSON, len(groups))
+	for i, g := range groups {
+		all[i] = groupJSON(g)
+	}
+	return c.respond(map[string]any{"groups": all})
+}

@@ -23,7 +23,7 @@ const (
 // requestKey is an Idempotency-Key as it is stored. Both hashes outlive a restart, so their inputs must never change.
 type requestKey struct {
 	id     string         // of principal and key
-	digest []front.Header // of path and body: part of a record's content, so that another request conflicts
+	digest []front.Header // of path, parameters and body: part of a record's content, so that another request conflicts
 }
 
 // key returns nil for a request without one.
@@ -36,9 +36,13 @@ func (c *call) key() (*requestKey, error) {
 	if !ok || len(values) > 1 {
 		return nil, invalid("send one %s of 1 to %d printable ASCII characters, such as a UUID", keyHeader, keyBytesMax)
 	}
+	target := c.r.URL.Path
+	if len(c.query) > 0 {
+		target += "?" + c.query.Encode()
+	}
 	return &requestKey{
 		id:     hashPair(c.who.Name, []byte(text))[:32],
-		digest: []front.Header{{Name: idmap.RequestHeader, Value: []byte(hashPair(c.r.URL.Path, c.body))}},
+		digest: []front.Header{{Name: idmap.RequestHeader, Value: []byte(hashPair(target, c.body))}},
 	}, nil
 }
 

@@ -59,6 +59,26 @@ func (c *call) produce() error {
 	if err != nil {
 		return err
 	}
+	return c.produceRecords(topic, records, expect)
+}
+
+// produceOne stores the body as the value of one record.
+func (c *call) produceOne() error {
+	r := front.Record{ID: c.query.Get("id"), Value: c.body}
+	if c.query.Has("key") {
+		r.Key = []byte(c.query.Get("key"))
+	}
+	if c.query.Has("partition") {
+		p, err := parsePartition(c.query.Get("partition"))
+		if err != nil {
+			return err
+		}
+		r.Partition = &p
+	}
+	return c.produceRecords(c.r.PathValue("topic"), []front.Record{r}, nil)
+}
+
+func (c *call) produceRecords(topic string, records []front.Record, expect *front.Position) error {
 	c.decoded(write{topic, records})
 	if err := c.checkNamedPartitions(write{topic, records}); err != nil {
 		return err

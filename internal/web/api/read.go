@@ -35,9 +35,9 @@ func (c *call) number(name string, otherwise, least, most int64) (int64, error) 
 
 func parseOffset(text string) (offset int64, ok bool) {
 	switch text {
-	case "earliest":
+	case "earliest", "start", "-1": // -1 is the offset of a group that has none
 		return front.Earliest, true
-	case "latest":
+	case "latest", "end":
 		return front.Latest, true
 	}
 	n, err := strconv.ParseUint(text, 10, 63)
@@ -60,7 +60,7 @@ func (c *call) parseRead() (from front.Position, o front.ReadOptions, err error)
 	if c.query.Has("offset") {
 		var ok bool
 		if from.Offset, ok = parseOffset(c.query.Get("offset")); !ok {
-			return from, o, invalid("offset must be earliest, latest or a whole number from 0")
+			return from, o, invalid("offset must be earliest, latest or a whole number from -1")
 		}
 	}
 	switch c.query.Get("isolation") {
@@ -74,6 +74,10 @@ func (c *call) parseRead() (from front.Position, o front.ReadOptions, err error)
 	if err != nil {
 		return from, o, err
 	}
+	limit, err := c.number("limit", 0, 1, math.MaxInt32)
+	if o.MaxRecords = int(limit); err != nil {
+		return from, o, err
+	}
 	most, err := c.number("max_bytes", int64(min(readBytesDefault, c.ReadBytes)), 1, int64(c.ReadBytes))
 	o.Wait, o.MaxBytes = time.Duration(waitMs)*time.Millisecond, int(most)
 	return from, o, err
@@ -81,6 +85,9 @@ func (c *call) parseRead() (from front.Position, o front.ReadOptions, err error)
 
 func (c *call) read() error {
 	from, o, err := c.parseRead()
+	if err == nil {
+		err = c.findStart(&from, &o)
+	}
 	if err != nil {
 		return err
 	}
@@ -102,14 +109,16 @@ func (c *call) read() error {
 	text, sent := []byte(`{"records":[`), 0
 	for {
 		for i := range page.Records {
-			if text, sent = appendRecord(comma(text, sent), &page.Records[i]), sent+1; !c.sendIfFull(&text) {
+			if text, sent = c.appendStored(comma(text, sent), &page.Records[i]), sent+1; !c.sendIfFull(&text) {
 				return nil
 			}
 		}
-		if o.MaxBytes == left || page.Bytes >= left || page.Next.Offset >= page.End {
+		// A Fetch counts markers and aborted records too, so one may not reach the last records.
+		fetchedAll := o.MaxBytes == left && !c.query.Has("last")
+		if fetchedAll || page.Bytes >= left || page.Next.Offset >= page.End || len(page.Records) == o.MaxRecords {
 			break
 		}
-		left -= page.Bytes
+		left, o.MaxRecords = left-page.Bytes, max(o.MaxRecords-len(page.Records), 0)
 		page.Records, o.TopicID, o.MaxBytes = nil, page.TopicID, min(left, readPiece)
 		more, err := c.readPage(page.Next, o, &memory, readPatience)
 		if err != nil || more.Bytes == 0 || more.Bytes > left { // the next request meets an error that lasts

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -43,13 +44,18 @@ func doubled[T any](s []T) []T {
 	return slices.Grow(s, len(s)+1)
 }
 
+// record also takes what sekali consume --json writes, and ignores where a record was read.
 func (d *decoder) record(r *front.Record) {
 	d.object(func(name string) bool {
 		switch name {
-		case "key":
-			r.Key = d.bytes()
-		case "value":
-			r.Value = d.bytes()
+		case "key", "key_base64":
+			d.field(name, &r.Key)
+		case "value", "value_base64":
+			d.field(name, &r.Value)
+		case "topic":
+			d.text()
+		case "offset":
+			d.offset()
 		case "id":
 			if id := d.bytes(); id != nil && len(id) == 0 {
 				d.fail("must not be empty; leave it out for a record without an id")
@@ -66,13 +72,31 @@ func (d *decoder) record(r *front.Record) {
 			}
 		case "timestamp":
 			if !d.null() {
-				r.Time = time.UnixMilli(d.integer(0, math.MaxInt64))
+				if ms := d.integer(-1, math.MaxInt64); ms >= 0 { // -1: a record that was read has none
+					r.Time = time.UnixMilli(ms)
+				}
 			}
 		default:
 			return false
 		}
 		return true
 	})
+}
+
+// field reads bytes that can be given under several names, of which only one may have a value.
+func (d *decoder) field(name string, into *[]byte) {
+	if d.null() {
+		return
+	}
+	given := *into != nil
+	if strings.HasSuffix(name, "_base64") {
+		*into = d.base64()
+	} else {
+		*into = d.bytes()
+	}
+	if given {
+		d.fail("is given under two names")
+	}
 }
 
 // headers stops as soon as no batch can hold them: decoded, they take twenty times their stored size.
@@ -90,20 +114,28 @@ func (d *decoder) headers() (all []front.Header) {
 }
 
 func (d *decoder) header() (h front.Header) {
+	var text, binary []byte
 	d.object(func(name string) bool {
 		switch name {
-		case "name":
-			v := d.bytes()
-			if h.Name = string(v); v == nil {
+		case "name", "key":
+			if d.field(name, &text); text == nil {
 				d.fail("must not be null")
 			}
-		case "value":
-			h.Value = d.bytes()
+		case "key_base64":
+			d.field(name, &binary)
+		case "value", "value_base64":
+			d.field(name, &h.Value)
 		default:
 			return false
 		}
 		return true
-	}, "name")
+	})
+	if binary != nil { // the command gives a name that is not UTF-8 in both ways
+		text = binary
+	}
+	if h.Name = string(text); text == nil {
+		d.fail(`the field "name" is missing`)
+	}
 	return h
 }
 
@@ -126,7 +158,32 @@ func appendInt(b []byte, prefix string, n int64) []byte {
 }
 
 // appendRecord writes a record on one line.
-func appendRecord(b []byte, r *front.Stored) []byte {
+func appendRecord(b []byte, r *front.Stored) []byte { return appendRecordWith(b, r, appendBytes) }
+
+// appendStored is appendRecord in the form that the parameter values asks for.
+func (c *call) appendStored(b []byte, r *front.Stored) []byte {
+	if c.query.Get("values") == "json" {
+		return appendRecordWith(b, r, appendJSON)
+	}
+	return appendRecord(b, r)
+}
+
+// appendJSON is appendBytes that writes valid JSON as {"json": ...}. Line breaks, which would end an event, can only be
+// white space there, and become spaces.
+func appendJSON(b, v []byte) []byte {
+	if !jsontext.Value(v).IsValid() {
+		return appendBytes(b, v)
+	}
+	b = append(append(b, `{"json":`...), v...)
+	for i := len(b) - len(v); i < len(b); i++ {
+		if b[i] == '\n' || b[i] == '\r' {
+			b[i] = ' '
+		}
+	}
+	return append(b, '}')
+}
+
+func appendRecordWith(b []byte, r *front.Stored, appendValue func(b, v []byte) []byte) []byte {
 	b = appendInt(appendInt(b, `{"partition":`, int64(r.At.Partition)), `,"offset":`, r.At.Offset)
 	if !r.Time.IsZero() {
 		b = appendInt(b, `,"timestamp":`, r.Time.UnixMilli())
@@ -135,7 +192,7 @@ func appendRecord(b []byte, r *front.Stored) []byte {
 		b = appendText(append(b, `,"id":`...), r.ID)
 	}
 	b = appendBytes(append(b, `,"key":`...), r.Key)
-	b = append(appendBytes(append(b, `,"value":`...), r.Value), `,"headers":[`...)
+	b = append(appendValue(append(b, `,"value":`...), r.Value), `,"headers":[`...)
 	for i, h := range r.Headers {
 		b = appendText(append(comma(b, i), `{"name":`...), h.Name)
 		b = append(appendBytes(append(b, `,"value":`...), h.Value), '}')

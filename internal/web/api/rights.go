@@ -50,3 +50,15 @@ func mayWriteSomewhere(c *call) error {
 	c.May(c.who, auth.Write, auth.Topic, auth.Wildcard) // counts the denial
 	return newProblem(front.ErrDenied, "the caller needs Write on each topic or Read on each group, and has them on none")
 }
+
+func (c *call) authorizeRead(topic string) error {
+	return c.authorize([]need{{auth.Read, auth.Topic, topic}})
+}
+
+// mayCreate leaves it to the broker to check a right on the cluster, so that a caller with one causes no denial.
+func mayCreate(c *call) error {
+	if c.MaySomewhere(c.who, auth.Create, auth.Cluster) {
+		return nil
+	}
+	return c.authorize([]need{{auth.Create, auth.Topic, c.r.PathValue("topic")}})
+}

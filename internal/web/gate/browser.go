@@ -4,6 +4,7 @@ import (
 	"mime"
 	"net/http"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 
@@ -44,16 +45,20 @@ func hostName(header string) string {
 }
 
 // checkBody demands a JSON type of every POST and PUT, with a body or without: a form cannot send one, and a script of
-// another origin needs a permission that is never given.
+// another origin needs a permission that is never given. The same holds for application/octet-stream, which is
+// accepted where the body is a record's value.
 func checkBody(r *http.Request) *problem.Problem {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		return nil
 	}
 	kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	isJSON := kind == "application/json" || strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")
+	isValue, _ := path.Match("/v1/topics/*/record", r.URL.EscapedPath())
 	var detail string
 	switch charset, encoding := params["charset"], strings.Join(r.Header.Values("Content-Encoding"), ","); {
-	case err != nil || !isJSON:
+	case isValue && !isJSON && kind != "application/octet-stream":
+		detail = "send the header Content-Type: application/json, or application/octet-stream"
+	case err != nil || !isJSON && !isValue:
 		detail = "send the header Content-Type: application/json"
 	case charset != "" && !strings.EqualFold(charset, "utf-8") && !strings.EqualFold(charset, "utf8"):
 		detail = "send the body in UTF-8"

@@ -1,0 +1,61 @@
+package api
+
+import (
+	"errors"
+	"math"
+	"net/http"
+	"time"
+
+	"sekali/internal/front"
+	"sekali/internal/web/problem"
+)
+
+// settingsMax is more than a topic has.
+const settingsMax = 200
+
+func parseCreate(body []byte) (front.NewTopic, error) {
+	t := front.NewTopic{Partitions: -1, Replicas: -1, Settings: map[string]string{}}
+	err := decode(body, func(d *decoder, name string) bool {
+		switch name {
+		case "partitions":
+			t.Partitions = int32(d.integer(1, math.MaxInt32))
+		case "replicas":
+			t.Replicas = int16(d.integer(1, math.MaxInt16))
+		case "settings":
+			d.object(func(setting string) bool {
+				if t.Settings[setting] = string(d.text()); len(t.Settings) > settingsMax {
+					d.fail("is past the limit of %d settings", settingsMax)
+				}
+				return true
+			})
+		default:
+			return false
+		}
+		return true
+	})
+	return t, err
+}
+
+func (c *call) createTopic() error {
+	if len(c.body) == 0 {
+		c.body = []byte("{}")
+	}
+	t, err := parseCreate(c.body)
+	if err != nil {
+		return err
+	}
+	if t.Name, err = c.name("topic"); err != nil {
+		return err
+	}
+	switch err := c.as.CreateTopic(c.ctx, t); {
+	case errors.Is(err, front.ErrExists):
+		return problem.New(http.StatusConflict, "exists", "topic %q exists, and is left as it is", t.Name)
+	case errors.Is(err, front.ErrThrottled):
+		return throttled(max(c.as.Throttled(front.Other), time.Millisecond))
+	case errors.Is(err, front.ErrUnavailable), errors.Is(err, front.ErrClosed):
+		return mayBeDone(err)
+	case err != nil:
+		return err
+	}
+	return c.respond(map[string]string{"name": t.Name})
+}
