@@ -172,7 +172,7 @@ func (s *Store) admitIDs(old, c idmap.Config, n int32, internal bool, others int
 		return err
 	}
 	if more := c.Reserved(int(n)) - old.Reserved(int(n)); more > 0 {
-		return s.reserveIDs(others + more)
+		return s.reserveIDs(c, n, others+more)
 	}
 	return nil
 }
@@ -188,11 +188,11 @@ func (s *Store) admitIDPartitions(t *Topic, total int32) error {
 	case total > idPartitionsMax:
 		return fmt.Errorf("%w: with %s=topic a topic has at most %d", ErrPartitions, idScopeSetting, idPartitionsMax)
 	}
-	return s.reserveIDs(t.Config.IDs.Reserved(int(total) - len(t.parts)))
+	return s.reserveIDs(t.Config.IDs, total, t.Config.IDs.Reserved(int(total)-len(t.parts)))
 }
 
 // reserveIDs tests that a single node has room for so many more bytes of ids. In a cluster the placement does.
-func (s *Store) reserveIDs(more int64) error {
+func (s *Store) reserveIDs(c idmap.Config, partitions int32, more int64) error {
 	if s.cl != nil {
 		return nil
 	}
@@ -202,8 +202,8 @@ func (s *Store) reserveIDs(more int64) error {
 	}
 	if more > limit {
 		return &InvalidConfigError{idMaxSetting, fmt.Sprintf("the node's topics would reserve %d bytes for message ids "+
-			"(%d for each id of each partition), and sekali.dedup.memory.bytes is %d: lower the one or raise the other",
-			more, idmap.BytesPerID, limit)}
+			"(%d for each id of each partition), and sekali.dedup.memory.bytes is %d: %s",
+			more, idmap.BytesPerID, limit, c.Remedy(int64(partitions), more, limit))}
 	}
 	return nil
 }

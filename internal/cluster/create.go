@@ -35,10 +35,12 @@ func (y policy) newKeys(v *View, placements []Placement) (keys []newKey, factor 
 		p := &placements[i]
 		records, err := y.place(v, p, taken)
 		if ids := p.ids(v.Topic(p.Name)); err == nil && ids.On() {
+			own := reservation{}
 			for _, r := range records {
 				reserved.add(r.Replicas, ids.Reserved(1))
+				own.add(r.Replicas, 1)
 			}
-			err = reserved.check(v)
+			err = reserved.check(v, ids, own)
 		}
 		if err != nil {
 			return nil, 0, &PlacementError{Topic: p.Name, Err: err}

@@ -185,7 +185,8 @@ func (r reservation) add(replicas []int32, bytes int64) {
 }
 
 // check tests that each node which is to reserve more has room for it, beside what its replicas have reserved.
-func (r reservation) check(v *View) error {
+// own counts the replicas of the topic with the settings ids, so that the error can name a size that fits.
+func (r reservation) check(v *View, ids idmap.Config, own reservation) error {
 	if len(r) > 0 && v.Level() < LevelBeyondKafka {
 		return fmt.Errorf("%w need the feature level %d, and the cluster has %d: every node must have started with "+
 			"this release", ErrIDs, LevelBeyondKafka, v.Level())
@@ -202,8 +203,8 @@ func (r reservation) check(v *View) error {
 		}
 		if total > n.record.IDBytes {
 			return fmt.Errorf("%w would reserve %d bytes on node %d (%d for each of sekali.dedup.max.ids, in each "+
-				"replica), and its sekali.dedup.memory.bytes is %d: lower the one or raise the other",
-				ErrIDs, total, id, idmap.BytesPerID, n.record.IDBytes)
+				"replica), and its sekali.dedup.memory.bytes is %d: %s",
+				ErrIDs, total, id, idmap.BytesPerID, n.record.IDBytes, ids.Remedy(own[id], total, n.record.IDBytes))
 		}
 	}
 	return nil
@@ -223,11 +224,12 @@ func reserveMove(v *View, r *Reassignment, c *change) (*change, error) {
 	if c == nil || !t.ids.On() {
 		return c, nil
 	}
-	more := reservation{}
+	more, own := reservation{}, reservation{}
 	for _, p := range t.unit(r.TP.Partition) {
 		more.add(without(r.Replicas, p.Replicas), t.ids.Reserved(1))
+		own.add(without(r.Replicas, p.Replicas), 1)
 	}
-	if err := more.check(v); err != nil {
+	if err := more.check(v, t.ids, own); err != nil {
 		return nil, err
 	}
 	return c.join(v.put(reservedKey, []byte("{}"))), nil
@@ -240,12 +242,13 @@ func (v *View) CheckIDs(id [16]byte, set map[string]string) error {
 	if t == nil || !ids.On() {
 		return nil
 	}
-	more, u := reservation{}, t.placed()
+	more, own, u := reservation{}, reservation{}, t.placed()
 	for _, p := range u {
 		more.add(p.Replicas, ids.Reserved(1)-t.ids.Reserved(1))
+		own.add(p.Replicas, 1)
 		if ids.TopicWide() {
 			more.add(without(u[0].Target(), p.Replicas), ids.Reserved(1))
 		}
 	}
-	return more.check(v)
+	return more.check(v, ids, own)
 }
