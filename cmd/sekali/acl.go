@@ -17,9 +17,9 @@ import (
 
 // aclCmd groups what is done with the rules of who may do what.
 type aclCmd struct {
-	List   aclListCmd   `cmd:"" help:"List ACLs."`
+	List   aclListCmd   `cmd:"" aliases:"ls" help:"List ACLs."`
 	Add    aclAddCmd    `cmd:"" help:"Add ACLs."`
-	Delete aclDeleteCmd `cmd:"" help:"Delete ACLs; only shows them without --execute."`
+	Delete aclDeleteCmd `cmd:"" aliases:"rm" help:"Delete ACLs; only shows them without --execute."`
 }
 
 // aclResources say what rules are about.
@@ -171,6 +171,7 @@ type aclAddCmd struct {
 	Consumer   bool     `name:"consumer" help:"What a consumer needs of the topics and groups."`
 	Deny       bool     `name:"deny" help:"Deny instead of allow."`
 	Hosts      []string `name:"host" default:"*" help:"Only from this IP address or CIDR range; may be repeated."`
+	JSON       bool     `name:"json" help:"JSON instead of a table."`
 }
 
 // Run adds a rule for every principal, host, resource and operation.
@@ -212,7 +213,7 @@ func (c *aclAddCmd) Run(io streams) error {
 				return explain(err, message)
 			}
 		}
-		return printRules(io, false, bs)
+		return printRules(io, c.JSON, bs)
 	})
 }
 
@@ -323,6 +324,7 @@ type aclDeleteCmd struct {
 	aclFilter
 	All     bool `name:"all" help:"Every ACL there is."`
 	Execute bool `name:"execute" help:"Delete what is shown."`
+	JSON    bool `name:"json" help:"JSON instead of a table."`
 }
 
 // Run shows what would go, or lets it go.
@@ -335,7 +337,7 @@ func (c *aclDeleteCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		if err := printRules(io, false, found); err != nil || len(found) == 0 {
+		if err := printRules(io, c.JSON, found); err != nil || len(found) == 0 {
 			return err
 		}
 		if !c.Execute {

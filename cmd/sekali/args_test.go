@@ -42,6 +42,7 @@ func TestUsualSpellings(t *testing.T) {
 func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"sekali to": "topic", "sekali group re": "reset-offsets", "sekali consume t --fr": "--from --from-beginning",
+		"sekali config un": "unset", "sekali topic trim t --be": "--before", "sekali group delete-": "delete-offsets",
 		"sekali produce t -z ": "gzip lz4 none snappy zstd",
 	} {
 		t.Setenv("COMP_LINE", line)

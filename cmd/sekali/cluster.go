@@ -2,7 +2,7 @@ package main
 
 // clusterCmd groups the commands for a cluster's operator.
 type clusterCmd struct {
-	Status  clusterStatusCmd  `cmd:"" help:"Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status."`
+	Status  clusterStatusCmd  `cmd:"" aliases:"info,health" help:"${cluster_status}"`
 	Spread  clusterSpreadCmd  `cmd:"" help:"Even out replicas and leaders over all nodes and racks."`
 	Elect   clusterElectCmd   `cmd:"" help:"Give partitions to their preferred leaders now."`
 	Init    clusterInitCmd    `cmd:"" help:"Make a stopped single node the first node of a cluster."`

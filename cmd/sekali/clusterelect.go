@@ -17,6 +17,7 @@ type clusterElectCmd struct {
 	Topic      string  `arg:"" optional:"" help:"By default all topics."`
 	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
 	Unclean    bool    `name:"unclean" help:"Give partitions without a leader to any live replica. Can lose records."`
+	JSON       bool    `name:"json" help:"JSON instead of text."`
 }
 
 // election is the outcome for a partition that needed one.
@@ -47,7 +48,15 @@ func (c *clusterElectCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		return printElections(io.out, elections)
+		if !c.JSON {
+			return printElections(io.out, elections)
+		}
+		steps := make([]planStep, len(elections))
+		for i, e := range elections {
+			steps[i] = planStep{Topic: e.Topic, Partition: e.Partition}
+			err = errors.Join(err, steps[i].settle(true, e.Err))
+		}
+		return errors.Join(printJSON(io.out, steps), err)
 	})
 }
 

@@ -30,6 +30,7 @@ type clusterSpreadCmd struct {
 	Replicas *int `name:"replicas" placeholder:"N" help:"Give every topic so many replicas; default: as it has."`
 	Parallel int  `name:"parallel" default:"32" help:"Partitions that move at a time."`
 	DryRun   bool `name:"dry-run" help:"Print the whole plan and change nothing."`
+	JSON     bool `name:"json" help:"Print the plan as JSON at the end, and the text on standard error."`
 }
 
 // Run plans once and carries the plan out. It keeps no state: another run plans what is left.
@@ -48,8 +49,18 @@ func (c *clusterSpreadCmd) Run(io streams) error {
 		return err
 	}
 	s := &spreading{clusterSpreadCmd: c, cl: cl, adm: kadm.NewClient(cl), out: io.out, clk: clock.Real()}
+	if c.JSON {
+		s.out = io.err
+	}
 	if err = s.run(ctx); ctx.Err() != nil {
 		return errors.New("interrupted; the moves that have begun go on, and the same command does the rest")
+	}
+	if c.JSON && err == nil {
+		steps := []moveStep{}
+		for _, m := range s.planned {
+			steps = append(steps, moveStep{planStep{Topic: m.Topic, Partition: m.Partition, Executed: !c.DryRun}, m.From, m.To})
+		}
+		return printJSON(io.out, steps)
 	}
 	return err
 }
@@ -62,6 +73,7 @@ type spreading struct {
 	out io.Writer
 	clk clock.Clock
 
+	planned      []status.Move
 	total, begun int
 	shownAt      time.Duration
 }
@@ -71,6 +83,7 @@ func (s *spreading) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.planned = moves
 	if err := s.printPlan(moves); err != nil || s.DryRun {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,6 +28,7 @@ func topicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToStri
 type topicDescribeCmd struct {
 	clientFlags
 	Names []string `arg:"" optional:"" name:"topic" help:"All topics, if none is named."`
+	Wide  bool     `name:"wide" short:"w" aliases:"all" help:"Also every setting in force, with its source."`
 	JSON  bool     `name:"json" help:"JSON instead of tables."`
 }
 
@@ -37,6 +39,7 @@ type describedTopic struct {
 	Internal   bool                 `json:"internal"`
 	Settings   map[string]string    `json:"settings"` // those that are not defaults
 	Partitions []describedPartition `json:"partitions"`
+	InForce    []settingInForce     `json:"settings_in_force,omitempty"` // with --wide
 }
 
 // describedPartition is a partition as topic describe shows it; offsets are -1 where they could not be told.
@@ -55,8 +58,13 @@ type describedPartition struct {
 
 // Run prints settings, offsets and sizes.
 func (c *topicDescribeCmd) Run(io streams) error {
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		all, err := describeTopics(ctx, adm, c.Names)
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		all, err := describeTopics(ctx, kadm.NewClient(cl), c.Names)
+		err = unwrapShards(err)
+		for i := 0; c.Wide && i < len(all); i++ {
+			inForce, failed := describeSettings(ctx, cl, kmsg.ConfigResourceTypeTopic, all[i].Name)
+			all[i].InForce, err = inForce, errors.Join(err, failed)
+		}
 		return printDescribed(io, c.JSON, all, err, printTopic)
 	})
 }
@@ -180,5 +188,8 @@ func printTopic(io streams, t describedTopic) error {
 		}, list(p.Leader), list(p.Replicas...), list(p.ISR...)))
 	}
 	head := []string{"PARTITION", "LEADER-EPOCH", "LOG-START", "HIGH-WATERMARK", "BYTES", "ERROR"}
-	return printTable(io.out, withNodes(head, "LEADER", "REPLICAS", "ISR"), rows)
+	if err := printTable(io.out, withNodes(head, "LEADER", "REPLICAS", "ISR"), rows); err != nil || t.InForce == nil {
+		return err
+	}
+	return printSettings(io, t.InForce, false)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // groupCmd groups what is asked of consumer groups and done to them.
@@ -17,6 +18,8 @@ type groupCmd struct {
 	Alter        groupAlterCmd    `cmd:"" help:"Change the settings of a group."`
 	Delete       groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete groups without members, with their offsets."`
 	ResetOffsets groupResetCmd    `cmd:"" help:"Set committed offsets; only shows them without --execute."`
+
+	DeleteOffsets groupDeleteOffsetsCmd `cmd:"" help:"Delete the offsets of a topic; only shows them without --execute."`
 }
 
 // groupListCmd lists groups.
@@ -24,6 +27,7 @@ type groupListCmd struct {
 	clientFlags
 	States []string `name:"state" help:"${group_state}"`
 	Types  []string `name:"type" help:"Only this type (classic or consumer); may be repeated."`
+	Wide   bool     `name:"wide" short:"w" aliases:"lag" help:"Also the number of members, and the lag."`
 	JSON   bool     `name:"json" help:"JSON instead of a table."`
 }
 
@@ -41,25 +45,56 @@ func (c *groupListCmd) Run(io streams) error {
 		"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead")); err != nil {
 		return err
 	}
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		adm := kadm.NewClient(cl)
 		listed, err := groupQuery{types: c.Types, states: c.States}.list(ctx, adm)
 		if err != nil {
-			return err
+			return unwrapShards(err)
+		}
+		head := []string{"GROUP", "TYPE", "STATE", "PROTOCOL-TYPE"}
+		if c.Wide {
+			head = append(head, "MEMBERS", "LAG")
 		}
 		type line struct {
 			listedGroup
 			Base64 string `json:"group_base64,omitempty"`
+			*groupLoad
 		}
 		all, rows := []line{}, [][]string{}
 		for _, g := range listed.Sorted() {
-			all = append(all, line{listedGroup{g.Group, g.GroupType, g.State, g.ProtocolType}, exactName(g.Group)})
-			rows = append(rows, []string{g.Group, g.GroupType, g.State, orDash(g.ProtocolType)})
+			l := line{listedGroup{g.Group, g.GroupType, g.State, g.ProtocolType}, exactName(g.Group), nil}
+			row := []string{g.Group, g.GroupType, g.State, orDash(g.ProtocolType)}
+			if c.Wide {
+				load, failed := loadOfGroup(ctx, cl, g)
+				l.groupLoad, row, err = &load, append(row, known(load.Members), known(load.Lag)), errors.Join(err, failed)
+			}
+			all, rows = append(all, l), append(rows, row)
 		}
 		if c.JSON {
-			return printJSON(io.out, all)
+			return errors.Join(printJSON(io.out, all), err)
 		}
-		return printTable(io.out, []string{"GROUP", "TYPE", "STATE", "PROTOCOL-TYPE"}, rows)
+		return errors.Join(printTable(io.out, head, rows), err)
 	})
+}
+
+// groupLoad is what --wide adds to a line of group list; -1 is unknown.
+type groupLoad struct {
+	Members int64 `json:"members"`
+	Lag     int64 `json:"lag"`
+}
+
+func loadOfGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (groupLoad, error) {
+	g, err := describeGroup(ctx, kadm.NewClient(cl), l)
+	if err != nil {
+		return groupLoad{-1, -1}, fmt.Errorf("describe %s: %w", cell(l.Group), unwrapShards(err))
+	}
+	g.discountDuplicates(ctx, cl)
+	for _, o := range g.Offsets {
+		if o.Error != "" {
+			g.Lag = -1
+		}
+	}
+	return groupLoad{int64(len(g.Members)), g.Lag}, nil
 }
 
 // orDash stands in for what is not there, so that a table keeps its columns.
@@ -73,12 +108,14 @@ func orDash(s string) string {
 // groupDeleteCmd deletes groups.
 type groupDeleteCmd struct {
 	clientFlags
+	changeReport
 	Groups    []string `arg:"" name:"group"`
 	IfPresent bool     `name:"if-exists" help:"A group that does not exist is no error."`
 }
 
 // Run deletes each group and says so.
-func (c *groupDeleteCmd) Run(io streams) error {
+func (c *groupDeleteCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		answers, err := adm.DeleteGroups(ctx, c.Groups...)
 		if err != nil {
@@ -89,9 +126,9 @@ func (c *groupDeleteCmd) Run(io streams) error {
 			name := cell(a.Group)
 			switch {
 			case a.Err == nil:
-				fmt.Fprintf(io.out, "deleted %s\n", name)
+				c.report(io, a.Group, "deleted", "deleted %s\n", name)
 			case errors.Is(a.Err, kerr.GroupIDNotFound) && c.IfPresent:
-				fmt.Fprintf(io.out, "%s does not exist\n", name)
+				c.report(io, a.Group, "absent", "%s does not exist\n", name)
 			case errors.Is(a.Err, kerr.GroupIDNotFound):
 				errs = append(errs, fmt.Errorf("delete %s: no such group; see: sekali group list", name))
 			case errors.Is(a.Err, kerr.NonEmptyGroup):

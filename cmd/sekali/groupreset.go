@@ -20,7 +20,7 @@ import (
 type groupResetCmd struct {
 	clientFlags
 	Group      string        `arg:"" name:"group"`
-	Topics     []string      `name:"topic" sep:"none" placeholder:"TOPIC[:0,1,...]" help:"${reset_topic}"`
+	Topics     []string      `name:"topic" short:"t" sep:"none" placeholder:"TOPIC[:0,1,...]" help:"${reset_topic}"`
 	AllTopics  bool          `name:"all-topics" help:"All partitions for which the group has committed."`
 	ToEarliest bool          `name:"to-earliest" xor:"to" help:"To the first record kept."`
 	ToLatest   bool          `name:"to-latest" xor:"to" help:"To the end."`
@@ -191,7 +191,13 @@ func (c *groupResetCmd) partitions(ctx context.Context, adm *kadm.Client,
 			set.Add(o.Topic, o.Partition)
 		}
 	})
-	for _, word := range c.Topics {
+	return addNamedPartitions(ctx, adm, set, c.Topics)
+}
+
+// addNamedPartitions adds to set what words of the form TOPIC[:0,1,...] name.
+func addNamedPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet, words []string) (
+	kadm.TopicsSet, error) {
+	for _, word := range words {
 		name, list, some := strings.Cut(word, ":")
 		if !some {
 			details, err := adm.ListTopics(ctx, name)

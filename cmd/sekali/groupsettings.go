@@ -115,13 +115,15 @@ func groupError(action, group string, code int16, message *string) error {
 // groupAlterCmd changes the settings of a group.
 type groupAlterCmd struct {
 	clientFlags
+	changeReport
 	Group string   `arg:"" name:"group" help:"It need not exist yet."`
 	Set   []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"Set a group setting; may be repeated."`
 	Unset []string `name:"unset" placeholder:"NAME" help:"Go back to the broker's value; may be repeated."`
 }
 
 // Run makes all changes or none.
-func (c *groupAlterCmd) Run(io streams) error {
+func (c *groupAlterCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	settings, err := pairs(c.Set)
 	if err != nil {
 		return fmt.Errorf("--set: %w", err)
@@ -150,7 +152,7 @@ func (c *groupAlterCmd) Run(io streams) error {
 				return err
 			}
 		}
-		fmt.Fprintf(io.out, "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
+		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
 		return nil
 	})
 }

@@ -45,6 +45,8 @@ var helpTexts = kong.Vars{
 	"serve_password":      "Its first line is the password of --initial-user.",
 	"serve_config":        "Settings in the form of Kafka's server.properties.",
 	"serve_log_format":    "Form of the log on standard error: text or json.",
+	"cluster_status":      "Show nodes, etcd and partitions; exit 0 healthy, 1 not, 2 no status.",
+	"topic_set":           "A topic setting; may be repeated. Also --config.",
 	"topic_partitions":    "Number of partitions; -1: the daemon's num.partitions.",
 	"topic_dedup":         "Drop a record whose message id was stored within this time, from 1s to 30d.",
 	"topic_unset":         "Take a setting back to the daemon's default; may be repeated.",

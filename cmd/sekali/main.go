@@ -32,12 +32,13 @@ var version string
 // cli is the command line as kong reads it.
 type cli struct {
 	Serve   serveCmd   `cmd:"" help:"Serve a data directory to Kafka clients."`
-	Topic   topicCmd   `cmd:"" help:"List, create, describe, alter and delete topics."`
+	Topic   topicCmd   `cmd:"" help:"List, create, describe, alter, trim, move and delete topics."`
 	Produce produceCmd `cmd:"" help:"Write lines of standard input as records, each exactly once."`
 	Consume consumeCmd `cmd:"" help:"Write records to standard output."`
 	Group   groupCmd   `cmd:"" help:"List, describe and delete consumer groups, and set their offsets."`
 	Txn     txnCmd     `cmd:"" help:"List, describe, prepare and end transactions."`
 	Cluster clusterCmd `cmd:"" help:"Show the health of a cluster, and change its nodes."`
+	Config  configCmd  `cmd:"" help:"Show the settings in force, and change them without a restart."`
 	Bench   benchCmd   `cmd:"" help:"Measure a broker: records a second, latency, processor time."`
 	User    userCmd    `cmd:"" help:"List, make and delete those who may log in."`
 	ACL     aclCmd     `cmd:"" name:"acl" help:"List, add and delete ACLs: who may do what."`

@@ -113,6 +113,10 @@ func (c *produceCmd) Run(io streams) error {
 	result, err := produce.Run(ctx, cl, conf, io.in)
 	n.close()
 	if !c.Quiet && (err == nil || conf.TransactionalID == "") {
+		if result.Duplicates > 0 {
+			fmt.Fprintln(io.err, "sekali:", counted(result.Duplicates, "record was a duplicate", "records were duplicates"),
+				"by message id, and not stored again")
+		}
 		fmt.Fprintln(io.err, closingLine(result, conf.Acks, time.Since(begin).Round(time.Millisecond)))
 	}
 	if err == nil {

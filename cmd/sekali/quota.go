@@ -20,9 +20,9 @@ import (
 
 // quotaCmd groups what is done with client quotas.
 type quotaCmd struct {
-	List   quotaListCmd   `cmd:"" help:"List quotas."`
+	List   quotaListCmd   `cmd:"" aliases:"ls" help:"List quotas."`
 	Set    quotaSetCmd    `cmd:"" help:"Set quotas of a user, a client id, both, or an address."`
-	Delete quotaDeleteCmd `cmd:"" help:"Delete quotas."`
+	Delete quotaDeleteCmd `cmd:"" aliases:"rm" help:"Delete quotas."`
 }
 
 // quotaEntity says whose quotas are meant.
@@ -187,6 +187,7 @@ func (c *quotaListCmd) Run(io streams) error {
 
 type quotaSetCmd struct {
 	clientFlags
+	changeReport
 	quotaEntity
 	Quotas []string `arg:"" name:"name=value" sep:"none" help:"Such as producer_byte_rate=10MiB."`
 }
@@ -222,7 +223,8 @@ func parseQuota(name, text string) (float64, error) {
 }
 
 // Run sets all quotas or none.
-func (c *quotaSetCmd) Run(io streams) error {
+func (c *quotaSetCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	e, err := c.entity()
 	if err != nil {
 		return err
@@ -247,7 +249,7 @@ func (c *quotaSetCmd) Run(io streams) error {
 			return err
 		}
 		for _, op := range ops {
-			fmt.Fprintf(io.out, "set %s=%s for %s\n", op.Key, formatQuota(op.Value), e)
+			c.report(io, op.Key, "set", "set %s=%s for %s\n", op.Key, formatQuota(op.Value), e)
 		}
 		return nil
 	})
@@ -255,12 +257,14 @@ func (c *quotaSetCmd) Run(io streams) error {
 
 type quotaDeleteCmd struct {
 	clientFlags
+	changeReport
 	quotaEntity
 	Names []string `arg:"" optional:"" name:"name" help:"Such as producer_byte_rate; all of the entity if none is named."`
 }
 
 // Run deletes all quotas of an entity or none. One that is not set is an error, since the entity may be misspelled.
-func (c *quotaDeleteCmd) Run(io streams) error {
+func (c *quotaDeleteCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	e, err := c.entity()
 	if err != nil {
 		return err
@@ -292,7 +296,7 @@ func (c *quotaDeleteCmd) Run(io streams) error {
 				return err
 			}
 			for _, op := range ops[stored] {
-				fmt.Fprintf(io.out, "deleted %s for %s\n", op.Key, stored)
+				c.report(io, op.Key, "deleted", "deleted %s for %s\n", op.Key, stored)
 			}
 		}
 		return nil

@@ -20,6 +20,8 @@ type topicCmd struct {
 	Create   topicCreateCmd   `cmd:"" help:"Create topics."`
 	Describe topicDescribeCmd `cmd:"" help:"Show partitions, offsets and settings of topics."`
 	Alter    topicAlterCmd    `cmd:"" help:"Change settings or add partitions."`
+	Trim     topicTrimCmd     `cmd:"" help:"Delete the oldest records; only shows them without --execute."`
+	Move     topicMoveCmd     `cmd:"" help:"Move partitions to other nodes; only shows the plan without --execute."`
 	Delete   topicDeleteCmd   `cmd:"" aliases:"rm" help:"Delete topics with all their records."`
 }
 
@@ -27,6 +29,7 @@ type topicCmd struct {
 type topicListCmd struct {
 	clientFlags
 	Internal bool `name:"internal" help:"Internal topics too."`
+	Wide     bool `name:"wide" short:"w" help:"Also the number of replicas, and the bytes of one copy."`
 	JSON     bool `name:"json" help:"JSON instead of a table."`
 }
 
@@ -36,6 +39,8 @@ type listedTopic struct {
 	ID         string `json:"id"`
 	Partitions int    `json:"partitions"`
 	Internal   bool   `json:"internal"`
+	Replicas   int    `json:"replicas"`
+	Bytes      *int64 `json:"bytes,omitempty"` // with --wide; -1: unknown
 }
 
 // Run prints name, number of partitions and id of every topic.
@@ -45,32 +50,63 @@ func (c *topicListCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
+		head, sizes := []string{"TOPIC", "PARTITIONS", "ID"}, kadm.DescribedAllLogDirs{}
+		if c.Wide {
+			head = append(head, "REPLICAS", "BYTES")
+			sizes, err = adm.DescribeAllLogDirs(ctx, nil)
+		}
 		all, rows := []listedTopic{}, [][]string{}
 		for _, t := range details.Sorted() {
 			if t.IsInternal && !c.Internal {
 				continue
 			}
-			all = append(all, listedTopic{t.Topic, topicID(t.ID), len(t.Partitions), t.IsInternal})
-			rows = append(rows, []string{t.Topic, strconv.Itoa(len(t.Partitions)), topicID(t.ID)})
+			line := listedTopic{t.Topic, topicID(t.ID), len(t.Partitions), t.IsInternal, fewestReplicas(t), nil}
+			row := []string{t.Topic, strconv.Itoa(len(t.Partitions)), topicID(t.ID)}
+			if c.Wide {
+				line.Bytes = new(leaderBytes(t, sizes))
+				row = append(row, strconv.Itoa(line.Replicas), known(*line.Bytes))
+			}
+			all, rows = append(all, line), append(rows, row)
 		}
 		if c.JSON {
-			return printJSON(io.out, all)
+			return errors.Join(printJSON(io.out, all), err)
 		}
-		return printTable(io.out, []string{"TOPIC", "PARTITIONS", "ID"}, rows)
+		return errors.Join(printTable(io.out, head, rows), err)
 	})
+}
+
+func fewestReplicas(t kadm.TopicDetail) int {
+	n := len(t.Partitions[0].Replicas)
+	for _, p := range t.Partitions {
+		n = min(n, len(p.Replicas))
+	}
+	return n
+}
+
+// leaderBytes is the size of a topic on its leaders, or -1 if one of them has not reported.
+func leaderBytes(t kadm.TopicDetail, sizes kadm.DescribedAllLogDirs) (sum int64) {
+	for _, p := range t.Partitions {
+		r, ok := sizes[p.Leader].LookupPartition(p.Topic, p.Partition)
+		if !ok {
+			return -1
+		}
+		sum += r.Size
+	}
+	return sum
 }
 
 // topicCreateCmd creates topics.
 type topicCreateCmd struct {
 	clientFlags
+	changeReport
 	Names      []string `arg:"" name:"topic"`
 	Partitions int32    `name:"partitions" short:"p" default:"-1" help:"${topic_partitions}"`
-	Set        []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"A topic setting; may be repeated."`
+	Set        []string `name:"set" short:"c" aliases:"config" sep:"none" placeholder:"NAME=VALUE" help:"${topic_set}"`
 	IfMissing  bool     `name:"if-not-exists" help:"A topic that exists already is no error."`
 
 	Dedup *time.Duration `name:"dedup" placeholder:"WINDOW" help:"${topic_dedup}"`
 
-	Replicas *int16 `name:"replicas" aliases:"replication-factor" placeholder:"N" help:"Copies of each partition."`
+	Replicas *int16 `name:"replicas" short:"r" aliases:"replication-factor" placeholder:"N" help:"Copies of a partition."`
 }
 
 const idWindowSetting = store.IDSettingPrefix + "window.ms"
@@ -87,7 +123,8 @@ func (c *topicCreateCmd) Validate() error {
 }
 
 // Run creates each topic and says so.
-func (c *topicCreateCmd) Run(io streams) error {
+func (c *topicCreateCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	settings, err := pairs(c.Set)
 	if err != nil {
 		return fmt.Errorf("--set: %w", err)
@@ -115,11 +152,11 @@ func (c *topicCreateCmd) Run(io streams) error {
 		for _, a := range answers.Sorted() {
 			switch {
 			case c.IfMissing && isExists(a.Err):
-				fmt.Fprintf(io.out, "%s exists\n", a.Topic)
+				c.report(io, a.Topic, "exists", "%s exists\n", a.Topic)
 			case a.Err != nil:
 				errs = append(errs, fmt.Errorf("create %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
 			default:
-				fmt.Fprintf(io.out, "created %s with %d partitions\n", a.Topic, a.NumPartitions)
+				c.report(io, a.Topic, "created", "created %s with %d partitions\n", a.Topic, a.NumPartitions)
 				printWarnings(io.err, newTopicRisks(a))
 			}
 		}
@@ -130,17 +167,35 @@ func (c *topicCreateCmd) Run(io streams) error {
 // topicAlterCmd changes settings or adds partitions.
 type topicAlterCmd struct {
 	clientFlags
+	changeReport
 	Name       string   `arg:"" name:"topic"`
-	Set        []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"Set a topic setting; may be repeated."`
+	Set        []string `name:"set" short:"c" aliases:"config" sep:"none" placeholder:"NAME=VALUE" help:"${topic_set}"`
 	Unset      []string `name:"unset" placeholder:"NAME" help:"${topic_unset}"`
 	Partitions int      `name:"partitions" short:"p" help:"Total number of partitions, larger than now."`
+
+	Dedup *time.Duration `name:"dedup" placeholder:"WINDOW" help:"${topic_dedup} 0 turns that off."`
+}
+
+// Validate is called by the parser, so what it rejects is a usage error.
+func (c *topicAlterCmd) Validate() error {
+	if c.Dedup != nil && *c.Dedup != 0 && (*c.Dedup < time.Second || *c.Dedup > 30*24*time.Hour) {
+		return errors.New("--dedup is 0, or a time from 1s to 30d")
+	}
+	return nil
 }
 
 // Run makes the changes and says what was done.
-func (c *topicAlterCmd) Run(io streams) error {
+func (c *topicAlterCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	settings, err := pairs(c.Set)
 	if err != nil {
 		return fmt.Errorf("--set: %w", err)
+	}
+	if c.Dedup != nil {
+		if _, set := settings[idWindowSetting]; set || slices.Contains(c.Unset, idWindowSetting) {
+			return errors.New("--dedup sets " + idWindowSetting + "; leave it out of --set and --unset")
+		}
+		settings[idWindowSetting] = strconv.FormatInt(c.Dedup.Milliseconds(), 10)
 	}
 	var changes []kadm.AlterConfig
 	for name, value := range settings {
@@ -150,7 +205,7 @@ func (c *topicAlterCmd) Run(io streams) error {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
 	if len(changes) == 0 && c.Partitions == 0 {
-		return errors.New("nothing to change: give --set, --unset or --partitions")
+		return errors.New("nothing to change: give --set, --unset, --dedup or --partitions")
 	}
 	slices.SortFunc(changes, func(a, b kadm.AlterConfig) int { return strings.Compare(a.Name, b.Name) })
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
@@ -158,7 +213,7 @@ func (c *topicAlterCmd) Run(io streams) error {
 			if err := alterTopic(ctx, adm, c.Name, changes); err != nil {
 				return err
 			}
-			fmt.Fprintf(io.out, "changed %d settings of %s\n", len(changes), c.Name)
+			c.report(io, c.Name, "changed", "changed %d settings of %s\n", len(changes), c.Name)
 		}
 		if c.Partitions == 0 {
 			return nil
@@ -172,7 +227,7 @@ func (c *topicAlterCmd) Run(io streams) error {
 				return fmt.Errorf("alter %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage))
 			}
 		}
-		fmt.Fprintf(io.out, "%s has %d partitions\n", c.Name, c.Partitions)
+		c.report(io, c.Name, "grown", "%s has %d partitions\n", c.Name, c.Partitions)
 		return nil
 	})
 }
@@ -193,12 +248,14 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 // topicDeleteCmd deletes topics.
 type topicDeleteCmd struct {
 	clientFlags
+	changeReport
 	Names     []string `arg:"" name:"topic"`
 	IfPresent bool     `name:"if-exists" help:"A topic that does not exist is no error."`
 }
 
 // Run deletes each topic and says so.
-func (c *topicDeleteCmd) Run(io streams) error {
+func (c *topicDeleteCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		answers, err := adm.DeleteTopics(ctx, c.Names...)
 		if err != nil {
@@ -208,11 +265,11 @@ func (c *topicDeleteCmd) Run(io streams) error {
 		for _, a := range answers.Sorted() {
 			switch {
 			case c.IfPresent && isUnknown(a.Err):
-				fmt.Fprintf(io.out, "%s does not exist\n", cell(a.Topic))
+				c.report(io, a.Topic, "absent", "%s does not exist\n", cell(a.Topic))
 			case a.Err != nil:
 				errs = append(errs, fmt.Errorf("delete %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
 			default:
-				fmt.Fprintf(io.out, "deleted %s\n", a.Topic)
+				c.report(io, a.Topic, "deleted", "deleted %s\n", a.Topic)
 			}
 		}
 		return errors.Join(errs...)

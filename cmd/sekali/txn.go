@@ -24,7 +24,7 @@ type txnCmd struct {
 	Recover   txnRecoverCmd   `cmd:"" help:"Fence an id's producer; print a claim and any prepared token."`
 	Prepare   txnPrepareCmd   `cmd:"" help:"Take the timeout from an id's open transaction; print its token."`
 	Complete  txnCompleteCmd  `cmd:"" help:"Commit or abort a prepared transaction."`
-	Terminate txnTerminateCmd `cmd:"" help:"End a prepared transaction by hand; a dry run without --execute."`
+	Terminate txnTerminateCmd `cmd:"" help:"End an open or prepared transaction; a dry run without --execute."`
 }
 
 // txnListCmd lists transactional ids.
@@ -203,6 +203,7 @@ func joinInts(all []int32) string {
 // txnAbortCmd aborts one transaction in one partition.
 type txnAbortCmd struct {
 	clientFlags
+	changeReport
 	Topic     string `name:"topic" required:"" help:"Topic with the open transaction."`
 	Partition int32  `name:"partition" short:"p" required:"" help:"Partition with the open transaction."`
 	Start     int64  `name:"start-offset" required:"" help:"${txn_start}"`
@@ -211,7 +212,8 @@ type txnAbortCmd struct {
 
 // Run writes an ABORT marker for the transaction that starts at the offset. A transaction whose coordinator still knows
 // it is left alone: its producer or its timeout ends it, in all of its partitions.
-func (c *txnAbortCmd) Run(io streams) error {
+func (c *txnAbortCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) (err error) {
 		defer func() { err = unwrapShards(err) }()
 		adm := kadm.NewClient(cl)
@@ -233,7 +235,8 @@ func (c *txnAbortCmd) Run(io streams) error {
 		}
 		if t := known[p.ProducerID]; t != nil && !hanging(p, t) && !c.Force {
 			return fmt.Errorf("the transaction belongs to transactional id %s, which is %s: its producer or its timeout "+
-				"(%v) ends it\nTo write the marker nevertheless, in this partition alone, add --force",
+				"(%v) ends it, and so does: sekali txn terminate %[1]s\n"+
+				"To write the marker nevertheless, in this partition alone, add --force",
 				cell(t.TxnID), t.State, time.Duration(t.TimeoutMillis)*time.Millisecond)
 		}
 		answers, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
@@ -251,7 +254,7 @@ func (c *txnAbortCmd) Run(io streams) error {
 				return fmt.Errorf("abort in %s-%d: %w", a.Topic, a.Partition, a.Err)
 			}
 		}
-		fmt.Fprintf(io.out, "aborted the transaction of producer %d, epoch %d, at offset %d of %s-%d\n",
+		c.report(io, c.Topic, "aborted", "aborted the transaction of producer %d, epoch %d, at offset %d of %s-%d\n",
 			p.ProducerID, p.ProducerEpoch, c.Start, c.Topic, c.Partition)
 		return nil
 	})

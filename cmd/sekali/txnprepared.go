@@ -118,20 +118,35 @@ func (c *txnCompleteCmd) Run(io streams) error {
 	})
 }
 
-// txnTerminateCmd is complete for an operator: it shows the transaction first.
+// txnTerminateCmd ends a transaction for an operator, and shows it first. With a token it is complete.
 type txnTerminateCmd struct {
-	txnCompleteCmd
-	Execute bool `name:"execute" help:"Do it; without this flag nothing changes."`
+	txnCall
+	Token   *string `name:"token" help:"The token of a prepared transaction, which is not ended without it."`
+	Commit  bool    `name:"commit" help:"Commit the prepared transaction: the database has stored its token."`
+	Abort   bool    `name:"abort" help:"Abort it; if prepared: the database has not stored its token, and never will."`
+	Execute bool    `name:"execute" help:"Do it; without this flag nothing changes."`
 }
 
-// Run completes the transaction with --execute, and else prints what that would do.
+// Validate is called by the parser, so what it rejects is a usage error.
+func (c *txnTerminateCmd) Validate() error {
+	if c.Commit && c.Token == nil {
+		return errors.New("--commit needs --token: only a prepared transaction can be committed by hand")
+	}
+	return nil
+}
+
+// Run ends the transaction with --execute, and else prints what that would do.
 func (c *txnTerminateCmd) Run(io streams) error {
-	token, err := c.token()
+	if c.Token == nil {
+		return c.abortOpen(io)
+	}
+	complete := txnCompleteCmd{c.txnCall, *c.Token, c.Commit, c.Abort}
+	token, err := complete.token()
 	if err != nil {
 		return err
 	}
 	if c.Execute {
-		return c.txnCompleteCmd.Run(io)
+		return complete.Run(io)
 	}
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		all, err := describePrepared(ctx, cl, []string{c.ID})

@@ -73,6 +73,7 @@ func (c *userListCmd) Run(io streams) error {
 // userSetCmd sets a password.
 type userSetCmd struct {
 	clientFlags
+	changeReport
 	User       string   `arg:"" name:"user"`
 	File       string   `name:"password-file" placeholder:"FILE" help:"${user_password}"`
 	Mechanisms []string `name:"mechanism" default:"SCRAM-SHA-256,SCRAM-SHA-512" help:"${user_mechanism}"`
@@ -81,7 +82,8 @@ type userSetCmd struct {
 }
 
 // Run stores the password, hashed, for the mechanisms.
-func (c *userSetCmd) Run(io streams) error {
+func (c *userSetCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	if c.Iterations < auth.IterationsMin || c.Iterations > auth.IterationsMax {
 		return fmt.Errorf("--iterations %d is not between %d and %d", c.Iterations, auth.IterationsMin,
 			auth.IterationsMax)
@@ -115,7 +117,7 @@ func (c *userSetCmd) Run(io streams) error {
 		})
 	}
 	if err == nil {
-		fmt.Fprintf(io.out, "set the password of %s\n", cell(c.User))
+		c.report(io, c.User, "set", "set the password of %s\n", cell(c.User))
 	}
 	return err
 }
@@ -183,12 +185,14 @@ func changeOffline(dir string, fn func(context.Context, *auth.Store) error) erro
 // userDeleteCmd deletes users.
 type userDeleteCmd struct {
 	clientFlags
+	changeReport
 	Users     []string `arg:"" name:"user"`
 	IfPresent bool     `name:"if-exists" help:"A user that does not exist is no error."`
 }
 
 // Run deletes every credential of each user and says so. Connections that are logged in stay.
-func (c *userDeleteCmd) Run(io streams) error {
+func (c *userDeleteCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
 		described, err := adm.DescribeUserSCRAMs(ctx, c.Users...)
 		if err != nil {
@@ -199,7 +203,7 @@ func (c *userDeleteCmd) Run(io streams) error {
 			d := described[name]
 			switch {
 			case errors.Is(d.Err, kerr.ResourceNotFound) && c.IfPresent:
-				fmt.Fprintf(io.out, "%s does not exist\n", cell(name))
+				c.report(io, name, "absent", "%s does not exist\n", cell(name))
 				continue
 			case errors.Is(d.Err, kerr.ResourceNotFound):
 				errs = append(errs, fmt.Errorf("delete %s: no such user; see: sekali user list", cell(name)))
@@ -216,7 +220,7 @@ func (c *userDeleteCmd) Run(io streams) error {
 				errs = append(errs, err)
 				continue
 			}
-			fmt.Fprintf(io.out, "deleted %s\n", cell(name))
+			c.report(io, name, "deleted", "deleted %s\n", cell(name))
 		}
 		return errors.Join(errs...)
 	})

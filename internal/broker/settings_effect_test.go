@@ -82,7 +82,7 @@ func TestClusterSettingsInForce(t *testing.T) {
 	c.createWith("t", 1, map[string]string{"unclean.leader.election.enable": "true"}, 1, 2, 3)
 	change("", "min.insync.replicas", "1")
 	wantSettingOn(n, brokerKind, "2", floor, "1")
-	if c.log.has("do nothing") || c.log.has("no election") || !c.log.has("--delete-config "+"min.insync.replicas") {
+	if c.log.has("do nothing") || c.log.has("no election") || !c.log.has("config unset min.insync.replicas") {
 		t.Error(c.log.String())
 	}
 }

@@ -371,8 +371,9 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/go-json-experiment/json/jsontext"},
 	},
 	"internal/cli/produce": {
-		project: []string{"batch", "internal/cli/lines", "internal/cli/recordio", "internal/clock"},
-		third:   []string{"github.com/twmb/franz-go"},
+		project: []string{"internal/fronttag", "internal/idmap",
+			"batch", "internal/cli/lines", "internal/cli/recordio", "internal/clock"},
+		third: []string{"github.com/twmb/franz-go"},
 	},
 	"internal/cli/consume": {
 		project: []string{"batch", "internal/fronttag", "internal/units", "internal/clock"},

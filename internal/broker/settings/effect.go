@@ -30,7 +30,7 @@ func (st *Live) warnOfChanges(old, live *liveSettings) {
 	for name, risky := range map[string]string{minISRSetting: "1", "unclean.leader.election.enable": "true"} {
 		if live.conf.Cluster != nil && strings.EqualFold(strings.TrimSpace(fresh[name]), risky) {
 			st.log.Warn("a run-time default lets the cluster lose acknowledged records", "setting", name, "value", risky,
-				"help", "kafka-configs --alter --entity-type brokers --entity-default --delete-config "+name)
+				"help", "sekali config unset "+name)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package produce
 import (
 	"cmp"
 	"fmt"
+
+	"sekali/internal/idmap"
 )
 
 const idHeaderDefault = "message-id"
@@ -19,7 +21,23 @@ func (p *producer) idHeader() (string, error) {
 			", and duplicates are dropped only if the topic expects its message ids there")
 	case !l.dedups:
 		return "", fmt.Errorf("the topic has no message ids, so --id-from-key would not keep duplicates out; run: "+
-			"sekali topic alter %s --set sekali.dedup.window.ms=1h", p.Topic)
+			"sekali topic alter %s --dedup 1h", p.Topic)
 	}
 	return cmp.Or(p.limits.idHeader, idHeaderDefault), nil
+}
+
+// asksForDrops reports whether a batch gets the tag that makes the broker list its duplicates. With that tag the broker
+// also trusts the sender to place keyless records by their idmap.RequestHeader, which this producer does not.
+func (p *producer) asksForDrops(o *outgoing) bool {
+	if p.limits.known && !p.limits.dedups {
+		return false
+	}
+	for _, r := range o.records {
+		for _, h := range r.Headers {
+			if len(r.Key) == 0 && string(h.Key) == idmap.RequestHeader {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -10,6 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cli/recordio"
+	"sekali/internal/fronttag"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +34,7 @@ type outgoing struct {
 	err       error // of the last attempt; nil once it is stored
 	unsure    bool  // an attempt may have stored it
 	blamed    int   // index of the record that the broker named in its rejection; otherwise 0
+	dropped   int   // records whose message ids were stored already
 }
 
 // errUnsent is the state of a batch before its first attempt.
@@ -84,6 +86,7 @@ func lostProducer(err error) bool {
 }
 
 func (p *producer) stored(o *outgoing) {
+	p.result.Duplicates += o.dropped
 	if p.id >= 0 {
 		p.sequence[o.partition] = batch.SeqAdd(p.sequence[o.partition], int32(len(o.records)))
 	}
@@ -188,8 +191,11 @@ func (p *producer) build(partition int32, records []*recordio.Record) *outgoing 
 func (p *producer) request(ctx context.Context, leader int32, batches []*outgoing) {
 	topic := kmsg.ProduceRequestTopic{Topic: p.Topic}
 	for _, o := range batches {
-		topic.Partitions = append(topic.Partitions,
-			kmsg.ProduceRequestTopicPartition{Partition: o.partition, Records: o.view})
+		part := kmsg.ProduceRequestTopicPartition{Partition: o.partition, Records: o.view}
+		if p.asksForDrops(o) {
+			fronttag.Conditions{}.Attach(&part.UnknownTags)
+		}
+		topic.Partitions = append(topic.Partitions, part)
 	}
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.Topics = p.Acks, millis(p.Timeout), []kmsg.ProduceRequestTopic{topic}
@@ -229,7 +235,7 @@ func (o *outgoing) settle(r *kmsg.ProduceResponseTopicPartition) {
 	code := kerr.TypedErrorForCode(r.ErrorCode)
 	switch code {
 	case nil, kerr.DuplicateSequenceNumber:
-		o.err = nil
+		o.err, o.dropped = nil, len(fronttag.OutcomeOf(&r.UnknownTags).Drops)
 		return
 	case kerr.RequestTimedOut, kerr.NotEnoughReplicasAfterAppend, kerr.KafkaStorageError, kerr.UnknownServerError,
 		kerr.NotLeaderForPartition, kerr.NetworkException:

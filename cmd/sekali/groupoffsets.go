@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// groupDeleteOffsetsCmd makes a group forget its position in topics.
+type groupDeleteOffsetsCmd struct {
+	clientFlags
+	Group  string   `arg:"" name:"group"`
+	Topics []string `name:"topic" short:"t" required:"" sep:"none" placeholder:"TOPIC[:0,1,...]" help:"${reset_topic}"`
+	planFlags
+}
+
+// offsetStep is a line of group delete-offsets.
+type offsetStep struct {
+	planStep
+	Committed int64 `json:"committed_offset"`
+}
+
+// Run shows the committed offsets, and with --execute deletes them.
+func (c *groupDeleteOffsetsCmd) Run(io streams) error {
+	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+		named, err := addNamedPartitions(ctx, adm, kadm.TopicsSet{}, c.Topics)
+		if err != nil {
+			return err
+		}
+		committed, err := adm.FetchOffsets(ctx, c.Group)
+		if err != nil {
+			return err
+		}
+		var plan []offsetStep
+		for _, o := range committed.Sorted() {
+			if named.Lookup(o.Topic, o.Partition) {
+				plan = append(plan, offsetStep{planStep{Topic: o.Topic, Partition: o.Partition}, o.At})
+			}
+		}
+		if len(plan) == 0 {
+			return fmt.Errorf("%s has no offsets there; see: sekali group describe %[1]s", cell(c.Group))
+		}
+		if c.Execute {
+			err = c.delete(ctx, adm, plan)
+		}
+		var rows [][]string
+		for _, s := range plan {
+			rows = append(rows, s.row("deleted", known(s.Committed)))
+		}
+		return errors.Join(c.show(io, plan, []string{"TOPIC", "PARTITION", "COMMITTED", "RESULT"}, rows), err)
+	})
+}
+
+func (c *groupDeleteOffsetsCmd) delete(ctx context.Context, adm *kadm.Client, plan []offsetStep) error {
+	set := kadm.TopicsSet{}
+	for _, s := range plan {
+		set.Add(s.Topic, s.Partition)
+	}
+	results, err := adm.DeleteOffsets(ctx, c.Group, set)
+	for i, s := range plan {
+		result, ok := results[s.Topic][s.Partition]
+		if errors.Is(result, kerr.GroupSubscribedToTopic) {
+			result = explain(result, "members of the group read this topic; stop them first")
+		}
+		err = errors.Join(err, plan[i].settle(ok, result))
+	}
+	return err
+}
