@@ -9,6 +9,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/front"
+	"sekali/internal/quota"
 )
 
 func TestHTTPCreatesTopicsAndListsGroups(t *testing.T) {
@@ -36,6 +37,17 @@ func TestHTTPCreatesWithARightOnTheCluster(t *testing.T) {
 	s := startSecureWeb(t)
 	s.grant("*", need{auth.Create, auth.Cluster, "kafka-cluster"})
 	s.webAs("alice").want(200, "", "PUT /v1/topics/n", "")
+}
+
+func TestHTTPCreatesWithinAQuota(t *testing.T) {
+	t.Parallel()
+	n, w := startWeb(t)
+	n.setQuota("user=ANONYMOUS", quota.Mutation, 0.001)
+	w.want(200, "", "PUT /v1/topics/a", `{"partitions": 2}`)
+	if got := w.want(429, "controller_mutation_rate", "PUT /v1/topics/b", ""); got.header.Get("Retry-After") == "" {
+		t.Error("no Retry-After")
+	}
+	w.want(404, "", "GET /v1/topics/b", "")
 }
 
 func TestHTTPWhereAReadStartsAndEnds(t *testing.T) {
@@ -101,5 +113,7 @@ func TestHTTPFormsOfARecord(t *testing.T) {
 		"headers":[{"key":"message-id","value":"j"},{"key":"?","key_base64":"/g==","value_base64":"/Q=="}]}]}`)
 	w.want(200, `"id":"j","key":{"base64":"/w=="},"value":null,`+
 		`"headers":[{"name":{"base64":"/g=="},"value":{"base64":"/Q=="}}]`, readT+"?last=1", "")
+	w.want(200, "", produceT, `{"records": [{"transaction": "none"}, {"transaction": "committed"}]}`)
+	w.want(400, "has not committed", produceT, `{"records": [{"transaction": "aborted"}]}`)
 	w.want(400, "two names", produceT, `{"records": [{"value": "", "value_base64": ""}]}`)
 }

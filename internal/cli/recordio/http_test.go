@@ -17,6 +17,8 @@ var (
 		`{"topic":"t","offset":0,"value":{"base64":1}}`:                `"{\"base64\":1}" []`,
 		`{"id":null,"value":{"json":1,"b":2}}`:                         `"{\"json\":1,\"b\":2}" []`,
 		`{"id":null,"value":{"base64":"%"}}`:                           "illegal base64",
+		`{"value":"a","transaction":"committed"}`:                      `"a" []`,
+		`{"value":"a","transaction":"aborted"}`:                        "has not committed",
 		`{"id":""}`:                                                    "its id has 0 bytes",
 		`{"id":"a","headers":[{"key":"mid","value":"b"}]}`:             "another id",
 		`{"headers":[{"key":"a","name":"b"}]}`:                         "both a key and a name",

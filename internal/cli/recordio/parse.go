@@ -22,6 +22,7 @@ const headersMax = 1 << 19
 var (
 	recordFields = []string{
 		"key", "key_base64", "value", "value_base64", "headers", "timestamp", "partition", "topic", "offset", "id",
+		"transaction",
 	}
 	headerFields = []string{"key", "key_base64", "value", "value_base64", "name"}
 )
@@ -77,6 +78,8 @@ func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 			}
 		case "id":
 			p.form.named, err = true, p.field(name, &p.id)
+		case "transaction":
+			err = p.transaction()
 		case "offset":
 			p.form.offset, err = true, p.dec.SkipValue()
 		case "topic":
@@ -101,6 +104,15 @@ func (p *jsonParser) record(line []byte, unwrap bool) (Record, error) {
 	}
 	r.Value, err = value.bytes("value")
 	return r, err
+}
+
+// transaction reads the state of a search's hit. The copy of an aborted record would count as committed.
+func (p *jsonParser) transaction() error {
+	v, err := p.dec.ReadValue()
+	if err == nil && string(v) != `"none"` && string(v) != `"committed"` {
+		return fmt.Errorf("its transaction is %.60s; to store a record that has not committed, leave out that field", v)
+	}
+	return err
 }
 
 // object calls member for each field, whose name it matches in any letter case.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"time"
 
 	"sekali/internal/front"
 	"sekali/internal/web/problem"
@@ -50,8 +49,9 @@ func (c *call) createTopic() error {
 	switch err := c.as.CreateTopic(c.ctx, t); {
 	case errors.Is(err, front.ErrExists):
 		return problem.New(http.StatusConflict, "exists", "topic %q exists, and is left as it is", t.Name)
-	case errors.Is(err, front.ErrThrottled):
-		return throttled(max(c.as.Throttled(front.Other), time.Millisecond))
+	case errors.Is(err, front.ErrThrottled): // a connection in memory is not told for how long
+		return problem.New(http.StatusTooManyRequests, "throttled",
+			"the user's controller_mutation_rate is used up; try again later, or raise it with sekali quota set")
 	case errors.Is(err, front.ErrUnavailable), errors.Is(err, front.ErrClosed):
 		return mayBeDone(err)
 	case err != nil:

@@ -54,6 +54,10 @@ func (d *decoder) record(r *front.Record) {
 			d.field(name, &r.Value)
 		case "topic":
 			d.text()
+		case "transaction": // of a search's hit
+			if state := string(d.text()); state != "none" && state != "committed" {
+				d.fail("must be none or committed; to store a record that has not committed, leave out this field")
+			}
 		case "offset":
 			d.offset()
 		case "id":

@@ -19,10 +19,6 @@ func (c *call) awaitQuota(class front.Traffic) error {
 	if wait == 0 || wait <= throttleWaitMax && clock.SleepUnless(c.Clock, wait, c.ctx.Done()) {
 		return nil
 	}
-	return throttled(wait)
-}
-
-func throttled(wait time.Duration) error {
 	p := problem.New(http.StatusTooManyRequests, "throttled",
 		"the user has overdrawn a quota, and nothing was done; try again in %v, or raise it with sekali quota set",
 		wait.Round(time.Millisecond))
