@@ -29,6 +29,10 @@ var (
 // stuckAfter is far more real time than a run takes on a busy machine.
 const stuckAfter = 10 * time.Minute
 
+// extraSeedsMax bounds the seeds that are played beyond -seeds until every event has occurred. A seed fixes the faults
+// but not the scheduling of goroutines, so the same seeds can miss a rare event.
+const extraSeedsMax = 200
+
 func TestMain(m *testing.M) {
 	// Each seed makes and drops several nodes. With a small live heap the collector would run all the time, and memory
 	// would go back to the system only to be faulted in again. The ballast is never touched.
@@ -63,13 +67,21 @@ func TestCluster(t *testing.T) {
 	if len(kinds) == 0 {
 		t.Fatalf("no fault is named %q", *faultFlag)
 	}
+	missing := func() []string {
+		mu.Lock()
+		defer mu.Unlock()
+		if *seedFlag > 0 || *faultFlag != "" {
+			return nil
+		}
+		return total.missing()
+	}
 	t.Run("seeds", func(group *testing.T) {
 		for worker := range runtime.GOMAXPROCS(0) {
 			group.Run(strconv.Itoa(worker), func(t *testing.T) {
 				t.Parallel()
 				for found.Load() < *findFlag && time.Since(began) < *forFlag {
 					n := begun.Add(1)
-					if n > *seedsFlag {
+					if n > *seedsFlag && (n > *seedsFlag+extraSeedsMax || len(missing()) == 0) {
 						return
 					}
 					seed := *firstFlag + n - 1
@@ -93,8 +105,8 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Logf("%d seeds in %.1f s met:\n%v", played, time.Since(began).Seconds(), total)
-	if !t.Failed() && *seedFlag == 0 && *faultFlag == "" {
-		for _, name := range total.missing() {
+	if !t.Failed() {
+		for _, name := range missing() {
 			t.Errorf("%d seeds met no %s", played, name)
 		}
 	}
