@@ -186,8 +186,11 @@ type Piece struct {
 	Deleted bool   // retention or compaction has removed the range
 	Resumes int64  // above 0: the copy is damaged at the first offset too, up to this one
 	Unsure  bool   // the copy seems to end before the range, but has to be healed further down before that is known
+	Ends    bool   // the damage reaches the end of an Undecided copy, so Resumes is only a lower bound
+	Keeps   bool   // the copy is Undecided, lacks the records at the first offset, and has later ones
 
-	Borders *Borders // of the range in that copy; nil: not asked for
+	UnsureFrom int64    // with Unsure, on the copy's own node: where its damage begins
+	Borders    *Borders // of the range in that copy; nil: not asked for
 }
 
 // Read returns the batches of [first, next): at least one if it has that, and no more once they reach bytesMax.
@@ -222,14 +225,18 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	}
 	g, err := s.walk(take)
 	for g != nil && g.Next <= first {
-		p.Data, p.Unsure = nil, g.last && !g.Torn
+		p.Data, p.Unsure, p.UnsureFrom = nil, g.last && !g.Torn, g.First
 		g, err = s.walk(take)
 	}
 	if g != nil && !g.fresh { // it may begin with the batch that was taken last
 		p.Data = p.Data[:max(min(g.pos-from, int64(len(p.Data))), 0)]
 	}
 	if g != nil && len(p.Data) == 0 && !g.Torn {
-		p.Resumes = g.Next
+		p.Resumes, p.Ends = g.Next, g.Recent && g.last
+		p.Keeps = g.Recent && (g.Followed() || g.tail && !g.last && c.readEpoch(g.Next) >= 0)
+	}
+	if c.Undecided && len(p.Data) > 0 {
+		p.Keeps = batch.View(p.Data).GivenUp()
 	}
 	p.Dense = c.holes().Below // last: compaction raises it before it replaces a file
 	return p, errors.Join(err, s.close())

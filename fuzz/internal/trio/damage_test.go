@@ -4,9 +4,9 @@ const healDir = "internal/cluster/heal/"
 
 var damagePlants = []plant{
 	{"R19 gives a range up while a replica is down", "damaged batches", `committed offset \d+ is missing`, []edit{
-		{healDir + "job.go", "case loss.Accepted:", `case ON && len(a.silent) > 0:
+		{healDir + "job.go", "case loss.Accepted && (!g.Recent", `case ON && len(a.silent) > 0:
 			err = a.giveUp(g, cluster.Loss{Next: g.Next})
-		case loss.Accepted:`},
+		case loss.Accepted && (!g.Recent`},
 	}},
 	{"R19 cuts recent damage without asking", "damaged batches", `ISR member|committed|no replica`, []edit{
 		{healDir + "recent.go", "if len(gaps) == 0 ||", "if ON || len(gaps) == 0 ||"},

@@ -70,6 +70,7 @@ func (s *Service) ask(node int32, tp peer.TP, first, next int64) (patch.Piece, b
 	r := s.request(node, peer.RangeRequest{TP: tp, First: first, Next: next})
 	return patch.Piece{
 		Data: r.Data, High: r.High, Dense: r.Dense, Deleted: r.Deleted, Resumes: r.Resumes, Unsure: r.Unsure,
+		Ends: r.Ends, Keeps: r.Keeps,
 	}, !r.Failed
 }
 
@@ -118,6 +119,7 @@ func (s *Service) respond(r peer.RangeRequest) peer.RangeResponse {
 	return peer.RangeResponse{
 		Session: r.Session, Failed: err != nil, NoSpace: p.Resumes > 0 && s.lacksSpace(r),
 		Data: p.Data, High: p.High, Dense: p.Dense, Deleted: p.Deleted, Resumes: p.Resumes, Unsure: p.Unsure,
+		Ends: p.Ends, Keeps: p.Keeps,
 	}
 }
 
@@ -141,6 +143,11 @@ func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 		readable(c.Log, r.First)                 // this copy may not know of its own damage
 		if err = c.Log.SyncFiles(); err == nil { // the latest batches may be in memory only
 			p, err = c.Files.Read(r.First, r.Next, pieceBytes)
+		}
+	}
+	if key := s.cfg.View().Partition(r.TP); key != nil && p.Unsure && c.Files.Undecided {
+		if _, lost := key.LossAt(p.UnsureFrom); lost { // no healing will show where the copy ended
+			p.Unsure, p.Resumes, p.Ends = false, r.Next, true
 		}
 	}
 	if c.Log == nil && !c.Files.Undecided && len(p.Data) == 0 && p.Resumes == 0 {

@@ -296,7 +296,7 @@ func (a *attempt) fill(g *patch.Gap) error {
 		case loss.Accepted && a.copy.Log != nil:
 			a.accepted = append(a.accepted, a.stretch)
 			return nil
-		case loss.Accepted:
+		case loss.Accepted && (!g.Recent || g.Followed()):
 			err = a.giveUp(g, loss)
 		case g.Recent:
 			return a.judgeRecent(g, &o, listed)
@@ -323,6 +323,7 @@ type offer struct {
 	resumes int64 // the lowest offset behind the front at which one may have a batch
 
 	witnessed bool // an ISR member is not damaged there
+	kept      bool // an ISR member has later batches, and its log is still closed
 }
 
 func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
@@ -367,12 +368,13 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 			a.silent = append(a.silent, o.from)
 			return nil
 		}
-		if p.Resumes > g.First {
+		if p.Resumes > g.First && !p.Ends {
 			o.resumes = min(o.resumes, p.Resumes)
 		}
 		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
 		skipped := seen > 0 && listed && batch.View(p.Data).GivenUp()
 		o.witnessed = o.witnessed || p.Resumes == 0 && !skipped && a.key.InISR(o.from)
+		o.kept = o.kept || p.Keeps && a.key.InISR(o.from)
 		o.differs = o.differs || p.Deleted || seen > 0 && !skipped
 		o.forked = o.forked || seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp()
 		if !g.Sparse() || seen <= first || seen >= g.Next {

@@ -71,6 +71,12 @@ func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 		a.conclude(Healing, a.describe(g), fmt.Sprintf("waiting for the nodes %v, which may have them; see "+
 			"\"After a crash\" in docs/cluster.md", a.silent))
 		return nil
+	case !g.Torn && !g.Followed() && o.kept:
+		// Once cut, this copy would pass for evidence that the later batches were never acknowledged.
+		a.waits = true
+		a.conclude(Healing, a.describe(g), "waiting for the replica that has the later records; see "+
+			"\"Damaged records\" in docs/cluster-operations.md")
+		return nil
 	case g.Torn || !g.Followed():
 		return a.cutFrom(g.First, true)
 	}

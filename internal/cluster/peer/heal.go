@@ -21,7 +21,7 @@ type RangeResponse struct {
 	Session              int64
 	Failed, Deleted      bool
 	NoSpace              bool // the node is damaged there too, and lacks the free space to skip the range
-	Unsure               bool // see patch.Piece
+	Unsure, Ends, Keeps  bool // see patch.Piece
 	High, Dense, Resumes int64
 	Data                 []byte
 }
@@ -36,4 +36,6 @@ func (e *RangeResponse) fields(c *codec) {
 	c.flag(7, &e.NoSpace)
 	c.payload(8, &e.Data)
 	c.flag(9, &e.Unsure)
+	c.flag(10, &e.Ends)
+	c.flag(11, &e.Keeps)
 }

@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -164,4 +167,37 @@ func TestDamageAcrossTheRecoveryPointIsHealed(t *testing.T) {
 		w.flip(1, 4, inRecords, 1)
 		w.resumeWith(1, 2)
 	}, healing)
+}
+
+func TestCopiesThatAreDamagedToTheirEndCutNoOther(t *testing.T) {
+	for short := int32(1); short <= 2; short++ {
+		for _, lost := range [][]int64{{2}, {2, 6}} {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.segments(1 << 20)
+				w.recent(0)
+				for i := range 5 {
+					w.await(w.send(w.key().Leader, strings.Repeat(fmt.Sprint(i), 1500), "second"), nil)
+				}
+				w.crashAll()
+				for id := int32(1); id <= 3; id++ {
+					for offset := int64(8); offset >= 2; offset -= 2 {
+						if id <= short || slices.Contains(lost, offset) {
+							w.flip(id, offset, inRecords, 1)
+						}
+					}
+					w.start(id).fs.Add(vfs.Rule{Op: "rename", Match: "*.log", Nth: 1, Delay: 3 * time.Second})
+				}
+				for _, offset := range lost {
+					w.sleep(20 * time.Second)
+					delete(w.acked[w.tp], offset)
+					listed, err := w.nodes[1].m.cfg.Heal.Losses("", true)
+					ok(t, err)
+					equal(t, "losses", len(listed), 1)
+					equal(t, "first, last", []int64{listed[0].First, listed[0].Last}, []int64{offset, offset + 1})
+				}
+				w.awaitHealed()
+				equal(t, "offset of the last old batch", w.batches(1, w.tp)[4].BaseOffset(), int64(8))
+			}, healing)
+		}
+	}
 }
