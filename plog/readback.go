@@ -11,13 +11,13 @@ func (r *Round) Offered() int64 {
 }
 
 // Stage makes Staged return the offered bytes. Those that were not copied at their append are read back from the
-// segment file. The system may have dropped pages whose write-back failed, and only a flush reports that (I15), so the
+// segment. The system may have dropped pages whose write-back failed, and only a flush reports that (I15), so the
 // batches are verified. If Staged still has no data, the round needs Datasync.
 func (r *Round) Stage() {
 	if n := int(r.Offered()); n > 0 && r.staged == nil {
 		s := newStage(n)
 		s.b = s.b[:n]
-		if _, err := r.seg.ReadAt(s.b, r.from); err != nil || !holdsOffsets(s.b, r.first, r.End) {
+		if err := r.seg.Peek(s.b, r.from); err != nil || !holdsOffsets(s.b, r.first, r.End) {
 			s.free()
 			return
 		}

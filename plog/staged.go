@@ -19,10 +19,10 @@ const (
 	stagedLoadMax = 3 << 20
 	// offeredBytesMax is the most that a round offers of one log.
 	offeredBytesMax = 1 << 20
-	// zerosLoadMax: while more bytes wait for a flush, the device has no time to spare for zeros ahead.
-	zerosLoadMax = 1 << 20
+	// lightLoadMax: while more bytes wait for a flush, no zeros are written ahead, and appends are buffered in bulk.
+	lightLoadMax = 1 << 20
 
-	// bufferedBytesMax bounds the appends that all logs together have not written to their segment files yet.
+	// bufferedBytesMax is the size of the segment.Buffers that all logs share.
 	bufferedBytesMax = 3 << 20
 
 	stageShift = 11 // of the smallest buffer
@@ -114,8 +114,8 @@ func (l *Log) offer(r *Round) {
 		if !g.behind() {
 			g.from = l.durable
 		}
-		r.offered, r.first, r.copied = true, l.durable, g.copy != nil
-		r.light = l.o.Load.Bytes.Load() <= zerosLoadMax
+		r.offered, r.first = true, l.durable
+		r.light = g.copy != nil && l.o.Load.Bytes.Load() <= lightLoadMax
 		r.staged, g.copy, g.seg, g.size = g.copy, nil, r.seg, r.size
 	}
 	g.copy.free()
@@ -135,12 +135,14 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
 // chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush the log's
-// own file, and buffered appends where they do not. Buffering gains nothing if the appends are read at once, by Stage
-// or by followers.
+// own file, and buffered appends where they do not. Followers read each append of a replicated log at once.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
-		l.staging.zeros = r.copied && r.light && !r.logged
-		l.active.Buffer(r.logged && r.copied && l.rep == nil)
+		l.staging.zeros = r.light && !r.logged
+		buffer := r.logged && l.rep == nil
+		if l.active.Buffer(buffer); buffer && !r.light {
+			l.active.BufferBulk()
+		}
 	}
 	l.active.ExpectFlush(l.staging.zeros)
 }
@@ -168,6 +170,9 @@ func (l *Log) tickBuffered() {
 		_ = l.writeBuffered("append") // reported; after a full disk the next Tick tries again
 	}
 }
+
+// Trim frees the memory that a heavy load has left unused.
+func (s *Shared) Trim() { s.buffers.Trim() }
 
 // filedEnd is the offset below which the segment files themselves are flushed; under mu.
 func (l *Log) filedEnd() int64 {

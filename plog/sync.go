@@ -23,8 +23,7 @@ type Round struct {
 	offered bool   // the bytes of seg are all that is to be flushed, and a write-ahead log may take them
 	first   int64  // their first offset
 	staged  *stage // a copy of them
-	copied  bool   // it was made by the appends
-	light   bool   // few bytes of all logs waited for a flush
+	light   bool   // the appends made that copy, and few bytes of all logs waited for a flush
 	logged  bool   // the write-ahead log has taken them
 }
 

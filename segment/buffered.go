@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"sekali/internal/vfs"
 )
 
 // A write call costs several times as much as copying a small batch. Where something else makes appends durable, an
@@ -23,24 +21,31 @@ const (
 
 // Buffers is the memory that active segments share for appends that are not written yet.
 type Buffers struct {
-	mu     sync.Mutex
-	unmade int      // bytes that the first use allocates
-	idle   [][]byte // the last is used first, so that few pages are touched
+	size   int
+	factor int      // of bufferedBatchMax and bufferedMax
+	bulk   *Buffers // for heavy loads; nil in that one itself
+
+	mu   sync.Mutex
+	made bool     // the first use allocates the memory
+	free func()   // of the memory for heavy loads
+	idle [][]byte // the last is used first, so that few pages are touched
 }
 
-// NewBuffers returns Buffers that hold at most size bytes.
-func NewBuffers(size int) *Buffers { return &Buffers{unmade: size - size%blockLen} }
+// NewBuffers returns Buffers that hold at most size bytes, and eight times as many more for Segment.BufferBulk.
+func NewBuffers(size int) *Buffers {
+	size -= size % blockLen
+	return &Buffers{size: size, factor: 1, bulk: &Buffers{size: size * bulkPoolFactor, factor: bulkFactor}}
+}
 
 // take appends n empty blocks to dst, or none if there are fewer.
 func (p *Buffers) take(dst [][]byte, n int) (blocks [][]byte, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.unmade > 0 {
-		all, _ := vfs.OffHeap(p, p.unmade) // without memory each append is written at once
-		for b := range slices.Chunk(all, blockLen) {
+	if !p.made && p.size > 0 {
+		for b := range slices.Chunk(p.allocate(), blockLen) {
 			p.idle = append(p.idle, b[:0])
 		}
-		p.unmade = 0
+		p.made = true
 	}
 	rest := len(p.idle) - n
 	if rest < 0 {
@@ -62,18 +67,22 @@ func (p *Buffers) put(blocks [][]byte) {
 type buffered struct {
 	from atomic.Int64 // its position, which is above 0; 0 if there is none. Stored under mu
 
+	bulk   bool         // of the owner: the next blocks come from Buffers.bulk
+	readTo atomic.Int64 // about the furthest that a reader has come
+
 	mu     sync.Mutex
 	blocks [][]byte // all but the last are full
 	len    int
+	pool   *Buffers // of the blocks
 }
 
 // Buffer says whether the next appends may stay in memory. Owner.
-func (s *Segment) Buffer(on bool) { s.w.buffer = on && s.o.Buffers != nil }
+func (s *Segment) Buffer(on bool) { s.w.buffer, s.tail.bulk = on && s.o.Buffers != nil, false }
 
 // mayBuffer reports whether an append of n bytes at the end may stay in memory. Owner.
 func (s *Segment) mayBuffer(n int) bool {
 	w := &s.w
-	return w.buffer && w.firm && !w.torn && !w.exact && n <= bufferedBatchMax && w.end > 0 && w.end+int64(n) <= w.reserved
+	return w.buffer && w.firm && !w.torn && !w.exact && w.end > 0 && w.end+int64(n) <= w.reserved
 }
 
 // keepInMemory adds v to the buffered bytes, which it writes first if there is no room. Without kept, none are left.
@@ -92,8 +101,13 @@ func (s *Segment) keepInMemory(v []byte) (kept bool, err error) {
 
 // add copies v, which belongs at pos, if there is room for it; under mu.
 func (t *buffered) add(pool *Buffers, pos int64, v []byte) (ok bool) {
+	if t.len > 0 {
+		pool = t.pool
+	} else if t.bulk {
+		pool = pool.bulk
+	}
 	size := t.len + len(v)
-	if size > bufferedMax {
+	if len(v) > pool.factor*bufferedBatchMax || size > pool.factor*bufferedMax {
 		return false
 	}
 	if more := (size+blockLen-1)/blockLen - len(t.blocks); more > 0 {
@@ -102,6 +116,7 @@ func (t *buffered) add(pool *Buffers, pos int64, v []byte) (ok bool) {
 		}
 	}
 	if t.len == 0 {
+		t.pool = pool
 		t.from.Store(pos)
 	}
 	for i := t.len / blockLen; len(v) > 0; i++ {
@@ -113,9 +128,9 @@ func (t *buffered) add(pool *Buffers, pos int64, v []byte) (ok bool) {
 }
 
 // release gives the memory back; under mu, or after the last pin.
-func (t *buffered) release(pool *Buffers) {
+func (t *buffered) release() {
 	if t.len > 0 {
-		pool.put(t.blocks)
+		t.pool.put(t.blocks)
 		t.blocks, t.len = t.blocks[:0], 0
 		t.from.Store(0)
 	}
@@ -149,7 +164,7 @@ func (s *Segment) writeTail() error {
 	if err != nil {
 		return fmt.Errorf("segment: write %s at %d: %w", Name(s.id.Base, LogSuffix), t.from.Load(), err)
 	}
-	t.release(s.o.Buffers)
+	t.release()
 	return nil
 }
 

@@ -16,6 +16,7 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 	if from == to {
 		return nil, nil
 	}
+	s.tail.noteRead(to)
 	h, err := s.openBelow(to, true)
 	if err != nil {
 		return nil, err
@@ -27,7 +28,9 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 // TLS, scrubbing and checksums.
 func (s *Segment) ReadAt(p []byte, pos int64) (int, error) {
 	size := s.size.Load()
-	h, err := s.openBelow(min(size, pos+int64(len(p))), false)
+	end := min(size, pos+int64(len(p)))
+	s.tail.noteRead(end)
+	h, err := s.openBelow(end, false)
 	if err != nil {
 		return 0, err
 	}

@@ -53,6 +53,7 @@ func (s *Store) Tick() {
 	}
 	s.repeat(FeaturesFile, s.noticeIDs())
 	s.tickLogs()
+	s.c.Shared.Trim()
 	s.repeat("recovery points", s.filePoints())
 	s.watchFaults(now)
 	s.repeat("deleted directories", s.purgeSome(purgePerTick))

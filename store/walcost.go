@@ -36,10 +36,10 @@ type deviceCost struct {
 // logged notes that the ring took so long for a round.
 func (c *deviceCost) logged(bytes int64, took time.Duration) {
 	switch {
-	case bytes <= costSmall:
+	case bytes <= costSmall || took < c.flush.least():
 		c.flush.add(took)
 	case bytes >= costLarge:
-		writing := max(took-c.flush.typical(), took/8)
+		writing := max(took-c.flush.least(), took/8)
 		c.perMiB.add(writing * (1 << 20) / time.Duration(bytes))
 		c.unmeasured = 0
 	}
@@ -58,7 +58,7 @@ func (c *deviceCost) limit(logs, workers int) int64 {
 	if perMiB == 0 {
 		return plog.StagedBytesMax
 	}
-	saved := ownFlushSteps * c.flush.typical() / time.Duration(workers)
+	saved := ownFlushSteps * c.flush.least() / time.Duration(workers)
 	return min(max(int64(saved*(1<<20)/perMiB), sharedBytesMin), sharedBytesMax)
 }
 
@@ -71,6 +71,11 @@ type samples struct {
 func (s *samples) add(d time.Duration) {
 	s.last[s.count%costSamples] = d
 	s.count++
+}
+
+// least is the shortest sample; 0 without samples.
+func (s *samples) least() time.Duration {
+	return slices.Min(s.last[:min(max(s.count, 1), costSamples)])
 }
 
 // typical is the lower quartile, which leaves out the waits for other writes; 0 without samples.

@@ -142,3 +142,28 @@ func TestWALMeasuresAnAvoidedRingAgain(t *testing.T) {
 		hasSizedValue(t, n, p, size)
 	}
 }
+
+func TestBulkAppendsSurvive(t *testing.T) {
+	t.Parallel()
+	const partitions, size, rounds = 3, 30 << 10, 6
+	for _, end := range []func(*vfs.Mem, *node) *vfs.Mem{kill, cutPower} {
+		for _, seconds := range []int{0, 40} { // before and after a checkpoint
+			m := vfs.NewMem()
+			n := mustStart(t, m, withRing(256))
+			topic := n.create(t, "t", partitions, nil)
+			for range rounds {
+				ok(t, errors.Join(commitTogether(t, n, topic, size, func() {})...))
+			}
+			st, err := m.Stat(wal.SegmentPath(topic.parts[2].dir, 0))
+			ok(t, err)
+			equal(t, "batches in the file", st.Size/size, 3)
+			n.tick(seconds)
+			n = mustStart(t, end(m, n), nil)
+			for p := range partitions {
+				want := slices.Repeat([]string{sizedValue(p, size)}, rounds)
+				equal(t, "all values", slices.Equal(readAll(log(t, n, "t", int32(p))), want), true)
+			}
+			mustClose(t, n)
+		}
+	}
+}

@@ -79,6 +79,14 @@ var plants = []plant{
 		finds: lostData, seeds: 300,
 	},
 	{
+		name: "damages appends that are buffered in bulk",
+		edits: []edit{{
+			"segment/buffered.go", "\tn, err := s.handle",
+			"if t.pool.bulk == nil { t.blocks[len(t.blocks)-1][(t.len-1)%blockLen]++ }\nn, err := s.handle",
+		}},
+		finds: `damaged|offline|read`, seeds: 400,
+	},
+	{
 		name: "sends markers before the decision is durable",
 		edits: []edit{
 			{"coord/end.go", "s.change(e, st, nothing, func(code *kerr.Error) {", "s.change(e, st, func(code *kerr.Error) {"},

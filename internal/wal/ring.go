@@ -22,7 +22,7 @@ const (
 	growRoundMax = 128 << 10
 
 	growMin = 64 << 10
-	growMax = 512 << 10
+	growMax = 1 << 20
 )
 
 // Ring is the writer of a ring. Append and Close are for one goroutine at a time; the other methods for any.
