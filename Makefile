@@ -2,6 +2,7 @@
 GO        ?= go
 DATA      ?= ./data
 LISTEN    ?= 127.0.0.1:9092
+HTTP      ?= 127.0.0.1:9292
 SEEDS     ?= 20000
 SEED      ?=
 FUZZTIME  ?= 10s
@@ -34,8 +35,8 @@ build: ## the one binary, ./sekali, statically linked
 help: ## this list
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-22s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-run: build ## build and serve on LISTEN, data in DATA; the log names the console's address
-	./sekali serve --listen $(LISTEN) --data $(DATA)
+run: build ## build and serve on LISTEN, data in DATA; the console and the HTTP API on HTTP, unless it is empty
+	./sekali serve --listen $(LISTEN) --data $(DATA) $(if $(HTTP),--http $(HTTP))
 
 demo: ## payments over a link that loses acknowledgements, with and without idempotence; the console until Ctrl-C
 	@$(GO) run ./cmd/demo
@@ -185,6 +186,10 @@ bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, bes
 
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	$(GO) run ./bench/run partitions $(ARGS)
+
+.PHONY: bench-search
+bench-search: build ## a text search through 2 GiB beside kcat and grep, and a lookup by message id
+	$(GO) run ./bench/run search $(ARGS)
 
 .PHONY: bench-load
 bench-load: build ## heavy load, consumers and stalls beside Apache Kafka 4.4.0, with a plot; or ARGS='-rows cold'

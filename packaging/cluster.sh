@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs three nodes on loopback until Ctrl-C or until one of them fails to start.
-# Usage: cluster.sh SEKALI DIR [PORT]; clients use PORT and the two after it, peers the six from PORT+100.
+# Usage: cluster.sh SEKALI DIR [PORT]; clients use PORT and the two after it, peers the six from PORT+100,
+# HTTP the three from PORT+200.
 set -eu
 sekali=$1 dir=$2 port=${3:-9092}
 peers=127.0.0.1:$((port + 100)),127.0.0.1:$((port + 102)),127.0.0.1:$((port + 104))
@@ -21,7 +22,8 @@ trap 'echo; echo "Stopping the nodes."; exit 0' INT TERM HUP
 unset SEKALI_CLUSTER_SECRET
 
 flags() {
-	echo "--listen 127.0.0.1:$((port + $1 - 1)) --admin 127.0.0.1:$((port + 551 + $1)) --cluster $peers --node $1"
+	echo "--listen 127.0.0.1:$((port + $1 - 1)) --admin 127.0.0.1:$((port + 551 + $1)) --cluster $peers --node $1" \
+		"--http 127.0.0.1:$((port + 199 + $1))"
 }
 for n in 1 2 3; do
 	: >"$dir/node$n.log"
@@ -49,14 +51,19 @@ done
 set -- $pids
 cat <<END
 Three nodes serve $clients; data and logs are in $dir.
+The console is at http://127.0.0.1:$((port + 200))/console, and on the next two ports for nodes 2 and 3.
 In another terminal:
 
   export SEKALI_BOOTSTRAP=$clients
   $sekali cluster status
   echo hello | $sekali produce orders
   kill -9 $1    # node 1; the others are $2 and $3
-  $sekali consume orders
+  $sekali consume orders -e
 
-Ctrl-C stops them all.
+To start node 1 again:
+
+  $sekali serve --data "$dir/node1" --cluster-secret-file "$dir/secret" $(flags 1)
+
+Ctrl-C stops the nodes that were started here.
 END
 wait

@@ -13,6 +13,7 @@ import (
 	"sekali/bench/internal/floors"
 	"sekali/bench/internal/load"
 	"sekali/bench/internal/partitions"
+	"sekali/bench/internal/search"
 	"sekali/bench/internal/suite"
 	"sekali/bench/internal/worker"
 )
@@ -24,6 +25,7 @@ var suites = map[string]suite.Run{
 	"floors":     floors.Run,
 	"load":       load.Run,
 	"partitions": partitions.Run,
+	"search":     search.Run,
 	"worker":     worker.Run,
 }
 

@@ -19,7 +19,7 @@ var leadingFlags = []string{"-b", "--bootstrap", "--bootstrap-server", "--broker
 // negativeFlags may be followed by a negative value, which the parser would take for a flag.
 var negativeFlags = map[string]string{
 	"--from": "--from", "--offset": "--from", "-o": "--from", "--shift-by": "--shift-by",
-	"--partition": "--partition", "--partitions": "--partitions",
+	"--partition": "--partition", "--partitions": "--partitions", "--until": "--until",
 }
 
 // normalize rewrites the spellings that users of other tools expect into those of the grammar.

@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/cli/consume"
 	"sekali/internal/cli/recordio"
+	"sekali/internal/search"
 )
 
 // consumeCmd writes the records of topics to standard output.
@@ -29,6 +30,11 @@ type consumeCmd struct {
 	JSON      bool     `name:"json" short:"J" help:"One JSON object a line."`
 	Keys      bool     `name:"keys" help:"Key and a tab before each value."`
 	Headers   bool     `name:"headers" help:"Headers and a tab before each value, as NAME=VALUE,…"`
+	Format    *string  `name:"format" short:"f" placeholder:"FORMAT" help:"${consume_format}"`
+	searchFlags
+
+	output recordio.Output
+	query  *search.Query // nil: no search
 }
 
 // Validate is called by the parser, so what it rejects is a usage error.
@@ -43,7 +49,10 @@ func (c *consumeCmd) Validate() error {
 	case c.Beginning && c.From != "start":
 		return errors.New("--from-beginning cannot be used with --from")
 	}
-	return nil
+	if err := c.parseOutput(); err != nil {
+		return err
+	}
+	return c.parseSearch(time.Now())
 }
 
 // Run reads until the end asked for, or until it is interrupted.
@@ -82,7 +91,14 @@ func (c *consumeCmd) Run(io streams) error {
 	if err := c.ping(ctx, cl); err != nil {
 		return err
 	}
-	out := recordio.NewWriter(io.out, recordio.Output{JSON: c.JSON, Keys: c.Keys, Headers: c.Headers})
+	if !c.output.Escape && writesToTerminal(io.out) {
+		c.output.Escape, c.output.Multiline = true, true
+	}
+	out := recordio.NewWriter(io.out, c.output)
+	if c.query != nil {
+		finder := consume.Finder{Config: conf, Query: *c.query, Out: out, Progress: progressLine(io.err)}
+		return unwrapShards(finder.Run(ctx, cl))
+	}
 	if err = consume.Run(ctx, cl, conf, out); c.Group != nil && errors.Is(err, syscall.EPIPE) {
 		return exitError{128 + int(syscall.SIGPIPE)}
 	}

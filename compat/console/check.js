@@ -2,8 +2,9 @@
 // no dialog, nothing from elsewhere and no sideways scrolling.
 'use strict';
 const assert = require('node:assert/strict');
+const { once } = require('node:events');
 const playwright = require('playwright-core');
-const { chromium, shell, singleNode, threeNodes, until } = require('./stage');
+const { chromium, producer, shell, singleNode, threeNodes, until } = require('./stage');
 
 const hostile = `<script>alert(1)</script>"'><img src=x onerror=alert(2)>$(exit 9)\u202egnp.exe\x1b[2J`;
 const escaped = hostile.replace('\u202e', '\\u202e').replace('\x1b', '\\x1b');
@@ -120,7 +121,7 @@ async function hostileNames(node, clients) {
   await visit('hostile-groups', `${at}/groups`, escaped);
   await visit('hostile-group', await linkTo('onerror'), escaped, 'Member id');
   assert.equal(await shell(`${commands.find((line) => line.endsWith('--abort'))} --execute`), 0);
-  assert.equal(await shell(commands.find((line) => line.includes('forceTerminateTransaction'))), 0);
+  assert.equal(await shell(commands.find((line) => line.includes('--execute -- '))), 0);
   await visit('released', `${at}/transactions`, 'No reader is held back');
   node.run('quota set producer_byte_rate=1', '--client-id', hostile);
   node.run('quota set producer_byte_rate=1 request_percentage=50 --client-id sekali');
@@ -128,13 +129,81 @@ async function hostileNames(node, clients) {
   await visit('quotas', `${at}/quotas`, '1 account throttled', `client id ${escaped}`);
 }
 
+async function finding(name, node) {
+  const page = pages.light;
+  const at = `${node.console}/search?topic=orders&do=search`;
+  const shows = (text) => until(text, async () => (await words(page)).includes(text), 20);
+  const write = async (lines, ...args) => {
+    const child = producer(node, 'orders', ...args);
+    child.stdin.end(lines);
+    assert.equal((await once(child, 'exit'))[0], 0);
+  };
+  const order = (n) => `order-${n}:{"order":${n},"amount":12.50,"card":9007199254740993}\n`;
+  node.run('topic create orders --partitions 3 --dedup 1h');
+  await write(Array.from({ length: 120 }, (_, n) => order(n)).join(''), '--id-from-key');
+  for (const [i, id] of ['stays-open', 'retried'].entries()) {
+    producer(node, 'orders', '--transactional-id', id).stdin.write(order(7));
+    await until('an open record', async () => (await (await fetch(`${at}&key=order-7`)).text()).includes(`${i + 2} records found`));
+  }
+  await write(`${order(7)}odd:${hostile}\n`, '--transactional-id', 'retried');
+
+  await page.goto(`${node.console}/topic?name=orders`);
+  await page.click('text=Find records');
+  await page.fill('[name=key]', 'order-7');
+  await Promise.all([page.waitForURL(/do=search/), page.keyboard.press('Enter')]);
+  await visit(`${name}-find`, page.url(), '4 records found', /no transaction.*open transaction.*aborted.*committed/,
+    '"amount": 12.50, "card": 9007199254740993');
+  await visit(`${name}-find-id`, `${at}&id=order-9`, '1 record found', 'table of message ids');
+  await visit(`${name}-find-hostile`, `${at}&text=${encodeURIComponent(hostile)}`, '1 record found', escaped);
+  await visit(`${name}-find-bad`, `${at}&grep=(`, 'missing closing )');
+  await visit(`${name}-jump`, `${node.console}/records?topic=orders&time=2200-01-01`, 'No records from offset');
+
+  // A page that is cancelled on its way is asked for again.
+  await page.goto(`${at}&header=message-id`);
+  await page.route(/cursor=/, () => {}, { times: 1 });
+  await Promise.all([page.waitForRequest(/cursor=/), page.click('#more')]);
+  await page.screenshot({ path: `target/${name}-find-running-light.png` });
+  await page.click('#cancel');
+  await page.unrouteAll();
+  for (const text of ['100 found so far', '120 records found']) {
+    await page.click('#more');
+    await shows(text);
+  }
+  const keys = await page.locator('td.key').allInnerTexts();
+  assert.deepEqual([keys.length, new Set(keys).size], [120, 120]);
+
+  await Promise.all([page.waitForURL(/do=tail/), page.click('text=Live tail')]);
+  await write(order(500), '--id-from-key');
+  await shows('order-500');
+  await page.click('#cancel');
+  await write(order(501), '--id-from-key');
+  await page.click('#more');
+  await shows('Live tail: 2 records');
+  assert.match(await words(page), /order-501.*order-500/);
+  await page.screenshot({ path: `target/${name}-tail-light.png` });
+  console.log(`ok   ${name}: cancel, continue, live tail`);
+}
+
+async function search() {
+  const node = await singleNode();
+  await finding('single', node);
+  await visit('admin-find', `${node.admin}/search?topic=orders&do=search`, 'No search on the admin port');
+  node.kill('SIGKILL');
+}
+
 async function cluster() {
   const [first, , third] = await threeNodes();
   first.run('topic create payments --partitions 6');
   await visit('cluster-nodes', `${first.console}/nodes`, 'The cluster is healthy', '3 nodes');
+  await finding('cluster', first);
+  first.run('topic create lone --partitions 3 --replication-factor 1');
+  await visit('cluster-find-lone', `${first.console}/search?topic=lone&do=search`, 'No record matches');
   third.kill('SIGKILL');
   await visit('cluster-degraded', `${first.console}/nodes`, 'Node 3 is missing from this page: it is down', 'under-replicated');
   await visit('cluster-overview', first.console, '2 of 3');
+  await visit('cluster-find-failover', `${first.console}/search?topic=orders&do=search&id=order-7`, '1 record found');
+  await visit('cluster-find-offline', `${first.console}/search?topic=lone&do=search`, 'Incomplete', 'Not searched: partition',
+    /^(?!.*No record matches)/);
 }
 
 async function single(browser) {
@@ -160,7 +229,7 @@ async function main() {
     executablePath: chromium, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking'],
   });
   for (const [look, options] of Object.entries(looks)) pages[look] = await openPage(browser, options);
-  for (const part of (process.env.PARTS || 'single cluster').split(' ')) await { single, cluster }[part](browser);
+  for (const part of (process.env.PARTS || 'single search cluster').split(' ')) await { single, search, cluster }[part](browser);
   await browser.close();
 }
 

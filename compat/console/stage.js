@@ -106,6 +106,7 @@ async function singleNode() {
     'transaction.two.phase.commit.enable': true,
     'group.initial.rebalance.delay.ms': 0,
   });
+  node.address = direct;
   node.run = commandAt(direct);
   node.startClients = () => start('clients', 'java', ['-XX:TieredStopAtLevel=1', '-cp', `${lib}/*`, 'Clients.java', direct, lossy]);
   return node;
@@ -115,16 +116,18 @@ async function threeNodes() {
   const addresses = await freeAddresses(6);
   const nodes = await Promise.all([1, 2, 3].map((id) => serve(`node${id}`,
     ['--cluster', addresses.slice(3).join(), '--node', `${id}`, '--listen', addresses[id - 1]])));
+  nodes[0].address = addresses[0];
   nodes[0].run = commandAt(addresses[0]);
   return nodes;
 }
 
 // shell runs a command as a page shows it.
 function shell(line) {
-  const tools = `sekali() { "$0" "$@"; }
-    kafka-transactions.sh() { java -XX:TieredStopAtLevel=1 -cp "$LIB/*" org.apache.kafka.tools.TransactionsCommand "$@"; }`;
-  const child = spawn('bash', ['-c', `${tools}\n${line}`, sekali], { stdio: 'inherit', env: { ...process.env, LIB: lib } });
+  const child = spawn('bash', ['-c', `sekali() { "$0" "$@"; }\n${line}`, sekali], { stdio: 'inherit' });
   return once(child, 'exit').then(([status]) => status);
 }
 
-module.exports = { chromium, shell, singleNode, threeNodes, until };
+// producer starts sekali produce, which reads KEY:VALUE lines from its stdin.
+const producer = (node, ...args) => start('produce', sekali, ['produce', '-b', node.address, '--key-separator', ':', ...args]);
+
+module.exports = { chromium, producer, shell, singleNode, threeNodes, until };

@@ -7,11 +7,14 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
+	"sekali/internal/search"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
 	"sekali/wire"
@@ -64,6 +67,10 @@ func (s *Server) newConsole() *console.Console {
 	c := console.Config{
 		Source: consoleSource{s}, Clock: s.clk, Authorizer: s.authorizer, ClusterID: s.clusterID, Node: s.nodeID,
 		Bootstrap: "HOST:PORT", URLs: s.listenerURLs(), AdminOpen: s.adminShowsConsole(),
+		Search: func(who auth.Principal) search.Config {
+			as := s.front.As(front.Identity{Principal: who.Name, Host: who.Host})
+			return search.Config{Brokers: as, Throttled: func() time.Duration { return as.Throttled(front.Reads) }}
+		},
 	}
 	if len(s.listeners) > 0 {
 		c.Bootstrap = reachable(s.listeners[0])

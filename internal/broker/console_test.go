@@ -270,7 +270,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	s.allow("alice", auth.Describe, auth.Group, "ledger")
 	s.allow("alice", auth.Describe, auth.TransactionalID, "pay-txn")
 	alice("group?id=ledger").has("in 1 topic", "!other-topic")
-	alice("transactions").has("--transactionalId=pay-txn", "Groups that wait ledger")
+	alice("transactions").has("--execute -- pay-txn", "Groups that wait ledger")
 }
 
 func TestClientsGetNoConsoleReport(t *testing.T) {

@@ -53,6 +53,7 @@ var webGuards = []struct {
 	{"GET /topics/t/partitions/0", "", 200, []need{onTopic(auth.Describe)}},
 	{"GET /topics/t/partitions/0/offsets", "", 200, []need{onTopic(auth.Describe)}},
 	{readT, "", 200, []need{onTopic(auth.Read)}},
+	{searchT, "", 200, []need{onTopic(auth.Read)}},
 	{"GET /v1/topics/t/events", "", 200, []need{onTopic(auth.Read)}},
 	{postWrites, `{"writes": [{"topic": "t", "records": [{}]}],
 		"offsets": [{"group": "g", "topic": "t", "partition": 0, "from": -1, "to": 1}]}`, 200,

@@ -134,3 +134,9 @@ func (b *Batch) findTwins() {
 		}
 	}
 }
+
+// IDOf returns an id that belongs to no record, for Table.Find.
+func IDOf(id []byte) ID {
+	d := DigestOf(id)
+	return ID{Digest: d, Twin: None, hash: d.hash()}
+}

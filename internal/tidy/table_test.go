@@ -200,6 +200,7 @@ var table = map[string]row{
 	"internal/holes": {project: []string{"batch", "plog"}},
 	"internal/web/console": {
 		project: []string{
+			"internal/search",
 			"internal/holes",
 			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
 			"internal/quota",
@@ -231,6 +232,7 @@ var table = map[string]row{
 	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
 	"internal/web/api": {
 		project: []string{
+			"internal/search",
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
 			"internal/clock", "internal/buf", "internal/web/respell",
 		},
@@ -249,6 +251,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
+			"internal/search",
 			"auth", "backup", "batch", "coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api",
 			"internal/broker/coordapi", "internal/broker/guard", "internal/broker/report", "internal/broker/settings",
 			"internal/broker/topology", "internal/buf", "internal/check", "internal/clock", "internal/cluster",
@@ -287,6 +290,7 @@ var table = map[string]row{
 	},
 	"internal/broker/guard": {
 		project: []string{
+			"internal/fronttag",
 			"auth", "group", "internal/broker/api", "internal/broker/settings", "internal/front", "internal/metrics",
 			"internal/twophase", "store",
 		},
@@ -319,6 +323,10 @@ var table = map[string]row{
 	"internal/memconn":        {project: []string{"internal/clock"}},
 	"internal/cluster/tunnel": {project: []string{"internal/cluster/peer", "internal/memconn"}},
 	"internal/fronttag":       {third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
+	"internal/search": {
+		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/units"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
+	},
 	"internal/front": {
 		project: []string{"internal/fronttag", "internal/twophase", "batch", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg"},
@@ -376,12 +384,13 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go"},
 	},
 	"internal/cli/consume": {
-		project: []string{"batch", "internal/fronttag", "internal/units", "internal/clock"},
+		project: []string{"internal/search", "batch", "internal/fronttag", "internal/units", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
 
 	"cmd/sekali": {
 		project: []string{
+			"internal/search",
 			"internal/space",
 			"internal/cli/lines", "internal/cli/recordio", "internal/cli/produce", "internal/cli/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",

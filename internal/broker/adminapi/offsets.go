@@ -51,6 +51,7 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 				out.ErrorCode = kerr.UnsupportedVersion.Code
 			default:
 				s.listOffset(&out, t.Topic, &p, req.IsolationLevel != 0)
+				s.attachCopies(&out, t.Topic, &req.UnknownTags)
 			}
 			if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableVersion {
 				out.ErrorCode = kerr.LeaderNotAvailable.Code

@@ -9,14 +9,19 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
 	"sekali/store"
 )
 
 // ListOffsets needs Describe on each topic.
 func ListOffsets(g *Request) kmsg.Response {
 	req := g.Msg.(*kmsg.ListOffsetsRequest)
+	op := auth.Describe
+	if _, ok := fronttag.IDOf(&req.UnknownTags); ok { // a message id is part of a record
+		op = auth.Read
+	}
 	req.Topics = hold(g, req.Topics,
-		func(t *kmsg.ListOffsetsRequestTopic) bool { return g.topic(auth.Describe, t.Topic) },
+		func(t *kmsg.ListOffsetsRequestTopic) bool { return g.topic(op, t.Topic) },
 		func(resp *kmsg.ListOffsetsResponse, t *kmsg.ListOffsetsRequestTopic) {
 			out := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {

@@ -67,16 +67,5 @@ func (p Position) Warning() string {
 		time.UnixMilli(p.n).UTC().Format(time.DateOnly), time.Unix(p.n, 0).UTC().Format(time.RFC3339))
 }
 
-// ParseTime reads a time as RFC 3339 has it, or a leading part of one. Without a zone it is UTC, as in Kafka's tools.
-func ParseTime(s string) (time.Time, error) {
-	s = strings.ToUpper(strings.Replace(s, " ", "T", 1))
-	for _, layout := range []string{
-		time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05",
-		"2006-01-02T15:04Z07:00", "2006-01-02T15:04", "2006-01-02",
-	} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, errors.New("not a time such as 2026-01-31T12:00:00Z")
-}
+// ParseTime reads a date or a time, in UTC unless it has a zone.
+func ParseTime(s string) (time.Time, error) { return units.Time(s) }

@@ -16,6 +16,10 @@ type Output struct {
 	JSON    bool
 	Keys    bool // plain: key and a tab before the value
 	Headers bool // plain: headers and a tab before the value
+
+	Layout    Layout // replaces the plain form
+	Escape    bool   // control characters and bytes that are not UTF-8 become escapes
+	Multiline bool   // Escape spares line feeds and tabs
 }
 
 // Writer writes records, buffered. It is not safe for concurrent use.
@@ -34,25 +38,35 @@ func NewWriter(w io.Writer, format Output) *Writer {
 // Flush writes out what is buffered.
 func (w *Writer) Flush() error { return w.out.Flush() }
 
-// Write writes one record and a line feed.
-func (w *Writer) Write(r *kgo.Record) error {
-	if w.format.JSON {
-		return w.json.Encode(toJSON(r))
-	}
-	b := w.out.AvailableBuffer()
-	if w.format.Keys {
-		b = append(append(b, r.Key...), '\t')
-	}
-	if w.format.Headers {
-		for i, h := range r.Headers {
-			if i > 0 {
-				b = append(b, ',')
-			}
-			b = append(append(append(b, h.Key...), '='), h.Value...)
+// Write writes one record and, unless there is a layout, a line feed.
+func (w *Writer) Write(r *kgo.Record) error { return w.WriteHit(r, "") }
+
+// WriteHit writes a record with the state of its transaction, which JSON and layouts can show.
+func (w *Writer) WriteHit(r *kgo.Record, state string) error {
+	b, o := w.out.AvailableBuffer(), &w.format
+	switch {
+	case o.JSON:
+		j := toJSON(r)
+		if j.Transaction = state; !o.Escape {
+			return w.json.Encode(j)
 		}
-		b = append(b, '\t')
+		text, err := json.Marshal(j)
+		if err != nil {
+			return err
+		}
+		b = append(appendEscapedJSON(b, text), '\n')
+	case o.Layout != nil:
+		b = o.appendLayout(b, r, state)
+	default:
+		if o.Keys {
+			b = append(o.appendField(b, r.Key), '\t')
+		}
+		if o.Headers {
+			b = append(o.appendHeaders(b, r.Headers), '\t')
+		}
+		b = append(o.appendField(b, r.Value), '\n')
 	}
-	_, err := w.out.Write(append(append(b, r.Value...), '\n'))
+	_, err := w.out.Write(b)
 	return err
 }
 
@@ -67,6 +81,8 @@ type jsonRecord struct {
 	Value     *string      `json:"value,omitempty"`
 	ValueB64  *string      `json:"value_base64,omitempty"`
 	Headers   []jsonHeader `json:"headers,omitempty"`
+
+	Transaction string `json:"transaction,omitempty"` // of a hit
 }
 
 type jsonHeader struct {

@@ -98,6 +98,7 @@ var routes = map[string]map[string]operation{
 		"GET": {run: (*call).describeTopic}, "PUT": {run: (*call).createTopic, guard: mayCreate},
 	},
 	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce, keyed: true}},
+	"/v1/topics/{topic}/search":  {"GET": searchGet},
 	"/v1/topics/{topic}/events":  {"GET": {run: (*call).events, query: []string{"partitions", "from", "values"}}},
 	"/v1/topics/{topic}/partitions/{partition}/records": {
 		"GET": {run: (*call).read, class: front.Reads,

@@ -13,6 +13,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/clock"
+	"sekali/internal/search"
 	"sekali/internal/web/gate"
 )
 
@@ -56,6 +57,7 @@ var routes = map[string]route{
 	"topics":       {"topics", "Topics", (*visit).topics},
 	"topic":        {"topic", "Topics", (*visit).topic},
 	"records":      {"records", "Topics", (*visit).records},
+	"search":       {"find", "Topics", (*visit).find},
 	"groups":       {"groups", "Groups", (*visit).groups},
 	"group":        {"group", "Groups", (*visit).group},
 	"quotas":       {"quotas", "Quotas", (*visit).quotas},
@@ -72,16 +74,22 @@ type Config struct {
 	Bootstrap  string   // a Kafka address, for the commands that pages show
 	URLs       []string // of the HTTP listeners
 	AdminOpen  bool     // the admin port is on loopback, and the node has neither ACLs nor logins
+
+	// Search returns the Brokers and Throttled with which a viewer searches.
+	Search func(auth.Principal) search.Config
 }
 
 // Console is the pages of one node.
 type Console struct {
-	cfg   Config
-	turns chan struct{}
+	cfg      Config
+	turns    chan struct{}
+	searches chan struct{} // turns of their own, so that searches delay no other page
 }
 
 // New returns a console. It starts nothing.
-func New(c Config) *Console { return &Console{cfg: c, turns: make(chan struct{}, pagesAtOnce)} }
+func New(c Config) *Console {
+	return &Console{cfg: c, turns: make(chan struct{}, pagesAtOnce), searches: make(chan struct{}, pagesAtOnce)}
+}
 
 // Listener is the handler for HTTP listeners. A caller sees what the same Kafka requests would show them.
 func (c *Console) Listener() http.Handler {
@@ -166,7 +174,7 @@ func (v *visit) frame(title, menu string, data any) *page {
 }
 
 func (v *visit) show(w http.ResponseWriter, to route) {
-	data, failed := v.inTurn(to.build)
+	data, failed := v.inTurn(to)
 	if failed != nil {
 		v.fail(w, to.menu, failed)
 		return
@@ -175,15 +183,19 @@ func (v *visit) show(w http.ResponseWriter, to route) {
 	if v.title != "" {
 		p.Title = v.title
 	}
-	p.Live = to.template != "records"
+	p.Live = to.template != "records" && to.template != "find"
 	render(w, http.StatusOK, to.template, p)
 }
 
-func (v *visit) inTurn(build func(*visit) (any, *failure)) (any, *failure) {
+func (v *visit) inTurn(to route) (any, *failure) {
+	turns := v.turns
+	if to.template == "find" {
+		turns = v.searches
+	}
 	select {
-	case v.turns <- struct{}{}:
-		defer func() { <-v.turns }()
-		return build(v)
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+		return to.build(v)
 	case <-v.ctx.Done():
 		return nil, &failure{Status: http.StatusServiceUnavailable, Title: "Busy", Text: "Load the page again."}
 	}

@@ -207,12 +207,12 @@ func TestWhoHoldsAPartition(t *testing.T) {
 		want        []string
 	}{
 		"open": {txn: Txn{ID: "pay 1", PID: 7, Age: 20 * time.Second, Timeout: time.Minute, Partitions: []TP{tp}},
-			want: []string{"Time left40 s", "forceTerminateTransaction --transactionalId='pay 1'",
+			want: []string{"Time left40 s", "--execute -- 'pay 1'",
 				"held back5", "waitbehind\n"}},
 		"prepared": {txn: Txn{ID: "-p", PID: 7, Epoch: 1, Token: "7:0:1", Partitions: []TP{tp}},
 			want: []string{"Prepared", "sekali txn terminate -b localhost:9092 --token 7:0:1 --commit -- -p"}},
 		"unnameable": {txn: Txn{ID: "a\x00b", PID: 7, Partitions: []TP{tp}},
-			want: []string{"zero byte", "!--transactionalId"}},
+			want: []string{"zero byte", "!txn terminate"}},
 		"decided": {txn: Txn{ID: "x", PID: 7, Epoch: 1, Decided: true, Partitions: []TP{tp}},
 			want: []string{"Ending", "!Copy"}},
 		"unknown to all": {

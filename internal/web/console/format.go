@@ -20,6 +20,7 @@ const shownMax = 256
 // helpers are the functions of the templates. All return plain strings, which html/template escapes.
 var helpers = template.FuncMap{
 	"text": text, "content": content, "binary": binary, "rate": rate, "span": span, "moment": moment, "ids": ids,
+	"indented": indented, "term": term,
 	"count":  count,
 	"plural": plural,
 	"total":  func(n float64) string { return humanize.Commaf(math.Round(n)) },

@@ -58,6 +58,10 @@ func (v *visit) records() (any, *failure) {
 	if failed := cmp.Or(badPartition, badOffset); failed != nil {
 		return nil, failed
 	}
+	from, failed := v.jump(TP{name, int32(partition)}, from)
+	if failed != nil {
+		return nil, failed
+	}
 	q := &RecordQuery{TP: TP{name, int32(partition)}, From: from, Content: v.private}
 	t, reports, failed := v.oneTopic(name, Query{Records: q})
 	if failed != nil {

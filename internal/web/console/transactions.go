@@ -156,9 +156,8 @@ func (r *heldRow) explain(bootstrap string) {
 			r.Badge.Tone = "warn"
 		}
 		r.Advice = "Its producer or its timeout will end it."
-		r.Commands = []command{{"Abort it now and fence its producer", fmt.Sprintf(
-			"kafka-transactions.sh --bootstrap-server %s forceTerminateTransaction --transactionalId=%s",
-			at, shellWord(r.Txn.ID))}}
+		r.Commands = []command{{"Abort it now and fence its producer",
+			fmt.Sprintf("sekali txn terminate -b %s --execute -- %s", at, shellWord(r.Txn.ID))}}
 	default:
 		r.Badge, r.Left = badge{"", "Open"}, "unknown"
 		r.Advice = "Its coordinator has not reported, so its transactional id is not known now."

@@ -1,4 +1,4 @@
-// Refreshes the page in place, and adds the theme and copy buttons. Every page works without it.
+// Refreshes the page in place, keeps a search going, and adds the theme and copy buttons. Every page works without it.
 'use strict';
 
 const root = document.documentElement;
@@ -99,7 +99,67 @@ async function copy(button) {
   }
 }
 
+// Follows the Continue link of a search. Rows and link change together, so cancelling skips and repeats no hit.
+function setUpSearch(more) {
+  const [pageHits, tailRows, pollMs] = [50, 500, 1000];
+  const [results, progress, cancel, stale] = ['results', 'progress', 'cancel', 'stale'].map((id) => document.getElementById(id));
+  const rows = results.querySelector('tbody');
+  const tail = 'tail' in results.dataset;
+  let running;
+
+  const step = async (signal) => {
+    const response = await fetch(more.getAttribute('href'), { signal });
+    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+    signal.throwIfAborted();
+    const fresh = page.getElementById('progress');
+    if (!fresh) throw new Error(page.querySelector('#problem, .empty p')?.textContent ?? `Status ${response.status}.`);
+    morph(progress, fresh);
+    for (const row of page.querySelectorAll('#results tbody tr')) rows[tail ? 'prepend' : 'append'](row);
+    while (tail && rows.children.length > tailRows) rows.lastElementChild.remove();
+    const next = page.getElementById('more');
+    if (!next) return more.remove();
+    more.setAttribute('href', next.getAttribute('href'));
+    more.textContent = next.textContent;
+  };
+  const wanted = (most) => tail || (!('done' in progress.dataset) && rows.children.length < most);
+  const show = (on) => {
+    const focused = [more, cancel].includes(document.activeElement);
+    [more.hidden, cancel.hidden] = [on, !on];
+    if (focused) (on ? cancel : more).focus();
+  };
+  const run = async (most) => {
+    running = new AbortController();
+    const { signal } = running;
+    stale.hidden = true;
+    show(true);
+    try {
+      do {
+        const idle = 'throttled' in progress.dataset || (tail && ('done' in progress.dataset || busy()));
+        if (idle) await new Promise((resolve) => setTimeout(resolve, pollMs));
+        if (!tail || !busy()) await step(signal);
+      } while (!signal.aborted && wanted(most));
+    } catch (error) {
+      if (signal.aborted) return;
+      stale.textContent = `Stopped before the end. ${error.message}`;
+      stale.hidden = false;
+    }
+    if (!signal.aborted) show(false);
+  };
+
+  cancel.addEventListener('click', () => {
+    running.abort();
+    show(false);
+  });
+  more.addEventListener('click', (event) => {
+    event.preventDefault();
+    run(rows.children.length + pageHits);
+  });
+  if (tail) rows.append(...[...rows.children].reverse());
+  if (wanted(pageHits)) run(pageHits);
+}
+
 document.addEventListener('DOMContentLoaded', () => {
+  document.querySelectorAll('#more').forEach(setUpSearch);
   document.querySelectorAll('#live').forEach(setUpLive);
   document.querySelectorAll('#theme').forEach(setUpTheme);
 });

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"sekali/internal/cli/consume"
+	"sekali/internal/cli/recordio"
+	"sekali/internal/search"
+
+	"golang.org/x/term"
+)
+
+// hitLayout is how a hit is printed unless a flag chooses the output.
+const hitLayout = `%t-%p@%o\t%d\t%x\t%k\t%v\n`
+
+// searchFlags turn consume into a search, which ends at the present end of the topics.
+type searchFlags struct {
+	Key    *string  `name:"key" placeholder:"KEY" help:"Find the records with this key."`
+	ID     *string  `name:"id" placeholder:"ID" help:"Find the record with this message id."`
+	Header []string `name:"header" sep:"none" placeholder:"NAME[=VALUE]" help:"Find by a header; may be repeated."`
+	Text   *string  `name:"text" placeholder:"TEXT" help:"Find this text in keys, values and header values."`
+	Grep   *string  `name:"grep" placeholder:"REGEXP" help:"Like --text, with a regular expression; (?i) ignores case."`
+	Until  *string  `name:"until" placeholder:"END" help:"Only records before this offset, time or time ago."`
+	Cursor *string  `name:"continue" placeholder:"CURSOR" help:"Go on where the same search has stopped."`
+	Follow bool     `name:"follow" help:"Keep searching the records that arrive."`
+}
+
+func (f *searchFlags) hasTerms() bool {
+	return f.Key != nil || f.ID != nil || f.Text != nil || f.Grep != nil || len(f.Header) > 0
+}
+
+// parseOutput sets c.output from the flags.
+func (c *consumeCmd) parseOutput() (err error) {
+	c.output = recordio.Output{JSON: c.JSON, Keys: c.Keys, Headers: c.Headers}
+	switch chosen := c.JSON || c.Keys || c.Headers; {
+	case c.Format != nil && chosen:
+		return errors.New("--format cannot be used with --json, --keys or --headers")
+	case c.Format != nil && *c.Format == "json":
+		c.output.JSON = true
+	case c.Format != nil:
+		if c.output.Layout, err = recordio.ParseLayout(*c.Format); err != nil {
+			return fmt.Errorf("--format %s: %w", cell(*c.Format), err)
+		}
+	case c.hasTerms() && !chosen:
+		c.output.Escape = true // so that no value can pass for another hit
+		c.output.Layout, err = recordio.ParseLayout(hitLayout)
+	}
+	return err
+}
+
+// parseSearch sets c.query if the flags ask for a search.
+func (c *consumeCmd) parseSearch(now time.Time) (err error) {
+	switch {
+	case c.Follow && (c.AtEnd || c.Until != nil):
+		return errors.New("--follow cannot be used with --exit-at-end or --until")
+	case !c.hasTerms() && c.Until == nil && c.Cursor == nil && !c.output.Layout.HasState():
+		return nil
+	case c.Group != nil:
+		return errors.New("--group cannot be used with a search: the group would commit records that were not written out")
+	}
+	given := map[string]string{}
+	for name, value := range map[string]*string{
+		"key": c.Key, "id": c.ID, "text": c.Text, "grep": c.Grep, "until": c.Until, "continue": c.Cursor,
+	} {
+		if value != nil && *value == "" {
+			return fmt.Errorf("--%s is empty", name)
+		} else if value != nil {
+			given[name] = *value
+		}
+	}
+	from, err := consume.ParsePosition(c.From, now)
+	if err != nil {
+		return fmt.Errorf("--from %s: %w", cell(c.From), err)
+	}
+	q := &search.Query{From: from.Bound(), Cursor: given["continue"]}
+	q.Follow = c.Follow || q.From.Kind == search.AtEnd && !c.AtEnd && c.Until == nil
+	if q.Until, err = search.ParseBound(given["until"], now); err != nil {
+		return fmt.Errorf("--until %w", err)
+	}
+	terms := search.Terms{Key: given["key"], ID: given["id"], Headers: c.Header, Text: given["text"], Grep: given["grep"]}
+	if q.Filter, err = terms.Compile(); err == nil {
+		err = q.CheckRange()
+	}
+	if err != nil {
+		return fmt.Errorf("--%w", err)
+	}
+	c.query = q
+	return nil
+}
+
+func writesToTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// progressLine returns a function that rewrites the last line of a terminal, or nil if w is none.
+func progressLine(w io.Writer) func(string) {
+	if !writesToTerminal(w) {
+		return nil
+	}
+	shown := ""
+	return func(text string) {
+		if text != shown {
+			fmt.Fprint(w, "\r\x1b[K", text)
+		}
+		shown = text
+	}
+}

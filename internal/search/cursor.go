@@ -1,0 +1,96 @@
+package search
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"slices"
+)
+
+const cursorVersion = 1
+
+// span is the offsets [next, end) of a partition that are still to be read.
+type span struct {
+	partition int32
+	next, end int64 // end is unlisted until the leader has reported it
+	last      bool  // it grows with its partition while the search follows
+	err       error // why it could not be read; a continued search tries again
+}
+
+const unlisted = -1
+
+func (p *span) empty() bool { return p.end != unlisted && p.next >= p.end }
+
+// progress is all that a cursor holds. It grants nothing: each read is authorized by itself.
+type progress struct {
+	topicID     [16]byte
+	filter      uint32 // its checksum
+	from, until Bound
+	partitions  int64 // how many the topic was known to have
+	searched    int64 // offsets
+	hits        int64
+	indexed     bool
+	spans       []*span
+}
+
+func bit(set bool) int64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// encode returns the topic id, varints and a checksum, in base64.
+func (p *progress) encode() string {
+	numbers := []int64{cursorVersion, int64(p.filter), int64(p.from.Kind), p.from.N, int64(p.until.Kind), p.until.N,
+		p.partitions, p.searched, p.hits, bit(p.indexed)}
+	for _, failed := range []bool{false, true} { // failed spans go last, so that they do not delay each page
+		for _, s := range p.spans {
+			if (s.err != nil) == failed && (s.last || !s.empty()) {
+				numbers = append(numbers, int64(s.partition)<<1|bit(s.last), s.next, s.end-s.next)
+			}
+		}
+	}
+	b := append([]byte{0}, p.topicID[:]...) // the zero keeps the text from beginning like a flag
+	for _, n := range numbers {
+		b = binary.AppendVarint(b, n)
+	}
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
+}
+
+var errCursor = fmt.Errorf("%w: the cursor is cut or changed; copy all of it", ErrInvalid)
+
+func decodeCursor(text string) (progress, error) {
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	end := len(b) - crc32.Size
+	if err != nil || end < 1 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {
+		return progress{}, errCursor
+	}
+	return decodeProgress(b[1:end])
+}
+
+func decodeProgress(b []byte) (p progress, _ error) {
+	const head, perSpan = 10, 3
+	var n []int64
+	for b = b[copy(p.topicID[:], b):]; len(b) > 0; {
+		v, size := binary.Varint(b)
+		if size <= 0 {
+			return p, errCursor
+		}
+		n, b = append(n, v), b[size:]
+	}
+	if len(n) < head || (len(n)-head)%perSpan != 0 || n[0] != cursorVersion || slices.Min(n[6:head]) < 0 {
+		return p, errCursor
+	}
+	p.filter, p.from, p.until = uint32(n[1]), Bound{BoundKind(n[2]), n[3]}, Bound{BoundKind(n[4]), n[5]}
+	p.partitions, p.searched, p.hits, p.indexed = n[6], n[7], n[8], n[9] != 0
+	for s := range slices.Chunk(n[head:], perSpan) {
+		if s[0] < 0 || s[0]>>1 > math.MaxInt32 || s[1] < 0 || s[1]+s[2] < unlisted {
+			return p, errCursor
+		}
+		p.spans = append(p.spans, &span{partition: int32(s[0] >> 1), last: s[0]&1 != 0, next: s[1], end: s[1] + s[2]})
+	}
+	return p, nil
+}

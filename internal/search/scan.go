@@ -1,0 +1,187 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/batch"
+)
+
+// FetchBytes is how much a search reads at a time, unless one batch is larger.
+const FetchBytes = 1 << 20
+
+var errEnough = errors.New("the visitor wants no more hits")
+
+// batchError is a batch that was fetched but cannot be searched.
+type batchError struct {
+	end    int64
+	reason string
+}
+
+// Error returns the reason.
+func (e *batchError) Error() string { return e.reason }
+
+// scanner searches one Fetch response.
+type scanner struct {
+	*Search
+	span  *span
+	visit Visitor
+	rest  []byte // the batches after the current one
+	high  int64
+	// stable says that the response lies below the last stable offset, where the leader lists aborted transactions.
+	stable   bool
+	aborting map[int64]bool // by producer id
+}
+
+// scan makes one attempt to move a span on.
+func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
+	size := int32(FetchBytes)
+	if p.end-p.next == 1 {
+		size = 1 // the first batch comes whole
+	}
+	c := scanner{Search: s, span: p, visit: visit, stable: true, aborting: map[int64]bool{}}
+	got, err := s.topic.fetch(ctx, p.partition, p.next, size, true)
+	if err == nil && len(got.RecordBatches) == 0 && !s.query.Stable {
+		c.stable = false
+		got, err = s.topic.fetch(ctx, p.partition, p.next, size, false)
+	}
+	if err != nil {
+		return err
+	}
+	c.rest, c.high = got.RecordBatches, got.HighWatermark
+	before := p.next
+	switch err := c.batches(ctx, got.AbortedTransactions); {
+	case errors.Is(err, errEnough):
+		return nil
+	case err == nil && p.next == before:
+		return errNoData
+	default:
+		return err
+	}
+}
+
+type abortedTxn = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+func (c *scanner) batches(ctx context.Context, aborted []abortedTxn) error {
+	slices.SortFunc(aborted, func(a, b abortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	for !c.span.empty() {
+		v, rest, err := batch.Next(c.rest)
+		if err != nil {
+			break // the last batch may be cut
+		}
+		c.rest = rest
+		if _, err := v.Validate(batch.Limits{}); err != nil {
+			return fmt.Errorf("a batch is damaged: %w", err)
+		}
+		for ; len(aborted) > 0 && aborted[0].FirstOffset <= v.LastOffset(); aborted = aborted[1:] {
+			c.aborting[aborted[0].ProducerID] = true
+		}
+		switch {
+		case v.BaseOffset() >= c.span.end:
+		case v.GivenUp():
+			return &batchError{v.LastOffset() + 1, "the records were damaged, and a repair has discarded them"}
+		case v.Attrs().Control():
+			if m, err := batch.ParseMarker(v); err == nil && !m.Commit {
+				delete(c.aborting, m.PID)
+			}
+		case v.Count() > 0 && !c.query.Filter.excludes(v):
+			if err := c.records(ctx, v); err != nil {
+				return err
+			}
+		}
+		c.span.next = max(c.span.next, min(v.LastOffset()+1, c.span.end))
+	}
+	return nil
+}
+
+func (c *scanner) records(ctx context.Context, v batch.View) (stopped error) {
+	h := Hit{Partition: c.span.partition}
+	h.ProducerID, _ = v.Producer()
+	err := v.Records(func(r batch.Record) error {
+		h.Record, h.Offset, h.Time = r, v.BaseOffset()+int64(r.OffsetDelta), v.Time(r)
+		if stopped = ctx.Err(); stopped != nil || !c.inRange(&h) ||
+			!c.query.Filter.matches(&h.Record, c.topic.settings.IDHeader) {
+			return stopped
+		}
+		if h.State == "" {
+			if h.State, stopped = c.stateOf(ctx, v); stopped != nil {
+				return stopped
+			}
+		}
+		if c.span.next, c.hits = h.Offset+1, c.hits+1; !c.visit(&h) {
+			stopped = errEnough
+		}
+		return stopped
+	})
+	if err != nil && stopped == nil {
+		return &batchError{v.LastOffset() + 1, "a batch cannot be decoded: " + err.Error()}
+	}
+	return stopped
+}
+
+func (c *scanner) inRange(h *Hit) bool {
+	return h.Offset >= c.span.next && h.Offset < c.span.end &&
+		(c.from.Kind != AtTime || h.Time >= c.from.N) && (c.until.Kind != AtTime || h.Time < c.until.N)
+}
+
+// outcome is the state of a producer's records at the offsets [from, to) of a partition.
+type outcome struct {
+	partition     int32
+	pid, from, to int64
+	state         State
+}
+
+// advance moves o.to over batches, until it meets the producer's marker and takes the state from it.
+func (o *outcome) advance(batches []byte) {
+	for o.state == "" {
+		v, rest, err := batch.Next(batches)
+		if err != nil || v.GivenUp() { // the marker may have been among the discarded batches
+			return
+		}
+		if pid, _ := v.Producer(); pid == o.pid && v.Attrs().Control() {
+			if m, err := batch.ParseMarker(v); err == nil && m.Commit {
+				o.state = Committed
+			} else if err == nil {
+				o.state = Aborted
+			}
+		}
+		o.to, batches = v.LastOffset()+1, rest
+	}
+}
+
+// stateOf finds the state of the current batch. Above the last stable offset only its producer's next marker tells.
+func (c *scanner) stateOf(ctx context.Context, v batch.View) (State, error) {
+	pid, _ := v.Producer()
+	o := outcome{partition: c.span.partition, pid: pid, from: v.BaseOffset(), to: v.LastOffset() + 1}
+	switch r := &c.recent; {
+	case !v.Attrs().Transactional():
+		return None, nil
+	case c.stable && c.aborting[pid]:
+		return Aborted, nil
+	case c.stable:
+		return Committed, nil
+	case r.partition == o.partition && r.pid == pid && r.from <= o.from && o.from < r.to:
+		return r.state, nil
+	}
+	if o.advance(c.rest); o.state == "" && o.to < c.high && c.topic.isOpen(ctx, o.partition, pid, o.from) {
+		o.to = c.high
+	}
+	for o.state == "" && o.to < c.high {
+		at := o.to
+		got, err := c.topic.fetch(ctx, o.partition, at, FetchBytes, false)
+		if err == nil {
+			o.advance(got.RecordBatches)
+		}
+		if o.to <= at {
+			return "", fmt.Errorf("a record matches, but the end of its transaction cannot be read: %w", cmp.Or(err, errNoData))
+		}
+	}
+	o.state = cmp.Or(o.state, Open)
+	c.recent = o
+	return o.state, nil
+}
