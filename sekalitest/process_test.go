@@ -29,6 +29,8 @@ type shop struct {
 	admin *kadm.Client
 	want  map[string][]string // values by key, which is the input's partition
 	count int
+
+	padding []sekali.Header // of each record
 }
 
 type processFunc = func(context.Context, *sekali.Tx, []sekali.Stored) error
@@ -70,7 +72,7 @@ func (s *shop) order(each int, partitions ...int32) {
 	for _, p := range slices.Repeat(partitions, each) {
 		key, value := fmt.Sprint(p), strconv.Itoa(s.count)
 		s.want[key], s.count = append(s.want[key], value), s.count+1
-		records = append(records, sekali.Record{Key: []byte(key), Value: []byte(value), Partition: &p})
+		records = append(records, sekali.Record{Key: []byte(key), Value: []byte(value), Partition: &p, Headers: s.padding})
 	}
 	_, err := s.DB().Append(s.ctx, "in", records...)
 	s.must(err)
@@ -161,6 +163,19 @@ func twoWorkers(t *testing.T, seed uint64) {
 			s.Restart()
 		}
 	}
+	s.exact()
+}
+
+// Each partition takes several Fetches, so the workers read ahead while they take partitions from each other.
+func TestTwoWorkersOnABacklog(t *testing.T) {
+	s := openShop(t)
+	s.padding = []sekali.Header{{Value: make([]byte, 100<<10)}}
+	for range 8 {
+		s.order(3, 0, 1, 2)
+	}
+	s.Inject(sekalitest.Rule{Request: kmsg.EndTxn, Skip: 3, Times: 3, Do: sekalitest.Refuse(kerr.ProducerFenced.Code)})
+	s.work(sekali.ProcessOptions{MaxRecords: 2}, copyOut)
+	s.work(sekali.ProcessOptions{MaxRecords: 5}, copyOut)
 	s.exact()
 }
 
