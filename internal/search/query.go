@@ -183,6 +183,8 @@ type Query struct {
 	Follow      bool            // Extend will add the records that arrive
 	Stable      bool            // partitions end at their last stable offset, so no hit is open
 	Cursor      string          // continues a search with the same filter, in that search's range
+
+	exactStart bool // see Search.starts
 }
 
 // CheckRange rejects a range that can hold no record. An error begins with "until".

@@ -20,22 +20,18 @@ func (s *Search) spansWhere(wanted func(*span) bool) []*span {
 
 // list gives each unlisted span its offsets, or an error.
 func (s *Search) list(ctx context.Context) error {
-	first := question{time: earliest}
-	if s.from.Kind == AtTime {
-		first.time = max(s.from.N, 0)
-	}
 	err := s.topic.retry(ctx, func() (failed error) {
 		spans := s.spansWhere(func(p *span) bool { return p.end == unlisted })
 		// Ends come first: if no record has the time afterwards, none below those ends has.
 		ends := s.topic.offsets(ctx, spans, question{time: latest, stable: s.query.Stable})
-		starts := s.topic.offsets(ctx, spans, first)
+		starts := s.starts(ctx, spans, ends)
 		for _, p := range spans {
 			start, end := starts[p.partition], ends[p.partition]
 			if p.err = cmp.Or(end.err, start.err); p.err != nil {
 				failed = p.err
 				continue
 			}
-			if s.from.Kind == AtEnd || start.offset < 0 {
+			if s.from.Kind == AtEnd {
 				start.offset = end.offset
 			} else if s.from.Kind == AtOffset {
 				start.offset = max(start.offset, s.from.N)
@@ -48,6 +44,25 @@ func (s *Search) list(ctx context.Context) error {
 		return err
 	}
 	return ctx.Err()
+}
+
+// starts lists where the spans begin. For a time that is one offset early: the records that a repair has discarded have
+// no time, so the leader passes over them although they may have been in the range.
+func (s *Search) starts(ctx context.Context, spans []*span, ends map[int32]listed) map[int32]listed {
+	starts := s.topic.offsets(ctx, spans, question{time: earliest})
+	if s.from.Kind != AtTime {
+		return starts
+	}
+	for p, timed := range s.topic.offsets(ctx, spans, question{time: max(s.from.N, 0)}) {
+		if timed.offset < 0 {
+			timed.offset = ends[p].offset
+		}
+		if !s.query.exactStart {
+			timed.offset--
+		}
+		starts[p] = listed{offset: max(starts[p].offset, timed.offset), err: cmp.Or(starts[p].err, timed.err)}
+	}
+	return starts
 }
 
 // clip applies an upper bound that is an offset. A time cannot end a range, since timestamps need not rise.

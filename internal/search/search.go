@@ -214,7 +214,7 @@ func (s *Search) Cursor() string { return s.encode() }
 
 // OffsetAt returns the first offset of a partition at or after a bound, or the partition's end.
 func OffsetAt(ctx context.Context, c Config, topic string, partition int32, at Bound) (int64, error) {
-	s, err := Start(ctx, c, Query{Topic: topic, Partitions: []int32{partition}, From: at})
+	s, err := Start(ctx, c, Query{Topic: topic, Partitions: []int32{partition}, From: at, exactStart: true})
 	if err != nil {
 		return 0, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,8 +43,10 @@ func (l *fakeLog) Request(context.Context, kmsg.Request) (kmsg.Response, error) 
 func (l *fakeLog) RequestAt(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
 	if list, ok := req.(*kmsg.ListOffsetsRequest); ok {
 		offset := l.start
-		if list.Topics[0].Partitions[0].Timestamp == latest {
+		if ms := list.Topics[0].Partitions[0].Timestamp; ms == latest {
 			offset = int64(len(l.batches))
+		} else if ms >= 0 {
+			offset = int64(slices.IndexFunc(l.batches, func(v batch.View) bool { return v.MaxTime() >= ms }))
 		}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{
 			{Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}}, nil
@@ -132,6 +135,16 @@ func TestUnreadRangesStayInTheCursor(t *testing.T) {
 			}
 			wantHits(t, whole().search(t, Query{Topic: "t", Cursor: s.Cursor()}), c.rest, true)
 		})
+	}
+}
+
+func TestATimeDoesNotSkipDiscardedRecords(t *testing.T) {
+	l := new(fakeLog).add(10, 20, 30, 40)
+	l.batches[1] = batch.AppendEmpty(nil, 1, 1, 0)
+	wantHits(t, l.search(t, Query{Topic: "t", From: Bound{AtTime, 15}}), "23", false)
+	wantHits(t, l.search(t, Query{Topic: "t", From: Bound{AtTime, 35}}), "3", true)
+	if at, err := OffsetAt(t.Context(), Config{Brokers: l, Clock: clock.Real()}, "t", 0, Bound{AtTime, 35}); at != 3 {
+		t.Errorf("offset %d, %v", at, err)
 	}
 }
 
