@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"slices"
 	"syscall"
 	"time"
@@ -96,6 +97,9 @@ func (c *consumeCmd) Run(io streams) error {
 	}
 	out := recordio.NewWriter(io.out, c.output)
 	if c.query != nil {
+		if os.Getenv("GOGC") == "" {
+			defer debug.SetGCPercent(debug.SetGCPercent(searchGCPercent))
+		}
 		finder := consume.Finder{Config: conf, Query: *c.query, Out: out, Progress: progressLine(io.err)}
 		return unwrapShards(finder.Run(ctx, cl))
 	}

@@ -17,6 +17,9 @@ import (
 // hitLayout is how a hit is printed unless a flag chooses the output.
 const hitLayout = `%t-%p@%o\t%d\t%x\t%k\t%v\n`
 
+// searchGCPercent spaces out garbage collections. A search keeps so little that one would follow every few Fetches.
+const searchGCPercent = 400
+
 // searchFlags turn consume into a search, which ends at the present end of the topics.
 type searchFlags struct {
 	Key    *string  `name:"key" placeholder:"KEY" help:"Find the records with this key."`

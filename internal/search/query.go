@@ -97,7 +97,35 @@ func (f *Filter) checksum() uint32 { return crc32.ChecksumIEEE(fmt.Appendf(nil, 
 
 // excludes reports whether a batch has no match, where that shows without decoding it.
 func (f *Filter) excludes(v batch.View) bool {
-	return v.Attrs().Codec() == batch.None && !bytes.Contains(v, f.needle)
+	return v.Attrs().Codec() == batch.None && !contains(v, f.needle)
+}
+
+// contains is bytes.Contains for a long text. That is fast only while the needle's first byte is rare, so this one
+// looks for the byte of the needle that is rarest in a sample of the text.
+func contains(text, needle []byte) bool {
+	const sample, missesFree, bytesPerMiss = 1 << 10, 8, 32
+	if len(text) < 4*sample || len(needle) < 2 {
+		return bytes.Contains(text, needle)
+	}
+	var seen [256]uint16
+	for _, c := range text[len(text)-sample:] {
+		seen[c]++
+	}
+	rare := 0
+	for i, c := range needle {
+		if seen[c] < seen[needle[rare]] {
+			rare = i
+		}
+	}
+	at := 0
+	for misses := 0; at+len(needle) <= len(text) && misses < missesFree+at/bytesPerMiss; misses++ {
+		i := bytes.IndexByte(text[at+rare:], needle[rare])
+		if i < 0 || bytes.HasPrefix(text[at+i:], needle) {
+			return i >= 0
+		}
+		at += i + 1
+	}
+	return bytes.Contains(text[at:], needle)
 }
 
 func (f *Filter) matches(r *batch.Record, idHeader string) bool {

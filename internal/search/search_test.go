@@ -179,6 +179,20 @@ func FuzzQuery(f *testing.F) {
 	})
 }
 
+func FuzzContains(f *testing.F) {
+	f.Add("paid-", "pay-1", "pay-1")
+	f.Add("ab", "aab", "aab")
+	f.Add("a", "-", "aa-a")
+	f.Fuzz(func(t *testing.T, filler, part, needle string) {
+		long := strings.Repeat(filler, 10_000/(len(filler)+1))
+		for _, text := range []string{long, part + long, long + part, long + part + long} {
+			if got := contains([]byte(text), []byte(needle)); got != strings.Contains(text, needle) {
+				t.Errorf("%q in %d bytes: %v", needle, len(text), got)
+			}
+		}
+	})
+}
+
 func FuzzCursor(f *testing.F) {
 	f.Add([]byte("a topic's own id\x02222222222246"))
 	f.Fuzz(func(t *testing.T, b []byte) {
