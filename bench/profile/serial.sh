@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # The share of the daemon's CPU time, the kernel's included, that runs in one goroutine or under a node-wide lock.
 #   serial.sh [NAME-REGEX]     needs ./sekali built from this source, curl, and TMPDIR on a disk
-# TIME is the seconds profiled for each load, PORT the first of 12 free loopback ports, KEEP a directory for the profiles.
+# TIME is the seconds profiled for each load, PORT the first of 12 free loopback ports, and
+# KEEP a directory for profiles and logs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 only=${1:-.} seconds=${TIME:-20} port=${PORT:-23600}
@@ -38,6 +39,8 @@ load() {
   shift 2
   [[ $name =~ $only ]] || return 0
   serve "$nodes"
+  # A node that the others do not yet see live would get no leaderships.
+  [ "$nodes" = 1 ] || ./sekali cluster status --wait 30s --bootstrap "127.0.0.1:$port" >/dev/null
   ./sekali topic create serial --partitions 128 --bootstrap "127.0.0.1:$port" >/dev/null
   ./sekali bench produce --bootstrap "127.0.0.1:$port" --topic serial --spread --warm-up 2s --duration "${seconds}s" \
     --json "$@" >"$work/result" &
@@ -48,6 +51,7 @@ load() {
     pids+=($!)
   done
   for pid in "${pids[@]}"; do wait "$pid"; done
+  [ -z "${KEEP:-}" ] || sort "$work"/node*.log >"$profile-log"
   stop
   go tool pprof -traces -lines -unit ms "$profile".* >"$work/traces"
   awk -v name="$name" -v seconds="$seconds" -v nodes="$nodes" '

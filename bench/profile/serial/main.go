@@ -23,13 +23,14 @@ import (
 var plural = regexp.MustCompile(`^goroutine (broker\.\(\*conn\)|store\..*syncer\)\.start|store\.inParallel)` +
 	`|^lock (plog\.Log\.|segment\.Segment\.|broker\.(conn|slots)\.)`)
 
-// What runs below spreadWork is spread over the cores while the goroutine spreadBy waits. It counts for that goroutine
-// with the part that one of so many cores would have.
-const (
-	spreadWork = "replica.(*shared).work"
-	spreadBy   = "replica.(*Manager).run"
-	cores      = 8
-)
+// spreadBy maps the functions that are spread over the cores to the goroutine that waits for them. Their work counts for
+// that goroutine, and for no lock of it, with the part that one core would have.
+var spreadBy = map[string]string{
+	"replica.(*shared).work":     "replica.(*Manager).run",
+	"store.(*syncer).each.func1": "store.(*syncer).run",
+}
+
+const cores = 8
 
 // shownMin is the smallest share that gets a row.
 const shownMin = 0.01
@@ -91,8 +92,9 @@ func shares(all []sample, src *source) (map[string]float64, error) {
 	out := map[string]float64{}
 	for _, s := range all {
 		in := map[string]bool{}
-		if slices.ContainsFunc(s.stack, func(f frame) bool { return f.function == spreadWork }) {
-			out["goroutine "+spreadBy] += float64(s.time) / float64(total) / cores
+		if i := slices.IndexFunc(s.stack, func(f frame) bool { return spreadBy[f.function] != "" }); i >= 0 {
+			out["goroutine "+spreadBy[s.stack[i].function]] += float64(s.time) / float64(total) / cores
+			s.stack = s.stack[:i]
 		} else if g := s.goroutine(); g != "" {
 			in["goroutine "+g] = true
 		}
