@@ -23,7 +23,7 @@ import (
 var plural = regexp.MustCompile(`^goroutine (broker\.\(\*conn\)|store\..*syncer\)\.start|store\.inParallel)` +
 	`|^lock (plog\.Log\.|segment\.Segment\.|broker\.(conn|slots)\.)`)
 
-// spreadBy maps the functions that are spread over the cores to the goroutine that waits for them. Their work counts for
+// spreadBy maps functions that are spread over the cores to the goroutine that waits for them. Their work counts for
 // that goroutine, and for no lock of it, with the part that one core would have.
 var spreadBy = map[string]string{
 	"replica.(*shared).work":     "replica.(*Manager).run",
