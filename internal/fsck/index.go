@@ -270,6 +270,9 @@ func (x *indexes) end(next int64) error {
 	sealed := x.p.k.clean || x.any && next < x.p.recovery
 	x.missing(&x.offset, all)
 	x.missing(&x.time, all)
+	if all && !sealed && x.p.k.ours {
+		x.skipAhead(next)
+	}
 	x.endOffset(next, all)
 	if !x.unread {
 		x.endTime(next, sealed)
@@ -284,6 +287,24 @@ func (x *indexes) end(next int64) error {
 		}
 	}
 	return nil
+}
+
+// skipAhead passes over the entries from offset next on, where the log ends at its recovery point. They were flushed
+// with the others, and a crash has taken their batches. A segment that was rolled there has none.
+func (x *indexes) skipAhead(next int64) {
+	if slices.ContainsFunc(x.p.segs, func(s segFile) bool { return s.base == next }) {
+		return
+	}
+	for c := &x.offset; c.bad == nil && c.peek() != nil; c.take() {
+		if offset, _ := index.OffsetAt(c.peek(), 0, 0); x.base+offset < next {
+			break
+		}
+	}
+	for c := &x.txn; c.bad == nil && c.peek() != nil; c.take() {
+		if _, t := index.TxnAt(c.peek(), 0); t.Last < next {
+			break
+		}
+	}
 }
 
 // preallocated reports whether the right entries of a file are followed by space that Kafka has reserved. Kafka trims
