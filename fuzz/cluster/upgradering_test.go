@@ -27,15 +27,19 @@ func TestUpgradeAfterAKillUnderHeavyLoad(t *testing.T) {
 }
 
 func replayHeavyLoad(t *testing.T, writer, reader string) {
-	const partitions, requests = 96, 70
+	const partitions, requests = 64, 70
 	dir := filepath.Join(t.TempDir(), "data")
 	daemon, c := serveAlone(t, writer, dir)
 	_, err := c.CreateTopic("t", partitions, nil)
 	ok(t, err)
 	req := rawclient.Produce(12, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 300<<10))
 	for p := int32(1); p < partitions; p++ {
+		size := 44 << 10
+		if p%8 == 0 {
+			size = 240 << 10
+		}
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
-			kmsg.ProduceRequestTopicPartition{Partition: p, Records: rawclient.Batch(0, -1, -1, -1, 1, 44<<10)})
+			kmsg.ProduceRequestTopicPartition{Partition: p, Records: rawclient.Batch(0, -1, -1, -1, 1, size)})
 	}
 	for range requests {
 		_, err := c.Call(req)
