@@ -185,7 +185,7 @@ async function finding(name, node) {
 }
 
 async function search() {
-  const node = await singleNode();
+  const node = await singleNode('searched');
   await finding('single', node);
   await visit('admin-find', `${node.admin}/search?topic=orders&do=search`, 'No search on the admin port');
   node.kill('SIGKILL');

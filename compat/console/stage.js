@@ -92,13 +92,13 @@ async function serve(name, args, settings = {}) {
 const commandAt = (address) => (words, ...more) => execFileSync(sekali, [...words.split(' '), '-b', address, ...more],
   { encoding: 'utf8' }).trim();
 
-async function singleNode() {
+async function singleNode(name = 'node') {
   let inner;
   const lossy = await lossyLink(() => inner);
   const addresses = await freeAddresses(2);
   const direct = addresses[0];
   inner = addresses[1];
-  const node = await serve('node', [], {
+  const node = await serve(name, [], {
     listeners: `PLAINTEXT://${direct},LOSSY://${inner}`,
     'advertised.listeners': `PLAINTEXT://${direct},LOSSY://${lossy}`,
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,LOSSY:PLAINTEXT',
