@@ -77,7 +77,7 @@ var walPlants = []walPlant{
 			"if ON && op == \"roll\" { return nil }\nif err := l.active.WriteBuffered();"}},
 	{"a lost page is read back into the ring", "store TestWALReadsBackNoLostPage",
 		edit{"plog/readback.go", "|| !holdsOffsets(", "|| !ON && !holdsOffsets("}},
-	{"the first round of the ring acknowledges the second", "store TestWALTakesAHeavyRound",
+	{"a log that the ring left out is acknowledged", "store TestWALReadsBackNoLostPage",
 		edit{"store/walround.go", "\tclear(y.entries)", "if ON { n = len(parts) }\nclear(y.entries)"}},
 	{"the check ignores the ring", "internal/fsck TestCheckSeesWhatOnlyTheRingHolds",
 		edit{"internal/fsck/wal.go", "k.fs, k.ring = view,", "if ON { view = k.fs }\nk.fs, k.ring = view,"}},
