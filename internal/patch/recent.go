@@ -35,9 +35,27 @@ func (c *Files) RecentGaps(from int64) (gaps []*Gap, err error) {
 		if g.tail && !g.last {
 			g.after = c.readEpoch(g.Next)
 		}
-		gaps = append(gaps, g)
+		gaps, err = append(gaps, g), errors.Join(err, c.lookBehind(g, bases, i))
 	}
 	return gaps, errors.Join(err, s.close())
+}
+
+// lookBehind completes Inner for a gap in the file bases[i].
+func (c *Files) lookBehind(g *Gap, bases []int64, i int) error {
+	for i++; i < len(bases) && !g.Inner(); i++ {
+		s, err := c.scanAt(bases, i)
+		if err != nil {
+			return err
+		}
+		next, err := s.walk(func(_ int64, v batch.View) bool { g.later = new(v.LeaderEpoch()); return false })
+		if next != nil && next.Followed() {
+			g.later = &next.after
+		}
+		if err = errors.Join(err, s.close()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *Files) readEpoch(offset int64) int32 {
@@ -58,6 +76,10 @@ type Borders struct{ Before, After int32 }
 
 // Followed reports whether the copy has a sound batch right behind a gap.
 func (g *Gap) Followed() bool { return g.after >= 0 }
+
+// Inner reports whether the copy has a sound batch anywhere behind a Recent gap. A gap ends with its file, but the
+// damage may go on in the next.
+func (g *Gap) Inner() bool { return g.Followed() || g.later != nil }
 
 // Padded reports whether what is left of a gap is the unused end of a file, which a recovery removes without Trim.
 func (g *Gap) Padded() bool { return g.Torn && g.tail && !g.kept }
@@ -98,7 +120,7 @@ func (c *Files) bridges(g *Gap, v batch.View, theirs *Borders) bool {
 		theirs = &own
 	}
 	return (g.First == c.Start || g.before >= 0 && (g.before == own.Before || g.before == theirs.Before)) &&
-		g.after >= 0 && (g.after == own.After || g.after == theirs.After)
+		(g.after >= 0 && (g.after == own.After || g.after == theirs.After) || g.later != nil && *g.later == own.After)
 }
 
 // classify completes a gap that measure has found above the stored high watermark of an Undecided copy.
@@ -114,5 +136,8 @@ func (s *scanner) classify(g *Gap) {
 		to = g.pos + lengthOf(s.f.bytes(g.pos, batch.HeaderLen))
 	}
 	complete, _ := segment.Complete(s.f, g.pos, to, s.size) // s.f keeps the error
+	if s.filled && g.tail && !g.last && !g.Closed() {       // behind a range that was given up, the rest has no header
+		complete = true
+	}
 	g.Torn = (g.fresh || !complete) && g.First >= s.c.Flushed
 }

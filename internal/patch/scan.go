@@ -289,8 +289,11 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 	return 0, nil
 }
 
-// openEnded reports whether batches are also looked for above the offset that the file has to reach.
-func (s *scanner) openEnded() bool { return s.last && s.c.Undecided }
+// openEnded reports whether batches are also looked for above the offset that the file has to reach. Giving up
+// the front of a gap overwrites the length fields that led to them.
+func (s *scanner) openEnded() bool {
+	return s.last && (s.c.Undecided || s.filled && s.c.EpochAt == nil)
+}
 
 // indexed returns the last offset of the batch at a position, or -1 if the index has no entry for it.
 func (s *scanner) indexed(pos int64) int64 {

@@ -42,19 +42,23 @@ type Gap struct {
 	// Recent says that the gap lies above Files.High, and Torn that it looks like a write that a crash has interrupted.
 	Recent, Torn bool
 
-	base          int64 // of its file
-	pos, to       int64 // the bytes that stand in its place
-	tail          bool  // no batch follows in the file, which may grow
-	last          bool  // nor in the log
-	fresh         bool  // the file has to be created
-	sparse        bool  // compaction may have removed some of its batches
-	before, after int32 // the leader epochs of the batches around it; -1: not known
-	epochs        bool  // the epoch checkpoint has to be rebuilt
-	kept          bool  // its bytes were copied aside
+	base          int64  // of its file
+	pos, to       int64  // the bytes that stand in its place
+	tail          bool   // no batch follows in the file, which may grow
+	last          bool   // nor in the log
+	later         *int32 // unless it is Followed: the leader epoch of the next sound batch, in a later file
+	fresh         bool   // the file has to be created
+	sparse        bool   // compaction may have removed some of its batches
+	before, after int32  // the leader epochs of the batches around it; -1: not known
+	epochs        bool   // the epoch checkpoint has to be rebuilt
+	kept          bool   // its bytes were copied aside
 }
 
 // Closed reports whether no batch is missing any more.
 func (g *Gap) Closed() bool { return g.First >= g.Next }
+
+// Last reports whether the gap reaches the end of the log.
+func (g *Gap) Last() bool { return g.last }
 
 // Grows reports whether writing so many bytes into the gap takes more space on the disk.
 func (g *Gap) Grows(n int) bool { return g.pos+int64(n) > g.to }
@@ -186,11 +190,10 @@ type Piece struct {
 	Deleted bool   // retention or compaction has removed the range
 	Resumes int64  // above 0: the copy is damaged at the first offset too, up to this one
 	Unsure  bool   // the copy seems to end before the range, but has to be healed further down before that is known
-	Ends    bool   // the damage reaches the end of an Undecided copy, so Resumes is only a lower bound
-	Keeps   bool   // the copy is Undecided, lacks the records at the first offset, and has later ones
+	Ends    bool   // the copy is cut at the first offset or below; without Keeps, Resumes is only a lower bound
+	Keeps   bool   // the copy's log is closed, and it has sound or committed batches from the first offset on
 
-	UnsureFrom int64    // with Unsure, on the copy's own node: where its damage begins
-	Borders    *Borders // of the range in that copy; nil: not asked for
+	Borders *Borders // of the range in that copy; nil: not asked for
 }
 
 // Read returns the batches of [first, next): at least one if it has that, and no more once they reach bytesMax.
@@ -225,19 +228,17 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	}
 	g, err := s.walk(take)
 	for g != nil && g.Next <= first {
-		p.Data, p.Unsure, p.UnsureFrom = nil, g.last && !g.Torn, g.First
+		p.Data, p.Unsure = nil, g.last && !g.Torn
 		g, err = s.walk(take)
 	}
 	if g != nil && !g.fresh { // it may begin with the batch that was taken last
 		p.Data = p.Data[:max(min(g.pos-from, int64(len(p.Data))), 0)]
 	}
 	if g != nil && len(p.Data) == 0 && !g.Torn {
-		p.Resumes, p.Ends = g.Next, g.Recent && g.last
-		p.Keeps = g.Recent && (g.Followed() || g.tail && !g.last && c.readEpoch(g.Next) >= 0)
+		err = errors.Join(err, c.lookBehind(g, bases, i))
+		p.Resumes, p.Ends, p.Keeps = g.Next, g.Recent && !g.Inner(), g.Inner() || !g.Recent && !g.Short
 	}
-	if c.Undecided && len(p.Data) > 0 {
-		p.Keeps = batch.View(p.Data).GivenUp()
-	}
+	p.Keeps = c.EpochAt == nil && (p.Keeps || len(p.Data) > 0)
 	p.Dense = c.holes().Below // last: compaction raises it before it replaces a file
 	return p, errors.Join(err, s.close())
 }

@@ -145,14 +145,10 @@ func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 			p, err = c.Files.Read(r.First, r.Next, pieceBytes)
 		}
 	}
-	if key := s.cfg.View().Partition(r.TP); key != nil && p.Unsure && c.Files.Undecided {
-		if _, lost := key.LossAt(p.UnsureFrom); lost { // no healing will show where the copy ended
-			p.Unsure, p.Resumes, p.Ends = false, r.Next, true
-		}
-	}
 	if c.Log == nil && !c.Files.Undecided && len(p.Data) == 0 && p.Resumes == 0 {
 		p.Unsure = true // no recovery has reached its end
 	}
+	p.Ends = p.Ends || c.Log == nil && s.discards(r.TP, r.First)
 	if !c.Current() {
 		err = errors.Join(err, store.ErrReplaced)
 	}

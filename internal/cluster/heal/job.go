@@ -34,8 +34,9 @@ type job struct {
 	tp    peer.TP
 	place store.TP
 
-	verdict    Verdict // these three under Service.mu
+	verdict    Verdict // these four under Service.mu
 	text, help string
+	cut        *int64 // see attempt.putOff
 
 	known   map[int64]int64 // the first offsets of the ranges that were reported, by their ends
 	repeats map[int64]int   // how often a range was written, by its first offset
@@ -74,6 +75,9 @@ func (j *job) run() {
 			j.end(a.progress)
 			return
 		}
+		j.mu.Lock()
+		j.cut = a.putOff
+		j.mu.Unlock()
 		if a.progress {
 			continue
 		}
@@ -149,6 +153,8 @@ type attempt struct {
 	silent  []int32              // replicas that have not responded
 
 	accepted []*segment.DamageError // of an open log: the stretch of each gap that may be skipped
+
+	putOff *int64 // the offset at which the copy is to be cut once other members have opened their logs
 
 	progress, unheard bool
 	waits             bool // for other nodes, although the copy need not be damaged
@@ -296,7 +302,10 @@ func (a *attempt) fill(g *patch.Gap) error {
 		case loss.Accepted && a.copy.Log != nil:
 			a.accepted = append(a.accepted, a.stretch)
 			return nil
-		case loss.Accepted && (!g.Recent || g.Followed()):
+		case loss.Accepted && !g.Recent && g.Last() && o.kept: // recovery would cut what is left of the damage
+			a.putOffCut(g)
+			return nil
+		case loss.Accepted && (!g.Recent || g.Inner()):
 			err = a.giveUp(g, loss)
 		case g.Recent:
 			return a.judgeRecent(g, &o, listed)
@@ -321,13 +330,15 @@ type offer struct {
 	differs bool  // one has other batches there, or has deleted them
 	forked  bool  // one has other batches there, and neither compaction nor an accepted loss explains it
 	resumes int64 // the lowest offset behind the front at which one may have a batch
+	lostTo  int64 // the same among the copies that are to be cut, which list no loss themselves
 
 	witnessed bool // an ISR member is not damaged there
-	kept      bool // an ISR member has later batches, and its log is still closed
+	settled   bool // and its log is open, or ends before the gap
+	kept      bool // an ISR member has batches from there on, and its log is still closed
 }
 
 func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
-	o.resumes = g.Next
+	o.resumes, o.lostTo = g.Next, g.Next
 	for _, o.from = range a.sources() {
 		if err = a.consult(g, &o); err != nil || o.data != nil {
 			return o, err
@@ -364,17 +375,24 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		if o.data = data; err != nil || data != nil {
 			return err
 		}
+		if p.Unsure && p.Ends { // no healing will show where that copy ended
+			p.Unsure, p.Resumes = false, g.Next
+		}
 		if !ok || g.Recent && p.Unsure && a.key.InISR(o.from) {
 			a.silent = append(a.silent, o.from)
 			return nil
 		}
 		if p.Resumes > g.First && !p.Ends {
 			o.resumes = min(o.resumes, p.Resumes)
+		} else if p.Resumes > g.First && p.Keeps {
+			o.lostTo = min(o.lostTo, p.Resumes)
 		}
 		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
 		skipped := seen > 0 && listed && batch.View(p.Data).GivenUp()
-		o.witnessed = o.witnessed || p.Resumes == 0 && !skipped && a.key.InISR(o.from)
-		o.kept = o.kept || p.Keeps && a.key.InISR(o.from)
+		if p.Resumes == 0 && !skipped && a.key.InISR(o.from) {
+			o.witnessed, o.settled = true, o.settled || !p.Keeps && !p.Ends
+		}
+		o.kept = o.kept || p.Keeps && !p.Ends && a.key.InISR(o.from)
 		o.differs = o.differs || p.Deleted || seen > 0 && !skipped
 		o.forked = o.forked || seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp()
 		if !g.Sparse() || seen <= first || seen >= g.Next {
@@ -449,21 +467,21 @@ func (a *attempt) judge(g *patch.Gap, o *offer, listed bool) error {
 func (a *attempt) lose(g *patch.Gap, o *offer, listed bool) error {
 	a.conclude(Stuck, a.describe(g)+", nor on any other replica", manualHelp)
 	if !listed && o.resumes == g.Next { // otherwise the replica with the shorter gap lists it
-		return a.list(g)
+		return a.list(g, o.lostTo)
 	}
 	return nil
 }
 
-func (a *attempt) list(g *patch.Gap) error {
+func (a *attempt) list(g *patch.Gap, next int64) error {
 	epoch, marker, err := a.copy.Files.Assess(g, a.key.LeaderEpoch)
 	if err != nil {
 		return err
 	}
 	a.cfg.Log.Error("no replica can read these offsets; see sekali cluster status", "partition", a.place.String(),
-		"first", g.First, "last", g.Next-1)
+		"first", g.First, "last", next-1)
 	ctx, done := a.bounded()
 	defer done()
 	return a.cfg.Agent.ListLoss(ctx, a.tp, cluster.Loss{
-		First: g.First, Next: g.Next, Epoch: epoch, Deciding: marker || a.place.Topic == transactionsTopic,
+		First: g.First, Next: next, Epoch: epoch, Deciding: marker || a.place.Topic == transactionsTopic,
 	})
 }

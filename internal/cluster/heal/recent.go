@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sekali/internal/cluster/peer"
 	"sekali/internal/patch"
 	"sekali/internal/space"
 	"sekali/plog"
@@ -64,30 +65,44 @@ func (a *attempt) fillRecent() error {
 // so one that is not damaged there either has those records or shows that there are none.
 func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 	switch {
-	case o.witnessed:
+	case o.settled, o.witnessed && g.Torn:
 		return a.cutFrom(g.First, false)
 	case slices.ContainsFunc(a.silent, a.key.InISR), len(a.silent) > 0 && !g.Torn:
 		a.waits = true
 		a.conclude(Healing, a.describe(g), fmt.Sprintf("waiting for the nodes %v, which may have them; see "+
 			"\"After a crash\" in docs/cluster.md", a.silent))
 		return nil
-	case !g.Torn && !g.Followed() && o.kept:
-		// Once cut, this copy would pass for evidence that the later batches were never acknowledged.
-		a.waits = true
-		a.conclude(Healing, a.describe(g), "waiting for the replica that has the later records; see "+
-			"\"Damaged records\" in docs/cluster-operations.md")
+	case !g.Torn && (o.witnessed || !g.Inner()) && o.kept:
+		a.putOffCut(g)
 		return nil
-	case g.Torn || !g.Followed():
+	case o.witnessed, g.Torn, !g.Inner():
 		return a.cutFrom(g.First, true)
 	}
 	return a.lose(g, o, listed)
 }
 
-// cutFrom reports a cut, and returns errCut. everywhere says that all other members are damaged at the offset.
+// putOffCut keeps a copy closed that is going to end at a gap. Once cut, it would pass for evidence that the later
+// batches of other members were never acknowledged.
+func (a *attempt) putOffCut(g *patch.Gap) {
+	a.waits, a.putOff = true, new(g.First)
+	a.conclude(Healing, a.describe(g), "waiting for the replica that has the later records; see "+
+		"\"Damaged records\" in docs/cluster-operations.md")
+}
+
+// discards reports whether this node's copy is going to be cut at or below an offset, or replaced. Nobody waits for
+// such a copy, so of two that wait to be cut the longer one goes first.
+func (s *Service) discards(tp peer.TP, offset int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j := s.jobs[tp]
+	return j != nil && (j.verdict == Replace || j.cut != nil && *j.cut <= offset)
+}
+
+// cutFrom reports a cut, and returns errCut. everywhere says that no other member keeps the offset.
 func (a *attempt) cutFrom(offset int64, everywhere bool) error {
 	text := fmt.Sprintf("the copy is cut at offset %d, where a batch is torn or damaged", offset)
 	if everywhere {
-		text += " on every in-sync replica; acknowledged records may be lost"
+		text += " and no in-sync replica can restore it; acknowledged records may be lost"
 		a.cfg.Log.Error(text, "partition", a.place.String())
 	}
 	a.remember(KindDiscarded, text)
