@@ -15,18 +15,32 @@ func (c *Coordinator) Init(in InitIn, done func(InitOut, *kerr.Error)) {
 		fail(kerr.InvalidTransactionTimeout)
 		return
 	}
-	c.to(in.TxnID, func(s *shard) { s.init(in, s.newAsk(fail), done) }, fail)
+	c.to(in.TxnID, func(s *shard) { s.init(in, nil, s.newAsk(fail), done) }, fail)
 }
 
-func (s *shard) init(in InitIn, a *ask, done func(InitOut, *kerr.Error)) {
+// Terminate aborts the open transaction that began at startMs as Init would, and tells done once that is durable. If
+// the transaction has ended, the code is PRODUCER_FENCED and nothing changes. Init would then erase its outcome, which
+// a producer that repeats its commit still needs, or abort the next transaction.
+func (c *Coordinator) Terminate(in InitIn, startMs int64, done func(*kerr.Error)) {
+	fail := func(code *kerr.Error) { done(c.told(code)) }
+	aborted := func(InitOut, *kerr.Error) { done(nil) }
+	c.to(in.TxnID, func(s *shard) { s.init(in, &startMs, s.newAsk(fail), aborted) }, fail)
+}
+
+// init serves Init, or with startMs Terminate.
+func (s *shard) init(in InitIn, startMs *int64, a *ask, done func(InitOut, *kerr.Error)) {
 	again := func(code *kerr.Error) {
 		if code != nil {
 			a.refuse(code)
 			return
 		}
-		s.init(in, a, done)
+		s.init(in, startMs, a, done)
 	}
 	e := s.entries[in.TxnID]
+	if startMs != nil && (e == nil || e.t.state != Ongoing || e.t.startMs != *startMs) {
+		a.refuse(kerr.ProducerFenced)
+		return
+	}
 	if e == nil {
 		if !s.c.admit(weight{}, weigh(in.TxnID, nil)) {
 			a.refuse(codeFull)
@@ -64,7 +78,7 @@ func (s *shard) init(in InitIn, a *ask, done func(InitOut, *kerr.Error)) {
 		switch {
 		case code != nil:
 			a.refuse(code)
-		case st.code != nil:
+		case st.code != nil && startMs == nil:
 			a.refuse(st.code)
 		case a.close():
 			done(st.out, nil)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"sekali/internal/clock"
+	"sekali/internal/fronttag"
 	"sekali/internal/twophase"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -70,21 +71,24 @@ func describeUnprepared(ctx context.Context, cl *kgo.Client, id string) (*txnSta
 	return st, kerr.ErrorForCode(st.ErrorCode)
 }
 
-// abortTransaction returns nil once the coordinator has decided to abort. InitProducerId names the epoch that was seen,
-// so a producer that has started since is left alone, and the coordinator rejects it if a prepare came first.
+// abortTransaction returns nil once the coordinator has decided to abort. InitProducerId names the epoch and the start
+// that were seen, so the coordinator rejects it if a commit or a prepare came first. Older nodes ignore the start.
 func abortTransaction(ctx context.Context, cl *kgo.Client, open *txnState) error {
 	id := open.TransactionalID
 	req := &kmsg.InitProducerIDRequest{TransactionalID: &id, ProducerID: open.ProducerID,
 		ProducerEpoch: open.ProducerEpoch, TransactionTimeoutMillis: open.TimeoutMillis}
+	fronttag.AttachStart(&req.UnknownTags, open.StartTimestamp)
 	for {
 		resp, err := req.RequestWith(ctx, cl)
-		if err == nil {
+		if err == nil && fronttag.Marked(&resp.UnknownTags) {
+			return nil
+		} else if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.ProducerFenced) {
 			return fmt.Errorf("terminate %s: %w", cell(id), err)
 		}
-		// CONCURRENT_TRANSACTIONS means either that the abort has begun or that the id was busy.
+		// The abort may have begun all the same: on an older node, or by an attempt whose response was lost.
 		clock.SleepUnless(clock.Real(), listPause, ctx.Done())
 		now, err := describeUnprepared(ctx, cl, id)
 		if err != nil {

@@ -390,7 +390,7 @@ var table = map[string]row{
 
 	"cmd/sekali": {
 		project: []string{
-			"internal/search",
+			"internal/search", "internal/fronttag",
 			"internal/space",
 			"internal/cli/lines", "internal/cli/recordio", "internal/cli/produce", "internal/cli/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",

@@ -6,6 +6,7 @@ import (
 
 	"sekali/coord"
 	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
 	"sekali/internal/twophase"
 	"sekali/store"
 )
@@ -40,6 +41,14 @@ func (s *Handlers) InitProducerID(r *api.Request) kmsg.Response {
 		return resp
 	}
 	in.TxnID = *req.TransactionalID
+	if startMs, ok := fronttag.StartOf(&req.UnknownTags); ok {
+		done := make(chan *kerr.Error, 1)
+		s.engine.Txns().Terminate(in, startMs, func(code *kerr.Error) { done <- code })
+		if resp.ErrorCode = txnCode(req.Key(), req.Version, <-done); resp.ErrorCode == 0 {
+			fronttag.Mark(&resp.UnknownTags)
+		}
+		return resp
+	}
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })
 	if code != nil {
 		resp.ErrorCode = txnCode(req.Key(), req.Version, code)
