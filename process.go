@@ -31,8 +31,8 @@ type ProcessOptions struct {
 // partitions, also those that are added later, from the group's position or else from the oldest record.
 //
 // Calls of fn run one after another. Each gets at least one record, those of a partition in order, and a context that
-// ends with the transaction's timeout. After an abort fn gets the records again, so whatever it does outside tx can
-// happen twice.
+// ends with ctx or with the transaction's timeout. If that has ended when fn returns, the transaction aborts, even
+// after nil. After an abort fn gets the records again, so whatever it does outside tx can happen twice.
 //
 // Process logs and retries temporary failures, those of tx too: outages, timeouts, unknown outcomes and full disks. If
 // the topic is deleted, it waits for a new one of that name. It never returns nil, but the error of ctx, an error of

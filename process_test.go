@@ -42,6 +42,14 @@ func TestHowProcessEnds(t *testing.T) {
 		stop()
 		return nil
 	}), context.Canceled)
+	b.has("out", "") // a function that leaves early may have passed over records
+	ctx, stop = context.WithCancel(b.ctx)
+	defer stop()
+	results := []error{nil, own}
+	b.is("started again", run("in", "out", func(*sekali.Tx) (err error) {
+		err, results = results[0], results[1:]
+		return err
+	}), own)
 	b.has("out", "a")
 }
 

@@ -178,6 +178,9 @@ func (w *worker) process(ctx context.Context, tx *front.Tx, records []front.Stor
 		return nil
 	}
 	err := w.Process(ctx, tx, records)
+	if err == nil { // a function that has left because ctx ended may have passed over records
+		err = ctx.Err()
+	}
 	switch failed := tx.Failed(); {
 	case err == nil && failed == nil:
 		return nil
