@@ -124,3 +124,13 @@ func TestSearchOfTheIDTableNeedsRead(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchReturnsAHitLargerThanItsBudget(t *testing.T) {
+	t.Parallel()
+	n, w := startWeb(t, "queued.max.request.bytes=64MiB") // a quarter is for pages
+	n.topic("t", 1, map[string]string{"max.message.bytes": "4000000"})
+	large := front.Record{Key: []byte("k"), Value: make([]byte, 3<<20)} // six times that as JSON
+	frontWant(t, "append", frontAppend(t.Context(), n.Front().As(front.Owner), "t",
+		[]front.Record{{Key: large.Key}, large}), nil)
+	w.want(200, `"hits":2,"searched":2,`, searchT+"?key=k", "")
+}

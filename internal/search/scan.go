@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,7 +16,13 @@ import (
 // FetchBytes is how much a search reads at a time, unless one batch is larger.
 const FetchBytes = 1 << 20
 
-var errEnough = errors.New("the visitor wants no more hits")
+var (
+	errEnough  = errors.New("the visitor wants no more hits")
+	errNoState = errors.New("the state of a hit needs a request")
+)
+
+// decompressing bounds the batches that all searches hold decompressed. Each can be many times as large as a Fetch.
+var decompressing = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 // batchError is a batch that was fetched but cannot be searched.
 type batchError struct {
@@ -99,8 +106,28 @@ func (c *scanner) batches(ctx context.Context, aborted []abortedTxn) error {
 	return nil
 }
 
-func (c *scanner) records(ctx context.Context, v batch.View) (stopped error) {
-	h := Hit{Partition: c.span.partition}
+// records visits the hits of a batch. It never waits for a broker while the batch is decompressed.
+func (c *scanner) records(ctx context.Context, v batch.View) error {
+	if err := c.decode(ctx, v, c.knownState(v)); !errors.Is(err, errNoState) {
+		return err
+	}
+	state, err := c.findState(ctx, v)
+	if err != nil {
+		return err
+	}
+	return c.decode(ctx, v, state)
+}
+
+func (c *scanner) decode(ctx context.Context, v batch.View, state State) (stopped error) {
+	if v.Attrs().Codec() != batch.None {
+		select {
+		case decompressing <- struct{}{}:
+			defer func() { <-decompressing }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	h := Hit{Partition: c.span.partition, State: state}
 	h.ProducerID, _ = v.Producer()
 	err := v.Records(func(r batch.Record) error {
 		h.Record, h.Offset, h.Time = r, v.BaseOffset()+int64(r.OffsetDelta), v.Time(r)
@@ -109,9 +136,8 @@ func (c *scanner) records(ctx context.Context, v batch.View) (stopped error) {
 			return stopped
 		}
 		if h.State == "" {
-			if h.State, stopped = c.stateOf(ctx, v); stopped != nil {
-				return stopped
-			}
+			stopped = errNoState
+			return stopped
 		}
 		if c.span.next, c.hits = h.Offset+1, c.hits+1; !c.visit(&h) {
 			stopped = errEnough
@@ -154,20 +180,26 @@ func (o *outcome) advance(batches []byte) {
 	}
 }
 
-// stateOf finds the state of the current batch. Above the last stable offset only its producer's next marker tells.
-func (c *scanner) stateOf(ctx context.Context, v batch.View) (State, error) {
+// knownState returns the state of the current batch, or "" if it has to be found.
+func (c *scanner) knownState(v batch.View) State {
 	pid, _ := v.Producer()
-	o := outcome{partition: c.span.partition, pid: pid, from: v.BaseOffset(), to: v.LastOffset() + 1}
 	switch r := &c.recent; {
 	case !v.Attrs().Transactional():
-		return None, nil
+		return None
 	case c.stable && c.aborting[pid]:
-		return Aborted, nil
+		return Aborted
 	case c.stable:
-		return Committed, nil
-	case r.partition == o.partition && r.pid == pid && r.from <= o.from && o.from < r.to:
-		return r.state, nil
+		return Committed
+	case r.partition == c.span.partition && r.pid == pid && r.from <= v.BaseOffset() && v.BaseOffset() < r.to:
+		return r.state
 	}
+	return ""
+}
+
+// findState is for a batch above the last stable offset, where only its producer's next marker tells.
+func (c *scanner) findState(ctx context.Context, v batch.View) (State, error) {
+	pid, _ := v.Producer()
+	o := outcome{partition: c.span.partition, pid: pid, from: v.BaseOffset(), to: v.LastOffset() + 1}
 	if o.advance(c.rest); o.state == "" && o.to < c.high && c.topic.isOpen(ctx, o.partition, pid, o.from) {
 		o.to = c.high
 	}

@@ -46,7 +46,7 @@ type Hit struct {
 	State                    State
 }
 
-// Visitor takes a hit, and reports whether it wants another.
+// Visitor takes a hit, and reports whether it wants another. While it runs, other searches may have to wait.
 type Visitor func(*Hit) (more bool)
 
 // Search is a search under way. It is not safe for concurrent use, and needs no closing.
@@ -67,6 +67,9 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 		}
 		if s.filter != q.Filter.checksum() {
 			return nil, fmt.Errorf("%w: the cursor belongs to a search with other terms", ErrInvalid)
+		}
+		if q.Follow && !slices.ContainsFunc(s.spans, func(p *span) bool { return p.last }) {
+			return nil, fmt.Errorf("%w: the cursor belongs to a search that does not follow new records", ErrInvalid)
 		}
 	}
 	s.topic = remoteTopic{Config: c, name: q.Topic, id: s.topicID, silent: map[int32]error{}}

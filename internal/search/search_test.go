@@ -2,10 +2,14 @@ package search
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -158,6 +162,38 @@ func TestFollowingOutlastsAnOfflinePartition(t *testing.T) {
 		must(t, s.Extend(t.Context()))
 		wantHits(t, s, want, want != "")
 	}
+}
+
+func TestACursorWithAnEndCannotFollow(t *testing.T) {
+	l := new(fakeLog).add(1)
+	q := Query{Topic: "t", Follow: true, Cursor: l.search(t, Query{Topic: "t"}).Cursor()}
+	if _, err := Start(t.Context(), Config{Brokers: l, Clock: clock.Real()}, q); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a search that would never see a new record: %v", err)
+	}
+}
+
+func TestSearchesTakeTurnsToDecompress(t *testing.T) {
+	l, most := new(fakeLog).add(1, 2), cap(decompressing)
+	var open atomic.Int64
+	var all sync.WaitGroup
+	for range 4 * most {
+		s := l.search(t, Query{Topic: "t", From: Bound{AtOffset, 1}})
+		all.Go(func() {
+			var n int64
+			err := s.Page(t.Context(), func(*Hit) bool {
+				n = open.Add(1)
+				defer open.Add(-1)
+				for range 1000 {
+					runtime.Gosched()
+				}
+				return true
+			})
+			if err != nil || n < 1 || n > int64(most) {
+				t.Errorf("%d batches were decompressed at once: %v", n, err)
+			}
+		})
+	}
+	all.Wait()
 }
 
 func TestBadInputIsNamed(t *testing.T) {

@@ -38,24 +38,9 @@ func (c *call) search() error {
 	}
 	memory := lease{pool: c.pages}
 	defer memory.release()
-	if err := memory.acquire(c.ctx, searchMemory, readPatience); err != nil {
+	s, text, err := c.searchPage(q, int(limit), &memory, searchMemory)
+	if err != nil {
 		return err
-	}
-	s, err := search.Start(c.ctx, search.Config{Brokers: c.as, Clock: c.Clock, Patience: min(searchPatience, c.Timeout/4),
-		Throttled: func() time.Duration { return c.as.Throttled(front.Reads) }}, q)
-	if err != nil {
-		return searchProblem(err)
-	}
-	text, hits := []byte(`{"records":[`), 0
-	err = s.Page(c.ctx, func(h *search.Hit) bool {
-		text, hits = appendHit(comma(text, hits), h, s.IDHeader()), hits+1
-		return hits < int(limit) && len(text) < min(readPiece, c.ReadBytes)
-	})
-	if err != nil {
-		return searchProblem(err)
-	}
-	if int64(len(text)) > memory.bytes && !memory.tryGrow(len(text)) {
-		return errBusy()
 	}
 	memory.shrink(cap(text))
 	status := s.Status()
@@ -69,8 +54,40 @@ func (c *call) search() error {
 	return c.send(append(append(text, fields[1:]...), '\n'))
 }
 
-// appendHit writes a record as a read does, with one more field.
-func appendHit(b []byte, h *search.Hit, idHeader string) []byte {
+// searchPage returns the text of a page up to its last hit. If a large hit needs more memory than is free, it gives up
+// what it holds, waits for enough and begins again.
+func (c *call) searchPage(q search.Query, limit int, memory *lease, need int) (*search.Search, []byte, error) {
+	memory.release()
+	if err := memory.acquire(c.ctx, need, readPatience); err != nil {
+		return nil, nil, err
+	}
+	s, err := search.Start(c.ctx, search.Config{Brokers: c.as, Clock: c.Clock, Patience: min(searchPatience, c.Timeout/4),
+		Throttled: func() time.Duration { return c.as.Throttled(front.Reads) }}, q)
+	if err != nil {
+		return nil, nil, searchProblem(err)
+	}
+	text, hits, fits := []byte(`{"records":[`), 0, true
+	err = s.Page(c.ctx, func(h *search.Hit) bool {
+		r := recordOfHit(h, s.IDHeader())
+		if n := searchMemory - readPiece + pageMemory(&front.Page{Records: []front.Stored{r}}); n > need {
+			if need, fits = n, memory.tryGrow(n); !fits {
+				return false
+			}
+		}
+		text, hits = appendHit(comma(text, hits), &r, h.State), hits+1
+		return hits < limit && len(text) < min(readPiece, c.ReadBytes)
+	})
+	switch {
+	case err != nil:
+		return nil, nil, searchProblem(err)
+	case !fits:
+		return c.searchPage(q, limit, memory, need)
+	}
+	return s, text, nil
+}
+
+// recordOfHit shares the hit's bytes.
+func recordOfHit(h *search.Hit, idHeader string) front.Stored {
 	r := front.Stored{At: front.Position{Partition: h.Partition, Offset: h.Offset}}
 	if r.Key, r.Value = h.Key, h.Value; h.Time >= 0 {
 		r.Time = time.UnixMilli(h.Time)
@@ -82,8 +99,13 @@ func appendHit(b []byte, h *search.Hit, idHeader string) []byte {
 			r.Headers = append(r.Headers, front.Header{Name: header.Key, Value: header.Value})
 		}
 	}
-	b = appendRecord(b, &r)
-	return append(appendText(append(b[:len(b)-1], `,"transaction":`...), string(h.State)), '}')
+	return r
+}
+
+// appendHit writes a record as a read does, with one more field.
+func appendHit(b []byte, r *front.Stored, state search.State) []byte {
+	b = appendRecord(b, r)
+	return append(appendText(append(b[:len(b)-1], `,"transaction":`...), string(state)), '}')
 }
 
 func searchProblem(err error) error {
