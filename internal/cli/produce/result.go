@@ -27,7 +27,7 @@ type Span struct{ From, To int64 }
 // Next on are not. In a transaction, Transaction decides for all of them.
 type Result struct {
 	Records, Bytes int64 // acknowledged; Bytes counts keys and values
-	Duplicates     int   // of Records, dropped for their message ids; a response that was lost can hide some
+	Duplicates     int   // of Records, dropped for their message ids
 	Next           int64
 	Missing        []Span // not stored
 	Unknown        []Span // sent, and neither acknowledged nor rejected
