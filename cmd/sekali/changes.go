@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // planFlags are those of a command that only shows its plan unless it is told to carry it out.
@@ -34,6 +36,11 @@ type planStep struct {
 }
 
 var errUnconfirmed = errors.New("no response; the change may still take effect")
+
+// deniedWhole reports whether an ACL has rejected a whole request, so that none of its steps can take effect.
+func deniedWhole(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+}
 
 // settle records the step's result, and returns its error with the partition's name.
 func (s *planStep) settle(responded bool, err error) error {

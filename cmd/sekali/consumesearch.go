@@ -20,13 +20,14 @@ const hitLayout = `%t-%p@%o\t%d\t%x\t%k\t%v\n`
 // searchGCPercent spaces out garbage collections. A search keeps so little that one would follow every few Fetches.
 const searchGCPercent = 400
 
-// searchFlags turn consume into a search, which ends at the present end of the topics.
+// searchFlags turn consume into a search, which ends at the present end of the topics. The terms are lists so
+// that a repeated flag can be rejected: a term that is dropped would make its records look absent.
 type searchFlags struct {
-	Key    *string  `name:"key" placeholder:"KEY" help:"Find the records with this key."`
-	ID     *string  `name:"id" placeholder:"ID" help:"Find the record with this message id."`
+	Key    []string `name:"key" sep:"none" placeholder:"KEY" help:"Find the records with this key."`
+	ID     []string `name:"id" sep:"none" placeholder:"ID" help:"Find the record with this message id."`
 	Header []string `name:"header" sep:"none" placeholder:"NAME[=VALUE]" help:"Find by a header; may be repeated."`
-	Text   *string  `name:"text" placeholder:"TEXT" help:"Find this text in keys, values and header values."`
-	Grep   *string  `name:"grep" placeholder:"REGEXP" help:"Like --text, with a regular expression; (?i) ignores case."`
+	Text   []string `name:"text" sep:"none" placeholder:"TEXT" help:"Find this text in keys, values and header values."`
+	Grep   []string `name:"grep" sep:"none" placeholder:"REGEXP" help:"Like --text, with a pattern; (?i) ignores case."`
 	Until  *string  `name:"until" placeholder:"END" help:"Only records before this offset, time or time ago."`
 	Cursor *string  `name:"continue" placeholder:"CURSOR" help:"Go on where the same search has stopped."`
 	Follow bool     `name:"follow" help:"Keep searching the records that arrive."`
@@ -66,9 +67,15 @@ func (c *consumeCmd) parseSearch(now time.Time) (err error) {
 		return errors.New("--group cannot be used with a search: the group would commit records that were not written out")
 	}
 	given := map[string]string{}
-	for name, value := range map[string]*string{
-		"key": c.Key, "id": c.ID, "text": c.Text, "grep": c.Grep, "until": c.Until, "continue": c.Cursor,
-	} {
+	flags := map[string]*string{"until": c.Until, "continue": c.Cursor}
+	for name, values := range map[string][]string{"key": c.Key, "id": c.ID, "text": c.Text, "grep": c.Grep} {
+		if len(values) > 1 {
+			return fmt.Errorf("--%s is given more than once; to find any of several texts, use --grep 'A|B'", name)
+		} else if len(values) == 1 {
+			flags[name] = &values[0]
+		}
+	}
+	for name, value := range flags {
 		if value != nil && *value == "" {
 			return fmt.Errorf("--%s is empty", name)
 		} else if value != nil {

@@ -13,6 +13,7 @@ func TestConsumeSearches(t *testing.T) {
 	x.must("topic", "create", "t", "copy", "--dedup", "1h")
 	x.feeds("a:one\nb:two\nc:th\x1bree\n", exitOK, "produce t --key-separator : --id-from-key")
 	x.prints(`consume t copy --key b -f %t/%p/%o/%k/%v/%S/%h/%x\n`, "t/0/1/b/two/3/message-id=b/none")
+	x.prints(`consume t --grep ^t\w{1,2}$ -f %k{%v}`, "b{two}")
 	x.prints(`consume t --until 2`, "one two")
 	x.prints(`consume t --until -1h`, "")
 	x.prints(`consume t --grep o --from -2 -f %v\n`, "two")
@@ -32,7 +33,11 @@ func TestConsumeSearches(t *testing.T) {
 	ok(t, err)
 	x.feeds("", 1, rest, "offsets 1 to 1: the records were deleted", "incomplete: 2 found")
 
-	for _, bad := range []string{"--grep (", "--until noon", "--format %q", "--group g --key a", "--header =x"} {
+	x.feeds("", exitUsage, "consume t --key=", "--key is empty")
+	for _, bad := range []string{
+		"--grep (", "--until noon", "--format %q", "--group g --key a", "--header =x",
+		"--key a --key b", "--id a --id b", "--text a --text b", "--grep a --grep b", "--format %v{hex} -e",
+	} {
 		x.feeds("", exitUsage, "consume t "+bad, strings.Fields(bad)[0])
 	}
 }

@@ -43,8 +43,11 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		if len(plan) == 0 {
 			return fmt.Errorf("%s has no offsets there; see: sekali group describe %[1]s", cell(c.Group))
 		}
+		printWarnings(io.err, []string{"without these offsets, consumers and workers can repeat or skip records"})
 		if c.Execute {
-			err = c.delete(ctx, adm, plan)
+			if err = c.delete(ctx, adm, plan); deniedWhole(err) {
+				return explain(err, "this needs Delete on the group; nothing was changed")
+			}
 		}
 		var rows [][]string
 		for _, s := range plan {

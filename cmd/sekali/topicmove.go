@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,9 @@ func (c *topicMoveCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
+		if c.Partitions != nil && movesAsOne(ctx, adm, c.Name) {
+			printWarnings(io.err, []string{"with sekali.dedup.scope=topic, partitions only move together; leave out -p"})
+		}
 		done := "canceled"
 		if !c.Cancel {
 			done = "started"
@@ -52,7 +56,9 @@ func (c *topicMoveCmd) Run(io streams) error {
 			}
 		}
 		if c.Execute {
-			err = c.begin(ctx, adm, plan)
+			if err = c.begin(ctx, adm, plan); deniedWhole(err) {
+				return explain(err, "this needs Alter on the cluster; nothing was changed")
+			}
 		}
 		var rows [][]string
 		for _, s := range plan {
@@ -88,6 +94,17 @@ func (c *topicMoveCmd) plan(ctx context.Context, adm *kadm.Client) (plan []moveS
 		plan = append(plan, moveStep{planStep{Topic: c.Name, Partition: p.Partition}, p.Replicas, c.To})
 	}
 	return plan, nil
+}
+
+// movesAsOne reports whether the topic's partitions share their message ids, as far as its settings may be read.
+func movesAsOne(ctx context.Context, adm *kadm.Client, topic string) bool {
+	configs, _ := adm.DescribeTopicConfigs(ctx, topic)
+	own, _ := configs.On(topic, nil)
+	values := map[string]string{}
+	for _, s := range own.Configs {
+		values[s.Key] = s.MaybeValue()
+	}
+	return cmp.Or(values[idWindowSetting], "0") != "0" && values["sekali.dedup.scope"] != "partition"
 }
 
 func planCancel(ctx context.Context, adm *kadm.Client, t kadm.TopicDetail) (plan []moveStep, _ error) {

@@ -113,6 +113,12 @@ func checkTrimmable(ctx context.Context, adm *kadm.Client, io streams, t kadm.To
 }
 
 func (c *topicTrimCmd) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicDetail) (plan []trimStep, _ error) {
+	for _, p := range t.Partitions.Sorted() {
+		if p.Leader < 0 {
+			return nil, fmt.Errorf("%s-%d has no leader; nothing was deleted. Name other partitions with -p, "+
+				"or see: sekali cluster status", c.Name, p.Partition)
+		}
+	}
 	// A failure counts only if it concerns a partition of the plan.
 	starts, startErr := adm.ListStartOffsets(ctx, c.Name)
 	ends, endErr := adm.ListEndOffsets(ctx, c.Name)

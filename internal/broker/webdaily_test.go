@@ -21,6 +21,7 @@ func TestHTTPCreatesTopicsAndListsGroups(t *testing.T) {
 	nodes[1].want(409, `"exists"`, "PUT /v1/topics/n", `{"settings": {"sekali.dedup.window.ms": "0"}}`)
 	w.want(200, `"window_ms":60000`, "GET /v1/topics/n", "")
 	w.want(400, "invalid", "PUT /v1/topics/a%20b", "")
+	w.want(400, "is internal", "PUT /v1/topics/__sekali_writes", "")
 	for _, bad := range []string{`{"partitions": 0}`, `{"replicas": 4}`, `{"settings": {"a": "b"}}`, `{"a": 1}`} {
 		w.want(400, "invalid", "PUT /v1/topics/bad", bad)
 	}

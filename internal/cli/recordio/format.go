@@ -3,6 +3,7 @@ package recordio
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,9 @@ type Layout []layoutPart
 // layoutPart is a verb, or else one literal byte.
 type layoutPart struct{ verb, literal byte }
 
+// rpkModifier matches the start of what rpk allows after a verb, as in %v{hex}.
+var rpkModifier = regexp.MustCompile(`^\{[a-z][a-z0-9]*[\[}]`)
+
 // ParseLayout reads a format such as `%p %o %v\n`.
 func ParseLayout(s string) (l Layout, _ error) {
 	escapes := map[string]byte{`\n`: '\n', `\t`: '\t', `\r`: '\r', `\0`: 0, `\\`: '\\', "%%": '%'}
@@ -33,6 +37,9 @@ func ParseLayout(s string) (l Layout, _ error) {
 		case s[0] != '%' && s[0] != '\\':
 			l, s = append(l, layoutPart{literal: s[0]}), s[1:]
 		case s[0] == '%' && strings.ContainsAny(pair[1:], "tpokvshTdKVSx"):
+			if rpkModifier.MatchString(s[2:]) {
+				return nil, fmt.Errorf("%s takes no modifier in braces; --json prints binary data as base64", pair)
+			}
 			l, s = append(l, layoutPart{verb: s[1]}), s[2:]
 		default:
 			return nil, fmt.Errorf("%q is none of %s", pair, `%t %p %o %k %v %s %h %T %d %K %V %S %x %% \n \t \r \0 \\`)

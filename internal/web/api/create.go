@@ -46,6 +46,9 @@ func (c *call) createTopic() error {
 	if t.Name, err = c.name("topic"); err != nil {
 		return err
 	}
+	if t.Name == WritesTopic {
+		return invalid("topic %q is internal; the first request to /v1/writes creates it", t.Name)
+	}
 	switch err := c.as.CreateTopic(c.ctx, t); {
 	case errors.Is(err, front.ErrExists):
 		return problem.New(http.StatusConflict, "exists", "topic %q exists, and is left as it is", t.Name)
