@@ -31,9 +31,10 @@ func (s *Search) list(ctx context.Context) error {
 				failed = p.err
 				continue
 			}
-			if s.from.Kind == AtEnd {
+			switch s.from.Kind {
+			case AtEnd:
 				start.offset = end.offset
-			} else if s.from.Kind == AtOffset {
+			case AtOffset:
 				start.offset = max(start.offset, s.from.N)
 			}
 			p.next, p.end = max(p.next, start.offset), s.clip(end.offset)
