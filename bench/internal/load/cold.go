@@ -13,7 +13,11 @@ import (
 	"sekali/internal/loadgen"
 )
 
-const coldBytes = 2e9
+const (
+	coldBytes = 2e9
+	// A virtual machine may stall its disk while it returns freed pages to its host, which is no part of a cold read.
+	afterEviction = 7 * time.Second
+)
 
 // besideColdRead repeats a cold read until the reads add up to the run's length, and pools the latencies beside them.
 func (r run) besideColdRead(ctx context.Context) error {
@@ -35,6 +39,7 @@ func (r run) besideColdRead(ctx context.Context) error {
 		if err := r.evict(ctx, cold); err != nil {
 			return err
 		}
+		time.Sleep(time.Duration(r.scale() * float64(afterEviction)))
 		before := r.usage()
 		got, err := r.streamWhileReading(ctx, cold)
 		after := r.usage()
