@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +34,7 @@ type shop struct {
 	count int
 
 	padding []sekali.Header // of each record
+	log     *slog.Logger    // of each worker
 }
 
 type processFunc = func(context.Context, *sekali.Tx, []sekali.Stored) error
@@ -89,7 +93,7 @@ func copyOut(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
 
 // work starts a worker with connections of its own. kill closes them, so that it cannot end its transaction.
 func (s *shop) work(o sekali.ProcessOptions, fn processFunc) (kill func()) {
-	db, err := sekali.Connect(s.ctx, s.Addrs(), sekali.ConnectOptions{})
+	db, err := sekali.Connect(s.ctx, s.Addrs(), sekali.ConnectOptions{Log: s.log})
 	s.must(err)
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -259,7 +263,7 @@ func TestWorkerDropsWhatItReadOfADeletedTopic(t *testing.T) {
 	s.exact()
 }
 
-func TestWorkerOutlivesItsIDAndOffsets(t *testing.T) {
+func TestWorkerOutlivesItsID(t *testing.T) {
 	s := openShop(t, sekalitest.Set("transactional.id.expiration.ms", "200"),
 		sekalitest.Set("transaction.remove.expired.transaction.cleanup.interval.ms", "20"))
 	s.work(sekali.ProcessOptions{}, copyOut)
@@ -269,9 +273,55 @@ func TestWorkerOutlivesItsIDAndOffsets(t *testing.T) {
 		ids, err := s.admin.ListTransactions(s.ctx, nil, nil)
 		return err == nil && len(ids) == 0
 	})
-	_, err := s.admin.DeleteGroup(s.ctx, "g")
-	s.must(err)
 	s.order(1, 0)
+	s.exact()
+}
+
+// lossLog notes that a worker has logged a lost offset.
+type lossLog struct{ seen atomic.Bool }
+
+func (l *lossLog) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "has lost its offset") {
+		l.seen.Store(true)
+	}
+	return len(line), nil
+}
+
+// The worker stalls in partition 1 while another goes on in partition 0, and then the offset there is deleted.
+func TestALaggingWorkerDoesNotGuessALostOffset(t *testing.T) {
+	s, log, stalled, release := openShop(t), &lossLog{}, make(chan struct{}), make(chan struct{})
+	s.log = slog.New(slog.NewTextHandler(log, nil))
+	stall := sync.OnceFunc(func() {
+		close(stalled)
+		<-release
+	})
+	s.work(sekali.ProcessOptions{Timeout: 5 * time.Minute},
+		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
+			stall()
+			return copyOut(ctx, tx, in)
+		})
+	s.exact()
+	s.order(1, 1)
+	<-stalled
+	func() {
+		defer close(release)
+		s.order(2, 0)
+		kill := s.work(sekali.ProcessOptions{}, copyOut)
+		s.await("the other worker", func() bool {
+			at, err := s.admin.FetchOffsets(s.ctx, "g")
+			return err == nil && at["in"][0].At == 2
+		})
+		kill()
+		deleted, err := s.admin.DeleteOffsets(s.ctx, "g", kadm.TopicsSet{"in": {0: {}}})
+		s.must(err, deleted["in"][0])
+	}()
+	s.await("the warning", log.seen.Load)
+	s.order(1, 0, 2)
+	s.await("another partition to go on", func() bool {
+		at, err := s.admin.FetchOffsets(s.ctx, "g")
+		return err == nil && at["in"][2].At == 1
+	})
+	s.must(s.admin.CommitAllOffsets(s.ctx, "g", kadm.OffsetsList{{Topic: "in", At: 2, LeaderEpoch: -1}}.Offsets()))
 	s.exact()
 }
 

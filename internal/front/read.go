@@ -52,6 +52,8 @@ type Page struct {
 	TopicID [16]byte
 	Bytes   int // of the records, as MaxBytes counts them
 	Memory  int // an estimate of what the records take
+
+	Discarded int64 // how many of the passed offsets have lost their records to a repair
 }
 
 // reading is one Read.
@@ -201,6 +203,8 @@ func (r *reading) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error 
 			aborting[coming[0].ProducerID] = true
 		}
 		switch pid, _ := v.Producer(); {
+		case v.GivenUp():
+			r.page.Discarded += max(v.LastOffset()+1-max(v.BaseOffset(), r.page.Next.Offset), 0)
 		case v.Attrs().Control():
 			if m, err := batch.ParseMarker(v); err == nil && !m.Commit {
 				delete(aborting, pid)

@@ -11,8 +11,7 @@ import (
 // partition is what an instance knows of one partition of the input.
 type partition struct {
 	active bool  // false: paused until a refresh finds the group's offset settled
-	stored int64 // the group's offset, or -1
-	at     int64 // where processing goes on: stored, unless the group has lost it
+	at     int64 // the group's offset when it was last seen, or -1
 	// unsaved asks for a commit even without records. An offset that a consumer has left can expire, and a claim's cannot.
 	unsaved bool
 
@@ -48,7 +47,7 @@ func (w *worker) refresh(ctx context.Context) error {
 		w.partitions = nil
 	}
 	for w.input = t; len(w.partitions) < len(t.Partitions); {
-		w.partitions = append(w.partitions, partition{stored: -1, at: -1})
+		w.partitions = append(w.partitions, partition{at: -1})
 	}
 	if w.writer == nil { // this also settles a transaction whose outcome is unknown
 		if w.writer, err = w.Caller.Writer(ctx, w.id, w.Timeout); err != nil {
@@ -64,7 +63,7 @@ func (w *worker) refresh(ctx context.Context) error {
 		switch offset, settled := offsets[n]; {
 		case !settled:
 			w.pause(n)
-		case !w.partitions[n].active || offset != w.partitions[n].stored:
+		case !w.partitions[n].active || offset != w.partitions[n].at:
 			w.resume(n, offset)
 		}
 	}
@@ -79,14 +78,15 @@ func (w *worker) pause(n int32) {
 
 func (w *worker) resume(n int32, stored int64) {
 	p := &w.partitions[n]
-	switch {
-	case stored >= 0:
-		p.at, p.unsaved = stored, p.unsaved || p.at < 0
-	case p.at >= 0:
-		w.warn("sekali: the group has lost its offsets; the worker restores those that it saw last")
-		p.unsaved = true
+	if stored < 0 && p.at >= 0 {
+		// Another instance may have been further, so no offset is safe. To end would be worse than to wait: a worker
+		// that is restarted takes the group for new.
+		w.warn(fmt.Sprintf("sekali: the group has lost its offset in partition %d; the worker waits there until it is "+
+			"set with sekali group reset-offsets", n), "last_seen", p.at)
+		w.pause(n)
+		return
 	}
-	p.active, p.stored = true, stored
+	p.active, p.at, p.unsaved = true, stored, p.unsaved || p.at < 0 && stored >= 0
 	p.rewind()
 }
 
@@ -116,6 +116,10 @@ func (w *worker) poll() error {
 		case !p.active || piece.From.Offset != p.next || len(p.records) > 0 || p.gap != nil: // of an earlier poll
 		case piece.Err == nil:
 			p.records, p.next = piece.Records, piece.Next.Offset
+			if piece.Discarded > 0 {
+				w.Log.Warn("sekali: the worker passes over offsets whose records were damaged and discarded by a repair",
+					"partition", piece.From.Partition, "offsets", piece.Discarded, "before", p.next)
+			}
 			backlog = backlog || p.next < piece.End
 		case errors.Is(piece.Err, front.ErrOutOfRange) && errors.As(piece.Err, &p.gap):
 			p.next = p.gap.Start
@@ -145,7 +149,7 @@ func (w *worker) nextShares() (shares []share) {
 		if w.turn = n + 1; !p.active || p.next <= p.at && !p.unsaved && p.gap == nil {
 			continue
 		}
-		s := share{front.Move{Partition: int32(n), From: p.stored, To: p.next}, p.records, p.gap}
+		s := share{front.Move{Partition: int32(n), From: p.at, To: p.next}, p.records, p.gap}
 		if len(p.records) > room {
 			s.records, s.To = p.records[:room], p.records[room].At.Offset
 		}
@@ -161,7 +165,7 @@ func (w *worker) advance(s share) {
 		w.Log.Warn("sekali: the worker skipped offsets that were deleted before it read them", "partition", s.Partition,
 			"from", p.at, "to", s.To)
 	}
-	p.stored, p.at, p.unsaved = s.To, s.To, false
+	p.at, p.unsaved = s.To, false
 	if p.records = p.records[len(s.records):]; len(p.records) == 0 {
 		p.rewind()
 	}
