@@ -9,6 +9,7 @@ import (
 	"sekali/internal/fronttag"
 	"sekali/internal/twophase"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,23 +73,27 @@ func describeUnprepared(ctx context.Context, cl *kgo.Client, id string) (*txnSta
 }
 
 // abortTransaction returns nil once the coordinator has decided to abort. InitProducerId names the epoch and the start
-// that were seen, so the coordinator rejects it if a commit or a prepare came first. Older nodes ignore the start.
+// that were seen, so the coordinator rejects it if a commit or a prepare came first.
 func abortTransaction(ctx context.Context, cl *kgo.Client, open *txnState) error {
 	id := open.TransactionalID
 	req := &kmsg.InitProducerIDRequest{TransactionalID: &id, ProducerID: open.ProducerID,
 		ProducerEpoch: open.ProducerEpoch, TransactionTimeoutMillis: open.TimeoutMillis}
 	fronttag.AttachStart(&req.UnknownTags, open.StartTimestamp)
 	for {
-		resp, err := req.RequestWith(ctx, cl)
-		if err == nil && fronttag.Marked(&resp.UnknownTags) {
-			return nil
-		} else if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
+		coordinator := kadm.NewClient(cl).FindTxnCoordinators(ctx, id)[id]
+		err := coordinator.Err
+		if err == nil {
+			err = sendAbort(ctx, cl.Broker(int(coordinator.NodeID)), req)
 		}
-		if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.ProducerFenced) {
+		if err == nil {
+			return nil
+		}
+		code, rejected := errors.AsType[*kerr.Error](err)
+		if errors.Is(err, errOldCoordinator) || rejected && !code.Retriable &&
+			!errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.ProducerFenced) {
 			return fmt.Errorf("terminate %s: %w", cell(id), err)
 		}
-		// The abort may have begun all the same: on an older node, or by an attempt whose response was lost.
+		// The abort may have begun all the same, by an attempt whose response was lost.
 		clock.SleepUnless(clock.Real(), listPause, ctx.Done())
 		now, err := describeUnprepared(ctx, cl, id)
 		if err != nil {
@@ -105,4 +110,24 @@ func abortTransaction(ctx context.Context, cl *kgo.Client, open *txnState) error
 				"was aborted or committed first", cell(id), now.State)
 		}
 	}
+}
+
+var errOldCoordinator = errors.New("the coordinator cannot end one given transaction; finish the upgrade, " +
+	"restart the producer or wait for the transaction's timeout")
+
+// sendAbort sends req only to a node that knows its tag. Any other would fence the producer even after a commit, and
+// so hide that commit from it.
+func sendAbort(ctx context.Context, node kmsg.Requestor, req *kmsg.InitProducerIDRequest) error {
+	probe := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{*req.TransactionalID}}
+	fronttag.Mark(&probe.UnknownTags)
+	if known, err := probe.RequestWith(ctx, node); err != nil {
+		return err
+	} else if !fronttag.Marked(&known.UnknownTags) {
+		return errOldCoordinator
+	}
+	resp, err := req.RequestWith(ctx, node)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
 }

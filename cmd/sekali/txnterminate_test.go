@@ -1,6 +1,9 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,5 +46,21 @@ func TestTerminateAfterACommitChangesNothing(t *testing.T) {
 			tooLate()
 			ok(t, cl.EndTransaction(t.Context(), kgo.TryCommit))
 		})
+	}
+}
+
+// oldNode ignores every tag, and notes the keys of its requests.
+type oldNode struct{ keys []int16 }
+
+func (n *oldNode) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	n.keys = append(n.keys, req.Key())
+	return req.ResponseKind(), nil
+}
+
+func TestTerminateFencesNobodyOnAnOldCoordinator(t *testing.T) {
+	var node oldNode
+	err := sendAbort(t.Context(), &node, &kmsg.InitProducerIDRequest{TransactionalID: new("pay")})
+	if !errors.Is(err, errOldCoordinator) || slices.Contains(node.keys, kmsg.InitProducerID.Int16()) {
+		t.Fatalf("%v after the requests %v", err, node.keys)
 	}
 }

@@ -44,9 +44,7 @@ func (s *Handlers) InitProducerID(r *api.Request) kmsg.Response {
 	if startMs, ok := fronttag.StartOf(&req.UnknownTags); ok {
 		done := make(chan *kerr.Error, 1)
 		s.engine.Txns().Terminate(in, startMs, func(code *kerr.Error) { done <- code })
-		if resp.ErrorCode = txnCode(req.Key(), req.Version, <-done); resp.ErrorCode == 0 {
-			fronttag.Mark(&resp.UnknownTags)
-		}
+		resp.ErrorCode = txnCode(req.Key(), req.Version, <-done)
 		return resp
 	}
 	out, code := api.Await(func(done func(coord.InitOut, *kerr.Error)) { s.engine.Txns().Init(in, done) })

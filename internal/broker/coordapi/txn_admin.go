@@ -11,6 +11,7 @@ import (
 	"sekali/coord"
 	"sekali/engine"
 	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
 	"sekali/pidmap"
 )
 
@@ -86,6 +87,9 @@ func (s *Handlers) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic strin
 func (s *Handlers) DescribeTransactions(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DescribeTransactionsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+	if fronttag.Marked(&req.UnknownTags) { // the client asks whether fronttag.AttachStart is known
+		fronttag.Mark(&resp.UnknownTags)
+	}
 	seen := map[string]bool{}
 	for _, id := range req.TransactionalIDs {
 		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
