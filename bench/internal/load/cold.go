@@ -39,7 +39,7 @@ func (r run) besideColdRead(ctx context.Context) error {
 		if err := r.evict(ctx, cold); err != nil {
 			return err
 		}
-		time.Sleep(time.Duration(r.scale() * float64(afterEviction)))
+		time.Sleep(r.scaled(afterEviction))
 		before := r.usage()
 		got, err := r.streamWhileReading(ctx, cold)
 		after := r.usage()
