@@ -77,7 +77,12 @@ func (l *Log) snapshotDue(now time.Duration) bool {
 	case l.grown >= max(checkpointBytes, checkpointFactor*l.ck.size):
 		return true
 	case now-l.ck.when < checkpointAge:
-		return false
+		if now-l.ck.when < earlyAge || l.grown < max(earlyBytes, checkpointFactor*l.ck.size) {
+			return false
+		}
+		if l.ck.turn == 0 {
+			l.ck.turn = l.o.Load.earlyTurn(now)
+		}
 	case l.grown >= checkpointSmall:
 		return true
 	case l.ck.turn == 0:

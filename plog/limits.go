@@ -28,6 +28,14 @@ const (
 	checkpointFactor = 4
 )
 
+// Many busy logs that each stay below checkpointBytes would leave a start gigabytes to scan. So a log that has grown by
+// earlyBytes gets a checkpoint after earlyAge. The logs of a device take turns, to bound the cost to writers.
+const (
+	earlyBytes = 8 << 20
+	earlyAge   = 5 * time.Second
+	earlyPace  = 75 * time.Millisecond
+)
+
 // A checkpoint costs several flushes, which is more than a start pays to scan checkpointSmall bytes. Those that are due
 // by age for less take turns, so that thousands of partitions with a trickle each do not keep the disk busy.
 const (

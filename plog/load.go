@@ -28,6 +28,7 @@ type Load struct {
 	CopiesMax int64
 
 	turns atomic.Int64 // monotonic: the last one that turn gave out
+	early atomic.Int64 // the same of earlyTurn
 }
 
 // Refuses reports whether a write that is not needed has to leave the room to others. Any goroutine may ask.
@@ -38,10 +39,19 @@ func (d *Load) copiesMax() int64 { return min(cmp.Or(d.CopiesMax, stagedLoadMax)
 // turn gives out the monotonic time from which on the caller may make a checkpoint that is in no hurry, in the order of
 // asking: checkpointBurst of them at once, and then one every checkpointPace.
 func (d *Load) turn(now time.Duration) time.Duration {
+	return nextTurn(&d.turns, now-checkpointBurst*checkpointPace, checkpointPace)
+}
+
+// earlyTurn is turn for the checkpoints of busy logs: one every earlyPace.
+func (d *Load) earlyTurn(now time.Duration) time.Duration {
+	return nextTurn(&d.early, now-earlyPace, earlyPace)
+}
+
+func nextTurn(turns *atomic.Int64, from, pace time.Duration) time.Duration {
 	for {
-		last := d.turns.Load()
-		next := max(time.Duration(last), now-checkpointBurst*checkpointPace) + checkpointPace
-		if d.turns.CompareAndSwap(last, int64(next)) {
+		last := turns.Load()
+		next := max(time.Duration(last), from) + pace
+		if turns.CompareAndSwap(last, int64(next)) {
 			return next
 		}
 	}
