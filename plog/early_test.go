@@ -12,9 +12,13 @@ func TestBusyLogsTakeTurnsForEarlyCheckpoints(t *testing.T) {
 	for _, pieces := range []int32{1, 32, 32} {
 		r := newRig(t, func(o *Options) { o.Load, o.Config.SegmentBytes = &load, checkpointBytes })
 		for seq := range pieces {
-			r.log.Append(in(values(1, 0, seq, 0, strings.Repeat("x", earlyBytes/32))))
+			if _, err := r.log.Append(in(values(1, 0, seq, 0, strings.Repeat("x", earlyBytes/32)))); err != nil {
+				t.Fatal(err)
+			}
 		}
-		r.sync()
+		if err := r.sync(); err != nil {
+			t.Fatal(err)
+		}
 		rigs = append(rigs, r)
 	}
 	for _, step := range []struct {
