@@ -387,11 +387,20 @@ func (w *sessionWorld) damage() func() {
 	}
 }
 
+// restartDamaged has every client read a damaged batch. The topic is new, so that the batch is its first.
 func (w *sessionWorld) restartDamaged() {
+	w.endTxns()
+	w.must(kerr.ErrorForCode(deleteOn(w.node, "u")))
+	w.create("u")
+	for _, c := range w.clients {
+		c.parts, c.forgotten, c.maxBytes = nil, nil, 1<<20
+	}
+	w.followAll()
 	spoil := w.damage()
 	w.stop()
 	spoil()
 	w.connect(w.t)
+	w.pollAll()
 }
 
 // elect gives a partition to a node.
