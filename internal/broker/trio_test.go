@@ -95,6 +95,7 @@ func startTrio(t *testing.T, change func(*Config)) *trio {
 		c.start(id)
 	}
 	c.await("three live nodes", func(v *cluster.View) bool { return v.Live(1) && v.Live(2) && v.Live(3) })
+	c.await("the feature level", func(v *cluster.View) bool { return !v.LevelDue(len(c.node(1).cfg.Cluster.Nodes)) })
 	return c
 }
 

@@ -267,8 +267,11 @@ func TestLevelWaitsForAllNodes(t *testing.T) {
 	f.policy.nodes = 4
 	f.converge()
 	equal(t, "level", f.v.Level(), 0)
+	equal(t, "due without the last node", f.v.LevelDue(4), false)
 	f.restart(4)
+	equal(t, "due with it", f.v.LevelDue(4), true)
 	f.converge()
+	equal(t, "due after the rise", f.v.LevelDue(4), false)
 	equal(t, "level", f.v.Level(), Level)
 }
 

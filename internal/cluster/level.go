@@ -10,6 +10,9 @@ func (v *View) CheckLevel() error {
 	return fmt.Errorf("%w: it is %d, and this program supports up to %d; run a newer release", ErrLevel, v.Level(), Level)
 }
 
+// LevelDue reports whether the controller is about to raise the feature level of a cluster founded with so many nodes.
+func (v *View) LevelDue(founders int) bool { return raiseLevel(v, founders) != nil }
+
 // LevelMax is the highest feature level that the node allowed when it registered.
 func (n *Node) LevelMax() int { return n.record.LevelMax }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/cluster"
 	"sekali/store"
 )
 
@@ -21,7 +22,15 @@ func (s *Needs) Ready(*api.Request) { s.awaitReady() }
 func (s *Needs) CurrentView(r *api.Request) {
 	s.awaitReady()
 	r.Stale = !s.core.CatchUp(CatchUpPatient)
+	s.awaitLevel()
 	s.viewApplied(s.core.View())
+}
+
+// awaitLevel waits for the first feature level of a new cluster, which is set a moment after its nodes are ready.
+func (s *Needs) awaitLevel() {
+	if s.core.View().Level() == 0 {
+		s.core.Await(CatchUpPatient, func(v *cluster.View) bool { return !v.LevelDue(len(s.cfg.Cluster.Nodes)) })
+	}
 }
 
 // Metadata waits for a failover that is under way, and for the view: longer if the request names an unknown topic.
@@ -151,6 +160,7 @@ func (s *Needs) AddOffsetsToTxn(r *api.Request) {
 // EndTxn waits for a coordinator that this node is about to load.
 func (s *Needs) EndTxn(r *api.Request) {
 	req := r.Msg.(*kmsg.EndTxnRequest)
+	s.awaitLevel()
 	s.core.AwaitTxnCoordinator(req.TransactionalID)
 }
 
