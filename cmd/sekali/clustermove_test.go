@@ -64,6 +64,7 @@ func TestClusterMovesWithoutCopying(t *testing.T) {
 	a.run("three\n", "produce", "orders")
 	says(t, exitOK, "node 3 moves to", "cluster", "move", "--data", c.dir, "3="+c.relocate())
 	startReady(c)
+	c.says("this node is live") // until it has registered, the copy is as good as the original
 	c.signal(syscall.SIGKILL)
 	elsewhere := left.relocate()
 	left.startFails("node 3 has moved to")
