@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"runtime/pprof"
 	"slices"
 	"strconv"
@@ -37,6 +38,7 @@ func inBubble(t *testing.T, seed uint64, run func() *Violation) {
 	select {
 	case <-done:
 	case <-time.After(stuckAfter):
+		debug.SetTraceback("all")
 		panic(fmt.Sprintf("seed %d does not come to an end: a deadlock that the bubble cannot see", seed))
 	}
 }

@@ -43,6 +43,8 @@ type node struct {
 	goOn   chan struct{} // lets the flush at the gate go on
 	atRing atomic.Bool   // that flush is the write-ahead log's, and holds no segment
 
+	held atomic.Pointer[chan struct{}] // no round begins until it is closed
+
 	mu     sync.Mutex // everything below
 	open   bool       // the gate lets everything through
 	parked int        // flushes at the gate
@@ -58,6 +60,11 @@ var changes = []string{
 
 func newNode(m *vfs.Mem, wall int64) *node {
 	n := &node{mem: m, inj: vfs.Inject(m), clk: clock.NewSim(wall), goOn: make(chan struct{}), open: true}
+	n.clk.OnRound = func() {
+		if held := n.held.Load(); held != nil {
+			<-*held
+		}
+	}
 	n.inj.Add(vfs.Rule{Op: "datasync", Match: "*.log", Do: n.gate})
 	n.inj.Add(vfs.Rule{Op: "datasync", Match: wal.RingFile, Do: func() {
 		n.atRing.Store(true)
@@ -178,6 +185,16 @@ func (n *node) through(fn func()) {
 	fn()
 	n.rest()
 	n.setOpen(false)
+}
+
+// beforeRounds runs fn, and only then the rounds that it causes. One of them could otherwise stop at the gate while it
+// holds a segment that fn is about to flush.
+func (n *node) beforeRounds(fn func()) {
+	held := make(chan struct{})
+	n.held.Store(&held)
+	fn()
+	close(held)
+	n.rest()
 }
 
 // config is what a start of the store needs; dice are for its ids.

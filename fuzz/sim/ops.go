@@ -201,8 +201,7 @@ func (w *world) tick(r *rand.Rand) {
 		if w.reopens() {
 			w.node.through(w.node.store.Tick)
 		} else {
-			w.node.store.Tick()
-			w.node.rest()
+			w.node.beforeRounds(w.node.store.Tick)
 		}
 		w.ticked()
 	}

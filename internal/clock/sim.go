@@ -10,6 +10,9 @@ import (
 // equal calls give equal runs. All methods may be called from any goroutine; timer functions run one after the
 // other in the goroutine that calls Advance, without any lock of the clock held.
 type Sim struct {
+	// OnRound, if set before the clock is used, is called before each commit round and may block.
+	OnRound func()
+
 	turn sync.Mutex // one Advance at a time
 
 	mu   sync.Mutex
@@ -144,4 +147,11 @@ func (q *simQueue) Pop() any {
 	*q = old[:len(old)-1]
 	t.at = -1
 	return t
+}
+
+// BeforeRound calls OnRound.
+func (s *Sim) BeforeRound() {
+	if s.OnRound != nil {
+		s.OnRound()
+	}
 }
