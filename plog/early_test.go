@@ -36,3 +36,17 @@ func TestBusyLogsTakeTurnsForEarlyCheckpoints(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlyTurnsStayWithinTheAgeOfACheckpoint(t *testing.T) {
+	var load Load
+	for now := checkpointAge; now < 10*checkpointAge; now += checkpointAge {
+		if wait := load.earlyTurn(now) - now; wait != 0 {
+			t.Fatalf("at %v a log waits %v for turns that nobody needs any more", now, wait)
+		}
+		for ahead := range 3 * checkpointAge / earlyPace {
+			if wait := load.earlyTurn(now) - now; wait > checkpointAge || wait <= min(ahead*earlyPace, checkpointAge-earlyAge) {
+				t.Fatalf("at %v a log behind %d others waits %v", now, ahead+1, wait)
+			}
+		}
+	}
+}

@@ -42,8 +42,12 @@ func (d *Load) turn(now time.Duration) time.Duration {
 	return nextTurn(&d.turns, now-checkpointBurst*checkpointPace, checkpointPace)
 }
 
-// earlyTurn is turn for the checkpoints of busy logs: one every earlyPace.
+// earlyTurn is turn for the checkpoints of busy logs: one every earlyPace. A log that would be due by age before its
+// turn takes no place in the queue, which would otherwise grow without bound.
 func (d *Load) earlyTurn(now time.Duration) time.Duration {
+	if next := time.Duration(d.early.Load()) + earlyPace; next-now > checkpointAge-earlyAge {
+		return next
+	}
 	return nextTurn(&d.early, now-earlyPace, earlyPace)
 }
 
