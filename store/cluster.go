@@ -99,7 +99,6 @@ type member struct {
 	// Under Store.mu.
 	state       *meta.State
 	rev         meta.Rev
-	shortened   []TP
 	topicsMoved meta.Rev // the last revision that changed a topic
 	due         []*part  // hosted and still to be created
 	doomed      []*part  // of deleted topics, still to be removed

@@ -52,7 +52,9 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 	if err == nil {
 		p.owners.Add(1)
 	}
-	p.shortened = report.Cut.Batches > 0
+	if report.Cut.Bytes > 0 {
+		p.shortened.Store(true)
+	}
 	if err == nil || vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
 		errors.Is(err, syscall.ENOMEM) {
 		return l, report, err

@@ -40,6 +40,9 @@ func (s *Store) Copy(tp TP) (*Copy, error) {
 	return c, nil
 }
 
+// Shortened reports whether Store.Shortened lists the copy.
+func (c *Copy) Shortened() bool { return c.p.shortened.Load() }
+
 // generation changes whenever the files of a copy get another owner.
 func (p *part) generation() int64 { return p.owners.Load() + p.evictions.Load() }
 

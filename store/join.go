@@ -148,8 +148,8 @@ func (s *Store) openReplicas(ledger Replicas) error {
 		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
 	}
 	s.parts(func(p *part) {
-		if p.hosted && (p.shortened || s.wal.doubtful || ledger.Short[p.replica()]) {
-			s.cl.shortened = append(s.cl.shortened, p.tp)
+		if p.hosted && (s.wal.doubtful || ledger.Short[p.replica()]) {
+			p.shortened.Store(true)
 		}
 	})
 	if err := s.fileOffsets(); err != nil { // from here on a new replica inherits nothing by its name
@@ -239,15 +239,25 @@ func (s *Store) settleReplica(tp TP, ledger Replicas, found map[*part]bool) erro
 // that moment is then in Lost.
 func (s *Store) Fresh() bool { return s.cl != nil && s.cl.fresh }
 
-// Shortened lists the partitions of a cluster node that may lack acknowledged records: a start has cut whole batches
-// off them, or met damage in the write-ahead log that names no partition. Restarts keep them until CaughtUp.
-func (s *Store) Shortened() []TP {
+// Shortened lists the partitions of a cluster node that may lack acknowledged records: a recovery has cut bytes off
+// them, or skipped a part of the write-ahead log that may have been theirs. Restarts keep them until CaughtUp.
+func (s *Store) Shortened() (out []TP) {
 	if s.cl == nil {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.cl.shortened)
+	var parts []*part
+	s.parts(func(p *part) {
+		if p.shortened.Load() {
+			parts = append(parts, p)
+		}
+	})
+	slices.SortFunc(parts, comparePlaces)
+	for _, p := range parts {
+		out = append(out, p.tp)
+	}
+	return out
 }
 
 // CaughtUp takes partitions off the list of Shortened. After an error the next start may list them again.
@@ -257,7 +267,11 @@ func (s *Store) CaughtUp(tps map[TP]bool) error {
 	}
 	defer s.unlockDisk()
 	s.mu.Lock()
-	s.cl.shortened = slices.DeleteFunc(s.cl.shortened, func(tp TP) bool { return tps[tp] })
+	s.parts(func(p *part) {
+		if tps[p.tp] {
+			p.shortened.Store(false)
+		}
+	})
 	s.mu.Unlock()
 	return s.fileReplicas()
 }

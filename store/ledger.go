@@ -120,10 +120,11 @@ func (s *Store) fileReplicas() error {
 	enter := func(p *part) { r.Copies[p.replica()] = p.marked }
 	s.mu.Lock()
 	r.Rev = s.cl.rev
-	s.parts(enter)
-	for _, tp := range s.cl.shortened {
-		r.noteShort(Replica{tp.ID, tp.Partition})
-	}
+	s.parts(func(p *part) {
+		if enter(p); p.shortened.Load() {
+			r.noteShort(p.replica())
+		}
+	})
 	for _, p := range s.cl.doomed {
 		if !p.away.Load() {
 			enter(p)

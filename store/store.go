@@ -245,8 +245,8 @@ type part struct {
 	hosted    bool        // written by the watch, under Store.mu
 	marked    bool        // as lost, by a repair; under member.disk
 	undecided undecided
-	shortened bool  // its last opening cut whole batches; under member.disk
-	leadFrom  int32 // plog.Options.LeadFrom; under member.disk
+	shortened atomic.Bool // see Store.Shortened
+	leadFrom  int32       // plog.Options.LeadFrom; under member.disk
 
 	evicted   bool         // its copy is to be removed; under Store.mu
 	evictions atomic.Int64 // how often it was

@@ -33,6 +33,9 @@ func (u *undecided) opened(flushed int64, err error) int64 {
 func (c *Copy) AllowCut() error {
 	return c.Change(func() error {
 		c.p.undecided.mayCut.Store(true)
+		if !c.p.shortened.Swap(true) {
+			c.p.s.report("replicas", c.p.s.fileReplicas()) // a full disk must not keep the log closed
+		}
 		return nil
 	})
 }

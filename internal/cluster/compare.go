@@ -63,8 +63,8 @@ func (ps *positions) expire(v *View) {
 	})
 }
 
-// elections returns those that the reports so far decide. A topic that allows unclean elections waits for a second
-// member no longer than patience.
+// elections returns those that the reports so far decide. A topic that allows unclean elections waits for further
+// members no longer than patience.
 func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (changes []*change) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -123,15 +123,23 @@ func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
 	return o.elect(v, p, ids, unclean)
 }
 
-// elect proves the copies that hold the most, and elects one of them; or returns nil. Every member had all committed
-// records, so with one bad disk the better of any two has them. A single report decides only an unclean election.
+// conclusive reports whether the best of some copies has the committed records. Every member had them all, so two
+// copies make up for one bad disk (R15), unless both are suspect (R21).
+func (o *poll) conclusive(v *View, p *Partition, ids []int32) bool {
+	credible := func(id int32) bool { return !v.Suspect(p, id, o.members[id].Shortened) }
+	return len(ids) > 1 && (len(ids) == len(p.ISR) || slices.ContainsFunc(ids, credible))
+}
+
+// elect proves the copies that hold the most, and elects one of them; or returns nil. Reports that are not conclusive
+// decide only an unclean election.
 func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
-	if len(ids) < 2-one(unclean) {
+	clean := o.conclusive(v, p, ids)
+	if len(ids) == 0 || !clean && !unclean {
 		return nil
 	}
 	order := func(a, b int32) int { return comparePositions(o.members[a], o.members[b]) }
 	e := v.edit(p)
-	if len(ids) == 1 {
+	if !clean {
 		e.ISR, e.Recovering = ids, true
 		e.events |= electedUnclean
 	}

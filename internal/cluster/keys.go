@@ -77,9 +77,12 @@ type nodeRecord struct {
 	Emptied bool `json:"emptied,omitzero"`
 	// Lineage is the node epoch whose proofs this start has kept over orderly stops; 0: none.
 	Lineage int64 `json:"lineage,omitzero"`
+	// Boot is Config.Boot. Rebooted is set from the first start under another Boot until one finds all copies proven.
+	Boot     string `json:"boot,omitempty"`
+	Rebooted bool   `json:"rebooted,omitzero"`
 	// continues is Config.Continues.
 	continues string
-	// Cut lists, as <topic id>/<partition>, the copies from which this start cut whole batches.
+	// Cut lists, as <topic id>/<partition>, the copies that this start found shortened.
 	Cut     []string       `json:"cut,omitempty"`
 	Unknown jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know
 }

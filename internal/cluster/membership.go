@@ -12,6 +12,7 @@ func register(v *View, id int32, r nodeRecord, cleared bool) *change {
 	if old := v.Node(id); old != nil {
 		r.Unknown = old.record.Unknown
 		r.Emptied = !cleared && (old.record.Emptied || old.Directory != r.Directory)
+		r.Rebooted = r.Boot != "" && (r.Boot != old.record.Boot || old.record.Rebooted && v.lacksProof(id))
 		if r.continues == old.Incarnation && old.Directory == r.Directory && v.Verifies() {
 			r.Lineage = old.Lineage
 		}

@@ -77,7 +77,7 @@ func (e *edit) change() *change {
 func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
 
 // candidate returns the first eligible node of ids but skip, or NoNode; never an unproven ISR member. One whose start
-// cut whole batches comes after the others, and a damaged one last. Among equals, the one that can lead the whole unit
+// has shortened it comes after the others, and a damaged one last. Among equals, the one that can lead the whole unit
 // comes first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
 	best, bestRank, home := NoNode, 0, e.home(ids, skip)

@@ -41,6 +41,24 @@ func (v *View) Unproven(p *Partition) (ids []int32) {
 	return ids
 }
 
+// lacksProof reports whether any ISR has an unproven copy of a node.
+func (v *View) lacksProof(id int32) bool {
+	for p := range v.Partitions() {
+		if p.InISR(id) && !v.Proven(p, id) {
+			return true
+		}
+	}
+	return false
+}
+
+// Suspect reports whether there is a reason to think that a member's copy has lost its tail: it is torn or was cut,
+// or its machine went down, and its disk may ignore flushes. One cause can do that to several copies, so suspect ones
+// show where the committed records end only if all members take part (R21).
+func (v *View) Suspect(p *Partition, id int32, shortened bool) bool {
+	n := v.Node(id)
+	return !v.Proven(p, id) && (shortened || n != nil && n.record.Rebooted)
+}
+
 // Spared reports whether a partition has an undamaged ISR member beside a node, from which that can be healed.
 func (v *View) Spared(node int32, tp TP) bool {
 	p := v.Partition(tp)
@@ -59,9 +77,10 @@ func (v *View) Compares(p *Partition) bool {
 		!slices.ContainsFunc(p.ISR, func(id int32) bool { return v.eligible(id) && v.Proven(p, id) })
 }
 
-// Awaited returns the ISR members of which one has to start before the only live member can be compared.
+// Awaited returns the ISR members that are down while the live ones have not been enough for a comparison.
 func (v *View) Awaited(p *Partition) []int32 {
-	if absent := slices.DeleteFunc(slices.Clone(p.ISR), v.Live); v.Compares(p) && len(absent) == len(p.ISR)-1 {
+	if absent := slices.DeleteFunc(slices.Clone(p.ISR), v.Live); v.Compares(p) && len(absent) > 0 &&
+		len(absent) < len(p.ISR) {
 		return absent
 	}
 	return nil

@@ -56,7 +56,8 @@ type Cluster struct {
 	Timeout          time.Duration // of each call that needs the metadata store
 	MoveRate         func() int64  // see replica.Config; may be nil
 
-	LevelMax int // see cluster.Config
+	LevelMax int    // see cluster.Config
+	Boot     string // likewise
 
 	// Tunneled, if set, takes a connection that another node has made by DialNode. It must not block.
 	Tunneled func(nc net.Conn, caller string)
@@ -181,7 +182,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
-		Continues: n.continued(c),
+		Continues: n.continued(c), Boot: m.Boot,
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
 		Net:  tellingFull{m.Net, n.store.Disks().Data},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,

@@ -36,10 +36,11 @@ func (h heldMeta) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (me
 
 // lone is a cluster of one node, whose metadata outlives its directory.
 type lone struct {
-	t    *testing.T
-	fs   vfs.FS
-	meta meta.MetadataStore
-	net  *peertest.Network
+	t        *testing.T
+	fs       vfs.FS
+	meta     meta.MetadataStore
+	net      *peertest.Network
+	levelMax int
 }
 
 func withLone(t *testing.T, test func(*lone)) {
@@ -47,7 +48,7 @@ func withLone(t *testing.T, test func(*lone)) {
 		m, closer, err := meta.Open("/", vfs.NewMem(), clock.Real())
 		must(t, err)
 		defer func() { must(t, closer.Close()) }()
-		l := &lone{t, vfs.NewMem(), m, peertest.New(clock.Real())}
+		l := &lone{t, vfs.NewMem(), m, peertest.New(clock.Real()), 0}
 		defer l.net.Close()
 		test(l)
 	})
@@ -55,7 +56,7 @@ func withLone(t *testing.T, test func(*lone)) {
 
 func (l *lone) open(m meta.MetadataStore) (*Node, error) {
 	c := testConfig(l.fs)
-	c.Cluster = &Cluster{NodeID: 1, Nodes: []string{"one"}, Meta: m, Net: l.net.Start(1)}
+	c.Cluster = &Cluster{NodeID: 1, Nodes: []string{"one"}, Meta: m, Net: l.net.Start(1), LevelMax: l.levelMax}
 	return Open(l.t.Context(), c)
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // caughtUpAfter is how long an ISR member is under one leader until it counts as whole again. It has then copied what
-// it lacked, or has left the ISR for lagging.
+// it lacked, or has left the ISR for lagging. It applies below the feature level that has proofs.
 const caughtUpAfter = time.Minute
 
 // steadyLeader is since when a partition has had the leader of an epoch.
@@ -33,6 +33,10 @@ func (n *Node) forgetShortened(led map[store.TP]steadyLeader) {
 			whole[tp] = true
 		case p.Leader == cluster.NoNode:
 			delete(led, tp)
+		case v.Verifies():
+			if v.Node(n.member.NodeID).Epoch == n.member.agent.Epoch() && v.Proven(p, n.member.NodeID) {
+				whole[tp] = true
+			}
 		case !seen || was.epoch != p.LeaderEpoch:
 			led[tp] = steadyLeader{p.LeaderEpoch, now}
 		case now-was.since >= caughtUpAfter:

@@ -5,11 +5,21 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/cluster"
 	"sekali/store"
 )
 
 func TestShortCopyIsRegisteredUntilItHasCaughtUp(t *testing.T) {
+	shortCopyIsRegistered(t, cluster.LevelVerified-1, [3]bool{true, true, false})
+}
+
+func TestShortCopyIsRegisteredUntilItIsProven(t *testing.T) {
+	shortCopyIsRegistered(t, cluster.LevelVerified, [3]bool{true, false, false})
+}
+
+func shortCopyIsRegistered(t *testing.T, level int, want [3]bool) {
 	withLone(t, func(l *lone) {
+		l.levelMax = level
 		t := l.t
 		// run reports whether its registration names a short copy.
 		run := func(use func(*Node)) bool {
@@ -37,7 +47,7 @@ func TestShortCopyIsRegisteredUntilItHasCaughtUp(t *testing.T) {
 
 		l.runUnregistered()
 		got := [3]bool{run(lasting(caughtUpAfter / 2)), run(lasting(2 * caughtUpAfter)), run(lasting(0))}
-		if want := [3]bool{true, true, false}; got != want {
+		if got != want {
 			t.Errorf("three starts name a short copy: %v, want %v", got, want)
 		}
 	})

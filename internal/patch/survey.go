@@ -193,7 +193,8 @@ type Piece struct {
 	Ends    bool   // the copy is cut at the first offset or below; without Keeps, Resumes is only a lower bound
 	Keeps   bool   // the copy's log is closed, and it has sound or committed batches from the first offset on
 
-	Borders *Borders // of the range in that copy; nil: not asked for
+	Shortened bool     // the copy has a bad batch in place of the range, or a recovery has cut it
+	Borders   *Borders // of the range in that copy; nil: not asked for
 }
 
 // Read returns the batches of [first, next): at least one if it has that, and no more once they reach bytesMax.
@@ -228,7 +229,7 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	}
 	g, err := s.walk(take)
 	for g != nil && g.Next <= first {
-		p.Data, p.Unsure = nil, g.last && !g.Torn
+		p.Data, p.Unsure, p.Shortened = nil, g.last && !g.Torn, g.last
 		g, err = s.walk(take)
 	}
 	if g != nil && !g.fresh { // it may begin with the batch that was taken last
@@ -238,6 +239,7 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 		err = errors.Join(err, c.lookBehind(g, bases, i))
 		p.Resumes, p.Ends, p.Keeps = g.Next, g.Recent && !g.Inner(), g.Inner() || !g.Recent && !g.Short
 	}
+	p.Shortened = p.Shortened || g != nil && len(p.Data) == 0
 	p.Keeps = c.EpochAt == nil && (p.Keeps || len(p.Data) > 0)
 	p.Dense = c.holes().Below // last: compaction raises it before it replaces a file
 	return p, errors.Join(err, s.close())

@@ -2,6 +2,8 @@ package vfs
 
 import (
 	"errors"
+	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -43,4 +45,9 @@ func lockForeign(fd int, kind int16) (pid int, err error) {
 func Nap(d time.Duration) {
 	left := unix.NsecToTimespec(d.Nanoseconds())
 	_ = retry(func() error { return unix.Nanosleep(&left, &left) }) // fails only for a negative time
+}
+
+func bootID() (string, error) {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(id)), err
 }

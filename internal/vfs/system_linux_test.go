@@ -54,3 +54,9 @@ func TestKindNames(t *testing.T) {
 		}
 	}
 }
+
+func TestBootIDStaysTheSame(t *testing.T) {
+	if first, second := BootID(), BootID(); first == "" || first != second {
+		t.Fatalf("%q, then %q", first, second)
+	}
+}

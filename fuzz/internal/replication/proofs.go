@@ -1,5 +1,7 @@
 package replication
 
+import "slices"
+
 // history is the log with which the leader of an epoch began, as the epoch of each record.
 type history struct {
 	epoch   int8
@@ -29,6 +31,20 @@ func (s *State) restore(m Mutant, n int8) bool {
 	me.log, me.end, me.durable, old.restored = old.log, old.end, old.end, true
 	s.left.Faults++
 	return old.taken && old.node == n && spend(&s.left.Rollbacks) && s.powerCut(m, n)
+}
+
+// blackout cuts the power of all nodes, and the disks of all but one ISR member lose their last flushed record.
+func (s *State) blackout(m Mutant, spared int8) bool {
+	for n := range int8(replicas) {
+		if me := &s.nodes[n]; n != spared {
+			me.cut(max(me.durable-1, 0))
+			s.forgot |= only(n)
+		}
+		s.left.Faults++
+		s.powerCut(m, n)
+	}
+	leaving := slices.ContainsFunc(s.proposals[:], func(p proposal) bool { return p.isr != 0 && !p.isr.has(spared) })
+	return s.key.isr.has(spared) && !leaving && !s.snapshot.taken && spend(&s.left.Rollbacks)
 }
 
 // fence ends a term without a write to the key, as the loss of the leader's live key does. It matters only where copies
@@ -96,9 +112,18 @@ func (s *State) proposeProofs(m Mutant, n int8) bool {
 	return proves != 0 || awaited
 }
 
-// win elects a member that has at least what another has. Both know that the partition has no leader, so their logs
-// stand still.
+// win elects a member that prevails against another, and after a blackout against the third as well.
 func (s *State) win(m Mutant, n, other int8) bool {
+	third := 0 + 1 + 2 - n - other
+	if trial := *s; s.forgot != 0 && m != SuspectsDecide && s.key.isr.has(third) && !trial.prevail(m, n, third) {
+		return false
+	}
+	return s.prevail(m, n, other)
+}
+
+// prevail elects a member that has at least what another has. Both know that the partition has no leader, so their logs
+// stand still.
+func (s *State) prevail(m Mutant, n, other int8) bool {
 	k, me, rival := &s.key, &s.nodes[n], &s.nodes[other]
 	for _, member := range []*node{me, rival} {
 		if member.view.rev != k.rev || member.view.leader != nobody {

@@ -47,6 +47,9 @@ func TestRestoredDisk(t *testing.T) {
 		CutBeforeHistory: deadTail,
 		HistoryKept: two + "B has a snapshot taken, A appends, A flushes, B is elected," + learn +
 			"B proposes its history and proofs, B has its proposal applied, A is elected," + learn + commit + crash,
+		SuspectsDecide: "A appends, A flushes, C takes the prefix test, C copies, C flushes, C sends an acknowledgement," +
+			"C has its acknowledgement delivered," + commit + "C is spared in a blackout, A is fenced," + learn +
+			"B wins against A",
 		ProofOfOldRun: two + "B has a snapshot taken, B loses power," + learn + "A appends, A flushes," + commit +
 			"A proposes its history and proofs, B returns with the snapshot, A has its proposal applied",
 	} {

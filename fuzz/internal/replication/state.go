@@ -1,7 +1,7 @@
 // Package replication is an explicit-state model of one partition with three replicas: stale views, late
 // acknowledgements and ISR proposals, elections at any moment, power cuts, reopened logs, lost copies, and one disk
 // that returns in an earlier state. It has no clock, so what it shows does not depend on timers. It is bounded:
-// evidence for rules R1 to R9, R15 and R16, not a proof.
+// evidence for rules R1 to R9, R15, R16 and R21, not a proof.
 package replication
 
 import "math/bits"
@@ -39,6 +39,7 @@ const (
 	CutBeforeHistory  Mutant = "R16: a member truncates before the leader's history is stored"
 	HistoryIgnored    Mutant = "R16: copies are compared by their last epoch and end alone"
 	HistoryKept       Mutant = "R16: a leader serves a log that the stored history contradicts"
+	SuspectsDecide    Mutant = "R21: two copies that lost power are compared without the third"
 )
 
 // set is a set of replicas.
@@ -107,6 +108,7 @@ type State struct {
 	proposals [replicas]proposal
 	left      Budget
 	snapshot  snapshot
+	forgot    set // the disks that lost a flushed record in a blackout
 
 	// What clients were told.
 	history     [records]record
@@ -132,7 +134,8 @@ func (s *State) Violation() string {
 	}
 	for n := range int8(replicas) {
 		me := &s.nodes[n]
-		if s.key.isr.has(n) && (s.key.proven.has(n) || !s.snapshot.restoredOn(n)) && !s.holds(me, s.committed) {
+		bad := s.snapshot.restoredOn(n) || s.forgot.has(n)
+		if s.key.isr.has(n) && (s.key.proven.has(n) || !bad) && !s.holds(me, s.committed) {
 			return "an ISR member lacks a committed record"
 		}
 		if me.high > s.committed || !s.holds(me, me.high) {

@@ -31,6 +31,7 @@ func Steps() []Step {
 		add("is fenced", (*State).fence)
 		add("has a snapshot taken", (*State).takeSnapshot)
 		add("returns with the snapshot", (*State).restore)
+		add("is spared in a blackout", (*State).blackout)
 		add("proposes its history and proofs", (*State).proposeProofs)
 		for other := range int8(replicas) {
 			if other != n {
@@ -304,7 +305,7 @@ func (s *State) reopen(m Mutant, n int8) bool {
 
 func (s *State) giveUp(m Mutant, n int8) bool {
 	k, me := &s.key, &s.nodes[n]
-	if k.isr == only(n) || s.snapshot.taken && s.snapshot.node != n { // only one disk is bad
+	if k.isr == only(n) || s.forgot != 0 || s.snapshot.taken && s.snapshot.node != n { // only one disk is bad
 		return false
 	}
 	if !s.snapshot.taken {

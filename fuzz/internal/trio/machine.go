@@ -42,6 +42,7 @@ type machine struct {
 	disk     *vfs.Mem
 	proc     *process // the latest
 	starts   int
+	boots    int
 	blank    bool // its disk was wiped, and no process has been live on it since
 	restored bool // its disk went back to an earlier state, and not every copy is proven since
 }
@@ -115,7 +116,7 @@ func (p *process) config(net peer.Net) node.Config {
 				TwoPhase: w.script.prepares()},
 			Fault: func(what string, err error) { p.tracef("%s: %v", what, err) }},
 		Cluster: &node.Cluster{
-			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation,
+			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation, Boot: fmt.Sprint(p.boots),
 			Meta: metaAccess{w.meta, p}, Net: processNet{net, p},
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
 			Lag:    3 * time.Second, Hold: w.script.hold, Timeout: 2 * time.Second,
@@ -178,6 +179,7 @@ func (p *process) die(plan *vfs.CrashPlan) {
 		p.disk = p.disk.Kill()
 	} else {
 		w.net.PowerOff(p.id)
+		p.boots++
 		p.cancel()
 		p.disk = p.disk.Crash(*plan)
 	}

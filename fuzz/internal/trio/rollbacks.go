@@ -14,6 +14,7 @@ import (
 var rollbackFaults = []fault{
 	{"restored snapshots", (*scene).rollBack},
 	{"restored tails", (*scene).restoreTail},
+	{"flushes ignored by two disks", (*scene).ignoreFlushes},
 }
 
 // rollBack has a node return with an earlier state of its disk, from a snapshot or for ignored flushes (R15).
@@ -42,6 +43,32 @@ func (s *scene) restoreTail() {
 	s.fence(old)
 	s.pass(700*ms + upTo(s.r, 300*ms))
 	s.restore(old, snapshot, true)
+}
+
+// ignoreFlushes cuts the power of all nodes. Two lose what they had flushed, and start before the others (R21).
+func (s *scene) ignoreFlushes() {
+	pair := []*machine{s.victim, s.other()}
+	disks := []*vfs.Mem{s.snapshot(pair[0]), s.snapshot(pair[1])}
+	s.busy()
+	s.pass(30*ms + upTo(s.r, 300*ms))
+	s.omitted = slices.Contains(disks, nil) || !s.spare(pair[0]) || !s.spare(pair[1])
+	for p := range s.truth().Partitions() {
+		s.omitted = s.omitted || len(p.ISR) < 3 && p.InISR(pair[0].id) && p.InISR(pair[1].id)
+	}
+	if s.omitted {
+		return
+	}
+	for _, m := range s.machines {
+		if s.crash(m, s.powerCut(), 0); !slices.Contains(pair, m) {
+			m.down.extend(3*time.Second + s.lasts)
+		}
+	}
+	s.trace.printf("nodes %d and %d lose what they had flushed", pair[0].id, pair[1].id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, m := range pair {
+		m.disk, m.restored, m.boots = disks[i], true, m.boots+1
+	}
 }
 
 // snapshot copies a disk while the nodes are at rest. It leaves out the file by which a start would notice an old copy

@@ -8,6 +8,9 @@ var rollbackPlants = []plant{
 		{"internal/cluster/compare.go", "top := slices.MaxFunc(ids, order)", `top := slices.MaxFunc(ids, order)
 			if ON { top = slices.MinFunc(ids, order) }`},
 	}},
+	{"R21 compares two suspect copies alone", "flushes ignored by two disks", changed, []edit{
+		{"internal/cluster/proof.go", "&& (shortened ||", "&& !ON && (shortened ||"},
+	}},
 	{"R16 has a member truncate before the history is stored", "restored tails", `before its history`, []edit{
 		{replicaDir + "proof.go", "waits := l.verifies &&", "waits := !ON && l.verifies &&"},
 	}},

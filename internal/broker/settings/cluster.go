@@ -54,6 +54,9 @@ func memberSettings() []Setting {
 		integer("sekali.cluster.level.max",
 			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.levelMax }),
+		boolean("sekali.cluster.trust.flushes",
+			"On a cluster: this disk keeps flushed data in a power cut, so two replicas need not wait for the third.",
+			func(c *Config) *bool { return &c.trustFlushes }),
 		dynamic(shared(withDefault(integer(moveRateSetting,
 			"On a cluster: how fast each node sends, and receives, partitions that move.",
 			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate }), moveRateDefault))),
@@ -111,6 +114,9 @@ func (c *Config) joinCluster() {
 	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
 	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
+	if c.trustFlushes {
+		own.Boot = ""
+	}
 	c.Cluster, c.NodeID = &own, own.NodeID
 }
 

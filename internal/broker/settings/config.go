@@ -124,6 +124,7 @@ type Config struct {
 	acceptRate     int
 	silence, stall time.Duration
 	levelMax       int
+	trustFlushes   bool
 	moveRate       int64
 	clientMetrics  ClientMetrics
 	quotas         Quotas

@@ -334,6 +334,7 @@ type offer struct {
 
 	witnessed bool // an ISR member is not damaged there
 	settled   bool // and its log is open, or ends before the gap
+	credible  bool // and its copy is not suspect
 	kept      bool // an ISR member has batches from there on, and its log is still closed
 }
 
@@ -391,6 +392,7 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		skipped := seen > 0 && listed && batch.View(p.Data).GivenUp()
 		if p.Resumes == 0 && !skipped && a.key.InISR(o.from) {
 			o.witnessed, o.settled = true, o.settled || !p.Keeps && !p.Ends
+			o.credible = o.credible || !a.cfg.View().Suspect(a.key, o.from, p.Shortened)
 		}
 		o.kept = o.kept || p.Keeps && !p.Ends && a.key.InISR(o.from)
 		o.differs = o.differs || p.Deleted || seen > 0 && !skipped

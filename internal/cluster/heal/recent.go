@@ -62,12 +62,15 @@ func (a *attempt) fillRecent() error {
 }
 
 // judgeRecent decides about a gap for which no replica has offered a batch. Every member had all that was acknowledged,
-// so one that is not damaged there either has those records or shows that there are none.
+// so one that is not damaged there either has those records or shows that there are none. Suspect copies show that
+// only when all members have responded.
 func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
+	absent := slices.ContainsFunc(a.silent, a.key.InISR)
 	switch {
-	case o.settled, o.witnessed && g.Torn:
-		return a.cutFrom(g.First, false)
-	case slices.ContainsFunc(a.silent, a.key.InISR), len(a.silent) > 0 && !g.Torn:
+	case (o.settled || o.witnessed && g.Torn) && (o.credible || !absent):
+		// Only a power cut is expected to tear the same write everywhere.
+		return a.cutFrom(g.First, !o.credible && !a.cfg.View().Suspect(a.key, a.cfg.ID, false))
+	case absent, len(a.silent) > 0 && !g.Torn:
 		a.waits = true
 		a.conclude(Healing, a.describe(g), fmt.Sprintf("waiting for the nodes %v, which may have them; see "+
 			"\"After a crash\" in docs/cluster.md", a.silent))

@@ -22,6 +22,7 @@ type RangeResponse struct {
 	Failed, Deleted      bool
 	NoSpace              bool // the node is damaged there too, and lacks the free space to skip the range
 	Unsure, Ends, Keeps  bool // see patch.Piece
+	Shortened            bool // likewise
 	High, Dense, Resumes int64
 	Data                 []byte
 }
@@ -38,4 +39,5 @@ func (e *RangeResponse) fields(c *codec) {
 	c.flag(9, &e.Unsure)
 	c.flag(10, &e.Ends)
 	c.flag(11, &e.Keeps)
+	c.flag(12, &e.Shortened)
 }

@@ -16,6 +16,8 @@ type Position struct {
 	Vouched int32
 	// Closed says that the log waits for other members before it opens. Nothing else is described then.
 	Closed bool
+	// Shortened says that a recovery has cut the copy since it was last proven.
+	Shortened bool
 }
 
 func (e *Position) fields(c *codec) {
@@ -27,6 +29,7 @@ func (e *Position) fields(c *codec) {
 	list(c, 8, &e.Epochs)
 	integer(c, 9, &e.Vouched)
 	c.flag(10, &e.Closed)
+	c.flag(11, &e.Shortened)
 }
 
 // EpochEnd is the offset at which the batches of a leader epoch end.

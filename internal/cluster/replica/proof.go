@@ -53,10 +53,11 @@ func (m *Manager) reportPosition(p *partition) {
 		return
 	}
 	agreed := agreedEnd(p.log, at, p.key.History())
+	own, err := m.cfg.Store.Copy(p.place)
 	m.broadcast(peer.Position{
 		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch,
 		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
-		Vouched: vouchedEpoch(p.log, agreed),
+		Vouched: vouchedEpoch(p.log, agreed), Shortened: err != nil || own.Shortened(),
 	})
 }
 

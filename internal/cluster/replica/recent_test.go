@@ -112,20 +112,6 @@ func TestMembersWithTheSameRecentDamageWaitForTheThird(t *testing.T) {
 	}
 }
 
-func TestMembersWithTheSameTornWriteWaitForNobody(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.segments(1 << 20)
-		w.recent(4)
-		w.crashAll()
-		for i := range int32(2) {
-			w.blank(i+1, 2)
-			delete(w.acked[w.tp], int64(2+i))
-		}
-		w.resumeWith(1, 2)
-		equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(heal.KindDiscarded)}, []int{4, 2})
-	}, healing)
-}
-
 func TestRecentBatchThatNoCopyHasCostsNoOther(t *testing.T) {
 	for _, offset := range []int64{1, 3} {
 		inWorld(t, func(t *testing.T, w *world) {

@@ -59,6 +59,7 @@ type world struct {
 	tp    TP
 
 	starts    int
+	boots     [4]int
 	proposals gate
 	mu        sync.Mutex
 	acked     map[TP]map[int64]string
@@ -245,6 +246,7 @@ func (w *world) start(id int32) *node {
 	n.Agent = cluster.NewAgent(cluster.Config{
 		ID: id, Nodes: 3, Directory: n.store.DirectoryID(), Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
 		Clock: c.Clock, Log: log, View: n.view.Load, Fatal: func(err error) { w.t.Error(err) },
+		Boot: fmt.Sprint(w.boots[id]),
 	})
 	cfg := Config{ID: id, Store: n.store, Agent: n, Net: net, Clock: c.Clock, Log: log, View: n.view.Load}
 	cfg.Leadership = func(events []Event) {

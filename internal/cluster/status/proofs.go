@@ -26,7 +26,7 @@ func (s *Status) judgeProofs() (waiting int) {
 			counts[nodes], total, nodes)
 	}
 	if comparing > 0 {
-		s.problem(Unavailable, "%d of %d partitions are offline until two of their restarted copies are open and compared: "+
+		s.problem(Unavailable, "%d of %d partitions are offline until their restarted copies are open and compared: "+
 			"if that lasts, follow the findings, and start any node of their ISR that is down", comparing, total)
 	}
 	if rest := s.Partitions.Unproven - waiting; rest > 0 {

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/heal"
+)
+
+// awaitThird starts the nodes 1 and 2, which must wait for node 3, also after another start.
+func (w *world) awaitThird() {
+	w.t.Helper()
+	for range 2 {
+		w.crashAll()
+		w.start(1)
+		w.start(2)
+		w.sleep(20 * time.Second)
+		equal(w.t, "leader", w.key().Leader, cluster.NoNode)
+		equal(w.t, "awaited", w.view().Awaited(w.key()), []int32{3})
+	}
+}
+
+func TestDisksThatIgnoredFlushesWaitForTheThird(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.produce(1, "a")
+			first := w.snapshot(1)
+			w.produce(1, "b")
+			second := w.snapshot(2)
+			w.produce(1, "c")
+			w.restore(1, first)
+			w.disks[2], w.boots = second, [4]int{1, 1, 1, 1}
+			if w.awaitThird(); returns {
+				w.start(3)
+				w.awaitLeader(3)
+				return
+			}
+			ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
+			w.awaitLeader(2)
+			equal(t, "unclean elections", w.nodes[1].Stats().UncleanElections, 1)
+			delete(w.acked[w.tp], 2)
+		})
+	}
+}
+
+func TestProofEndsTheSuspicionOfAPowerCut(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.crashAll()
+		w.boots = [4]int{1, 1, 1, 1}
+		w.refill()
+		w.crashAll()
+		w.boots[1]++
+		w.resumeWith(1, 2)
+	}, healing)
+}
+
+func TestZeroedBatchesWaitForTheThird(t *testing.T) {
+	for _, zeroed := range [][3][]int64{{{2}, {2}, nil}, {{1}, {1}, {2}}, {{1}, {1, 2}, {3}}} {
+		t.Run(fmt.Sprint(zeroed), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.segments(1 << 20)
+				w.recent(4)
+				w.crashAll()
+				for i, offsets := range zeroed {
+					for n := range offsets {
+						w.blank(int32(i+1), offsets[len(offsets)-1-n])
+					}
+				}
+				w.awaitThird()
+				w.refill()
+				equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(heal.KindDiscarded)}, []int{4, 0})
+			}, healing)
+		})
+	}
+}
+
+func TestTornLastBatchesWaitForTheThird(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(7000)
+		w.recent(3)
+		w.crashAll()
+		w.resizeFirstSegment(1, -1000)
+		w.resizeFirstSegment(2, -500)
+		w.awaitThird()
+	}, healing)
+}
+
+func TestWriteThatIsTornOnAllMembersIsCut(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.recent(4)
+		w.crashAll()
+		for id := int32(1); id <= 3; id++ {
+			w.blank(id, 2)
+		}
+		delete(w.acked[w.tp], 2)
+		delete(w.acked[w.tp], 3)
+		w.refill()
+		equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(heal.KindDiscarded)}, []int{2, 3})
+	}, healing)
+}
