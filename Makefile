@@ -5,6 +5,7 @@ LISTEN    ?= 127.0.0.1:9092
 HTTP      ?= 127.0.0.1:9292
 SEEDS     ?= 20000
 SEED      ?=
+PLANTS    ?= 99
 FUZZTIME  ?= 10s
 CUTS      ?= 500
 TIME      ?= 60m
@@ -77,7 +78,7 @@ fuzz: ## every fuzz target for ten minutes
 sim: ## SEEDS seeds of one node, a tenth with small sequences, half as many of a cluster, planted faults; or SEED=4711
 ifeq ($(SEED),)
 	$(GO) test -v ./fuzz/sim -count=1 -timeout 120m -run '^(TestSimulation|TestTransactions|TestRecipe|TestEveryCrash.*|TestCanary.*)$$' \
-		-args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants=99
+		-args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants=$(PLANTS)
 	$(GO) test -v -tags sekali_smallseq ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
 		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))
 	$(GO) test -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) -plants

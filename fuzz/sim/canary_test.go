@@ -160,6 +160,9 @@ var plants = []plant{
 // within a few hundred seeds. A fault whose text is no longer in the source fails too.
 func TestCanary(t *testing.T) {
 	began, caught := time.Now(), 0
+	for _, p := range plants {
+		writeOverlay(t, p.edits)
+	}
 	for _, p := range plants[:min(*plantsFlag, len(plants))] {
 		t.Run(p.name, func(t *testing.T) {
 			out := p.run(t)

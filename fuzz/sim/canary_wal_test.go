@@ -109,6 +109,7 @@ func trySwitchedPlants(t *testing.T, all []walPlant) {
 	if *plantsFlag <= 1 {
 		return
 	}
+	passed := map[string]bool{} // the tests that have run without a plant
 	for _, p := range all {
 		t.Run(p.name, func(t *testing.T) {
 			pkg, test, _ := strings.Cut(p.by, " ")
@@ -120,7 +121,11 @@ func trySwitchedPlants(t *testing.T, all []walPlant) {
 				}
 			}
 			for plant, want := range map[string]string{"": "PASS", p.name: "FAIL"} {
-				run := exec.Command(bin, "-test.v", "-test.timeout=1m", "-test.run=^"+test+"$")
+				if plant == "" && passed[p.by] {
+					continue
+				}
+				passed[p.by] = passed[p.by] || plant == ""
+				run := exec.Command(bin, "-test.v", "-test.failfast", "-test.timeout=1m", "-test.run=^"+test+"$")
 				run.Dir, run.Env = filepath.Join("../..", pkg), append(os.Environ(), "SEKALI_PLANT="+plant)
 				out, _ := run.CombinedOutput() // its output says more than its status
 				if !strings.Contains(string(out), "--- "+want+": "+test+" ") {
