@@ -52,7 +52,7 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 	if err == nil {
 		p.owners.Add(1)
 	}
-	if report.Cut.Bytes > 0 {
+	if report.Cut.Batches > 0 || report.Cut.Bytes > 0 && p.compared() {
 		p.shortened.Store(true)
 	}
 	if err == nil || vfs.IsNoSpace(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||

@@ -148,7 +148,7 @@ func (s *Store) openReplicas(ledger Replicas) error {
 		s.parts(func(p *part) { p.told = errors.Is(p.fault, ErrMissing) })
 	}
 	s.parts(func(p *part) {
-		if p.hosted && (s.wal.doubtful || ledger.Short[p.replica()]) {
+		if p.hosted && (s.wal.doubtful || s.wal.torn && p.compared() || ledger.Short[p.replica()]) {
 			p.shortened.Store(true)
 		}
 	})

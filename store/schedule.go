@@ -290,7 +290,11 @@ func (s *Store) reopen(p *part) error {
 		}
 		s.closeOffline(p, l, err)
 	}
+	listed := p.shortened.Load()
 	l, _, err := s.openLog(p, false)
+	if !listed && p.shortened.Load() {
+		s.fileShortened()
+	}
 	if err == nil {
 		p.log.Store(l)
 		p.flag.Store(idle)

@@ -14,10 +14,11 @@ type undecided struct {
 }
 
 // keepsTail is plog.Options.KeepTail for the next opening of a replica.
-func (p *part) keepsTail() bool {
-	shares := p.s.cl.Shares
-	return !p.undecided.mayCut.Swap(false) && shares != nil && shares(p.tp)
-}
+func (p *part) keepsTail() bool { return !p.undecided.mayCut.Swap(false) && p.compared() }
+
+// compared reports whether a replica is compared with others after a crash. Only then does a torn write count for
+// Shortened: elections without a comparison must prefer a torn copy to one that has lost whole batches.
+func (p *part) compared() bool { return p.s.cl.Shares != nil && p.s.cl.Shares(p.tp) }
 
 // opened takes the outcome of an opening, and returns the offset that the log has to reach.
 func (u *undecided) opened(flushed int64, err error) int64 {
@@ -33,9 +34,20 @@ func (u *undecided) opened(flushed int64, err error) int64 {
 func (c *Copy) AllowCut() error {
 	return c.Change(func() error {
 		c.p.undecided.mayCut.Store(true)
-		if !c.p.shortened.Swap(true) {
-			c.p.s.report("replicas", c.p.s.fileReplicas()) // a full disk must not keep the log closed
-		}
-		return nil
+		return c.markShortened()
 	})
 }
+
+// MarkShortened lists a copy in Store.Shortened. It comes before any healing that hides where the copy broke off.
+func (c *Copy) MarkShortened() error { return c.Change(c.markShortened) }
+
+func (c *Copy) markShortened() error {
+	if !c.p.shortened.Swap(true) {
+		c.p.s.fileShortened()
+	}
+	return nil
+}
+
+// fileShortened stores the list of Shortened; under member.disk. A failure is only reported, since a full disk must not
+// keep a log closed.
+func (s *Store) fileShortened() { s.report("replicas", s.fileReplicas()) }

@@ -48,6 +48,7 @@ type writeAhead struct {
 
 	found      map[wal.Key]wal.Outcome // by the replay of the start; nil once the store is open
 	doubtful   bool                    // that replay may have left any log short
+	torn       bool                    // it has skipped a torn last round
 	discards   []WALDiscard            // by that replay
 	unreadable bool                    // the files of the last process are still to be set aside
 	inherited  bool                    // the ring is that of the last process; of whoever runs checkpoints

@@ -70,6 +70,6 @@ func (w *writeAhead) vet(r *wal.Reader, locate wal.Locate) error {
 		w.discard(WALTorn, ring+": "+rep.Torn.Describe(locate), "the round is skipped, which loses no acknowledged "+
 			"record if a crash has torn it; "+kept)
 	}
-	w.doubtful = rep.Lacks > 0 || stale != nil || rep.Torn != nil
+	w.doubtful, w.torn = rep.Lacks > 0 || stale != nil, rep.Torn != nil
 	return nil
 }

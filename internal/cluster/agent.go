@@ -138,7 +138,7 @@ func NewAgent(c Config) *Agent {
 }
 
 // Start registers the node, and unfences it once every copy passed to GiveUp so far is given up. cut lists the
-// partitions from which this start cut whole batches; the node is elected last for them.
+// partitions that this start found shortened; the node is elected last for them.
 func (a *Agent) Start(cut []TP) {
 	m, c := newMember(a, cut), newController(a.cfg.ID, a.policy, a.cfg.Timers, a.cfg.Log)
 	c.positions = &a.positions

@@ -120,7 +120,27 @@ func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
 	if ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) }); len(ids) == 0 && unclean {
 		return o.electClosed(v, p)
 	}
+	if unclean && !o.conclusive(v, p, ids) {
+		if c := o.dropAbsent(v, p, len(ids)); c != nil {
+			return c
+		}
+	}
 	return o.elect(v, p, ids, unclean)
+}
+
+// dropAbsent begins an unclean election by removing the members for which a closed log waits; or returns nil. That log
+// may hold more than the open ones, and is compared with them once it has opened.
+func (o *poll) dropAbsent(v *View, p *Partition, open int) *change {
+	present := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool {
+		return !o.current(v, p, id) || !v.eligible(id)
+	})
+	if len(present) == open || len(present) == len(p.ISR) {
+		return nil
+	}
+	e := v.edit(p)
+	e.ISR, e.Recovering = present, true
+	e.events |= electedUnclean
+	return e.change()
 }
 
 // conclusive reports whether the best of some copies has the committed records. Every member had them all, so two

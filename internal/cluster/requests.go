@@ -157,8 +157,14 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 	}
 	steps := make([]step, len(tps))
 	for i, tp := range tps {
-		tried := false
+		tried, members := false, 0
 		steps[i] = func(v *View) (*change, error) {
+			if p := v.Partition(tp); p != nil && unclean {
+				if p.Recovering && len(p.ISR) < members && v.Compares(p) {
+					return nil, nil // the controller compares the members that dropAbsent has left
+				}
+				members = len(p.ISR)
+			}
 			c, err := decide(v, tp)
 			if tried && errors.Is(err, ErrNotNeeded) {
 				return nil, nil

@@ -44,6 +44,11 @@ func (a *attempt) fillRecent() error {
 	if len(gaps) == 0 || !a.cfg.View().Shares(a.cfg.ID, a.tp) {
 		return a.cutFrom(cause.End, false)
 	}
+	if last := gaps[len(gaps)-1]; last.Last() && last.Torn { // more batches may have followed the torn one
+		if err := c.MarkShortened(); err != nil {
+			return err
+		}
+	}
 	for _, g := range gaps {
 		err := a.fill(g)
 		if g.Torn && space.DiskFull(err) {

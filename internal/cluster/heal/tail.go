@@ -29,6 +29,9 @@ func (a *attempt) restoreTail(g *patch.Gap) (bool, error) {
 	if !key.InISR(self) || key.Recovering || key.Leader != self && key.Leader != cluster.NoNode {
 		return true, nil
 	}
+	if err := a.copy.MarkShortened(); err != nil { // the replicas that respond may have lost their tails too
+		return false, err
+	}
 	best, reach, member := tail{end: g.Next, epoch: -1}, g.Next, false
 	for _, id := range a.sources() {
 		t, ok := a.tailOf(id, g.Next)

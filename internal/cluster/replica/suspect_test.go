@@ -102,3 +102,56 @@ func TestWriteThatIsTornOnAllMembersIsCut(t *testing.T) {
 		equal(t, "batches, cuts", []int{len(w.batches(1, w.tp)), w.findings(heal.KindDiscarded)}, []int{2, 3})
 	}, healing)
 }
+
+// Node 2 cuts its torn end only after it has healed earlier damage, or completes it from node 1.
+func TestHealedCopyWithATornEndStaysSuspect(t *testing.T) {
+	for _, committed := range []bool{false, true} {
+		for _, missing := range []int{1000, 4000} {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.segments(1 << 20)
+				if w.numbered(1); committed {
+					w.sleep(3 * time.Second)
+				}
+				w.recent(3)
+				w.crashAll()
+				w.resizeFirstSegment(1, -1000)
+				w.resizeFirstSegment(2, -missing)
+				w.flip(2, 0, inRecords, 1)
+				w.awaitThird()
+			}, healing)
+		}
+	}
+}
+
+func TestUncleanElectionComparesAClosedCopy(t *testing.T) {
+	for _, automatic := range []bool{false, true} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.segments(1<<20, "unclean.leader.election.enable", fmt.Sprint(automatic))
+			w.recent(1)
+			old := w.snapshot(1)
+			w.recent(3)
+			w.restore(1, old)
+			w.blank(2, 2)
+			if w.boots = [4]int{1, 1, 1, 1}; automatic {
+				w.start(1)
+				w.start(2)
+			} else {
+				w.awaitThird()
+				ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
+			}
+			w.awaitLeader(2)
+			delete(w.acked[w.tp], 2)
+			delete(w.acked[w.tp], 3)
+		}, healing)
+	}
+}
+
+func TestTornCopyIsNotElectedLastWithoutComparisons(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.recent(2)
+		w.crashAll()
+		w.resizeFirstSegment(1, -1000)
+		equal(t, "shortened", w.start(1).store.Shortened(), nil)
+	})
+}

@@ -27,7 +27,7 @@ func (s *Status) judgeProofs() (waiting int) {
 	}
 	if comparing > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline until their restarted copies are open and compared: "+
-			"if that lasts, follow the findings, and start any node of their ISR that is down", comparing, total)
+			"if that lasts, follow the findings, and see \"After a crash\" in docs/cluster.md", comparing, total)
 	}
 	if rest := s.Partitions.Unproven - waiting; rest > 0 {
 		s.problem(Degraded, "%d of %d partitions have a restarted copy that is not proven yet: stop no further node",

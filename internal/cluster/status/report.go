@@ -112,7 +112,7 @@ type Partition struct {
 	MinISR    int       `json:"min_isr"`
 	Lag       int64     `json:"lag"` // records that its slowest follower lacks; set by Merge
 	Unproven  []int32   `json:"unproven,omitempty"`
-	Awaited   []int32   `json:"awaited,omitempty"` // one of them has to start before a leader can be elected
+	Awaited   []int32   `json:"awaited,omitempty"` // one or all of them have to start before an election
 }
 
 // Etcd is the metadata store as one member sees it.
