@@ -96,7 +96,7 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 // expired decides whether an offset is too old: the table of spec groups.md 2.4.
 func (s *shard) expired(g *group, k tpKey, c *committed, now int64) bool {
 	since, may := g.expiresSince(k.topic, c)
-	if !may || g.offsets.isStaged(k) {
+	if !may || c.isPermanent() || g.offsets.isStaged(k) {
 		return false
 	}
 	if c.expireMs >= 0 {

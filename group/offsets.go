@@ -83,7 +83,7 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 			c.expireMs = neverExpires
 		}
 		k := tpKey{tp.Topic, tp.Partition}
-		c.mark = s.markFor(&in, k, &c)
+		s.classify(&in, k, &c)
 		recs = append(recs, encodeOffset(in.Group, k, &c))
 	}
 	if len(recs) == 0 {

@@ -21,6 +21,7 @@ const (
 	unmarked offsetMark = iota
 	markPosition
 	markOrdinary
+	markPermanent // stands for neverExpires in an offset with a leader epoch, since no record has both fields
 )
 
 // markTag is the tagged field of an offset's record that holds its mark. Kafka and older releases skip it.
@@ -52,6 +53,32 @@ func (c *committed) isPosition() bool {
 		return c.mark != markOrdinary
 	}
 	return c.epoch < 0 && c.metadata == ""
+}
+
+func (c *committed) isPermanent() bool { return c.expireMs == neverExpires || c.mark == markPermanent }
+
+// classify sets the mark of the new offset c, and keeps it from expiring sooner than a position that it replaces.
+func (s *shard) classify(in *CommitIn, k tpKey, c *committed) {
+	permanent := false
+	if g := s.groups[in.Group]; g != nil && !c.isPermanent() {
+		old, ok := g.offsets.live[k]
+		if ok && old.isPosition() || g.offsets.isStaged(k) {
+			c.expireMs = -1
+		}
+		permanent = old.isPermanent()
+		for _, keys := range g.offsets.staged {
+			staged := keys[k]
+			permanent = permanent || staged.isPermanent()
+		}
+	}
+	switch {
+	case !permanent:
+		c.mark = s.markFor(in, k, c)
+	case c.epoch < 0:
+		c.expireMs = neverExpires
+	default:
+		c.mark = markPermanent
+	}
 }
 
 // markFor returns the mark for the new offset c. A transaction's offset is a position, and so is one that replaces a

@@ -52,6 +52,7 @@ func TestExpiryOfPositions(t *testing.T) {
 		change(&in)
 		return func(w *world) { w.mustCommit(in) }
 	}
+	brief := changed(func(in *CommitIn) { in.RetainMs = 1000 })
 	for name, c := range map[string]struct {
 		commit                func(*world)
 		withRecords, withNone int64
@@ -62,14 +63,17 @@ func TestExpiryOfPositions(t *testing.T) {
 		"unmarked, a member left":     {func(w *world) { released(w); w.stableGroup("orders"); w.leaveAll() }, 5, -1},
 		"unmarked, a member stays":    {func(w *world) { released(w); w.stableGroup("bills") }, 5, -1},
 		"unmarked, a member commits":  {func(w *world) { released(w); visitor(w) }, 5, -1},
-		"marked, a member commits":    {func(w *world) { advance(w, 0); visitor(w) }, 5, -1},
+		"marked, a member commits":    {func(w *world) { advance(w, 0); visitor(w) }, 5, 5},
 		"of a member's transaction":   {loop, 5, -1},
-		"reset by an operator":        {func(w *world) { advance(w, 0); w.mustCommit(plain("g", 0, 5)) }, 5, -1},
+		"reset by an operator":        {func(w *world) { advance(w, 0); w.mustCommit(plain("g", 0, 5)) }, 5, 5},
+		"marked, then a retention":    {func(w *world) { advance(w, 0); brief(w) }, 5, 5},
+		"a member, then a retention":  {func(w *world) { advance(w, 0); visitor(w); brief(w) }, 5, 5},
+		"unmarked, then a retention":  {func(w *world) { released(w); brief(w) }, 5, -1},
 		"left to a worker":            {func(w *world) { member(w); advance(w, 1) }, 5, -1},
 		"of a member":                 {member, -1, -1},
 		"with a leader epoch":         {changed(func(in *CommitIn) { in.Offsets[0].LeaderEpoch = 0 }), -1, -1},
 		"with metadata":               {changed(func(in *CommitIn) { in.Offsets[0].Metadata = "m" }), -1, -1},
-		"with its own retention":      {changed(func(in *CommitIn) { in.RetainMs = 1000 }), -1, -1},
+		"with its own retention":      {brief, -1, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := expiryWorld(t)
