@@ -54,7 +54,7 @@ func (f *Filter) Batch(dst []byte, v batch.View, last bool) (out []byte, same bo
 		f.ended, f.abort = f.gone.ends[v.LastOffset()]
 	}
 	switch {
-	case v.BaseOffset() >= f.o.End:
+	case v.BaseOffset() >= f.o.End, v.GivenUp(): // without its placeholder, a loss would pass for replaced records
 		return append(dst, v...), true, nil
 	case control:
 		return f.marker(dst, v, last)

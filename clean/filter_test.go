@@ -214,3 +214,11 @@ func TestKeysAreFull(t *testing.T) {
 		t.Fatal("not full with two keys")
 	}
 }
+
+func TestThePlaceholderOfARepairStays(t *testing.T) {
+	f := NewFilter(Options{Keys: NewKeys(1, nil), End: 10, Live: func(batch.View) bool { return false }})
+	v := batch.AppendEmpty(nil, 2, 5, 0)
+	if out, same, err := f.Batch(nil, v, false); string(out) != string(v) || !same || err != nil {
+		t.Errorf("%d of %d bytes stay: %v", len(out), len(v), err)
+	}
+}
