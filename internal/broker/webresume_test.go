@@ -35,3 +35,21 @@ func TestHTTPEventsResumeBeforeTheFirstRecord(t *testing.T) {
 		t.Errorf("after the reconnect: %s", data)
 	}
 }
+
+func TestHTTPEventsAnnouncePartitionsThatTheyLack(t *testing.T) {
+	const path = "/v1/topics/t/events"
+	n, w := startWeb(t)
+	n.topic("t", 3, nil)
+	next, _ := w.eventStream(path+"?partitions=0", acceptEvents)
+	id, _ := next() // as when the topic had one partition
+	resumed, _ := w.eventStream(path, acceptEvents, "Last-Event-ID: "+id)
+	if kept, data := resumed(); kept != id || data != `{"missing":[1,2]}` {
+		t.Errorf("id %s, %s", kept, data)
+	}
+	w.want(200, "", produceT, `{"records": [{"partition": 0, "value": "first"}]}`)
+	for _, next := range []func() (string, string){next, resumed} {
+		if _, data := next(); !strings.Contains(data, "first") {
+			t.Errorf("in place of the record: %s", data)
+		}
+	}
+}

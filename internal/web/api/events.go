@@ -33,6 +33,8 @@ type stream struct {
 	topic string
 	cursor
 	text []byte // not yet written
+
+	announced int // how many partitions the topic had at the last look
 }
 
 func (c *call) events() error {
@@ -213,7 +215,36 @@ func (s *stream) leaders(ctx context.Context) (map[int32][]int, error) {
 		}
 		led[leader] = append(led[leader], i)
 	}
-	return led, nil
+	return led, s.announce(len(t.Partitions))
+}
+
+// announce names the partitions that a stream of the whole topic lacks. It cannot add them, since the client may follow
+// them in a second stream. A client that does not tell events apart by type gets a comment.
+func (s *stream) announce(partitions int) error {
+	if s.query.Has("partitions") || partitions <= max(s.announced, len(s.places)) {
+		return nil
+	}
+	if s.announced = partitions; isEventSource(s.r) {
+		s.text = append(s.appendTo(append(s.text, "event: partitions\nid: "...)), "\ndata: "...)
+	} else {
+		s.text = append(s.text, ": partitions "...)
+	}
+	var missing []string
+	for n := range int32(partitions) {
+		if !slices.ContainsFunc(s.places, func(p place) bool { return p.partition == n }) {
+			missing = append(missing, fmt.Sprint(n))
+		}
+	}
+	s.text = fmt.Appendf(s.text, "{\"missing\":[%s]}\n\n", strings.Join(missing, ","))
+	return s.flush()
+}
+
+// announceAdded looks for new partitions.
+func (s *stream) announceAdded(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readStall)
+	defer cancel()
+	t, _ := s.as.Topic(ctx, s.topic) // the watches meet any error that lasts
+	return s.announce(len(t.Partitions))
 }
 
 // wake is the end of a watch.
@@ -249,7 +280,7 @@ func (s *stream) follow(ctx context.Context) error {
 	for err == nil {
 		select {
 		case <-beat:
-			err = s.heartbeat()
+			err = cmp.Or(s.heartbeat(), s.announceAdded(ctx))
 			timer.Reset(heartbeatEvery)
 		case w := <-woken:
 			if !w.ok {
