@@ -190,6 +190,8 @@ type Log struct {
 	foreignEnd atomic.Int64                // batches below it were found at open or copied from a leader: any may be empty
 	emptyRun   atomic.Pointer[offsetRange] // the highest run of offsets without records that a read has skipped
 
+	intact atomic.Pointer[[]offsetRange] // what IntactUntil has found; only TruncateTo can outdate it
+
 	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, TruncateTo), one Persist,
 	// one writer of the epoch checkpoint, one change of the epoch cache. The last is never held while mu is taken: a
 	// replicated log takes it under mu.

@@ -134,3 +134,30 @@ func TestSearchReturnsAHitLargerThanItsBudget(t *testing.T) {
 		[]front.Record{{Key: large.Key}, large}), nil)
 	w.want(200, `"hits":2,"searched":2,`, searchT+"?key=k", "")
 }
+
+func TestSearchFromATimeNamesEarlierRepairs(t *testing.T) {
+	t.Parallel()
+	n, _ := frozenNode(t, withHTTP)
+	w := n.webClient()
+	for range 2 {
+		w.want(200, "", produceT, recordOf(50_000))
+		n.putEmpty("t", 1)
+	}
+	w.want(200, "", produceT, recordOf(50_000))
+	n.setQuota("user=ANONYMOUS", quota.Fetch, 1000) // too little to fetch a record
+	for _, unread := range []string{`"from":1,"until":2`, `"from":3,"until":4`} {
+		w.want(200, unread, searchT+"?from=2200-01-01", "")
+	}
+}
+
+func TestConsoleFindsControlCharacters(t *testing.T) {
+	t.Parallel()
+	n, w := startWeb(t)
+	n.topic("t", 1, nil)
+	w.want(200, "", produceT, `{"records": [{"key": "a\n\u0000"}]}`)
+	page := n.listenerURLs()[0] + "/console/search?topic=t&do=search&key="
+	browse(t, page+"a%0a%00", nil).has("1 record found")
+	browse(t, page+"a%5cn%5cx00&escapes=on", nil).has("1 record found")
+	browse(t, page+"a%5cn%5cx00", nil).has("No record matches", "turn on Escapes")
+	browse(t, page+"a%5cq&escapes=on", nil).has("key has a backslash")
+}

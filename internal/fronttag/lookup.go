@@ -32,3 +32,16 @@ func CopiesOf(tags *kmsg.Tags) (offsets []int64, ok bool) {
 	}
 	return offsets, ok
 }
+
+// AttachIntact gives an offset in a partition of ListOffsets. No repair has discarded records from the request's offset
+// up to the response's.
+func AttachIntact(tags *kmsg.Tags, offset int64) { tags.Set(Tag, be.AppendUint64(nil, uint64(offset))) }
+
+// IntactOf reads that tag. It has no meaning where the request names a message id.
+func IntactOf(tags *kmsg.Tags) (offset int64, ok bool) {
+	b, _ := find(tags)
+	if len(b) != 8 {
+		return 0, false
+	}
+	return int64(be.Uint64(b)), true
+}

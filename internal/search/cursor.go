@@ -9,15 +9,28 @@ import (
 	"slices"
 )
 
-const cursorVersion = 1
+const cursorVersion = 2
 
 // span is the offsets [next, end) of a partition that are still to be read.
 type span struct {
 	partition int32
 	next, end int64 // end is unlisted until the leader has reported it
-	last      bool  // it grows with its partition while the search follows
+	kind      spanKind
 	err       error // why it could not be read; a continued search tries again
 }
+
+type spanKind int64
+
+const (
+	fixed   spanKind = iota
+	growing          // with its partition, while the search follows
+	// earlier has no record of the search's time. Discarded records have lost their time, so it is checked for those.
+	earlier
+	// missed lies before the start of a tail that was late. It is never read, and always has errLate.
+	missed
+
+	kindBits = 2
+)
 
 const unlisted = -1
 
@@ -27,9 +40,9 @@ func (p *span) empty() bool { return p.end != unlisted && p.next >= p.end }
 type progress struct {
 	topicID     [16]byte
 	filter      uint32 // its checksum
-	from, until Bound
-	partitions  int64 // how many the topic was known to have
-	searched    int64 // offsets
+	from, until Bound  // from the end, N is the time at which the search began
+	partitions  int64  // how many the topic was known to have
+	searched    int64  // offsets
 	hits        int64
 	indexed     bool
 	spans       []*span
@@ -48,8 +61,8 @@ func (p *progress) encode() string {
 		p.partitions, p.searched, p.hits, bit(p.indexed)}
 	for _, failed := range []bool{false, true} { // failed spans go last, so that they do not delay each page
 		for _, s := range p.spans {
-			if (s.err != nil) == failed && (s.last || !s.empty()) {
-				numbers = append(numbers, int64(s.partition)<<1|bit(s.last), s.next, s.end-s.next)
+			if (s.err != nil) == failed && (s.kind == growing || !s.empty()) {
+				numbers = append(numbers, int64(s.partition)<<kindBits|int64(s.kind), s.next, s.end-s.next)
 			}
 		}
 	}
@@ -87,10 +100,14 @@ func decodeProgress(b []byte) (p progress, _ error) {
 	p.filter, p.from, p.until = uint32(n[1]), Bound{BoundKind(n[2]), n[3]}, Bound{BoundKind(n[4]), n[5]}
 	p.partitions, p.searched, p.hits, p.indexed = n[6], n[7], n[8], n[9] != 0
 	for s := range slices.Chunk(n[head:], perSpan) {
-		if s[0] < 0 || s[0]>>1 > math.MaxInt32 || s[1] < 0 || s[1]+s[2] < unlisted {
+		if s[0] < 0 || s[0]>>kindBits > math.MaxInt32 || s[1] < 0 || s[1]+s[2] < unlisted {
 			return p, errCursor
 		}
-		p.spans = append(p.spans, &span{partition: int32(s[0] >> 1), last: s[0]&1 != 0, next: s[1], end: s[1] + s[2]})
+		one := &span{partition: int32(s[0] >> kindBits), kind: spanKind(s[0] % (1 << kindBits)), next: s[1], end: s[1] + s[2]}
+		if one.kind == missed {
+			one.err = errLate
+		}
+		p.spans = append(p.spans, one)
 	}
 	return p, nil
 }

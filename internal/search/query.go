@@ -211,8 +211,7 @@ type Query struct {
 	Follow      bool            // Extend will add the records that arrive
 	Stable      bool            // partitions end at their last stable offset, so no hit is open
 	Cursor      string          // continues a search with the same filter, in that search's range
-
-	exactStart bool // see Search.starts
+	Began       int64           // the moment whose ends AtEnd means, in milliseconds since 1970; 0: that of Start
 }
 
 // CheckRange rejects a range that can hold no record. An error begins with "until".

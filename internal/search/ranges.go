@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -12,7 +13,15 @@ import (
 // The timestamps with which ListOffsets asks for the ends of a log.
 const latest, earliest = -1, -2
 
-var errDeleted = errors.New("the records were deleted before the search reached them")
+// TailDelayMax is how long a reader from the end may take to learn the ends, before it has to tell what it may have
+// missed.
+const TailDelayMax = 2 * time.Second
+
+var (
+	errDeleted = errors.New("the records were deleted before the search reached them")
+	errLate    = errors.New("the partition responded late; these records have timestamps from before the search began, " +
+		"but the last of them may have arrived since")
+)
 
 func (s *Search) spansWhere(wanted func(*span) bool) []*span {
 	return slices.DeleteFunc(slices.Clone(s.spans), func(p *span) bool { return !wanted(p) })
@@ -24,20 +33,26 @@ func (s *Search) list(ctx context.Context) error {
 		spans := s.spansWhere(func(p *span) bool { return p.end == unlisted })
 		// Ends come first: if no record has the time afterwards, none below those ends has.
 		ends := s.topic.offsets(ctx, spans, question{time: latest, stable: s.query.Stable})
-		starts := s.starts(ctx, spans, ends)
+		var timed map[int32]listed
+		if s.from.Kind == AtTime || s.lateTail() {
+			timed = s.topic.offsets(ctx, spans, question{time: max(s.from.N, 0)})
+		}
+		starts := s.topic.offsets(ctx, spans, question{time: earliest})
 		for _, p := range spans {
 			start, end := starts[p.partition], ends[p.partition]
-			if p.err = cmp.Or(end.err, start.err); p.err != nil {
+			if p.err = cmp.Or(end.err, start.err, timed[p.partition].err); p.err != nil {
 				failed = p.err
 				continue
 			}
-			switch s.from.Kind {
-			case AtEnd:
-				start.offset = end.offset
-			case AtOffset:
-				start.offset = max(start.offset, s.from.N)
-			}
 			p.next, p.end = max(p.next, start.offset), s.clip(end.offset)
+			switch {
+			case timed != nil:
+				s.skipTo(p, timed[p.partition].offset)
+			case s.from.Kind == AtEnd:
+				p.next = max(p.next, end.offset)
+			case s.from.Kind == AtOffset:
+				p.next = max(p.next, s.from.N)
+			}
 		}
 		return failed
 	})
@@ -47,23 +62,30 @@ func (s *Search) list(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// starts lists where the spans begin. For a time that is one offset early: the records that a repair has discarded have
-// no time, so the leader passes over them although they may have been in the range.
-func (s *Search) starts(ctx context.Context, spans []*span, ends map[int32]listed) map[int32]listed {
-	starts := s.topic.offsets(ctx, spans, question{time: earliest})
-	if s.from.Kind != AtTime {
-		return starts
+// lateTail reports whether the search follows from the end, and the present ends cannot stand for those at its start.
+func (s *Search) lateTail() bool {
+	return s.from.Kind == AtEnd && (s.query.Cursor != "" || s.topic.failed ||
+		s.topic.Clock.Wall()-s.from.N > TailDelayMax.Milliseconds()) && s.follows()
+}
+
+func (s *Search) follows() bool {
+	return slices.ContainsFunc(s.spans, func(p *span) bool { return p.kind == growing })
+}
+
+// skipTo begins a span at the first record of the search's time, or at its end if first is negative. Timestamps need
+// not rise, so the offsets before it get a span of their own.
+func (s *Search) skipTo(p *span, first int64) {
+	if first < 0 || first > p.end {
+		first = p.end
 	}
-	for p, timed := range s.topic.offsets(ctx, spans, question{time: max(s.from.N, 0)}) {
-		if timed.offset < 0 {
-			timed.offset = ends[p].offset
-		}
-		if !s.query.exactStart {
-			timed.offset--
-		}
-		starts[p] = listed{offset: max(starts[p].offset, timed.offset), err: cmp.Or(starts[p].err, timed.err)}
+	if first <= p.next {
+		return
 	}
-	return starts
+	before := &span{partition: p.partition, next: p.next, end: first, kind: earlier}
+	if s.from.Kind == AtEnd {
+		before.kind, before.err = missed, errLate
+	}
+	s.spans, p.next = append(s.spans, before), first
 }
 
 // clip applies an upper bound that is an offset. A time cannot end a range, since timestamps need not rise.
@@ -82,7 +104,7 @@ func (s *Search) Extend(ctx context.Context) error {
 		return err
 	}
 	s.addPartitions(0)
-	spans := s.spansWhere(func(p *span) bool { return p.last })
+	spans := s.spansWhere(func(p *span) bool { return p.kind == growing })
 	ends := s.topic.offsets(ctx, spans, question{time: latest, stable: s.query.Stable})
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -98,7 +120,8 @@ func (s *Search) Extend(ctx context.Context) error {
 // lookUpID narrows the search to the offsets that the leaders' id tables name, if one of them is a hit. Otherwise the
 // whole range stays, because a table has neither aborted nor expired ids. So does a partition without a table.
 func (s *Search) lookUpID(ctx context.Context) error {
-	tables := s.topic.offsets(ctx, s.spansWhere((*span).readable), question{time: latest, id: s.query.Filter.terms.ID})
+	asked := s.spansWhere(func(p *span) bool { return p.readable() && p.kind != earlier })
+	tables := s.topic.offsets(ctx, asked, question{time: latest, id: s.query.Filter.terms.ID})
 	var narrow []*span
 	for _, p := range s.spans {
 		table := tables[p.partition]
@@ -139,7 +162,7 @@ func (s *Search) setAside(ctx context.Context, p *span, err error) {
 			resume, err = start.offset, errDeleted
 		}
 	}
-	if resume = min(resume, p.end); resume <= p.next || resume == p.end && !p.last {
+	if resume = min(resume, p.end); resume <= p.next || resume == p.end && p.kind != growing {
 		p.err = err
 		return
 	}

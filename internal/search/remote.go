@@ -43,6 +43,7 @@ type remoteTopic struct {
 	id       [16]byte
 	leaders  map[int32]int32
 	settings fronttag.Topic
+	failed   bool            // an attempt has failed
 	waited   time.Duration   // in failed attempts; shared, so that many offline partitions cost one wait
 	silent   map[int32]error // nodes that did not respond; they are not asked again before a pause
 }
@@ -63,6 +64,7 @@ func (t *remoteTopic) retry(ctx context.Context, attempt func() error) error {
 			t.waited = max(t.waited-(t.Clock.Mono()-began), 0)
 			return nil
 		}
+		t.failed = true
 		_, bad := errors.AsType[*batchError](err)
 		if bad || fatal(err) || errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.KafkaStorageError) {
 			return err
@@ -179,6 +181,23 @@ func (t *remoteTopic) offsets(ctx context.Context, spans []*span, q question) ma
 		}
 	}
 	return all
+}
+
+// intactUntil asks the leader how far a partition has no discarded records from an offset on; false: it does not tell.
+func (t *remoteTopic) intactUntil(ctx context.Context, partition int32, from int64) (int64, bool) {
+	p, req := kmsg.NewListOffsetsRequestTopicPartition(), kmsg.NewPtrListOffsetsRequest()
+	p.Partition, p.Timestamp = partition, earliest
+	fronttag.AttachIntact(&p.UnknownTags, from)
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	got, err := t.ask(ctx, partition, req)
+	if err != nil {
+		return 0, false
+	}
+	topics := got.(*kmsg.ListOffsetsResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+		return 0, false
+	}
+	return fronttag.IntactOf(&topics[0].Partitions[0].UnknownTags)
 }
 
 // fetch reads batches from the one that holds an offset on. It waits for quotas, but not for records.

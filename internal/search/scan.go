@@ -48,6 +48,15 @@ type scanner struct {
 // scan makes one attempt to move a span on.
 func (s *Search) scan(ctx context.Context, p *span, visit Visitor) error {
 	size := int32(FetchBytes)
+	if p.kind == earlier {
+		to, told := s.topic.intactUntil(ctx, p.partition, p.next)
+		if to > p.next {
+			p.next = min(to, p.end)
+			return nil
+		} else if told {
+			size = 1
+		}
+	}
 	if p.end-p.next == 1 {
 		size = 1 // the first batch comes whole
 	}

@@ -6,6 +6,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +62,9 @@ type Search struct {
 // Start finds the ranges to read, or takes them from the query's cursor.
 func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 	s := &Search{query: q, progress: progress{filter: q.Filter.checksum(), from: q.From, until: q.Until}}
+	if s.from.Kind == AtEnd {
+		s.from.N = cmp.Or(q.Began, c.Clock.Wall())
+	}
 	if q.Cursor != "" {
 		if s.progress, err = decodeCursor(q.Cursor); err != nil {
 			return nil, err
@@ -68,7 +72,7 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 		if s.filter != q.Filter.checksum() {
 			return nil, fmt.Errorf("%w: the cursor belongs to a search with other terms", ErrInvalid)
 		}
-		if q.Follow && !slices.ContainsFunc(s.spans, func(p *span) bool { return p.last }) {
+		if q.Follow && !s.follows() {
 			return nil, fmt.Errorf("%w: the cursor belongs to a search that does not follow new records", ErrInvalid)
 		}
 	}
@@ -98,9 +102,13 @@ func Start(ctx context.Context, c Config, q Query) (_ *Search, err error) {
 }
 
 func (s *Search) addPartitions(end int64) {
+	kind := fixed
+	if s.query.Follow {
+		kind = growing
+	}
 	for ; s.partitions < int64(len(s.topic.leaders)); s.partitions++ {
 		if p := int32(s.partitions); len(s.query.Partitions) == 0 || slices.Contains(s.query.Partitions, p) {
-			s.spans = append(s.spans, &span{partition: p, next: s.query.Starts[p], end: end, last: s.query.Follow})
+			s.spans = append(s.spans, &span{partition: p, next: s.query.Starts[p], end: end, kind: kind})
 		}
 	}
 }
@@ -217,7 +225,7 @@ func (s *Search) Cursor() string { return s.encode() }
 
 // OffsetAt returns the first offset of a partition at or after a bound, or the partition's end.
 func OffsetAt(ctx context.Context, c Config, topic string, partition int32, at Bound) (int64, error) {
-	s, err := Start(ctx, c, Query{Topic: topic, Partitions: []int32{partition}, From: at, exactStart: true})
+	s, err := Start(ctx, c, Query{Topic: topic, Partitions: []int32{partition}, From: at})
 	if err != nil {
 		return 0, err
 	}

@@ -146,7 +146,7 @@ func TestATimeDoesNotSkipDiscardedRecords(t *testing.T) {
 	l := new(fakeLog).add(10, 20, 30, 40)
 	l.batches[1] = batch.AppendEmpty(nil, 1, 1, 0)
 	wantHits(t, l.search(t, Query{Topic: "t", From: Bound{AtTime, 15}}), "23", false)
-	wantHits(t, l.search(t, Query{Topic: "t", From: Bound{AtTime, 35}}), "3", true)
+	wantHits(t, l.search(t, Query{Topic: "t", From: Bound{AtTime, 35}}), "3", false)
 	if at, err := OffsetAt(t.Context(), Config{Brokers: l, Clock: clock.Real()}, "t", 0, Bound{AtTime, 35}); at != 3 {
 		t.Errorf("offset %d, %v", at, err)
 	}
@@ -244,4 +244,41 @@ func FuzzCursor(f *testing.F) {
 			t.Errorf("%s is accepted without its end", text)
 		}
 	})
+}
+
+func TestATailNamesAPartitionThatRespondedLate(t *testing.T) {
+	l := (&fakeLog{leader: -1}).add(10)
+	s := l.search(t, Query{Topic: "t", From: Bound{Kind: AtEnd}, Follow: true, Began: 50})
+	l.add(20, 60, 30).leader = 0 // the producer of the first has a slow clock
+	for _, want := range []string{"234", "5"} {
+		s = l.add(70).search(t, Query{Topic: "t", Follow: true, Cursor: s.Cursor()})
+		must(t, s.Extend(t.Context()))
+		wantHits(t, s, want, false)
+		if got := s.Status().Unread; !slices.Equal(got, []Unread{{0, 0, 2, errLate.Error()}}) {
+			t.Errorf("unread: %v", got)
+		}
+	}
+}
+
+// electing has no leader in its first response.
+type electing struct{ *fakeLog }
+
+func (e electing) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	defer func() { e.leader = 0 }()
+	return e.fakeLog.Request(ctx, req)
+}
+
+func TestATailIsLateAfterARetryOrAWait(t *testing.T) {
+	future := time.Now().Add(time.Hour).UnixMilli()
+	for _, c := range []struct {
+		leader int32
+		began  int64
+		hits   string
+	}{{0, future, ""}, {-1, future, "1"}, {0, 50, "1"}} {
+		l := electing{(&fakeLog{leader: c.leader}).add(10, future)}
+		s, err := Start(t.Context(), Config{Brokers: l, Clock: clock.Real(), Patience: time.Minute},
+			Query{Topic: "t", From: Bound{Kind: AtEnd}, Follow: true, Began: c.began})
+		must(t, err)
+		wantHits(t, s, c.hits, c.hits == "")
+	}
 }

@@ -20,3 +20,19 @@ func (s *Handlers) attachCopies(out *kmsg.ListOffsetsResponseTopicPartition, top
 		}
 	}
 }
+
+// attachIntact tells how far the log has no discarded records. Since that reads the log, the request must name only
+// one partition.
+func (s *Handlers) attachIntact(out *kmsg.ListOffsetsResponseTopicPartition, req *kmsg.ListOffsetsRequest) {
+	t := &req.Topics[0]
+	if len(req.Topics) != 1 || len(t.Partitions) != 1 || out.ErrorCode != 0 {
+		return
+	}
+	from, asked := fronttag.IntactOf(&t.Partitions[0].UnknownTags)
+	if _, byID := fronttag.IDOf(&req.UnknownTags); byID || !asked {
+		return
+	}
+	if l, code := s.topology.Log(t.Topic, out.Partition, -1); code == 0 {
+		fronttag.AttachIntact(&out.UnknownTags, l.IntactUntil(from))
+	}
+}

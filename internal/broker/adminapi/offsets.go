@@ -52,6 +52,7 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 			default:
 				s.listOffset(&out, t.Topic, &p, req.IsolationLevel != 0)
 				s.attachCopies(&out, t.Topic, &req.UnknownTags)
+				s.attachIntact(&out, req)
 			}
 			if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableVersion {
 				out.ErrorCode = kerr.LeaderNotAvailable.Code

@@ -77,7 +77,7 @@ func (f *Finder) start(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	f.reported = map[string]bool{}
+	f.reported, f.Query.Began = map[string]bool{}, clock.Real().Wall()
 	for i, topic := range f.Topics {
 		q := f.Query
 		q.Topic, q.Partitions, q.Cursor, q.Starts = topic, f.Partitions, cursors[i], map[int32]int64{}
@@ -171,7 +171,7 @@ func (f *Finder) status() search.Status {
 		all.Hits, all.Searched, all.Total = all.Hits+st.Hits, all.Searched+st.Searched, all.Total+st.Total
 		all.Done, all.Indexed, all.Unread = all.Done && st.Done, all.Indexed || st.Indexed, append(all.Unread, st.Unread...)
 		for _, u := range st.Unread {
-			if key := fmt.Sprint(i, u.Partition, u.From); !f.reported[key] {
+			if key := fmt.Sprint(i, u.Partition, u.From, u.Until < 0); !f.reported[key] {
 				f.reported[key] = true
 				f.Notice(fmt.Sprintf("not searched: %s, %s", f.Topics[i], u))
 			}

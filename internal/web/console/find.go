@@ -45,7 +45,7 @@ type findPage struct {
 
 // find shows the search form and one page of hits. The link to the next page holds all the state of the search.
 func (v *visit) find() (any, *failure) {
-	p := &findPage{Topic: v.query.Get("topic"), Form: v.query, Tail: v.query.Get("do") == "tail"}
+	p := &findPage{Topic: v.query.Get("topic"), Form: shownForm(v.query), Tail: v.query.Get("do") == "tail"}
 	if !v.private {
 		return nil, errAdminSearch
 	}
@@ -55,7 +55,12 @@ func (v *visit) find() (any, *failure) {
 	if v.title = "Find in " + p.Topic; !v.query.Has("do") {
 		return p, nil
 	}
-	q, err := search.ParseQuery(p.Topic, v.query, time.UnixMilli(v.cfg.Clock.Wall()))
+	terms, err := literalTerms(v.query)
+	if err != nil {
+		p.Problem = err.Error()
+		return p, nil
+	}
+	q, err := search.ParseQuery(p.Topic, terms, time.UnixMilli(v.cfg.Clock.Wall()))
 	if q.Follow = p.Tail; p.Tail && q.From.Kind == search.Unbounded {
 		q.From.Kind = search.AtEnd
 	}
@@ -139,6 +144,3 @@ func indented(f Field) Field {
 	}
 	return Field{Bytes: out.Bytes(), Size: out.Len()}
 }
-
-// term is a search term as its input shows it again: whole, with invisible characters as escapes.
-func term(form url.Values, name string) string { return escaped(form.Get(name), "\t", -1) }

@@ -25,7 +25,9 @@ func searched[T any](v *visit, rows []T, names func(*T) []string) *list[T] {
 	all, search := len(rows), v.query.Get("q")
 	if want := strings.ToLower(strings.TrimSpace(search)); want != "" {
 		rows = slices.DeleteFunc(rows, func(row T) bool {
-			return !slices.ContainsFunc(names(&row), func(s string) bool { return strings.Contains(strings.ToLower(s), want) })
+			return !slices.ContainsFunc(names(&row), func(s string) bool { // as it is, or as pages show it
+				return strings.Contains(strings.ToLower(s), want) || strings.Contains(strings.ToLower(text(s)), want)
+			})
 		})
 	}
 	l := paged(v, "page", rows)
