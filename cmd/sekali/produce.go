@@ -113,7 +113,10 @@ func (c *produceCmd) Run(io streams) error {
 	result, err := produce.Run(ctx, cl, conf, io.in)
 	n.close()
 	if !c.Quiet && (err == nil || conf.TransactionalID == "") {
-		if result.Duplicates > 0 {
+		if result.Doubtful > 0 {
+			fmt.Fprintf(io.err, "sekali: between %d and %d records were duplicates by message id, and not stored again\n",
+				result.Duplicates, result.Duplicates+result.Doubtful)
+		} else if result.Duplicates > 0 {
 			fmt.Fprintln(io.err, "sekali:", counted(result.Duplicates, "record was a duplicate", "records were duplicates"),
 				"by message id, and not stored again")
 		}

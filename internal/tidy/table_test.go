@@ -426,6 +426,7 @@ var testOnly = []string{
 	"internal/kraft/krafttest",
 	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
+	"sekalitest",
 }
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.

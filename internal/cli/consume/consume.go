@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/search"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,9 +56,15 @@ func Run(ctx context.Context, cl *kgo.Client, c Config, out Sink) error {
 }
 
 func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
+	now := clock.Real().Mono
+	began := now()
 	starts, ends, err := c.Bounds(ctx, cl)
 	if err != nil {
 		return err
+	}
+	if took := now() - began; c.From.kind == atEnd && !c.AtEnd && took > search.TailDelayMax {
+		c.Notice(fmt.Sprintf("--from end: the partitions took %v to respond, and records that arrived meanwhile may be "+
+			"skipped; give a time in --from to read them", took.Round(time.Second)))
 	}
 	if c.AtEnd || c.From.kind == atLast {
 		if err := c.trim(ctx, cl, starts, ends); err != nil {
@@ -123,6 +130,13 @@ func (s *session) readPartitions(ctx context.Context, from Offsets) error {
 		return err
 	}
 	defer s.cl.Close()
+	if !s.bounded && len(s.Partitions) == 0 {
+		var following sync.WaitGroup
+		defer following.Wait()
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		following.Go(func() { s.followAdded(ctx) })
+	}
 	return s.loop(ctx)
 }
 

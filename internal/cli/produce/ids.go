@@ -41,3 +41,16 @@ func (p *producer) asksForDrops(o *outgoing) bool {
 	}
 	return true
 }
+
+// countDuplicates accounts for a stored batch. Without a producer id, a retry can meet its own first attempt.
+func (p *producer) countDuplicates(o *outgoing) {
+	switch {
+	case p.Acks == 0:
+	case p.limits.dedups && (o.unlisted || !p.asksForDrops(o)):
+		p.result.Doubtful += len(o.records)
+	case o.unsure && p.id < 0:
+		p.result.Doubtful += o.dropped
+	default:
+		p.result.Duplicates += o.dropped
+	}
+}

@@ -28,6 +28,7 @@ type Span struct{ From, To int64 }
 type Result struct {
 	Records, Bytes int64 // acknowledged; Bytes counts keys and values
 	Duplicates     int   // of Records, dropped for their message ids
+	Doubtful       int   // of Records, those that may be duplicates as well
 	Next           int64
 	Missing        []Span // not stored
 	Unknown        []Span // sent, and neither acknowledged nor rejected

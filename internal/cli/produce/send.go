@@ -34,6 +34,7 @@ type outgoing struct {
 	err       error // of the last attempt; nil once it is stored
 	unsure    bool  // an attempt may have stored it
 	blamed    int   // index of the record that the broker named in its rejection; otherwise 0
+	unlisted  bool  // the response does not say which records were dropped
 	dropped   int   // records whose message ids were stored already
 }
 
@@ -86,7 +87,7 @@ func lostProducer(err error) bool {
 }
 
 func (p *producer) stored(o *outgoing) {
-	p.result.Duplicates += o.dropped
+	p.countDuplicates(o)
 	if p.id >= 0 {
 		p.sequence[o.partition] = batch.SeqAdd(p.sequence[o.partition], int32(len(o.records)))
 	}
@@ -236,6 +237,7 @@ func (o *outgoing) settle(r *kmsg.ProduceResponseTopicPartition) {
 	switch code {
 	case nil, kerr.DuplicateSequenceNumber:
 		o.err, o.dropped = nil, len(fronttag.OutcomeOf(&r.UnknownTags).Drops)
+		o.unlisted = code != nil
 		return
 	case kerr.RequestTimedOut, kerr.NotEnoughReplicasAfterAppend, kerr.KafkaStorageError, kerr.UnknownServerError,
 		kerr.NotLeaderForPartition, kerr.NetworkException:
