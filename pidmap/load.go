@@ -41,7 +41,7 @@ func (m *Map) clear() {
 	check.That(!m.copying, "snapshot running while the map is loaded")
 	m.drop()
 	m.n, m.txns, m.doubts = 0, txns{}, nil
-	m.evicted, m.early = 0, false
+	m.evicted, m.early, m.lostBelow = 0, false, 0
 }
 
 // pendingTxn stands for the transaction of a producer until finish gives it its number; it keeps the entry.
@@ -62,6 +62,9 @@ func (l *loader) producer(p *Producer) error {
 		return fmt.Errorf("%w: more than %d producers with open transactions", ErrSnapshot, m.limit)
 	}
 	e.epoch, e.coordEpoch, e.lastTime, e.touch = p.Epoch, p.CoordEpoch, p.LastTime, touch
+	if e.marksLoss() {
+		m.lostBelow = e.lastTime
+	}
 	for i := range int(p.N) {
 		s := p.Stamps[i]
 		e.lastSeq[i], e.delta[i], e.last[i], e.time[i], e.crc[i] = s.LastSeq, s.Delta, s.Last, s.Time, s.CRC

@@ -22,6 +22,8 @@ type Map struct {
 	seen   int64  // PID that find last found
 	seenNo uint32 // and its number + 1; 0: none. It may be out of date: the entry tells
 
+	lostBelow int64 // see MarkLost
+
 	chunks []chunk
 	small  small
 	txns   txns
@@ -302,6 +304,9 @@ func (m *Map) insert(pid int64, h uint64) (uint32, *entry) {
 // remove forgets an entry without an open transaction.
 func (m *Map) remove(no uint32) {
 	m.keep(no >> chunkBits)
+	if m.at(no).marksLoss() {
+		m.lostBelow = 0
+	}
 	m.unlink(hash(m.at(no).pid), no)
 	m.give(no)
 	m.n--
@@ -331,7 +336,7 @@ func (m *Map) Each(from int, fn func(Producer)) (next int) {
 		return -1
 	}
 	for i := range m.chunks[from].entries {
-		if e := &m.chunks[from].entries[i]; e.stored() {
+		if e := &m.chunks[from].entries[i]; e.stored() && !e.marksLoss() {
 			fn(e.producer(m.txns.firstOf(e.txn)))
 		}
 	}

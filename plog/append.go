@@ -151,6 +151,10 @@ func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64
 		return false
 	}
 	if p.dedup {
+		if l.undecidable(&p.b) {
+			out.Err = ErrProducerLost
+			return false
+		}
 		d := l.pids.Check(&p.b)
 		if d.Verdict != pidmap.Accept {
 			l.decline(&d, p, in.Rejection, out)

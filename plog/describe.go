@@ -34,7 +34,9 @@ func (l *Log) OpenTxns(fn func(pid int64, epoch int16, first int64) bool) {
 
 // MaxProducerID is the largest id of the producers the log remembers that lies below a bound, -1: there are none.
 func (l *Log) MaxProducerID(below int64) int64 {
-	largest := int64(-1)
+	l.mu.Lock()
+	largest := min(l.pids.LostBelow(), below) - 1 // any of these may have written here
+	l.mu.Unlock()
 	l.Producers(func(p pidmap.Producer) bool {
 		if p.PID < below {
 			largest = max(largest, p.PID)

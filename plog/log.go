@@ -134,6 +134,11 @@ type Options struct {
 	KeepTail   bool  // see segment.Scan
 	Needed     bool  // a coordinator's log: its appends and copies go on when a full disk has stopped the others
 
+	// For an Open that finds no producer snapshot of the deleted records. With Replaceable it fails, so that the replica
+	// is seeded. Otherwise producers with an id below NextProducerID may get ErrProducerLost; nil: none does.
+	Replaceable    bool
+	NextProducerID func() (int64, error)
+
 	// For message ids. IDGroup is called, under Log.mu, when the log gets a window; nil: its ids count for itself alone.
 	Partition int32
 	IDGroup   func() *IDGroup

@@ -2,7 +2,6 @@ package plog
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"path"
 	"slices"
@@ -178,6 +177,9 @@ func (r *recovery) run() (err error) {
 	if err := r.sizesAgree(); err != nil {
 		return err
 	}
+	if err := r.noteLostProducers(); err != nil {
+		return err
+	}
 	if r.lost {
 		return r.walkEpochs()
 	}
@@ -221,16 +223,15 @@ func (r *recovery) loseEpochs() {
 // restart chooses the state to begin with, and removes what lies below both it and the log start: segments whose
 // removal a crash has interrupted, of which any part may be missing.
 func (r *recovery) restart() (err error) {
-	if r.pids, r.state, err = r.newest(r.o.Recovery); err != nil {
+	if r.pids, r.state, err = r.newest(max(r.o.Recovery, r.firstBase())); err != nil {
 		return err
 	}
-	if r.state > 0 && r.state <= r.o.Recovery && !r.o.Adopt && !slices.Contains(r.snaps, r.state) {
-		r.l.fault("producer snapshot", fmt.Errorf("%s: %w; what producers wrote below offset %d is not known any more",
-			path.Join(r.o.Dir, segment.Name(r.o.Recovery, snapshotSuffix)), errNoSnapshot, r.state))
-	}
 	r.older, r.from = nil, r.state
+	if err := r.laterSnapshot(); err != nil {
+		return err
+	}
 	n := 0
-	for n+1 < len(r.bases) && r.bases[n+1] <= min(r.start, r.state) {
+	for n+1 < len(r.bases) && r.bases[n+1] <= min(r.start, r.from) {
 		n++
 	}
 	if err := r.behead(n); err != nil {
@@ -302,38 +303,6 @@ func (r *recovery) list() (err error) {
 	}
 	r.cached, r.filed, r.lost = list, list, !found
 	return err
-}
-
-// newest loads the newest snapshot a scan can continue from, and returns its offset: at or below limit, and not below
-// the first segment, for what it does not reflect must still be there. One that cannot be read is removed and the one
-// before taken; without any the state is empty at the first base.
-func (r *recovery) newest(limit int64) (m *pidmap.Map, at int64, err error) {
-	m = pidmap.New(r.o.Pids)
-	first := r.start
-	if len(r.bases) > 0 {
-		first = r.bases[0]
-	}
-	for i := len(r.snaps) - 1; i >= 0; i-- {
-		at := r.snaps[i]
-		if at > limit || at < first {
-			continue
-		}
-		b, err := vfs.ReadFile(r.o.FS, path.Join(r.o.Dir, segment.Name(at, snapshotSuffix)))
-		if err == nil {
-			err = m.Load(b, r.touch)
-		}
-		if err == nil && r.misplaced(m, at) {
-			err = errMisplaced
-		}
-		if err == nil {
-			return m, at, nil
-		}
-		r.l.fault("producer snapshot", err)
-		if err := r.removeSnapshot(i); err != nil {
-			return nil, 0, err
-		}
-	}
-	return m, first, nil
 }
 
 // tellRemoved notes in the report which files are no longer there. One that a finished swap has renamed is not meant.
@@ -491,7 +460,7 @@ func (l *Log) beginMarks(r *recovery, start int64) {
 	l.epochsSaved = r.epochsSaved(epochs, start)
 	l.grown = r.rep.Scanned
 	l.ck = checkpoint{written: -1, recovery: r.from, when: l.born, wanted: r.rep.Batches > 0 || r.rep.Cut.Bytes > 0}
-	for i := len(r.snaps) - 1; i >= 0 && r.snaps[i] > r.o.Recovery; i-- {
+	for i := len(r.snaps) - 1; i >= 0 && r.snaps[i] > max(r.o.Recovery, r.state); i-- {
 		if err := r.removeSnapshot(i); err != nil {
 			l.fault("producer snapshot", err)
 		}

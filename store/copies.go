@@ -131,6 +131,8 @@ func (s *Store) Keep(tp TP) error {
 	if err != nil {
 		return err
 	}
+	p.best.Store(true)
+	defer p.best.Store(false)
 	return s.reopen(p)
 }
 

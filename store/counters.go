@@ -104,6 +104,24 @@ func ReservePIDs(ctx context.Context, m meta.MetadataStore, wall, n int64) (firs
 	return next - n, err
 }
 
+// nextPID returns a producer id above all that were given out so far.
+func (s *Store) nextPID() (next int64, err error) {
+	var state *meta.State
+	if s.cl != nil {
+		s.mu.Lock()
+		state = s.cl.state
+		s.mu.Unlock()
+	} else if state, _, err = s.c.Meta.Snapshot(context.Background()); err != nil {
+		return 0, fmt.Errorf("store: metadata: %w", err)
+	}
+	if it, ok := state.Get(pidKey); ok {
+		if next, err = strconv.ParseInt(string(it.Value), 10, 64); err != nil {
+			return 0, fmt.Errorf("store: metadata key %q: %w", pidKey, err)
+		}
+	}
+	return max(next, pidsFrom(s.c.Clock.Wall())), nil
+}
+
 // raisePIDs keeps ids up to last from being given out.
 func raisePIDs(ctx context.Context, m meta.MetadataStore, last int64) error {
 	_, err := bump(ctx, m, pidKey, func(old int64) (int64, error) { return max(old, last+1), nil })

@@ -360,7 +360,9 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire
 	if o.Needed = IsInternalName(p.tp.Topic); s.cl != nil {
 		o.Replicated, o.LeadFrom, o.KeepTail = true, p.leadFrom, p.keepsTail()
+		o.Replaceable = !p.best.Load()
 	}
+	o.NextProducerID = s.nextPID
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}

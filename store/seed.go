@@ -130,7 +130,9 @@ func (s *Store) install(p *part, evictions int64, dir string, marks Marks) error
 	}
 	var l *plog.Log
 	if err == nil {
+		p.best.Store(true)
 		l, _, err = s.openCopy(p, false)
+		p.best.Store(false)
 	}
 	if err == nil {
 		p.log.Store(l)

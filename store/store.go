@@ -246,6 +246,7 @@ type part struct {
 	marked    bool        // as lost, by a repair; under member.disk
 	undecided undecided
 	shortened atomic.Bool // see Store.Shortened
+	best      atomic.Bool // while it is opened: no other replica has a better copy
 	leadFrom  int32       // plog.Options.LeadFrom; under member.disk
 
 	evicted   bool         // its copy is to be removed; under Store.mu

@@ -37,6 +37,7 @@ var tableSettings = map[string]string{"cleanup.policy": "compact", "internal.seg
 // TestCheckCompactionCutShort: a compaction that dies before any of the renames by which it puts segments into place
 // has damaged nothing, and the next start ends or undoes it.
 func TestCheckCompactionCutShort(t *testing.T) {
+	t.Parallel()
 	m := vfs.NewMem()
 	h := mustOpenHome(t, m)
 	if err := errors.Join(h.Create("table", 1, tableSettings), h.fillTable(0)); err != nil {

@@ -13,6 +13,7 @@ var errDead = errors.New("the process is dead")
 // TestCheckCrash: whatever a dying process or a power cut leaves is no damage, in directories that go through
 // everything a store does to them: the check must say so before the next start, and after it.
 func TestCheckCrash(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		plan   vfs.CrashPlan
 		kill   bool

@@ -137,6 +137,7 @@ const tries = 2
 // TestCheckFindsDamage damages a region of every file of a directory in every way: the check finds it, and names the
 // file and the place.
 func TestCheckFindsDamage(t *testing.T) {
+	t.Parallel()
 	home := furnished(t)
 	names := slices.Sorted(maps.Keys(home))
 	kinds := map[string]int{}

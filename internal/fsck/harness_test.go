@@ -1,9 +1,11 @@
 package fsck
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sekali/broker"
 	"sekali/internal/testkit/storetest"
@@ -41,6 +43,51 @@ func openHome(fs vfs.FS, edit ...func(*store.Config)) (*home, error) {
 func mustOpenHome(t testing.TB, fs vfs.FS, edit ...func(*store.Config)) *home {
 	t.Helper()
 	return &home{storetest.MustOpenHome(t, fs, edit...)}
+}
+
+// flush waits until all that was appended is durable, and returns where the logs end.
+func (h *home) flush() store.Offsets {
+	ends := store.Offsets{}
+	for name, topic := range h.Store.Catalog().ByName {
+		for i, l := range topic.Partitions {
+			if l == nil {
+				continue
+			}
+			end := l.Offsets().End
+			if l.Hasten(); h.Wait(l, end) == nil {
+				ends[store.Place{Topic: name, Partition: int32(i)}] = end
+			}
+		}
+	}
+	return ends
+}
+
+// Tick lets seconds pass. Simulated seconds take no time, so each waits for the flushes that a real one would see.
+func (h *home) Tick(seconds int) {
+	for range seconds {
+		h.flush()
+		h.Home.Tick(1)
+	}
+}
+
+// fileMarks lets time pass until the stored durable marks cover every log. No number of ticks ensures that: the syncer
+// raises a mark after it has woken those who wait.
+func (h *home) fileMarks(t testing.TB) {
+	t.Helper()
+	ends := h.flush()
+	h.Tick(3)
+	for pause := time.Millisecond; pause < time.Minute; pause *= 4 {
+		marks, err := store.ReadOffsets(h.FS, homeDir, store.MarkFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if maps.DeleteFunc(ends, func(p store.Place, end int64) bool { return marks[p] >= end }); len(ends) == 0 {
+			return
+		}
+		time.Sleep(pause)
+		h.Tick(2)
+	}
+	t.Fatalf("the durable marks stay below %v", ends)
 }
 
 // checkHome runs the check on a directory in memory.

@@ -48,6 +48,7 @@ func tableSound(t *testing.T, fs vfs.FS) bool {
 // TestBatchVanishes: whichever batch is taken out of a compacted topic, the daemon and the check notice, and the repair
 // brings the partition back.
 func TestBatchVanishes(t *testing.T) {
+	t.Parallel()
 	for _, passes := range []int{0, 2} {
 		was := tabled(t, passes)
 		for _, name := range logsOf(was, "table-0") {

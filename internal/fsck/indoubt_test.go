@@ -55,7 +55,7 @@ func preparedHome(t *testing.T, killed, followed bool) (Options, twophase.Token)
 		w.init("other")
 	}
 	if killed {
-		w.Tick(4)
+		w.fileMarks(t)
 		m = m.Kill()
 		w.e.Close()
 		w.Abandon()

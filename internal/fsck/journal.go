@@ -44,7 +44,8 @@ type journalCheck struct {
 	ids       map[string]*ledger // __transaction_state
 	last      lastRecords
 	decisions recent[decided]
-	skipped   int // records of a kind that is not known
+	leader    int32 // epoch of the batch that is read
+	skipped   int   // records of a kind that is not known
 
 	file  string // the snapshot; "": none that can be used
 	asOf  int64
@@ -156,6 +157,7 @@ func sumOf(l *coord.Logged) uint64 {
 
 // batch takes the records of one batch that lies at pos.
 func (j *journalCheck) batch(pos int64, v batch.View) {
+	j.leader = v.LeaderEpoch()
 	pid, _ := v.Producer()
 	if !v.Attrs().Transactional() {
 		pid = -1
@@ -262,16 +264,17 @@ func (j *journalCheck) transaction(pos, offset int64, key, value []byte) error {
 	}
 	switch l.State {
 	case coord.PrepareCommit, coord.PrepareAbort:
-		led.prepared = decided{id: l.TxnID, pid: l.PID, epoch: l.Epoch, commit: l.State == coord.PrepareCommit,
-			alone: l.ClientTV == 2, tps: l.TPs, file: path.Join(p.dir, p.holding(offset)), offset: offset,
-			fromMs: l.UpdatedMs, toMs: math.MaxInt64}
-		if led.last.State != l.State {
+		if led.last.State != l.State { // else the record was written again to keep the log short
+			led.prepared = decided{id: l.TxnID, pid: l.PID, epoch: l.Epoch, commit: l.State == coord.PrepareCommit,
+				alone: l.ClientTV == 2, tps: l.TPs, file: path.Join(p.dir, p.holding(offset)), offset: offset,
+				fromMs: l.UpdatedMs, toMs: math.MaxInt64, leader: j.leader}
 			j.decisions.add(led.prepared)
 		}
 	case coord.CompleteCommit, coord.CompleteAbort:
-		if led.prepared.id != "" && !led.prepared.done {
-			led.prepared.done = true
-			j.completed(led.prepared.offset, l.UpdatedMs)
+		if d := &led.prepared; d.id != "" && !d.done {
+			d.done, d.toMs = true, l.UpdatedMs
+			d.resent = d.leader != j.leader || d.toMs-d.fromMs >= resentAfterMs
+			j.completed(*d)
 		}
 	default:
 		led.prepared = decided{}
@@ -280,12 +283,15 @@ func (j *journalCheck) transaction(pos, offset int64, key, value []byte) error {
 	return nil
 }
 
-// completed notes when the decision of an offset was carried out, if it is still kept.
-func (j *journalCheck) completed(offset, ms int64) {
+// resentAfterMs is the coordinator's shortest pause before it sends a marker again.
+const resentAfterMs = 100
+
+// completed updates a decision that was carried out, if it is still kept.
+func (j *journalCheck) completed(done decided) {
 	list := j.decisions.list
-	i, kept := slices.BinarySearchFunc(list, offset, func(d decided, o int64) int { return cmp.Compare(d.offset, o) })
+	i, kept := slices.BinarySearchFunc(list, done, func(a, b decided) int { return cmp.Compare(a.offset, b.offset) })
 	if kept {
-		list[i].toMs = ms
+		list[i] = done
 	}
 }
 

@@ -90,6 +90,7 @@ func (p *partCheck) joins(s *segFile) (on bool, err error) {
 	case p.next < 0:
 		p.next = s.base
 		p.prods.from(s.base)
+		p.txns.trail.lose(0, max(s.base, p.left.Below)) // deleted or compacted
 		return true, nil
 	case s.base == p.next, (p.k.gaps || !p.k.ours) && s.base > p.next && s.base <= p.holesTo():
 		p.next = s.base
@@ -146,8 +147,8 @@ func (p *partCheck) segDamage(pos, offset int64, rule, what, help string) {
 
 // lose goes on at an offset behind what cannot be read: who wrote what in between is not known.
 func (p *partCheck) lose(next int64) {
+	p.txns.trail.lose(p.next, next)
 	p.next = next
-	p.txns.trail.last = nil
 	p.prods.lose(next)
 	p.epochs.lose()
 }

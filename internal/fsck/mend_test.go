@@ -143,6 +143,7 @@ func without(want []string, v batch.View) []string {
 // TestMend flips one bit in one batch after the other: the repair gives up that batch and no other record, or nothing
 // where the bit lies outside the checksum or in a marker. The log ends where it did.
 func TestMend(t *testing.T) {
+	t.Parallel()
 	for name, was := range map[string]map[string][]byte{"stopped": furnished(t), "killed": killed(t)} {
 		t.Run(name, func(t *testing.T) { mendEach(t, was) })
 	}
@@ -195,6 +196,7 @@ func logsOf(all map[string][]byte, part string) []string {
 // whole segments. The repair gives up the batches that were hit and no other record, and committed readers are shown no
 // record of an aborted transaction, though its marker may be among what was lost.
 func TestMendWide(t *testing.T) {
+	t.Parallel()
 	for _, c := range ends {
 		was := c.make(t)
 		h := mustOpenHome(t, laidOut(t, was))
@@ -292,7 +294,7 @@ func TestMendWithoutSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Tick(3)
+	h.fileMarks(t)
 	after := m.Kill()
 	h.Abandon()
 	was := files(t, after, homeDir)

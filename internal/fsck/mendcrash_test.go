@@ -19,6 +19,7 @@ import (
 // the next one comes to the same end, whether a daemon was started in between or not: no other batches are given up,
 // and each log ends where it did, also one whose last batch or whole directory is gone.
 func TestMendCrash(t *testing.T) {
+	t.Parallel()
 	was := furnished(t)
 	h := mustOpenHome(t, laidOut(t, was))
 	want := view(t, h)
@@ -98,6 +99,7 @@ func TestMendCrash(t *testing.T) {
 // TestMendJournals: one bit in the log of a coordinator, with no snapshot file to go by, costs one record after the
 // repair: all groups and transactional ids are served, and at most one of them is told an older state.
 func TestMendJournals(t *testing.T) {
+	t.Parallel()
 	s, images := written(t)
 	for _, im := range images[:2] {
 		was := maps.Clone(im.files)

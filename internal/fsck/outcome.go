@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"sekali/batch"
-	"sekali/coord"
 	"sekali/pidmap"
 )
 
@@ -30,15 +29,15 @@ const never = math.MaxInt64
 type openTxn struct {
 	pid, first int64
 	epoch      int16
-	prior      *seenMarker // its producer's last marker before it; nil: none is known to be that
-	fresh      bool        // its producer has never had one in this partition
+	before     []seenMarker // its producer's last markers before it, as markerTrail.last has them
 
 	// Of one that may have ended in the breach:
-	next    *seenMarker // its producer's first marker behind it; nil: none
-	overAt  int64       // the snapshot of this offset has it as ended, so no later marker is taken for its end; or never
-	unnamed bool        // it has ended, and the transaction indexes are all there and do not name it as aborted
-	ruling  *ruling     // nil: nothing tells
-	known   bool        // with what the repair does it ends as it was decided
+	next    *seenMarker  // its producer's first marker behind it; nil: none
+	after   []seenMarker // the first trailLen of them that no repair has made
+	overAt  int64        // the snapshot of this offset has it as ended, so no later marker is taken for its end; or never
+	unnamed bool         // it has ended, and the transaction indexes are all there and do not name it as aborted
+	ruling  *ruling      // nil: nothing tells
+	known   bool         // with what the repair does it ends as it was decided
 }
 
 // goesOn reports whether a later producer state, which may be nil, still has the transaction as open. Behind a breach
@@ -51,27 +50,59 @@ func (o *openTxn) goesOn(later *pidmap.Map) bool {
 	return ok && s.TxnFirst >= 0 && s.TxnFirst <= o.first
 }
 
+// trailLen is how many markers on either side of a transaction are matched to their decisions.
+const trailLen = 12
+
 // markerTrail follows the markers of a partition for the transactions that breaches leave open. Owner: its partCheck.
 type markerTrail struct {
-	last    map[int64]seenMarker // by producer, since the last offsets that are lost
-	open    map[int64]*openTxn   // known to go on behind a breach, where the producer state begins anew
-	waiting map[int64][]*openTxn // may have ended in a breach; for the next marker of their producer
+	last    map[int64][]seenMarker // by producer, the last trailLen+1 that no repair has made
+	lost    [][2]int64             // offsets [from, to) that may have held markers which last has not seen
+	open    map[int64]*openTxn     // known to go on behind a breach, where the producer state begins anew
+	waiting map[int64][]*openTxn   // may have ended in a breach; for the next markers of their producer
 }
 
 // add takes the next marker of the log.
 func (t *markerTrail) add(m batch.Marker, offset int64) {
-	seen := seenMarker{offset, m.Time, m.Epoch, m.Commit, m.CoordEpoch < 0}
+	seen := markerAt(m, offset)
 	for _, o := range t.waiting[m.PID] {
-		o.next = new(seen)
+		if o.next == nil {
+			o.next = new(seen)
+		}
+		if !seen.made && len(o.after) < trailLen {
+			o.after = append(o.after, seen)
+		}
 	}
-	delete(t.waiting, m.PID)
 	delete(t.open, m.PID)
 	if t.last == nil {
-		t.last = map[int64]seenMarker{}
+		t.last = map[int64][]seenMarker{}
 	}
-	if _, ok := t.last[m.PID]; ok || len(t.last) < foldMax {
-		t.last[m.PID] = seen
+	list, known := t.last[m.PID]
+	if seen.made || !known && len(t.last) >= foldMax {
+		t.lose(offset, offset+1)
+		return
 	}
+	t.last[m.PID] = append(slices.Delete(list, 0, max(len(list)-trailLen, 0)), seen)
+}
+
+func markerAt(m batch.Marker, offset int64) seenMarker {
+	return seenMarker{offset, m.Time, m.Epoch, m.Commit, m.CoordEpoch < 0}
+}
+
+// lose notes that the offsets [from, to) may have held markers of any producer. Noting too many costs only certainty.
+func (t *markerTrail) lose(from, to int64) {
+	if n := len(t.lost); n > 0 && (from <= t.lost[n-1][1] || n >= foldMax) {
+		t.lost[n-1] = [2]int64{min(from, t.lost[n-1][0]), max(to, t.lost[n-1][1])}
+	} else if from < to {
+		t.lost = append(t.lost, [2]int64{from, to})
+	}
+}
+
+// lostIn counts the lost offsets among [from, to).
+func (t *markerTrail) lostIn(from, to int64) (n int64) {
+	for _, s := range t.lost {
+		n += max(min(to, s[1])-max(from, s[0]), 0)
+	}
+	return n
 }
 
 // await lets a transaction that may have ended wait for the next marker of its producer.
@@ -93,81 +124,9 @@ func (p *partCheck) followOpen() {
 		if s.TxnFirst < 0 || t.open[s.PID] != nil {
 			return true
 		}
-		o := &openTxn{pid: s.PID, first: s.TxnFirst, epoch: s.Epoch}
-		m, ok := t.last[s.PID]
-		switch {
-		case !ok:
-			o.fresh = p.prods.since == 0 && !p.cleaned && len(t.last) < foldMax
-		case !m.made && m.offset >= p.left.Below: // below it compaction may have taken later ones
-			o.prior = &m
-		}
-		t.open[s.PID] = o
+		t.open[s.PID] = &openTxn{pid: s.PID, first: s.TxnFirst, epoch: s.Epoch, before: slices.Clone(t.last[s.PID])}
 		return true
 	})
-}
-
-// ruling is what the coordinator's records say of one transaction.
-type ruling struct {
-	decided, commit bool
-	complete        bool // all its markers were written
-}
-
-// history are the decisions about the transactions of one producer that held one partition, in their order.
-type history struct {
-	list     []decided
-	whole    bool // none came before them
-	underWay bool // the markers of the last may not all be written
-}
-
-// historyOf collects them. The list is empty for a producer that no transactional id in the journals has had.
-func (x *crossCheck) historyOf(pid int64, p *partCheck) (h history) {
-	held := func(tp coord.TP) bool {
-		return tp.Topic == p.out.Topic && tp.Partition == p.out.Partition && (tp.ID == p.id || tp.ID == [16]byte{})
-	}
-	for _, journal := range x.parts {
-		if journal.journal == nil {
-			continue
-		}
-		for _, d := range journal.journal.decisions.list {
-			if d.pid != pid {
-				continue
-			}
-			h.whole = journal.start == 0 && !journal.cleaned && !journal.journal.decisions.dropped
-			if h.underWay = slices.ContainsFunc(d.tps, held); h.underWay {
-				h.list = append(h.list, d)
-				l := journal.journal.ids[d.id]
-				h.underWay = l != nil && l.prepared.id != "" && !l.prepared.done
-			}
-		}
-	}
-	return h
-}
-
-// rulingOn finds the decision about a transaction: it follows that of the marker before it. Under transaction version 1
-// an epoch has many transactions, and only the clock tells their decisions apart. Where that marker is not known, any
-// decision of its epoch may be meant. ok is false if none fits, or several that do not agree.
-func (h history) rulingOn(o *openTxn) (v ruling, ok bool) {
-	for i := range len(h.list) + 1 {
-		follows := h.whole && o.prior == nil && (i == 0 || !o.fresh)
-		if m := o.prior; m != nil && i > 0 {
-			d := h.list[i-1]
-			follows = d.epoch == m.epoch && d.commit == m.commit && d.fromMs <= m.ms && m.ms <= d.toMs
-		}
-		var here ruling
-		if i < len(h.list) {
-			d := h.list[i]
-			follows = follows && (d.epoch == o.epoch && !d.alone || d.epoch == o.epoch+1)
-			here = ruling{true, d.commit, i < len(h.list)-1 || !h.underWay}
-		}
-		switch {
-		case !follows || !here.decided && (o.next != nil || o.overAt != never):
-		case ok && here != v:
-			return v, false
-		default:
-			v, ok = here, true
-		}
-	}
-	return v, ok
 }
 
 // lostMarkers asks the coordinator's records about the transactions of which their partitions do not tell.

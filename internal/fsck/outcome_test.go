@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/engine"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
+	"sekali/store"
 )
 
 // payerOutcomes are those of the transactions that decidedHome runs: c commits, a aborts.
@@ -34,7 +36,7 @@ func decidedHome(t *testing.T, tv int8, pace time.Duration, kill bool) (was map[
 			p = next
 		}
 	}
-	w.Tick(3)
+	w.fileMarks(t)
 	want = readCommitted(t, w.home, "a")
 	if len(want) != strings.Count(payerOutcomes, "c") {
 		t.Fatalf("committed readers find %q", want)
@@ -99,15 +101,19 @@ func repairedAndRead(t *testing.T, m *vfs.Mem, guesses bool) (got []string, plan
 }
 
 // TestRepairKeepsOutcomes (I10): whichever batches are lost, markers among them, the records that are left are
-// committed or aborted as they were, also where no snapshot and no transaction index tells.
+// committed or aborted as they were, also where no snapshot and no transaction index tells, and where all
+// decisions share a millisecond.
 func TestRepairKeepsOutcomes(t *testing.T) {
+	t.Parallel()
 	for _, tv := range []int8{0, 2} {
 		for _, c := range []struct {
 			kill bool
 			gone string
-		}{{true, ""}, {false, ""}, {false, segment.TxnSuffix}} {
+			pace time.Duration
+		}{{true, "", 2 * time.Millisecond}, {true, "", 0}, {false, "", 2 * time.Millisecond}, {false, segment.TxnSuffix, 0}} {
 			t.Run(fmt.Sprintf("version %d, %+v", tv, c), func(t *testing.T) {
-				was, want := decidedHome(t, tv, 2*time.Millisecond, c.kill)
+				t.Parallel()
+				was, want := decidedHome(t, tv, c.pace, c.kill)
 				for from := range 2 * len(payerOutcomes) {
 					for to := from + 1; to <= min(from+3, 2*len(payerOutcomes)); to++ {
 						got, left, plan := lostAndRepaired(t, was, want, from, to, c.gone)
@@ -122,12 +128,13 @@ func TestRepairKeepsOutcomes(t *testing.T) {
 	}
 }
 
-// TestRepairTellsUnknownOutcomes: decisions of one epoch within one millisecond cannot be told apart. Wherever an
-// outcome changes for it, the plan has said that it is not known.
+// TestRepairTellsUnknownOutcomes: without the decisions nothing tells how a transaction ended. Wherever an outcome
+// changes for it, the plan has said that it is not known.
 func TestRepairTellsUnknownOutcomes(t *testing.T) {
 	was, want := decidedHome(t, 0, 0, true)
+	was = withOffset(t, was, store.StartFile, engine.TxnTopic, int64(3*len(payerOutcomes)))
 	changed := 0
-	for marker := 1; marker < 2*len(payerOutcomes); marker += 2 {
+	for marker := 1; marker < 2*len(payerOutcomes)-1; marker += 2 {
 		got, left, plan := lostAndRepaired(t, was, want, marker, marker+1, "")
 		if slices.Equal(got, left) {
 			continue
@@ -139,6 +146,29 @@ func TestRepairTellsUnknownOutcomes(t *testing.T) {
 	}
 	if changed == 0 {
 		t.Error("no outcome was in doubt: the test shows nothing")
+	}
+}
+
+// withOffset sets the entry of a topic's first partition in an offset file.
+func withOffset(t *testing.T, was map[string][]byte, file, topic string, offset int64) map[string][]byte {
+	m := laidOut(t, was)
+	all, err := store.ReadOffsets(m, homeDir, file)
+	ok(t, err)
+	all[store.Place{Topic: topic}] = offset
+	ok(t, store.WriteOffsets(m, homeDir, file, all))
+	return files(t, m, homeDir)
+}
+
+// A committed transaction has vanished above the durable mark. The abort before it is not taken for its marker.
+func TestCommitLostAboveTheMark(t *testing.T) {
+	was, _ := decidedHome(t, 0, 0, true)
+	was = withOffset(t, was, store.MarkFile, "a", 16)
+	for _, lost := range [][]int64{{16, 17}, {15, 16, 17}} {
+		m, _ := harm{offsets: lost}.do(t, was, nil)
+		found := damages(repaired(t, m, checkHome(t, m)))
+		if len(found) != 1 || !strings.Contains(found[0].What, "the log ends without that marker") {
+			t.Errorf("offsets %v are lost: %+v", lost, found)
+		}
 	}
 }
 
@@ -177,6 +207,7 @@ func rolledHome(t *testing.T, tv int8) (was map[string][]byte, want []string) {
 // checksums of the transaction indexes, or not. One repair is enough, and what is left is committed or aborted as it
 // was: to a reader, and again when all was made anew from the logs.
 func TestRepairKeepsOutcomesOfLostSegments(t *testing.T) {
+	t.Parallel()
 	sums := homeDir + "/a-0/" + plog.AbortedFile
 	for _, tv := range []int8{0, 2} {
 		was, want := rolledHome(t, tv)

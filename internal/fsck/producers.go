@@ -146,7 +146,9 @@ func (c *producerCheck) marker(pos int64, v batch.View, at pidmap.At) *index.Abo
 	k := pidmap.Marker{PID: mk.PID, Epoch: mk.Epoch, CoordEpoch: mk.CoordEpoch, Commit: mk.Commit, Time: mk.Time}
 	ended := c.m.ReplayMarker(&k, at)
 	if ended.Had {
-		c.p.ended(marked{pid: mk.PID, epoch: mk.Epoch, commit: mk.Commit, pos: pos, offset: at.Last}, open.Epoch)
+		c.p.ended(marked{seenMarker: markerAt(mk, at.Last), pid: mk.PID, pos: pos}, open.Epoch)
+	} else {
+		delete(c.p.txns.last, mk.PID) // its transaction wrote nothing here
 	}
 	c.p.txns.trail.add(mk, at.Last)
 	if c.p.journal != nil {
@@ -267,7 +269,7 @@ func (c *producerCheck) snapshot(at, next int64) error {
 		what = fmt.Sprintf("no batch begins at offset %d", at)
 	} else if what = c.compare(s, at, trailer); what == "" && at >= c.since && (at == next || p.holes) {
 		n, _ := s.Evicted()
-		c.m, c.odd, c.whole = s, nil, n == 0 // what it does not hold has expired
+		c.m, c.odd, c.whole = s, nil, n == 0 && s.LostBelow() == 0 // what it does not hold has expired
 		return nil
 	}
 	if what != "" {

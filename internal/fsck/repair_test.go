@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -24,7 +25,7 @@ func killed(t testing.TB) map[string][]byte {
 	if err := h.Furnish(); err != nil {
 		t.Fatal(err)
 	}
-	h.Tick(3)
+	h.fileMarks(t)
 	after := m.Kill()
 	h.Abandon()
 	all := files(t, after, homeDir)
@@ -141,7 +142,9 @@ func trial(t *testing.T, name string, was map[string][]byte, want map[string][]s
 		if p.Damage == 0 && len(kept) != len(want[p.name()]) {
 			t.Fatalf("%s: %s was not damaged and has lost records\n%s", name, p.name(), said(before))
 		}
-		base, err := h.Put(p.Topic, p.Partition, 9000, 0, 0, "more")
+		pid, err := store.ReservePIDs(t.Context(), h.Meta, h.Clock.Wall(), 1)
+		ok(t, err)
+		base, err := h.Put(p.Topic, p.Partition, pid, 0, 0, "more")
 		if err != nil {
 			t.Fatalf("%s: %s takes no record: %v", name, p.name(), err)
 		}
@@ -160,7 +163,8 @@ func (r *repair) givesUp(offset int64) bool {
 }
 
 func offsetOf(s string) (o int64) {
-	_, _ = fmt.Sscanf(s, "%d=", &o)
+	digits, _, _ := strings.Cut(s, "=")
+	o, _ = strconv.ParseInt(digits, 10, 64)
 	return o
 }
 
@@ -194,6 +198,7 @@ var ends = []struct {
 // TestRepair: whatever happens to a log, the repair leaves a directory that opens, with every record below the cut as
 // it was, and nothing of other partitions touched. What keeps a partition offline is always repaired.
 func TestRepair(t *testing.T) {
+	t.Parallel()
 	for _, c := range ends {
 		was := c.make(t)
 		h := mustOpenHome(t, laidOut(t, was))
@@ -320,7 +325,7 @@ func TestRepairKeepsLastBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h.Tick(3)
+	h.fileMarks(t)
 	size := l.Size()
 	after := m.Kill()
 	h.Abandon()

@@ -21,7 +21,7 @@ import (
 )
 
 // A script says what is written to a-0, a word for each offset: "a" is a batch of producer a, "a+" its commit, "a-" its
-// abort, "." a batch of nobody. "|" rolls the segment.
+// abort, "." a batch of nobody. "|" rolls the segment, and "a?" adds a-0 to a's transaction without a batch.
 
 // scripted runs a script and returns the directory, stopped or killed, and what readers of committed records find.
 func scripted(t *testing.T, tv int8, kill bool, script string) (was map[string][]byte, want []string) {
@@ -36,7 +36,9 @@ func scripted(t *testing.T, tv int8, kill bool, script string) (was map[string][
 		w.Clock.Advance(2 * time.Millisecond)
 		w.say(word)
 	}
-	w.Tick(3 * btoi(kill))
+	if kill {
+		w.fileMarks(t)
+	}
 	want = readCommitted(t, w.home, "a")
 	return w.leave(m, kill), want
 }
@@ -58,6 +60,8 @@ func (w *scriptRun) say(word string) {
 		w.Tick(3)
 	case word == ".":
 		_, err = w.Put("a", 0, -1, 0, 0, "plain")
+	case word[1:] == "?":
+		w.add(id)
 	case len(word) == 1:
 		w.write(l, id)
 	default:
@@ -77,7 +81,7 @@ func (w *scriptRun) say(word string) {
 	}
 }
 
-func (w *scriptRun) write(l *plog.Log, id string) {
+func (w *scriptRun) add(id string) coord.InitOut {
 	p, ok := w.who[id]
 	if !ok {
 		p = w.init(id)
@@ -86,6 +90,11 @@ func (w *scriptRun) write(l *plog.Log, id string) {
 	if code := w.e.Add(coord.Part{TxnID: id, PID: p.PID, Epoch: p.Epoch, TV: w.tv, TPs: w.a[:1]}); code != nil {
 		w.t.Fatal(code)
 	}
+	return p
+}
+
+func (w *scriptRun) write(l *plog.Log, id string) {
+	p := w.add(id)
 	v := crafted(p.PID, p.Epoch, w.seq[id], 1, batch.AttrTransactional)
 	w.seq[id]++
 	b := &engine.Batch{Log: l, TP: w.a[0],
@@ -174,6 +183,7 @@ func (h harm) do(t *testing.T, was map[string][]byte, want []string) (*vfs.Mem, 
 // TestRepairOfInterleavedTransactions (I10): wherever batches of interleaved producers are lost, one repair leaves
 // no damage but a guessed marker, and no record changes its outcome unless the plan has called it not known.
 func TestRepairOfInterleavedTransactions(t *testing.T) {
+	t.Parallel()
 	seeds, doubts, wrong := 40, 0, 0
 	if os.Getenv(sizeVar) != "" {
 		seeds = 1000
@@ -212,6 +222,8 @@ func TestRepairOfScripts(t *testing.T) {
 		"it ends in the second breach":         {"a a+ a a . . . | a+ . .", harm{[]int64{3, 7}, "", ""}},
 		"whose marker is lost gets its offset": {"a b b+ a+ . .", harm{[]int64{2}, "", ""}},
 		"none behind the next transaction":     {"a c c+ c . . a+ . . c- . .", harm{[]int64{2, 6}, "", ""}},
+		"two markers are lost":                 {"a a+ a a- . . a a+ a a- . .", harm{[]int64{3, 7}, "gone", ""}},
+		"the last transaction wrote nothing":   {"a a- a a+ . . a a+ a? a- . .", harm{[]int64{3}, "", ""}},
 		"a lost batch is no lost marker":       {"a a a a+ . .", harm{[]int64{1}, "", ""}},
 		"the next marker is an abort, too":     {"a a+ a | a- | a a- a a+ . .", harm{[]int64{3}, "gone", ""}},
 	} {

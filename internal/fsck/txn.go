@@ -22,13 +22,11 @@ const (
 // marked is one marker that ended an open transaction. With epoch one above the transaction's it belongs to that alone
 // (KIP-890, and a fence): then all markers of the pair must agree. Else the epoch may have had many transactions.
 type marked struct {
-	pid    int64
-	epoch  int16 // the marker's
-	commit bool
-	alone  bool
-	file   string
-	pos    int64
-	offset int64
+	seenMarker
+	pid   int64
+	alone bool
+	file  string
+	pos   int64
 }
 
 // decided is a Prepare record of the coordinator.
@@ -44,6 +42,9 @@ type decided struct {
 	offset int64
 
 	fromMs, toMs int64 // its markers were written in between, by the broker's clock; inclusive
+	leader       int32 // epoch of its batch
+	resent       bool  // its markers may have been sent again, which leaves none where the transaction wrote nothing
+	unknown      bool  // it stands for one that is gone; epoch and toMs are upper bounds
 }
 
 // recent keeps about the last most things of a sequence.
@@ -214,9 +215,24 @@ func (x *crossCheck) last(tp coord.TP, d decided) {
 	if p == nil {
 		return // deleted, or without an id
 	}
-	if m, ok := p.txns.last[d.pid]; ok && m.epoch == d.epoch && !m.alone && m.commit != d.commit {
-		x.torn(p, m, d.says())
+	m, ok := p.txns.last[d.pid]
+	if !ok || m.epoch != d.epoch || m.alone || m.commit == d.commit {
+		return
 	}
+	if !x.historyOf(d.pid, p).explains(d.pid, m.seenMarker) {
+		x.torn(p, m, d.says())
+		return
+	}
+	open := slices.ContainsFunc(p.txns.open, func(o coord.OpenTxn) bool { return o.PID == d.pid })
+	if !d.commit || open { // readers miss nothing, or judge reports it
+		return
+	}
+	level := levelDamage
+	if d.resent || x.k.written() {
+		level = levelNote
+	}
+	p.finds.add(Finding{level, m.file, -1, p.next, "I10", d.says() + ", but the log ends without that marker",
+		"if the transaction wrote records here, they were lost with the end of the log: check them with its producer"})
 }
 
 // owned: every open transaction is one that its id knows of.

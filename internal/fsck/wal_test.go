@@ -21,7 +21,7 @@ import (
 func cutWithRing(t *testing.T) Options {
 	t.Helper()
 	m := vfs.NewMem()
-	h := storetest.MustOpenHome(t, m, func(c *store.Config) { c.WAL, c.WALBytes = true, 1<<20 })
+	h := mustOpenHome(t, m, func(c *store.Config) { c.WAL, c.WALBytes = true, 1<<20 })
 	if err := h.Create("t", 2, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func cutWithRing(t *testing.T) Options {
 			t.Fatal(err)
 		}
 	}
-	h.Tick(3)
+	h.fileMarks(t)
 	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: broker.Defaults()}
 	h.Abandon()
 	return o
