@@ -3,6 +3,7 @@ package settings
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/replica"
@@ -54,9 +57,16 @@ func memberSettings() []Setting {
 		integer("sekali.cluster.level.max",
 			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
 			0, math.MaxInt32, func(c *Config) *int { return &c.levelMax }),
-		boolean("sekali.cluster.trust.flushes",
-			"On a cluster: this disk keeps flushed data in a power cut, so two replicas need not wait for the third.",
-			func(c *Config) *bool { return &c.trustFlushes }),
+		{Name: "sekali.cluster.trust.flushes", Type: kmsg.ConfigTypeString,
+			Doc: "On a cluster: when two crashed replicas may go on without the third: always, until-reboot or never.",
+			get: func(c *Config) string { return cmp.Or(c.trustFlushes, "until-reboot") },
+			set: func(c *Config, v string) error {
+				err := allOf([]string{v}, []string{"always", "until-reboot", "never"})
+				if err == nil {
+					c.trustFlushes = v
+				}
+				return err
+			}},
 		dynamic(shared(withDefault(integer(moveRateSetting,
 			"On a cluster: how fast each node sends, and receives, partitions that move.",
 			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate }), moveRateDefault))),
@@ -114,8 +124,11 @@ func (c *Config) joinCluster() {
 	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
 	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
-	if c.trustFlushes {
+	switch c.trustFlushes {
+	case "always":
 		own.Boot = ""
+	case "never": // every start counts as a reboot
+		own.Boot = rand.Text()
 	}
 	c.Cluster, c.NodeID = &own, own.NodeID
 }

@@ -124,7 +124,7 @@ type Config struct {
 	acceptRate     int
 	silence, stall time.Duration
 	levelMax       int
-	trustFlushes   bool
+	trustFlushes   string
 	moveRate       int64
 	clientMetrics  ClientMetrics
 	quotas         Quotas
