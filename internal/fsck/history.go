@@ -163,7 +163,7 @@ func (h history) explains(pid int64, newest seenMarker) bool {
 		before = before[:len(before)-1]
 	}
 	for i, next := range h.upTo(before, newest.offset)[:len(h.list)] {
-		if d := &h.list[i]; next && d.fits(newest) && !(d.unknown && newest.made) {
+		if d := &h.list[i]; next && d.fits(newest) && (!d.unknown || !newest.made) {
 			return true
 		}
 	}

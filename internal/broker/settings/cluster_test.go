@@ -42,3 +42,22 @@ func TestTransactionSettingsAreComparedBetweenNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestTrustInFlushesDecidesWhatIsAReboot(t *testing.T) {
+	boot := func(trust string) string {
+		c := Config{Cluster: &corenode.Cluster{Boot: "kernel"}}
+		if err := c.Set("sekali.cluster.trust.flushes", trust); err != nil {
+			return "rejected"
+		}
+		c.joinCluster()
+		return c.Cluster.Boot
+	}
+	for trust, want := range map[string]string{"always": "", "until-reboot": "kernel", "true": "rejected"} {
+		if got := boot(trust); got != want {
+			t.Errorf("%s: %q, want %q", trust, got, want)
+		}
+	}
+	if first, second := boot("never"), boot("never"); first == second {
+		t.Errorf("never: two starts have the boot id %q", first)
+	}
+}
