@@ -194,6 +194,7 @@ type Piece struct {
 	Keeps   bool   // the copy's log is closed, and it has sound or committed batches from the first offset on
 
 	Shortened bool     // the copy has a bad batch in place of the range, or a recovery has cut it
+	NodeEpoch int64    // of the node that has the copy; 0: its present start is not registered yet
 	Borders   *Borders // of the range in that copy; nil: not asked for
 }
 

@@ -70,7 +70,7 @@ func (s *Service) ask(node int32, tp peer.TP, first, next int64) (patch.Piece, b
 	r := s.request(node, peer.RangeRequest{TP: tp, First: first, Next: next})
 	return patch.Piece{
 		Data: r.Data, High: r.High, Dense: r.Dense, Deleted: r.Deleted, Resumes: r.Resumes, Unsure: r.Unsure,
-		Ends: r.Ends, Keeps: r.Keeps, Shortened: r.Shortened,
+		Ends: r.Ends, Keeps: r.Keeps, Shortened: r.Shortened, NodeEpoch: r.NodeEpoch,
 	}, !r.Failed
 }
 
@@ -119,7 +119,7 @@ func (s *Service) respond(r peer.RangeRequest) peer.RangeResponse {
 	return peer.RangeResponse{
 		Session: r.Session, Failed: err != nil, NoSpace: p.Resumes > 0 && s.lacksSpace(r),
 		Data: p.Data, High: p.High, Dense: p.Dense, Deleted: p.Deleted, Resumes: p.Resumes, Unsure: p.Unsure,
-		Ends: p.Ends, Keeps: p.Keeps, Shortened: p.Shortened,
+		Ends: p.Ends, Keeps: p.Keeps, Shortened: p.Shortened, NodeEpoch: s.cfg.Agent.Epoch(),
 	}
 }
 

@@ -379,7 +379,7 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		if p.Unsure && p.Ends { // no healing will show where that copy ended
 			p.Unsure, p.Resumes = false, g.Next
 		}
-		if !ok || g.Recent && p.Unsure && a.key.InISR(o.from) {
+		if !ok || g.Recent && (p.Unsure || !a.registered(o.from, p.NodeEpoch)) && a.key.InISR(o.from) {
 			a.silent = append(a.silent, o.from)
 			return nil
 		}

@@ -70,6 +70,10 @@ func (a *attempt) fillRecent() error {
 // so one that is not damaged there either has those records or shows that there are none. Suspect copies show that
 // only when all members have responded.
 func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
+	if !a.registered(a.cfg.ID, a.cfg.Agent.Epoch()) {
+		a.waits = true
+		return nil
+	}
 	absent := slices.ContainsFunc(a.silent, a.key.InISR)
 	switch {
 	case (o.settled || o.witnessed && g.Torn) && (o.credible || !absent):
@@ -87,6 +91,13 @@ func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 		return a.cutFrom(g.First, true)
 	}
 	return a.lose(g, o, listed)
+}
+
+// registered reports whether the view shows a node under this node epoch. Until it does, it has the proofs and the boot
+// id of an earlier start, which say nothing about the copy.
+func (a *attempt) registered(node int32, epoch int64) bool {
+	n := a.cfg.View().Node(node)
+	return n != nil && n.Epoch == epoch
 }
 
 // putOffCut keeps a copy closed that is going to end at a gap. Once cut, it would pass for evidence that the later

@@ -24,6 +24,7 @@ type RangeResponse struct {
 	Unsure, Ends, Keeps  bool // see patch.Piece
 	Shortened            bool // likewise
 	High, Dense, Resumes int64
+	NodeEpoch            int64 // the sender's
 	Data                 []byte
 }
 
@@ -40,4 +41,5 @@ func (e *RangeResponse) fields(c *codec) {
 	c.flag(10, &e.Ends)
 	c.flag(11, &e.Keeps)
 	c.flag(12, &e.Shortened)
+	integer(c, 13, &e.NodeEpoch)
 }

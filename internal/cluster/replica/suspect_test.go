@@ -155,3 +155,20 @@ func TestTornCopyIsNotElectedLastWithoutComparisons(t *testing.T) {
 		equal(t, "shortened", w.start(1).store.Shortened(), nil)
 	})
 }
+
+func TestProofOfAnEarlierStartJustifiesNoCut(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.recent(4)
+		w.crashAll()
+		w.blank(1, 1)
+		w.blank(2, 1)
+		w.start(1)
+		w.sleep(100 * ms)
+		second := w.start(2)
+		second.cutOff.Store(true) // before it registers
+		w.sleep(5 * time.Second)
+		equal(t, "cuts", w.findings(heal.KindDiscarded), 0)
+		second.cutOff.Store(false)
+	}, healing)
+}
