@@ -231,11 +231,12 @@ func (s *scene) fence(m *machine) {
 
 // elect has the leader resign although it could go on, or any node elect the preferred leader.
 func (s *scene) elect() {
-	s.omitted = s.key == nil || !s.victim.current().call(func(n *node.Node) {
-		if s.victim.id == s.key.Leader {
-			n.Agent().Resign(s.key.TP, s.key.LeaderEpoch, cluster.Reopened, nil)
+	key := s.key // the scene may be aimed elsewhere before the election runs
+	s.omitted = key == nil || !s.victim.current().call(func(n *node.Node) {
+		if s.victim.id == key.Leader {
+			n.Agent().Resign(key.TP, key.LeaderEpoch, cluster.Reopened, nil)
 		} else {
-			s.running.Go(func() { n.Elect([]cluster.TP{s.key.TP}, false) })
+			s.running.Go(func() { n.Elect([]cluster.TP{key.TP}, false) })
 		}
 	})
 }
