@@ -42,6 +42,7 @@ func (w *world) audit() {
 	defer w.mu.Unlock()
 	truth := w.views[len(w.views)-1]
 	for _, m := range w.machines {
+		m.replaced = m.blank || m.restored
 		p := m.serving()
 		if p == nil {
 			continue
@@ -111,7 +112,7 @@ func (h *history) auditISR(key *cluster.Partition) {
 	end, holders := h.end(), 0
 	for _, m := range h.w.machines {
 		l, err := m.log(key.TP)
-		if (err != nil || m.blank || m.restored) && slices.Contains(key.Replicas, m.id) || err == nil && l.Durable() >= end {
+		if (err != nil || m.replaced) && slices.Contains(key.Replicas, m.id) || err == nil && l.Durable() >= end {
 			holders++
 		}
 		if h.excuses(err) || !key.InISR(m.id) || m.blank || m.mayLack(key) || end == 0 {

@@ -45,6 +45,8 @@ type machine struct {
 	boots    int
 	blank    bool // its disk was wiped, and no process has been live on it since
 	restored bool // its disk went back to an earlier state, and not every copy is proven since
+	// replaced: either held since the previous audit, so an acknowledgement of the former disk may have counted.
+	replaced bool
 }
 
 // process is one run of a node, from its start to its death.

@@ -63,8 +63,10 @@ func (a metaAccess) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (
 	w, done := a.p.w, make(chan struct{})
 	var out meta.Outcome
 	var err error
+	w.metaWrites.Add(1)
 	w.running.Go(func() {
 		defer close(done)
+		defer w.metaWrites.Add(-1)
 		w.sleep(upTo(w.rand, 3*ms) + a.p.txnsHeld.left() + upTo(w.rand, a.p.txnsHeld.left()/8))
 		out, err = a.MetadataStore.Txn(context.Background(), conds, ops)
 		if out.Applied && (ctx.Err() != nil || a.p.dead()) {

@@ -51,7 +51,8 @@ func (s *scene) ignoreFlushes() {
 	disks := []*vfs.Mem{s.snapshot(pair[0]), s.snapshot(pair[1])}
 	s.busy()
 	s.pass(30*ms + upTo(s.r, 300*ms))
-	s.omitted = slices.Contains(disks, nil) || !s.spare(pair[0]) || !s.spare(pair[1])
+	// One in-sync copy has to stay whole, and a write that is on its way could take that one out of the ISR.
+	s.omitted = s.metaWrites.Load() > 0 || slices.Contains(disks, nil) || !s.spare(pair[0]) || !s.spare(pair[1])
 	for p := range s.truth().Partitions() {
 		s.omitted = s.omitted || len(p.ISR) < 3 && p.InISR(pair[0].id) && p.InISR(pair[1].id)
 	}

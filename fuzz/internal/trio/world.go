@@ -38,14 +38,15 @@ type world struct {
 	meta     meta.MetadataStore
 	machines []*machine
 
-	noQuorum span
-	lateTxns span          // messages about transactions are late
-	straying atomic.Bool   // the next transactional Produce request is held up until after its abort
-	serial   atomic.Int64  // of transactions
-	healing  atomic.Bool   // clients finish what they have begun
-	clients  atomic.Int32  // that have not finished
-	doomed   chan string   // topics to delete and create again
-	altered  chan struct{} // a topic is missing
+	noQuorum   span
+	metaWrites atomic.Int32  // on their way to the store
+	lateTxns   span          // messages about transactions are late
+	straying   atomic.Bool   // the next transactional Produce request is held up until after its abort
+	serial     atomic.Int64  // of transactions
+	healing    atomic.Bool   // clients finish what they have begun
+	clients    atomic.Int32  // that have not finished
+	doomed     chan string   // topics to delete and create again
+	altered    chan struct{} // a topic is missing
 
 	agenda []appointment // of the driver, by time
 	cuts   map[[2]int32]int

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -170,5 +171,29 @@ func TestProofOfAnEarlierStartJustifiesNoCut(t *testing.T) {
 		w.sleep(5 * time.Second)
 		equal(t, "cuts", w.findings(heal.KindDiscarded), 0)
 		second.cutOff.Store(false)
+	}, healing)
+}
+
+func TestFormerMemberKeepsWhatAllMembersLost(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.recent(1)
+		first, second := w.snapshot(1), w.snapshot(2)
+		w.recent(1)
+		w.kill(3)
+		w.awaitISR(1, 2)
+		w.restore(1, first)
+		w.disks[2], w.boots = second, [4]int{1, 1, 1, 1}
+		w.refill()
+		names, err := w.disks[3].ReadDir(smallDir)
+		ok(t, err)
+		kept := ""
+		for _, name := range names {
+			if strings.HasSuffix(name, ".cut") {
+				kept += string(w.file(3, smallDir+name))
+			}
+		}
+		equal(t, "the record is kept", strings.Contains(kept, w.acked[w.tp][1]) && kept != "", true)
+		delete(w.acked[w.tp], 1)
 	}, healing)
 }
