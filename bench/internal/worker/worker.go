@@ -96,7 +96,8 @@ func (l *load) measure(ctx context.Context, rounds int) ([]goal.Result, error) {
 func (l *load) fill(ctx context.Context) error {
 	err := l.db.EnsureTopic(ctx, "in", l.partitions, nil)
 	records, value := make([]sekali.Record, perTransaction), make([]byte, l.size)
-	for n := 0; n < l.records && err == nil; n += len(records) {
+	// A worker aborts the transaction in which it is stopped, so the input has to last for one more.
+	for n := 0; n < l.records+perTransaction && err == nil; n += len(records) {
 		for i := range records {
 			records[i] = sekali.Record{Key: fmt.Append(nil, n+i), Value: value}
 		}
@@ -132,8 +133,8 @@ func (l *load) turn(ctx context.Context, run copier) (rate float64, _ error) {
 			return 0, err
 		}
 	}
-	if stored != l.records {
-		return 0, fmt.Errorf("the output has %d records, not %d", stored, l.records)
+	if stored != done {
+		return 0, fmt.Errorf("the output has %d records, not %d", stored, done)
 	}
 	return rate, l.db.DeleteTopic(ctx, name)
 }
@@ -141,11 +142,14 @@ func (l *load) turn(ctx context.Context, run copier) (rate float64, _ error) {
 func (l *load) process(ctx context.Context, name string, took func(int) bool) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
+	finished := false
 	err := l.db.Process(running, name, "in", sekali.ProcessOptions{MaxRecords: perTransaction},
 		func(ctx context.Context, tx *sekali.Tx, in []sekali.Stored) error {
-			if took(len(in)) {
-				defer stop()
+			if finished {
+				stop()
+				return running.Err()
 			}
+			finished = took(len(in))
 			out := make([]sekali.Record, len(in))
 			for i, r := range in {
 				out[i] = sekali.Record{Key: r.Key, Value: r.Value}
