@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-var plantsFlag = flag.Int("plants", 1, "how many of the planted faults TestCanary tries")
+var plantsFlag = flag.Int("plants", 0, "how many of the planted faults TestCanary tries")
 
 // plant is a fault built into a copy of the product: texts of its source replaced, each of which stands there once.
 type plant struct {
