@@ -151,7 +151,7 @@ func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64
 		return false
 	}
 	if p.dedup {
-		if l.undecidable(&p.b) {
+		if l.pids.Undecidable(&p.b) {
 			out.Err = ErrProducerLost
 			return false
 		}

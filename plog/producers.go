@@ -110,17 +110,3 @@ func (r *recovery) noteLostProducers() error {
 	slices.Sort(r.snaps)
 	return nil
 }
-
-// undecidable reports whether a batch gets ErrProducerLost; under mu. The nodes of a cluster give out ids from blocks
-// that may be older than the loss, so there a producer's very first batch has to pass.
-func (l *Log) undecidable(b *pidmap.Batch) bool {
-	if b.PID >= l.pids.LostBelow() {
-		return false
-	}
-	if l.rep != nil && b.Epoch == 0 && b.FirstSeq == 0 {
-		if _, known := l.pids.Get(b.PID); !known {
-			return false
-		}
-	}
-	return l.pids.Undecidable(b)
-}

@@ -20,6 +20,8 @@ type Report struct {
 	Scanned int64       // bytes read and checked
 	Batches int         // in them
 	Removed []string    // names of files that interrupted work had left, or that were damaged, and that are gone now
+
+	LostBelow int64 // producers with a lower id may get ErrProducerLost
 }
 
 // Open recovers a log: leftovers of interrupted work are cleared away, the newest producer snapshot below the recovery
@@ -53,6 +55,7 @@ func Open(o Options) (*Log, Report, error) {
 	if r.rep.Cut.Bytes > 0 {
 		l.o.Events.Cut(r.rep.Cut)
 	}
+	r.rep.LostBelow = l.pids.LostBelow()
 	l.openIDs(r.found)
 	return l, r.rep, nil
 }

@@ -27,6 +27,9 @@ type Cluster struct {
 	// Shares reports whether another node is in the partition's in-sync set. A log with a bad batch above its
 	// mark then stays closed until it is healed or Copy.AllowCut is called. Any goroutine calls it; it may be nil.
 	Shares func(TP) bool
+	// ProducersLost, unless nil, is told of each log that opens without the state of the producers below an id. Any
+	// goroutine calls it.
+	ProducersLost func(below int64)
 	// Dropped is called as Hosts is, for a copy that is Removed or whose topic is gone. Unless it reports evidence that
 	// this was meant, the copy is set aside and not deleted. If it is nil, none is needed.
 	Dropped func(TP) bool

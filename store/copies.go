@@ -51,6 +51,9 @@ func (s *Store) openCopy(p *part, clean bool) (l *plog.Log, report plog.Report, 
 	}
 	if err == nil {
 		p.owners.Add(1)
+		if report.LostBelow > 0 && s.cl.ProducersLost != nil {
+			s.cl.ProducersLost(report.LostBelow)
+		}
 	}
 	if report.Cut.Batches > 0 || report.Cut.Bytes > 0 && p.compared() {
 		p.shortened.Store(true)

@@ -171,7 +171,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		MetaLeader: etcd.Leader, MoveLeadership: etcd.MoveLeadership, Voters: member.Voters,
 		CheckWithout: member.CheckWithout,
 		Findings:     member.Findings,
-		Boot:         vfs.BootID(),
+		SharedMemory: true,
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}
 	return member, nil

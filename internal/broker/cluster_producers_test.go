@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"testing"
+	"time"
 
 	"sekali/internal/testkit/rawclient"
 
@@ -27,9 +28,7 @@ func TestRetryAfterLostProducerSnapshots(t *testing.T) {
 			acknowledged(t, c.node(1).dial(), send(7, 0), 0)
 			acknowledged(t, c.node(1).dial(), send(7, 1), 1)
 			c.converge()
-			call[*kmsg.DeleteRecordsResponse](t, c.node(1).dial(), &kmsg.DeleteRecordsRequest{Version: 2,
-				TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
-					Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}}}})
+			c.deleteBelow(2)
 			for _, id := range losers {
 				c.stopWithoutSnapshots(id)
 			}
@@ -41,15 +40,54 @@ func TestRetryAfterLostProducerSnapshots(t *testing.T) {
 			c.awaitISR("t", 3)
 			c.leadWith(2)
 			conn := c.node(2).dial()
-			acknowledged(t, conn, send(8, 0), 2)
-			if len(losers) == 1 {
-				acknowledged(t, conn, send(7, 1), 1)
-			} else {
-				wantError(t, "retry", produced(t, conn, send(7, 1)).ErrorCode, kerr.KafkaStorageError)
+			for seq := range int32(2) {
+				if len(losers) == 1 {
+					acknowledged(t, conn, send(7, seq), int64(seq))
+				} else {
+					wantError(t, "retry", produced(t, conn, send(7, seq)).ErrorCode, kerr.KafkaStorageError)
+				}
 			}
-			acknowledged(t, conn, send(8, 1), 3)
+			eventually(t, "a new producer to write", func() bool {
+				return produced(t, conn, send(c.newProducerID(2), 0)).BaseOffset == 2
+			})
 		})
 	}
+}
+
+// A node that kept running has a block of ids from before the loss, which the partition would reject.
+func TestAllNodesDropTheirProducerIDsAfterALoss(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	c.create("t", 1, 1)
+	first := func(pid int64) *kmsg.ProduceRequest {
+		return rawclient.Produce(12, "t", 0, rawclient.Batch(0, pid, 0, 0, 1, 0))
+	}
+	old := c.newProducerID(3)
+	acknowledged(t, c.node(1).dial(), first(old), 0)
+	c.deleteBelow(1)
+	c.stopWithoutSnapshots(1)
+	c.start(1)
+	conn, tries := c.node(c.leader("t", 0)).dial(), 0
+	for ; produced(t, conn, first(c.newProducerID(3))).ErrorCode != 0; tries++ {
+		if time.Sleep(100 * time.Millisecond); tries > 300 {
+			t.Fatal("node 3 goes on with its block")
+		}
+	}
+	wantError(t, "retry", produced(t, conn, first(old)).ErrorCode, kerr.KafkaStorageError)
+}
+
+func (c *trio) newProducerID(node int32) int64 {
+	id, err := c.node(node).engine.PIDs().Next()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return id
+}
+
+func (c *trio) deleteBelow(offset int64) {
+	call[*kmsg.DeleteRecordsResponse](c.t, c.node(1).dial(), &kmsg.DeleteRecordsRequest{Version: 2,
+		TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}})
 }
 
 // stopWithoutSnapshots stops a node once it has removed the first segment of t-0, and removes that log's snapshots.

@@ -52,7 +52,8 @@ type Config struct {
 	Peer, Rack             string
 	// Continues is the incarnation whose orderly stop left every copy as this start found it; empty: none.
 	Continues string
-	// Boot changes whenever the machine loses its page cache. Empty: the disk is trusted to keep what was flushed.
+	// Boot changes whenever the node loses its receipts, as in a reboot.
+	// Empty: the disk is trusted to keep what was flushed.
 	Boot string
 
 	Meta  meta.MetadataStore

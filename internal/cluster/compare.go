@@ -13,7 +13,7 @@ import (
 // stragglerWait is how long a comparison of two copies waits for the positions of further live members.
 const stragglerWait = time.Second
 
-// positions holds what ISR members have reported of partitions without a leader. Every node gets the reports, so any
+// positions holds what replicas have reported of partitions without a leader. Every node gets the reports, so any
 // can take over as the controller.
 type positions struct {
 	mu    sync.Mutex
@@ -105,8 +105,11 @@ func (o *poll) current(v *View, p *Partition, id int32) bool {
 }
 
 // reporters returns the members whose copies can be compared.
-func (o *poll) reporters(v *View, p *Partition) []int32 {
-	return slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool {
+func (o *poll) reporters(v *View, p *Partition) []int32 { return o.open(v, p, p.ISR) }
+
+// open returns those of some replicas that have reported an open log.
+func (o *poll) open(v *View, p *Partition, ids []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
 		return !o.current(v, p, id) || o.members[id].Closed
 	})
 }
@@ -117,24 +120,25 @@ func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
 	if c := o.elect(v, p, ids, false); c != nil {
 		return c
 	}
-	if ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) }); len(ids) == 0 && unclean {
-		return o.electClosed(v, p)
-	}
+	ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) })
 	if unclean && !o.conclusive(v, p, ids) {
 		if c := o.dropAbsent(v, p, len(ids)); c != nil {
 			return c
+		}
+		if len(ids) == 0 {
+			return o.electClosed(v, p)
 		}
 	}
 	return o.elect(v, p, ids, unclean)
 }
 
-// dropAbsent begins an unclean election by removing the members for which a closed log waits; or returns nil. That log
+// dropAbsent begins an unclean election by giving up the nodes for which a closed log waits; or returns nil. That log
 // may hold more than the open ones, and is compared with them once it has opened.
 func (o *poll) dropAbsent(v *View, p *Partition, open int) *change {
 	present := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool {
 		return !o.current(v, p, id) || !v.eligible(id)
 	})
-	if len(present) == open || len(present) == len(p.ISR) {
+	if len(present) <= max(open, 1) || len(present) == len(p.ISR) && len(p.outsiders()) == 0 {
 		return nil
 	}
 	e := v.edit(p)
@@ -146,8 +150,16 @@ func (o *poll) dropAbsent(v *View, p *Partition, open int) *change {
 // conclusive reports whether the best of some copies has the committed records. Every member had them all, so two
 // copies make up for one bad disk (R15), unless both are suspect (R21).
 func (o *poll) conclusive(v *View, p *Partition, ids []int32) bool {
-	credible := func(id int32) bool { return !v.Suspect(p, id, o.members[id].Shortened) }
-	return len(ids) > 1 && (len(ids) == len(p.ISR) || slices.ContainsFunc(ids, credible))
+	if o.credible(v, p, ids) {
+		return len(ids) >= min(2, len(p.ISR))
+	}
+	outsiders := p.outsiders()
+	return len(ids) == len(p.ISR) && len(o.open(v, p, outsiders)) == len(outsiders)
+}
+
+// credible reports whether any of these copies is not suspect.
+func (o *poll) credible(v *View, p *Partition, ids []int32) bool {
+	return slices.ContainsFunc(ids, func(id int32) bool { return !v.Suspect(p, id, o.members[id].Shortened) })
 }
 
 // elect proves the copies that hold the most, and elects one of them; or returns nil. Reports that are not conclusive
@@ -165,12 +177,23 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 	}
 	top := slices.MaxFunc(ids, order)
 	top = o.overrule(top, ids, order)
+	if id := o.ahead(v, p, o.members[top]); id != NoNode && !o.credible(v, p, ids) {
+		if !unclean || v.eligible(id) {
+			return o.electOutsider(&e, id, o.members[top], unclean)
+		}
+		e.Recovering, e.events = true, e.events|electedUnclean
+	}
 	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return order(id, top) != 0 })
 	e.prove(v, best...)
 	winner := e.candidate(best, NoNode)
 	if winner == NoNode {
 		return nil
 	}
+	return o.appoint(&e, winner)
+}
+
+// appoint elects the winner of a comparison, and stores its history.
+func (o *poll) appoint(e *edit, winner int32) *change {
 	e.elect(winner)
 	e.History = History{Epoch: e.LeaderEpoch, Start: o.members[winner].Start, Epochs: o.members[winner].Epochs}
 	return e.change()
@@ -208,8 +231,18 @@ func (o *poll) electClosed(v *View, p *Partition) *change {
 // comparePositions is positive if a should lead rather than b. Among equals, that is the copy which brings back neither
 // a tail that was cut nor records that were deleted.
 func comparePositions(a, b peer.Position) int {
+	return cmp.Or(compareEnds(a, b), one(b.Surplus)-one(a.Surplus), cmp.Compare(a.Start, b.Start))
+}
+
+// compareEnds is positive if a may have committed records that b lacks.
+func compareEnds(a, b peer.Position) int {
+	if max(a.LastEpoch, b.LastEpoch) < 0 && a.Surplus && b.Surplus && min(len(a.Epochs), len(b.Epochs)) > 0 {
+		// Both end before the stored history begins, so only their whole logs can be compared.
+		x, y := a.Epochs[len(a.Epochs)-1], b.Epochs[len(b.Epochs)-1]
+		return cmp.Or(cmp.Compare(a.End, b.End), cmp.Compare(x.Epoch, y.Epoch), cmp.Compare(x.End, y.End))
+	}
 	if a.LastEpoch != b.LastEpoch && min(a.LastEpoch, b.LastEpoch) >= 0 {
 		return cmp.Compare(a.LastEpoch, b.LastEpoch)
 	}
-	return cmp.Or(cmp.Compare(a.End, b.End), one(b.Surplus)-one(a.Surplus), cmp.Compare(a.Start, b.Start))
+	return cmp.Compare(a.End, b.End)
 }

@@ -8,6 +8,9 @@ import (
 	"sekali/meta"
 )
 
+// PIDFloorKey holds, as a decimal, the producer id below which no node gives one out any more.
+const PIDFloorKey = "pid-floor"
+
 // ownsKey reports whether a key has a meaning only in a cluster.
 func ownsKey(key string) bool {
 	for _, prefix := range []string{
@@ -17,7 +20,7 @@ func ownsKey(key string) bool {
 			return true
 		}
 	}
-	return key == levelKey || key == RosterKey || key == MovedKey
+	return key == levelKey || key == RosterKey || key == MovedKey || key == PIDFloorKey
 }
 
 // DropKeys returns the deletions of the keys that a single node must not have.

@@ -111,6 +111,7 @@ type partRecord struct {
 	// Proofs has the Lineage of each proven ISR member.
 	Proofs  []int64 `json:"proofs,omitempty"`
 	History History `json:"history,omitzero"`
+	Ahead   int32   `json:"ahead,omitzero"` // see Partition.Ahead
 	Lost    []Loss  `json:"lost,omitempty"`
 	// Origin is the replicas before a reassignment, and empty unless one is under way.
 	Origin   []int32        `json:"origin,omitempty"`

@@ -51,9 +51,9 @@ func (v *View) lacksProof(id int32) bool {
 	return false
 }
 
-// Suspect reports whether there is a reason to think that a member's copy has lost its tail: it is torn or was cut,
-// or its machine went down, and its disk may ignore flushes. One cause can do that to several copies, so suspect ones
-// show where the committed records end only if all members take part (R21).
+// Suspect reports whether there is a reason to think that a member's copy has lost its tail: it is torn, was cut or
+// misses its receipt, or its node has lost the receipts. One cause can do that to several copies, so suspect ones show
+// where the committed records end only if all replicas take part (R21).
 func (v *View) Suspect(p *Partition, id int32, shortened bool) bool {
 	n := v.Node(id)
 	return !v.Proven(p, id) && (shortened || n != nil && n.record.Rebooted)
@@ -73,23 +73,33 @@ func (v *View) Shares(node int32, tp TP) bool {
 
 // Compares reports whether a partition gets its next leader by a comparison of copies.
 func (v *View) Compares(p *Partition) bool {
-	return p.Leader == NoNode && v.Verifies() && len(p.ISR) > 1 &&
+	return p.Leader == NoNode && v.Verifies() && len(p.ISR) > 0 && !p.record.alone() &&
 		!slices.ContainsFunc(p.ISR, func(id int32) bool { return v.eligible(id) && v.Proven(p, id) })
 }
 
-// Awaited returns the ISR members that are down while the live ones have not been enough for a comparison.
+// Awaited returns the replicas that are down while the live ISR members have not been enough for a comparison.
 func (v *View) Awaited(p *Partition) []int32 {
-	if absent := slices.DeleteFunc(slices.Clone(p.ISR), v.Live); v.Compares(p) && len(absent) > 0 &&
-		len(absent) < len(p.ISR) {
-		return absent
+	if !v.Compares(p) || !slices.ContainsFunc(p.ISR, v.Live) {
+		return nil
+	}
+	for _, ids := range [][]int32{p.ISR, p.outsiders()} {
+		if slices.ContainsFunc(ids, v.down) {
+			return slices.DeleteFunc(slices.Clone(ids), v.Live)
+		}
 	}
 	return nil
 }
 
-// proven needs no stored proof of the only member, which has none to be compared with, nor of a leader that was
-// elected below the feature level.
+func (v *View) down(id int32) bool { return !v.Live(id) }
+
+// alone reports whether the user has chosen to rely on the one ISR member, by the floor or by an unclean election.
+func (r *partRecord) alone() bool {
+	return len(r.ISR) == 1 && (r.Floor == 1 || r.Recovering || len(r.Replicas) == 1)
+}
+
+// proven needs no stored proof of a member that is alone, nor of a leader that was elected below the feature level.
 func (r *partRecord) proven(v *View, id int32) bool {
-	if member := slices.Contains(r.ISR, id); !member || !v.Verifies() || len(r.ISR) == 1 {
+	if member := slices.Contains(r.ISR, id); !member || !v.Verifies() || r.alone() {
 		return member
 	}
 	n := v.Node(id)
@@ -156,7 +166,7 @@ func (a *Agent) Disprove(tp TP, done func(error)) {
 		if before < 0 {
 			before = p.LeaderEpoch
 		}
-		if p.LeaderEpoch > before && (len(p.ISR) == 1 || !v.Proven(p, id)) {
+		if p.LeaderEpoch > before && (p.record.alone() || !v.Proven(p, id)) {
 			return nil, nil
 		}
 		return disprove(v, p, id), nil

@@ -157,13 +157,13 @@ func (a *Agent) Elect(ctx context.Context, tps []TP, unclean bool) []error {
 	}
 	steps := make([]step, len(tps))
 	for i, tp := range tps {
-		tried, members := false, 0
+		tried, members, recovering := false, 0, true
 		steps[i] = func(v *View) (*change, error) {
 			if p := v.Partition(tp); p != nil && unclean {
-				if p.Recovering && len(p.ISR) < members && v.Compares(p) {
+				if p.Recovering && (len(p.ISR) < members || !recovering) && v.Compares(p) {
 					return nil, nil // the controller compares the members that dropAbsent has left
 				}
-				members = len(p.ISR)
+				members, recovering = len(p.ISR), p.Recovering
 			}
 			c, err := decide(v, tp)
 			if tried && errors.Is(err, ErrNotNeeded) {

@@ -17,10 +17,12 @@ import (
 	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/imaging"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/receipts"
 	"sekali/internal/cluster/replica"
 	"sekali/internal/cluster/status"
 	"sekali/internal/cluster/tunnel"
 	"sekali/internal/cluster/txnroute"
+	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -56,8 +58,12 @@ type Cluster struct {
 	Timeout          time.Duration // of each call that needs the metadata store
 	MoveRate         func() int64  // see replica.Config; may be nil
 
-	LevelMax int    // see cluster.Config
-	Boot     string // likewise
+	LevelMax int // see cluster.Config
+
+	// With SharedMemory the node keeps its receipts there, and otherwise in Receipts, which may be nil.
+	SharedMemory bool
+	Receipts     *receipts.Book
+	Trust        Trust
 
 	// Tunneled, if set, takes a connection that another node has made by DialNode. It must not block.
 	Tunneled func(nc net.Conn, caller string)
@@ -102,6 +108,9 @@ type member struct {
 	strays     strays
 	outage     outage
 	breaks     breaks
+	pids       pidFloor
+	book       *receipts.Book
+	shared     *vfs.SharedMemory // holds the book; may be nil
 	handedOver atomic.Bool
 }
 
@@ -126,7 +135,7 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 	c.Cluster = &store.Cluster{
 		Prepare: m.prepare, Hosts: m.hosts, Applied: m.publish, Changed: m.logsChanged, Place: m.place, Timeout: m.timeout,
 		Removed: m.removed, Spared: m.spared, Dropped: m.dropped, CheckIDs: m.checkIDs, Files: m.files,
-		Shares: m.shares,
+		Shares: m.shares, ProducersLost: m.pids.need,
 	}
 	if m.Lock == nil {
 		if n.lock, err = store.Lock(c); err != nil {
@@ -180,9 +189,11 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
+	book, boot := n.openReceipts(identity.DirectoryID)
+	m.book = book
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
-		Continues: n.continued(c), Boot: m.Boot,
+		Continues: n.continued(c), Boot: boot,
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
 		Net:  tellingFull{m.Net, n.store.Disks().Data},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
@@ -191,11 +202,12 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
+		Receipts: book,
 	})
 	m.replicas = replica.New(replica.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
 		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
-		MoveRate: m.MoveRate, Heal: m.healer,
+		MoveRate: m.MoveRate, Heal: m.healer, Receipts: book,
 	})
 	m.txns = txnroute.New(txnroute.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
@@ -306,6 +318,7 @@ func (n *Node) leave(ctx context.Context) {
 	m.txns.Close()
 	m.agent.Close()
 	n.recordStop()
+	n.closeReceipts()
 }
 
 // Timeout is how long a call of a cluster node waits for the metadata store.

@@ -41,6 +41,7 @@ func (n *Node) housekeep() {
 		n.store.Tick()
 		if n.member != nil {
 			n.forgetShortened(led)
+			n.member.pids.tend(n.engine.PIDs(), n.cfg.Meta)
 		}
 		if n.cfg.AfterTick != nil {
 			n.cfg.AfterTick()

@@ -145,13 +145,15 @@ var table = map[string]row{
 	},
 	"internal/cluster/status": {project: []string{"internal/cluster"}},
 
+	"internal/cluster/receipts": {project: []string{"internal/cluster/peer", "plog"}},
 	"internal/cluster/heal": {project: []string{
+		"internal/cluster/receipts",
 		"internal/cluster", "internal/cluster/peer", "internal/cluster/status", "internal/patch", "internal/space",
 		"store", "plog", "segment", "batch", "internal/clock",
 	}},
 	"internal/cluster/replica": {
 		project: []string{
-			"internal/cluster/heal", "segment",
+			"internal/cluster/heal", "internal/cluster/receipts", "segment",
 			"internal/cluster", "internal/cluster/peer", "store", "plog", "meta", "batch", "internal/clock", "internal/vfs",
 		},
 		third: []string{"github.com/cespare/xxhash"},
@@ -178,7 +180,7 @@ var table = map[string]row{
 
 	"internal/node": {
 		project: []string{
-			"internal/space", "internal/connlimit",
+			"internal/space", "internal/connlimit", "internal/cluster/receipts",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
 			"internal/cluster/heal", "internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",

@@ -38,5 +38,3 @@ func (*osFS) Free(dir string) (total, usable int64, err error) {
 
 // lockForeign has nothing to add: on macOS a lock by flock and one by fcntl, which Java takes, exclude each other.
 func lockForeign(int, int16) (pid int, err error) { return 0, nil }
-
-func bootID() (string, error) { return unix.Sysctl("kern.bootsessionuuid") }

@@ -2,8 +2,6 @@ package vfs
 
 import (
 	"errors"
-	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,9 +43,4 @@ func lockForeign(fd int, kind int16) (pid int, err error) {
 func Nap(d time.Duration) {
 	left := unix.NsecToTimespec(d.Nanoseconds())
 	_ = retry(func() error { return unix.Nanosleep(&left, &left) }) // fails only for a negative time
-}
-
-func bootID() (string, error) {
-	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(id)), err
 }

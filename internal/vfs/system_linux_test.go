@@ -54,9 +54,3 @@ func TestKindNames(t *testing.T) {
 		}
 	}
 }
-
-func TestBootIDStaysTheSame(t *testing.T) {
-	if first, second := BootID(), BootID(); first == "" || first != second {
-		t.Fatalf("%q, then %q", first, second)
-	}
-}

@@ -56,5 +56,3 @@ func Broken(net.Conn) bool { return false }
 // Large mappings of a Mem are in the Go heap here, and the collector frees them.
 func mapAnonymous(size int64) ([]byte, error) { return make([]byte, size), nil }
 func unmapOS([]byte) error                    { return nil }
-
-func bootID() (string, error) { return "", errSystem }

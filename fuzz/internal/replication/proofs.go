@@ -1,7 +1,5 @@
 package replication
 
-import "slices"
-
 // history is the log with which the leader of an epoch began, as the epoch of each record.
 type history struct {
 	epoch   int8
@@ -33,7 +31,8 @@ func (s *State) restore(m Mutant, n int8) bool {
 	return old.taken && old.node == n && spend(&s.left.Rollbacks) && s.powerCut(m, n)
 }
 
-// blackout cuts the power of all nodes, and the disks of all but one ISR member lose their last flushed record.
+// blackout cuts the power of all nodes, and the disks of all but one that has every committed record lose their last
+// flushed one.
 func (s *State) blackout(m Mutant, spared int8) bool {
 	for n := range int8(replicas) {
 		if me := &s.nodes[n]; n != spared {
@@ -43,8 +42,7 @@ func (s *State) blackout(m Mutant, spared int8) bool {
 		s.left.Faults++
 		s.powerCut(m, n)
 	}
-	leaving := slices.ContainsFunc(s.proposals[:], func(p proposal) bool { return p.isr != 0 && !p.isr.has(spared) })
-	return s.key.isr.has(spared) && !leaving && !s.snapshot.taken && spend(&s.left.Rollbacks)
+	return s.key.isr.size() > 1 && s.holds(&s.nodes[spared], s.committed) && !s.snapshot.taken && spend(&s.left.Rollbacks)
 }
 
 // fence ends a term without a write to the key, as the loss of the leader's live key does. It matters only where copies
@@ -118,7 +116,20 @@ func (s *State) win(m Mutant, n, other int8) bool {
 	if trial := *s; s.forgot != 0 && m != SuspectsDecide && s.key.isr.has(third) && !trial.prevail(m, n, third) {
 		return false
 	}
-	return s.prevail(m, n, other)
+	if s.forgot == 0 || m == OutsiderIgnored || s.key.isr.has(third) {
+		return s.prevail(m, n, other)
+	}
+	outsider := &s.nodes[third]
+	if trial := *s; !trial.prevail(m, n, other) || outsider.view.rev != s.key.rev || outsider.view.leader != nobody {
+		return false
+	}
+	epoch, end := s.nodes[n].agreed(s.key.history)
+	_, reach := outsider.agreed(s.key.history)
+	if reach <= end || end > 0 && outsider.log[end-1].epoch != epoch {
+		return s.prevail(m, n, other)
+	}
+	s.key.isr |= only(third)
+	return reach == outsider.end && s.prevail(m, third, n)
 }
 
 // prevail elects a member that has at least what another has. Both know that the partition has no leader, so their logs

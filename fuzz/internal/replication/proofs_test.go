@@ -50,6 +50,8 @@ func TestRestoredDisk(t *testing.T) {
 		SuspectsDecide: "A appends, A flushes, C takes the prefix test, C copies, C flushes, C sends an acknowledgement," +
 			"C has its acknowledgement delivered," + commit + "C is spared in a blackout, A is fenced," + learn +
 			"B wins against A",
+		OutsiderIgnored: "A appends, A flushes, C takes the prefix test, C copies, C flushes," + two + commit +
+			"C is spared in a blackout, A is fenced," + learn + "C learns the key, B wins against A",
 		ProofOfOldRun: two + "B has a snapshot taken, B loses power," + learn + "A appends, A flushes," + commit +
 			"A proposes its history and proofs, B returns with the snapshot, A has its proposal applied",
 	} {

@@ -40,6 +40,7 @@ const (
 	HistoryIgnored    Mutant = "R16: copies are compared by their last epoch and end alone"
 	HistoryKept       Mutant = "R16: a leader serves a log that the stored history contradicts"
 	SuspectsDecide    Mutant = "R21: two copies that lost power are compared without the third"
+	OutsiderIgnored   Mutant = "R21: members that lost power are compared without the replica outside the ISR"
 )
 
 // set is a set of replicas.

@@ -16,6 +16,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/receipts"
 	"sekali/internal/node"
 	"sekali/internal/vfs"
 	"sekali/store"
@@ -42,9 +43,9 @@ type machine struct {
 	disk     *vfs.Mem
 	proc     *process // the latest
 	starts   int
-	boots    int
-	blank    bool // its disk was wiped, and no process has been live on it since
-	restored bool // its disk went back to an earlier state, and not every copy is proven since
+	receipts *receipts.Book // nil after a power cut
+	blank    bool           // its disk was wiped, and no process has been live on it since
+	restored bool           // its disk went back to an earlier state, and not every copy is proven since
 	// replaced: either held since the previous audit, so an acknowledgement of the former disk may have counted.
 	replaced bool
 }
@@ -86,6 +87,7 @@ func (m *machine) start() {
 		return
 	}
 	m.starts++
+	m.receipts = m.receipts.Clone()
 	p := &process{machine: m, incarnation: fmt.Sprint("start-", m.starts), files: vfs.Inject(m.disk),
 		stop: make(chan struct{}, 1)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -118,7 +120,7 @@ func (p *process) config(net peer.Net) node.Config {
 				TwoPhase: w.script.prepares()},
 			Fault: func(what string, err error) { p.tracef("%s: %v", what, err) }},
 		Cluster: &node.Cluster{
-			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation, Boot: fmt.Sprint(p.boots),
+			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation, Receipts: p.receipts,
 			Meta: metaAccess{w.meta, p}, Net: processNet{net, p},
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
 			Lag:    3 * time.Second, Hold: w.script.hold, Timeout: 2 * time.Second,
@@ -178,10 +180,11 @@ func (p *process) die(plan *vfs.CrashPlan) {
 	if plan == nil {
 		w.net.Kill(p.id)
 		p.cancel()
+		p.receipts = p.receipts.Clone()
 		p.disk = p.disk.Kill()
 	} else {
 		w.net.PowerOff(p.id)
-		p.boots++
+		p.receipts = nil
 		p.cancel()
 		p.disk = p.disk.Crash(*plan)
 	}

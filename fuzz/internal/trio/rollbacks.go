@@ -45,7 +45,7 @@ func (s *scene) restoreTail() {
 	s.restore(old, snapshot, true)
 }
 
-// ignoreFlushes cuts the power of all nodes. Two lose what they had flushed, and start before the others (R21).
+// ignoreFlushes kills all nodes or cuts their power. Two lose what they had flushed, and start first (R21).
 func (s *scene) ignoreFlushes() {
 	pair := []*machine{s.victim, s.other()}
 	disks := []*vfs.Mem{s.snapshot(pair[0]), s.snapshot(pair[1])}
@@ -60,7 +60,11 @@ func (s *scene) ignoreFlushes() {
 		return
 	}
 	for _, m := range s.machines {
-		if s.crash(m, s.powerCut(), 0); !slices.Contains(pair, m) {
+		plan := s.powerCut()
+		if s.r.IntN(2) == 0 {
+			plan = nil
+		}
+		if s.crash(m, plan, 0); !slices.Contains(pair, m) {
 			m.down.extend(3*time.Second + s.lasts)
 		}
 	}
@@ -68,7 +72,7 @@ func (s *scene) ignoreFlushes() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, m := range pair {
-		m.disk, m.restored, m.boots = disks[i], true, m.boots+1
+		m.disk, m.restored = disks[i], true
 	}
 }
 

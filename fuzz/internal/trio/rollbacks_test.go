@@ -11,6 +11,9 @@ var rollbackPlants = []plant{
 	{"R21 compares two suspect copies alone", "flushes ignored by two disks", changed, []edit{
 		{"internal/cluster/proof.go", "&& (shortened ||", "&& !ON && (shortened ||"},
 	}},
+	{"R21 ignores the receipts", "flushes ignored by two disks", changed, []edit{
+		{replicaDir + "proof.go", "|| m.cfg.Receipts.Misses", "|| !ON && m.cfg.Receipts.Misses"},
+	}},
 	{"R16 has a member truncate before the history is stored", "restored tails", `before its history`, []edit{
 		{replicaDir + "proof.go", "waits := l.verifies &&", "waits := !ON && l.verifies &&"},
 	}},

@@ -33,7 +33,7 @@ func (w *world) watch() {
 		w.mu.Lock()
 		w.views = append(w.views, v)
 		for key := range v.Partitions() {
-			w.compareKeys(place{v.TopicByID(key.TP.Topic).Name, key.TP.Partition}, old.Partition(key.TP), key)
+			w.compareKeys(place{v.TopicByID(key.TP.Topic).Name, key.TP.Partition}, old, key)
 		}
 		w.mu.Unlock()
 		if w.missingTopic() != "" && len(w.altered) == 0 {
@@ -43,7 +43,8 @@ func (w *world) watch() {
 }
 
 // compareKeys needs world.mu.
-func (w *world) compareKeys(at place, old, key *cluster.Partition) {
+func (w *world) compareKeys(at place, before *cluster.View, key *cluster.Partition) {
+	old := before.Partition(key.TP)
 	if old != nil && old.Rev == key.Rev {
 		return
 	}
@@ -64,7 +65,7 @@ func (w *world) compareKeys(at place, old, key *cluster.Partition) {
 	case key.Leader == cluster.NoNode:
 	case key.LeaderEpoch == old.LeaderEpoch && key.Leader != old.Leader:
 		h.failf("node %d becomes the leader without a new epoch", key.Leader)
-	case !key.InISR(key.Leader) || !old.InISR(key.Leader):
+	case !key.InISR(key.Leader) || !old.InISR(key.Leader) && !before.Compares(old): // R21
 		h.failf("node %d leads from outside the ISR", key.Leader)
 	case key.LeaderEpoch > old.LeaderEpoch:
 		w.count(elections)

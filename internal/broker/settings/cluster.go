@@ -3,7 +3,6 @@ package settings
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -18,6 +17,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/replica"
+	corenode "sekali/internal/node"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -126,9 +126,9 @@ func (c *Config) joinCluster() {
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
 	switch c.trustFlushes {
 	case "always":
-		own.Boot = ""
-	case "never": // every start counts as a reboot
-		own.Boot = rand.Text()
+		own.Trust = corenode.TrustAlways
+	case "never":
+		own.Trust = corenode.TrustNever
 	}
 	c.Cluster, c.NodeID = &own, own.NodeID
 }

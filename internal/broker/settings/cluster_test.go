@@ -43,21 +43,15 @@ func TestTransactionSettingsAreComparedBetweenNodes(t *testing.T) {
 	}
 }
 
-func TestTrustInFlushesDecidesWhatIsAReboot(t *testing.T) {
-	boot := func(trust string) string {
-		c := Config{Cluster: &corenode.Cluster{Boot: "kernel"}}
-		if err := c.Set("sekali.cluster.trust.flushes", trust); err != nil {
-			return "rejected"
+func TestTrustInFlushesReachesTheNode(t *testing.T) {
+	for trust, want := range map[string]corenode.Trust{
+		"always": corenode.TrustAlways, "until-reboot": corenode.TrustUntilReboot, "never": corenode.TrustNever,
+		"true": corenode.TrustUntilReboot,
+	} {
+		c := Config{Cluster: &corenode.Cluster{}}
+		err := c.Set("sekali.cluster.trust.flushes", trust)
+		if c.joinCluster(); c.Cluster.Trust != want || (err != nil) != (trust == "true") {
+			t.Errorf("%s: %d, %v, want %d", trust, c.Cluster.Trust, err, want)
 		}
-		c.joinCluster()
-		return c.Cluster.Boot
-	}
-	for trust, want := range map[string]string{"always": "", "until-reboot": "kernel", "true": "rejected"} {
-		if got := boot(trust); got != want {
-			t.Errorf("%s: %q, want %q", trust, got, want)
-		}
-	}
-	if first, second := boot("never"), boot("never"); first == second {
-		t.Errorf("never: two starts have the boot id %q", first)
 	}
 }

@@ -149,7 +149,7 @@ func (s *Service) read(r peer.RangeRequest) (p patch.Piece, err error) {
 		p.Unsure = true // no recovery has reached its end
 	}
 	p.Ends = p.Ends || c.Log == nil && s.discards(r.TP, r.First)
-	p.Shortened = p.Shortened || c.Shortened()
+	p.Shortened = p.Shortened || c.Shortened() || s.cfg.Receipts.Misses(r.TP, c.Log)
 	if !c.Current() {
 		err = errors.Join(err, store.ErrReplaced)
 	}

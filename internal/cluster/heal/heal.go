@@ -20,6 +20,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/receipts"
 	"sekali/internal/cluster/status"
 	"sekali/internal/patch"
 	"sekali/plog"
@@ -59,6 +60,8 @@ type Config struct {
 	Clock clock.Clock
 	Log   *slog.Logger
 	View  func() *cluster.View
+
+	Receipts *receipts.Book
 }
 
 // Service heals the copies of one node, and serves ranges to the others. Any goroutine may call its methods.

@@ -68,13 +68,16 @@ func (a *attempt) fillRecent() error {
 
 // judgeRecent decides about a gap for which no replica has offered a batch. Every member had all that was acknowledged,
 // so one that is not damaged there either has those records or shows that there are none. Suspect copies show that
-// only when all members have responded.
+// only when all replicas have responded.
 func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 	if !a.registered(a.cfg.ID, a.cfg.Agent.Epoch()) {
 		a.waits = true
 		return nil
 	}
-	absent := slices.ContainsFunc(a.silent, a.key.InISR)
+	absent := slices.ContainsFunc(a.silent, func(id int32) bool {
+		unreadable := a.cfg.View().Live(id) && slices.Contains(a.key.Damaged, id) // until a leader seeds it
+		return a.key.InISR(id) || !o.credible && !a.key.Recovering && !unreadable
+	})
 	switch {
 	case (o.settled || o.witnessed && g.Torn) && (o.credible || !absent):
 		// Only a power cut is expected to tear the same write everywhere.

@@ -1,6 +1,6 @@
 package peer
 
-// Position is what an ISR member holds of a partition that has no leader. Its log does not change before the
+// Position is what a replica holds of a partition that has no leader. Its log does not change before the
 // partition's key does.
 type Position struct {
 	TP        TP
@@ -16,8 +16,10 @@ type Position struct {
 	Vouched int32
 	// Closed says that the log waits for other members before it opens. Nothing else is described then.
 	Closed bool
-	// Shortened says that a recovery has cut the copy since it was last proven.
+	// Shortened says that a recovery has cut the copy since it was last proven, or that it misses its receipt.
 	Shortened bool
+	// High is the stored high watermark, and LastBase the first offset of the batch before End.
+	High, LastBase int64
 }
 
 func (e *Position) fields(c *codec) {
@@ -30,6 +32,8 @@ func (e *Position) fields(c *codec) {
 	integer(c, 9, &e.Vouched)
 	c.flag(10, &e.Closed)
 	c.flag(11, &e.Shortened)
+	integer(c, 12, &e.High)
+	integer(c, 13, &e.LastBase)
 }
 
 // EpochEnd is the offset at which the batches of a leader epoch end.

@@ -20,6 +20,7 @@
 //	R14  Manager.onFollow
 //	R15  Manager.reportPosition, leader.proofs
 //	R16  leader.awaitsHistory, agreedEnd
+//	R21  leader.exposed, and the receipts of Manager.stepLeader and Manager.stepFollower
 package replica
 
 import (
@@ -31,6 +32,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/heal"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/cluster/receipts"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -59,6 +61,8 @@ type Config struct {
 	Log   *slog.Logger         // nil: none
 	View  func() *cluster.View // the latest view that Store has applied
 	Heal  *heal.Service        // nil: a damaged copy is always replaced
+
+	Receipts *receipts.Book
 
 	Timers   Timers
 	SeedRate int64 // bytes a second that the node sends as images to replace copies; 0: 64 MiB

@@ -29,6 +29,7 @@ func (f fault) String() string {
 // copyState is where a partition stands in replacing its copy.
 type copyState struct {
 	outrun   bool
+	hopeless bool // it is not going to open
 	corrupt  bool // an image of it met damage
 	crowding bool // the disk has no room for an image beside it
 	sampled  bool // an image has arrived whole since, and was thrown away: its leader has every record
@@ -83,6 +84,7 @@ func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 	if (f == damaged || f == unreadable) && !c.corrupt {
 		verdict = m.cfg.Heal.Verdict(p.place)
 	}
+	c.hopeless = f >= unreadable && (verdict == heal.Replace || c.released)
 	if f == outrun && p.key.Adds(self) && !p.key.InISR(self) && p.log.Offsets().End == 0 {
 		c.released = true // it has nothing to give up, and another epoch would fail the leader's waiters
 	}

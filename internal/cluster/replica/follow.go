@@ -30,6 +30,7 @@ func (m *Manager) stepFollower(p *partition) {
 		}))
 	case f.phase == streaming:
 		durable, start := p.log.Durable(), p.log.Offsets().Start
+		m.cfg.Receipts.Note(p.tp, p.log, durable, !p.key.InISR(m.cfg.ID) || m.view.Proven(p.key, m.cfg.ID))
 		if f.acknowledge(durable, start) {
 			p.copy.released = false // it may be admitted from here on
 			k.out.Acks = append(k.out.Acks, peer.Ack{

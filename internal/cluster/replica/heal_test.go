@@ -32,6 +32,7 @@ const smallDir = dataDir + "/small-0/"
 func healing(c *Config) {
 	c.Heal = heal.New(heal.Config{
 		ID: c.ID, Store: c.Store, Agent: c.Agent.(*node).Agent, Net: c.Net, Clock: c.Clock, Log: c.Log, View: c.View,
+		Receipts: c.Receipts,
 	})
 }
 

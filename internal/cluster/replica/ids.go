@@ -11,7 +11,7 @@ import (
 // whatever the leader lacks. Until then an old copy of a message id could come back beside a new one. It must
 // also have reached the start of the epoch, so that it wins against a disk that brings such a copy back (R16).
 func (l *leader) fenced() bool {
-	return !slices.ContainsFunc(l.followers, func(f *progress) bool {
+	return !l.exposed() && !slices.ContainsFunc(l.followers, func(f *progress) bool {
 		return l.counts(f) && (!f.fetched || f.needs < l.start)
 	})
 }

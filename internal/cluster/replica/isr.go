@@ -117,7 +117,7 @@ func (l *leader) caughtUp(f *progress, high int64) bool { return f.acked >= high
 // the key that it was derived from and no other (R5).
 func (l *leader) propose(now time.Duration, added []*progress, removed []removal) *cluster.Proposal {
 	l.historyDue = l.historyDue && l.key.History().Epoch != l.history.Epoch
-	if len(added)+len(removed) == 0 && !l.historyDue {
+	if len(added)+len(removed) == 0 && !l.historyDue && !l.exposed() {
 		return nil
 	}
 	p := &cluster.Proposal{TP: l.key.TP, Rev: l.key.Rev, Epochs: map[int32]int64{}, History: l.history}

@@ -17,12 +17,12 @@ func withLastBatch(log *plog.Log, req peer.Follow) peer.Follow {
 	return req
 }
 
-// vouchedEpoch is peer.Position.Vouched for a part of a log.
-func vouchedEpoch(log *plog.Log, part peer.EpochEnd) int32 {
+// lastBatchOf returns Vouched and LastBase of a peer.Position for a part of a log.
+func lastBatchOf(log *plog.Log, part peer.EpochEnd) (vouched int32, base int64) {
 	if id, ok := plog.IdentifyBatch(log, part.End-1, false); ok && id.Next == part.End {
-		return log.EpochAt(id.First - 1)
+		return log.EpochAt(id.First - 1), id.First
 	}
-	return part.Epoch
+	return part.Epoch, part.End - 1
 }
 
 // checkPrefix is the prefix test (R1): by epochs, and then by the last batch if the request describes it.

@@ -12,6 +12,7 @@ import (
 func (m *Manager) stepLeader(p *partition) {
 	t, log := p.lead, p.log
 	at := log.Position()
+	m.cfg.Receipts.Note(p.tp, log, at.Durable, true)
 	if high := t.committable(at.Durable); high > at.High {
 		log.Commit(t.shown.Epoch, high)
 		at.High = log.Offsets().High
@@ -33,7 +34,9 @@ func (m *Manager) stepLeader(p *partition) {
 		m.touch(p) // the high watermark may have waited for one that has given up
 	}
 	m.obey(p, &v)
-	t.confirms.finish(t.confirmedRound(), nil)
+	if !t.exposed() {
+		t.confirms.finish(t.confirmedRound(), nil)
+	}
 	t.starts.finish(t.storedStart(at.Start), nil)
 	m.feedInPass(p, at)
 }

@@ -329,6 +329,7 @@ func (m *Manager) step(p *partition) {
 		m.stepFollower(p)
 	case p.fetch != nil:
 		m.stepFetch(p)
+		m.reportPosition(p)
 	default:
 		m.reportPosition(p)
 	}

@@ -37,14 +37,17 @@ func agreedEnd(log *plog.Log, at plog.Position, h cluster.History) peer.EpochEnd
 
 // reportPosition tells all nodes what a copy without a role holds, if the next election may depend on that (R15).
 func (m *Manager) reportPosition(p *partition) {
-	if p.dropped || p.busy || p.short || m.nodeEpoch == 0 || !p.key.InISR(m.cfg.ID) || p.key.Leader != cluster.NoNode ||
-		m.view.Proven(p.key, m.cfg.ID) && !m.view.Compares(p.key) {
+	outside := !p.key.InISR(m.cfg.ID)
+	if p.dropped || p.busy || p.short || m.nodeEpoch == 0 || p.key.Leader != cluster.NoNode ||
+		(outside || m.view.Proven(p.key, m.cfg.ID)) && !m.view.Compares(p.key) {
 		return
 	}
-	if p.undecided {
-		m.broadcast(peer.Position{TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch, Closed: true})
-	}
 	if p.log == nil || p.log.Err() != nil {
+		if p.undecided || outside { // outside the ISR, a copy that is not going to open counts as empty
+			m.broadcast(peer.Position{
+				TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch, LastEpoch: -1, Closed: !outside || !p.copy.hopeless,
+			})
+		}
 		return
 	}
 	at := p.log.Position()
@@ -54,10 +57,11 @@ func (m *Manager) reportPosition(p *partition) {
 	}
 	agreed := agreedEnd(p.log, at, p.key.History())
 	own, err := m.cfg.Store.Copy(p.place)
+	vouched, lastBase := lastBatchOf(p.log, agreed)
 	m.broadcast(peer.Position{
-		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch,
+		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch, High: at.High, Vouched: vouched, LastBase: lastBase,
 		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
-		Vouched: vouchedEpoch(p.log, agreed), Shortened: err != nil || own.Shortened(),
+		Shortened: err != nil || own.Shortened() || m.cfg.Receipts.Misses(p.tp, p.log),
 	})
 }
 
@@ -123,6 +127,12 @@ func (l *leader) awaitsHistory(f *progress, diverged bool) bool {
 		(diverged || l.contradicted || l.unproven(f))
 	l.historyDue = l.historyDue || waits
 	return waits
+}
+
+// exposed reports whether a replica outside the ISR could win a comparison with a tail that this leader lacks (R21).
+// Until its history is stored, the leader must not act on the absence of any record.
+func (l *leader) exposed() bool {
+	return l.verifies && len(l.key.ISR) < len(l.key.Replicas) && l.key.History().Epoch != l.history.Epoch
 }
 
 // proofs returns the unproven members that have met the test of an admission.

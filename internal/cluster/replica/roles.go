@@ -85,6 +85,7 @@ func (m *Manager) assign(tp TP) {
 		if p != nil {
 			m.drop(p)
 		}
+		m.cfg.Receipts.Forget(tp)
 		return
 	case p == nil:
 		place := store.TP{Topic: m.view.TopicByID(tp.Topic).Name, ID: tp.Topic, Partition: tp.Partition}
@@ -212,6 +213,9 @@ func (m *Manager) attach(p *partition, log *plog.Log) {
 	p.log, p.copy.outrun, p.copy.corrupt = log, false, false
 	if log == nil {
 		return
+	}
+	if !m.cfg.Receipts.Misses(p.tp, log) { // a comparison can prove it before it has had a role
+		m.cfg.Receipts.Note(p.tp, log, log.Durable(), false)
 	}
 	log.Watch(func(c plog.Change) {
 		if p.changes.Or(uint32(c)) == 0 {

@@ -2,12 +2,12 @@ package replica
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/heal"
+	"sekali/internal/vfs"
 )
 
 // awaitThird starts the nodes 1 and 2, which must wait for node 3, also after another start.
@@ -32,7 +32,8 @@ func TestDisksThatIgnoredFlushesWaitForTheThird(t *testing.T) {
 			second := w.snapshot(2)
 			w.produce(1, "c")
 			w.restore(1, first)
-			w.disks[2], w.boots = second, [4]int{1, 1, 1, 1}
+			w.disks[2] = second
+			clear(w.receipts[:])
 			if w.awaitThird(); returns {
 				w.start(3)
 				w.awaitLeader(3)
@@ -50,10 +51,10 @@ func TestProofEndsTheSuspicionOfAPowerCut(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.segments(1 << 20)
 		w.crashAll()
-		w.boots = [4]int{1, 1, 1, 1}
+		clear(w.receipts[:])
 		w.refill()
 		w.crashAll()
-		w.boots[1]++
+		w.receipts[1] = nil
 		w.resumeWith(1, 2)
 	}, healing)
 }
@@ -133,7 +134,7 @@ func TestUncleanElectionComparesAClosedCopy(t *testing.T) {
 			w.recent(3)
 			w.restore(1, old)
 			w.blank(2, 2)
-			if w.boots = [4]int{1, 1, 1, 1}; automatic {
+			if clear(w.receipts[:]); automatic {
 				w.start(1)
 				w.start(2)
 			} else {
@@ -174,26 +175,100 @@ func TestProofOfAnEarlierStartJustifiesNoCut(t *testing.T) {
 	}, healing)
 }
 
-func TestFormerMemberKeepsWhatAllMembersLost(t *testing.T) {
+func TestSilentLossOnTwoRunningMachinesWaitsForTheThird(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.segments(1 << 20)
-		w.recent(1)
+		w.produce(1, "a")
 		first, second := w.snapshot(1), w.snapshot(2)
-		w.recent(1)
+		w.produce(1, "b")
+		w.restore(1, first)
+		w.disks[2] = second
+		w.awaitThird()
+		w.start(3)
+		w.awaitLeader(3)
+	})
+}
+
+// loseOnAllMembers stops all nodes, and leaves the second record only on node 3, which is out of the ISR.
+func (w *world) loseOnAllMembers() {
+	w.segments(1 << 20)
+	w.recent(1)
+	first, second := w.snapshot(1), w.snapshot(2)
+	w.recent(1)
+	w.kill(3)
+	w.awaitISR(1, 2)
+	w.restore(1, first)
+	w.disks[2] = second
+}
+
+func TestFormerMemberServesWhatAllMembersLost(t *testing.T) {
+	for _, rebooted := range []bool{false, true} {
+		for _, sole := range []bool{false, true} {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.loseOnAllMembers()
+				if rebooted {
+					clear(w.receipts[:])
+				}
+				if sole {
+					w.disks[2] = vfs.NewMem()
+				}
+				w.awaitThird()
+				w.start(3)
+				w.awaitLeader(3)
+			}, healing)
+		}
+	}
+}
+
+func TestOperatorGivesUpAFormerMember(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseOnAllMembers()
+		w.awaitThird()
+		ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
+		w.awaitLeader(1)
+		equal(t, "unclean elections", w.nodes[1].Stats().UncleanElections, 1)
+		delete(w.acked[w.tp], 1)
+	}, healing)
+}
+
+func TestDamagedFormerMemberIsLeftToTheOperator(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseOnAllMembers()
+		w.start(3).Resign(w.tp, -1, cluster.Damaged, func(error) {})
+		w.sleep(time.Second)
+		w.start(1)
+		w.start(2)
+		w.sleep(20 * time.Second)
+		equal(t, "leader, ahead", []int32{w.key().Leader, w.key().Ahead()}, []int32{cluster.NoNode, 3})
+		ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
+		w.awaitLeader(3)
+		equal(t, "ahead", w.key().Ahead(), 0)
+	})
+}
+
+func TestWholeMembersNeedNoFormerOne(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
 		w.kill(3)
 		w.awaitISR(1, 2)
-		w.restore(1, first)
-		w.disks[2], w.boots = second, [4]int{1, 1, 1, 1}
-		w.refill()
-		names, err := w.disks[3].ReadDir(smallDir)
-		ok(t, err)
-		kept := ""
-		for _, name := range names {
-			if strings.HasSuffix(name, ".cut") {
-				kept += string(w.file(3, smallDir+name))
-			}
-		}
-		equal(t, "the record is kept", strings.Contains(kept, w.acked[w.tp][1]) && kept != "", true)
-		delete(w.acked[w.tp], 1)
+		w.produce(1, "a")
+		w.crashAll()
+		w.resumeWith(1, 2)
+	}, healing)
+}
+
+func TestUncleanElectionComparesTwoClosedCopies(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.kill(3)
+		w.awaitISR(1, 2)
+		w.recent(4)
+		w.crashAll()
+		w.blank(1, 2)
+		w.blank(2, 2)
+		w.awaitThird()
+		ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
+		equal(t, "ISR", w.key().ISR, []int32{1, 2})
+		w.awaitLeader(1)
+		delete(w.acked[w.tp], 2)
+		delete(w.acked[w.tp], 3)
 	}, healing)
 }

@@ -21,6 +21,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/cluster/receipts"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -59,7 +60,7 @@ type world struct {
 	tp    TP
 
 	starts    int
-	boots     [4]int
+	receipts  [4]*receipts.Book
 	proposals gate
 	mu        sync.Mutex
 	acked     map[TP]map[int64]string
@@ -233,6 +234,7 @@ func (n *node) storeConfig(shared *plog.Shared) store.Config {
 func (w *world) start(id int32) *node {
 	w.t.Helper()
 	w.starts++
+	w.receipts[id] = w.receipts[id].Clone()
 	n := &node{w: w, id: id, fs: vfs.Inject(w.disks[id])}
 	n.fs.SetSleep(time.Sleep)
 	shared, err := plog.NewShared(1<<20, 16, buf.New(16<<20))
@@ -246,9 +248,10 @@ func (w *world) start(id int32) *node {
 	n.Agent = cluster.NewAgent(cluster.Config{
 		ID: id, Nodes: 3, Directory: n.store.DirectoryID(), Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
 		Clock: c.Clock, Log: log, View: n.view.Load, Fatal: func(err error) { w.t.Error(err) },
-		Boot: fmt.Sprint(w.boots[id]),
+		Boot: w.receipts[id].ID(),
 	})
 	cfg := Config{ID: id, Store: n.store, Agent: n, Net: net, Clock: c.Clock, Log: log, View: n.view.Load}
+	cfg.Receipts = w.receipts[id]
 	cfg.Leadership = func(events []Event) {
 		n.mu.Lock()
 		defer n.mu.Unlock()

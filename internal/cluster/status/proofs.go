@@ -10,12 +10,17 @@ import (
 // judgeProofs names the nodes that elections wait for, and returns how many offline partitions that explains.
 func (s *Status) judgeProofs() (waiting int) {
 	counts, comparing, total := map[string]int{}, 0, s.Partitions.Total
+	ahead := map[int32]int{}
 	for _, p := range s.Unhealthy {
-		if len(p.Awaited) > 0 {
+		switch {
+		case len(p.Awaited) > 0:
 			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
 			counts[strings.ReplaceAll(ids, " ", " or ")]++
 			waiting++
-		} else if p.Condition == Offline && len(p.Unproven) > 1 {
+		case p.Ahead != 0:
+			ahead[p.Ahead]++
+			waiting++
+		case p.Condition == Offline && len(p.Unproven) > 0 && len(p.Unproven) >= min(2, len(p.ISR)):
 			comparing++
 			waiting++
 		}
@@ -24,6 +29,10 @@ func (s *Status) judgeProofs() (waiting int) {
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
 			"own: start it. Only if its disk is lost, accept a possible loss with `sekali cluster elect --unclean TOPIC`",
 			counts[nodes], total, nodes)
+	}
+	for _, node := range slices.Sorted(maps.Keys(ahead)) {
+		s.problem(Unavailable, "%d of %d partitions are offline because node %d, which is not in sync, has records that "+
+			"the restarted in-sync copies lack: see \"After a crash\" in docs/cluster.md", ahead[node], total, node)
 	}
 	if comparing > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline until their restarted copies are open and compared: "+

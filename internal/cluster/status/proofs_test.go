@@ -10,6 +10,10 @@ func TestUnprovenOrUnreadableCopyIsNotHealthy(t *testing.T) {
 		"does not open":  {Node: 1, Members: []Member{{ID: 1, State: Live}}, Closed: 1},
 		"and 1 more":     {Findings: []Finding{{Kind: "lost"}, {Kind: "lost"}, {Kind: "lost", Resolved: true}}},
 		"not proven yet": {Counts: Counts{Total: 1, Unproven: 1}},
+		"because node 3, which is not in sync,": {
+			Counts:    Counts{Total: 1, Offline: 1, Unproven: 1},
+			Unhealthy: []Partition{{Condition: Offline, ISR: []int32{1, 2}, Ahead: 3}},
+		},
 		"wait for node 2 or 3,": {
 			Counts:    Counts{Total: 1, Offline: 1, Unproven: 1},
 			Unhealthy: []Partition{{Condition: Offline, ISR: []int32{3, 1, 2}, Awaited: []int32{3, 2}}},

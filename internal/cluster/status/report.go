@@ -113,6 +113,7 @@ type Partition struct {
 	Lag       int64     `json:"lag"` // records that its slowest follower lacks; set by Merge
 	Unproven  []int32   `json:"unproven,omitempty"`
 	Awaited   []int32   `json:"awaited,omitempty"` // one or all of them have to start before an election
+	Ahead     int32     `json:"ahead,omitzero"`    // this replica outside the ISR has more than its members
 }
 
 // Etcd is the metadata store as one member sees it.
@@ -220,7 +221,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	r.Unhealthy = append(r.Unhealthy, Partition{
 		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
 		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
-		Unproven: v.Unproven(p), Awaited: v.Awaited(p),
+		Unproven: v.Unproven(p), Awaited: v.Awaited(p), Ahead: p.Ahead(),
 	})
 }
 

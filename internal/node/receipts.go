@@ -1,0 +1,54 @@
+package node
+
+import (
+	"crypto/rand"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/receipts"
+	"sekali/internal/vfs"
+)
+
+// Trust says when a crashed node's copies may decide an election without all other replicas (R21).
+type Trust int
+
+// The values of sekali.cluster.trust.flushes.
+const (
+	TrustUntilReboot Trust = iota // if its receipts have survived, and the copies meet them
+	TrustAlways                   // unless a surviving receipt shows a loss
+	TrustNever
+)
+
+// openReceipts returns the node's receipts, which may be nil, and cluster.Config.Boot.
+func (n *Node) openReceipts(directoryID string) (book *receipts.Book, boot string) {
+	m := n.member
+	if m.Trust == TrustNever {
+		return nil, rand.Text()
+	}
+	book, boot = m.Receipts, m.Receipts.ID()
+	if m.SharedMemory {
+		var err error
+		if m.shared, err = vfs.OpenSharedMemory(n.cfg.Store.Dir, directoryID); err == nil {
+			book, err = receipts.Open(m.shared, n.log)
+		}
+		if boot = book.ID(); err == nil {
+			book.Retain(func(tp cluster.TP) bool { return m.view.Load().Hosts(m.NodeID, tp) })
+		} else if boot = rand.Text(); m.Trust != TrustAlways {
+			n.log.Warn(receipts.Unavailable, "err", err)
+		}
+	}
+	if m.Trust == TrustAlways {
+		return book, ""
+	}
+	return book, boot
+}
+
+// closeReceipts follows the end of replication.
+func (n *Node) closeReceipts() {
+	if m := n.member; m.shared != nil {
+		m.book.Detach()
+		if err := m.shared.Close(); err != nil {
+			n.log.Info("shared memory was not released", "err", err)
+		}
+		m.shared = nil
+	}
+}
