@@ -1,6 +1,10 @@
 package main
 
-import "github.com/alecthomas/kong"
+import (
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
 
 // helpTexts are the help texts and lists of choices that are too long for the line of their flag.
 var helpTexts = kong.Vars{
@@ -66,6 +70,26 @@ var helpTexts = kong.Vars{
 	"produce_transaction": "Write all lines in one transaction; a bad line or a signal aborts it.",
 	"produce_id":          "The same, under this transactional id; an earlier producer with that id is fenced.",
 	"produce_txn_timeout": "The broker aborts a transaction that takes longer.",
+}
+
+// insertHelpTexts replaces a leading ${name} by one of helpTexts. Given them as variables, kong would parse them all
+// for every flag, which takes longer than most commands do.
+func insertHelpTexts(k *kong.Kong) error {
+	insert := func(text *string) {
+		if name, rest, ok := strings.Cut(strings.TrimPrefix(*text, "${"), "}"); ok && helpTexts[name] != "" {
+			*text = helpTexts[name] + rest
+		}
+	}
+	return kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
+		switch node := node.(type) {
+		case *kong.Node:
+			insert(&node.Help)
+		case *kong.Value:
+			insert(&node.Help)
+			insert(&node.Enum)
+		}
+		return next(nil)
+	})
 }
 
 // helpCmd lists help among the commands; normalize turns it into --help before it could run.

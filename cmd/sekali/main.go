@@ -96,7 +96,7 @@ func newParser(grammar any, io streams, exit func(int)) (*kong.Kong, error) {
 		kong.TypeMapper(reflect.TypeFor[string](), kong.MapperFunc(decodeString)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 		kong.NamedMapper("size", kong.MapperFunc(decodeSize)),
-		helpTexts,
+		kong.PostBuild(insertHelpTexts),
 		kong.Bind(io),
 	)
 }
