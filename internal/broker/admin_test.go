@@ -101,7 +101,11 @@ func TestMetricsFollowTheWork(t *testing.T) {
 	c.produce("t", 0, pid, 0, 1000, 3)
 	c.produce("t", 0, pid, 0, 1000, 3) // a retry
 	c.produce("t", 1, -1, -1, 1000, 2)
-	got := scrape(t, n.metrics)
+	var got map[string]float64
+	eventually(t, "the flushes to be counted", func() bool { // which follows their responses
+		got = scrape(t, n.metrics)
+		return got["sekali_flushed_bytes_total"] >= got["sekali_appended_bytes_total"]
+	})
 	for series, want := range map[string]float64{
 		`sekali_appended_batches_total`:                      2,
 		`sekali_appended_records_total`:                      5,
