@@ -18,7 +18,7 @@ LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/ver
 
 CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[135]|H4|I[45])[A-Z]
 
-# Tests with daemons spend much of their time waiting, so more packages run at once than there are cores.
+# Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
 PACKAGES_AT_ONCE ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
 
 # Property tests repeat from run to run; `make soak` and `make properties` draw fresh seeds.
@@ -47,7 +47,7 @@ cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl
 
 test: ## all ordinary tests
 	$(GO) vet ./...
-	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) ./...
+	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) ./...
 	$(GO) test -C internal/released -count=1 .
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses

@@ -136,17 +136,18 @@ func inRound() bool { return calledBy("store.(*syncer).run") }
 // calledBy reports whether one of some functions is on the caller's stack.
 func calledBy(functions ...string) bool {
 	var pcs [40]uintptr
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs[:])])
-	for {
-		f, more := frames.Next()
-		if slices.Contains(functions, path.Base(f.Function)) {
-			return true
+	return slices.ContainsFunc(pcs[:runtime.Callers(3, pcs[:])], func(pc uintptr) bool {
+		name, ok := functionAt.Load(pc)
+		if !ok {
+			f, _ := runtime.CallersFrames([]uintptr{pc}).Next()
+			name, _ = functionAt.LoadOrStore(pc, path.Base(f.Function))
 		}
-		if !more {
-			return false
-		}
-	}
+		return slices.Contains(functions, name.(string))
+	})
 }
+
+// functionAt caches the names of program counters, which are slow to look up.
+var functionAt sync.Map
 
 func (n *node) dead() bool {
 	n.mu.Lock()

@@ -8,6 +8,7 @@ const (
 	lockTextBytes = 32       // of a lock file that is read for the holder's process id
 	readFileMax   = 1 << 30  // bytes ReadFile takes
 	heapMapMax    = 16 << 20 // bytes of a mapping of Mem that lies in the Go heap
+	heapMapCheap  = 1 << 18  // the same without check.Costly
 
 	writevBytesMax = 1 << 30 // bytes of one pwritev; the kernel takes less than 2 GiB
 )

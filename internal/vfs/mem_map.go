@@ -1,12 +1,19 @@
 package vfs
 
-import "syscall"
+import (
+	"syscall"
+
+	"sekali/internal/check"
+)
 
 // region is the memory of one mapping. Writes go into the content and into the regions of all mappings of the file.
-// Up to heapMapMax bytes a region is a slice of the Go heap, so the race detector sees writers and readers meet in
+// A small region is a slice of the Go heap, so the race detector sees writers and readers meet in
 // it; a larger one is anonymous memory of the kernel, which costs what is touched and nothing else, and which the
 // detector ignores.
 type region struct{ b []byte }
+
+// inHeap spares the builds without costly checks the clearing of large slices, most of which is never touched.
+func inHeap(size int64) bool { return size <= heapMapCheap || check.Costly && size <= heapMapMax }
 
 func (f *memFile) Map(size int64) (*Mapping, error) {
 	if err := f.enter("map"); err != nil {
@@ -21,7 +28,7 @@ func (f *memFile) Map(size int64) (*Mapping, error) {
 		return nil, pathErr("map", f.name, syscall.ENODEV)
 	}
 	r := &region{}
-	if size <= heapMapMax {
+	if inHeap(size) {
 		r.b = make([]byte, size)
 	} else {
 		b, err := mapAnonymous(size)
@@ -53,7 +60,7 @@ func (d *disk) unmap(n *node, r *region) error {
 	n.mu.Unlock()
 	d.free(n)
 	d.mu.Unlock()
-	if len(r.b) > heapMapMax {
+	if !inHeap(int64(len(r.b))) {
 		return unmapOS(r.b)
 	}
 	b := r.b[:min(size, int64(len(r.b)))]
