@@ -31,6 +31,7 @@ func Offline(topics kadm.TopicDetails) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s: offline or without a leader: %.500s; the daemon's log has the cause, see docs/recovery.md",
+	return fmt.Errorf("%s: offline or without a leader: %.500s; sekali cluster status or the daemon's log has the "+
+		"cause, see docs/recovery.md",
 		kerr.LeaderNotAvailable.Message, strings.Join(names, ", "))
 }
