@@ -47,7 +47,7 @@ func extends(a, b peer.Position) bool {
 // replace its copy, that is left to an operator.
 func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool) *change {
 	at := o.members[id]
-	if at.Surplus || at.Start < top.Start || !extends(at, top) || e.damaged(id) || !e.v.eligible(id) {
+	if at.Surplus || at.Start < top.Start || !extends(at, top) || at.Faulty || !e.v.eligible(id) {
 		if !unclean && e.Ahead == id {
 			return nil
 		}
@@ -56,6 +56,9 @@ func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool)
 			return e.change()
 		}
 		e.Recovering, e.events = true, e.events|electedUnclean
+	}
+	if !at.Faulty {
+		e.Damaged = except(e.Damaged, id)
 	}
 	e.ISR = among(e.Replicas, including(e.ISR, id))
 	return o.appoint(e, id)

@@ -19,3 +19,31 @@ func TestOutsiderMustHoldTheMembersLog(t *testing.T) {
 	equal(t, "only the last batch says so", extends(log(90, 100, 5, 200), member), false)
 	equal(t, "the same", extends(member, member), false)
 }
+
+func TestDoubtfulOutsiderIsLeftToTheOperator(t *testing.T) {
+	for name, outsider := range map[string]peer.Position{
+		"damaged":                {Start: 2, End: 9, High: 9, Faulty: true},
+		"with a truncated tail":  {Start: 2, End: 9, High: 9, Surplus: true},
+		"with deleted records":   {End: 9, High: 9},
+		"older than the history": {Start: 2, End: 2, LastEpoch: -1, High: 9, Surplus: true},
+	} {
+		f, ps := crashed(t), new(positions)
+		f.must(f.propose(1, 2))
+		f.restart(1)
+		f.restart(2)
+		elections := func() []*change {
+			member := peer.Position{Start: 2, End: 7, Shortened: true}
+			for id, at := range map[int32]peer.Position{1: member, 2: member, 3: outsider} {
+				at.TP, at.Rev, at.NodeEpoch = first, int64(f.p().Rev), f.v.Node(id).Epoch
+				ps.add(0, id, []peer.Position{at})
+			}
+			return ps.elections(f.v, f.policy, stragglerWait, 0)
+		}
+		f.must(elections()...)
+		equal(t, name+": leader, ahead", []int32{f.p().Leader, f.p().Ahead()}, []int32{NoNode, 3})
+		equal(t, name+": further writes", len(elections()), 0)
+		wantErr(t, name, f.granted(ps.force(f.v, f.p())), nil)
+		equal(t, name+": leader, ahead", []int32{f.p().Leader, f.p().Ahead()}, []int32{3, 0})
+		equal(t, name+": unclean", f.p().Recovering, true)
+	}
+}

@@ -20,6 +20,8 @@ type Position struct {
 	Shortened bool
 	// High is the stored high watermark, and LastBase the first offset of the batch before End.
 	High, LastBase int64
+	// Faulty says that the copy is damaged, or is to be replaced.
+	Faulty bool
 }
 
 func (e *Position) fields(c *codec) {
@@ -34,6 +36,7 @@ func (e *Position) fields(c *codec) {
 	c.flag(11, &e.Shortened)
 	integer(c, 12, &e.High)
 	integer(c, 13, &e.LastBase)
+	c.flag(14, &e.Faulty)
 }
 
 // EpochEnd is the offset at which the batches of a leader epoch end.

@@ -62,6 +62,7 @@ func (m *Manager) reportPosition(p *partition) {
 		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch, High: at.High, Vouched: vouched, LastBase: lastBase,
 		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
 		Shortened: err != nil || own.Shortened() || m.cfg.Receipts.Misses(p.tp, p.log),
+		Faulty:    p.fetch != nil || p.diagnose(nil) != whole,
 	})
 }
 

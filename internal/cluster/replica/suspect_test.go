@@ -230,18 +230,15 @@ func TestOperatorGivesUpAFormerMember(t *testing.T) {
 	}, healing)
 }
 
-func TestDamagedFormerMemberIsLeftToTheOperator(t *testing.T) {
+// The key lists a copy as damaged until its admission, also when it has been replaced since.
+func TestRebuiltFormerMemberIsElected(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseOnAllMembers()
 		w.start(3).Resign(w.tp, -1, cluster.Damaged, func(error) {})
 		w.sleep(time.Second)
 		w.start(1)
 		w.start(2)
-		w.sleep(20 * time.Second)
-		equal(t, "leader, ahead", []int32{w.key().Leader, w.key().Ahead()}, []int32{cluster.NoNode, 3})
-		ok(t, w.nodes[1].Elect(t.Context(), []TP{w.tp}, true)[0])
 		w.awaitLeader(3)
-		equal(t, "ahead", w.key().Ahead(), 0)
 	})
 }
 
