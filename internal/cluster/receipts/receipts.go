@@ -29,13 +29,15 @@ func (h *heap) Grow(size int) ([]byte, error) {
 }
 
 // The memory is a row of slots. The first begins with the book's id. Each other has a topic id, which is zero if the
-// slot is free, the partition, the leader epoch of the last acknowledged batch, and the offset behind that batch.
+// slot is free, the partition, the leader epoch of the last acknowledged batch, the offset behind that batch, and the
+// log start.
 const (
 	idLen       = 16
 	partitionAt = 16
 	epochAt     = 20
 	endAt       = 24
-	slotLen     = 32
+	startAt     = 32
+	slotLen     = 40
 	growLen     = 4096
 )
 
@@ -106,22 +108,29 @@ func (k *Book) ID() string {
 	return hex.EncodeToString(k.b[:idLen])
 }
 
-// Note must precede the acknowledgement of a log up to end. Only a copy that is known to owe no committed record may
-// lower its receipt.
+// Note must precede the acknowledgement of a log up to end, or of its start. Only a copy that is known to owe no
+// committed record may lower its receipt.
 func (k *Book) Note(tp peer.TP, log *plog.Log, end int64, mayLower bool) {
 	if k == nil {
 		return
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if slot := k.obtain(tp); slot != nil && (mayLower || end >= int64(order.Uint64(slot[endAt:]))) {
+	slot := k.obtain(tp)
+	if slot == nil {
+		return
+	}
+	if start := uint64(log.Offsets().Start); mayLower || start > order.Uint64(slot[startAt:]) {
+		order.PutUint64(slot[startAt:], start)
+	}
+	if mayLower || end >= int64(order.Uint64(slot[endAt:])) {
 		// A kill between the two leaves a receipt that no log meets, which is safe.
 		order.PutUint64(slot[endAt:], uint64(end))
 		order.PutUint32(slot[epochAt:], uint32(log.EpochAt(end-1)))
 	}
 }
 
-// Misses reports whether a copy may lack a batch that it has acknowledged. log is nil while the copy is closed.
+// Misses reports whether a copy may lack a batch or a deletion that it has acknowledged. A closed copy has no log.
 func (k *Book) Misses(tp peer.TP, log *plog.Log) bool {
 	if k == nil {
 		return false
@@ -136,7 +145,8 @@ func (k *Book) Misses(tp peer.TP, log *plog.Log) bool {
 	if log == nil {
 		return end > 0
 	}
-	return end > log.Offsets().End || end > log.DenseFrom() && log.EpochAt(end-1) != epoch
+	has, start := log.Offsets(), int64(order.Uint64(k.b[at+startAt:]))
+	return start > has.Start || end > has.End || end > log.DenseFrom() && log.EpochAt(end-1) != epoch
 }
 
 // Forget drops the receipt of a partition that the node has ceased to host.

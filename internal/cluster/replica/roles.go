@@ -217,7 +217,7 @@ func (m *Manager) attach(p *partition, log *plog.Log) {
 	if !m.cfg.Receipts.Misses(p.tp, log) { // a comparison can prove it before it has had a role
 		m.cfg.Receipts.Note(p.tp, log, log.Durable(), false)
 	} else if p.key.InISR(m.cfg.ID) {
-		m.warn("copy lacks batches that it had flushed; unless it was restored, check the disk", p)
+		m.warn("copy has lost what it had flushed; unless it was restored, check the disk", p)
 	}
 	log.Watch(func(c plog.Change) {
 		if p.changes.Or(uint32(c)) == 0 {

@@ -269,3 +269,18 @@ func TestUncleanElectionComparesTwoClosedCopies(t *testing.T) {
 		delete(w.acked[w.tp], 3)
 	}, healing)
 }
+
+func TestForgottenDeletionWaitsForTheThird(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.produce(1, "a")
+		w.produce(1, "b")
+		first, second := w.snapshot(1), w.snapshot(2)
+		w.deleteBefore(1, 1)
+		w.sleep(time.Second)
+		w.restore(1, first)
+		w.disks[2] = second
+		w.awaitThird()
+		w.start(3)
+		w.awaitLeader(3)
+	})
+}
