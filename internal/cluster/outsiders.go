@@ -47,7 +47,9 @@ func extends(a, b peer.Position) bool {
 // replace its copy, that is left to an operator.
 func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool) *change {
 	at := o.members[id]
-	if at.Surplus || at.Start < top.Start || !extends(at, top) || at.Faulty || !e.v.eligible(id) {
+	// No client is promised the log start of an internal topic, which moves all the time.
+	undeletes := at.Start < top.Start && !e.v.TopicByID(e.p.TP.Topic).Internal
+	if at.Surplus || undeletes || !extends(at, top) || at.Faulty || !e.v.eligible(id) {
 		if !unclean && e.Ahead == id {
 			return nil
 		}
