@@ -144,7 +144,8 @@ func TestCaseMetadataStoreFills(t *testing.T) {
 			for ; len(names) < 5; next++ {
 				names = append(names, named(next))
 			}
-			ok(t, g.createTopics(width, nil, names...))
+			// The keys of deleted topics go only when all nodes have removed their copies and offsets.
+			ok(t, g.Await(g.ctx, func() error { return g.createTopics(width, nil, names...) }))
 			g.moveLeaders()
 			g.deleteTopics(names...)
 		}
