@@ -133,7 +133,7 @@ func (t *trial) stallEtcdLeader(last func(), patterns ...string) {
 }
 
 func TestCaseMetadataStoreFills(t *testing.T) {
-	const quota = 32 << 10
+	const quota = 48 << 10 // with room for the tombstones of all deleted topics, which stay for up to two minutes
 	// Each partition's key holds its topic's name, so a topic takes more than topicBytes.
 	const width, nameBytes, topicBytes = 8, 240, 8 * 240
 	named := func(n int) string { return fmt.Sprintf("%0*d", nameBytes, n) }
@@ -144,8 +144,7 @@ func TestCaseMetadataStoreFills(t *testing.T) {
 			for ; len(names) < 5; next++ {
 				names = append(names, named(next))
 			}
-			// The keys of deleted topics go only when all nodes have removed their copies and offsets.
-			ok(t, g.Await(g.ctx, func() error { return g.createTopics(width, nil, names...) }))
+			ok(t, g.createTopics(width, nil, names...))
 			g.moveLeaders()
 			g.deleteTopics(names...)
 		}
