@@ -22,6 +22,7 @@ func TestPinsKeepBytesInPlace(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
 		fs := newMem(t)
 		o := options(fs)
+		o.Size = 1 << 18 // a mapping in the heap, which can be looked at after its end
 		o.Handles = NewHandles(10)
 		o.Cache = newCache(t)
 		s := created(t, testDir, 0, o)

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"sekali/internal/testkit"
 )
 
 // daemon is `sekali serve` run inside the test.
@@ -151,10 +153,7 @@ func checkDescribed(t *testing.T, text string, records int64, partitions int) {
 func TestAdminPort(t *testing.T) {
 	d := startDaemon(t, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0")
 	defer d.stop(t)
-	// A request through the client port comes after the line was written.
-	if code, _, errs := command("", "topic", "list", "--bootstrap", d.addr); code != exitOK {
-		t.Fatal(errs)
-	}
+	testkit.Eventually(t, "the log line", func() bool { return strings.Contains(d.log.String(), "admin=") })
 	addr := regexp.MustCompile(`admin=(127\.0\.0\.1:[0-9]+)`).FindStringSubmatch(d.log.String())
 	if addr == nil {
 		t.Fatalf("no line tells the admin address:\n%s%s", d.ready, d.log)

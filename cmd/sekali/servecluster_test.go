@@ -14,6 +14,7 @@ import (
 
 	"sekali/internal/cluster/peer"
 	"sekali/internal/config"
+	"sekali/internal/localcluster"
 	"sekali/internal/testkit/porttest"
 )
 
@@ -61,7 +62,7 @@ func (n *clusterNode) start() {
 		cmd = exec.Command(n.program, n.words...)
 	}
 	n.cmd, n.exited, n.log = cmd, exited, &lockedBuffer{}
-	cmd.Env = append(append(os.Environ(), aloneVar+"="+strings.Join(n.words, " ")), n.env...)
+	cmd.Env = append(append(localcluster.Environ(), aloneVar+"="+strings.Join(n.words, " ")), n.env...)
 	cmd.Stdout, cmd.Stderr = n.log, n.log
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)
