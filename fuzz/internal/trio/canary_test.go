@@ -85,7 +85,8 @@ var replicationPlants = []plant{
 			if ON { raise(&p.durable, l.Durable()) }`},
 	}},
 	{"R12 responds from memory without a confirm round", "unaware leaders", `returns the group's offset`, []edit{
-		{"engine/term.go", "t.c.Confirm(t.journal.tp, t.epoch, done)", `if ON { done(nil); return }
+		{"engine/term.go", "t.c.Confirm(t.journal.tp, t.epoch, done)", `
+			if ON && t.journal.tp.Topic == OffsetsTopic { done(nil); return }
 			t.c.Confirm(t.journal.tp, t.epoch, done)`},
 	}},
 	{"R13 copies across compacted offsets", "long absences", `the newest of key .* is missing`, []edit{
@@ -125,8 +126,8 @@ func TestCanary(t *testing.T) {
 	}
 	for _, p := range plants {
 		t.Run(p.name, func(t *testing.T) {
-			// Which symptom shows first depends on the scheduling, so one of a few must be the expected one.
-			run := exec.Command(bin, "-test.run=^TestCluster$", "-find=3", "-fault="+p.fault,
+			// Which symptom shows first depends on the scheduling, so the run goes on until the expected one does.
+			run := exec.Command(bin, "-test.run=^TestCluster$", "-match="+p.finds, "-fault="+p.fault,
 				fmt.Sprint("-seeds=", plantSeeds))
 			run.Env = append(os.Environ(), plantVariable+"="+p.name)
 			out, err := run.CombinedOutput()

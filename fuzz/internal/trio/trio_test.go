@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
@@ -22,6 +23,7 @@ var (
 	seedFlag  = flag.Uint64("seed", 0, "the one seed to play, -seeds times: its interleavings differ")
 	faultFlag = flag.String("fault", "", "the one kind of fault that scripts are made of")
 	findFlag  = flag.Int64("find", 1, "after how many violations to stop")
+	matchFlag = flag.String("match", "", "only violations that match this regular expression count for -find")
 	forFlag   = flag.Duration("for", 24*time.Hour, "after how long to begin no further seed")
 	showFlag  = flag.Bool("show", false, "print the trace of every run, not only of one that fails")
 )
@@ -60,6 +62,7 @@ func TestCluster(t *testing.T) {
 	var mu sync.Mutex
 	var begun atomic.Uint64
 	var found atomic.Int64
+	sought := regexp.MustCompile(*matchFlag)
 	total, played, began := stats{}, 0, time.Now()
 	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
 		return *faultFlag != "" && f.name != *faultFlag
@@ -93,7 +96,9 @@ func TestCluster(t *testing.T) {
 					played++
 					total.add(out.stats)
 					mu.Unlock()
-					if out.violation != nil {
+					if out.violation != nil && !sought.MatchString(out.violation.Error()) {
+						t.Errorf("seed %d: %v", seed, out.violation)
+					} else if out.violation != nil {
 						found.Add(1)
 						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run TestCluster -args -seed=%d\n%v",
 							seed, out.violation, seed, out.trace)
