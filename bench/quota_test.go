@@ -120,7 +120,8 @@ func BenchmarkQuotaRate(b *testing.B) {
 
 // BenchmarkQuotaNeighbour measures the p99 of a client that writes 1 KiB with acks=all a millisecond after each
 // response: alone, and in turn beside floods on eight connections that ignore their throttle times. Each flood is
-// reported as the ratio of the p99 of all its turns to that of the turns alone. Run it with -benchtime 5x.
+// reported as the ratio of the p99 of all its turns to that of the turns alone, and with the longest wait, which
+// counts only once in the p99. Run it with -benchtime 5x.
 func BenchmarkQuotaNeighbour(b *testing.B) {
 	d := startDaemon(b)
 	d.topic("quiet", 1)
@@ -163,6 +164,7 @@ func BenchmarkQuotaNeighbour(b *testing.B) {
 	b.ReportMetric(1000*p99(sides[0].took), "alone-p99-ms")
 	for _, s := range sides[1:] {
 		b.ReportMetric(p99(s.took)/p99(sides[0].took), s.name)
+		b.ReportMetric(1000*slices.Max(s.took).Seconds(), s.name+"-max-ms")
 	}
 	b.ReportMetric(0, "ns/op")
 }
