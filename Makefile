@@ -18,6 +18,12 @@ LDFLAGS   := -X main.version=$(VERSION) -X main.revision=$(shell ./packaging/ver
 
 CASES_PART := ^Test(A(1|4|11|13)|B[135]|C[17]|D[24]|E[12]|F(1b|2|3|4Full|6|8)|G[135]|H4|I[45])[A-Z]
 
+# Sweeps repeat one scenario for every crash point, damaged place or state. `make sweeps` runs those that `make test`
+# skips, except the simulators', which `make sim` runs at a larger size.
+SWEEPS := [A-Za-z]*(Crash|Death|Paused)AtEvery(Step|FileChange)|EveryCrash[A-Za-z]*|EveryState|MutantsAreCaught|SwapProtocol
+SWEEPS := $(SWEEPS)|F1TornTail|F4DiskFull|NoFlippedBitChangesTheContent|HarmedMemberNeverVotesAndReturnsAsANewOne|BatchVanishes
+SWEEPS := Test($(SWEEPS)|RepairKeepsOutcomesOfLostSegments|RepairOfInterleavedTransactions|Mend(Journals|Wide|Crash)|CheckCrash)
+
 # Tests with daemons spend much of their time waiting, so more packages and tests run at once than there are cores.
 PACKAGES_AT_ONCE ?= $(shell echo $$(( $$(getconf _NPROCESSORS_ONLN) + 2 )))
 
@@ -47,8 +53,13 @@ cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl
 
 test: ## all ordinary tests
 	$(GO) vet ./...
-	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) ./...
+	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) -skip '^$(SWEEPS)$$' ./...
 	$(GO) test -C internal/released -count=1 .
+
+.PHONY: sweeps
+sweeps: ## the tests that try every crash point, damaged place or state
+	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -run '^$(SWEEPS)$$' \
+		$$(grep -rlE --include='*_test.go' '^func $(SWEEPS)\(' . | sed 's|/[^/]*$$||' | sort -u | grep -vx ./fuzz/sim)
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs
