@@ -10,7 +10,6 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/cluster/status"
 	"sekali/internal/patch"
 	"sekali/internal/space"
 	"sekali/plog"
@@ -40,6 +39,8 @@ type job struct {
 
 	known   map[int64]int64 // the first offsets of the ranges that were reported, by their ends
 	repeats map[int64]int   // how often a range was written, by its first offset
+
+	restored map[int64]restoredRange // the fronts of known ranges that were written, by the ranges' ends
 }
 
 // damagedCopy returns the copy, or nil if there is nothing to heal.
@@ -67,11 +68,14 @@ func (j *job) run() {
 	case <-j.started:
 	case <-j.ctx.Done():
 	}
-	j.repeats = map[int64]int{}
+	j.repeats, j.restored = map[int64]int{}, map[int64]restoredRange{}
 	began, pause := j.cfg.Clock.Mono(), retryMin
 	for j.ctx.Err() == nil {
 		before, a := j.situation(), attempt{job: j}
 		if j.work(j.healing, a.run); j.whole() {
+			if a.progress {
+				j.reportFronts()
+			}
 			j.end(a.progress)
 			return
 		}
@@ -135,13 +139,6 @@ func (j *job) end(progress bool) {
 	delete(j.jobs, j.tp)
 	j.mu.Unlock()
 	j.changed([]store.TP{j.place})
-}
-
-func (j *job) remember(kind, text string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.history = append(j.history[max(len(j.history)+1-historyMax, 0):],
-		status.Finding{Kind: kind, Partition: j.place.String(), Text: text, Resolved: true})
 }
 
 // attempt goes once over the gaps of a copy.
@@ -423,14 +420,11 @@ func (a *attempt) write(g *patch.Gap, o *offer) (err error) {
 	}
 	if a.repeats[first]++; g.Closed() && g.Torn {
 		a.cfg.Log.Info("torn range was completed", "partition", a.place.String(), "last", g.Next-1, "from", o.from)
-	} else if g.Closed() {
-		first = a.known[g.Next]
-		delete(a.known, g.Next)
-		a.healed.Add(1)
-		a.remember(KindHealed,
-			fmt.Sprintf("%s in %s: restored from node %d", offsets(first, g.Next), c.Files.Path(g), o.from))
-		a.cfg.Log.Info("damaged range was healed", "partition", a.place.String(), "first", first, "last", g.Next-1,
-			"from", o.from)
+	} else if !g.Torn {
+		a.restored[g.Next] = restoredRange{a.known[g.Next], g.First, c.Files.Path(g), o.from}
+		if g.Closed() {
+			a.reportHealed(g.Next)
+		}
 	}
 	return nil
 }
@@ -443,6 +437,7 @@ func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 	}
 	a.repeats[first]++
 	a.known[g.Next] = g.First
+	delete(a.restored, g.Next)
 	a.givenUp.Add(1)
 	a.remember(KindGivenUp, offsets(first, g.First)+": given up by an operator")
 	a.cfg.Log.Warn("lost range was given up", "partition", a.place.String(), "first", first, "last", g.First-1)

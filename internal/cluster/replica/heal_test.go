@@ -177,6 +177,23 @@ func TestDifferentBatchesAreDamagedOnEveryReplica(t *testing.T) {
 	}
 }
 
+// A falling epoch casts doubt on two batches. Node 2 can send only the first, which turns out to be enough.
+func TestRangeThatIsWholeAfterAPartIsReportedHealed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.segments(1 << 20)
+		w.numbered(12)
+		w.whileAllAreDown(func() {
+			w.flip(1, 3, inEpoch, 16)
+			w.flip(2, 4, inRecords, 16)
+		})
+		w.kill(3)
+		w.until("both ranges are healed", time.Minute, func() bool { return w.findings(heal.KindHealed) == 2 })
+		w.start(3)
+		w.awaitHealed()
+		equal(t, "seeds", w.total(seeds), 0)
+	}, healing)
+}
+
 func TestEmptyReplicaIsRebuiltFromTwoDamagedOnes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.segments(1024)
