@@ -87,6 +87,35 @@ func TestEveryFlippedBitIsHealedAndNeverServed(t *testing.T) {
 	}
 }
 
+func TestDamageThatEndsInABaseOffsetMovesNoBatch(t *testing.T) {
+	good := run("a", 1, 1, 2, 2, 2, 3)
+	size := len(good) / 6
+	for _, damaged := range []int{3, size, 2 * size} { // bytes before the base offset
+		for n := max(damaged/size, 1); n < 6; n++ {
+			for base := range uint64(9) {
+				bad := slices.Clone(good)
+				clear(bad[n*size-damaged : n*size])
+				binary.BigEndian.PutUint64(bad[n*size:], base)
+				c := copyOf(t, bad, 6)
+				for offset := range 6 {
+					p, err := c.Read(int64(offset), 6, 1)
+					if ok(t, err); !bytes.HasPrefix(good[offset*size:], p.Data) {
+						t.Fatalf("%d bytes, batch %d as %d: wrong bytes are served for offset %d", damaged, n, base, offset)
+					}
+				}
+				want := good
+				if damaged >= size && n == 5 && base == 6 {
+					// It looks like an uncommitted batch. The gap before it is too short to be filled, so it stays.
+					want = slices.Concat(good[:4*size], bad[4*size:])
+				}
+				if !bytes.Equal(healed(t, c, copyOf(t, good, 6), false), want) {
+					t.Errorf("%d bytes, batch %d as %d: not healed", damaged, n, base)
+				}
+			}
+		}
+	}
+}
+
 // The batch is wiped, so only the rules say whether the other copy's is the same. All have the right size and offset.
 func TestOnlyProvenBatchesFillAGap(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -166,6 +195,7 @@ func FuzzHeal(f *testing.F) {
 	f.Add(uint16(80), []byte{1})
 	f.Add(uint16(60), make([]byte, 150))
 	f.Add(uint16(140), good[:100])
+	f.Add(uint16(67), []byte("000\x00\x00\x00\x00\x00\x00\x00\x02"))
 	f.Fuzz(func(t *testing.T, at uint16, junk []byte) {
 		bad := slices.Clone(good)
 		copy(bad[int(at)%len(bad):], junk)

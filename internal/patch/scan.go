@@ -258,6 +258,30 @@ func (s *scanner) follows(g *Gap, h batch.View) bool {
 		h.LeaderEpoch() >= g.before
 }
 
+// misnumbered reports whether the damage of a gap reaches into the base offset of the batch behind it, which no
+// checksum covers: one of its neighbors contradicts that offset, and neither confirms it.
+func (s *scanner) misnumbered(g *Gap, pos int64, h batch.View) bool {
+	next, behind := h.LastOffset()+1, pos+lengthOf(h)
+	base := s.f.bytes(behind, batch.HeaderLen).BaseOffset()
+	if base >= next && base <= max(next, s.holes) || behind == s.size && next == s.end || s.indexed(pos) == next-1 {
+		return false
+	}
+	at, counted, intact := g.pos, g.First, !g.sparse && !s.filled
+	for at < pos {
+		d := s.f.bytes(at, batch.HeaderLen)
+		if lengthOf(d) < batch.HeaderLen {
+			break
+		}
+		offsets := d.LastOffset() + 1 - d.BaseOffset()
+		at, counted, intact = at+lengthOf(d), counted+offsets, intact && offsets == int64(d.Count())
+	}
+	if counted == h.BaseOffset() {
+		return false
+	}
+	endsEarly := behind == s.size && next < s.end && next >= s.holes
+	return at == pos && intact || endsEarly || s.soundAt(behind) != nil
+}
+
 // hop goes by the length fields from a damaged batch to the next sound one.
 func (s *scanner) hop(g *Gap, pos int64) (int64, batch.View) {
 	for {
@@ -265,7 +289,7 @@ func (s *scanner) hop(g *Gap, pos int64) (int64, batch.View) {
 		if pos += n; n < batch.HeaderLen || pos >= s.size {
 			return 0, nil
 		}
-		if h := s.soundAt(pos); h != nil && s.follows(g, h) {
+		if h := s.soundAt(pos); h != nil && s.follows(g, h) && !s.misnumbered(g, pos, h) {
 			return pos, h
 		}
 	}
@@ -281,7 +305,7 @@ func (s *scanner) search(g *Gap, from int64) (int64, batch.View) {
 			if !s.follows(g, h) || h.BaseOffset() > s.end && !s.openEnded() || !s.continued(pos, h) {
 				continue
 			}
-			if s.budget -= lengthOf(h); s.soundAt(pos) != nil {
+			if s.budget -= lengthOf(h); s.soundAt(pos) != nil && !s.misnumbered(g, pos, h) {
 				return pos, h
 			}
 		}
