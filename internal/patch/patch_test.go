@@ -116,6 +116,18 @@ func TestDamageThatEndsInABaseOffsetMovesNoBatch(t *testing.T) {
 	}
 }
 
+func TestBatchAtAnUnprovenOffsetFillsNoGap(t *testing.T) {
+	own := run("a", 1, 1, 1, 1, 1)
+	size := len(own) / 5
+	other := slices.Clone(own[:3*size])
+	clear(other[size : 2*size])
+	binary.BigEndian.PutUint64(other[2*size:], 3)
+	clear(own[3*size : 4*size])
+	if !bytes.Equal(healed(t, copyOf(t, own, 5), copyOf(t, other, 3), false), own) {
+		t.Error("the batch of offset 2 was stored at offset 3")
+	}
+}
+
 // The batch is wiped, so only the rules say whether the other copy's is the same. All have the right size and offset.
 func TestOnlyProvenBatchesFillAGap(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -75,6 +75,8 @@ type scanner struct {
 	filled     bool  // a range was given up here, so bytes may be left that stand for no offset
 	budget     int64
 	index      []byte // the offset index, during a search
+
+	unproven batch.View // the header of the latest batch behind a gap whose base offset nothing confirms
 }
 
 // scan opens the first size bytes of a file, or all with -1.
@@ -259,7 +261,8 @@ func (s *scanner) follows(g *Gap, h batch.View) bool {
 }
 
 // misnumbered reports whether the damage of a gap reaches into the base offset of the batch behind it, which no
-// checksum covers: one of its neighbors contradicts that offset, and neither confirms it.
+// checksum covers: one of its neighbors contradicts that offset, and neither confirms it. If they do neither, the
+// batch is noted as unproven.
 func (s *scanner) misnumbered(g *Gap, pos int64, h batch.View) bool {
 	next, behind := h.LastOffset()+1, pos+lengthOf(h)
 	base := s.f.bytes(behind, batch.HeaderLen).BaseOffset()
@@ -279,7 +282,11 @@ func (s *scanner) misnumbered(g *Gap, pos int64, h batch.View) bool {
 		return false
 	}
 	endsEarly := behind == s.size && next < s.end && next >= s.holes
-	return at == pos && intact || endsEarly || s.soundAt(behind) != nil
+	if at == pos && intact || endsEarly || s.soundAt(behind) != nil {
+		return true
+	}
+	s.unproven = h
+	return false
 }
 
 // hop goes by the length fields from a damaged batch to the next sound one.

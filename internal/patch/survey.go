@@ -243,5 +243,8 @@ func (c *Files) Read(first, next int64, bytesMax int) (Piece, error) {
 	p.Shortened = p.Shortened || g != nil && len(p.Data) == 0
 	p.Keeps = c.EpochAt == nil && (p.Keeps || len(p.Data) > 0)
 	p.Dense = c.holes().Below // last: compaction raises it before it replaces a file
+	if h := s.unproven; h != nil && len(p.Data) > 0 && batch.View(p.Data).BaseOffset() == h.BaseOffset() {
+		p.Dense = max(p.Dense, h.LastOffset()+1) // so only a copy that recognizes the batch takes it
+	}
 	return p, errors.Join(err, s.close())
 }
