@@ -3,12 +3,10 @@ package broker
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/batch"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
@@ -19,11 +17,6 @@ import (
 )
 
 // What requests about one partition's log need on a cluster node: its leadership, and hints at the true leader.
-
-const (
-	// earlyMax bounds the first batches that a connection remembers as rejected for want of a log.
-	earlyMax = 4096
-)
 
 // hints collects the leaders that a response names (KIP-951).
 type hints struct {
@@ -70,51 +63,17 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) {
 	s.core.AwaitRoles(missing)
 }
 
-// earlyBatch identifies the first batch of a producer for a partition, as its request names it.
-type earlyBatch struct {
-	tp  store.TP
-	pid int64
-}
-
-// leaderLog returns the log of a partition if this cluster node leads it. A rejected first batch must hold back those
-// that are pipelined behind it: the node may lead by the time they come, and would take one of them for the producer's
-// first.
-func (q *part) leaderLog(s *Server, named store.TP, t *store.Topic, records []byte) (*plog.Log, int16) {
-	log, code := api.LogOf(t, named.Partition, q.ids)
-	if code == 0 || code == kerr.KafkaStorageError.Code {
-		var no *kerr.Error
-		if q.leader, no = s.core.Led(t, named.Partition); no == nil {
-			log, code = q.leader.Log, 0
-		} else {
-			code = no.Code
-		}
-	}
-	c := q.p.c
-	if code == 0 && len(c.early) == 0 {
-		return log, 0
-	}
-	v, _, err := batch.Next(records)
-	if err != nil {
+// leaderLog returns the log of a partition, with an error code unless this cluster node leads it.
+func (q *part) leaderLog(s *Server, t *store.Topic, partition int32) (*plog.Log, int16) {
+	log, code := api.LogOf(t, partition, q.ids)
+	if code != 0 && code != kerr.KafkaStorageError.Code {
 		return log, code
 	}
-	pid, _ := v.Producer()
-	key := earlyBatch{named, pid}
-	if header, ok := c.early[key]; ok && log != nil {
-		delete(c.early, key)
-		log.Refuse(header)
+	var no *kerr.Error
+	if q.leader, no = s.core.Led(t, partition); no != nil {
+		return log, no.Code
 	}
-	switch first, _ := v.Sequence(); {
-	case code == 0 || pid < 0 || first != 0:
-	case log != nil:
-		log.Refuse(v)
-	case len(c.early) < earlyMax && len(named.Topic) <= store.NameBytesMax:
-		if c.early == nil {
-			c.early = map[earlyBatch]batch.View{}
-		}
-		key.tp.Topic = strings.Clone(named.Topic)
-		c.early[key] = slices.Clone(v[:batch.HeaderLen])
-	}
-	return log, code
+	return q.leader.Log, 0
 }
 
 // replicable completes an append for a replicated log, or rejects the batch.

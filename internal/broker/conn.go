@@ -16,10 +16,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/batch"
 	"sekali/internal/broker/api"
 	"sekali/internal/check"
 	"sekali/internal/clock"
+	"sekali/internal/firstbatch"
 	"sekali/internal/metrics"
 	"sekali/internal/quota"
 	"sekali/internal/telemetry"
@@ -81,10 +81,10 @@ type conn struct {
 
 	ident    atomic.Pointer[identity] // nil before login
 	login    login
-	reserved bool                      // it may use the transactional ids of nodes
-	meter    *telemetry.Meter          // of the last Produce; of the execution turn
-	owned    ownership                 // of the execution turn
-	early    map[earlyBatch]batch.View // headers of first batches rejected for want of a log; of the execution turn
+	reserved bool             // it may use the transactional ids of nodes
+	meter    *telemetry.Meter // of the last Produce; of the execution turn
+	owned    ownership        // of the execution turn
+	firsts   firstbatch.Set
 
 	librdkafka atomic.Bool                   // by its ApiVersions request
 	front      atomic.Bool                   // likewise: it is this program's own client

@@ -13,6 +13,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/firstbatch"
 	"sekali/internal/fronttag"
 	"sekali/internal/metrics"
 	"sekali/internal/telemetry"
@@ -66,11 +67,13 @@ type part struct {
 	tagged    bool             // it states conditions, and gets its outcome
 	verdict   fronttag.Verdict // of a rejection
 	protected bool             // by sequence numbers or message ids
+	behind    bool             // it follows first, and is not that batch itself
 	code      int16
 	records   int32 // as the batch claims
 	end       int64 // of the log, with the verdict Moved
 	out       plog.AppendOut
 	leader    *replica.Leader // on a cluster node
+	first     *firstbatch.Pending
 	answer    *kmsg.ProduceResponseTopicPartition
 }
 
@@ -215,8 +218,9 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 	in *kmsg.ProduceRequestTopicPartition) {
 	log, code := api.LogOf(t, in.Partition, q.ids)
 	if s.clustered {
-		log, code = q.leaderLog(s, store.TP{Topic: named.Topic, ID: named.TopicID, Partition: in.Partition}, t, in.Records)
+		log, code = q.leaderLog(s, t, in.Partition)
 	}
+	q.trackFirst(store.TP{Topic: named.Topic, ID: named.TopicID, Partition: in.Partition}, in.Records, log, code)
 	if code != 0 {
 		q.refuse(code, -1)
 		return
@@ -412,6 +416,7 @@ func (p *produce) done() {
 func (p *produce) finish() {
 	s := p.c.s
 	for i := range p.parts {
+		p.parts[i].settleFirst()
 		if code := p.parts[i].answer.ErrorCode; code != 0 {
 			s.metrics.ProduceError(code)
 			p.parts[i].countError(code)

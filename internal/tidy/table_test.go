@@ -70,7 +70,8 @@ var table = map[string]row{
 		"clean", "segment", "index", "pidmap", "internal/idmap", "batch",
 		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
-	"internal/rejection": {project: []string{"pidmap", "plog"}},
+	"internal/firstbatch": {project: []string{"batch", "store"}},
+	"internal/rejection":  {project: []string{"pidmap", "plog"}},
 
 	"internal/wal":   {project: []string{"batch", "internal/vfs"}},
 	"internal/patch": {project: []string{"plog", "segment", "index", "batch", "internal/vfs"}},
@@ -262,7 +263,7 @@ var table = map[string]row{
 			"internal/kafkaconf", "internal/kraft", "internal/memconn", "internal/metrics", "internal/metrics/series",
 			"internal/node", "internal/quota", "internal/rejection", "internal/telemetry", "internal/textfile",
 			"internal/tlsconf", "internal/twophase", "internal/vfs", "internal/web/admin", "internal/web/api",
-			"internal/web/console", "internal/web/gate", "meta", "plog", "store", "wire",
+			"internal/web/console", "internal/web/gate", "internal/firstbatch", "meta", "plog", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},

@@ -9,6 +9,7 @@ import (
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/internal/cluster"
+	"sekali/internal/firstbatch"
 	"sekali/internal/node"
 	"sekali/plog"
 )
@@ -27,9 +28,9 @@ type producer struct {
 
 // connection is a producer's way to one process.
 type connection struct {
-	p     *process
-	tp    cluster.TP
-	early batch.View // a first batch that was rejected before the node had the log
+	p      *process
+	tp     cluster.TP
+	firsts firstbatch.Set // a connection serves one exchange, so nothing is removed
 
 	expected *int64 // the end of the log that its batches ask for; nil: any
 }
@@ -132,16 +133,13 @@ func (c *producer) abandon(conn *connection) {
 func (c *connection) handle(n *node.Node, v batch.View, acksOne bool, done chan<- response) {
 	w, v := c.p.w, slices.Clone(v)
 	log, epoch, code := n.Leader(storeTP(c.tp), -1)
-	if log != nil && c.early != nil {
-		log.Refuse(c.early)
-		c.early = nil
+	if first, behind := c.firsts.Track(storeTP(c.tp), v, 0); behind && log != nil {
+		log.Refuse(first.Header())
 	}
 	led := n.Replicas().Leader(c.tp)
 	if code != nil || led == nil || !acksOne && !led.Writable() {
 		if log != nil {
 			log.Refuse(v)
-		} else if first, _ := v.Sequence(); first == 0 {
-			c.early = v
 		}
 		if code != nil || led == nil {
 			w.count(notLeader)
