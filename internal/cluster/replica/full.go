@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// circleMin is the first pause between two resignations from a partition that this node is unable to lead.
+const circleMin = 100 * time.Millisecond
+
 // circleMax is the longest pause between the resignations from a partition whose ISR has only full disks.
 const circleMax = 10 * time.Minute
 
@@ -62,10 +65,14 @@ func (m *Manager) othersCanWrite(p *partition) bool {
 	return m.othersWithSpace(p) >= max(1, min(p.key.Floor, len(p.key.ISR)-1))
 }
 
-// circling reports whether a resignation has to wait. Where full disks keep every copy from opening, the leadership
-// would otherwise go round as fast as etcd writes.
+// circling reports whether a resignation has to wait. Where failed or full disks keep every copy from opening, the
+// leadership would otherwise go round as fast as etcd writes.
 func (m *Manager) circling(p *partition) bool {
 	if !slices.Contains(m.full.nodes, m.cfg.ID) || m.othersWithSpace(p) > 0 {
+		if !m.mayRetry(p, &p.unable) {
+			return true
+		}
+		p.unable.fail(m.now, circleMin, troubleMin)
 		return false
 	}
 	b := m.full.resigns[p.tp]

@@ -63,3 +63,18 @@ func TestLeadershipDoesNotCircleAmongFullDisks(t *testing.T) {
 		}
 	})
 }
+
+func TestLeadershipDoesNotCircleAmongFailedDisks(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.produce(1, "a")
+		before := w.key().LeaderEpoch
+		for range 200 {
+			m := w.nodes[w.key().Leader].m
+			m.call(func() { m.resignFrom(m.partitions[w.tp], cluster.Unable, "its log does not open") })
+			w.sleep(10 * time.Millisecond)
+		}
+		if n := w.key().LeaderEpoch - before; n < 3 || n > 15 {
+			t.Errorf("%d elections in two seconds, want at most five for each node", n)
+		}
+	})
+}

@@ -38,6 +38,7 @@ type partition struct {
 	undecided bool // its log is closed with plog.ErrUndecided
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
+	unable    backoff        // between resignations in different epochs
 	lastWhy   cluster.Reason // of the latest attempt
 	copy      copyState
 	yielded   struct {
