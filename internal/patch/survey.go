@@ -186,7 +186,7 @@ func blamed(err error) string {
 type Piece struct {
 	Data    []byte // sound batches in a row, from the one that holds the first offset
 	High    int64  // below it they are committed
-	Dense   int64  // from this offset on nothing is compacted
+	Dense   int64  // from this offset on nothing is compacted, and the base offsets are proven
 	Deleted bool   // retention or compaction has removed the range
 	Resumes int64  // above 0: the copy is damaged at the first offset too, up to this one
 	Unsure  bool   // the copy seems to end before the range, but has to be healed further down before that is known
