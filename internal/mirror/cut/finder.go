@@ -1,0 +1,145 @@
+package cut
+
+import (
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Finder finds the cuts of one source. Its methods may be called concurrently, but each partition must be fed in order,
+// and rounds must not overlap.
+type Finder struct {
+	mu      sync.Mutex
+	matches func(topic string) bool
+	omit    rule // for the model, which must notice that a rule is missing
+
+	logs         map[Partition]*log
+	failed       map[string]bool
+	deduplicated map[string]bool
+
+	txns    []*txn             // those that a round may still need, oldest first
+	named   map[string]*txn    // the latest decision that names each topic
+	missing map[Partition]*txn // the latest decision that names a partition which should be tracked and is not
+
+	serial    int64    // of the latest round
+	cutSerial int64    // of the round that gave the last cut
+	begun     *round   // between Begin and Add
+	rounds    []*round // pending, oldest first
+	dropped   *Obstacle
+
+	kept, added int // events in memory at the last trim, and those fed since
+	keptMax     int
+}
+
+// rule is a condition of a cut.
+type rule int
+
+const (
+	ruleMarker  rule = iota + 1 // (a)
+	ruleEarlier                 // (b)
+	ruleInput                   // (c)
+	ruleBalance                 // M4
+	ruleProof                   // only a producer at rest proves a count
+)
+
+// New returns a Finder for the topics that matches accepts.
+func New(matches func(topic string) bool) *Finder {
+	return &Finder{
+		matches: matches, logs: map[Partition]*log{}, failed: map[string]bool{}, deduplicated: map[string]bool{},
+		named: map[string]*txn{}, missing: map[Partition]*txn{}, keptMax: keptMax,
+	}
+}
+
+// Track starts to follow a partition at an offset, and forgets what was read of it before. A mirrored partition may
+// start anywhere. One of an internal topic must start at its log start.
+func (f *Finder) Track(p Partition, from int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.untrack(p)
+	l := newLog(p, from)
+	f.logs[p] = l
+	delete(f.failed, p.Topic)
+	delete(f.missing, p)
+	for _, t := range f.txns {
+		if t.decided != never && slices.Contains(t.partitions, p) {
+			l.expect(t)
+		}
+	}
+	f.recount(l, Overtaken)
+}
+
+func (f *Finder) untrack(p Partition) {
+	l := f.logs[p]
+	if l == nil {
+		return
+	}
+	delete(f.logs, p)
+	for _, t := range f.txns {
+		t.legs = slices.DeleteFunc(t.legs, func(g *leg) bool { return g.log == l })
+		if t.state == l {
+			// It is over as far as any round can tell. If it is not, the log has it again.
+			t.began, t.decided, t.ended, t.endSerial = -1, -1, -1, f.serial
+		}
+	}
+	f.recount(l, Overtaken)
+}
+
+// Fail leaves a topic out of the cuts, until it is tracked again. A decision that names it prevents them.
+func (f *Finder) Fail(topic string) { f.remove(topic, true) }
+
+// Forget leaves out a topic that the source no longer has.
+func (f *Finder) Forget(topic string) { f.remove(topic, false) }
+
+func (f *Finder) remove(topic string, failed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for p := range f.logs {
+		if p.Topic == topic {
+			f.untrack(p)
+		}
+	}
+	delete(f.deduplicated, topic)
+	delete(f.failed, topic)
+	if failed {
+		f.failed[topic] = true
+	}
+}
+
+// SetDeduplicated says that a topic has message ids and is not compacted, so that records which are missing from its
+// batches are no sign of compaction.
+func (f *Finder) SetDeduplicated(topic string, on bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.deduplicated[topic] = on
+}
+
+// Outside returns the topics that committed transactions name and that are not mirrored, sorted.
+func (f *Finder) Outside() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.outside()
+}
+
+func (f *Finder) outside() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.named)), f.needs)
+}
+
+// needs reports whether a cut depends on a topic.
+func (f *Finder) needs(topic string) bool { return Internal(topic) || f.matches(topic) }
+
+// recount drops all rounds, and the counts that depend on a log of which a part was not seen.
+func (f *Finder) recount(l *log, why Kind) {
+	if l.Topic == StateTopic && l.counted {
+		for _, other := range f.logs {
+			other.counted = false
+		}
+	}
+	l.counted = false
+	f.dropRounds(&Obstacle{Kind: why, Partition: l.Partition})
+}
+
+func (f *Finder) dropRounds(why *Obstacle) {
+	if f.begun != nil || len(f.rounds) > 0 {
+		f.begun, f.rounds, f.dropped = nil, nil, why
+	}
+}

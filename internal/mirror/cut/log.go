@@ -1,0 +1,153 @@
+package cut
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"sekali/batch"
+)
+
+// never is the offset of what has not happened.
+const never = math.MaxInt64
+
+// log is what is remembered of one partition.
+type log struct {
+	Partition
+	from, next int64 // what has been fed
+	atBegin    int64 // next when the latest round began
+	reported   int64 // its end in the latest round
+	lastCut    int64
+	err        error // why it cannot be read further
+	counted    bool  // nothing was missed since a round was counted
+
+	open       map[int64]*span // by producer id
+	lastMarker map[int64]int64 // by producer id; old entries may be missing
+	commits    []*span         // by marker
+	tallies    map[producer]*tally
+
+	current map[string]*txn // StateTopic: by transactional id, until they end
+
+	plain   []offsetRecord             // OffsetsTopic: commits outside transactions that a round may leave out
+	offsets map[OffsetKey]offsetRecord // OffsetsTopic: what every future cut includes
+}
+
+// span is the records of one transaction in one partition.
+type span struct {
+	pid        int64
+	first, end int64 // never and 0 without records
+	marker     int64
+	epoch      int16 // of the last batch
+	partial    bool  // it may have records below the offset where reading began
+	staged     []offsetRecord
+	txn        *txn // once it is paired
+}
+
+func (s *span) empty() bool { return s.first == never }
+
+func newLog(p Partition, from int64) *log {
+	return &log{
+		Partition: p, from: from, next: from, open: map[int64]*span{}, lastMarker: map[int64]int64{},
+		tallies: map[producer]*tally{}, current: map[string]*txn{}, offsets: map[OffsetKey]offsetRecord{},
+	}
+}
+
+// Feed reads the next batches of a partition, whose checksums the caller has verified. It skips those that it has seen,
+// and keeps no reference to them. After a batch that cannot be decoded there is no cut until Track, Fail or Forget.
+func (f *Finder) Feed(p Partition, batches []byte) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l := f.logs[p]
+	if l == nil {
+		return fmt.Errorf("%s is not tracked", p)
+	}
+	for len(batches) > 0 && l.err == nil {
+		v, rest, err := batch.Next(batches)
+		if err == nil && v.LastOffset() >= l.next {
+			err = f.read(l, v)
+		}
+		if err != nil {
+			l.err = fmt.Errorf("%s at offset %d: %w", p, l.next, err)
+			f.recount(l, Unreadable)
+		}
+		if batches = rest; f.added > max(trimEvery, f.kept/4) {
+			f.trim()
+		}
+	}
+	return l.err
+}
+
+func (f *Finder) read(l *log, v batch.View) (err error) {
+	f.noteCompaction(l, v)
+	switch {
+	case v.Count() == 0 && (v.Attrs().Control() || Internal(l.Topic)):
+	case v.Attrs().Control():
+		err = f.readMarker(l, v)
+	case l.Topic == StateTopic:
+		err = f.readStates(l, v)
+	case l.Topic == OffsetsTopic:
+		err = f.readOffsets(l, v)
+	case v.Attrs().Transactional():
+		l.extend(v)
+	}
+	if err == nil {
+		l.next = v.LastOffset() + 1
+	}
+	return err
+}
+
+// noteCompaction applies M10: a record may have been removed in favor of one above the ends of a round that has begun.
+func (f *Finder) noteCompaction(l *log, v batch.View) {
+	thinned := v.Count() <= v.LastOffsetDelta()
+	switch {
+	case v.BaseOffset() > l.next, v.GivenUp(), thinned && (v.Attrs().Control() || Internal(l.Topic)):
+		f.recount(l, Compacted)
+	case thinned && !f.deduplicated[l.Topic]:
+		for _, r := range f.rounds {
+			r.noteThinned(l.Partition, v.BaseOffset())
+		}
+		if f.begun != nil {
+			f.begun.noteThinned(l.Partition, v.BaseOffset())
+		}
+	}
+}
+
+// spanOf returns a producer's open span, which it creates if there is none.
+func (l *log) spanOf(pid int64) *span {
+	s := l.open[pid]
+	if s == nil {
+		_, marked := l.lastMarker[pid]
+		s = &span{pid: pid, first: never, marker: never, partial: l.from > 0 && !marked}
+		l.open[pid] = s
+	}
+	return s
+}
+
+// extend adds a transactional batch to its span.
+func (l *log) extend(v batch.View) *span {
+	pid, epoch := v.Producer()
+	s := l.spanOf(pid)
+	s.first, s.end, s.epoch = min(s.first, v.BaseOffset()), v.LastOffset()+1, epoch
+	return s
+}
+
+func (f *Finder) readMarker(l *log, v batch.View) error {
+	m, err := batch.ParseMarker(v)
+	if errors.Is(err, batch.ErrNoMarker) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s := l.spanOf(m.PID)
+	delete(l.open, m.PID)
+	s.marker, l.lastMarker[m.PID] = v.BaseOffset(), v.BaseOffset()
+	f.added++
+	if m.Commit {
+		l.commits = append(l.commits, s)
+		t := l.tallyOf(producer{m.PID, m.Epoch})
+		t.markers = append(t.markers, s)
+		t.pairByEpoch()
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package cut
+
+import (
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/batch"
+	"sekali/group"
+)
+
+const (
+	lastOffsetKeyType = 1 // higher types of keys describe groups and their members
+
+	// An offset with a leader epoch has no field for its expiry, so package group marks a permanent one by a tag.
+	markTag       = 1000
+	markPermanent = "\x03"
+)
+
+// offsetRecord is the commit or the deletion of a group offset.
+type offsetRecord struct {
+	key     OffsetKey
+	value   Offset
+	at      int64
+	deleted bool
+}
+
+func (f *Finder) readOffsets(l *log, v batch.View) error {
+	into := &l.plain
+	if v.Attrs().Transactional() {
+		into = &l.extend(v).staged
+	}
+	return v.Records(func(r batch.Record) error {
+		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) > lastOffsetKeyType {
+			return nil
+		}
+		rec, err := group.DecodeRecord(group.Record{Key: r.Key, Value: r.Value})
+		if err != nil || Internal(rec.Topic) || !f.matches(rec.Topic) {
+			return err
+		}
+		o := offsetRecord{
+			key: OffsetKey{rec.Group, Partition{rec.Topic, rec.Partition}},
+			at:  v.BaseOffset() + int64(r.OffsetDelta), deleted: true,
+		}
+		if c, ok := rec.Value.(*kmsg.OffsetCommitValue); ok {
+			o.value, o.deleted = Offset{Offset: c.Offset, Metadata: c.Metadata, Permanent: permanent(c)}, false
+		}
+		*into = append(*into, o)
+		f.added++
+		return nil
+	})
+}
+
+func permanent(c *kmsg.OffsetCommitValue) bool {
+	is := c.ExpireTimestamp == math.MaxInt64
+	c.UnknownTags.Each(func(tag uint32, value []byte) { is = is || tag == markTag && string(value) == markPermanent })
+	return is
+}
+
+// apply adds records to a state. As in the coordinators the later record holds, wherever the markers lie, so the order
+// of the calls does not matter.
+func apply(state map[OffsetKey]offsetRecord, records []offsetRecord) {
+	for _, o := range records {
+		if old, ok := state[o.key]; !ok || old.at < o.at {
+			state[o.key] = o
+		}
+	}
+}
+
+func (l *log) plainBelow(end int64) []offsetRecord {
+	return l.plain[:prefix(l.plain, func(o offsetRecord) bool { return o.at < end })]
+}
+
+// foldPlain moves the plain commits below an offset into the state, and drops the deletions that no earlier record can
+// follow any more.
+func (l *log) foldPlain(below int64) {
+	old := l.plainBelow(below)
+	if len(old) == 0 {
+		return
+	}
+	apply(l.offsets, old)
+	l.plain = slices.Clone(l.plain[len(old):])
+	for _, s := range l.open {
+		below = min(below, s.first)
+	}
+	for _, s := range l.commits {
+		below = min(below, s.first)
+	}
+	maps.DeleteFunc(l.offsets, func(_ OffsetKey, o offsetRecord) bool { return o.deleted && o.at < below })
+}
+
+// groupOffsets returns the group offsets at the cut. Plain commits count below S1, so that the records which were
+// written before them are below D.
+func (c *closure) groupOffsets() map[OffsetKey]Offset {
+	all := map[OffsetKey]Offset{}
+	for p, l := range c.f.logs {
+		if p.Topic != OffsetsTopic {
+			continue
+		}
+		state := maps.Clone(l.offsets)
+		apply(state, l.plainBelow(c.r.S1[p]))
+		for _, s := range l.commits {
+			if s.marker < c.r.D[p] || c.taken[s.txn] {
+				apply(state, s.staged)
+			}
+		}
+		for key, o := range state {
+			if end, ok := c.ends[key.Partition]; ok && !o.deleted {
+				o.value.Offset = min(o.value.Offset, end)
+				all[key] = o.value
+			}
+		}
+	}
+	return all
+}
