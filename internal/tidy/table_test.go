@@ -350,6 +350,11 @@ var table = map[string]row{
 	},
 	"cmd/demo": {project: []string{"sekalitest"}, third: []string{"github.com/twmb/franz-go/pkg/kgo"}},
 
+	"internal/mirror/policy": {
+		project: []string{"auth", "store"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
+	},
+
 	"internal/textfile": {},
 	"internal/tlsconf":  {project: []string{"internal/textfile"}},
 	"internal/config": {

@@ -1,0 +1,137 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"sekali/store"
+)
+
+const (
+	idWindow = store.IDSettingPrefix + "window.ms"
+	idMax    = store.IDSettingPrefix + "max.ids"
+
+	segmentBytesMin = 1 << 20
+)
+
+// Settings are the copied settings of one topic, by name. They include the defaults of the source, because those of
+// the target may be different.
+type Settings map[string]string
+
+// Compacted reports whether the topic is compacted.
+func (s Settings) Compacted() bool { return strings.Contains(s["cleanup.policy"], "compact") }
+
+// Deduplicated reports whether the topic has message ids.
+func (s Settings) Deduplicated() bool { return s.number(idWindow) > 0 }
+
+// DeleteRetention is how long compaction keeps tombstones and markers.
+func (s Settings) DeleteRetention() time.Duration {
+	return min(time.Duration(s.number("delete.retention.ms")), math.MaxInt64/time.Millisecond) * time.Millisecond
+}
+
+// value returns a setting, or else its built-in default.
+func (s Settings) value(name string) string { return cmp.Or(s[name], copiedSettings()[name].Default) }
+
+func (s Settings) number(name string) int64 {
+	n, _ := strconv.ParseInt(s.value(name), 10, 64)
+	return n
+}
+
+// targetsOwn begin the names of the settings that are not copied: replication, flushing, tiering and the fence.
+var targetsOwn = []string{
+	"min.insync.replicas", "unclean.", "leader.replication.", "follower.replication.",
+	"flush.", "remote.", "local.retention.", "sekali.mirror",
+}
+
+var copiedSettings = sync.OnceValue(func() map[string]store.Setting {
+	all := map[string]store.Setting{}
+	for _, s := range store.Settings() {
+		own := slices.ContainsFunc(targetsOwn, func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) })
+		if !own && !s.Hidden {
+			all[s.Name] = s
+		}
+	}
+	return all
+})
+
+// choose returns what is copied of all settings of a topic, in the form in which the target describes them.
+func choose(effective Settings) (Settings, error) {
+	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} {
+		if _, ok := effective[name]; !ok {
+			return nil, fmt.Errorf("the source does not describe %s, and the target's default could delete records", name)
+		}
+	}
+	s := Settings{}
+	for name, value := range effective {
+		if known, ok := copiedSettings()[name]; ok {
+			s[name] = canonical(known, value)
+		}
+	}
+	// Kafka 3 has one bound for both directions, which applies where the newer setting is absent or unlimited.
+	if bound, ok := effective["message.timestamp.difference.max.ms"]; ok {
+		for _, name := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
+			if s[name] == "" || s.number(name) == math.MaxInt64 {
+				s[name] = bound
+			}
+		}
+	}
+	if s.number("segment.bytes") < segmentBytesMin { // Kafka 3 allows 14
+		s["segment.bytes"] = strconv.Itoa(segmentBytesMin)
+	}
+	return s, nil
+}
+
+// canonical removes the spaces and repeated elements that Kafka keeps in a list.
+func canonical(s store.Setting, value string) string {
+	if s.Type != store.TypeList {
+		return value
+	}
+	var list []string
+	for element := range strings.SplitSeq(value, ",") {
+		if element = strings.TrimSpace(element); element != "" && !slices.Contains(list, element) {
+			list = append(list, element)
+		}
+	}
+	return strings.Join(list, ",")
+}
+
+// changes returns what makes a topic's own settings equal to want. A nil value deletes a setting.
+func changes(own, want Settings) map[string]*string {
+	all := map[string]*string{}
+	for name, known := range copiedSettings() {
+		have, has := own[name]
+		switch value, wanted := want[name]; {
+		case name == idMax && has && own.number(name) >= want.number(name):
+			// A smaller table could drop ids that the source still knows.
+		case name == idMax && !has && own.Deduplicated() && own.number(name) > want.number(name):
+			// The same holds for a table of the default size.
+		case wanted && (!has || !equal(known, have, value)):
+			all[name] = &value
+		case has && !wanted:
+			all[name] = nil
+		}
+	}
+	return all
+}
+
+func equal(s store.Setting, a, b string) bool {
+	if a == b || s.Type != store.TypeDouble {
+		return a == b
+	}
+	x, errA := strconv.ParseFloat(a, 64)
+	y, errB := strconv.ParseFloat(b, 64)
+	return errA == nil && errB == nil && x == y
+}
+
+// redefinesIDs reports whether want changes a setting that can change only while message ids are off.
+func redefinesIDs(own, want Settings) bool {
+	differs := func(name string) bool { return own.value(name) != want.value(name) }
+	return own.Deduplicated() && want.Deduplicated() &&
+		(differs(store.IDSettingPrefix+"header") || differs(store.IDSettingPrefix+"scope"))
+}

@@ -1,0 +1,134 @@
+package policy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ReadSettings returns the settings to copy. Each topic is in exactly one of the two results.
+func ReadSettings(ctx context.Context, src kmsg.Requestor, topics []string) (map[string]Settings, map[string]error) {
+	described, failed := describe(ctx, src, onSource, topics)
+	all := map[string]Settings{}
+	for topic, d := range described {
+		if s, err := choose(d.effective); err != nil {
+			failed[topic] = fmt.Errorf("settings of %s: %w", topic, err)
+		} else {
+			all[topic] = s
+		}
+	}
+	return all, failed
+}
+
+// SyncSettings changes the settings of the target's topics that differ from want. It returns the topics that failed.
+func SyncSettings(ctx context.Context, tgt kmsg.Requestor, want map[string]Settings) map[string]error {
+	described, failed := describe(ctx, tgt, onTarget, slices.Sorted(maps.Keys(want)))
+	for _, topic := range slices.Sorted(maps.Keys(described)) {
+		if err := syncTopic(ctx, tgt, topic, described[topic].own, want[topic]); err != nil {
+			failed[topic] = fmt.Errorf("change the settings of %s: %w", topic, err)
+		}
+	}
+	return failed
+}
+
+// SettingsDiffer returns a sentence for each topic that SyncSettings would change.
+func SettingsDiffer(ctx context.Context, tgt kmsg.Requestor, want map[string]Settings) ([]string, error) {
+	topics := slices.Sorted(maps.Keys(want))
+	described, failed := describe(ctx, tgt, onTarget, topics)
+	var all []string
+	for _, topic := range topics {
+		if err := failed[topic]; err != nil {
+			return nil, err
+		}
+		if names := slices.Sorted(maps.Keys(changes(described[topic].own, want[topic]))); len(names) > 0 {
+			all = append(all, fmt.Sprintf("settings of %s are not copied yet: %s", topic, strings.Join(names, ", ")))
+		}
+	}
+	return all, nil
+}
+
+func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, own, want Settings) error {
+	todo := changes(own, want)
+	if redefinesIDs(own, want) { // the source turned them off and on between two reads
+		if err := alter(ctx, tgt, topic, map[string]*string{idWindow: new("0")}); err != nil {
+			return err
+		}
+		todo[idWindow] = new(want[idWindow])
+	}
+	if len(todo) == 0 {
+		return nil
+	}
+	return alter(ctx, tgt, topic, todo)
+}
+
+func alter(ctx context.Context, tgt kmsg.Requestor, topic string, todo map[string]*string) error {
+	res := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	for _, name := range slices.Sorted(maps.Keys(todo)) {
+		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: todo[name]}
+		if c.Value == nil {
+			c.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		res.Configs = append(res.Configs, c)
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = append(req.Resources, res)
+	resp, err := req.RequestWith(ctx, tgt)
+	if err != nil {
+		return err
+	}
+	if len(resp.Resources) != 1 {
+		return errIncomplete
+	}
+	return onTarget.failure(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "AlterConfigs on topic "+topic)
+}
+
+// description has the settings in force for a topic, and those of them that are set on the topic itself.
+type description struct{ effective, own Settings }
+
+// describe puts each topic into exactly one of its results.
+func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string) (map[string]description,
+	map[string]error) {
+	all, failed := map[string]description{}, map[string]error{}
+	for part := range slices.Chunk(topics, perRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, topic := range part {
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic})
+		}
+		resp, err := req.RequestWith(ctx, r)
+		for _, topic := range part {
+			if err != nil {
+				failed[topic] = fmt.Errorf("read the settings of %s on %s: %w", topic, s, err)
+			} else if d, err := descriptionOf(resp, s, topic); err != nil {
+				failed[topic] = fmt.Errorf("read the settings of %s: %w", topic, err)
+			} else {
+				all[topic] = d
+			}
+		}
+	}
+	return all, failed
+}
+
+func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (description, error) {
+	for _, res := range resp.Resources {
+		if res.ResourceName != topic {
+			continue
+		}
+		d := description{Settings{}, Settings{}}
+		for _, c := range res.Configs {
+			if c.Value == nil {
+				continue
+			}
+			d.effective[c.Name] = *c.Value
+			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				d.own[c.Name] = *c.Value
+			}
+		}
+		return d, s.failure(res.ErrorCode, res.ErrorMessage, "DescribeConfigs on topic "+topic)
+	}
+	return description{}, errIncomplete
+}
