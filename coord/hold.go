@@ -9,7 +9,7 @@ import (
 // ErrHoldEnded means that a Hold ran out of time, or that its shard does not serve under that epoch.
 var ErrHoldEnded = errors.New("coord: decisions are no longer held back")
 
-// Hold keeps a shard of a cluster from deciding or preparing transactions, so that logs which are copied one after the
+// Hold keeps a shard from deciding or preparing transactions, so that logs which are copied one after the
 // other agree about every outcome. Requests wait meanwhile. Owner: the shard.
 type Hold struct {
 	s       *shard
@@ -18,7 +18,8 @@ type Hold struct {
 }
 
 // Hold begins a hold, which ends by itself after limit. settled runs once and must not block: with nil when the record
-// that completes each earlier decision is in the journal, committed or not, else with ErrHoldEnded.
+// that completes each earlier decision is in the journal, committed or not, else with ErrHoldEnded. A single node
+// ignores the epoch.
 func (c *Coordinator) Hold(partition int, epoch int32, limit time.Duration, settled func(error)) *Hold {
 	h := &Hold{left: 1, settled: settled}
 	if shards := c.all(); partition >= 0 && partition < len(shards) {
@@ -32,7 +33,7 @@ func (c *Coordinator) Hold(partition int, epoch int32, limit time.Duration, sett
 
 func (h *Hold) begin(epoch int32, limit time.Duration) {
 	s := h.s
-	if s.term == nil || s.epoch != epoch || s.refusal() != nil {
+	if s.term != nil && s.epoch != epoch || s.refusal() != nil {
 		h.report(ErrHoldEnded)
 		return
 	}

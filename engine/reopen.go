@@ -47,7 +47,7 @@ func (e *Engine) Reopened(tp store.TP) error {
 	case tp.Topic == TxnTopic:
 		open = e.openTxns()
 	case l != nil:
-		open = openIn(l, coord.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
+		open = e.openIn(l, coord.TP{Topic: tp.Topic, ID: tp.ID, Partition: tp.Partition})
 	}
 	e.txns.Reconcile(open, e.stillOpen, release)
 	return nil
@@ -122,7 +122,7 @@ func (e *Engine) usedPIDs() int64 {
 
 // openTxns lists the open transactions of all partitions that serve, for the reconciliation.
 func (e *Engine) openTxns() (open []coord.OpenTxn) {
-	e.eachLog(func(tp coord.TP, l *plog.Log) { open = append(open, openIn(l, tp)...) })
+	e.eachLog(func(tp coord.TP, l *plog.Log) { open = append(open, e.openIn(l, tp)...) })
 	return open
 }
 
@@ -140,7 +140,11 @@ func (e *Engine) eachLog(fn func(coord.TP, *plog.Log)) {
 	}
 }
 
-func openIn(l *plog.Log, tp coord.TP) (open []coord.OpenTxn) {
+// openIn lists the open transactions of a log. Those that a mirror has copied are its source's to end (M1).
+func (e *Engine) openIn(l *plog.Log, tp coord.TP) (open []coord.OpenTxn) {
+	if t := e.st.Catalog().ByName[tp.Topic]; t != nil && t.Config.Mirror != "" {
+		return nil
+	}
 	l.OpenTxns(func(pid int64, epoch int16, first int64) bool {
 		open = append(open, coord.OpenTxn{TP: tp, PID: pid, Epoch: epoch, First: first})
 		return true

@@ -19,6 +19,7 @@ import (
 
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/mirror/owner"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/store"
@@ -159,6 +160,11 @@ func plan(o *Options, src *source, dst *target) (all []planned, err error) {
 		}
 		there := dst.partitions[t.Name]
 		switch {
+		case owner.IsJournal(t.Name, t.Set[owner.Setting]) && len(o.Topics) == 0:
+			continue
+		case t.Set[owner.Setting] != "": // aborting its open transactions could tear them
+			wrong = append(wrong, fmt.Errorf("topic %s belongs to a mirror; run sekali mirror promote first", t.Name))
+			continue
 		case t.Name == offsetsTopic && len(src.committed) == 0:
 			continue
 		case there == 0 && t.Name == offsetsTopic:

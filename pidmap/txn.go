@@ -162,6 +162,9 @@ func (m *Map) Locate(offset, pos int64) {
 // and ErrFull. A marker of a PID without an open transaction is written too (it uses an offset) but enters no index and
 // moves no watermark.
 func (m *Map) CheckMarker(k *Marker) (Ended, error) {
+	if k.IsSeal() { // only a mirror writes one
+		return Ended{}, ErrFenced
+	}
 	e := m.find(k.PID)
 	if e == nil && m.full() {
 		return Ended{}, ErrFull
@@ -196,6 +199,10 @@ func (m *Map) CommitMarker(k *Marker, at At) {
 // ReplayMarker takes over a marker found in the log (recovery, follower). A marker of an epoch below the stored one
 // (Ended.Stale) ends the transaction all the same, but the higher epochs stay.
 func (m *Map) ReplayMarker(k *Marker, at At) Ended {
+	if k.IsSeal() {
+		m.seal(at.Last)
+		return Ended{First: -1, Stable: -1}
+	}
 	no, e, created := m.obtain(k.PID)
 	if created {
 		e.epoch = k.Epoch

@@ -131,6 +131,10 @@ func (l *Log) judge(in *AppendIn, p *pending, out *AppendOut, next, touch int64)
 func (l *Log) screen(in *AppendIn, p *pending, out *AppendOut, next, touch int64) bool {
 	*out = l.nothing()
 	v := in.Batch
+	if l.cfg.Mirror != "" {
+		out.Err = ErrMirrored
+		return false
+	}
 	if int64(len(v)) > l.cfg.SegmentBytes {
 		out.Err = ErrTooLarge
 		return false

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"sekali/batch"
 	"sekali/clean"
 	"sekali/index"
 	"sekali/segment"
@@ -159,7 +160,8 @@ func (c *cleaning) run() error {
 		return err
 	}
 	c.filter = clean.NewFilter(clean.Options{
-		Keys: keys, End: end, Now: c.in.Now, HorizonMs: c.cfg.DeleteHorizonMs, Aborted: c.aborted, Live: c.l.counts,
+		Keys: keys, End: end, Now: c.in.Now, HorizonMs: c.cfg.DeleteHorizonMs, Aborted: c.aborted,
+		Live: func(v batch.View) bool { return IsSeal(v) || c.l.counts(v) }, // a replay needs the seal
 	})
 	for rest := c.segs; len(rest) > 0 && rest[0].ID().Base < end; {
 		n := c.group(rest, end)

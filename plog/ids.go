@@ -224,6 +224,9 @@ func (d *dedup) expire(now int64) {
 	if role.Leader && role.Epoch != d.led {
 		d.led, d.graceFrom = role.Epoch, mono
 	}
+	if l.config().Mirror != "" { // senders cannot retry before the takeover
+		d.graceFrom = mono
+	}
 	ages := (l.rep == nil || role.Leader) && mono-d.graceFrom >= min(time.Duration(window)*time.Millisecond, idGraceMax)
 	for more := ages; more; {
 		d.mu.Lock()

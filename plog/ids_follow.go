@@ -80,6 +80,9 @@ func (d *dedup) follow(raw []byte, end, now int64) {
 
 // takeIDs replays one stored batch into a table. Ids that a client could not have written are skipped.
 func takeIDs(t *idmap.Table, header string, v batch.View, when idmap.Stamp) error {
+	if IsSeal(v) {
+		t.AbortUnless(func(int64) bool { return false })
+	}
 	if v.Attrs().Control() {
 		m, err := batch.ParseMarker(v)
 		if err == nil {

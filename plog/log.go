@@ -48,6 +48,8 @@ type Config struct {
 	Delete     bool // cleanup.policy has delete: retention by time and size
 
 	IDs idmap.Config // sekali.dedup.*
+
+	Mirror string // sekali.mirror: if set, only AppendMirrored writes, and retention deletes nothing
 }
 
 // MarkKind names one of the offsets the data directory keeps per log.

@@ -49,6 +49,9 @@ func (l *Log) AppendMarkerAt(epoch int32, m batch.Marker, redo bool) (AppendOut,
 // appendMarker checks, writes and commits a marker; under mu. A failed write leaves the producer state as it was (I5).
 // The entry of an aborted transaction is published in the segment of its marker before the end that covers it.
 func (l *Log) appendMarker(m batch.Marker, redo bool, out *AppendOut) error {
+	if l.cfg.Mirror != "" {
+		return l.rejectMarker(m.PID)
+	}
 	k := pidmap.Marker{
 		PID: m.PID, Epoch: m.Epoch, CoordEpoch: m.CoordEpoch, Version: m.Version, Commit: m.Commit, Time: m.Time,
 	}

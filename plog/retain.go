@@ -125,7 +125,7 @@ func (l *Log) expired(cfg *Config, s *segment.Segment, next, start, total, now i
 	if next <= start {
 		return true
 	}
-	if !cfg.Delete {
+	if !cfg.Delete || cfg.Mirror != "" {
 		return false
 	}
 	if cfg.RetainBytes >= 0 && total-cfg.RetainBytes >= s.Size() {

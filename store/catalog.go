@@ -66,6 +66,9 @@ func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 func (s *Store) configOf(name string) TopicConfig {
 	// vetSet has left only what parses. Compaction lags may still contradict the defaults: both then hold.
 	c, _ := ParseTopic(s.sets[name], s.defaults)
+	if s.records[name].Mirrored {
+		s.mirrorSeen.Store(true)
+	}
 	if s.records[name].Imported {
 		s.holdImported(&c)
 	}

@@ -182,10 +182,10 @@ func (s *Store) admitIDPartitions(t *Topic, total int32) error {
 	switch c := t.Config.IDs; {
 	case !c.On():
 		return nil
-	case c.PerPartition:
+	case c.PerPartition && t.Config.Mirror == "":
 		return fmt.Errorf("%w: with %s=partition, more partitions would send a repeated record to another one; set %s "+
 			"to 0 first", ErrPartitions, idScopeSetting, idWindowSetting)
-	case total > idPartitionsMax:
+	case c.TopicWide() && total > idPartitionsMax:
 		return fmt.Errorf("%w: with %s=topic a topic has at most %d", ErrPartitions, idScopeSetting, idPartitionsMax)
 	}
 	return s.reserveIDs(t.Config.IDs, total, t.Config.IDs.Reserved(int(total)-len(t.parts)))
@@ -213,9 +213,18 @@ func (t txn) reserving(state *meta.State) txn {
 	return txn{append(t.conds, asRead(state, createdKey)), append(t.ops, meta.Op{Key: createdKey, Value: []byte("{}")})}
 }
 
-// shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window needs.
+// shareIDs tests new settings of a topic against the cluster, and adds to their transaction what a window or a
+// mirror needs.
 func (s *Store) shareIDs(state *meta.State, topic *Topic, set map[string]string, t txn) (txn, error) {
-	if !s.overDefaults(TopicConfig{Set: set}).IDs.On() {
+	c := s.overDefaults(TopicConfig{Set: set})
+	if c.Mirror != "" && topic.Config.Mirror == "" {
+		if c.IDs != topic.Config.IDs { // the record can be rewritten only once in a transaction
+			return txn{}, &InvalidConfigError{idWindowSetting, "message ids cannot change while a mirror adopts the topic"}
+		}
+		mark, err := rewrite(state, topic, "mirrored", true)
+		return txn{t.conds, append(t.ops, mark.ops...)}, err
+	}
+	if !c.IDs.On() {
 		return t, nil
 	}
 	if s.cl.CheckIDs != nil {

@@ -192,7 +192,7 @@ func (s *Store) loadCatalog() (meta.Rev, error) {
 	s.defaults = s.storedDefaults()
 	for _, t := range topics {
 		r := record{id: t.ID, Partitions: t.Partitions, State: stateActive, Internal: t.Internal, Imported: t.Imported}
-		r.IDs = t.HadIDs
+		r.IDs, r.Mirrored = t.HadIDs, t.Mirrored
 		if t.Deleting {
 			r.State = stateDeleting
 		}

@@ -35,6 +35,7 @@ type record struct {
 	Internal   bool   `json:"internal,omitempty"`
 	Imported   bool   `json:"imported,omitempty"` // from Apache Kafka; see holdImported
 	IDs        bool   `json:"ids,omitempty"`      // it has, or once had, message ids
+	Mirrored   bool   `json:"mirrored,omitempty"` // it belongs, or once belonged, to a mirror
 
 	id TopicID
 }
@@ -89,6 +90,7 @@ type TopicInfo struct {
 	Set        map[string]string // settings, never nil
 	Imported   bool              // from a directory of Apache Kafka
 	HadIDs     bool              // it has, or once had, message ids: its batches may lack records
+	Mirrored   bool              // it belongs, or once belonged, to a mirror
 }
 
 // Adopted reports whether some topic was written by Apache Kafka, whose compaction leaves holes between segments too.
@@ -108,7 +110,8 @@ func ReadCatalog(st *meta.State) (topics []TopicInfo, servers map[string]map[str
 				return false
 			}
 			info := TopicInfo{Name: name, ID: r.id, Partitions: r.Partitions, Internal: r.Internal,
-				Deleting: r.State == stateDeleting, Set: map[string]string{}, Imported: r.Imported, HadIDs: r.IDs}
+				Deleting: r.State == stateDeleting, Set: map[string]string{}, Imported: r.Imported, HadIDs: r.IDs,
+				Mirrored: r.Mirrored}
 			if c, ok := st.Get(configPrefix + name); ok {
 				info.Set, err = decodeSet(c)
 			}

@@ -82,6 +82,7 @@ const (
 // table is the one place that knows topic settings: parsing, checks, defaults, description and effect. Names, types,
 // defaults and bounds are those of Kafka 4.4 (its LogConfig class); "no effect" is said where it is true.
 var table = withIDRules([]rule{
+	mirrorRule,
 	{name: "cleanup.policy", typ: TypeList, def: "delete", server: byName("log.cleanup.policy"),
 		valid: oneOf("compact", "delete"),
 		doc: "What happens to old data: 'delete' drops segments by retention.ms and retention.bytes; with 'compact' " +

@@ -137,6 +137,7 @@ func (s *Store) createShared(in []NewTopic, dry bool) ([]*Topic, error) {
 			places[i] = Placement{Topic: n.Name, ID: ids[i], Internal: n.Internal, Count: n.Partitions, Factor: n.Factor,
 				Assignment: n.Assignment, Settings: c.Set, MinISR: c.StatedMinISR()}
 			rec := record{id: ids[i], Partitions: n.Partitions, State: stateActive, Internal: n.Internal, IDs: c.IDs.On()}
+			rec.Mirrored = c.Mirror != ""
 			t.conds = append(t.conds, meta.Cond{Key: topicPrefix + n.Name})
 			t.ops = append(t.ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 			if _, left := state.Get(configPrefix + n.Name); left || len(c.Set) > 0 {

@@ -153,15 +153,18 @@ type Recovery struct {
 
 // Store is one open data directory. All methods may be called from any goroutine; Tick from one at a time.
 type Store struct {
-	c        Config
-	cl       *member // nil on a single node
-	id       Identity
-	cat      atomic.Pointer[Catalog]
-	load     plog.Load
-	reserve  reserve
-	disks    Disks
-	rooms    rooms
-	ids      idTopics
+	c       Config
+	cl      *member // nil on a single node
+	id      Identity
+	cat     atomic.Pointer[Catalog]
+	load    plog.Load
+	reserve reserve
+	disks   Disks
+	rooms   rooms
+	ids     idTopics
+
+	mirrorSeen, mirrorListed atomic.Bool // FeatureMirror is needed; it is in the features of the directory
+
 	calm     *clock.Calm
 	sync     *syncer
 	wal      writeAhead

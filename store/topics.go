@@ -50,10 +50,8 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 		}
 		conds = append(conds, meta.Cond{Key: topicPrefix + n.Name})
 		rec := record{id: id, Partitions: n.Partitions, State: stateActive, Internal: n.Internal}
-		if rec.IDs = s.overDefaults(n.Config).IDs.On(); rec.IDs {
-			if err := s.useIDs(); err != nil {
-				return nil, err
-			}
+		if rec, err = s.noteFeatures(rec, n.Config); err != nil {
+			return nil, err
 		}
 		ops = append(ops, meta.Op{Key: topicPrefix + n.Name, Value: encodeRecord(rec)})
 		if len(n.Config.Set) > 0 {
@@ -79,6 +77,17 @@ func (s *Store) CreateTopics(in ...NewTopic) ([]*Topic, error) {
 		}
 	}
 	return out, nil
+}
+
+// noteFeatures lists the features that a topic's settings need, and returns its record with their marks.
+func (s *Store) noteFeatures(rec record, c TopicConfig) (_ record, err error) {
+	if c = s.overDefaults(c); !rec.IDs && c.IDs.On() {
+		rec.IDs, err = true, s.useIDs()
+	}
+	if err == nil && !rec.Mirrored && c.Mirror != "" {
+		rec.Mirrored, err = true, s.useMirror()
+	}
+	return rec, err
 }
 
 // overDefaults puts a topic's own settings over the present defaults; they have been checked.
@@ -370,12 +379,12 @@ func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]st
 		op.Value = encodeSet(set)
 	}
 	ops := []meta.Op{op}
-	if !rec.IDs && s.overDefaults(TopicConfig{Set: set}).IDs.On() {
-		if err := s.useIDs(); err != nil {
-			return err
-		}
-		rec.IDs = true
-		ops = append(ops, meta.Op{Key: cond.Key, Value: encodeRecord(rec)})
+	noted, err := s.noteFeatures(rec, TopicConfig{Set: set})
+	if err != nil {
+		return err
+	}
+	if noted != rec {
+		ops = append(ops, meta.Op{Key: cond.Key, Value: encodeRecord(noted)})
 	}
 	err = s.commit([]meta.Cond{cond}, ops)
 	if errors.Is(err, errConflict) {
@@ -417,8 +426,12 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 		err = &InvalidConfigError{"cleanup.policy", "this topic must stay compact: committed offsets and transactions are " +
 			"read from it at each start, however old they are"}
 	}
+	ids := t.Config.IDs
 	if err == nil {
-		err = s.admitIDs(t.Config.IDs, c.IDs, int32(len(t.parts)), t.Internal, 0)
+		ids, err = mirroredIDs(&t.Config, &c)
+	}
+	if err == nil {
+		err = s.admitIDs(ids, c.IDs, int32(len(t.parts)), t.Internal, 0)
 	}
 	return t, c.Set, err
 }

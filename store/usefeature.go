@@ -33,6 +33,7 @@ var optionalFeatures = []string{
 	FeatureGroupSettings,
 	FeatureMixedGroups,
 	FeatureQuotas,
+	FeatureMirror,
 	featureWAL,
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/mirror/owner"
 )
 
 // hangingGrace is added to the longest transaction timeout before an open transaction is looked at (KIP-664).
@@ -96,6 +98,7 @@ func (c *txnHangingCmd) find(ctx context.Context, adm *kadm.Client) ([]hangingTx
 	}
 	limit := time.Now().Add(-c.MaxTimeout - hangingGrace).UnixMilli()
 	open = slices.DeleteFunc(open, func(p kadm.DescribedProducer) bool { return p.LastTimestamp > limit })
+	open = withoutMirrored(ctx, adm, open)
 	var ids []int64
 	for _, p := range open {
 		ids = append(ids, p.ProducerID)
@@ -112,6 +115,22 @@ func (c *txnHangingCmd) find(ctx context.Context, adm *kadm.Client) ([]hangingTx
 		}
 	}
 	return found, nil
+}
+
+// withoutMirrored leaves out the transactions that a mirror has copied, which only their source can end. A topic whose
+// settings cannot be read counts as an ordinary one.
+func withoutMirrored(ctx context.Context, adm *kadm.Client, open []kadm.DescribedProducer) []kadm.DescribedProducer {
+	mirrored := map[string]bool{}
+	for _, p := range open {
+		mirrored[p.Topic] = false
+	}
+	described, _ := adm.DescribeTopicConfigs(ctx, slices.Collect(maps.Keys(mirrored))...)
+	for _, t := range described {
+		mirrored[t.Name] = slices.ContainsFunc(t.Configs, func(c kadm.Config) bool {
+			return c.Key == owner.Setting && c.MaybeValue() != ""
+		})
+	}
+	return slices.DeleteFunc(open, func(p kadm.DescribedProducer) bool { return mirrored[p.Topic] })
 }
 
 func (c *txnHangingCmd) partitions(ctx context.Context, adm *kadm.Client) (kadm.TopicsSet, error) {

@@ -48,12 +48,14 @@ func (h *hints) leader(c *conn, t *store.Topic, partition int32, code int16) *wi
 	return &wire.Leader{ID: p.Leader, Epoch: p.LeaderEpoch}
 }
 
-// awaitProduceRoles waits briefly for partitions of a request that are not led here.
-func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) {
+// awaitProduceRoles waits briefly for partitions of a request that are not led here. It reports whether one of them
+// belongs to a mirror.
+func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) (mirrored bool) {
 	var missing []store.TP
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic := s.produceTopic(req.Version, t)
+		mirrored = mirrored || topic != nil && topic.Config.Mirror != ""
 		for j := range t.Partitions {
 			if p := t.Partitions[j].Partition; !s.core.Leads(topic, p) {
 				missing = append(missing, store.TP{Topic: t.Topic, ID: t.TopicID, Partition: p})
@@ -61,6 +63,7 @@ func (s *Server) awaitProduceRoles(req *kmsg.ProduceRequest) {
 		}
 	}
 	s.core.AwaitRoles(missing)
+	return mirrored
 }
 
 // leaderLog returns the log of a partition, with an error code unless this cluster node leads it.

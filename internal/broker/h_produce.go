@@ -41,6 +41,8 @@ type produce struct {
 	version int16
 	acks    int16
 	failed  bool  // some partition was refused; executor only
+	synced  bool  // catchUp has run; executor only
+	stale   bool  // and has failed
 	named   int32 // records in the record errors of the response; executor only
 	ends    time.Duration
 	left    atomic.Int32
@@ -82,14 +84,11 @@ type part struct {
 func (s *Server) produce(c *conn, r *pending) {
 	req := r.msg.(*kmsg.ProduceRequest)
 	p := newProduce(c, r.slot, req)
-	code, transactional := s.requestCode(req)
-	if transactional && !s.guard.May(c, auth.Write, auth.TransactionalID, *req.TransactionID) {
-		code = kerr.TransactionalIDAuthorizationFailed.Code
+	if p.fromMirror(req) {
+		p.appendMirrored(req)
+	} else {
+		s.appendParts(p, req)
 	}
-	if s.clustered && code == 0 {
-		s.awaitProduceRoles(req)
-	}
-	s.appendParts(p, req, code)
 	if p.txn != nil {
 		s.produceTxn(p, req)
 		p.txn.executed()
@@ -110,8 +109,15 @@ func (s *Server) produce(c *conn, r *pending) {
 	c.slots.flush() // to wake the writer costs more than the write
 }
 
-// appendParts appends the batches of a request, or rejects them with code, within one commit round.
-func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest, code int16) {
+// appendParts appends the batches of a request, or rejects them, within one commit round.
+func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest) {
+	code, transactional := s.requestCode(req)
+	if transactional && !s.guard.May(p.c, auth.Write, auth.TransactionalID, *req.TransactionID) {
+		code = kerr.TransactionalIDAuthorizationFailed.Code
+	}
+	if s.clustered && code == 0 && s.awaitProduceRoles(req) {
+		p.catchUp() // a takeover through another node may have released the topic
+	}
 	if len(p.parts) > 1 {
 		s.store.Expect()
 		defer s.store.Arrived()

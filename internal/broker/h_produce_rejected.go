@@ -33,6 +33,9 @@ func (q *part) rejected(log *plog.Log, tp store.TP, err error) {
 
 // explain adds to the response what the code of a rejection does not say.
 func (q *part) explain(err error) {
+	if errors.Is(err, plog.ErrMirrored) {
+		q.answer.ErrorMessage = new(err.Error())
+	}
 	if q.explainIDs(err); q.tagged {
 		q.judged(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/guard"
+	"sekali/internal/broker/mirrorapi"
 	"sekali/internal/broker/report"
 	"sekali/internal/broker/topology"
 )
@@ -147,5 +148,10 @@ func (s *Server) openRoutes() {
 	s.adminAPI = adminapi.New(n, s.guard)
 	s.reporter = report.New(n, s.adminAPI, s.coordAPI, s.firstListener)
 	s.routes = s.newRoutes()
+	mirrors := mirrorapi.New(n, s.guard)
+	for key, r := range s.routes {
+		r.handle = mirrors.Wrap(r.key, r.handle)
+		s.routes[key] = r
+	}
 	s.answers = newAnswers(s.cfg.InFlightBytesMax, s.routes)
 }

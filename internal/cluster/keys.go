@@ -22,11 +22,13 @@ const (
 	// NoNode stands where there is no leader or controller.
 	NoNode int32 = -1
 	// Level is the highest feature level of this program.
-	Level = 3
+	Level = 4
 	// LevelBeyondKafka is the feature level that message ids and prepared transactions need.
 	LevelBeyondKafka = 2
 	// LevelVerified is the feature level from which nodes verify each other's copies and metadata.
 	LevelVerified = 3
+	// LevelMirror is the feature level that the target of a mirror needs.
+	LevelMirror = 4
 	// OffsetsTopic has one partition for each group shard.
 	OffsetsTopic = "__consumer_offsets"
 

@@ -322,7 +322,7 @@ func (k *checker) partitions(names []string) ([]*partCheck, error) {
 			known[tp.String()] = true
 			if k.chosen(tp.String()) {
 				p := k.part(tp, t.Set)
-				p.peers, p.dropped = t.Partitions, k.mayDrop(t)
+				p.peers, p.dropped, p.mirrored = t.Partitions, k.mayDrop(t), t.Mirrored
 				parts = append(parts, p)
 			}
 		}

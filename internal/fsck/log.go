@@ -158,6 +158,7 @@ func (p *partCheck) lose(next int64) {
 func (p *partCheck) gap(next int64) {
 	p.lossy = true
 	p.txns.last = nil
+	p.suspects = nil // a seal may be among them
 	if p.journal != nil {
 		p.journal.lose()
 	}
@@ -347,11 +348,11 @@ func (p *partCheck) records(pos int64, v batch.View) (walked bool) {
 	}
 	control := v.Attrs().Control()
 	if n := int64(v.LastOffsetDelta()) + 1; !p.holes && !p.dropped && int64(v.Count()) != n {
-		p.segDamage(pos, base, "I4", fmt.Sprintf("%d records for %d offsets in a log that was never compacted", v.Count(), n),
+		p.ownDamage(pos, base, "I4", fmt.Sprintf("%d records for %d offsets in a log that was never compacted", v.Count(), n),
 			help)
 	}
 	if t := max(v.MaxTime(), -1); v.Count() > 0 && t != found.MaxTime {
-		p.segDamage(pos, base, "I3", fmt.Sprintf("the header says %d for the largest time of its records, it is %d", t,
+		p.ownDamage(pos, base, "I3", fmt.Sprintf("the header says %d for the largest time of its records, it is %d", t,
 			found.MaxTime), "searching by time may miss it; please report it")
 	}
 	if control {

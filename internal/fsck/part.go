@@ -48,6 +48,9 @@ type partCheck struct {
 	dropped bool    // its batches may lack records that had a known message id
 	idFiles []int64 // the offsets in their names
 
+	mirrored bool      // a mirror has, or may have, written its batches
+	suspects []suspect // since the last seal
+
 	segs   []segFile
 	void   int64   // .swap files of this base and above are undone by the next start, those below get their final names
 	snaps  []int64 // offsets of the producer snapshots, ascending

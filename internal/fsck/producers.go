@@ -89,6 +89,7 @@ func (c *producerCheck) end(end int64) error {
 		return true
 	})
 	slices.SortFunc(p.txns.open, func(a, b coord.OpenTxn) int { return cmp.Compare(a.First, b.First) })
+	p.reportSuspects()
 	damaged := p.damageAt()
 	for _, at := range c.snaps {
 		name := segment.Name(at, snapshotSuffix)
@@ -145,6 +146,11 @@ func (c *producerCheck) marker(pos int64, v batch.View, at pidmap.At) *index.Abo
 	open, _ := c.m.Get(mk.PID)
 	k := pidmap.Marker{PID: mk.PID, Epoch: mk.Epoch, CoordEpoch: mk.CoordEpoch, Commit: mk.Commit, Time: mk.Time}
 	ended := c.m.ReplayMarker(&k, at)
+	if k.IsSeal() {
+		c.p.dropMirrored()
+		c.p.txns.trail.open = nil
+		return nil
+	}
 	if ended.Had {
 		c.p.ended(marked{seenMarker: markerAt(mk, at.Last), pid: mk.PID, pos: pos}, open.Epoch)
 	} else {
@@ -233,7 +239,7 @@ func (c *producerCheck) following(known *pidmap.Producer, b *pidmap.Batch) (seq 
 }
 
 func (c *producerCheck) broken(pos int64, v batch.View, what string) {
-	c.p.segDamage(pos, v.BaseOffset(), "I6", what, "what is stored is served as it is; please report it. If the daemon's "+
+	c.p.ownDamage(pos, v.BaseOffset(), "I6", what, "what is stored is served as it is; please report it. If the daemon's "+
 		"producer.id.expiration.ms is not the default, give its settings with --config")
 }
 

@@ -77,6 +77,7 @@ var table = map[string]row{
 	"internal/patch": {project: []string{"plog", "segment", "index", "batch", "internal/vfs"}},
 	"store": {
 		project: []string{
+			"internal/mirror/owner",
 			"internal/space",
 			"internal/patch",
 			"internal/retention", "internal/idmap", "internal/wal",
@@ -190,6 +191,7 @@ var table = map[string]row{
 	},
 	"export": {
 		project: []string{
+			"internal/mirror/owner",
 			"internal/kraft", "internal/retention", "internal/quota",
 			"store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch",
 			"internal/vfs", "internal/clock", "internal/buf",
@@ -203,6 +205,7 @@ var table = map[string]row{
 	"internal/holes": {project: []string{"batch", "plog"}},
 	"internal/web/console": {
 		project: []string{
+			"internal/mirror/owner",
 			"internal/search",
 			"internal/holes",
 			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
@@ -254,6 +257,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
+			"internal/mirror/owner", "internal/broker/mirrorapi",
 			"internal/search",
 			"auth", "backup", "batch", "coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api",
 			"internal/broker/coordapi", "internal/broker/guard", "internal/broker/report", "internal/broker/settings",
@@ -269,6 +273,7 @@ var table = map[string]row{
 	},
 	"internal/broker/adminapi": {
 		project: []string{
+			"internal/mirror/owner",
 			"auth", "engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
 			"internal/broker/topology", "internal/clock", "internal/cluster", "internal/cluster/status",
 			"internal/fronttag", "internal/kafkaconf", "internal/node", "internal/quota", "internal/retention", "meta",
@@ -286,6 +291,7 @@ var table = map[string]row{
 	},
 	"internal/broker/coordapi": {
 		project: []string{
+			"plog",
 			"auth", "batch", "coord", "engine", "group", "internal/broker/api", "internal/clock", "internal/cluster",
 			"internal/fronttag", "internal/twophase", "pidmap", "store", "wire",
 		},
@@ -293,9 +299,22 @@ var table = map[string]row{
 	},
 	"internal/broker/guard": {
 		project: []string{
+			"internal/mirror/owner",
 			"internal/fronttag",
 			"auth", "group", "internal/broker/api", "internal/broker/settings", "internal/front", "internal/metrics",
 			"internal/twophase", "store",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
+	},
+	"internal/mirror/owner": {},
+	"internal/mirror/target": {
+		project: []string{"batch", "pidmap", "plog", "internal/fronttag", "internal/mirror/owner"},
+		third:   []string{"github.com/twmb/franz-go/pkg"},
+	},
+	"internal/broker/mirrorapi": {
+		project: []string{
+			"auth", "coord", "engine", "group", "internal/broker/api", "internal/broker/guard", "internal/broker/topology",
+			"internal/cluster", "internal/fronttag", "internal/mirror/owner", "plog", "store",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -310,6 +329,7 @@ var table = map[string]row{
 	},
 	"internal/broker/settings": {
 		project: []string{
+			"internal/mirror/owner",
 			"auth", "coord", "engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica",
 			"internal/fetchsession", "internal/kafkaconf", "internal/node", "internal/quota", "internal/telemetry",
 			"internal/tlsconf", "internal/units", "meta", "store", "wire",
@@ -318,6 +338,7 @@ var table = map[string]row{
 	},
 	"internal/broker/topology": {
 		project: []string{
+			"internal/mirror/owner",
 			"coord", "engine", "group", "internal/broker/api", "internal/broker/settings", "internal/clock",
 			"internal/cluster", "internal/node", "plog", "store", "wire",
 		},

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -56,7 +57,7 @@ func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsReques
 	if at.kind == kmsg.ConfigResourceTypeBrokerLogger {
 		return unknownResource(at.kind) // the level of a logger can only be altered incrementally
 	}
-	return s.alterResource(at, validateOnly, func(own map[string]string, _ func(string) (string, bool)) error {
+	return s.alterResource(at, author{}, validateOnly, func(own map[string]string, _ func(string) (string, bool)) error {
 		clear(own)
 		for name, value := range set {
 			own[name] = value
@@ -78,7 +79,8 @@ func (s *Handlers) IncrementalAlterConfigs(r *api.Request) kmsg.Response {
 		at := resource{res.ResourceType, res.ResourceName}
 		out := kmsg.IncrementalAlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
-		change := func() *api.Refused { return s.changeConfigs(at, res.Configs, req.ValidateOnly) }
+		by := authorOf(r, &res.UnknownTags)
+		change := func() *api.Refused { return s.changeConfigs(at, by, res.Configs, req.ValidateOnly) }
 		if no == nil && at.kind == kmsg.ConfigResourceTypeBrokerLogger { // not stored, so it needs no quorum
 			no = change()
 		} else if no == nil {
@@ -94,7 +96,7 @@ func (s *Handlers) IncrementalAlterConfigs(r *api.Request) kmsg.Response {
 
 func twice(n int) *api.Refused { return api.Again(n > 1) }
 
-func (s *Handlers) changeConfigs(at resource, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+func (s *Handlers) changeConfigs(at resource, by author, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig,
 	validateOnly bool) *api.Refused {
 	seen := map[string]bool{}
 	for _, op := range ops {
@@ -114,7 +116,7 @@ func (s *Handlers) changeConfigs(at resource, ops []kmsg.IncrementalAlterConfigs
 		}
 		return s.setLogger(ops, validateOnly)
 	}
-	return s.alterResource(at, validateOnly, func(own map[string]string, list func(string) (string, bool)) error {
+	return s.alterResource(at, by, validateOnly, func(own map[string]string, list func(string) (string, bool)) error {
 		for _, op := range ops {
 			if no := applyOp(own, op, list); no != nil {
 				return no
@@ -162,7 +164,7 @@ type alterFunc func(own map[string]string, list func(string) (string, bool)) err
 
 // alterResource changes the own settings of a topic, a group, this node or all nodes; they are durable and hold when it
 // returns. With validateOnly every check is made and nothing else.
-func (s *Handlers) alterResource(at resource, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterResource(at resource, by author, validateOnly bool, fn alterFunc) *api.Refused {
 	switch at.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if at.name == "" {
@@ -172,7 +174,7 @@ func (s *Handlers) alterResource(at resource, validateOnly bool, fn alterFunc) *
 		if no != nil {
 			return no
 		}
-		return s.alterTopic(t, validateOnly, fn)
+		return s.alterTopic(t, by, validateOnly, fn)
 	case kmsg.ConfigResourceTypeBroker:
 		if at.name != "" {
 			if no := s.nodeResource(at.name); no != nil {
@@ -192,10 +194,19 @@ func (s *Handlers) alterResource(at resource, validateOnly bool, fn alterFunc) *
 	return unknownResource(at.kind)
 }
 
-func (s *Handlers) alterTopic(t *store.Topic, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterTopic(t *store.Topic, by author, validateOnly bool, fn alterFunc) *api.Refused {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
-	change := func(own map[string]string) (map[string]string, error) { return own, fn(own, list) }
+	change := func(own map[string]string) (map[string]string, error) {
+		old := maps.Clone(own)
+		if err := fn(own, list); err != nil {
+			return nil, err
+		}
+		if no := by.check(t, old, own); no != nil {
+			return nil, no
+		}
+		return own, nil
+	}
 	update := s.store.Update
 	if validateOnly {
 		update = s.store.ValidateUpdate

@@ -53,6 +53,7 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 				s.listOffset(&out, t.Topic, &p, req.IsolationLevel != 0)
 				s.attachCopies(&out, t.Topic, &req.UnknownTags)
 				s.attachIntact(&out, req)
+				s.attachIDFloor(&out, t.Topic, &req.UnknownTags)
 			}
 			if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableVersion {
 				out.ErrorCode = kerr.LeaderNotAvailable.Code
@@ -160,7 +161,7 @@ func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1}
-			low, code := s.deleteRecords(t.Topic, p.Partition, p.Offset)
+			low, code := s.deleteRecords(r.Mirror, t.Topic, p.Partition, p.Offset)
 			if out.ErrorCode = code; code == 0 {
 				out.LowWatermark = low
 			}
@@ -174,7 +175,7 @@ func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Handlers) deleteRecords(topic string, partition int32, offset int64) (low int64, code int16) {
+func (s *Handlers) deleteRecords(mirror, topic string, partition int32, offset int64) (low int64, code int16) {
 	l, code := s.topology.Log(topic, partition, -1)
 	if code != 0 {
 		return 0, code
@@ -185,7 +186,9 @@ func (s *Handlers) deleteRecords(topic string, partition int32, offset int64) (l
 		return 0, kerr.UnknownTopicOrPartition.Code // deleted meanwhile
 	case t.Internal:
 		return 0, kerr.InvalidTopicException.Code
-	case t.Config.Compact && !t.Config.Delete:
+	case t.Config.Mirror != mirror:
+		return 0, checkOwner(t.Config.Mirror, mirror).Code
+	case t.Config.Compact && !t.Config.Delete && mirror == "":
 		return 0, kerr.PolicyViolation.Code
 	case l.Err() != nil:
 		return 0, api.CodeOf(l.Err())

@@ -62,7 +62,9 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 			plan.no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
 		} else {
 			plan.no = r.Change(func() (no *api.Refused) {
-				plan.spec, no = s.planTopic(&t)
+				if plan.spec, no = s.planTopic(&t); no == nil {
+					no = checkNewOwner(plan.spec.Config.Set, r.Mirror)
+				}
 				return no
 			})
 		}
@@ -377,6 +379,8 @@ func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequ
 	switch {
 	case topic.Internal:
 		return api.Refuse(kerr.InvalidRequest, "Topic "+t.Topic+" is internal; its partitions are fixed.")
+	case topic.Config.Mirror != r.Mirror:
+		return checkOwner(topic.Config.Mirror, r.Mirror)
 	case t.Count == have:
 		return api.Refuse(kerr.InvalidPartitions, fmt.Sprintf("Topic already has %d partition(s).", have))
 	case t.Count < have:

@@ -38,6 +38,10 @@ func CodeOf(err error) int16 {
 		return code
 	}
 	switch {
+	case errors.Is(err, plog.ErrMirrored):
+		return kerr.PolicyViolation.Code
+	case errors.Is(err, plog.ErrMirrorFenced):
+		return kerr.ProducerFenced.Code
 	case errors.Is(err, plog.ErrRange):
 		return kerr.OffsetOutOfRange.Code
 	case errors.Is(err, plog.ErrTooLarge):

@@ -17,6 +17,7 @@ type Request struct {
 	Header wire.Header
 	Msg    kmsg.Request
 	Caller Caller
+	Mirror string // NAME/GENERATION of the mirror that sent it, once that was admitted
 
 	Topology  Topology
 	Quota     *quota.Session // nil: none applies

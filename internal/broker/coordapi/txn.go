@@ -151,6 +151,8 @@ func participant(t *store.Topic, partition int32, version int16) (coord.TP, int1
 	switch {
 	case t == nil || partition < 0 || int(partition) >= len(t.Partitions):
 		return coord.TP{}, kerr.UnknownTopicOrPartition.Code
+	case t.Config.Mirror != "":
+		return coord.TP{}, kerr.PolicyViolation.Code
 	case t.Internal && version < 4:
 		return coord.TP{}, kerr.TopicAuthorizationFailed.Code
 	}

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/fronttag"
 	"sekali/pidmap"
+	"sekali/plog"
 )
 
 // WriteTxnMarkers writes markers into partitions without asking the coordinator: so an administrator ends a
@@ -72,7 +73,7 @@ func (s *Handlers) writeMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic strin
 		Version: m.TransactionVersion, Commit: m.Committed, Time: s.clk.Wall()}
 	s.engine.WriteMarker(tp, marker, false, func(err error) {
 		switch {
-		case errors.Is(err, pidmap.ErrFenced):
+		case errors.Is(err, pidmap.ErrFenced) && !errors.Is(err, plog.ErrMirrored):
 			done(kerr.InvalidProducerEpoch.Code)
 		case errors.Is(err, pidmap.ErrCoordFenced):
 			done(kerr.TransactionCoordinatorFenced.Code)

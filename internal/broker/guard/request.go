@@ -6,6 +6,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/mirror/owner"
 	"sekali/store"
 )
 
@@ -63,6 +64,9 @@ func (s *Guard) Denied(who auth.Principal, op auth.Operation, kind auth.Resource
 func (s *Guard) MayTopic(c api.Caller, op auth.Operation, t *store.Topic, name string) bool {
 	if t != nil {
 		name = t.Name
+		if owner.IsJournal(name, t.Config.Mirror) { // it holds records of all the mirror's topics
+			return s.May(c, auth.ClusterAction, auth.Cluster, auth.ClusterName)
+		}
 	}
 	return name == "" || s.May(c, op, auth.Topic, name)
 }

@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/kafkaconf"
+	"sekali/internal/mirror/owner"
 	"sekali/store"
 )
 
@@ -150,6 +151,9 @@ func (st *Live) DescribeTopic(c store.TopicConfig, names []string, synonyms, doc
 		_, set := c.Set[t.Name]
 		if strings.HasPrefix(t.Name, store.IDSettingPrefix) && !set && !c.IDs.On() && len(names) == 0 {
 			continue // tools that copy all settings of a topic to Kafka would be rejected there
+		}
+		if t.Name == owner.Setting && !set && len(names) == 0 {
+			continue
 		}
 		var chain []sourced
 		if v, ok := c.Set[t.Name]; ok {

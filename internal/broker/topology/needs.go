@@ -142,7 +142,8 @@ func (s *Needs) AddPartitionsToTxn(r *api.Request) {
 	req := r.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	if slices.ContainsFunc(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) bool {
 		topic := s.store.Catalog().ByName[t.Topic]
-		return topic == nil || len(t.Partitions) > 0 && int(slices.Max(t.Partitions)) >= len(topic.Partitions)
+		return topic == nil || topic.Config.Mirror != "" || // it may have been released
+			len(t.Partitions) > 0 && int(slices.Max(t.Partitions)) >= len(topic.Partitions)
 	}) {
 		s.core.CatchUp(CatchUpPatient)
 	}

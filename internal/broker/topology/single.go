@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,7 @@ import (
 	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
+	"sekali/internal/mirror/owner"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -115,6 +117,11 @@ func (s *singleSnapshot) Topic(t *store.Topic) kmsg.MetadataResponseTopic {
 			parts[i].OfflineReplicas = self
 		}
 	}
-	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: t.Internal || name == api.WritesTopic,
+	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: t.Internal || shownInternal(t.Name),
 		Partitions: parts, AuthorizedOperations: api.NoOperations}
+}
+
+// shownInternal reports whether clients should leave a topic out of lists and of subscriptions by pattern.
+func shownInternal(name string) bool {
+	return name == api.WritesTopic || strings.HasPrefix(name, owner.JournalPrefix)
 }

@@ -7,9 +7,11 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/mirror/owner"
 )
 
 // nodeWait is how long a page waits for a node.
@@ -34,6 +36,9 @@ type visit struct {
 }
 
 func (v *visit) may(op auth.Operation, kind auth.ResourceType, name string) bool {
+	if op == auth.Read && kind == auth.Topic && strings.HasPrefix(name, owner.JournalPrefix) { // as for a Fetch
+		op, kind, name = auth.ClusterAction, auth.Cluster, auth.ClusterName
+	}
 	return v.cfg.Authorizer == nil || v.cfg.Authorizer.May(v.who, op, kind, name)
 }
 

@@ -1,0 +1,94 @@
+package adminapi
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
+	"sekali/internal/mirror/owner"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// checkOwner rejects a change unless the topic's owner is its sender (M1, M2). Both are empty outside a mirror.
+func checkOwner(has, sender string) *api.Refused {
+	switch sender {
+	case has:
+		return nil
+	case "":
+		return api.RefuseErr(plog.ErrMirrored)
+	}
+	return api.RefuseErr(plog.ErrMirrorFenced)
+}
+
+// checkNewOwner lets nobody give a topic to another owner than itself.
+func checkNewOwner(set map[string]string, sender string) *api.Refused {
+	if to := set[owner.Setting]; to != "" && to != sender {
+		return api.Refuse(kerr.PolicyViolation, "Only sekali mirror sets "+owner.Setting+".")
+	}
+	return nil
+}
+
+// author is who changes a topic's settings. The zero value is an ordinary client.
+type author struct {
+	mirror  string
+	expects string // the owner that the topic must have
+}
+
+func authorOf(r *api.Request, resource *kmsg.Tags) author {
+	if from, ok := fronttag.OwnerOf(resource); ok && r.Mirror != "" {
+		return author{r.Mirror, from}
+	}
+	return author{r.Mirror, r.Mirror}
+}
+
+// check judges a change of a topic's own settings. It runs inside the change, so the owner cannot move meanwhile.
+func (a author) check(t *store.Topic, old, set map[string]string) *api.Refused {
+	has := old[owner.Setting]
+	was, _ := owner.Parse(has)
+	sender, _ := owner.Parse(a.mirror)
+	switch {
+	case a.mirror == "" && has != "":
+		if maps.Equal(followed(old), followed(set)) {
+			return nil
+		}
+		return api.RefuseErr(plog.ErrMirrored)
+	case a.mirror == "":
+	case t.Internal:
+		return api.Refuse(kerr.InvalidRequest, "Topic "+t.Name+" is internal and cannot be mirrored.")
+	case has == "" && maps.Equal(old, set): // the repeat of a release
+	case has != a.expects, has != "" && (was.Name != sender.Name || was.Generation > sender.Generation):
+		return api.RefuseErr(plog.ErrMirrorFenced)
+	}
+	return checkNewOwner(set, a.mirror)
+}
+
+// followed leaves out the settings that an operator may change on a mirror's topic.
+func followed(set map[string]string) map[string]string {
+	set = maps.Clone(set)
+	maps.DeleteFunc(set, func(name, _ string) bool {
+		switch first, _, _ := strings.Cut(name, "."); first {
+		case "flush", "remote", "local", "unclean", "leader", "follower":
+			return true
+		}
+		return name == "min.insync.replicas" || name == store.IDSettingPrefix+"max.ids"
+	})
+	return set
+}
+
+// attachIDFloor tells a mirror below which offset the partition remembers no message id.
+func (s *Handlers) attachIDFloor(out *kmsg.ListOffsetsResponseTopicPartition, topic string, request *kmsg.Tags) {
+	if out.ErrorCode != 0 || !fronttag.AsksIDFloor(request) {
+		return
+	}
+	if l, code := s.topology.Log(topic, out.Partition, -1); code == 0 {
+		// Above the high watermark another leader may put other records.
+		if floor := min(l.IDProgress(0, 0).Floor, l.Offsets().High); floor > 0 {
+			fronttag.AttachIDFloor(&out.UnknownTags, floor)
+		}
+	}
+}

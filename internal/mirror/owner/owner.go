@@ -1,0 +1,55 @@
+// Package owner names the process that may write a mirror's topics. The daemon and the mirror share it.
+package owner
+
+import (
+	"errors"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+const (
+	// Setting is the topic setting that holds a topic's Owner.
+	Setting = "sekali.mirror"
+	// JournalPrefix and a mirror's name make the name of its journal topic.
+	JournalPrefix = "__mirror."
+)
+
+// Owner is one generation of a mirror. The zero value stands for an ordinary topic or client.
+type Owner struct {
+	Name       string
+	Generation int64 // at least 1
+}
+
+// String returns NAME/GENERATION, or nothing for the zero value.
+func (o Owner) String() string {
+	if o == (Owner{}) {
+		return ""
+	}
+	return o.Name + "/" + strconv.FormatInt(o.Generation, 10)
+}
+
+// Parse accepts exactly what String returns for a valid Owner, so that owners can be compared as text.
+func Parse(text string) (o Owner, ok bool) {
+	name, number, _ := strings.Cut(text, "/")
+	n, err := strconv.ParseInt(number, 10, 64)
+	if o = (Owner{name, n}); err != nil || n < 1 || CheckName(name) != nil || o.String() != text {
+		return Owner{}, text == ""
+	}
+	return o, true
+}
+
+var validName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
+
+// CheckName rejects a name that a mirror cannot have.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return errors.New("a mirror's name has 1 to 200 ASCII letters, digits, '.', '_' and '-'")
+	}
+	return nil
+}
+
+// IsJournal reports whether a topic with this value of Setting is a mirror's journal.
+func IsJournal(topic, setting string) bool {
+	return setting != "" && strings.HasPrefix(topic, JournalPrefix)
+}

@@ -1,0 +1,54 @@
+package store
+
+import (
+	"sekali/internal/idmap"
+	"sekali/internal/mirror/owner"
+)
+
+// FeatureMirror is the feature of a directory in which a topic belongs, or once belonged, to a mirror.
+const FeatureMirror = "mirror"
+
+var mirrorRule = rule{name: owner.Setting, typ: TypeString,
+	valid: func(v string) string {
+		if _, ok := owner.Parse(v); !ok {
+			return "the value must be NAME/GENERATION"
+		}
+		return ""
+	},
+	doc: "The mirror that writes the topic, as NAME/GENERATION. Only 'sekali mirror' sets it. While it is set, " +
+		"clients can only read the topic, and retention deletes nothing.",
+	apply: func(c *TopicConfig, v value) { c.Mirror = v.text },
+}
+
+// useMirror lists the feature, before a topic is given to a mirror.
+func (s *Store) useMirror() error {
+	if s.mirrorListed.Load() {
+		return nil
+	}
+	err := s.UseFeature(FeatureMirror)
+	s.mirrorListed.Store(err == nil)
+	return err
+}
+
+// noticeMirror lists the feature where another node has given a topic to a mirror.
+func (s *Store) noticeMirror() error {
+	if s.mirrorSeen.Load() {
+		return s.useMirror()
+	}
+	return nil
+}
+
+// mirroredIDs returns the settings of message ids against which a topic's new ones are checked. A mirror may not have
+// seen the moment at which its source had no window and could change header and scope.
+func mirroredIDs(old, c *TopicConfig) (idmap.Config, error) {
+	ids := old.IDs
+	if old.Mirror == "" {
+		return ids, nil
+	}
+	if ids.On() && c.IDs.On() && c.IDs.MaxIDs < ids.MaxIDs {
+		return ids, &InvalidConfigError{idMaxSetting, "it cannot be lowered while the topic belongs to a mirror, " +
+			"whose source may still remember that many ids"}
+	}
+	ids.Header, ids.PerPartition = c.IDs.Header, c.IDs.PerPartition
+	return ids, nil
+}
