@@ -351,6 +351,14 @@ var table = map[string]row{
 		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/units"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
+	"internal/mirror/cut": {
+		project: []string{"batch", "coord", "group"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kmsg"},
+	},
+	"internal/mirror/source": {
+		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/mirror/cut"},
+		third:   []string{"github.com/twmb/franz-go/pkg", "github.com/klauspost/compress", "github.com/pierrec/lz4"},
+	},
 	"internal/front": {
 		project: []string{"internal/fronttag", "internal/twophase", "batch", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg"},

@@ -1,0 +1,92 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/mirror/cut"
+)
+
+const groupsPerRequest = 100
+
+// GroupOffsets asks the coordinators for all committed offsets on the topics that matches accepts. They belong to no
+// cut. It needs Describe on the groups, and on the cluster, without which the source lists only some of them.
+func (c *Client) GroupOffsets(ctx context.Context, matches func(string) bool) (map[cut.OffsetKey]cut.Offset, error) {
+	list, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.kafka)
+	if err == nil {
+		err = kerr.ErrorForCode(list.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("groups of the source: %w", err)
+	}
+	var names []string
+	for _, g := range list.Groups {
+		if g.ProtocolType != "share" {
+			names = append(names, g.Group)
+		}
+	}
+	slices.Sort(names)
+	all := map[cut.OffsetKey]cut.Offset{}
+	for some := range slices.Chunk(slices.Compact(names), groupsPerRequest) {
+		req := kmsg.NewPtrOffsetFetchRequest()
+		for _, name := range some {
+			g := kmsg.NewOffsetFetchRequestGroup()
+			g.Group = name
+			req.Groups = append(req.Groups, g)
+		}
+		for _, shard := range c.kafka.RequestSharded(ctx, req) {
+			if err := addShard(all, shard, matches); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return all, nil
+}
+
+func addShard(all map[cut.OffsetKey]cut.Offset, shard kgo.ResponseShard, matches func(string) bool) error {
+	if shard.Err != nil {
+		if req, ok := shard.Req.(*kmsg.OffsetFetchRequest); ok && len(req.Groups) > 0 {
+			return groupError(req.Groups[0].Group, shard.Err)
+		}
+		return fmt.Errorf("group offsets of the source: %w", shard.Err)
+	}
+	for _, g := range shard.Resp.(*kmsg.OffsetFetchResponse).Groups {
+		if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
+			return groupError(g.Group, kerr.ErrorForCode(g.ErrorCode))
+		}
+		for _, t := range g.Topics {
+			if t.Topic == "" {
+				return groupError(g.Group, kerr.UnknownTopicID)
+			}
+			if !matches(t.Topic) {
+				continue
+			}
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 {
+					return groupError(g.Group, topicError(t.Topic, p.ErrorCode))
+				}
+				o := cut.Offset{Offset: p.Offset}
+				if p.Metadata != nil {
+					o.Metadata = *p.Metadata
+				}
+				if o.Offset >= 0 {
+					all[cut.OffsetKey{Group: g.Group, Partition: cut.Partition{Topic: t.Topic, Index: p.Partition}}] = o
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func groupError(group string, err error) error {
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return &RightError{Operation: "Describe", Resource: fmt.Sprintf("group %q", group)}
+	}
+	return fmt.Errorf("offsets of group %q on the source: %w", group, err)
+}

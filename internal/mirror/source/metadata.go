@@ -1,0 +1,188 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/mirror/cut"
+)
+
+// Metadata is one broker's view of the source. It is never changed.
+type Metadata struct {
+	ClusterID string
+	Topics    map[string]Topic // those that the user may see, internal ones too
+	Hidden    error            // a RightError if an internal topic may not be seen
+
+	brokers []int32
+	inSync  map[cut.Partition][]int32
+}
+
+// Topic is a topic of the source.
+type Topic struct {
+	ID         [16]byte
+	Partitions []Leader
+	Err        error
+}
+
+// Leader is the leader of a partition. Node is -1 if there is none.
+type Leader struct{ Node, Epoch int32 }
+
+var noLeader = Leader{Node: -1, Epoch: -1}
+
+// Leader returns the leader of a partition.
+func (m *Metadata) Leader(p cut.Partition) Leader {
+	if leaders := m.Topics[p.Topic].Partitions; p.Index >= 0 && int(p.Index) < len(leaders) {
+		return leaders[p.Index]
+	}
+	return noLeader
+}
+
+// Internal returns the partitions of both internal topics. Kafka creates these on first use.
+func (m *Metadata) Internal() []cut.Partition {
+	return append(m.partitions(cut.OffsetsTopic), m.partitions(cut.StateTopic)...)
+}
+
+func (m *Metadata) partitions(topic string) []cut.Partition {
+	list := make([]cut.Partition, len(m.Topics[topic].Partitions))
+	for i := range list {
+		list[i] = cut.Partition{Topic: topic, Index: int32(i)}
+	}
+	return list
+}
+
+// Metadata asks any broker, whose view may be out of date. A topic that it lacks may also be hidden: see Gone.
+func (c *Client) Metadata(ctx context.Context) (*Metadata, error) {
+	m, err := readMetadata(ctx, c.kafka, nil)
+	if err != nil {
+		return nil, err
+	}
+	absent := slices.DeleteFunc([]string{cut.StateTopic, cut.OffsetsTopic}, func(name string) bool {
+		return len(m.Topics[name].Partitions) > 0
+	})
+	if len(absent) == 0 {
+		return m, nil
+	}
+	// The list of all topics silently omits those that the user may not see.
+	named, err := readMetadata(ctx, c.kafka, absent)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range absent {
+		if denied, ok := errors.AsType[*RightError](named.Topics[name].Err); ok {
+			m.Hidden = errors.Join(m.Hidden, denied)
+		}
+	}
+	return m, nil
+}
+
+// readMetadata asks for the named topics, or with nil for all.
+func readMetadata(ctx context.Context, from kmsg.Requestor, topics []string) (*Metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := &kmsg.MetadataRequest{}
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err == nil && (resp.ClusterID == nil || len(resp.Brokers) == 0) {
+		err = kerr.BrokerNotAvailable
+	}
+	if err != nil {
+		return nil, fmt.Errorf("metadata of the source: %w", err)
+	}
+	m := &Metadata{ClusterID: *resp.ClusterID, Topics: map[string]Topic{}, inSync: map[cut.Partition][]int32{}}
+	for _, b := range resp.Brokers {
+		m.brokers = append(m.brokers, b.NodeID)
+	}
+	for _, t := range resp.Topics {
+		if t.Topic != nil {
+			m.addTopic(*t.Topic, t)
+		}
+	}
+	return m, nil
+}
+
+func (m *Metadata) addTopic(name string, t kmsg.MetadataResponseTopic) {
+	leaders := slices.Repeat([]Leader{noLeader}, len(t.Partitions))
+	for _, p := range t.Partitions {
+		if p.Partition >= 0 && int(p.Partition) < len(leaders) {
+			leaders[p.Partition] = Leader{Node: p.Leader, Epoch: p.LeaderEpoch}
+			m.inSync[cut.Partition{Topic: name, Index: p.Partition}] = p.ISR
+		}
+	}
+	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode)}
+}
+
+// survey returns the view of each broker that responds.
+func (c *Client) survey(ctx context.Context, m *Metadata, topics []string) map[int32]*Metadata {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	views := map[int32]*Metadata{}
+	for _, node := range m.brokers {
+		wg.Go(func() {
+			if view, err := readMetadata(ctx, c.kafka.Broker(int(node)), topics); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				views[node] = view
+			}
+		})
+	}
+	wg.Wait()
+	return views
+}
+
+// Gone reports whether every live broker says that it has no topic of this name and id. It tells a topic that was
+// deleted or re-created from one broker's old view, and from a right that was withdrawn.
+func (c *Client) Gone(ctx context.Context, m *Metadata, topic string, id [16]byte) (bool, error) {
+	views := c.survey(ctx, m, []string{topic})
+	for _, node := range m.brokers {
+		view := views[node]
+		if view == nil {
+			return false, fmt.Errorf("source broker %d does not respond", node)
+		}
+		if t := view.Topics[topic]; !errors.Is(t.Err, kerr.UnknownTopicOrPartition) && (t.Err != nil || t.ID == id) {
+			return false, t.Err
+		}
+	}
+	return true, nil
+}
+
+// confirm proves from a survey that the leaders of m still led when it began. A deposed leader goes on reporting its
+// old end, but its successor is one of the in-sync replicas, and knows.
+func confirm(m *Metadata, views map[int32]*Metadata, parts []cut.Partition) error {
+	for node, view := range views {
+		if view.ClusterID != m.ClusterID {
+			return fmt.Errorf("source broker %d belongs to cluster %s, not %s", node, view.ClusterID, m.ClusterID)
+		}
+	}
+	nodes := slices.Sorted(maps.Keys(views))
+	for _, p := range parts {
+		leader, id := m.Leader(p), m.Topics[p.Topic].ID
+		own := views[leader.Node]
+		if own == nil || own.Leader(p) != leader || own.Topics[p.Topic].ID != id {
+			return about(p, fmt.Errorf("broker %d does not confirm that it leads", leader.Node))
+		}
+		for _, node := range own.inSync[p] {
+			if views[node] == nil {
+				return about(p, fmt.Errorf("broker %d is an in-sync replica, and does not respond", node))
+			}
+		}
+		for _, node := range nodes {
+			other := views[node].Topics[p.Topic].ID
+			if views[node].Leader(p).Epoch > leader.Epoch || other != id && other != [16]byte{} {
+				return about(p, fmt.Errorf("broker %d knows a newer leader or another topic id", node))
+			}
+		}
+	}
+	return nil
+}
