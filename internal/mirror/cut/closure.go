@@ -120,10 +120,12 @@ func (c *closure) checkInputs() *Obstacle {
 			if !c.taken[t] && g.span.partial && c.read[g.log.Partition] > 0 {
 				return t.obstacle(Overtaken, g.log.Partition)
 			}
-			// A consumer of uncommitted records can draw in a decision that was made after D was read. The decision
-			// about its own input may then lie above S2.
+			// The decision about its input is not below S2: a leader is stale, or a consumer reads uncommitted
+			// records. The latter is the source's true state if t has a marker below D, and must not stop all cuts.
+			excused := marked && c.f.undecided > patience || c.f.omit == ruleInput
 			for _, o := range g.span.staged {
-				if c.taken[t] && !marked && c.abortsBelow(o.key.Partition, o.value.Offset) {
+				if c.taken[t] && !excused && c.abortsBelow(o.key.Partition, o.value.Offset) {
+					c.f.undecided++
 					return t.obstacle(Overtaken, o.key.Partition)
 				}
 			}

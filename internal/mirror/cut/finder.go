@@ -26,6 +26,7 @@ type Finder struct {
 	begun     *round   // between Begin and Add
 	rounds    []*round // pending, oldest first
 	dropped   *Obstacle
+	undecided int // rounds since the last cut that were dropped for input without a decision
 
 	kept, added int // events in memory at the last trim, and those fed since
 	keptMax     int

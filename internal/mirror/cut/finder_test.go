@@ -121,6 +121,19 @@ func TestRepeatedMarker(t *testing.T) {
 	s.cut()
 }
 
+func TestMarkerRepeatedBeforeTheFirstRound(t *testing.T) {
+	s := newScene(t)
+	s.transfer(debits, credits)
+	s.begin(debits, credits)
+	s.add(debits, batch.AppendMarker(nil, 0, 0, batch.Marker{PID: teller.pid, Commit: true, Time: 1}))
+	s.f.Track(debits, 0)
+	s.feed(s.f, debits, s.end(debits))
+	s.f.trim()
+	s.blocked(3*patience, Unbalanced, "debits-0")
+	s.commit(debits, credits)
+	s.cut()
+}
+
 func TestMissingMarker(t *testing.T) {
 	s := newScene(t)
 	s.log(coord.PrepareCommit, debits)
@@ -134,6 +147,16 @@ func TestMissingMarker(t *testing.T) {
 	s.blocked(3*patience, Unbalanced, "debits-0")
 	s.mark(debits, teller, true)
 	s.cut()
+}
+
+func TestInputWithoutADecision(t *testing.T) {
+	s := newScene(t)
+	s.begin(debits)
+	s.commitOffset(offsets, producer{8, 0}, reader, 1)
+	s.state(states, "reader", producer{8, 1}, 2, coord.PrepareCommit, offsets)
+	s.mark(offsets, producer{8, 1}, true)
+	s.blocked(patience+1, Overtaken, "debits-0")
+	s.cut() // so the consumer does read uncommitted records
 }
 
 func TestTopics(t *testing.T) {

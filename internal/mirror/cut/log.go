@@ -23,6 +23,7 @@ type log struct {
 
 	open       map[int64]*span // by producer id
 	lastMarker map[int64]int64 // by producer id; old entries may be missing
+	lastCommit map[int64]*span // by producer id, the latest with sameEpoch that has left commits; likewise
 	commits    []*span         // by marker
 	tallies    map[producer]*tally
 
@@ -37,7 +38,9 @@ type span struct {
 	pid        int64
 	first, end int64 // never and 0 without records
 	marker     int64
+	markedMs   int64
 	epoch      int16 // of the last batch
+	sameEpoch  bool  // it has records of its marker's epoch, so that marker could be a repeat
 	partial    bool  // it may have records below the offset where reading began
 	staged     []offsetRecord
 	txn        *txn // once it is paired
@@ -48,7 +51,8 @@ func (s *span) empty() bool { return s.first == never }
 func newLog(p Partition, from int64) *log {
 	return &log{
 		Partition: p, from: from, next: from, open: map[int64]*span{}, lastMarker: map[int64]int64{},
-		tallies: map[producer]*tally{}, current: map[string]*txn{}, offsets: map[OffsetKey]offsetRecord{},
+		lastCommit: map[int64]*span{},
+		tallies:    map[producer]*tally{}, current: map[string]*txn{}, offsets: map[OffsetKey]offsetRecord{},
 	}
 }
 
@@ -144,6 +148,7 @@ func (f *Finder) readMarker(l *log, v batch.View) error {
 	s.marker, l.lastMarker[m.PID] = v.BaseOffset(), v.BaseOffset()
 	f.added++
 	if m.Commit {
+		s.markedMs, s.sameEpoch = m.Time, !s.empty() && s.epoch == m.Epoch
 		l.commits = append(l.commits, s)
 		t := l.tallyOf(producer{m.PID, m.Epoch})
 		t.markers = append(t.markers, s)

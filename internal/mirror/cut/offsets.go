@@ -33,23 +33,47 @@ func (f *Finder) readOffsets(l *log, v batch.View) error {
 	if v.Attrs().Transactional() {
 		into = &l.extend(v).staged
 	}
+	return eachOffset(v, func(o offsetRecord) {
+		if !Internal(o.key.Topic) && f.matches(o.key.Topic) {
+			*into = append(*into, o)
+			f.added++
+		}
+	})
+}
+
+// ReadCommits stores the offsets that batches of OffsetsTopic write, whatever becomes of their transactions. A deleted
+// offset is -1.
+func ReadCommits(into map[OffsetKey]Offset, batches []byte) error {
+	for len(batches) > 0 {
+		v, rest, err := batch.Next(batches)
+		if err == nil && v.Count() > 0 && !v.Attrs().Control() {
+			err = eachOffset(v, func(o offsetRecord) { into[o.key] = o.value })
+		}
+		if err != nil {
+			return err
+		}
+		batches = rest
+	}
+	return nil
+}
+
+func eachOffset(v batch.View, visit func(offsetRecord)) error {
 	return v.Records(func(r batch.Record) error {
 		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) > lastOffsetKeyType {
 			return nil
 		}
 		rec, err := group.DecodeRecord(group.Record{Key: r.Key, Value: r.Value})
-		if err != nil || Internal(rec.Topic) || !f.matches(rec.Topic) {
+		if err != nil {
 			return err
 		}
 		o := offsetRecord{
 			key: OffsetKey{rec.Group, Partition{rec.Topic, rec.Partition}},
-			at:  v.BaseOffset() + int64(r.OffsetDelta), deleted: true,
+			at:  v.BaseOffset() + int64(r.OffsetDelta), value: Offset{Offset: -1}, deleted: true,
 		}
 		if c, ok := rec.Value.(*kmsg.OffsetCommitValue); ok {
 			o.value, o.deleted = Offset{Offset: c.Offset, Metadata: c.Metadata, Permanent: permanent(c)}, false
 		}
-		*into = append(*into, o)
-		f.added++
+		visit(o)
 		return nil
 	})
 }

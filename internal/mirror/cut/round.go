@@ -116,7 +116,7 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 		obstacle, final := c.solve()
 		if obstacle == nil {
 			cut := c.cut()
-			f.cutSerial, f.rounds = c.r.serial, slices.Delete(f.rounds, 0, i+1)
+			f.cutSerial, f.undecided, f.rounds = c.r.serial, 0, slices.Delete(f.rounds, 0, i+1)
 			f.trim()
 			return cut, nil
 		}
@@ -179,6 +179,7 @@ func (f *Finder) lagging(r *round) *log {
 // count advances all tallies to a round, and returns what M4 holds against it.
 func (f *Finder) count(r *round) (why *Obstacle) {
 	r.counted = true
+	f.findEarlierSplits(r)
 	for _, l := range f.logs {
 		for _, t := range l.tallies {
 			if f.balance(l, t, r) {

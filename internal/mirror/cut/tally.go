@@ -114,6 +114,28 @@ func (f *Finder) doubt(l *log, t *tally, r *round, surplus int) bool {
 	return t.doubts <= patience || surplus < 0 && l.openAt(t.pid, r.D[l.Partition]) && !writing
 }
 
+// findEarlierSplits looks for a marker that was repeated into an open transaction before the count had an anchor. Only
+// its time can tell. If the brokers' clocks make a proper marker look late, cuts wait until that transaction ends.
+func (f *Finder) findEarlierSplits(r *round) {
+	for _, t := range f.txns {
+		if !t.openIn(r) || t.decidedIn(r) {
+			continue
+		}
+		for _, p := range t.partitions {
+			l := f.logs[p]
+			if l == nil || l.counted && (l.tallies[t.producer] == nil || !l.tallies[t.producer].adrift) {
+				continue
+			}
+			late := func(s *span) bool {
+				return s != nil && s.pid == t.pid && s.sameEpoch && s.marker < r.D[p] && s.markedMs > t.startedMs
+			}
+			if late(l.lastCommit[t.pid]) || slices.ContainsFunc(l.commits, late) {
+				t.split = l
+			}
+		}
+	}
+}
+
 // openAt reports whether a producer has records below an offset that may commit above it.
 func (l *log) openAt(pid, offset int64) bool {
 	crosses := func(s *span) bool { return s != nil && s.pid == pid && s.first < offset && s.marker >= offset }

@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -56,12 +57,20 @@ func (f *Finder) sweepLog(l *log) (kept int) {
 	s1, d := f.floor(l)
 	old := prefix(l.commits, func(s *span) bool { return s.marker < d })
 	for _, s := range l.commits[:old] {
-		apply(l.offsets, s.staged)
+		if apply(l.offsets, s.staged); s.sameEpoch {
+			l.lastCommit[s.pid] = s
+		}
 	}
 	l.commits = slices.Delete(l.commits, 0, old)
 	l.foldPlain(s1)
 	if len(l.lastMarker) > lastMarkersMax {
 		maps.DeleteFunc(l.lastMarker, func(_, at int64) bool { return at < d })
+	}
+	if len(l.lastCommit) > 2*lastMarkersMax {
+		newestFirst := func(a, b *span) int { return cmp.Compare(b.marker, a.marker) }
+		for _, s := range slices.SortedFunc(maps.Values(l.lastCommit), newestFirst)[lastMarkersMax:] {
+			delete(l.lastCommit, s.pid)
+		}
 	}
 	for _, s := range l.commits {
 		kept += 1 + len(s.staged)

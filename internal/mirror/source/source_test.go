@@ -161,6 +161,18 @@ func TestCutOfACluster(t *testing.T) {
 	})
 }
 
+func TestCommits(t *testing.T) {
+	s := newSite(t)
+	s.until(func() error { return s.admin.CommitAllOffsets(s.ctx, "ledger", offsetOf(pay0, 1)) })
+	m := s.view()
+	ends := must(s.Ends(s.ctx, m, nil, false))
+	s.ok(s.admin.CommitAllOffsets(s.ctx, "ledger", offsetOf(pay1, 2)))
+	all, since := must(s.Commits(s.ctx, m, nil)), must(s.Commits(s.ctx, m, ends.D))
+	if len(all) != 2 || len(since) != 1 || since[cut.OffsetKey{Group: "ledger", Partition: pay1}].Offset != 2 {
+		t.Errorf("all: %v; since the round: %v", all, since)
+	}
+}
+
 func TestPartitionsTakeTurns(t *testing.T) {
 	s := newSite(t)
 	s.write(s.user, pay0, pay0, pay0, pay1)
