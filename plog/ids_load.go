@@ -146,13 +146,13 @@ func (r *idLoad) install(files idFiles) {
 func (r *idLoad) replay() error {
 	l, end := r.d.l, r.d.l.end.Load()
 	var dated *segment.Segment
-	guess := idmap.Stamp{}
+	guess := idmap.Stamp{Guessed: l.config().Mirror == ""} // a mirror's source may know the age, so none gives way
 	r.bytes = 0
 	err := r.read(r.next, end, func(s *segment.Segment, v batch.View) {
 		when := idmap.StampAt(r.now)
 		if v.BaseOffset() < r.guessTo {
 			if s != dated {
-				dated, guess = s, idmap.Stamp{Second: idmap.StampAt(r.fileTime(s)).Second, Guessed: true}
+				dated, guess.Second = s, idmap.StampAt(r.fileTime(s)).Second
 			}
 			when = guess
 		}
