@@ -491,11 +491,3 @@ func (c *conn) expire() {
 		c.signal() // a request may have waited enough: see mayPass
 	}
 }
-
-// lost is the code for a batch that was written and whose flush failed: the client must not take it as not stored.
-func (q *part) lost(err error) int16 {
-	if errors.Is(err, plog.ErrClosed) {
-		return kerr.RequestTimedOut.Code
-	}
-	return api.ByID(api.CodeOf(err), q.ids)
-}

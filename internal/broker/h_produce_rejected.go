@@ -73,3 +73,11 @@ func (q *part) tagUnstored() {
 		fronttag.Outcome{Verdict: fronttag.Rejected}.Attach(&q.answer.UnknownTags)
 	}
 }
+
+// lost is the code for a batch that was written and whose flush failed: the client must not take it as not stored.
+func (q *part) lost(err error) int16 {
+	if errors.Is(err, plog.ErrClosed) {
+		return kerr.RequestTimedOut.Code
+	}
+	return api.ByID(api.CodeOf(err), q.ids)
+}

@@ -308,8 +308,11 @@ var table = map[string]row{
 	},
 	"internal/mirror/owner": {},
 	"internal/mirror/target": {
-		project: []string{"batch", "pidmap", "plog", "internal/fronttag", "internal/mirror/owner"},
-		third:   []string{"github.com/twmb/franz-go/pkg"},
+		project: []string{
+			"batch", "pidmap", "plog", "internal/fronttag", "internal/mirror/owner",
+			"backup", "coord", "engine", "store", // for its tests
+		},
+		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
 	"internal/broker/mirrorapi": {
 		project: []string{
@@ -436,7 +439,7 @@ var table = map[string]row{
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint",
 			"internal/vfs", "internal/clock", "internal/buf", "internal/check",
-			"internal/proc", "internal/twophase", "internal/quota",
+			"internal/proc", "internal/twophase", "internal/quota", "internal/mirror/owner",
 			"internal/units",
 		},
 		third: []string{
@@ -464,6 +467,7 @@ var testOnly = []string{
 	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 	"sekalitest",
+	"internal/mirror/target",
 }
 
 // exempt folders hold programs and tests that may use the operating system and the clock directly.

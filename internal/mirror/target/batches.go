@@ -1,0 +1,45 @@
+package target
+
+import (
+	"math"
+
+	"sekali/batch"
+	"sekali/pidmap"
+	"sekali/plog"
+)
+
+// AppendFiller appends empty batches that cover the offsets [from, to), which the source no longer has (M6). They have
+// the time 0: an empty batch without a time stands for records that a repair has discarded, and readers report it.
+func AppendFiller(dst []byte, from, to int64) []byte {
+	for from < to {
+		at, n := len(dst), min(to-from, math.MaxInt32)
+		dst = batch.AppendEmpty(dst, from, from+n-1, 0)
+		batch.View(dst[at:]).StampMaxTime(0)
+		from += n
+	}
+	return dst
+}
+
+// IsFiller reports whether a batch is one of AppendFiller.
+func IsFiller(v batch.View) bool {
+	pid, _ := v.Producer()
+	return v.Count() == 0 && pid < 0 && v.MaxTime() == 0
+}
+
+// AppendEnd appends the marker that ends an open transaction at an offset.
+func AppendEnd(dst []byte, offset int64, t Transaction, commit bool, nowMs int64) []byte {
+	return batch.AppendMarker(dst, offset, 0, batch.Marker{
+		PID: t.ProducerID, Epoch: t.Epoch, CoordEpoch: max(t.CoordinatorEpoch, 0), Commit: commit, Time: nowMs,
+	})
+}
+
+// AppendSeal appends the marker that makes a partition forget the source's producers (M7). The target rejects it behind
+// an open transaction, unless the log starts where the append begins.
+func AppendSeal(dst []byte, offset, nowMs int64) []byte {
+	return batch.AppendMarker(dst, offset, 0, batch.Marker{
+		PID: pidmap.SealPID, Epoch: math.MaxInt16, CoordEpoch: math.MaxInt32, Time: nowMs,
+	})
+}
+
+// IsSeal reports whether a batch is one of AppendSeal.
+func IsSeal(v batch.View) bool { return plog.IsSeal(v) }

@@ -1,0 +1,106 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// commitBytesMax keeps the records of one commit well within a batch of __consumer_offsets.
+const commitBytesMax = 256 << 10
+
+// Offset is a group's position in a partition.
+type Offset struct {
+	Offset   int64
+	Metadata string
+}
+
+// BusyGroups returns the groups that have members, sorted.
+func (c *Client) BusyGroups(ctx context.Context) (busy []string, err error) {
+	groups, err := kadm.NewClient(c.kafka).ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups.Sorted() {
+		if g.State != "Empty" && g.State != "Dead" {
+			busy = append(busy, g.Group)
+		}
+	}
+	return busy, nil
+}
+
+// GroupOffsets returns the committed offsets of a group.
+func (c *Client) GroupOffsets(ctx context.Context, group string) (map[Partition]Offset, error) {
+	fetched, err := kadm.NewClient(c.kafka).FetchOffsets(ctx, group)
+	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, needs("Describe on the group", err)
+	}
+	offsets := map[Partition]Offset{}
+	fetched.Each(func(o kadm.OffsetResponse) {
+		if o.At >= 0 {
+			offsets[Partition{o.Topic, o.Partition}] = Offset{o.At, o.Metadata}
+		}
+	})
+	return offsets, nil
+}
+
+// CommitOffsets sets offsets of a group without members, and deletes those that are -1. They get no leader epoch, since
+// the source's epochs mean nothing on the target (M5). After an error some of them may be set.
+func (w *Writer) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset) error {
+	var set, deleted []Partition
+	size := 1
+	for p, o := range offsets {
+		if size = max(size, 64+len(group)+len(p.Topic)+len(o.Metadata)); o.Offset == -1 {
+			deleted = append(deleted, p)
+		} else {
+			set = append(set, p)
+		}
+	}
+	r, err := w.c.routesTo(ctx, slices.Concat(set, deleted))
+	if err != nil {
+		return err
+	}
+	for _, ps := range [][]Partition{set, deleted} {
+		for some := range slices.Chunk(ps, max(commitBytesMax/size, 1)) {
+			req := kmsg.NewPtrOffsetCommitRequest()
+			req.Group = group
+			for _, p := range some {
+				req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic, TopicID: r.ids[p.Topic],
+					Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+						{Partition: p.Partition, Offset: offsets[p].Offset, LeaderEpoch: -1, Metadata: new(offsets[p].Metadata)}}})
+			}
+			if err := w.commit(ctx, req); err != nil {
+				if Retriable(err) {
+					w.c.routes.CompareAndSwap(r, nil)
+				}
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (w *Writer) commit(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
+	const right = "Read on the group and its topics"
+	resp, err := w.send(ctx, w.c.kafka, req)
+	if err != nil {
+		return needs(right, err)
+	}
+	left := len(req.Topics)
+	for _, t := range resp.(*kmsg.OffsetCommitResponse).Topics {
+		for _, p := range t.Partitions {
+			if left--; p.ErrorCode != 0 {
+				return needs(right, errorOf(p.ErrorCode, nil))
+			}
+		}
+	}
+	if left > 0 {
+		return errIncomplete
+	}
+	return nil
+}
