@@ -1,6 +1,7 @@
 package coordapi
 
 import (
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,6 +54,9 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	}
 	if req.Version >= 2 && req.Version <= 4 {
 		c.in.RetainMs = req.RetentionTimeMillis
+	}
+	if r.Mirror != "" && fronttag.Marked(&req.UnknownTags) { // they never expire on the mirror's source either
+		c.in.RetainMs = math.MaxInt64
 	}
 	cat := s.store.Catalog()
 	for _, t := range req.Topics {

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
 )
 
 // commitBytesMax keeps the records of one commit well within a batch of __consumer_offsets.
@@ -16,8 +18,9 @@ const commitBytesMax = 256 << 10
 
 // Offset is a group's position in a partition.
 type Offset struct {
-	Offset   int64
-	Metadata string
+	Offset    int64
+	Metadata  string
+	Permanent bool // it never expires; GroupOffsets cannot tell
 }
 
 // BusyGroups returns the groups that have members, sorted.
@@ -43,7 +46,7 @@ func (c *Client) GroupOffsets(ctx context.Context, group string) (map[Partition]
 	offsets := map[Partition]Offset{}
 	fetched.Each(func(o kadm.OffsetResponse) {
 		if o.At >= 0 {
-			offsets[Partition{o.Topic, o.Partition}] = Offset{o.At, o.Metadata}
+			offsets[Partition{o.Topic, o.Partition}] = Offset{Offset: o.At, Metadata: o.Metadata}
 		}
 	})
 	return offsets, nil
@@ -52,23 +55,28 @@ func (c *Client) GroupOffsets(ctx context.Context, group string) (map[Partition]
 // CommitOffsets sets offsets of a group without members, and deletes those that are -1. They get no leader epoch, since
 // the source's epochs mean nothing on the target (M5). After an error some of them may be set.
 func (w *Writer) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset) error {
-	var set, deleted []Partition
+	var set, permanent, deleted []Partition
 	size := 1
 	for p, o := range offsets {
-		if size = max(size, 64+len(group)+len(p.Topic)+len(o.Metadata)); o.Offset == -1 {
+		switch size = max(size, 64+len(group)+len(p.Topic)+len(o.Metadata)); {
+		case o.Offset == -1:
 			deleted = append(deleted, p)
-		} else {
+		case o.Permanent:
+			permanent = append(permanent, p)
+		default:
 			set = append(set, p)
 		}
 	}
-	r, err := w.c.routesTo(ctx, slices.Concat(set, deleted))
+	r, err := w.c.routesTo(ctx, slices.Concat(set, permanent, deleted))
 	if err != nil {
 		return err
 	}
-	for _, ps := range [][]Partition{set, deleted} {
+	for _, ps := range [][]Partition{set, permanent, deleted} {
 		for some := range slices.Chunk(ps, max(commitBytesMax/size, 1)) {
 			req := kmsg.NewPtrOffsetCommitRequest()
-			req.Group = group
+			if req.Group = group; offsets[some[0]].Permanent {
+				fronttag.Mark(&req.UnknownTags)
+			}
 			for _, p := range some {
 				req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic, TopicID: r.ids[p.Topic],
 					Partitions: []kmsg.OffsetCommitRequestTopicPartition{

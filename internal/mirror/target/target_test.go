@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 
 	"sekali"
 	"sekali/batch"
+	"sekali/engine"
 	"sekali/internal/fronttag"
 	"sekali/internal/mirror/target"
 	"sekali/sekalitest"
@@ -380,6 +382,17 @@ func TestGroupOffsets(t *testing.T) {
 		want(t, settled(func() (err error) { busy, err = s.c.BusyGroups(ctx); return err }), nil)
 		equal(t, busy, "[g]")
 	})
+}
+
+func TestPermanentOffset(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, nil, sekalitest.Set("offsets.topic.num.partitions", "1"))
+	want(t, s.w.CommitOffsets(t.Context(), "g", map[target.Partition]target.Offset{t0: {Permanent: true}}), nil)
+	page, err := s.c.Read(t.Context(), target.Partition{Topic: engine.OffsetsTopic}, 0, 1)
+	want(t, err, nil)
+	var stored kmsg.OffsetCommitValue
+	want(t, batch.View(page.Batches).Records(func(r batch.Record) error { return stored.ReadFrom(r.Value) }), nil)
+	equal(t, stored.ExpireTimestamp, int64(math.MaxInt64))
 }
 
 func TestNoIDIsDroppedInItsWindow(t *testing.T) {
