@@ -354,6 +354,46 @@ var table = map[string]row{
 		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/units"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
+	"internal/mirror/retry": {
+		project: []string{
+			"internal/mirror/target",
+		},
+	},
+	"internal/mirror/journal": {
+		project: []string{
+			"batch", "internal/mirror/policy", "internal/mirror/retry",
+			"internal/mirror/target",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg"},
+	},
+	"internal/mirror/standby": {
+		project: []string{
+			"batch", "internal/mirror/journal", "internal/mirror/target",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg"},
+	},
+	"internal/mirror/status": {
+		project: []string{
+			"internal/mirror/journal", "internal/mirror/retry", "internal/mirror/standby",
+			"internal/mirror/target",
+		},
+	},
+	"internal/mirror/takeover": {
+		project: []string{
+			"batch", "internal/mirror/cut", "internal/mirror/journal",
+			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source",
+			"internal/mirror/standby", "internal/mirror/target",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg"},
+	},
+	"internal/mirror": {
+		project: []string{
+			"batch", "internal/mirror/cut", "internal/mirror/journal",
+			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source",
+			"internal/mirror/standby", "internal/mirror/status", "internal/mirror/target",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg"},
+	},
 	"internal/mirror/cut": {
 		project: []string{"batch", "coord", "group"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kmsg"},
@@ -474,5 +514,5 @@ var testOnly = []string{
 var exempt = []string{
 	"internal/loadgen", "internal/localcluster",
 	"cmd", "fuzz", "bench", "internal/tidy", "internal/testkit/rawclient", "meta/metatest",
-	"internal/proc", "internal/config",
+	"internal/proc", "internal/config", "internal/mirror",
 }

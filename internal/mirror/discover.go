@@ -1,0 +1,216 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/target"
+)
+
+// policyTicks is the number of ticks after which settings and ACLs are copied again.
+const policyTicks = 10
+
+// discovery is the only loop that adds and removes topics and partitions, and that replaces the metadata.
+type discovery struct {
+	*run
+	began, policyCopied time.Time
+}
+
+func (d *discovery) discover(ctx context.Context) error {
+	retry.Sleep(ctx, d.tick/10-time.Since(d.began)) // every failed fetch wakes it
+	d.began = time.Now()
+	md, err := d.Source.Metadata(ctx)
+	if err == nil {
+		err = d.checkCluster(d.metadata.ClusterID, md.ClusterID)
+	}
+	if err != nil {
+		return err
+	}
+	d.locked(func() {
+		d.metadata = md
+		d.followInternal()
+		d.startLanes(ctx)
+	})
+	has, err := d.Target.Topics(ctx)
+	if err != nil {
+		return fmt.Errorf("the target: %w", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.topics)) {
+		err = cmp.Or(err, d.review(ctx, d.topics[name], has[name]))
+	}
+	return cmp.Or(d.admit(ctx, has), d.copyPolicy(ctx), err, d.measure(ctx))
+}
+
+// followInternal adds the feeds of the internal topics, which Kafka creates on first use.
+func (d *discovery) followInternal() {
+	for _, id := range d.metadata.Internal() {
+		if d.feeds[id] == nil && !d.Loose {
+			d.feeds[id] = &feed{id: id, lost: true}
+		}
+	}
+}
+
+// review compares a topic of the mirror with what both sides have now.
+func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) error {
+	now, exists := d.metadata.Topics[t.Name]
+	same := exists && now.ID == t.SourceID
+	var ask, grow bool
+	d.locked(func() {
+		switch {
+		case len(t.parts) == 0:
+			if !exists {
+				delete(d.topics, t.Name)
+				d.finder.Forget(t.Name)
+			}
+		case t.removed, has.ID != t.TargetID:
+			d.remove(t)
+		case has.Owner.Name != d.Name:
+			d.fail(t, "it no longer belongs to the mirror on the target")
+		case t.Deleted && exists:
+			d.fail(t, "it was deleted and created again on the source")
+		case t.followed():
+			ask, grow = !same, same && len(now.Partitions) > len(t.parts)
+		}
+	})
+	if grow {
+		return d.grow(ctx, t, has, int32(len(now.Partitions)))
+	}
+	if !ask {
+		return nil
+	}
+	gone, err := d.Source.Gone(ctx, d.metadata, t.Name, t.SourceID)
+	if !gone {
+		return err
+	}
+	return d.save(ctx, func() bool {
+		if exists {
+			d.fail(t, "it was deleted and created again on the source")
+		} else if t.followed() {
+			t.Deleted = true
+			d.finder.Forget(t.Name)
+			d.Log.Warn("a topic was deleted on the source; its copy stays", "topic", t.Name)
+		}
+		return true
+	})
+}
+
+func (d *discovery) grow(ctx context.Context, t *topic, has target.Topic, total int32) error {
+	if has.Partitions < total {
+		if err := d.journal.Target.Grow(ctx, t.Name, total); err != nil {
+			return fmt.Errorf("add partitions to %s on the target: %w", t.Name, err)
+		}
+	}
+	return d.save(ctx, func() bool {
+		for len(t.parts) < int(total) {
+			t.addPartition(newPartition())
+		}
+		return true
+	})
+}
+
+// copyPolicy copies the ACLs and the settings, at once for topics whose records wait for that.
+func (d *discovery) copyPolicy(ctx context.Context) error {
+	due := time.Since(d.policyCopied) > policyTicks*d.tick
+	var names []string
+	d.locked(func() {
+		for name, t := range d.topics {
+			if t.followed() && d.metadata.Topics[name].ID == t.SourceID && (due || t.settings == nil) {
+				names = append(names, name)
+			}
+		}
+	})
+	if !due && len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	aclErr := d.copyACLs(ctx)
+	want, unread := policy.ReadSettings(ctx, d.Source, names)
+	unwritten := policy.SyncSettings(ctx, d.journal.Target, want)
+	err := aclErr
+	d.locked(func() {
+		for _, name := range names {
+			t, failed := d.topics[name], cmp.Or(unread[name], unwritten[name])
+			if err = cmp.Or(err, failed); failed == nil && (aclErr == nil || t.settings != nil) {
+				t.settings = want[name]
+				d.finder.SetDeduplicated(name, t.settings.Deduplicated() && !t.settings.Compacted())
+			}
+		}
+	})
+	if due && err == nil {
+		d.policyCopied = time.Now()
+	}
+	return err
+}
+
+func (d *discovery) copyACLs(ctx context.Context) error {
+	if d.NoACLs {
+		return nil
+	}
+	want, err := policy.ReadACLs(ctx, d.Source, policy.Scope{Topic: d.filter.Topic, Group: d.filter.Group})
+	if err != nil {
+		return err
+	}
+	return policy.SyncACLs(ctx, d.journal.Target, want, d.state.ACLs, func(copied []policy.ACL) error {
+		return d.save(ctx, func() bool {
+			d.state.ACLs = copied
+			return true
+		})
+	})
+}
+
+// measure reads the bounds of the source's partitions, each of which is copied only from then on.
+func (d *discovery) measure(ctx context.Context) error {
+	var parts []*partition
+	var ids []cut.Partition
+	d.locked(func() {
+		for p := range d.followed() {
+			if d.metadata.Topics[p.At.Topic].ID == p.topic.SourceID {
+				parts, ids = append(parts, p), append(ids, p.id())
+			}
+		}
+	})
+	bounds := d.Source.Bounds(ctx, d.metadata, ids)
+	// ListOffsets names no topic id, and a limit or log start of another topic would destroy the copy.
+	after, err := d.Source.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	parts = slices.DeleteFunc(parts, func(p *partition) bool {
+		return bounds[p.id()].Err != nil || after.Topics[p.At.Topic].ID != p.topic.SourceID
+	})
+	err = d.save(ctx, func() bool { return d.noteBounds(parts, bounds) })
+	d.locked(func() {
+		for _, p := range parts {
+			p.measured = true
+		}
+	})
+	return err
+}
+
+// firstCopyPatience is how long a round of a mirror without a cut may wait for its data.
+const firstCopyPatience = 5 * time.Second
+
+// noteBounds reports whether it raised limits. Without a cut there is nothing to protect, and every later round ends
+// above the present ends. So the first copy goes straight to the partitions until it is near enough for a round.
+func (d *discovery) noteBounds(parts []*partition, bounds map[cut.Partition]source.Bounds) (raised bool) {
+	free := d.state.Cut == nil && !d.Loose && time.Since(d.rounds.reset) > firstCopyPatience+d.Interval
+	for _, p := range parts {
+		b := bounds[p.id()]
+		p.sourceStart, p.sourceEnd, p.IDFloor = b.Start, b.End, b.IDFloor
+		if free && p.topic.followed() && b.End != p.Limit {
+			p.Limit, raised = b.End, true
+		}
+	}
+	if raised {
+		d.rounds.begun, d.rounds.reset = nil, time.Now()
+	}
+	return raised
+}

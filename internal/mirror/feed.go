@@ -1,0 +1,171 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/target"
+)
+
+// internalRetention stands in for delete.retention.ms of the internal topics, which the mirror has no right to read.
+// Kafka's default is a day. A value that is too small only costs reading the partition again.
+const internalRetention = 10 * time.Minute
+
+var errCompacted = errors.New("was compacted while the mirror was more than delete.retention.ms behind, " +
+	"so a tombstone or a marker may be missing")
+
+// feed is the reading of one partition of the source.
+type feed struct {
+	id   cut.Partition
+	part *partition // nil in an internal topic
+	slot int        // of its lane
+
+	// These need run.mu.
+	lane       *lane
+	verified   history // the one that is known to continue what was read (M8)
+	err        error
+	unreadable error // why the Finder cannot follow it
+	retryAt    time.Time
+
+	// These belong to the lane.
+	settings policy.Settings
+	topicID  journal.ID // of an internal topic
+	next     int64
+	start    int64      // the source's log start, if it has overtaken next
+	lost     bool       // an internal partition must be read from its start
+	last     batch.View // the header of the last batch whose leader epoch is known
+	unsaved  batch.View // the header of the target's last batch, if that is a later one
+
+	fresh            int64 // as in journal.Partition
+	markEnd, markSet int64 // an end of the source and its time, which becomes fresh when next reaches it
+}
+
+// history names the log of one leader of a partition.
+type history struct {
+	known  bool
+	leader source.Leader
+	topic  journal.ID
+}
+
+// delivery is what one Fetch returned for a feed.
+type delivery struct {
+	*feed
+	fetched source.Fetched
+	chunks  []journal.Chunk
+	skipTo  int64 // where the batches begin if the log start had passed the feed, or else 0
+	skipped int64
+	header  batch.View
+	asOf    int64 // the feed's fresh
+}
+
+// verify checks that a leader continues what was read.
+func (f *feed) verify(ctx context.Context, from *source.Fetcher, md *source.Metadata) error {
+	compacted := f.part == nil || f.settings.Compacted()
+	if f.last != nil {
+		tail := source.Tail{End: endOf(f.last), Epoch: f.last.LeaderEpoch(), Batch: f.last, Compacted: compacted}
+		if _, err := from.Verify(ctx, md, f.id, tail); err != nil || tail.End == f.next {
+			return err
+		}
+	}
+	tail := source.Tail{End: f.next, Epoch: -1, Batch: f.unsaved, Compacted: compacted}
+	if v := f.unsaved; v != nil && (target.IsFiller(v) || compacted && (isThinned(v) || v.Attrs().Horizon())) {
+		tail.Batch = nil // the target may have made it, or compacted it further than the source
+	}
+	_, err := from.Verify(ctx, md, f.id, tail)
+	return err
+}
+
+func isThinned(v batch.View) bool { return v.Count() <= v.LastOffsetDelta() }
+
+// accept advances the feed over a response to a request that was sent at the given time.
+func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
+	d, now := delivery{feed: f, fetched: got}, time.Now().UnixMilli()
+	base := f.next
+	if f.start > f.next {
+		// The first batch may begin below the log start. Without one, that is ruled out only at the end.
+		if first, _, err := batch.Next(got.Batches); err == nil {
+			base = max(min(f.start, first.BaseOffset()), f.next)
+		} else if base = f.start; got.Start != base || got.End != base {
+			return delivery{feed: f}, nil
+		}
+	}
+	if base > f.next {
+		gap := journal.Chunk{Base: f.next, Next: base, Batches: target.AppendFiller(nil, f.next, base)}
+		if f.next > 0 {
+			gap.Batches = target.AppendSeal(target.AppendFiller(nil, f.next, base-1), base-1, now)
+			gap.Gap, d.skipped = true, base-f.next
+		}
+		d.chunks, d.skipTo = append(d.chunks, gap), base
+	}
+	if base > f.next || f.last == nil && f.unsaved == nil {
+		f.fresh = asked.UnixMilli() // there is no earlier record that a tombstone or a marker could be meant for
+	} else if f.missedTombstones(got, now) {
+		return d, fmt.Errorf("source partition %s %w", f.id, errCompacted)
+	}
+	if got.Last != nil && f.part != nil {
+		batches, err := fillHoles(base, got.Batches)
+		if err != nil {
+			return d, fmt.Errorf("source partition %s: %w", f.id, err)
+		}
+		d.chunks = append(d.chunks, journal.Chunk{Base: base, Next: got.Next, Batches: batches})
+	}
+	if got.Last != nil {
+		f.last, f.unsaved = headerOf(got.Last), nil
+	}
+	f.next = got.Next
+	f.noteEnd(got.End, asked.UnixMilli())
+	d.header, d.asOf = f.last, f.fresh
+	return d, nil
+}
+
+// missedTombstones applies M10. All that the feed has not read was written after fresh, and compaction keeps a
+// tombstone or a marker for delete.retention.ms.
+func (f *feed) missedTombstones(got source.Fetched, now int64) bool {
+	retention, compacted := internalRetention, true
+	if f.part != nil {
+		retention, compacted = f.settings.DeleteRetention(), f.settings.Compacted()
+	}
+	return (got.Gaps || got.Thinned && compacted) && now-f.fresh > retention.Milliseconds()
+}
+
+func (f *feed) noteEnd(end, at int64) {
+	if f.next >= f.markEnd {
+		f.fresh, f.markEnd, f.markSet = max(f.fresh, f.markSet), end, at
+	}
+	if f.next >= end {
+		f.fresh = at
+	}
+}
+
+// fillHoles returns batches that cover every offset from next on (M6). It copies them only if there is a hole.
+func fillHoles(next int64, batches []byte) ([]byte, error) {
+	var filled []byte
+	for v, rest, err := batch.Next(batches); err == nil; v, rest, err = batch.Next(rest) {
+		base, end := v.BaseOffset(), v.LastOffset()+1
+		if base != next && filled == nil {
+			filled = append(make([]byte, 0, len(batches)), batches[:len(batches)-len(rest)-len(v)]...)
+		}
+		switch {
+		case base < next && v.Count() > 0:
+			return nil, fmt.Errorf("%w: the copy ends at offset %d, inside a batch", source.ErrDiverged, next)
+		case base < next && v.GivenUp():
+			filled = batch.AppendEmpty(filled, next, end-1, 0)
+		case base < next:
+			filled = target.AppendFiller(filled, next, end)
+		case filled != nil:
+			filled = append(target.AppendFiller(filled, next, base), v...)
+		}
+		next = end
+	}
+	if filled == nil {
+		return batches, nil
+	}
+	return filled, nil
+}

@@ -1,0 +1,168 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/target"
+)
+
+// shortenBytes is how much a journal grows before it is worth a request to shorten it.
+const shortenBytes = 64 << 10
+
+// Writer appends to a journal as one generation. Its own methods must not overlap, and after an error of Save or Hold
+// it must not be used again.
+type Writer struct {
+	*Reader
+	Target *target.Writer
+	Owner  target.Owner
+	// Repeat repeats an append whose outcome is open. It is retry.Briefly at first.
+	Repeat func(context.Context, func() error) error
+
+	end, stateAt int64
+	position     int64 // of the next entry
+	needed       int64 // the first entry that the latest state needs
+
+	start, startPosition int64
+}
+
+// Take makes one attempt to start a new generation, after which no older one can write the journal (M2). It returns
+// the latest state, with the batches that were held after it. With create, a missing journal is created.
+func Take(ctx context.Context, c *target.Client, name string, create bool) (*Writer, *State, error) {
+	w := &Writer{Reader: NewReader(c, name), Repeat: retry.Briefly}
+	if err := w.claim(ctx, create); err != nil {
+		return nil, nil, err
+	}
+	end := w.Target.Ends(ctx, []target.Partition{w.at})[0]
+	if end.Err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", w.at.Topic, end.Err)
+	}
+	s, last, err := w.stateBelow(ctx, end.End)
+	if err != nil {
+		return nil, nil, err
+	}
+	w.end, w.stateAt, w.position = end.End, last.stateAt, last.position+int64(len(last.raw))
+	w.startPosition = w.position - s.Progress.JournalBytes
+	return w, s, w.addHeld(ctx, s)
+}
+
+func (w *Writer) claim(ctx context.Context, create bool) error {
+	topics, err := w.c.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	old, exists := topics[w.at.Topic]
+	// The clock keeps a re-created journal from repeating a generation.
+	generation := max(old.Owner.Generation+1, time.Now().UnixMilli())
+	w.Owner = target.Owner{Name: w.name, Generation: generation}
+	w.Target = w.c.As(w.Owner)
+	switch missing := w.Exists(topics); {
+	case missing == nil:
+		err = w.Target.Claim(ctx, []target.Claim{{Topic: w.at.Topic, From: old.Owner}})[0]
+	case !create:
+		return missing
+	case exists:
+		return retry.Final(fmt.Errorf("the target has a topic %s that is no journal; choose another name", w.at.Topic))
+	default:
+		err = w.Target.Create(ctx, []target.NewTopic{{Name: w.at.Topic, Partitions: 1}})[0]
+	}
+	if errors.Is(err, target.ErrFenced) || errors.Is(err, kerr.TopicAlreadyExists) {
+		return errors.New("another process took the mirror's journal at the same moment")
+	}
+	return err
+}
+
+func (w *Writer) addHeld(ctx context.Context, s *State) error {
+	copies := map[ID][]Partition{}
+	for _, t := range s.Topics {
+		if t.Followed() {
+			copies[t.TargetID] = t.Partitions
+		}
+	}
+	for at := w.stateAt + 1; at < w.end; {
+		entries, err := w.Entries(ctx, at)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			for _, c := range e.Chunks {
+				if parts := copies[c.Topic]; int(c.Partition) < len(parts) {
+					parts[c.Partition].Hold(c, e.Offset)
+				}
+			}
+			at = e.Next
+		}
+	}
+	return nil
+}
+
+// End returns the offset of the next entry.
+func (w *Writer) End() int64 { return w.end }
+
+// Save appends a state, in which it sets the generation, the time and the size of the journal.
+func (w *Writer) Save(ctx context.Context, s *State) error {
+	s.Generation, s.Time, s.Progress.JournalBytes = w.Owner.Generation, time.Now().UTC(), w.position-w.startPosition
+	e := Entry{Offset: w.end, stateAt: w.end, position: w.position}
+	if err := e.encodeState(s); err != nil {
+		return err
+	}
+	if err := w.append(ctx, &e); err != nil {
+		return err
+	}
+	w.needed = e.Offset
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if p.End < p.Stored {
+				w.needed = min(w.needed, p.From)
+			}
+		}
+	}
+	return nil
+}
+
+// Hold appends batches as one entry, and returns its offset. A state must have been saved before.
+func (w *Writer) Hold(ctx context.Context, chunks []Chunk) (int64, error) {
+	e := Entry{Offset: w.end, Chunks: chunks, stateAt: w.stateAt, position: w.position}
+	e.encodeChunks()
+	return e.Offset, w.append(ctx, &e)
+}
+
+func (w *Writer) append(ctx context.Context, e *Entry) error {
+	err := w.Repeat(ctx, func() error {
+		got := w.Target.Append(ctx, []target.Append{{Partition: w.at, End: e.Offset, Batches: e.raw}})[0]
+		if errors.Is(got.Err, target.ErrMoved) && got.End == e.Next {
+			return nil // only an earlier attempt can have moved it
+		}
+		if errors.Is(got.Err, kerr.UnknownTopicOrPartition) || errors.Is(got.Err, kerr.UnknownTopicID) {
+			if topics, err := w.c.Topics(ctx); err == nil && w.Exists(topics) != nil {
+				return w.Exists(topics)
+			}
+		}
+		return got.Err
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", w.at.Topic, err)
+	}
+	w.end, w.stateAt, w.position = e.Next, e.stateAt, w.position+int64(len(e.raw))
+	return nil
+}
+
+// Shorten makes one attempt to delete the entries that the latest state does not need.
+func (w *Writer) Shorten(ctx context.Context) error {
+	if w.needed <= w.start || w.position-w.startPosition < shortenBytes {
+		return nil
+	}
+	first, err := w.entry(ctx, w.needed)
+	if err == nil {
+		err = w.Target.Trim(ctx, []target.Position{{Partition: w.at, Offset: w.needed}})[0]
+	}
+	if err == nil {
+		w.start, w.startPosition = w.needed, first.position
+	}
+	return err
+}

@@ -1,0 +1,224 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/source"
+)
+
+// A lane has two responses in memory, so these bound the memory for each broker of the source.
+const (
+	lanesPerBroker = 3 // and one for the internal topics, which must not wait behind the data
+	fetchBytes     = 4 << 20
+	partitionBytes = 1 << 20 // at least
+)
+
+type laneID struct {
+	node int32
+	slot int
+}
+
+// lane copies some partitions of one leader. It fetches the next response while the last one is being stored.
+type lane struct {
+	*run
+	id      laneID
+	fetcher *source.Fetcher
+	storing sync.WaitGroup
+}
+
+// laneOf returns the lane that should read a feed, if any. It needs mu.
+func (r *run) laneOf(f *feed) (laneID, bool) {
+	id := laneID{r.metadata.Leader(f.id).Node, f.slot}
+	if p := f.part; p != nil && (!p.topic.followed() || r.metadata.Topics[f.id.Topic].ID != p.topic.SourceID) {
+		return id, false
+	}
+	return id, id.node >= 0
+}
+
+// startLanes starts the lanes that are missing. It needs mu.
+func (r *run) startLanes(ctx context.Context) {
+	for _, f := range r.feeds {
+		if id, ok := r.laneOf(f); ok && !r.lanes[id] {
+			r.lanes[id] = true
+			r.workers.Go(func() { (&lane{run: r, id: id}).work(ctx) })
+		}
+	}
+}
+
+// nextSlot spreads the partitions of each leader evenly over its lanes. It needs mu.
+func (r *run) nextSlot(id cut.Partition) int {
+	node := r.metadata.Leader(id).Node
+	r.slots[node]++
+	return 1 + r.slots[node]%lanesPerBroker
+}
+
+func (l *lane) work(ctx context.Context) {
+	var err error
+	if l.fetcher, err = l.Source.NewFetcher(); err != nil {
+		l.stop(err)
+		return
+	}
+	defer l.fetcher.Close()
+	defer l.storing.Wait()
+	for ctx.Err() == nil {
+		md, ready, unverified, leaving, needed := l.gather()
+		if !needed {
+			return
+		}
+		if len(leaving)+len(unverified) > 0 {
+			l.storing.Wait()
+		}
+		l.locked(func() {
+			for _, f := range leaving {
+				f.lane, f.verified = nil, history{}
+			}
+		})
+		ready = append(ready, l.prepare(ctx, md, unverified)...)
+		if len(ready) == 0 || !l.fetch(ctx, md, ready) {
+			retry.Sleep(ctx, max(l.tick/40, 2*time.Millisecond)) // so that a steady trickle is stored in fewer appends
+		}
+	}
+}
+
+// gather takes the feeds of this lane that no other still has. A lane that is not needed is unregistered.
+func (l *lane) gather() (md *source.Metadata, ready, unverified, leaving []*feed, needed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	for _, f := range l.feeds {
+		if f.slot != l.id.slot {
+			continue
+		}
+		id, ok := l.laneOf(f)
+		mine := ok && id == l.id
+		if needed = needed || mine || f.lane == l; mine && f.lane == nil {
+			f.lane = l
+		}
+		p := f.part
+		if f.lane == l && p != nil {
+			f.settings = p.topic.settings
+		}
+		switch {
+		case f.lane != l:
+		case !mine:
+			leaving = append(leaving, f)
+		case now.Before(f.retryAt), p != nil && (p.Err != nil || !p.measured || f.settings == nil):
+		case f.verifiedIn(l.metadata):
+			ready = append(ready, f)
+		default:
+			unverified = append(unverified, f)
+		}
+	}
+	if !needed {
+		delete(l.lanes, l.id)
+	}
+	return l.metadata, ready, unverified, leaving, needed
+}
+
+// verifiedIn needs mu.
+func (f *feed) verifiedIn(md *source.Metadata) bool {
+	return f.verified == history{true, md.Leader(f.id), md.Topics[f.id.Topic].ID}
+}
+
+// prepare verifies feeds against their leader, finds out whether its log start has passed them, and returns those that
+// can be fetched. Nothing of them is being stored.
+func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) (ready []*feed) {
+	if len(feeds) == 0 {
+		return nil
+	}
+	ids := make([]cut.Partition, len(feeds))
+	for i, f := range feeds {
+		ids[i] = f.id
+	}
+	bounds, began := l.Source.Bounds(ctx, md, ids), time.Now()
+	for _, f := range feeds {
+		b, topicID := bounds[f.id], md.Topics[f.id.Topic].ID
+		switch f.start = b.Start; {
+		case b.Err != nil:
+		case f.part == nil && (f.lost || f.start > f.next || f.topicID != topicID):
+			f.lost, f.topicID, f.next, f.last, f.markEnd = false, topicID, b.Start, nil, 0
+			l.finder.Track(f.id, b.Start)
+		default:
+			b.Err = f.verify(ctx, l.fetcher, md)
+		}
+		if b.Err != nil {
+			if l.suspend(f, b.Err); time.Since(began) > time.Second {
+				break // the leader may hang, and have a successor by now
+			}
+			continue
+		}
+		l.locked(func() { f.verified = history{true, md.Leader(f.id), topicID} })
+		ready = append(ready, f)
+	}
+	l.locked(func() {
+		if l.rounds.postponed && len(ready) > 0 {
+			l.again.raise()
+		}
+	})
+	return ready
+}
+
+// suspend handles an error of a feed.
+func (l *lane) suspend(f *feed, err error) {
+	l.stopIfFatal(err)
+	l.outdated.raise()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f.verified = history{}
+	if f.err == nil && (errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, source.ErrReconnected)) {
+		f.err = errUnverified // this is routine, unless it happens again
+		return
+	}
+	f.err, f.retryAt = err, time.Now().Add(l.tick/5)
+	if errors.Is(err, source.ErrDiverged) || errors.Is(err, errCompacted) {
+		if f.lost = true; f.part != nil {
+			l.fail(f.part.topic, err.Error())
+		}
+	}
+}
+
+var errUnverified = errors.New("a partition of the source is being verified")
+
+// fetch reads one response and starts to store it. It reports whether the source has more.
+func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) (more bool) {
+	wants := make([]source.Want, len(feeds))
+	for i, f := range feeds {
+		wants[i] = source.Want{Partition: f.id, Offset: max(f.next, f.start)}
+	}
+	asked := time.Now()
+	all, err := l.fetcher.Fetch(ctx, md, l.id.node, wants, source.Limits{
+		Wait: l.tick / 4, Bytes: fetchBytes, PartitionBytes: int32(max(partitionBytes, fetchBytes/len(feeds))),
+	})
+	deliveries := make([]delivery, 0, len(feeds))
+	for i, f := range feeds {
+		var d delivery
+		failed := err
+		if failed == nil {
+			if failed = all[i].Err; failed == nil {
+				d, failed = f.accept(all[i], asked)
+			}
+		}
+		if failed != nil {
+			l.suspend(f, failed)
+		} else {
+			deliveries = append(deliveries, d)
+		}
+	}
+	l.locked(func() {
+		for _, d := range deliveries {
+			d.err = nil
+		}
+	})
+	l.storing.Wait()
+	l.storing.Go(func() { l.store(ctx, deliveries) })
+	return slices.ContainsFunc(all, func(got source.Fetched) bool { return got.Last != nil }) &&
+		slices.ContainsFunc(all, func(got source.Fetched) bool { return got.Err == nil && got.Next < got.End })
+}

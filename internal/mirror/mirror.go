@@ -1,0 +1,160 @@
+// Package mirror copies topics, offset for offset, from Apache Kafka or sekali, so that the target can take over with
+// every transaction whole or absent. The rules M1 to M13 are in docs/INVARIANTS.md.
+//
+// The target never truncates, and an open transaction can always be aborted. So only a commit marker is final, and each
+// partition has a limit below which those may enter it. Batches go straight to their partition up to the first commit
+// marker above the limit, and from there to the journal. A cut raises all limits by one append to the journal.
+//
+// A run is a few loops around one state. They are separate so that one that waits for a broker stops no other:
+//
+//	discover   follows the source's topics, leaders, settings and ACLs
+//	lanes      fetch from one leader each, store the batches, and show them to the cut.Finder
+//	round      reads the ends of the source for the Finder
+//	advance    records the Finder's cuts, and applies their log starts and group offsets
+//	drain      moves held batches into their partitions
+//	mend       opens partitions of the target, and retries those that rejected an append
+//	heartbeat  saves the state while there are no cuts, and so notices a newer generation
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/status"
+	"sekali/internal/mirror/target"
+)
+
+// ErrSuperseded means that another process took the mirror, and no takeover followed.
+var ErrSuperseded = errors.New("another process has taken this mirror")
+
+// errTakenOver ends a run without an error.
+var errTakenOver = errors.New("the target has taken over")
+
+// Options configure Run.
+type Options struct {
+	Name   string
+	Source *source.Client
+	Target *target.Client
+
+	Topics        string        // a regular expression for whole names; empty for all that do not begin with __
+	ExcludeGroups string        // the same for groups; empty for none
+	Interval      time.Duration // between rounds; 0 is a second
+	NoACLs        bool
+	Adopt         bool // continue topics that the target has, if the source continues them
+	Loose         bool // make no cuts, and read no internal topic
+
+	Log    *slog.Logger
+	Report func(status.Status) // called with each state that is saved; it must not block
+}
+
+// Run follows the source until ctx ends, and outlasts failures of both sides. It returns nil after a takeover.
+func Run(ctx context.Context, o Options) error {
+	o.Interval, o.Log = cmp.Or(o.Interval, time.Second), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	r := &run{
+		Options: o, tick: min(o.Interval, time.Second), topics: map[string]*topic{}, feeds: map[cut.Partition]*feed{},
+		lanes: map[laneID]bool{}, slots: map[int32]int{}, troubles: troubles{log: o.Log},
+		fed: newSignal(), held: newSignal(), unopened: newSignal(), again: newSignal(), outdated: newSignal(),
+	}
+	err := r.follow(ctx)
+	if errors.Is(err, target.ErrFenced) {
+		err = r.awaitSuccessor(ctx)
+	}
+	if errors.Is(err, errTakenOver) {
+		o.Log.Info("the target has taken over; to use this name again, delete its journal",
+			"journal", target.JournalTopic(o.Name))
+		return nil
+	}
+	return cmp.Or(ctx.Err(), err)
+}
+
+// run is one generation of a mirror.
+type run struct {
+	Options
+	tick     time.Duration // the pace of everything but rounds
+	filter   journal.Filter
+	finder   *cut.Finder
+	stop     context.CancelCauseFunc
+	workers  sync.WaitGroup
+	troubles troubles
+
+	fed      signal // a cut may be ready, or may have reached the partitions
+	held     signal // drain has work
+	unopened signal // mend has work
+	again    signal // the next round should not wait for the interval
+	outdated signal // the source's metadata may have changed
+
+	// journalMu makes an append to the journal and its effect on the state one step. It is taken before mu.
+	journalMu sync.Mutex
+	journal   *journal.Writer
+
+	mu       sync.Mutex    // not held across a request
+	state    journal.State // without its topics; its slices are replaced, never changed
+	saved    time.Time
+	meter    meter
+	metadata *source.Metadata
+	topics   map[string]*topic
+	feeds    map[cut.Partition]*feed
+	lanes    map[laneID]bool
+	slots    map[int32]int // by leader, how many feeds were given one
+	rounds   rounds
+}
+
+func (r *run) follow(ctx context.Context) error {
+	ctx, r.stop = context.WithCancelCause(ctx)
+	defer r.stop(nil)
+	if err := r.start(ctx); err != nil {
+		return err
+	}
+	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r}).discover)
+	r.loop(ctx, taskRound, r.Interval, r.again, r.round)
+	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r}).advance)
+	r.loop(ctx, taskDrain, r.tick, r.held, r.drain)
+	r.loop(ctx, taskMend, r.tick/4, r.unopened, r.mend)
+	r.loop(ctx, taskHeartbeat, r.tick/2, nil, r.heartbeat)
+	r.workers.Wait()
+	return context.Cause(ctx)
+}
+
+// loop runs a step at an interval, and when it is woken.
+func (r *run) loop(ctx context.Context, t task, every time.Duration, wake signal, step func(context.Context) error) {
+	r.workers.Go(func() {
+		ticker := time.NewTicker(max(every, time.Millisecond))
+		defer ticker.Stop()
+		for ctx.Err() == nil {
+			if err := step(ctx); ctx.Err() == nil {
+				r.troubles.set(t, err)
+				r.stopIfFatal(err)
+			}
+			select {
+			case <-ticker.C:
+			case <-wake:
+			case <-ctx.Done():
+			}
+		}
+	})
+}
+
+func (r *run) locked(do func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	do()
+}
+
+// signal wakes a loop.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,137 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/source"
+)
+
+const (
+	// againPause lets the markers of a round arrive before another one is started for lack of them.
+	againPause = 20 * time.Millisecond
+	begunMax   = 1 << 16
+)
+
+// rounds is what the loops know about the rounds. It needs run.mu.
+type rounds struct {
+	begun     []begun   // those that may still give a cut, oldest first
+	reset     time.Time // when the first copy last raised its limits
+	postponed bool      // the last one did not begin, since a feed was not verified
+	obstacle  *cut.Obstacle
+	loose     *cut.Cut // with Loose, what is being waited for
+}
+
+type begun struct {
+	at    time.Time // also the time of its cut
+	after int64     // as in journal.Cut
+}
+
+func (r *run) round(ctx context.Context) error {
+	r.journalMu.Lock()
+	b := begun{time.Now(), r.journal.End()}
+	r.journalMu.Unlock()
+	md, ids, hold, err := r.beginRound(b)
+	if md == nil {
+		return err
+	}
+	if r.Loose {
+		return r.looseRound(ctx, b, md, ids)
+	}
+	r.finder.Begin()
+	ends, err := r.Source.Ends(ctx, md, ids, hold)
+	if err != nil {
+		r.locked(func() { r.state.Progress.DroppedRounds++ })
+		r.outdated.raise()
+		return err
+	}
+	ends.Time = b.at
+	r.finder.Add(ends)
+	r.fed.raise()
+	r.awaitOutcome(ctx)
+	return nil
+}
+
+// awaitOutcome starts the next round early if that can help.
+func (r *run) awaitOutcome(ctx context.Context) {
+	for began := time.Now(); retry.Sleep(ctx, min(againPause, r.tick/2)); {
+		var why *cut.Obstacle
+		r.locked(func() { why = r.rounds.obstacle })
+		late := time.Since(began) > r.tick/2
+		switch {
+		case why == nil, why.Kind == cut.Behind && late:
+			return
+		case why.Kind == cut.Unpaired, late:
+			r.locked(func() { r.state.Progress.DroppedRounds++ })
+			if why.Again() {
+				r.again.raise()
+			}
+			return
+		}
+	}
+}
+
+// beginRound returns no metadata if the round must wait. The ends of a leader mean nothing until it is known to
+// continue the copy (M8).
+func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, hold bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rounds.postponed = false
+	check := func(id cut.Partition) {
+		f := r.feeds[id]
+		r.rounds.postponed = r.rounds.postponed || f == nil || !f.verifiedIn(r.metadata)
+		if r.metadata.Leader(id).Node < 0 {
+			err = cmp.Or(err, fmt.Errorf("source partition %s has no leader", id))
+		} else if f != nil && !errors.Is(f.err, errUnverified) {
+			err = cmp.Or(err, f.err, f.unreadable)
+		}
+	}
+	for p := range r.followed() {
+		check(p.id())
+		ids = append(ids, p.id())
+	}
+	for _, id := range r.metadata.Internal() {
+		if !r.Loose {
+			check(id)
+		}
+	}
+	if err != nil || r.rounds.postponed || r.rounds.loose != nil {
+		return nil, nil, false, err
+	}
+	if len(r.rounds.begun) == begunMax {
+		r.rounds.begun = append(r.rounds.begun[:begunMax/4], r.rounds.begun[begunMax*3/4:]...)
+	}
+	r.rounds.begun = append(r.rounds.begun, b)
+	return r.metadata, ids, r.rounds.obstacle != nil && r.rounds.obstacle.Kind == cut.Unpaired, nil
+}
+
+// looseRound reads log starts, group offsets and ends, in this order, so that the offsets lie between the other two.
+func (r *run) looseRound(ctx context.Context, b begun, md *source.Metadata, ids []cut.Partition) error {
+	starts := r.Source.Bounds(ctx, md, ids)
+	offsets, err := r.Source.GroupOffsets(ctx, r.filter.Topic)
+	c := &cut.Cut{Time: b.at, Offsets: offsets, Starts: map[cut.Partition]int64{}, Ends: map[cut.Partition]int64{}}
+	for id, bounds := range r.Source.Bounds(ctx, md, ids) {
+		c.Starts[id], c.Ends[id], err = starts[id].Start, bounds.End, cmp.Or(err, starts[id].Err, bounds.Err)
+	}
+	now, unlisted := r.Source.Metadata(ctx)
+	if err = cmp.Or(err, unlisted, r.Source.Confirm(ctx, md, ids)); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, t := range now.Topics {
+		_, covered := c.Ends[cut.Partition{Topic: name, Index: int32(len(t.Partitions) - 1)}]
+		if known := r.topics[name]; r.filter.Topic(name) && !covered && (known == nil || known.Failed == "") {
+			r.rounds.postponed = true
+			return nil
+		}
+	}
+	r.rounds.loose = c
+	r.fed.raise()
+	return nil
+}

@@ -1,0 +1,89 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/status"
+)
+
+// save writes the state to the journal, and then puts its limits in force. If there is a change, it is made first,
+// under mu, and may decline. An error ends the run.
+func (r *run) save(ctx context.Context, change func() bool) error {
+	r.journalMu.Lock()
+	defer r.journalMu.Unlock()
+	var s *journal.State
+	var limits map[*partition]int64
+	r.locked(func() {
+		if ctx.Err() == nil && (change == nil || change()) {
+			s, limits = r.snapshot()
+		}
+	})
+	if s == nil {
+		return ctx.Err()
+	}
+	if err := r.journal.Save(ctx, s); err != nil {
+		r.stop(err)
+		return err
+	}
+	r.enforce(limits)
+	if r.Report != nil {
+		r.Report(status.Of(r.Name, s, standby.Risks(s)))
+	}
+	return nil
+}
+
+func (r *run) enforce(limits map[*partition]int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.saved = time.Now()
+	for p, limit := range limits {
+		if r.Loose {
+			limit = standby.NoLimit
+		}
+		if p.savedLimit != limit {
+			p.savedLimit, p.Waiting = limit, false
+		}
+	}
+	r.held.raise()
+	r.unopened.raise()
+}
+
+func (r *run) snapshot() (*journal.State, map[*partition]int64) {
+	s, limits := r.state, map[*partition]int64{}
+	var lag int64
+	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
+		t := r.topics[name]
+		saved := t.Topic
+		for _, p := range t.parts {
+			if p.Lag = 0; t.followed() {
+				p.Lag = max(p.sourceEnd-max(p.Stored, p.sourceStart), 0)
+			} else if p.Waiting {
+				p.Stored = p.End // no cut will cover the rest, and it would keep the journal from being shortened
+			}
+			saved.Partitions, limits[p], lag = append(saved.Partitions, p.Partition), p.Limit, lag+p.Lag
+		}
+		s.Topics = append(s.Topics, saved)
+	}
+	s.Progress.BytesPerSecond, s.Progress.SecondsLeft = r.meter.update(sample{time.Now(), s.Progress.Bytes, lag})
+	s.Progress.Outside, s.Progress.Obstacle = r.finder.Outside(), ""
+	if err := r.troubles.first(); err != nil {
+		s.Progress.Obstacle = err.Error()
+	} else if r.rounds.obstacle != nil {
+		s.Progress.Obstacle = r.rounds.obstacle.String()
+	}
+	return &s, limits
+}
+
+func (r *run) heartbeat(ctx context.Context) error {
+	if err := r.save(ctx, func() bool { return time.Since(r.saved) > r.tick*5/4 }); err != nil {
+		return err
+	}
+	r.journalMu.Lock()
+	defer r.journalMu.Unlock()
+	return r.journal.Shorten(ctx)
+}

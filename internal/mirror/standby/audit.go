@@ -1,0 +1,230 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/batch"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/target"
+)
+
+// Partitions are scanned so many at a time, in pages of this size.
+const (
+	scanPartitions = 128
+	scanBytes      = 256 << 10
+)
+
+// Audit is the journal's state, compared with the topics on the target.
+type Audit struct {
+	State  *journal.State
+	Owned  []string // the mirror's topics, without the journal
+	Copies []*Copy  // their partitions, with their true ends
+	Risks  []string // why a promotion would not give a consistent state of the source
+}
+
+// Risks returns those risks of a promotion that the state alone shows.
+func Risks(s *journal.State) (risks []string) {
+	switch {
+	case s.Cut == nil:
+		risks = append(risks, "the mirror has no cut")
+	case s.Scope.Loose && !s.Promotion.Switch:
+		risks = append(risks, "the mirror runs with --loose, so transactions and group offsets may be torn")
+	}
+	return append(risks, TopicRisks(s)...)
+}
+
+// TopicRisks names the topics whose copies are out of date for good.
+func TopicRisks(s *journal.State) (risks []string) {
+	for _, t := range s.Topics {
+		if t.Failed != "" {
+			risks = append(risks, fmt.Sprintf("topic %s has failed: %s", t.Name, t.Failed))
+		} else if t.Deleted {
+			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; delete its copy on the target", t.Name))
+		}
+	}
+	return risks
+}
+
+// Inspect makes one attempt to audit a mirror that may be running, and changes nothing. With quiet, the caller has
+// found the source at rest, which makes even a loose copy consistent.
+func Inspect(ctx context.Context, c *target.Client, name string, quiet bool) (*Audit, error) {
+	r := journal.NewReader(c, name)
+	topics, err := c.Topics(ctx)
+	if err == nil {
+		err = r.Exists(topics)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, _, err := r.Latest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.Promotion.Switch = s.Promotion.Switch || quiet
+	ends := func(ctx context.Context, ps []target.Partition) (out []target.Result) {
+		for _, b := range c.Bounds(ctx, ps) {
+			out = append(out, target.Result{End: b.End, Err: b.Err})
+		}
+		return out
+	}
+	a, found, err := compare(ctx, c, name, s, ends)
+	if err != nil {
+		return a, err
+	}
+	// The mirror may have moved on. Only a state that was read after the ends covers all markers below them.
+	later, _, err := r.Latest(ctx)
+	if err != nil {
+		return a, err
+	}
+	return a, a.findUncovered(ctx, c, later, found)
+}
+
+// Verify makes one attempt to audit a mirror whose journal and topics the caller has claimed.
+func Verify(ctx context.Context, c *target.Client, j *journal.Writer, s *journal.State) (*Audit, error) {
+	a, found, err := compare(ctx, c, j.Owner.Name, s, j.Target.Ends)
+	if err != nil {
+		return nil, err
+	}
+	return a, a.findUncovered(ctx, c, s, found)
+}
+
+// compare finds topics and records that the state counts on and the target lacks. It also returns the target's topics.
+func compare(ctx context.Context, c *target.Client, name string, s *journal.State,
+	ends func(context.Context, []target.Partition) []target.Result,
+) (*Audit, map[string]target.Topic, error) {
+	a := &Audit{State: s}
+	topics, err := c.Topics(ctx)
+	if err != nil {
+		return a, nil, err
+	}
+	maps.DeleteFunc(topics, func(topic string, t target.Topic) bool {
+		return t.Owner.Name != name || topic == target.JournalTopic(name)
+	})
+	if a.Owned = slices.Sorted(maps.Keys(topics)); s.Promotion.Step >= journal.Committed {
+		return a, topics, nil
+	}
+	present := *s
+	present.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t journal.Topic) bool {
+		return t.Deleted && topics[t.Name].ID != t.TargetID
+	})
+	a.Risks = Risks(&present)
+	for _, t := range present.Topics {
+		if t.Followed() && topics[t.Name].ID != t.TargetID {
+			a.Risks = append(a.Risks, fmt.Sprintf("the copy of topic %s was deleted on the target", t.Name))
+		}
+	}
+	known := states(s, topics)
+	for _, topic := range a.Owned {
+		for i := range topics[topic].Partitions {
+			at := target.Partition{Topic: topic, Partition: i}
+			a.Copies = append(a.Copies, &Copy{Partition: known[at], At: at, Topic: topics[topic].ID})
+		}
+	}
+	for i, got := range ends(ctx, Partitions(a.Copies)) {
+		p := a.Copies[i]
+		if got.Err != nil {
+			return a, nil, About(p.At, got.Err)
+		}
+		if got.End < p.End {
+			p.Stored = got.End // the held batches do not continue it
+		}
+		if p.End, p.Stored = got.End, max(p.Stored, got.End); s.Cut != nil && p.Stored < p.Limit {
+			a.Risks = append(a.Risks, Name(p.At)+" lacks records of the cut")
+			p.Commit = nil // what is open there may be another transaction
+		}
+	}
+	return a, topics, nil
+}
+
+func states(s *journal.State, topics map[string]target.Topic) map[target.Partition]journal.Partition {
+	all := map[target.Partition]journal.Partition{}
+	for _, t := range s.Topics {
+		for i, p := range t.Partitions {
+			if topics[t.Name].ID == t.TargetID {
+				all[target.Partition{Topic: t.Name, Partition: int32(i)}] = p
+			}
+		}
+	}
+	return all
+}
+
+// findUncovered finds partitions that are ahead of the journal (M3).
+func (a *Audit) findUncovered(
+	ctx context.Context, c *target.Client, s *journal.State, topics map[string]target.Topic,
+) error {
+	if !s.Consistent() || s.Promotion.Step >= journal.Finished {
+		return nil
+	}
+	known, spans := states(s, topics), make([]Span, len(a.Copies))
+	for i, p := range a.Copies {
+		if state, ok := known[p.At]; ok {
+			spans[i] = Unvouched(p.At, state, p.End)
+		} else if p.End > 0 {
+			a.Risks = append(a.Risks, Name(p.At)+" has records that the journal does not know")
+		}
+	}
+	FindCommits(ctx, c, spans)
+	for i, span := range spans {
+		if span.Err != nil {
+			return span.Err
+		}
+		if span.Found {
+			a.Risks = append(a.Risks, Name(span.At)+" is ahead of the journal: it has a commit above the cut")
+			a.Copies[i].Commit = nil
+		}
+	}
+	return nil
+}
+
+// Span is offsets of a partition in which there should be no commit marker.
+type Span struct {
+	At       target.Partition
+	From, To int64
+	Found    bool
+	Err      error
+}
+
+// Unvouched returns what a partition has above both the cut and the end that its mirror last noted.
+func Unvouched(at target.Partition, p journal.Partition, end int64) Span {
+	return Span{At: at, From: max(p.End, p.Limit), To: end}
+}
+
+// FindCommits reads the spans, and sets Found or Err.
+func FindCommits(ctx context.Context, c *target.Client, spans []Span) {
+	for {
+		var open []*Span
+		var at []target.Position
+		for i := range spans {
+			if s := &spans[i]; s.From < s.To && !s.Found && s.Err == nil && len(open) < scanPartitions {
+				open, at = append(open, s), append(at, target.Position{Partition: s.At, Offset: s.From})
+			}
+		}
+		if len(open) == 0 {
+			return
+		}
+		pages, errs := c.ReadAll(ctx, at, scanBytes)
+		for i, s := range open {
+			s.scan(pages[i].Batches, errs[i])
+		}
+	}
+}
+
+func (s *Span) scan(batches []byte, err error) {
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		s.Found = true // only a later cut can have raised the log start so far
+	case err != nil:
+		s.Err = About(s.At, err)
+	case len(batches) == 0:
+		s.Err = About(s.At, kerr.OffsetNotAvailable)
+	}
+	for v, rest, short := batch.Next(batches); short == nil; v, rest, short = batch.Next(rest) {
+		s.From, s.Found = v.LastOffset()+1, s.Found || v.BaseOffset() < s.To && isCommit(v)
+	}
+}

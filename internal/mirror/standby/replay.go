@@ -1,0 +1,207 @@
+// Package standby is what a running mirror, a promotion and the status have in common on the target: owning the
+// copies, moving held batches into them, committing group offsets, and comparing the copies with the journal.
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"sekali/batch"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/target"
+)
+
+// NoLimit lets all batches enter their partition.
+const NoLimit = math.MaxInt64
+
+// Copy is a partition of the target with its state.
+type Copy struct {
+	journal.Partition
+	At    target.Partition
+	Topic journal.ID
+
+	Waiting bool  // the next held batch needs a higher Limit
+	Err     error // why Replay could not append
+}
+
+// Due reports whether Replay has work to do for the copy.
+func (c *Copy) Due() bool { return c.End < c.Stored && !c.Waiting }
+
+// Name returns TOPIC-INDEX.
+func Name(p target.Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+// About adds the name of a partition to an error that is not nil.
+func About(p target.Partition, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("target partition %s: %w", Name(p), err)
+}
+
+// Partitions returns the names of copies.
+func Partitions(copies []*Copy) []target.Partition {
+	names := make([]target.Partition, len(copies))
+	for i, c := range copies {
+		names[i] = c.At
+	}
+	return names
+}
+
+func isCommit(v batch.View) bool {
+	if !v.Attrs().Control() {
+		return false
+	}
+	m, err := batch.ParseMarker(v)
+	return err == nil && m.Commit
+}
+
+// Split divides a chunk before the first commit marker that a limit does not cover (M3). A gap is not divided.
+func Split(c journal.Chunk, limit int64) (free, held journal.Chunk) {
+	if c.Next <= limit {
+		return divide(c, len(c.Batches), c.Next)
+	}
+	return splitAt(c, func(v batch.View) bool { return c.Gap || v.BaseOffset() >= limit && isCommit(v) })
+}
+
+func splitAt(c journal.Chunk, found func(batch.View) bool) (head, tail journal.Chunk) {
+	size, offset := 0, c.Base
+	for v, rest, err := batch.Next(c.Batches); err == nil && !found(v); v, rest, err = batch.Next(rest) {
+		size, offset = size+len(v), v.LastOffset()+1
+	}
+	return divide(c, size, offset)
+}
+
+func divide(c journal.Chunk, size int, offset int64) (head, tail journal.Chunk) {
+	head, tail = c, c
+	head.Batches, head.Next = c.Batches[:size:size], offset
+	tail.Batches, tail.Base = c.Batches[size:], offset
+	return head, tail
+}
+
+// Appender is the part of target.Writer that Replay uses.
+type Appender interface {
+	Append(context.Context, []target.Append) []target.Result
+	Trim(context.Context, []target.Position) []error
+}
+
+// move is what one page of the journal has for one copy.
+type move struct {
+	*Copy
+	pieces       [][]byte
+	next, from   int64 // End and From once the pieces are appended
+	gap          bool
+	closed, wait bool
+}
+
+// Replay moves one page of the journal into the partitions, as far as their limits allow, and updates the copies. The
+// caller repeats it while one is Due, so the memory does not depend on how much is held. The error is the journal's.
+func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy) error {
+	type key struct {
+		topic     journal.ID
+		partition int32
+	}
+	var moves []*move
+	byKey, from := map[key]*move{}, int64(math.MaxInt64)
+	for _, c := range copies {
+		if c.Err = nil; c.Due() {
+			m := &move{Copy: c, next: c.End, from: c.From}
+			moves, byKey[key{c.Topic, c.At.Partition}], from = append(moves, m), m, min(from, c.From)
+		}
+	}
+	if len(moves) == 0 {
+		return nil
+	}
+	entries, err := r.Entries(ctx, from)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		for _, c := range e.Chunks {
+			if m := byKey[key{c.Topic, c.Partition}]; m != nil && !m.closed && e.Offset >= m.From && c.Next > m.next {
+				m.from = e.Offset
+				m.add(c)
+			}
+		}
+	}
+	for _, m := range moves {
+		if !m.closed {
+			m.from = max(m.from, entries[len(entries)-1].Next)
+		}
+	}
+	deliver(ctx, to, moves)
+	return nil
+}
+
+func (m *move) add(c journal.Chunk) {
+	if c.Gap && len(m.pieces) > 0 {
+		m.closed = true // a gap needs an append of its own
+		return
+	}
+	if _, c = splitAt(c, func(v batch.View) bool { return v.LastOffset() >= m.next }); c.Base != m.next {
+		m.closed, m.Err = true, fmt.Errorf("%w: it lacks offset %d of %s", journal.ErrFormat, m.next, Name(m.At))
+		return
+	}
+	free, held := Split(c, m.Limit)
+	if len(free.Batches) > 0 {
+		m.pieces, m.next, m.gap = append(m.pieces, free.Batches), free.Next, c.Gap
+	}
+	m.wait = len(held.Batches) > 0
+	m.closed = m.wait || m.next >= m.Stored
+}
+
+func deliver(ctx context.Context, to Appender, moves []*move) {
+	var appends []target.Append
+	var sent []*move
+	for _, m := range moves {
+		if m.Err == nil && m.gap {
+			// Transactions that are open here had their markers in the gap, so their outcome is unknown.
+			m.Err = About(m.At, to.Trim(ctx, []target.Position{{Partition: m.At, Offset: m.End}})[0])
+		}
+		switch {
+		case m.Err != nil:
+		case len(m.pieces) == 0:
+			m.From, m.Waiting = m.from, m.wait
+		default:
+			a := target.Append{Partition: m.At, End: m.End, Batches: m.pieces[0], IDFloor: m.IDFloor}
+			if len(m.pieces) > 1 {
+				a.Batches = slices.Concat(m.pieces...)
+			}
+			appends, sent = append(appends, a), append(sent, m)
+		}
+	}
+	if len(appends) == 0 {
+		return
+	}
+	for i, got := range to.Append(ctx, appends) {
+		switch m := sent[i]; {
+		case got.Err == nil:
+			m.End, m.From, m.Waiting = m.next, m.from, m.wait
+		case errors.Is(got.Err, target.ErrMoved) && m.End < got.End && got.End <= m.Stored:
+			m.End = got.End // an earlier attempt arrived
+		default:
+			m.Err = About(m.At, got.Err)
+		}
+	}
+}
+
+// Trim raises the log starts of copies to their Start, as far as they have been copied (M9).
+func Trim(ctx context.Context, to Appender, copies []*Copy) error {
+	var starts []target.Position
+	for _, c := range copies {
+		if start := min(c.Start, c.End); start > 0 {
+			starts = append(starts, target.Position{Partition: c.At, Offset: start})
+		}
+	}
+	if len(starts) == 0 {
+		return nil
+	}
+	for i, err := range to.Trim(ctx, starts) {
+		if err != nil {
+			return About(starts[i].Partition, err)
+		}
+	}
+	return nil
+}

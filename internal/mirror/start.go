@@ -1,0 +1,189 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+// successorWait is how long a fenced run waits for the first state of the generation that fenced it.
+const successorWait = time.Minute
+
+var errOtherCluster = retry.Final(errors.New("the source is another cluster than the one that this mirror follows"))
+
+func (r *run) scope() journal.Scope {
+	return journal.Scope{Topics: r.Topics, ExcludeGroups: r.ExcludeGroups, NoACLs: r.NoACLs, Loose: r.Loose}
+}
+
+// persist repeats try for as long as it may succeed, and reports why it waits.
+func (r *run) persist(ctx context.Context, try func() error) error {
+	return retry.Do(ctx, func() error {
+		err := try()
+		if misconfigured(err) || errors.Is(err, errTakenOver) {
+			return retry.Final(err)
+		}
+		if err == nil || retry.Temporary(err) {
+			r.troubles.set(taskJournal, err)
+		}
+		return err
+	})
+}
+
+// start takes the mirror from its last generation, and continues from its state.
+func (r *run) start(ctx context.Context) (err error) {
+	s := &journal.State{Scope: r.scope()}
+	r.filter, err = s.Filter()
+	if err = cmp.Or(target.CheckName(r.Name), err); err != nil {
+		return err
+	}
+	if err := r.persist(ctx, func() error { return r.preflight(ctx) }); err != nil {
+		return err
+	}
+	err = r.persist(ctx, func() (err error) {
+		if r.journal, s, err = journal.Take(ctx, r.Target, r.Name, true); err != nil {
+			return err
+		}
+		if s.Promotion.Step != journal.NotBegun {
+			return errTakenOver
+		}
+		return r.checkCluster(s.SourceCluster, r.metadata.ClusterID)
+	})
+	if err != nil {
+		return err
+	}
+	r.journal.Repeat = r.persist
+	if err := r.persist(ctx, func() error { return standby.Claim(ctx, r.Target, r.journal) }); err != nil {
+		return err
+	}
+	if err := r.restore(s); err != nil {
+		return err
+	}
+	r.Log.Info("the mirror has started", "generation", r.journal.Owner.Generation, "source_cluster", s.SourceCluster)
+	return r.save(ctx, nil)
+}
+
+// preflight only reads, so that a command with a mistake neither stops a running mirror nor leaves anything behind.
+func (r *run) preflight(ctx context.Context) error {
+	topics, err := r.Target.Topics(ctx)
+	if err != nil {
+		return fmt.Errorf("the target: %w", err)
+	}
+	s, reader := new(journal.State), journal.NewReader(r.Target, r.Name)
+	if reader.Exists(topics) == nil {
+		if s, _, err = reader.Latest(ctx); err != nil {
+			return err
+		}
+	}
+	if s.Promotion.Step != journal.NotBegun {
+		return errTakenOver
+	}
+	if r.metadata, err = r.Source.Metadata(ctx); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.checkCluster(s.SourceCluster, r.metadata.ClusterID), r.checkDistinct(ctx)); err != nil {
+		return err
+	}
+	if r.metadata.Hidden != nil && !r.Loose {
+		return fmt.Errorf("%w; --loose works without that, but does not keep transactions whole", r.metadata.Hidden)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.metadata.Topics)) {
+		if has, ok := topics[name]; ok && s.Progress.Cuts == 0 && r.filter.Topic(name) {
+			err = errors.Join(err, r.mayTake(name, has))
+		}
+	}
+	if err != nil || r.NoACLs {
+		return err
+	}
+	acls, err := policy.ReadACLs(ctx, r.Source, policy.Scope{Topic: r.filter.Topic, Group: r.filter.Group})
+	if err == nil {
+		_, err = policy.ACLsDiffer(ctx, r.Target.Kafka(), acls, nil)
+	}
+	return err
+}
+
+func (r *run) checkCluster(followed, found string) error {
+	if followed != "" && followed != found {
+		return fmt.Errorf("%w: its id is %s, not %s", errOtherCluster, found, followed)
+	}
+	return nil
+}
+
+// checkDistinct keeps --adopt from fencing the source. The id alone does not tell, since a copied directory keeps it.
+func (r *run) checkDistinct(ctx context.Context) error {
+	seen := map[string]bool{}
+	for _, side := range []kmsg.Requestor{r.Source, r.Target.Kafka()} {
+		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, side)
+		if err != nil || resp.ClusterID == nil {
+			return err
+		}
+		for _, b := range resp.Brokers {
+			key := fmt.Sprintf("%s %d %s:%d", *resp.ClusterID, b.NodeID, b.Host, b.Port)
+			if seen[key] {
+				return retry.Final(errors.New("the source and the target are the same cluster"))
+			}
+			seen[key] = true
+		}
+	}
+	return nil
+}
+
+func (r *run) restore(s *journal.State) error {
+	oldScope := s.Scope
+	old, err := s.Filter()
+	if err != nil {
+		return err
+	}
+	s.Scope, s.SourceCluster = r.scope(), r.metadata.ClusterID
+	if r.filter, err = s.Filter(); err != nil {
+		return err
+	}
+	r.finder, r.state = cut.New(r.filter.Topic), *s
+	r.state.Topics = nil
+	r.state.Offsets = slices.DeleteFunc(s.Offsets, func(o journal.Offset) bool { return !r.filter.Group(string(o.Group)) })
+	for _, t := range s.Topics {
+		if r.filter.Topic(t.Name) {
+			r.addTopic(t)
+		}
+	}
+	for name := range r.metadata.Topics {
+		if r.filter.Topic(name) && !old.Topic(name) {
+			r.voidCut("--topics now matches " + name)
+		}
+	}
+	if oldScope.Loose != r.Loose {
+		r.voidCut("--loose has changed")
+	}
+	if oldScope.ExcludeGroups != "" && oldScope.ExcludeGroups != r.ExcludeGroups {
+		r.voidCut("it may lack the offsets of groups that are no longer excluded")
+	}
+	return nil
+}
+
+// awaitSuccessor finds out whether a takeover or another run has fenced this one.
+func (r *run) awaitSuccessor(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, successorWait)
+	defer cancel()
+	for r.journal != nil {
+		s, _, err := r.journal.Latest(ctx)
+		if err == nil && s.Promotion.Step != journal.NotBegun {
+			return errTakenOver
+		}
+		if err == nil && s.Generation > r.journal.Owner.Generation || !retry.Sleep(ctx, r.tick/10) {
+			break
+		}
+	}
+	return ErrSuperseded
+}

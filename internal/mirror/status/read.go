@@ -1,0 +1,111 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+const pollInterval = 50 * time.Millisecond
+
+// Names returns the mirrors of a target, sorted.
+func Names(ctx context.Context, c *target.Client) (names []string, _ error) {
+	topics, err := c.Topics(ctx)
+	for topic, t := range topics {
+		if t.Owner.Name != "" && topic == target.JournalTopic(t.Owner.Name) {
+			names = append(names, t.Owner.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// Read returns the status, after the checks that a promotion makes. A check that cannot be completed is a problem.
+func Read(ctx context.Context, c *target.Client, name string) (Status, error) {
+	st, err := read(ctx, c, name)
+	if retry.Temporary(err) && retry.Sleep(ctx, pollInterval) {
+		st, err = read(ctx, c, name) // the client now knows the current leaders
+	}
+	if err != nil && st.Name != "" {
+		st.Problems, err = append(st.Problems, "the target could not be checked: "+err.Error()), nil
+	}
+	return st, err
+}
+
+func read(ctx context.Context, c *target.Client, name string) (Status, error) {
+	a, err := standby.Inspect(ctx, c, name, false)
+	if a == nil {
+		return Status{}, err
+	}
+	return Of(name, a.State, a.Risks), err
+}
+
+// Wait returns once all that the source had at the call is in a cut that is applied. It also waits for the mirror to
+// begin. With an error it returns the last status that it saw.
+func Wait(ctx context.Context, c *target.Client, name string) (Status, error) {
+	w := waiter{c: c, name: name, journal: journal.NewReader(c, name), mark: -1}
+	var last error
+	for {
+		err := w.poll(ctx)
+		if !retry.Temporary(err) && !errors.Is(err, journal.ErrNoMirror) {
+			return w.status, err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		if !retry.Sleep(ctx, pollInterval) {
+			return w.status, fmt.Errorf("%w (%w)", last, ctx.Err())
+		}
+	}
+}
+
+type waiter struct {
+	c       *target.Client
+	name    string
+	journal *journal.Reader
+	mark    int64 // the end of the journal at the first look
+	status  Status
+}
+
+func (w *waiter) poll(ctx context.Context) error {
+	if w.mark < 0 {
+		topics, err := w.c.Topics(ctx)
+		if err = cmp.Or(err, w.journal.Exists(topics)); err != nil {
+			return err
+		}
+	}
+	s, end, err := w.journal.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	if w.mark < 0 {
+		w.mark = end
+	}
+	w.status = Of(w.name, s, standby.Risks(s))
+	switch {
+	case s.Promotion.Step != journal.NotBegun:
+		return retry.Final(errors.New("the target has taken over, so the mirror no longer follows the source"))
+	case end == w.mark:
+		return errors.New("the mirror is not running, or cannot write its journal")
+	case s.Cut == nil || s.Applied <= w.mark:
+		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror has not caught up"))
+	}
+	for _, t := range s.Topics {
+		if t.Failed != "" {
+			return retry.Final(fmt.Errorf("topic %s has failed: %s", t.Name, t.Failed))
+		}
+	}
+	st, err := read(ctx, w.c, w.name)
+	if err == nil {
+		w.status = st
+	}
+	return err
+}

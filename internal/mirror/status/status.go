@@ -1,0 +1,97 @@
+// Package status reports on a mirror from its target alone.
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"sekali/internal/mirror/journal"
+)
+
+// cutAgeMax is the age from which a cut is a problem.
+const cutAgeMax = time.Minute
+
+// The phases of a mirror.
+const (
+	Copying   = "copying" // there is no cut
+	Following = "following"
+	Promoting = "promoting"
+	Promoted  = "promoted"
+)
+
+// Status is what a mirror last wrote to its journal.
+type Status struct {
+	Name          string    `json:"name"`
+	Phase         string    `json:"phase"`
+	SourceCluster string    `json:"source_cluster"`
+	Generation    int64     `json:"generation"`
+	Loose         bool      `json:"loose"`
+	Updated       time.Time `json:"updated,omitzero"`
+	CutTime       time.Time `json:"cut_time,omitzero"` // zero without a cut; if Loose, of the last complete copy
+	CutAgeSeconds float64   `json:"cut_age_seconds"`
+
+	Lag              int64   `json:"lag"` // in offsets
+	CopiedOffsets    int64   `json:"copied_offsets"`
+	CopiedBytes      int64   `json:"copied_bytes"`
+	JournalBytes     int64   `json:"journal_bytes"`
+	Cuts             int64   `json:"cuts"`
+	DroppedRounds    int64   `json:"dropped_rounds"`
+	SkippedOffsets   int64   `json:"skipped_offsets"`
+	ConvertedBatches int64   `json:"converted_batches"`
+	BytesPerSecond   float64 `json:"bytes_per_second"`
+	SecondsLeft      float64 `json:"seconds_left"` // -1 if the lag does not shrink
+
+	Obstacle      string   `json:"obstacle"` // what prevents the next cut
+	Topics        []Topic  `json:"topics"`
+	OutsideTopics []string `json:"outside_topics"`
+	BusyGroups    []string `json:"busy_groups"`
+	// Problems is empty only if the cut is recent and a promotion needs no --accept-torn, or the mirror is promoted.
+	Problems []string `json:"problems"`
+}
+
+// Topic is one topic of a mirror.
+type Topic struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+	Lag        int64  `json:"lag"`
+	Failed     string `json:"failed,omitzero"`
+	Deleted    bool   `json:"deleted,omitzero"` // on the source
+}
+
+// Of describes a state, given the risks that a promotion would have.
+func Of(name string, s *journal.State, risks []string) Status {
+	p := s.Progress
+	st := Status{
+		Name: name, Phase: Copying, SourceCluster: s.SourceCluster, Generation: s.Generation, Loose: s.Scope.Loose,
+		Updated: s.Time, CopiedOffsets: p.Offsets, CopiedBytes: p.Bytes, JournalBytes: p.JournalBytes, Cuts: p.Cuts,
+		DroppedRounds: p.DroppedRounds, SkippedOffsets: p.Skipped, ConvertedBatches: p.Converted,
+		BytesPerSecond: p.BytesPerSecond, SecondsLeft: p.SecondsLeft, Obstacle: p.Obstacle, Topics: []Topic{},
+		OutsideTopics: append([]string{}, p.Outside...), BusyGroups: append([]string{}, p.BusyGroups...),
+		Problems: append([]string{}, risks...),
+	}
+	for _, t := range s.Topics {
+		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted}
+		for _, part := range t.Partitions {
+			topic.Lag += part.Lag
+		}
+		st.Topics, st.Lag = append(st.Topics, topic), st.Lag+topic.Lag
+	}
+	var age time.Duration
+	if s.Cut != nil {
+		age = max(time.Since(s.Cut.Time), s.Time.Sub(s.Cut.Time), 0)
+		st.Phase, st.CutTime, st.CutAgeSeconds = Following, s.Cut.Time, age.Seconds()
+	}
+	switch {
+	case s.Promotion.Step == journal.Done:
+		st.Phase, st.Obstacle, st.Problems, st.BytesPerSecond, st.SecondsLeft = Promoted, "", []string{}, 0, 0
+	case s.Promotion.Step != journal.NotBegun:
+		st.Phase, st.Obstacle = Promoting, ""
+		st.Problems = append(st.Problems, "a takeover has begun; if it was interrupted, repeat its command")
+	case age >= cutAgeMax:
+		st.Problems = append(st.Problems, fmt.Sprintf("the last cut is %s old", age.Round(time.Second)))
+	}
+	if s.Promotion.Step == journal.NotBegun && time.Since(s.Time) >= cutAgeMax {
+		st.Obstacle, st.BytesPerSecond, st.SecondsLeft = "the mirror is not running, or cannot write its journal", 0, -1
+	}
+	return st
+}

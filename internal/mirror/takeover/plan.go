@@ -1,0 +1,155 @@
+// Package takeover turns the copies of a mirror into ordinary topics: by a switch while the source is at rest, or by a
+// promotion without it. Both can be interrupted at any point and repeated.
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+// Plan is what a promotion would do, or did.
+type Plan struct {
+	CutTime      time.Time     `json:"cut_time,omitzero"` // zero without a cut
+	Topics       []string      `json:"topics"`
+	Partitions   int           `json:"partitions"`
+	Groups       int           `json:"groups"`
+	Transactions []Transaction `json:"transactions"` // prepared ones first
+	Risks        []string      `json:"risks"`        // each needs --accept-torn
+	BusyGroups   []string      `json:"busy_groups"`  // their members on the target stop a promotion
+	AlreadyDone  bool          `json:"already_done"`
+}
+
+// Transaction is an open transaction that a promotion ends.
+type Transaction struct {
+	ID         string   `json:"transactional_id"` // empty if it began after the cut
+	ProducerID int64    `json:"producer_id"`
+	Commit     bool     `json:"commit"`
+	Prepared   bool     `json:"prepared"`
+	Token      string   `json:"token,omitzero"` // if it is prepared
+	Partitions []string `json:"partitions"`
+}
+
+// Preview returns what Promote would do now, and changes nothing.
+func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err error) {
+	if _, err := c.Check(ctx); err != nil {
+		return plan, err
+	}
+	err = retry.Briefly(ctx, func() error {
+		a, err := standby.Inspect(ctx, c, name, false)
+		if err != nil {
+			return err
+		}
+		if plan, err = outline(ctx, c, a); err != nil || a.State.Promotion.Step >= journal.Sealed {
+			return err
+		}
+		open, err := openTransactions(ctx, c, a.Copies)
+		if err == nil && a.State.Promotion.Step < journal.Finished {
+			err = finishCut(ctx, journal.NewReader(c, name), open, a)
+		}
+		plan.Transactions = open.describe(a)
+		return err
+	})
+	return plan, err
+}
+
+// outline returns a plan without its transactions.
+func outline(ctx context.Context, c *target.Client, a *standby.Audit) (Plan, error) {
+	s := a.State
+	plan := Plan{AlreadyDone: s.Promotion.Step == journal.Done, Risks: slices.Concat(a.Risks, s.Promotion.Accepted)}
+	slices.Sort(plan.Risks)
+	if plan.Risks = slices.Compact(plan.Risks); s.Cut != nil {
+		plan.CutTime = s.Cut.Time
+	}
+	for _, t := range s.Topics {
+		_, owned := slices.BinarySearch(a.Owned, t.Name)
+		if t.HasCopy() && (owned || s.Promotion.Step >= journal.Committed) {
+			plan.Topics, plan.Partitions = append(plan.Topics, t.Name), plan.Partitions+len(t.Partitions)
+		}
+	}
+	groups := map[string]bool{}
+	for _, o := range s.Offsets {
+		if o.Offset != journal.Deleted {
+			groups[string(o.Group)] = true
+		}
+	}
+	if plan.Groups = len(groups); s.Promotion.Step >= journal.Committed {
+		return plan, nil
+	}
+	busy, err := c.BusyGroups(ctx)
+	plan.BusyGroups = standby.Mirrored(s, busy)
+	return plan, err
+}
+
+// openSet is the open transactions of each partition. As a standby.Appender it shows what appends would make of them.
+type openSet map[target.Partition][]target.Transaction
+
+func openTransactions(ctx context.Context, c *target.Client, copies []*standby.Copy) (openSet, error) {
+	lists, errs := c.OpenTransactions(ctx, standby.Partitions(copies))
+	open := openSet{}
+	for i, p := range copies {
+		if errs[i] != nil {
+			return nil, standby.About(p.At, errs[i])
+		}
+		open[p.At] = lists[i]
+	}
+	return open, nil
+}
+
+// Append opens and ends the transactions of the batches.
+func (o openSet) Append(_ context.Context, appends []target.Append) []target.Result {
+	for _, a := range appends {
+		list := o[a.Partition]
+		for v, rest, err := batch.Next(a.Batches); err == nil; v, rest, err = batch.Next(rest) {
+			pid, _ := v.Producer()
+			list = slices.DeleteFunc(list, func(t target.Transaction) bool { return t.ProducerID == pid || target.IsSeal(v) })
+			if v.Attrs().Transactional() && !v.Attrs().Control() {
+				list = append(list, target.Transaction{ProducerID: pid})
+			}
+		}
+		o[a.Partition] = list
+	}
+	return make([]target.Result, len(appends))
+}
+
+// Trim has no effect on transactions.
+func (o openSet) Trim(_ context.Context, to []target.Position) []error { return make([]error, len(to)) }
+
+func (o openSet) describe(a *standby.Audit) (list []Transaction) {
+	type key struct {
+		producer int64
+		commit   bool
+	}
+	found, names := map[key][]string{}, map[int64]string{}
+	tokens := map[key]string{}
+	if a.State.Cut != nil {
+		for _, t := range a.State.Cut.Transactions {
+			k := key{t.ProducerID, t.Commit}
+			if names[t.ProducerID] = t.ID; t.Token != "" {
+				tokens[k], found[k] = t.Token, nil // its owner must learn of it, even if it has only offsets
+			}
+		}
+	}
+	for _, p := range a.Copies {
+		for _, t := range o[p.At] {
+			k := key{t.ProducerID, slices.Contains(p.Commit, t.ProducerID)}
+			found[k] = append(found[k], standby.Name(p.At))
+		}
+	}
+	for k, partitions := range found {
+		list = append(list, Transaction{names[k.producer], k.producer, k.commit, tokens[k] != "", tokens[k], partitions})
+	}
+	first := map[bool]int{true: -1}
+	slices.SortFunc(list, func(a, b Transaction) int {
+		return cmp.Or(first[a.Prepared]-first[b.Prepared], first[a.Commit]-first[b.Commit],
+			cmp.Compare(a.ID, b.ID), cmp.Compare(a.ProducerID, b.ProducerID))
+	})
+	return list
+}

@@ -1,0 +1,191 @@
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/retry"
+	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+const (
+	defaultTimeout = 2 * time.Minute
+	pollMin        = 10 * time.Millisecond
+	pollMax        = 200 * time.Millisecond
+)
+
+var (
+	// ErrNotQuiet means that a switch gave up, and changed nothing.
+	ErrNotQuiet = errors.New("the source is not at rest, or not copied completely")
+	// ErrSourceMoved means that the target is promoted, and may lack something that the source has.
+	ErrSourceMoved = errors.New("the target is promoted, but the source may have moved meanwhile")
+)
+
+// SwitchOptions configure Switch.
+type SwitchOptions struct {
+	Quiet   time.Duration       // how long the source must rest
+	Timeout time.Duration       // of the wait for that; 0 is two minutes
+	Waiting func(reason string) // called when the reason to wait changes
+}
+
+// Switch waits until the source rests and a running mirror has copied all of it, promotes the target, and checks that
+// the source has not moved. It accepts no risk, not even one that an earlier promotion accepted.
+func Switch(ctx context.Context, src *source.Client, c *target.Client, name string, o SwitchOptions) (Plan, error) {
+	topics, err := c.Topics(ctx)
+	w := &watch{SwitchOptions: o, src: src, c: c, journal: journal.NewReader(c, name)}
+	if err = cmp.Or(err, w.journal.Exists(topics)); err != nil {
+		return Plan{}, err
+	}
+	if err := w.await(ctx); err != nil {
+		return Plan{}, err
+	}
+	p := promotion{c: c, name: name, note: journal.Promotion{Switch: true}}
+	if w.base != nil {
+		p.note.OffsetEnds = w.base.offsetEnds
+	}
+	if err := p.run(ctx); err != nil {
+		return p.plan, err
+	}
+	s := p.audit.State
+	err = retry.Briefly(ctx, func() error {
+		now, err := observe(ctx, src, s)
+		if err != nil {
+			return err
+		}
+		groups, err := now.movedGroups(ctx, src, s, s.Promotion.OffsetEnds)
+		if moved := append(now.uncopied(s), groups...); len(moved) > 0 {
+			return retry.Final(errors.New(some(moved)))
+		}
+		return err
+	})
+	if err != nil {
+		err = fmt.Errorf("%w: %w", ErrSourceMoved, err)
+	}
+	return p.plan, err
+}
+
+// watch waits for the source to rest.
+type watch struct {
+	SwitchOptions
+	src     *source.Client
+	c       *target.Client
+	journal *journal.Reader
+
+	base   *view          // the source when it was last seen to move
+	mark   int64          // the end of the journal after that
+	copied *journal.State // the first state whose round began after the mark
+	since  time.Time      // when that was read
+	movers []string       // what moved last
+}
+
+func (w *watch) await(parent context.Context) error {
+	ctx, cancel := context.WithTimeout(parent, cmp.Or(w.Timeout, defaultTimeout))
+	defer cancel()
+	var reason string
+	for {
+		err := w.poll(ctx)
+		if _, denied := errors.AsType[*source.RightError](err); denied || errors.Is(err, policy.ErrDenied) ||
+			!retry.Temporary(err) {
+			return err
+		}
+		if err.Error() != reason && (reason == "" || ctx.Err() == nil) {
+			if reason = err.Error(); w.Waiting != nil {
+				w.Waiting(reason)
+			}
+		}
+		if !retry.Sleep(ctx, min(max(w.Quiet/4, pollMin), pollMax)) {
+			return cmp.Or(parent.Err(), fmt.Errorf("%w: %s", ErrNotQuiet, reason))
+		}
+	}
+}
+
+// poll returns nil if the promotion can begin or go on, and otherwise why not.
+func (w *watch) poll(ctx context.Context) error {
+	s, _, err := w.journal.Latest(ctx)
+	switch {
+	case err != nil:
+		return err
+	case s.Promotion.Step == journal.NotBegun:
+	case !s.Promotion.Switch || len(s.Promotion.Accepted) > 0:
+		return retry.Final(errors.New("this mirror was taken over by promote, so a switch cannot vouch for it; " +
+			"if that was interrupted, repeat promote"))
+	default:
+		return nil
+	}
+	if risks := standby.TopicRisks(s); len(risks) > 0 {
+		return errors.New(some(risks))
+	}
+	rested := w.copied != nil && time.Since(w.since) >= w.Quiet
+	now, err := observe(ctx, w.src, s)
+	if err != nil {
+		return err
+	}
+	moved, err := w.moved(ctx, now)
+	if err != nil {
+		return err
+	}
+	if w.base == nil || len(moved) > 0 {
+		_, mark, err := w.journal.Latest(ctx)
+		if err != nil {
+			return err
+		}
+		w.base, w.mark, w.copied, w.movers, rested = now, mark, nil, moved, false
+	} else if w.copied == nil && s.Cut != nil && s.Applied > w.mark {
+		w.copied, w.since = s, time.Now()
+	}
+	switch {
+	case rested:
+		return w.checkPolicy(ctx, now, s)
+	case len(w.movers) > 0:
+		return errors.New(some(w.movers))
+	case w.copied == nil:
+		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror has not caught up, or is not running"))
+	}
+	return fmt.Errorf("the source has not rested for %s yet", w.Quiet)
+}
+
+// moved names the writers that were active since the base.
+func (w *watch) moved(ctx context.Context, now *view) ([]string, error) {
+	moved := now.writers(ctx, w.src, w.base)
+	if len(moved) > 0 || w.copied == nil {
+		return moved, nil
+	}
+	for _, t := range w.copied.Cut.Transactions {
+		moved = append(moved, fmt.Sprintf("transactional id %q has an open transaction", t.ID))
+	}
+	groups, err := now.movedGroups(ctx, w.src, w.copied, w.base.offsetEnds)
+	return append(append(moved, now.uncopied(w.copied)...), groups...), err
+}
+
+// checkPolicy returns what differs in settings and ACLs.
+func (w *watch) checkPolicy(ctx context.Context, now *view, s *journal.State) error {
+	var names []string
+	for _, t := range s.Topics {
+		names = append(names, t.Name)
+	}
+	want, unread := policy.ReadSettings(ctx, w.src, names)
+	for _, name := range names {
+		if unread[name] != nil {
+			return unread[name]
+		}
+	}
+	differ, err := policy.SettingsDiffer(ctx, w.c.Kafka(), want)
+	if err == nil && len(differ) == 0 && !s.Scope.NoACLs {
+		var acls []policy.ACL
+		scope := policy.Scope{Topic: now.filter.Topic, Group: now.filter.Group}
+		if acls, err = policy.ReadACLs(ctx, w.src, scope); err == nil {
+			differ, err = policy.ACLsDiffer(ctx, w.c.Kafka(), acls, s.ACLs)
+		}
+	}
+	if len(differ) > 0 {
+		return errors.New(some(differ))
+	}
+	return err
+}

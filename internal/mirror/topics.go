@@ -1,0 +1,126 @@
+package mirror
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+// The fields and functions of this file need run.mu.
+
+// topic is a topic of the mirror.
+type topic struct {
+	journal.Topic // without its partitions
+	parts         []*partition
+	settings      policy.Settings // nil until they and the ACLs are copied, which must precede the records (M13)
+	removed       bool            // the target no longer has the copy
+	rejected      journal.ID      // the target's topic that this run found in the way
+}
+
+func (t *topic) followed() bool { return t.Followed() && !t.removed }
+
+// partition is a partition of the mirror. While End equals Stored, only its lane appends to it. Otherwise the lane
+// writes to the journal, and drain or mend appends.
+type partition struct {
+	standby.Copy
+	topic *topic
+
+	savedLimit int64 // the limit that the journal has, which alone may be acted on (M3)
+	trimmed    int64 // the log start that this run has set
+	open       bool  // its true end has been read
+	busy       bool  // drain or mend is working on it
+	measured   bool  // the bounds and the floor of message ids have been read on the source
+
+	sourceStart, sourceEnd int64
+}
+
+func (p *partition) id() cut.Partition {
+	return cut.Partition{Topic: p.At.Topic, Index: p.At.Partition}
+}
+
+// followed yields the partitions that are being copied.
+func (r *run) followed() iter.Seq[*partition] {
+	return func(yield func(*partition) bool) {
+		for _, t := range r.topics {
+			for _, p := range t.parts {
+				if t.followed() && !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r *run) addTopic(saved journal.Topic) *topic {
+	t := &topic{Topic: saved}
+	t.Partitions, r.topics[t.Name] = nil, t
+	for _, p := range saved.Partitions {
+		t.addPartition(p)
+	}
+	if t.Failed != "" {
+		r.finder.Fail(t.Name)
+	}
+	return t
+}
+
+func (t *topic) addPartition(saved journal.Partition) {
+	at := target.Partition{Topic: t.Name, Partition: int32(len(t.parts))}
+	t.parts = append(t.parts, &partition{
+		Copy: standby.Copy{Partition: saved, At: at, Topic: t.TargetID}, topic: t, savedLimit: unsaved,
+		sourceEnd: saved.Stored + saved.Lag,
+	})
+}
+
+// unsaved is the savedLimit of a partition that the journal does not know yet. Nothing is written to it.
+const unsaved = -1
+
+// fail stops copying a topic for good, and keeps its data.
+func (r *run) fail(t *topic, why string) {
+	if t.Failed != "" || t.removed {
+		return
+	}
+	t.Failed, t.Deleted = why+"; delete the topic on the target to copy it anew", false
+	r.finder.Fail(t.Name)
+	r.Log.Error("a topic has failed", "topic", t.Name, "reason", t.Failed)
+}
+
+// voidCut gives up the cut, and the rounds that have begun, because they do not hold for all topics any more.
+func (r *run) voidCut(why string) {
+	if r.state.Cut != nil {
+		r.Log.Warn("the cut is void; until the next one, a promotion needs --accept-torn", "reason", why)
+	}
+	r.state.Cut, r.state.Applied, r.rounds = nil, 0, rounds{}
+	for _, t := range r.topics {
+		for _, p := range t.parts {
+			p.Commit = nil
+		}
+	}
+}
+
+// remove forgets a topic that the target no longer has. That takes several calls if appends are under way, since they
+// must not reach a new topic of the same name.
+func (r *run) remove(t *topic) {
+	if !t.Deleted {
+		r.voidCut("topic " + t.Name + " was deleted on the target")
+	}
+	t.removed = true
+	r.finder.Forget(t.Name)
+	for _, p := range t.parts {
+		if f := r.feeds[p.id()]; p.busy || f != nil && f.lane != nil {
+			return
+		}
+		delete(r.feeds, p.id())
+	}
+	delete(r.topics, t.Name)
+	r.state.Offsets = slices.DeleteFunc(slices.Clone(r.state.Offsets), func(o journal.Offset) bool {
+		return o.Topic == t.Name
+	})
+}
+
+func newPartition() journal.Partition { return journal.Partition{Fresh: time.Now().UnixMilli()} }
