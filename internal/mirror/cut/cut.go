@@ -74,6 +74,9 @@ type OffsetKey struct {
 	Partition
 }
 
+// String returns GROUP/TOPIC-INDEX.
+func (k OffsetKey) String() string { return k.Group + "/" + k.Partition.String() }
+
 // Offset is a committed offset. It has no leader epoch, since the source's mean nothing on the target (M5).
 type Offset struct {
 	Offset    int64

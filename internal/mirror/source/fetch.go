@@ -64,7 +64,7 @@ type Fetched struct {
 	Batches    []byte
 	Last       batch.View // the last of them, or nil
 	Next       int64      // the offset to want next
-	Start, End int64      // log start and high watermark; 0 and Next if a quota emptied the response
+	Start, End int64      // log start and high watermark
 	Gaps       bool       // offsets or a marker are missing
 	Thinned    bool       // records are missing from a batch
 	Converted  int        // how many had magic 0 or 1
@@ -99,6 +99,9 @@ func (f *Fetcher) Fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Want, lim Limits) ([]Fetched, error) {
 	req, names := f.fetchRequest(m, wants, lim)
 	raw, err := f.send(ctx, node, req)
+	for err == nil && throttled(raw.(*kmsg.FetchResponse)) {
+		raw, err = f.send(ctx, node, req) // the Kafka client waits out the quota first
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +120,7 @@ func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 	all := make([]Fetched, len(wants))
 	for i, w := range wants {
 		got := &all[i]
-		got.Partition, got.Next = w.Partition, w.Offset
+		got.Partition, got.Next, got.Err = w.Partition, w.Offset, errOmitted
 		if p := parts[w.Partition]; p != nil {
 			got.Start, got.End = p.LogStartOffset, p.HighWatermark
 			if got.Err = topicError(w.Topic, p.ErrorCode); got.Err == nil {
@@ -130,6 +133,11 @@ func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 		got.End = max(got.End, got.Next)
 	}
 	return all, nil
+}
+
+// throttled reports whether a quota emptied a response, which must not pass for the end of the partitions.
+func throttled(resp *kmsg.FetchResponse) bool {
+	return resp.ErrorCode == 0 && resp.ThrottleMillis > 0 && len(resp.Topics) == 0
 }
 
 func (f *Fetcher) fetchRequest(m *Metadata, wants []Want, lim Limits) (kmsg.Request, map[[16]byte]string) {

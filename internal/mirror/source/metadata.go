@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -66,20 +68,49 @@ func (c *Client) Metadata(ctx context.Context) (*Metadata, error) {
 	absent := slices.DeleteFunc([]string{cut.StateTopic, cut.OffsetsTopic}, func(name string) bool {
 		return len(m.Topics[name].Partitions) > 0
 	})
-	if len(absent) == 0 {
-		return m, nil
-	}
-	// The list of all topics silently omits those that the user may not see.
-	named, err := readMetadata(ctx, c.kafka, absent)
+	denied, err := c.denied(ctx, absent)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range absent {
-		if denied, ok := errors.AsType[*RightError](named.Topics[name].Err); ok {
-			m.Hidden = errors.Join(m.Hidden, denied)
+	m.Hidden = errors.Join(denied...)
+	return m, nil
+}
+
+// plainName is an alternative of a pattern that spells out one topic.
+var plainName = regexp.MustCompile(`^([\w-]|\\?\.){1,249}$`)
+
+// CheckNamed returns a RightError for each hidden topic that a regular expression spells out, as `orders|pay-.*` does
+// with orders. Other hidden topics cannot be found.
+func (c *Client) CheckNamed(ctx context.Context, pattern string) error {
+	whole, err := regexp.Compile("^(?:" + pattern + ")$")
+	if err != nil {
+		return err
+	}
+	var names []string
+	for part := range strings.SplitSeq(pattern, "|") {
+		if name := strings.ReplaceAll(part, `\`, ""); plainName.MatchString(part) && whole.MatchString(name) {
+			names = append(names, name)
 		}
 	}
-	return m, nil
+	denied, err := c.denied(ctx, names)
+	return errors.Join(append(denied, err)...)
+}
+
+// denied asks for topics by name, since the list of all silently omits those that the user may not see.
+func (c *Client) denied(ctx context.Context, topics []string) (rights []error, err error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	m, err := readMetadata(ctx, c.kafka, topics)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range topics {
+		if right, ok := errors.AsType[*RightError](m.Topics[name].Err); ok {
+			rights = append(rights, right)
+		}
+	}
+	return rights, nil
 }
 
 // readMetadata asks for the named topics, or with nil for all.

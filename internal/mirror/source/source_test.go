@@ -296,6 +296,8 @@ func TestMissingRightsAreNamed(t *testing.T) {
 			}
 		}
 	}
+	names(nil, s.CheckNamed(s.ctx, "order.*|pay"))("Read on topic pay")
+	s.ok(s.CheckNamed(s.ctx, "absent|pre(a|pay|b)"))
 	names(s.read(m, pay0, 0))("Read on topic pay")
 	names(s.Gone(s.ctx, m, "pay", m.Topics["pay"].ID))("Read on topic pay")
 	names(s.Ends(s.ctx, s.view(), nil, false))("Read on topic " + cut.StateTopic)
