@@ -11,10 +11,11 @@ import (
 
 	"sekali/internal/broker"
 	"sekali/internal/metrics/prom"
+	"sekali/internal/mirror/page"
 	"sekali/store"
 )
 
-func init() { broker.NewRegistry = prom.New }
+func init() { broker.NewRegistry, broker.ReadMirrors = prom.New, page.Read }
 
 // Server is one running node. The caller of [Open] calls Serve once, and Shutdown or Abort once.
 type Server struct{ node *broker.Server }

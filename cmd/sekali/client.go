@@ -63,6 +63,20 @@ func (f *clientFlags) bootstrap() ([]string, error) {
 
 // client connects lazily; the first request finds out whether somebody listens.
 func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	all, err := f.options()
+	if err != nil {
+		return nil, err
+	}
+	all = append(all, kgo.WithHooks(&rediscover{clock: clock.Real()}))
+	cl, err := kgo.NewClient(append(all, opts...)...)
+	if err != nil {
+		return nil, fmt.Errorf("client: %w", err)
+	}
+	return cl, nil
+}
+
+// options are the address and the credentials. Several clients may share them.
+func (f *clientFlags) options() ([]kgo.Opt, error) {
 	if f.Timeout <= 0 {
 		return nil, errors.New("--timeout must be above 0")
 	}
@@ -81,7 +95,6 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DisableClientMetrics(), // a last push would delay the exit
 		kgo.RetryTimeout(f.Timeout),
 		kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
-		kgo.WithHooks(&rediscover{clock: clock.Real()}),
 	}, secure...)
 	if f.throttles != nil {
 		all = append(all, kgo.WithHooks(f.throttles))
@@ -89,11 +102,7 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	if len(addrs) > 0 { // after the client file's, so that they win
 		all = append(all, kgo.SeedBrokers(addrs...))
 	}
-	cl, err := kgo.NewClient(append(all, opts...)...)
-	if err != nil {
-		return nil, fmt.Errorf("client: %w", err)
-	}
-	return cl, nil
+	return all, nil
 }
 
 // checkAddress refuses what is no HOST or HOST:PORT; without a port it is Kafka's 9092.

@@ -70,6 +70,11 @@ var helpTexts = kong.Vars{
 	"produce_transaction": "Write all lines in one transaction; a bad line or a signal aborts it.",
 	"produce_id":          "The same, under this transactional id; an earlier producer with that id is fenced.",
 	"produce_txn_timeout": "The broker aborts a transaction that takes longer.",
+
+	"mirror_security": "TLS and SASL for the target, as client properties.",
+	"mirror_loose":    "Find no cuts, for a source that hides its internal topics; promote then needs --accept-torn.",
+	"mirror_b": "Nodes of the target; by default $$SEKALI_BOOTSTRAP, then bootstrap.servers of --command-config, " +
+		"then " + defaultBootstrap + ".",
 }
 
 // insertHelpTexts replaces a leading ${name} by one of helpTexts. Given them as variables, kong would parse them all

@@ -63,6 +63,10 @@ func (s *Server) adminShowsConsole() bool {
 }
 
 // newConsole needs all listeners open.
+// ReadMirrors reads the mirrors of the cluster at addr, for the console. The top-level package broker sets it, so that
+// the Go API does not link the mirror and its Kafka client.
+var ReadMirrors func(ctx context.Context, addr string, dial func(string) (net.Conn, error)) ([]console.Mirror, error)
+
 func (s *Server) newConsole() *console.Console {
 	c := console.Config{
 		Source: consoleSource{s}, Clock: s.clk, Authorizer: s.authorizer, ClusterID: s.clusterID, Node: s.nodeID,
@@ -74,6 +78,12 @@ func (s *Server) newConsole() *console.Console {
 	}
 	if len(s.listeners) > 0 {
 		c.Bootstrap = reachable(s.listeners[0])
+	}
+	if ReadMirrors != nil {
+		c.Mirrors = func(ctx context.Context) ([]console.Mirror, error) {
+			return ReadMirrors(ctx, fmt.Sprintf(api.InProcessHost+":%d", s.nodeID, api.InProcessPort),
+				func(addr string) (net.Conn, error) { return s.dialAs(addr, front.Owner) })
+		}
 	}
 	return console.New(c)
 }

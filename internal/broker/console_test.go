@@ -243,7 +243,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 		return browse(t, url+target, func(r *http.Request) { r.SetBasicAuth("alice", "alice") })
 	}
 	for _, target := range []string{"producers", "producer", "quotas", "nodes", "topic?name=t", "topic?name=none",
-		"group?id=ledger",
+		"group?id=ledger", "mirrors",
 		"records?topic=t"} {
 		alice(target).has("status 403")
 	}

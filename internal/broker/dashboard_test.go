@@ -2,14 +2,19 @@ package broker
 
 import (
 	"encoding/json"
+	"log/slog"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sekali/auth"
 	"sekali/group"
+	"sekali/internal/metrics/series"
+	"sekali/internal/mirror/monitor"
+	mirrorstatus "sekali/internal/mirror/status"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +34,7 @@ var (
 type exposed map[string][]map[string]string
 
 // busyMetrics scrapes the admin port of a node that has stored batches, an open transaction and a group,
-// and that of a cluster's node.
+// and that of a cluster's node. It adds the metrics of a mirror.
 func busyMetrics(t *testing.T) exposed {
 	t.Helper()
 	n := startNode(t, func(c *Config) { c.Admin = "127.0.0.1:0" })
@@ -61,6 +66,10 @@ func busyMetrics(t *testing.T) exposed {
 	}
 	body += adminPage(startTrio(t, watched).node(1), "/metrics")
 	all := exposed{}
+	mirror := monitor.New("dr", n.clk, slog.New(slog.DiscardHandler))
+	mirror.Report(mirrorstatus.Status{Phase: mirrorstatus.Following, CutTime: time.Unix(1, 0),
+		Topics: []mirrorstatus.Topic{{Name: "t"}}})
+	mirror.Collect(func(s series.Sample) { all[s.Desc.Name] = []map[string]string{{}} })
 	for _, m := range sampleLine.FindAllStringSubmatch(body, -1) {
 		labels := map[string]string{}
 		for _, l := range labelPair.FindAllStringSubmatch(m[2], -1) {

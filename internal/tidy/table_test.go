@@ -250,6 +250,7 @@ var table = map[string]row{
 	},
 	"broker": {
 		project: []string{
+			"internal/mirror/page",
 			"internal/broker", "internal/broker/settings", "internal/metrics/prom", "store", "coord", "group", "wire",
 			"internal/clock",
 		},
@@ -422,6 +423,14 @@ var table = map[string]row{
 	},
 	"cmd/demo": {project: []string{"sekalitest"}, third: []string{"github.com/twmb/franz-go/pkg/kgo"}},
 
+	"internal/mirror/monitor": {
+		project: []string{"internal/mirror/status", "internal/metrics/series", "internal/clock"},
+		third:   []string{"github.com/dustin/go-humanize"},
+	},
+	"internal/mirror/page": {
+		project: []string{"internal/mirror/status", "internal/mirror/target", "internal/web/console"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kgo"},
+	},
 	"internal/mirror/policy": {
 		project: []string{"auth", "store"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
@@ -470,6 +479,8 @@ var table = map[string]row{
 
 	"cmd/sekali": {
 		project: []string{
+			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
+			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",
 			"internal/search", "internal/fronttag",
 			"internal/space",
 			"internal/cli/lines", "internal/cli/recordio", "internal/cli/produce", "internal/cli/consume",
@@ -501,7 +512,7 @@ var prefixRows = []string{"fuzz", "bench"}
 var testOnly = []string{
 	"internal/cluster/peer", "internal/cluster/peer/peertest",
 	"internal/testkit", "internal/testkit/porttest",
-	"internal/metrics/metricstest", "internal/metrics/prom",
+	"internal/metrics/metricstest", "internal/metrics/prom", "internal/mirror/monitor", "internal/mirror/status",
 	"internal/testkit/storetest", "internal/fsck",
 	"internal/kraft/krafttest",
 	"internal/testkit/rawclient", "internal/localcluster",

@@ -4,6 +4,7 @@ package console
 
 import (
 	"bytes"
+	"context"
 	"embed"
 	"html/template"
 	"net/http"
@@ -61,6 +62,7 @@ var routes = map[string]route{
 	"groups":       {"groups", "Groups", (*visit).groups},
 	"group":        {"group", "Groups", (*visit).group},
 	"quotas":       {"quotas", "Quotas", (*visit).quotas},
+	"mirrors":      {"mirrors", "Mirrors", (*visit).mirrors},
 	"nodes":        {"nodes", "Nodes", (*visit).nodes},
 }
 
@@ -77,6 +79,8 @@ type Config struct {
 
 	// Search returns the Brokers and Throttled with which a viewer searches.
 	Search func(auth.Principal) search.Config
+	// Mirrors returns the mirrors that write to this cluster. It is nil if the program cannot read their journals.
+	Mirrors func(context.Context) ([]Mirror, error)
 }
 
 // Console is the pages of one node.

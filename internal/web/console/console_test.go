@@ -58,6 +58,12 @@ func (n *nodes) Ask(ctx context.Context, node int32, q *Query) (*Report, error) 
 func over(reports ...func(*Query) *Report) *Console {
 	return New(Config{
 		Source: &nodes{reports: reports}, Clock: clock.Real(), Node: 1, Bootstrap: "localhost:9092", AdminOpen: true,
+		Mirrors: func(context.Context) ([]Mirror, error) {
+			names := []string{hostile}
+			return []Mirror{{Name: hostile, Phase: hostile, Obstacle: hostile, Problems: names, OutsideTopics: names,
+				BusyGroups: names, Skipped: 2, TimeLeft: time.Hour, Topics: []MirrorTopic{{Name: hostile, Failed: hostile}}},
+				{Name: "healthy", Source: hostile}}, nil
+		},
 	})
 }
 

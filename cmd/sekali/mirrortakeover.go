@@ -1,0 +1,183 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"sekali/internal/mirror/takeover"
+	"sekali/internal/mirror/target"
+)
+
+type mirrorSwitchCmd struct {
+	Name   string       `arg:"" help:"Name of the mirror."`
+	Source mirrorSource `embed:""`
+	Target mirrorTarget `embed:""`
+
+	Quiet   time.Duration `default:"3s" help:"How long the source's records and group offsets must stay unchanged."`
+	Timeout time.Duration `default:"2m" help:"How long to wait for that; then nothing is changed."`
+	JSON    bool          `name:"json" help:"Print JSON."`
+}
+
+// Help is the long help of the command.
+func (*mirrorSwitchCmd) Help() string {
+	return "Stop the producers and consumers of the mirrored topics first, and leave 'mirror run' running. The " +
+		"command waits until the source is quiet and all is copied, and then makes the topics writable."
+}
+
+// Run waits for a quiet source and takes over.
+func (c *mirrorSwitchCmd) Run(io streams) error {
+	if err := target.CheckName(c.Name); err != nil {
+		return err
+	}
+	if c.Quiet < 0 || c.Timeout <= 0 {
+		return errors.New("--quiet cannot be negative, and --timeout must be above 0")
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	said := &notices{w: io.err}
+	tgt, err := mirrorDialer{io: io, timeout: c.Timeout}.target(ctx, c.Target)
+	if err != nil {
+		return takeoverError(ctx, err)
+	}
+	defer tgt.Close()
+	src, err := mirrorDialer{io, c.Timeout, said.say}.source(ctx, c.Source)
+	if err != nil {
+		return takeoverError(ctx, err)
+	}
+	defer src.Close()
+	var last string
+	var lastAt time.Time
+	plan, err := takeover.Switch(ctx, src, tgt, c.Name, takeover.SwitchOptions{Quiet: c.Quiet, Timeout: c.Timeout,
+		Waiting: func(reason string) {
+			if reason != last && time.Since(lastAt) >= time.Second {
+				last, lastAt = reason, time.Now()
+				said.say("waiting: " + reason)
+			}
+		}})
+	if err != nil && !errors.Is(err, takeover.ErrSourceMoved) {
+		return takeoverError(ctx, err)
+	}
+	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}
+	return errors.Join(err, report.print(io.out, c.JSON))
+}
+
+type mirrorPromoteCmd struct {
+	Name   string       `arg:"" help:"Name of the mirror."`
+	Target mirrorTarget `embed:""`
+
+	Execute    bool          `help:"Do it; without this flag the plan is only shown."`
+	AcceptTorn bool          `help:"Promote even without a consistent cut: transactions may be torn, and work repeated."`
+	Timeout    time.Duration `default:"2m" help:"How long to try before giving up."`
+	JSON       bool          `name:"json" help:"Print JSON."`
+}
+
+// Help is the long help of the command.
+func (*mirrorPromoteCmd) Help() string {
+	return "What the source took after the last cut is lost, but every transaction is whole or absent, and group " +
+		"offsets match. Only the target is needed. A promotion cannot be undone; an interrupted one is finished by " +
+		"the same command. If the source still runs, use 'mirror switch'."
+}
+
+// Run shows the plan of a promotion, or carries it out.
+func (c *mirrorPromoteCmd) Run(io streams) error {
+	if err := target.CheckName(c.Name); err != nil {
+		return err
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	tgt, err := mirrorDialer{io: io, timeout: c.Timeout}.target(ctx, c.Target)
+	if err != nil {
+		return takeoverError(ctx, err)
+	}
+	defer tgt.Close()
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	var plan takeover.Plan
+	if c.Execute {
+		plan, err = takeover.Promote(ctx, tgt, c.Name, c.AcceptTorn)
+	} else {
+		plan, err = takeover.Preview(ctx, tgt, c.Name)
+	}
+	if err != nil {
+		return takeoverError(ctx, err)
+	}
+	return takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}.print(io.out, c.JSON)
+}
+
+// takeoverError adds what to do next.
+func takeoverError(ctx context.Context, err error) error {
+	const repeat = "repeat the command, which finishes whatever it has begun"
+	switch {
+	case errors.Is(err, takeover.ErrTorn):
+		return fmt.Errorf("%w\nTo take over all the same, use: sekali mirror promote NAME --execute --accept-torn", err)
+	case errors.Is(ctx.Err(), context.Canceled):
+		return errors.New("interrupted; " + repeat)
+	case ctx.Err() != nil:
+		return fmt.Errorf("not done within --timeout; %s: %w", repeat, err)
+	}
+	return err
+}
+
+// takeoverReport is the output of switch and promote.
+type takeoverReport struct {
+	Name        string `json:"name"`
+	Promoted    bool   `json:"promoted"`
+	SourceMoved bool   `json:"source_moved,omitempty"`
+	takeover.Plan
+}
+
+func (r takeoverReport) print(w io.Writer, asJSON bool) error {
+	if asJSON {
+		return printJSON(w, r)
+	}
+	verb, commit, abort := "would promote", "would commit", "would abort"
+	if r.Promoted {
+		verb, commit, abort = "promoted", "committed", "aborted"
+	}
+	if r.AlreadyDone {
+		fmt.Fprintf(w, "mirror %s was already promoted; nothing was changed\n", r.Name)
+	} else {
+		fmt.Fprintf(w, "%s mirror %s: %s, %s, %s\n", verb, r.Name, counted(len(r.Topics), "topic", "topics"),
+			counted(r.Partitions, "partition", "partitions"), counted(r.Groups, "group", "groups"))
+	}
+	fmt.Fprintln(w, "last cut:", cutText(r.CutTime))
+	for _, t := range r.Transactions {
+		outcome, kind, who := abort, "transaction", fmt.Sprintf("producer %d", t.ProducerID)
+		if t.Commit {
+			outcome = commit
+		}
+		if t.Prepared {
+			kind = "prepared transaction " + cell(t.Token)
+		}
+		if t.ID != "" {
+			who = cell(t.ID) + " (" + who + ")"
+		}
+		if len(t.Partitions) > 0 {
+			who += " in " + someNames(t.Partitions)
+		}
+		fmt.Fprintf(w, "%s the %s of %s\n", outcome, kind, who)
+	}
+	for _, risk := range r.Risks {
+		fmt.Fprintln(w, "risk:", printable(risk))
+	}
+	_, err := fmt.Fprintln(w, r.nextStep())
+	return err
+}
+
+func (r takeoverReport) nextStep() string {
+	switch {
+	case r.SourceMoved:
+		return "The topics are writable, but may lack the source's last writes. Nothing fences the source."
+	case r.Promoted:
+		return "The topics are writable; start the clients on the target.\n" +
+			"Nothing fences the source: keep every client away from it, also if it comes back."
+	case len(r.BusyGroups) > 0:
+		return "Nothing was changed. First stop the members of these groups on the target: " + someNames(r.BusyGroups)
+	case len(r.Risks) > 0:
+		return "Nothing was changed; to accept these risks, add --execute --accept-torn."
+	}
+	return "Nothing was changed; add --execute."
+}
