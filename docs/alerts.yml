@@ -321,3 +321,45 @@ groups:
         annotations:
           summary: "etcd on {{ $labels.instance }} has raised an alarm"
           action: "`sekali cluster status` names it, and the log gives the cause."
+  - name: sekali-mirror
+    rules:
+      - alert: SekaliMirrorDown
+        expr: up{job="sekali-mirror"} == 0 or (up == 0 and on (job, instance) last_over_time(sekali_mirror_problems[1d]))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the mirror at {{ $labels.instance }} does not respond to scrapes"
+          action: The standby falls behind. Read the mirror's log and start it again. After a takeover, remove it from the scrape job.
+      - alert: SekaliMirrorCutIsOld
+        expr: sekali_mirror_cut_age_seconds > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "a promotion of mirror {{ $labels.mirror }} would lose the last {{ $value | humanizeDuration }}"
+          action: "`sekali mirror status` says what the next cut waits for. The journal grows on the target until then."
+      - alert: SekaliMirrorTopicFailed
+        expr: sekali_mirror_failed_topics > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} topics of mirror {{ $labels.mirror }} no longer follow the source"
+          action: "`sekali mirror status` gives the reason. Save what you need of each copy, then delete it on the target."
+      - alert: SekaliMirrorCannotTakeOver
+        expr: sekali_mirror_problems > 0 or sekali_mirror_busy_groups > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "mirror {{ $labels.mirror }} is not ready for a promotion"
+          action: "This is expected during the first copy and with --loose. Otherwise `sekali mirror status` names the problem or the group."
+      - alert: SekaliMirrorSkippedRecords
+        expr: increase(sekali_mirror_skipped_offsets_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the source deleted records before mirror {{ $labels.mirror }} could copy them"
+          action: The mirror's log names the partitions. Lengthen their retention on the source, or give the mirror more bandwidth.
+      - alert: SekaliMirrorLacksTopics
+        expr: sekali_mirror_outside_topics > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "transactions of mirror {{ $labels.mirror }} also write {{ $value }} topics that it does not copy"
+          action: "A takeover would lack that part of them. `sekali mirror status` names the topics; add them to --topics."

@@ -70,9 +70,11 @@ for way; do
       dpkg-deb --extract dist/*.deb deb
       [ ! -e deb/var ] || fail "deb: the package owns something under /var, which its removal would delete"
       if command -v systemd-analyze >/dev/null; then
-        sed "s|^ExecStart=|&$work/deb|" deb/usr/lib/systemd/system/sekali.service >sekali.service
-        said=$(systemd-analyze verify ./sekali.service 2>&1) || fail "deb: $said"
-        [[ $said != *sekali.service* ]] || fail "deb: $said"
+        for unit in sekali.service sekali-mirror@.service; do
+          sed "s|^ExecStart=|&$work/deb|" "deb/usr/lib/systemd/system/$unit" >"$unit"
+          said=$(systemd-analyze verify "./$unit" 2>&1) || fail "deb: $said"
+          [[ $said != *"$unit"* ]] || fail "deb: $said"
+        done
       fi
       serves deb/usr/bin/sekali deb/etc/sekali/server.properties deb/usr/share/bash-completion/completions/sekali
       ;;

@@ -16,7 +16,8 @@ fish=$root/share/fish/vendor_completions.d/sekali.fish
 samples=$root/share/sekali
 
 if [ "$action" = uninstall ]; then
-  rm -f "$root/bin/sekali" "$bash" "$zsh" "$fish" "$samples/server.properties" "$samples/sekali.service"
+  rm -f "$root/bin/sekali" "$bash" "$zsh" "$fish" "$samples/server.properties" "$samples/sekali.service" \
+    "$samples/sekali-mirror@.service"
   rmdir "$samples" 2>/dev/null || true
   exit
 fi
@@ -36,5 +37,7 @@ install -m 755 sekali "$root/bin/sekali"
 ./sekali completion fish >"$fish"
 install -m 644 packaging/server.properties "$samples/server.properties"
 program=$(printf '%s\n' "${prefix%/}/bin/sekali" | sed 's/[\\|&]/\\&/g')
-sed "s|^ExecStart=/usr/bin/sekali|ExecStart=\"$program\"|" packaging/sekali.service >"$samples/sekali.service"
-echo "installed $root/bin/sekali; sample settings and a systemd unit are in $samples"
+for unit in sekali.service sekali-mirror@.service; do
+  sed "s|^ExecStart=/usr/bin/sekali|ExecStart=\"$program\"|" "packaging/$unit" >"$samples/$unit"
+done
+echo "installed $root/bin/sekali; sample settings and systemd units are in $samples"

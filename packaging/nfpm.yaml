@@ -16,6 +16,7 @@ description: |-
 contents:
   - {src: sekali, dst: /usr/bin/sekali}
   - {src: sekali.service, dst: /usr/lib/systemd/system/sekali.service}
+  - {src: sekali-mirror@.service, dst: /usr/lib/systemd/system/sekali-mirror@.service}
   - {dst: /etc/sekali, type: dir, file_info: {mode: 0755}}
   - src: server.properties
     dst: /etc/sekali/server.properties

@@ -107,6 +107,16 @@ quiet EtcdElectsOften 40 sekali_etcd_leader_changes_total '1x30 4x9'
 lasting EtcdFillsUp 5 sekali_etcd_bytes 80 81 sekali_etcd_quota_bytes 100x5
 lasting EtcdAlarm 0 sekali_etcd_alarms 0 1
 
+lasting MirrorDown 2 'up{job="sekali-mirror"}' 1 0
+lasting MirrorDown 2 'up{job="other"}' 1 0 'sekali_mirror_problems{job="other"}' 0
+lasting MirrorCutIsOld 1 sekali_mirror_cut_age_seconds 60 61
+lasting MirrorTopicFailed 0 sekali_mirror_failed_topics 0 1
+lasting MirrorCannotTakeOver 15 sekali_mirror_problems 0 1
+lasting MirrorCannotTakeOver 15 sekali_mirror_busy_groups 0 1 sekali_mirror_problems 0x15
+fires MirrorSkippedRecords 10 sekali_mirror_skipped_offsets_total '0x5 7x4'
+quiet MirrorSkippedRecords 10 sekali_mirror_skipped_offsets_total 7x10
+lasting MirrorLacksTopics 5 sekali_mirror_outside_topics 0 1
+
 promtool check rules docs/alerts.yml
 # promtool evaluates all the rules that it is given in every test, so each gets files of its own.
 while read -r alert; do
