@@ -157,6 +157,13 @@ compat-cluster: build ## clients, Kafka Streams and Kafka Connect on three nodes
 	./compat/run.sh -run '/(failover|describe|cluster-.*)$$'
 	./compat/ecosystem/run.sh connect-cluster
 
+.PHONY: compat-mirror compat-mirror-part
+compat-mirror: build ## switches and 20 promotions each from Apache Kafka and sekali, through kills; or ARGS='-run ^sekali/'
+	./compat/mirror/run.sh $(ARGS)
+
+compat-mirror-part: build ## a part of that: one promotion from three sekali nodes to three, without Java
+	./compat/mirror/run.sh -run sekali/promote-01
+
 .PHONY: compat-versions
 compat-versions: build ## releases of Java's client, librdkafka, franz-go and sarama since 2021; or ARGS='-run ^sarama'
 	./compat/versions/run.sh $(ARGS)
@@ -203,6 +210,10 @@ bench-partitions: build ## many partitions, a slow disk and three nodes beside A
 .PHONY: bench-search
 bench-search: build ## a text search through 2 GiB beside kcat and grep, and a lookup by message id
 	$(GO) run ./bench/run search $(ARGS)
+
+.PHONY: bench-mirror
+bench-mirror: build ## the mirror's catch-up beside MirrorMaker 2, the age of its cuts, a promotion; or ARGS='-rows age'
+	$(GO) run ./bench/run mirror $(ARGS)
 
 .PHONY: bench-load
 bench-load: build ## heavy load, consumers and stalls beside Apache Kafka 4.4.0, with a plot; or ARGS='-rows cold'

@@ -12,6 +12,7 @@ import (
 	"sekali/bench/internal/compare"
 	"sekali/bench/internal/floors"
 	"sekali/bench/internal/load"
+	"sekali/bench/internal/mirror"
 	"sekali/bench/internal/partitions"
 	"sekali/bench/internal/search"
 	"sekali/bench/internal/suite"
@@ -24,6 +25,7 @@ var suites = map[string]suite.Run{
 	"compare":    compare.Run,
 	"floors":     floors.Run,
 	"load":       load.Run,
+	"mirror":     mirror.Run,
 	"partitions": partitions.Run,
 	"search":     search.Run,
 	"worker":     worker.Run,

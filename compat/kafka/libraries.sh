@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Puts Apache Kafka and its tools, as pom.xml names them, into target/lib, unless they are there. Installs a JDK and Maven
-# where they are missing (as root, Debian).
+# where they are missing (as root, Debian). With a directory as argument, it does so for the pom.xml there.
 set -euo pipefail
-cd "$(dirname "$0")"
+cd "${1:-$(dirname "$0")}"
 lib="$PWD/target/lib"
 log=$(mktemp "${TMPDIR:-/tmp}/kafka-libraries.XXXXXX")
 trap 'status=$?; [ $status -eq 0 ] || tail -n 20 "$log" >&2; rm -f "$log"' EXIT

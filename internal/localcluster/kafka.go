@@ -18,17 +18,22 @@ func Kafka(ctx context.Context, folder string, settings ...string) (Program, err
 	if out, err := exec.CommandContext(ctx, filepath.Join(folder, "libraries.sh")).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("fetch Apache Kafka: %w: %s", err, out)
 	}
-	k := KafkaBroker{Lib: filepath.Join(folder, "target", "lib"), Settings: settings}
-	return func(c *Cluster, n *Node) ([]string, error) {
-		return k.Command(n.Dir).Args, k.format(ctx, n, c.Nodes)
-	}, nil
+	return KafkaBroker{Lib: filepath.Join(folder, "target", "lib"), Settings: settings}.Program(ctx), nil
 }
 
 // KafkaBroker says how a broker of Apache Kafka runs.
 type KafkaBroker struct {
-	Lib      string   // the directory of its jars
-	JVM      []string // nil: the options of kafka-server-start.sh
-	Settings []string
+	Lib       string   // the directory of its jars
+	JVM       []string // nil: the options of kafka-server-start.sh
+	FormatJVM []string // more options for the JVM that formats its directory
+	Settings  []string
+}
+
+// Program formats each node's directory, and runs a broker there that is a controller too.
+func (k KafkaBroker) Program(ctx context.Context) Program {
+	return func(c *Cluster, n *Node) ([]string, error) {
+		return k.Command(n.Dir).Args, k.format(ctx, n, c.Nodes)
+	}
 }
 
 // Format prepares dir, and a file of settings beside it, for a single broker on addr.
@@ -61,6 +66,7 @@ func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
 	}
 	format := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(k.Lib, "*"),
 		"kafka.tools.StorageTool", "format", "-t", "c2VrYWxpLWNvbXBhdC0xMg", "-c", file)
+	format.Args = slices.Insert(format.Args, 1, k.FormatJVM...)
 	if out, err := format.CombinedOutput(); err != nil {
 		return fmt.Errorf("format node %d: %w: %s", n.ID, err, out)
 	}
