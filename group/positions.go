@@ -84,7 +84,7 @@ func (s *shard) classify(in *CommitIn, k tpKey, c *committed) {
 // markFor returns the mark for the new offset c. A transaction's offset is a position, and so is one that replaces a
 // position: a consumer that visits the group commits too. Any other offset of a member is ordinary.
 func (s *shard) markFor(in *CommitIn, k tpKey, c *committed) offsetMark {
-	position := in.PID >= 0 || in.Generation < 0 && c.isPosition()
+	position := in.PID >= 0 || in.Mirrored || in.Generation < 0 && c.isPosition()
 	if g := s.groups[in.Group]; g != nil && !position {
 		old, ok := g.offsets.live[k]
 		position = ok && old.isPosition() || g.offsets.isStaged(k)

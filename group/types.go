@@ -266,6 +266,8 @@ type CommitIn struct {
 	// members (else NON_EMPTY_GROUP), nobody else is changing it (else UNSTABLE_OFFSET_COMMIT), and it is now at this
 	// value, -1 for none (else OFFSET_OUT_OF_RANGE).
 	From map[int]int64
+
+	Mirrored bool // the offsets come from another cluster, where a transaction may have committed them
 }
 
 // FetchIn is one OffsetFetch of one group. Member "" and Generation -1: no checks of a consumer group.

@@ -47,7 +47,7 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	ids := req.Version >= api.CommitByID
 	c := commit{in: group.CommitIn{
 		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: req.Generation},
-		Version: req.Version, PID: -1, Epoch: -1, RetainMs: -1,
+		Version: req.Version, PID: -1, Epoch: -1, RetainMs: -1, Mirrored: r.Mirror != "",
 	}}
 	if req.Version >= 7 {
 		c.in.Instance = api.OrEmpty(req.InstanceID)
@@ -55,7 +55,7 @@ func (s *Handlers) OffsetCommit(r *api.Request) kmsg.Response {
 	if req.Version >= 2 && req.Version <= 4 {
 		c.in.RetainMs = req.RetentionTimeMillis
 	}
-	if r.Mirror != "" && fronttag.Marked(&req.UnknownTags) { // they never expire on the mirror's source either
+	if c.in.Mirrored && fronttag.Marked(&req.UnknownTags) { // they never expire on the mirror's source either
 		c.in.RetainMs = math.MaxInt64
 	}
 	cat := s.store.Catalog()

@@ -384,15 +384,19 @@ func TestGroupOffsets(t *testing.T) {
 	})
 }
 
-func TestPermanentOffset(t *testing.T) {
+func TestOffsetsExpireNoSoonerThanOnTheSource(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, nil, sekalitest.Set("offsets.topic.num.partitions", "1"))
-	want(t, s.w.CommitOffsets(t.Context(), "g", map[target.Partition]target.Offset{t0: {Permanent: true}}), nil)
-	page, err := s.c.Read(t.Context(), target.Partition{Topic: engine.OffsetsTopic}, 0, 1)
-	want(t, err, nil)
-	var stored kmsg.OffsetCommitValue
-	want(t, batch.View(page.Batches).Records(func(r batch.Record) error { return stored.ReadFrom(r.Value) }), nil)
-	equal(t, stored.ExpireTimestamp, int64(math.MaxInt64))
+	stored := func(at int64, o target.Offset) (v kmsg.OffsetCommitValue) {
+		want(t, s.w.CommitOffsets(t.Context(), "g", map[target.Partition]target.Offset{t0: o}), nil)
+		page, err := s.c.Read(t.Context(), target.Partition{Topic: engine.OffsetsTopic}, at, 1)
+		want(t, err, nil)
+		want(t, batch.View(page.Batches).Records(func(r batch.Record) error { return v.ReadFrom(r.Value) }), nil)
+		return v
+	}
+	position := stored(0, target.Offset{Metadata: "of Kafka Streams"})
+	equal(t, position.UnknownTags.Len(), 1) // the mark that a transaction's offset gets
+	equal(t, stored(1, target.Offset{Permanent: true}).ExpireTimestamp, int64(math.MaxInt64))
 }
 
 func TestNoIDIsDroppedInItsWindow(t *testing.T) {
