@@ -75,7 +75,6 @@ func (c *mirrorRunCmd) Run(io streams) error {
 
 	switch err := c.follow(ctx, io, log); {
 	case err == nil:
-		log.Info("the target has taken over, so the mirror ends")
 	case ctx.Err() != nil:
 		log.Info("stopped; the same command resumes the mirror")
 	case errors.Is(err, mirror.ErrSuperseded):

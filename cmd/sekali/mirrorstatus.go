@@ -18,7 +18,7 @@ type mirrorStatusCmd struct {
 	Name   string       `arg:"" optional:"" help:"Name of the mirror; all mirrors by default."`
 	Target mirrorTarget `embed:""`
 
-	Wait    time.Duration `placeholder:"DURATION" help:"Wait at most so long until all that the source has now is in a cut."`
+	Wait    time.Duration `placeholder:"DURATION" help:"Wait up to this long for a cut with all that the source has now."`
 	Timeout time.Duration `default:"15s" help:"How long to try before giving up."`
 	JSON    bool          `name:"json" help:"Print JSON."`
 }
@@ -64,7 +64,7 @@ func (c *mirrorStatusCmd) Run(io streams) error {
 func (c *mirrorStatusCmd) read(ctx context.Context, io streams) ([]status.Status, error) {
 	dial, get, limit, flag := mirrorDialer{io: io, timeout: c.Timeout}, status.Read, c.Timeout, "--timeout"
 	if c.Wait > 0 {
-		dial.down, get, limit, flag = (&notices{w: io.err}).say, status.Wait, c.Wait, "--wait"
+		dial.down, get, limit, flag = (&notices{w: io.err}).say, waitForCut, c.Wait, "--wait"
 	}
 	tgt, err := dial.target(ctx, c.Target)
 	if err != nil {
@@ -87,6 +87,15 @@ func (c *mirrorStatusCmd) read(ctx context.Context, io streams) ([]status.Status
 		err = fmt.Errorf("gave up after %v (%s): %w", limit, flag, err)
 	}
 	return all, err
+}
+
+// waitForCut is status.Wait, but passes over a cut that has grown too old during a long catch-up.
+func waitForCut(ctx context.Context, tgt *target.Client, name string) (status.Status, error) {
+	s, err := status.Wait(ctx, tgt, name)
+	if err == nil && s.CutAgeSeconds >= time.Minute.Seconds() {
+		return status.Wait(ctx, tgt, name)
+	}
+	return s, err
 }
 
 func printMirror(io streams, s status.Status) error {

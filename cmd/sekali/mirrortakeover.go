@@ -131,6 +131,11 @@ type takeoverReport struct {
 
 func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 	if asJSON {
+		r.Topics, r.Transactions = neverNull(r.Topics), neverNull(r.Transactions)
+		r.Risks, r.BusyGroups = neverNull(r.Risks), neverNull(r.BusyGroups)
+		for i, t := range r.Transactions {
+			r.Transactions[i].Partitions = neverNull(t.Partitions)
+		}
 		return printJSON(w, r)
 	}
 	verb, commit, abort := "would promote", "would commit", "would abort"
@@ -166,6 +171,9 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 	_, err := fmt.Fprintln(w, r.nextStep())
 	return err
 }
+
+// neverNull makes JSON show an empty list as one.
+func neverNull[T any](list []T) []T { return append([]T{}, list...) }
 
 func (r takeoverReport) nextStep() string {
 	switch {

@@ -32,6 +32,7 @@ type Monitor struct {
 	mu               sync.Mutex
 	last             status.Status // without a phase before the first report
 	reported, logged time.Duration // on the monotonic clock
+	base             int64         // the offsets that were copied before the present catch-up
 }
 
 // New returns the monitor of a mirror that has not reported yet.
@@ -46,22 +47,26 @@ func (m *Monitor) Report(s status.Status) {
 	m.mu.Lock()
 	now := m.clock.Mono()
 	due := s.Phase != m.last.Phase || now-m.logged >= steadyEvery || behind && now-m.logged >= behindEvery
+	if !behind || m.last.Phase == "" && s.Cuts > 0 {
+		m.base = s.CopiedOffsets
+	}
+	copied := s.CopiedOffsets - m.base
 	if m.last, m.reported = s, now; due {
 		m.logged = now
 	}
 	m.mu.Unlock()
 	if due {
-		m.log.Info(s.Phase, progress(s, behind)...)
+		m.log.Info(s.Phase, progress(s, behind, copied)...)
 	}
 }
 
-func progress(s status.Status, behind bool) (attrs []any) {
+func progress(s status.Status, behind bool, copied int64) (attrs []any) {
 	if behind && s.Lag > 0 {
 		left := "unknown"
 		if s.SecondsLeft >= 0 {
 			left = (time.Duration(s.SecondsLeft) * time.Second).String()
 		}
-		done := 100 * float64(s.CopiedOffsets) / (float64(s.CopiedOffsets) + float64(s.Lag))
+		done := 100 * float64(copied) / (float64(copied) + float64(s.Lag))
 		attrs = append(attrs, "done", fmt.Sprintf("%d%%", int(done)), "time_left", left)
 	}
 	size := func(n float64) string { return strings.ReplaceAll(humanize.IBytes(uint64(n)), " ", "") }

@@ -23,7 +23,9 @@ func TestProgressLines(t *testing.T) {
 	}{
 		{status.Status{Phase: status.Copying, CopiedOffsets: 100, Lag: 300, SecondsLeft: 90.4, BytesPerSecond: 2048},
 			"msg=copying done=25% time_left=1m30s topics=0 lag=300 copied=0B rate=2.0KiB/s\n", 12},
-		{status.Status{Phase: status.Following, CutTime: time.Unix(1, 0), CutAgeSeconds: 1}, "cut_age=1.0s\n", 1},
+		{status.Status{Phase: status.Following, CutTime: time.Unix(1, 0), CutAgeSeconds: 1, CopiedOffsets: 400},
+			"cut_age=1.0s\n", 1},
+		{status.Status{Phase: status.Following, CopiedOffsets: 410, Lag: 90, SecondsLeft: 9}, "done=10% time_left=9s", 12},
 		{status.Status{Phase: status.Following, CutTime: time.Unix(1, 0), CutAgeSeconds: 9, Obstacle: "offline"},
 			"cut_age=9.0s obstacle=offline\n", 12},
 	} {
