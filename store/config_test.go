@@ -151,14 +151,14 @@ func TestServerDefaults(t *testing.T) {
 
 func TestSettingsTable(t *testing.T) {
 	all := Settings()
-	if len(all) != 38+7 {
-		t.Fatalf("%d settings; Kafka 4.4 has 38, and 7 are of message ids", len(all))
+	if len(all) != 38+7+1 {
+		t.Fatalf("%d settings; Kafka 4.4 has 38, 7 are of message ids and 1 of mirrors", len(all))
 	}
 	if !slices.IsSortedFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) }) {
 		t.Fatal("not sorted")
 	}
 	for _, s := range all {
-		if s.Doc == "" || s.Type == 0 || s.Default == "" && s.Type != TypeList && !s.Hidden {
+		if s.Doc == "" || s.Type == 0 || s.Default == "" && s.Type != TypeList && !s.Hidden && s.Name != mirrorRule.name {
 			t.Errorf("%+v", s)
 		}
 		if s.Default != "" {

@@ -53,8 +53,8 @@ func TestTopicSettingsAsKafka(t *testing.T) {
 			}
 		}
 	}
-	if own := len(withIDRules(nil)); seen != len(table)-own {
-		t.Errorf("Kafka has %d topic settings, the table %d besides those of message ids", seen, len(table)-own)
+	if own := len(withIDRules([]rule{mirrorRule})); seen != len(table)-own {
+		t.Errorf("Kafka has %d topic settings, the table %d besides its own", seen, len(table)-own)
 	}
 }
 

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"maps"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -78,6 +79,23 @@ func followed(set map[string]string) map[string]string {
 		return name == "min.insync.replicas" || name == store.IDSettingPrefix+"max.ids"
 	})
 	return set
+}
+
+// deletionsAtOnce is how many log starts of a mirror's request can share one write of their file.
+const deletionsAtOnce = 64
+
+// deleter returns how the partitions of a DeleteRecords request are run, and how to wait for them. A client's go in
+// order. A mirror's go at once, since a takeover may wait for thousands.
+func deleter(r *api.Request) (run func(func()), wait func()) {
+	if r.Mirror == "" {
+		return func(do func()) { do() }, func() {}
+	}
+	var all sync.WaitGroup
+	slots := make(chan struct{}, deletionsAtOnce)
+	return func(do func()) {
+		slots <- struct{}{}
+		all.Go(func() { do(); <-slots })
+	}, all.Wait
 }
 
 // attachIDFloor tells a mirror below which offset the partition remembers no message id.

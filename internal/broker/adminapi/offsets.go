@@ -157,18 +157,21 @@ const deleteToHigh = -1
 func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+	run, wait := deleter(r)
 	for _, t := range req.Topics {
-		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1}
-			low, code := s.deleteRecords(r.Mirror, t.Topic, p.Partition, p.Offset)
-			if out.ErrorCode = code; code == 0 {
-				out.LowWatermark = low
-			}
-			topic.Partitions = append(topic.Partitions, out)
+		outs := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			outs[i].Partition, outs[i].LowWatermark = p.Partition, -1
+			run(func() {
+				low, code := s.deleteRecords(r.Mirror, t.Topic, p.Partition, p.Offset)
+				if outs[i].ErrorCode = code; code == 0 {
+					outs[i].LowWatermark = low
+				}
+			})
 		}
-		resp.Topics = append(resp.Topics, topic)
+		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: outs})
 	}
+	wait()
 	if s.clustered {
 		s.awaitStarts(resp, req.TimeoutMillis)
 	}
