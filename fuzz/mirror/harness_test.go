@@ -22,6 +22,7 @@ import (
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/mirror/target"
+	"sekali/internal/testkit"
 	"sekali/sekalitest"
 )
 
@@ -134,8 +135,12 @@ func (s *site) bounds(topic string) (b target.Bounds) {
 
 // batches returns partition 0 of a topic without its leader epochs.
 func (s *site) batches(topic string) []byte {
-	page, err := s.c.Read(s.t.Context(), target.Partition{Topic: topic}, s.bounds(topic).Start, 1<<20)
-	must(s.t, err)
+	var page target.Page
+	testkit.Eventually(s.t, "a read of "+topic, func() bool {
+		var err error
+		page, err = s.c.Read(s.t.Context(), target.Partition{Topic: topic}, s.bounds(topic).Start, 1<<20)
+		return err == nil
+	})
 	for v, rest, err := batch.Next(page.Batches); err == nil; v, rest, err = batch.Next(rest) {
 		v.Stamp(v.BaseOffset(), 0)
 	}

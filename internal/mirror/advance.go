@@ -28,6 +28,7 @@ type advancer struct {
 	committed   map[string]standby.Offsets // what the target is known to have
 	committedAt time.Time
 	settled     *journal.Cut
+	notedAt     time.Time
 	settledAt   time.Time
 	unsettled   error
 }
@@ -36,7 +37,9 @@ func (a *advancer) advance(ctx context.Context) error {
 	var s journal.State
 	arrived := true
 	a.locked(func() {
-		s = a.state
+		if s = a.state; s.Cut == nil && time.Since(a.notedAt) > a.tick {
+			a.noteOffsets()
+		}
 		for p := range a.followed() {
 			arrived = arrived && p.open && p.Err == nil && (s.Cut == nil || p.End >= p.Limit)
 		}
@@ -61,6 +64,7 @@ func (a *advancer) next() (c *cut.Cut) {
 	defer a.mu.Unlock()
 	if !a.Loose {
 		c, a.rounds.obstacle = a.finder.Next()
+		a.rounds.judged = true
 		return c
 	}
 	c = a.rounds.loose
@@ -109,6 +113,27 @@ func (a *advancer) record(c *cut.Cut) bool {
 	return true
 }
 
+// noteOffsets gives a mirror without a cut the latest group offsets, for a promotion with --accept-torn.
+func (a *advancer) noteOffsets() {
+	c := &cut.Cut{Ends: map[cut.Partition]int64{}, Offsets: a.finder.Offsets()}
+	if a.rounds.loose != nil {
+		maps.Copy(c.Offsets, a.rounds.loose.Offsets)
+	}
+	for _, o := range a.state.Offsets {
+		if _, read := c.Offsets[keyOf(o)]; !read { // the Finder may not have come that far
+			c.Offsets[keyOf(o)] = cut.Offset{Offset: o.Offset, Metadata: string(o.Metadata), Permanent: o.Permanent}
+		}
+	}
+	for p := range a.followed() {
+		c.Ends[p.id()] = standby.NoLimit
+	}
+	a.state.Offsets, a.notedAt = a.offsetsOf(c), time.Now()
+}
+
+func keyOf(o journal.Offset) cut.OffsetKey {
+	return cut.OffsetKey{Group: string(o.Group), Partition: cut.Partition{Topic: o.Topic, Index: o.Partition}}
+}
+
 // offsetsOf returns the group offsets of a cut, the last ones on topics that it leaves out, and the deletions that the
 // target may not have seen.
 func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
@@ -121,7 +146,7 @@ func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 		}
 	}
 	for _, o := range a.state.Offsets {
-		key := cut.OffsetKey{Group: string(o.Group), Partition: cut.Partition{Topic: o.Topic, Index: o.Partition}}
+		key := keyOf(o)
 		_, covered := c.Ends[key.Partition]
 		_, remains := c.Offsets[key]
 		has := a.committed[key.Group][target.Partition{Topic: o.Topic, Partition: o.Partition}]

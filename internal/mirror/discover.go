@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,10 +39,15 @@ func (d *discovery) discover(ctx context.Context) error {
 		d.metadata = md
 		d.followInternal()
 		d.startLanes(ctx)
+		d.interruptLanes()
 	})
 	has, err := d.Target.Topics(ctx)
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
+	}
+	if j, ok := has[target.JournalTopic(d.Name)]; ok && j.Owner != d.journal.Owner {
+		d.stop(target.ErrFenced)
+		return target.ErrFenced
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.topics)) {
 		err = cmp.Or(err, d.review(ctx, d.topics[name], has[name]))
@@ -138,6 +144,9 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 	d.locked(func() {
 		for _, name := range names {
 			t, failed := d.topics[name], cmp.Or(unread[name], unwritten[name])
+			if errors.Is(failed, policy.ErrMirrored) {
+				d.fail(t, failed.Error())
+			}
 			if err = cmp.Or(err, failed); failed == nil && (aclErr == nil || t.settings != nil) {
 				t.settings = want[name]
 				d.finder.SetDeduplicated(name, t.settings.Deduplicated() && !t.settings.Compacted())

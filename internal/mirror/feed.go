@@ -15,8 +15,11 @@ import (
 )
 
 // internalRetention stands in for delete.retention.ms of the internal topics, which the mirror has no right to read.
-// Kafka's default is a day. A value that is too small only costs reading the partition again.
-const internalRetention = 10 * time.Minute
+// Kafka's default is a day. A value that is too small costs reading the partition again, and then doubles.
+const (
+	internalRetention = 10 * time.Minute
+	internalDoublings = 7
+)
 
 var errCompacted = errors.New("was compacted while the mirror was more than delete.retention.ms behind, " +
 	"so a tombstone or a marker may be missing")
@@ -38,7 +41,9 @@ type feed struct {
 	settings policy.Settings
 	topicID  journal.ID // of an internal topic
 	next     int64
-	start    int64      // the source's log start, if it has overtaken next
+	end      int64 // the highest that the leader has shown; a throttled response shows none
+	start    int64 // the source's log start, if it has overtaken next
+	rereads  int
 	lost     bool       // an internal partition must be read from its start
 	last     batch.View // the header of the last batch whose leader epoch is known
 	unsaved  batch.View // the header of the target's last batch, if that is a later one
@@ -120,7 +125,8 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 		f.last, f.unsaved = headerOf(got.Last), nil
 	}
 	f.next = got.Next
-	f.noteEnd(got.End, asked.UnixMilli())
+	f.end = max(f.end, got.End)
+	f.noteEnd(f.end, asked.UnixMilli())
 	d.header, d.asOf = f.last, f.fresh
 	return d, nil
 }
@@ -128,7 +134,7 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 // missedTombstones applies M10. All that the feed has not read was written after fresh, and compaction keeps a
 // tombstone or a marker for delete.retention.ms.
 func (f *feed) missedTombstones(got source.Fetched, now int64) bool {
-	retention, compacted := internalRetention, true
+	retention, compacted := internalRetention<<min(f.rereads, internalDoublings), true
 	if f.part != nil {
 		retention, compacted = f.settings.DeleteRetention(), f.settings.Compacted()
 	}

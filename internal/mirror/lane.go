@@ -32,6 +32,10 @@ type lane struct {
 	id      laneID
 	fetcher *source.Fetcher
 	storing sync.WaitGroup
+
+	// These need mu.
+	turnBegan time.Time
+	endTurn   context.CancelFunc // ends the requests to the source
 }
 
 // laneOf returns the lane that should read a feed, if any. It needs mu.
@@ -53,6 +57,15 @@ func (r *run) startLanes(ctx context.Context) {
 	}
 }
 
+// interruptLanes frees the feeds that wait for a leader which hangs and has been replaced. It needs mu.
+func (r *run) interruptLanes() {
+	for _, f := range r.feeds {
+		if l := f.lane; l != nil && r.metadata.Leader(f.id).Node != l.id.node && time.Since(l.turnBegan) > time.Second {
+			l.endTurn()
+		}
+	}
+}
+
 // nextSlot spreads the partitions of each leader evenly over its lanes. It needs mu.
 func (r *run) nextSlot(id cut.Partition) int {
 	node := r.metadata.Leader(id).Node
@@ -68,24 +81,43 @@ func (l *lane) work(ctx context.Context) {
 	}
 	defer l.fetcher.Close()
 	defer l.storing.Wait()
-	for ctx.Err() == nil {
-		md, ready, unverified, leaving, needed := l.gather()
-		if !needed {
-			return
-		}
-		if len(leaving)+len(unverified) > 0 {
-			l.storing.Wait()
-		}
-		l.locked(func() {
-			for _, f := range leaving {
-				f.lane, f.verified = nil, history{}
-			}
-		})
-		ready = append(ready, l.prepare(ctx, md, unverified)...)
-		if len(ready) == 0 || !l.fetch(ctx, md, ready) {
-			retry.Sleep(ctx, max(l.tick/40, 2*time.Millisecond)) // so that a steady trickle is stored in fewer appends
-		}
+	for needed := true; needed && ctx.Err() == nil; {
+		needed = l.turn(ctx)
 	}
+}
+
+func (l *lane) turn(ctx context.Context) (needed bool) {
+	reading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l.locked(func() { l.turnBegan, l.endTurn = time.Now(), cancel })
+	md, ready, unverified, leaving, needed := l.gather()
+	if !needed {
+		return false
+	}
+	if len(leaving)+len(unverified) > 0 {
+		l.storing.Wait()
+	}
+	l.locked(func() {
+		for _, f := range leaving {
+			f.lane, f.verified = nil, history{}
+		}
+	})
+	var deliveries []delivery
+	if ready = append(ready, l.prepare(reading, md, unverified)...); len(ready) > 0 {
+		deliveries = l.fetch(reading, md, ready)
+		l.storing.Wait()
+		l.storing.Go(func() { l.store(ctx, deliveries) })
+	}
+	if !backlog(deliveries) {
+		retry.Sleep(ctx, max(l.tick/40, 2*time.Millisecond)) // so that a steady trickle is stored in fewer appends
+	}
+	return true
+}
+
+// backlog reports whether the source has delivered batches, and has more.
+func backlog(deliveries []delivery) bool {
+	return slices.ContainsFunc(deliveries, func(d delivery) bool { return d.fetched.Last != nil }) &&
+		slices.ContainsFunc(deliveries, func(d delivery) bool { return d.fetched.Next < d.fetched.End })
 }
 
 // gather takes the feeds of this lane that no other still has. A lane that is not needed is unregistered.
@@ -141,7 +173,7 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 	bounds, began := l.Source.Bounds(ctx, md, ids), time.Now()
 	for _, f := range feeds {
 		b, topicID := bounds[f.id], md.Topics[f.id.Topic].ID
-		switch f.start = b.Start; {
+		switch f.start, f.end = b.Start, b.End; {
 		case b.Err != nil:
 		case f.part == nil && (f.lost || f.start > f.next || f.topicID != topicID):
 			f.lost, f.topicID, f.next, f.last, f.markEnd = false, topicID, b.Start, nil, 0
@@ -179,7 +211,7 @@ func (l *lane) suspend(f *feed, err error) {
 	}
 	f.err, f.retryAt = err, time.Now().Add(l.tick/5)
 	if errors.Is(err, source.ErrDiverged) || errors.Is(err, errCompacted) {
-		if f.lost = true; f.part != nil {
+		if f.lost, f.rereads = true, f.rereads+1; f.part != nil {
 			l.fail(f.part.topic, err.Error())
 		}
 	}
@@ -187,8 +219,7 @@ func (l *lane) suspend(f *feed, err error) {
 
 var errUnverified = errors.New("a partition of the source is being verified")
 
-// fetch reads one response and starts to store it. It reports whether the source has more.
-func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) (more bool) {
+func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) []delivery {
 	wants := make([]source.Want, len(feeds))
 	for i, f := range feeds {
 		wants[i] = source.Want{Partition: f.id, Offset: max(f.next, f.start)}
@@ -217,8 +248,5 @@ func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) (m
 			d.err = nil
 		}
 	})
-	l.storing.Wait()
-	l.storing.Go(func() { l.store(ctx, deliveries) })
-	return slices.ContainsFunc(all, func(got source.Fetched) bool { return got.Last != nil }) &&
-		slices.ContainsFunc(all, func(got source.Fetched) bool { return got.Err == nil && got.Next < got.End })
+	return deliveries
 }

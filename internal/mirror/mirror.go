@@ -113,7 +113,7 @@ func (r *run) follow(ctx context.Context) error {
 		return err
 	}
 	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r}).discover)
-	r.loop(ctx, taskRound, r.Interval, r.again, r.round)
+	r.loop(ctx, taskRound, r.Interval, r.again, (&rounder{run: r}).round)
 	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r}).advance)
 	r.loop(ctx, taskDrain, r.tick, r.held, r.drain)
 	r.loop(ctx, taskMend, r.tick/4, r.unopened, r.mend)

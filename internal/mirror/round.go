@@ -15,7 +15,13 @@ import (
 const (
 	// againPause lets the markers of a round arrive before another one is started for lack of them.
 	againPause = 20 * time.Millisecond
-	begunMax   = 1 << 16
+	// After quickRepeats rounds without a cut, they are slowPause apart.
+	quickRepeats = 50
+	slowPause    = 100 * time.Millisecond
+	// A hold delays the source's commits, so the next one waits so many times as long as the round with the last.
+	holdRest = 10
+
+	begunMax = 1 << 16
 )
 
 // rounds is what the loops know about the rounds. It needs run.mu.
@@ -23,6 +29,7 @@ type rounds struct {
 	begun     []begun   // those that may still give a cut, oldest first
 	reset     time.Time // when the first copy last raised its limits
 	postponed bool      // the last one did not begin, since a feed was not verified
+	judged    bool      // the Finder has been asked since the last one
 	obstacle  *cut.Obstacle
 	loose     *cut.Cut // with Loose, what is being waited for
 }
@@ -32,19 +39,31 @@ type begun struct {
 	after int64     // as in journal.Cut
 }
 
-func (r *run) round(ctx context.Context) error {
+// rounder runs the rounds, and sets their pace.
+type rounder struct {
+	*run
+	unpaired bool // the last round lacked a pairing, which a hold brings about
+	holdAt   time.Time
+	repeats  int // early rounds since the last cut
+}
+
+func (r *rounder) round(ctx context.Context) error {
 	r.journalMu.Lock()
 	b := begun{time.Now(), r.journal.End()}
 	r.journalMu.Unlock()
-	md, ids, hold, err := r.beginRound(b)
+	md, ids, err := r.beginRound(b)
 	if md == nil {
 		return err
 	}
 	if r.Loose {
 		return r.looseRound(ctx, b, md, ids)
 	}
+	hold := r.unpaired && b.at.After(r.holdAt)
 	r.finder.Begin()
 	ends, err := r.Source.Ends(ctx, md, ids, hold)
+	if r.unpaired = false; hold {
+		r.holdAt = time.Now().Add(holdRest * time.Since(b.at))
+	}
 	if err != nil {
 		r.locked(func() { r.state.Progress.DroppedRounds++ })
 		r.outdated.raise()
@@ -52,23 +71,36 @@ func (r *run) round(ctx context.Context) error {
 	}
 	ends.Time = b.at
 	r.finder.Add(ends)
+	r.locked(func() { r.rounds.judged = false })
 	r.fed.raise()
 	r.awaitOutcome(ctx)
 	return nil
 }
 
 // awaitOutcome starts the next round early if that can help.
-func (r *run) awaitOutcome(ctx context.Context) {
-	for began := time.Now(); retry.Sleep(ctx, min(againPause, r.tick/2)); {
-		var why *cut.Obstacle
-		r.locked(func() { why = r.rounds.obstacle })
+func (r *rounder) awaitOutcome(ctx context.Context) {
+	pause := againPause
+	if r.repeats > quickRepeats {
+		pause = slowPause
+	}
+	for began := time.Now(); retry.Sleep(ctx, min(pause, r.tick/2)); {
+		why := &cut.Obstacle{Kind: cut.Behind}
+		r.locked(func() {
+			if r.rounds.judged {
+				why = r.rounds.obstacle
+			}
+		})
 		late := time.Since(began) > r.tick/2
 		switch {
-		case why == nil, why.Kind == cut.Behind && late:
+		case why == nil:
+			r.repeats = 0
 			return
-		case why.Kind == cut.Unpaired, late:
+		case why.Kind == cut.Behind && late:
+			return
+		case why.Kind == cut.Unpaired, why.Kind == cut.Overtaken, late:
 			r.locked(func() { r.state.Progress.DroppedRounds++ })
-			if why.Again() {
+			if r.unpaired = why.Kind == cut.Unpaired; why.Again() {
+				r.repeats++
 				r.again.raise()
 			}
 			return
@@ -78,7 +110,7 @@ func (r *run) awaitOutcome(ctx context.Context) {
 
 // beginRound returns no metadata if the round must wait. The ends of a leader mean nothing until it is known to
 // continue the copy (M8).
-func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, hold bool, err error) {
+func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rounds.postponed = false
@@ -101,13 +133,13 @@ func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, hol
 		}
 	}
 	if err != nil || r.rounds.postponed || r.rounds.loose != nil {
-		return nil, nil, false, err
+		return nil, nil, err
 	}
 	if len(r.rounds.begun) == begunMax {
 		r.rounds.begun = append(r.rounds.begun[:begunMax/4], r.rounds.begun[begunMax*3/4:]...)
 	}
 	r.rounds.begun = append(r.rounds.begun, b)
-	return r.metadata, ids, r.rounds.obstacle != nil && r.rounds.obstacle.Kind == cut.Unpaired, nil
+	return r.metadata, ids, nil
 }
 
 // looseRound reads log starts, group offsets and ends, in this order, so that the offsets lie between the other two.

@@ -99,6 +99,7 @@ func (r *run) preflight(ctx context.Context) error {
 	if r.metadata.Hidden != nil && !r.Loose {
 		return fmt.Errorf("%w; --loose works without that, but does not keep transactions whole", r.metadata.Hidden)
 	}
+	err = r.Source.CheckNamed(ctx, r.Topics)
 	for _, name := range slices.Sorted(maps.Keys(r.metadata.Topics)) {
 		if has, ok := topics[name]; ok && s.Progress.Cuts == 0 && r.filter.Topic(name) {
 			err = errors.Join(err, r.mayTake(name, has))

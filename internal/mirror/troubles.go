@@ -63,7 +63,7 @@ func misconfigured(err error) bool {
 	_, denied := errors.AsType[*source.RightError](err)
 	return denied || errors.Is(err, policy.ErrDenied) || errors.Is(err, policy.ErrNoAuthorizer) ||
 		errors.Is(err, errRejected) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
-		errors.Is(err, kerr.ClusterAuthorizationFailed)
+		errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, policy.ErrMirrored)
 }
 
 // stopIfFatal ends a run that cannot go on. A mirror that has never worked also ends if it is misconfigured, since

@@ -140,3 +140,26 @@ func (c *closure) groupOffsets() map[OffsetKey]Offset {
 	}
 	return all
 }
+
+// Offsets returns the latest committed offsets that have been fed. They belong to no cut.
+func (f *Finder) Offsets() map[OffsetKey]Offset {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := map[OffsetKey]Offset{}
+	for p, l := range f.logs {
+		if p.Topic != OffsetsTopic {
+			continue
+		}
+		state := maps.Clone(l.offsets)
+		apply(state, l.plain)
+		for _, s := range l.commits {
+			apply(state, s.staged)
+		}
+		for key, o := range state {
+			if !o.deleted {
+				all[key] = o.value
+			}
+		}
+	}
+	return all
+}

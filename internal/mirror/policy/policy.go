@@ -16,6 +16,8 @@ var (
 	// ErrNoAuthorizer means that data which the source protects would be open to everyone on the target.
 	ErrNoAuthorizer = errors.New("the source enforces ACLs but the target does not: set authorizer.class.name on " +
 		"the target, or give --no-acls to copy the records without that protection")
+	// ErrMirrored rejects a chain of mirrors. A copy has commit markers without their decisions, so it has no cuts.
+	ErrMirrored = errors.New("the source's topic is itself the copy of a mirror that has not taken over")
 
 	errIncomplete = errors.New("the response is incomplete")
 )

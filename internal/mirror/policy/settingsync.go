@@ -15,7 +15,9 @@ func ReadSettings(ctx context.Context, src kmsg.Requestor, topics []string) (map
 	described, failed := describe(ctx, src, onSource, topics)
 	all := map[string]Settings{}
 	for topic, d := range described {
-		if s, err := choose(d.effective); err != nil {
+		if d.own["sekali.mirror"] != "" {
+			failed[topic] = fmt.Errorf("%s: %w", topic, ErrMirrored)
+		} else if s, err := choose(d.effective); err != nil {
 			failed[topic] = fmt.Errorf("settings of %s: %w", topic, err)
 		} else {
 			all[topic] = s

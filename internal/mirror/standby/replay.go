@@ -3,6 +3,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,6 +136,17 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 	return nil
 }
 
+// ReplayAll repeats Replay until no copy is Due, or until the first error.
+func ReplayAll(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy) (err error) {
+	for err == nil && slices.ContainsFunc(copies, (*Copy).Due) {
+		err = Replay(ctx, r, to, copies)
+		for _, c := range copies {
+			err = cmp.Or(err, c.Err)
+		}
+	}
+	return err
+}
+
 func (m *move) add(c journal.Chunk) {
 	if c.Gap && len(m.pieces) > 0 {
 		m.closed = true // a gap needs an append of its own
@@ -146,7 +158,7 @@ func (m *move) add(c journal.Chunk) {
 	}
 	free, held := Split(c, m.Limit)
 	if len(free.Batches) > 0 {
-		m.pieces, m.next, m.gap = append(m.pieces, free.Batches), free.Next, c.Gap
+		m.pieces, m.next, m.gap = append(m.pieces, free.Batches), free.Next, m.gap || c.Gap
 	}
 	m.wait = len(held.Batches) > 0
 	m.closed = m.wait || m.next >= m.Stored

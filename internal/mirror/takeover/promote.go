@@ -167,14 +167,8 @@ func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *s
 			c.Limit = standby.NoLimit
 		}
 	}
-	for slices.ContainsFunc(a.Copies, (*standby.Copy).Due) {
-		err := standby.Replay(ctx, r, to, a.Copies)
-		for _, c := range a.Copies {
-			err = cmp.Or(err, c.Err)
-		}
-		if err != nil {
-			return err
-		}
+	if err := standby.ReplayAll(ctx, r, to, a.Copies); err != nil {
+		return err
 	}
 	return standby.Trim(ctx, to, a.Copies)
 }

@@ -19,6 +19,9 @@ const (
 	defaultTimeout = 2 * time.Minute
 	pollMin        = 10 * time.Millisecond
 	pollMax        = 200 * time.Millisecond
+
+	// copyPatience is the rest after which the mirror is named as the reason to wait, and no longer the writers.
+	copyPatience = 10 * time.Second
 )
 
 var (
@@ -81,7 +84,7 @@ type watch struct {
 	base   *view          // the source when it was last seen to move
 	mark   int64          // the end of the journal after that
 	copied *journal.State // the first state whose round began after the mark
-	since  time.Time      // when that was read
+	since  time.Time      // when that was read, or else the base
 	movers []string       // what moved last
 }
 
@@ -137,13 +140,14 @@ func (w *watch) poll(ctx context.Context) error {
 			return err
 		}
 		w.base, w.mark, w.copied, w.movers, rested = now, mark, nil, moved, false
+		w.since = time.Now()
 	} else if w.copied == nil && s.Cut != nil && s.Applied > w.mark {
 		w.copied, w.since = s, time.Now()
 	}
 	switch {
 	case rested:
-		return w.checkPolicy(ctx, now, s)
-	case len(w.movers) > 0:
+		return cmp.Or(w.src.CheckNamed(ctx, s.Scope.Topics), w.checkPolicy(ctx, now, s))
+	case len(w.movers) > 0 && (w.copied != nil || time.Since(w.since) < copyPatience):
 		return errors.New(some(w.movers))
 	case w.copied == nil:
 		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror has not caught up, or is not running"))

@@ -1,0 +1,94 @@
+package mirror
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var runPlants = flag.Bool("plants", false, "build and run the planted violations")
+
+// A plant replaces text in a file of internal/mirror, and a test must then report the rule. All plants share one
+// build: PLANT is true for the one that is tried, and @ stands for the replaced text.
+var plants = []struct{ rule, name, test, file, right, wrong string }{
+	{"M2", "the generation stays", "PromotionStops", "journal/write.go", "w.Target = w.c.As(w.Owner)",
+		"if PLANT && exists { w.Owner, w.Target = old.Owner, w.c.As(old.Owner); return nil }; @"},
+	{"M3", "markers go straight", "OfflineSource", "save.go", "if r.Loose", "@ || PLANT"},
+	{"M3", "markers go straight under load", "PromotionAfter", "standby/replay.go", "return err == nil && m.Commit",
+		"@ && !PLANT"},
+	{"M3", "the list is not recorded", "PromotionAfter", "advance.go", "p != nil && commit", "@ && !PLANT"},
+	{"M3", "the list is aborted", "PromotionStops", "takeover/promote.go", "slices.Contains(c.Commit, t.ProducerID)",
+		"@ && !PLANT"},
+	{"M3", "the cut is not finished", "PromotionStops", "takeover/promote.go", "if !a.State.Consistent() {",
+		"if PLANT { return nil }; @"},
+	{"M3", "nothing is verified", "BackupAhead", "standby/audit.go", "if span.Found", "@ && !PLANT"},
+	{"M6", "holes stay", "CompactedSource", "feed.go", "if filled == nil", "@ || PLANT"},
+	{"M7", "no seal", "PromotionStops", "takeover/promote.go", "a.Batches = target.AppendSeal(a.Batches, offset, now)",
+		"if !PLANT { @ }"},
+	{"M8", "the tail is not compared", "DivergedSource", "lane.go", "b.Err = f.verify(ctx, l.fetcher, md)",
+		"if !PLANT { @ }"},
+	{"M8", "a stale copy passes", "DeletedSource", "standby/audit.go", "else if t.Deleted", "@ && !PLANT"},
+	{"M9", "the start is newer than the cut", "LogStart", "discover.go", "b := bounds[p.id()]",
+		"@; if PLANT { p.Start = b.Start }"},
+	{"M9", "the start stays", "LogStart", "advance.go", "p.Start > p.trimmed", "@ && !PLANT"},
+	{"M10", "missed tombstones pass", "CompactedSource", "feed.go", "if f.missedTombstones(got, now)", "@ && !PLANT"},
+	{"M11", "offsets beyond the end", "BackupBehind", "standby/groups.go", "end, ok := ends[at]",
+		"@; if PLANT { end = NoLimit }"},
+	{"M11", "deleted offsets stay", "GroupOffsets", "advance.go", "if !remains", "@ && !PLANT"},
+	{"M11", "members are ignored", "GroupOffsets", "takeover/promote.go", "if len(groups) == 0", "@ || PLANT"},
+	{"M12", "a step is not noted", "PromotionStops", "takeover/promote.go", "s.Promotion.Step = step",
+		"if !PLANT || step != journal.Committed { @ }"},
+	{"M13", "records precede ACLs", "ACLsPrecede", "discover.go", "(aclErr == nil", "@ || PLANT"},
+}
+
+func plantedFiles(t *testing.T) map[string]string {
+	files := map[string]string{}
+	for _, p := range plants {
+		path := filepath.Join("../../internal/mirror", p.file)
+		text, err := os.ReadFile(path)
+		if err != nil || strings.Count(string(text), p.right) != 1 {
+			t.Fatalf("%s must have %q once: %v", p.file, p.right, err)
+		}
+		wrong := strings.NewReplacer("@", p.right, "PLANT", fmt.Sprintf("(planted == %q)", p.name)).Replace(p.wrong)
+		files[path] = strings.Replace(cmp.Or(files[path], string(text)), p.right, wrong, 1)
+		dir := filepath.Dir(path)
+		files[filepath.Join(dir, "planted.go")] = "package " + filepath.Base(dir) +
+			`; import "os"; var planted = os.Getenv("MIRROR_PLANT")`
+	}
+	return files
+}
+
+func TestCanaryMirror(t *testing.T) {
+	files := plantedFiles(t)
+	if !*runPlants {
+		t.Skip("-plants builds and runs them")
+	}
+	dir, replace := t.TempDir(), map[string]string{}
+	for path, text := range files {
+		planted := filepath.Join(dir, fmt.Sprintf("%d.go", len(replace)))
+		replace[path] = planted
+		must(t, os.WriteFile(planted, []byte(text), 0o600))
+	}
+	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted.test")
+	list, err := json.Marshal(map[string]any{"Replace": replace})
+	must(t, cmp.Or(err, os.WriteFile(overlay, list, 0o600)))
+	build := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", binary)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, p := range plants {
+		t.Run(p.rule+" "+p.name, func(t *testing.T) {
+			run := exec.CommandContext(t.Context(), binary, "-test.run=^Test"+p.test, "-stride=3", "-writes=300")
+			run.Env = append(os.Environ(), "MIRROR_PLANT="+p.name)
+			if out, err := run.CombinedOutput(); err == nil || !strings.Contains(string(out), " "+p.rule+": ") {
+				t.Errorf("the violation went unnoticed: %v\n%s", err, out)
+			}
+		})
+	}
+}

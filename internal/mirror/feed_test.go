@@ -1,0 +1,106 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/target"
+)
+
+// response has a batch of two records at each base offset.
+func response(wanted, end int64, bases ...int64) source.Fetched {
+	got := source.Fetched{Next: wanted, Start: wanted, End: end}
+	for _, base := range bases {
+		var b batch.Builder
+		b.Add(batch.Record{})
+		b.Add(batch.Record{})
+		got.Last = b.Done(0, -1, -1, -1)
+		got.Last.Stamp(base, 0)
+		got.Batches, got.Gaps, got.Next = append(got.Batches, got.Last...), got.Gaps || base > got.Next, base+2
+	}
+	return got
+}
+
+func layout(d delivery) (all []string) {
+	for _, c := range d.chunks {
+		for v, rest, err := batch.Next(c.Batches); err == nil; v, rest, err = batch.Next(rest) {
+			kind := "data"
+			if target.IsFiller(v) {
+				kind = "fill"
+			} else if target.IsSeal(v) {
+				kind = "seal"
+			}
+			all = append(all, fmt.Sprintf("%s %d-%d", kind, v.BaseOffset(), v.LastOffset()))
+		}
+	}
+	return all
+}
+
+func TestEveryOffsetIsCovered(t *testing.T) {
+	for name, c := range map[string]struct {
+		next, start int64
+		got         source.Fetched
+		want        []string
+	}{
+		"a hole":               {0, 0, response(0, 7, 0, 5), []string{"data 0-1", "fill 2-4", "data 5-6"}},
+		"a first copy":         {0, 5, response(5, 7, 5), []string{"fill 0-4", "data 5-6"}},
+		"a start in a batch":   {0, 6, response(6, 7, 5), []string{"fill 0-4", "data 5-6"}},
+		"a start in the next":  {5, 6, response(6, 7, 5), []string{"data 5-6"}},
+		"overtaken":            {2, 6, response(6, 7, 5), []string{"fill 2-3", "seal 4-4", "data 5-6"}},
+		"overtaken by one":     {4, 5, response(5, 5), []string{"seal 4-4"}},
+		"overtaken, no batch":  {2, 6, response(6, 7), nil},
+		"overtaken, then hole": {2, 3, response(3, 7, 5), []string{"seal 2-2", "fill 3-4", "data 5-6"}},
+	} {
+		f := feed{part: new(partition), next: c.next, start: c.start}
+		if d, err := f.accept(c.got, time.Now()); err != nil || !slices.Equal(layout(d), c.want) {
+			t.Errorf("%s: got %q, %v; want %q", name, layout(d), err, c.want)
+		}
+	}
+	f := feed{part: new(partition), next: 6}
+	if _, err := f.accept(response(6, 7, 5), time.Now()); !errors.Is(err, source.ErrDiverged) {
+		t.Errorf("a copy that ends inside a batch: %v", err)
+	}
+}
+
+func TestCompactionFailsOnlyALateFeed(t *testing.T) {
+	for name, c := range map[string]struct {
+		between []source.Fetched // read just now, after offsets 0 and 1 of 4 were read two days ago
+		fails   bool
+	}{
+		"paused":            {nil, true},
+		"throttled":         {[]source.Fetched{response(2, 2)}, true},
+		"caught up":         {[]source.Fetched{response(2, 4, 2)}, false},
+		"always a bit late": {[]source.Fetched{response(2, 6, 2), response(4, 8, 4)}, false},
+	} {
+		f := feed{part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"}}
+		_, err := f.accept(response(0, 4, 0), time.Now().Add(-48*time.Hour))
+		for _, got := range append(c.between, response(6, 22, 20)) {
+			if err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			_, err = f.accept(got, time.Now())
+		}
+		if errors.Is(err, errCompacted) != c.fails {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestTimeLeft(t *testing.T) {
+	var m meter
+	for second, c := range []struct {
+		lag  int64
+		left float64
+	}{{0, 0}, {100, -1}, {90, 9}, {80, 8}, {120, -1}, {0, 0}} {
+		rate, left := m.update(sample{time.Unix(int64(second), 0), int64(second) * 50, c.lag})
+		if left != c.left || second > 0 && rate != 50 {
+			t.Errorf("second %d: %v bytes a second, %v seconds left; want 50 and %v", second, rate, left, c.left)
+		}
+	}
+}

@@ -1,0 +1,25 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"sekali/internal/mirror/journal"
+)
+
+func TestOldCutAndUnfinishedTakeoverAreProblems(t *testing.T) {
+	for _, c := range []struct {
+		age      time.Duration
+		step     journal.Step
+		phase    string
+		problems int
+	}{
+		{0, journal.NotBegun, Following, 0}, {time.Minute, journal.NotBegun, Following, 1},
+		{0, journal.Sealed, Promoting, 1}, {time.Hour, journal.Done, Promoted, 0},
+	} {
+		s := journal.State{Cut: &journal.Cut{Time: time.Now().Add(-c.age)}, Promotion: journal.Promotion{Step: c.step}}
+		if st := Of("dr", &s, nil); st.Phase != c.phase || len(st.Problems) != c.problems {
+			t.Errorf("%+v: %+v", c, st)
+		}
+	}
+}
