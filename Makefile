@@ -102,6 +102,13 @@ endif
 model: ## the explicit-state models of replication and transactions: their deep searches, and SEEDS random walks
 	$(GO) test -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
 
+.PHONY: mirror-model
+mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M13
+	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300
+	$(GO) test ./fuzz/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
+	$(GO) test ./internal/mirror/policy -count=1 -run TestCanary -args -plants
+	$(GO) test ./fuzz/sim -count=1 -run TestCanaryMirrorTarget -args -plants=$(PLANTS)
+
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
+	"sekali/batch"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
@@ -45,7 +46,8 @@ func (p *pair) awaitStored(topics ...string) {
 		end := p.from.bounds(topic).End
 		p.await("the copy of "+topic, func(s *journal.State) bool {
 			return slices.ContainsFunc(s.Topics, func(t journal.Topic) bool {
-				return t.Name == topic && t.Partitions[0].Stored == end
+				last := batch.View(t.Partitions[0].Last) // it is set together with the counters
+				return t.Name == topic && last != nil && last.LastOffset() == end-1
 			})
 		})
 	}

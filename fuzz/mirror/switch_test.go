@@ -53,6 +53,7 @@ func TestSwitchNamesTheWriters(t *testing.T) {
 	must(t, w.Transact(t.Context(), func(tx *sekali.Tx) error {
 		_, err := tx.Append(t.Context(), "a", record(0, "1"))
 		p.wantSwitchWaits(0, `a-0 has an open transaction (latest writers: transactional id "teller")`)
+		p.wantSwitchWaits(0, `transactional id "teller" has an open transaction`)
 		o := takeover.SwitchOptions{Timeout: interval}
 		_, refused := takeover.Switch(t.Context(), p.from.asSource(t, nil), p.to.c, name, o)
 		if !errors.Is(refused, takeover.ErrNotQuiet) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"sekali/internal/mirror/journal"
@@ -130,7 +131,7 @@ func (w *watch) poll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	moved, err := w.moved(ctx, now)
+	moved, err := w.moved(ctx, now, s)
 	if err != nil {
 		return err
 	}
@@ -156,16 +157,31 @@ func (w *watch) poll(ctx context.Context) error {
 }
 
 // moved names the writers that were active since the base.
-func (w *watch) moved(ctx context.Context, now *view) ([]string, error) {
-	moved := now.writers(ctx, w.src, w.base)
-	if len(moved) > 0 || w.copied == nil {
-		return moved, nil
+func (w *watch) moved(ctx context.Context, now *view, latest *journal.State) ([]string, error) {
+	if moved := now.writers(ctx, w.src, w.base); len(moved) > 0 {
+		return append(unended(latest), moved...), nil
 	}
-	for _, t := range w.copied.Cut.Transactions {
-		moved = append(moved, fmt.Sprintf("transactional id %q has an open transaction", t.ID))
+	if w.copied == nil {
+		return nil, nil
 	}
 	groups, err := now.movedGroups(ctx, w.src, w.copied, w.base.offsetEnds)
-	return append(append(moved, now.uncopied(w.copied)...), groups...), err
+	return slices.Concat(unended(w.copied), now.uncopied(w.copied), groups), err
+}
+
+// unended names the transactions that are open at a cut, prepared ones first.
+func unended(s *journal.State) []string {
+	if s.Cut == nil {
+		return nil
+	}
+	var prepared, open []string
+	for _, t := range s.Cut.Transactions {
+		if t.Token != "" {
+			prepared = append(prepared, fmt.Sprintf("transactional id %q has a prepared transaction", t.ID))
+		} else {
+			open = append(open, fmt.Sprintf("transactional id %q has an open transaction", t.ID))
+		}
+	}
+	return append(prepared, slices.Compact(slices.Sorted(slices.Values(open)))...)
 }
 
 // checkPolicy returns what differs in settings and ACLs.
