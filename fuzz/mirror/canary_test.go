@@ -84,7 +84,7 @@ func TestCanaryMirror(t *testing.T) {
 	}
 	for _, p := range plants {
 		t.Run(p.rule+" "+p.name, func(t *testing.T) {
-			run := exec.CommandContext(t.Context(), binary, "-test.run=^Test"+p.test, "-stride=3", "-writes=300")
+			run := exec.CommandContext(t.Context(), binary, "-test.run=^Test"+p.test, "-stride=3", "-writes=600")
 			run.Env = append(os.Environ(), "MIRROR_PLANT="+p.name)
 			if out, err := run.CombinedOutput(); err == nil || !strings.Contains(string(out), " "+p.rule+": ") {
 				t.Errorf("the violation went unnoticed: %v\n%s", err, out)

@@ -75,6 +75,21 @@ func TestExistingTopicIsRejected(t *testing.T) {
 	p.to.wantValues("adopt", "a", "before the fence", "after it")
 }
 
+func TestAdoptedTopicLacksWhatAGroupNeeds(t *testing.T) {
+	p := newPair(t, "a")
+	p.from.write("a", "0", "1", "2")
+	p.from.commit("g", "a", 1)
+	p.copyAll(mirror.Options{})
+	p.promote()
+	p.from.purge("a", 2)
+	back := &pair{t, p.to, p.from}
+	back.run(mirror.Options{Adopt: true})
+	back.catchUp()
+	back.wantRisk("M9", `group "g" needs records of a-0`)
+	p.to.commit("g", "a", 2)
+	must(t, back.switchOver())
+}
+
 func TestLaterConflictStopsNoOtherTopic(t *testing.T) {
 	p := newPair(t, "a")
 	p.run(mirror.Options{})
@@ -170,11 +185,16 @@ func TestCompactedSource(t *testing.T) {
 		time.Sleep(interval)
 		return holes == 2
 	})
-	p.run(mirror.Options{})
+	m := p.run(mirror.Options{})
 	var s *journal.State
 	end := p.from.bounds("kept").End
 	p.await("a cut or a failure", func(now *journal.State) bool {
-		s = now
+		select {
+		case <-m.done:
+			t.Fatal("M6: a hole stops the mirror:", m.err)
+		default:
+			s = now
+		}
 		return s.Topics[0].Partitions[0].Limit == end || s.Topics[0].Failed != ""
 	})
 	if got := p.to.Records("kept"); got[len(got)-1].At.Offset != end-1 {

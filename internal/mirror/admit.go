@@ -158,9 +158,10 @@ func (d *discovery) compareEnd(
 	ctx context.Context, f *source.Fetcher, at target.Partition, end int64,
 ) (journal.Partition, error) {
 	p := newPartition()
-	p.End, p.Stored = end, end
+	has := d.Target.Bounds(ctx, []target.Partition{at})[0]
+	p.End, p.Stored, p.Floor = end, end, has.Start
 	last, err := d.lastBatch(ctx, at, end)
-	if err != nil {
+	if err = cmp.Or(err, standby.About(at, has.Err)); err != nil {
 		return p, err
 	}
 	id := cut.Partition{Topic: at.Topic, Index: at.Partition}

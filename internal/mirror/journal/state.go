@@ -133,6 +133,7 @@ type Partition struct {
 	// Commit markers below Limit may enter the partition (M3). If the state has a cut, this is its offset.
 	Limit  int64   `json:"limit,omitzero"`
 	Start  int64   `json:"start,omitzero"`  // the source's log start, read before Limit (M9)
+	Floor  int64   `json:"floor,omitzero"`  // the log start that an adopted partition had
 	Commit []int64 `json:"commit,omitzero"` // producers whose open transactions a promotion commits
 
 	Last    []byte `json:"last,omitzero"`     // the header of a recent batch, with the source's leader epoch (M8)

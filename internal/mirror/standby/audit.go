@@ -26,6 +26,8 @@ type Audit struct {
 	Owned  []string // the mirror's topics, without the journal
 	Copies []*Copy  // their partitions, with their true ends
 	Risks  []string // why a promotion would not give a consistent state of the source
+
+	overtaken bool // a span to be scanned had been deleted
 }
 
 // Risks returns those risks of a promotion that the state alone shows.
@@ -39,13 +41,23 @@ func Risks(s *journal.State) (risks []string) {
 	return append(risks, TopicRisks(s)...)
 }
 
-// TopicRisks names the topics whose copies are out of date for good.
+// TopicRisks names the topics whose copies are out of date for good, or begin too late for a group.
 func TopicRisks(s *journal.State) (risks []string) {
+	parts := map[string][]journal.Partition{}
 	for _, t := range s.Topics {
-		if t.Failed != "" {
+		if parts[t.Name] = t.Partitions; t.Failed != "" {
 			risks = append(risks, fmt.Sprintf("topic %s has failed: %s", t.Name, t.Failed))
 		} else if t.Deleted {
 			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; delete its copy on the target", t.Name))
+		}
+	}
+	for _, o := range s.Offsets {
+		if o.Offset < 0 || o.Partition < 0 || int(o.Partition) >= len(parts[o.Topic]) {
+			continue
+		}
+		if p := parts[o.Topic][o.Partition]; max(o.Offset, p.Start) < p.Floor {
+			risks = append(risks, fmt.Sprintf("group %q needs records of %s-%d that the target had deleted before the "+
+				"topic was adopted; let the group read on, or delete the topic on the target", o.Group, o.Topic, o.Partition))
 		}
 	}
 	return risks
@@ -82,7 +94,15 @@ func Inspect(ctx context.Context, c *target.Client, name string, quiet bool) (*A
 	if err != nil {
 		return a, err
 	}
-	return a, a.findUncovered(ctx, c, later, found)
+	known := len(a.Risks)
+	if err := a.findUncovered(ctx, c, later, found); err != nil || len(a.Risks) == known {
+		return a, err
+	}
+	last, _, err := r.Latest(ctx)
+	if err == nil && last.Progress.Cuts != later.Progress.Cuts && a.overtaken {
+		a.Risks, err = a.Risks[:known], errors.New("a new cut raised a log start during the check")
+	}
+	return a, err
 }
 
 // Verify makes one attempt to audit a mirror whose journal and topics the caller has claimed.
@@ -176,7 +196,7 @@ func (a *Audit) findUncovered(
 		}
 		if span.Found {
 			a.Risks = append(a.Risks, Name(span.At)+" is ahead of the journal: it has a commit above the cut")
-			a.Copies[i].Commit = nil
+			a.Copies[i].Commit, a.overtaken = nil, a.overtaken || span.deleted
 		}
 	}
 	return nil
@@ -188,6 +208,7 @@ type Span struct {
 	From, To int64
 	Found    bool
 	Err      error
+	deleted  bool
 }
 
 // Unvouched returns what a partition has above both the cut and the end that its mirror last noted.
@@ -218,7 +239,7 @@ func FindCommits(ctx context.Context, c *target.Client, spans []Span) {
 func (s *Span) scan(batches []byte, err error) {
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		s.Found = true // only a later cut can have raised the log start so far
+		s.Found, s.deleted = true, true // only a later cut can have raised the log start so far
 	case err != nil:
 		s.Err = About(s.At, err)
 	case len(batches) == 0:
