@@ -222,6 +222,24 @@ func TestGroupOffsets(t *testing.T) {
 	p.to.wantOffset("M11", "busy", "a", 2)
 }
 
+func TestMessageIDsTurnedOnJustBeforeTheLoss(t *testing.T) {
+	p := newPair(t, "a")
+	p.run(mirror.Options{})
+	p.catchUp()
+	window := []kadm.AlterConfig{{Name: "sekali.dedup.window.ms", Value: new("3600000")}}
+	_, err := p.from.admin.AlterTopicConfigs(t.Context(), window, "a")
+	must(t, err)
+	payment := sekali.Record{ID: "1", Value: []byte("paid")}
+	_, err = p.from.DB().Append(t.Context(), "a", payment)
+	must(t, err)
+	p.catchUp()
+	p.from.Kill()
+	p.promote()
+	_, err = p.to.DB().Append(t.Context(), "a", payment)
+	must(t, err)
+	p.to.wantValues("M13", "a", "paid")
+}
+
 func TestACLsPrecedeRecords(t *testing.T) {
 	t.Parallel()
 	guarded := []sekalitest.Option{

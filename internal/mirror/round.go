@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/source"
 )
@@ -28,7 +29,7 @@ const (
 type rounds struct {
 	begun     []begun   // those that may still give a cut, oldest first
 	reset     time.Time // when the first copy last raised its limits
-	postponed bool      // the last one did not begin, since a feed was not verified
+	postponed bool      // the last one did not begin, since a feed was not ready
 	judged    bool      // the Finder has been asked since the last one
 	obstacle  *cut.Obstacle
 	loose     *cut.Cut // with Loose, what is being waited for
@@ -64,6 +65,9 @@ func (r *rounder) round(ctx context.Context) error {
 	if r.unpaired = false; hold {
 		r.holdAt = time.Now().Add(holdRest * time.Since(b.at))
 	}
+	if err == nil {
+		err = r.checkIDs(ctx)
+	}
 	if err != nil {
 		r.locked(func() { r.state.Progress.DroppedRounds++ })
 		r.outdated.raise()
@@ -75,6 +79,28 @@ func (r *rounder) round(ctx context.Context) error {
 	r.fed.raise()
 	r.awaitOutcome(ctx)
 	return nil
+}
+
+// checkIDs drops a round if settings of message ids have changed, and has them copied. Other settings may follow late,
+// but without these the target would not recognise the retry of a record in the cut.
+func (r *rounder) checkIDs(ctx context.Context) error {
+	copied := map[string]policy.Settings{}
+	r.locked(func() {
+		for name, t := range r.topics {
+			if t.followed() && t.settings != nil {
+				copied[name] = t.settings
+			}
+		}
+	})
+	changed, err := policy.IDsChanged(ctx, r.Source, copied)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range changed {
+		if t := r.topics[name]; t != nil {
+			t.settings, err = nil, fmt.Errorf("the settings of message ids of topic %s have changed", name)
+		}
+	}
+	return err
 }
 
 // awaitOutcome starts the next round early if that can help.
@@ -125,6 +151,7 @@ func (r *run) beginRound(b begun) (md *source.Metadata, ids []cut.Partition, err
 	}
 	for p := range r.followed() {
 		check(p.id())
+		r.rounds.postponed = r.rounds.postponed || p.topic.settings == nil
 		ids = append(ids, p.id())
 	}
 	for _, id := range r.metadata.Internal() {

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/store"
 )
 
 // ReadSettings returns the settings to copy. Each topic is in exactly one of the two results.
@@ -24,6 +26,25 @@ func ReadSettings(ctx context.Context, src kmsg.Requestor, topics []string) (map
 		}
 	}
 	return all, failed
+}
+
+// IDsChanged returns the topics whose message ids the source no longer treats as their copied settings say.
+func IDsChanged(ctx context.Context, src kmsg.Requestor, copied map[string]Settings) (changed []string, _ error) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(copiedSettings())), func(name string) bool {
+		return !strings.HasPrefix(name, store.IDSettingPrefix)
+	})
+	topics := slices.Sorted(maps.Keys(copied))
+	described, failed := describe(ctx, src, onSource, topics, names...)
+	for _, topic := range topics {
+		if failed[topic] != nil {
+			return nil, failed[topic]
+		}
+		now := described[topic].effective
+		if slices.ContainsFunc(names, func(name string) bool { return now.value(name) != copied[topic].value(name) }) {
+			changed = append(changed, topic)
+		}
+	}
+	return changed, nil
 }
 
 // SyncSettings changes the settings of the target's topics that differ from want. It returns the topics that failed.
@@ -91,15 +112,15 @@ func alter(ctx context.Context, tgt kmsg.Requestor, topic string, todo map[strin
 // description has the settings in force for a topic, and those of them that are set on the topic itself.
 type description struct{ effective, own Settings }
 
-// describe puts each topic into exactly one of its results.
-func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string) (map[string]description,
-	map[string]error) {
+// describe puts each topic into exactly one of its results. Without names it asks for all settings.
+func describe(ctx context.Context, r kmsg.Requestor, s side, topics []string,
+	names ...string) (map[string]description, map[string]error) {
 	all, failed := map[string]description{}, map[string]error{}
 	for part := range slices.Chunk(topics, perRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, topic := range part {
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic})
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
 		}
 		resp, err := req.RequestWith(ctx, r)
 		for _, topic := range part {
