@@ -52,8 +52,7 @@ func TestSwitchNamesTheWriters(t *testing.T) {
 	must(t, err)
 	must(t, w.Transact(t.Context(), func(tx *sekali.Tx) error {
 		_, err := tx.Append(t.Context(), "a", record(0, "1"))
-		p.wantSwitchWaits(0, `a-0 has an open transaction (latest writers: transactional id "teller")`)
-		p.wantSwitchWaits(0, `transactional id "teller" has an open transaction`)
+		p.wantSwitchWaits(0, `transactional id "teller" writes to a; a-0 has an open transaction`)
 		o := takeover.SwitchOptions{Timeout: interval}
 		_, refused := takeover.Switch(t.Context(), p.from.asSource(t, nil), p.to.c, name, o)
 		if !errors.Is(refused, takeover.ErrNotQuiet) {

@@ -43,7 +43,7 @@ type SwitchOptions struct {
 // the source has not moved. It accepts no risk, not even one that an earlier promotion accepted.
 func Switch(ctx context.Context, src *source.Client, c *target.Client, name string, o SwitchOptions) (Plan, error) {
 	topics, err := c.Topics(ctx)
-	w := &watch{SwitchOptions: o, src: src, c: c, journal: journal.NewReader(c, name)}
+	w := &watch{SwitchOptions: o, src: src, c: c, journal: journal.NewReader(c, name), names: map[int64]string{}}
 	if err = cmp.Or(err, w.journal.Exists(topics)); err != nil {
 		return Plan{}, err
 	}
@@ -82,11 +82,12 @@ type watch struct {
 	c       *target.Client
 	journal *journal.Reader
 
-	base   *view          // the source when it was last seen to move
-	mark   int64          // the end of the journal after that
-	copied *journal.State // the first state whose round began after the mark
-	since  time.Time      // when that was read, or else the base
-	movers []string       // what moved last
+	base   *view            // the source when it was last seen to move
+	mark   int64            // the end of the journal after that
+	copied *journal.State   // the first state whose round began after the mark
+	since  time.Time        // when that was read, or else the base
+	movers []string         // what moved last
+	names  map[int64]string // of producers
 }
 
 func (w *watch) await(parent context.Context) error {
@@ -158,30 +159,20 @@ func (w *watch) poll(ctx context.Context) error {
 
 // moved names the writers that were active since the base.
 func (w *watch) moved(ctx context.Context, now *view, latest *journal.State) ([]string, error) {
-	if moved := now.writers(ctx, w.src, w.base); len(moved) > 0 {
-		return append(unended(latest), moved...), nil
-	}
-	if w.copied == nil {
-		return nil, nil
-	}
-	groups, err := now.movedGroups(ctx, w.src, w.copied, w.base.offsetEnds)
-	return slices.Concat(unended(w.copied), now.uncopied(w.copied), groups), err
-}
-
-// unended names the transactions that are open at a cut, prepared ones first.
-func unended(s *journal.State) []string {
-	if s.Cut == nil {
-		return nil
-	}
-	var prepared, open []string
-	for _, t := range s.Cut.Transactions {
-		if t.Token != "" {
-			prepared = append(prepared, fmt.Sprintf("transactional id %q has a prepared transaction", t.ID))
-		} else {
-			open = append(open, fmt.Sprintf("transactional id %q has an open transaction", t.ID))
+	if latest.Cut != nil {
+		for _, t := range latest.Cut.Transactions { // the source lists only the ids that the user may describe
+			w.names[t.ProducerID] = writerName(t)
 		}
 	}
-	return append(prepared, slices.Compact(slices.Sorted(slices.Values(open)))...)
+	moved := w.writers(ctx, now)
+	if len(moved) > 0 || w.copied == nil {
+		return moved, nil
+	}
+	for _, t := range w.copied.Cut.Transactions {
+		moved = append(moved, writerName(t)+" has an open transaction")
+	}
+	groups, err := now.movedGroups(ctx, w.src, w.copied, w.base.offsetEnds)
+	return slices.Concat(moved, now.uncopied(w.copied), groups), err
 }
 
 // checkPolicy returns what differs in settings and ACLs.

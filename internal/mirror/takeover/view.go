@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
@@ -63,58 +60,6 @@ func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view
 		v.offsetEnds = append(v.offsetEnds, v.bounds[id].End)
 	}
 	return v, src.Confirm(ctx, v.metadata, all)
-}
-
-// writers names the partitions that have an open transaction, or have grown since an earlier view, which may be nil.
-func (v *view) writers(ctx context.Context, src *source.Client, earlier *view) (found []string) {
-	const named = 3 // each costs two requests
-	for _, id := range v.partitions {
-		b, what := v.bounds[id], " is being written"
-		grown := earlier != nil && earlier.bounds[id].End != b.End
-		if !grown {
-			if what = " has an open transaction"; b.Stable == b.End {
-				continue
-			}
-		}
-		if len(found) < named {
-			what += producersOf(ctx, src, id)
-		}
-		found = append(found, id.String()+what)
-	}
-	return found
-}
-
-// producersOf names the producers that have a transaction open in a partition or wrote to it last, as far as the
-// source tells.
-func producersOf(ctx context.Context, src *source.Client, id cut.Partition) string {
-	described, err := (&kmsg.DescribeProducersRequest{
-		Topics: []kmsg.DescribeProducersRequestTopic{{Topic: id.Topic, Partitions: []int32{id.Index}}},
-	}).RequestWith(ctx, src)
-	if err != nil || len(described.Topics) != 1 || len(described.Topics[0].Partitions) != 1 {
-		return ""
-	}
-	const recentMs = 2000
-	producers, names, newest := described.Topics[0].Partitions[0].ActiveProducers, map[int64]string{}, int64(0)
-	for _, p := range producers {
-		newest = max(newest, p.LastTimestamp)
-	}
-	for _, p := range producers {
-		if p.CurrentTxnStartOffset >= 0 || p.LastTimestamp >= newest-recentMs {
-			names[p.ProducerID] = fmt.Sprintf("producer %d", p.ProducerID)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	list := kmsg.NewPtrListTransactionsRequest()
-	list.ProducerIDFilters = slices.Collect(maps.Keys(names))
-	if listed, err := list.RequestWith(ctx, src); err == nil {
-		for _, t := range listed.TransactionStates {
-			names[t.ProducerID] = fmt.Sprintf("transactional id %q", t.TransactionalID)
-		}
-	}
-	sorted := slices.Sorted(maps.Values(names))
-	return " (latest writers: " + strings.Join(sorted[:min(len(sorted), 10)], ", ") + ")"
 }
 
 // uncopied names what differs between the source's partitions and the cut of a state.
