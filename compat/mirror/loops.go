@@ -98,7 +98,7 @@ func book(ctx context.Context, bootstrap string, progress func()) (err error) {
 	}
 	var b bookkeeper
 	b.producer, err = kafka.NewProducer(config(kafka.ConfigMap{"transactional.id": booking, "compression.type": "lz4",
-		"transaction.timeout.ms": int(txnTimeout.Milliseconds()), "go.delivery.reports": false}))
+		"transaction.timeout.ms": int(txnTimeout.Milliseconds())}))
 	if err != nil {
 		return err
 	}
@@ -155,11 +155,11 @@ func (b *bookkeeper) transact(ctx context.Context) error {
 	if err := errors.Join(err, b.producer.BeginTransaction()); err != nil {
 		return err
 	}
-	next := map[int32]kafka.TopicPartition{}
+	next, reports := map[int32]kafka.TopicPartition{}, make(chan kafka.Event, 2*len(b.polled))
 	for _, m := range b.polled {
 		for _, topic := range []string{debits, credits} {
 			to := kafka.TopicPartition{Topic: &topic, Partition: rand.Int32N(partitions)}
-			if err := b.producer.Produce(&kafka.Message{TopicPartition: to, Value: m.Value}, nil); err != nil {
+			if err := b.producer.Produce(&kafka.Message{TopicPartition: to, Value: m.Value}, reports); err != nil {
 				return err
 			}
 		}
@@ -171,6 +171,12 @@ func (b *bookkeeper) transact(ctx context.Context) error {
 		return err
 	}
 	if rand.N(abortOneIn) == 0 {
+		for range cap(reports) { // an abort would drop the records that are still queued
+			select {
+			case <-reports:
+			case <-ctx.Done():
+			}
+		}
 		return b.producer.AbortTransaction(ctx)
 	}
 	b.polled = nil

@@ -46,15 +46,34 @@ func (r *round) awaitCut(ctx context.Context) error {
 	return err
 }
 
-func (r *round) switchOver(ctx context.Context) error {
-	out, err := r.command(ctx, r.mirrorArgs("switch", "--timeout", "4s")...)
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
-		return errors.Join(fmt.Errorf("a switch beside running writers must exit with 1: %s", out), err)
+// rejectedSwitch expects a switch to fail for this reason. On a slow machine it may time out before it has found one.
+func (r *round) rejectedSwitch(ctx context.Context, reason *regexp.Regexp, quiet string) error {
+	for {
+		out, err := r.command(ctx, r.mirrorArgs("switch", "--quiet", quiet, "--timeout", "3s")...)
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
+			return errors.Join(fmt.Errorf("the switch must exit with 1 and name %s: %s", reason, out), err)
+		}
+		if reason.MatchString(out) {
+			return nil
+		}
 	}
-	if !r.kafka && !strings.Contains(out, decided) {
-		return fmt.Errorf("the rejected switch does not name the prepared transaction: %s", out)
+}
+
+var (
+	namesWriter   = regexp.MustCompile(`transactional id "|producer \d`)
+	namesPrepared = regexp.MustCompile(decided + "|" + ledger)
+)
+
+func (r *round) switchOver(ctx context.Context) error {
+	if err := r.rejectedSwitch(ctx, namesWriter, "2500ms"); err != nil {
+		return err
 	}
 	r.from.stopClients()
+	if !r.kafka {
+		if err := r.rejectedSwitch(ctx, namesPrepared, "100ms"); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(r.commitPrepared(ctx), r.from.AwaitInSync(ctx)); err != nil {
 		return err
 	}

@@ -99,8 +99,8 @@ All processes share the machine's cores and its disk.
   half; rates count the bytes before compression. The mirror is timed from the start of its process. MirrorMaker is
   timed from its first record on the target, which leaves out the JVM's start but not the warm-up of its compiler.
   Memory is the peak resident size of the copying process.
-- **MirrorMaker 2** is release 4.3.2 with the heap limits of its start script, a task for each core, and lz4 batches
-  of up to 512 KiB. It copies at least once, without checkpoints or heartbeats.
+- **MirrorMaker 2** is release 4.3.2 with the heap limits of its start script, a task for each core, lz4 batches of
+  up to 512 KiB and five requests in flight. It copies at least once, without offset syncs, checkpoints or heartbeats.
 - **The raw fetch** reads over one connection, and neither decodes nor stores anything.
 - **Transactions** of 1 MiB are written while a mirror that has a cut is down, so its catch-up passes the journal.
 - **The age** is that of the newest committed record that a reader of the target has from every partition, sampled
