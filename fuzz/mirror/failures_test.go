@@ -240,6 +240,26 @@ func TestMessageIDsTurnedOnJustBeforeTheLoss(t *testing.T) {
 	p.to.wantValues("M13", "a", "paid")
 }
 
+func TestJournalDeleted(t *testing.T) {
+	for when, want := range map[string]error{"after a takeover": nil, "without one": journal.ErrNoMirror} {
+		t.Run(when, func(t *testing.T) {
+			p := newPair(t, "a")
+			var down atomic.Bool
+			m := p.run(mirror.Options{Target: p.to.asTarget(t, func(kmsg.Key, []byte) bool { return !down.Load() })})
+			p.catchUp()
+			if down.Store(true); want == nil {
+				p.promote()
+			}
+			deleted, err := p.to.admin.DeleteTopic(t.Context(), target.JournalTopic(name))
+			must(t, errors.Join(err, deleted.Err))
+			down.Store(false)
+			if err := m.exit(); !errors.Is(err, want) {
+				t.Fatalf("the mirror ended with %v, want %v", err, want)
+			}
+		})
+	}
+}
+
 func TestACLsPrecedeRecords(t *testing.T) {
 	t.Parallel()
 	guarded := []sekalitest.Option{

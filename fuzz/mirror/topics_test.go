@@ -50,6 +50,9 @@ func TestWrongClusters(t *testing.T) {
 	wantError(t, "M8", (&pair{t, newSite(t), p.to}).run(mirror.Options{}).exit(), "another cluster")
 	wantError(t, "itself", (&pair{t, p.from, p.from}).run(mirror.Options{Adopt: true}).exit(), "the same cluster")
 	wantError(t, "a chain", (&pair{t, p.to, newSite(t)}).run(mirror.Options{}).exit(), "itself the copy")
+	for _, adopt := range []bool{false, true} {
+		wantError(t, "swapped", (&pair{t, p.to, p.from}).run(mirror.Options{Adopt: adopt}).exit(), "itself the copy")
+	}
 	p.from.write("a", "1")
 	p.catchUp()
 	p.wantSame("a")

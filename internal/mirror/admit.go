@@ -33,8 +33,21 @@ func (r *run) mayTake(name string, has target.Topic) error {
 	return nil
 }
 
+// checkOriginals fails unless the source's topics can be mirrored. If they are copies, the two sides may have been
+// swapped, and the target's topics must be neither fenced nor deleted.
+func (r *run) checkOriginals(ctx context.Context, names ...string) (err error) {
+	_, unread := policy.ReadSettings(ctx, r.Source, names)
+	for _, name := range names {
+		err = cmp.Or(err, unread[name])
+	}
+	return err
+}
+
 // admit creates or adopts the matching topics that the mirror lacks.
 func (d *discovery) admit(ctx context.Context, has map[string]target.Topic) (err error) {
+	if err := d.noteUncovered(ctx); err != nil {
+		return err
+	}
 	var missing []string
 	for _, name := range slices.Sorted(maps.Keys(d.metadata.Topics)) {
 		t := d.topics[name]
@@ -80,7 +93,7 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 	return cmp.Or(unsaved, err, unlisted)
 }
 
-// enter adds a topic to the state. The cut still holds for an empty copy of a topic that is newer than the cut.
+// enter adds a topic to the state. An empty copy of a new one leaves the cut intact for the others.
 func (d *discovery) enter(name string, has target.Topic, parts []journal.Partition) {
 	if d.topics[name] != nil || slices.ContainsFunc(parts, func(p journal.Partition) bool { return p.End > 0 }) {
 		d.voidCut("it does not cover topic " + name)
@@ -95,6 +108,9 @@ func (d *discovery) adopt(ctx context.Context, name string, has target.Topic) er
 	var parts []journal.Partition
 	err := d.mayTake(name, has)
 	if err == nil && has.Owner != d.journal.Owner {
+		if err := d.checkOriginals(ctx, name); err != nil {
+			return err
+		}
 		if err = d.journal.Target.Claim(ctx, []target.Claim{{Topic: name, From: has.Owner}})[0]; err == nil {
 			var all map[string]target.Topic
 			all, err = d.Target.Topics(ctx) // it may have grown before the fence
@@ -141,7 +157,7 @@ func (d *discovery) compare(ctx context.Context, name string, has target.Topic) 
 		switch err = standby.About(at[i], cmp.Or(end.Err, errs[i])); {
 		case err != nil, end.End == 0:
 		case !d.Adopt:
-			err = rejection(name, needsAdopt)
+			err = rejection(name, "as a copy that the journal does not know; give --adopt to continue it")
 		case len(open[i]) > 0:
 			err = rejection(name, "with an open transaction in "+standby.Name(at[i]))
 		default:

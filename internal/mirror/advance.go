@@ -109,6 +109,7 @@ func (a *advancer) record(c *cut.Cut) bool {
 		a.Log.Info("the mirror has a cut, so the target can take over")
 	}
 	a.state.Cut, a.state.Offsets, a.rounds.begun = recorded, a.offsetsOf(c), a.rounds.begun[i+1:]
+	a.state.Uncovered = nil
 	a.state.Progress.Cuts++
 	return true
 }

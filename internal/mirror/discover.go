@@ -45,7 +45,7 @@ func (d *discovery) discover(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
-	if j, ok := has[target.JournalTopic(d.Name)]; ok && j.Owner != d.journal.Owner {
+	if has[target.JournalTopic(d.Name)].Owner != d.journal.Owner {
 		d.stop(target.ErrFenced)
 		return target.ErrFenced
 	}

@@ -63,7 +63,7 @@ func Run(ctx context.Context, o Options) error {
 		fed: newSignal(), held: newSignal(), unopened: newSignal(), again: newSignal(), outdated: newSignal(),
 	}
 	err := r.follow(ctx)
-	if errors.Is(err, target.ErrFenced) {
+	if errors.Is(err, target.ErrFenced) || errors.Is(err, journal.ErrNoMirror) {
 		err = r.awaitSuccessor(ctx)
 	}
 	if errors.Is(err, errTakenOver) {

@@ -39,7 +39,7 @@ func (r *run) open(ctx context.Context) error {
 			o, c := opening{p, copies[i], lasts[i]}, *copies[i]
 			tracked := c.Err == nil && c.End >= p.End && p.topic.followed() && !r.Loose
 			if tracked {
-				r.finder.Track(p.id(), c.End)
+				r.track(p.id(), c.End)
 			}
 			if c.Limit = standby.NoLimit; tracked && c.Due() {
 				holding, held = append(holding, o), append(held, &c)
@@ -52,6 +52,13 @@ func (r *run) open(ctx context.Context) error {
 	// The Finder must judge every marker that a cut releases, also those that an earlier run fetched.
 	unread := standby.ReplayAll(ctx, r.journal.Reader, feeder{r}, held)
 	return cmp.Or(r.resumeAll(ctx, holding, unread), err)
+}
+
+// track shows the Finder a partition from the end of its copy on. It needs mu.
+func (r *run) track(id cut.Partition, end int64) {
+	if r.finder.Track(id, end); r.state.Cut == nil {
+		r.finder.SuspectEarlier(id)
+	}
 }
 
 // inspect sets End or Err of each copy, and voids the cut if one is ahead of it (M3). An error ends the run.

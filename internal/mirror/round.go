@@ -66,7 +66,7 @@ func (r *rounder) round(ctx context.Context) error {
 		r.holdAt = time.Now().Add(holdRest * time.Since(b.at))
 	}
 	if err == nil {
-		err = r.checkIDs(ctx)
+		err = cmp.Or(r.listMissing(ctx, ends.Topics), r.checkIDs(ctx))
 	}
 	if err != nil {
 		r.locked(func() { r.state.Progress.DroppedRounds++ })
@@ -78,6 +78,21 @@ func (r *rounder) round(ctx context.Context) error {
 	r.locked(func() { r.rounds.judged = false })
 	r.fed.raise()
 	r.awaitOutcome(ctx)
+	return nil
+}
+
+// listMissing adds the topics that decisions name and that the source has deleted. One that it hides is an error, since
+// a cut would have only a part of those transactions (M4).
+func (r *rounder) listMissing(ctx context.Context, topics map[string]int32) error {
+	var unlisted []string
+	for _, name := range r.finder.Missing() {
+		if _, listed := topics[name]; !listed {
+			unlisted, topics[name] = append(unlisted, name), 0
+		}
+	}
+	if err := r.Source.CheckVisible(ctx, unlisted); err != nil {
+		return fmt.Errorf("a transaction wrote to a topic that matches --topics: %w", err)
+	}
 	return nil
 }
 

@@ -70,7 +70,7 @@ func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 		s.Topics = append(s.Topics, saved)
 	}
 	s.Progress.BytesPerSecond, s.Progress.SecondsLeft = r.meter.update(sample{time.Now(), s.Progress.Bytes, lag})
-	s.Progress.Outside, s.Progress.Obstacle = r.finder.Outside(), ""
+	s.Suspects, s.Progress.Outside, s.Progress.Obstacle = r.finder.Suspects(), r.finder.Outside(), ""
 	if err := r.troubles.first(); err != nil {
 		s.Progress.Obstacle = err.Error()
 	} else if r.rounds.obstacle != nil {

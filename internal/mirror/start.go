@@ -99,11 +99,8 @@ func (r *run) preflight(ctx context.Context) error {
 	if r.metadata.Hidden != nil && !r.Loose {
 		return fmt.Errorf("%w; --loose works without that, but does not keep transactions whole", r.metadata.Hidden)
 	}
-	err = r.Source.CheckNamed(ctx, r.Topics)
-	for _, name := range slices.Sorted(maps.Keys(r.metadata.Topics)) {
-		if has, ok := topics[name]; ok && s.Progress.Cuts == 0 && r.filter.Topic(name) {
-			err = errors.Join(err, r.mayTake(name, has))
-		}
+	if err = r.Source.CheckNamed(ctx, r.Topics); s.Progress.Cuts == 0 {
+		err = errors.Join(err, r.checkConflicts(ctx, topics))
 	}
 	if err != nil || r.NoACLs {
 		return err
@@ -113,6 +110,17 @@ func (r *run) preflight(ctx context.Context) error {
 		_, err = policy.ACLsDiffer(ctx, r.Target.Kafka(), acls, nil)
 	}
 	return err
+}
+
+// checkConflicts returns what speaks against the matching topics that both sides have.
+func (r *run) checkConflicts(ctx context.Context, topics map[string]target.Topic) (err error) {
+	var foreign []string
+	for _, name := range slices.Sorted(maps.Keys(r.metadata.Topics)) {
+		if has, ok := topics[name]; ok && r.filter.Topic(name) && has.Owner.Name != r.Name {
+			foreign, err = append(foreign, name), errors.Join(err, r.mayTake(name, has))
+		}
+	}
+	return cmp.Or(r.checkOriginals(ctx, foreign...), err)
 }
 
 func (r *run) checkCluster(followed, found string) error {
@@ -153,6 +161,7 @@ func (r *run) restore(s *journal.State) error {
 	}
 	r.finder, r.state = cut.New(r.filter.Topic), *s
 	r.state.Topics = nil
+	r.finder.Suspect(s.Suspects)
 	r.state.Offsets = slices.DeleteFunc(s.Offsets, func(o journal.Offset) bool { return !r.filter.Group(string(o.Group)) })
 	for _, t := range s.Topics {
 		if r.filter.Topic(t.Name) {
@@ -173,7 +182,7 @@ func (r *run) restore(s *journal.State) error {
 	return nil
 }
 
-// awaitSuccessor finds out whether a takeover or another run has fenced this one.
+// awaitSuccessor finds out whether a takeover or another run has fenced this one, or its journal was deleted.
 func (r *run) awaitSuccessor(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
@@ -182,9 +191,31 @@ func (r *run) awaitSuccessor(ctx context.Context) error {
 		if err == nil && s.Promotion.Step != journal.NotBegun {
 			return errTakenOver
 		}
+		if gone := r.checkJournal(ctx); gone != nil {
+			return gone
+		}
 		if err == nil && s.Generation > r.journal.Owner.Generation || !retry.Sleep(ctx, r.tick/10) {
 			break
 		}
 	}
 	return ErrSuperseded
+}
+
+// checkJournal returns an error if the journal is known to be deleted. Only the copies then show whether the target has
+// taken over.
+func (r *run) checkJournal(ctx context.Context) (gone error) {
+	has, err := r.Target.Topics(ctx)
+	if err == nil {
+		gone = r.journal.Exists(has)
+	}
+	owned, released := false, false
+	for name, t := range r.topics {
+		if len(t.parts) > 0 && has[name].ID == t.TargetID {
+			owned, released = owned || has[name].Owner.Name == r.Name, released || has[name].Owner.Name != r.Name
+		}
+	}
+	if gone != nil && released && !owned {
+		return errTakenOver
+	}
+	return gone
 }

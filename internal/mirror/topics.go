@@ -95,7 +95,7 @@ func (r *run) voidCut(why string) {
 	if r.state.Cut != nil {
 		r.Log.Warn("the cut is void; until the next one, a promotion needs --accept-torn", "reason", why)
 	}
-	r.state.Cut, r.state.Applied, r.rounds = nil, 0, rounds{}
+	r.state.Cut, r.state.Uncovered, r.state.Applied, r.rounds = nil, nil, 0, rounds{}
 	for _, t := range r.topics {
 		for _, p := range t.parts {
 			p.Commit = nil

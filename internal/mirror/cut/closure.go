@@ -180,7 +180,7 @@ func (c *closure) cut() *Cut {
 func (c *closure) unmarked(t *txn) (list []Partition) {
 	for _, g := range t.legs {
 		end, mirrored := c.ends[g.log.Partition]
-		if mirrored && g.span.marker >= end && (!g.span.empty() || g.span.partial) {
+		if mirrored && g.span.marker >= end && g.span.mayHaveRecords() {
 			list = append(list, g.log.Partition)
 		}
 	}

@@ -51,7 +51,7 @@ type Ends struct {
 	S1     map[Partition]int64 // high watermarks of both internal topics
 	D      map[Partition]int64 // high watermarks of the mirrored partitions and of OffsetsTopic
 	S2     map[Partition]int64 // high watermarks of StateTopic
-	Topics map[string]int32    // the number of partitions of every topic of the source
+	Topics map[string]int32    // the number of partitions of every topic of the source; see Finder.Missing
 
 	Time time.Time // when the round began
 	Held bool      // the source held decisions back from S1 to S2

@@ -21,6 +21,8 @@ type Finder struct {
 	named   map[string]*txn    // the latest decision that names each topic
 	missing map[Partition]*txn // the latest decision that names a partition which should be tracked and is not
 
+	suspects []int64 // producers whose open transactions the next count takes for split
+
 	serial    int64    // of the latest round
 	cutSerial int64    // of the round that gave the last cut
 	begun     *round   // between Begin and Add
@@ -78,6 +80,9 @@ func (f *Finder) untrack(p Partition) {
 	for _, t := range f.txns {
 		t.legs = slices.DeleteFunc(t.legs, func(g *leg) bool { return g.log == l })
 		if t.state == l {
+			if t.stillSplit() {
+				f.suspects = append(f.suspects, t.pid)
+			}
 			// It is over as far as any round can tell. If it is not, the log has it again.
 			t.began, t.decided, t.ended, t.endSerial = -1, -1, -1, f.serial
 		}
@@ -123,6 +128,18 @@ func (f *Finder) Outside() []string {
 
 func (f *Finder) outside() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.named)), f.needs)
+}
+
+// Missing returns the matching topics of which a decision names a partition that is not tracked. Each prevents cuts
+// until Ends.Topics has it, with no partitions if it is known to be deleted and not just hidden.
+func (f *Finder) Missing() (topics []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for p := range f.missing {
+		topics = append(topics, p.Topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 // needs reports whether a cut depends on a topic.

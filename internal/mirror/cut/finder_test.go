@@ -134,6 +134,78 @@ func TestMarkerRepeatedBeforeTheFirstRound(t *testing.T) {
 	s.cut()
 }
 
+func TestRepeatedMarkerEndsRecordsOfAnEarlierRun(t *testing.T) {
+	for name, counted := range map[string]bool{"by its time": false, "by the count": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t)
+			s.transfer(debits, credits)
+			s.begin(debits, credits)
+			s.f.Track(debits, s.end(debits))
+			repeat := batch.Marker{PID: teller.pid, Commit: true, Time: 1}
+			if counted {
+				s.cut()
+				repeat.Time = 0
+			}
+			s.add(debits, batch.AppendMarker(nil, 0, 0, repeat))
+			s.blocked(3*patience, Unbalanced, "debits-0")
+			s.commit(debits, credits)
+			s.cut()
+		})
+	}
+}
+
+func TestRepeatedMarkerInAnInterruptedFirstCopy(t *testing.T) {
+	s := newScene(t)
+	s.transfer(debits, credits)
+	s.begin(debits, credits)
+	s.mark(debits, teller, true)
+	s.f.Track(debits, s.end(debits))
+	s.f.SuspectEarlier(debits)
+	s.blocked(3*patience, Unbalanced, "debits-0")
+	s.commit(debits, credits)
+	s.begin(debits, credits)
+	s.cut()
+}
+
+func TestSplitOutlastsItsCount(t *testing.T) {
+	s := newScene(t)
+	s.transfer(debits, credits)
+	s.begin(debits, credits)
+	s.mark(debits, teller, true)
+	s.blocked(1, Unbalanced, "teller")
+	s.f.Track(states, 0)
+	s.blocked(3*patience, Unbalanced, "teller")
+
+	suspects := s.f.Suspects()
+	s.f = newScene(t).f
+	s.f.Suspect(suspects)
+	s.f.Track(debits, s.end(debits))
+	s.blocked(3*patience, Unbalanced, "teller")
+	s.commit(debits, credits)
+	if s.cut(); len(s.f.Suspects()) > 0 {
+		t.Error("the producer stays a suspect")
+	}
+}
+
+func TestTransactionLogStaysBehind(t *testing.T) {
+	for name, logged := range map[string]bool{"before the transaction": false, "inside it": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t)
+			if logged {
+				s.log(coord.Ongoing, credits)
+			}
+			s.write(credits, teller, nil, nil)
+			s.write(debits, teller, nil, nil)
+			s.mark(debits, teller, true)
+			s.blocked(3*patience, Unbalanced, "debits-0")
+			s.mark(credits, teller, true)
+			s.log(coord.PrepareCommit, debits, credits)
+			s.log(coord.CompleteCommit)
+			s.cut()
+		})
+	}
+}
+
 func TestMissingMarker(t *testing.T) {
 	s := newScene(t)
 	s.log(coord.PrepareCommit, debits)
@@ -175,7 +247,11 @@ func TestTopics(t *testing.T) {
 	deleted := Partition{"deleted", 0}
 	s.transfer(deleted, credits)
 	delete(s.logs, deleted)
-	s.blocked(1, Unknown, "deleted-0")
+	s.blocked(3*patience, Unknown, "deleted-0") // it may be hidden
+	s.f.Begin()
+	ends := s.ends(s.partitions(), s.end)
+	ends.Topics[s.f.Missing()[0]] = 0
+	s.f.Add(ends)
 	s.cut()
 
 	s.f.Fail("credits")

@@ -20,6 +20,7 @@ type log struct {
 	lastCut    int64
 	err        error // why it cannot be read further
 	counted    bool  // nothing was missed since a round was counted
+	unjudged   bool  // a marker below from may have split a transaction that the first count finds open
 
 	open       map[int64]*span // by producer id
 	lastMarker map[int64]int64 // by producer id; old entries may be missing
@@ -40,13 +41,15 @@ type span struct {
 	marker     int64
 	markedMs   int64
 	epoch      int16 // of the last batch
-	sameEpoch  bool  // it has records of its marker's epoch, so that marker could be a repeat
+	sameEpoch  bool  // it may have records of its marker's epoch, so that marker could be a repeat
 	partial    bool  // it may have records below the offset where reading began
 	staged     []offsetRecord
 	txn        *txn // once it is paired
 }
 
 func (s *span) empty() bool { return s.first == never }
+
+func (s *span) mayHaveRecords() bool { return !s.empty() || s.partial }
 
 func newLog(p Partition, from int64) *log {
 	return &log{
@@ -148,7 +151,7 @@ func (f *Finder) readMarker(l *log, v batch.View) error {
 	s.marker, l.lastMarker[m.PID] = v.BaseOffset(), v.BaseOffset()
 	f.added++
 	if m.Commit {
-		s.markedMs, s.sameEpoch = m.Time, !s.empty() && s.epoch == m.Epoch
+		s.markedMs, s.sameEpoch = m.Time, s.mayHaveRecords() && (s.empty() || s.epoch == m.Epoch)
 		l.commits = append(l.commits, s)
 		t := l.tallyOf(producer{m.PID, m.Epoch})
 		t.markers = append(t.markers, s)

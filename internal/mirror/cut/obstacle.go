@@ -45,8 +45,8 @@ func (o *Obstacle) String() string {
 		return fmt.Sprintf("a commit of %s is not paired with its marker in %s yet; a producer of transaction "+
 			"version 1 must rest for three round trips between two commits", producer, o.Partition)
 	case Unbalanced:
-		return fmt.Sprintf("the commit markers of %s in %s do not match the transaction log; "+
-			"a marker was repeated, or a leader is out of date", producer, o.Partition)
+		return fmt.Sprintf("the commit markers of %s in %s cannot be matched with the transaction log; "+
+			"one may have been repeated, so cuts wait for the end of its open transaction", producer, o.Partition)
 	case Unknown:
 		if o.TransactionalID != "" {
 			return fmt.Sprintf("%s wrote to %s, which is new, deleted, or hidden for lack of the right to read it",

@@ -179,6 +179,7 @@ func (f *Finder) lagging(r *round) *log {
 // count advances all tallies to a round, and returns what M4 holds against it.
 func (f *Finder) count(r *round) (why *Obstacle) {
 	r.counted = true
+	f.splitSuspects(r)
 	f.findEarlierSplits(r)
 	for _, l := range f.logs {
 		for _, t := range l.tallies {
@@ -189,11 +190,11 @@ func (f *Finder) count(r *round) (why *Obstacle) {
 				why.TransactionalID = t.legs[0].txn.id
 			}
 		}
-		l.counted = true
+		l.counted, l.unjudged = true, false
 	}
 	for _, t := range f.txns {
 		if t.split != nil && t.openIn(r) {
-			why = t.obstacle(Unbalanced, t.split.Partition)
+			why = t.obstacle(Unbalanced, *t.split)
 		}
 	}
 	if o := f.checkNames(r); o != nil {
@@ -205,7 +206,8 @@ func (f *Finder) count(r *round) (why *Obstacle) {
 // checkNames looks for decisions that name a partition which is not read.
 func (f *Finder) checkNames(r *round) (why *Obstacle) {
 	for p, t := range f.missing {
-		if why = t.obstacle(Unknown, p); t.endedBefore(r) {
+		_, listed := r.Topics[p.Topic]
+		if why = t.obstacle(Unknown, p); listed && t.endedBefore(r) {
 			delete(f.missing, p) // if it exists, the next round lists it
 		}
 	}

@@ -2,8 +2,8 @@ package cut
 
 import "slices"
 
-// patience is the number of rounds for which an unchanged difference between markers and decisions prevents cuts. A
-// stale leader's difference goes away by itself. That of a repeated marker stays, so the count must start again.
+// patience is the least number of rounds for which an unchanged difference between markers and decisions prevents cuts.
+// That of a repeated or an omitted marker stays for good, so the count must start again; doubt says when it may.
 const patience = 5
 
 // tally pairs the commit markers of one producer epoch in one partition with the decisions that name both.
@@ -79,7 +79,7 @@ func (f *Finder) balance(l *log, t *tally, r *round) bool {
 		return t.doubts == 0 && ended <= markers && markers <= decided
 	case markers == ended:
 		t.pairInOrder(markers)
-	case markers > ended && !slices.ContainsFunc(t.markers[ended:markers], func(s *span) bool { return !s.empty() }):
+	case markers > ended && !slices.ContainsFunc(t.markers[ended:markers], (*span).mayHaveRecords):
 		// The surplus has committed nothing.
 	case f.doubt(l, t, r, markers-ended):
 		return false
@@ -96,44 +96,34 @@ func (t *tally) pairInOrder(n int) {
 }
 
 // doubt notes a difference at a producer that is at rest, and reports whether it still prevents cuts.
+//
+// A marker too many can tear only the transaction that is open, so cuts wait for its end, whether the transaction log
+// shows it or only its records do. A marker too few cannot be due to a deposed leader for long: the coordinator has
+// written to the successor, so its broker does not confirm the round's leaders.
 func (f *Finder) doubt(l *log, t *tally, r *round, surplus int) bool {
-	writing := false
+	var logged, writing, split bool
 	for _, open := range f.txns {
-		if open.pid == t.pid && open.openIn(r) && slices.Contains(open.partitions, l.Partition) {
-			writing = true
+		if open.pid == t.pid && open.openIn(r) {
+			logged, writing = true, writing || slices.Contains(open.partitions, l.Partition)
 			if surplus > max(t.surplus, 0) {
-				open.split = l
+				open.split = new(l.Partition)
 			}
+			split = split || open.split != nil
 		}
 	}
 	if surplus != t.surplus {
 		t.surplus, t.doubts = surplus, 0
 	}
 	t.doubts++
-	// sekali may omit a marker that would end no records. Records that wait for theirs are never given up.
-	return t.doubts <= patience || surplus < 0 && l.openAt(t.pid, r.D[l.Partition]) && !writing
-}
-
-// findEarlierSplits looks for a marker that was repeated into an open transaction before the count had an anchor. Only
-// its time can tell. If the brokers' clocks make a proper marker look late, cuts wait until that transaction ends.
-func (f *Finder) findEarlierSplits(r *round) {
-	for _, t := range f.txns {
-		if !t.openIn(r) || t.decidedIn(r) {
-			continue
-		}
-		for _, p := range t.partitions {
-			l := f.logs[p]
-			if l == nil || l.counted && (l.tallies[t.producer] == nil || !l.tallies[t.producer].adrift) {
-				continue
-			}
-			late := func(s *span) bool {
-				return s != nil && s.pid == t.pid && s.sameEpoch && s.marker < r.D[p] && s.markedMs > t.startedMs
-			}
-			if late(l.lastCommit[t.pid]) || slices.ContainsFunc(l.commits, late) {
-				t.split = l
+	if surplus > 0 && !logged {
+		for p, other := range f.logs {
+			if other.openAt(t.pid, r.D[p]) {
+				return true
 			}
 		}
 	}
+	// sekali may omit a marker that would end no records. Records that wait for theirs are never given up.
+	return t.doubts <= patience || split || surplus < 0 && l.openAt(t.pid, r.D[l.Partition]) && !writing
 }
 
 // openAt reports whether a producer has records below an offset that may commit above it.

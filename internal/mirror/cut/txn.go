@@ -27,7 +27,7 @@ type txn struct {
 	began, decided, ended int64 // offsets in state; only a commit counts as decided
 	endSerial             int64 // the latest round that had begun when its end was read
 
-	split *log // where a repeated marker may have committed a part of it early
+	split *Partition // where a repeated marker may have committed a part of it early
 }
 
 // leg is a decision's share in one tracked partition.

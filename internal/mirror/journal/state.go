@@ -29,6 +29,11 @@ type State struct {
 	Offsets []Offset     `json:"offsets,omitempty"`
 	ACLs    []policy.ACL `json:"acls,omitempty"` // those that the mirror may have created
 
+	// Uncovered are matching topics that came into view after the cut, and may be older than it.
+	Uncovered []string `json:"uncovered,omitempty"`
+	// Suspects are producers whose open transactions a repeated marker may have committed in part.
+	Suspects []int64 `json:"suspects,omitempty"`
+
 	// Applied is Cut.After of the latest cut whose batches, log starts and group offsets are all in place.
 	Applied   int64     `json:"applied,omitzero"`
 	Progress  Progress  `json:"progress"`

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -93,7 +94,10 @@ func (f *Fetcher) Fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 	if _, closed := f.closed.LoadAndDelete(node); closed && err == nil {
 		return nil, ErrReconnected
 	}
-	return got, err
+	if err != nil {
+		return nil, fmt.Errorf("source broker %d: %w", node, err)
+	}
+	return got, nil
 }
 
 func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Want, lim Limits) ([]Fetched, error) {

@@ -92,7 +92,12 @@ func (c *Client) CheckNamed(ctx context.Context, pattern string) error {
 			names = append(names, name)
 		}
 	}
-	denied, err := c.denied(ctx, names)
+	return c.CheckVisible(ctx, names)
+}
+
+// CheckVisible returns a RightError for each of the topics that the user may not see, whether it exists or not.
+func (c *Client) CheckVisible(ctx context.Context, topics []string) error {
+	denied, err := c.denied(ctx, topics)
 	return errors.Join(append(denied, err)...)
 }
 

@@ -43,7 +43,11 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	if !readOnly(req) {
 		return nil, fmt.Errorf("%s could change the source, which is only read", kmsg.NameForKey(req.Key()))
 	}
-	return c.kafka.Request(ctx, req)
+	resp, err := c.kafka.Request(ctx, req)
+	if err != nil {
+		err = fmt.Errorf("the source: %w", err)
+	}
+	return resp, err
 }
 
 func readOnly(req kmsg.Request) bool {

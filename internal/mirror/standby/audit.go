@@ -38,6 +38,10 @@ func Risks(s *journal.State) (risks []string) {
 	case s.Scope.Loose && !s.Promotion.Switch:
 		risks = append(risks, "the mirror runs with --loose, so transactions and group offsets may be torn")
 	}
+	for _, name := range s.Uncovered {
+		risks = append(risks, fmt.Sprintf("topic %s came into view after the last cut, so it may lack older records "+
+			"and group offsets", name))
+	}
 	return append(risks, TopicRisks(s)...)
 }
 

@@ -22,6 +22,8 @@ func (w *watch) writers(ctx context.Context, now *view) (found []string) {
 		switch b := now.bounds[id]; {
 		case w.base != nil && w.base.bounds[id].End != b.End:
 			found = append(found, id.String()+" is being written")
+		case b.Stable != b.End && w.base == nil: // the two are read one after the other
+			found = append(found, id.String()+" is not at rest")
 		case b.Stable != b.End:
 			found = append(found, id.String()+" has an open transaction")
 		default:
