@@ -109,6 +109,12 @@ func loginRejected(err error) bool {
 		isType[x509.CertificateInvalidError](err)
 }
 
+// reasonOf returns what a command was waiting for, without the note that its context has ended.
+func reasonOf(err error) string {
+	return strings.NewReplacer(" ("+context.DeadlineExceeded.Error()+")", "", " ("+context.Canceled.Error()+")", "").
+		Replace(err.Error())
+}
+
 // cutText gives the time of a cut and its age.
 func cutText(at time.Time) string {
 	if at.IsZero() {

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bufio"
+	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -10,6 +13,7 @@ import (
 	"time"
 
 	"sekali/internal/mirror/status"
+	"sekali/internal/mirror/target"
 	"sekali/internal/testkit"
 	"sekali/sekalitest"
 
@@ -97,6 +101,41 @@ func TestMirrorWithoutCuts(t *testing.T) {
 	tgt.refused("--wait", "mirror", "status", "dr", "--wait", "100ms")
 	tgt.refused("--accept-torn", "mirror", "promote", "dr", "--execute")
 	wantParts(t, tgt.must("mirror", "promote", "dr", "--execute", "--accept-torn"), "promoted", "risk: ")
+}
+
+func TestMirrorOfNoTopic(t *testing.T) {
+	src, tgt := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1))), toolsOf(t, sekalitest.Start(t))
+	p := startProcess(t, "mirror run dr --topics a,b --interval 50ms --from "+src.d.addr+" -b "+tgt.d.addr)
+	p.await("no topic is mirrored")
+	wantParts(t, tgt.must("mirror", "promote", "dr"), "do not start the clients")
+	code, _, said := tgt.run("mirror", "switch", "dr", "--quiet", "0", "--from", src.d.addr)
+	if code != exitFailed || !strings.Contains(said, "no topic") {
+		t.Errorf("a switch of nothing: %d\n%s", code, said)
+	}
+}
+
+func TestMirrorPromotionNamesItsWait(t *testing.T) {
+	r, w := io.Pipe()
+	done := sayIfSlow(w, 0)
+	line, err := bufio.NewReader(r).ReadString('\n')
+	ok(t, err)
+	done()
+	wantParts(t, line, "full disk")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	full := fmt.Errorf("%w (%w)", target.ErrDiskFull, ctx.Err())
+	wantParts(t, takeoverError(ctx, full).Error(), "is full; add space, and repeat")
+	if got := reasonOf(full); got != target.ErrDiskFull.Error() {
+		t.Errorf("the reason is %q", got)
+	}
+}
+
+func TestMirrorStatusOfDeadProcess(t *testing.T) {
+	var out strings.Builder
+	s := status.Status{Name: "dr", Phase: status.Following, Updated: time.Now().Add(-time.Hour), BytesPerSecond: 9}
+	ok(t, printMirror(streams{out: &out}, s))
+	wantParts(t, out.String(), "dr, not reporting", "now 0 B/s")
 }
 
 // securedSite is a daemon with its own certificate and passwords.

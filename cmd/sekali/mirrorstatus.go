@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"sekali/internal/mirror/monitor"
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/target"
 
@@ -84,7 +85,7 @@ func (c *mirrorStatusCmd) read(ctx context.Context, io streams) ([]status.Status
 		}
 	}
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("gave up after %v (%s): %w", limit, flag, err)
+		err = fmt.Errorf("gave up after %v (%s): %s", limit, flag, reasonOf(err))
 	}
 	return all, err
 }
@@ -99,7 +100,7 @@ func waitForCut(ctx context.Context, tgt *target.Client, name string) (status.St
 }
 
 func printMirror(io streams, s status.Status) error {
-	printMirrorSummary(io.out, s)
+	printMirrorSummary(io.out, monitor.ForDisplay(s, time.Now()))
 	var rows [][]string
 	for _, t := range s.Topics {
 		state := "ok"

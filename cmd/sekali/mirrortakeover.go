@@ -61,7 +61,7 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 		return takeoverError(ctx, err)
 	}
 	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}
-	return errors.Join(err, report.print(io.out, c.JSON))
+	return errors.Join(err, report.check(), report.print(io.out, c.JSON))
 }
 
 type mirrorPromoteCmd struct {
@@ -96,15 +96,33 @@ func (c *mirrorPromoteCmd) Run(io streams) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	var plan takeover.Plan
+	done := sayIfSlow(io.err, promoteNoticeAfter)
 	if c.Execute {
 		plan, err = takeover.Promote(ctx, tgt, c.Name, c.AcceptTorn)
 	} else {
 		plan, err = takeover.Preview(ctx, tgt, c.Name)
 	}
+	done()
 	if err != nil {
 		return takeoverError(ctx, err)
 	}
-	return takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}.print(io.out, c.JSON)
+	report := takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}
+	return errors.Join(report.check(), report.print(io.out, c.JSON))
+}
+
+// promoteNoticeAfter is several times as long as a promotion of a healthy target takes.
+const promoteNoticeAfter = 5 * time.Second
+
+// sayIfSlow names the usual causes of a wait, unless done is called first.
+func sayIfSlow(w io.Writer, after time.Duration) (done func()) {
+	said := &notices{w: w}
+	timer := time.AfterFunc(after, func() {
+		said.say("still working; a full disk or an offline partition holds a promotion up: see sekali cluster status")
+	})
+	return func() {
+		timer.Stop()
+		said.close()
+	}
 }
 
 // takeoverError adds what to do next.
@@ -113,10 +131,12 @@ func takeoverError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, takeover.ErrTorn):
 		return fmt.Errorf("%w\nTo take over all the same, use: sekali mirror promote NAME --execute --accept-torn", err)
+	case errors.Is(err, target.ErrDiskFull):
+		return fmt.Errorf("%w; add space, and %s", target.ErrDiskFull, repeat)
 	case errors.Is(ctx.Err(), context.Canceled):
 		return errors.New("interrupted; " + repeat)
 	case ctx.Err() != nil:
-		return fmt.Errorf("not done within --timeout; %s: %w", repeat, err)
+		return fmt.Errorf("not done within --timeout; %s: %s", repeat, reasonOf(err))
 	}
 	return err
 }
@@ -127,6 +147,14 @@ type takeoverReport struct {
 	Promoted    bool   `json:"promoted"`
 	SourceMoved bool   `json:"source_moved,omitempty"`
 	takeover.Plan
+}
+
+// check fails the takeover of nothing, so that no script goes on to start the clients on an empty target.
+func (r takeoverReport) check() error {
+	if len(r.Topics) == 0 && r.Promoted && !r.AlreadyDone {
+		return errors.New("the mirror has no topic; check its --topics and its rights on the source")
+	}
+	return nil
 }
 
 func (r takeoverReport) print(w io.Writer, asJSON bool) error {
@@ -177,6 +205,8 @@ func neverNull[T any](list []T) []T { return append([]T{}, list...) }
 
 func (r takeoverReport) nextStep() string {
 	switch {
+	case len(r.Topics) == 0 && !r.AlreadyDone:
+		return "No topic was copied, so do not start the clients on the target."
 	case r.SourceMoved:
 		return "The topics are writable, but may lack the source's last writes. Nothing fences the source."
 	case r.Promoted:

@@ -428,7 +428,9 @@ var table = map[string]row{
 		third:   []string{"github.com/dustin/go-humanize"},
 	},
 	"internal/mirror/page": {
-		project: []string{"internal/mirror/status", "internal/mirror/target", "internal/web/console"},
+		project: []string{
+			"internal/mirror/monitor", "internal/mirror/status", "internal/mirror/target", "internal/web/console",
+		},
 		third:   []string{"github.com/twmb/franz-go/pkg/kgo"},
 	},
 	"internal/mirror/policy": {

@@ -21,7 +21,22 @@ const (
 
 	// silenceMax is how long a report counts as current.
 	silenceMax = time.Minute
+	// silentAfter is how long the phase and the rate of a report are shown. A mirror reports about once a second.
+	silentAfter = 15 * time.Second
 )
+
+// Silent is shown in place of the phase of a mirror whose last report is old.
+const Silent = "not reporting"
+
+// ForDisplay returns s as a person should see it at the time now. The last report of a process that has died would
+// otherwise say for ever that it is following.
+func ForDisplay(s status.Status, now time.Time) status.Status {
+	if (s.Phase == status.Copying || s.Phase == status.Following) && now.Sub(s.Updated) >= silentAfter {
+		s.Phase, s.BytesPerSecond, s.SecondsLeft = Silent, 0, -1
+		s.Obstacle = "the mirror is not running, or cannot write its journal, as on a full disk"
+	}
+	return s
+}
 
 // Monitor keeps the latest report of one mirror. Any goroutine may call its methods.
 type Monitor struct {
@@ -57,6 +72,9 @@ func (m *Monitor) Report(s status.Status) {
 	m.mu.Unlock()
 	if due {
 		m.log.Info(s.Phase, progress(s, behind, copied)...)
+		if s.Phase == status.Following && len(s.Topics) == 0 {
+			m.log.Warn("no topic is mirrored; check the rights on the source, and --topics, which is a pattern like 'a|b'")
+		}
 	}
 }
 

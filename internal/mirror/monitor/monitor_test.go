@@ -58,3 +58,18 @@ func TestSilentMirrorDoesNotLookHealthy(t *testing.T) {
 	clk.Advance(time.Minute)
 	want(1, 62)
 }
+
+func TestOldReportIsNotShownAsCurrent(t *testing.T) {
+	at := time.Unix(1, 0)
+	for phase, later := range map[string]string{
+		status.Copying: "not reporting", status.Following: "not reporting", status.Promoted: status.Promoted,
+	} {
+		s := status.Status{Phase: phase, Updated: at, BytesPerSecond: 9}
+		if got := ForDisplay(s, at.Add(time.Second)); got.Phase != phase || got.BytesPerSecond != 9 {
+			t.Errorf("a fresh report: %+v", got)
+		}
+		if got := ForDisplay(s, at.Add(silentAfter)); got.Phase != later || later != phase && got.BytesPerSecond != 0 {
+			t.Errorf("an old report of the phase %s: %+v", phase, got)
+		}
+	}
+}

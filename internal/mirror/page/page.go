@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/mirror/monitor"
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/target"
 	"sekali/internal/web/console"
@@ -32,7 +33,7 @@ func Read(ctx context.Context, addr string, dial func(addr string) (net.Conn, er
 		if err != nil {
 			s = status.Status{Name: name, Problems: []string{"its journal could not be read: " + err.Error()}}
 		}
-		all = append(all, shown(s))
+		all = append(all, shown(monitor.ForDisplay(s, time.Now())))
 	}
 	return all, err
 }
@@ -43,7 +44,7 @@ func shown(s status.Status) console.Mirror {
 		HasCut: !s.CutTime.IsZero() && !s.Loose, CutAge: time.Duration(s.CutAgeSeconds * float64(time.Second)),
 		TimeLeft: time.Duration(max(s.SecondsLeft, 0)) * time.Second, Lag: s.Lag, Skipped: s.SkippedOffsets,
 		Copied: s.CopiedBytes, Journal: s.JournalBytes, Rate: int64(s.BytesPerSecond), Obstacle: s.Obstacle,
-		Problems: s.Problems, OutsideTopics: s.OutsideTopics, BusyGroups: s.BusyGroups,
+		Problems: s.Problems, OutsideTopics: s.OutsideTopics, BusyGroups: s.BusyGroups, Silent: s.Phase == monitor.Silent,
 	}
 	for _, t := range s.Topics {
 		m.Topics = append(m.Topics, console.MirrorTopic(t))

@@ -15,6 +15,7 @@ const mirrorsWait = 5 * time.Second
 type Mirror struct {
 	Name, Phase, Source string
 	Promoted, HasCut    bool
+	Silent              bool          // its last report is old
 	CutAge, TimeLeft    time.Duration // TimeLeft is 0 if it is not known
 	Lag, Skipped        int64         // in offsets
 	Copied, Journal     int64         // in bytes
