@@ -104,9 +104,14 @@ func TestMirrorWithoutCuts(t *testing.T) {
 }
 
 func TestMirrorOfNoTopic(t *testing.T) {
-	src, tgt := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1))), toolsOf(t, sekalitest.Start(t))
+	standby := sekalitest.Start(t)
+	src, tgt := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1))), toolsOf(t, standby)
 	p := startProcess(t, "mirror run dr --topics a,b --interval 50ms --from "+src.d.addr+" -b "+tgt.d.addr)
 	p.await("no topic is mirrored")
+	wantParts(t, tgt.must("mirror", "status", "dr", "--wait", "1m"), "none so far")
+	testkit.Eventually(t, "the console warns", func() bool {
+		return strings.Contains(webPage(t, standby.URL()+"/console/mirrors"), "no topic so far")
+	})
 	wantParts(t, tgt.must("mirror", "promote", "dr"), "do not start the clients")
 	code, _, said := tgt.run("mirror", "switch", "dr", "--quiet", "0", "--from", src.d.addr)
 	if code != exitFailed || !strings.Contains(said, "no topic") {

@@ -139,6 +139,7 @@ func printMirrorSummary(w io.Writer, s status.Status) {
 	if s.Phase == status.Promoted {
 		return
 	}
+	line(len(s.Topics) == 0, "topics", "none so far; check --topics and the rights on the source")
 	line(s.Obstacle != "", "next cut waits", s.Obstacle)
 	line(!s.Updated.IsZero(), "last report", cutText(s.Updated))
 	line(true, "lag", humanize.Comma(s.Lag)+" offsets")

@@ -151,7 +151,7 @@ type takeoverReport struct {
 
 // check fails the takeover of nothing, so that no script goes on to start the clients on an empty target.
 func (r takeoverReport) check() error {
-	if len(r.Topics) == 0 && r.Promoted && !r.AlreadyDone {
+	if len(r.Topics) == 0 && r.Promoted {
 		return errors.New("the mirror has no topic; check its --topics and its rights on the source")
 	}
 	return nil
@@ -205,7 +205,7 @@ func neverNull[T any](list []T) []T { return append([]T{}, list...) }
 
 func (r takeoverReport) nextStep() string {
 	switch {
-	case len(r.Topics) == 0 && !r.AlreadyDone:
+	case len(r.Topics) == 0:
 		return "No topic was copied, so do not start the clients on the target."
 	case r.SourceMoved:
 		return "The topics are writable, but may lack the source's last writes. Nothing fences the source."

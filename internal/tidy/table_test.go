@@ -431,7 +431,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/mirror/monitor", "internal/mirror/status", "internal/mirror/target", "internal/web/console",
 		},
-		third:   []string{"github.com/twmb/franz-go/pkg/kgo"},
+		third: []string{"github.com/twmb/franz-go/pkg/kgo"},
 	},
 	"internal/mirror/policy": {
 		project: []string{"auth", "store"},
