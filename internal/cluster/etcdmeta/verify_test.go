@@ -191,8 +191,8 @@ func TestKilledMemberStartsBesideRunningOnes(t *testing.T) {
 	t.Parallel()
 	leader, others := roles(t, startAll(t, configs(t, 3)))
 	s := others[0]
-	for _, pending := range []bool{false, true} {
-		c := s.cfg
+	for cases := []bool{false, true}; len(cases) > 0; {
+		pending, c, term := cases[0], s.cfg, s.srv.Term()
 		c.Dir, c.Running = t.TempDir(), map[int32]string{leader.cfg.NodeID: leader.cfg.Listen}
 		var file bytes.Buffer
 		for i := range 3 {
@@ -206,6 +206,12 @@ func TestKilledMemberStartsBesideRunningOnes(t *testing.T) {
 		snapshot(t, s)
 		must(t, os.CopyFS(c.Dir, os.DirFS(s.cfg.Dir)))
 		must(t, errors.Join(s.Close(), os.WriteFile(datadir.ToBackendFileName(c.Dir), file.Bytes(), 0o600)))
+		if snapshot(t, leader); leader.srv.Term() != term {
+			// An election adds an entry. If the member acknowledged it after the copy, the copy is no state of a kill.
+			s = start(t, s.cfg)
+			continue
+		}
+		cases = cases[1:]
 		if s = start(t, c); s.files.Pending != pending {
 			t.Errorf("pending entries: %v, want %v", s.files.Pending, pending)
 		}
