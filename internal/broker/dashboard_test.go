@@ -15,6 +15,7 @@ import (
 	"sekali/internal/metrics/series"
 	"sekali/internal/mirror/monitor"
 	mirrorstatus "sekali/internal/mirror/status"
+	"sekali/internal/oauth"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,6 +52,7 @@ func busyMetrics(t *testing.T) exposed {
 	n.openAges.Look()
 	n.metrics.WatchFindings(findingKinds(someFindings))
 	n.metrics.WatchCertificates(startSecure(t, func(*Config) {}).certificates())
+	n.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(startOAuth(t, startProvider(t), nil).securities))
 	n.metrics.Denied(auth.Write)
 	committed := make(chan *kerr.Error, 1)
 	n.engine.Groups().Commit(group.CommitIn{Member: group.Member{Group: "g", Generation: -1}, Version: 8, PID: -1,

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
+	"sekali/internal/oauth"
 	"sekali/wire"
 )
 
@@ -29,7 +31,24 @@ type login struct {
 	bare      bool       // tokens come without a header (SaslHandshake 0)
 }
 
+// rejectedToken returns why the client was sent oauth.Rejection, or nil if it was not.
+func (l *login) rejectedToken() error {
+	if token, ok := l.exchange.(*oauth.Login); ok {
+		return token.Rejected
+	}
+	return nil
+}
+
+// fault is the reason of a failed step, which holds no secret.
+func (l *login) fault(in []byte, err error) string {
+	if l.mechanism == oauth.Mechanism {
+		return err.Error()
+	}
+	return loginFault(l.mechanism, in)
+}
+
 var (
+	errOtherUser  = errors.New("a login must be renewed by the same user")
 	errLoginFirst = errors.New("broker: request before login")
 	errExpired    = errors.New("broker: login has expired")
 	errNobody     = errors.New("broker: no principal for the client certificate")
@@ -81,6 +100,7 @@ func (c *conn) budgetOf(h wire.Head) *budget {
 	switch {
 	case c.ident.Load() != nil:
 		return c.s.budget
+	case c.lis.security.takesTokens() && h.Size <= loginBytes+oauth.TokenBytesMax:
 	case h.Size > loginBytes:
 		return c.s.strangers
 	}
@@ -106,6 +126,9 @@ func (s *Server) handleSASLHandshake(r *connRequest) kmsg.Response {
 		return r.lastAnswer(resp, 0)
 	}
 	c.login = login{mechanism: req.Mechanism, exchange: s.auth.NewLogin(req.Mechanism), bare: req.Version == 0}
+	if req.Mechanism == oauth.Mechanism {
+		c.login.exchange = sec.tokens.verifier.NewLogin(c.ctx)
+	}
 	return resp
 }
 
@@ -124,9 +147,15 @@ func (s *Server) handleSASLAuthenticate(r *connRequest) kmsg.Response {
 		return r.lastAnswer(resp, 0)
 	}
 	out, lifetime, err := c.step(req.SASLAuthBytes)
+	if errors.Is(err, oauth.ErrUnavailable) {
+		c.close(err) // clients retry after a lost connection, but give up after a failed login
+	}
 	if err != nil {
 		resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
-		resp.ErrorMessage = new("Authentication failed: " + loginFault(c.login.mechanism, req.SASLAuthBytes) + ".")
+		resp.ErrorMessage = new("Authentication failed: " + c.login.fault(req.SASLAuthBytes, err) + ".")
+		if c.login.rejectedToken() != nil {
+			resp.ErrorMessage = new(oauth.Rejection)
+		}
 		return r.lastAnswer(resp, s.cfg.Security.FailDelay)
 	}
 	resp.SASLAuthBytes = api.OrBytes(out)
@@ -139,23 +168,30 @@ func (s *Server) handleSASLAuthenticate(r *connRequest) kmsg.Response {
 // step goes on with the exchange. After the last token the connection has its identity; lifetime is how long, 0 for
 // ever. A renewal has to be by the same user.
 func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
+	if err := c.login.rejectedToken(); err != nil {
+		return nil, 0, err // reported in the step before, since a client need not come back for this one
+	}
 	out, done, err := c.login.exchange.Step(in)
 	was := c.ident.Load()
 	if err == nil && done && was != nil && was.Name != c.login.exchange.Principal() {
-		err = auth.ErrLogin
+		err = errOtherUser
 	}
-	if err != nil {
+	if failure := cmp.Or(err, c.login.rejectedToken()); failure != nil {
 		c.s.metrics.AuthFailed(c.login.mechanism)
 		c.s.complaints.Warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
-			"mechanism", c.login.mechanism, "err", loginFault(c.login.mechanism, in))
-		return nil, 0, err
+			"mechanism", c.login.mechanism, "err", c.login.fault(in, failure))
+		return out, 0, err
 	}
 	if !done {
 		return out, 0, nil
 	}
 	id := &identity{Principal: auth.Principal{Name: c.login.exchange.Principal(), Host: c.ip},
 		mechanism: c.login.mechanism}
-	if lifetime = c.lis.security.renew; lifetime > 0 {
+	lifetime = c.lis.security.renew
+	if token, ok := c.login.exchange.(*oauth.Login); ok {
+		lifetime = c.lis.security.tokens.lifetime(token.Grant.Left(c.s.clk))
+	}
+	if lifetime > 0 {
 		id.expires = c.s.clk.Mono() + lifetime
 	}
 	c.login = login{}

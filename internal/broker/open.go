@@ -13,6 +13,7 @@ import (
 	"sekali/internal/fetchsession"
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
+	"sekali/internal/oauth"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -102,6 +103,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
 	s.metrics.ShowVersion(s.cfg.Version)
 	s.metrics.WatchCertificates(s.certificates())
+	s.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(s.securities))
 	s.metrics.WatchFindings(findingKinds(s.core.Findings))
 	s.metrics.WatchStore(s.store, s.cfg.WatermarksMax, s.clk)
 	if !s.clustered {

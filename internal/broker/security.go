@@ -21,6 +21,7 @@ type listenerSecurity struct {
 	mechanisms []string   // of SASL; empty: no login
 	names      auth.NameRules
 	renew      time.Duration // how long a login holds; 0: for ever
+	tokens     tokenLogins
 }
 
 // tellUnguarded says at start if a listener asks who connects while nothing asks what they may do.
@@ -87,12 +88,18 @@ func (s *Server) secureAll() error {
 		if err != nil {
 			return err
 		}
+		var shared bool
+		if sec.tokens, shared = tokenLoginsOf(s.securities, settings.ListenerName(l.Name)); !shared {
+			if sec.tokens, err = openTokenLogins(&s.cfg, settings.ListenerName(l.Name), sec.mechanisms); err != nil {
+				return fmt.Errorf("broker: listener %s: %w", settings.ListenerName(l.Name), err)
+			}
+		}
 		known[strings.ToLower(settings.ListenerName(l.Name))] = true
 		s.securities = append(s.securities, sec)
 	}
 	for name, set := range s.cfg.Security.ByListener {
-		for setting := range set {
-			if !known[name] {
+		for setting, value := range set {
+			if !known[name] && !settings.IsOAuthDefault(setting, value) {
 				return fmt.Errorf("broker: %s%s.%s: no listener is named %s", settings.ListenerPrefix, name, setting, name)
 			}
 		}

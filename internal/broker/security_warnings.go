@@ -12,12 +12,14 @@ import (
 // warnSecurity logs the security settings and ACLs that have no effect, or another one than in Kafka.
 func (s *Server) warnSecurity() {
 	c := &s.cfg.Security
-	used := map[string]bool{}
+	used, namesProvider := map[string]bool{}, false
 	for _, l := range slices.Concat(s.listeners, s.web.listeners) {
 		name := strings.ToLower(settings.ListenerName(l.cfg.Name))
 		own := c.ByListener[name]
 		has := map[string]bool{"ssl": l.security.tls != nil, "sasl": len(l.security.mechanisms) > 0}
 		used["ssl"], used["sasl"] = used["ssl"] || has["ssl"], used["sasl"] || has["sasl"]
+		used["oauth"] = used["oauth"] || l.security.takesTokens()
+		namesProvider = namesProvider || c.OfOAuth(name, settings.OAuthKeysSetting) != ""
 		s.warnUnused(settings.ListenerPrefix+name+".", own, has)
 		_, overridden := own["ssl.client.auth"]
 		if v := c.Of(name, "ssl.client.auth"); has["ssl"] && has["sasl"] && !overridden && v != "none" {
@@ -27,6 +29,9 @@ func (s *Server) warnSecurity() {
 		}
 	}
 	s.warnUnused("", c.Set, used)
+	if namesProvider && !used["oauth"] {
+		s.log.Warn("OAuth settings have no effect", "help", "add OAUTHBEARER to sasl.enabled.mechanisms of a SASL listener")
+	}
 	acls := s.auth.Find(auth.Filter{Type: auth.AnyResource, Pattern: auth.AnyPattern, Operation: auth.AnyOperation,
 		Permission: auth.AnyPermission})
 	if c.Authorizer == "" && c.Supers != "" {

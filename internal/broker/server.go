@@ -340,6 +340,9 @@ func (s *Server) release(ctx context.Context) error {
 	if s.front != nil {
 		s.front.Close()
 	}
+	for _, sec := range s.securities {
+		sec.tokens.close()
+	}
 	keep("socket for copies", s.stopCopies())
 	if s.core != nil {
 		if err := s.core.Close(ctx); err != nil {

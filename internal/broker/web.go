@@ -55,8 +55,8 @@ func (s *Server) openWeb(ctx context.Context) error {
 			}
 		}
 		s.web.listeners = append(s.web.listeners, l)
-		g := webgate.Listener{Name: settings.ListenerName(cfg.Name), Ln: l.ln, Passwords: len(l.security.mechanisms) > 0,
-			Names: l.security.names}
+		g := webgate.Listener{Name: settings.ListenerName(cfg.Name), Ln: l.ln, Passwords: l.security.takesPasswords(),
+			Tokens: l.security.tokens.verifier, Names: l.security.names}
 		if l.security.tls != nil {
 			g.TLS = l.security.tls.outer
 		}
@@ -68,6 +68,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
 		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.Warn,
 		Ready:       func(inSync bool) bool { return !s.clustered || s.reporter.NotReady(inSync) == "" },
+		TokenFailed: func() { s.metrics.AuthFailed(metrics.AuthBearer) },
 		LoginFailed: func(handshake bool) { s.metrics.AuthFailed(choice(handshake, metrics.AuthTLS, metrics.AuthBasic)) },
 	})
 	s.warnOpenWeb()
@@ -89,7 +90,8 @@ func (s *Server) warnOpenWeb() {
 			s.log.Warn("an HTTP listener asks for no login, although a Kafka listener does", "address", l.ln.Addr(),
 				"help", "give it a protocol: --http SASL_SSL://HOST:PORT")
 		case len(l.security.mechanisms) > 0 && l.security.tls == nil && !isLoopback(hostOf(l.ln.Addr())):
-			s.log.Warn("HTTP passwords cross the network unencrypted", "address", l.ln.Addr(), "help", "use SASL_SSL")
+			s.log.Warn("HTTP "+choice(l.security.takesPasswords(), "passwords", "tokens")+" cross the network unencrypted",
+				"address", l.ln.Addr(), "help", "use SASL_SSL")
 		}
 	}
 }

@@ -58,6 +58,12 @@ var table = map[string]row{
 
 	"auth": {project: []string{"meta"}, third: []string{"github.com/xdg-go/scram"}},
 
+	"internal/oauth": {project: []string{"auth", "internal/clock"}, third: []string{"github.com/go-jose/go-jose"}},
+	"internal/oauth/oauthtest": {
+		project: []string{"internal/check", "internal/clock"},
+		third:   []string{"github.com/go-jose/go-jose"},
+	},
+
 	"internal/quota": {project: []string{"meta", "internal/clock"}},
 
 	"clean": {project: []string{"batch", "index", "internal/check"}},
@@ -235,7 +241,9 @@ var table = map[string]row{
 	"internal/web/admin":   {project: []string{"internal/connlimit"}},
 	"internal/web/respell": {},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
-	"internal/web/gate":    {project: []string{"internal/web/problem", "auth", "meta", "internal/clock"}},
+	"internal/web/gate": {project: []string{
+		"internal/web/problem", "internal/oauth", "auth", "meta", "internal/clock",
+	}},
 	"internal/web/api": {
 		project: []string{
 			"internal/search",
@@ -268,7 +276,8 @@ var table = map[string]row{
 			"internal/kafkaconf", "internal/kraft", "internal/memconn", "internal/metrics", "internal/metrics/series",
 			"internal/node", "internal/quota", "internal/rejection", "internal/telemetry", "internal/textfile",
 			"internal/tlsconf", "internal/twophase", "internal/vfs", "internal/web/admin", "internal/web/api",
-			"internal/web/console", "internal/web/gate", "internal/firstbatch", "meta", "plog", "store", "wire",
+			"internal/web/console", "internal/web/gate", "internal/firstbatch",
+			"internal/oauth", "meta", "plog", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -336,7 +345,7 @@ var table = map[string]row{
 			"internal/mirror/owner",
 			"auth", "coord", "engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica",
 			"internal/fetchsession", "internal/kafkaconf", "internal/node", "internal/quota", "internal/telemetry",
-			"internal/tlsconf", "internal/units", "meta", "store", "wire",
+			"internal/oauth", "internal/tlsconf", "internal/units", "meta", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -516,7 +525,7 @@ var testOnly = []string{
 	"internal/testkit", "internal/testkit/porttest",
 	"internal/metrics/metricstest", "internal/metrics/prom", "internal/mirror/monitor", "internal/mirror/status",
 	"internal/testkit/storetest", "internal/fsck",
-	"internal/kraft/krafttest",
+	"internal/kraft/krafttest", "internal/oauth/oauthtest",
 	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 	"sekalitest",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/oauth"
 	"sekali/internal/tlsconf"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,15 +24,15 @@ type listenerSetting struct {
 }
 
 // listenerSettings by name; a listener's own are listener.name.<name in small letters>.<setting>.
-var listenerSettings = map[string]listenerSetting{
+var listenerSettings = withOAuth(map[string]listenerSetting{
 	"connections.max.reauth.ms": {"How long until a SASL client must authenticate again; 0: never.", "0",
 		kmsg.ConfigTypeLong, func(v string) error {
 			_, err := ParseBetween(v, 0, math.MaxInt64)
 			return err
 		}},
-	"sasl.enabled.mechanisms": {"Mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512.",
+	"sasl.enabled.mechanisms": {"Mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.",
 		auth.ScramSHA256 + "," + auth.ScramSHA512, kmsg.ConfigTypeList, func(v string) error {
-			return allOf(SplitList(v), auth.Mechanisms)
+			return allOf(SplitList(v), append(slices.Clone(auth.Mechanisms), oauth.Mechanism))
 		}},
 	"ssl.client.auth": {"Whether clients present a certificate: none, requested or required.", "none",
 		kmsg.ConfigTypeString, func(v string) error {
@@ -69,14 +70,14 @@ var listenerSettings = map[string]listenerSetting{
 	"ssl.truststore.location": {"PEM file with the CAs that sign clients' certificates; it is read " +
 		"again when it has changed.", "", kmsg.ConfigTypeString, nil},
 	"ssl.truststore.type": {"Format of the file in ssl.truststore.location: PEM.", "PEM", kmsg.ConfigTypeString, onlyPEM},
-}
+})
 
 const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
-// listenerCase gives the values that may be written in any letter case their stored form.
-var listenerCase = map[string]func(string) string{
+// storedForm gives the values that may be written in several ways their stored form.
+var storedForm = map[string]func(string) string{
 	"sasl.enabled.mechanisms": strings.ToUpper, "ssl.client.auth": strings.ToLower,
-	"ssl.keystore.type": strings.ToUpper, "ssl.truststore.type": strings.ToUpper,
+	"ssl.keystore.type": strings.ToUpper, "ssl.truststore.type": strings.ToUpper, oauthJAAS: withoutJAASOptions,
 }
 
 func onlyPEM(v string) error {
@@ -145,7 +146,7 @@ func securitySettings() []Setting {
 func listenerScoped(
 	name, base string, get func(*Config) map[string]string, put func(*Config, map[string]string),
 ) Setting {
-	row := listenerSettings[base]
+	row, _ := listenerRow(base)
 	return Setting{Name: name, Type: row.kind, Doc: row.doc,
 		get: func(c *Config) string {
 			if v, ok := get(c)[base]; ok {
@@ -155,7 +156,7 @@ func listenerScoped(
 		},
 		set: func(c *Config, v string) error {
 			v = strings.TrimSpace(v)
-			if fold := listenerCase[base]; fold != nil {
+			if fold := storedForm[base]; fold != nil {
 				v = fold(v)
 			}
 			if row.check != nil {
@@ -183,7 +184,7 @@ const ListenerPrefix = "listener.name."
 func listenersOwn(name string) (Setting, bool) {
 	rest, ok := strings.CutPrefix(name, ListenerPrefix)
 	listener, base, dot := strings.Cut(rest, ".")
-	if _, known := listenerSettings[base]; !ok || !dot || !known || listener == "" {
+	if _, known := listenerRow(base); !ok || !dot || !known || listener == "" {
 		return Setting{}, false
 	}
 	listener = strings.ToLower(listener)

@@ -58,7 +58,7 @@ func (c *Config) Get(name string) string {
 func (c *Config) Set(name, value string) error {
 	var err error
 	if s, ok := settingNamed(name); ok {
-		err = s.assign(c, value)
+		err = s.assign(c, orOAuthDefault(name, value))
 	} else if store.IsServerSetting(name) {
 		err = c.setTopicDefault(name, value)
 	} else {
@@ -83,6 +83,8 @@ func (e *SettingError) Told() string {
 		return ShownName(e.Name) + ": " + e.Reason
 	case isSecret(e.Name):
 		return ShownName(e.Name) + ": " + e.Reason
+	case strings.HasSuffix(e.Name, oauthJAAS):
+		return e.Name + "=" + Hidden + ": " + e.Reason
 	case HoldsSecret(e.Value):
 		return e.Name + "=" + Hidden + ": the value seems to hold a secret" // the reason may quote it
 	}

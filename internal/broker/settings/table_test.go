@@ -49,6 +49,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"listener.security.protocol.map": "OTHER:SASL_SSL,PLAINTEXT:PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
 		"sasl.server.max.receive.size": "2048", "ssl.client.auth": "required", "ssl.enabled.protocols": "TLSv1.3",
 		"ssl.protocol": "TLSv1.2", "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384", "principal.builder.class": "",
+		"sasl.oauthbearer.allow.unverified.issuer": "true", "sasl.oauthbearer.allow.unverified.audience": "true",
 		"ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM",
 		"ssl.principal.mapping.rules":    "RULE:^CN=(.*)$/$1/L,DEFAULT",
 		"sekali.request.other.max.bytes": "65536", "socket.request.max.bytes": "65536",

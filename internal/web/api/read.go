@@ -165,7 +165,8 @@ func (c *call) readPage(from front.Position, o front.ReadOptions, memory *lease,
 }
 
 func errRevoked() error {
-	return problem.New(http.StatusUnauthorized, "unauthenticated", "the user was deleted, or has another password")
+	return problem.New(http.StatusUnauthorized, "unauthenticated",
+		"the token has expired, or the user was deleted, or has another password")
 }
 
 // awaitRecord is the wait of a long poll, which holds nothing of the budget.

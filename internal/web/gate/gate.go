@@ -15,6 +15,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/clock"
+	"sekali/internal/oauth"
 	"sekali/internal/web/problem"
 )
 
@@ -25,9 +26,10 @@ const headerBytesMax = 32 << 10
 type Listener struct {
 	Name      string
 	Ln        net.Listener
-	TLS       *tls.Config    // nil: none
-	Passwords bool           // Basic authentication; otherwise the name in the client's certificate, or nobody's
-	Names     auth.NameRules // of certificates
+	TLS       *tls.Config     // nil: none
+	Passwords bool            // Basic authentication; otherwise the name in the client's certificate, or nobody's
+	Tokens    *oauth.Verifier // of bearer tokens, with or without Passwords; nil: none
+	Names     auth.NameRules  // of certificates
 }
 
 // Config is what a Gate needs. All functions must be set.
@@ -50,6 +52,8 @@ type Config struct {
 	Served func(route string, status int, took time.Duration)
 	// LoginFailed is called for a wrong password, or a failed handshake.
 	LoginFailed func(handshake bool)
+	// TokenFailed is called for a bearer token that is not accepted.
+	TokenFailed func()
 	// Warn logs what clients can provoke, so it must limit its rate.
 	Warn func(msg string, args ...any)
 }

@@ -26,7 +26,7 @@ type Caller struct {
 
 type session struct {
 	Caller
-	proven bool        // by a password or a certificate
+	proven bool        // by a password, a token or a certificate
 	valid  func() bool // nil: for ever
 }
 
@@ -45,7 +45,8 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, sessionKey{}, &session{Caller: c})
 }
 
-// Revoked reports whether the user of the request has been deleted, or given another password, since the login.
+// Revoked reports whether the user of the request has been deleted, or given another password, since the login,
+// or whether the token has expired.
 func Revoked(ctx context.Context) bool {
 	s, ok := ctx.Value(sessionKey{}).(*session)
 	return ok && s.valid != nil && !s.valid()
@@ -54,6 +55,8 @@ func Revoked(ctx context.Context) bool {
 func (g *Gate) login(l *Listener, out http.Header, r *http.Request) (*session, *problem.Problem) {
 	s := &session{Caller: Caller{Principal: auth.Anonymous, Host: withoutPort(r.RemoteAddr), Listener: l.Name}}
 	switch {
+	case l.Tokens != nil:
+		return s, g.loginByToken(l, s, out, r)
 	case l.Passwords:
 		return s, g.loginByPassword(s, out, r)
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:

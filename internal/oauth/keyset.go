@@ -1,0 +1,101 @@
+package oauth
+
+import (
+	"crypto/rsa"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/json"
+)
+
+const (
+	keysMax       = 100 // a token without a key id is tried with each
+	rsaBitsMin    = 2048
+	rememberedMax = 4096
+)
+
+type digest = [sha256.Size]byte
+
+// keySet is one load of the provider's keys. It remembers the tokens that they have verified, since an HTTP client
+// sends its token with every request. The next load starts with none, so a token does not outlive its key.
+type keySet struct {
+	keys []jose.JSONWebKey
+
+	mu       sync.Mutex
+	verified map[digest]Grant
+}
+
+// parseKeys reads a JWKS (RFC 7517). It decodes key by key, so that one of an unknown kind does not cost the others.
+func parseKeys(text []byte) (*keySet, error) {
+	var document struct {
+		Keys []json.RawMessage `json:"keys"`
+	}
+	if json.Unmarshal(text, &document) != nil || document.Keys == nil {
+		return nil, errors.New("not a JSON Web Key Set; use the jwks_uri of the provider's OpenID configuration")
+	}
+	if len(document.Keys) > keysMax {
+		return nil, fmt.Errorf("the key set has more than %d keys", keysMax)
+	}
+	set := &keySet{verified: map[digest]Grant{}}
+	for _, raw := range document.Keys {
+		var key jose.JSONWebKey
+		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
+			continue
+		}
+		key = key.Public()
+		if r, isRSA := key.Key.(*rsa.PublicKey); key.Valid() && (!isRSA || r.N.BitLen() >= rsaBitsMin) {
+			set.keys = append(set.keys, key)
+		}
+	}
+	if len(set.keys) == 0 {
+		return nil, errors.New("the key set has no key for signatures: RSA of at least 2048 bits, ECDSA or Ed25519")
+	}
+	return set, nil
+}
+
+// verify checks a signature. A key that the token brings or points to (jwk, jku, x5c, x5u) is never used.
+func (s *keySet) verify(signed *jose.JSONWebSignature) error {
+	header, failure := signed.Signatures[0].Header, errUnknownKey
+	for _, key := range s.keys {
+		if header.KeyID != "" {
+			if header.KeyID != key.KeyID {
+				continue
+			}
+			failure = errSignature
+		}
+		if key.Algorithm != "" && key.Algorithm != header.Algorithm {
+			continue
+		}
+		if _, err := signed.Verify(key.Key); err == nil {
+			return nil
+		}
+	}
+	return failure
+}
+
+func (s *keySet) ids() []string {
+	var ids []string
+	for _, key := range s.keys {
+		ids = append(ids, fmt.Sprintf("%.64s", key.KeyID))
+	}
+	return ids
+}
+
+func (s *keySet) recall(token digest) (Grant, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g, ok := s.verified[token]
+	return g, ok
+}
+
+func (s *keySet) remember(token digest, g Grant) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.verified) >= rememberedMax {
+		clear(s.verified)
+	}
+	s.verified[token] = g
+}
