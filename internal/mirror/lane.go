@@ -228,6 +228,7 @@ func (l *lane) fetch(ctx context.Context, md *source.Metadata, feeds []*feed) []
 	all, err := l.fetcher.Fetch(ctx, md, l.id.node, wants, source.Limits{
 		Wait: l.tick / 4, Bytes: fetchBytes, PartitionBytes: int32(max(partitionBytes, fetchBytes/len(feeds))),
 	})
+	l.checkSettings(ctx, feeds, all)
 	deliveries := make([]delivery, 0, len(feeds))
 	for i, f := range feeds {
 		var d delivery

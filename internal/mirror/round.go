@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"sekali/internal/mirror/cut"
-	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/source"
 )
@@ -66,7 +65,7 @@ func (r *rounder) round(ctx context.Context) error {
 		r.holdAt = time.Now().Add(holdRest * time.Since(b.at))
 	}
 	if err == nil {
-		err = cmp.Or(r.listMissing(ctx, ends.Topics), r.checkIDs(ctx))
+		err = cmp.Or(r.listMissing(ctx, ends.Topics), r.checkSettings(ctx))
 	}
 	if err != nil {
 		r.locked(func() { r.state.Progress.DroppedRounds++ })
@@ -94,28 +93,6 @@ func (r *rounder) listMissing(ctx context.Context, topics map[string]int32) erro
 		return fmt.Errorf("a transaction wrote to a topic that matches --topics: %w", err)
 	}
 	return nil
-}
-
-// checkIDs drops a round if settings of message ids have changed, and has them copied. Other settings may follow late,
-// but without these the target would not recognise the retry of a record in the cut.
-func (r *rounder) checkIDs(ctx context.Context) error {
-	copied := map[string]policy.Settings{}
-	r.locked(func() {
-		for name, t := range r.topics {
-			if t.followed() && t.settings != nil {
-				copied[name] = t.settings
-			}
-		}
-	})
-	changed, err := policy.IDsChanged(ctx, r.Source, copied)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, name := range changed {
-		if t := r.topics[name]; t != nil {
-			t.settings, err = nil, fmt.Errorf("the settings of message ids of topic %s have changed", name)
-		}
-	}
-	return err
 }
 
 // awaitOutcome starts the next round early if that can help.

@@ -18,6 +18,8 @@ var (
 		"the target, or give --no-acls to copy the records without that protection")
 	// ErrMirrored rejects a chain of mirrors. A copy has commit markers without their decisions, so it has no cuts.
 	ErrMirrored = errors.New("the source's topic is itself the copy of a mirror that has not taken over")
+	// ErrChanged follows the name of a setting that must be copied again.
+	ErrChanged = errors.New("has changed on the source")
 
 	errIncomplete = errors.New("the response is incomplete")
 )

@@ -60,6 +60,27 @@ var copiedSettings = sync.OnceValue(func() map[string]store.Setting {
 	return all
 })
 
+// keepingSettings names those that decide which records and message ids a topic keeps.
+var keepingSettings = sync.OnceValue(func() []string {
+	names := []string{"cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "retention.ms"}
+	for _, s := range store.Settings() {
+		if strings.HasPrefix(s.Name, store.IDSettingPrefix) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+})
+
+// mayKeepMore compares one of keepingSettings. A lower limit does not count: Kafka's brokers may have different
+// defaults, and one copied value must satisfy them all.
+func (s Settings) mayKeepMore(than Settings, name string) bool {
+	if name == "cleanup.policy" || strings.HasPrefix(name, store.IDSettingPrefix) {
+		return canonical(copiedSettings()[name], s.value(name)) != than.value(name)
+	}
+	limit, other := s.number(name), than.number(name)
+	return other >= 0 && (limit < 0 || limit > other)
+}
+
 // choose returns what is copied of all settings of a topic, in the form in which the target describes them.
 func choose(effective Settings) (Settings, error) {
 	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} {

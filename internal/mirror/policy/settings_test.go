@@ -102,3 +102,23 @@ func TestSettingsOfOtherBrokers(t *testing.T) {
 		t.Errorf("compacted %v, ids %v, tombstones for %v", got.Compacted(), got.Deduplicated(), got.DeleteRetention())
 	}
 }
+
+func TestOnlySettingsThatKeepMoreAreUrgent(t *testing.T) {
+	t.Parallel()
+	src := start(t, sekalitest.Topic("t", 1))
+	for _, c := range []struct {
+		name, copied string
+		want         error
+	}{
+		{"retention.ms", "1", ErrChanged}, {"retention.ms", "-1", nil}, {"retention.bytes", "1", ErrChanged},
+		{"cleanup.policy", "compact", ErrChanged}, {"min.compaction.lag.ms", "1", nil}, {idMax, "1", ErrChanged},
+		{"segment.ms", "1", nil},
+	} {
+		copied, failed := ReadSettings(t.Context(), src, []string{"t"})
+		must(t, failed["t"])
+		copied["t"][c.name] = c.copied
+		if err := CheckSettings(t.Context(), src, copied)["t"]; !errors.Is(err, c.want) {
+			t.Errorf("%s was copied as %s: %v, want %v", c.name, c.copied, err, c.want)
+		}
+	}
+}

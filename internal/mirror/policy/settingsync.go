@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"sekali/store"
 )
 
 // ReadSettings returns the settings to copy. Each topic is in exactly one of the two results.
@@ -28,23 +26,18 @@ func ReadSettings(ctx context.Context, src kmsg.Requestor, topics []string) (map
 	return all, failed
 }
 
-// IDsChanged returns the topics whose message ids the source no longer treats as their copied settings say.
-func IDsChanged(ctx context.Context, src kmsg.Requestor, copied map[string]Settings) (changed []string, _ error) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(copiedSettings())), func(name string) bool {
-		return !strings.HasPrefix(name, store.IDSettingPrefix)
-	})
-	topics := slices.Sorted(maps.Keys(copied))
-	described, failed := describe(ctx, src, onSource, topics, names...)
-	for _, topic := range topics {
-		if failed[topic] != nil {
-			return nil, failed[topic]
-		}
-		now := described[topic].effective
-		if slices.ContainsFunc(names, func(name string) bool { return now.value(name) != copied[topic].value(name) }) {
-			changed = append(changed, topic)
+// CheckSettings compares the copied settings that decide which records and message ids a topic keeps with the source's.
+// It returns the topics that it could not read, and with ErrChanged those of which the source may keep more.
+func CheckSettings(ctx context.Context, src kmsg.Requestor, copied map[string]Settings) map[string]error {
+	described, failed := describe(ctx, src, onSource, slices.Sorted(maps.Keys(copied)), keepingSettings()...)
+	for topic, d := range described {
+		for _, name := range keepingSettings() {
+			if d.effective.mayKeepMore(copied[topic], name) {
+				failed[topic] = fmt.Errorf("%s of topic %s %w", name, topic, ErrChanged)
+			}
 		}
 	}
-	return changed, nil
+	return failed
 }
 
 // SyncSettings changes the settings of the target's topics that differ from want. It returns the topics that failed.

@@ -87,6 +87,9 @@ func (c *Client) NewFetcher() (*Fetcher, error) {
 // Close closes the connections.
 func (f *Fetcher) Close() { f.kafka.Close() }
 
+// Broker returns one broker, for requests that only read.
+func (f *Fetcher) Broker(node int32) kmsg.Requestor { return reader{f.kafka.Broker(int(node))} }
+
 // Fetch reads uncommitted batches from one leader, and returns a result for each want, in their order. Partitions take
 // turns when the limits bind. An offset out of range is an error, and is never reset.
 func (f *Fetcher) Fetch(ctx context.Context, m *Metadata, node int32, wants []Want, lim Limits) ([]Fetched, error) {

@@ -40,10 +40,17 @@ func (c *Client) Close() { c.kafka.Close() }
 
 // Request sends a request to the brokers that serve it. It rejects every request that could change the source.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return reader{c.kafka}.Request(ctx, req)
+}
+
+type reader struct{ from kmsg.Requestor }
+
+// Request rejects every request that could change the source.
+func (r reader) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if !readOnly(req) {
 		return nil, fmt.Errorf("%s could change the source, which is only read", kmsg.NameForKey(req.Key()))
 	}
-	resp, err := c.kafka.Request(ctx, req)
+	resp, err := r.from.Request(ctx, req)
 	if err != nil {
 		err = fmt.Errorf("the source: %w", err)
 	}
