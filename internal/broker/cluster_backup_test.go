@@ -52,13 +52,13 @@ func backUp(n *node) vfs.FS {
 }
 
 // restored serves a backup as a single node.
-func restored(t *testing.T, disk vfs.FS) *node {
+func restored(t *testing.T, disk vfs.FS, wantFeatures ...string) *node {
 	t.Helper()
 	now := time.Now().UnixMilli()
 	if _, err := backup.Restore(t.Context(), disk, "/backup", "/data", now, func(int64) {}); err != nil {
 		t.Fatal(err)
 	}
-	if features, err := store.Features(disk, "/data"); err != nil || len(features) > 0 {
+	if features, err := store.Features(disk, "/data"); err != nil || !slices.Equal(features, wantFeatures) {
 		t.Fatalf("features %v, %v", features, err)
 	}
 	return start(t, func(c *Config) { c.Store.FS = disk })

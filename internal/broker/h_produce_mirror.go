@@ -49,7 +49,7 @@ func (p *produce) appendMirrored(req *kmsg.ProduceRequest) {
 	}
 }
 
-// catchUp reports whether the node has every change of a topic's owner that was made before the request.
+// catchUp reports whether the node has every change of a topic's settings that was made before the request.
 func (p *produce) catchUp() bool {
 	if s := p.c.s; s.clustered && !p.synced {
 		p.synced, p.stale = true, !s.core.CatchUp(topology.CatchUpPatient)
@@ -67,8 +67,10 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 	}
 	switch {
 	case code != 0:
-	case t.Config.Mirror != m.Owner && !q.p.catchUp():
-		code = kerr.RequestTimedOut.Code
+	case (t.Config.Mirror != m.Owner || t.Config.IDs.On() || t.Config.Compact) && !q.p.catchUp():
+		code = kerr.RequestTimedOut.Code // under old settings the batches could displace what the source keeps
+	case len(in.Records) > 0 && owner.IsJournal(t.Name, m.Owner) && s.core.HoldsJournals():
+		code, q.answer.ErrorMessage = kerr.RequestTimedOut.Code, new("the journal waits for a backup")
 	case q.leader != nil && !q.leader.Writable():
 		code = kerr.NotEnoughReplicas.Code
 	case q.leader != nil && q.leader.FollowersFull() && records > 0:

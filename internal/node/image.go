@@ -26,3 +26,6 @@ func (n *Node) Image(ctx context.Context) (image Image, err error) {
 	}
 	return image, nil
 }
+
+// HoldsJournals reports whether a backup of the cluster needs the journals of mirrors to stand still.
+func (n *Node) HoldsJournals() bool { return n.member != nil && n.member.images.HoldsJournals() }

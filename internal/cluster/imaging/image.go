@@ -90,7 +90,7 @@ func (m *Image) attempt() error {
 	if !maps.Equal(leaderEpochs(before), leaderEpochs(m.view)) {
 		return errChanged
 	}
-	return nil
+	return m.checkOwners(before)
 }
 
 // watchLeaders cancels an attempt that can no longer succeed. A leader whose link was down before the first request

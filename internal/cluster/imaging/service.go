@@ -10,6 +10,7 @@ package imaging
 import (
 	"bytes"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/coord"
@@ -53,6 +54,8 @@ type Config struct {
 type Service struct {
 	c  Config
 	wg sync.WaitGroup
+
+	journalHolds atomic.Int32
 
 	mu      sync.Mutex
 	closed  bool

@@ -34,6 +34,8 @@ type session struct {
 
 	logs  []*led
 	holds []*coord.Hold
+
+	journals journalHold
 }
 
 // led is a partition that the node leads.
@@ -82,6 +84,7 @@ func (n *session) step(req peer.BackupRequest, resp *peer.BackupResponse) error 
 }
 
 func (n *session) giveUp() {
+	n.journals.end()
 	for _, h := range n.holds {
 		h.Release(func(error) {})
 	}
@@ -133,6 +136,9 @@ func (n *session) shards() []*led {
 // hold ends when no shard has a decision whose completion is not committed: a restore would repeat its markers, and
 // they would end the producer's next transaction.
 func (n *session) hold() error {
+	if err := n.holdJournals(); err != nil {
+		return err
+	}
 	err := n.each(n.shards(), "has markers under way", func(l *led, done func(error)) {
 		n.holds = append(n.holds, n.s.c.Txns.Hold(int(l.name.Partition), l.Epoch, holdMax, done))
 	})
@@ -160,6 +166,9 @@ func (n *session) takeImages(of func(*led) bool) error {
 }
 
 func (n *session) release(resp *peer.BackupResponse) error {
+	if err := n.journals.release(); err != nil {
+		return err
+	}
 	if len(n.holds) != len(n.shards()) {
 		return coord.ErrHoldEnded
 	}
