@@ -15,7 +15,7 @@ import (
 	"sekali/store"
 )
 
-func init() { broker.NewRegistry, broker.ReadMirrors = prom.New, page.Read }
+func init() { broker.NewRegistry = prom.New }
 
 // Server is one running node. The caller of [Open] calls Serve once, and Shutdown or Abort once.
 type Server struct{ node *broker.Server }
@@ -32,7 +32,7 @@ const (
 // Open locks the data directory, recovers the store and listens. No connection is accepted before Serve. An error
 // leaves nothing open; if a setting caused it, it matches [*SettingError].
 func Open(ctx context.Context, c Config) (*Server, error) {
-	node, err := broker.Open(ctx, c.internal())
+	node, err := broker.OpenWith(ctx, c.internal(), page.Read)
 	if err != nil {
 		return nil, publicError(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +15,7 @@ import (
 	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
+	"sekali/internal/mirror/owner"
 	"sekali/internal/search"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
@@ -62,15 +64,18 @@ func (s *Server) adminShowsConsole() bool {
 		!slices.ContainsFunc(s.securities, hasLogin)
 }
 
-// newConsole needs all listeners open.
-// ReadMirrors reads the mirrors of the cluster at addr, for the console. The top-level package broker sets it, so that
-// the Go API does not link the mirror and its Kafka client.
-var ReadMirrors func(ctx context.Context, addr string, dial func(string) (net.Conn, error)) ([]console.Mirror, error)
+// MirrorReader reads the mirrors of the cluster at addr.
+type MirrorReader func(ctx context.Context, addr string, dial func(string) (net.Conn, error)) ([]console.Mirror, error)
 
+// newConsole needs all listeners open.
 func (s *Server) newConsole() *console.Console {
 	c := console.Config{
 		Source: consoleSource{s}, Clock: s.clk, Authorizer: s.authorizer, ClusterID: s.clusterID, Node: s.nodeID,
 		Bootstrap: "HOST:PORT", URLs: s.listenerURLs(), AdminOpen: s.adminShowsConsole(),
+		IsJournal: func(name string) bool {
+			t := s.store.Catalog().ByName[name] // nil if only its leader knows it yet
+			return strings.HasPrefix(name, owner.JournalPrefix) && (t == nil || t.Config.Mirror != "")
+		},
 		Search: func(who auth.Principal) search.Config {
 			as := s.front.As(front.Identity{Principal: who.Name, Host: who.Host})
 			return search.Config{Brokers: as, Throttled: func() time.Duration { return as.Throttled(front.Reads) }}
@@ -79,9 +84,9 @@ func (s *Server) newConsole() *console.Console {
 	if len(s.listeners) > 0 {
 		c.Bootstrap = reachable(s.listeners[0])
 	}
-	if ReadMirrors != nil {
+	if s.readMirrors != nil {
 		c.Mirrors = func(ctx context.Context) ([]console.Mirror, error) {
-			return ReadMirrors(ctx, fmt.Sprintf(api.InProcessHost+":%d", s.nodeID, api.InProcessPort),
+			return s.readMirrors(ctx, fmt.Sprintf(api.InProcessHost+":%d", s.nodeID, api.InProcessPort),
 				func(addr string) (net.Conn, error) { return s.dialAs(addr, front.Owner) })
 		}
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -103,4 +104,31 @@ func TestMirrorLearnsOnlyCommittedEnds(t *testing.T) {
 	})
 	c.awaitISR("t", 3)
 	c.converge()
+}
+
+func TestOrdinaryTopicWithTheNameOfAJournal(t *testing.T) {
+	t.Parallel()
+	const name = "__mirror.dr"
+	for _, journal := range []bool{false, true} {
+		s := startSecure(t, withSettings(t, "sekali.http.listeners", "SASL_PLAINTEXT://127.0.0.1:0",
+			"super.users", adminUser+";"+auth.Anonymous))
+		c, page, admission := s.dial(), "status 200", kerr.ProducerFenced.Code
+		if journal {
+			page, admission = "status 403", createMirrored(t, c, name)
+		} else {
+			s.topic(name, 1, nil)
+		}
+		list := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new(name)}}}
+		if internal := call[*kmsg.MetadataResponse](t, c, list).Topics[0].IsInternal; internal != journal {
+			t.Errorf("journal: %v, internal: %v", journal, internal)
+		}
+		change := &kmsg.DeleteACLsRequest{Version: 3}
+		fronttag.AttachOwner(&change.UnknownTags, "dr/1")
+		if a, _ := fronttag.AdmissionOf(&call[*kmsg.DeleteACLsResponse](t, c, change).UnknownTags); a.Code != admission {
+			t.Errorf("journal: %v, the mirror's change gets code %d", journal, a.Code)
+		}
+		s.allow("alice", auth.Read, auth.Topic, name)
+		browse(t, s.ConsoleURLs()[0]+"/records?topic="+name, func(r *http.Request) { r.SetBasicAuth("alice", "alice") }).
+			has(page)
+	}
 }

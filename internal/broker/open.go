@@ -21,7 +21,11 @@ import (
 
 // Open locks the data directory, raises the start epoch in the metadata, opens and recovers the store, and listens. No
 // connection is accepted before Serve. An error leaves nothing open.
-func Open(ctx context.Context, c Config) (*Server, error) {
+func Open(ctx context.Context, c Config) (*Server, error) { return OpenWith(ctx, c, nil) }
+
+// OpenWith is Open for a node whose console shows mirrors. The caller brings their reader, so that the Go API does not
+// link the mirror and its Kafka client.
+func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, error) {
 	if err := c.Complete(); err != nil {
 		return nil, err
 	}
@@ -36,7 +40,7 @@ func Open(ctx context.Context, c Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: c, log: c.Log, clk: c.Clock, metrics: newMetrics(), clustered: c.Cluster != nil,
-		conns: map[*conn]struct{}{}, stopped: make(chan struct{}),
+		conns: map[*conn]struct{}{}, stopped: make(chan struct{}), readMirrors: mirrors,
 		sessions:  fetchsession.New(c.Clock),
 		budget:    newBudget(c.InFlightBytesMax),
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),

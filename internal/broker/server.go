@@ -62,6 +62,8 @@ type Server struct {
 	meta   meta.MetadataStore
 	engine *engine.Engine
 
+	readMirrors MirrorReader // nil: the console shows none
+
 	clusterID  string
 	nodeID     int32
 	clustered  bool

@@ -169,7 +169,7 @@ var table = map[string]row{
 
 	"internal/cluster/imaging": {project: []string{
 		"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
-		"store", "meta", "coord", "plog", "internal/clock",
+		"store", "meta", "coord", "plog", "internal/clock", "internal/mirror/owner",
 	}},
 	"internal/cluster/txnroute": {
 		project: []string{
@@ -211,7 +211,6 @@ var table = map[string]row{
 	"internal/holes": {project: []string{"batch", "plog"}},
 	"internal/web/console": {
 		project: []string{
-			"internal/mirror/owner",
 			"internal/search",
 			"internal/holes",
 			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",

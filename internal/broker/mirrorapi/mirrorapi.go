@@ -130,7 +130,8 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 // checkGeneration compares the sender with the owner of its journal. Without a journal, which may have been deleted
 // after a takeover, it admits only the requests that also compare the owner of each topic.
 func (s *Handlers) checkGeneration(r *api.Request, sender owner.Owner) *api.Refused {
-	if journal := s.node.Store.Catalog().ByName[owner.JournalPrefix+sender.Name]; journal != nil {
+	journal := s.node.Store.Catalog().ByName[owner.JournalPrefix+sender.Name]
+	if journal != nil && journal.Config.Mirror != "" {
 		if newest, _ := owner.Parse(journal.Config.Mirror); newest.Generation > sender.Generation {
 			return api.Refuse(kerr.ProducerFenced, fmt.Sprintf("the mirror has passed to generation %d", newest.Generation))
 		}

@@ -64,9 +64,7 @@ func (p *clusterSnapshot) topic(id store.TopicID) (kmsg.MetadataResponseTopic, b
 	if t == nil || t.Deleting {
 		return kmsg.MetadataResponseTopic{}, false
 	}
-	out := kmsg.MetadataResponseTopic{Topic: new(t.Name), TopicID: t.ID,
-		IsInternal:           t.Internal || shownInternal(t.Name),
-		AuthorizedOperations: api.NoOperations}
+	out := kmsg.MetadataResponseTopic{Topic: new(t.Name), TopicID: t.ID, AuthorizedOperations: api.NoOperations}
 	if !p.current || slices.Contains(t.Partitions, nil) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 		return out, true
@@ -109,8 +107,8 @@ func (p *clusterSnapshot) Topic(t *store.Topic) kmsg.MetadataResponseTopic {
 	out, ok := p.topic(t.ID)
 	if !ok {
 		out = api.TopicError(new(t.Name), kerr.LeaderNotAvailable.Code)
-		out.TopicID, out.IsInternal = t.ID, t.Internal || shownInternal(t.Name)
 	}
+	out.TopicID, out.IsInternal = t.ID, shownInternal(t)
 	return out
 }
 

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -117,11 +116,11 @@ func (s *singleSnapshot) Topic(t *store.Topic) kmsg.MetadataResponseTopic {
 			parts[i].OfflineReplicas = self
 		}
 	}
-	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: t.Internal || shownInternal(t.Name),
+	return kmsg.MetadataResponseTopic{Topic: &name, TopicID: t.ID, IsInternal: shownInternal(t),
 		Partitions: parts, AuthorizedOperations: api.NoOperations}
 }
 
 // shownInternal reports whether clients should leave a topic out of lists and of subscriptions by pattern.
-func shownInternal(name string) bool {
-	return name == api.WritesTopic || strings.HasPrefix(name, owner.JournalPrefix)
+func shownInternal(t *store.Topic) bool {
+	return t.Internal || t.Name == api.WritesTopic || owner.IsJournal(t.Name, t.Config.Mirror)
 }

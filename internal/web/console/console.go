@@ -81,6 +81,8 @@ type Config struct {
 	Search func(auth.Principal) search.Config
 	// Mirrors returns the mirrors that write to this cluster. It is nil if the program cannot read their journals.
 	Mirrors func(context.Context) ([]Mirror, error)
+	// IsJournal reports whether a topic may be the journal of a mirror. Nil means that none is.
+	IsJournal func(topic string) bool
 }
 
 // Console is the pages of one node.

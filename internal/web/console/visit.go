@@ -7,11 +7,9 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/mirror/owner"
 )
 
 // nodeWait is how long a page waits for a node.
@@ -36,7 +34,7 @@ type visit struct {
 }
 
 func (v *visit) may(op auth.Operation, kind auth.ResourceType, name string) bool {
-	if op == auth.Read && kind == auth.Topic && strings.HasPrefix(name, owner.JournalPrefix) { // as for a Fetch
+	if op == auth.Read && kind == auth.Topic && v.cfg.IsJournal != nil && v.cfg.IsJournal(name) { // as for a Fetch
 		op, kind, name = auth.ClusterAction, auth.Cluster, auth.ClusterName
 	}
 	return v.cfg.Authorizer == nil || v.cfg.Authorizer.May(v.who, op, kind, name)
