@@ -520,6 +520,7 @@ var prefixRows = []string{"fuzz", "bench"}
 
 // testOnly may be imported by test files of any package beside what its row says.
 var testOnly = []string{
+	"internal/mirror", "internal/mirror/source", "internal/mirror/takeover",
 	"internal/cluster/peer", "internal/cluster/peer/peertest",
 	"internal/testkit", "internal/testkit/porttest",
 	"internal/metrics/metricstest", "internal/metrics/prom", "internal/mirror/monitor", "internal/mirror/status",
