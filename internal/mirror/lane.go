@@ -17,7 +17,7 @@ import (
 // A lane has two responses in memory, so these bound the memory for each broker of the source.
 const (
 	lanesPerBroker = 3 // and one for the internal topics, which must not wait behind the data
-	fetchBytes     = 4 << 20
+	fetchBytes     = 2 << 20
 	partitionBytes = 1 << 20 // at least
 )
 
