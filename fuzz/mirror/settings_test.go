@@ -41,6 +41,7 @@ func TestRecordsWaitForSettingsThatKeepMore(t *testing.T) {
 	for title, before := range map[string]string{
 		"window and table": "sekali.dedup.window.ms=1000 sekali.dedup.max.ids=1",
 		"forgetful table":  hour + "sekali.dedup.max.ids=1 sekali.dedup.when.full=forget",
+		"ids turned on":    "cleanup.policy=delete",
 		"compaction":       "cleanup.policy=compact",
 	} {
 		t.Run(title, func(t *testing.T) {

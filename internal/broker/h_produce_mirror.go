@@ -67,8 +67,8 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 	}
 	switch {
 	case code != 0:
-	case (t.Config.Mirror != m.Owner || t.Config.IDs.On() || t.Config.Compact) && !q.p.catchUp():
-		code = kerr.RequestTimedOut.Code // under old settings the batches could displace what the source keeps
+	case (t.Config.Mirror != m.Owner || !owner.IsJournal(t.Name, m.Owner)) && !q.p.catchUp():
+		code = kerr.RequestTimedOut.Code // under old settings the log could miss or displace what the source keeps
 	case len(in.Records) > 0 && owner.IsJournal(t.Name, m.Owner) && s.core.HoldsJournals():
 		code, q.answer.ErrorMessage = kerr.RequestTimedOut.Code, new("the journal waits for a backup")
 	case q.leader != nil && !q.leader.Writable():

@@ -29,11 +29,11 @@ func (r *rounder) checkSettings(ctx context.Context) error {
 }
 
 // checkSettings fails the fetched batches that may have been written under newer settings than the target has. Under
-// the old ones they could displace message ids or records that the source keeps.
+// the old ones the target could miss or displace message ids or records that the source keeps.
 func (l *lane) checkSettings(ctx context.Context, feeds []*feed, fetched []source.Fetched) {
 	copied := map[string]policy.Settings{}
 	for i, got := range fetched {
-		if s := feeds[i].settings; got.Last != nil && (s.Deduplicated() || s.Compacted()) {
+		if s := feeds[i].settings; got.Last != nil && s != nil {
 			copied[got.Topic] = s
 		}
 	}
