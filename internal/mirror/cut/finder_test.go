@@ -125,7 +125,7 @@ func TestMarkerRepeatedBeforeTheFirstRound(t *testing.T) {
 	s := newScene(t)
 	s.transfer(debits, credits)
 	s.begin(debits, credits)
-	s.add(debits, batch.AppendMarker(nil, 0, 0, batch.Marker{PID: teller.pid, Commit: true, Time: 1}))
+	s.add(debits, batch.AppendMarker(nil, 0, 0, batch.Marker{PID: teller.pid, Commit: true}))
 	s.f.Track(debits, 0)
 	s.feed(s.f, debits, s.end(debits))
 	s.f.trim()
@@ -135,16 +135,15 @@ func TestMarkerRepeatedBeforeTheFirstRound(t *testing.T) {
 }
 
 func TestRepeatedMarkerEndsRecordsOfAnEarlierRun(t *testing.T) {
-	for name, counted := range map[string]bool{"by its time": false, "by the count": true} {
+	for name, counted := range map[string]bool{"before the count": false, "by the count": true} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t)
 			s.transfer(debits, credits)
 			s.begin(debits, credits)
 			s.f.Track(debits, s.end(debits))
-			repeat := batch.Marker{PID: teller.pid, Commit: true, Time: 1}
+			repeat := batch.Marker{PID: teller.pid, Commit: true}
 			if counted {
 				s.cut()
-				repeat.Time = 0
 			}
 			s.add(debits, batch.AppendMarker(nil, 0, 0, repeat))
 			s.blocked(3*patience, Unbalanced, "debits-0")

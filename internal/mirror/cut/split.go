@@ -46,8 +46,8 @@ func (f *Finder) splitSuspects(r *round) {
 	f.suspects = nil
 }
 
-// findEarlierSplits looks for a marker that was repeated into an open transaction before the count had an anchor. Only
-// its time can tell. If the brokers' clocks make a proper marker look late, cuts wait until that transaction ends.
+// findEarlierSplits looks for a marker that was repeated into an open transaction before the count had an anchor.
+// Under version 1 any earlier commit marker of the producer could be one, so cuts wait until that transaction ends.
 func (f *Finder) findEarlierSplits(r *round) {
 	for _, t := range f.txns {
 		if !t.openIn(r) || t.decidedIn(r) {
@@ -66,10 +66,11 @@ func (f *Finder) findEarlierSplits(r *round) {
 }
 
 func (l *log) maySplit(t *txn, end int64) bool {
+	version1 := !t.version2 && t.prepared == ""
 	late := func(s *span) bool {
-		return s != nil && s.pid == t.pid && s.sameEpoch && s.marker < end && s.markedMs > t.startedMs &&
+		return s != nil && s.pid == t.pid && s.sameEpoch && s.marker < end && (version1 || s.markedMs > t.startedMs) &&
 			(!s.empty() || !t.version2)
 	}
-	unseen := l.unjudged && !t.version2 && t.prepared == ""
+	unseen := l.unjudged && version1
 	return unseen || late(l.lastCommit[t.pid]) || slices.ContainsFunc(l.commits, late)
 }
