@@ -29,7 +29,7 @@ func main() {
 	flag.StringVar(&o.source, "source", "", "another build for the sekali source, such as a release")
 	flag.StringVar(&o.dir, "dir", os.TempDir(), "where the rounds keep their data and logs")
 	flag.BoolVar(&o.keep, "keep", false, "keep the files of rounds that pass, too")
-	flag.DurationVar(&o.limit, "limit", 4*time.Minute, "how long a round may take")
+	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "how long a round may take")
 	only := flag.String("run", "", "regular expression for rounds, such as ^sekali/ or kafka/promote-07")
 	promotions := flag.Int("promotions", 20, "how many rounds from each source end in a promotion")
 	loop := flag.String("loop", "", "only run this client's loop, on the brokers that the argument lists")

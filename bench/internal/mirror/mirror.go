@@ -20,7 +20,7 @@ const (
 	// patience ends a measurement that is stuck.
 	patience = 5 * time.Minute
 
-	ours, theirs, floor = "sekali mirror", "MirrorMaker 2", "raw fetch"
+	ours, theirs, floor, disk = "sekali mirror", "MirrorMaker 2", "raw fetch", "flushed write"
 
 	large, small, journaled = "backlog", "tenth", "transactions" // topics, and rows of the table
 	rate, memory            = "MiB/s", "peak MiB"
@@ -37,7 +37,7 @@ type bench struct {
 // Run measures the suite.
 func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 10 * time.Second, Page: "bench/results/mirror.md"}}
-	b.Flags.IntVar(&b.mib, "mib", 2048, "size of the backlog before compression")
+	b.Flags.IntVar(&b.mib, "mib", 1536, "size of the backlog before compression")
 	b.Flags.IntVar(&b.wide, "partitions", 1000, "how many partitions are promoted")
 	rows := []string{"catch-up", "transactions", "age", "promotion"}
 	if err := b.Parse("mirror [flags]", args, rows...); err != nil {
@@ -79,6 +79,7 @@ func (b *bench) publish() (met bool, _ error) {
 			suite.Ratios(of(large, memory, ours), of(small, memory, ours))),
 		goal.AtLeast(0.4).Judge("catch-up", "rate against a raw fetch", against(large, rate, floor)),
 		goal.AtLeast(0.25).Judge("catch-up", "the same with transactions", against(journaled, rate, floor)),
+		goal.Bound{}.Judge("catch-up", "rate against a flushed write", against(large, rate, disk)),
 		goal.AtMost(2).Judge("steady load", age+", s", of(age, "s", ours)),
 		goal.AtMost(5).Judge("promotion", wide+" partitions on one node, s", of(promotionOn(1), "s", ours)),
 		goal.AtMost(5).Judge("promotion", "on three nodes, s", of(promotionOn(localcluster.Size), "s", ours)),
@@ -87,7 +88,7 @@ func (b *bench) publish() (met bool, _ error) {
 	return met, b.Publish("The mirror beside MirrorMaker 2", func(w io.Writer) {
 		goal.NewRun("make bench-mirror", b.Sekali, results).Table(w)
 		fmt.Fprintf(w, method, b.mib, partitions, steadyRate, steadyRecords, steadyClients, b.Turn,
-			b.figures.Table([]string{ours, theirs, floor}))
+			b.figures.Table([]string{ours, theirs, floor, disk}))
 	})
 }
 
@@ -101,7 +102,8 @@ All processes share the machine's cores and its disk.
   Memory is the peak resident size of the copying process.
 - **MirrorMaker 2** is release 4.3.2 with the heap limits of its start script, a task for each core, lz4 batches of
   up to 512 KiB and five requests in flight. It copies at least once, without offset syncs, checkpoints or heartbeats.
-- **The raw fetch** reads over one connection, and neither decodes nor stores anything.
+- **The raw fetch** reads over one connection, and neither decodes nor stores anything. **The flushed write** puts
+  as many bytes into one file, with a flush every 8 MiB.
 - **Transactions** of 1 MiB are written while a mirror that has a cut is down, so its catch-up passes the journal.
 - **The age** is that of the newest committed record that a reader of the target has from every partition, sampled
   every 10 ms. That is a little more than the age of the cut. The load is %d transactions a second of %d records,

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -43,7 +44,6 @@ plugin.discovery=service_load
 replication.factor=1
 checkpoints.topic.replication.factor=1
 heartbeats.topic.replication.factor=1
-offset-syncs.topic.replication.factor=1
 offset.storage.replication.factor=1
 status.storage.replication.factor=1
 config.storage.replication.factor=1
@@ -60,7 +60,7 @@ func (b *bench) mirrorMaker(ctx context.Context, target *side, topic string) (*e
 		"-cp", folder+"/target/lib/*", "org.apache.kafka.connect.mirror.MirrorMaker", file, "--clusters", "to"), err
 }
 
-// rawFetch measures how fast the source hands out a topic's batches.
+// rawFetch measures how fast the source hands out a topic's batches, and how fast the disk takes as many bytes.
 func (b *bench) rawFetch(ctx context.Context, topic string) error {
 	want, endsErr := b.source.ends(ctx, topic)
 	topics, err := b.source.admin.ListTopics(ctx, topic)
@@ -74,7 +74,7 @@ func (b *bench) rawFetch(ctx context.Context, topic string) error {
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: parts}}
-	began := time.Now()
+	began, size := time.Now(), 0
 	for want > 0 {
 		resp, err := localcluster.Request[*kmsg.FetchResponse](ctx, b.source.Nodes[0], req)
 		if err == nil {
@@ -89,11 +89,25 @@ func (b *bench) rawFetch(ctx context.Context, topic string) error {
 			}
 			n := offsetsIn(p.RecordBatches)
 			parts[p.Partition].FetchOffset += n
-			want -= n
+			want, size = want-n, size+len(p.RecordBatches)
 		}
 	}
 	b.figures.Add(topic, rate, floor, float64(b.mibOf(topic))/time.Since(began).Seconds())
-	return nil
+	return b.flushedWrite(topic, size)
+}
+
+func (b *bench) flushedWrite(topic string, size int) error {
+	file, err := os.CreateTemp(b.source.Home, "write-")
+	if err != nil {
+		return err
+	}
+	block, began := bytes.Repeat([]byte("payments"), 1<<20), time.Now()
+	for ; size > 0 && err == nil; size -= len(block) {
+		_, err = file.Write(block[:min(size, len(block))])
+		err = errors.Join(err, file.Sync())
+	}
+	b.figures.Add(topic, rate, disk, float64(b.mibOf(topic))/time.Since(began).Seconds())
+	return errors.Join(err, file.Close(), os.Remove(file.Name()))
 }
 
 // offsetsIn counts the offsets of the whole batches in a response.
