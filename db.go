@@ -43,14 +43,24 @@ type ConnectOptions struct {
 
 	// Log receives warnings, such as that of a [Record.Time] past the retention. If it is nil, they go to [slog.Default].
 	Log *slog.Logger
+
+	// OAuth, if set, logs in with tokens, in place of User and Password.
+	OAuth *OAuth
 }
 
 // Connect reaches a daemon or a cluster through any of its Kafka listeners' addresses, each HOST:PORT. It fails if none
 // responds, if the login is rejected, or if the broker is too old, or no sekali, and would ignore this package's
 // conditions. Later it reconnects by itself, also to nodes that addrs does not name.
 func Connect(ctx context.Context, addrs []string, o ConnectOptions) (*DB, error) {
-	c, err := front.Connect(ctx, front.Remote{Addrs: addrs, TLS: o.TLS, User: o.User, Password: o.Password,
-		Mechanism: o.Mechanism, ClientID: o.ClientID})
+	r := front.Remote{Addrs: addrs, TLS: o.TLS, User: o.User, Password: o.Password,
+		Mechanism: o.Mechanism, ClientID: o.ClientID}
+	if o.OAuth != nil {
+		var err error
+		if r.Tokens, err = o.OAuth.source(); err != nil {
+			return nil, err
+		}
+	}
+	c, err := front.Connect(ctx, r)
 	if err != nil {
 		return nil, err
 	}

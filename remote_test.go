@@ -14,18 +14,28 @@ import (
 	"sekali/internal/broker"
 )
 
-func connect(t *testing.T, o sekali.ConnectOptions) *bed {
-	t.Helper()
-	b, c := &bed{t: t, ctx: t.Context()}, broker.DaemonDefaults()
+// listen starts a broker with settings of the form NAME=VALUE, and returns its address.
+func (b *bed) listen(settings ...string) []string {
+	t, c := b.t, broker.DaemonDefaults()
 	c.Store.Dir, c.Admin, c.Log = t.TempDir(), "", slog.New(slog.DiscardHandler)
 	c.TxnPartitions, c.OffsetsPartitions = 1, 1
-	b.is("listener", c.Set("listeners", "PLAINTEXT://127.0.0.1:0"), nil)
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		b.is(name, c.Set(name, value), nil)
+	}
 	server, err := broker.Open(b.ctx, c)
 	b.is("open", err, nil)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
 	t.Cleanup(func() { b.is("stop", errors.Join(server.Shutdown(context.Background()), <-served), nil) })
-	b.DB, err = sekali.Connect(b.ctx, []string{server.Addrs()[0].String()}, o)
+	return []string{server.Addrs()[0].String()}
+}
+
+func connect(t *testing.T, o sekali.ConnectOptions) *bed {
+	t.Helper()
+	b := &bed{t: t, ctx: t.Context()}
+	var err error
+	b.DB, err = sekali.Connect(b.ctx, b.listen("listeners=PLAINTEXT://127.0.0.1:0"), o)
 	b.is("connect", err, nil)
 	t.Cleanup(func() { b.is("close", b.Close(), nil) })
 	return b

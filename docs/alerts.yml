@@ -14,6 +14,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond to scrapes"
           action: The process has ended, is out of reach, or waits for a majority or for disk space. Read its log, and keep its data directory.
+      - alert: SekaliOAuthNoKeys
+        expr: sekali_oauth_keys == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "listener {{ $labels.listener }} on {{ $labels.instance }} has no keys of the OAuth provider"
+          action: No token is accepted there. The log says why the keys cannot be loaded.
+      - alert: SekaliOAuthKeysStale
+        expr: sekali_oauth_keys_failing == 1 and sekali_oauth_keys > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "listener {{ $labels.listener }} on {{ $labels.instance }} cannot reload the OAuth provider's keys"
+          action: Known keys still work, but a restart would forget them. Read the log, and check the provider.
       - alert: SekaliCertificateExpiresSoon
         expr: (sekali_tls_certificate_expiry_timestamp_seconds - time()) / 86400 < 21
         labels: {severity: warning}

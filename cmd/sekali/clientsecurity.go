@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"sekali/internal/config"
+	"sekali/internal/oauth/oauthclient"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -41,7 +42,9 @@ func securityOpts(path string, warnings io.Writer) ([]kgo.Opt, error) {
 	if c.TLS != nil {
 		opts = append(opts, kgo.DialTLSConfig(c.TLS))
 	}
-	if c.Mechanism != "" {
+	if c.Tokens != nil {
+		opts = append(opts, kgo.SASL(oauthclient.Mechanism(c.Tokens, c.Extensions)))
+	} else if c.Mechanism != "" {
 		opts = append(opts, kgo.SASL(&fileLogin{file: c, warnings: warnings}))
 	}
 	return opts, nil

@@ -15,6 +15,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/oauth"
+	"sekali/internal/oauth/oauthclient"
 )
 
 // printable escapes what a terminal would take for a command. Line feeds and tabs stay.
@@ -71,6 +74,10 @@ func (f *clientFlags) unreachable(addr string, err error) error {
 	}
 	op, _ := errors.AsType[*net.OpError](err)
 	switch {
+	case isType[*oauthclient.Error](err):
+		return fmt.Errorf("%w\nCheck the provider, and sasl.oauthbearer.* in %s", err, file)
+	case strings.Contains(err.Error(), oauth.Rejection):
+		return fmt.Errorf("%s: %w\nThe broker's log says why it rejected the token", addr, err)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return fmt.Errorf("%s: %w\nCheck the user name, the password and sasl.mechanism in %s", addr, err, file)
 	case isType[*kerr.Error](err):

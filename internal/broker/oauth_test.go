@@ -2,6 +2,9 @@ package broker
 
 import (
 	"encoding/pem"
+	"log/slog"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/auth"
 	"sekali/internal/clock"
 	"sekali/internal/oauth"
 	"sekali/internal/oauth/oauthtest"
@@ -81,6 +85,108 @@ func TestOAuthWithKafkasLinesAndAPrivateCA(t *testing.T) {
 	} {
 		if err := new(Config).Set(own+bad[0], bad[1]); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", bad, err)
+		}
+	}
+}
+
+func TestOAuthLoginsEndWithTheirTokens(t *testing.T) {
+	clk := clock.NewSim(rawclient.Time / 1000 * 1000)
+	p := oauthtest.New(clk)
+	p.Start()
+	defer p.Close()
+	s := startOAuth(t, p, func(c *Config) { c.Clock = clk })
+	s.topic("t", 1, nil)
+	s.allow("carol", auth.Read, auth.Topic, "t")
+	token, renewing, lapsing := p.Token("carol", 2*time.Second), s.raw("SASL_PLAINTEXT"), s.raw("SASL_PLAINTEXT")
+	logInByToken(t, lapsing, token)
+	if got := logInByToken(t, renewing, token); got != 2*time.Second {
+		t.Errorf("the login holds for %v", got)
+	}
+	next, stop := s.webClient().eventStream("/v1/topics/t/events", "Authorization: Bearer "+token)
+	defer stop()
+	eventually(t, "a waiting stream", func() bool { return s.parked() > 0 })
+
+	clk.Advance(3 * time.Second)
+	if _, err := lapsing.Call(endOf("t")); err == nil {
+		t.Error("a request was served after the token had expired")
+	}
+	p.Rotate()
+	logInByToken(t, renewing, p.Token("carol", time.Hour))
+	if code := call[*kmsg.ListOffsetsResponse](t, renewing, endOf("t")).Topics[0].Partitions[0].ErrorCode; code != 0 {
+		t.Errorf("after the renewal: code %d", code)
+	}
+	s.allow("carol", auth.Write, auth.Topic, "t")
+	s.webClient().want(200, "", produceT, oneRecord, "Authorization: Bearer "+p.Token("carol", time.Hour))
+	if _, data := next(); !strings.Contains(data, "has expired") {
+		t.Errorf("the stream sent %s", data)
+	}
+}
+
+func TestOAuthRejections(t *testing.T) {
+	p := startProvider(t)
+	p.Down.Store(true)
+	var log strings.Builder
+	s := startOAuth(t, p, func(c *Config) {
+		c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	})
+	s.topic("t", 1, nil)
+	good, expired, w := p.Token("carol", time.Hour), p.Token("carol", -time.Second), s.webClient()
+	const bearer = "Authorization: Bearer "
+
+	c := s.raw("SASL_PLAINTEXT")
+	if resp := sendToken(t, c, expired); resp.ErrorCode != 0 || string(resp.SASLAuthBytes) != oauth.Rejection {
+		t.Errorf("an expired token: %+v", resp)
+	}
+	if resp := authenticate(t, c, oauthtest.Message(good)); resp.ErrorCode != kerr.SaslAuthenticationFailed.Code ||
+		*resp.ErrorMessage != oauth.Rejection || !c.Closed(time.Minute) {
+		t.Errorf("after the rejection: %+v", resp)
+	}
+	c = s.raw("SASL_PLAINTEXT")
+	handshake(t, c, 1, oauth.Mechanism)
+	if resp, err := c.Call(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(oauthtest.Message(good))}); err == nil {
+		t.Errorf("without keys the client got a verdict: %+v", resp)
+	}
+	w.want(503, "unavailable", readT, "", bearer+good)
+	if got := scrape(t, s.metrics)[`sekali_authentication_failures_total{mechanism="OAUTHBEARER"}`]; got != 2 {
+		t.Errorf("%v failures", got)
+	}
+
+	p.Down.Store(false)
+	eventually(t, "keys", func() bool { return scrape(t, s.metrics)[`sekali_oauth_keys{listener="SASL_PLAINTEXT"}`] == 1 })
+	w.want(403, "denied", readT, "", bearer+good)
+	s.allow("carol", auth.Read, auth.Topic, "t")
+	w.want(200, "", readT, "", bearer+good)
+	w.want(401, "Bearer", readT+"?access_token="+good, "")
+	s.webAt(0, "alice:alice", &http.Transport{}).want(401, "Bearer", readT, "")
+	resp, err := w.open(readT, nil, bearer+expired)
+	w.must(err)
+	w.must(resp.Body.Close())
+	if got := resp.Header.Get("WWW-Authenticate"); resp.StatusCode != 401 || got != `Bearer error="invalid_token"` {
+		t.Errorf("an expired token: %s, %s", resp.Status, got)
+	}
+	s.stop()
+	if text := log.String(); !strings.Contains(text, "the token has expired") || strings.Contains(text, good[:8]) {
+		t.Errorf("the log lacks the reason, or holds a token:\n%s", text)
+	}
+}
+
+func TestOAuthBesidePasswords(t *testing.T) {
+	p := startProvider(t)
+	s := startOAuth(t, p, nil, "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER")
+	s.loggedIn("alice")
+	s.webAt(0, "alice:alice", &http.Transport{}).want(200, "", "GET /v1/topics", "")
+	s.webAt(0, "alice:wrong", &http.Transport{}).want(401, "password", "GET /v1/topics", "")
+	s.webClient().want(200, "", "GET /v1/topics", "", "Authorization: bearer "+p.Token("carol", time.Hour))
+}
+
+func TestOAuthNeedsKeysIssuerAndAudience(t *testing.T) {
+	all := startProvider(t).Settings()
+	for _, line := range all[1:] {
+		var c Config
+		name, _, _ := strings.Cut(line, "=")
+		securitySet(t, append(slices.Clone(all), name+"=")...)(&c)
+		if _, err := openTokenLogins(&c, "A", []string{oauth.Mechanism}); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("without %s: %v", name, err)
 		}
 	}
 }

@@ -9,15 +9,20 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/oauth"
+	"sekali/internal/oauth/oauthclient"
 )
 
 // Client is what a client properties file (--command-config) says about reaching the daemon.
 type Client struct {
 	Bootstrap      []string    // bootstrap.servers, as HOST:PORT or HOST
 	TLS            *tls.Config // nil: no TLS
-	Mechanism      string      // one of auth.Mechanisms; empty: no SASL
+	Mechanism      string      // one of auth.Mechanisms, or OAUTHBEARER; empty: no SASL
 	User, Password string
 	Warnings       []string
+
+	Tokens     oauthclient.Source // of OAUTHBEARER
+	Extensions map[string]string
 
 	// Former is the login as the first release read it, if that differs: Latin-1 as bytes, \u without its backslash.
 	Former *Login
@@ -46,7 +51,9 @@ func ClientFile(path string) (*Client, error) {
 		return nil, err
 	}
 	former := formerLogin(file, lines)
-	layers, refs, err := expand([]Layer{file}, clientUses)
+	layers, refs, err := expand([]Layer{file}, func(name string) bool {
+		return clientUses(name) || strings.HasPrefix(name, providerCA) && file.Values[tokenURL] != ""
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -86,12 +93,23 @@ func newClient(l *Layer) (c *Client, err error) {
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		err = c.readSASL(set)
+		err = c.readSASL(l)
 	}
 	return c, err
 }
 
-func (c *Client) readSASL(set map[string]string) (err error) {
+func (c *Client) readSASL(l *Layer) error {
+	set := l.Values
+	name, err := oneOf(set, "sasl.mechanism", "sasl.mechanisms")
+	if err != nil {
+		return err
+	}
+	if c.Mechanism = strings.ToUpper(set[name]); c.Mechanism == oauth.Mechanism {
+		return c.readOAuth(l)
+	}
+	if err := checkNoOAuth(set); err != nil {
+		return err
+	}
 	c.User, c.Password = set["sasl.username"], set["sasl.password"]
 	if jaas := set["sasl.jaas.config"]; jaas != "" {
 		user, password, err := parseJAAS(jaas)
@@ -107,12 +125,9 @@ func (c *Client) readSASL(set map[string]string) (err error) {
 		return errors.New(`SASL needs sasl.username and sasl.password, or sasl.jaas.config with username="..." and ` +
 			`password="..."`)
 	}
-	name, err := oneOf(set, "sasl.mechanism", "sasl.mechanisms")
-	if err != nil {
-		return err
-	}
-	if c.Mechanism = strings.ToUpper(set[name]); !slices.Contains(auth.Mechanisms, c.Mechanism) {
-		return fmt.Errorf("sasl.mechanism=%.40q is none of %s", set[name], strings.Join(auth.Mechanisms, ", "))
+	if !slices.Contains(auth.Mechanisms, c.Mechanism) {
+		return fmt.Errorf("sasl.mechanism=%.40q is none of %s, OAUTHBEARER", set[name],
+			strings.Join(auth.Mechanisms, ", "))
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ const securityProtocol = "security.protocol"
 
 // clientSettings are the security settings of a client file: those of Kafka's Java client, then those of librdkafka
 // (kcat). True marks the ones that make sense only for somebody who wants TLS or SASL.
-var clientSettings = map[string]bool{
+var clientSettings = withOAuth(map[string]bool{
 	securityProtocol: true, "sasl.mechanism": true, "sasl.jaas.config": true,
 	"ssl.truststore.location": true, "ssl.truststore.certificates": true, "ssl.truststore.type": false,
 	"ssl.keystore.location": true, "ssl.keystore.key": true, "ssl.keystore.certificate.chain": true,
@@ -24,7 +24,7 @@ var clientSettings = map[string]bool{
 
 	"sasl.mechanisms": true, "sasl.username": true, "sasl.password": true, "ssl.ca.location": true, "ssl.ca.pem": true,
 	"ssl.certificate.location": true, "ssl.certificate.pem": true, "ssl.key.location": true, "ssl.key.pem": true,
-}
+})
 
 func clientUses(name string) bool {
 	_, ok := clientSettings[name]
@@ -74,6 +74,8 @@ func checkClientNames(l *Layer) error {
 			l.warnf("%s is ignored, did you mean %s?", shown, meant)
 		case meant != "":
 			return fmt.Errorf("%s is not understood here, did you mean %s?", shown, meant)
+		case strings.HasPrefix(name, "sasl.login.refresh."):
+			l.warnf("%s is ignored: a token is renewed after half of its lifetime", shown)
 		case ofLayer:
 			return fmt.Errorf("%s is not understood here; remove it to connect without", shown)
 		case name == "enable.ssl.certificate.verification":

@@ -129,7 +129,7 @@ func (c Caller) connect(ctx context.Context, addr string) (*conn, *Error) {
 		return nil, &Error{Kind: ErrClosed}
 	}
 	failed := k.greet(ctx)
-	if failed == nil && c.c.remote != nil && c.c.remote.User != "" {
+	if failed == nil && c.c.remote != nil && c.c.remote.logsIn() {
 		failed = k.logIn(ctx, c.c.remote, c.c.clk.Mono())
 	}
 	if failed != nil {

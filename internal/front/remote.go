@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"sekali/internal/clock"
+	"sekali/internal/oauth/oauthclient"
 )
 
 // dialWait bounds a TCP connect with its TLS handshake.
@@ -29,6 +30,8 @@ type Remote struct {
 	User, Password string
 	Mechanism      string // SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN; empty: the first
 	ClientID       string // empty: that of a node's own client
+	// Tokens, if set, log in with OAUTHBEARER.
+	Tokens oauthclient.Source
 	// Dial replaces net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -51,8 +54,10 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 	}
 	c.Close()
 	switch closed := errors.Is(err, io.EOF); {
-	case closed && err.sent && r.User == "":
+	case closed && err.sent && !r.logsIn():
 		err.Message += " (does the listener want a user and a password?)"
+	case closed && r.Tokens != nil:
+		err.Message += " (does the listener want TLS, or can the broker not load the provider's keys?)"
 	case closed && r.TLS == nil:
 		err.Message += " (does the listener want TLS?)"
 	}
@@ -71,15 +76,25 @@ func (r *Remote) check() *Error {
 	switch {
 	case len(r.ClientID) > nameBytesMax:
 		return checkName("client id", r.ClientID)
+	case r.Tokens != nil:
+		if r.User+r.Password != "" || r.Mechanism != "" && !strings.EqualFold(r.Mechanism, r.mechanism().Name()) {
+			return errorf(ErrInvalid, "a login by OAuth takes no user, password or other mechanism")
+		}
 	case r.mechanism() == nil:
-		return errorf(ErrInvalid, "unknown mechanism %.100q; use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN", r.Mechanism)
+		return errorf(ErrInvalid, "unknown mechanism %.100q; use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN, or set OAuth",
+			r.Mechanism)
 	case (r.User == "") != (r.Password == ""), r.User == "" && r.Mechanism != "":
 		return errorf(ErrInvalid, "a login needs both a user and a password")
 	}
 	return nil
 }
 
+func (r *Remote) logsIn() bool { return r.User != "" || r.Tokens != nil }
+
 func (r *Remote) mechanism() sasl.Mechanism {
+	if r.Tokens != nil {
+		return oauthclient.Mechanism(r.Tokens, nil)
+	}
 	switch strings.ToUpper(r.Mechanism) {
 	case "", "SCRAM-SHA-256":
 		return scram.Auth{User: r.User, Pass: r.Password}.AsSha256Mechanism()
@@ -143,18 +158,25 @@ func (k *conn) logIn(ctx context.Context, r *Remote, now time.Duration) *Error {
 	}
 	switch offer := got.(*kmsg.SASLHandshakeResponse); {
 	case offer.ErrorCode != 0 && len(offer.SupportedMechanisms) == 0:
-		return errorf(ErrDenied, "the listener at %s has no login; leave out user and password", k.addr)
+		return errorf(ErrDenied, "the listener at %s has no login; leave out user and password, or OAuth", k.addr)
 	case offer.ErrorCode != 0:
 		return errorf(ErrDenied, "the listener at %s takes the mechanisms %q, not %s", k.addr, offer.SupportedMechanisms,
 			mechanism.Name())
 	}
 	session, token, err := mechanism.Authenticate(ctx, k.addr)
+	if noToken, ok := errors.AsType[*oauthclient.Error](err); ok && noToken.Temporary() {
+		return &Error{Kind: ErrUnavailable, Message: "login at " + k.addr, Cause: err, retriable: true}
+	}
+	kind, name := "user", r.User
+	if r.Tokens != nil {
+		kind, name = "mechanism", mechanism.Name()
+	}
 	for done := false; err == nil && !done; {
 		if got, err = k.exchange(ctx, &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: token}, 0); err != nil {
 			return dialError(k.addr, err)
 		}
 		resp := got.(*kmsg.SASLAuthenticateResponse)
-		if failed := codeError(resp.ErrorCode, resp.ErrorMessage, "user", r.User); failed != nil {
+		if failed := codeError(resp.ErrorCode, resp.ErrorMessage, kind, name); failed != nil {
 			return failed
 		}
 		if ms := min(resp.SessionLifetimeMillis, (24 * time.Hour).Milliseconds()); ms > 0 {

@@ -59,6 +59,10 @@ var table = map[string]row{
 	"auth": {project: []string{"meta"}, third: []string{"github.com/xdg-go/scram"}},
 
 	"internal/oauth": {project: []string{"auth", "internal/clock"}, third: []string{"github.com/go-jose/go-jose"}},
+	"internal/oauth/oauthclient": {
+		project: []string{"internal/oauth", "internal/clock"},
+		third:   []string{"github.com/twmb/franz-go/pkg"},
+	},
 	"internal/oauth/oauthtest": {
 		project: []string{"internal/check", "internal/clock"},
 		third:   []string{"github.com/go-jose/go-jose"},
@@ -412,13 +416,14 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg", "github.com/klauspost/compress", "github.com/pierrec/lz4"},
 	},
 	"internal/front": {
-		project: []string{"internal/fronttag", "internal/twophase", "batch", "internal/clock"},
+		project: []string{"internal/fronttag", "internal/twophase", "batch", "internal/clock", "internal/oauth/oauthclient"},
 		third:   []string{"github.com/twmb/franz-go/pkg"},
 	},
 
 	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
 
 	".": {project: []string{
+		"internal/oauth", "internal/oauth/oauthclient",
 		"internal/broker", "internal/worker", "internal/front", "internal/twophase", "internal/proc", "internal/clock",
 	}},
 
@@ -451,7 +456,7 @@ var table = map[string]row{
 	"internal/config": {
 		project: []string{
 			"internal/units", "internal/kafkaconf", "broker", "store",
-			"auth", "internal/textfile", "internal/tlsconf",
+			"auth", "internal/textfile", "internal/tlsconf", "internal/clock", "internal/oauth", "internal/oauth/oauthclient",
 		},
 		third: []string{"github.com/magiconair/properties"},
 	},
@@ -491,7 +496,7 @@ var table = map[string]row{
 		project: []string{
 			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
 			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",
-			"internal/search", "internal/fronttag",
+			"internal/search", "internal/fronttag", "internal/oauth", "internal/oauth/oauthclient",
 			"internal/space",
 			"internal/cli/lines", "internal/cli/recordio", "internal/cli/produce", "internal/cli/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",

@@ -1,0 +1,43 @@
+package config
+
+import (
+	"encoding/pem"
+	"strings"
+	"testing"
+
+	"sekali/internal/clock"
+	"sekali/internal/oauth/oauthtest"
+)
+
+func TestClientOAuth(t *testing.T) {
+	p := oauthtest.New(clock.Real())
+	p.StartTLS()
+	defer p.Close()
+	ca := saved(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Certificate().Raw})))
+	fill := strings.NewReplacer("+", "\n"+oauthPrefix, "SECRET", oauthtest.Secret, "CA", ca, "URL", p.URL+"/token",
+		"FILE", saved(t, "eyJ.a.b\r\n"), "JAAS", "\nsasl.jaas.config=OAuthBearerLoginModule required")
+	const head = "security.protocol=SASL_SSL\nsasl.mechanism=oauthbearer+token.endpoint.url="
+	for _, text := range []string{
+		`URL JAAS clientId="a" clientSecret="SECRET" extension_pool="p" ssl.truststore.location="CA";`,
+		"URL+method=oidc+client.id=a+client.secret=SECRET+extensions=pool=p\nhttps.ca.location=CA",
+		"file://FILE+extensions=pool=p",
+	} {
+		c, err := ClientFile(saved(t, fill.Replace(head+text)))
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		if token, err := c.Tokens(t.Context()); !strings.HasPrefix(token, "eyJ") || c.Extensions["pool"] != "p" {
+			t.Errorf("%s: %q, %v, %v", text, token, c.Extensions, err)
+		}
+	}
+	for text, want := range map[string]string{
+		"": "needs " + tokenURL, "https://a:SECRET@localhost/": "must not hold", "URL+client.id=a": "client.secret",
+		"URL+method=default": "not supported", "URL+client.secert=SECRET": "did you mean",
+		"URL\nsasl.mechanism=PLAIN": "only with", `URL JAAS ssl.truststore.password="SECRET";`: "PEM",
+	} {
+		_, err := ClientFile(saved(t, fill.Replace(head+text)))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), oauthtest.Secret) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
