@@ -171,6 +171,13 @@ compat-mirror: build ## switches and 20 promotions each from Apache Kafka and se
 compat-mirror-part: build ## a part of that: one promotion from three sekali nodes to three, without Java
 	./compat/mirror/run.sh -run sekali/promote-01
 
+.PHONY: compat-oauth compat-keycloak
+compat-oauth: build ## Java, librdkafka, franz-go and a mirror with tokens of oidc-provider, through expiry and a new key
+	./compat/oauth/run.sh
+
+compat-keycloak: build ## the same with Keycloak
+	./compat/oauth/run.sh keycloak
+
 .PHONY: compat-versions
 compat-versions: build ## releases of Java's client, librdkafka, franz-go and sarama since 2021; or ARGS='-run ^sarama'
 	./compat/versions/run.sh $(ARGS)

@@ -3,7 +3,7 @@
 # scripts of run.sh against Kafka, Kafka's own tools against the daemon, Kafka's dump tool over its files, and data that
 # moves from Kafka to the daemon and back. See README.md. Installs what it needs (as root, Debian); everything runs in a
 # temporary directory on free ports and is gone in the end.
-#   arguments go to the program: -phases REGEXP of differential|clients|compared|tools|dump|moved, -run REGEXP of scripts
+#   arguments go to the program: -phases REGEXP of differential|oauth|clients|compared|tools|dump|moved, -run REGEXP of scripts
 set -euo pipefail
 cd "$(dirname "$0")"
 . ./workdir.sh compat-kafka

@@ -57,6 +57,7 @@ func expectations() []expectation {
 	var all []expectation
 	all = append(all, produceExpectations()...)
 	all = append(all, producerExpectations()...)
+	all = append(all, oauthExpectations()...)
 	all = append(all, readExpectations()...)
 	all = append(all, adminExpectations()...)
 	all = append(all, transactionExpectations()...)

@@ -29,7 +29,7 @@ func main() {
 	dir := flag.String("dir", "", "empty folder for data and files; the caller removes it")
 	binary := flag.String("sekali", "", "the daemon")
 	clients := flag.String("clients", "", "program that runs the client scripts against BOOTSTRAP")
-	phases := flag.String("phases", "", "regular expression: only these of differential, clients, compared, tools, dump, moved")
+	phases := flag.String("phases", "", "regular expression: only these of differential, oauth, clients, compared, tools, dump, moved")
 	scripts := flag.String("run", "", "regular expression: only these scripts of the differential")
 	verbose := flag.Bool("v", false, "print what Apache Kafka shows at every step")
 	table := flag.Bool("table", false, "print the table of differences for docs/kafka-differences.md, and nothing else")
@@ -83,7 +83,8 @@ func (o *options) all(ctx context.Context) error {
 		name string
 		run  func() error
 	}{
-		{"differential", func() error { return o.differential(kafka.addr, sekali.addr) }},
+		{"differential", func() error { return o.differential(kafka.addr, sekali.addr, false) }},
+		{"oauth", func() error { return o.oauth(ctx, j) }},
 		{"clients", func() error { return o.scriptsOn(ctx, kafka.addr) }},
 		{"compared", func() error { return o.comparedTools(ctx, j, kafka.addr) }},
 		{"tools", func() error {
@@ -130,12 +131,13 @@ func (o *options) all(ctx context.Context) error {
 }
 
 // differential compares both brokers and holds the differences against the list of those that are meant.
-func (o *options) differential(kafka, sekali string) error {
-	found, steps, err := differential(kafka, sekali, o.scripts.MatchString, o.verbose)
+func (o *options) differential(kafka, sekali string, oauth bool) error {
+	chosen := func(script string) bool { return o.scripts.MatchString(script) && needsOAuth(script) == oauth }
+	found, steps, err := differential(kafka, sekali, chosen, o.verbose)
 	if err != nil {
 		return err
 	}
-	wrong := judge(found, expectations(), o.scripts.MatchString)
+	wrong := judge(found, expectations(), chosen)
 	for _, w := range wrong {
 		fmt.Println(w)
 	}
