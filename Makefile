@@ -221,6 +221,10 @@ bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, bes
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	$(GO) run ./bench/run partitions $(ARGS)
 
+.PHONY: bench-oauth
+bench-oauth: build ## throughput with OAuth and the audit log against SCRAM without
+	$(GO) run ./bench/run oauth $(ARGS)
+
 .PHONY: bench-search
 bench-search: build ## a text search through 2 GiB beside kcat and grep, and a lookup by message id
 	$(GO) run ./bench/run search $(ARGS)

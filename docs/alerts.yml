@@ -201,6 +201,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses connections: {{ $labels.limit }}"
           action: Raise the limit, or find the client that opens them.
+      - alert: SekaliAuditLogStalled
+        expr: sekali_audit_stalled_seconds > 30 or increase(sekali_audit_write_errors_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails to write its audit log"
+          action: Free space on the file's disk, or restart the reader of the pipe. A restart of the node loses the events that wait.
+      - alert: SekaliAuditEventsLost
+        expr: increase(sekali_audit_events_lost_total[1h]) > 0 or (sekali_audit_events_lost_total > 0 unless (last_over_time(sekali_audit_events_lost_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        labels: {severity: critical}
+        annotations:
+          summary: "the audit log of {{ $labels.instance }} lacks events"
+          action: Its destination was full, blocked or too slow. Repair it; a line with the event `lost` then marks the gap.
       - alert: SekaliRequestPanic
         expr: increase(sekali_request_panics_total[1h]) > 0 or (sekali_request_panics_total > 0 unless (last_over_time(sekali_request_panics_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}

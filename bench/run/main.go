@@ -13,6 +13,7 @@ import (
 	"sekali/bench/internal/floors"
 	"sekali/bench/internal/load"
 	"sekali/bench/internal/mirror"
+	"sekali/bench/internal/oauth"
 	"sekali/bench/internal/partitions"
 	"sekali/bench/internal/search"
 	"sekali/bench/internal/suite"
@@ -26,6 +27,7 @@ var suites = map[string]suite.Run{
 	"floors":     floors.Run,
 	"load":       load.Run,
 	"mirror":     mirror.Run,
+	"oauth":      oauth.Run,
 	"partitions": partitions.Run,
 	"search":     search.Run,
 	"worker":     worker.Run,

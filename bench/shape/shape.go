@@ -40,6 +40,13 @@ func (s Shape) Over(partitions int32) Shape {
 func (s Shape) Run(
 	ctx context.Context, c *localcluster.Cluster, topic string, d time.Duration,
 ) (*loadgen.Result, error) {
+	return s.RunWith(ctx, c, topic, d, kgo.SeedBrokers(c.Addrs()...))
+}
+
+// RunWith is Run for clients that connect with these options.
+func (s Shape) RunWith(
+	ctx context.Context, c *localcluster.Cluster, topic string, d time.Duration, connect ...kgo.Opt,
+) (*loadgen.Result, error) {
 	o := loadgen.Options{
 		Topic: topic, Duration: d, Records: s.Total, Spread: s.Partitions, Size: ValueBytes, Clients: s.Clients,
 		Compression: kgo.NoCompression(), Timeout: time.Minute,
@@ -47,7 +54,7 @@ func (s Shape) Run(
 			if s.TV1 {
 				opts = append(opts, kgo.MaxVersions(kversion.V3_9_0()))
 			}
-			return kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addrs()...))...)
+			return kgo.NewClient(append(opts, connect...)...)
 		},
 	}
 	if s.Total == 0 {

@@ -280,8 +280,10 @@ func (c *serveCmd) serve(
 	log := conf.Log
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve() }()
-	fmt.Fprintf(io.out, "sekali %s is ready on %s (data %s, durability %s, %s)\n", thisBuild().Version,
-		addresses(server.Addrs()), conf.Store.Dir, conf.Get("sekali.durability"), readyAs(conf, server))
+	if conf.Get("sekali.audit.file") != "-" { // else standard output has only JSON, and may be blocked
+		fmt.Fprintf(io.out, "sekali %s is ready on %s (data %s, durability %s, %s)\n", thisBuild().Version,
+			addresses(server.Addrs()), conf.Store.Dir, conf.Get("sekali.durability"), readyAs(conf, server))
+	}
 	r := server.Recovery()
 	log.Info("serving", "clients", addresses(server.Addrs()), "admin", adminText(server), "logs", r.Logs,
 		"recovery", r.Took, "scanned_bytes", r.ScannedBytes, "cut_bytes", r.CutBytes)

@@ -83,6 +83,9 @@ lasting GroupFallsBehind 16 sekali_group_lag 20000-10 20000+10
 lasting GroupsRebalanceOften 16 sekali_group_rebalance_seconds_count 0+10 0+200
 lasting BadRequests 6 sekali_bad_requests_total 0+50 0+400
 event ConnectionsRefused sekali_connections_refused_total
+lasting AuditLogStalled 0 sekali_audit_stalled_seconds 30 31
+fires AuditLogStalled 3 sekali_audit_write_errors_total '0 0 1 1'
+event AuditEventsLost sekali_audit_events_lost_total
 event RequestPanic sekali_request_panics_total
 
 lasting ClusterPartitionsOffline 1 sekali_cluster_partitions_offline 0 1

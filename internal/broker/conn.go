@@ -86,6 +86,8 @@ type conn struct {
 	owned    ownership        // of the execution turn
 	firsts   firstbatch.Set
 
+	httpListener string // of the caller that a connection in memory serves
+
 	librdkafka atomic.Bool                   // by its ApiVersions request
 	front      atomic.Bool                   // likewise: it is this program's own client
 	offer      atomic.Int32                  // a telemetry.Offer, likewise

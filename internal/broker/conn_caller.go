@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/changes"
 )
 
 // A connection is the api.Caller of its requests.
@@ -20,8 +21,9 @@ func (c *conn) Context() context.Context { return c.ctx }
 // connRequest is a request with its connection and the slot of its response.
 type connRequest struct {
 	api.Request
-	conn *conn
-	slot *slot
+	conn   *conn
+	slot   *slot
+	change changes.Pending
 }
 
 func newConnRequest(c *conn, p *pending) *connRequest {
@@ -33,6 +35,7 @@ func newConnRequest(c *conn, p *pending) *connRequest {
 
 // Respond implements api.Responder.
 func (r *connRequest) Respond(resp kmsg.Response) {
+	r.change.End(resp)
 	r.slot.msg, r.slot.hangup = resp, resp == nil
 	r.conn.complete(r.slot)
 	r.conn.signal()

@@ -71,7 +71,7 @@ type MirrorReader func(ctx context.Context, addr string, dial func(string) (net.
 func (s *Server) newConsole() *console.Console {
 	c := console.Config{
 		Source: consoleSource{s}, Clock: s.clk, Authorizer: s.authorizer, ClusterID: s.clusterID, Node: s.nodeID,
-		Bootstrap: "HOST:PORT", URLs: s.listenerURLs(), AdminOpen: s.adminShowsConsole(),
+		Bootstrap: "HOST:PORT", URLs: s.listenerURLs(), AdminOpen: s.adminShowsConsole(), Audit: s.audit,
 		IsJournal: func(name string) bool {
 			t := s.store.Catalog().ByName[name] // nil if only its leader knows it yet
 			return strings.HasPrefix(name, owner.JournalPrefix) && (t == nil || t.Config.Mirror != "")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sekali/backup"
+	"sekali/internal/audit"
 	"sekali/internal/clock"
 	"sekali/internal/connlimit"
 	"sekali/internal/vfs"
@@ -72,6 +73,10 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) {
 	c.wg.Add(1)
 	s.mu.Unlock()
 	defer c.wg.Done()
+	event := audit.Event{Kind: audit.Backup, Actor: audit.Actor{Via: audit.ViaSocket}, Outcome: audit.Started}
+	s.audit.Record(event)
+	event.Outcome = audit.Failure
+	defer func() { s.audit.Record(event) }()
 	image, err := s.core.Image(r.Context())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
@@ -91,6 +96,7 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(CopyErrorTrailer, strings.Join(strings.Fields(err.Error()), " "))
 		return
 	}
+	event.Outcome = audit.Success
 	s.log.Info("a copy of the data directory was taken", "took", s.clk.Mono()-began)
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"sekali/internal/broker/changes"
 	"sekali/wire"
 )
 
@@ -86,13 +87,15 @@ func (c *conn) execute(p *pending) {
 	case wire.KeyFetch:
 		c.s.fetch(c, p)
 	default:
-		r, route := &newConnRequest(c, p).Request, c.s.routes[key]
+		onConn := newConnRequest(c, p)
+		r, route := &onConn.Request, c.s.routes[key]
 		if c.s.clustered && route.needs != nil {
 			route.needs(r)
 			if p.quota != nil {
 				p.slot.beginTiming(c.s.routes) // these waits are not the client's
 			}
 		}
+		onConn.change = changes.Begin(c.s.audit, c.s.store, r)
 		resp := c.s.guard.Check(r, route.guard)
 		if resp == nil {
 			if route.is(coordinated) {
@@ -103,6 +106,7 @@ func (c *conn) execute(p *pending) {
 			}
 			resp = r.Amended(resp)
 		}
+		onConn.change.End(resp)
 		p.slot.msg, p.slot.hangup = resp, resp == nil || c.s.topology.SendsAway(resp)
 		c.complete(p.slot)
 		c.slots.flush()

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"errors"
+
+	"sekali/internal/audit"
 )
 
 // CreateInitialUser creates a user if none exists; only then is password called. Call it between Open and Serve. On a
@@ -12,6 +14,8 @@ func (s *Server) CreateInitialUser(ctx context.Context, name string, password fu
 		created, err := s.auth.CreateInitialUser(ctx, name, password)
 		switch {
 		case created:
+			s.audit.Record(audit.Event{Kind: audit.Change, Actor: processActor, Action: "CreateInitialUser",
+				Resource: "USER", Name: name, Outcome: audit.Success})
 			s.log.Info("initial user created", "user", name)
 			return nil
 		case err == nil:

@@ -70,9 +70,13 @@ func (c *conn) identify() error {
 			if !ok {
 				c.s.complaints.Warn("client certificate without a principal, connection closed", "remote", c.remote,
 					"subject", api.Clip(certs[0].Subject.String()))
+				c.s.audit.LoginFailed(c.Actor(), "TLS", "no principal for the certificate")
 				return errNobody
 			}
 			id.Name = name
+			by := c.Actor()
+			by.Principal = name
+			c.s.audit.LoggedIn(by, "TLS")
 		}
 	}
 	c.ident.Store(id)
@@ -88,8 +92,10 @@ func (c *conn) allowed(key int16) error {
 	}
 	switch id := c.ident.Load(); {
 	case id == nil:
+		c.s.audit.DeniedAccess(c.Actor(), "unauthenticated")
 		return errLoginFirst
 	case id.expires != 0 && c.s.clk.Mono() > id.expires:
+		c.s.audit.DeniedAccess(c.Actor(), "login-expired")
 		return errExpired
 	}
 	return nil
@@ -122,6 +128,7 @@ func (s *Server) handleSASLHandshake(r *connRequest) kmsg.Response {
 		resp.ErrorCode = kerr.IllegalSaslState.Code
 		return r.lastAnswer(resp, 0)
 	case !slices.Contains(sec.mechanisms, req.Mechanism), id != nil && id.mechanism != req.Mechanism:
+		s.audit.LoginFailed(c.Actor(), "SASL", "unsupported mechanism")
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		return r.lastAnswer(resp, 0)
 	}
@@ -178,6 +185,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	}
 	if failure := cmp.Or(err, c.login.rejectedToken()); failure != nil {
 		c.s.metrics.AuthFailed(c.login.mechanism)
+		c.auditFailedLogin(in, c.login.fault(in, failure))
 		c.s.complaints.Warn("login failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
 			"mechanism", c.login.mechanism, "err", c.login.fault(in, failure))
 		return out, 0, err
@@ -196,6 +204,7 @@ func (c *conn) step(in []byte) (out []byte, lifetime time.Duration, err error) {
 	}
 	c.login = login{}
 	c.ident.Store(id)
+	c.s.audit.LoggedIn(c.Actor(), id.mechanism)
 	c.s.log.Debug("logged in", "remote", c.remote, "principal", api.Clip(id.Name), "mechanism", id.mechanism)
 	return out, lifetime, nil
 }

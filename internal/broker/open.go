@@ -142,6 +142,9 @@ func (s *Server) storeOpened(st *store.Store) error {
 	s.store, s.clusterID, s.nodeID = st, st.ClusterID(), st.NodeID()
 	s.openAges = s.metrics.WatchOpenAges(st, s.clk)
 	s.markQuotas()
+	if err := s.openAudit(); err != nil {
+		return err
+	}
 	if err := s.settings.Attach(st); err != nil {
 		return err
 	}

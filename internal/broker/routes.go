@@ -134,7 +134,7 @@ func (s *Server) adminRoutes() []route {
 func (s *Server) openRoutes() {
 	n := &api.Node{
 		Config: &s.cfg, Settings: s.settings, Core: s.core, Store: s.store, Meta: s.meta, Engine: s.engine,
-		Auth: s.auth, Authorizer: s.authorizer, Quotas: s.quotas, Limiter: s.limiter,
+		Auth: s.auth, Authorizer: s.authorizer, Quotas: s.quotas, Limiter: s.limiter, Audit: s.audit,
 		Metrics: s.metrics, OpenAges: s.openAges, Clients: s.clients, Complaints: &s.complaints, Stopped: s.stopped,
 	}
 	if s.clustered {

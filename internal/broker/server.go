@@ -21,6 +21,7 @@ import (
 
 	"sekali/auth"
 	"sekali/engine"
+	"sekali/internal/audit"
 	"sekali/internal/broker/adminapi"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
@@ -80,6 +81,7 @@ type Server struct {
 	budget     *budget
 	strangers  *budget // of frames before a login
 	answers    *answers
+	audit      *audit.Log // nil: off
 	auth       *auth.Store
 	authorizer *auth.Authorizer // nil: everybody may do everything
 	quotas     *quota.Store
@@ -353,6 +355,7 @@ func (s *Server) release(ctx context.Context) error {
 	}
 	s.releaseWeb()
 	keep("admin port", s.stopAdmin(ctx))
+	s.audit.Close()
 	return errors.Join(errs...)
 }
 

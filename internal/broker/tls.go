@@ -169,6 +169,7 @@ func (c *conn) handshake() error {
 	}
 	if err != nil {
 		c.s.metrics.AuthFailed(metrics.AuthTLS)
+		c.s.audit.LoginFailed(c.Actor(), "TLS", "handshake failed")
 		c.s.complaints.Warn("TLS handshake failed, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name,
 			"err", err)
 		return fmt.Errorf("broker: TLS handshake: %w", err)

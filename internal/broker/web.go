@@ -64,7 +64,7 @@ func (s *Server) openWeb(ctx context.Context) error {
 	}
 	s.web.api = s.newAPI()
 	s.web.gate = webgate.New(webgate.Config{
-		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Clock: s.clk,
+		Listeners: open, Routes: s.webRoutes(), Hosts: c.Hosts, Users: s.auth, Audit: s.audit, Clock: s.clk,
 		Timeout: c.Timeout, IdleMax: min(s.cfg.IdleMax, httpIdleMax), FailDelay: s.cfg.Security.FailDelay,
 		Admit: s.admitWeb, Served: s.metrics.WatchHTTP(s.web.api.Streams).Served, Warn: s.complaints.Warn,
 		Ready:       func(inSync bool) bool { return !s.clustered || s.reporter.NotReady(inSync) == "" },

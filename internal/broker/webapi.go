@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/idmap"
 	webapi "sekali/internal/web/api"
@@ -23,11 +24,11 @@ func (s *Server) newAPI() *webapi.API {
 		Upgraded: s.upgraded, Warn: s.complaints.Warn, MaySomewhere: s.authorizer.MaySomewhere,
 		CatchUp: func() bool { return !s.clustered || s.core.CatchUp(c.Timeout) },
 		Release: func(n int64) { s.budget.release(&charge{n: n}) },
-		May: func(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) bool {
-			if s.authorizer.May(who, op, kind, name) {
+		May: func(by audit.Actor, op auth.Operation, kind auth.ResourceType, name string) bool {
+			if s.authorizer.May(auth.Principal{Name: by.Principal, Host: by.Host}, op, kind, name) {
 				return true
 			}
-			s.guard.Denied(who, op, kind, name)
+			s.guard.Denied(by, op, kind, name)
 			return false
 		},
 	})

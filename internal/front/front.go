@@ -22,6 +22,7 @@ const ReservedIDs = "__sekali.front."
 // Identity is on whose behalf a connection in memory is made.
 type Identity struct {
 	Principal, Host string // as in ACLs
+	Listener        string // the HTTP listener that took the call, for the audit log
 	Owner           bool   // the process itself, to which no ACL applies
 	Reserved        bool   // it may use ReservedIDs
 }

@@ -215,6 +215,7 @@ var table = map[string]row{
 	"internal/holes": {project: []string{"batch", "plog"}},
 	"internal/web/console": {
 		project: []string{
+			"internal/audit",
 			"internal/search",
 			"internal/holes",
 			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
@@ -224,6 +225,7 @@ var table = map[string]row{
 	},
 	"internal/metrics": {
 		project: []string{
+			"internal/audit",
 			"internal/holes",
 			"internal/space",
 			"internal/telemetry", "internal/quota", "internal/metrics/series",
@@ -245,10 +247,12 @@ var table = map[string]row{
 	"internal/web/respell": {},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/web/gate": {project: []string{
+		"internal/audit",
 		"internal/web/problem", "internal/oauth", "auth", "meta", "internal/clock",
 	}},
 	"internal/web/api": {
 		project: []string{
+			"internal/audit",
 			"internal/search",
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
 			"internal/clock", "internal/buf", "internal/web/respell",
@@ -269,6 +273,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
+			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner", "internal/broker/mirrorapi",
 			"internal/search",
 			"auth", "backup", "batch", "coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api",
@@ -286,6 +291,7 @@ var table = map[string]row{
 	},
 	"internal/broker/adminapi": {
 		project: []string{
+			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner",
 			"auth", "engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
 			"internal/broker/topology", "internal/clock", "internal/cluster", "internal/cluster/status",
@@ -296,9 +302,18 @@ var table = map[string]row{
 	},
 	"internal/broker/api": {
 		project: []string{
+			"internal/audit",
 			"auth", "batch", "engine", "group", "internal/broker/settings", "internal/clock", "internal/cluster",
 			"internal/metrics", "internal/node", "internal/quota", "internal/telemetry", "internal/web/api", "meta",
 			"pidmap", "plog", "store", "wire",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
+	},
+	"internal/audit": {project: []string{"internal/clock"}},
+	"internal/broker/changes": {
+		project: []string{
+			"auth", "internal/audit", "internal/broker/api", "internal/broker/settings", "internal/cluster/status",
+			"internal/fronttag", "internal/quota", "internal/twophase", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -312,6 +327,7 @@ var table = map[string]row{
 	},
 	"internal/broker/guard": {
 		project: []string{
+			"internal/audit",
 			"internal/mirror/owner",
 			"internal/fronttag",
 			"auth", "group", "internal/broker/api", "internal/broker/settings", "internal/front", "internal/metrics",
@@ -336,6 +352,7 @@ var table = map[string]row{
 	},
 	"internal/broker/report": {
 		project: []string{
+			"internal/audit",
 			"coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi",
 			"internal/broker/settings", "internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer",
 			"internal/cluster/replica", "internal/cluster/status", "internal/holes", "internal/metrics", "internal/node",

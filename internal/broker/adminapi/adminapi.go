@@ -7,6 +7,7 @@ import (
 
 	"sekali/auth"
 	"sekali/engine"
+	"sekali/internal/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/settings"
@@ -29,6 +30,7 @@ type Handlers struct {
 	auth       *auth.Store
 	authorizer *auth.Authorizer // nil: everybody may do everything
 	quotas     *quota.Store
+	audit      *audit.Log
 	log        *slog.Logger
 	clk        clock.Clock
 	complaints *api.Complaints
@@ -45,7 +47,8 @@ type Handlers struct {
 // New returns the handlers of a node.
 func New(n *api.Node, g *guard.Guard) *Handlers {
 	return &Handlers{
-		cfg: n.Config, settings: n.Settings, core: n.Core, store: n.Store, meta: n.Meta, engine: n.Engine,
+		audit: n.Audit,
+		cfg:   n.Config, settings: n.Settings, core: n.Core, store: n.Store, meta: n.Meta, engine: n.Engine,
 		topology: n.Topology, auth: n.Auth, authorizer: n.Authorizer, quotas: n.Quotas, log: n.Config.Log,
 		clk: n.Config.Clock, complaints: n.Complaints, stopped: n.Stopped, clusterID: n.Store.ClusterID(),
 		nodeID: n.Store.NodeID(), epoch: n.Core.Epoch(), clustered: n.Config.Cluster != nil, guard: g,

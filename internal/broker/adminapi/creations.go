@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/changes"
 	"sekali/internal/cluster/status"
 	"sekali/internal/retention"
 	"sekali/store"
@@ -123,7 +124,7 @@ func (c *creations) wasRejected(name string) bool {
 // autoCreate creates a topic on first use; it is no error if somebody else was faster. MirrorMaker and others go on
 // writing after their CreateTopics was rejected. Such a topic keeps every record, since the default retention would
 // delete what its own was meant to keep.
-func (s *Handlers) autoCreate(name string) error {
+func (s *Handlers) autoCreate(r *api.Request, name string) error {
 	fresh := store.NewTopic{Name: name, Partitions: s.settings.Current().NumPartitions}
 	if s.clustered {
 		fresh.Factor = int16(s.cfg.DefaultFactor())
@@ -135,6 +136,7 @@ func (s *Handlers) autoCreate(name string) error {
 			"settings, and keeps every record until you set cleanup.policy, retention.ms and retention.bytes"
 	}
 	made, err := s.store.CreateTopics(fresh)
+	changes.AutoCreated(s.audit, r, fresh, err)
 	switch {
 	case errors.Is(err, store.ErrTopicExists):
 		return nil

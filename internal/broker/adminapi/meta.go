@@ -124,7 +124,7 @@ func (s *Handlers) topicByName(r *api.Request, name string, create bool) kmsg.Me
 	if topicNameValid(name) && r.Mutate(int(s.settings.Current().NumPartitions)) != nil {
 		return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
 	}
-	if err := s.autoCreate(name); errors.Is(err, store.ErrNoQuorum) {
+	if err := s.autoCreate(r, name); errors.Is(err, store.ErrNoQuorum) {
 		r.Stale = true
 		return api.TopicError(&name, kerr.LeaderNotAvailable.Code)
 	} else if err != nil {

@@ -5,6 +5,7 @@ package api
 import (
 	"sekali/auth"
 	"sekali/engine"
+	"sekali/internal/audit"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
 	corenode "sekali/internal/node"
@@ -25,6 +26,7 @@ type Node struct {
 	Topology   Topology
 	Auth       *auth.Store
 	Authorizer *auth.Authorizer // nil: everybody may do everything
+	Audit      *audit.Log       // nil: off
 	Quotas     *quota.Store
 	Limiter    *quota.Limiter
 	Metrics    *metrics.Metrics

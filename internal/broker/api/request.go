@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/quota"
 	"sekali/wire"
 )
@@ -54,6 +55,8 @@ type Responder interface {
 type Caller interface {
 	// Who is the principal. It must not be called before the login.
 	Who() auth.Principal
+	// Actor is the client as the audit log names it. A connection in memory stands for the caller that it serves.
+	Actor() audit.Actor
 	// Remote is the client's address and port, for the log.
 	Remote() string
 	// Listener is the listener's name as it was configured.

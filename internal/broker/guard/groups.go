@@ -351,7 +351,7 @@ func (g *Request) seesAll(m *kmsg.ConsumerGroupDescribeResponseGroupMember) bool
 	for _, a := range [][]kmsg.AssignmentTopicPartition{m.Assignment.TopicPartitions,
 		m.TargetAssignment.TopicPartitions} {
 		for _, t := range a {
-			if !g.quietly(auth.Describe, auth.Topic, t.Topic) {
+			if !g.topic(auth.Describe, t.Topic) {
 				return false
 			}
 		}

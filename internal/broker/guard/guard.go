@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
@@ -18,6 +19,7 @@ type Guard struct {
 	store      *store.Store
 	authorizer *auth.Authorizer // nil: everybody may do everything
 	metrics    *metrics.Metrics
+	audit      *audit.Log
 	log        *slog.Logger
 	complaints *api.Complaints
 
@@ -28,6 +30,6 @@ type Guard struct {
 func New(n *api.Node, logAutoRejected func(topic, reason string)) *Guard {
 	return &Guard{
 		settings: n.Settings, store: n.Store, authorizer: n.Authorizer, metrics: n.Metrics, log: n.Config.Log,
-		complaints: n.Complaints, logAutoRejected: logAutoRejected,
+		audit: n.Audit, complaints: n.Complaints, logAutoRejected: logAutoRejected,
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/mirror/owner"
 	"sekali/store"
@@ -26,7 +27,7 @@ type Request struct {
 
 // Check asks the guard of a request; nil: go on.
 func (s *Guard) Check(r *api.Request, rule Rule) kmsg.Response {
-	if resp := rejectReserved(r.Caller, r.Msg); resp != nil || s.authorizer == nil {
+	if resp := s.rejectReserved(r.Caller, r.Msg); resp != nil || s.authorizer == nil {
 		return resp
 	}
 	// A route without a guard is a fault of this program: the call below costs the connection, and nobody gets in by it.
@@ -42,20 +43,20 @@ func (s *Guard) May(c api.Caller, op auth.Operation, kind auth.ResourceType, nam
 		return true
 	}
 	if kind == auth.TransactionalID && isReservedID(name) && (c.Reserved() || op != auth.Describe) {
-		return c.Reserved()
+		return !s.deniesReserved(c, op, name)
 	}
-	who := c.Who()
-	if s.authorizer.May(who, op, kind, name) {
+	if s.authorizer.May(c.Who(), op, kind, name) {
 		return true
 	}
-	s.Denied(who, op, kind, name)
+	s.Denied(c.Actor(), op, kind, name)
 	return false
 }
 
-// Denied counts and logs a denial.
-func (s *Guard) Denied(who auth.Principal, op auth.Operation, kind auth.ResourceType, name string) {
+// Denied counts, logs and audits a denial.
+func (s *Guard) Denied(by audit.Actor, op auth.Operation, kind auth.ResourceType, name string) {
 	s.metrics.Denied(op)
-	s.log.Debug("denied", "principal", who.Name, "host", who.Host, "operation", op.String(), "resource", kind.String(),
+	s.audit.Denied(by, op.String(), kind.String(), name)
+	s.log.Debug("denied", "principal", by.Principal, "host", by.Host, "operation", op.String(), "resource", kind.String(),
 		"name", api.Clip(name))
 }
 

@@ -18,7 +18,7 @@ func InitProducerID(g *Request) kmsg.Response {
 			g.s.authorizer.MaySomewhere(g.Caller.Who(), auth.Write, auth.Topic) {
 			return nil
 		}
-		g.s.metrics.Denied(auth.IdempotentWrite)
+		g.s.Denied(g.Caller.Actor(), auth.IdempotentWrite, auth.Cluster, auth.ClusterName)
 		code = noCluster.Code
 	} else if g.txn(auth.Write, *req.TransactionalID) {
 		return nil

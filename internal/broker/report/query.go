@@ -30,6 +30,7 @@ var (
 func (s *Reporter) handleConsoleQuery(r *api.Request, query []byte) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if !r.Caller.InProcess() || r.Caller.Who().Name != api.OwnerPrincipal {
+		s.audit.DeniedAccess(r.Caller.Actor(), "nodes-only")
 		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code,
 			new("only nodes may ask for the console's reports")
 		return resp

@@ -36,6 +36,8 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"advertised.listeners":      "PLAINTEXT://kafka.example:9092",
 		"listeners":                 "PLAINTEXT://127.0.0.1:1,OTHER://127.0.0.1:2",
 		"auto.create.topics.enable": "true", "delete.topic.enable": "false", "log.dir": "/data",
+		"sekali.audit.file": "/var/log/audit",
+
 		"sekali.admin": "127.0.0.1:9644", "sekali.durability": "written", "sekali.flush": "syncfs",
 		"sekali.log.level": "warn", "sekali.unsafe.fs": "true", "sekali.single.node": "true",
 		"max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:5,2001:db8::1:7",

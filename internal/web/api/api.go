@@ -17,6 +17,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/front"
@@ -46,7 +47,7 @@ type Config struct {
 	// Release gives back what was acquired from Pool, and wakes Kafka requests that wait for room.
 	Release func(bytes int64)
 	// May asks the ACLs. It only spares work: the broker checks each request of front again.
-	May func(auth.Principal, auth.Operation, auth.ResourceType, string) bool
+	May func(audit.Actor, auth.Operation, auth.ResourceType, string) bool
 	// MaySomewhere is May for any resource of a type.
 	MaySomewhere func(auth.Principal, auth.Operation, auth.ResourceType) bool
 	// Upgraded reports whether no node below feature level 3 can get the repeat of a request.
@@ -156,6 +157,7 @@ type call struct {
 	r      *http.Request
 	ctx    context.Context // ends with the timeout
 	who    auth.Principal
+	actor  audit.Actor
 	as     front.Caller
 	query  url.Values
 	body   []byte // of POST and PUT; reused after the call
@@ -178,7 +180,8 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 		return problem.New(http.StatusMethodNotAllowed, "method-not-allowed", "this route takes %s", allowed)
 	}
 	c := &call{API: a, w: w, r: r, ctx: r.Context(), who: auth.Principal{Name: caller.Principal, Host: caller.Host},
-		as: a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host})}
+		actor: caller.Actor(audit.ViaHTTP),
+		as:    a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host, Listener: caller.Listener})}
 	if !op.proxy {
 		if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
 			return err

@@ -24,7 +24,7 @@ func readNeeds(group string, offsets ...front.Position) []need {
 // authorize rejects a request of several steps before the first of them is taken.
 func (c *call) authorize(needs []need) error {
 	for _, n := range needs {
-		if !c.May(c.who, n.op, n.kind, n.name) {
+		if !c.May(c.actor, n.op, n.kind, n.name) {
 			return newProblem(front.ErrDenied, "the caller needs %v on %v %.300q", n.op, n.kind, n.name)
 		}
 	}
@@ -47,7 +47,7 @@ func mayWriteSomewhere(c *call) error {
 	if c.MaySomewhere(c.who, auth.Write, auth.Topic) || c.MaySomewhere(c.who, auth.Read, auth.Group) {
 		return nil
 	}
-	c.May(c.who, auth.Write, auth.Topic, auth.Wildcard) // counts the denial
+	c.May(c.actor, auth.Write, auth.Topic, auth.Wildcard) // counts the denial
 	return newProblem(front.ErrDenied, "the caller needs Write on each topic or Read on each group, and has them on none")
 }
 

@@ -33,7 +33,7 @@ func (c *call) search() error {
 	if err != nil {
 		return err
 	}
-	if !c.May(c.who, auth.Read, auth.Topic, q.Topic) {
+	if !c.May(c.actor, auth.Read, auth.Topic, q.Topic) {
 		return searchProblem(search.ErrDenied)
 	}
 	memory := lease{pool: c.pages}

@@ -7,12 +7,14 @@ import (
 	"context"
 	"embed"
 	"html/template"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/clock"
 	"sekali/internal/search"
 	"sekali/internal/web/gate"
@@ -71,6 +73,7 @@ type Config struct {
 	Source     Source
 	Clock      clock.Clock
 	Authorizer *auth.Authorizer // nil: everybody may do everything
+	Audit      *audit.Log       // nil: off
 	ClusterID  string
 	Node       int32
 	Bootstrap  string   // a Kafka address, for the commands that pages show
@@ -101,7 +104,8 @@ func New(c Config) *Console {
 func (c *Console) Listener() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, ok := gate.CallerOf(r.Context())
-		c.serve(w, r, &visit{who: auth.Principal{Name: caller.Principal, Host: caller.Host}, private: true}, ok)
+		c.serve(w, r, &visit{who: auth.Principal{Name: caller.Principal, Host: caller.Host}, private: true,
+			actor: caller.Actor(audit.ViaConsole)}, ok)
 	})
 }
 
@@ -109,7 +113,9 @@ func (c *Console) Listener() http.Handler {
 // loopback host, and else where to log in.
 func (c *Console) Admin() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c.serve(w, r, &visit{}, c.cfg.AdminOpen && gate.LoopbackHost(r.Host))
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		v := &visit{actor: audit.Actor{Host: host, Via: audit.ViaAdmin}}
+		c.serve(w, r, v, c.cfg.AdminOpen && gate.LoopbackHost(r.Host))
 	})
 }
 
@@ -133,11 +139,13 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, v *visit, admitt
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "The console is read-only.", http.StatusMethodNotAllowed)
 	case crossOrigin(r):
+		c.cfg.Audit.DeniedAccess(v.actor, "cross-origin")
 		http.Error(w, "The console does not respond to pages of another origin.", http.StatusForbidden)
 	case assetTypes[name] != "":
 		h.Set("Content-Type", assetTypes[name])
 		http.ServeFileFS(w, r, assetFiles, "assets/"+name)
 	case !admitted:
+		c.cfg.Audit.DeniedAccess(v.actor, "unauthenticated")
 		render(w, http.StatusForbidden, "closed", &page{Title: "Log in", Data: c.cfg.URLs})
 	case !known:
 		v.Console = c
@@ -230,8 +238,14 @@ func notFound(title, text string) *failure {
 	return &failure{Status: http.StatusNotFound, Title: title, Text: text}
 }
 
-// denied names the ACL that a page needs.
-func denied(acl string) *failure {
+// denied audits that the viewer lacks the ACL that a page needs, and names it.
+func (v *visit) denied(op auth.Operation, kind auth.ResourceType, name string) *failure {
+	v.cfg.Audit.Denied(v.actor, op.String(), kind.String(), name)
+	var acl string
+	for word := range strings.SplitSeq(op.String(), "_") {
+		acl += word[:1] + strings.ToLower(word[1:])
+	}
+	acl += " on the " + strings.ToLower(kind.String())
 	return &failure{Status: http.StatusForbidden, Title: "Not allowed",
 		Text: "This page needs " + acl + ". An administrator grants it with `sekali acl add`."}
 }

@@ -47,10 +47,11 @@ type findPage struct {
 func (v *visit) find() (any, *failure) {
 	p := &findPage{Topic: v.query.Get("topic"), Form: shownForm(v.query), Tail: v.query.Get("do") == "tail"}
 	if !v.private {
+		v.cfg.Audit.DeniedAccess(v.actor, "unauthenticated")
 		return nil, errAdminSearch
 	}
 	if !v.may(auth.Read, auth.Topic, p.Topic) {
-		return nil, denied("Read on the topic")
+		return nil, v.denied(auth.Read, auth.Topic, p.Topic)
 	}
 	if v.title = "Find in " + p.Topic; !v.query.Has("do") {
 		return p, nil

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+
+	"sekali/auth"
 )
 
 type groupRow struct {
@@ -94,7 +96,7 @@ func (v *visit) group() (any, *failure) {
 		id, _ = url.QueryUnescape(v.query.Get("escaped"))
 	}
 	if !v.seesGroup(id) {
-		return nil, denied("Describe on the group")
+		return nil, v.denied(auth.Describe, auth.Group, id)
 	}
 	reports := v.survey(Query{Groups: true, Members: true, Group: id, Logs: true})
 	found := groupsIn(reports)

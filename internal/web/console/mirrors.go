@@ -48,7 +48,7 @@ type mirrorsPage struct {
 
 func (v *visit) mirrors() (any, *failure) {
 	if !v.may(auth.ClusterAction, auth.Cluster, auth.ClusterName) {
-		return nil, denied("ClusterAction on the cluster")
+		return nil, v.denied(auth.ClusterAction, auth.Cluster, auth.ClusterName)
 	}
 	if v.cfg.Mirrors == nil {
 		return nil, &failure{Status: http.StatusNotImplemented, Title: "Not in this program",

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 
+	"sekali/auth"
 	"sekali/internal/cluster/status"
 )
 
@@ -54,7 +55,7 @@ const findingsMax = 100
 
 func (v *visit) nodes() (any, *failure) {
 	if !v.seesCluster() {
-		return nil, denied("Describe on the cluster")
+		return nil, v.denied(auth.Describe, auth.Cluster, auth.ClusterName)
 	}
 	s, rows := v.health(v.survey(Query{Health: true}))
 	if s == nil {

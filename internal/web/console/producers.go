@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"sekali/auth"
 	"sekali/internal/telemetry"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -134,7 +135,7 @@ type producersPage struct {
 
 func (v *visit) producers() (any, *failure) {
 	if !v.seesCluster() {
-		return nil, denied("Describe on the cluster")
+		return nil, v.denied(auth.Describe, auth.Cluster, auth.ClusterName)
 	}
 	rows, sum, steps := v.producerRows(v.survey(Query{Producers: true}))
 	l := searched(v, rows, func(r *producerRow) []string {
@@ -167,7 +168,7 @@ type codeRow struct {
 
 func (v *visit) producer() (any, *failure) {
 	if !v.seesCluster() {
-		return nil, denied("Describe on the cluster")
+		return nil, v.denied(auth.Describe, auth.Cluster, auth.ClusterName)
 	}
 	key := telemetry.Key(v.query.Get("key"))
 	reports := v.survey(Query{Producers: true, Histories: []telemetry.Key{key}})

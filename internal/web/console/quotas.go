@@ -48,7 +48,7 @@ func (quotasPage) Amount(k quota.Kind, n float64) string {
 
 func (v *visit) quotas() (any, *failure) {
 	if !v.may(auth.DescribeConfigs, auth.Cluster, auth.ClusterName) {
-		return nil, denied("DescribeConfigs on the cluster")
+		return nil, v.denied(auth.DescribeConfigs, auth.Cluster, auth.ClusterName)
 	}
 	reports := v.survey(Query{Usages: true, Quotas: true})
 	if len(reports) == 0 {

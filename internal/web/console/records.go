@@ -51,7 +51,7 @@ func (v *visit) number(name string, absent int64, bits int) (int64, *failure) {
 func (v *visit) records() (any, *failure) {
 	name := v.query.Get("topic")
 	if !v.may(auth.Read, auth.Topic, name) {
-		return nil, denied("Read on the topic")
+		return nil, v.denied(auth.Read, auth.Topic, name)
 	}
 	partition, badPartition := v.number("partition", 0, 32)
 	from, badOffset := v.number("offset", -1, 64)

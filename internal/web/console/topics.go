@@ -108,7 +108,7 @@ func (v *visit) oneTopic(name string, q Query) (topicRow, []*Report, *failure) {
 		return topicRow{}, nil, missing
 	}
 	if !v.seesTopic(name) {
-		return topicRow{}, nil, denied("Describe on the topic")
+		return topicRow{}, nil, v.denied(auth.Describe, auth.Topic, name)
 	}
 	q.Layout, q.Topic = true, name
 	reports := v.survey(q)

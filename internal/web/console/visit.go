@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 )
 
 // nodeWait is how long a page waits for a node.
@@ -26,6 +27,7 @@ type visit struct {
 	ctx     context.Context
 	query   url.Values
 	who     auth.Principal
+	actor   audit.Actor
 	private bool // it came through a listener: users and the content of records may be shown
 
 	title   string

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/audit"
 	"sekali/internal/clock"
 	"sekali/internal/oauth"
 	"sekali/internal/web/problem"
@@ -38,6 +39,7 @@ type Config struct {
 	Routes    map[string]http.Handler // by the patterns of http.ServeMux
 	Hosts     []string                // names that callers without a login may use, beside localhost and addresses
 	Users     *auth.Store
+	Audit     *audit.Log // nil: off
 	Clock     clock.Clock
 
 	Timeout   time.Duration // for reading a request, and for each write to a socket
@@ -144,7 +146,9 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 		g.cfg.Served(r.URL.Path, out.status, g.cfg.Clock.Mono()-began)
 		return
 	}
-	if s, rejected := g.admit(l, h, r); rejected != nil {
+	s, rejected := g.admit(l, h, r)
+	g.auditAdmission(l, r, s, rejected)
+	if rejected != nil {
 		_, r.Pattern = g.mux.Handler(r)
 		rejected.Write(out)
 	} else {
@@ -161,14 +165,14 @@ func (g *Gate) serve(l *Listener, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// admit applies the guards and the login.
+// admit applies the guards and the login. A failed login returns its session too, for the audit log.
 func (g *Gate) admit(l *Listener, out http.Header, r *http.Request) (*session, *problem.Problem) {
 	if p := g.checkOrigin(r); p != nil {
 		return nil, p
 	}
 	s, p := g.login(l, out, r)
 	if p != nil {
-		return nil, p
+		return s, p
 	}
 	if !s.proven {
 		if p := g.checkHost(r.Host); p != nil {
@@ -209,6 +213,8 @@ func (l serverLog) Write(b []byte) (int, error) {
 	case !handshake:
 		l.cfg.Warn("HTTP server", "listener", l.listener, "err", line)
 	case reason != "EOF" && !strings.HasSuffix(reason, "connection reset by peer"): // as from a TCP probe
+		l.cfg.Audit.LoginFailed(audit.Actor{Host: withoutPort(remote), Via: audit.ViaHTTP, Listener: l.listener},
+			"TLS", "handshake failed")
 		l.cfg.LoginFailed(true)
 		l.cfg.Warn("TLS handshake failed, connection closed", "remote", remote, "listener", l.listener, "err", reason)
 	}

@@ -1,0 +1,72 @@
+package changes
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/audit"
+	"sekali/internal/broker/api"
+)
+
+func deleteGroups(c *change, req *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse) {
+	for _, g := range resp.Groups {
+		c.note(g.Group, g.ErrorCode)
+	}
+	for _, id := range req.Groups {
+		c.record(groupResource, id, c.take(id), nil)
+	}
+}
+
+// commitOffsets records a commit from outside the group. It is routine, because an operator's reset looks like the
+// commit of a consumer that assigns its own partitions.
+func commitOffsets(c *change, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			c.note(partition{c.topicName(t.Topic, t.TopicID), p.Partition}, p.ErrorCode)
+		}
+	}
+	for _, t := range req.Topics {
+		topic, byCode := c.topicName(t.Topic, t.TopicID), map[int16]audit.Details{}
+		for _, p := range t.Partitions {
+			code := c.take(partition{topic, p.Partition})
+			if byCode[code] == nil {
+				byCode[code] = audit.Details{}
+			}
+			byCode[code][decimal(p.Partition)] = p.Offset
+		}
+		for code, offsets := range byCode {
+			c.recordRoutine(groupResource, req.Group, code, audit.Details{"topic": topic}, offsets)
+		}
+	}
+}
+
+func deleteOffsets(c *change, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse) {
+	c.noteWhole(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
+		}
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			c.record(groupResource, req.Group, c.take(partition{t.Topic, p.Partition}),
+				audit.Details{"topic": t.Topic, "partition": p.Partition})
+		}
+	}
+}
+
+// removeMembers records the members that do not leave by themselves. An administrator names them by their instance id
+// alone or several at once, or Kafka's admin client says so in the reason.
+func removeMembers(c *change, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) {
+	c.noteWhole(resp.ErrorCode)
+	for i, m := range resp.Members {
+		c.note(i, m.ErrorCode)
+	}
+	for i, m := range req.Members {
+		if m.MemberID == "" || len(req.Members) > 1 || strings.Contains(api.OrEmpty(m.Reason), "admin") {
+			c.record(groupResource, req.Group, c.take(i),
+				audit.Details{"member": m.MemberID, "instance": api.OrEmpty(m.InstanceID)})
+		}
+	}
+}
