@@ -225,6 +225,10 @@ bench-partitions: build ## many partitions, a slow disk and three nodes beside A
 bench-oauth: build ## throughput with OAuth and the audit log against SCRAM without
 	$(GO) run ./bench/run oauth $(ARGS)
 
+.PHONY: bench-racks
+bench-racks: build ## reads from followers: the share of bytes from the own rack, and the delay beside the leader's
+	$(GO) run ./bench/run racks $(ARGS)
+
 .PHONY: bench-search
 bench-search: build ## a text search through 2 GiB beside kcat and grep, and a lookup by message id
 	$(GO) run ./bench/run search $(ARGS)

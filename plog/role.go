@@ -50,6 +50,8 @@ type replication struct {
 	last    atomic.Pointer[lastEpoch] // until CheckLastEpoch has judged it
 	dirty   func()                    // Options.Dirty, without a notification
 
+	admitting atomic.Pointer[Role] // the role that AdmitReaders has opened to consumers; stored under Log.mu
+
 	// gate keeps readers out of the segments during a truncation. It is taken before Log.mu.
 	gate sync.RWMutex
 

@@ -44,7 +44,7 @@ func (in *Inbox) Subscribe(seen Seen, committed bool, owner any) *Subscription {
 	defer l.mu.Unlock()
 	at := l.Offsets()
 	if at.Start != seen.Start || at.Stable != seen.Stable || at.High != seen.High || l.Err() != nil ||
-		l.rep != nil && !l.rep.role.Load().leads(seen.Epoch) {
+		l.rep != nil && !l.rep.role.Load().leads(seen.Epoch) && !AdmitsReaders(l, seen.Epoch) {
 		return nil
 	}
 	s := &Subscription{Owner: owner, log: l, inbox: in, index: len(l.subscribers)}

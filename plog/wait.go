@@ -165,7 +165,7 @@ func (l *Log) AfterDurable(end int64, w *Waiter) {
 // AfterReadable fires w once the high watermark (committed: the stable offset) lies above an offset, at once if it
 // does, or with the log's error. cancel takes it back: when it returns, Fn has run, is about to run, or never will. It
 // may be called any number of times and from any goroutine, until w is armed again. A replicated log that does not
-// lead gives ErrDeposed.
+// lead gives ErrDeposed, unless AdmitReaders has opened it.
 func (l *Log) AfterReadable(above int64, committed bool, w *Waiter) (cancel func()) {
 	q, limit := &l.highWait, &l.lim.high
 	if committed {
@@ -173,7 +173,7 @@ func (l *Log) AfterReadable(above int64, committed bool, w *Waiter) (cancel func
 	}
 	l.mu.Lock()
 	err := l.Err()
-	if err == nil && !l.leading() {
+	if err == nil && !l.leading() && !AdmitsReaders(l, l.epoch) {
 		err = ErrDeposed
 	}
 	if err != nil || limit.Load() > above {

@@ -22,6 +22,7 @@ type FetchPart struct {
 	LaterBytes          int
 	Diverging           *EpochEnd // from version 12 on; nil: the client's log does not diverge
 	Leader              *Leader   // from version 12 on; nil: no hint
+	Preferred           *int32    // from version 11 on: the replica to read from; nil: none
 }
 
 // FetchAnswer is a Fetch response. Parts that follow one another and belong to one topic share its entry.
@@ -163,7 +164,11 @@ func (e *fetchEncoder) part(p *FetchPart, i int) {
 		}
 	}
 	if e.version >= 11 {
-		e.int32(-1) // preferred read replica
+		preferred := int32(-1)
+		if p.Preferred != nil {
+			preferred = *p.Preferred
+		}
+		e.int32(preferred)
 	}
 	n := p.LaterBytes
 	for _, r := range p.Records {

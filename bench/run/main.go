@@ -15,6 +15,7 @@ import (
 	"sekali/bench/internal/mirror"
 	"sekali/bench/internal/oauth"
 	"sekali/bench/internal/partitions"
+	"sekali/bench/internal/racks"
 	"sekali/bench/internal/search"
 	"sekali/bench/internal/suite"
 	"sekali/bench/internal/worker"
@@ -29,6 +30,7 @@ var suites = map[string]suite.Run{
 	"mirror":     mirror.Run,
 	"oauth":      oauth.Run,
 	"partitions": partitions.Run,
+	"racks":      racks.Run,
 	"search":     search.Run,
 	"worker":     worker.Run,
 }

@@ -29,6 +29,7 @@ const commitWaitMax = time.Second
 // node registers their addresses.
 func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
 	c.Cluster, c.ViewApplied = s.cfg.Cluster, s.viewApplied
+	s.cfg.WarnOfSelector(s.log)
 	c.Cluster.Tunneled = s.tunneled
 	c.Cluster.MoveRate = func() int64 { return s.settings.Current().MoveRate() }
 	c.StoreOpened = func(st *store.Store) error {

@@ -112,7 +112,7 @@ func (p *produce) nameLeaders() {
 	}
 }
 
-// awaitRoles waits briefly for partitions of a Fetch that are not led here.
+// awaitRoles waits briefly for partitions of a Fetch that are not served here.
 func (f *fetch) awaitRoles() {
 	s := f.c.s
 	catalog := s.store.Catalog()
@@ -120,7 +120,7 @@ func (f *fetch) awaitRoles() {
 	for i := range f.wants {
 		w := &f.wants[i]
 		t := api.TopicOf(catalog, f.cx.IDs, w.Topic, w.ID)
-		if !s.core.Leads(t, w.Partition) {
+		if !s.core.Leads(t, w.Partition) && !f.servesAsFollower(t, w) {
 			missing = append(missing, store.TP{Topic: w.Topic, ID: w.ID, Partition: w.Partition})
 		}
 	}
@@ -149,11 +149,16 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 	case epoch < 0 || w.Offset < log.Offsets().Start:
 		p.code = kerr.OffsetOutOfRange.Code
 	case epoch < w.LastEpoch || end < w.Offset:
-		at := log.Offsets()
 		p.diverging = &wire.EpochEnd{Epoch: epoch, End: end}
-		p.read.Release()
-		p.read = plog.Fetch{Start: at.Start, Stable: at.Stable, High: at.High}
+		p.readWatermarks()
 	}
+}
+
+// readWatermarks takes the place of a read for a response without records.
+func (p *fetchPart) readWatermarks() {
+	at := p.log.Offsets()
+	p.read.Release()
+	p.read = plog.Fetch{Start: at.Start, Stable: at.Stable, High: at.High}
 }
 
 // rangeCode is the code for a failed read. A log that has lost its role meanwhile may have been truncated, and its end

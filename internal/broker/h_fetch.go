@@ -15,10 +15,6 @@ import (
 	"sekali/wire"
 )
 
-// replicaDebug is the replica id of Kafka's debug consumer. It reads what any consumer reads: nothing is visible here
-// before it is durable.
-const replicaDebug = -2
-
 // emptyBatchVersion is the first version of Fetch whose clients all cope with batches without records. Below it,
 // kafka-go panics or delivers records again, and kafkajs stalls.
 const emptyBatchVersion = 12
@@ -34,6 +30,7 @@ type fetch struct {
 	minBytes  int
 	maxBytes  int
 	committed bool
+	choice    replicaChoice
 
 	wants    []fetchsession.Want
 	parts    []fetchPart
@@ -54,7 +51,12 @@ type fetchPart struct {
 
 	diverging *wire.EpochEnd // on a cluster node: nothing was read, since the client's records end in another history
 	epoch     int32          // on a cluster node: the leader epoch under which it was read
+	redirect  *int32         // on a leader: nothing was read, since this follower is to serve the client
+	followed  bool           // log is a follower's
 }
+
+// readable is false if the client gets an error or a direction in place of records.
+func (p *fetchPart) readable() bool { return p.code == 0 && p.diverging == nil && p.redirect == nil }
 
 // fetches keeps fetches for reuse.
 var fetches sync.Pool
@@ -74,6 +76,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	f := newFetch()
 	f.c, f.slot, f.version = c, p.slot, req.Version
 	f.committed = req.IsolationLevel != 0 // whatever is not known reads what is safe
+	f.choice = f.choiceOf(req)
 	f.maxBytes = int(max(0, min(req.MaxBytes, s.cfg.FetchBytesMax)))
 	if p.quota != nil {
 		f.maxBytes = p.quota.FetchLimit(f.maxBytes)
@@ -97,11 +100,15 @@ func (s *Server) fetch(c *conn, p *pending) {
 
 // follower reports whether a replica asks: nodes do not replicate through Fetch.
 func follower(req *kmsg.FetchRequest) bool {
-	id := req.ReplicaID
+	id := replicaID(req)
+	return id != -1 && id != api.DebugReplica
+}
+
+func replicaID(req *kmsg.FetchRequest) int32 {
 	if req.Version >= 15 {
-		id = req.ReplicaState.ID
+		return req.ReplicaState.ID
 	}
-	return id != -1 && id != replicaDebug
+	return req.ReplicaID
 }
 
 func (f *fetch) grow(n int) {
@@ -153,12 +160,12 @@ func (f *fetch) read() (total int, more, failed bool) {
 	cat := f.c.s.store.Catalog()
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
-		p.bytes, p.aborted, p.diverging = 0, nil, nil
-		if p.resolve(cat, w, f); p.code == 0 && p.diverging == nil {
+		p.bytes, p.aborted, p.diverging, p.redirect, p.followed = 0, nil, nil, nil, false
+		if p.resolve(cat, w, f); p.readable() {
 			p.read1(w, f, total)
 		}
 		total += p.bytes
-		failed = failed || p.code != 0 || p.diverging != nil
+		failed = failed || !p.readable()
 		more = more || p.code == 0 && p.read.More
 	}
 	return total, more, failed
@@ -181,7 +188,9 @@ func (p *fetchPart) resolve(cat *store.Catalog, w *fetchsession.Want, f *fetch) 
 		return
 	}
 	if f.c.s.clustered {
-		p.resolveLed(w, f)
+		if p.resolveLed(w, f); f.choice.allowsFollowers() {
+			p.chooseReplica(w, f)
+		}
 		return
 	}
 	if p.log, p.code = api.LogOf(p.topic, w.Partition, f.cx.IDs); p.code != 0 {
@@ -220,6 +229,9 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 	}
 	if err := p.log.Read(in, &p.read); err != nil {
 		p.code = old(api.ByID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)
+		if p.followed { // the leader may have what this copy lacks
+			p.code = kerr.NotLeaderForPartition.Code
+		}
 		return
 	}
 	p.bytes = p.read.Size
@@ -253,7 +265,7 @@ func (f *fetch) finish() {
 		if p.code == 0 {
 			a.High, _ = p.watermarks(w)
 			a.Start, a.Bytes, a.Diverged = p.read.Start, p.bytes, p.diverging != nil
-			a.AtEnd = p.atEnd(w, f.committed)
+			a.AtEnd, a.Redirected = p.atEnd(w, f.committed), p.redirect != nil
 		}
 		f.answered = append(f.answered, a)
 	}
@@ -289,7 +301,7 @@ func (f *fetch) add(i int) {
 	}
 	if p.code == 0 {
 		a.High, a.Stable = p.watermarks(w)
-		a.Start, a.Diverging = p.read.Start, p.diverging
+		a.Start, a.Diverging, a.Preferred = p.read.Start, p.diverging, p.redirect
 		a.Aborted, a.Records = p.aborted, p.read.Parts
 		if len(a.Records) == 0 {
 			a.Later, a.LaterBytes = &p.read, p.bytes
@@ -297,6 +309,7 @@ func (f *fetch) add(i int) {
 	} else if f.c.s.clustered {
 		h := hints{f.answer.Nodes}
 		a.Leader = h.leader(f.c, p.topic, w.Partition, p.code)
+		a.Preferred = p.sendBack(w, f)
 		f.answer.Nodes = h.nodes
 	}
 	f.answer.Parts = append(f.answer.Parts, a)
@@ -309,7 +322,10 @@ func (f *fetch) send(code int16, session int32) {
 	f.answer.Code, f.answer.Session = code, session
 	total := 0
 	for i := range f.parts {
-		total += f.parts[i].bytes
+		p := &f.parts[i]
+		if total += p.bytes; p.followed && p.bytes > 0 {
+			c.s.metrics.FetchedFromFollower(p.bytes)
+		}
 	}
 	c.s.metrics.Fetched(total)
 	c.s.metrics.FetchLatency(c.s.clk.Mono() - slot.read)

@@ -18,6 +18,9 @@ func (f *fetch) conditions() fetchsession.Conditions {
 	if s.authorizer != nil {
 		now.Who, now.Rights = f.c.Who(), s.auth.Revision()
 	}
+	if f.choice.allowsFollowers() {
+		now.Rack, now.View = f.choice.rack, s.core.View().Rev()
+	}
 	return now
 }
 
@@ -44,7 +47,7 @@ func (p *fetchPart) limit(committed bool) int64 {
 
 // atEnd is fetchsession.Answered.AtEnd for a partition without an error.
 func (p *fetchPart) atEnd(w *fetchsession.Want, committed bool) plog.Seen {
-	if p.diverging != nil || w.Offset < p.limit(committed) {
+	if !p.readable() || w.Offset < p.limit(committed) {
 		return plog.Seen{}
 	}
 	return plog.Seen{Log: p.log, Epoch: p.epoch, Start: p.read.Start, Stable: p.read.Stable, High: p.read.High}

@@ -213,10 +213,15 @@ const (
 	Unable
 	// Damaged also marks the replica, leader or not, so that it is elected last.
 	Damaged
+	// Renew keeps the leader and the ISR, and only begins a new epoch.
+	Renew
 )
 
 // resign returns the next step that ends a node's term (T8), or nil when there is none.
 func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change, error) {
+	if why == Renew {
+		return renewEpoch(v, p, self, leaderEpoch), nil
+	}
 	e := v.edit(p)
 	mark := why == Damaged && p.HasReplica(self) && !e.damaged(self)
 	if mark {

@@ -44,6 +44,8 @@ func ClusterSettings() []ClusterSetting {
 			"On a cluster: how often all partitions are given back to their preferred leaders."},
 		{"replica.lag.time.max.ms", "10000",
 			"On a cluster: a follower that has not caught up for this long leaves the in-sync replicas."},
+		{"replica.selector.class", "", "On a cluster: with org.apache.kafka.common.replica.RackAwareReplicaSelector, " +
+			"consumers read from a replica in their rack."},
 	}
 }
 

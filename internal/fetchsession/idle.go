@@ -27,6 +27,10 @@ type Conditions struct {
 	Who       auth.Principal
 	Rights    meta.Rev // of the ACLs
 	Committed bool
+
+	// Of a request that followers may serve.
+	Rack string // empty for a debugging consumer
+	View meta.Rev
 }
 
 // Active appends to dst the partitions that an incremental request has to read now, in order. It returns false if a

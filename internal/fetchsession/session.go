@@ -239,6 +239,7 @@ type Answered struct {
 	High, Start int64
 	Bytes       int
 	Diverged    bool // it carries a diverging epoch
+	Redirected  bool // it names a preferred replica
 
 	// AtEnd is set if the read found neither an error nor any offset that the client may read and has not.
 	AtEnd plog.Seen
@@ -267,9 +268,9 @@ func (cx Context) Changed(answered []Answered, add func(i int)) (id int32, ok bo
 func (s *Session) told(a *Answered) bool {
 	p := s.parts[a.Key]
 	if p == nil {
-		return a.Code != 0 || a.Bytes > 0 || a.Diverged
+		return a.Code != 0 || a.Bytes > 0 || a.Diverged || a.Redirected
 	}
-	send := a.Bytes > 0 || a.Code != 0 || a.Diverged || a.High != p.high || a.Start != p.start
+	send := a.Bytes > 0 || a.Code != 0 || a.Diverged || a.Redirected || a.High != p.high || a.Start != p.start
 	p.high, p.start = a.High, a.Start
 	if a.Name != "" {
 		p.Name = a.Name

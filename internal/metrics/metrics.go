@@ -30,6 +30,8 @@ type Metrics struct {
 	fsync, produce, fetch series.Histogram
 	flushedBytes, rolled  series.Counter
 	fetchedBytes          series.Counter
+	followerBytes         series.Counter
+	redirects             series.Counter
 	faults                series.Vec[series.Counter]
 	cutBytes, cutBatches  series.Counter
 
@@ -161,6 +163,8 @@ func (m *Metrics) registerWire() {
 	m.fetch = m.histogram("sekali_fetch_seconds",
 		"Time from a Fetch request being read to its answer being ready; waiting for data included.")
 	m.fetchedBytes = m.counter("sekali_fetched_bytes_total", "Bytes of batches handed out in Fetch answers.")
+	m.followerBytes = m.counter("sekali_follower_fetched_bytes_total", "Fetched bytes that were served as a follower.")
+	m.redirects = m.counter("sekali_fetch_redirects_total", "Times that a consumer was sent to a follower in its rack.")
 
 	requests := m.vec("sekali_requests_total", "Requests decoded, by API.", "api")
 	for _, r := range wire.Versions() {
@@ -206,6 +210,12 @@ func (m *Metrics) ProduceError(code int16) { m.produceErrors.WithLabelValues(cod
 
 // FetchLatency counts one answered Fetch request, d after it was read.
 func (m *Metrics) FetchLatency(d time.Duration) { m.fetch.Observe(d.Seconds()) }
+
+// FetchedFromFollower counts the part of the fetched bytes that the node served as a follower.
+func (m *Metrics) FetchedFromFollower(bytes int) { m.followerBytes.Add(float64(bytes)) }
+
+// FetchRedirected counts a partition whose consumer was sent to a follower.
+func (m *Metrics) FetchRedirected() { m.redirects.Add(1) }
 
 // Fetched counts bytes of batches handed out in a Fetch answer.
 func (m *Metrics) Fetched(bytes int) { m.fetchedBytes.Add(float64(bytes)) }

@@ -60,6 +60,8 @@ type Cluster struct {
 
 	LevelMax int // see cluster.Config
 
+	RackReads bool // followers serve the consumers of their racks
+
 	// With SharedMemory the node keeps its receipts there, and otherwise in Receipts, which may be nil.
 	SharedMemory bool
 	Receipts     *receipts.Book
@@ -207,7 +209,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.replicas = replica.New(replica.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
 		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
-		MoveRate: m.MoveRate, Heal: m.healer, Receipts: book,
+		MoveRate: m.MoveRate, Heal: m.healer, Receipts: book, RackReads: m.RackReads,
 	})
 	m.txns = txnroute.New(txnroute.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,

@@ -42,7 +42,7 @@ const (
 
 var plants = slices.Concat(replicationPlants, txnPlants, movePlants, evidencePlants,
 	recipePlants, idPlants, rejectionPlants,
-	damagePlants, rollbackPlants)
+	damagePlants, rackPlants, rollbackPlants)
 
 var replicationPlants = []plant{
 	{"R1 serves a diverged follower", "unaware leaders", changed, []edit{

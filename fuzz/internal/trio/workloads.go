@@ -13,7 +13,7 @@ import (
 // workloads start the clients of a run. Each returns the checks that it wants made once the cluster has healed, under
 // world.mu, or nil.
 var workloads = []func(*world) (conclude func()){
-	startPlain, startGroup, startTransfers, startProcessor, startRecipe, startMessages,
+	startPlain, startGroup, startTransfers, startProcessor, startRecipe, startMessages, startRackReaders,
 }
 
 func (w *world) startClients() {

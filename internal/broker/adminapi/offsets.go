@@ -50,7 +50,7 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 			case p.Timestamp < 0 && (!known || req.Version < since):
 				out.ErrorCode = kerr.UnsupportedVersion.Code
 			default:
-				s.listOffset(&out, t.Topic, &p, req.IsolationLevel != 0)
+				s.listOffset(&out, t.Topic, &p, req)
 				s.attachCopies(&out, t.Topic, &req.UnknownTags)
 				s.attachIntact(&out, req)
 				s.attachIDFloor(&out, t.Topic, &req.UnknownTags)
@@ -67,8 +67,12 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 
 // listOffset answers one partition. Nothing found is no error: offset and timestamp stay -1.
 func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic string,
-	p *kmsg.ListOffsetsRequestTopicPartition, committed bool) {
+	p *kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest) {
 	l, code := s.topology.Log(topic, p.Partition, p.CurrentLeaderEpoch)
+	follows := code == kerr.NotLeaderForPartition.Code && req.ReplicaID == api.DebugReplica
+	if follows {
+		l, code = s.topology.FollowedLog(topic, p.Partition, p.CurrentLeaderEpoch)
+	}
 	if code != 0 {
 		out.ErrorCode = code
 		return
@@ -77,10 +81,10 @@ func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic
 		out.ErrorCode = api.CodeOf(err)
 		return
 	}
-	lags := !s.topology.Settled(l) // a new leader's end of what is visible may lie below the last one's
+	lags := !follows && !s.topology.Settled(l) // a new leader's end of what is visible may lie below the last one's
 	at := l.Offsets()
 	limit := at.High
-	if committed {
+	if req.IsolationLevel != 0 {
 		limit = at.Stable
 	}
 	var offset, ms int64

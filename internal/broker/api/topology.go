@@ -10,6 +10,10 @@ import (
 	"sekali/store"
 )
 
+// DebugReplica is the replica id of Kafka's debugging consumer. Followers serve it too, but it sees no more than any
+// other consumer.
+const DebugReplica = -2
+
 // Topology says which node leads and coordinates what. It has one implementation for a single node and one for a node
 // of a cluster. Any goroutine may call it.
 type Topology interface {
@@ -29,6 +33,9 @@ type Topology interface {
 	// Log returns the partition's log if this node leads it in that epoch, else an error code. An epoch of -1 is not
 	// compared (KIP-320).
 	Log(topic string, partition, epoch int32) (*plog.Log, int16)
+	// FollowedLog returns the partition's log if this node follows that epoch and is fit to serve consumers, else an
+	// error code.
+	FollowedLog(topic string, partition, epoch int32) (*plog.Log, int16)
 	// CheckReplica returns an error code if a request that any replica can serve must go to another node.
 	CheckReplica(topic string, partition int32) int16
 	// Epoch is the present leader epoch of a log.

@@ -107,6 +107,8 @@ func (c *Config) clusterDoc(name string) (doc string, ok bool) {
 		doc = "Give partitions back to their preferred leaders."
 	case rebalanceIntervalSetting:
 		doc = "How often all partitions are given back to their preferred leaders."
+	case selectorSetting:
+		doc = "With " + rackSelector + ", consumers read from a replica in their rack."
 	case cluster.CordonSetting:
 		doc = "With any directory, or *, this node gets no new replicas."
 	case cluster.LeaderRateSetting:
@@ -124,6 +126,7 @@ func (c *Config) joinCluster() {
 	own.Lag, own.Rack = cmp.Or(own.Lag, c.lag()), c.rack
 	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
+	own.RackReads = c.idle[selectorSetting] == rackSelector
 	switch c.trustFlushes {
 	case "always":
 		own.Trust = corenode.TrustAlways
@@ -149,7 +152,7 @@ func (c *Config) clusterValue(name string) (value, doc string, ok bool) {
 }
 
 // sharedWithoutRow are Kafka's settings that only a cluster reads, and that must be equal on all its nodes.
-var sharedWithoutRow = []string{rebalanceSetting, rebalanceIntervalSetting}
+var sharedWithoutRow = []string{rebalanceSetting, rebalanceIntervalSetting, selectorSetting}
 
 // isShared reports whether a setting must be equal on all nodes.
 func isShared(name string) bool {

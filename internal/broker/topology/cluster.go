@@ -74,6 +74,18 @@ func (s *clusterNode) Log(topic string, partition, epoch int32) (*plog.Log, int1
 	return log, 0
 }
 
+func (s *clusterNode) FollowedLog(topic string, partition, epoch int32) (*plog.Log, int16) {
+	t := s.store.Catalog().ByName[topic]
+	if t == nil {
+		return nil, kerr.UnknownTopicOrPartition.Code
+	}
+	log, _, no := s.core.Reads().Followed(cluster.TP{Topic: t.ID, Partition: partition}, epoch)
+	if no != nil {
+		return nil, no.Code
+	}
+	return log, 0
+}
+
 func (s *clusterNode) Settled(log *plog.Log) bool {
 	role := log.Role()
 	return role.Leader && log.Offsets().High >= role.Start

@@ -58,6 +58,10 @@ func (s *single) Log(topic string, partition, epoch int32) (*plog.Log, int16) {
 	return l, 0
 }
 
+func (s *single) FollowedLog(string, int32, int32) (*plog.Log, int16) {
+	return nil, kerr.NotLeaderForPartition.Code
+}
+
 // StartCoordinators may fail. The request then gets a retriable error, and its retry tries again.
 func (s *single) StartCoordinators() { s.loadCoordinators() }
 

@@ -217,12 +217,14 @@ type Ack struct {
 	Epoch          int32
 	Session        int64
 	Durable, Start int64
+	Serves         bool // the leader may send the consumers of its rack to it
 }
 
 func (e *Ack) fields(c *codec) {
 	c.address(&e.TP, &e.Epoch, &e.Session)
 	integer(c, 4, &e.Durable)
 	integer(c, 5, &e.Start)
+	c.flag(6, &e.Serves)
 }
 
 // Confirm asks a replica whether it still follows Epoch.

@@ -21,6 +21,7 @@
 //	R15  Manager.reportPosition, leader.proofs
 //	R16  leader.awaitsHistory, agreedEnd
 //	R21  leader.exposed, and the receipts of Manager.stepLeader and Manager.stepFollower
+//	R22  Manager.admitReaders
 package replica
 
 import (
@@ -63,6 +64,8 @@ type Config struct {
 	Heal  *heal.Service        // nil: a damaged copy is always replaced
 
 	Receipts *receipts.Book
+
+	RackReads bool // followers serve the consumers of their racks
 
 	Timers   Timers
 	SeedRate int64 // bytes a second that the node sends as images to replace copies; 0: 64 MiB

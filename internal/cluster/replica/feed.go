@@ -121,8 +121,8 @@ func (m *Manager) feed(p *partition, at plog.Position, last *tail) {
 		if f.session == 0 {
 			continue
 		}
-		// A new high watermark rides with the next batches, unless none come soon.
-		if d.start < at.Start || d.idFloor < idFloor || d.high < at.High && p.expired {
+		// A new high watermark rides with the next batches, unless none come soon or consumers may wait for it.
+		if d.start < at.Start || d.idFloor < idFloor || d.high < at.High && (p.expired || f.offers) {
 			d.tell(p, f.session, peer.Batches{From: d.next, Next: d.next, High: at.High, Start: at.Start})
 		} else if d.high < at.High {
 			m.wakeAt(p, m.now+tick)

@@ -17,6 +17,7 @@ func (m *Manager) newSession() int64 {
 // stepFollower asks the leader for batches, or acknowledges those that are flushed, and no others (R7).
 func (m *Manager) stepFollower(p *partition) {
 	f, k := p.follow, m.link(p.follow.leader)
+	m.admitReaders(p)
 	switch {
 	case p.busy || !k.up:
 	case f.phase == idle && m.now < f.retry.until:
@@ -34,7 +35,7 @@ func (m *Manager) stepFollower(p *partition) {
 		if f.acknowledge(durable, start) {
 			p.copy.released = false // it may be admitted from here on
 			k.out.Acks = append(k.out.Acks, peer.Ack{
-				TP: p.tp, Epoch: f.epoch, Session: f.session, Durable: durable, Start: start,
+				TP: p.tp, Epoch: f.epoch, Session: f.session, Durable: durable, Start: start, Serves: f.offers,
 			})
 		}
 		if f.leaderStart > start {

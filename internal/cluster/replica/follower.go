@@ -40,6 +40,9 @@ type follower struct {
 	durable, start int64 // as last acknowledged in the session
 	leaderStart    int64
 
+	admits bool // its log is open to consumers
+	offers bool // and the leader may send it some
+
 	arrived  []*peer.Batches // see arrivals
 	storeErr error           // of the latest entry that was appended
 }

@@ -34,6 +34,9 @@ func (m *Manager) stepLeader(p *partition) {
 		m.touch(p) // the high watermark may have waited for one that has given up
 	}
 	m.obey(p, &v)
+	if m.cfg.RackReads {
+		m.showOffers(p)
+	}
 	if !t.exposed() {
 		t.confirms.finish(t.confirmedRound(), nil)
 	}

@@ -67,6 +67,9 @@ type progress struct {
 	struck      time.Duration // when that was imposed
 	steadySince time.Duration
 
+	offers bool   // to serve consumers, as last reported in the session
+	offer  *offer // nil until it has
+
 	feed feed
 }
 
@@ -124,7 +127,7 @@ func (l *leader) screen(from, epoch int32, nodeEpoch int64) (*progress, peer.Rea
 func (f *progress) open(session, nodeEpoch int64) {
 	f.session, f.nodeEpoch = session, nodeEpoch
 	f.acked, f.start, f.confirmed = unknown, unknown, unknown
-	f.joining, f.steadySince = false, never
+	f.joining, f.offers, f.steadySince = false, false, never
 	f.fetched = f.fetched || session != 0
 }
 
@@ -143,7 +146,7 @@ func (l *leader) acknowledged(from int32, a *peer.Ack) *progress {
 		return nil
 	}
 	f.acked, f.start, f.silent = max(f.acked, a.Durable), max(f.start, a.Start), false
-	f.needs = f.acked
+	f.needs, f.offers = f.acked, a.Serves
 	return f
 }
 

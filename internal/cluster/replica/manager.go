@@ -44,6 +44,7 @@ type Manager struct {
 	// The manager's goroutine owns the rest.
 	view       *cluster.View
 	nodeEpoch  int64 // 0 until the view shows this incarnation
+	self       peerState
 	sessions   int64
 	partitions map[TP]*partition
 	links      []*link
@@ -84,7 +85,7 @@ func New(c Config) *Manager {
 	m := &Manager{
 		cfg: c, log: cmp.Or(c.Log, slog.New(slog.DiscardHandler)), wake: newSignal(), stop: make(chan struct{}),
 		partitions: map[TP]*partition{}, warnings: map[string]warning{},
-		view: c.View(), now: c.Clock.Mono(), due: never, armed: never,
+		view: c.View(), self: peerState{id: c.ID}, now: c.Clock.Mono(), due: never, armed: never,
 	}
 	m.windows = [lanes]int64{live: liveWindow, bulk: bulkWindow}
 	m.throttle = newThrottle(&c)

@@ -67,6 +67,13 @@ func (m *Manager) observe(v *cluster.View) {
 			}
 		}
 	}
+	if m.self.observe(v) { // a node that is fenced or stopping serves no consumers
+		for _, p := range m.partitions {
+			if p.follow != nil {
+				m.touch(p)
+			}
+		}
+	}
 	changed := v.Diff(old)
 	if epoch != m.nodeEpoch || v.Verifies() != old.Verifies() {
 		m.nodeEpoch, changed = epoch, append(changed, v.Diff(nil)...)

@@ -15,6 +15,7 @@ type Leader struct {
 
 	writable      atomic.Bool
 	followersFull atomic.Bool
+	offers        atomic.Pointer[[]*offer]
 }
 
 // Writable reports whether at least floor members of the ISR are live and caught up.
@@ -64,6 +65,7 @@ type term struct {
 	hold             int64 // as the log knows it
 	gateOpen         bool  // for message ids
 	announced        bool  // Settled was reported
+	recalling        bool  // a new epoch was asked for, to recall consumers
 	appended, full   bool  // what the log has reported since the last step
 
 	lastRead int // bytes of the latest read for followers, as a guess at the next
