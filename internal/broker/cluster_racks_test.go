@@ -16,6 +16,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/vfs"
 	"sekali/store"
 )
 
@@ -213,6 +214,22 @@ func TestDamagedFollowerSendsItsRackToTheLeader(t *testing.T) {
 		}
 		return code != 0 && slices.Equal(fetched(t, leader, rackFetch("rack3", 0)).RecordBatches, want)
 	})
+}
+
+func TestFullFollowerSendsItsRackToTheLeader(t *testing.T) {
+	t.Parallel()
+	c, leader, follower := startRacks(t, 1, 2, 3)
+	disk, producer := c.disks[3].(*vfs.Mem), c.node(1).dial()
+	disk.SetCapacity(disk.Used())
+	write := rawclient.Produce(12, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 256<<10))
+	write.Acks = 1
+	eventually(t, "the records from the leader", func() bool {
+		produced(t, producer, write)
+		return fetched(t, follower, rackFetch("rack3", 0)).ErrorCode == kerr.NotLeaderForPartition.Code &&
+			len(fetched(t, leader, rackFetch("rack3", 0)).RecordBatches) > 0
+	})
+	disk.SetCapacity(1 << 40)
+	eventually(t, "a redirect", func() bool { return fetched(t, leader, rackFetch("rack3", 0)).PreferredReadReplica == 3 })
 }
 
 // lastSource is the node from which a consumer got its latest batch.
