@@ -7,14 +7,20 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/internal/broker/changes"
+	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/fronttag"
+	"sekali/internal/testkit/rawclient"
+	"sekali/store"
 )
 
 func withAudit(t *testing.T, settings ...string) func(*Config) {
@@ -121,6 +127,34 @@ func TestAuditOfLogins(t *testing.T) {
 	eventually(t, "dave's login", func() bool { return hasAuditLine(log.next(), "User:dave kafka TLS,outcome:success") })
 }
 
+func TestAuditOfACertificateWithoutAPrincipal(t *testing.T) {
+	s := startSecure(t, withAudit(t, "sekali.http.listeners=127.0.0.1:0,SSL://127.0.0.1:0",
+		"ssl.principal.mapping.rules=RULE:^CN=(nobody)$/$1/"))
+	s.webAt(webCertificate, "", &http.Transport{TLSClientConfig: s.ca.client("carol")}).want(403, "", "GET /v1/topics", "")
+	(&trail{n: s.node}).want("event:login,host: via:http TLS,outcome:failure certificate")
+}
+
+func TestAuditOfDenialsWithoutACLs(t *testing.T) {
+	n := start(t, withAudit(t))
+	n.topic("t", 1, nil)
+	asReplica := wait(11, "t", 0, 0, 0)
+	asReplica.ReplicaID = 2
+	call[kmsg.Response](t, n.dial(), asReplica)
+	get(t, "http://"+n.adminAddr().String()+"/console/records?topic=t&time=-1h")
+	(&trail{n: n}).want("event:denial via:kafka error:nodes-only", "event:denial via:admin")
+}
+
+func TestAuditCountsRetriesOfAnAutomaticCreation(t *testing.T) {
+	n := start(t, func(c *Config) { withAudit(t)(c); c.Clock = clock.NewSim(rawclient.Time) })
+	r := &api.Request{Caller: &conn{lis: n.listeners[0]}, Msg: &kmsg.MetadataRequest{}}
+	for range 3 {
+		changes.AutoCreated(n.audit, r, store.NewTopic{Name: "t"}, syscall.ENOSPC)
+	}
+	if text := (&trail{n: n}).next(); strings.Count(text, "name:t,outcome:unknown") != 1 {
+		t.Errorf("want one line, got\n%s", text)
+	}
+}
+
 func TestAuditOfTokens(t *testing.T) {
 	p := startProvider(t)
 	s := startOAuth(t, p, withAudit(t, "sekali.http.listeners=SASL_PLAINTEXT://127.0.0.1:0"))
@@ -174,22 +208,21 @@ func TestAuditGivesEachItemItsOutcome(t *testing.T) {
 
 func TestAuditInACluster(t *testing.T) {
 	c := startIDTrio(t, func(c *Config) { withHTTP(c); withAudit(t)(c) })
-	c.create("t", 1)
+	for id := 1; id <= 3; id++ {
+		c.create(fmt.Sprint("t", id), 1) // so that no commit repeats another
+	}
 	for id := int32(1); id <= 3; id++ { // two of them are not the coordinator
-		c.node(id).webClient().insist("PUT /v1/groups/g/offsets", `{"offsets":[{"topic":"t","partition":0,"offset":0}]}`)
+		c.node(id).webClient().insist("PUT /v1/groups/g/offsets",
+			fmt.Sprintf(`{"offsets":[{"topic":"t%d","partition":0,"offset":0}]}`, id))
 	}
-	var commits int
+	var all strings.Builder
 	for id := int32(1); id <= 3; id++ {
-		c.node(id).audit.Close()
-		for line := range strings.Lines(read(t, c.node(id).cfg.AuditFile())) {
-			var e struct{ Count int }
-			if json.Unmarshal([]byte(line), &e) == nil && strings.Contains(line, `"host":"127.0.0.1","via":"http",`+
-				`"listener":"PLAINTEXT","action":"OffsetCommit","resource":"GROUP","name":"g","outcome":"success"`) {
-				commits += e.Count
-			}
-		}
+		all.WriteString((&trail{n: c.node(id)}).next())
 	}
-	if commits < 3 {
-		t.Errorf("%d of 3 commits have their caller", commits)
+	for id := 1; id <= 3; id++ {
+		if !hasAuditLine(all.String(), fmt.Sprint("host:127.0.0.1,via:http,listener:PLAINTEXT,action:OffsetCommit,"+
+			"resource:GROUP,name:g,outcome:success,details:{topic:t", id)) {
+			t.Errorf("the commit through node %d lacks its caller:\n%s", id, &all)
+		}
 	}
 }

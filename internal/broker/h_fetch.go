@@ -83,7 +83,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	}
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	wait := time.Duration(max(0, min(req.MaxWaitMillis, s.cfg.FetchWaitMaxMs))) * time.Millisecond
-	f.ends = p.slot.read + wait
+	f.ends = c.ident.Load().limitWait(p.slot.read + wait)
 	var code int16
 	if f.cx, f.wants, code = s.sessions.Begin(c.Who().Name, req, f.wants[:0]); code != 0 {
 		f.send(code, 0)
@@ -92,6 +92,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	c.drop(p)
 	f.grow(len(f.wants))
 	if follower(req) {
+		s.audit.DeniedAccess(c.Actor(), "nodes-only")
 		f.refuseAll(kerr.TopicAuthorizationFailed.Code)
 		return
 	}

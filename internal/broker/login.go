@@ -23,6 +23,14 @@ type identity struct {
 	expires   time.Duration // monotonic; 0: never (KIP-368)
 }
 
+// limitWait moves the end of a wait for records to the end of a login by token, if that is sooner.
+func (id *identity) limitWait(ends time.Duration) time.Duration {
+	if id.mechanism == oauth.Mechanism {
+		return min(ends, id.expires)
+	}
+	return ends
+}
+
 // login is the state of SASL on a connection that asks for it (spec/api.md 3). It belongs to the execution turn, but
 // for tokens without a header, which the reader hands over while nothing else can run.
 type login struct {

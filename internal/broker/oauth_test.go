@@ -122,6 +122,33 @@ func TestOAuthLoginsEndWithTheirTokens(t *testing.T) {
 	}
 }
 
+func TestAFetchWaitsNoLongerThanItsToken(t *testing.T) {
+	clk := clock.NewSim(rawclient.Time / 1000 * 1000)
+	p := oauthtest.New(clk)
+	p.Start()
+	defer p.Close()
+	s := startOAuth(t, p, func(c *Config) { c.Clock = clk })
+	s.topic("t", 1, nil)
+	s.allow("carol", auth.Read, auth.Topic, "t")
+	c, long := s.raw("SASL_PLAINTEXT"), wait(11, "t", 0, 1, 300_000)
+	logInByToken(t, c, p.Token("carol", 2*time.Second))
+	if err := c.Send(long); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a waiting Fetch", func() bool { return s.parked() > 0 })
+	limit := clk.Mono() + 20*time.Second
+	eventually(t, "the end of its wait", func() bool {
+		if clk.Mono() < limit {
+			clk.Advance(100 * time.Millisecond)
+		}
+		return s.parked() == 0
+	})
+	if _, err := c.Receive(long); err != nil {
+		t.Fatal(err)
+	}
+	logInByToken(t, c, p.Token("carol", time.Hour))
+}
+
 func TestOAuthRejections(t *testing.T) {
 	p := startProvider(t)
 	p.Down.Store(true)

@@ -131,7 +131,9 @@ func AutoCreated(log *audit.Log, r *api.Request, topic store.NewTopic, err error
 		code = api.CodeOf(err)
 	}
 	c.action = kmsg.CreateTopics.Name()
-	c.record(topicResource, topic.Name, code, audit.Details{"automatic": true, "partitions": topic.Partitions})
+	e := c.event(topicResource, topic.Name, code, audit.Details{"automatic": true, "partitions": topic.Partitions})
+	e.Routine = err != nil // clients ask again and again while the disk is full or the quorum is lost
+	log.Record(e)
 }
 
 // change is what the events of one request share.

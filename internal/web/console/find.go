@@ -117,6 +117,7 @@ func (v *visit) jump(tp TP, offset int64) (int64, *failure) {
 		return offset, nil
 	}
 	if !v.private {
+		v.cfg.Audit.DeniedAccess(v.actor, "unauthenticated")
 		return 0, errAdminSearch
 	}
 	at, err := search.ParseBound(given, time.UnixMilli(v.cfg.Clock.Wall()))

@@ -66,7 +66,7 @@ func (g *Gate) login(l *Listener, out http.Header, r *http.Request) (*session, *
 		if s.Principal, s.proven = l.Names.Principal(r.TLS.PeerCertificates[0].RawSubject); !s.proven {
 			s.attempt.fault = "no principal for the certificate"
 			g.cfg.Warn("client certificate without a principal", "remote", r.RemoteAddr, "listener", l.Name)
-			return nil, problem.New(http.StatusForbidden, "denied",
+			return s, problem.New(http.StatusForbidden, "denied",
 				"no rule of ssl.principal.mapping.rules matches the client's certificate")
 		}
 	}
