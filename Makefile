@@ -69,9 +69,10 @@ test-portable: ## the tests of vfs, store and broker on the portable file layer,
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
-race-part: ## that for the packages whose goroutines share the daemon's state
-	$(GO) test -race -tags sekali_check -timeout 15m ./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
-		$(addprefix ./internal/,actor buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node)
+race-part: ## that for the packages whose goroutines share the daemon's state, without the sweeps
+	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$' \
+		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
+		$(addprefix ./internal/,actor audit oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node)
 
 check: ## the rules of the house and the module file
 	$(GO) test ./internal/tidy

@@ -226,7 +226,7 @@ func TestClientsCannotWrite(t *testing.T) {
 		resp, err := http.Post(s.URL()+"/v1/topics/t/records", "application/json",
 			strings.NewReader(`{"records":[{"value":"own"}]}`))
 		want(t, err, nil)
-		defer resp.Body.Close()
+		defer func() { _ = resp.Body.Close() }()
 		if body, _ := io.ReadAll(resp.Body); !bytes.Contains(body, []byte("belongs to a mirror")) {
 			t.Fatalf("HTTP: %s %s", resp.Status, body)
 		}
