@@ -124,6 +124,10 @@ cases-part: build ## a part of that: the quicker cases of every kind at full siz
 cluster-test: build ## three daemons under producers and a group, through kills, pauses, restarts and an emptied node
 	$(GO) test -count=1 -v ./fuzz/cluster -args -sekali '$(CURDIR)/sekali'
 
+.PHONY: cluster-heal
+cluster-heal: build ## five daemons under load; two are destroyed in turn, and their replicas are rebuilt without a command
+	$(GO) test -count=1 -v ./fuzz/cluster -run '^TestHeal' -args -sekali '$(CURDIR)/sekali' -heal
+
 .PHONY: cluster-upgrade
 cluster-upgrade: build ## from the latest release and back under load, with kills; or SEKALI_RELEASED=FILE for its daemon
 	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \

@@ -242,6 +242,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions lack a replica, as {{ $labels.instance }} sees it"
           action: Stop no further node. `sekali cluster status` shows which node is behind, and whether it catches up.
+      - alert: SekaliClusterHealBlocked
+        expr: sekali_cluster_heal_replicas{state="blocked"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} replicas of missing nodes cannot be rebuilt, as {{ $labels.instance }} sees it"
+          action: Start the missing nodes if you can. `sekali cluster status` gives the reason.
       - alert: SekaliClusterNodeDown
         expr: sekali_cluster_nodes - sekali_cluster_nodes_live > 0
         for: 2m

@@ -11,7 +11,7 @@ import (
 )
 
 func copiedCell(bytes, left int64) string {
-	return humanize.IBytes(uint64(max(bytes-left, 0))) + " of " + humanize.IBytes(uint64(max(bytes, 0)))
+	return bytesCell(bytes-left) + " of " + bytesCell(bytes)
 }
 
 // movesSummary continues a line about the moves that are under way.
@@ -48,4 +48,37 @@ func (c *clusterStatusCmd) printMoves(w io.Writer, s *status.Status) error {
 		fmt.Fprintf(w, "and %d more (--all)\n", more)
 	}
 	return err
+}
+
+func bytesCell(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+
+// printHeal leaves the moves that are under way to printMoves.
+func (c *clusterStatusCmd) printHeal(w io.Writer, h *status.Heal) error {
+	if h == nil {
+		return nil
+	}
+	line := printable(h.String())
+	if h.Left > 0 {
+		line += ", " + bytesCell(h.Left) + " to copy"
+	}
+	fmt.Fprintf(w, "\n%s\n", line)
+	var rows [][]string
+	for _, s := range h.Steps {
+		if s.State != "moving" {
+			rows = append(rows, []string{cell(s.Topic), fmt.Sprint(s.Partition), nodesCell(s.From), nodesCell(s.To),
+				bytesCell(s.Bytes), cell(s.State), orDash(printable(s.Reason))})
+		}
+	}
+	return c.printFirst(w, []string{"TOPIC", "PARTITION", "FROM", "TO", "SIZE", "STATE", "REASON"}, rows)
+}
+
+func printLoads(w io.Writer, loads []status.Load) error {
+	if len(loads) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, l := range loads {
+		rows = append(rows, []string{nodeCell(l.Node), bytesCell(l.Before), bytesCell(l.After)})
+	}
+	return printTable(w, []string{"NODE", "BEFORE", "AFTER"}, rows)
 }

@@ -27,10 +27,11 @@ const (
 
 type clusterSpreadCmd struct {
 	clientFlags
-	Replicas *int `name:"replicas" placeholder:"N" help:"Give every topic so many replicas; default: as it has."`
-	Parallel int  `name:"parallel" default:"32" help:"Partitions that move at a time."`
-	DryRun   bool `name:"dry-run" help:"Print the whole plan and change nothing."`
-	JSON     bool `name:"json" help:"Print the plan as JSON at the end, and the text on standard error."`
+	Replicas *int   `name:"replicas" placeholder:"N" help:"Give every topic so many replicas; default: as it has."`
+	By       string `name:"by" enum:"count,bytes" default:"count" help:"Even out the replicas by count or by bytes."`
+	Parallel int    `name:"parallel" default:"32" help:"Partitions that move at a time."`
+	DryRun   bool   `name:"dry-run" help:"Print the whole plan and change nothing."`
+	JSON     bool   `name:"json" help:"Print the plan as JSON at the end, and the text on standard error."`
 }
 
 // Run plans once and carries the plan out. It keeps no state: another run plans what is left.
@@ -126,7 +127,7 @@ func (s *spreading) retry(ctx context.Context, request func(context.Context) err
 }
 
 func (s *spreading) plan(ctx context.Context) ([]status.Move, error) {
-	var asked status.PlanRequest
+	asked := status.PlanRequest{ByBytes: s.By == "bytes"}
 	if s.Replicas != nil {
 		asked.Replicas = *s.Replicas
 	}
@@ -145,7 +146,10 @@ func (s *spreading) plan(ctx context.Context) ([]status.Move, error) {
 	if json.Unmarshal(body, &plan) != nil {
 		return nil, errors.New("the daemon is no node of a sekali cluster, so there is nothing to spread over")
 	}
-	return plan.Moves, nil
+	if asked.ByBytes && len(plan.Loads) == 0 {
+		return nil, errors.New("the daemon's release cannot spread by bytes; upgrade every node")
+	}
+	return plan.Moves, printLoads(s.out, plan.Loads)
 }
 
 func (s *spreading) list(ctx context.Context, req *kmsg.ListPartitionReassignmentsRequest) (

@@ -24,6 +24,7 @@ func TestSpreadAndElectOnThreeProcesses(t *testing.T) {
 	n.run("", "topic", "create", "orders", "-p", "6")
 	n.run("a\nb\n", "produce", "orders")
 	says("plan: 0 partitions", "cluster", "spread")
+	says("AFTER", "cluster", "spread", "--by", "bytes", "--dry-run")
 	says("done: 6 partitions", "cluster", "spread", "--replicas", "1")
 	says("plan: 6 partitions to reassign, 12 new copies", "cluster", "spread", "--replicas", "3", "--dry-run")
 	says("done: 6 partitions", "cluster", "spread", "--replicas", "3", "--parallel", "4")
@@ -61,10 +62,14 @@ func TestStatusShowsMoves(t *testing.T) {
 		Nodes: []status.Node{{Member: status.Member{ID: 4, State: status.Fenced}}}, Partitions: status.Counts{Reassigning: 1},
 		Moves: []status.Move{{Topic: "orders\x1b", From: []int32{1}, To: []int32{4},
 			Waiting: []int32{4}, Bytes: 4096, Left: 1024}},
+		Heal: &status.Heal{Nodes: []int32{4}, WaitMs: 89_500, Planned: 1, Left: 2048,
+			Steps: []status.HealStep{{Topic: "refunds\x1b", State: "planned"}}},
 	}
 	var out strings.Builder
 	ok(t, (&clusterStatusCmd{}).print(&out, s))
 	if got := out.String(); strings.Contains(got, "\x1b") || !strings.Contains(got, "orders") ||
+		!strings.Contains(got, "healing of node 4 begins in 1m30s: 0 moving, 1 planned, 0 blocked, 2.0 KiB to copy") ||
+		!strings.Contains(got, "refunds") ||
 		!strings.Contains(got, "1 partition is moving, 3.0 KiB of 4.0 KiB copied, node 4 is fenced") {
 		t.Errorf("%q", got)
 	}

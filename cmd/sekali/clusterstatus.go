@@ -245,6 +245,9 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if err := c.printMoves(w, s); err != nil {
 		return err
 	}
+	if err := c.printHeal(w, s.Heal); err != nil {
+		return err
+	}
 	if err := c.printFindings(w, s.Findings); err != nil {
 		return err
 	}

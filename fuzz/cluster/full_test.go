@@ -57,6 +57,7 @@ func TestFull(t *testing.T) {
 			{"one", *binary, 3, false, oneDiskStaysFull},
 			{"released", *filledBy, 3, false, filledByRelease},
 			{"apart", *binary, 3, true, filledApart},
+			{"heal", *binary, 4, false, healedOnceThereIsSpace},
 			{"single", *binary, 1, false, filledAlone},
 		} {
 			t.Run(kind+"/"+c.name, func(t *testing.T) {

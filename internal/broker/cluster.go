@@ -32,6 +32,7 @@ func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
 	s.cfg.WarnOfSelector(s.log)
 	c.Cluster.Tunneled = s.tunneled
 	c.Cluster.MoveRate = func() int64 { return s.settings.Current().MoveRate() }
+	c.Cluster.HealAfter = func() time.Duration { return s.settings.Current().HealAfter() }
 	c.StoreOpened = func(st *store.Store) error {
 		if err := s.storeOpened(st); err != nil {
 			return err

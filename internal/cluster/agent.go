@@ -66,6 +66,10 @@ type Config struct {
 	MetaLeader func() int32
 	// Voters returns the nodes that vote in the metadata store. If it is nil, all do.
 	Voters func() []int32
+	// Usage measures the node's disk and replicas. It may block, and may be nil.
+	Usage func() peer.Usage
+	// HealAfter returns the present value of HealSetting; 0: never. It may be nil.
+	HealAfter func() time.Duration
 
 	// MinISR and Unclean are min.insync.replicas and unclean.leader.election.enable where neither the topic nor the
 	// cluster's stored settings have them. A MinISR of 0 is not set.
@@ -86,6 +90,8 @@ type Agent struct {
 	counters  counters
 	positions positions
 	empty     *View
+	survey    *survey
+	rebuild   atomic.Pointer[Rebuild]
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -95,7 +101,7 @@ type Agent struct {
 	current atomic.Bool
 	ready   chan struct{}
 
-	wakeMember, wakeController, wakeRequests, wakeBeat signal
+	wakeMember, wakeController, wakeRequests, wakeBeat, wakeRebuilder signal
 
 	mu        sync.Mutex
 	published chan struct{} // closed and replaced by Wake
@@ -128,12 +134,13 @@ func NewAgent(c Config) *Agent {
 		empty:      NewView(nil, 0),
 		ready:      make(chan struct{}),
 		wakeMember: make(signal, 1), wakeController: make(signal, 1),
-		wakeRequests: make(signal, 1), wakeBeat: make(signal, 1),
+		wakeRequests: make(signal, 1), wakeBeat: make(signal, 1), wakeRebuilder: make(signal, 1),
 		published: make(chan struct{}),
 		proposals: map[TP]*Proposal{},
 	}
 	a.detector = newDetector(c.ID, c.Nodes, c.Timers, a.now())
 	a.detector.voters = c.Voters
+	a.survey = &survey{cfg: &a.cfg, wake: make(signal, 1), reports: disks{}}
 	a.ctx, a.cancel = context.WithCancelCause(context.Background())
 	return a
 }
@@ -150,6 +157,11 @@ func (a *Agent) Start(cut []TP) {
 	a.group.Go(func() {
 		a.run(a.wakeController, func(v *View) []*change { return c.plan(v, a.Epoch(), a.now()) })
 	})
+	a.group.Go(func() { a.survey.respond(a.ctx) })
+	if a.cfg.HealAfter != nil {
+		b := &rebuilder{Agent: a, absent: map[int32]absence{}}
+		a.group.Go(func() { a.run(a.wakeRebuilder, b.plan) })
+	}
 }
 
 // Close ends the goroutines and writes nothing. Requests that are not finished get ErrClosed.
@@ -175,6 +187,7 @@ func (a *Agent) Wake() {
 	a.wakeMember.send()
 	a.wakeController.send()
 	a.wakeRequests.send()
+	a.wakeRebuilder.send()
 }
 
 // Epoch is the node epoch of this process, or 0 until it has registered. It is set before the node is unfenced.
@@ -267,7 +280,7 @@ func (a *Agent) applied(c *change) {
 		a.cfg.Log.Warn("fenced a node; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
-	if c.events&(electedUnclean|gaveUp) == 0 {
+	if c.events&(electedUnclean|gaveUp|rebuilding) == 0 {
 		return
 	}
 	r, _ := decodePart(c.ops[0].Value) // written here
@@ -276,6 +289,9 @@ func (a *Agent) applied(c *change) {
 	case c.events&electedUnclean != 0:
 		a.cfg.Log.Warn("unclean leader election: acknowledged records that the new leader lacks are lost",
 			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
+	case c.events&rebuilding != 0:
+		a.cfg.Log.Info("rebuilding a replica of a node that is gone", "topic", r.Topic, "partition", tp.Partition,
+			"from", r.Origin, "to", r.target())
 	case len(r.ISR) == 0:
 		a.cfg.Log.Error("partition offline: every in-sync copy is lost", "topic", r.Topic, "partition", tp.Partition,
 			"help", "delete the topic, or accept the loss with an unclean election"+copyFirst)

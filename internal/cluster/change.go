@@ -26,6 +26,7 @@ const (
 	expanded
 	resigned
 	gaveUp
+	rebuilding
 )
 
 // unchanged is the condition that a key is as the view shows it, present or absent.

@@ -49,6 +49,7 @@ func (a *Agent) beat() {
 		if now-ticked >= controllerTick {
 			ticked = now
 			a.wakeController.send()
+			a.wakeRebuilder.send()
 		}
 		select {
 		case <-a.wakeBeat:

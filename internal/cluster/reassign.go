@@ -75,7 +75,7 @@ func (e *edit) setReplicas(replicas []int32) {
 
 // settle ends a reassignment with these replicas.
 func (e *edit) settle(replicas []int32, s settings) {
-	e.Origin, e.Adding, e.Removing, e.Floor = nil, nil, nil, s.floor(len(replicas))
+	e.Origin, e.Adding, e.Removing, e.Rebuild, e.Floor = nil, nil, nil, false, s.floor(len(replicas))
 	e.setReplicas(replicas)
 }
 
@@ -93,6 +93,9 @@ func (e *edit) suffice(replicas []int32, s settings) bool {
 // finish ends a reassignment if the added replicas are in sync and the target suffices. A replica that stays does not
 // hold it up otherwise.
 func (e *edit) finish(s settings) bool {
+	if e.keepsMissing() {
+		return false
+	}
 	target := e.target()
 	if len(e.Adding)+len(e.Removing) > 0 && (without(e.Adding, e.ISR) != nil || !e.suffice(target, s)) {
 		return false
@@ -120,10 +123,16 @@ func (e *edit) move() *change {
 // reassign begins the move to a valid target, and finishes it too if nothing has to be copied. The old replicas stay
 // until the end, and so does the floor. It returns nil if that is the partition's target already.
 func reassign(v *View, p *Partition, target []int32, s settings) (*change, error) {
+	return retarget(v, p, target, s, false)
+}
+
+// retarget is reassign for an operator, or for a rebuild.
+func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (*change, error) {
 	if slices.Equal(target, p.Target()) {
 		return nil, nil
 	}
 	e := v.edit(p)
+	e.Rebuild = rebuild
 	if !p.Reassigning() {
 		e.Origin = p.Replicas
 	}

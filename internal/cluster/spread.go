@@ -25,7 +25,18 @@ type Move struct {
 // carried out, or begun, is not planned again. Errors: ErrFactor, ErrNodeDown, ErrAssignment for a cordoned node.
 func (a *Agent) Spread(factor int) ([]Move, error) { return a.policy.spread(a.view(), factor) }
 
-func (y policy) spread(v *View, factor int) (moves []Move, err error) {
+func (y policy) spread(v *View, factor int) ([]Move, error) {
+	l, err := y.resized(v, factor)
+	if err != nil {
+		return nil, err
+	}
+	l.balance(holds)
+	l.balance(leads)
+	return l.moves(), nil
+}
+
+// resized returns a layout in which every unit has its number of replicas, in as many racks as it can.
+func (y policy) resized(v *View, factor int) (*layout, error) {
 	hosts := y.hosts(v)
 	if factor < 0 || factor > len(hosts) || len(hosts) == 0 {
 		return nil, tooFewNodes(factor, len(hosts))
@@ -48,8 +59,11 @@ func (y policy) spread(v *View, factor int) (moves []Move, err error) {
 		l.resize(r, min(want, len(hosts)), without(r.replicas, hosts))
 		l.separate(r)
 	}
-	l.balance(holds)
-	l.balance(leads)
+	return l, nil
+}
+
+// moves lists where the layout differs from its view.
+func (l *layout) moves() (moves []Move) {
 	for _, r := range l.rows {
 		for _, p := range r.unit {
 			if !slices.Equal(p.Target(), r.replicas) {
@@ -57,7 +71,7 @@ func (y policy) spread(v *View, factor int) (moves []Move, err error) {
 			}
 		}
 	}
-	return moves, nil
+	return moves
 }
 
 // separate moves replicas of a row to racks that have fewer of them.

@@ -20,6 +20,7 @@ type Cluster struct {
 	Agent    cluster.Stats
 	Replicas replica.Stats
 	Heal     heal.Stats
+	Rebuild  *cluster.Rebuild // may be nil
 	Links    []peer.LinkStats
 
 	EtcdLeader                          int32 // 0: none
@@ -37,6 +38,7 @@ func (m *Metrics) WatchCluster(read func() Cluster, lags func() []replica.Lag, c
 		s.decisions(c.Agent)
 		s.replication(c.Replicas)
 		s.healing(c.Heal)
+		s.rebuild(c.Rebuild)
 		s.etcd(c)
 		s.links(c.Links)
 	}))
@@ -103,6 +105,14 @@ func (s samples) view(c Cluster) {
 		"Partitions of the cluster led by another replica than their first.", int64(census.NotPreferred))
 	s.gauge("sekali_cluster_partitions_reassigning", "Partitions of the cluster that are moving to other replicas.",
 		int64(census.Reassigning))
+}
+
+func (s samples) rebuild(r *cluster.Rebuild) {
+	planned, moving, blocked := r.Count()
+	for state, n := range map[string]int{"planned": planned, "moving": moving, "blocked": blocked} {
+		s.gauge("sekali_cluster_heal_replicas", "On the controller: replicas of nodes that are gone, still to be rebuilt.",
+			int64(n), "state", state)
+	}
 }
 
 func (s samples) decisions(a cluster.Stats) {

@@ -58,7 +58,8 @@ type Cluster struct {
 	Timeout          time.Duration // of each call that needs the metadata store
 	MoveRate         func() int64  // see replica.Config; may be nil
 
-	LevelMax int // see cluster.Config
+	LevelMax  int                  // see cluster.Config
+	HealAfter func() time.Duration // likewise
 
 	RackReads bool // followers serve the consumers of their racks
 
@@ -200,7 +201,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		Net:  tellingFull{m.Net, n.store.Disks().Data},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
-		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail,
+		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
@@ -256,6 +257,9 @@ func (n *Node) receive(from int32, msg peer.Message) {
 		case msg.HasTxn():
 			msg.Done()
 			m.txns.Receive(from, msg)
+		case msg.HasUsage():
+			msg.Done()
+			m.agent.Usage(from, msg)
 		case msg.HasTunnel():
 			m.tunnels.Receive(from, msg)
 		case msg.HasRange():

@@ -129,9 +129,11 @@ var table = map[string]row{
 	},
 
 	"internal/cluster": {
-		project: []string{"meta", "internal/cluster/peer", "internal/idmap", "internal/clock", "internal/check"},
-		third:   []string{"github.com/go-json-experiment/json"},
+		project: []string{"meta", "internal/cluster/peer", "internal/idmap", "internal/clock", "internal/check",
+			"internal/cluster/balance"},
+		third: []string{"github.com/go-json-experiment/json"},
 	},
+	"internal/cluster/balance": {},
 	"internal/cluster/metacheck": {
 		project: []string{"internal/vfs"},
 		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},

@@ -40,7 +40,7 @@ const (
 	changed    = `has changed from|truncate below|` + notHeld
 )
 
-var plants = slices.Concat(replicationPlants, txnPlants, movePlants, evidencePlants,
+var plants = slices.Concat(replicationPlants, txnPlants, movePlants, rebuildPlants, evidencePlants,
 	recipePlants, idPlants, rejectionPlants,
 	damagePlants, rackPlants, rollbackPlants)
 

@@ -67,6 +67,9 @@ func newScript(seed uint64, from []fault) script {
 	}) {
 		s.nodes = pick[int32](r, 3, 4, 4, 4, 4, 5)
 	}
+	if slices.ContainsFunc(kinds, func(kind *fault) bool { return kind.name == rebuildFaults[0].name }) {
+		s.nodes = pick[int32](r, 4, 5)
+	}
 	favourite := r.IntN(len(places))
 	for range 6 + r.IntN(8) {
 		s.steps = append(s.steps, step{

@@ -58,6 +58,7 @@ func (w *world) compareKeys(at place, before *cluster.View, key *cluster.Partiti
 		return
 	}
 	w.compareReplicaLists(old, key)
+	w.compareRebuilds(before, old, key)
 	h := w.histories[key.TP]
 	switch {
 	case key.LeaderEpoch < old.LeaderEpoch:

@@ -38,6 +38,7 @@ type world struct {
 	meta     meta.MetadataStore
 	machines []*machine
 
+	rebuilds   rebuilds
 	noQuorum   span
 	metaWrites atomic.Int32  // on their way to the store
 	lateTxns   span          // messages about transactions are late

@@ -144,7 +144,7 @@ func (s *Handlers) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	if err := json.Unmarshal(body, &asked); err != nil {
 		return api.Refuse(kerr.InvalidRequest, "The request for a plan is malformed.")
 	}
-	moves, err := s.core.Agent().Spread(asked.Replicas)
+	moves, loads, err := s.core.Spread(asked.Replicas, asked.ByBytes)
 	if err != nil {
 		return moveResult(err)
 	}
@@ -152,6 +152,9 @@ func (s *Handlers) addPlan(req *kmsg.ListPartitionReassignmentsRequest,
 	for i, m := range moves {
 		plan.Moves[i] = status.Move{Topic: m.Topic, Partition: m.TP.Partition, Internal: m.Internal, From: m.From, To: m.To,
 			Together: m.Together}
+	}
+	for _, l := range loads {
+		plan.Loads = append(plan.Loads, status.Load(l))
 	}
 	if body, err = json.Marshal(plan); err != nil {
 		return api.RefuseErr(err)

@@ -86,6 +86,7 @@ func (s *Reporter) reportAlone(report *status.Report, address string) {
 func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	view := s.core.View()
 	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
+	report.Heal = status.HealOf(s.core.Agent().Rebuild())
 	report.NotReady, report.Seeding, report.Failed = s.NotReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
 	for p := range view.Partitions() {
 		l, err := s.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
@@ -183,6 +184,7 @@ func (s *Reporter) WatchCluster() {
 			Agent: s.core.Agent().Stats(), Replicas: s.core.Replicas().Stats(), Links: s.links(),
 			EtcdLeader: q.Leader, EtcdLeaderChanges: q.LeaderChanges, EtcdAlarms: len(q.Alarms),
 			EtcdBytes: q.Bytes, EtcdQuota: q.Quota, EtcdFileBytes: q.FileBytes, Heal: s.core.Healer().Stats(),
+			Rebuild: s.core.Agent().Rebuild(),
 		}
 	}, s.core.Replicas().Lags, s.clk)
 }

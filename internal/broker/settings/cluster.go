@@ -40,6 +40,7 @@ const (
 
 	moveRateSetting = cluster.MoveRateSetting
 	moveRateDefault = replica.MoveRate
+	healSetting     = cluster.HealSetting
 
 	// sharedPrefix is followed by a node id; the value has that node's shared settings and its cordon as JSON.
 	sharedPrefix = cluster.SettingsPrefix
@@ -70,6 +71,9 @@ func memberSettings() []Setting {
 		dynamic(shared(withDefault(integer(moveRateSetting,
 			"On a cluster: how fast each node sends, and receives, partitions that move.",
 			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate }), moveRateDefault))),
+		dynamic(shared(integer(healSetting,
+			"On a cluster: the replicas of a node that is gone for this long are rebuilt on the others; 0: never.",
+			0, math.MaxInt64, func(c *Config) *int64 { return &c.healAfterMs }))),
 	}
 }
 
@@ -288,6 +292,11 @@ func (st *Live) check(all bool, set map[string]string) error {
 
 // MoveRate is how many bytes a second the node sends, and receives, of partitions that move.
 func (c *Config) MoveRate() int64 { return c.moveRate }
+
+// HealAfter is how long a node is gone before its replicas are rebuilt on the others; 0: never.
+func (c *Config) HealAfter() time.Duration {
+	return time.Duration(min(c.healAfterMs, LongestMs)) * time.Millisecond
+}
 
 // validateCluster rejects what a cluster node cannot do.
 func (c *Config) validateCluster() error {

@@ -126,6 +126,7 @@ type Config struct {
 	silence, stall time.Duration
 	levelMax       int
 	trustFlushes   string
+	healAfterMs    int64
 	moveRate       int64
 	clientMetrics  ClientMetrics
 	quotas         Quotas

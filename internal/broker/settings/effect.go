@@ -19,7 +19,7 @@ func (c *Config) acts(name string) bool {
 		return t.Acts(c.Cluster != nil)
 	}
 	_, onCluster := c.clusterDoc(name)
-	return onCluster || IsSetting(name) && (name != moveRateSetting || c.Cluster != nil)
+	return onCluster || IsSetting(name) && (name != moveRateSetting && name != healSetting || c.Cluster != nil)
 }
 
 // warnOfChanges names the run-time changes that are new in live and do nothing, or put acknowledged records at risk.

@@ -75,6 +75,9 @@ type Replication struct {
 	RangeRequests  []RangeRequest
 	RangeResponses []RangeResponse
 
+	AsksUsage bool
+	Usages    []Usage
+
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
 	Release func()
@@ -114,6 +117,8 @@ func (r *Replication) fields(c *codec) {
 	list(c, 21, &r.Positions)
 	list(c, 25, &r.RangeRequests)
 	list(c, 26, &r.RangeResponses)
+	c.flag(30, &r.AsksUsage)
+	list(c, 31, &r.Usages)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.

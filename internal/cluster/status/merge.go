@@ -34,6 +34,7 @@ type Status struct {
 	Unhealthy  []Partition `json:"unhealthy_partitions"`
 	Moves      []Move      `json:"moves"`
 	Findings   []Finding   `json:"findings"`
+	Heal       *Heal       `json:"heal,omitempty"`
 }
 
 // Node is a Member with what it reported, and what its leaders reported about it.
@@ -71,6 +72,8 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 	}
 	s.addLags(reports)
 	s.addMoves(latest, reports)
+	s.addHeal(byID[s.Controller])
+	s.judgeEmptyVoters()
 	s.judgeCopies()
 	s.Warnings = append(s.Warnings, latest.FloorWarnings()...)
 	s.addLevels(byID)

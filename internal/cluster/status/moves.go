@@ -13,12 +13,21 @@ const PlanTag = Tag + 1
 
 // PlanRequest asks how the partitions could be spread over the nodes. It changes nothing.
 type PlanRequest struct {
-	Replicas int `json:"replicas"` // of every topic; 0: as it has
+	Replicas int  `json:"replicas"` // of every topic; 0: as it has
+	ByBytes  bool `json:"by_bytes,omitempty"`
 }
 
 // Plan is the moves of a spread, internal topics first.
 type Plan struct {
 	Moves []Move `json:"moves"`
+	Loads []Load `json:"loads,omitempty"` // of every node, if the plan is by bytes
+}
+
+// Load is the bytes of a node's replicas before and after a plan.
+type Load struct {
+	Node   int32 `json:"node"`
+	Before int64 `json:"before"`
+	After  int64 `json:"after"`
 }
 
 // Move is a reassignment that is planned or under way.

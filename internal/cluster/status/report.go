@@ -45,6 +45,7 @@ type Report struct {
 
 	Closed   int       `json:"closed,omitempty"` // partitions that it is to lead, and whose log does not serve
 	Findings []Finding `json:"findings,omitempty"`
+	Heal     *Heal     `json:"heal,omitempty"` // from the controller
 }
 
 // State is where a node stands.

@@ -48,10 +48,14 @@ type nodesPage struct {
 	Status    *status.Status
 	Nodes     []nodeRow
 	Unhealthy *list[status.Partition]
-	Findings  []status.Finding // the first findingsMax
+	Findings  []status.Finding  // the first findingsMax
+	Steps     []status.HealStep // the first stepsMax
 }
 
-const findingsMax = 100
+const (
+	findingsMax = 100
+	stepsMax    = 100
+)
 
 func (v *visit) nodes() (any, *failure) {
 	if !v.seesCluster() {
@@ -63,5 +67,9 @@ func (v *visit) nodes() (any, *failure) {
 	}
 	unhealthy := searched(v, s.Unhealthy, func(p *status.Partition) []string { return []string{p.Topic} })
 	findings := s.Findings[:min(len(s.Findings), findingsMax)]
-	return nodesPage{Status: s, Nodes: rows, Unhealthy: unhealthy, Findings: findings}, nil
+	page := nodesPage{Status: s, Nodes: rows, Unhealthy: unhealthy, Findings: findings}
+	if s.Heal != nil {
+		page.Steps = s.Heal.Steps[:min(len(s.Heal.Steps), stepsMax)]
+	}
+	return page, nil
 }
