@@ -115,7 +115,7 @@ type partRecord struct {
 	History History `json:"history,omitzero"`
 	Ahead   int32   `json:"ahead,omitzero"` // see Partition.Ahead
 	Lost    []Loss  `json:"lost,omitempty"`
-	Rebuild bool    `json:"rebuild,omitzero"` // see Partition.Rebuilding
+	Missing []int32 `json:"missing,omitempty"` // see Partition.Missing
 	// Origin is the replicas before a reassignment, and empty unless one is under way.
 	Origin   []int32        `json:"origin,omitempty"`
 	Adding   []int32        `json:"adding,omitempty"`

@@ -75,7 +75,7 @@ func (e *edit) setReplicas(replicas []int32) {
 
 // settle ends a reassignment with these replicas.
 func (e *edit) settle(replicas []int32, s settings) {
-	e.Origin, e.Adding, e.Removing, e.Rebuild, e.Floor = nil, nil, nil, false, s.floor(len(replicas))
+	e.Origin, e.Adding, e.Removing, e.Missing, e.Floor = nil, nil, nil, nil, s.floor(len(replicas))
 	e.setReplicas(replicas)
 }
 
@@ -132,12 +132,16 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 		return nil, nil
 	}
 	e := v.edit(p)
-	e.Rebuild = rebuild
+	e.Missing = p.Missing()
+	if rebuild {
+		e.Missing = append(e.Missing, slices.DeleteFunc(slices.Clone(p.Target()), v.Live)...)
+	}
 	if !p.Reassigning() {
 		e.Origin = p.Replicas
 	}
 	// What an earlier target added and this one does not want goes at once, unless commits count on it.
 	e.Adding, e.Removing = without(target, e.Origin), without(slices.Concat(e.Origin, without(p.ISR, e.Origin)), target)
+	e.Missing = among(e.Missing, e.Removing)
 	switch {
 	case e.Removing == nil || slices.ContainsFunc(target, e.whole):
 	case !slices.ContainsFunc(target, v.Live):

@@ -122,6 +122,30 @@ func TestRebuildKeepsACopyThatMayBeNeeded(t *testing.T) {
 	}
 }
 
+func TestRemovalOfAnotherNodeKeepsTheMissingCopy(t *testing.T) {
+	for name, release := range map[string]func(*fixture){
+		"its removal": func(f *fixture) { equal(t, "removal", f.granted(f.policy.markVacating(f.v, 3)), nil) },
+		"its return":  func(f *fixture) { f.up(3) },
+	} {
+		f := fiveNodes(t)
+		f.settle()
+		f.down(3)
+		f.rebuild(3, f.disks(1000))
+		f.down(2)
+		e := f.v.edit(f.p())
+		e.ISR, e.Recovering = []int32{1}, true
+		f.must(e.change())
+		equal(t, "removal", f.granted(f.policy.markVacating(f.v, 2)), nil)
+		f.settle()
+		f.catchUp()
+		equal(t, "in sync", slices.Sorted(slices.Values(f.p().ISR)), []int32{1, 4, 5})
+		equal(t, "kept", f.p().HasReplica(3), true)
+		release(f)
+		f.catchUp()
+		equal(t, "after "+name, slices.Sorted(slices.Values(f.p().Replicas)), []int32{1, 4, 5})
+	}
+}
+
 func TestRebuildIsNotWrittenAfterANodeCameOrWent(t *testing.T) {
 	for _, happen := range []func(*fixture){func(f *fixture) { f.up(3) }, func(f *fixture) { f.down(2) }} {
 		f := fiveNodes(t)

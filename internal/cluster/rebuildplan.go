@@ -55,14 +55,19 @@ func (u unit) needsMissing() string {
 	return ""
 }
 
-// Rebuilding reports whether a reassignment is under way that the controller has begun for a node that was gone.
-func (p *Partition) Rebuilding() bool { return p.record.Rebuild }
+// Missing returns the replicas that a reassignment is removing only because their nodes were gone. They stay listed
+// when it gets another target.
+func (p *Partition) Missing() []int32 { return among(p.record.Missing, p.Removing) }
 
-// keepsMissing reports whether a rebuild must not end, because the copy that it would drop may be needed after all
+// keepsMissing reports whether a rebuild must not end, because a copy that it would drop may be needed after all
 // (R23). An operator gives that copy up by removing its node.
 func (e *edit) keepsMissing() bool {
-	return e.Rebuild && (unit{e.p}).needsMissing() != "" &&
-		!slices.ContainsFunc(e.Removing, func(id int32) bool { return e.v.Vacating(id) && !e.v.Live(id) })
+	return slices.ContainsFunc(among(e.Missing, e.Removing), func(id int32) bool {
+		why := unit{e.p}.needsMissing()
+		givenUp := e.v.Vacating(id) && !e.v.Live(id)
+		overwritten := why == blockedUnclean && e.p.InISR(id)
+		return why != "" && !givenUp && !overwritten
+	})
 }
 
 // planRebuild returns a step for each replica of a node, the most urgent first: internal topics, and then those with

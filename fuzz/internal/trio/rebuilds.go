@@ -60,7 +60,7 @@ func (s *scene) rebuildable() bool {
 
 // compareRebuilds checks the write that begins a rebuild (R23); under world.mu.
 func (w *world) compareRebuilds(before *cluster.View, old, key *cluster.Partition) {
-	if !key.Rebuilding() || slices.Equal(old.Target(), key.Target()) {
+	if !slices.ContainsFunc(key.Missing(), func(id int32) bool { return slices.Contains(old.Target(), id) }) {
 		return
 	}
 	w.count(rebuildsBegun)
