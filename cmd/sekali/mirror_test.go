@@ -46,10 +46,33 @@ func toolsOf(t *testing.T, b *sekalitest.Broker) *tools {
 	return &tools{t, &daemon{addr: strings.Join(b.Addrs(), ",")}}
 }
 
+// startStandby starts three daemons, and returns the URL of their page of mirrors. An embedded node has no such page.
+func startStandby(t *testing.T) (tgt *tools, console string) {
+	nodes, _ := threeNodes(t)
+	nodes[0].words = append(nodes[0].words, "--http", "127.0.0.1:0")
+	for _, n := range nodes {
+		n.start()
+	}
+	var addrs []string
+	for i, n := range nodes {
+		n.says(fmt.Sprintf("node %d of 3)", i+1))
+		addrs = append(addrs, n.addr)
+	}
+	nodes[0].says("http://127.0.0.1:")
+	url := regexp.MustCompile(`http://127\.0\.0\.1:\d+`).FindString(nodes[0].log.String())
+	tgt = &tools{t, &daemon{addr: strings.Join(addrs, ",")}}
+	testkit.Eventually(t, "a healthy cluster", func() bool {
+		code, _, _ := tgt.run("cluster", "status")
+		return code == exitOK
+	})
+	return tgt, url + "/console/mirrors"
+}
+
 // The steps of docs/standby.md, onto three nodes.
 func TestMirrorPromotion(t *testing.T) {
-	primary, standby := sekalitest.Start(t, sekalitest.Topic("orders", 1)), sekalitest.Start(t, sekalitest.Nodes(3))
-	src, tgt, console := toolsOf(t, primary), toolsOf(t, standby), standby.URL()+"/console/mirrors"
+	primary := sekalitest.Start(t, sekalitest.Topic("orders", 1))
+	src := toolsOf(t, primary)
+	tgt, console := startStandby(t)
 	pageShows := func(text string) {
 		t.Helper()
 		testkit.Eventually(t, "the console shows "+text, func() bool { return strings.Contains(webPage(t, console), text) })
@@ -104,13 +127,13 @@ func TestMirrorWithoutCuts(t *testing.T) {
 }
 
 func TestMirrorOfNoTopic(t *testing.T) {
-	standby := sekalitest.Start(t)
-	src, tgt := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1))), toolsOf(t, standby)
+	src := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1)))
+	tgt, console := startStandby(t)
 	p := startProcess(t, "mirror run dr --topics a,b --interval 50ms --from "+src.d.addr+" -b "+tgt.d.addr)
 	p.await("no topic is mirrored")
 	wantParts(t, tgt.must("mirror", "status", "dr", "--wait", "1m"), "none so far")
 	testkit.Eventually(t, "the console warns", func() bool {
-		return strings.Contains(webPage(t, standby.URL()+"/console/mirrors"), "no topic so far")
+		return strings.Contains(webPage(t, console), "no topic so far")
 	})
 	wantParts(t, tgt.must("mirror", "promote", "dr"), "do not start the clients")
 	code, _, said := tgt.run("mirror", "switch", "dr", "--quiet", "0", "--from", src.d.addr)
