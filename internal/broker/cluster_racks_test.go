@@ -254,24 +254,24 @@ func TestConsumerLeavesAFollowerThatFails(t *testing.T) {
 			var next int64
 			producer := c.client(kgo.DefaultProduceTopic("t"))
 			consumer := c.client(kgo.ConsumeTopics("t"), kgo.Rack("rack3"), kgo.WithHooks(&source))
-			readsFrom := func(id int32) {
-				eventually(t, fmt.Sprint("a record from node ", id), func() bool {
+			readsFrom := func(follower bool) {
+				eventually(t, fmt.Sprint("a record; from the follower: ", follower), func() bool {
 					if err := producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint(next))).FirstErr(); err != nil {
 						t.Fatal(err)
 					}
 					wantNumbered(t, consumer, next, next+1)
 					next++
-					return source.Load() == id
+					return (source.Load() == 3) == follower
 				})
 			}
-			readsFrom(3)
+			readsFrom(true)
 			fail(c)
-			readsFrom(1)
+			readsFrom(false)
 			if c.nodes[3] == nil {
 				c.start(3)
 			}
 			c.heal()
-			readsFrom(3)
+			readsFrom(true)
 		})
 	}
 }

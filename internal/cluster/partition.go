@@ -213,7 +213,7 @@ const (
 	Unable
 	// Damaged also marks the replica, leader or not, so that it is elected last.
 	Damaged
-	// Renew keeps the leader and the ISR, and only begins a new epoch.
+	// Renew is for a sound leader, which stays in the ISR, and leads the next epoch too if no other member can.
 	Renew
 )
 

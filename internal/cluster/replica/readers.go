@@ -83,7 +83,8 @@ func (l *Leader) addOffer(node int32) *offer {
 	return o
 }
 
-// recallReaders begins a new leader epoch. Nothing else makes franz-go leave a follower that does not respond.
+// recallReaders hands the leadership over. To leave a follower that does not respond, franz-go needs a new leader
+// epoch, and librdkafka another leader.
 func (m *Manager) recallReaders(p *partition) {
 	t := p.lead
 	if t.recalling {
