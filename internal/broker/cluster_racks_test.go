@@ -153,7 +153,7 @@ func TestFollowerIsolatesAsItsLeaderDoes(t *testing.T) {
 		req := rackFetch(fmt.Sprint("rack", id), 0)
 		req.IsolationLevel = 1
 		conn := c.node(id).dial()
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		return fetched(t, conn, req)
 	}
 	wantSame := func(stable, high int64, aborted int) {
@@ -203,7 +203,7 @@ func TestDamagedFollowerSendsItsRackToTheLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	if _, err := f.WriteAt([]byte("rot"), int64(len(want)-5)); err != nil {
 		t.Fatal(err)
 	}
