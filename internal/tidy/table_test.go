@@ -32,6 +32,7 @@ var table = map[string]row{
 	"internal/vfs":   {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
 
 	"internal/space":     {project: []string{"internal/vfs"}},
+	"internal/blob":      {project: []string{"internal/vfs"}},
 	"internal/connlimit": {project: []string{"internal/clock"}},
 
 	"batch": {
