@@ -114,7 +114,7 @@ func (l *Log) announce(in *AppendIn) {
 
 // nothing is the answer for a batch that was not looked at.
 func (l *Log) nothing() AppendOut {
-	return AppendOut{Base: -1, Last: -1, Time: -1, Start: l.lim.start.Load()}
+	return AppendOut{Base: -1, Last: -1, Time: -1, Start: Tiered(l).LogStart()}
 }
 
 // judge decides about a batch that would get offset next, and stamps it if it is accepted; under mu. If not, out says

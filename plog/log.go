@@ -50,6 +50,8 @@ type Config struct {
 	IDs idmap.Config // sekali.dedup.*
 
 	Mirror string // sekali.mirror: if set, only AppendMirrored writes, and retention deletes nothing
+
+	Tier TierConfig
 }
 
 // MarkKind names one of the offsets the data directory keeps per log.
@@ -145,6 +147,9 @@ type Options struct {
 	Partition int32
 	IDGroup   func() *IDGroup
 	Calm      *clock.Calm // by which ids age; nil: Clock
+
+	// Tier, if set, returns the mark of the partition's tier. It may be called under any lock, and must take none.
+	Tier func() TierMark
 
 	// What the data directory knows; the files are the caller's. Unknown offsets are 0, an unknown LogStart is -1: the
 	// first segment then begins the log. A known one is exact, and a first segment above it is corruption.

@@ -96,12 +96,7 @@ func (r *recovery) noteLostProducers() error {
 	r.l.fault("producer snapshot", fmt.Errorf("%w; restart the producers that now get KAFKA_STORAGE_ERROR", lost))
 	r.pids.MarkLost(next, r.touch)
 
-	m := pidmap.New(r.o.Pids)
-	m.MarkLost(next, r.touch)
-	m.Begin(r.state, r.touch)
-	var c pidmap.Copy
-	m.Copy(&c)
-	entries, trailer := c.Append(nil, nil)
+	entries, trailer := lossSnapshot(r.o.Pids, r.state, next, r.touch)
 	if _, err := writeSnapshot(r.o.FS, r.o.Dir, r.state, entries, trailer); err != nil {
 		r.l.fault("producer snapshot", err) // the next snapshot has the loss too, and a start without any finds it again
 		return nil
@@ -109,4 +104,14 @@ func (r *recovery) noteLostProducers() error {
 	r.snaps = append(r.snaps, r.state)
 	slices.Sort(r.snaps)
 	return nil
+}
+
+// lossSnapshot is a producer state, as of an offset, that knows only that the producers below an id are lost.
+func lossSnapshot(o pidmap.Options, at, below, touch int64) (entries, trailer []byte) {
+	m := pidmap.New(o)
+	m.MarkLost(below, touch)
+	m.Begin(at, touch)
+	var c pidmap.Copy
+	m.Copy(&c)
+	return c.Append(nil, nil)
 }

@@ -179,7 +179,7 @@ func (l *Log) StoreStart() error {
 	l.mu.Lock()
 	start := l.followedStart()
 	l.mu.Unlock()
-	return l.deleteBefore(start)
+	return l.deleteBefore(start, true)
 }
 
 // followedStart is the log start that a follower should have; under mu.

@@ -22,6 +22,7 @@ func (l *Log) Tick(now int64) {
 	}
 	l.expire()
 	l.rollByAge(now)
+	Tiered(l).tick(now)
 	l.checkpoint()
 	l.tickIDs(now)
 	_ = l.StoreStart() // a failure was reported, and the next Tick tries again
@@ -64,10 +65,10 @@ func (l *Log) rollIdle() {
 // for is all that is left of their producers. They go only below the stable offset, too: a transaction that commits
 // later must not have lost its first records.
 func (l *Log) retain(now int64) {
-	cfg := l.config()
+	cfg := localRetention(l.config())
 	cfg.Delete = cfg.Delete && l.leading() // a follower removes only what lies below its leader's log start
 	segs := l.view.Load().segs
-	start, stable := l.lim.start.Load(), l.belowIDs(l.lim.stable.Load())
+	start, stable := l.lim.start.Load(), min(l.belowIDs(l.lim.stable.Load()), Tiered(l).ceiling(&cfg))
 	n, base := 0, segs[0].ID().Base
 	total := l.Size()
 	for n < min(len(segs), dropMax) {
@@ -103,7 +104,7 @@ func (l *Log) retain(now int64) {
 		end := segs[n].ID().Base
 		newest, _ := segs[n-1].MaxTime()
 		l.drop(segs[:n], end)
-		if l.o.retention != nil && start < end && end <= l.lim.start.Load() {
+		if l.o.retention != nil && !cfg.Tier.On && start < end && end <= l.lim.start.Load() {
 			l.o.retention.Retired(start, end, newest, &cfg)
 		}
 	}
@@ -180,15 +181,16 @@ func (l *Log) drop(gone []*segment.Segment, base int64) {
 // DeleteBefore raises the log start to offset, at most to the high watermark, and returns when the new start is
 // durable; segments below it go later. An offset at or below the present start changes nothing. Errors: ErrRange,
 // ErrOffline, ErrClosed, ErrDeleted, or that of Persist, after which the new start may still come true at a restart.
-// A replicated log must lead (ErrNotLeader).
+// A replicated log must lead (ErrNotLeader). A tiered one stops at the tier end (ErrNotTiered).
 func (l *Log) DeleteBefore(offset int64) error {
 	if !l.leading() && l.down.Load() == nil && offset > l.lim.start.Load() {
 		return ErrNotLeader
 	}
-	return l.deleteBefore(offset)
+	return l.deleteBefore(offset, false)
 }
 
-func (l *Log) deleteBefore(offset int64) error {
+// deleteBefore trusts a leader's start (followed), which may be ahead of the tier end that this node knows.
+func (l *Log) deleteBefore(offset int64, followed bool) error {
 	l.marks.Lock()
 	defer l.marks.Unlock()
 	if d := l.down.Load(); d != nil {
@@ -199,6 +201,9 @@ func (l *Log) deleteBefore(offset int64) error {
 	}
 	if offset <= l.lim.start.Load() {
 		return nil
+	}
+	if cfg := l.config(); !followed && offset > Tiered(l).ceiling(&cfg) {
+		return ErrNotTiered
 	}
 	if err := l.flushBelow(offset); err != nil {
 		return err

@@ -42,7 +42,7 @@ func (in *Inbox) Subscribe(seen Seen, committed bool, owner any) *Subscription {
 		return nil
 	}
 	defer l.mu.Unlock()
-	at := l.Offsets()
+	at := Tiered(l).Offsets()
 	if at.Start != seen.Start || at.Stable != seen.Stable || at.High != seen.High || l.Err() != nil ||
 		l.rep != nil && !l.rep.role.Load().leads(seen.Epoch) && !AdmitsReaders(l, seen.Epoch) {
 		return nil
