@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"bytes"
 	"crypto/rsa"
 	"crypto/sha256"
 	"errors"
@@ -33,7 +34,11 @@ func parseKeys(text []byte) (*keySet, error) {
 	var document struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if json.Unmarshal(text, &document) != nil || document.Keys == nil {
+	err := json.Unmarshal(text, &document)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		return nil, fmt.Errorf("not a JSON Web Key Set: syntax error at byte %d", syntax.Offset)
+	}
+	if err != nil || document.Keys == nil {
 		return nil, errors.New("not a JSON Web Key Set; use the jwks_uri of the provider's OpenID configuration")
 	}
 	if len(document.Keys) > keysMax {
