@@ -471,6 +471,15 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 
+	"internal/tier/tierstatus": {project: []string{"internal/blob"}},
+	"internal/blob/bucket":     {project: []string{"internal/blob", "internal/clock", "internal/vfs"}},
+	"internal/blob/s3": {
+		project: []string{
+			"internal/blob", "internal/blob/bucket", "internal/clock", "internal/textfile", "internal/tlsconf", "internal/vfs",
+		},
+		third: []string{"github.com/minio/minio-go", "github.com/magiconair/properties"},
+	},
+
 	"internal/textfile": {},
 	"internal/tlsconf":  {project: []string{"internal/textfile"}},
 	"internal/config": {
@@ -517,7 +526,7 @@ var table = map[string]row{
 			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
 			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",
 			"internal/search", "internal/fronttag", "internal/oauth", "internal/oauth/oauthclient",
-			"internal/space",
+			"internal/space", "internal/blob", "internal/blob/bucket", "internal/blob/s3", "internal/tier/tierstatus",
 			"internal/cli/lines", "internal/cli/recordio", "internal/cli/produce", "internal/cli/consume",
 			"internal/fsck", "internal/loadgen", "internal/render",
 			"internal/config", "internal/cluster/bootstrap", "internal/cluster/peer", "internal/cluster/status",
