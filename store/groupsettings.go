@@ -17,6 +17,9 @@ const FeatureGroupSettings = "group-settings"
 // FeatureMixedGroups is the feature of a directory whose offsets log may hold classic members of a consumer group.
 const FeatureMixedGroups = "mixed-groups"
 
+// FeatureShareGroups is the feature of a directory whose offsets log may hold the state of share groups.
+const FeatureShareGroups = "share-groups"
+
 const (
 	groupPrefix   = "config/group/" // config/group/<id>: what is set, name to value
 	groupIDMax    = 1000            // bytes of the id of a group with settings; the key holds it

@@ -32,6 +32,7 @@ var optionalFeatures = []string{
 	FeaturePrepared,
 	FeatureGroupSettings,
 	FeatureMixedGroups,
+	FeatureShareGroups,
 	FeatureQuotas,
 	FeatureMirror,
 	featureWAL,

@@ -1,0 +1,102 @@
+package share
+
+// Call is what a leader asks of a group's coordinator for one ShareFetch or ShareAcknowledge. Acknowledgements apply
+// first. A call that asks for records creates the group and the state of its partitions.
+type Call struct {
+	Group      string
+	Node       int32 // the leader, for notices
+	Session    bool  // the records go to a session; otherwise to Take
+	MaxRecords int32 // of all partitions together
+	MaxBytes   int32 // likewise; the first batch may be larger
+	Exact      bool  // MaxRecords is not rounded up to the end of a batch
+	Dry        bool  // acquire nothing, whatever the limits say, and report Ready
+	Parts      []Part
+}
+
+// Part is one partition of a Call. Earlier ones are served first, so the leader rotates them.
+type Part struct {
+	TP
+	LeaderEpoch int32
+	Acks        []Ack // all or nothing; in any order
+
+	Fetch                  bool // records are wanted; only then do the fields below count
+	LogStart, Stable, High int64
+	Outline                Outline
+	Answer                 Question // the last reply's Ask, with its Offset
+}
+
+// Ack acknowledges receipts.
+type Ack struct {
+	Span
+	Incarnation int64 // of the reply that granted them
+	Type        AckType
+}
+
+// AckType is what becomes of acknowledged records. The values up to Renew are those of the protocol.
+type AckType int8
+
+// The types.
+const (
+	Gap AckType = iota
+	Accept
+	Release
+	Reject
+	Renew
+	Return // a release that is not the worker's fault, so that the delivery limit does not apply
+	Unsent // a Return of records that no worker has seen, so that the delivery does not count
+)
+
+// Outline describes the offsets from From up to, but without, To, as a successful read has found them (Q7). Those in
+// none of the batches hold nothing to deliver, and become done. The zero value describes nothing.
+type Outline struct {
+	From, To  int64
+	Committed bool    // read under read_committed; an outline of the wrong isolation level is ignored
+	Batches   []Batch // ascending; the first may begin before From
+}
+
+// Batch is a batch with records to deliver.
+type Batch struct {
+	First, Last int64
+	Bytes       int32
+}
+
+// Question is something that the coordinator must know of a log before it grants records.
+type Question struct {
+	Kind   QuestionKind
+	Of     int64 // the leader epoch, or the time in milliseconds
+	Offset int64 // the answer; -1 if the log knows no such epoch or has no such record
+}
+
+// QuestionKind says what is asked for.
+type QuestionKind int8
+
+// The kinds.
+const (
+	NoQuestion    QuestionKind = iota
+	EpochEnd                   // the end of a leader epoch
+	OffsetForTime              // the first offset at or after a time
+)
+
+// Reply is the response to a Call. All that it reports is committed (Q1).
+type Reply struct {
+	// Code is a coordinator's error, or GROUP_ID_NOT_FOUND for a group of another type. Then there are no Parts, nothing
+	// was acquired, and the acknowledgements may or may not apply.
+	Code      int16
+	LockMs    int32
+	Committed bool        // the group's isolation level
+	Parts     []PartReply // in the order of the call
+}
+
+// PartReply is one partition of a Reply.
+type PartReply struct {
+	Code        int16 // of the fetch: FENCED_LEADER_EPOCH, or UNKNOWN_TOPIC_OR_PARTITION in the coordinator's view
+	AckCode     int16 // FENCED_LEADER_EPOCH, INVALID_RECORD_STATE or INVALID_REQUEST
+	Incarnation int64 // of the state, never 0 with grants; a reset changes it, which voids all receipts
+	Grants      []Span
+	Ready       bool     // of a dry call: records could be granted
+	Ask         Question // call again with the answer
+
+	Next    int64 // the next outline should begin here; -1: none is wanted
+	Ahead   int64 // available offsets below Next; if they are too few for the next call, it should bring an outline
+	Starved bool  // only the lack of that outline has stopped the grants
+}

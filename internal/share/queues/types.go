@@ -1,0 +1,76 @@
+// Package queues coordinates share groups: their members, locks, claims and journal records. A Table has the groups of
+// one partition of __consumer_offsets and runs on its shard. The Service takes requests to the right Table.
+package queues
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/share"
+)
+
+// Hooks connect the groups to the rest of the node. Each may be nil. They run on a shard and must not block.
+type Hooks struct {
+	// Settings returns the settings of a group; nil: share.Defaults.
+	Settings func(group string, byTake bool) share.Settings
+	// Notice tells a leader, once after a call that found nothing more in a partition, that records have become available
+	// there or that the window has room. It may overtake the reply, and a change of coordinator loses it.
+	Notice func(node int32, group string, tp share.TP)
+	// Dead reports that Service.Dead may have something new.
+	Dead func()
+
+	Redelivered  func(records int64)
+	ClaimRefused func(group string, code *kerr.Error)
+	Dropped      func(group string, tp share.TP, records share.Failed) // without a dead letter
+}
+
+// HeartbeatIn is one ShareGroupHeartbeat.
+type HeartbeatIn struct {
+	Group, Member  string
+	Epoch          int32
+	ClientID, Host string
+	Rack           *string  // nil: unchanged
+	Topics         []string // nil: unchanged
+}
+
+// HeartbeatOut is the response to a ShareGroupHeartbeat. Assigned counts only when Changed.
+type HeartbeatOut struct {
+	Epoch    int32
+	Interval time.Duration
+	Assigned []Topic
+	Changed  bool
+	Reason   string // with an error: its cause, where the code does not say it
+}
+
+// Topic stands for all partitions of a topic.
+type Topic struct {
+	Name       string
+	ID         [16]byte
+	Partitions int32
+}
+
+// Info describes a group.
+type Info struct {
+	Group, State string
+	Epoch        int32    // of the group and of its assignment
+	Members      []Member // by id
+}
+
+// Member describes a member. Its slices must not be modified.
+type Member struct {
+	ID, Rack, ClientID, Host string
+	Epoch                    int32
+	Topics                   []string
+	Assigned                 []Topic
+}
+
+// DeadRecords are the records of one partition that wait for their dead letters and are not claimed.
+type DeadRecords struct {
+	Group string
+	share.TP
+	Incarnation int64
+	Records     []share.Failed
+	DeadTopic   string
+	DeadCopy    bool
+}

@@ -1,0 +1,133 @@
+// Package share is the state of a share group, or queue, in one partition: which records are available, locked,
+// claimed by a transaction, dead or done. It has no clock, files or goroutines. It also has the records that store this
+// state, and the call with which a partition's leader acknowledges and acquires records at the group's coordinator.
+package share
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"time"
+)
+
+// Names in the protocol.
+const (
+	Type        = "share"             // of the group and of its protocol
+	Assignor    = "simple"            // every member gets all partitions of its topics
+	ClaimMember = "sekali.share"      // the member id of a TxnOffsetCommit that claims acquired records
+	DeadMember  = "sekali.share.dead" // and of one that claims dead records, for their letters
+)
+
+// Limits of one partition.
+const (
+	UnfinishedMax = 16384         // records that were delivered and are not done
+	OutlineMax    = 2048          // batches of an Outline that are kept
+	CountMax      = math.MaxInt16 // deliveries of a record
+	OffsetMax     = 1 << 62       // keeps sums of offsets from overflowing
+)
+
+// TP names a partition.
+type TP struct {
+	Topic     string
+	ID        [16]byte
+	Partition int32
+}
+
+// Compare orders partitions by topic and number.
+func (tp TP) Compare(o TP) int {
+	return cmp.Or(cmp.Compare(tp.Topic, o.Topic), bytes.Compare(tp.ID[:], o.ID[:]), cmp.Compare(tp.Partition, o.Partition))
+}
+
+// Span is the offsets from First to Last, both included. With their delivery count it stands for their receipts.
+type Span struct {
+	First, Last int64
+	Count       int16
+}
+
+// Len is the number of offsets.
+func (s Span) Len() int64 { return s.Last - s.First + 1 }
+
+func (s Span) valid() bool { return 0 <= s.First && s.First <= s.Last && s.Last < OffsetMax }
+
+// Cause is why a record is given up.
+type Cause uint8
+
+// The causes.
+const (
+	Rejected      Cause = iota // by a worker
+	DeliveryLimit              // its last delivery failed
+	Retention                  // the log start has passed it
+)
+
+// String is the cause as the label of a metric.
+func (c Cause) String() string { return [...]string{"rejected", "delivery_limit", "retention"}[c] }
+
+// Failed are records that no worker has accepted, and that are not delivered again.
+type Failed struct {
+	Span
+	Cause Cause
+}
+
+// Settings are the values in force for one group.
+type Settings struct {
+	Lock          time.Duration // [share.record.lock.duration.ms]
+	DeliveryLimit int16         // [share.delivery.count.limit]
+	Window        int64         // [share.partition.max.record.locks]
+	Renew         bool          // [share.renew.acknowledge.enable]
+	Committed     bool          // [share.isolation.level] is read_committed
+	Start         Start         // [share.auto.offset.reset]
+	StartAge      time.Duration // of ByDuration
+	Session       time.Duration // [share.session.timeout.ms]
+	Heartbeat     time.Duration // [share.heartbeat.interval.ms]
+	SizeMax       int           // [group.share.max.size]
+	DeadTopic     string        // [errors.deadletterqueue.topic.name]
+	DeadCopy      bool          // [errors.deadletterqueue.copy.record.enable]
+}
+
+// Start is where a group begins in a partition.
+type Start uint8
+
+// The values of share.auto.offset.reset.
+const (
+	Latest Start = iota
+	Earliest
+	ByDuration
+)
+
+// Defaults are Kafka's settings, but earliest and read_committed for a group that Take has created.
+func Defaults(byTake bool) Settings {
+	s := Settings{
+		Lock: 30 * time.Second, DeliveryLimit: 5, Window: 2000, Renew: true,
+		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200,
+	}
+	if byTake {
+		s.Start, s.Committed = Earliest, true
+	}
+	return s
+}
+
+// Progress is how far a group has come in a partition.
+type Progress struct {
+	TP
+	Start int64  // the lowest offset that is not done
+	Done  []Span // above Start, ascending, without counts
+
+	// The records that were delivered and are not done, by state.
+	Available, Acquired, Staged, Dead int64
+}
+
+// Lag is the number of offsets below the high watermark that are not done.
+func (p *Progress) Lag(high int64) int64 {
+	lag := max(high-p.Start, 0)
+	for _, s := range p.Done {
+		lag -= max(min(s.Last+1, high)-s.First, 0)
+	}
+	return lag
+}
+
+// Queue is the progress of a group, in the order of its partitions.
+type Queue struct {
+	Group      string
+	ByTake     bool // see Defaults
+	Partitions []Progress
+}
