@@ -104,6 +104,7 @@ func New(c Config) *Engine {
 	}
 	c.Groups.Aged = clock.NewCalm(c.Clock, nil).Wall
 	c.Groups.UseMixed = func() error { return c.Store.UseFeature(store.FeatureMixedGroups) }
+	c.Groups.Queues.UseFeature = func() error { return c.Store.UseFeature(store.FeatureShareGroups) }
 	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), c.Clock)
 	c.Txns.RenewedBelow = c.Store.RenewedBelow()
 	e.txns = coord.New(c.Txns, e.pids, sink{e}, snaps(TxnSnapshotPrefix, &e.txnParts), c.Clock)

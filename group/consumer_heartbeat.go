@@ -55,7 +55,7 @@ func (s *shard) consumerHeartbeat(in ConsumerIn, done func(ConsumerOut, *kerr.Er
 	}
 	g := s.groups[in.Group]
 	switch {
-	case g == nil && in.Generation != epochJoin:
+	case g == nil && in.Generation != epochJoin, s.queues.Has(in.Group):
 		refuse(kerr.GroupIDNotFound)
 		return
 	case !s.admitHeartbeat(g, &in):

@@ -11,6 +11,10 @@ import (
 // offsets, also those staged by transactions, go with it; done runs when that is durable.
 func (m *Manager) Delete(id string, done func(*kerr.Error)) {
 	m.on(id, done, func(s *shard) {
+		if s.queues.Has(id) {
+			m.queues.Delete(id, done)
+			return
+		}
 		g, done := s.groups[id], s.vouchCode(bounded, done)
 		switch {
 		case g == nil:

@@ -14,6 +14,10 @@ func (m *Manager) Describe(id string, done func(Info, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(Info{Group: id, State: stateDead.String()}, code) }
 	m.on(id, refuse, func(s *shard) {
 		g, done := s.groups[id], vouch(s, confirmSuccess, refuse, done)
+		if s.queues.Has(id) {
+			done(s.queueInfo(id, true), nil)
+			return
+		}
 		if g == nil {
 			done(Info{Group: id, State: stateDead.String()}, kerr.GroupIDNotFound)
 			return
@@ -67,12 +71,12 @@ func (m *Manager) List(states, types []string, done func([]Info, *kerr.Error)) {
 func (s *shard) list(states, types []string) []Info {
 	var out []Info
 	for _, g := range s.groups {
-		in := g.info(false)
-		if wanted(states, in.State) && wanted(types, in.Type) {
-			out = append(out, in)
-		}
+		out = append(out, g.info(false))
 	}
-	return out
+	for _, id := range s.queues.IDs() {
+		out = append(out, s.queueInfo(id, false))
+	}
+	return slices.DeleteFunc(out, func(in Info) bool { return !wanted(states, in.State) || !wanted(types, in.Type) })
 }
 
 func wanted(list []string, what string) bool {

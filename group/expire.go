@@ -139,21 +139,20 @@ func (s *shard) topicsDeleted(topics []TP, done func(error)) {
 	for _, tp := range topics {
 		gone[tp.Topic] = true
 	}
-	recs := s.offsetsOf(gone)
-	if len(recs) == 0 {
-		done(nil)
-		return
+	batches, queues := cut(s.offsetsOf(gone)), s.queues.IDs()
+	all := newGather(len(batches)+len(queues), done)
+	one := func(code *kerr.Error) {
+		var err error
+		if code != nil {
+			err = code
+		}
+		all.one(err)
 	}
-	batches := cut(recs)
-	all := newGather(len(batches), done)
 	for _, recs := range batches {
-		s.append(recs, func(_ int64, code *kerr.Error) {
-			var err error
-			if code != nil {
-				err = code
-			}
-			all.one(err)
-		})
+		s.append(recs, func(_ int64, code *kerr.Error) { one(code) })
+	}
+	for _, id := range queues {
+		s.queues.DropTopics(id, gone, one)
 	}
 	all.one(nil)
 }

@@ -22,6 +22,8 @@ func (s *shard) join(in JoinIn, done joinDone) {
 	}
 	g := s.groups[in.Group]
 	switch {
+	case s.queues.Has(in.Group):
+		refuseJoin(&in, done, kerr.InconsistentGroupProtocol)
 	case g == nil && in.Member.Member != "":
 		refuseJoin(&in, done, kerr.UnknownMemberID)
 	case g != nil && g.consumer != nil && !g.consumer.empty():

@@ -13,6 +13,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/actor"
 	"sekali/internal/clock"
+	"sekali/internal/share/queues"
 )
 
 // Manager is the group coordinator of the node. Its methods may be called from any goroutine (with Config.Inline from
@@ -24,6 +25,7 @@ type Manager struct {
 	topics Topics
 	snaps  Snapshots
 	clk    clock.Clock
+	queues *queues.Service
 
 	shards actor.Shards[*shard] // none before Load
 	wg     sync.WaitGroup
@@ -39,6 +41,7 @@ func New(c Config, topics Topics, snaps Snapshots, clk clock.Clock) *Manager {
 	}
 	m := &Manager{cfg: c, topics: topics, snaps: snaps, clk: clk}
 	m.shards.Placeholder, m.shards.Retire = m.placeholder, (*shard).resign
+	m.queues = queues.NewService(c.Queues, queueRouter{m})
 	m.SetAssignInterval(c.AssignIntervalMs)
 	return m
 }

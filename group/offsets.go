@@ -48,6 +48,10 @@ func (t *offsetTable) isStaged(k tpKey) bool {
 
 // commit is one OffsetCommit or TxnOffsetCommit: the accepted offsets become one batch, all or nothing.
 func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
+	if in.isClaim() || s.queues.Has(in.Group) {
+		s.claim(&in, done)
+		return
+	}
 	codes := s.checkCommit(&in)
 	size := 0
 	for i, tp := range in.TPs {
@@ -113,7 +117,7 @@ func (s *shard) writeCommit(in *CommitIn, recs []Record, codes []*kerr.Error, do
 		s.append(recs, func(_ int64, code *kerr.Error) { answer(code, 0) })
 		return
 	}
-	s.stage(in, recs, answer)
+	s.stage(in, recs, nil, answer)
 }
 
 // checkOffset tests what a commit says about one partition.

@@ -6,10 +6,12 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/share"
 )
 
-// Versions of keys, which are the types of records in __consumer_offsets (spec groups.md 3). 9 to 15 belong to share
-// groups, 17 and up to streams groups: they are kept as they are and not interpreted.
+// Versions of keys, which are the types of records in __consumer_offsets (spec groups.md 3). 9 to 15 belong to Kafka's
+// share groups, 17 and up to streams groups: they are kept as they are and not interpreted.
 const (
 	keyOffset0      int16 = 0 // offset commit, as written by brokers before 0.9
 	keyOffset       int16 = 1 // offset commit
@@ -197,7 +199,7 @@ func checkValue(b []byte, newest int16) error {
 
 // Logged is one record of __consumer_offsets, decoded. Value is a *kmsg.OffsetCommitValue (types 0 and 1), a
 // *kmsg.GroupMetadataValue (2), a value of this package to be printed (3, 5 to 8, 16), the bytes as they are ([]byte:
-// types that are not interpreted), or nil (a tombstone).
+// types that are not interpreted), a share.Value (1000 to 1002), or nil (a tombstone).
 type Logged struct {
 	Type      int16 // version of the key
 	Group     string
@@ -210,6 +212,10 @@ type Logged struct {
 // DecodeRecord reads one record of __consumer_offsets, for tools and tests; it may be called from anywhere. An error
 // tells that key or value cannot be read; r is not kept.
 func DecodeRecord(r Record) (Logged, error) {
+	if share.IsKey(r.Key) {
+		k, value, err := share.Decode(r.Key, r.Value)
+		return Logged{Type: k.Type, Group: k.Group, Topic: k.Topic, Partition: k.Partition, Value: value}, err
+	}
 	k, err := parseKey(r.Key)
 	if err != nil {
 		return Logged{}, err
@@ -237,7 +243,7 @@ func decodeChangeOf(r Record) (group string, value any, err error) {
 }
 
 // Record encodes l again, with a value version of its own where it has one, else in the version Kafka writes. ok is
-// false for types that are not interpreted, and for a Value that DecodeRecord does not give.
+// false for share groups, for types that are not interpreted, and for a Value that DecodeRecord does not give.
 func (l Logged) Record() (r Record, ok bool) {
 	k := recordKey{version: l.Type, group: l.Group, topic: l.Topic, name: l.Name, partition: l.Partition}
 	if k.foreign() {

@@ -20,7 +20,7 @@ func (s *shard) load(j Journal) error {
 	err := j.Replay(from, func(r Replayed) error {
 		if r.Marker != nil {
 			s.decide(decided{pid: r.Marker.PID, offset: r.Offset, commit: r.Marker.Commit})
-		} else if err := s.apply(r.Offset, r.PID, &r.Record); err != nil {
+		} else if err := s.applyLogged(r.Offset, r.PID, r.Epoch, &r.Record); err != nil {
 			return fmt.Errorf("group: partition %d, offset %d: %w", s.id, r.Offset, err)
 		}
 		s.applied = r.Offset + 1
@@ -35,6 +35,9 @@ func (s *shard) load(j Journal) error {
 	if err := s.noticeMixed(); err != nil {
 		return fmt.Errorf("group: partition %d: %w", s.id, err)
 	}
+	if err := s.restoreQueues(); err != nil {
+		return err
+	}
 	s.loading = false
 	for _, g := range s.groups {
 		g.weigh()
@@ -48,6 +51,7 @@ func (s *shard) load(j Journal) error {
 func (s *shard) clear() {
 	s.groups = map[string]*group{}
 	s.others, s.count, s.liveBytes, s.heldBytes = nil, 0, 0, 0
+	s.queues = s.m.queues.NewTable(queueShard{s})
 	s.timers.Clear()
 }
 

@@ -182,7 +182,7 @@ func (s *shard) rewriteGroup(g *group, b *batchLimit, flying map[string]bool) bo
 
 // rewriteDrop raises the log start, as far as open transactions let it, until it has reached upTo.
 func (s *shard) rewriteDrop() {
-	if len(s.rewrite.groups) > 0 {
+	if len(s.rewrite.groups)+len(s.rewrite.keys) > 0 {
 		s.rewriteStep()
 		return
 	}
@@ -199,7 +199,7 @@ func (s *shard) rewriteDrop() {
 }
 
 func (s *shard) rewriteDropped(bound int64, err error) {
-	if len(s.rewrite.groups) > 0 { // a marker has made staged offsets live
+	if len(s.rewrite.groups)+len(s.rewrite.keys) > 0 { // a marker has made staged offsets or claims live
 		s.after(0, s.rewriteStep)
 		return
 	}

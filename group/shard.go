@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sekali/internal/actor"
+	"sekali/internal/share/queues"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -29,6 +30,7 @@ type shard struct {
 	snaps    Snapshots
 	replies  *replies // nil on a single node
 	groups   map[string]*group
+	queues   *queues.Table
 	timers   actor.Timers
 	inflight int  // appends whose done has not run
 	closing  bool // what waits was answered, nothing new is taken
@@ -37,6 +39,7 @@ type shard struct {
 
 func newShard(m *Manager, id int32, j Journal) *shard {
 	s := &shard{m: m, id: id, journal: j, snaps: m.snaps, groups: map[string]*group{}}
+	s.queues = m.queues.NewTable(queueShard{s})
 	s.queue = actor.NewQueue(actor.Options{
 		Inline: m.cfg.Inline, AfterStep: s.publishKept,
 		// Every append gets its done; but in a cluster that may take for ever, and no request waits for it any more.

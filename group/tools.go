@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/share"
 )
 
 // Snapped is one record of a snapshot and its offset in the journal.
@@ -32,7 +34,7 @@ func DecodeSnapshot(b []byte, partition int32, asOf int64) ([]Snapped, error) {
 // Interpreted reports whether this package knows what a record of the type means.
 func (l *Logged) Interpreted() bool {
 	k := recordKey{version: l.Type}
-	return !k.foreign()
+	return !k.foreign() || share.IsType(l.Type)
 }
 
 // Field is one value of a record, for print.
@@ -50,6 +52,10 @@ func (l *Logged) Fields() []Field {
 			{"commit_timestamp", v.CommitTimestamp}, {"expire_timestamp", v.ExpireTimestamp}}
 	case *kmsg.GroupMetadataValue:
 		return classicFields(v)
+	case share.Value:
+		var fields []Field
+		v.Fields(func(name string, value any) { fields = append(fields, Field{name, value}) })
+		return fields
 	case groupChange:
 		return []Field{{"epoch", v.epoch}, {"metadata_hash", v.hash}}
 	case targetEpochChange:

@@ -18,16 +18,23 @@ type decided struct {
 }
 
 // stage appends the offsets of a transaction. They are held apart until the marker of their producer id (I12). answer
-// has a guard if nothing was written because the coordinator must be asked first.
-func (s *shard) stage(in *CommitIn, recs []Record, answer func(code *kerr.Error, guard uint64)) {
+// has a guard if nothing was written because the coordinator must be asked first. undo, if not nil, runs before it
+// whenever nothing was written. After any other failure the journal is loaded again.
+func (s *shard) stage(in *CommitIn, recs []Record, undo func(), answer func(code *kerr.Error, guard uint64)) {
 	s.appending(recs)
 	s.staging++
-	pid := in.PID
+	pid, epoch := in.PID, in.Epoch
 	s.appendTxn(recs, pid, in.Epoch, in.Guard, func(base int64, code *kerr.Error, guard uint64) {
 		s.staging--
+		if undo != nil && (guard != 0 || code != nil && base < 0) {
+			undo()
+		}
+		if guard != 0 {
+			s.queues.Ended(pid)
+		}
 		if code == nil && guard == 0 {
 			for i := range recs {
-				check.NoError(s.apply(base+int64(i), pid, &recs[i]), "a record of our own is read")
+				check.NoError(s.applyLogged(base+int64(i), pid, epoch, &recs[i]), "a record of our own is read")
 			}
 			s.advance(base + int64(len(recs)))
 			s.overtaken(pid)
@@ -75,6 +82,7 @@ func (s *shard) forgetMarkers() {
 }
 
 func (s *shard) decide(d decided) {
+	s.queues.Decide(d.pid, d.offset, d.commit, s.keepClaim)
 	n := 0
 	for id := range s.open[d.pid] {
 		g := s.groups[id]
@@ -161,5 +169,5 @@ func (s *shard) firstStaged(limit int64) int64 {
 			}
 		}
 	}
-	return limit
+	return s.queues.FirstOpen(limit)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
+	"sekali/internal/share/queues"
 )
 
 // TP names a partition. ID is the id of the topic, zero where only the name is known.
@@ -36,7 +37,7 @@ type Journal interface {
 	// epoch which must be admitted by guard unless the transaction is open here already (I8). done runs once, when the
 	// batch is durable or refused, on any goroutine and also inside the call: base is its first offset, record i lies
 	// at base + i. The done of two batches run in the order of their offsets. The slices belong to the journal until
-	// done.
+	// done. With an error, base is negative if the batch is certain not to have been written.
 	//
 	// err: ErrTooLarge, ErrClosed, ErrStorage, ErrFenced, ErrTxnState, *Unverified; anything else is a passing failure.
 	Append(recs []Record, pid int64, epoch int16, guard uint64, done func(base int64, err error))
@@ -126,6 +127,8 @@ type Config struct {
 	// UseMixed is called before a consumer group first has a classic member, and when such a group is loaded, until it
 	// has succeeded once. It may block, and calls may overlap. nil: nothing to do.
 	UseMixed func() error
+
+	Queues queues.Config // share groups
 
 	StateBytesMax int64 // what all groups may keep, as Manager.Kept counts it; 0: no limit
 
@@ -268,6 +271,8 @@ type CommitIn struct {
 	From map[int]int64
 
 	Mirrored bool // the offsets come from another cluster, where a transaction may have committed them
+
+	Incarnations []int64 // of the receipts in a share group's claim, by their place in TPs; nil or 0: not checked
 }
 
 // FetchIn is one OffsetFetch of one group. Member "" and Generation -1: no checks of a consumer group.
@@ -288,6 +293,7 @@ type Fetched struct {
 const (
 	TypeClassic  = "classic"
 	TypeConsumer = "consumer"
+	TypeShare    = "share"
 )
 
 // Info is what is known of a group.

@@ -3,6 +3,7 @@
 package queues
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,10 +11,17 @@ import (
 	"sekali/internal/share"
 )
 
+// Config is what the groups need from their first load on. Each field may be nil.
+type Config struct {
+	// Settings returns the settings of a group, without blocking; nil: share.Defaults.
+	Settings func(group string, byTake bool) share.Settings
+	// UseFeature is called before the first group is created or served, until it has succeeded. It may block.
+	UseFeature func() error
+	Logger     *slog.Logger
+}
+
 // Hooks connect the groups to the rest of the node. Each may be nil. They run on a shard and must not block.
 type Hooks struct {
-	// Settings returns the settings of a group; nil: share.Defaults.
-	Settings func(group string, byTake bool) share.Settings
 	// Notice tells a leader, once after a call that found nothing more in a partition, that records have become available
 	// there or that the window has room. It may overtake the reply, and a change of coordinator loses it.
 	Notice func(node int32, group string, tp share.TP)

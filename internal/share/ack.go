@@ -1,0 +1,87 @@
+package share
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+)
+
+// Errors of acknowledgements and claims.
+var (
+	ErrStale     = errors.New("share: a receipt is not current")
+	ErrMalformed = errors.New("share: malformed receipts")
+)
+
+// Releases reports whether the type gives records back, which succeeds with any receipt.
+func (t AckType) Releases() bool { return t == Release || t == Return || t == Unsent }
+
+// Acknowledge applies all acknowledgements, or none with ErrStale or ErrMalformed. Of two for the same receipt, only
+// one takes effect, so they must be of the same type.
+func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) error {
+	acks, err := p.distinct(acks)
+	if err != nil {
+		return err
+	}
+	for _, a := range acks {
+		if !a.Type.Releases() && (!p.holds(a) || a.Type == Renew && !set.Renew) {
+			return ErrStale
+		}
+	}
+	for _, a := range acks {
+		p.runs.edit(a.Span, func(r *run) {
+			if !r.current(a.Count) {
+				return
+			}
+			switch a.Type {
+			case Gap, Accept:
+				p.set(r, done)
+			case Release:
+				p.release(r, set.DeliveryLimit)
+			case Reject:
+				p.set(r, rejected)
+			case Renew:
+				r.until = now + set.Lock
+			case Return:
+				p.release(r, CountMax)
+			case Unsent:
+				p.unsend(r)
+			}
+		})
+	}
+	return nil
+}
+
+// distinct returns the acknowledgements of this incarnation, each receipt once.
+func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
+	acks = slices.Clone(acks)
+	slices.SortFunc(acks, func(a, b Ack) int {
+		return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.First, b.First))
+	})
+	out := acks[:0]
+	for _, a := range acks {
+		switch n := len(out) - 1; {
+		case !a.valid() || a.Type < Gap || a.Type > Unsent:
+			return nil, ErrMalformed
+		case a.Incarnation != p.incarnation && !a.Type.Releases():
+			return nil, ErrStale
+		case a.Incarnation != p.incarnation:
+		case n < 0 || out[n].Count != a.Count || out[n].Last < a.First:
+			out = append(out, a)
+		case out[n].Type != a.Type:
+			return nil, ErrMalformed
+		default:
+			out[n].Last = max(out[n].Last, a.Last)
+		}
+	}
+	return out, nil
+}
+
+// holds reports whether every receipt is current, or accepts a record that is done.
+func (p *Partition) holds(a Ack) bool {
+	found, offsets := p.runs.overlapping(a.Span)
+	if slices.ContainsFunc(found, func(r run) bool { return !r.current(a.Count) }) {
+		return false
+	}
+	return offsets == a.Len() || a.Type <= Accept && a.Last < p.end
+}

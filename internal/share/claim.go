@@ -1,0 +1,150 @@
+package share
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// repeatsMax is how often one transaction may claim a record. Each claim is kept until the marker.
+const repeatsMax = 64
+
+// FormatReceipts writes receipts as a claim's metadata: FIRST[-LAST]:COUNT, with commas.
+func FormatReceipts(receipts []Span) string {
+	var b []byte
+	for i, s := range receipts {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = strconv.AppendInt(b, s.First, 10)
+		if s.Last != s.First {
+			b = strconv.AppendInt(append(b, '-'), s.Last, 10)
+		}
+		b = strconv.AppendInt(append(b, ':'), int64(s.Count), 10)
+	}
+	return string(b)
+}
+
+// ParseReceipts reads a claim's metadata, and returns each receipt once, ascending. The error is ErrMalformed, or
+// ErrStale for an offset with two counts.
+func ParseReceipts(text string) ([]Span, error) {
+	var all []Span
+	for item := range strings.SplitSeq(text, ",") {
+		offsets, countText, _ := strings.Cut(item, ":")
+		firstText, lastText, isRange := strings.Cut(offsets, "-")
+		if !isRange {
+			lastText = firstText
+		}
+		first, errFirst := strconv.ParseUint(firstText, 10, 62)
+		last, errLast := strconv.ParseUint(lastText, 10, 62)
+		count, errCount := strconv.ParseUint(countText, 10, 15)
+		if cmp.Or(errFirst, errLast, errCount) != nil || last < first || count == 0 || len(all) == UnfinishedMax {
+			return nil, ErrMalformed
+		}
+		all = append(all, Span{int64(first), int64(last), int16(count)})
+	}
+	slices.SortFunc(all, func(a, b Span) int { return cmp.Compare(a.First, b.First) })
+	out := all[:1]
+	for _, s := range all[1:] {
+		switch before := &out[len(out)-1]; {
+		case s.First > before.Last:
+			out = appendSpan(out, s)
+		case s.Count != before.Count:
+			return nil, ErrStale
+		default:
+			before.Last = max(before.Last, s.Last)
+		}
+	}
+	return out, nil
+}
+
+// Overlap reports whether two ascending lists of spans share an offset.
+func Overlap(a, b []Span) bool {
+	for len(a) > 0 && len(b) > 0 {
+		switch {
+		case a[0].Last < b[0].First:
+			a = a[1:]
+		case b[0].Last < a[0].First:
+			b = b[1:]
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+// Claimable reports whether the receipts are those of acquired records, or of dead ones (Q3). If some are staged
+// already, only the transaction that has staged them may claim them.
+func (p *Partition) Claimable(receipts []Span, dead bool) (ok, staged bool) {
+	for _, s := range receipts {
+		found, offsets := p.runs.overlapping(s)
+		if offsets != s.Len() {
+			return false, false
+		}
+		for _, r := range found {
+			held := r.state == acquired && r.until != Never && p.committed
+			if dead {
+				held = r.dead()
+			}
+			if !held || r.Count != s.Count || r.claims >= repeatsMax {
+				return false, false
+			}
+			staged = staged || r.claims > 0
+		}
+	}
+	return true, staged
+}
+
+// Stage reserves records for a claim. Only Unstage or Decide ends that (Q4). At a load, the state may be older than
+// the claim.
+func (p *Partition) Stage(receipts []Span) {
+	for _, s := range receipts {
+		p.extend(s.Last + 1)
+		p.runs.edit(s, func(r *run) {
+			if r.claims++; r.Count < s.Count && r.state != done {
+				r.Count, r.state = s.Count, acquired
+			}
+		})
+	}
+}
+
+// Unstage undoes Stage for a claim that was not written.
+func (p *Partition) Unstage(receipts []Span) { p.unstage(receipts, func(*run) {}) }
+
+// Decide applies the marker of a staged claim.
+func (p *Partition) Decide(receipts []Span, commit bool, set *Settings) {
+	if commit {
+		p.Finish(receipts)
+		return
+	}
+	p.unstage(receipts, func(r *run) {
+		if r.state == acquired {
+			p.release(r, set.DeliveryLimit)
+		}
+		p.effects.Died = p.effects.Died || r.dead()
+	})
+}
+
+// unstage ends one claim, and calls freed for the runs that have no other.
+func (p *Partition) unstage(receipts []Span, freed func(*run)) {
+	for _, s := range receipts {
+		p.runs.edit(s, func(r *run) {
+			if r.claims == 0 {
+				return
+			}
+			if r.claims--; r.claims == 0 {
+				freed(r)
+			}
+		})
+	}
+}
+
+// Finish makes the records of a committed claim done, whatever their state (Q5).
+func (p *Partition) Finish(receipts []Span) {
+	for _, s := range receipts {
+		p.extend(s.Last + 1)
+		p.runs.edit(s, func(r *run) { p.set(r, done) })
+	}
+	p.runs.compact()
+}

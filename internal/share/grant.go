@@ -1,0 +1,125 @@
+package share
+
+import "time"
+
+// Budget is what one fetch may still acquire, over all its partitions.
+type Budget struct {
+	Records, Bytes      int64
+	Exact, Session, Dry bool // as in Call
+	used                bool
+}
+
+// Outcome is why Grant has stopped.
+type Outcome uint8
+
+// The outcomes.
+const (
+	More    Outcome = iota // a larger budget would get more
+	Starved                // the next available offset has no outline
+	Drained                // nothing is available, or the window is full
+)
+
+// available returns the first available offsets from an offset on that have the same count.
+func (p *Partition) available(from int64) Span {
+	for _, r := range p.runs[p.runs.search(from):] {
+		if r.is(available) {
+			return Span{max(r.First, from), r.Last, r.Count}
+		}
+	}
+	return Span{First: max(p.end, from), Last: OffsetMax}
+}
+
+// Grant acquires the lowest available offsets below readable, and finishes those on its way that hold nothing. The
+// receipts are not current until Deliver.
+func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
+	unfinished, paid := p.unfinished(), int64(-1) // the batches up to this offset are in the response
+	for s := p.available(0); s.First < readable; s = p.available(s.Last + 1) {
+		batch, known := p.batchAt(s.First)
+		if known {
+			s.Last = min(s.Last, batch.Last, readable-1)
+		}
+		if known && batch.Bytes == 0 {
+			p.extend(s.Last + 1)
+			p.runs.edit(s, func(r *run) { p.set(r, done) })
+			continue
+		}
+		begun := s.First <= paid
+		rounding := begun && !b.Exact
+		alone := set.DeliveryLimit > 2 && s.Count >= set.DeliveryLimit-1
+		switch {
+		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= set.Window && !rounding):
+			p.blocked = true
+			if s.First >= p.end {
+				return grants, Drained
+			}
+			continue // a released record further on needs no room
+		case !b.Dry && b.Records <= 0 && !rounding:
+			return grants, More
+		case !known:
+			return grants, Starved
+		case b.Dry, b.used && (alone || !begun && int64(batch.Bytes) > b.Bytes):
+			return grants, More
+		case alone:
+			s.Last = s.First
+		case b.Exact && s.Count == 0:
+			s.Last = min(s.Last, s.First+min(b.Records, set.Window-unfinished)-1)
+		case b.Exact:
+			s.Last = min(s.Last, s.First+b.Records-1)
+		}
+		if s.Count == 0 {
+			s.Last = min(s.Last, s.First+UnfinishedMax-unfinished-1)
+			unfinished += s.Len()
+		}
+		if !begun {
+			b.Bytes, paid = b.Bytes-int64(batch.Bytes), batch.Last
+		}
+		b.Records, b.used = b.Records-s.Len(), true
+		if alone {
+			b.Records, paid = 0, -1
+		}
+		grants = appendSpan(grants, p.acquire(s, b.Session))
+	}
+	return grants, Drained
+}
+
+func (p *Partition) acquire(s Span, session bool) Span {
+	s.Count++
+	p.extend(s.Last + 1)
+	p.runs.edit(s, func(r *run) {
+		p.set(r, acquired)
+		r.Count, r.session, r.until = s.Count, session, Never
+	})
+	return s
+}
+
+// appendSpan adds s, or extends the last span by it.
+func appendSpan(spans []Span, s Span) []Span {
+	if n := len(spans) - 1; n >= 0 && spans[n].Last+1 == s.First && spans[n].Count == s.Count {
+		spans[n].Last = s.Last
+		return spans
+	}
+	return append(spans, s)
+}
+
+// Deliver starts the locks of grants that are committed.
+func (p *Partition) Deliver(grants []Span, until time.Duration) {
+	p.editGranted(grants, func(r *run) { r.until = until })
+}
+
+// Revoke undoes grants that nobody has heard of, so that a journal that fails uses up no deliveries.
+func (p *Partition) Revoke(grants []Span) { p.editGranted(grants, p.unsend) }
+
+func (p *Partition) unsend(r *run) {
+	r.Count--
+	p.set(r, available)
+}
+
+func (p *Partition) editGranted(grants []Span, fn func(*run)) {
+	for _, s := range grants {
+		p.runs.edit(s, func(r *run) {
+			if r.is(acquired) && r.Count == s.Count && r.until == Never {
+				fn(r)
+			}
+		})
+	}
+}

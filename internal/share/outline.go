@@ -1,0 +1,91 @@
+package share
+
+import (
+	"slices"
+	"sort"
+)
+
+// A Partition's outline is disjoint, ascending batches. One of no bytes stands for offsets with nothing to deliver. Of
+// the offsets between them nothing is known.
+
+// Learn adds an outline, which replaces what was known of its offsets. One that is malformed is ignored.
+func (p *Partition) Learn(o Outline) {
+	if o.Committed != p.committed || !(Span{First: o.From, Last: o.To - 1}).valid() {
+		return
+	}
+	if len(o.Batches) > OutlineMax {
+		o.Batches, o.To = o.Batches[:OutlineMax], min(o.To, o.Batches[OutlineMax].First)
+	}
+	fresh, next := make([]Batch, 0, len(o.Batches)+3), o.From
+	from, to := p.outlined(o.From), p.outlined(o.To)
+	if from < len(p.outline) && p.outline[from].First < o.From {
+		fresh = append(fresh, Batch{p.outline[from].First, o.From - 1, p.outline[from].Bytes})
+	}
+	for _, b := range o.Batches {
+		b = Batch{max(b.First, o.From), min(b.Last, o.To-1), max(b.Bytes, 1)}
+		if b.First < next || b.Last < b.First {
+			return
+		}
+		if b.First > next {
+			fresh = append(fresh, Batch{First: next, Last: b.First - 1})
+		}
+		fresh, next = append(fresh, b), b.Last+1
+	}
+	if next < o.To {
+		fresh = append(fresh, Batch{First: next, Last: o.To - 1})
+	}
+	if to < len(p.outline) {
+		p.outline[to].First = max(p.outline[to].First, o.To)
+	}
+	p.outline = slices.Replace(p.outline, from, to, fresh...)
+}
+
+// outlined returns the index of the first batch that ends at or after an offset.
+func (p *Partition) outlined(offset int64) int {
+	return sort.Search(len(p.outline), func(i int) bool { return p.outline[i].Last >= offset })
+}
+
+// batchAt returns the batch that has an offset, if it is known.
+func (p *Partition) batchAt(offset int64) (Batch, bool) {
+	if i := p.outlined(offset); i < len(p.outline) && p.outline[i].First <= offset {
+		return p.outline[i], true
+	}
+	return Batch{}, false
+}
+
+// pruneOutline keeps the batches of unfinished records, and a bounded number of those to come.
+func (p *Partition) pruneOutline() {
+	const aheadMax = 2*OutlineMax + 1 // batches, and what lies between them
+	behind := p.outlined(p.end)
+	keep := behind
+	for i := behind - 1; i >= 0; i-- {
+		b := p.outline[i]
+		if j := p.runs.search(b.First); j < len(p.runs) && p.runs[j].First <= b.Last {
+			keep--
+			p.outline[keep] = b
+		}
+	}
+	p.outline = p.outline[keep:min(len(p.outline), behind+aheadMax, keep+UnfinishedMax+aheadMax)]
+	if len(p.outline) == 0 {
+		p.outline = nil
+	}
+}
+
+// Wanted returns the lowest available offset that has no outline, and the number of deliverable offsets below it.
+func (p *Partition) Wanted() (next, ahead int64) {
+	for s := p.available(0); ; s = p.available(s.Last + 1) {
+		next = s.First
+		for _, b := range p.outline[p.outlined(next):] {
+			if b.First > next || next > s.Last {
+				break
+			}
+			if b.Bytes > 0 {
+				ahead += min(b.Last, s.Last) - next + 1
+			}
+			next = b.Last + 1
+		}
+		if next <= s.Last {
+			return next, ahead
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package queues
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/share"
+)
+
+// Reset gives partitions a new Start and Done, and voids their receipts. It creates a missing group. A topic id that is
+// zero is not checked. The codes are in the order of the partitions.
+func (s *Service) Reset(to share.Queue, done func(codes []*kerr.Error, code *kerr.Error)) {
+	s.on(to.Group, true, func(code *kerr.Error) { done(nil, code) }, func(r *request, g *group) {
+		if g == nil {
+			g = r.create(to.Group, to.ByTake)
+		}
+		codes := make([]*kerr.Error, len(to.Partitions))
+		r.alter(g, func() {
+			for i, from := range to.Partitions {
+				codes[i] = g.reset(from)
+			}
+		}, func() { done(codes, nil) })
+	})
+}
+
+func (g *group) reset(from share.Progress) *kerr.Error {
+	id, partitions, ok := g.shard.Topic(from.Topic)
+	if !ok || from.ID != [16]byte{} && from.ID != id || from.Partition < 0 || from.Partition >= partitions {
+		return kerr.UnknownTopicOrPartition
+	}
+	switch from.ID = id; {
+	case !from.Valid():
+		return kerr.InvalidRequest
+	case (g.parts[from.TP] == nil || len(from.Done) > 0) && !g.shard.Admit(groupCost+len(g.id)+40*len(from.Done)):
+		return kerr.CoordinatorNotAvailable
+	}
+	g.settle(g.begin(from, partitions), g.settings())
+	return nil
+}
+
+// DeleteOffsets makes a group forget topics, as if it had never read them. The codes are in the order of the topics:
+// UNKNOWN_TOPIC_OR_PARTITION for one in which the group has no state.
+func (s *Service) DeleteOffsets(id string, topics []string, done func(codes []*kerr.Error, code *kerr.Error)) {
+	s.on(id, false, func(code *kerr.Error) { done(nil, code) }, func(r *request, g *group) {
+		codes, named := make([]*kerr.Error, len(topics)), map[string]bool{}
+		for i, name := range topics {
+			if _, named[name] = g.record.Fresh[name]; !named[name] {
+				codes[i] = kerr.UnknownTopicOrPartition
+			}
+		}
+		r.alter(g, func() { g.forget(func(name string) bool { return named[name] }) }, func() { done(codes, nil) })
+	})
+}
+
+// Delete is a DeleteGroups of one share group.
+func (s *Service) Delete(id string, done func(*kerr.Error)) {
+	s.on(id, false, done, func(r *request, g *group) {
+		r.alter(g, func() {
+			g.forget(func(string) bool { return true })
+			g.deleted = true
+		}, func() { done(nil) })
+	})
+}
+
+// forget removes all that the group knows of the chosen topics.
+func (g *group) forget(chosen func(topic string) bool) {
+	for tp := range g.parts {
+		if chosen(tp.Topic) {
+			g.remove(tp)
+		}
+	}
+	for name := range g.record.Fresh {
+		if chosen(name) {
+			delete(g.record.Fresh, name)
+			g.pending.record = true
+		}
+	}
+}
+
+// inUse returns why the group's history may not change now (Q8).
+func (g *group) inUse() *kerr.Error {
+	switch {
+	case len(g.members) > 0 || g.open > 0 || slices.ContainsFunc(g.sorted(), (*partition).Taken):
+		return kerr.NonEmptyGroup
+	case g.shard.Now() < g.rejoinBy:
+		return kerr.CoordinatorLoadInProgress
+	}
+	return nil
+}
+
+// alter changes the history of a group that is not in use. If the write fails the change is taken back, so that it does
+// not surprise anybody later.
+func (r *request) alter(g *group, change, send func()) {
+	if code := g.inUse(); code != nil {
+		r.fail(code)
+		return
+	}
+	before, fresh := g.sorted(), maps.Clone(g.record.Fresh)
+	change()
+	g.altering, g.pending.record = true, true
+	g.sync(func(code *kerr.Error) {
+		g.altering = false
+		if code != nil {
+			g.revert(before, fresh)
+			r.fail(code)
+			return
+		}
+		if g.deleted {
+			delete(g.groups, g.id)
+			g.shard.Hold(-groupCost - len(g.id))
+		}
+		r.respond(false, send)
+	})
+}
+
+func (g *group) revert(parts []*partition, fresh map[string]share.Bits) {
+	g.forget(func(string) bool { return true })
+	g.record.Fresh, g.deleted = fresh, false
+	set := g.settings()
+	for _, p := range parts {
+		g.parts[p.TP] = p
+		p.Relock(g.shard.Now() + set.Lock) // a grant may have been committed while its state was replaced
+		g.settle(p, set)
+	}
+}
+
+// DropTopics removes the state of deleted topics from a group. Open claims stay until their marker.
+func (t *Table) DropTopics(id string, gone map[string]bool, done func(*kerr.Error)) {
+	switch g := t.groups[id]; {
+	case g == nil:
+		done(nil)
+	case g.altering:
+		g.sync(func(*kerr.Error) { t.DropTopics(id, gone, done) })
+	default:
+		g.forget(func(name string) bool { return gone[name] })
+		if g.pending.names(gone) || g.flying != nil && g.flying.names(gone) {
+			g.sync(done)
+			return
+		}
+		g.writeSoon()
+		done(nil)
+	}
+}
+
+// names reports whether a partition of one of the topics has changed.
+func (c *changes) names(topics map[string]bool) bool {
+	for tp := range c.parts {
+		if topics[tp.Topic] {
+			return true
+		}
+	}
+	return false
+}

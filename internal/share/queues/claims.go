@@ -1,0 +1,212 @@
+package queues
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/share"
+)
+
+// ClaimIn is a TxnOffsetCommit to a share group.
+type ClaimIn struct {
+	Group, Member string
+	Generation    int32
+	PID           int64
+	Epoch         int16
+	Serial        int64 // that no claim in the journal has
+	Parts         []ClaimPart
+}
+
+// ClaimPart is one partition of a claim. A topic id or incarnation that is zero is not checked.
+type ClaimPart struct {
+	share.TP
+	Incarnation int64
+	Receipts    string
+}
+
+// unplaced is the journal offset of a claim whose append has not ended.
+const unplaced = math.MaxInt64
+
+// claim is the record of an open transaction's receipts in one partition.
+type claim struct {
+	share.Claim
+	key   share.Key
+	at    int64
+	epoch int16
+	ended bool   // its marker is in the journal, but has not been applied
+	g     *group // nil during a load
+}
+
+func (c *claim) record() Record { return Record{c.key.Encode(), c.Encode()} }
+func (c *claim) weight() int    { return itemCost + len(c.key.Group) + 24*len(c.Receipts) }
+
+// Claim stages all receipts or none (Q3). The shard appends the records in the same step, and then calls Logged for
+// each, or undo if it is certain that they were not written.
+func (t *Table) Claim(in *ClaimIn) (recs []Record, undo func(), code *kerr.Error) {
+	g := t.groups[in.Group]
+	claims, code := t.check(g, in)
+	if code != nil {
+		if refused := t.hooks().ClaimRefused; refused != nil && !code.Retriable {
+			refused(in.Group, code)
+		}
+		return nil, nil, code
+	}
+	for _, c := range claims {
+		g.stage(c)
+		recs, t.claims[in.PID] = append(recs, c.record()), append(t.claims[in.PID], c)
+	}
+	return recs, func() {
+		t.end(in.PID, func(c *claim) bool { return slices.Contains(claims, c) },
+			func(c *claim, p *partition, _ *share.Settings) { p.Unstage(c.Receipts) })
+	}, nil
+}
+
+func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
+	dead := in.Member == share.DeadMember
+	switch {
+	case g == nil || in.PID < 0 || !dead && in.Member != share.ClaimMember:
+		return nil, kerr.GroupIDNotFound
+	case g.altering:
+		return nil, kerr.CoordinatorNotAvailable
+	case in.Generation != 1:
+		return nil, kerr.IllegalGeneration
+	case !dead && !g.settings().Committed:
+		t.warn("a claim was rejected because its share group may deliver aborted records; set the group's "+
+			"share.isolation.level to read_committed", "group", g.id)
+		return nil, kerr.InvalidRequest
+	}
+	seen := make(map[*partition]bool)
+	for _, part := range in.Parts {
+		if part.ID == [16]byte{} {
+			part.ID, _, _ = t.shard.Topic(part.Topic)
+		}
+		p := g.parts[part.TP]
+		receipts, err := share.ParseReceipts(part.Receipts)
+		if errors.Is(err, share.ErrMalformed) || seen[p] {
+			t.warn("a claim was rejected; it must name each partition once, with metadata such as 40-44:1,47:2",
+				"group", g.id, "topic", part.Topic, "partition", part.Partition)
+			return nil, kerr.InvalidRequest
+		}
+		if err != nil || p == nil || part.Incarnation != 0 && part.Incarnation != p.Incarnation() {
+			return nil, kerr.IllegalGeneration
+		}
+		c := &claim{
+			Claim: share.Claim{Incarnation: p.Incarnation(), Receipts: receipts}, at: unplaced, epoch: in.Epoch,
+			key: share.Key{Type: share.KeyClaim, Group: g.id, TP: part.TP, Serial: in.Serial},
+		}
+		if ok, staged := p.Claimable(receipts, dead); !ok || staged && t.contested(in.PID, c) {
+			return nil, kerr.IllegalGeneration
+		}
+		claims, seen[p] = append(claims, c), true
+	}
+	return claims, nil
+}
+
+// contested reports whether another transaction has claimed a record of c.
+func (t *Table) contested(pid int64, c *claim) bool {
+	for owner, claims := range t.claims {
+		for _, o := range claims {
+			same := owner == pid && o.epoch == c.epoch && !o.ended
+			if !same && o.key.Group == c.key.Group && o.key.TP == c.key.TP && share.Overlap(o.Receipts, c.Receipts) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (g *group) stage(c *claim) {
+	c.g = g
+	g.open++
+	g.shard.Hold(c.weight())
+	if p := g.current(c.key.TP, c.Incarnation); p != nil {
+		p.Stage(c.Receipts)
+	}
+}
+
+// end removes the chosen claims of a producer, and calls apply for those whose partition still has its state.
+func (t *Table) end(pid int64, chosen func(*claim) bool, apply func(*claim, *partition, *share.Settings)) []*claim {
+	var ended []*claim
+	t.claims[pid] = slices.DeleteFunc(t.claims[pid], func(c *claim) bool {
+		if !chosen(c) {
+			return false
+		}
+		ended = append(ended, c)
+		return true
+	})
+	if len(t.claims[pid]) == 0 {
+		delete(t.claims, pid)
+	}
+	for _, c := range ended {
+		if c.g == nil {
+			continue
+		}
+		c.g.open--
+		t.shard.Hold(-c.weight())
+		if p := c.g.current(c.key.TP, c.Incarnation); p != nil {
+			set := c.g.settings()
+			apply(c, p, set)
+			c.g.settle(p, set)
+		}
+	}
+	return ended
+}
+
+// Logged notes that a transaction's record of a share group lies at an offset of the journal.
+func (t *Table) Logged(at, pid int64, epoch int16, r Record) error {
+	key, value, err := share.Decode(r.Key, r.Value)
+	logged, ok := value.(*share.Claim)
+	if !ok {
+		return errors.Join(errors.New("queues: a transaction has a record that is no claim"), err)
+	}
+	// A rejected append leaves its serial to the next one, but is undone before that one is logged.
+	for _, c := range t.claims[pid] {
+		if c.at == unplaced && c.key == key {
+			c.at = at
+			return nil
+		}
+	}
+	t.claims[pid] = append(t.claims[pid], &claim{Claim: *logged, key: key, at: at, epoch: epoch})
+	return nil
+}
+
+// Ended notes that a producer has no open transaction in the journal. Before transaction version 2 its next one has
+// the same epoch, and must not pass for the owner of the claims whose marker is on its way.
+func (t *Table) Ended(pid int64) {
+	for _, c := range t.claims[pid] {
+		c.ended = true
+	}
+}
+
+// Decide applies the marker at an offset of the journal. It calls keep for each claim that is committed by it: the
+// record is live until its tombstone.
+func (t *Table) Decide(pid, offset int64, commit bool, keep func(at int64, r Record)) {
+	if len(t.claims[pid]) == 0 {
+		return
+	}
+	decided := t.end(pid, func(c *claim) bool { return c.at <= offset },
+		func(c *claim, p *partition, set *share.Settings) { p.Decide(c.Receipts, commit, set) })
+	if !commit {
+		return
+	}
+	for _, c := range decided {
+		keep(c.at, c.record())
+		if c.g != nil {
+			c.g.pending.spent = append(c.g.pending.spent, c.key)
+			c.g.writeSoon()
+		}
+	}
+}
+
+// FirstOpen is the lowest journal offset of an open claim, or limit if there is none below it.
+func (t *Table) FirstOpen(limit int64) int64 {
+	for _, claims := range t.claims {
+		for _, c := range claims {
+			limit = min(limit, c.at)
+		}
+	}
+	return limit
+}

@@ -1,0 +1,144 @@
+package queues
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"sekali/internal/actor"
+	"sekali/internal/share"
+)
+
+// group is one share group. Its memory is ahead of the journal; responses wait for the journal (Q1).
+type group struct {
+	*Table
+	id     string
+	record share.Group
+	parts  map[share.TP]*partition
+	open   int // claims
+
+	members  map[string]*member
+	epoch    int32
+	rejoinBy time.Duration // members from before the load may be unknown until then
+
+	altering bool // a reset or deletion is being written, and the group takes no requests
+	deleted  bool
+	writer
+}
+
+// partition is a share.Partition with what waits for it.
+type partition struct {
+	*share.Partition
+	expiry *actor.Timer
+	leader int32
+	parked bool // the leader waits for a notice
+	weight int
+}
+
+func (t *Table) create(id string, byTake bool) *group {
+	g := &group{
+		Table: t, id: id, record: share.Group{ByTake: byTake, Fresh: map[string]share.Bits{}},
+		parts: map[share.TP]*partition{}, members: map[string]*member{},
+	}
+	g.pending.record = true
+	t.groups[id] = g
+	t.shard.Hold(groupCost + len(id))
+	return g
+}
+
+func (g *group) settings() *share.Settings {
+	set := g.service.cfg.Settings(g.id, g.record.ByTake)
+	return &set
+}
+
+func (g *group) sorted() []*partition {
+	return slices.SortedFunc(maps.Values(g.parts), func(a, b *partition) int { return a.Compare(b.TP) })
+}
+
+// fresh returns the partitions of a topic to which share.auto.offset.reset applies.
+func (g *group) fresh(tp share.TP, partitions int32) share.Bits {
+	if known, ok := g.record.Fresh[tp.Topic]; ok && known.ID == tp.ID {
+		return known
+	}
+	return share.AllOf(tp.ID, partitions)
+}
+
+// begin gives a partition a new state. Its topic has so many partitions.
+func (g *group) begin(from share.Progress, partitions int32) *partition {
+	g.remove(from.TP)
+	p := &partition{Partition: share.NewPartition(from, g.newIncarnation())}
+	g.parts[from.TP] = p
+	g.record.Fresh[from.Topic], g.pending.record = g.fresh(from.TP, partitions).Without(from.Partition), true
+	return p
+}
+
+// remove forgets the state of a partition, if it has one.
+func (g *group) remove(tp share.TP) {
+	if p := g.parts[tp]; p != nil {
+		g.shard.Timers().Stop(p.expiry)
+		g.shard.Hold(-p.weight)
+		p.weight = 0
+		delete(g.parts, tp)
+		g.pending.touch(tp)
+	}
+}
+
+// current returns a partition if it still has this incarnation.
+func (g *group) current(tp share.TP, incarnation int64) *partition {
+	if p := g.parts[tp]; p != nil && p.Incarnation() == incarnation {
+		return p
+	}
+	return nil
+}
+
+// settle acts on the changes of a partition, and reports whether they need a write.
+func (g *group) settle(p *partition, set *share.Settings) bool {
+	e, hooks := p.Settle(set), g.hooks()
+	g.shard.Hold(p.Weight() - p.weight)
+	p.weight = p.Weight()
+	for _, records := range e.Dropped {
+		g.pending.drops = append(g.pending.drops, drop{p.TP, records})
+	}
+	if e.Changed {
+		g.pending.touch(p.TP)
+		g.writeSoon()
+	}
+	if timers := g.shard.Timers(); e.Expiry != share.Never && !p.expiry.FiresBy(e.Expiry) {
+		timers.Stop(p.expiry)
+		p.expiry = timers.At(e.Expiry, func() {
+			set := g.settings()
+			p.Expire(g.shard.Now(), set)
+			g.settle(p, set)
+		})
+	}
+	if e.Freed && p.parked && hooks.Notice != nil {
+		p.parked = false
+		hooks.Notice(p.leader, g.id, p.TP)
+	}
+	if e.Died && hooks.Dead != nil {
+		hooks.Dead()
+	}
+	return e.Changed
+}
+
+func (g *group) progress() share.Queue {
+	q := share.Queue{Group: g.id, ByTake: g.record.ByTake}
+	for _, p := range g.sorted() {
+		q.Partitions = append(q.Partitions, p.Progress())
+	}
+	return q
+}
+
+func (g *group) dead() (all []DeadRecords) {
+	set := g.settings()
+	for _, p := range g.sorted() {
+		switch records := p.Dead(); {
+		case len(records) == 0:
+		case set.DeadTopic == "": // the setting was removed
+			g.settle(p, set)
+		default:
+			all = append(all, DeadRecords{g.id, p.TP, p.Incarnation(), records, set.DeadTopic, set.DeadCopy})
+		}
+	}
+	return all
+}

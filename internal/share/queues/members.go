@@ -1,0 +1,145 @@
+package queues
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/actor"
+)
+
+// The epochs with which a member joins and leaves.
+const (
+	epochJoin  = 0
+	epochLeave = -1
+)
+
+// member lives in memory only. After a load it hears UNKNOWN_MEMBER_ID, and joins again.
+type member struct {
+	Member
+	previous int32 // its epoch before the present one, in case it has missed a response
+	session  *actor.Timer
+}
+
+func (m *Member) weight() int {
+	if m.ID == "" {
+		return 0
+	}
+	n := memberCost + len(m.ID) + len(m.Rack) + len(m.ClientID)
+	for _, name := range m.Topics {
+		n += itemCost + len(name)
+	}
+	return n
+}
+
+func (in *HeartbeatIn) fault() string {
+	switch {
+	case strings.TrimSpace(in.Group) == "":
+		return "The group id is empty."
+	case strings.TrimSpace(in.Member) == "":
+		return "The member id is empty."
+	case in.Rack != nil && *in.Rack == "":
+		return "The rack id is empty."
+	case in.Epoch < epochLeave:
+		return "The member epoch is below -1."
+	case in.Epoch == epochJoin && len(in.Topics) == 0:
+		return "A member that joins must subscribe to a topic."
+	}
+	return ""
+}
+
+// Heartbeat is a ShareGroupHeartbeat.
+func (s *Service) Heartbeat(in HeartbeatIn, done func(HeartbeatOut, *kerr.Error)) {
+	if reason := in.fault(); reason != "" {
+		done(HeartbeatOut{Reason: reason}, kerr.InvalidRequest)
+		return
+	}
+	joins := in.Epoch == epochJoin
+	s.on(in.Group, joins, func(code *kerr.Error) { done(HeartbeatOut{}, code) }, func(r *request, g *group) {
+		if g == nil {
+			g = r.create(in.Group, false)
+			g.writeSoon()
+		}
+		out, code := g.heartbeat(&in)
+		switch send := func() { done(out, nil) }; {
+		case code != nil:
+			r.fail(code)
+		case joins:
+			g.record.Joined, g.pending.record = true, g.pending.record || !g.record.Joined
+			r.commit(g, send)
+		default:
+			r.respond(false, send)
+		}
+	})
+}
+
+func (g *group) heartbeat(in *HeartbeatIn) (HeartbeatOut, *kerr.Error) {
+	set, m := g.settings(), g.members[in.Member]
+	switch {
+	case m == nil && in.Epoch != epochJoin:
+		return HeartbeatOut{}, kerr.UnknownMemberID
+	case m == nil && len(g.members) >= set.SizeMax:
+		return HeartbeatOut{}, kerr.GroupMaxSizeReached
+	case m == nil:
+		m = &member{}
+	case in.Epoch == epochLeave:
+		g.leave(m)
+		return HeartbeatOut{Epoch: epochLeave}, nil
+	case in.Epoch != epochJoin && in.Epoch != m.Epoch && in.Epoch != m.previous:
+		return HeartbeatOut{}, kerr.FencedMemberEpoch
+	}
+	next := m.Member
+	next.ID, next.ClientID, next.Host = in.Member, in.ClientID, in.Host
+	if in.Rack != nil {
+		next.Rack = *in.Rack
+	}
+	if in.Topics != nil {
+		next.Topics = slices.Clone(slices.Compact(slices.Sorted(slices.Values(in.Topics))))
+	}
+	growth := next.weight() - m.weight()
+	if !g.shard.Admit(growth) {
+		return HeartbeatOut{}, kerr.CoordinatorNotAvailable
+	}
+	g.shard.Hold(growth)
+	next.Assigned = g.assign(next.Topics)
+	if !slices.Equal(next.Topics, m.Topics) || !slices.Equal(next.Assigned, m.Assigned) {
+		g.nextEpoch()
+	}
+	if next.Epoch = g.epoch; next.Epoch != in.Epoch {
+		m.previous = in.Epoch
+	}
+	m.Member, g.members[in.Member] = next, m
+	g.shard.Timers().Stop(m.session)
+	m.session = g.shard.Timers().At(g.shard.Now()+set.Session, func() { g.leave(m) })
+	return HeartbeatOut{
+		Epoch: m.Epoch, Interval: set.Heartbeat, Assigned: m.Assigned, Changed: in.Epoch != m.Epoch || in.Topics != nil,
+	}, nil
+}
+
+func (g *group) assign(topics []string) (assigned []Topic) {
+	for _, name := range topics {
+		if id, partitions, ok := g.shard.Topic(name); ok {
+			assigned = append(assigned, Topic{name, id, partitions})
+		}
+	}
+	return assigned
+}
+
+func (g *group) nextEpoch() { g.epoch = g.epoch%math.MaxInt32 + 1 }
+
+func (g *group) leave(m *member) {
+	g.shard.Timers().Stop(m.session)
+	g.shard.Hold(-m.weight())
+	delete(g.members, m.ID)
+	g.nextEpoch()
+}
+
+func (g *group) info() Info {
+	info := Info{Group: g.id, State: "Empty", Epoch: g.epoch}
+	for _, id := range sortedKeys(g.members) {
+		info.State, info.Members = "Stable", append(info.Members, g.members[id].Member)
+	}
+	return info
+}

@@ -1,0 +1,127 @@
+package queues
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/actor"
+	"sekali/internal/share"
+)
+
+// Record is one record of the journal. A nil Value is a tombstone.
+type Record struct{ Key, Value []byte }
+
+// Respond ends a request by running send, unless the shard has rejected it. With confirm, the shard first proves that
+// it is still the coordinator (R12).
+type Respond func(confirm bool, send func())
+
+// Shard is what a Table needs of the shard that it runs on. Callbacks run on the shard.
+type Shard interface {
+	Now() time.Duration // monotonic
+	Wall() int64        // milliseconds
+	Random() uint64
+	Timers() *actor.Timers
+	Topic(name string) (id [16]byte, partitions int32, ok bool)
+	// Taken reports whether a group of another type has this id.
+	Taken(group string) bool
+	// Admit reports whether the node's groups may take so many more bytes. Hold counts them.
+	Admit(bytes int) bool
+	Hold(bytes int)
+	// Accept opens a request. The shard calls reject if it gives up on the request before the response.
+	Accept(reject func(*kerr.Error)) Respond
+	// Write appends records in their order. done runs later; after an error any prefix of them may be committed.
+	Write(recs []Record, done func(*kerr.Error))
+	// Aside runs slow beside the shard.
+	Aside(slow func() error, done func(error))
+}
+
+// What things take in memory, about.
+const (
+	groupCost  = 1024
+	memberCost = 512
+	itemCost   = 128 // a subscribed topic or a claim
+)
+
+// Table has the share groups of one shard, which alone may use it.
+type Table struct {
+	service *Service
+	shard   Shard
+	groups  map[string]*group
+	claims  map[int64][]*claim       // open ones, by producer id
+	warned  map[string]time.Duration // when each warning was last logged
+}
+
+// NewTable returns an empty Table. The shard replays its journal through Logged and Decide, and then calls Restore.
+func (s *Service) NewTable(shard Shard) *Table {
+	return &Table{
+		service: s, shard: shard, groups: map[string]*group{}, claims: map[int64][]*claim{},
+		warned: map[string]time.Duration{},
+	}
+}
+
+// Restore makes the groups of the live records, and stages the claims that are still open (Q5). It may block.
+func (t *Table) Restore(live *share.Replay) error {
+	stored := live.Groups()
+	if len(stored)+len(t.claims) == 0 {
+		return nil
+	}
+	if err := t.service.useFeature(); err != nil {
+		return err
+	}
+	for _, s := range stored {
+		g := t.create(s.ID, s.ByTake)
+		g.record, g.pending.record, g.pending.spent = s.Group, s.Incomplete, s.Spent
+		for tp, p := range s.Partitions {
+			g.parts[tp] = &partition{Partition: p}
+		}
+	}
+	for _, pid := range slices.Sorted(maps.Keys(t.claims)) {
+		for _, c := range t.claims[pid] {
+			g := t.groups[c.key.Group]
+			if g == nil {
+				g = t.create(c.key.Group, false)
+			}
+			g.stage(c)
+		}
+	}
+	for _, id := range sortedKeys(t.groups) {
+		g := t.groups[id]
+		set := g.settings()
+		if g.record.Joined {
+			g.rejoinBy = t.shard.Now() + 2*set.Heartbeat
+		}
+		for _, p := range g.sorted() {
+			p.Relock(t.shard.Now() + set.Lock)
+			g.settle(p, set)
+		}
+		g.writeSoon()
+	}
+	return nil
+}
+
+// Has reports whether a share group has this id.
+func (t *Table) Has(id string) bool { return t.groups[id] != nil }
+
+// IDs lists the groups.
+func (t *Table) IDs() []string { return sortedKeys(t.groups) }
+
+// Info describes a group that the table has.
+func (t *Table) Info(id string) Info { return t.groups[id].info() }
+
+func (t *Table) hooks() *Hooks { return t.service.hooks.Load() }
+
+// warn logs what a client can cause at any rate, at most once a minute.
+func (t *Table) warn(message string, args ...any) {
+	if at, ok := t.warned[message]; !ok || t.shard.Now()-at >= time.Minute {
+		t.warned[message] = t.shard.Now()
+		t.service.cfg.Logger.Warn(message, args...)
+	}
+}
+
+// newIncarnation is random, so that it is new also after a deletion or a restored backup.
+func (t *Table) newIncarnation() int64 { return int64(t.shard.Random()>>1) | 1 }
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,0 +1,149 @@
+package queues
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/actor"
+	"sekali/internal/share"
+)
+
+// writeDelay is how long a change that no request waits for may stay unwritten. A busy group writes it for free.
+const writeDelay = 200 * time.Millisecond
+
+// writer stores a group. One write is in flight; the changes meanwhile share the next.
+type writer struct {
+	pending changes
+	flying  *changes
+	delay   *actor.Timer
+}
+
+// changes are what one write stores.
+type changes struct {
+	record  bool
+	parts   map[share.TP]bool
+	spent   []share.Key // committed claims, which need no record once the states are stored
+	drops   []drop
+	waiting []func(*kerr.Error)
+}
+
+type drop struct {
+	tp      share.TP
+	records share.Failed
+}
+
+func (c *changes) touch(tp share.TP) {
+	if c.parts == nil {
+		c.parts = map[share.TP]bool{}
+	}
+	c.parts[tp] = true
+}
+
+func (c *changes) empty() bool { return !c.record && len(c.parts)+len(c.spent) == 0 }
+
+// sync runs done when the group as it is now is committed, or has failed to be.
+func (g *group) sync(done func(*kerr.Error)) {
+	switch {
+	case !g.pending.empty():
+		g.pending.waiting = append(g.pending.waiting, done)
+		g.write()
+	case g.flying != nil:
+		g.flying.waiting = append(g.flying.waiting, done)
+	default:
+		done(nil)
+	}
+}
+
+// commit responds after sync (Q1). A write that begins after the request proves the term, as a confirm round would.
+func (r *request) commit(g *group, send func()) {
+	confirm := g.pending.empty()
+	g.sync(func(code *kerr.Error) {
+		if code != nil {
+			r.fail(code)
+			return
+		}
+		r.respond(confirm, send)
+	})
+}
+
+func (g *group) writeSoon() {
+	if at := g.shard.Now() + writeDelay; !g.pending.empty() && !g.delay.FiresBy(at) {
+		g.delay = g.shard.Timers().At(at, g.write)
+	}
+}
+
+func (g *group) write() {
+	if g.flying != nil || g.pending.empty() {
+		return
+	}
+	c := g.pending
+	g.pending, g.flying = changes{}, &c
+	g.shard.Timers().Stop(g.delay)
+	g.shard.Write(g.records(&c), func(code *kerr.Error) {
+		g.flying = nil
+		if code == nil {
+			g.report(c.drops)
+		} else {
+			g.pending.retry(&c)
+		}
+		for _, done := range c.waiting {
+			done(code)
+		}
+		if len(g.pending.waiting) > 0 {
+			g.write()
+		}
+		g.writeSoon()
+	})
+}
+
+// retry adds the changes of a write that has failed.
+func (c *changes) retry(failed *changes) {
+	c.record = c.record || failed.record
+	c.spent, c.drops = append(failed.spent, c.spent...), append(failed.drops, c.drops...)
+	for tp := range failed.parts {
+		c.touch(tp)
+	}
+}
+
+// records puts the states first: a claim may go only after the state that has its records done.
+func (g *group) records(c *changes) (recs []Record) {
+	for _, tp := range slices.SortedFunc(maps.Keys(c.parts), share.TP.Compare) {
+		r := Record{Key: share.Key{Type: share.KeyState, Group: g.id, TP: tp}.Encode()}
+		if p := g.parts[tp]; p != nil {
+			r.Value = (&share.State{Partition: p.Partition, ByTake: g.record.ByTake}).Encode()
+		}
+		recs = append(recs, r)
+	}
+	for _, key := range c.spent {
+		recs = append(recs, Record{Key: key.Encode()})
+	}
+	if c.record {
+		r := Record{Key: share.Key{Type: share.KeyGroup, Group: g.id}.Encode()}
+		if !g.deleted {
+			r.Value = g.record.Encode()
+		}
+		recs = append(recs, r)
+	}
+	return recs
+}
+
+// report counts and logs the records that are gone for good, in one line for each partition and cause in a row.
+func (g *group) report(drops []drop) {
+	var spans []share.Span
+	for i, d := range drops {
+		if dropped := g.hooks().Dropped; dropped != nil {
+			dropped(g.id, d.tp, d.records)
+		}
+		spans = append(spans, d.records.Span)
+		if i+1 < len(drops) && drops[i+1].tp == d.tp && drops[i+1].records.Cause == d.records.Cause {
+			continue
+		}
+		g.service.cfg.Logger.Warn("a share group has dropped records that no worker accepted", "group", g.id,
+			"topic", d.tp.Topic, "partition", d.tp.Partition, "cause", d.records.Cause.String(),
+			"receipts", share.FormatReceipts(spans))
+		spans = spans[:0]
+	}
+}

@@ -1,0 +1,231 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+)
+
+// The types of keys in __consumer_offsets. docs/format/consumer-offsets.md has their layout.
+const (
+	KeyGroup int16 = 1000
+	KeyState int16 = 1001
+	KeyClaim int16 = 1002
+)
+
+// ErrRecord is wrapped by the error for a record that cannot be read.
+var ErrRecord = errors.New("share: unreadable record")
+
+// Key is the key of a record.
+type Key struct {
+	Type   int16
+	Group  string
+	TP           // of a state or claim
+	Serial int64 // of a claim
+}
+
+// IsType reports whether keys of this type belong to share groups.
+func IsType(keyType int16) bool { return KeyGroup <= keyType && keyType <= KeyClaim }
+
+// IsKey reports whether a key of __consumer_offsets belongs to a share group.
+func IsKey(key []byte) bool { return len(key) >= 2 && IsType(int16(be.Uint16(key))) }
+
+// Encode returns the bytes of the key.
+func (k Key) Encode() []byte {
+	b := appendText(be.AppendUint16(make([]byte, 0, 34+len(k.Group)+len(k.Topic)), uint16(k.Type)), k.Group)
+	if k.Type != KeyGroup {
+		b = be.AppendUint32(append(appendText(b, k.Topic), k.ID[:]...), uint32(k.Partition))
+	}
+	if k.Type == KeyClaim {
+		b = be.AppendUint64(b, uint64(k.Serial))
+	}
+	return b
+}
+
+// Decode reads a record for which IsKey holds. The value is a *Group, *State or *Claim, or nil for a tombstone.
+func Decode(key, value []byte) (k Key, v Value, err error) {
+	r := reader{b: key}
+	k.Type, k.Group = int16(r.fixed(2)), r.text()
+	if k.Type != KeyGroup {
+		k.Topic, k.ID, k.Partition = r.text(), r.id(), int32(r.fixed(4))
+	}
+	if k.Type == KeyClaim {
+		k.Serial = int64(r.fixed(8))
+	}
+	if !r.finished() || !IsType(k.Type) || k.Partition < 0 {
+		return k, nil, fmt.Errorf("%w: key of type %d", ErrRecord, k.Type)
+	}
+	if value == nil {
+		return k, nil, nil
+	}
+	r = reader{b: value}
+	if version := r.fixed(2); version != 0 {
+		return k, nil, fmt.Errorf("%w: value of version %d, the newest known is 0", ErrRecord, version)
+	}
+	switch k.Type {
+	case KeyGroup:
+		v = readGroup(&r)
+	case KeyState:
+		v = readState(&r, k.TP)
+	default:
+		v = readClaim(&r)
+	}
+	if !r.finished() {
+		return k, nil, fmt.Errorf("%w: value of type %d, group %.100q", ErrRecord, k.Type, k.Group)
+	}
+	return k, v, nil
+}
+
+// Value is the value of a record.
+type Value interface {
+	Encode() []byte
+	// Fields calls add for each thing that the value says, for print.
+	Fields(add func(name string, value any))
+}
+
+// Group is the record that makes a share group exist.
+type Group struct {
+	ByTake bool // see Defaults
+	Joined bool // it has had members
+	// Fresh has, for each topic that the group has read, a bit for each partition to which share.auto.offset.reset still
+	// applies. Any other partition without a state is new or has lost it, and starts at its beginning.
+	Fresh map[string]Bits
+}
+
+// Bits is a set of partitions of one topic. It is a value.
+type Bits struct {
+	ID   [16]byte
+	bits string
+}
+
+// AllOf returns the set of a topic's partitions.
+func AllOf(id [16]byte, partitions int32) Bits {
+	b := slices.Repeat([]byte{0xff}, int(partitions/8))
+	return Bits{id, string(append(b, 1<<(partitions%8)-1))}
+}
+
+// Has reports whether a partition is in the set.
+func (s Bits) Has(n int32) bool { return int(n/8) < len(s.bits) && s.bits[n/8]&(1<<(n%8)) != 0 }
+
+// Without returns the set less one partition.
+func (s Bits) Without(n int32) Bits {
+	if s.Has(n) {
+		b := []byte(s.bits)
+		b[n/8] &^= 1 << (n % 8)
+		s.bits = string(b)
+	}
+	return s
+}
+
+// Encode implements Value.
+func (g *Group) Encode() []byte {
+	b := []byte{0, 0, flags(g.ByTake, g.Joined)}
+	for _, name := range slices.Sorted(maps.Keys(g.Fresh)) {
+		s := g.Fresh[name]
+		b = append(appendText(b, name), s.ID[:]...)
+		b = append(appendNumbers(b, int64(len(s.bits))), s.bits...)
+	}
+	return b
+}
+
+func readGroup(r *reader) *Group {
+	g := &Group{Fresh: map[string]Bits{}}
+	g.ByTake, g.Joined = r.flags()
+	for r.more() {
+		name := r.text()
+		g.Fresh[name] = Bits{r.id(), string(r.take(int(r.number(math.MaxInt32))))}
+	}
+	return g
+}
+
+// Fields implements Value.
+func (g *Group) Fields(add func(string, any)) {
+	add("created_by_take", g.ByTake)
+	add("had_members", g.Joined)
+	add("topics", slices.Sorted(maps.Keys(g.Fresh)))
+}
+
+// State is the record of a settled Partition. Staged records are stored as what they were before.
+type State struct {
+	*Partition
+	ByTake bool // as in Group, in case that record is lost
+}
+
+const sessionBit = 4
+
+// Encode implements Value.
+func (s *State) Encode() []byte {
+	b := append(make([]byte, 0, 32+6*len(s.runs)), 0, 0, flags(s.ByTake, s.committed))
+	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
+	b = appendNumbers(b, s.end)
+	next := int64(0)
+	for _, r := range s.runs {
+		kind := int64(r.state)
+		if r.session {
+			kind |= sessionBit
+		}
+		b, next = appendNumbers(b, r.First-next, r.Len()-1, int64(r.Count), kind), r.Last+1
+	}
+	return b
+}
+
+func readState(r *reader, tp TP) *State {
+	s := &State{Partition: &Partition{TP: tp}}
+	s.ByTake, s.committed = r.flags()
+	s.incarnation, s.epoch, s.end = int64(r.fixed(8)), int32(r.fixed(4)), r.number(OffsetMax)
+	for next := int64(0); r.more(); {
+		span, kind := r.span(&next), r.number(2*sessionBit-1)
+		st := status{state: state(kind &^ sessionBit), session: kind&sessionBit != 0}
+		if next > s.end || st.state == available && span.Count == CountMax || st.state != available && span.Count == 0 {
+			r.fail()
+		}
+		s.runs = append(s.runs, run{span, st})
+	}
+	return s
+}
+
+// Fields implements Value.
+func (s *State) Fields(add func(string, any)) {
+	add("incarnation", s.incarnation)
+	add("leader_epoch", s.epoch)
+	add("start_offset", s.Progress().Start)
+	add("end_offset", s.end)
+	var spans [done][]Span
+	for _, r := range s.runs {
+		spans[r.state] = appendSpan(spans[r.state], r.Span)
+	}
+	for i, name := range []string{"available", "acquired", "rejected", "over_limit"} {
+		add(name, FormatReceipts(spans[i]))
+	}
+}
+
+// Claim is the record of a transaction's receipts in one partition. Outside a transaction it is a committed one.
+type Claim struct {
+	Incarnation int64
+	Receipts    []Span // disjoint and ascending
+}
+
+// Encode implements Value.
+func (c *Claim) Encode() []byte {
+	b, next := be.AppendUint64(make([]byte, 2, 16+4*len(c.Receipts)), uint64(c.Incarnation)), int64(0)
+	for _, s := range c.Receipts {
+		b, next = appendNumbers(b, s.First-next, s.Len()-1, int64(s.Count)), s.Last+1
+	}
+	return b
+}
+
+func readClaim(r *reader) *Claim {
+	c := &Claim{Incarnation: int64(r.fixed(8))}
+	for next := int64(0); r.more(); {
+		c.Receipts = append(c.Receipts, r.span(&next))
+	}
+	return c
+}
+
+// Fields implements Value.
+func (c *Claim) Fields(add func(string, any)) {
+	add("incarnation", c.Incarnation)
+	add("receipts", FormatReceipts(c.Receipts))
+}
