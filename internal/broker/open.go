@@ -89,6 +89,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.Warn)
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.Warn)
 	s.cfg.Groups.Settings = s.settings.OfGroup
+	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },

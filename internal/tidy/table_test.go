@@ -112,8 +112,14 @@ var table = map[string]row{
 			"github.com/cespare/xxhash", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
 		},
 	},
+	"internal/share": {},
+	"internal/share/queues": {
+		project: []string{"internal/actor", "internal/share"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
+	},
 	"group": {
 		project: []string{
+			"internal/share", "internal/share/queues",
 			"batch", "internal/actor", "internal/clock", "internal/check", "internal/javahash", "internal/match",
 		},
 		third: []string{
@@ -365,6 +371,7 @@ var table = map[string]row{
 	},
 	"internal/broker/settings": {
 		project: []string{
+			"internal/share",
 			"internal/mirror/owner",
 			"auth", "coord", "engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica",
 			"internal/fetchsession", "internal/kafkaconf", "internal/node", "internal/quota", "internal/telemetry",

@@ -28,18 +28,29 @@ func groupSettings() []Setting {
 			return err
 		}}}
 	for _, of := range slices.Sorted(maps.Keys(groupDocs)) {
-		for which, word := range map[string]string{"min": "least", "max": "greatest"} {
-			kafka, _ := kafkaconf.Lookup("group." + strings.Replace(of, ".", "."+which+".", 1))
-			all = append(all, Setting{Name: kafka.Name, Type: kafka.Type, Shared: true,
-				Doc: "The " + word + " " + of + " that a group may set for itself.",
-				get: func(c *Config) string { return cmp.Or(c.idle[kafka.Name], kafka.Default) },
-				set: func(c *Config, v string) error { return c.setIdle(kafka.Name, v) }})
-		}
+		all = append(all, limitRows(of)...)
 	}
-	return all
+	return append(all, queueRows()...)
 }
 
-// groupDocs describe the group settings that have an effect.
+// limitRows are the broker's limits of a group setting.
+func limitRows(of string) []Setting {
+	row := func(which, word string) Setting {
+		return kafkaRow("group."+strings.Replace(of, ".", "."+which+".", 1),
+			"The "+word+" "+of+" that a group may set for itself.")
+	}
+	return []Setting{row("min", "least"), row("max", "greatest")}
+}
+
+// kafkaRow is a setting with Kafka's type, bounds and default, which is read by its name.
+func kafkaRow(name, doc string) Setting {
+	kafka, _ := kafkaconf.Lookup(name)
+	return Setting{Name: name, Type: kafka.Type, Shared: true, Doc: doc,
+		get: func(c *Config) string { return cmp.Or(c.idle[name], kafka.Default) },
+		set: func(c *Config, v string) error { return c.setIdle(name, v) }}
+}
+
+// groupDocs describe the settings of consumer groups that have an effect.
 var groupDocs = map[string]string{
 	kafkaconf.GroupSession:        "A member of the consumer protocol silent for this long is removed.",
 	kafkaconf.GroupHeartbeat:      "How often members of the consumer protocol send a heartbeat.",
@@ -102,7 +113,7 @@ func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []
 		} else {
 			value = t.Inherited(conf.Get)
 		}
-		doc := cmp.Or(groupDocs[t.Name], "No effect on this broker.")
+		doc := cmp.Or(groupDocs[t.Name], queueDocs[t.Name], "No effect on this broker.")
 		all = append(all, described(t.Name, value, t.Type, doc, chain, synonyms, docs))
 	}
 	return all
@@ -111,5 +122,6 @@ func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []
 // WarnOfGroup logs the settings of a group that are new in set and have no effect.
 func (st *Live) WarnOfGroup(id string, old, set map[string]string) {
 	fresh := slices.Sorted(maps.Keys(changedValues(old, set)))
-	warnIdle(st.log, slices.DeleteFunc(fresh, func(name string) bool { return groupDocs[name] != "" }), "group", id)
+	idle := slices.DeleteFunc(fresh, func(name string) bool { return groupDocs[name]+queueDocs[name] != "" })
+	warnIdle(st.log, idle, "group", id)
 }

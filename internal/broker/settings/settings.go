@@ -37,6 +37,8 @@ type Live struct {
 	groupsMu      sync.Mutex                                // held while the next two change
 	groups        atomic.Pointer[map[string]group.Settings] // in force, by group id
 	groupsVersion uint64                                    // of the stored settings that they were made from
+
+	queues queueCache
 }
 
 // liveSettings is one immutable state of the settings.

@@ -1,0 +1,129 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"sekali/internal/kafkaconf"
+	"sekali/internal/share"
+)
+
+// The settings of a share group, and the broker's limit of its size.
+const (
+	queueLock      = "share.record.lock.duration.ms"
+	queueLimit     = "share.delivery.count.limit"
+	queueWindow    = "share.partition.max.record.locks"
+	queueSession   = "share.session.timeout.ms"
+	queueHeartbeat = "share.heartbeat.interval.ms"
+	queueStart     = "share.auto.offset.reset"
+	queueIsolation = "share.isolation.level"
+	queueRenew     = "share.renew.acknowledge.enable"
+	queueDeadTopic = "errors.deadletterqueue.topic.name"
+	queueDeadCopy  = "errors.deadletterqueue.copy.record.enable"
+	queueSizeMax   = "group.share.max.size"
+)
+
+var queueDocs = map[string]string{
+	queueLock:      "How long a worker of a share group may hold a record before it is delivered again.",
+	queueLimit:     "How often a share group delivers a record before it gives the record up.",
+	queueWindow:    "How many delivered records of one partition may be unfinished in a share group.",
+	queueSession:   "A member of a share group silent for this long is removed.",
+	queueHeartbeat: "How often members of a share group send a heartbeat.",
+	queueStart:     "Where a share group starts in a topic. The default is earliest for a group that Take has created.",
+	queueIsolation: "Which records a share group gets. The default is read_committed for a group that Take has created.",
+	queueRenew:     "Whether workers may renew their locks.",
+	queueDeadTopic: "The topic for dead letters. Without one, records that are given up are dropped.",
+	queueDeadCopy:  "Whether a dead letter has the key and value of its record.",
+}
+
+// queueRows are the rows of serverSettings for the defaults and limits of share groups.
+func queueRows() []Setting {
+	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group.")}
+	for _, name := range slices.Sorted(maps.Keys(queueDocs)) {
+		if s, _ := kafkaconf.LookupGroup(name); s.Broker != "" {
+			all = append(append(all, kafkaRow(s.Broker, queueDocs[name])), limitRows(name)...)
+		}
+	}
+	return all
+}
+
+// queueCache has the settings of share groups in their parsed form.
+type queueCache struct {
+	mu      sync.Mutex
+	version uint64
+	stored  map[string]map[string]string
+	parsed  map[queueKey]share.Settings
+}
+
+type queueKey struct {
+	id     string // empty for all groups without settings of their own
+	byTake bool
+}
+
+// OfQueue is queues.Config.Settings. It asks the store each time, because a setting that came a tick late could fix
+// the wrong start or drop a record.
+func (st *Live) OfQueue(id string, byTake bool) share.Settings {
+	c := &st.queues
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if stored, version := st.store.GroupSettings(c.version); version != c.version || c.parsed == nil {
+		c.version, c.stored, c.parsed = version, stored, map[queueKey]share.Settings{}
+	}
+	own, key := c.stored[id], queueKey{byTake: byTake}
+	if own != nil {
+		key.id = id
+	}
+	set, ok := c.parsed[key]
+	if !ok {
+		set = parseQueue(own, byTake, st.Current().Get)
+		c.parsed[key] = set
+	}
+	return set
+}
+
+func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) share.Settings {
+	number := func(name string) int64 {
+		n, _ := kafkaconf.GroupValue(name, own, broker)
+		return n
+	}
+	millis := func(name string) time.Duration { return time.Duration(number(name)) * time.Millisecond }
+	word := func(name string) string { return strings.ToLower(strings.TrimSpace(own[name])) }
+	set := share.Defaults(byTake)
+	set.Lock, set.Session, set.Heartbeat = millis(queueLock), millis(queueSession), millis(queueHeartbeat)
+	if set.Heartbeat >= set.Session {
+		set.Heartbeat = max(set.Session/3, time.Millisecond)
+	}
+	set.DeliveryLimit, set.Window = int16(number(queueLimit)), number(queueWindow)
+	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
+	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
+	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
+	if level := word(queueIsolation); level != "" {
+		set.Committed = level == "read_committed"
+	}
+	switch start, age, _ := strings.Cut(word(queueStart), ":"); start {
+	case "":
+	case "latest":
+		set.Start = share.Latest
+	case "by_duration":
+		set.Start, set.StartAge = share.ByDuration, isoDuration(age)
+	default:
+		set.Start = share.Earliest
+	}
+	return set
+}
+
+// isoDuration reads pNdtNhNmN.Ns. What it cannot read is taken to be very long, which skips no record.
+func isoDuration(text string) time.Duration {
+	const day, longest = 24 * time.Hour, 100 * 365 * 24 * time.Hour
+	date, clock, _ := strings.Cut(strings.TrimPrefix(text, "p"), "t")
+	days, errDays := strconv.ParseUint("0"+strings.TrimSuffix(date, "d"), 10, 15)
+	rest, errRest := time.ParseDuration("0s" + clock)
+	if errDays != nil || errRest != nil || rest > longest {
+		return longest
+	}
+	return time.Duration(days)*day + rest
+}
