@@ -38,6 +38,10 @@ var (
 	// [ErrUnknownOutcome] as well, the abort is not certain: another program may have prepared and committed it.
 	ErrFenced = front.ErrFenced
 
+	// ErrLockLost means that a [Receipt] is stale, so that its record may be with another worker or done. A transaction
+	// that gets it aborts. Take again.
+	ErrLockLost = front.ErrLockLost
+
 	// ErrOutOfRange means that an offset lies beyond the end of its partition, or that its records were deleted.
 	ErrOutOfRange = front.ErrOutOfRange
 

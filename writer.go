@@ -106,7 +106,7 @@ func (tx *Tx) Advance(ctx context.Context, group string, from, to Position) erro
 }
 
 // Prepare hands the decision to a database. It needs a Writer from [DB.Recover], and is the last call of a transaction
-// that has appended or advanced something. The transaction no longer times out.
+// that has appended, advanced or accepted something. The transaction no longer times out.
 //
 // Store the token in the database's transaction, in the row whose generation is still that of Recover, commit there,
 // and return nil.

@@ -168,6 +168,11 @@ func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait ti
 			return nil, failed
 		}
 	}
+	if key := kmsg.Key(req.Key()); (key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge) && k.versions[req.Key()] == 0 {
+		c.c.conns.discard(k)
+		return nil, &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported,
+			Message: "the broker at " + addr + " has no queues; upgrade every node"}
+	}
 	if req.GetVersion() == 0 {
 		req.SetVersion(min(req.MaxVersion(), k.versions[req.Key()]))
 	}

@@ -30,6 +30,7 @@ var (
 	ErrClosed         = errors.New("sekali: closed")
 	ErrUnknownOutcome = errors.New("sekali: outcome unknown")
 	ErrInDoubt        = errors.New("sekali: the prepared transaction is in doubt")
+	ErrLockLost       = errors.New("sekali: lock lost")
 )
 
 // Error is the failure of a call. It matches its Kind, its Code and its Cause.

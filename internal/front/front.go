@@ -78,6 +78,7 @@ type Client struct {
 	producers *lender[producer]
 	writers   *lender[Writer]
 	throttles throttles
+	waits     queueWaits
 	// decoding holds an element for each bounded read that decodes a response. A record shows its size only once it is
 	// decoded, so no more of them do that at once than can run.
 	decoding chan struct{}

@@ -142,7 +142,7 @@ func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.Fe
 		defer func() { <-r.c.decoding }()
 	}
 	if err := r.take(p, &to.Dedup); err != nil && len(r.page.Records) == 0 {
-		return &Error{Kind: ErrStorage, Message: "a batch of topic " + to.Name + " cannot be read", Cause: err}
+		return unreadable(to.Name, err)
 	}
 	return nil
 }

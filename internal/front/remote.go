@@ -32,6 +32,8 @@ type Remote struct {
 	ClientID       string // empty: that of a node's own client
 	// Tokens, if set, log in with OAUTHBEARER.
 	Tokens oauthclient.Source
+	// Login, if set, takes the place of all other credentials.
+	Login sasl.Mechanism
 	// Dial replaces net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -89,9 +91,12 @@ func (r *Remote) check() *Error {
 	return nil
 }
 
-func (r *Remote) logsIn() bool { return r.User != "" || r.Tokens != nil }
+func (r *Remote) logsIn() bool { return r.User != "" || r.Tokens != nil || r.Login != nil }
 
 func (r *Remote) mechanism() sasl.Mechanism {
+	if r.Login != nil {
+		return r.Login
+	}
 	if r.Tokens != nil {
 		return oauthclient.Mechanism(r.Tokens, nil)
 	}
@@ -168,7 +173,7 @@ func (k *conn) logIn(ctx context.Context, r *Remote, now time.Duration) *Error {
 		return &Error{Kind: ErrUnavailable, Message: "login at " + k.addr, Cause: err, retriable: true}
 	}
 	kind, name := "user", r.User
-	if r.Tokens != nil {
+	if r.User == "" {
 		kind, name = "mechanism", mechanism.Name()
 	}
 	for done := false; err == nil && !done; {

@@ -72,7 +72,7 @@ func (c Caller) noteThrottle(k *conn, resp kmsg.Response, version uint64) {
 	switch kmsg.Key(resp.Key()) {
 	case kmsg.Produce:
 		class = Writes
-	case kmsg.Fetch:
+	case kmsg.Fetch, kmsg.ShareFetch:
 		class = Reads
 	}
 	t := &c.c.throttles

@@ -98,23 +98,34 @@ func (c Caller) Topics(ctx context.Context) (all []Topic, _ error) {
 
 // Settings returns all settings of a topic.
 func (c Caller) Settings(ctx context.Context, topic string) (map[string]string, error) {
-	if err := checkName("topic name", topic); err != nil {
+	return c.settings(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", topic})
+}
+
+// resource is a topic or a group, as the owner of settings.
+type resource struct {
+	kind       kmsg.ConfigResourceType
+	noun, name string
+}
+
+// settings leaves out a group's defaults, which depend on how the group is created.
+func (c Caller) settings(ctx context.Context, of resource) (map[string]string, error) {
+	if err := checkName(of.noun+" name", of.name); err != nil {
 		return nil, err
 	}
 	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}}
+		{ResourceType: of.kind, ResourceName: of.name}}}
 	settings := map[string]string{}
 	err := admin(ctx, c, req, 0, func(resp *kmsg.DescribeConfigsResponse) *Error {
 		if len(resp.Resources) != 1 {
-			return malformed("the topic")
+			return malformed("the " + of.noun)
 		}
 		r := &resp.Resources[0]
 		for _, s := range r.Configs {
-			if s.Value != nil {
+			if s.Value != nil && (of.kind == kmsg.ConfigResourceTypeTopic || s.Source == kmsg.ConfigSourceGroupConfig) {
 				settings[s.Name] = *s.Value
 			}
 		}
-		return codeError(r.ErrorCode, r.ErrorMessage, "topic", topic)
+		return codeError(r.ErrorCode, r.ErrorMessage, of.noun, of.name)
 	})
 	if err != nil {
 		return nil, err
@@ -161,7 +172,15 @@ func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, 
 		return errorf(ErrConflict, "topic %q has %d partitions, not %d; more would move keys, so add them yourself",
 			name, len(t.Partitions), partitions)
 	}
-	return c.configure(ctx, name, settings)
+	return c.configure(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", name}, settings)
+}
+
+// ConfigureGroup gives a group these settings, and keeps its others.
+func (c Caller) ConfigureGroup(ctx context.Context, group string, settings map[string]string) error {
+	if err := checkSettings(settings); err != nil {
+		return err
+	}
+	return c.configure(ctx, resource{kmsg.ConfigResourceTypeGroupConfig, "group", group}, settings)
 }
 
 func checkSettings(settings map[string]string) *Error {
@@ -216,16 +235,16 @@ func (c Caller) create(ctx context.Context, want NewTopic, awaitQuota bool) *Err
 	})
 }
 
-// configure sets those settings that differ, so that a caller whose topic is as it wants needs no right to alter it.
-func (c Caller) configure(ctx context.Context, topic string, settings map[string]string) error {
+// configure sets those settings that differ, so that a caller who finds all as it wants needs no right to alter any.
+func (c Caller) configure(ctx context.Context, of resource, settings map[string]string) error {
 	if len(settings) == 0 {
 		return nil
 	}
-	now, err := c.Settings(ctx, topic)
+	now, err := c.settings(ctx, of)
 	if err != nil {
 		return err
 	}
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: of.kind, ResourceName: of.name}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if value, known := now[name]; !known || value != settings[name] {
 			r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
@@ -238,9 +257,9 @@ func (c Caller) configure(ctx context.Context, topic string, settings map[string
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
 	return admin(ctx, c, req, 0, func(resp *kmsg.IncrementalAlterConfigsResponse) *Error {
 		if len(resp.Resources) != 1 {
-			return malformed("the topic")
+			return malformed("the " + of.noun)
 		}
-		return codeError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "topic", topic)
+		return codeError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, of.noun, of.name)
 	}).orNil()
 }
 

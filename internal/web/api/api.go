@@ -114,6 +114,13 @@ var routes = map[string]map[string]operation{
 	"/v1/groups/{group}/offsets": {
 		"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
 	},
+	"/v1/queues/{group}/take": {
+		"POST": {run: (*call).take, class: front.Reads, guard: mayCommit, query: []string{"values"}},
+	},
+	"/v1/queues/{group}/accept":      {"POST": acknowledgePost(front.Accept)},
+	"/v1/queues/{group}/release":     {"POST": acknowledgePost(front.Release)},
+	"/v1/queues/{group}/reject":      {"POST": acknowledgePost(front.Reject)},
+	"/v1/queues/{group}/renew":       {"POST": acknowledgePost(front.Renew)},
 	"/v1/transactions/{id}/recover":  {"POST": {run: (*call).recoverTxn, guard: mayPrepare}},
 	"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn, class: front.Writes, guard: mayPrepare}},
 	"/v1/transactions/{id}/complete": {"POST": {run: (*call).completeTxn, guard: mayPrepare}},

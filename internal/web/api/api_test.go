@@ -135,6 +135,7 @@ func FuzzBodies(f *testing.F) {
 		fullBody, `{"claim": "00000000000000ab"}`, `{"token": "1:0:1", "commit": true}`,
 		`{"partitions": 2, "settings": {"a": "b"}}`, `{"records": [{"key_base64": "", "headers": [{"key": "k"}]}]}`,
 		`{"offsets": [{"topic": "t", "partition": 0, "offset": 1}]}`,
+		`{"topic": "t", "max_records": 1, "wait_ms": 0}`, `{"receipts": ["AQ"]}`,
 		`{"writes": [{"topic": "t", "records": [{"value": "v"}]}],
 		"offsets": [{"group": "g", "topic": "t", "partition": 0, "from": -1, "to": 1}]}`,
 	} {
@@ -145,14 +146,16 @@ func FuzzBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		var errs [10]error
+		var errs [12]error
 		var records []front.Record
 		records, _, errs[0] = parseProduce(body, testLimits)
 		_, errs[1] = parseWrites(body, testLimits)
 		_, errs[2] = parseOffsets(body, testLimits)
 		_, errs[3] = parseProxy(body, false, testLimits)
 		_, errs[4] = parseProxy(body, true, testLimits)
-		_, errs[5] = parsePrepare(body)
+		_, _, errs[5] = parsePrepare(body, testLimits)
+		_, _, errs[10] = parseTake(body, testLimits)
+		_, errs[11] = parseReceipts(body, testLimits)
 		_, _, errs[6] = parseComplete(body)
 		_, errs[7] = parseProxy(body, true, nil)
 		_, errs[9] = parseCreate(body)

@@ -21,6 +21,7 @@ var kinds = map[error]struct {
 	front.ErrPending:        {http.StatusConflict, "pending"},
 	front.ErrGroupActive:    {http.StatusConflict, "group-active"},
 	front.ErrFenced:         {http.StatusConflict, "fenced"},
+	front.ErrLockLost:       {http.StatusConflict, "lock-lost"},
 	front.ErrRecreated:      {http.StatusGone, "recreated"},
 	front.ErrMoved:          {http.StatusPreconditionFailed, "moved"},
 	front.ErrTooLarge:       {http.StatusRequestEntityTooLarge, "too-large"},

@@ -34,14 +34,19 @@ func (c *call) recoverTxn() error {
 	}{claim.String(), kept})
 }
 
-func parsePrepare(body []byte) (claim twophase.Claim, err error) {
+func parsePrepare(body []byte, l *Limits) (claim twophase.Claim, accepts []front.Receipt, err error) {
 	err = decode(body, func(d *decoder, name string) bool {
-		if name == "claim" {
+		switch name {
+		case "claim":
 			claim = parsed(d, twophase.ParseClaim)
+		case "accept":
+			accepts = d.receipts(l.Records)
+		default:
+			return false
 		}
-		return name == "claim"
+		return true
 	}, "claim")
-	return claim, err
+	return claim, accepts, err
 }
 
 func (c *call) prepareTxn() error {
@@ -49,11 +54,14 @@ func (c *call) prepareTxn() error {
 	if err != nil {
 		return err
 	}
-	claim, err := parsePrepare(c.body)
+	claim, accepts, err := parsePrepare(c.body, &c.Limits)
+	if err == nil {
+		err = c.authorize(receiptNeeds(accepts))
+	}
 	if err != nil {
 		return err
 	}
-	token, err := c.as.TwoPhase().Prepare(c.ctx, id, claim)
+	token, err := c.as.PrepareAccepting(c.ctx, id, claim, accepts)
 	if err != nil {
 		return twoPhaseProblem(err)
 	}

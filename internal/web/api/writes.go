@@ -12,6 +12,7 @@ import (
 type writeSet struct {
 	writes   []write
 	advances []advance
+	accepts  []front.Receipt
 }
 
 type write struct {
@@ -44,13 +45,15 @@ func parseWrites(body []byte, l *Limits) (set writeSet, err error) {
 			list(d, func() { set.writes = append(set.writes, d.write(&records, l.Records)) })
 		case "offsets":
 			list(d, func() { set.advances = append(set.advances, d.advance()) })
+		case "accept":
+			set.accepts = d.receipts(l.Records)
 		default:
 			return false
 		}
 		return true
 	})
-	if err == nil && len(set.writes)+len(set.advances) == 0 {
-		err = invalid(`the body needs "writes" or "offsets", with at least one element`)
+	if err == nil && len(set.writes)+len(set.advances)+len(set.accepts) == 0 {
+		err = invalid(`the body needs "writes" or "offsets" or "accept", with at least one element`)
 	}
 	return set, err
 }
@@ -133,7 +136,7 @@ func (s *writeSet) needs() (all []need) {
 	for _, a := range s.advances {
 		all = append(all, readNeeds(a.group, a.to)...)
 	}
-	return all
+	return append(all, receiptNeeds(s.accepts)...)
 }
 
 func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ error) {
@@ -143,6 +146,9 @@ func (c *call) transact(key *requestKey, set *writeSet) (response []byte, _ erro
 	err := c.as.Transact(c.ctx, func(tx *front.Tx) error {
 		receipt, err := c.writeReceipt(tx, key)
 		if err != nil {
+			return err
+		}
+		if err := tx.Accept(c.ctx, set.accepts...); err != nil {
 			return err
 		}
 		for _, a := range set.advances {

@@ -1,0 +1,65 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"sekali/internal/front"
+	"sekali/internal/mirror/owner"
+	"sekali/internal/share/queues"
+)
+
+// enableSetting is a topic's consent. Letters are written with the node's rights, so no ACL protects it.
+const enableSetting = "errors.deadletterqueue.group.enable"
+
+// target returns the topic for the letters, or why it may not have them.
+func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic, error) {
+	ctx, cancel := s.step(ctx)
+	defer cancel()
+	name, policy := d.DeadTopic, s.c.Policy()
+	if err := policy.checkName(name, d.Topic); err != nil {
+		return front.Topic{}, err
+	}
+	t, err := s.c.Node.Topic(ctx, name)
+	if errors.Is(err, front.ErrNotFound) && policy.Create {
+		err = s.c.Node.CreateTopic(ctx, front.NewTopic{Name: name, Partitions: -1, Replicas: -1,
+			Settings: map[string]string{enableSetting: "true", "cleanup.policy": "delete"}})
+		if err == nil || errors.Is(err, front.ErrExists) {
+			t, err = s.c.Node.Topic(ctx, name)
+		}
+	}
+	if err != nil {
+		return t, err
+	}
+	settings, err := s.c.Node.Settings(ctx, name)
+	if err != nil {
+		return t, err
+	}
+	return t, checkSettings(settings)
+}
+
+func (p Policy) checkName(name, source string) error {
+	switch {
+	case strings.HasPrefix(name, "__"):
+		return errors.New("a name that begins with __ is for internal topics")
+	case !strings.HasPrefix(name, p.Prefix):
+		return fmt.Errorf("the topic's name must begin with %q, the errors.deadletterqueue.topic.name.prefix", p.Prefix)
+	case name == source:
+		return errors.New("the queue would be delivered its own letters without end; read them with another group")
+	}
+	return nil
+}
+
+func checkSettings(settings map[string]string) error {
+	switch {
+	case !strings.EqualFold(strings.TrimSpace(settings[enableSetting]), "true"):
+		return errors.New("the topic needs the setting " + enableSetting + "=true")
+	case settings[owner.Setting] != "":
+		return errors.New("the topic is a mirror's copy")
+	case strings.Contains(settings["cleanup.policy"], "compact"):
+		return errors.New("compaction would remove letters with equal keys; set the topic's cleanup.policy to delete")
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package front
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+)
+
+// Ack is what a worker says of a delivery, with its number in the protocol.
+type Ack int8
+
+// The acknowledgements.
+const (
+	gap Ack = iota // the offset has no record
+	Accept
+	Release
+	Reject
+	Renew
+)
+
+// acksAtOnce is how many requests of one call are in flight, so that they share a flush.
+const acksAtOnce = 16
+
+// Acknowledge applies ack to the receipts, and returns once that is durable. Each partition succeeds or fails by itself.
+func (c Caller) Acknowledge(ctx context.Context, ack Ack, receipts ...Receipt) error {
+	all, failed := gather(receipts)
+	for some := range slices.Chunk(all, acksAtOnce) {
+		errs := make([]*Error, len(some))
+		var wg sync.WaitGroup
+		for i := 1; i < len(some); i++ {
+			wg.Go(func() { errs[i] = c.acknowledge(ctx, ack, &some[i]) })
+		}
+		errs[0] = c.acknowledge(ctx, ack, &some[0])
+		wg.Wait()
+		failed = cmp.Or(failed, cmp.Or(errs...))
+	}
+	return failed.orNil()
+}
+
+func (c Caller) acknowledge(ctx context.Context, ack Ack, h *held) *Error {
+	uncertain := false
+	err := c.c.retry(ctx, func() *Error {
+		return c.withRoute(ctx, h.Topic, func(to *route) *Error {
+			if to.ID != h.ID {
+				return topicGone(h.Topic)
+			}
+			addr, err := to.leader(h.Partition)
+			if err != nil {
+				return err
+			}
+			got, err := c.send(ctx, addr, h.request(ack), 0)
+			if err == nil {
+				err = h.outcome(got.(*kmsg.ShareAcknowledgeResponse))
+			}
+			uncertain = uncertain || mayHaveHappened(err) || err.hasCode(kerr.NotLeaderForPartition)
+			return err
+		})
+	})
+	if err.is(ErrNotFound) {
+		return topicGone(h.Topic)
+	}
+	// Only a rejection fails because of its own earlier attempt.
+	if err != nil && uncertain && (ack == Reject || !err.is(ErrLockLost)) {
+		return err.unknown("an earlier attempt may have been applied")
+	}
+	return err
+}
+
+func (h *held) request(ack Ack) *kmsg.ShareAcknowledgeRequest {
+	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: h.Partition}
+	for _, s := range h.spans {
+		b := kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+			FirstOffset: s.First, LastOffset: s.Last, AcknowledgeTypes: []int8{int8(ack)}}
+		fronttag.Lease{Incarnation: h.Incarnation, Count: s.Count}.Attach(&b.UnknownTags)
+		p.AcknowledgementBatches = append(p.AcknowledgementBatches, b)
+	}
+	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, IsRenewAck: ack == Renew,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{
+			{TopicID: h.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}}
+	fronttag.Mark(&req.UnknownTags)
+	return req
+}
+
+func (h *held) outcome(resp *kmsg.ShareAcknowledgeResponse) *Error {
+	err := queueError(resp.ErrorCode, resp.ErrorMessage, h.Group)
+	if err == nil {
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return malformed("the partition")
+		}
+		p := &resp.Topics[0].Partitions[0]
+		err = partitionError(p.ErrorCode, p.ErrorMessage, h.Topic)
+	}
+	if err.hasCode(kerr.InvalidRecordState, kerr.GroupIDNotFound) {
+		return lockLost(h.Group)
+	}
+	return err
+}
+
+// queueError is codeError for the whole of a share group's request.
+func queueError(code int16, message *string, group string) *Error {
+	err := codeError(code, message, "queue", group)
+	switch {
+	case err.hasCode(kerr.GroupIDNotFound):
+		err.Message = fmt.Sprintf("%.300q is a consumer group; give the queue another name", group)
+	case err.hasCode(kerr.UnsupportedVersion):
+		err.Cause = errors.ErrUnsupported
+	}
+	return err
+}
+
+func lockLost(group string) *Error {
+	return errorf(ErrLockLost, "a receipt of queue %.300q is stale: its lock has expired, its record was already "+
+		"acknowledged, or the queue was reset or deleted; take again", group)
+}
+
+func topicGone(topic string) *Error {
+	return errorf(ErrLockLost, "the topic %q of a receipt was deleted", topic)
+}

@@ -1,0 +1,154 @@
+package front
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+	"sekali/internal/share"
+)
+
+// TakeOptions are the options of Take.
+type TakeOptions struct {
+	MaxRecords int           // 0: one
+	MaxBytes   int           // of the batches as they are stored; 0: 1 MiB
+	Wait       time.Duration // for the first record
+
+	// Admit, if set, is called before each attempt, and its error ends the call. undo follows an attempt without records.
+	Admit func() (undo func(), _ error)
+}
+
+// taking is one Take.
+type taking struct {
+	Caller
+	group string
+	o     TakeOptions
+	to    *route // of the last attempt
+	got   Taken
+}
+
+// Take locks records of a topic for a worker of a queue: at least one, unless none is available within o.Wait. It
+// locks nothing while it waits, so a caller that gives up then costs no record a delivery.
+func (c Caller) Take(ctx context.Context, group, topic string, o TakeOptions) (*Taken, error) {
+	if o.MaxRecords < 0 || o.MaxBytes < 0 || o.Wait < 0 {
+		return nil, errorf(ErrInvalid, "MaxRecords %d, MaxBytes %d or Wait %v is negative", o.MaxRecords, o.MaxBytes, o.Wait)
+	}
+	if err := checkName("group", group); err != nil {
+		return nil, err
+	}
+	t, began := &taking{Caller: c, group: group, o: o}, c.c.clk.Mono()
+	for {
+		err := c.c.retry(ctx, func() *Error {
+			return c.withRoute(ctx, topic, func(to *route) *Error { return t.attempt(ctx, to) })
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(t.got.gaps) > 0 {
+			err := c.Acknowledge(ctx, gap, t.got.gaps...) // after a failure they come again
+			if len(t.got.Receipts) == 0 && err == nil {
+				continue
+			}
+		}
+		left := o.Wait - (c.c.clk.Mono() - began)
+		if len(t.got.Receipts) > 0 || left < time.Millisecond {
+			return &t.got, nil
+		}
+		c.awaitAvailable(ctx, group, t.to, left)
+	}
+}
+
+// attempt asks one leader after another, until one grants something. Only if none does, a failure counts.
+func (t *taking) attempt(ctx context.Context, to *route) (failed *Error) {
+	t.to, t.got = to, Taken{c: t.c, dedup: to.Dedup}
+	if t.o.Admit != nil {
+		undo, err := t.o.Admit()
+		if err != nil {
+			return &Error{Kind: ErrUnavailable, Cause: err}
+		}
+		defer func() {
+			if len(t.got.Receipts) == 0 {
+				undo()
+			}
+		}()
+	}
+	for _, l := range to.byLeader(t.c.waits.firstPartition(len(to.leaders))) {
+		_, err := to.leader(l.partitions[0])
+		if err == nil {
+			err = t.fetch(ctx, l)
+		}
+		if failed = cmp.Or(failed, err); len(t.got.Receipts)+len(t.got.gaps) > 0 {
+			if failed != nil {
+				t.c.forgetRoute(to.Name)
+			}
+			return nil
+		}
+	}
+	if failed.is(ErrStorage) {
+		failed.retriable = false // damage stays until it is repaired
+	}
+	return failed
+}
+
+func (t *taking) fetch(ctx context.Context, l led) *Error {
+	req := l.shareFetch(t.group, t.to)
+	req.MaxRecords = int32(min(max(t.o.MaxRecords, 1), math.MaxInt32))
+	req.BatchSize, req.MaxBytes = req.MaxRecords, int32(min(cmp.Or(t.o.MaxBytes, pageBytesDefault), math.MaxInt32))
+	got, err := t.send(ctx, l.addr, req, 0)
+	if err != nil {
+		return err
+	}
+	resp := got.(*kmsg.ShareFetchResponse)
+	t.got.Lock = time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond
+	err = queueError(resp.ErrorCode, resp.ErrorMessage, t.group)
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			p := &topic.Partitions[i]
+			failed := partitionError(p.ErrorCode, p.ErrorMessage, t.to.Name)
+			if failed == nil && len(p.AcquiredRecords) > 0 {
+				lease, _ := fronttag.LeaseOf(&p.UnknownTags)
+				failed = t.got.add(Queue{t.group, share.TP{Topic: t.to.Name, ID: t.to.ID, Partition: p.Partition},
+					lease.Incarnation}, p)
+			}
+			err = cmp.Or(err, failed)
+		}
+	}
+	return err
+}
+
+// led are the partitions of a topic that one node leads, or with an empty address none.
+type led struct {
+	addr       string
+	partitions []int32
+}
+
+// byLeader groups the partitions, in a circle from first.
+func (r *route) byLeader(first int) (all []led) {
+	for n := range r.leaders {
+		p := (first + n) % len(r.leaders)
+		i := slices.IndexFunc(all, func(l led) bool { return l.addr == r.leaders[p] })
+		if i < 0 {
+			i, all = len(all), append(all, led{addr: r.leaders[p]})
+		}
+		all[i].partitions = append(all[i].partitions, int32(p))
+	}
+	return all
+}
+
+// shareFetch returns a request without a session, for no records.
+func (l led) shareFetch(group string, to *route) *kmsg.ShareFetchRequest {
+	const exactLimit = 1
+	t := kmsg.ShareFetchRequestTopic{TopicID: to.ID}
+	for _, p := range l.partitions {
+		t.Partitions = append(t.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+	}
+	req := &kmsg.ShareFetchRequest{Version: 2, GroupID: &group, MinBytes: 1, MaxBytes: pageBytesDefault,
+		ShareAcquireMode: exactLimit, Topics: []kmsg.ShareFetchRequestTopic{t}}
+	fronttag.Mark(&req.UnknownTags)
+	return req
+}

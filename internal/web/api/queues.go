@@ -1,0 +1,164 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"sekali/auth"
+	"sekali/internal/front"
+	"sekali/internal/web/gate"
+)
+
+func parseTake(body []byte, l *Limits) (topic string, o front.TakeOptions, err error) {
+	o.MaxBytes = min(readBytesDefault, l.ReadBytes)
+	err = decode(body, func(d *decoder, name string) bool {
+		switch name {
+		case "topic":
+			topic = string(d.text())
+		case "max_records":
+			o.MaxRecords = int(d.integer(1, int64(l.Records)))
+		case "max_bytes":
+			o.MaxBytes = int(d.integer(1, int64(l.ReadBytes)))
+		case "wait_ms":
+			o.Wait = time.Duration(d.integer(0, l.Wait.Milliseconds())) * time.Millisecond
+		default:
+			return false
+		}
+		return true
+	}, "topic")
+	return topic, o, err
+}
+
+func (c *call) take() error {
+	group, err := c.name("group")
+	if err != nil {
+		return err
+	}
+	topic, o, err := parseTake(c.body, &c.Limits)
+	if err == nil {
+		err = c.authorizeRead(topic)
+	}
+	if err != nil {
+		return err
+	}
+	c.memory.release()
+	memory, patience := lease{pool: c.pages}, readPatience
+	defer memory.release()
+	if o.Wait > 0 {
+		leave, err := c.enterStream()
+		if err != nil {
+			return err
+		}
+		defer leave()
+		patience = c.Timeout // one record wakes many polls at once
+	}
+	// Unlike a write, a take ends with its client: what it locked afterwards would lose a delivery.
+	ctx, cancel := context.WithTimeout(c.r.Context(), max(o.Wait+c.Timeout, o.Wait, c.Timeout))
+	defer cancel()
+	o.Admit = func() (func(), error) {
+		if gate.Revoked(ctx) {
+			return nil, errRevoked()
+		}
+		return memory.release, memory.acquire(ctx, max(o.MaxBytes, readPiece)+readPiece+sendPiece, patience)
+	}
+	taken, err := c.as.Take(ctx, group, topic, o)
+	if err != nil {
+		return err
+	}
+	return c.sendTaken(taken, &memory)
+}
+
+func (c *call) sendTaken(taken *front.Taken, memory *lease) error {
+	c.w.Header().Set("Content-Type", "application/json")
+	text := append(appendInt(nil, `{"lock_ms":`, taken.Lock.Milliseconds()), `,"records":[`...)
+	for sent := 0; sent < len(taken.Receipts); {
+		page, err := c.takenPage(taken, sent, memory)
+		if err != nil && sent == 0 {
+			return err
+		} else if err != nil {
+			break // the others return when their locks expire
+		}
+		for i := range page.Records {
+			r := &taken.Receipts[sent]
+			text = c.appendStored(comma(text, sent), &page.Records[i])
+			text = append(appendInt(text[:len(text)-len("}")], `,"count":`, int64(r.Count)), `,"receipt":"`...)
+			if text, sent = append(append(text, r.String()...), `"}`...), sent+1; !c.sendIfFull(&text) {
+				return nil
+			}
+		}
+	}
+	return c.send(append(text, "]}\n"...))
+}
+
+// takenPage decodes the next records. If they need more memory than is free, it waits for that without holding them.
+func (c *call) takenPage(taken *front.Taken, from int, memory *lease) (front.Page, error) {
+	page, err := taken.Page(from, readPiece)
+	need := taken.Bytes + pageMemory(&page)
+	if err != nil || int64(need) <= memory.bytes || memory.tryGrow(need) {
+		return page, err
+	}
+	memory.release()
+	if err := memory.acquire(c.r.Context(), need, c.Timeout); err != nil {
+		return front.Page{}, err
+	}
+	return taken.Page(from, readPiece)
+}
+
+// receipts reads an array of the receipts of deliveries, or null.
+func (d *decoder) receipts(most int) (all []front.Receipt) {
+	if d.null() {
+		return nil
+	}
+	d.array(func() {
+		r := front.ParseReceipt(string(d.text()))
+		if all = append(all, r); !r.Valid() {
+			d.fail("is not a receipt; pass it on unchanged from take")
+		} else if len(all) > most {
+			d.fail("is past sekali.http.records.max, %d", most)
+		}
+	})
+	return all
+}
+
+func parseReceipts(body []byte, l *Limits) (receipts []front.Receipt, err error) {
+	err = decode(body, func(d *decoder, name string) bool {
+		if name == "receipts" {
+			receipts = d.receipts(l.Records)
+		}
+		return name == "receipts"
+	}, "receipts")
+	return receipts, err
+}
+
+// receiptNeeds are the rights to acknowledge deliveries.
+func receiptNeeds(receipts []front.Receipt) (all []need) {
+	for i, r := range receipts {
+		if i == 0 || r.Queue != receipts[i-1].Queue {
+			all = append(all, need{auth.Read, auth.Group, r.Group}, need{auth.Read, auth.Topic, r.Topic})
+		}
+	}
+	return all
+}
+
+func acknowledgePost(ack front.Ack) operation {
+	return operation{run: func(c *call) error { return c.acknowledge(ack) }, guard: mayCommit}
+}
+
+func (c *call) acknowledge(ack front.Ack) error {
+	receipts, err := parseReceipts(c.body, &c.Limits)
+	if err != nil {
+		return err
+	}
+	for i, r := range receipts {
+		if r.Group != c.r.PathValue("group") {
+			return invalid("receipt %d is of another queue, %.300q", i, r.Group)
+		}
+	}
+	if err := c.authorize(receiptNeeds(receipts)); err != nil {
+		return err
+	}
+	if err := c.as.Acknowledge(c.ctx, ack, receipts...); err != nil {
+		return err
+	}
+	return c.send([]byte("{}\n"))
+}

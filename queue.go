@@ -1,0 +1,111 @@
+package sekali
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"sekali/internal/front"
+)
+
+// Receipt names one delivery of a record. It is opaque text that any process may use, also over HTTP, until the
+// delivery's lock ends.
+type Receipt string
+
+// Delivery is a record that is locked for one worker of a queue.
+type Delivery struct {
+	Stored
+
+	// Count is 1 the first time that the queue delivers this record.
+	Count int
+
+	Receipt Receipt
+
+	// Lock is how long the worker has, from the delivery or from [DB.Renew]. Then the record is delivered again.
+	Lock time.Duration
+}
+
+// TakeOptions are the options of [DB.Take].
+type TakeOptions struct {
+	// MaxRecords bounds the deliveries; 0 stands for 1. Their locks all begin at once.
+	MaxRecords int
+
+	// MaxBytes bounds the stored batches that they come from; 0 stands for 1 MiB. The first batch may be larger.
+	MaxBytes int
+
+	// Wait is how long to wait if no record is available.
+	Wait time.Duration
+}
+
+// Take locks records of a topic for one worker of the queue that group names. Any number of workers may take from the
+// same partitions, so records are not processed in order. The result is empty if no record is available. If ctx ends
+// the wait, the error is that of ctx.
+//
+// The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. A
+// record that is not accepted within the group's share.delivery.count.limit, 5 by default, goes to the group's dead
+// letters. It is dropped if the group has no errors.deadletterqueue.topic.name; see [DB.ConfigureQueue].
+func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]Delivery, error) {
+	taken, err := db.caller.Take(ctx, group, topic,
+		front.TakeOptions{MaxRecords: o.MaxRecords, MaxBytes: o.MaxBytes, Wait: o.Wait})
+	if e, ok := errors.AsType[*front.Error](err); ok && e.OnlyContext() {
+		return nil, e.Cause
+	} else if err != nil {
+		return nil, err
+	}
+	page, err := taken.Page(0, 0)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]Delivery, len(taken.Receipts))
+	for i, r := range taken.Receipts {
+		out[i] = Delivery{storedOf(&page.Records[i]), int(r.Count), Receipt(r.String()), taken.Lock}
+	}
+	return out, nil
+}
+
+// ConfigureQueue gives a queue these settings, such as errors.deadletterqueue.topic.name, and keeps its others. The
+// queue need not exist yet.
+func (db *DB) ConfigureQueue(ctx context.Context, group string, settings map[string]string) error {
+	return db.caller.ConfigureGroup(ctx, group, settings)
+}
+
+// Accept marks the records as done, for work that may happen more than once; [Tx.Accept] is exactly-once. It also
+// succeeds for a record that is done already. Any other stale receipt is [ErrLockLost].
+//
+// Accept, Release, Reject and Renew are not atomic: after an error, they may have taken effect for other receipts.
+func (db *DB) Accept(ctx context.Context, rs ...Receipt) error {
+	return db.caller.Acknowledge(ctx, front.Accept, parseReceipts(rs)...)
+}
+
+// Release makes the records available again at once, unless this was their last delivery. It ignores a receipt whose
+// lock has ended.
+func (db *DB) Release(ctx context.Context, rs ...Receipt) error {
+	return db.caller.Acknowledge(ctx, front.Release, parseReceipts(rs)...)
+}
+
+// Reject gives the records up without another delivery. They go to the queue's dead letters, or else are dropped.
+func (db *DB) Reject(ctx context.Context, rs ...Receipt) error {
+	return db.caller.Acknowledge(ctx, front.Reject, parseReceipts(rs)...)
+}
+
+// Renew starts the locks again. The receipts stay the same.
+func (db *DB) Renew(ctx context.Context, rs ...Receipt) error {
+	return db.caller.Acknowledge(ctx, front.Renew, parseReceipts(rs)...)
+}
+
+// Accept marks the records as done if the transaction commits, and releases them if it aborts. Of all transactions
+// that accept a record, at most one commits. With a stale receipt the error is [ErrLockLost].
+//
+// From this call on the locks do not expire, so call it before the work and the appends.
+func (tx *Tx) Accept(ctx context.Context, rs ...Receipt) error {
+	return tx.tx.Accept(ctx, parseReceipts(rs)...)
+}
+
+// parseReceipts leaves it to front to reject a malformed one, so that a transaction knows of the failure.
+func parseReceipts(rs []Receipt) []front.Receipt {
+	out := make([]front.Receipt, len(rs))
+	for i, r := range rs {
+		out[i] = front.ParseReceipt(string(r))
+	}
+	return out
+}
