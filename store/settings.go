@@ -109,7 +109,7 @@ var table = withIDRules([]rule{
 		doc:   "How long compaction keeps tombstones and transaction markers, in milliseconds.",
 		apply: func(c *TopicConfig, v value) { c.DeleteHorizonMs = v.n }},
 	{name: "errors.deadletterqueue.group.enable", typ: TypeBool, def: "false",
-		doc: "No effect: there are no share groups."},
+		doc: "Let queues write their dead letters to this topic."},
 	{name: "file.delete.delay.ms", typ: TypeLong, def: "60000", server: byName("log.segment.delete.delay.ms"),
 		max: math.MaxInt64,
 		doc: "No effect: a segment that was taken out is unlinked as soon as no reader uses it."},

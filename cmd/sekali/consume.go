@@ -22,6 +22,7 @@ type consumeCmd struct {
 	Topics    []string `arg:"" optional:"" name:"topic"`
 	TopicFlag []string `name:"topic" short:"t" placeholder:"TOPIC" help:"A topic, as other tools name it."`
 	Group     *string  `name:"group" short:"g" aliases:"G" placeholder:"GROUP" help:"${consume_group}"`
+	Queue     *string  `name:"queue" placeholder:"GROUP" help:"${consume_queue}"`
 	Partition []int32  `name:"partition" short:"p" help:"Partition to read; may be repeated. All, if none is named."`
 	From      string   `name:"from" short:"o" aliases:"offset" default:"start" help:"${consume_from}"`
 	Beginning bool     `name:"from-beginning" help:"The same as --from start."`
@@ -53,7 +54,20 @@ func (c *consumeCmd) Validate() error {
 	if err := c.parseOutput(); err != nil {
 		return err
 	}
-	return c.parseSearch(time.Now())
+	if err := c.parseSearch(time.Now()); err != nil || c.Queue == nil {
+		return err
+	}
+	switch {
+	case *c.Queue == "":
+		return errors.New("--queue is empty")
+	case len(c.Topics)+len(c.TopicFlag) > 1:
+		return errors.New("--queue takes one topic")
+	case c.Group != nil || len(c.Partition) > 0 || c.query != nil:
+		return errors.New("--queue cannot be used with --group, --partition or a search")
+	case c.From != "start" || c.Isolation != "read_committed":
+		return errors.New("--queue cannot be used with --from or --isolation: the queue's settings decide")
+	}
+	return nil
 }
 
 // Run reads until the end asked for, or until it is interrupted.
@@ -71,12 +85,16 @@ func (c *consumeCmd) Run(io streams) error {
 		conf.Notice(text)
 	}
 	io.throttles.notify(conf.Notice)
-	if c.Group != nil {
+	read, group := consume.Run, c.Group
+	if c.Queue != nil {
+		read, group = consume.RunQueue, c.Queue
+	}
+	if group != nil {
 		if f, ok := io.out.(*os.File); ok && wasClosed(f) {
 			return errors.New("standard output is closed, so the records would be committed and lost; " +
 				"to discard them on purpose, write to >/dev/null")
 		}
-		conf.Group = *c.Group
+		conf.Group = *group
 		// SIGPIPE would end the process before it has left the group, and the next member would have to wait.
 		broken := make(chan os.Signal, 1)
 		signal.Notify(broken, syscall.SIGPIPE)
@@ -103,7 +121,7 @@ func (c *consumeCmd) Run(io streams) error {
 		finder := consume.Finder{Config: conf, Query: *c.query, Out: out, Progress: progressLine(io.err)}
 		return unwrapShards(finder.Run(ctx, cl))
 	}
-	if err = consume.Run(ctx, cl, conf, out); c.Group != nil && errors.Is(err, syscall.EPIPE) {
+	if err = read(ctx, cl, conf, out); group != nil && errors.Is(err, syscall.EPIPE) {
 		return exitError{128 + int(syscall.SIGPIPE)}
 	}
 	return unwrapShards(err)

@@ -12,7 +12,7 @@ import (
 
 // groupCmd groups what is asked of consumer groups and done to them.
 type groupCmd struct {
-	List         groupListCmd     `cmd:"" aliases:"ls" help:"List consumer groups."`
+	List         groupListCmd     `cmd:"" aliases:"ls" help:"List consumer groups and queues."`
 	Describe     groupDescribeCmd `cmd:"" help:"Show members, committed offsets and lag of groups."`
 	Settings     groupSettingsCmd `cmd:"" help:"Show the settings of groups."`
 	Alter        groupAlterCmd    `cmd:"" help:"Change the settings of a group."`
@@ -26,7 +26,7 @@ type groupCmd struct {
 type groupListCmd struct {
 	clientFlags
 	States []string `name:"state" help:"${group_state}"`
-	Types  []string `name:"type" help:"Only this type (classic or consumer); may be repeated."`
+	Types  []string `name:"type" help:"Only this type (classic, consumer or share); may be repeated."`
 	Wide   bool     `name:"wide" short:"w" aliases:"lag" help:"Also the number of members, and the lag."`
 	JSON   bool     `name:"json" help:"JSON instead of a table."`
 }
@@ -41,8 +41,8 @@ type listedGroup struct {
 
 // Run prints name, type and state of every group.
 func (c *groupListCmd) Run(io streams) error {
-	if err := errors.Join(oneOf("--type", c.Types, "classic", "consumer"), oneOf("--state", c.States, "Empty", "Stable",
-		"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead")); err != nil {
+	if err := errors.Join(oneOf("--type", c.Types, "classic", "consumer", "share"), oneOf("--state", c.States, "Empty",
+		"Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead")); err != nil {
 		return err
 	}
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
@@ -84,7 +84,7 @@ type groupLoad struct {
 }
 
 func loadOfGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (groupLoad, error) {
-	g, err := describeGroup(ctx, kadm.NewClient(cl), l)
+	g, err := describeGroup(ctx, cl, l)
 	if err != nil {
 		return groupLoad{-1, -1}, fmt.Errorf("describe %s: %w", cell(l.Group), unwrapShards(err))
 	}
@@ -132,8 +132,11 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 			case errors.Is(a.Err, kerr.GroupIDNotFound):
 				errs = append(errs, fmt.Errorf("delete %s: no such group; see: sekali group list", name))
 			case errors.Is(a.Err, kerr.NonEmptyGroup):
-				errs = append(errs, fmt.Errorf("delete %s: it has members; stop them first; see: sekali group describe %s",
-					name, name))
+				why := "it has members; stop them first"
+				if queue, _ := isQueue(ctx, adm, a.Group); queue {
+					why = queueBusy
+				}
+				errs = append(errs, fmt.Errorf("delete %s: %s; see: sekali group describe %s", name, why, name))
 			default:
 				errs = append(errs, fmt.Errorf("delete %s: %w", name, explain(a.Err, a.ErrMessage)))
 			}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"sekali/internal/cli/consume"
+	"sekali/internal/share"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,12 +57,14 @@ type describedOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 	Member    string `json:"member,omitempty"`
 	Error     string `json:"error,omitempty"`
+
+	Queue *queueBacklog `json:"queue,omitempty"`
 }
 
 // Run prints the groups; one that is missing is told in the error beside the others.
 func (c *groupDescribeCmd) Run(io streams) error {
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
-		all, err := describeGroups(ctx, kadm.NewClient(cl), c.Groups)
+		all, err := describeGroups(ctx, cl, c.Groups)
 		for _, g := range all {
 			g.discountDuplicates(ctx, cl)
 		}
@@ -75,7 +78,7 @@ func (c *groupDescribeCmd) Run(io streams) error {
 func (g *describedGroup) discountDuplicates(ctx context.Context, cl *kgo.Client) {
 	starts, ends := consume.Offsets{}, consume.Offsets{}
 	for _, o := range g.Offsets {
-		if p := (consume.Partition{Topic: o.Topic, Number: o.Partition}); o.Lag > 0 {
+		if p := (consume.Partition{Topic: o.Topic, Number: o.Partition}); o.Lag > 0 && g.Type != share.Type {
 			starts[p], ends[p] = o.Committed, o.End
 		}
 	}
@@ -90,8 +93,8 @@ func (g *describedGroup) discountDuplicates(ctx context.Context, cl *kgo.Client)
 }
 
 // describeGroups gathers what is known of groups.
-func describeGroups(ctx context.Context, adm *kadm.Client, names []string) ([]*describedGroup, error) {
-	listed, err := groupQuery{names: names}.list(ctx, adm)
+func describeGroups(ctx context.Context, cl *kgo.Client, names []string) ([]*describedGroup, error) {
+	listed, err := groupQuery{names: names}.list(ctx, kadm.NewClient(cl))
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +108,7 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) ([]*d
 			errs = append(errs, fmt.Errorf("%s: no such group; see: sekali group list", cell(name)))
 			continue
 		}
-		g, err := describeGroup(ctx, adm, l)
+		g, err := describeGroup(ctx, cl, l)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("describe %s: %w", cell(name), err))
 			continue
@@ -115,10 +118,13 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) ([]*d
 	return all, errors.Join(errs...)
 }
 
-func describeGroup(ctx context.Context, adm *kadm.Client, l kadm.ListedGroup) (*describedGroup, error) {
+func describeGroup(ctx context.Context, cl *kgo.Client, l kadm.ListedGroup) (*describedGroup, error) {
 	g := &describedGroup{Group: l.Group, Type: l.GroupType, State: l.State, Epoch: -1, Coordinator: l.Coordinator,
 		Base64: exactName(l.Group), Members: []describedMember{}, Offsets: []describedOffset{}}
-	owner := map[string]map[int32]string{}
+	if l.GroupType == share.Type {
+		return g, g.queue(ctx, cl)
+	}
+	adm, owner := kadm.NewClient(cl), map[string]map[int32]string{}
 	var err error
 	if l.GroupType == "consumer" {
 		err = g.consumer(ctx, adm, owner)
@@ -273,6 +279,9 @@ func (g *describedGroup) print(io streams) error {
 	}
 	if len(offsets) == 0 {
 		return nil
+	}
+	if g.Type == share.Type {
+		return g.printProgress(io)
 	}
 	return printTable(io.out, []string{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "ERROR"}, offsets)
 }

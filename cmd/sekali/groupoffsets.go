@@ -30,7 +30,15 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
-		committed, err := adm.FetchOffsets(ctx, c.Group)
+		remove := c.delete
+		queue, err := isQueue(ctx, adm, c.Group)
+		if queue {
+			remove, err = c.deleteOfQueue, c.checkWholeTopics()
+		}
+		if err != nil {
+			return err
+		}
+		committed, err := groupOffsets(ctx, adm, c.Group, queue)
 		if err != nil {
 			return err
 		}
@@ -45,7 +53,7 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		}
 		printWarnings(io.err, []string{"without these offsets, consumers and workers can repeat or skip records"})
 		if c.Execute {
-			if err = c.delete(ctx, adm, plan); deniedWhole(err) {
+			if err = remove(ctx, adm, plan); deniedWhole(err) {
 				return explain(err, "this needs Delete on the group; nothing was changed")
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/cli/consume"
+	"sekali/internal/share"
 
 	"github.com/alecthomas/kong"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,6 +29,7 @@ type groupResetCmd struct {
 	ShiftBy    *int64        `name:"shift-by" xor:"to" help:"By so many; back: --shift-by=-N."`
 	ToDatetime string        `name:"to-datetime" xor:"to" placeholder:"TIME" help:"${reset_time}"`
 	ByDuration time.Duration `name:"by-duration" xor:"to" help:"${reset_duration}"`
+	Queue      bool          `name:"queue" help:"If the group does not exist, create it as a queue."`
 	Execute    bool          `name:"execute" xor:"do" help:"Do it."`
 	DryRun     bool          `name:"dry-run" xor:"do" help:"Only show what --execute would do; the default."`
 	JSON       bool          `name:"json" help:"JSON instead of a table."`
@@ -75,12 +77,20 @@ func (c *groupResetCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
+		if c.Queue {
+			printWarnings(io.err, []string{"the queue delivers every record from the new offsets on, also those that are done"})
+		}
 		if c.Execute {
 			offsets := kadm.Offsets{}
 			for _, r := range plan {
 				offsets.AddOffset(r.Topic, r.Partition, r.New, -1)
 			}
-			if err := adm.CommitAllOffsets(ctx, c.Group, offsets); err != nil {
+			if c.Queue {
+				err = resetQueue(ctx, adm, c.Group, offsets)
+			} else {
+				err = adm.CommitAllOffsets(ctx, c.Group, offsets)
+			}
+			if err != nil {
 				return fmt.Errorf("reset %s: %w", cell(c.Group), err)
 			}
 		}
@@ -106,13 +116,17 @@ func (c *groupResetCmd) print(io streams, plan []resetOffset) error {
 	return printTable(io.out, []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "NEW-OFFSET", "NOTE"}, rows)
 }
 
-// idle refuses a group with members: their next commits would overwrite what is set here.
+// idle refuses a group with members: their next commits would overwrite what is set here. It sets c.Queue.
 func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
 	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, adm)
 	if err != nil {
 		return err
 	}
-	if g, exists := listed[c.Group]; exists && g.State != "Empty" {
+	g, exists := listed[c.Group]
+	if exists && c.Queue && g.GroupType != share.Type {
+		return fmt.Errorf("%s is a consumer group; leave out --queue", cell(c.Group))
+	}
+	if c.Queue = c.Queue || g.GroupType == share.Type; exists && g.State != "Empty" {
 		return fmt.Errorf("%s is %s: offsets can be set only while it has no members; stop them first; "+
 			"see: sekali group describe %s", cell(c.Group), g.State, cell(c.Group))
 	}
@@ -121,7 +135,7 @@ func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
 
 // plan computes the new offset of each partition.
 func (c *groupResetCmd) plan(ctx context.Context, adm *kadm.Client) ([]resetOffset, error) {
-	committed, err := adm.FetchOffsets(ctx, c.Group)
+	committed, err := groupOffsets(ctx, adm, c.Group, c.Queue)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type groupSetting struct {
 	Source string `json:"source"`
 }
 
-// Run prints the settings of the consumer protocol, and any other that a group has set.
+// Run prints the settings of the consumer protocol or of a queue, and any other that a group has set.
 func (c *groupSettingsCmd) Run(io streams) error {
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		groups := slices.Compact(slices.Sorted(slices.Values(c.Groups)))
@@ -71,6 +71,7 @@ func configuredGroups(ctx context.Context, cl *kgo.Client) (groups []string, err
 
 func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string) ([]groupSetting, error) {
 	all, errs := []groupSetting{}, []error(nil)
+	queues, _ := kadm.NewClient(cl).ListGroupsByType(ctx, []string{"share"}) // it only chooses among the defaults
 	for chunk := range slices.Chunk(groups, 100) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, g := range chunk {
@@ -89,7 +90,9 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 				if own {
 					line.Source = "group"
 				}
-				if own || strings.HasPrefix(s.Name, "consumer.") {
+				family, _, _ := strings.Cut(s.Name, ".")
+				queue := queues[r.ResourceName].GroupType == "share"
+				if own || !queue && family == "consumer" || queue && (family == "share" || family == "errors") {
 					all = append(all, line)
 				}
 			}

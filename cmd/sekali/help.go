@@ -61,6 +61,8 @@ var helpTexts = kong.Vars{
 		"a time (2026-01-31T12:00:00Z, 2026-01-31; UTC unless it says otherwise) or a time ago (-1h).",
 	"consume_format": `How to print a record, such as '%p %o %k %v\n': %t topic, %p partition, %o offset, %k key, ` +
 		"%v value, %h headers, %T timestamp, %d time, %K and %V sizes, %x state of its transaction.",
+	"consume_queue": "Take records as a worker of this queue, and accept what was written out. " +
+		"--exit-at-end then stops when no record is available.",
 	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +
 		"--from then counts only where the group has committed nothing.",
 	"produce_line": "The longest line that is read, such as 64MiB. By default it follows from the topic's " +

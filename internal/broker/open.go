@@ -106,6 +106,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
 	s.metrics.WatchGroups(s.engine.Groups(), s.store, s.clk)
+	s.metrics.WatchQueues(s.engine.Groups().Queues(), s.store, s.clk)
 	s.metrics.ShowVersion(s.cfg.Version)
 	s.metrics.WatchCertificates(s.certificates())
 	s.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(s.securities))
@@ -126,6 +127,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.startCopies()
 	s.openInProcess()
+	s.letters = newDeadLetters(s)
 	return s.openWeb(ctx)
 }
 

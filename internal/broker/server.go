@@ -31,6 +31,7 @@ import (
 	"sekali/internal/broker/topology"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/deadletter"
 	"sekali/internal/fetchsession"
 	"sekali/internal/front"
 	"sekali/internal/metrics"
@@ -98,6 +99,7 @@ type Server struct {
 	securities []listenerSecurity // of Config.AllListeners, in their order
 	listeners  []*listener
 	front      *front.Client
+	letters    *deadletter.Sender
 	web        web
 
 	door          door
@@ -152,6 +154,7 @@ func (s *Server) Serve() error {
 		s.goroutines.Go(func() { s.acceptAll(l) })
 	}
 	s.serveWeb()
+	s.goroutines.Go(s.letters.Run)
 	s.mu.Unlock()
 	s.adminReady()
 	ended := make(chan struct{})
@@ -288,6 +291,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // stopServing is Shutdown after the handover.
 func (s *Server) stopServing(ctx context.Context) error {
 	s.stopWeb(ctx)
+	s.letters.Stop(ctx)
 	s.mu.Lock()
 	s.stopping = true
 	close(s.stopped)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/internal/clock"
@@ -50,6 +51,7 @@ type Sender struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wake   chan struct{}
+	begun  atomic.Bool
 	ended  chan struct{}
 
 	attempts map[front.Queue]*attempt // owned by Run
@@ -82,15 +84,18 @@ func (s *Sender) Wake() {
 
 // Stop ends Run, and waits while ctx lasts until open transactions are aborted: they would hold back readers.
 func (s *Sender) Stop(ctx context.Context) {
-	s.cancel()
+	if s.cancel(); !s.begun.Load() {
+		return
+	}
 	select {
 	case <-s.ended:
 	case <-ctx.Done():
 	}
 }
 
-// Run sends letters until Stop.
+// Run sends letters until Stop. It is called once at most.
 func (s *Sender) Run() {
+	s.begun.Store(true)
 	defer close(s.ended)
 	defer s.running.Wait()
 	for s.ctx.Err() == nil {

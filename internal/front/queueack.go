@@ -29,7 +29,7 @@ const (
 // acksAtOnce is how many requests of one call are in flight, so that they share a flush.
 const acksAtOnce = 16
 
-// Acknowledge applies ack to the receipts, and returns once that is durable. Each partition succeeds or fails by itself.
+// Acknowledge applies ack to the receipts, and returns once that is durable. Each partition may fail by itself.
 func (c Caller) Acknowledge(ctx context.Context, ack Ack, receipts ...Receipt) error {
 	all, failed := gather(receipts)
 	for some := range slices.Chunk(all, acksAtOnce) {

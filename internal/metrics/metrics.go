@@ -50,6 +50,8 @@ type Metrics struct {
 	txns txnMetrics
 
 	groupBytesSetting, txnBytesSetting string
+
+	deadLetters, deadLetterFailures series.Counter
 }
 
 // BadReason says why bytes from the wire were no request that could be served.

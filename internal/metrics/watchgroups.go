@@ -9,6 +9,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/holes"
 	"sekali/internal/metrics/series"
+	"sekali/internal/share"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,6 +72,9 @@ func (c *groupCollector) Collect(out series.Sink) {
 	states := map[[2]string]int{}
 	members := map[string]int{group.TypeClassic: 0, group.TypeConsumer: 0}
 	for _, in := range infos {
+		if in.Type == share.Type { // see queueCollector
+			continue
+		}
 		states[[2]string{in.Type, in.State}]++
 		members[in.Type] += in.Size
 	}
@@ -87,11 +91,16 @@ func (c *groupCollector) Collect(out series.Sink) {
 		}
 	}
 	gauge(c.behind, float64(behind))
+	showLags(out, c.lag, lags)
+}
+
+// showLags makes series of the first lags.
+func showLags(out series.Sink, desc *series.Desc, lags []groupLag) {
 	seen := map[string]bool{}
 	for _, g := range lags[:min(len(lags), groupSeriesMax)] {
 		if name := labelText(g.id); !seen[name] {
 			seen[name] = true
-			gauge(c.lag, float64(g.lag), name)
+			out.Gauge(desc, float64(g.lag), name)
 		}
 	}
 }

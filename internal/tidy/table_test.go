@@ -234,6 +234,7 @@ var table = map[string]row{
 	},
 	"internal/metrics": {
 		project: []string{
+			"internal/share", "internal/share/queues",
 			"internal/audit",
 			"internal/holes",
 			"internal/space",
@@ -282,6 +283,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
+			"internal/deadletter", "internal/share/queues",
 			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner", "internal/broker/mirrorapi",
 			"internal/search",
@@ -361,6 +363,7 @@ var table = map[string]row{
 	},
 	"internal/broker/report": {
 		project: []string{
+			"internal/share", "internal/share/queues",
 			"internal/audit",
 			"coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi",
 			"internal/broker/settings", "internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer",
@@ -443,10 +446,16 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg", "github.com/klauspost/compress", "github.com/pierrec/lz4"},
 	},
 	"internal/front": {
-		project: []string{"internal/fronttag", "internal/twophase", "batch", "internal/clock", "internal/oauth/oauthclient"},
-		third:   []string{"github.com/twmb/franz-go/pkg"},
+		project: []string{
+			"internal/share",
+			"internal/fronttag", "internal/twophase", "batch", "internal/clock", "internal/oauth/oauthclient",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
 
+	"internal/deadletter": {project: []string{
+		"batch", "internal/clock", "internal/front", "internal/mirror/owner", "internal/share", "internal/share/queues",
+	}},
 	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
 
 	".": {project: []string{
@@ -524,12 +533,16 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go"},
 	},
 	"internal/cli/consume": {
-		project: []string{"internal/search", "batch", "internal/fronttag", "internal/units", "internal/clock"},
-		third:   []string{"github.com/twmb/franz-go"},
+		project: []string{
+			"internal/front",
+			"internal/search", "batch", "internal/fronttag", "internal/units", "internal/clock",
+		},
+		third: []string{"github.com/twmb/franz-go"},
 	},
 
 	"cmd/sekali": {
 		project: []string{
+			"internal/share",
 			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
 			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",
 			"internal/search", "internal/fronttag", "internal/oauth", "internal/oauth/oauthclient",

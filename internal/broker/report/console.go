@@ -46,6 +46,7 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	}
 	if q.Groups && !s.engine.Idle() {
 		s.reportGroups(r, q)
+		s.reportQueues(r, q)
 	}
 	if q.Producers {
 		r.Producers = s.clients.Summaries()

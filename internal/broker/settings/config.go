@@ -121,6 +121,7 @@ type Config struct {
 	hostLimits     map[string]int    // by address: the limits of the host names in ConnsMaxPerIPOf
 	auditFile      string
 	brokerID       *int32
+	deadLetters    deadLetters
 	rack           string
 	acceptRate     int
 	silence, stall time.Duration

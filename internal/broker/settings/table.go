@@ -226,7 +226,8 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		func(c *Config) *bool { return &c.Store.NoZeros }),
 	integer("socket.request.max.bytes", "The largest Produce request.",
 		1, math.MaxInt32, func(c *Config) *int { return &c.Limits.Produce }),
-}, joinSettings(), initialUserSettings(), httpSettings(), clientMetricsSettings(), quotaSettings(), auditSettings()))
+}, deadLetterSettings(),
+	joinSettings(), initialUserSettings(), httpSettings(), clientMetricsSettings(), quotaSettings(), auditSettings()))
 
 func sorted(s []Setting) []Setting {
 	slices.SortFunc(s, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })

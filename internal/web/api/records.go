@@ -52,13 +52,13 @@ func (d *decoder) record(r *front.Record) {
 			d.field(name, &r.Key)
 		case "value", "value_base64":
 			d.field(name, &r.Value)
-		case "topic":
+		case "topic", "receipt":
 			d.text()
 		case "transaction": // of a search's hit
 			if state := string(d.text()); state != "none" && state != "committed" {
 				d.fail("must be none or committed; to store a record that has not committed, leave out this field")
 			}
-		case "offset":
+		case "offset", "count":
 			d.offset()
 		case "id":
 			if id := d.bytes(); id != nil && len(id) == 0 {

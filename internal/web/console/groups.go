@@ -32,6 +32,14 @@ func (r groupRow) Badge() badge {
 // a record follows.
 func lagOf(offset int64, l *Log) int64 { return max(l.Stable-l.Dropped-max(offset, l.Start), 0) }
 
+// lag is lagOf, or for a queue the offsets below the high watermark that are not done.
+func (c *Committed) lag(l *Log) int64 {
+	if c.Queue != nil {
+		return max(l.High-c.Offset-c.Queue.Done, 0)
+	}
+	return lagOf(c.Offset, l)
+}
+
 // groupsIn are the groups of all nodes by id, each once, also while its coordinator changes.
 func groupsIn(reports []*Report) []Group {
 	all := collect(reports, func(r *Report) []Group { return r.Groups })
@@ -48,7 +56,7 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		}
 		topics[c.TP.Topic] = true
 		if l := logs[c.TP]; l != nil {
-			r.Lag += lagOf(c.Offset, l)
+			r.Lag += c.lag(l)
 		} else {
 			r.Partial = true
 		}
@@ -82,6 +90,7 @@ type offsetRow struct {
 	Log    *Log
 	Lag    int64
 	Member *Member
+	Queue  *Backlog
 }
 
 type groupPage struct {
@@ -117,9 +126,9 @@ func (v *visit) group() (any, *failure) {
 	}
 	for _, c := range g.Offsets {
 		if sees(c.TP.Topic) {
-			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member}
+			r := offsetRow{TP: c.TP, Offset: c.Offset, Log: logs[c.TP], Member: byTP[c.TP].Member, Queue: c.Queue}
 			if r.Log != nil {
-				r.Lag = lagOf(c.Offset, r.Log)
+				r.Lag = c.lag(r.Log)
 			}
 			byTP[c.TP] = r
 		}

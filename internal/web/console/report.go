@@ -137,7 +137,11 @@ type Group struct {
 type Committed struct {
 	TP     TP
 	Offset int64
+	Queue  *Backlog // of a share group, whose Offset is the lowest that is not done
 }
+
+// Backlog counts a queue's records from its start offset on, by state.
+type Backlog struct{ Done, Locked, Claimed, Dead int64 }
 
 // Member is a member of a group.
 type Member struct {

@@ -1,0 +1,22 @@
+package broker
+
+import (
+	"sekali/internal/deadletter"
+	"sekali/internal/front"
+	"sekali/internal/share/queues"
+)
+
+// newDeadLetters returns the sender for the queues that this node coordinates. It needs the node's own client.
+func newDeadLetters(s *Server) *deadletter.Sender {
+	service := s.engine.Groups().Queues()
+	sender := deadletter.New(deadletter.Config{
+		Dead: service.Dead, Node: s.front.As(front.Owner), Clock: s.clk, Warn: s.complaints.Warn,
+		Sent: s.metrics.DeadLettersSent, Failed: s.metrics.DeadLettersFailed,
+		Policy: func() deadletter.Policy {
+			c := s.settings.Current()
+			return deadletter.Policy{Prefix: c.DeadLetterPrefix(), Create: c.CreatesDeadLetterTopics()}
+		},
+	})
+	service.Hook(func(h *queues.Hooks) { h.Dead = sender.Wake })
+	return sender
+}

@@ -1,0 +1,51 @@
+package report
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/share"
+	"sekali/internal/share/queues"
+	"sekali/internal/web/console"
+)
+
+// reportQueues adds the share groups to a report's groups.
+func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
+	service, listed := s.engine.Groups().Queues(), make(chan []share.Queue, 1)
+	service.All(func(all []share.Queue) { listed <- all })
+	for _, queue := range <-listed {
+		if q.Members && queue.Group != q.Group {
+			continue
+		}
+		info, code := api.Await(func(done func(queues.Info, *kerr.Error)) { service.Describe(queue.Group, done) })
+		if code != nil {
+			r.Loading = r.Loading || code != kerr.GroupIDNotFound
+			continue
+		}
+		out := console.Group{ID: queue.Group, Type: share.Type, State: info.State, Size: len(info.Members)}
+		for _, p := range queue.Partitions {
+			backlog := &console.Backlog{Locked: p.Acquired, Claimed: p.Staged, Dead: p.Dead}
+			for _, span := range p.Done {
+				backlog.Done += span.Len()
+			}
+			out.Offsets = append(out.Offsets,
+				console.Committed{TP: console.TP{Topic: p.Topic, Partition: p.Partition}, Offset: p.Start, Queue: backlog})
+		}
+		for i := 0; q.Members && i < len(info.Members); i++ {
+			out.Members = append(out.Members, queueMember(&info.Members[i]))
+		}
+		r.Groups = append(r.Groups, out)
+	}
+}
+
+func queueMember(m *queues.Member) console.Member {
+	out := console.Member{ID: m.ID, ClientID: m.ClientID, Host: strings.TrimPrefix(m.Host, "/")}
+	for _, t := range m.Assigned {
+		for p := range t.Partitions {
+			out.Assigned = append(out.Assigned, console.TP{Topic: t.Name, Partition: p})
+		}
+	}
+	return out
+}
