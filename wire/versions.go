@@ -58,6 +58,13 @@ const (
 	KeyPushTelemetry               int16 = 72
 	KeyListConfigResources         int16 = 74
 	KeyDescribeTopicPartitions     int16 = 75
+	KeyShareGroupHeartbeat         int16 = 76
+	KeyShareGroupDescribe          int16 = 77
+	KeyShareFetch                  int16 = 78
+	KeyShareAcknowledge            int16 = 79
+	KeyDescribeShareGroupOffsets   int16 = 90
+	KeyAlterShareGroupOffsets      int16 = 91
+	KeyDeleteShareGroupOffsets     int16 = 92
 )
 
 // Range is what ApiVersions tells about one key; both ends are inclusive.
@@ -136,6 +143,13 @@ var apis = []api{
 	{Range{KeyPushTelemetry, 0, 0}, 0, false, pushTelemetryFields},
 	{Range{KeyListConfigResources, 0, 1}, 0, false, listConfigResourcesFields},
 	{Range{KeyDescribeTopicPartitions, 0, 0}, 0, true, describeTopicPartitionsFields},
+	{Range{KeyShareGroupHeartbeat, 1, 1}, 0, true, shareGroupHeartbeatFields},
+	{Range{KeyShareGroupDescribe, 1, 1}, 0, true, shareGroupDescribeFields},
+	{Range{KeyShareFetch, 1, 2}, 0, true, shareFetchFields},
+	{Range{KeyShareAcknowledge, 1, 2}, 0, true, shareAcknowledgeFields},
+	{Range{KeyDescribeShareGroupOffsets, 0, 1}, 0, true, describeShareGroupOffsetsFields},
+	{Range{KeyAlterShareGroupOffsets, 0, 0}, 0, true, alterShareGroupOffsetsFields},
+	{Range{KeyDeleteShareGroupOffsets, 0, 0}, 0, true, deleteShareGroupOffsetsFields},
 }
 
 // byKey finds a row in one step.
@@ -146,7 +160,7 @@ var byKey = func() (t [keyMax + 1]*api) {
 	return t
 }()
 
-const keyMax = 75
+const keyMax = 92
 
 func lookup(key int16) *api {
 	if key < 0 || key > keyMax {

@@ -36,11 +36,13 @@ var (
 		kmsg.DescribeACLs, kmsg.DescribeConfigs, kmsg.DescribeLogDirs, kmsg.ListPartitionReassignments,
 		kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.DescribeCluster, kmsg.DescribeProducers,
 		kmsg.ListConfigResources, kmsg.DescribeTopicPartitions, kmsg.GetTelemetrySubscriptions,
+		kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets,
 	}
 	// The work of producers and consumers. TestAuditOfLogins covers SASL.
 	trafficRequests = []kmsg.Key{
 		kmsg.Produce, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup,
 		kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.PushTelemetry, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
+		kmsg.ShareGroupHeartbeat, kmsg.ShareFetch, kmsg.ShareAcknowledge,
 	}
 )
 
@@ -95,6 +97,10 @@ func auditedRequests(t *testing.T) []auditedRequest {
 		{requestOf(t, kmsg.LeaveGroup, 3, `{"Group":"g","Members":[{"InstanceID":"i"}]}`), "UNKNOWN_MEMBER_ID instance:i"},
 		{requestOf(t, kmsg.OffsetDelete, 0, `{"Group":"g","Topics":[{"Topic":"auto","Partitions":[{}]}]}`),
 			"OffsetDelete name:g,outcome:success topic:auto"},
+		{requestOf(t, kmsg.AlterShareGroupOffsets, 0, `{"GroupID":"q","Topics":[{"Topic":"t","Partitions":[{}]}]}`),
+			"AlterShareGroupOffsets name:q,outcome:success offset:0 topic:t"},
+		{requestOf(t, kmsg.DeleteShareGroupOffsets, 0, `{"GroupID":"q","Topics":[{"Topic":"t"}]}`),
+			"DeleteShareGroupOffsets name:q,outcome:success topic:t"},
 		{requestOf(t, kmsg.DeleteGroups, 0, `{"Groups":["g"]}`), "DeleteGroups name:g,outcome:success"},
 		{requestOf(t, kmsg.InitProducerID, 0, txn), "InitProducerID,resource:TRANSACTIONAL_ID,name:x,outcome:success"},
 		{terminate, "TerminateTransaction name:x"},

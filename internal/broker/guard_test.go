@@ -54,6 +54,7 @@ type guardCase struct {
 
 func onTopic(op auth.Operation) need { return need{op, auth.Topic, "t"} }
 func onGroup(op auth.Operation) need { return need{op, auth.Group, "g"} }
+func onQueue(op auth.Operation) need { return need{op, auth.Group, "q"} }
 func onTxn(op auth.Operation) need   { return need{op, auth.TransactionalID, "x"} }
 func onAll(op auth.Operation) need   { return need{op, auth.Cluster, auth.ClusterName} }
 
@@ -126,6 +127,27 @@ func guardCases(id [16]byte) []guardCase {
 			[]need{onGroup(auth.Read), onTopic(auth.Describe)}, []int16{30, 29}},
 		{v(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 0), // its member has to do with the topic
 			[]need{onGroup(auth.Describe), onTopic(auth.Describe)}, []int16{30, 29}},
+
+		{v(&kmsg.AlterShareGroupOffsetsRequest{GroupID: "q", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "t",
+			Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}}}}, 0),
+			[]need{onQueue(auth.Read), onTopic(auth.Read)}, []int16{30, 29}},
+		{v(&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "q",
+			Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: one}}}}}, 1),
+			[]need{onQueue(auth.Describe), onTopic(auth.Describe)}, []int16{30, 29}},
+		{v(&kmsg.DeleteShareGroupOffsetsRequest{GroupID: "q",
+			Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}}, 0),
+			[]need{onQueue(auth.Delete), onTopic(auth.Read)}, []int16{30, 29}},
+		{v(&kmsg.ShareGroupHeartbeatRequest{GroupID: "q", MemberID: "m", SubscribedTopicNames: []string{"t"}}, 1),
+			[]need{onQueue(auth.Read), onTopic(auth.Describe)}, []int16{30, 29}},
+		{v(&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"q"}}, 1),
+			[]need{onQueue(auth.Describe), onTopic(auth.Describe)}, []int16{30, 29}},
+		{v(&kmsg.ShareFetchRequest{GroupID: new("q"), MemberID: new("m"), MaxRecords: 1,
+			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}}, 2),
+			[]need{onQueue(auth.Read), onTopic(auth.Read)}, []int16{30, 29}},
+		{v(&kmsg.ShareAcknowledgeRequest{GroupID: new("q"), MemberID: new("m"), ShareSessionEpoch: 1,
+			Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
+				AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{}}}}}}}, 2),
+			[]need{onQueue(auth.Read), onTopic(auth.Read)}, []int16{30, 29}},
 
 		{v(&kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 1000, ProducerID: -1,
 			ProducerEpoch: -1}, 4), []need{onTxn(auth.Write)}, []int16{53}},

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/mirrorapi"
 	"sekali/internal/broker/report"
+	"sekali/internal/broker/shareapi"
 	"sekali/internal/broker/topology"
 )
 
@@ -42,7 +43,7 @@ func (r route) is(t traits) bool { return r.traits&t != 0 }
 // their own.
 func (s *Server) newRoutes() map[int16]route {
 	routes := map[int16]route{}
-	for _, r := range slices.Concat(s.connRoutes(), s.coordRoutes(), s.adminRoutes()) {
+	for _, r := range slices.Concat(s.connRoutes(), s.coordRoutes(), s.shareRoutes(), s.adminRoutes()) {
 		routes[r.key.Int16()] = r
 	}
 	return routes
@@ -89,6 +90,21 @@ func (s *Server) coordRoutes() []route {
 		{kmsg.DescribeTransactions, guard.DescribeTransactions, h.DescribeTransactions, needs.DescribeTransactions,
 			largeResponse},
 		{kmsg.ListTransactions, guard.ListTransactions, h.ListTransactions, nil, largeResponse},
+	}
+}
+
+func (s *Server) shareRoutes() []route {
+	h, needs := s.shareAPI, s.needs
+	return []route{
+		{kmsg.ShareGroupHeartbeat, guard.ShareGroupHeartbeat, h.ShareGroupHeartbeat, needs.Queues, coordinated},
+		{kmsg.ShareGroupDescribe, guard.ShareGroupDescribe, h.ShareGroupDescribe, nil, largeResponse},
+		{kmsg.ShareFetch, guard.ShareFetch, h.ShareFetch, needs.Queues, coordinated},
+		{kmsg.ShareAcknowledge, guard.ShareAcknowledge, h.ShareAcknowledge, needs.Queues, coordinated},
+		{kmsg.DescribeShareGroupOffsets, guard.DescribeShareGroupOffsets, h.DescribeShareGroupOffsets, nil,
+			largeResponse | mostlyWaits},
+		{kmsg.AlterShareGroupOffsets, guard.AlterShareGroupOffsets, h.AlterShareGroupOffsets, needs.CurrentView,
+			mostlyWaits | coordinated},
+		{kmsg.DeleteShareGroupOffsets, guard.DeleteShareGroupOffsets, h.DeleteShareGroupOffsets, nil, mostlyWaits},
 	}
 }
 
@@ -145,6 +161,7 @@ func (s *Server) openRoutes() {
 	s.topology = n.Topology
 	s.guard = guard.New(n, func(topic, reason string) { s.adminAPI.LogAutoRejected(topic, reason) })
 	s.coordAPI = coordapi.New(n)
+	s.shareAPI = shareapi.New(n, s.guard, shareHost{s})
 	s.adminAPI = adminapi.New(n, s.guard)
 	s.reporter = report.New(n, s.adminAPI, s.coordAPI, s.firstListener)
 	s.routes = s.newRoutes()

@@ -28,6 +28,7 @@ import (
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/report"
 	"sekali/internal/broker/settings"
+	"sekali/internal/broker/shareapi"
 	"sekali/internal/broker/topology"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
@@ -93,6 +94,7 @@ type Server struct {
 	topology   api.Topology
 	needs      *topology.Needs // nil on a single node
 	guard      *guard.Guard
+	shareAPI   *shareapi.Handlers
 	coordAPI   *coordapi.Handlers
 	adminAPI   *adminapi.Handlers
 	reporter   *report.Reporter
@@ -312,6 +314,7 @@ func (s *Server) stopServing(ctx context.Context) error {
 	patience := s.clk.AfterFunc(drainMax, s.cutOff)
 	done := make(chan error, 1)
 	go func() {
+		s.shareAPI.Close()
 		// Who waits for a rebalance would wait longer than a stop may take. Transactions go on: their answers are on the
 		// way.
 		s.engine.CloseGroups()

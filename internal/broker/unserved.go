@@ -15,10 +15,8 @@ import (
 var unsupportedKeys = map[int16]string{
 	38: api.NoDelegationTokens, 39: api.NoDelegationTokens, 40: api.NoDelegationTokens, 41: api.NoDelegationTokens,
 	64: api.NoUnregister,
-	76: api.NoShareGroups, 77: api.NoShareGroups, 78: api.NoShareGroups, 79: api.NoShareGroups,
-	83: api.NoShareGroups, 84: api.NoShareGroups, 85: api.NoShareGroups, 86: api.NoShareGroups, 87: api.NoShareGroups,
+	83: api.NoShareState, 84: api.NoShareState, 85: api.NoShareState, 86: api.NoShareState, 87: api.NoShareState,
 	88: api.NoStreamsGroups, 89: api.NoStreamsGroups, 93: api.NoStreamsGroups,
-	90: api.NoShareGroups, 91: api.NoShareGroups, 92: api.NoShareGroups,
 }
 
 // unservedError is a wire.ErrVersion with the header of the request.

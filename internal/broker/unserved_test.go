@@ -24,7 +24,7 @@ func TestUnservedRequestIsLogged(t *testing.T) {
 		{9, 0, "key=9 request=OffsetFetch version=0", "versions 1 to 10 are supported: upgrade the client"},
 		{0, 2, "key=0 request=Produce version=2", "versions 3 to 13 are supported"},
 		{3, 99, "key=3 request=Metadata version=99", "let the client negotiate"},
-		{76, 1, "key=76 request=ShareGroupHeartbeat version=1", "share groups"},
+		{84, 0, "key=84 request=ReadShareGroupState version=0", "share groups"},
 		{88, 0, "key=88 request=StreamsGroupHeartbeat version=0", "streams groups"},
 		{38, 3, "key=38 request=CreateDelegationToken version=3", "delegation tokens"},
 		{999, 0, "key=999 request=Unknown version=0", "no version of this request"},
@@ -47,7 +47,7 @@ func TestEveryKeyOfAnUnsupportedFeatureNamesIt(t *testing.T) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		name, want := kmsg.NameForKey(key), ""
 		for part, why := range map[string]string{
-			"Share": api.NoShareGroups, "Streams": api.NoStreamsGroups, "DelegationToken": api.NoDelegationTokens,
+			"ShareGroupState": api.NoShareState, "Streams": api.NoStreamsGroups, "DelegationToken": api.NoDelegationTokens,
 			"UnregisterBroker": api.NoUnregister} {
 			if strings.Contains(name, part) {
 				want = why
@@ -69,7 +69,7 @@ func TestResponsesNameUnsupportedFeatures(t *testing.T) {
 		t.Errorf("FindCoordinator: %+v", found)
 	}
 	for feature, name := range map[string]string{
-		"share.version": "share groups", "streams.version": "streams groups", "kraft.version": "No upgrade is needed",
+		"streams.version": "streams groups", "kraft.version": "No upgrade is needed",
 	} {
 		update := kmsg.NewPtrUpdateFeaturesRequest()
 		update.Version, update.FeatureUpdates = 2, []kmsg.UpdateFeaturesRequestFeatureUpdate{

@@ -29,6 +29,8 @@ const (
 	LevelVerified = 3
 	// LevelMirror is the feature level that the target of a mirror needs.
 	LevelMirror = 4
+	// LevelQueues is the level from which share groups may be used.
+	LevelQueues = 4
 	// OffsetsTopic has one partition for each group shard.
 	OffsetsTopic = "__consumer_offsets"
 

@@ -19,6 +19,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/receipts"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/cluster/shareroute"
 	"sekali/internal/cluster/status"
 	"sekali/internal/cluster/tunnel"
 	"sekali/internal/cluster/txnroute"
@@ -103,6 +104,7 @@ type member struct {
 	replicas *replica.Manager
 	healer   *heal.Service
 	txns     *txnroute.Router
+	queues   *shareroute.Router
 	joined   atomic.Bool      // these are set
 	images   *imaging.Service // set before the links start
 	tunnels  *tunnel.Hub      // likewise
@@ -215,6 +217,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.txns = txnroute.New(txnroute.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
 	})
+	m.queues = n.openShares(shareroute.Config{ID: m.NodeID, Incarnation: incarnation, Net: m.Net, View: m.view.Load})
 	m.joined.Store(true)
 	n.cfg.Engine.Cluster = m.engineHooks()
 	if err := n.loadEngine(ctx, c); err != nil {
@@ -257,6 +260,8 @@ func (n *Node) receive(from int32, msg peer.Message) {
 		case msg.HasTxn():
 			msg.Done()
 			m.txns.Receive(from, msg)
+		case msg.HasShare():
+			m.queues.Receive(from, msg)
 		case msg.HasUsage():
 			msg.Done()
 			m.agent.Usage(from, msg)

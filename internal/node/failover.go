@@ -31,6 +31,7 @@ func (n *Node) broke(node int32, gone bool) {
 	m.replicas.Broke(node, gone)
 	m.healer.Broke(node, gone)
 	m.txns.Broke(node)
+	m.queues.Broke(node)
 	m.images.Broke(node)
 	m.tunnels.Broke(node)
 }
@@ -42,6 +43,7 @@ func (m *member) up(node int32) {
 	m.replicas.Up(node)
 	m.healer.Up(node)
 	m.txns.Up(node)
+	m.queues.Up(node)
 	m.tunnels.Up(node)
 	m.changed.send()
 }

@@ -15,6 +15,8 @@ import (
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/shareroute"
+	"sekali/internal/share/queues"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -70,6 +72,7 @@ type Node struct {
 	shared    *plog.Shared
 	store     *store.Store
 	engine    *engine.Engine
+	shares    *shareroute.Router
 	member    *member // nil on a single node
 
 	reopened    reopened
@@ -160,6 +163,7 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	n.openShares(shareroute.Config{})
 	return n.loadEngine(ctx, c)
 }
 
@@ -187,6 +191,7 @@ func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e := n.cfg.Engine
 	e.Store, e.Meta, e.FS, e.Clock = n.store, n.cfg.Meta, c.FS, n.clk
 	n.engine = engine.New(e)
+	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) { h.Notice = n.shares.Notify })
 	return n.engine.Load(ctx)
 }
 

@@ -36,6 +36,7 @@ func (m *member) publish() {
 		m.replicas.Wake()
 		m.agent.Wake()
 		m.txns.Wake()
+		m.queues.Wake()
 	}
 	m.changed.send()
 }

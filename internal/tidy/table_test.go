@@ -184,6 +184,11 @@ var table = map[string]row{
 		"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
 		"store", "meta", "coord", "plog", "internal/clock", "internal/mirror/owner",
 	}},
+	"internal/cluster/shareroute": {
+		project: []string{"group", "internal/cluster", "internal/cluster/peer", "internal/share"},
+		third:   []string{kerr},
+	},
+	"internal/share/serve": {project: []string{"batch", "internal/clock", "internal/share", "plog"}, third: []string{kerr}},
 	"internal/cluster/txnroute": {
 		project: []string{
 			"internal/cluster", "internal/cluster/peer", "coord", "plog", "batch", "internal/actor", "internal/clock",
@@ -205,6 +210,7 @@ var table = map[string]row{
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
 			"internal/cluster/heal", "internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
 			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
+			"internal/cluster/shareroute", "internal/share", "internal/share/queues",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -297,6 +303,7 @@ var table = map[string]row{
 			"internal/tlsconf", "internal/twophase", "internal/vfs", "internal/web/admin", "internal/web/api",
 			"internal/web/console", "internal/web/gate", "internal/firstbatch",
 			"internal/oauth", "meta", "plog", "store", "wire",
+			"internal/broker/shareapi",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -317,6 +324,7 @@ var table = map[string]row{
 			"auth", "batch", "engine", "group", "internal/broker/settings", "internal/clock", "internal/cluster",
 			"internal/metrics", "internal/node", "internal/quota", "internal/telemetry", "internal/web/api", "meta",
 			"pidmap", "plog", "store", "wire",
+			"internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -328,11 +336,19 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
+	"internal/broker/shareapi": {
+		project: []string{
+			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/fronttag",
+			"internal/share", "internal/share/queues", "internal/share/serve", "plog", "store", "wire",
+		},
+		third: []string{kerr, kmsg},
+	},
 	"internal/broker/coordapi": {
 		project: []string{
 			"plog",
 			"auth", "batch", "coord", "engine", "group", "internal/broker/api", "internal/clock", "internal/cluster",
 			"internal/fronttag", "internal/twophase", "pidmap", "store", "wire",
+			"internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},

@@ -18,14 +18,15 @@ type feature struct {
 
 // featureEpoch stays the same while features do and was raised whenever they changed: clients keep the answer with the
 // highest epoch they ever saw.
-const featureEpoch = 2
+const featureEpoch = 3
 
 // features is the one table of features. The metadata level is that of Apache Kafka 4.4, whose administration tools
 // look at it; transaction.version 2 turns on the transactions of KIP-890 in clients, group.version 1 the consumer
-// protocol of KIP-848.
+// protocol of KIP-848, share.version 2 share groups with dead letters.
 var features = []feature{
 	{"group.version", 0, 1, 1},
 	{"metadata.version", 7, 33, 33},
+	{"share.version", 0, 2, 2},
 	{"transaction.version", 0, 2, 2},
 }
 
@@ -111,7 +112,7 @@ func checkFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) *ap
 
 // unsupportedFeatures are their names in UpdateFeatures.
 var unsupportedFeatures = map[string]string{
-	"share.version": api.NoShareGroups, "streams.version": api.NoStreamsGroups,
+	"streams.version":                  api.NoStreamsGroups,
 	"kraft.version":                    "the metadata is not kept by KRaft",
 	"eligible.leader.replicas.version": "eligible leaders need no feature",
 }

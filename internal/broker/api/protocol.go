@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/group"
+	"sekali/internal/share"
 	webapi "sekali/internal/web/api"
 )
 
@@ -111,7 +112,7 @@ const (
 
 // Why the requests of a whole feature of Kafka are rejected, and what to use in its place.
 const (
-	NoShareGroups      = "share groups (KIP-932) are not supported: use a consumer group"
+	NoShareState       = "share groups have no share coordinator: their group coordinator keeps their state"
 	NoStreamsGroups    = "streams groups (KIP-1071) are not supported: set group.protocol=classic"
 	NoDelegationTokens = "delegation tokens (KIP-48) are not supported: use SCRAM users or client certificates"
 	NoUnregister       = "a node is not unregistered by a request: use sekali cluster remove"
@@ -119,3 +120,15 @@ const (
 
 // WritesTopic keeps the Idempotency-Keys of /v1/writes. To the store it is a topic like any other.
 const WritesTopic = webapi.WritesTopic
+
+// MemberHost is how groups name the machine of a member: as Java prints an address that has no name.
+func MemberHost(c Caller) string { return "/" + c.Who().Host }
+
+// GroupOperations is the bit field of KIP-430 for a group, with everything allowed: read, delete, describe, describe
+// and alter configs.
+const GroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
+
+// IsClaim reports whether a TxnOffsetCommit claims records of a share group in place of staging offsets.
+func IsClaim(req *kmsg.TxnOffsetCommitRequest) bool {
+	return req.MemberID == share.ClaimMember || req.MemberID == share.DeadMember
+}

@@ -45,6 +45,8 @@ var table = map[kmsg.Key]rule{
 	kmsg.DeleteGroups:              with(deleteGroups),
 	kmsg.OffsetCommit:              with(commitOffsets),
 	kmsg.OffsetDelete:              with(deleteOffsets),
+	kmsg.AlterShareGroupOffsets:    with(alterShareOffsets),
+	kmsg.DeleteShareGroupOffsets:   with(deleteShareOffsets),
 	kmsg.LeaveGroup:                with(removeMembers),
 	kmsg.InitProducerID:            with(fenceProducer),
 	kmsg.EndTxn:                    with(twoPhaseCall),

@@ -70,3 +70,29 @@ func removeMembers(c *change, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroup
 		}
 	}
 }
+
+func alterShareOffsets(c *change, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) {
+	c.noteWhole(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
+		}
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			c.record(groupResource, req.GroupID, c.take(partition{t.Topic, p.Partition}),
+				audit.Details{"topic": t.Topic, "partition": p.Partition, "offset": p.StartOffset})
+		}
+	}
+}
+
+func deleteShareOffsets(c *change, req *kmsg.DeleteShareGroupOffsetsRequest,
+	resp *kmsg.DeleteShareGroupOffsetsResponse) {
+	c.noteWhole(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		c.note(t.Topic, t.ErrorCode)
+	}
+	for _, t := range req.Topics {
+		c.record(groupResource, req.GroupID, c.take(t.Topic), audit.Details{"topic": t.Topic})
+	}
+}

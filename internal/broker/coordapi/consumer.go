@@ -27,7 +27,7 @@ func (s *Handlers) ConsumerGroupHeartbeat(r *api.Request) kmsg.Response {
 	in := group.ConsumerIn{
 		Member: group.Member{Group: req.Group, Member: req.MemberID, Instance: api.OrEmpty(req.InstanceID),
 			Generation: req.MemberEpoch},
-		Version: req.Version, ClientID: r.Header.ClientID, Host: memberHost(r.Caller), Rack: req.RackID,
+		Version: req.Version, ClientID: r.Header.ClientID, Host: api.MemberHost(r.Caller), Rack: req.RackID,
 		RebalanceMs: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Assignor: req.ServerAssignor,
 		InstanceGiven: req.InstanceID != nil,
 	}
@@ -110,7 +110,7 @@ func (s *Handlers) ConsumerGroupDescribe(r *api.Request) kmsg.Response {
 		} else {
 			describeConsumer(&out, &info)
 			if req.IncludeAuthorizedOperations {
-				out.AuthorizedOperations = groupOperations
+				out.AuthorizedOperations = api.GroupOperations
 			}
 		}
 		resp.Groups = append(resp.Groups, out)

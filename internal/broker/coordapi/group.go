@@ -8,16 +8,13 @@ import (
 	"sekali/internal/broker/api"
 )
 
-// memberHost is how groups name the machine of a member: as Java prints an address that has no name.
-func memberHost(c api.Caller) string { return "/" + c.Who().Host }
-
 // JoinGroup makes a client a member of a group, or tells a member about the next generation. The answer comes
 // when the rebalance ends, which may be minutes later.
 func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.JoinGroupRequest)
 	in := group.JoinIn{
 		Member:  group.Member{Group: req.Group, Member: req.MemberID, Generation: -1, Reason: api.OrEmpty(req.Reason)},
-		Version: req.Version, ClientID: r.Header.ClientID, Host: memberHost(r.Caller), ProtocolType: req.ProtocolType,
+		Version: req.Version, ClientID: r.Header.ClientID, Host: api.MemberHost(r.Caller), ProtocolType: req.ProtocolType,
 		SessionMs: req.SessionTimeoutMillis, RebalanceMs: -1,
 	}
 	if req.Version >= 1 {

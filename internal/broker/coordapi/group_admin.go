@@ -10,10 +10,6 @@ import (
 	"sekali/internal/broker/api"
 )
 
-// groupOperations is the bit field of KIP-430 for a group, with everything allowed: read, delete, describe, describe
-// and alter configs.
-const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
-
 // stateDead is what DescribeGroups calls a group that is not there.
 const stateDead = "Dead"
 
@@ -56,7 +52,7 @@ func (s *Handlers) DescribeGroups(r *api.Request) kmsg.Response {
 			describeClassic(&out, &info)
 		}
 		if req.IncludeAuthorizedOperations && out.ErrorCode == 0 {
-			out.AuthorizedOperations = groupOperations
+			out.AuthorizedOperations = api.GroupOperations
 		}
 		resp.Groups = append(resp.Groups, out)
 	}

@@ -125,6 +125,9 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 			}
 		}
 	}
+	if api.IsClaim(req) {
+		c.claim(r.Caller, req)
+	}
 	if len(c.in.TPs) > 0 {
 		c.settle(s.commitTxn(r.Caller, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {
 			return api.ByID(txnCode(req.Key(), req.Version, code), ids)

@@ -227,7 +227,7 @@ const coordinatorShare = 2
 func (s *Handlers) rejectCoordinatorType(r *api.Request, keyType int8) *string {
 	why := "no coordinator of this key type"
 	if keyType == coordinatorShare {
-		why = api.NoShareGroups
+		why = api.NoShareState
 	}
 	s.complaints.Warn("FindCoordinator rejected", "remote", r.Caller.Remote(), "client", api.Clip(r.Header.ClientID),
 		"key_type", keyType, "err", why)

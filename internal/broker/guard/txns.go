@@ -122,12 +122,21 @@ func TxnOffsetCommit(g *Request) kmsg.Response {
 		}
 		return out
 	}
+	mayRead := func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
+		name, known := g.nameOf(req.Version >= api.TxnCommitByID, t.Topic, t.TopicID)
+		return !known || g.topic(auth.Read, name)
+	}
 	code := int16(0)
 	switch {
 	case !g.txn(auth.Write, req.TransactionalID):
 		code = noTxn.Code
 	case !g.group(auth.Read, req.Group):
 		code = noGroup.Code
+	case api.IsClaim(req): // it is all or nothing
+		if _, no := split(req.Topics, mayRead); len(no) == 0 {
+			return nil
+		}
+		code = noTopic.Code
 	}
 	if code != 0 {
 		resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
@@ -136,10 +145,7 @@ func TxnOffsetCommit(g *Request) kmsg.Response {
 		}
 		return resp
 	}
-	req.Topics = hold(g, req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
-		name, known := g.nameOf(req.Version >= api.TxnCommitByID, t.Topic, t.TopicID)
-		return !known || g.topic(auth.Read, name)
-	},
+	req.Topics = hold(g, req.Topics, mayRead,
 		func(resp *kmsg.TxnOffsetCommitResponse, t *kmsg.TxnOffsetCommitRequestTopic) {
 			resp.Topics = append(resp.Topics, answer(t, noTopic.Code))
 		})

@@ -123,6 +123,7 @@ type Config struct {
 	brokerID       *int32
 	deadLetters    deadLetters
 	rack           string
+	shareSessions  int
 	acceptRate     int
 	silence, stall time.Duration
 	levelMax       int
@@ -135,3 +136,6 @@ type Config struct {
 
 // AllListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.
 func (c *Config) AllListeners() []Listener { return slices.Concat(c.Listeners, c.HTTP.Listeners) }
+
+// ShareSessionsMax is group.share.max.share.sessions.
+func (c *Config) ShareSessionsMax() int { return c.shareSessions }

@@ -33,6 +33,13 @@ func (s *Needs) awaitLevel() {
 	}
 }
 
+// Queues waits for the view unless its feature level allows share groups.
+func (s *Needs) Queues(r *api.Request) {
+	if s.core.View().Level() < cluster.LevelQueues {
+		s.CurrentView(r)
+	}
+}
+
 // Metadata waits for a failover that is under way, and for the view: longer if the request names an unknown topic.
 func (s *Needs) Metadata(r *api.Request) {
 	s.awaitReady()

@@ -78,6 +78,8 @@ type Replication struct {
 	AsksUsage bool
 	Usages    []Usage
 
+	Shares []Share
+
 	// Release gives back the bytes of Batches and SeedChunks; it may be nil. The Net calls a sent message's exactly
 	// once, from any goroutine, possibly before Send returns. The receiver of a message calls Done.
 	Release func()
@@ -119,6 +121,7 @@ func (r *Replication) fields(c *codec) {
 	list(c, 26, &r.RangeResponses)
 	c.flag(30, &r.AsksUsage)
 	list(c, 31, &r.Usages)
+	list(c, 40, &r.Shares)
 }
 
 // Follow asks the leader for everything from End on, until the link breaks or the epoch ends.

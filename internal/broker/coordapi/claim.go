@@ -1,0 +1,35 @@
+package coordapi
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
+	"sekali/internal/share"
+)
+
+// claim completes a commit that claims records of a share group. A claim is all or nothing, so the error of one
+// partition becomes that of all, and nothing goes to the group.
+func (c *commit) claim(caller api.Caller, req *kmsg.TxnOffsetCommitRequest) {
+	code := cmp.Or(c.codes...)
+	if req.MemberID == share.DeadMember && !caller.Reserved() {
+		code = kerr.GroupIDNotFound.Code
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			lease, ok := fronttag.LeaseOf(&p.UnknownTags)
+			if !ok && fronttag.Marked(&p.UnknownTags) {
+				code = kerr.InvalidRequest.Code
+			}
+			c.in.Incarnations = append(c.in.Incarnations, lease.Incarnation)
+		}
+	}
+	c.in.From = nil // a Lease has its tag
+	if code != 0 {
+		c.in.TPs, c.codes = nil, slices.Repeat([]int16{code}, len(c.codes))
+	}
+}

@@ -1,0 +1,68 @@
+package shareapi
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/share/serve"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// lead is serve.Config.Lead.
+func (s *Handlers) lead(k serve.Key) (serve.Led, int16) {
+	t := s.node.Store.Catalog().ByID[k.Topic]
+	if t == nil {
+		return serve.Led{}, kerr.UnknownTopicID.Code
+	}
+	log, epoch, no := s.node.Core.Leader(store.TP{ID: t.ID, Partition: k.Partition}, -1)
+	if no != nil {
+		return serve.Led{}, no.Code
+	}
+	if err := log.Err(); err != nil {
+		return serve.Led{}, codeOf(err)
+	}
+	return serve.Led{Topic: t.Name, Epoch: epoch, Log: ledLog{log, s.node, epoch},
+		Settled: s.node.Topology.Settled(log)}, 0
+}
+
+// codeOf returns one of the few codes that share consumers accept for a partition.
+func codeOf(err error) int16 {
+	switch {
+	case errors.Is(err, plog.ErrDeleted):
+		return kerr.UnknownTopicID.Code
+	case errors.Is(err, plog.ErrDeposed), errors.Is(err, plog.ErrClosed):
+		return kerr.NotLeaderForPartition.Code
+	}
+	return kerr.KafkaStorageError.Code
+}
+
+// ledLog is a serve.Log.
+type ledLog struct {
+	*plog.Log
+	node  *api.Node
+	epoch int32
+}
+
+func (l ledLog) Leads() bool {
+	return l.node.Topology.Leads(l.Log) && l.node.Topology.Epoch(l.Log) == l.epoch
+}
+
+func (l ledLog) Offsets() plog.Offsets { return plog.Tiered(l.Log).Offsets() }
+
+func (l ledLog) Read(_ context.Context, in plog.ReadIn, out *plog.Fetch) error {
+	return l.Log.Read(in, out)
+}
+
+func (l ledLog) OffsetForTime(_ context.Context, ms int64) (int64, error) {
+	offset, _, err := l.Log.OffsetForTime(ms)
+	return offset, err
+}
+
+func (l ledLog) EpochEnd(_ context.Context, epoch int32) (int64, error) {
+	_, end := l.Log.EpochEnd(epoch)
+	return end, nil
+}

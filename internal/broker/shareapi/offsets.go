@@ -1,0 +1,148 @@
+package shareapi
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/auth"
+	"sekali/internal/broker/api"
+	"sekali/internal/clock"
+	"sekali/internal/fronttag"
+	"sekali/internal/share"
+	"sekali/store"
+)
+
+type (
+	askedTopic         = kmsg.DescribeShareGroupOffsetsRequestGroupTopic
+	describedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+	describedPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+)
+
+// DescribeShareGroupOffsets reports start offsets and lag. Both are -1 without state, as for a group that does not
+// exist. The lag is also -1 while the partition's leader is out of reach.
+func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DescribeShareGroupOffsetsRequest)
+	resp := &kmsg.DescribeShareGroupOffsetsResponse{Version: req.Version}
+	ctx, cancel := clock.WithTimeout(r.Caller.Context(), s.node.Config.Clock, endsWait)
+	defer cancel()
+	seen := map[string]bool{}
+	for _, g := range req.Groups {
+		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
+		if no := api.Again(seen[g.GroupID]); no != nil {
+			out.ErrorCode, out.ErrorMessage = no.Code, &no.Why
+		} else if q, err := ask(s, g.GroupID, s.queues.Progress); err != nil && err != kerr.GroupIDNotFound {
+			out.ErrorCode, out.ErrorMessage = groupError(err, g.GroupID)
+		} else {
+			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
+		}
+		seen[g.GroupID] = true
+		resp.Groups = append(resp.Groups, out)
+	}
+	return resp
+}
+
+// describeOffsets describes the named partitions, or with nil all that have state.
+func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics []askedTopic,
+	state []share.Progress) (all []describedTopic) {
+	named, progress := topics != nil, map[store.TP]*share.Progress{}
+	for i, p := range state {
+		if progress[byName(p.TP)] = &state[i]; named {
+			continue
+		}
+		if i == 0 || state[i-1].Topic != p.Topic {
+			topics = append(topics, askedTopic{Topic: p.Topic})
+		}
+		topics[len(topics)-1].Partitions = append(topics[len(topics)-1].Partitions, p.Partition)
+	}
+	ends := s.ends(ctx, state)
+	marked := fronttag.Marked(&r.Msg.(*kmsg.DescribeShareGroupOffsetsRequest).UnknownTags)
+	for _, t := range topics {
+		out := describedTopic{Topic: t.Topic}
+		denied := named && !s.guard.May(r.Caller, auth.Describe, auth.Topic, t.Topic)
+		if !denied {
+			out.TopicID = s.idOf(t.Topic)
+		}
+		for _, n := range t.Partitions {
+			part := describedPartition{Partition: n, StartOffset: -1, LeaderEpoch: -1, Lag: -1}
+			if p := progress[store.TP{Topic: t.Topic, Partition: n}]; denied {
+				part.ErrorCode, part.ErrorMessage = errorFields(kerr.TopicAuthorizationFailed, "")
+			} else if p != nil && p.ID == out.TopicID {
+				part.StartOffset = p.Start
+				if e, known := ends[byName(p.TP)]; known {
+					part.LeaderEpoch, part.Lag = e.epoch, p.Lag(e.high)
+				}
+				if marked {
+					fronttag.Backlog{Acquired: p.Acquired, Staged: p.Staged, Dead: p.Dead}.Attach(&part.UnknownTags)
+				}
+			}
+			out.Partitions = append(out.Partitions, part)
+		}
+		all = append(all, out)
+	}
+	return all
+}
+
+// idOf returns a topic's id, or zero.
+func (s *Handlers) idOf(topic string) (id [16]byte) {
+	if t := s.node.Store.Catalog().ByName[topic]; t != nil {
+		id = t.ID
+	}
+	return id
+}
+
+// AlterShareGroupOffsets moves the start offsets of a group without members, and creates a group that is missing.
+func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.AlterShareGroupOffsetsRequest)
+	resp := &kmsg.AlterShareGroupOffsetsResponse{Version: req.Version}
+	if no := s.checkLevel(); no != nil {
+		resp.ErrorCode, resp.ErrorMessage = no.Code, &no.Why
+		return resp
+	}
+	q := share.Queue{Group: req.GroupID}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			q.Partitions = append(q.Partitions,
+				share.Progress{TP: share.TP{Topic: t.Topic, Partition: p.Partition}, Start: p.StartOffset})
+		}
+	}
+	codes, err := api.Await(func(done func([]*kerr.Error, *kerr.Error)) { s.queues.Reset(q, done) })
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)
+		return resp
+	}
+	for _, t := range req.Topics {
+		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: s.idOf(t.Topic)}
+		for _, p := range t.Partitions {
+			part := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition}
+			part.ErrorCode, part.ErrorMessage = errorFields(codes[0], "")
+			out.Partitions, codes = append(out.Partitions, part), codes[1:]
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}
+
+// DeleteShareGroupOffsets makes a group without members forget topics.
+func (s *Handlers) DeleteShareGroupOffsets(r *api.Request) kmsg.Response {
+	req := r.Msg.(*kmsg.DeleteShareGroupOffsetsRequest)
+	resp := &kmsg.DeleteShareGroupOffsetsResponse{Version: req.Version}
+	var topics []string
+	for _, t := range req.Topics {
+		topics = append(topics, t.Topic)
+	}
+	codes, err := ask(s, req.GroupID, func(id string, done func([]*kerr.Error, *kerr.Error)) {
+		s.queues.DeleteOffsets(id, topics, done)
+	})
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)
+		return resp
+	}
+	for i, name := range topics {
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: name, TopicID: s.idOf(name)}
+		out.ErrorCode, out.ErrorMessage = errorFields(codes[i], "")
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}

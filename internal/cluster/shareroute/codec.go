@@ -1,0 +1,149 @@
+package shareroute
+
+import (
+	"encoding/binary"
+
+	"sekali/internal/share"
+)
+
+// codec runs a list of fields in either direction. Numbers are varints; strings and lists begin with their length.
+// Bytes after the last field are ignored, so a later release may add fields at the end of a message.
+type codec struct {
+	decoding, bad bool
+	b             []byte // encoding: the output so far; decoding: the rest of the input
+}
+
+func encode[T any](v *T, fields func(*codec, *T)) []byte {
+	c := codec{b: make([]byte, 0, 128)}
+	fields(&c, v)
+	return c.b
+}
+
+// decode returns a value that shares no memory with b.
+func decode[T any](b []byte, fields func(*codec, *T)) (v T, ok bool) {
+	c := codec{decoding: true, b: b}
+	fields(&c, &v)
+	return v, !c.bad
+}
+
+func numbers[T ~int8 | ~int16 | ~int32 | ~int64 | ~int](c *codec, all ...*T) {
+	for _, v := range all {
+		if !c.decoding {
+			c.b = binary.AppendVarint(c.b, int64(*v))
+		} else if n, size := binary.Varint(c.b); size > 0 && int64(T(n)) == n {
+			*v, c.b = T(n), c.b[size:]
+		} else {
+			c.bad, c.b = true, nil
+		}
+	}
+}
+
+func (c *codec) flags(all ...*bool) {
+	for _, v := range all {
+		var n int8
+		if *v {
+			n = 1
+		}
+		if numbers(c, &n); c.decoding {
+			*v = n != 0
+		}
+	}
+}
+
+// length codes the length of something whose elements take at least a byte each.
+func (c *codec) length(n int) int {
+	if numbers(c, &n); c.decoding && (n < 0 || n > len(c.b)) {
+		c.bad, c.b, n = true, nil, 0
+	}
+	return n
+}
+
+func (c *codec) text(v *string) {
+	if n := c.length(len(*v)); c.decoding {
+		*v, c.b = string(c.b[:n]), c.b[n:]
+	} else {
+		c.b = append(c.b, *v...)
+	}
+}
+
+func list[T any](c *codec, v *[]T, fields func(*codec, *T)) {
+	for i, n := 0, c.length(len(*v)); i < n && !c.bad; i++ {
+		if c.decoding {
+			*v = append(*v, *new(T))
+		}
+		fields(c, &(*v)[i])
+	}
+}
+
+func (c *codec) call(v *share.Call) {
+	c.text(&v.Group)
+	numbers(c, &v.Node, &v.MaxRecords, &v.MaxBytes)
+	c.flags(&v.Session, &v.Exact, &v.Dry)
+	list(c, &v.Parts, (*codec).part)
+}
+
+func (c *codec) part(v *share.Part) {
+	c.tp(&v.TP)
+	numbers(c, &v.LeaderEpoch)
+	list(c, &v.Acks, (*codec).ack)
+	c.flags(&v.Fetch, &v.Outline.Committed)
+	numbers(c, &v.LogStart, &v.Stable, &v.High, &v.Outline.From, &v.Outline.To)
+	list(c, &v.Outline.Batches, (*codec).batch)
+	c.question(&v.Answer)
+}
+
+func (c *codec) tp(v *share.TP) {
+	c.text(&v.Topic)
+	if c.decoding {
+		c.b = c.b[copy(v.ID[:], c.b):]
+	} else {
+		c.b = append(c.b, v.ID[:]...)
+	}
+	numbers(c, &v.Partition)
+}
+
+func (c *codec) span(v *share.Span) {
+	numbers(c, &v.First, &v.Last)
+	numbers(c, &v.Count)
+}
+
+func (c *codec) ack(v *share.Ack) {
+	c.span(&v.Span)
+	numbers(c, &v.Incarnation)
+	numbers(c, &v.Type)
+}
+
+func (c *codec) batch(v *share.Batch) {
+	numbers(c, &v.First, &v.Last)
+	numbers(c, &v.Bytes)
+}
+
+func (c *codec) question(v *share.Question) {
+	numbers(c, &v.Kind)
+	numbers(c, &v.Of, &v.Offset)
+}
+
+func (c *codec) reply(v *share.Reply) {
+	numbers(c, &v.Code)
+	numbers(c, &v.LockMs)
+	c.flags(&v.Committed)
+	list(c, &v.Parts, (*codec).partReply)
+}
+
+func (c *codec) partReply(v *share.PartReply) {
+	numbers(c, &v.Code, &v.AckCode)
+	numbers(c, &v.Incarnation, &v.Next, &v.Ahead)
+	c.flags(&v.Ready, &v.Starved)
+	list(c, &v.Grants, (*codec).span)
+	c.question(&v.Ask)
+}
+
+type notice struct {
+	group string
+	tp    share.TP
+}
+
+func (c *codec) notice(v *notice) {
+	c.text(&v.group)
+	c.tp(&v.tp)
+}

@@ -1,0 +1,105 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/clock"
+	"sekali/internal/share"
+	"sekali/plog"
+)
+
+const (
+	// responseBytesMax bounds the batches of a response, which are copied. The first batch may be larger.
+	responseBytesMax = 8 << 20
+	// deliverWait bounds the reads for one response, during which the locks run.
+	deliverWait = 5 * time.Second
+)
+
+// deliver reads the records that the coordinator has granted. It reports to that what the log no longer has and what
+// cannot be sent, and leaves both out of the response.
+func (x *exchange) deliver(ctx context.Context) (next step) {
+	if !slices.ContainsFunc(x.parts, func(p *part) bool { return len(p.Acquired) > 0 }) {
+		return wait
+	}
+	reading, cancel := clock.WithTimeout(ctx, x.c.Clock, deliverWait)
+	defer cancel()
+	back, bytes := make([][]share.Ack, len(x.parts)), 0
+	for i, p := range x.parts {
+		gaps, unread, err := p.read(reading)
+		back[i] = append(acksOf(gaps, p.Incarnation, share.Gap), acksOf(unread, p.Incarnation, share.Unsent)...)
+		if bytes += len(p.Records); len(p.Acquired) > 0 {
+			next = respond
+		} else if err != nil {
+			next = max(next, x.failed(p, err))
+		}
+	}
+	sent := bytes > 0 && ctx.Err() == nil && (x.req.Charge == nil || x.req.Charge(bytes)) && x.remember()
+	call := share.Call{Group: x.req.Group, Session: x.req.Session}
+	for i, p := range x.parts {
+		if !sent {
+			back[i] = append(back[i], acksOf(p.Acquired, p.Incarnation, share.Unsent)...)
+			p.Acquired, p.Records = nil, nil
+		}
+		addAcks(&call, p.tp(), p.led.Epoch, back[i])
+	}
+	if len(call.Parts) > 0 {
+		x.call(call) // never repeated: an unsent receipt may be granted again. If it fails, the locks expire.
+	}
+	return next
+}
+
+// failed gives a part the error of a read, unless there is none or the log start has moved, which the next call reports.
+func (x *exchange) failed(p *part, err error) step {
+	if err == nil || errors.Is(err, plog.ErrRange) {
+		return again
+	}
+	p.fail(x.c.CodeOf(err))
+	return respond
+}
+
+// read fills Records with the batches of the offsets in Acquired. It takes out of Acquired, and returns, the offsets
+// that are proven to hold nothing to deliver and those that it could not read.
+func (p *part) read(ctx context.Context) (gaps, unread []share.Span, err error) {
+	unread, p.Acquired = p.Acquired, nil
+	// take moves the unread offsets below end to a list, and reports whether there were any.
+	take := func(end int64, to *[]share.Span) (took bool) {
+		for ; len(unread) > 0 && unread[0].First < end; took = true {
+			s := unread[0]
+			if s.Last >= end {
+				s.Last, unread[0].First = end-1, end
+			} else {
+				unread = unread[1:]
+			}
+			if n := len(*to) - 1; n >= 0 && (*to)[n].Last+1 == s.First && (*to)[n].Count == s.Count {
+				(*to)[n].Last = s.Last
+			} else {
+				*to = append(*to, s)
+			}
+		}
+		return took
+	}
+	add := func(v batch.View) bool {
+		take(v.BaseOffset(), &gaps)
+		if take(v.LastOffset()+1, &p.Acquired) {
+			p.Records = append(p.Records, v...)
+		}
+		return len(unread) > 0
+	}
+	// The first read is one batch. It tells about how many bytes an offset takes.
+	for perOffset := int64(0); len(unread) > 0; {
+		in := plog.ReadIn{From: unread[0].First, BytesMax: int(min(perOffset*unread[0].Len(), outlineBytes)),
+			Committed: p.hint.committed, Verify: true} // a client would reject the records of a bad batch for good
+		p.Records = slices.Grow(p.Records, in.BytesMax)
+		next, size, err := scan(ctx, p.led.Log, in, add)
+		if err != nil || next == in.From {
+			return gaps, unread, err
+		}
+		take(next, &gaps)
+		perOffset = int64(size)/(next-in.From) + 1
+	}
+	return gaps, nil, nil
+}

@@ -1,0 +1,314 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/clock"
+	"sekali/internal/share"
+	"sekali/plog"
+)
+
+const (
+	// recallEvery is how often a parked fetch asks again: a change of coordinator loses its notices.
+	recallEvery = time.Second
+	// awayPause lies between two calls while the coordinator is away.
+	awayPause = 50 * time.Millisecond
+	// ackPatience is how long a session's acknowledgements are repeated meanwhile. Clients do not repeat them, so their
+	// records would be delivered again. It outlasts the failover after a crash.
+	ackPatience = 2 * time.Second
+	// roundsMax bounds the calls in a row that deliver nothing, as over a long aborted transaction.
+	roundsMax = 64
+)
+
+// exchange is one request while it is served.
+type exchange struct {
+	*Leader
+	req     *Request
+	session *session // nil: none
+	serial  uint64
+	began   time.Duration
+	parts   []*part
+	woken   chan struct{}
+	resp    Response
+}
+
+// part is one partition of an exchange.
+type part struct {
+	Result
+	of           *exchange
+	named, fetch bool
+	acks         []Acks // nil once they have their outcome
+	unsure       bool   // a call with them has failed, and may have applied them
+
+	// As of the latest round.
+	led     Led
+	offsets plog.Offsets
+	hint    hint
+	notices uint64
+	users   int
+	served  uint64
+	unread  error // why the coordinator did not get its outline or answer
+
+	cursor *cursor
+	turn   bool // it was woken for this partition; under Leader.mu
+}
+
+func (p *part) tp() share.TP {
+	return share.TP{Topic: p.led.Topic, ID: p.Topic, Partition: p.Partition}
+}
+
+// limit is the offset below which the group may read.
+func (p *part) limit() int64 {
+	if p.hint.committed {
+		return p.offsets.Stable
+	}
+	return p.offsets.High
+}
+
+// dry reports that the request waits for records without acquiring them.
+func (x *exchange) dry() bool { return x.req.Fetch && !x.req.Session && x.req.MaxRecords <= 0 }
+
+// begin lists the partitions of the request and of its session. interrupt ends the request's waits.
+func (x *exchange) begin(conn context.Context, interrupt func()) (err *kerr.Error) {
+	req, byKey := x.req, map[Key]*part{}
+	partOf := func(k Key) *part {
+		if byKey[k] == nil {
+			byKey[k] = &part{Result: Result{Key: k}, of: x}
+			x.parts = append(x.parts, byKey[k])
+		}
+		return byKey[k]
+	}
+	for _, a := range req.Parts {
+		p := partOf(a.Key)
+		p.named, p.fetch, p.acks = true, req.Fetch && !req.Session, append(p.acks, a.Acks...)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.lastSerial++
+	x.serial = x.lastSerial
+	if !req.Session {
+		return nil
+	}
+	if x.session, err = x.advance(conn, req); err != nil || !req.Fetch {
+		return err
+	}
+	x.session.interrupt() // its client has given that fetch up
+	x.session.interrupt = interrupt
+	if req.MaxRecords > 0 && req.Epoch != finalEpoch {
+		for k := range x.session.parts {
+			partOf(k).fetch = true
+		}
+	}
+	return nil
+}
+
+// step is what follows a round. Of several, the highest holds.
+type step int
+
+const (
+	wait    step = iota // nothing can be granted
+	pause               // the coordinator or the partition is not ready
+	again               // another call may get records
+	respond             // with records or errors
+)
+
+func (x *exchange) run(ctx context.Context) {
+	for rounds := 1; ; rounds++ {
+		next := x.round(ctx)
+		spent := x.c.Clock.Mono() - x.began
+		left := x.req.Wait - spent
+		switch {
+		case next == respond || ctx.Err() != nil:
+			return
+		case next == again:
+			if rounds >= roundsMax {
+				return
+			}
+		case next == pause && x.session == nil:
+			x.resp.Err = kerr.CoordinatorNotAvailable
+			return
+		case next == pause:
+			if slices.ContainsFunc(x.parts, func(p *part) bool { return p.acks != nil }) {
+				left = ackPatience - spent
+			}
+			if left <= 0 || !clock.SleepUnless(x.c.Clock, min(left, awayPause), ctx.Done()) {
+				return
+			}
+		default:
+			if left <= 0 || !x.park(ctx, min(left, recallEvery)) && left <= recallEvery || ctx.Err() != nil {
+				return
+			}
+			rounds = 0
+		}
+	}
+}
+
+// round makes one call, and reads what that has granted.
+func (x *exchange) round(ctx context.Context) step {
+	next := x.resolve()
+	call, called := x.prepare(ctx)
+	if len(called) == 0 {
+		return next
+	}
+	reply := x.call(call)
+	if reply.Code != 0 {
+		if err := kerr.TypedErrorForCode(reply.Code); !err.Retriable {
+			x.resp.Err = err
+			return respond
+		}
+		for _, p := range called {
+			p.unsure = true
+		}
+		return pause
+	}
+	x.resp.LockMs = reply.LockMs
+	x.mu.Lock()
+	for i, p := range called {
+		next = max(next, x.note(p, &call.Parts[i], &reply.Parts[i], reply.Committed))
+	}
+	x.mu.Unlock()
+	return max(next, x.deliver(ctx))
+}
+
+// resolve finds each partition's log and cursor, or its error, and orders the partitions.
+func (x *exchange) resolve() (next step) {
+	allowed, fetches := map[[16]byte]bool{}, false
+	for _, p := range x.parts {
+		if !p.fetch && p.acks == nil {
+			continue
+		}
+		var code int16
+		p.led, code = x.c.Lead(p.Key)
+		if code != kerr.UnknownTopicID.Code {
+			if _, asked := allowed[p.Topic]; !asked {
+				allowed[p.Topic] = x.req.MayRead(p.Topic)
+			}
+			if !allowed[p.Topic] {
+				code = kerr.TopicAuthorizationFailed.Code
+			}
+		}
+		if code != 0 {
+			p.fail(code)
+		} else if p.fetch {
+			p.offsets, fetches = p.led.Log.Offsets(), true
+		}
+	}
+	if !fetches {
+		return respond
+	}
+	x.mu.Lock()
+	for _, p := range x.parts {
+		if p.Code != 0 {
+			next = respond
+		}
+		if !p.fetch {
+			continue
+		}
+		if !p.led.Settled {
+			next = max(next, pause)
+		}
+		if p.cursor == nil {
+			p.cursor = x.use(cursorKey{x.req.Group, p.Key}, x.began)
+		}
+		c := p.cursor
+		p.hint, p.notices, p.users, p.served = c.hint, c.notices, c.users, c.served
+	}
+	x.mu.Unlock()
+	slices.SortFunc(x.parts, func(a, b *part) int { return cmp.Or(cmp.Compare(a.served, b.served), a.compare(b.Key)) })
+	return next
+}
+
+// fail gives what is left of a part an error.
+func (p *part) fail(code int16) {
+	if p.acks != nil {
+		p.AckCode, p.acks = code, nil
+	}
+	if p.fetch {
+		p.Code, p.fetch = code, false
+	}
+}
+
+// prepare returns the next call, and the part that each of its partitions stands for.
+func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part) {
+	req := x.req
+	call = share.Call{Group: req.Group, Session: req.Session, MaxRecords: max(req.MaxRecords, 0),
+		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry()}
+	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, outlineWait)
+	defer cancel()
+	budget := outlineBytesMax
+	for _, p := range x.parts {
+		out := share.Part{TP: p.tp(), LeaderEpoch: p.led.Epoch, Fetch: p.fetch && p.led.Settled}
+		if p.acks != nil {
+			if out.Acks, p.AckCode = x.receiptsFor(p); p.AckCode != 0 {
+				p.acks = nil
+			}
+		}
+		if out.Fetch {
+			if p.unread = p.describe(ctx, &call, &out, &budget); !p.led.Log.Leads() {
+				p.fail(kerr.NotLeaderForPartition.Code)
+				continue
+			}
+		}
+		if out.Fetch || out.Acks != nil {
+			call.Parts, called = append(call.Parts, out), append(called, p)
+		}
+	}
+	return call, called
+}
+
+// note takes a partition's reply; under mu.
+func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, committed bool) step {
+	if p.acks != nil {
+		switch p.AckCode, p.acks = r.AckCode, nil; {
+		case r.AckCode == 0:
+			x.acknowledged(p, asked.Acks)
+		case p.unsure || r.AckCode != kerr.InvalidRecordState.Code && r.AckCode != kerr.InvalidRequest.Code:
+			p.AckCode = kerr.NotLeaderForPartition.Code
+		}
+	}
+	switch {
+	case !asked.Fetch:
+		return wait
+	case r.Code == kerr.FencedLeaderEpoch.Code:
+		p.fail(kerr.NotLeaderForPartition.Code)
+		return respond
+	case r.Code != 0: // the coordinator's view is behind this node's, or ahead of it
+		return pause
+	}
+	p.hint = hint{next: r.Next, ahead: r.Ahead, starved: r.Starved, committed: committed, ask: r.Ask}
+	p.cursor.hint, p.Acquired, p.Incarnation = p.hint, r.Grants, r.Incarnation
+	switch {
+	case len(r.Grants) > 0:
+		x.lastSerial++
+		p.cursor.served = x.lastSerial
+		return again // unless deliver finds the records
+	case r.Ready:
+		x.resp.Ready = true
+		return respond
+	case r.Ask.Kind == share.NoQuestion && (!r.Starved || r.Next >= p.limit()):
+		return wait
+	}
+	return x.failed(p, p.unread)
+}
+
+// response lists the partitions that have something to report.
+func (x *exchange) response() Response {
+	if x.resp.Err != nil {
+		return Response{Err: x.resp.Err}
+	}
+	for _, p := range x.parts {
+		if p.acks != nil { // Java's client throws at a coordinator's error
+			p.AckCode = kerr.NotLeaderForPartition.Code
+		}
+		if p.named || p.Code != 0 || len(p.Acquired) > 0 {
+			x.resp.Parts = append(x.resp.Parts, p.Result)
+		}
+	}
+	slices.SortFunc(x.resp.Parts, func(a, b Result) int { return a.compare(b.Key) })
+	return x.resp
+}

@@ -1,0 +1,98 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/share"
+	"sekali/plog"
+)
+
+const (
+	// An outline is read in pieces of outlineBytes. Those of one call read at most outlineBytesMax, within outlineWait.
+	outlineBytes    = 256 << 10
+	outlineBytesMax = 16 << 20
+	outlineWait     = 3 * time.Second
+	// outlineBatches leaves the coordinator room for the rest of the outline before.
+	outlineBatches = share.OutlineMax / 2
+)
+
+// scan reads once from in.From on. It shows visit each batch that has records to deliver, until visit returns false.
+// The offsets from in.From up to, but without, next that were not shown hold nothing to deliver (Q7).
+func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) bool) (next int64, size int, _ error) {
+	var read plog.Fetch
+	defer read.Release()
+	in.AtLeast1, in.Copy = true, true
+	if err := log.Read(ctx, in, &read); !log.Leads() {
+		return in.From, 0, plog.ErrDeposed
+	} else if err != nil {
+		return in.From, 0, err
+	}
+	if read.Size == 0 && !read.More {
+		if in.Committed {
+			return max(in.From, read.Stable), 0, nil
+		}
+		return max(in.From, read.High), 0, nil
+	}
+	next = in.From
+	aborted, abortedBelow := read.Aborted, map[int64]int64{} // by producer id: the offset of its abort marker
+	for _, rest := range read.Parts {
+		for len(rest) > 0 {
+			v, after, err := batch.Next(rest)
+			if err != nil {
+				return next, read.Size, err
+			}
+			for ; len(aborted) > 0 && aborted[0].First <= v.LastOffset(); aborted = aborted[1:] {
+				abortedBelow[aborted[0].PID] = aborted[0].Last
+			}
+			rest, next = after, max(next, v.LastOffset()+1)
+			pid, _ := v.Producer()
+			void := v.Count() == 0 || v.Attrs().Control() || v.Attrs().Transactional() && v.BaseOffset() < abortedBelow[pid]
+			if !void && v.LastOffset() >= in.From && !visit(v) {
+				return next, read.Size, nil
+			}
+		}
+	}
+	return next, read.Size, nil
+}
+
+// describe adds to a call what the coordinator is expected to need of the log. budget is the bytes left to read.
+func (p *part) describe(ctx context.Context, call *share.Call, out *share.Part, budget *int) (err error) {
+	out.LogStart, out.Stable, out.High = p.offsets.Start, p.offsets.Stable, p.offsets.High
+	if q := p.hint.ask; q.Kind != share.NoQuestion {
+		if q.Kind == share.EpochEnd {
+			q.Offset, err = p.led.Log.EpochEnd(ctx, int32(q.Of))
+		} else {
+			q.Offset, err = p.led.Log.OffsetForTime(ctx, q.Of)
+		}
+		if err != nil {
+			return err
+		}
+		out.Answer = q
+	}
+	// The other fetches of the group take their share before the hint is renewed.
+	records := min(int64(max(call.MaxRecords, 1))*int64(p.users), share.UnfinishedMax)
+	if p.hint.next < 0 || !p.hint.starved && p.hint.ahead >= records {
+		return nil
+	}
+	from, bytes := max(p.hint.next, p.offsets.Start), int64(max(call.MaxBytes, 1))
+	o := share.Outline{From: from, To: from, Committed: p.hint.committed}
+	add := func(v batch.View) bool {
+		o.Batches = append(o.Batches, share.Batch{First: v.BaseOffset(), Last: v.LastOffset(), Bytes: int32(len(v))})
+		records, bytes = records-int64(v.Count()), bytes-int64(len(v))
+		return len(o.Batches) < outlineBatches
+	}
+	for size := 1; size > 0 && err == nil && o.To < p.limit(); *budget -= size {
+		if records <= 0 || bytes <= 0 || *budget <= 0 || len(o.Batches) >= outlineBatches {
+			break
+		}
+		o.To, size, err = scan(ctx, p.led.Log, plog.ReadIn{From: o.To, BytesMax: outlineBytes, Committed: o.Committed}, add)
+	}
+	if o.To == from {
+		return err
+	}
+	p.offsets = p.led.Log.Offsets() // the read may have seen more
+	out.Stable, out.High, out.Outline = p.offsets.Stable, p.offsets.High, o
+	return nil // an error recurs when the outline is to go on
+}
