@@ -143,7 +143,7 @@ func TestApiVersionsSaysWhatItServes(t *testing.T) {
 		if version < 3 {
 			continue
 		}
-		levels := map[string]int16{"metadata.version": 33, "transaction.version": 2, "group.version": 1}
+		levels := map[string]int16{"metadata.version": 33, "transaction.version": 2, "group.version": 1, "share.version": 2}
 		for _, f := range resp.SupportedFeatures {
 			if version == 3 && f.MinVersion < 1 || f.MaxVersion != levels[f.Name] {
 				t.Errorf("version %d: supported %+v", version, f)

@@ -186,9 +186,12 @@ var table = map[string]row{
 	}},
 	"internal/cluster/shareroute": {
 		project: []string{"group", "internal/cluster", "internal/cluster/peer", "internal/share"},
-		third:   []string{kerr},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
-	"internal/share/serve": {project: []string{"batch", "internal/clock", "internal/share", "plog"}, third: []string{kerr}},
+	"internal/share/serve": {
+		project: []string{"batch", "internal/clock", "internal/share", "plog"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
+	},
 	"internal/cluster/txnroute": {
 		project: []string{
 			"internal/cluster", "internal/cluster/peer", "coord", "plog", "batch", "internal/actor", "internal/clock",
@@ -341,7 +344,7 @@ var table = map[string]row{
 			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/fronttag",
 			"internal/share", "internal/share/queues", "internal/share/serve", "plog", "store", "wire",
 		},
-		third: []string{kerr, kmsg},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/broker/coordapi": {
 		project: []string{
