@@ -45,13 +45,13 @@ func (j *fakeJournal) Append(recs []Record, pid int64, epoch int16, guard uint64
 	if j.fail != nil {
 		err := j.fail
 		j.mu.Unlock()
-		done(0, err)
+		done(-1, err)
 		return
 	}
 	if j.most > 0 && sizeOf(recs) > j.most {
 		j.refused++
 		j.mu.Unlock()
-		done(0, ErrTooLarge)
+		done(-1, ErrTooLarge)
 		return
 	}
 	if _, isOpen := j.open[pid]; pid >= 0 && !isOpen {

@@ -94,8 +94,8 @@ func TestIdleChangesAreNamedOnce(t *testing.T) {
 		set(cluster.CordonSetting, "*"), set("log.retention.ms", "5"))
 	mustAlter(t, n.dial(), "1", set("max.connections", "50"))
 	alter(n.dial(), false, kmsg.ConfigResourceTypeGroupConfig, "g", set("share.isolation.level", "read_committed"),
-		set("consumer.session.timeout.ms", "50000"))
-	for _, names := range []string{"cordoned.log.dirs, log.preallocate, num.io.threads", "share.isolation.level"} {
+		set("consumer.session.timeout.ms", "50000"), set("streams.num.standby.replicas", "1"))
+	for _, names := range []string{"cordoned.log.dirs, log.preallocate, num.io.threads", "streams.num.standby.replicas"} {
 		if got := lines.with("settings", names); len(got) != 1 {
 			t.Errorf("%s: %v", names, got)
 		}

@@ -63,6 +63,8 @@ type repair struct {
 
 	kept []coord.Logged // appended to __transaction_state, for the transactions that are in doubt
 
+	queues bool // share groups may keep their state here
+
 	recovery, mark store.Offsets // of the directory as they were read; nil: unreadable
 	starts         store.Offsets
 }
@@ -70,7 +72,7 @@ type repair struct {
 func newRepair(p *partCheck) *repair {
 	return &repair{part: p.out, dir: p.dir, segs: p.segs, snaps: slices.Clone(p.snaps), start: p.start, first: p.segs0(),
 		every: p.cfg.IndexInterval, at: -1, to: -1, newStart: -1, oldEnd: p.mark, recovery: p.k.recovery, mark: p.k.marks,
-		starts: p.k.starts, told: &p.epochs, idFiles: p.idFiles}
+		starts: p.k.starts, told: &p.epochs, idFiles: p.idFiles, queues: p.mayHoldQueues()}
 }
 
 // cuts tells whether the log itself gets shorter.
@@ -248,6 +250,7 @@ func (r *repair) describe(w io.Writer) {
 	}
 	r.describeIDFiles(w)
 	r.describeKept(w)
+	r.describeQueues(w)
 	if r.epochs {
 		fmt.Fprintf(w, "  write %s anew from the batches\n", r.path(epochName))
 	}

@@ -10,11 +10,11 @@ import (
 
 // Learn adds an outline, which replaces what was known of its offsets. One that is malformed is ignored.
 func (p *Partition) Learn(o Outline) {
-	if o.Committed != p.committed || !(Span{First: o.From, Last: o.To - 1}).valid() {
-		return
-	}
 	if len(o.Batches) > OutlineMax {
 		o.Batches, o.To = o.Batches[:OutlineMax], min(o.To, o.Batches[OutlineMax].First)
+	}
+	if o.Committed != p.committed || !(Span{First: o.From, Last: o.To - 1}).valid() {
+		return
 	}
 	fresh, next := make([]Batch, 0, len(o.Batches)+3), o.From
 	from, to := p.outlined(o.From), p.outlined(o.To)
@@ -22,6 +22,9 @@ func (p *Partition) Learn(o Outline) {
 		fresh = append(fresh, Batch{p.outline[from].First, o.From - 1, p.outline[from].Bytes})
 	}
 	for _, b := range o.Batches {
+		if b.Last < o.From || b.First >= o.To {
+			continue
+		}
 		b = Batch{max(b.First, o.From), min(b.Last, o.To-1), max(b.Bytes, 1)}
 		if b.First < next || b.Last < b.First {
 			return

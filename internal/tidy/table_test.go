@@ -527,6 +527,7 @@ var table = map[string]row{
 	"internal/render": {},
 	"internal/fsck": {
 		project: []string{
+			"internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
 			"internal/twophase",

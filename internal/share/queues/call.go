@@ -29,7 +29,7 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 			r.respond(false, func() { done(c.reply) })
 			return
 		}
-		r.rejected = func() { c.granted((*partition).Revoke) }
+		r.rejected = func() { c.granted(revoke) }
 		r.commit(g, func() {
 			c.granted(c.deliver)
 			done(c.reply)
@@ -192,6 +192,12 @@ func (c *call) granted(fn func(*partition, []share.Span)) {
 			c.g.settle(p, c.g.settings())
 		}
 	}
+}
+
+// revoke sends no notice: the fetches that it woke would fail too, and wake each other without end.
+func revoke(p *partition, grants []share.Span) {
+	p.Revoke(grants)
+	p.parked = false
 }
 
 func (c *call) deliver(p *partition, grants []share.Span) {

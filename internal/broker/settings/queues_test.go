@@ -1,0 +1,31 @@
+package settings
+
+import (
+	"testing"
+	"time"
+
+	"sekali/internal/share"
+)
+
+func TestParseQueue(t *testing.T) {
+	c := Defaults()
+	for _, byTake := range []bool{false, true} {
+		if got := parseQueue(nil, byTake, c.Get); got != share.Defaults(byTake) {
+			t.Errorf("defaults: %+v", got)
+		}
+	}
+	got := parseQueue(map[string]string{
+		queueLock: "1", queueLimit: "3", queueWindow: "100", queueStart: "by_duration:P2DT3H4M5.5S", queueRenew: "false",
+		queueIsolation: "read_uncommitted", queueDeadTopic: "dlq.A", queueDeadCopy: "true",
+	}, true, c.Get)
+	want := share.Defaults(false)
+	want.Lock, want.DeliveryLimit, want.Window, want.Renew = 15*time.Second, 3, 100, false
+	want.Start, want.StartAge = share.ByDuration, 51*time.Hour+4*time.Minute+5500*time.Millisecond
+	want.DeadTopic, want.DeadCopy = "dlq.A", true
+	if got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	if age := isoDuration("p99999999999999d"); age < 50*365*24*time.Hour {
+		t.Errorf("an age that overflows is %v", age)
+	}
+}

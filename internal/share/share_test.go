@@ -1,0 +1,136 @@
+package share
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// fresh is a state of incarnation 1 at offset 0, under read_committed.
+func fresh() *Partition {
+	p := NewPartition(Progress{}, 1)
+	p.Isolate(true)
+	p.Lead(0, 0)
+	return p
+}
+
+// take delivers from a log whose batches have so many records and 100 bytes.
+func take(p *Partition, batch int64, b Budget, set *Settings) []Span {
+	next, _ := p.Wanted()
+	o := Outline{From: next, To: next / batch * batch, Committed: true}
+	for range 10 {
+		o.Batches, o.To = append(o.Batches, Batch{o.To, o.To + batch - 1, 100}), o.To+batch
+	}
+	p.Learn(o)
+	grants, _ := p.Grant(&b, OffsetMax, set)
+	p.Deliver(grants, 1)
+	p.Settle(set)
+	return grants
+}
+
+func TestGrantLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		batch int64
+		Budget
+		want string
+	}{
+		"rounded":         {10, Budget{Records: 11, Bytes: 1000}, "0-19:1"},
+		"exact":           {10, Budget{Records: 11, Bytes: 1000, Exact: true}, "0-10:1"},
+		"no records":      {10, Budget{Bytes: 1000}, ""},
+		"dry":             {10, Budget{Records: 1, Bytes: 1000, Dry: true}, ""},
+		"bytes":           {10, Budget{Records: 99, Bytes: 299}, "0-19:1"},
+		"one large batch": {10, Budget{Records: 99, Bytes: 1}, "0-9:1"},
+		"rounded window":  {1500, Budget{Records: 9999, Bytes: 1000}, "0-2999:1"},
+		"exact window":    {1500, Budget{Records: 9999, Bytes: 1000, Exact: true}, "0-1999:1"},
+		"huge batch":      {99999, Budget{Records: 1, Bytes: 1000}, "0-16383:1"},
+	} {
+		set := Defaults(true)
+		if got := FormatReceipts(take(fresh(), c.batch, c.Budget, &set)); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestHeldRecordStopsNothingAndStateStaysSmall(t *testing.T) {
+	p, set := fresh(), Defaults(true)
+	take(p, 100, Budget{Records: 1, Exact: true}, &set)
+	for range 1000 {
+		grants := take(p, 100, Budget{Records: 1000, Bytes: 1000}, &set)
+		if err := p.Acknowledge([]Ack{{grants[0], 1, Accept}}, 0, &set); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if p.Settle(&set); p.end != 1_000_000 || p.Progress().Start != 0 || p.Weight() > 4096 {
+		t.Errorf("%+v takes %d bytes", p.Progress(), p.Weight())
+	}
+}
+
+func TestCountDoesNotWrap(t *testing.T) {
+	p, set := fresh(), Defaults(true)
+	p.runs, p.end = runs{{Span: Span{Count: CountMax - 1}}}, 1
+	for _, how := range []AckType{Unsent, Return} {
+		grants := take(p, 1, Budget{Records: 1}, &set)
+		if err := p.Acknowledge([]Ack{{grants[0], 1, how}}, 0, &set); err != nil || grants[0].Count != CountMax {
+			t.Fatal(grants, err)
+		}
+	}
+	if got := p.Dead(); !slices.Equal(got, []Failed{{Span{Count: CountMax}, DeliveryLimit}}) {
+		t.Error(got)
+	}
+}
+
+func TestAcknowledgeIsAllOrNothing(t *testing.T) {
+	p, set := fresh(), Defaults(true)
+	set.Renew = false
+	take(p, 5, Budget{Records: 1}, &set)
+	for bad, want := range map[Ack]error{
+		{Span{2, 5, 1}, 1, Accept}: ErrStale, {Span{2, 2, 2}, 1, Reject}: ErrStale, {Span{2, 2, 1}, 2, Accept}: ErrStale,
+		{Span{2, 2, 1}, 1, Renew}: ErrStale, {Span{1, 2, 1}, 1, Reject}: ErrMalformed, {Span{2, 2, 1}, 1, 9}: ErrMalformed,
+		{Span{3, 2, 1}, 1, Release}: ErrMalformed, {Span{2, 1<<63 - 1, 1}, 1, Release}: ErrMalformed,
+	} {
+		err := p.Acknowledge([]Ack{{Span{0, 1, 1}, 1, Accept}, bad}, 0, &set)
+		if !errors.Is(err, want) || p.Settle(&set).Changed {
+			t.Errorf("%v: %v, want %v and no change", bad, err, want)
+		}
+	}
+}
+
+func TestParseReceipts(t *testing.T) {
+	if got, err := ParseReceipts("47:2,42-44:1,40-42:1,47:2"); err != nil || FormatReceipts(got) != "40-44:1,47:2" {
+		t.Error(got, err)
+	}
+	for _, bad := range []string{
+		"", "1", "1:", ":1", "1:0", "-1:1", "+1:1", "2-1:1", "1:1,", "1: 1", "1:32768", "1:65537", "9223372036854775807:1",
+		strings.Repeat("1:1,", UnfinishedMax) + "1:1",
+	} {
+		if _, err := ParseReceipts(bad); !errors.Is(err, ErrMalformed) {
+			t.Errorf("%.30q: %v", bad, err)
+		}
+	}
+	if _, err := ParseReceipts("1-3:1,2:2"); !errors.Is(err, ErrStale) {
+		t.Error(err)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	p := NewPartition(Progress{Start: 3, Done: []Span{{First: 5, Last: 9}}}, 1)
+	f.Add(Key{Type: KeyGroup}.Encode(), (&Group{Fresh: map[string]Bits{"t": AllOf([16]byte{1}, 9)}}).Encode())
+	f.Add(Key{Type: KeyState, Group: "g"}.Encode(), (&State{p, true}).Encode())
+	f.Add(Key{KeyClaim, "g", TP{Topic: "t"}, 7}.Encode(), (&Claim{1, []Span{{3, 4, 1}}}).Encode())
+	f.Add([]byte{}, []byte("40-44:1,47:2"))
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		if spans, err := ParseReceipts(string(value)); err == nil {
+			if again, err := ParseReceipts(FormatReceipts(spans)); err != nil || !slices.Equal(again, spans) {
+				t.Fatalf("%v became %v, %v", spans, again, err)
+			}
+		}
+		if k, v, err := Decode(key, value); err == nil && v != nil {
+			v.Fields(func(string, any) {})
+			if k2, v2, err := Decode(k.Encode(), v.Encode()); err != nil || k2 != k || !reflect.DeepEqual(v, v2) {
+				t.Fatalf("%v %v became %v %v, %v", k, v, k2, v2, err)
+			}
+		}
+	})
+}
