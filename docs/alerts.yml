@@ -170,6 +170,21 @@ groups:
         annotations:
           summary: "part of the transaction log of {{ $labels.instance }} went offline"
           action: Transactional ids of that partition get NOT_COORDINATOR until it is reopened. Look at the disk.
+  - name: sekali-queues
+    rules:
+      - alert: SekaliQueueDropsRecords
+        expr: increase(sekali_queue_dropped_records_total{cause!="rejected"}[1h]) > 0 or (sekali_queue_dropped_records_total{cause!="rejected"} > 0 unless (last_over_time(sekali_queue_dropped_records_total{cause!="rejected"}[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
+        labels: {severity: critical}
+        annotations:
+          summary: "a queue on {{ $labels.instance }} dropped records that no worker had finished: {{ $labels.cause }}"
+          action: The log names the group and the offsets. Give the queue a dead-letter topic, or its topic a longer retention.
+      - alert: SekaliDeadLettersFail
+        expr: rate(sekali_queue_dead_letter_failures_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write dead letters"
+          action: The log has the cause. The records wait, and their partition stops when share.partition.max.record.locks of them do.
   - name: sekali-groups
     rules:
       - alert: SekaliGroupFallsBehind

@@ -90,15 +90,22 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 				if own {
 					line.Source = "group"
 				}
-				family, _, _ := strings.Cut(s.Name, ".")
-				queue := queues[r.ResourceName].GroupType == "share"
-				if own || !queue && family == "consumer" || queue && (family == "share" || family == "errors") {
+				if own || showsDefault(s.Name, queues[r.ResourceName].GroupType == "share") {
 					all = append(all, line)
 				}
 			}
 		}
 	}
 	return all, errors.Join(errs...)
+}
+
+// showsDefault leaves out the two defaults that depend on who has created a queue: the broker reports Kafka's.
+func showsDefault(name string, queue bool) bool {
+	family, _, _ := strings.Cut(name, ".")
+	if !queue {
+		return family == "consumer"
+	}
+	return family == "errors" || family == "share" && name != "share.auto.offset.reset" && name != "share.isolation.level"
 }
 
 func textOf(s *string) string {

@@ -77,6 +77,8 @@ lasting TransactionStaysPrepared 0 sekali_transaction_oldest_prepared_seconds 60
 lasting TransactionsTimeOut 11 'sekali_transactions_aborted_total{cause="timeout"}' 7 0+1
 lasting ProducersFenceEachOther 11 'sekali_transactions_aborted_total{cause="fence"}' 0+5 0+100
 lasting MarkersNotWritten 6 sekali_transaction_marker_retries_total 7 0+1
+event QueueDropsRecords 'sekali_queue_dropped_records_total{cause="retention"}'
+lasting DeadLettersFail 11 sekali_queue_dead_letter_failures_total 7 0+1
 event TransactionLogOffline sekali_transaction_log_failures_total
 
 lasting GroupFallsBehind 16 sekali_group_lag 20000-10 20000+10

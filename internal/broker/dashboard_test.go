@@ -12,6 +12,7 @@ import (
 
 	"sekali/auth"
 	"sekali/group"
+	"sekali/internal/front"
 	"sekali/internal/metrics/series"
 	"sekali/internal/mirror/monitor"
 	mirrorstatus "sekali/internal/mirror/status"
@@ -60,6 +61,9 @@ func busyMetrics(t *testing.T) exposed {
 	}, func(codes []*kerr.Error, _ uint64) { committed <- codes[0] })
 	if code := <-committed; code != nil {
 		t.Fatal(code)
+	}
+	if _, err := n.Front().As(front.Owner).Take(t.Context(), "q", "t", front.TakeOptions{}); err != nil {
+		t.Fatal(err)
 	}
 	ask[*kmsg.ApiVersionsResponse](c, minimal(18, 3))
 	status, body := get(t, "http://"+n.adminAddr().String()+"/metrics")

@@ -30,6 +30,8 @@ func (s *secure) webAs(user string) *webClient {
 	return s.webAt(webPassword, user+":"+user, &http.Transport{})
 }
 
+var queueNeeds = []need{onTopic(auth.Read), {auth.Read, auth.Group, "q"}}
+
 // webGuards has a request for each route, and the rights without any of which it is denied.
 var webGuards = []struct {
 	line, body string
@@ -61,6 +63,11 @@ var webGuards = []struct {
 	{"GET /v1/groups/g/offsets?topic=t", "", 200, []need{onTopic(auth.Describe), onGroup(auth.Describe)}},
 	{"PUT /v1/groups/g/offsets", `{"offsets": [{"topic": "t", "partition": 0, "offset": 1}]}`, 200,
 		[]need{onTopic(auth.Read), onGroup(auth.Read)}},
+	{postQueue + "take", `{"topic": "t"}`, 200, queueNeeds},
+	{postQueue + "accept", staleReceipts, 409, queueNeeds},
+	{postQueue + "release", staleReceipts, 409, queueNeeds},
+	{postQueue + "reject", staleReceipts, 409, queueNeeds},
+	{postQueue + "renew", staleReceipts, 409, queueNeeds},
 	{"POST /v1/transactions/x/recover", "", 200, []need{onTxn(auth.Write), onTxn(auth.TwoPhaseCommit)}},
 	{"POST /v1/transactions/x/prepare", `{"claim": "0000000000000001"}`, 409,
 		[]need{onTxn(auth.Write), onTxn(auth.TwoPhaseCommit)}},

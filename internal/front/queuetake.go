@@ -118,6 +118,9 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 			err = cmp.Or(err, failed)
 		}
 	}
+	if err == nil && resp.ThrottleMillis > 0 && t.got.Bytes == 0 && t.c.remote != nil {
+		return withheld()
+	}
 	return err
 }
 

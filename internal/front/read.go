@@ -118,7 +118,7 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 	}
 	resp := got.(*kmsg.FetchResponse)
 	if resp.ThrottleMillis > 0 && resp.ErrorCode == 0 && len(resp.Topics) == 0 {
-		return errorf(ErrUnavailable, "a quota throttles this client; see sekali quota list").again()
+		return withheld()
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return cmp.Or(partitionError(resp.ErrorCode, nil, to.Name), malformed("the partition"))

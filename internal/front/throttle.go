@@ -108,3 +108,8 @@ func (c Caller) awaitUnmuted(ctx context.Context, k *conn) *Error {
 	k.muted = 0
 	return nil
 }
+
+// withheld is the error for a response that a quota may have emptied.
+func withheld() *Error {
+	return errorf(ErrUnavailable, "a quota throttles this client; see sekali quota list").again()
+}

@@ -292,7 +292,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
-			"internal/deadletter", "internal/share/queues",
+			"internal/share", "internal/deadletter", "internal/share/queues",
 			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner", "internal/broker/mirrorapi",
 			"internal/search",
@@ -562,7 +562,7 @@ var table = map[string]row{
 
 	"cmd/sekali": {
 		project: []string{
-			"internal/share",
+			"internal/front", "internal/share",
 			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
 			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",
 			"internal/search", "internal/fronttag", "internal/oauth", "internal/oauth/oauthclient",
