@@ -61,6 +61,8 @@ type Report struct {
 	MissingGroupSettings map[string]map[string]string `json:"missing_group_settings,omitempty"`
 	// MissingQuotas are the client quotas that the source has and Kafka has not.
 	MissingQuotas []Quota `json:"missing_quotas,omitempty"`
+	// Queues are the share groups of the exported topics.
+	Queues []Queue `json:"queues,omitempty"`
 }
 
 // offsetsTopic is not copied: its records are written anew.
@@ -127,8 +129,8 @@ func (x *exporter) all(ctx context.Context, plan []planned) error {
 			return fmt.Errorf("export: %s: %w", p.name(), err)
 		}
 	}
-	if len(offsets) == 0 {
-		return nil
+	if err := x.queues(); err != nil || len(offsets) == 0 {
+		return err
 	}
 	if err := x.offsets(offsets); err != nil {
 		return fmt.Errorf("export: committed offsets: %w", err)

@@ -13,6 +13,7 @@ import (
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/quota"
+	"sekali/internal/share"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -33,6 +34,7 @@ type source struct {
 	quotas        *quota.Table
 	gaps          bool                    // Kafka's compaction has left holes between segments
 	committed     map[string]group.Logged // committed offsets that hold, by the key of their record
+	queues        []*share.Stored
 	buf           []byte
 	read          func(int64)
 }
@@ -88,6 +90,10 @@ func openSource(o *Options) (*source, error) {
 	if s.committed, err = s.offsets(); err != nil {
 		return nil, fmt.Errorf("export: committed offsets: %w", err)
 	}
+	if s.queues, err = s.readQueues(); err != nil {
+		return nil, fmt.Errorf("export: queues: %w", err)
+	}
+	s.spellOutDefaults()
 	return s, nil
 }
 

@@ -50,6 +50,7 @@ func (c *exportCmd) Run(s streams) error {
 		printSettingsToAdd(s.err, rep.MissingGroupSettings)
 	}
 	warnMissingQuotas(s.err, rep.MissingQuotas)
+	warnOfQueues(s.err, rep.Queues)
 	if c.JSON {
 		return printJSON(s.out, rep)
 	}
@@ -77,6 +78,17 @@ func warnMissingSettings(w io.Writer, missing map[string]map[string]string) {
 		"soon after it starts. Set them with kafka-configs.sh --alter --topic TOPIC --add-config SETTINGS, stop Kafka, "+
 		"and export again with --replace:")
 	printSettingsToAdd(w, missing)
+}
+
+// warnOfQueues names the files with which the queues get their positions in Kafka.
+func warnOfQueues(w io.Writer, queues []export.Queue) {
+	if len(queues) > 0 {
+		fmt.Fprintln(w, "warning: Kafka does not know these queues, and would skip or repeat their records. Before their "+
+			"workers start, run kafka-share-groups.sh --reset-offsets --execute --group GROUP --from-file FILE:")
+	}
+	for _, q := range queues {
+		fmt.Fprintf(w, "  %s: %s (finished offsets that Kafka will deliver again: %d)\n", cell(q.Group), q.File, q.Repeated)
+	}
 }
 
 // warnMissingQuotas names the quotas that Kafka lacks, each entity by the options of kafka-configs.sh.

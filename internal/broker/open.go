@@ -118,6 +118,9 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 		}
 	}
 	s.openRoutes()
+	if s.importing, err = newQueueImport(ctx, s); err != nil {
+		return err
+	}
 	if s.clustered {
 		if s.admin != nil {
 			s.admin.SetCheck(s.reporter.NotReady)

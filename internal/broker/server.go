@@ -102,6 +102,7 @@ type Server struct {
 	listeners  []*listener
 	front      *front.Client
 	letters    *deadletter.Sender
+	importing  *queueImport // nil without share groups from Kafka
 	web        web
 
 	door          door
@@ -138,6 +139,9 @@ func (s *Server) Epoch() int32 { return s.epoch }
 // AdminAddr is where the admin port listens, nil without one.
 func (s *Server) AdminAddr() net.Addr { return s.adminAddr() }
 
+// Image takes what a backup copies.
+func (s *Server) Image(ctx context.Context) (corenode.Image, error) { return s.core.Image(ctx) }
+
 // Recovery tells what opening the store found. It may be called at any time.
 func (s *Server) Recovery() store.Recovery { return s.store.Recovery() }
 
@@ -157,6 +161,9 @@ func (s *Server) Serve() error {
 	}
 	s.serveWeb()
 	s.goroutines.Go(s.letters.Run)
+	if s.importing != nil {
+		s.goroutines.Go(s.importing.run)
+	}
 	s.mu.Unlock()
 	s.adminReady()
 	ended := make(chan struct{})

@@ -90,6 +90,10 @@ func OwnerTags(message any) *kmsg.Tags {
 		return &m.UnknownTags
 	case *kmsg.OffsetCommitResponse:
 		return &m.UnknownTags
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		return &m.UnknownTags
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		return &m.UnknownTags
 	case *kmsg.CreateACLsRequest:
 		return &m.UnknownTags
 	case *kmsg.CreateACLsResponse:

@@ -188,6 +188,16 @@ var table = map[string]row{
 		project: []string{"group", "internal/cluster", "internal/cluster/peer", "internal/share"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
+	"internal/share/reset": {
+		project: []string{"internal/fronttag", "internal/share"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
+	},
+	"internal/share/kafkastate": {
+		project: []string{"internal/front", "internal/fronttag", "internal/share", "internal/share/reset"},
+		third: []string{
+			"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
+		},
+	},
 	"internal/share/serve": {
 		project: []string{"batch", "internal/clock", "internal/share", "plog"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
@@ -223,6 +233,7 @@ var table = map[string]row{
 			"internal/kraft", "internal/retention", "internal/quota",
 			"store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch",
 			"internal/vfs", "internal/clock", "internal/buf",
+			"internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -307,6 +318,7 @@ var table = map[string]row{
 			"internal/web/console", "internal/web/gate", "internal/firstbatch",
 			"internal/oauth", "meta", "plog", "store", "wire",
 			"internal/broker/shareapi",
+			"internal/share/kafkastate",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -343,6 +355,7 @@ var table = map[string]row{
 		project: []string{
 			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/fronttag",
 			"internal/share", "internal/share/queues", "internal/share/serve", "plog", "store", "wire",
+			"internal/share/reset",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -369,7 +382,8 @@ var table = map[string]row{
 	"internal/mirror/target": {
 		project: []string{
 			"batch", "pidmap", "plog", "internal/fronttag", "internal/mirror/owner",
-			"backup", "coord", "engine", "store", // for its tests
+			"backup", "coord", "engine", "store", // for its tests,
+			"internal/share", "internal/share/reset",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
@@ -425,6 +439,7 @@ var table = map[string]row{
 		project: []string{
 			"batch", "internal/mirror/policy", "internal/mirror/retry",
 			"internal/mirror/target",
+			"internal/share", "internal/share/reset",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
@@ -445,6 +460,7 @@ var table = map[string]row{
 			"batch", "internal/mirror/cut", "internal/mirror/journal",
 			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source",
 			"internal/mirror/standby", "internal/mirror/target",
+			"internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
@@ -453,12 +469,19 @@ var table = map[string]row{
 			"batch", "internal/mirror/cut", "internal/mirror/journal",
 			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source",
 			"internal/mirror/standby", "internal/mirror/status", "internal/mirror/target",
+			"internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
 	"internal/mirror/cut": {
-		project: []string{"batch", "coord", "group"},
-		third:   []string{"github.com/twmb/franz-go/pkg/kmsg"},
+		project: []string{
+			"batch", "coord", "group",
+			"internal/share",
+		},
+		third: []string{
+			"github.com/twmb/franz-go/pkg/kmsg",
+			"github.com/twmb/franz-go/pkg/kbin",
+		},
 	},
 	"internal/mirror/source": {
 		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/mirror/cut"},
@@ -502,8 +525,11 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kgo"},
 	},
 	"internal/mirror/policy": {
-		project: []string{"auth", "store"},
-		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
+		project: []string{
+			"auth", "store",
+			"internal/share",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 
 	"internal/tier/tierstatus": {project: []string{"internal/blob"}},

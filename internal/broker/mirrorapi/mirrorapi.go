@@ -112,10 +112,10 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 	if no := s.catchUp(); no != nil {
 		return reject(r, no)
 	}
-	if req, ok := r.Msg.(*kmsg.OffsetCommitRequest); ok {
+	if req, ok := r.Msg.(*kmsg.OffsetCommitRequest); ok || r.Msg.Key() == kmsg.AlterShareGroupOffsets.Int16() {
 		s.commits.Lock()
 		defer s.commits.Unlock()
-		if deletesOffsets(req) {
+		if ok && deletesOffsets(req) {
 			next = s.deleteOffsets
 		}
 	}
@@ -138,7 +138,7 @@ func (s *Handlers) checkGeneration(r *api.Request, sender owner.Owner) *api.Refu
 		return nil
 	}
 	switch r.Msg.(type) {
-	case *kmsg.OffsetCommitRequest, *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:
+	case *kmsg.OffsetCommitRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:
 		return api.Refuse(kerr.ProducerFenced, "the mirror has no journal")
 	}
 	return nil

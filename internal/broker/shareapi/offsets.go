@@ -11,6 +11,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/share/reset"
 	"sekali/store"
 )
 
@@ -36,6 +37,9 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 			out.ErrorCode, out.ErrorMessage = groupError(err, g.GroupID)
 		} else {
 			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
+			if q.ByTake {
+				fronttag.Mark(&out.UnknownTags)
+			}
 		}
 		seen[g.GroupID] = true
 		resp.Groups = append(resp.Groups, out)
@@ -100,14 +104,16 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = no.Code, &no.Why
 		return resp
 	}
-	q := share.Queue{Group: req.GroupID}
+	q, apply := share.Queue{Group: req.GroupID}, s.queues.Reset
+	if len(req.Topics) > 0 && fronttag.Marked(&req.Topics[0].UnknownTags) {
+		apply = s.queues.Adopt
+	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			q.Partitions = append(q.Partitions,
-				share.Progress{TP: share.TP{Topic: t.Topic, Partition: p.Partition}, Start: p.StartOffset})
+			q.Partitions = append(q.Partitions, reset.ProgressOf(t.Topic, &p))
 		}
 	}
-	codes, err := api.Await(func(done func([]*kerr.Error, *kerr.Error)) { s.queues.Reset(q, done) })
+	codes, err := api.Await(func(done func([]*kerr.Error, *kerr.Error)) { apply(q, done) })
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)
 		return resp

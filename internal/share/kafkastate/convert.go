@@ -1,0 +1,102 @@
+package kafkastate
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/front"
+	"sekali/internal/fronttag"
+	"sekali/internal/share"
+	"sekali/internal/share/reset"
+)
+
+// Convert gives each group its progress from Topic. It leaves alone a partition in which the group has a state, so it
+// may be repeated, also by several nodes at once. The caller keeps fetches away until it has succeeded.
+func Convert(ctx context.Context, c front.Caller, log *slog.Logger) error {
+	state, err := read(ctx, c)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", Topic, err)
+	}
+	topics, err := c.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	byID := map[[16]byte]front.Topic{}
+	for _, t := range topics {
+		byID[t.ID] = t
+	}
+	for _, inKafka := range state.Queues() {
+		q := share.Queue{Group: inKafka.Group}
+		for _, p := range inKafka.Partitions {
+			if int(p.Partition) >= len(byID[p.ID].Partitions) {
+				continue // its topic was deleted
+			}
+			p.Topic = byID[p.ID].Name
+			b, err := c.BoundsOf(ctx, p.Topic, p.Partition)
+			if err != nil {
+				return err
+			}
+			if p.Start < 0 && b.Start < b.End {
+				log.Warn("Kafka has stored no position of a share group in a partition with records; as after a restart of "+
+					"Kafka, share.auto.offset.reset applies", "group", q.Group, "topic", p.Topic, "partition", p.Partition)
+				continue
+			}
+			if p.Start < 0 {
+				p.Start = b.Start
+			}
+			q.Partitions = append(q.Partitions, p.Below(b.End))
+		}
+		if err := store(ctx, c, q); err != nil {
+			return fmt.Errorf("group %q: %w", q.Group, err)
+		}
+		log.Info("imported a share group from Kafka", "group", q.Group, "partitions", len(q.Partitions))
+	}
+	return nil
+}
+
+func read(ctx context.Context, c front.Caller) (state State, _ error) {
+	bounds, err := c.Bounds(ctx, Topic)
+	if err != nil {
+		return state, err
+	}
+	for n, b := range bounds {
+		for at := (front.Position{Topic: Topic, Partition: int32(n), Offset: b.Start}); at.Offset < b.End; {
+			page, err := c.Read(ctx, at, front.ReadOptions{Uncommitted: true})
+			if err != nil {
+				return state, err
+			}
+			for _, r := range page.Records {
+				if err := state.Add(r.Key, r.Value); err != nil {
+					return state, fmt.Errorf("partition %d, offset %d: %w", n, r.At.Offset, err)
+				}
+			}
+			at = page.Next
+		}
+	}
+	return state, nil
+}
+
+func store(ctx context.Context, c front.Caller, q share.Queue) error {
+	found, err := (&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: q.Group}).RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	if found.ErrorCode != 0 {
+		return kerr.ErrorForCode(found.ErrorCode)
+	}
+	for _, req := range reset.Requests(q) {
+		fronttag.Mark(&req.Topics[0].UnknownTags)
+		resp, err := c.RequestAt(ctx, found.NodeID, req)
+		if err != nil {
+			return err
+		}
+		if err := reset.Err(resp); err != nil {
+			return err
+		}
+	}
+	return nil
+}

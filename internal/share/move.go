@@ -1,0 +1,32 @@
+package share
+
+// Below returns the Start and Done of a log that ends at end.
+func (p Progress) Below(end int64) Progress {
+	out := Progress{TP: p.TP, Start: min(p.Start, end)}
+	for _, s := range p.Done {
+		if s.Last = min(s.Last, end-1); s.First <= s.Last {
+			out.Done = append(out.Done, s)
+		}
+	}
+	return out
+}
+
+// Positions returns the group's progress in a topic that has so many partitions now. It leaves out those to which
+// share.auto.offset.reset still applies.
+func (g *Stored) Positions(topic string, partitions int32) (all []Progress) {
+	fresh, known := g.Fresh[topic]
+	for n := range partitions {
+		tp := TP{topic, fresh.ID, n}
+		if p := g.Partitions[tp]; p != nil {
+			all = append(all, p.Progress())
+		} else if known && !fresh.Has(n) {
+			all = append(all, Progress{TP: tp})
+		}
+	}
+	return all
+}
+
+// TakeSettings are the settings that give any group the defaults of one that Take has created.
+func TakeSettings() map[string]string {
+	return map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+}
