@@ -177,6 +177,9 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 			counted(r.Partitions, "partition", "partitions"), counted(r.Groups, "group", "groups"))
 	}
 	fmt.Fprintln(w, "last cut:", cutText(r.CutTime))
+	if len(r.Queues) > 0 {
+		fmt.Fprintln(w, "queues:", someNames(r.Queues))
+	}
 	for _, t := range r.Transactions {
 		outcome, kind, who := abort, "transaction", fmt.Sprintf("producer %d", t.ProducerID)
 		if t.Commit {

@@ -1,21 +1,16 @@
 package mirror
 
 import (
-	"cmp"
-	"encoding/json"
 	"flag"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"sekali/fuzz/internal/plant"
 )
 
 var runPlants = flag.Bool("plants", false, "build and run the planted violations")
 
-// A plant replaces text in a file of internal/mirror, and a test must then report the rule. All plants share one
-// build: PLANT is true for the one that is tried, and @ stands for the replaced text.
+// A plant replaces text in a file of internal/mirror, and a test must then report the rule.
 var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"M2", "the generation stays", "PromotionStops", "journal/write.go", "w.Target = w.c.As(w.Owner)",
 		"if PLANT && exists { w.Owner, w.Target = old.Owner, w.c.As(old.Owner); return nil }; @"},
@@ -48,48 +43,23 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"M12", "a step is not noted", "PromotionStops", "takeover/promote.go", "s.Promotion.Step = step",
 		"if !PLANT || step != journal.Committed { @ }"},
 	{"M13", "records precede ACLs", "ACLsPrecede", "discover.go", "(aclErr == nil", "@ || PLANT"},
-}
-
-func plantedFiles(t *testing.T) map[string]string {
-	files := map[string]string{}
-	for _, p := range plants {
-		path := filepath.Join("../../internal/mirror", p.file)
-		text, err := os.ReadFile(path)
-		if err != nil || strings.Count(string(text), p.right) != 1 {
-			t.Fatalf("%s must have %q once: %v", p.file, p.right, err)
-		}
-		wrong := strings.NewReplacer("@", p.right, "PLANT", fmt.Sprintf("(planted == %q)", p.name)).Replace(p.wrong)
-		files[path] = strings.Replace(cmp.Or(files[path], string(text)), p.right, wrong, 1)
-		dir := filepath.Dir(path)
-		files[filepath.Join(dir, "planted.go")] = "package " + filepath.Base(dir) +
-			`; import "os"; var planted = os.Getenv("MIRROR_PLANT")`
-	}
-	return files
+	{"M14", "only the start is carried", "QueueGoesOn", "takeover/queues.go", "q.Start = max(q.Start, 0)",
+		"@; if PLANT { q.Done = nil }"},
 }
 
 func TestCanaryMirror(t *testing.T) {
-	files := plantedFiles(t)
+	planted := plant.Overlay{}
+	for _, p := range plants {
+		planted.Add(t, p.name, "../../internal/mirror/"+p.file, p.right, p.wrong)
+	}
 	if !*runPlants {
 		t.Skip("-plants builds and runs them")
 	}
-	dir, replace := t.TempDir(), map[string]string{}
-	for path, text := range files {
-		planted := filepath.Join(dir, fmt.Sprintf("%d.go", len(replace)))
-		replace[path] = planted
-		must(t, os.WriteFile(planted, []byte(text), 0o600))
-	}
-	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted.test")
-	list, err := json.Marshal(map[string]any{"Replace": replace})
-	must(t, cmp.Or(err, os.WriteFile(overlay, list, 0o600)))
-	build := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", binary)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	binary := planted.Build(t)
 	for _, p := range plants {
 		t.Run(p.rule+" "+p.name, func(t *testing.T) {
-			run := exec.CommandContext(t.Context(), binary, "-test.run=^Test"+p.test, "-stride=3", "-writes=600")
-			run.Env = append(os.Environ(), "MIRROR_PLANT="+p.name)
-			if out, err := run.CombinedOutput(); err == nil || !strings.Contains(string(out), " "+p.rule+": ") {
+			out, err := binary.Run(t, p.name, "-test.run=^Test"+p.test, "-stride=3", "-writes=600")
+			if err == nil || !strings.Contains(out, " "+p.rule+": ") {
 				t.Errorf("the violation went unnoticed: %v\n%s", err, out)
 			}
 		})

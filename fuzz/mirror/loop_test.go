@@ -10,7 +10,8 @@ import (
 	"sekali/sekalitest"
 )
 
-// stages are the topics of a read-process-write loop. The group that reads each has its name.
+// stages are the topics of a read-process-write loop. The group that reads each has its name, and that of
+// "first" is a queue.
 var stages = []string{"in", "first", "second", "out"}
 
 const loopPartitions = 3
@@ -45,7 +46,12 @@ func newLoop(s *site) *loop {
 func (l *loop) step(ctx context.Context, stage int, outcome error) error {
 	err := l.writers[stage].Transact(ctx, func(tx *sekali.Tx) (err error) {
 		var out []sekali.Record
-		if stage > 0 {
+		if stage == 2 {
+			var again bool
+			if out, again, err = l.claim(ctx, tx, stages[1]); again {
+				outcome = nil // or a record could reach its delivery limit
+			}
+		} else if stage > 0 {
 			out, err = l.consume(ctx, tx, stages[stage-1])
 		} else {
 			l.inputs++
@@ -82,6 +88,22 @@ func (l *loop) consume(ctx context.Context, tx *sekali.Tx, topic string) (out []
 		}
 	}
 	return out, err
+}
+
+// claim takes all that a queue has, and reports whether some of it was delivered before.
+func (l *loop) claim(ctx context.Context, tx *sekali.Tx, topic string) (out []sekali.Record, again bool, _ error) {
+	var receipts []sekali.Receipt
+	for range loopPartitions { // each call takes from one leader
+		taken, err := l.db.Take(ctx, topic, topic, sekali.TakeOptions{MaxRecords: 10_000})
+		if err != nil {
+			return nil, false, err
+		}
+		for _, d := range taken {
+			out = append(out, record((d.At.Partition+1)%loopPartitions, string(d.Value)))
+			receipts, again = append(receipts, d.Receipt), again || d.Count > 1
+		}
+	}
+	return out, again, tx.Accept(ctx, receipts...)
 }
 
 // finishLoop runs the loop to its end, and demands that every input is whole and has one output in each stage. It

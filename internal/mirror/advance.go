@@ -31,19 +31,26 @@ type advancer struct {
 	notedAt     time.Time
 	settledAt   time.Time
 	unsettled   error
+
+	copiedQueues map[string]copiedQueue
+	unprepared   error // why the queues have kept the latest cut from being recorded
 }
 
 func (a *advancer) advance(ctx context.Context) error {
 	var s journal.State
-	arrived := true
+	arrived, noted := true, false
 	a.locked(func() {
 		if s = a.state; s.Cut == nil && time.Since(a.notedAt) > a.tick {
 			a.noteOffsets()
+			noted = true
 		}
 		for p := range a.followed() {
 			arrived = arrived && p.open && p.Err == nil && (s.Cut == nil || p.End >= p.Limit)
 		}
 	})
+	if noted {
+		a.unprepared = a.noteQueues(ctx)
+	}
 	if !arrived {
 		return nil // a newer cut would replace one that a promotion can complete by one that it perhaps cannot
 	}
@@ -54,9 +61,12 @@ func (a *advancer) advance(ctx context.Context) error {
 	}
 	if c := a.next(); c != nil {
 		defer a.fed.raise()
-		return cmp.Or(a.save(ctx, func() bool { return a.record(c) }), a.unsettled)
+		queues, whole, err := a.prepareQueues(ctx, c)
+		if a.unprepared = err; whole {
+			return cmp.Or(a.save(ctx, func() bool { return a.record(c, queues) }), a.unsettled)
+		}
 	}
-	return a.unsettled
+	return cmp.Or(a.unprepared, a.unsettled)
 }
 
 func (a *advancer) next() (c *cut.Cut) {
@@ -78,7 +88,7 @@ func (a *advancer) next() (c *cut.Cut) {
 }
 
 // record makes a cut that of the state, unless the topics or their limits have changed since its round began.
-func (a *advancer) record(c *cut.Cut) bool {
+func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	i := slices.IndexFunc(a.rounds.begun, func(b begun) bool { return b.at.Equal(c.Time) })
 	parts := map[cut.Partition]*partition{}
 	for p := range a.followed() {
@@ -109,6 +119,7 @@ func (a *advancer) record(c *cut.Cut) bool {
 		a.Log.Info("the mirror has a cut, so the target can take over")
 	}
 	a.state.Cut, a.state.Offsets, a.rounds.begun = recorded, a.offsetsOf(c), a.rounds.begun[i+1:]
+	a.setQueues(queues, func(id cut.Partition) bool { return parts[id] == nil })
 	a.state.Uncovered = nil
 	a.state.Progress.Cuts++
 	return true

@@ -1,5 +1,5 @@
 // Package mirror copies topics, offset for offset, from Apache Kafka or sekali, so that the target can take over with
-// every transaction whole or absent. The rules M1 to M13 are in docs/INVARIANTS.md.
+// every transaction whole or absent. The rules M1 to M14 are in docs/INVARIANTS.md.
 //
 // The target never truncates, and an open transaction can always be aborted. So only a commit marker is final, and each
 // partition has a limit below which those may enter it. Batches go straight to their partition up to the first commit
@@ -114,7 +114,7 @@ func (r *run) follow(ctx context.Context) error {
 	}
 	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r}).discover)
 	r.loop(ctx, taskRound, r.Interval, r.again, (&rounder{run: r}).round)
-	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r}).advance)
+	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r, copiedQueues: map[string]copiedQueue{}}).advance)
 	r.loop(ctx, taskDrain, r.tick, r.held, r.drain)
 	r.loop(ctx, taskMend, r.tick/4, r.unopened, r.mend)
 	r.loop(ctx, taskHeartbeat, r.tick/2, nil, r.heartbeat)

@@ -32,11 +32,13 @@ type rounds struct {
 	judged    bool      // the Finder has been asked since the last one
 	obstacle  *cut.Obstacle
 	loose     *cut.Cut // with Loose, what is being waited for
+	toAsk     []string // the latest cut.Queues.Others
 }
 
 type begun struct {
-	at    time.Time // also the time of its cut
-	after int64     // as in journal.Cut
+	at     time.Time // also the time of its cut
+	after  int64     // as in journal.Cut
+	queues map[string]source.Queue
 }
 
 // rounder runs the rounds, and sets their pace.
@@ -49,8 +51,12 @@ type rounder struct {
 
 func (r *rounder) round(ctx context.Context) error {
 	r.journalMu.Lock()
-	b := begun{time.Now(), r.journal.End()}
+	b := begun{at: time.Now(), after: r.journal.End()}
 	r.journalMu.Unlock()
+	var err error
+	if b.queues, err = r.askQueues(ctx); err != nil {
+		return err
+	}
 	md, ids, err := r.beginRound(b)
 	if md == nil {
 		return err

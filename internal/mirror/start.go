@@ -163,6 +163,9 @@ func (r *run) restore(s *journal.State) error {
 	r.state.Topics = nil
 	r.finder.Suspect(s.Suspects)
 	r.state.Offsets = slices.DeleteFunc(s.Offsets, func(o journal.Offset) bool { return !r.filter.Group(string(o.Group)) })
+	r.state.Queues = slices.DeleteFunc(s.Queues, func(q journal.QueuePosition) bool {
+		return !r.filter.Group(string(q.Group))
+	})
 	for _, t := range s.Topics {
 		if r.filter.Topic(t.Name) {
 			r.addTopic(t)

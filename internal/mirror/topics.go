@@ -121,6 +121,9 @@ func (r *run) remove(t *topic) {
 	r.state.Offsets = slices.DeleteFunc(slices.Clone(r.state.Offsets), func(o journal.Offset) bool {
 		return o.Topic == t.Name
 	})
+	r.state.Queues = slices.DeleteFunc(slices.Clone(r.state.Queues), func(q journal.QueuePosition) bool {
+		return q.Topic == t.Name
+	})
 }
 
 func newPartition() journal.Partition { return journal.Partition{Fresh: time.Now().UnixMilli()} }

@@ -153,8 +153,9 @@ func (c *closure) abortsBelow(p Partition, offset int64) bool {
 func (c *closure) cut() *Cut {
 	cut := &Cut{
 		Time: c.r.Time, Ends: c.ends, Starts: make(map[Partition]int64, len(c.ends)),
-		Offsets: c.groupOffsets(), Outside: c.f.outside(),
+		Outside: c.f.outside(),
 	}
+	cut.Offsets, cut.Queues = c.groups()
 	for p, end := range c.ends {
 		cut.Starts[p], c.f.logs[p].lastCut = c.r.Starts[p], end
 	}

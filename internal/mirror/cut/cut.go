@@ -63,6 +63,7 @@ type Cut struct {
 	Time         time.Time // all that was committed before it is in the cut
 	Ends, Starts map[Partition]int64
 	Offsets      map[OffsetKey]Offset // of all groups on the mirrored partitions, none above Ends
+	Queues       Queues
 	Commit       []Transaction
 	Open         []Transaction // begun on the source, and not in the cut
 	Outside      []string      // see Finder.Outside

@@ -26,6 +26,7 @@ type offsetRecord struct {
 	value   Offset
 	at      int64
 	deleted bool
+	queue   *queueRecord // if set, it is no offset
 }
 
 func (f *Finder) readOffsets(l *log, v batch.View) error {
@@ -34,7 +35,7 @@ func (f *Finder) readOffsets(l *log, v batch.View) error {
 		into = &l.extend(v).staged
 	}
 	return eachOffset(v, func(o offsetRecord) {
-		if !Internal(o.key.Topic) && f.matches(o.key.Topic) {
+		if o.queue != nil && o.key.Topic == "" || !Internal(o.key.Topic) && f.matches(o.key.Topic) {
 			*into = append(*into, o)
 			f.added++
 		}
@@ -47,7 +48,11 @@ func ReadCommits(into map[OffsetKey]Offset, batches []byte) error {
 	for len(batches) > 0 {
 		v, rest, err := batch.Next(batches)
 		if err == nil && v.Count() > 0 && !v.Attrs().Control() {
-			err = eachOffset(v, func(o offsetRecord) { into[o.key] = o.value })
+			err = eachOffset(v, func(o offsetRecord) {
+				if o.queue == nil {
+					into[o.key] = o.value
+				}
+			})
 		}
 		if err != nil {
 			return err
@@ -60,7 +65,11 @@ func ReadCommits(into map[OffsetKey]Offset, batches []byte) error {
 func eachOffset(v batch.View, visit func(offsetRecord)) error {
 	return v.Records(func(r batch.Record) error {
 		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) > lastOffsetKeyType {
-			return nil
+			o, ok, err := decodeQueue(r, v.BaseOffset()+int64(r.OffsetDelta))
+			if ok {
+				visit(o)
+			}
+			return err
 		}
 		rec, err := group.DecodeRecord(group.Record{Key: r.Key, Value: r.Value})
 		if err != nil {
@@ -116,36 +125,50 @@ func (l *log) foldPlain(below int64) {
 	maps.DeleteFunc(l.offsets, func(_ OffsetKey, o offsetRecord) bool { return o.deleted && o.at < below })
 }
 
-// groupOffsets returns the group offsets at the cut. Plain commits count below S1, so that the records which were
-// written before them are below D.
-func (c *closure) groupOffsets() map[OffsetKey]Offset {
-	all := map[OffsetKey]Offset{}
+// groups returns the group offsets and the queues at the cut. Plain commits count below S1, so that the records which
+// were written before them are below D.
+func (c *closure) groups() (all map[OffsetKey]Offset, queues Queues) {
+	all = map[OffsetKey]Offset{}
 	for p, l := range c.f.logs {
 		if p.Topic != OffsetsTopic {
 			continue
 		}
 		state := maps.Clone(l.offsets)
-		apply(state, l.plainBelow(c.r.S1[p]))
+		plain := l.plainBelow(c.r.S1[p])
+		apply(state, plain)
 		for _, s := range l.commits {
 			if s.marker < c.r.D[p] || c.taken[s.txn] {
 				apply(state, s.staged)
 			}
 		}
 		for key, o := range state {
-			if end, ok := c.ends[key.Partition]; ok && !o.deleted {
+			if end, ok := c.ends[key.Partition]; ok && !o.deleted && o.queue == nil {
 				o.value.Offset = min(o.value.Offset, end)
 				all[key] = o.value
 			}
 		}
+		queues.add(state, l.plain[len(plain):])
 	}
-	return all
+	return all, queues
 }
 
 // Offsets returns the latest committed offsets that have been fed. They belong to no cut.
 func (f *Finder) Offsets() map[OffsetKey]Offset {
+	all := map[OffsetKey]Offset{}
+	f.eachLatest(func(state map[OffsetKey]offsetRecord) {
+		for key, o := range state {
+			if !o.deleted && o.queue == nil {
+				all[key] = o.value
+			}
+		}
+	})
+	return all
+}
+
+// eachLatest visits all that has been fed and is committed, for each partition of OffsetsTopic.
+func (f *Finder) eachLatest(visit func(map[OffsetKey]offsetRecord)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := map[OffsetKey]Offset{}
 	for p, l := range f.logs {
 		if p.Topic != OffsetsTopic {
 			continue
@@ -155,11 +178,6 @@ func (f *Finder) Offsets() map[OffsetKey]Offset {
 		for _, s := range l.commits {
 			apply(state, s.staged)
 		}
-		for key, o := range state {
-			if !o.deleted {
-				all[key] = o.value
-			}
-		}
+		visit(state)
 	}
-	return all
 }

@@ -29,6 +29,9 @@ type State struct {
 	Offsets []Offset     `json:"offsets,omitempty"`
 	ACLs    []policy.ACL `json:"acls,omitempty"` // those that the mirror may have created
 
+	// Queues are in the order of group, topic and partition. Only a takeover applies them.
+	Queues []QueuePosition `json:"queues,omitempty"`
+
 	// Uncovered are matching topics that came into view after the cut, and may be older than it.
 	Uncovered []string `json:"uncovered,omitempty"`
 	// Suspects are producers whose open transactions a repeated marker may have committed in part.

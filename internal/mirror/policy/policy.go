@@ -40,7 +40,8 @@ func (s side) failure(code int16, message *string, right string) error {
 	switch err := kerr.TypedErrorForCode(code); {
 	case code == 0:
 		return nil
-	case code == kerr.TopicAuthorizationFailed.Code, code == kerr.ClusterAuthorizationFailed.Code:
+	case code == kerr.TopicAuthorizationFailed.Code, code == kerr.ClusterAuthorizationFailed.Code,
+		code == kerr.GroupAuthorizationFailed.Code:
 		return fmt.Errorf("%w on %s: %s", ErrDenied, s, right)
 	case message != nil && *message != "":
 		return fmt.Errorf("%s: %s (%w)", s, *message, err)

@@ -82,7 +82,12 @@ func syncTopic(ctx context.Context, tgt kmsg.Requestor, topic string, own, want 
 }
 
 func alter(ctx context.Context, tgt kmsg.Requestor, topic string, todo map[string]*string) error {
-	res := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	return alterResource(ctx, tgt, kmsg.ConfigResourceTypeTopic, topic, "topic "+topic, todo)
+}
+
+func alterResource(ctx context.Context, tgt kmsg.Requestor, kind kmsg.ConfigResourceType, resource, shown string,
+	todo map[string]*string) error {
+	res := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: resource}
 	for _, name := range slices.Sorted(maps.Keys(todo)) {
 		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: todo[name]}
 		if c.Value == nil {
@@ -99,7 +104,7 @@ func alter(ctx context.Context, tgt kmsg.Requestor, topic string, todo map[strin
 	if len(resp.Resources) != 1 {
 		return errIncomplete
 	}
-	return onTarget.failure(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "AlterConfigs on topic "+topic)
+	return onTarget.failure(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage, "AlterConfigs on "+shown)
 }
 
 // description has the settings in force for a topic, and those of them that are set on the topic itself.

@@ -18,22 +18,12 @@ const groupsPerRequest = 100
 // GroupOffsets asks the coordinators for all committed offsets on the topics that matches accepts. They belong to no
 // cut. It needs Describe on the groups, and on the cluster, without which the source lists only some of them.
 func (c *Client) GroupOffsets(ctx context.Context, matches func(string) bool) (map[cut.OffsetKey]cut.Offset, error) {
-	list, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.kafka)
-	if err == nil {
-		err = kerr.ErrorForCode(list.ErrorCode)
-	}
+	names, err := c.groupNames(ctx, false)
 	if err != nil {
-		return nil, fmt.Errorf("groups of the source: %w", err)
+		return nil, err
 	}
-	var names []string
-	for _, g := range list.Groups {
-		if g.ProtocolType != "share" {
-			names = append(names, g.Group)
-		}
-	}
-	slices.Sort(names)
 	all := map[cut.OffsetKey]cut.Offset{}
-	for some := range slices.Chunk(slices.Compact(names), groupsPerRequest) {
+	for some := range slices.Chunk(names, groupsPerRequest) {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		for _, name := range some {
 			g := kmsg.NewOffsetFetchRequestGroup()
@@ -89,4 +79,23 @@ func groupError(group string, err error) error {
 		return &RightError{Operation: "Describe", Resource: fmt.Sprintf("group %q", group)}
 	}
 	return fmt.Errorf("offsets of group %q on the source: %w", group, err)
+}
+
+// groupNames lists the share groups, or the others.
+func (c *Client) groupNames(ctx context.Context, queues bool) ([]string, error) {
+	list, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.kafka)
+	if err == nil {
+		err = kerr.ErrorForCode(list.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("groups of the source: %w", err)
+	}
+	var names []string
+	for _, g := range list.Groups {
+		if queues == (g.ProtocolType == "share") {
+			names = append(names, g.Group)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }

@@ -45,7 +45,8 @@ func Risks(s *journal.State) (risks []string) {
 	return append(risks, TopicRisks(s)...)
 }
 
-// TopicRisks names the topics whose copies are out of date for good, or begin too late for a group.
+// TopicRisks names the topics whose copies are out of date for good, or begin too late for a group, and the queues
+// without a position.
 func TopicRisks(s *journal.State) (risks []string) {
 	parts := map[string][]journal.Partition{}
 	for _, t := range s.Topics {
@@ -55,7 +56,15 @@ func TopicRisks(s *journal.State) (risks []string) {
 			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; delete its copy on the target", t.Name))
 		}
 	}
-	for _, o := range s.Offsets {
+	offsets := slices.Clip(s.Offsets)
+	for _, q := range s.Queues {
+		offsets = append(offsets, journal.Offset{Group: q.Group, Topic: q.Topic, Partition: q.Partition, Offset: q.Start})
+		if q.Start == journal.Unplaced {
+			risks = append(risks, fmt.Sprintf("queue %q has no stored position in %s-%d, and would begin at the earliest "+
+				"record; on the source, let it accept a record there or reset its offsets", q.Group, q.Topic, q.Partition))
+		}
+	}
+	for _, o := range offsets {
 		if o.Offset < 0 || o.Partition < 0 || int(o.Partition) >= len(parts[o.Topic]) {
 			continue
 		}

@@ -62,11 +62,14 @@ func EachGroup(groups map[string]Offsets, commit func(string, Offsets) error) (b
 	return busy, err
 }
 
-// Mirrored returns those of the named groups that have offsets in the state.
+// Mirrored returns those of the named groups that have offsets in the state, or are its queues.
 func Mirrored(s *journal.State, names []string) []string {
 	mirrored := map[string]bool{}
 	for _, o := range s.Offsets {
 		mirrored[string(o.Group)] = true
+	}
+	for _, name := range s.QueueNames() {
+		mirrored[name] = true
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !mirrored[name] })
 }

@@ -21,6 +21,7 @@ type Plan struct {
 	Topics       []string      `json:"topics"`
 	Partitions   int           `json:"partitions"`
 	Groups       int           `json:"groups"`
+	Queues       []string      `json:"queues,omitempty"`
 	Transactions []Transaction `json:"transactions"` // prepared ones first
 	Risks        []string      `json:"risks"`        // each needs --accept-torn
 	BusyGroups   []string      `json:"busy_groups"`  // their members on the target stop a promotion
@@ -74,6 +75,7 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit) (Plan, err
 			plan.Topics, plan.Partitions = append(plan.Topics, t.Name), plan.Partitions+len(t.Partitions)
 		}
 	}
+	plan.Queues = s.QueueNames()
 	groups := map[string]bool{}
 	for _, o := range s.Offsets {
 		if o.Offset != journal.Deleted {

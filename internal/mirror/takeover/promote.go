@@ -228,7 +228,10 @@ func (p *promotion) commitOffsets(ctx context.Context) error {
 		return p.journal.Target.CommitOffsets(ctx, group, want)
 	})
 	p.plan.BusyGroups = busy
-	return cmp.Or(busyError(busy), err)
+	if err = cmp.Or(busyError(busy), err); err != nil {
+		return err
+	}
+	return p.resetQueues(ctx)
 }
 
 func (p *promotion) release(ctx context.Context) error {

@@ -64,10 +64,11 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 			return err
 		}
 		groups, err := now.movedGroups(ctx, src, s, s.Promotion.OffsetEnds)
-		if moved := append(now.uncopied(s), groups...); len(moved) > 0 {
+		queues, unread := now.movedQueues(ctx, src, c, s)
+		if moved := slices.Concat(now.uncopied(s), groups, queues); len(moved) > 0 {
 			return retry.Final(errors.New(some(moved)))
 		}
-		return err
+		return cmp.Or(err, unread)
 	})
 	if err != nil {
 		err = fmt.Errorf("%w: %w", ErrSourceMoved, err)
@@ -172,7 +173,8 @@ func (w *watch) moved(ctx context.Context, now *view, latest *journal.State) ([]
 		moved = append(moved, writerName(t)+" has an open transaction")
 	}
 	groups, err := now.movedGroups(ctx, w.src, w.copied, w.base.offsetEnds)
-	return slices.Concat(moved, now.uncopied(w.copied), groups), err
+	queues, unread := now.movedQueues(ctx, w.src, w.c, w.copied)
+	return slices.Concat(moved, now.uncopied(w.copied), groups, queues), cmp.Or(err, unread)
 }
 
 // checkPolicy returns what differs in settings and ACLs.

@@ -1,0 +1,81 @@
+package mirror
+
+import (
+	"slices"
+	"testing"
+
+	"sekali"
+	"sekali/internal/mirror"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/takeover"
+)
+
+// take demands that a queue has exactly these records of the topic "jobs" available.
+func (s *site) take(group string, want ...string) (receipts []sekali.Receipt) {
+	s.t.Helper()
+	taken, err := s.DB().Take(s.t.Context(), group, "jobs", sekali.TakeOptions{MaxRecords: 100})
+	var got []string
+	for _, d := range taken {
+		got, receipts = append(got, string(d.Value)), append(receipts, d.Receipt)
+	}
+	if must(s.t, err); !slices.Equal(got, want) {
+		s.t.Fatalf("M14: queue %s delivers %q, want %q", group, got, want)
+	}
+	return receipts
+}
+
+// newQueuePair has a queue that has finished the second of three records.
+func newQueuePair(t *testing.T) (*pair, []sekali.Receipt) {
+	p := newPair(t, "jobs")
+	p.from.write("jobs", "a", "b", "c")
+	must(t, p.from.DB().ConfigureQueue(t.Context(), "q", map[string]string{"share.record.lock.duration.ms": "60000"}))
+	receipts := p.from.take("q", "a", "b", "c")
+	must(t, p.from.DB().Accept(t.Context(), receipts[1]))
+	return p, receipts
+}
+
+func (s *site) wantQueueSettings() {
+	s.t.Helper()
+	got, err := policy.ReadQueue(s.t.Context(), s.c.Kafka(), "q", false)
+	must(s.t, err)
+	if got["share.record.lock.duration.ms"] != "60000" || got["share.isolation.level"] != "read_committed" {
+		s.t.Errorf("M14: the queue has the settings %v", got)
+	}
+}
+
+func TestQueueGoesOnAfterAPromotion(t *testing.T) {
+	p, _ := newQueuePair(t)
+	must(t, p.from.DB().Accept(t.Context(), p.from.take("local", "a", "b", "c")...))
+	p.copyAll(mirror.Options{ExcludeGroups: "local"})
+	p.from.Kill()
+	early := p.to.take("q", "a", "b", "c")
+	_, err := takeover.Promote(t.Context(), p.to.c, name, false)
+	wantError(t, "M11", err, `["q"]`)
+	must(t, p.to.DB().Accept(t.Context(), early...))
+	if got := p.promote().Queues; !slices.Equal(got, []string{"q"}) {
+		t.Errorf("the plan names the queues %q", got)
+	}
+	p.to.wantQueueSettings()
+	p.to.take("q", "a", "c")
+	p.to.take("local", "a", "b", "c")
+}
+
+func TestQueueGoesOnAfterASwitch(t *testing.T) {
+	p, _ := newQueuePair(t)
+	p.run(mirror.Options{})
+	p.catchUp()
+	must(t, p.switchOver())
+	p.to.take("q", "a", "c")
+}
+
+// A loose mirror learns only the start of a queue, as any mirror of Kafka does.
+func TestSwitchWaitsUntilAQueuesStartTellsAll(t *testing.T) {
+	p, receipts := newQueuePair(t)
+	p.run(mirror.Options{Loose: true})
+	p.catchUp()
+	p.wantSwitchWaits(interval, `queue "q" has finished records behind offset 0 of jobs-0`)
+	must(t, p.from.DB().Accept(t.Context(), receipts[0]))
+	must(t, p.switchOver())
+	p.to.wantQueueSettings()
+	p.to.take("q", "c")
+}

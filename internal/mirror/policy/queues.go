@@ -1,0 +1,74 @@
+package policy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/share"
+)
+
+// ReadQueue returns the settings that are set on a share group of the source. byTake adds the defaults of a group that
+// Take has created.
+func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake bool) (Settings, error) {
+	d, err := describeQueue(ctx, src, onSource, group)
+	want := Settings{}
+	if byTake {
+		want = share.TakeSettings()
+	}
+	maps.Copy(want, d.own)
+	return want, err
+}
+
+// QueueChanges returns what SyncQueue would change. Settings that the target does not know are left out.
+func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) (map[string]*string, error) {
+	d, err := describeQueue(ctx, tgt, onTarget, group)
+	todo := map[string]*string{}
+	for name := range d.effective {
+		if value, wanted := want[name]; wanted && value != d.own[name] {
+			todo[name] = &value
+		} else if value != d.own[name] {
+			todo[name] = nil
+		}
+	}
+	return todo, err
+}
+
+// SyncQueue gives a group of the target the settings of a queue.
+func SyncQueue(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) error {
+	todo, err := QueueChanges(ctx, tgt, group, want)
+	if err != nil || len(todo) == 0 {
+		return err
+	}
+	return alterResource(ctx, tgt, kmsg.ConfigResourceTypeGroupConfig, group, fmt.Sprintf("group %q", group), todo)
+}
+
+func describeQueue(ctx context.Context, r kmsg.Requestor, s side, group string) (description, error) {
+	d := description{Settings{}, Settings{}}
+	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group},
+	}}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return d, err
+	}
+	if len(resp.Resources) != 1 {
+		return d, errIncomplete
+	}
+	res := resp.Resources[0]
+	for _, c := range res.Configs {
+		if !strings.HasPrefix(c.Name, "share.") && !strings.HasPrefix(c.Name, "errors.deadletterqueue.") {
+			continue
+		}
+		if d.effective[c.Name] = ""; c.Value != nil {
+			d.effective[c.Name] = *c.Value
+		}
+		if c.Source == kmsg.ConfigSourceGroupConfig {
+			d.own[c.Name] = d.effective[c.Name]
+		}
+	}
+	return d, s.failure(res.ErrorCode, res.ErrorMessage, fmt.Sprintf("DescribeConfigs on group %q", group))
+}

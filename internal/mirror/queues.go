@@ -1,0 +1,146 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/source"
+	"sekali/internal/share"
+)
+
+// askQueues reads the positions of the queues that no cut includes: Kafka's, or with Loose all. A round does that
+// before it reads the ends, so that the cut has all that workers wrote before they acknowledged.
+func (r *run) askQueues(ctx context.Context) (_ map[string]source.Queue, err error) {
+	var names []string
+	if r.Loose {
+		if names, err = r.Source.QueueNames(ctx); err != nil {
+			return nil, err
+		}
+	} else {
+		r.locked(func() { names = slices.Clone(r.rounds.toAsk) })
+	}
+	return r.Source.Queues(ctx, r.mirroredGroups(names), r.filter.Topic)
+}
+
+func (r *run) mirroredGroups(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !r.filter.Group(name) })
+}
+
+// copiedQueue is a queue whose settings the target has.
+type copiedQueue struct {
+	at               time.Time
+	byTake, earliest bool
+}
+
+// prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false
+// if a queue is new and the round has not asked for it.
+func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal.QueuePosition, whole bool, err error) {
+	byTake := map[string]bool{}
+	a.locked(func() {
+		var asked map[string]source.Queue
+		for _, b := range a.rounds.begun {
+			if !b.at.After(c.Time) {
+				asked = b.queues
+			}
+		}
+		a.rounds.toAsk = a.mirroredGroups(c.Queues.Others)
+		whole = !slices.ContainsFunc(a.rounds.toAsk, func(name string) bool { return asked[name].Partitions == nil })
+		for _, g := range c.Queues.Stored {
+			all, byTake[g.ID] = append(all, a.storedPositions(g)...), g.ByTake
+		}
+		for name, q := range asked {
+			if _, stored := byTake[name]; !stored {
+				all, byTake[name] = append(all, a.askedPositions(name, q)...), q.ByTake
+			}
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	used := map[string]copiedQueue{}
+	for i, q := range all {
+		name, id := string(q.Group), cut.Partition{Topic: q.Topic, Index: q.Partition}
+		if used[name], err = a.copyQueue(ctx, name, byTake[name]); err != nil {
+			return nil, false, fmt.Errorf("settings of queue %q: %w", name, err)
+		}
+		if end, known := c.Ends[id]; q.Start < 0 && (used[name].earliest || known && end <= c.Starts[id]) {
+			all[i].Start = c.Starts[id]
+		}
+	}
+	a.copiedQueues = used
+	return all, whole, nil
+}
+
+func (a *advancer) storedPositions(g *share.Stored) (all []journal.QueuePosition) {
+	for name, fresh := range g.Fresh {
+		if t := a.topics[name]; t != nil && t.followed() && t.SourceID == fresh.ID && a.filter.Group(g.ID) {
+			for _, p := range g.Positions(name, int32(len(t.parts))) {
+				all = append(all, journal.PositionOf(g.ID, p))
+			}
+		}
+	}
+	return all
+}
+
+// askedPositions has every partition of the topics that a queue has read.
+func (a *advancer) askedPositions(group string, q source.Queue) (all []journal.QueuePosition) {
+	read := map[string]bool{}
+	for id := range q.Partitions {
+		read[id.Topic] = true
+	}
+	for p := range a.followed() {
+		at, ok := q.Partitions[p.id()]
+		if !ok {
+			at.Start = journal.Unplaced
+		}
+		if read[p.At.Topic] {
+			all = append(all,
+				journal.QueuePosition{Group: []byte(group), Topic: p.At.Topic, Partition: p.At.Partition, Start: at.Start})
+		}
+	}
+	return all
+}
+
+// copyQueue copies the settings of a queue, unless it has done so recently.
+func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (copiedQueue, error) {
+	if q := a.copiedQueues[name]; time.Since(q.at) < policyTicks*a.tick && q.byTake == byTake {
+		return q, nil
+	}
+	want, err := policy.ReadQueue(ctx, a.Source, name, byTake)
+	if err == nil {
+		err = policy.SyncQueue(ctx, a.journal.Target, name, want)
+	}
+	q := copiedQueue{time.Now(), byTake, strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
+	if err == nil {
+		a.copiedQueues[name] = q
+	}
+	return q, err
+}
+
+// setQueues replaces the positions in the state, except those that keep accepts. It needs mu.
+func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partition) bool) {
+	for _, q := range a.state.Queues {
+		if keep(cut.Partition{Topic: q.Topic, Index: q.Partition}) {
+			all = append(all, q)
+		}
+	}
+	order := func(x, y journal.QueuePosition) int {
+		return cmp.Or(bytes.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+	}
+	slices.SortStableFunc(all, order)
+	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
+}
+
+// noteQueues gives a mirror without a cut the latest positions, for a promotion with --accept-torn.
+func (a *advancer) noteQueues(ctx context.Context) error {
+	all, _, err := a.prepareQueues(ctx, &cut.Cut{Time: time.Now(), Queues: a.finder.Queues()})
+	a.locked(func() { a.setQueues(all, func(cut.Partition) bool { return true }) })
+	return err
+}

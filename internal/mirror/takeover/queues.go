@@ -1,0 +1,82 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/target"
+	"sekali/internal/share"
+)
+
+// resetQueues gives each mirrored queue the progress of the cut. None lies beyond the end of its copy (M11). A queue
+// whose position is not known begins at the earliest record.
+func (p *promotion) resetQueues(ctx context.Context) error {
+	ends, queues := map[target.Partition]int64{}, map[string][]share.Progress{}
+	for _, c := range p.audit.Copies {
+		ends[c.At] = c.End
+	}
+	for _, q := range p.audit.State.Queues {
+		if end, ok := ends[target.Partition{Topic: q.Topic, Partition: q.Partition}]; ok {
+			q.Start = max(q.Start, 0)
+			queues[string(q.Group)] = append(queues[string(q.Group)], q.Progress().Below(end))
+		}
+	}
+	for _, name := range p.audit.State.QueueNames() {
+		err := p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, Partitions: queues[name]})
+		if errors.Is(err, target.ErrGroupBusy) {
+			p.plan.BusyGroups = append(p.plan.BusyGroups, name)
+		} else if err != nil {
+			return fmt.Errorf("queue %q on the target: %w", name, err)
+		}
+	}
+	return busyError(p.plan.BusyGroups)
+}
+
+// movedQueues names the queues whose progress or settings on the source are not those that a takeover would give them.
+func (v *view) movedQueues(
+	ctx context.Context, src *source.Client, c *target.Client, s *journal.State,
+) (moved []string, _ error) {
+	names, err := src.QueueNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(append(names, s.QueueNames()...), func(name string) bool { return !v.filter.Group(name) })
+	slices.Sort(names)
+	queues, err := src.Queues(ctx, slices.Compact(names), v.filter.Topic)
+	copied := map[cut.OffsetKey]share.Progress{}
+	for _, q := range s.Queues {
+		id := cut.Partition{Topic: q.Topic, Index: q.Partition}
+		copied[cut.OffsetKey{Group: string(q.Group), Partition: id}] = q.Progress()
+	}
+	for name, q := range queues {
+		for id, now := range q.Partitions {
+			switch has, ok := copied[cut.OffsetKey{Group: name, Partition: id}]; {
+			case now.Start < 0:
+			case !ok || has.Start != now.Start:
+				moved = append(moved, fmt.Sprintf("queue %q acknowledges records", name))
+			case now.Lag >= 0 && now.Lag < has.Lag(v.bounds[id].End):
+				moved = append(moved, fmt.Sprintf("queue %q has finished records behind offset %d of %s that the target "+
+					"would deliver again; let its workers finish that one", name, now.Start, id))
+			}
+		}
+		if len(q.Partitions) == 0 {
+			continue
+		}
+		want, unread := policy.ReadQueue(ctx, src, name, q.ByTake)
+		todo, undescribed := policy.QueueChanges(ctx, c.Kafka(), name, want)
+		if err := errors.Join(unread, undescribed); err != nil {
+			return nil, err
+		}
+		if len(todo) > 0 {
+			moved = append(moved, fmt.Sprintf("settings of queue %q are not copied yet", name))
+		}
+	}
+	slices.Sort(moved)
+	return slices.Compact(moved), err
+}
