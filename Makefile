@@ -104,11 +104,16 @@ model: ## the explicit-state models of replication and transactions: their deep 
 	$(GO) test -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
 
 .PHONY: mirror-model
-mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M13
+mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M14
 	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300
 	$(GO) test ./fuzz/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
 	$(GO) test ./internal/mirror/policy -count=1 -run TestCanary -args -plants
 	$(GO) test ./fuzz/sim -count=1 -run TestCanaryMirrorTarget -args -plants=$(PLANTS)
+
+.PHONY: queue-model
+queue-model: SEEDS = 10000
+queue-model: ## queues: planted violations of Q1 to Q8, and SEEDS seeds of workers and faults on one node and on three
+	$(GO) test -v ./fuzz/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
 
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100

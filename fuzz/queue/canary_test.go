@@ -1,0 +1,53 @@
+package queue
+
+import (
+	"flag"
+	"strings"
+	"testing"
+
+	"sekali/fuzz/internal/plant"
+)
+
+var runPlants = flag.Bool("plants", false, "build and run the planted violations")
+
+// A plant changes a file of internal/share, and a test must then report a violation.
+var plants = []struct{ rule, name, test, file, right, wrong string }{
+	{"Q1", "responses do not wait", "OneNode", "queues/call.go", "r.commit(g, func() {",
+		"commit := r.commit; if PLANT { commit = func(_ *group, send func()) { send() } }; commit(g, func() {"},
+	{"Q1", "acknowledgements do not wait", "OneNode", "queues/call.go", "c.acknowledge(in), true", "@ && !PLANT"},
+	{"Q2", "an abort takes the count back", "OneNode", "claim.go", "if r.state == acquired {",
+		"@ if PLANT { r.Count-- }"},
+	{"Q3", "a claim of a finished record passes", "OneNode", "claim.go", "if offsets != s.Len()", "@ && !PLANT"},
+	{"Q3", "two claims pass", "OneNode", "queues/claims.go", "t.contested(in.PID, c)", "@ && !PLANT"},
+	{"Q4", "the timer ends a claim", "OneNode", "partition.go", "case !r.is(acquired) || r.until > now:",
+		"case PLANT && r.state == acquired && r.until <= now: p.release(r, CountMax); @"},
+	{"Q5", "a load forgets open claims", "OneNode", "queues/table.go", "g.stage(c)", "if !PLANT { @ }"},
+	{"Q5", "a load forgets committed claims", "OneNode", "replay.go", "p.Finish(v.Receipts)", "if !PLANT { @ }"},
+	{"Q6", "aborted records are granted", "OneNode", "serve/outline.go", "in.AtLeast1, in.Copy = true, true",
+		"@; in.Committed = in.Committed && !PLANT"},
+	{"Q6", "lost offsets stay done", "LostTail", "partition.go", "return p.end > end", "@ && !PLANT"},
+	{"Q7", "damage passes for a hole", "Damage", "serve/outline.go", "return in.From, 0, err",
+		"if PLANT { return in.From + 1, 0, nil }; @"},
+	{"Q8", "a reset ignores claims", "Reset", "queues/alter.go", "g.open > 0", "@ && !PLANT"},
+}
+
+func TestCanaryQueue(t *testing.T) {
+	planted := plant.Overlay{}
+	for _, p := range plants {
+		planted.Add(t, p.name, "../../internal/share/"+p.file, p.right, p.wrong)
+	}
+	if !*runPlants {
+		t.Skip("-plants builds and runs them")
+	}
+	binary := planted.Build(t)
+	for _, p := range plants {
+		t.Run(p.rule+" "+p.name, func(t *testing.T) {
+			out, err := binary.Run(t, p.name, "-test.run=^Test"+p.test, "-seeds=1000")
+			_, violation, found := strings.Cut(out, "VIOLATION: ")
+			if err == nil || !found {
+				t.Fatalf("the violation went unnoticed: %v\n%s", err, out)
+			}
+			t.Log(strings.SplitN(violation, "\n", 2)[0])
+		})
+	}
+}
