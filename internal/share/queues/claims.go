@@ -36,7 +36,7 @@ type claim struct {
 	key   share.Key
 	at    int64
 	epoch int16
-	ended bool   // its marker is in the journal, but has not been applied
+	ended bool   // its marker may be in the journal already
 	g     *group // nil during a load
 }
 
@@ -173,8 +173,8 @@ func (t *Table) Logged(at, pid int64, epoch int16, r Record) error {
 	return nil
 }
 
-// Ended notes that a producer has no open transaction in the journal. Before transaction version 2 its next one has
-// the same epoch, and must not pass for the owner of the claims whose marker is on its way.
+// Ended notes that the journal no longer vouches for a producer's open transaction. Before transaction version 2 its
+// next one has the same epoch, and must not pass for the owner of the claims whose marker is on its way.
 func (t *Table) Ended(pid int64) {
 	for _, c := range t.claims[pid] {
 		c.ended = true
