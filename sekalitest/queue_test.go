@@ -312,3 +312,18 @@ func TestManyDeadLettersOnACluster(t *testing.T) {
 		t.Errorf("%d letters, such as %q", len(got), got[0])
 	}
 }
+
+func TestTakeWithoutWaitPassesAbortedRecords(t *testing.T) {
+	d := openDesk(t)
+	for range 50 {
+		d.fails(d.w.Transact(d.ctx, func(tx *sekali.Tx) error {
+			_, err := tx.Append(d.ctx, "in", sekali.Record{Partition: new(int32(0)), Value: make([]byte, 200_000)})
+			return errors.Join(err, io.EOF)
+		}), io.EOF)
+	}
+	d.put(0, "a")
+	d.await("the last marker", func() bool { return len(d.Records("in")) == 1 })
+	if jobs, err := d.db.Take(d.ctx, "q", "in", sekali.TakeOptions{}); len(jobs) != 1 || string(jobs[0].Value) != "a" {
+		t.Errorf("%d deliveries, %v", len(jobs), err)
+	}
+}

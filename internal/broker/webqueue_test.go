@@ -12,6 +12,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/metrics/metricstest"
 	"sekali/internal/share"
+	"sekali/internal/vfs"
 )
 
 const postQueue = "POST /v1/queues/q/"
@@ -129,4 +130,29 @@ func TestHTTPPrepareAccepts(t *testing.T) {
 	}
 	w.take("c", 1)
 	n.wantValues("out", false, "a", "b")
+}
+
+func TestDeadLetterWaitsForFreeSpace(t *testing.T) {
+	fs := vfs.NewMem()
+	n := start(t, func(c *Config) {
+		withHTTP(c)
+		c.Store.FS = fs
+	})
+	w := n.webClient()
+	n.topic("t", 1, nil)
+	n.topic("dlq.q", 1, map[string]string{"errors.deadletterqueue.group.enable": "true"})
+	w.must(n.Front().As(front.Owner).ConfigureGroup(t.Context(), "q", map[string]string{
+		"errors.deadletterqueue.topic.name": "dlq.q", "errors.deadletterqueue.copy.record.enable": "true"}))
+	large := strings.Repeat("x", 900<<10)
+	w.want(200, "", produceT, fmt.Sprintf(`{"records": [{"value": "a"}, {"value": %q}]}`, large))
+	metric := func(name string) float64 { return metricstest.Scrape(t, n.metrics.Registry())["sekali_queue_"+name] }
+	w.want(200, "{}", postQueue+"reject", receiptsBody(w.take("a", 1)))
+	eventually(t, "the first letter", func() bool { return metric("dead_letters_total") == 1 })
+	receipt := w.take(large, 1)
+	fs.SetCapacity(fs.Used() + 64<<10)
+	w.want(200, "{}", postQueue+"reject", receiptsBody(receipt))
+	eventually(t, "a failure", func() bool { return metric("dead_letter_failures_total") > 0 })
+	fs.SetCapacity(1 << 40)
+	eventually(t, "the second letter", func() bool { return metric("dead_letters_total") == 2 })
+	n.wantValues("dlq.q", false, "a", large)
 }
