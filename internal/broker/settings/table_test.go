@@ -62,6 +62,16 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"log.cleaner.io.max.bytes.per.second": "70000", "sekali.scrub.io.max.bytes.per.second": "80000",
 		"group.consumer.migration.policy": "upgrade",
 		"log.segment.bytes":               "5000000", "log.retention.ms": "1234567",
+
+		"errors.deadletterqueue.auto.create.topics.enable": "true",
+		"group.share.delivery.count.limit":                 "7",
+		"group.share.max.partition.max.record.locks":       "5000",
+		"group.share.max.record.lock.duration.ms":          "90000",
+		"group.share.min.delivery.count.limit":             "3",
+		"group.share.min.partition.max.record.locks":       "200",
+		"group.share.min.record.lock.duration.ms":          "2000",
+		"group.share.partition.max.record.locks":           "300",
+		"group.share.record.lock.duration.ms":              "4000",
 	}
 	c := Config{Listeners: []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:9092"}}}
 	names := []string{"log.segment.bytes", "log.retention.ms"}

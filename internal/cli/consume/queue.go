@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +27,19 @@ const (
 // RunQueue is Run for a worker of the queue c.Group, in one topic. It accepts records once they are flushed. With
 // c.AtEnd it stops when none is available. It connects as cl does.
 func RunQueue(ctx context.Context, cl *kgo.Client, c Config, out Sink) error {
+	if err := c.runQueue(ctx, cl, out); err != nil {
+		return unnamed{err}
+	}
+	return nil
+}
+
+// unnamed is an error without the program's name, which the command prints before it.
+type unnamed struct{ error }
+
+func (e unnamed) Error() string { return strings.TrimPrefix(e.error.Error(), "sekali: ") }
+func (e unnamed) Unwrap() error { return e.error }
+
+func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 	connecting, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	client, err := front.Connect(connecting, remoteOf(cl))
@@ -33,12 +47,12 @@ func RunQueue(ctx context.Context, cl *kgo.Client, c Config, out Sink) error {
 		return err
 	}
 	defer client.Close()
-	w := queueWorker{Config: &c, node: client.As(front.Identity{}), out: out}
+	w := queueWorker{Config: c, node: client.As(front.Identity{}), out: out}
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
 		switch taken, err := w.take(ctx, left); {
 		case err != nil && ctx.Err() != nil:
 		case errors.Is(err, front.ErrUnavailable) && !c.AtEnd:
-			c.Notice(fmt.Sprintf("the queue does not respond (%v); still trying", err))
+			c.Notice(fmt.Sprintf("the queue does not respond (%v); still trying", unnamed{err}))
 		case err != nil, len(taken.Receipts) == 0 && c.AtEnd:
 			return err
 		case len(taken.Receipts) > 0:
