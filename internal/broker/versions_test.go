@@ -157,7 +157,7 @@ func TestApiVersionsSaysWhatItServes(t *testing.T) {
 				t.Errorf("version %d: finalized %+v", version, f)
 			}
 		}
-		if len(resp.FinalizedFeatures) != len(levels) || resp.FinalizedFeaturesEpoch != 2 {
+		if len(resp.FinalizedFeatures) != len(levels) || resp.FinalizedFeaturesEpoch != 3 {
 			t.Errorf("version %d: finalized %+v in epoch %d", version, resp.FinalizedFeatures, resp.FinalizedFeaturesEpoch)
 		}
 	}

@@ -91,9 +91,9 @@ func asked[B fetchBatch | acknowledgeBatch](topic [16]byte, partition int32, bat
 }
 
 // serve runs a request beside its connection, which thus notices a client that goes away.
-func (s *Handlers) serve(r *api.Request, in *serve.Request, response func(*serve.Response) kmsg.Response) kmsg.Response {
+func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.Response) kmsg.Response) kmsg.Response {
 	if no := s.checkLevel(); no != nil {
-		return response(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
+		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
 	}
 	in.MayRead = func(id [16]byte) bool {
 		return s.guard.MayTopic(r.Caller, auth.Read, s.node.Store.Catalog().ByID[id], "")
@@ -102,7 +102,7 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, response func(*serve
 	s.host.Go(r.Caller, func() {
 		s.awaitCluster(r, in)
 		out := s.leader.Serve(r.Caller.Context(), in)
-		respond(response(&out))
+		respond(encode(&out))
 	})
 	return nil
 }

@@ -52,7 +52,7 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 	return next
 }
 
-// failed gives a part the error of a read, unless there is none or the log start has moved, which the next call reports.
+// failed gives a part the error of a read, if any. A log start that has moved is none: the next call reports it.
 func (x *exchange) failed(p *part, err error) step {
 	if err == nil || errors.Is(err, plog.ErrRange) {
 		return again

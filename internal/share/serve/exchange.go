@@ -152,6 +152,9 @@ func (x *exchange) run(ctx context.Context) {
 func (x *exchange) round(ctx context.Context) step {
 	next := x.resolve()
 	call, called := x.prepare(ctx)
+	if slices.ContainsFunc(x.parts, func(p *part) bool { return p.Code != 0 }) {
+		next = respond
+	}
 	if len(called) == 0 {
 		return next
 	}
@@ -203,14 +206,11 @@ func (x *exchange) resolve() (next step) {
 	}
 	x.mu.Lock()
 	for _, p := range x.parts {
-		if p.Code != 0 {
-			next = respond
-		}
 		if !p.fetch {
 			continue
 		}
 		if !p.led.Settled {
-			next = max(next, pause)
+			next = pause
 		}
 		if p.cursor == nil {
 			p.cursor = x.use(cursorKey{x.req.Group, p.Key}, x.began)

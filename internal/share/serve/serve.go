@@ -20,7 +20,7 @@ import (
 const (
 	// callWait is how long a request waits for one reply of the coordinator, closeWait how long Close does.
 	callWait  = 10 * time.Second
-	closeWait = time.Second
+	closeWait = 250 * time.Millisecond
 )
 
 // Log is a partition under one leader epoch, with its tiered part. Its methods are those of plog.Log.
