@@ -49,6 +49,11 @@ func (l *listing) begin(ctx context.Context, key int16, clk clock.Clock) error {
 	if largest == nil {
 		return nil
 	}
+	return l.reserve(ctx, largest, clk)
+}
+
+// reserve charges an answer as large as the largest of its kind. A handler may call it if begin has charged nothing.
+func (l *listing) reserve(ctx context.Context, largest *atomic.Int64, clk clock.Clock) error {
 	n, err := l.of.all.Acquire(ctx, largest.Load())
 	if err != nil {
 		return err

@@ -161,7 +161,7 @@ func (s *Server) openRoutes() {
 	s.topology = n.Topology
 	s.guard = guard.New(n, func(topic, reason string) { s.adminAPI.LogAutoRejected(topic, reason) })
 	s.coordAPI = coordapi.New(n)
-	s.shareAPI = shareapi.New(n, s.guard, shareHost{s})
+	s.shareAPI = shareapi.New(n, s.guard, newShareHost(s))
 	s.adminAPI = adminapi.New(n, s.guard)
 	s.reporter = report.New(n, s.adminAPI, s.coordAPI, s.firstListener)
 	s.routes = s.newRoutes()

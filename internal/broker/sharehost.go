@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,13 +14,33 @@ import (
 )
 
 // shareHost is the shareapi.Host of a server.
-type shareHost struct{ s *Server }
+type shareHost struct {
+	s       *Server
+	largest *atomic.Int64 // bytes of a ShareFetch response
+}
 
-func (h shareHost) Go(c api.Caller, fn func()) {
+func newShareHost(s *Server) shareHost {
+	h := shareHost{s, new(atomic.Int64)}
+	h.largest.Store(answerLeast)
+	return h
+}
+
+func (h shareHost) Go(caller api.Caller, fn func()) {
+	c := caller.(*conn)
 	h.s.goroutines.Go(func() {
-		defer c.(*conn).catch()
+		defer func() {
+			if c.closed.Load() { // its writer may have ended before fn called Reserve
+				c.listing.end()
+			}
+		}()
+		defer c.catch()
 		fn()
 	})
+}
+
+func (h shareHost) Reserve(ctx context.Context, c api.Caller) (cancel func(), _ error) {
+	l := &c.(*conn).listing
+	return l.end, l.reserve(ctx, h.largest, h.s.clk)
 }
 
 func (h shareHost) LimitWait(c api.Caller, wait time.Duration) time.Duration {

@@ -356,6 +356,7 @@ var table = map[string]row{
 			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/fronttag",
 			"internal/share", "internal/share/queues", "internal/share/serve", "plog", "store", "wire",
 			"internal/share/reset",
+			"internal/broker", // for its external tests
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},

@@ -1,6 +1,7 @@
 package shareapi
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,6 +50,7 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 			in.Forget = append(in.Forget, serve.Key{Topic: t.TopicID, Partition: p})
 		}
 	}
+	in.Reserve = func(ctx context.Context) (func(), error) { return s.host.Reserve(ctx, r.Caller) }
 	if q := r.Quota; q != nil {
 		in.MaxBytes = int32(q.FetchLimit(int(in.MaxBytes)))
 		in.Charge = func(bytes int) bool {

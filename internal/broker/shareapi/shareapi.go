@@ -25,6 +25,8 @@ import (
 type Host interface {
 	// Go runs fn on a goroutine that belongs to the caller's connection.
 	Go(c api.Caller, fn func())
+	// Reserve is serve.Request.Reserve.
+	Reserve(ctx context.Context, c api.Caller) (cancel func(), _ error)
 	// LimitWait shortens a wait that would outlast the caller's login.
 	LimitWait(c api.Caller, wait time.Duration) time.Duration
 	// Hint returns the leader to name with a partition's error, or nil, and adds its address to nodes (KIP-951).

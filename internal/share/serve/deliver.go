@@ -17,19 +17,29 @@ const (
 	responseBytesMax = 8 << 20
 	// deliverWait bounds the reads for one response, during which the locks run.
 	deliverWait = 5 * time.Second
+	// A partition rests for restFor after a read that took slowRead to fail.
+	slowRead = time.Second
+	restFor  = 10 * time.Second
 )
 
 // deliver reads the records that the coordinator has granted. It reports to that what the log no longer has and what
 // cannot be sent, and leaves both out of the response.
 func (x *exchange) deliver(ctx context.Context) (next step) {
-	if !slices.ContainsFunc(x.parts, func(p *part) bool { return len(p.Acquired) > 0 }) {
+	if !x.acquired() {
 		return wait
 	}
 	reading, cancel := clock.WithTimeout(ctx, x.c.Clock, deliverWait)
 	defer cancel()
 	back, bytes := make([][]share.Ack, len(x.parts)), 0
+	unreserve, crowded := x.req.Reserve(reading)
 	for i, p := range x.parts {
+		if crowded != nil {
+			next = respond
+			break
+		}
+		began := x.c.Clock.Mono()
 		gaps, unread, err := p.read(reading)
+		x.rest(p, began, err)
 		back[i] = append(acksOf(gaps, p.Incarnation, share.Gap), acksOf(unread, p.Incarnation, share.Unsent)...)
 		if bytes += len(p.Records); len(p.Acquired) > 0 {
 			next = respond
@@ -38,6 +48,9 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 		}
 	}
 	sent := bytes > 0 && ctx.Err() == nil && (x.req.Charge == nil || x.req.Charge(bytes)) && x.remember()
+	if !sent {
+		unreserve()
+	}
 	call := share.Call{Group: x.req.Group, Session: x.req.Session}
 	for i, p := range x.parts {
 		if !sent {
@@ -59,6 +72,16 @@ func (x *exchange) failed(p *part, err error) step {
 	}
 	p.fail(x.c.CodeOf(err))
 	return respond
+}
+
+// rest leaves a partition alone for a while after a read that has failed slowly, as when the bucket does not respond.
+// Otherwise that would hold up the other partitions, and the acknowledgements, of every fetch.
+func (x *exchange) rest(p *part, began time.Duration, err error) {
+	if now := x.c.Clock.Mono(); err != nil && !errors.Is(err, context.Canceled) && now-began >= slowRead {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		p.cursor.rests = now + restFor
+	}
 }
 
 // read fills Records with the batches of the offsets in Acquired. It takes out of Acquired, and returns, the offsets

@@ -18,6 +18,8 @@ const (
 	recallEvery = time.Second
 	// awayPause lies between two calls while the coordinator is away.
 	awayPause = 50 * time.Millisecond
+	// failurePause delays a response that has a storage error and no records.
+	failurePause = 200 * time.Millisecond
 	// ackPatience is how long a session's acknowledgements are repeated meanwhile. Clients do not repeat them, so their
 	// records would be delivered again. It outlasts the failover after a crash.
 	ackPatience = 2 * time.Second
@@ -123,6 +125,9 @@ func (x *exchange) run(ctx context.Context) {
 		spent := x.c.Clock.Mono() - x.began
 		left := x.req.Wait - spent
 		switch {
+		case next == respond && x.onlyFailed(): // clients ask again at once
+			clock.SleepUnless(x.c.Clock, min(left, failurePause), ctx.Done())
+			return
 		case next == respond || ctx.Err() != nil:
 			return
 		case next == again:
@@ -146,6 +151,16 @@ func (x *exchange) run(ctx context.Context) {
 			rounds = 0
 		}
 	}
+}
+
+func (x *exchange) acquired() bool {
+	return slices.ContainsFunc(x.parts, func(p *part) bool { return len(p.Acquired) > 0 })
+}
+
+// onlyFailed reports that the response has a storage error and nothing that its client waits for.
+func (x *exchange) onlyFailed() bool {
+	return !x.acquired() && !x.resp.Ready &&
+		slices.ContainsFunc(x.parts, func(p *part) bool { return p.Code == kerr.KafkaStorageError.Code })
 }
 
 // round makes one call, and reads what that has granted.
@@ -216,6 +231,9 @@ func (x *exchange) resolve() (next step) {
 			p.cursor = x.use(cursorKey{x.req.Group, p.Key}, x.began)
 		}
 		c := p.cursor
+		if x.began < c.rests {
+			p.Code, p.fetch = kerr.KafkaStorageError.Code, false
+		}
 		p.hint, p.notices, p.users, p.served = c.hint, c.notices, c.users, c.served
 	}
 	x.mu.Unlock()
@@ -249,7 +267,9 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 			}
 		}
 		if out.Fetch {
-			if p.unread = p.describe(ctx, &call, &out, &budget); !p.led.Log.Leads() {
+			began := x.c.Clock.Mono()
+			p.unread = p.describe(ctx, &call, &out, &budget)
+			if x.rest(p, began, p.unread); !p.led.Log.Leads() {
 				p.fail(kerr.NotLeaderForPartition.Code)
 				continue
 			}

@@ -30,10 +30,11 @@ type cursor struct {
 	hint    hint
 	users   int
 	used    time.Duration
-	served  uint64  // Leader.lastSerial at its last grant; the partition that has waited longest goes first
-	notices uint64  // counts them, so that one between a fetch's call and its parking is not lost
-	parked  []*part // oldest first
-	watch   *watch  // nil: none is armed
+	served  uint64        // Leader.lastSerial at its last grant; the partition that has waited longest goes first
+	notices uint64        // counts them, so that one between a fetch's call and its parking is not lost
+	rests   time.Duration // until then, fetches get a storage error without a read
+	parked  []*part       // oldest first
+	watch   *watch        // nil: none is armed
 }
 
 // hint is what the coordinator last said that it needs. A wrong one costs a call.

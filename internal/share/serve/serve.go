@@ -83,6 +83,8 @@ type Request struct {
 	MaxRecords, MaxBytes int32
 	Exact                bool
 	Wait                 time.Duration
+	// Reserve waits for the memory of a response with records, which is held until that has left or cancel is called.
+	Reserve func(context.Context) (cancel func(), _ error)
 	// Charge, if set, reports whether so many bytes may be sent. If not, the response has no records.
 	Charge func(bytes int) bool
 }

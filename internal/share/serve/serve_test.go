@@ -147,7 +147,8 @@ func (w *world) call(c share.Call, done func(share.Reply)) {
 
 func fetch(member string, wait time.Duration) *Request {
 	return &Request{Group: "g", Session: member != "", Member: member, Parts: []Asked{{}}, Fetch: true, MaxRecords: 100,
-		MaxBytes: 1 << 20, Wait: wait, MayRead: func([16]byte) bool { return true }}
+		MaxBytes: 1 << 20, Wait: wait, MayRead: func([16]byte) bool { return true },
+		Reserve: func(context.Context) (func(), error) { return func() {}, nil }}
 }
 
 func (w *world) serve(req *Request) string {
@@ -205,6 +206,36 @@ func TestDamageIsNoGap(t *testing.T) {
 		w.grant(2, 5)
 		w.expect(w.serve(fetch("a", 0)), "56 0 []")
 		w.expect(w.acks, "[unsent 2-5 unsent 2-5]")
+	})
+}
+
+func TestAPartitionRestsAfterASlowFailure(t *testing.T) {
+	scripted(t, func(w *world) {
+		w.put(0)
+		w.damaged, w.starved, w.onRead = 0, true, func() { time.Sleep(slowRead) }
+		w.expect(w.serve(fetch("a", 0)), "56 0 []")
+		began := time.Now()
+		w.expect(w.serve(fetch("a", time.Minute)), "56 0 []")
+		w.expect(time.Since(began), failurePause.String())
+		time.Sleep(restFor)
+		w.damaged = -1
+		w.grant(0, 1)
+		w.expect(w.serve(fetch("a", 0)), "0 0 [{0 1 1}]")
+	})
+}
+
+func TestNothingIsReadWithoutMemory(t *testing.T) {
+	scripted(t, func(w *world) {
+		w.put(0)
+		w.grant(0, 1)
+		w.onRead = func() { w.t.Error("a read") }
+		req := fetch("a", 0)
+		req.Reserve = func(ctx context.Context) (func(), error) {
+			<-ctx.Done()
+			return func() {}, ctx.Err()
+		}
+		w.expect(w.serve(req), "0 0 []")
+		w.expect(w.acks, "[unsent 0-1]")
 	})
 }
 
