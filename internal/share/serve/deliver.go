@@ -39,7 +39,7 @@ func (x *exchange) deliver(ctx context.Context) (next step) {
 		}
 		began := x.c.Clock.Mono()
 		gaps, unread, err := p.read(reading)
-		x.rest(p, began, err)
+		x.rest(reading, p, began, err)
 		back[i] = append(acksOf(gaps, p.Incarnation, share.Gap), acksOf(unread, p.Incarnation, share.Unsent)...)
 		if bytes += len(p.Records); len(p.Acquired) > 0 {
 			next = respond
@@ -76,8 +76,8 @@ func (x *exchange) failed(p *part, err error) step {
 
 // rest leaves a partition alone for a while after a read that has failed slowly, as when the bucket does not respond.
 // Otherwise that would hold up the other partitions, and the acknowledgements, of every fetch.
-func (x *exchange) rest(p *part, began time.Duration, err error) {
-	if now := x.c.Clock.Mono(); err != nil && !errors.Is(err, context.Canceled) && now-began >= slowRead {
+func (x *exchange) rest(ctx context.Context, p *part, began time.Duration, err error) {
+	if now := x.c.Clock.Mono(); err != nil && !errors.Is(context.Cause(ctx), context.Canceled) && now-began >= slowRead {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		p.cursor.rests = now + restFor

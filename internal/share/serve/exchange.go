@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -36,6 +37,7 @@ type exchange struct {
 	began   time.Duration
 	parts   []*part
 	woken   chan struct{}
+	patient bool // outlines wait for downloads
 	resp    Response
 }
 
@@ -46,6 +48,7 @@ type part struct {
 	named, fetch bool
 	acks         []Acks // nil once they have their outcome
 	unsure       bool   // a call with them has failed, and may have applied them
+	waits        int    // rounds in which it lacked a download
 
 	// As of the latest round.
 	led     Led
@@ -256,8 +259,13 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 	req := x.req
 	call = share.Call{Group: req.Group, Session: req.Session, MaxRecords: max(req.MaxRecords, 0),
 		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry()}
-	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, outlineWait)
+	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, answerWait)
 	defer cancel()
+	reading, stop := clock.WithTimeout(ctx, x.c.Clock, downloadStep)
+	defer stop()
+	if !x.patient {
+		stop()
+	}
 	budget := outlineBytesMax
 	for _, p := range x.parts {
 		out := share.Part{TP: p.tp(), LeaderEpoch: p.led.Epoch, Fetch: p.fetch && p.led.Settled}
@@ -268,8 +276,12 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 		}
 		if out.Fetch {
 			began := x.c.Clock.Mono()
-			p.unread = p.describe(ctx, &call, &out, &budget)
-			if x.rest(p, began, p.unread); !p.led.Log.Leads() {
+			p.unread = p.answer(ctx, &out)
+			if x.rest(ctx, p, began, p.unread); p.unread == nil {
+				p.unread = p.outline(reading, &call, &out, &budget)
+			}
+			out.LogStart, out.Stable, out.High = p.offsets.Start, p.offsets.Stable, p.offsets.High
+			if !p.led.Log.Leads() {
 				p.fail(kerr.NotLeaderForPartition.Code)
 				continue
 			}
@@ -312,6 +324,10 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, committe
 		return respond
 	case r.Ask.Kind == share.NoQuestion && (!r.Starved || r.Next >= p.limit()):
 		return wait
+	case errors.Is(p.unread, errDownloading) && p.waits < downloadSteps:
+		p.waits++
+		x.patient = true
+		return again
 	}
 	return x.failed(p, p.unread)
 }

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"sekali/batch"
@@ -10,13 +11,21 @@ import (
 )
 
 const (
-	// An outline is read in pieces of outlineBytes. Those of one call read at most outlineBytesMax, within outlineWait.
+	// An outline is read in pieces of outlineBytes. Those of one call read at most outlineBytesMax.
 	outlineBytes    = 256 << 10
 	outlineBytesMax = 16 << 20
-	outlineWait     = 3 * time.Second
 	// outlineBatches leaves the coordinator room for the rest of the outline before.
 	outlineBatches = share.OutlineMax / 2
+
+	// answerWait bounds the answers of one call, which may need the bucket.
+	answerWait = 3 * time.Second
+	// An outline waits for a download only after a round in which no partition had records, and then for downloadStep at
+	// a time. After downloadSteps its partition gets an error.
+	downloadStep  = 100 * time.Millisecond
+	downloadSteps = 50
 )
+
+var errDownloading = errors.New("serve: the records are on their way from the bucket")
 
 // scan reads once from in.From on. It shows visit each batch that has records to deliver, until visit returns false.
 // The offsets from in.From up to, but without, next that were not shown hold nothing to deliver (Q7).
@@ -57,20 +66,24 @@ func scan(ctx context.Context, log Log, in plog.ReadIn, visit func(batch.View) b
 	return next, read.Size, nil
 }
 
-// describe adds to a call what the coordinator is expected to need of the log. budget is the bytes left to read.
-func (p *part) describe(ctx context.Context, call *share.Call, out *share.Part, budget *int) (err error) {
-	out.LogStart, out.Stable, out.High = p.offsets.Start, p.offsets.Stable, p.offsets.High
-	if q := p.hint.ask; q.Kind != share.NoQuestion {
-		if q.Kind == share.EpochEnd {
-			q.Offset, err = p.led.Log.EpochEnd(ctx, int32(q.Of))
-		} else {
-			q.Offset, err = p.led.Log.OffsetForTime(ctx, q.Of)
-		}
-		if err != nil {
-			return err
-		}
+// answer adds to a call the answer to the coordinator's last question, if it had one.
+func (p *part) answer(ctx context.Context, out *share.Part) (err error) {
+	q := p.hint.ask
+	switch q.Kind {
+	case share.NoQuestion:
+	case share.EpochEnd:
+		q.Offset, err = p.led.Log.EpochEnd(ctx, int32(q.Of))
+	case share.OffsetForTime:
+		q.Offset, err = p.led.Log.OffsetForTime(ctx, q.Of)
+	}
+	if err == nil {
 		out.Answer = q
 	}
+	return err
+}
+
+// outline adds to a call the outline that the coordinator is expected to need. budget is the bytes left to read.
+func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, budget *int) (err error) {
 	// The other fetches of the group take their share before the hint is renewed.
 	records := min(int64(max(call.MaxRecords, 1))*int64(p.users), share.UnfinishedMax)
 	if p.hint.next < 0 || !p.hint.starved && p.hint.ahead >= records {
@@ -90,9 +103,12 @@ func (p *part) describe(ctx context.Context, call *share.Call, out *share.Part, 
 		o.To, size, err = scan(ctx, p.led.Log, plog.ReadIn{From: o.To, BytesMax: outlineBytes, Committed: o.Committed}, add)
 	}
 	if o.To == from {
+		if errors.Is(err, context.Canceled) {
+			return errDownloading
+		}
 		return err
 	}
 	p.offsets = p.led.Log.Offsets() // the read may have seen more
-	out.Stable, out.High, out.Outline = p.offsets.Stable, p.offsets.High, o
+	out.Outline = o
 	return nil // an error recurs when the outline is to go on
 }

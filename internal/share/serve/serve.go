@@ -28,6 +28,8 @@ type Log interface {
 	// Leads reports whether the epoch still lasts. Only then is what was read before it of that epoch (Q6).
 	Leads() bool
 	Offsets() plog.Offsets
+	// Read waits for the bucket until ctx ends, and then returns its error; the download goes on. It serves what is at
+	// hand even if ctx has ended.
 	Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error
 	OffsetForTime(ctx context.Context, ms int64) (int64, error)
 	EpochEnd(ctx context.Context, epoch int32) (int64, error)

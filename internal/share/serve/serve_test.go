@@ -24,9 +24,10 @@ import (
 // world is a log and a coordinator that a test scripts, in simulated time. It produces the races that a real node has
 // too rarely. Package shareapi has the tests with real ones.
 type world struct {
-	Log    // the coordinator asks no questions
-	t      *testing.T
-	leader *Leader
+	Log        // the coordinator asks no questions
+	t          *testing.T
+	leader     *Leader
+	downloaded time.Time // until then, reads wait for the bucket
 
 	mu       sync.Mutex
 	batches  []batch.View
@@ -77,7 +78,11 @@ func (w *world) Offsets() plog.Offsets {
 	return plog.Offsets{Stable: w.high, High: w.high}
 }
 
-func (w *world) Read(_ context.Context, in plog.ReadIn, out *plog.Fetch) error {
+func (w *world) Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error {
+	if time.Now().Before(w.downloaded) {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	defer w.locked()()
 	if w.onRead(); in.From == w.damaged {
 		return errors.New("damaged")
@@ -212,7 +217,8 @@ func TestDamageIsNoGap(t *testing.T) {
 func TestAPartitionRestsAfterASlowFailure(t *testing.T) {
 	scripted(t, func(w *world) {
 		w.put(0)
-		w.damaged, w.starved, w.onRead = 0, true, func() { time.Sleep(slowRead) }
+		w.grant(0, 1)
+		w.damaged, w.onRead = 0, func() { time.Sleep(slowRead) }
 		w.expect(w.serve(fetch("a", 0)), "56 0 []")
 		began := time.Now()
 		w.expect(w.serve(fetch("a", time.Minute)), "56 0 []")
@@ -221,6 +227,21 @@ func TestAPartitionRestsAfterASlowFailure(t *testing.T) {
 		w.damaged = -1
 		w.grant(0, 1)
 		w.expect(w.serve(fetch("a", 0)), "0 0 [{0 1 1}]")
+	})
+}
+
+func TestOnlyAnEmptyFetchWaitsForTheBucket(t *testing.T) {
+	scripted(t, func(w *world) {
+		w.put(0)
+		w.starved, w.downloaded = true, time.Now().Add(downloadSteps*downloadStep+time.Second)
+		w.expect(w.serve(fetch("b", 0)), "56 0 []")
+		ack := fetch("", 0)
+		ack.Parts[0].Acks = []Acks{{Span: share.Span{Count: 1}, Incarnation: 1, Types: []int8{1}}}
+		response := w.begin(ack)
+		w.expect(fmt.Sprint(response(), w.acks, w.next), "waits[accept 0-0] 0")
+		time.Sleep(2 * time.Second)
+		w.expect(response(), "0 0 []")
+		w.expect(w.next, "2")
 	})
 }
 
