@@ -27,6 +27,7 @@ type Image struct {
 	size   int64 // bytes of the last one; the others are full
 	epochs []epochStart
 	held   bool
+	tiered int64 // Tier.dispensable at that moment
 }
 
 // Images takes the images of several logs at one and the same moment: no append to any of them lies between two images.
@@ -93,6 +94,7 @@ func (m *Image) take() error {
 	}
 	m.Start, m.End, m.FirstDirty = l.lim.start.Load(), l.end.Load(), l.firstDirty.Load()
 	m.epochs, m.size = *l.epochs.Load(), l.active.Size()
+	m.tiered = Tiered(l).dispensable()
 	m.segs = l.segs // never changed in place
 	if l.rep != nil {
 		high, _, _ := l.lim.get()

@@ -14,6 +14,10 @@ import (
 // that is in it (REQUEST_TIMED_OUT): the topic is not shown any more, and housekeeping brings the deletion to its end.
 var ErrImaged = errors.New("store: the data directory is being copied")
 
+// ManifestsDir holds the manifests of tiered partitions in a backup, and in a restored directory until it has claimed
+// the bucket, where they may have been deleted. Its files have the names of their objects.
+const ManifestsDir = "sekali.manifests"
+
 // Image is the data directory as the death of the process at one moment would have left it, to be copied while the
 // store goes on. Its owner is who called Store.Image; one goroutine uses it.
 //
@@ -70,6 +74,7 @@ func (m *Image) take() (err error) {
 	}
 	for i, p := range m.parts {
 		p.imaged.Store(true)
+		plog.Tiered(logs[i]).Shorten(m.logs[i])
 		m.size += m.logs[i].Size()
 	}
 	m.state, m.rev, err = m.s.c.Meta.Snapshot(context.Background())
@@ -100,6 +105,9 @@ func (m *Image) release(i int) {
 
 // Size is about how many bytes Files puts: those of the segments.
 func (m *Image) Size() int64 { return m.size }
+
+// Metadata returns the metadata of the copy.
+func (m *Image) Metadata() *meta.State { return m.state }
 
 // Files calls put for every file of the copy, whose names are relative to the data directory, partitions first. It is
 // called once. What it puts is a whole data directory once all of it is durable; after an error it is none.

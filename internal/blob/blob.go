@@ -47,9 +47,10 @@ func GetAll(ctx context.Context, s Store, name string) ([]byte, error) {
 	return s.Get(ctx, name, 0, -1)
 }
 
-// CheckName rejects a name that is not a clean relative path with slashes, or that begins with a dot.
+// CheckName rejects a name that is not a clean relative path with slashes, or that a Dir keeps for itself.
 func CheckName(name string) error {
-	if !fs.ValidPath(name) || name[0] == '.' || strings.ContainsAny(name, "\\\x00") {
+	top, _, _ := strings.Cut(name, "/")
+	if !fs.ValidPath(name) || name == "." || top == partialDir || strings.ContainsAny(name, "\\\x00") {
 		return fmt.Errorf("%q is not a valid name for an object", name)
 	}
 	return nil

@@ -208,7 +208,7 @@ func (d *Dir) walk(ctx context.Context, found []Object, dir, prefix string) ([]O
 		return nil, err
 	}
 	for _, name := range names {
-		if name = dir + name; !strings.HasPrefix(name, prefix) || name[0] == '.' || name == "lost+found" {
+		if name = dir + name; !strings.HasPrefix(name, prefix) || name == partialDir || name == "lost+found" {
 			continue
 		}
 		info, err := d.fs.Stat(path.Join(d.root, name))

@@ -98,7 +98,7 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
-	"backup": {project: []string{"store", "plog", "internal/vfs"}},
+	"backup": {project: []string{"store", "plog", "internal/blob", "internal/vfs"}},
 	"internal/twophase": {
 		project: []string{"internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},

@@ -12,7 +12,7 @@ const (
 	BackupHold                          // hold decisions back, and complete those that are taken
 	BackupOffsets                       // take the images of the internal topics
 	BackupRecords                       // take the other images
-	BackupRelease                       // end the hold, which must have lasted
+	BackupRelease                       // end the hold, which must have lasted; shorten the tiered Partitions
 	BackupRead                          // send the next piece of the images
 	BackupEnd                           // give everything up, as when the link breaks
 )
