@@ -20,7 +20,6 @@ type source struct {
 	node      int32
 	session   int64
 	targets   []peer.Target
-	tiered    []peer.Target
 	names     []store.TP
 	responses chan peer.BackupResponse
 }
@@ -35,11 +34,8 @@ func (src *source) deliver(resp peer.BackupResponse) {
 
 func (src *source) ask(step peer.BackupStep) {
 	req := peer.BackupRequest{Session: src.session, Step: step}
-	switch step {
-	case peer.BackupBegin:
+	if step == peer.BackupBegin {
 		req.Partitions = src.targets
-	case peer.BackupRelease:
-		req.Partitions = src.tiered
 	}
 	src.s.send(src.node, &peer.Replication{BackupRequests: []peer.BackupRequest{req}})
 }
