@@ -11,6 +11,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/share/kafkastate"
 	"sekali/store"
 )
@@ -52,6 +53,13 @@ func newQueueImport(ctx context.Context, s *Server) (*queueImport, error) {
 
 func (q *queueImport) pending() bool { return q.s.store.Catalog().ByID[q.topic] != nil }
 
+func (q *queueImport) topicOf(tp share.TP) string {
+	if t := q.s.store.Catalog().ByID[tp.ID]; t != nil && int(tp.Partition) < len(t.Partitions) {
+		return t.Name
+	}
+	return ""
+}
+
 func (q *queueImport) hold(fetch api.Handler) api.Handler {
 	return func(r *api.Request) kmsg.Response {
 		if !q.pending() || !clock.SleepUnless(q.s.clk, queueImportWait, q.done) {
@@ -73,7 +81,7 @@ func (q *queueImport) run() {
 		cancel()
 	})
 	for rest := queueImportRestMin; q.pending(); rest = min(2*rest, queueImportRestMax) {
-		err := kafkastate.Convert(ctx, s.front.As(front.Owner), s.log)
+		err := kafkastate.Convert(ctx, s.front.As(front.Owner), q.topicOf, s.log)
 		if err == nil {
 			err = s.store.DeleteTopic(q.topic, s.engine.BeforeDelete)
 		}

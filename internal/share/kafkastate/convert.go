@@ -15,27 +15,19 @@ import (
 )
 
 // Convert gives each group its progress from Topic. It leaves alone a partition in which the group has a state, so it
-// may be repeated, also by several nodes at once. The caller keeps fetches away until it has succeeded.
-func Convert(ctx context.Context, c front.Caller, log *slog.Logger) error {
+// may be repeated, also by several nodes at once. The caller keeps fetches away until it has succeeded. topicOf
+// returns the name of a partition's topic, or "" if it was deleted.
+func Convert(ctx context.Context, c front.Caller, topicOf func(share.TP) string, log *slog.Logger) error {
 	state, err := read(ctx, c)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", Topic, err)
 	}
-	topics, err := c.Topics(ctx)
-	if err != nil {
-		return err
-	}
-	byID := map[[16]byte]front.Topic{}
-	for _, t := range topics {
-		byID[t.ID] = t
-	}
 	for _, inKafka := range state.Queues() {
 		q := share.Queue{Group: inKafka.Group}
 		for _, p := range inKafka.Partitions {
-			if int(p.Partition) >= len(byID[p.ID].Partitions) {
-				continue // its topic was deleted
+			if p.Topic = topicOf(p.TP); p.Topic == "" {
+				continue
 			}
-			p.Topic = byID[p.ID].Name
 			b, err := c.BoundsOf(ctx, p.Topic, p.Partition)
 			if err != nil {
 				return err
