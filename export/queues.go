@@ -11,7 +11,10 @@ import (
 	"sekali/batch"
 	"sekali/internal/share"
 	"sekali/internal/vfs"
+	"sekali/store"
 )
+
+const kafkaStateTopic = "__share_group_state"
 
 // Queue is a share group whose positions must be given to Kafka before its workers start.
 type Queue struct {
@@ -23,6 +26,10 @@ type Queue struct {
 
 // readQueues returns the share groups. Open claims do not count, since the copy aborts their transactions.
 func (s *source) readQueues() ([]*share.Stored, error) {
+	if slices.ContainsFunc(s.topics, func(t store.TopicInfo) bool { return t.Imported && t.Name == kafkaStateTopic }) {
+		return nil, errors.New("the share groups that came from Kafka are not converted yet: run the daemon until the " +
+			"topic " + kafkaStateTopic + " is gone, and stop it")
+	}
 	type producer struct {
 		partition int32
 		id        int64

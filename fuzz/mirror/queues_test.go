@@ -6,8 +6,12 @@ import (
 
 	"sekali"
 	"sekali/internal/mirror"
+	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/takeover"
+	"sekali/internal/share"
+	"sekali/internal/share/reset"
+	"sekali/sekalitest"
 )
 
 // take demands that a queue has exactly these records of the topic "jobs" available.
@@ -78,4 +82,20 @@ func TestSwitchWaitsUntilAQueuesStartTellsAll(t *testing.T) {
 	must(t, p.switchOver())
 	p.to.wantQueueSettings()
 	p.to.take("q", "c")
+}
+
+func TestQueueWithoutAPositionIsNamed(t *testing.T) {
+	t.Parallel()
+	p := &pair{t, newSite(t, sekalitest.Topic("jobs", 2)), newSite(t)}
+	p.from.write("jobs", "a")
+	other := share.Queue{Group: "q", Partitions: []share.Progress{{TP: share.TP{Topic: "jobs", Partition: 1}}}}
+	resp, err := p.from.c.Kafka().Request(t.Context(), reset.Requests(other)[0])
+	must(t, err)
+	must(t, reset.Err(resp))
+	p.run(mirror.Options{Loose: true})
+	p.await("a cut", func(s *journal.State) bool { return s.Cut != nil })
+	p.wantSwitchWaits(interval, `queue "q" has no stored position in jobs-0`)
+	_, err = takeover.Promote(t.Context(), p.to.c, name, true)
+	must(t, err)
+	p.to.take("q", "a")
 }

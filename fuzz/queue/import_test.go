@@ -15,12 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
+	"sekali/export"
 	"sekali/internal/broker"
 	"sekali/internal/front"
 	"sekali/internal/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/kafkastate"
 	"sekali/internal/share/reset"
+	"sekali/internal/vfs"
 )
 
 func must(t *testing.T, err error) {
@@ -94,11 +96,17 @@ func TestUnreadableStateHoldsQueuesUntilItIsGivenUp(t *testing.T) {
 	newer := b.Done(0, -1, -1, -1)
 	newer.Stamp(0, 0)
 	must(t, os.WriteFile(filepath.Join(dir, kafkastate.Topic+"-0", "00000000000000000000.log"), newer, 0o600))
-	c, _ := serve(t, dir)
+	c, stop := serve(t, dir)
 	resp, err := (&kmsg.ShareFetchRequest{GroupID: new("billing"), MemberID: new("m")}).RequestWith(t.Context(), c)
 	if must(t, err); resp.ErrorMessage == nil || !strings.Contains(*resp.ErrorMessage, "not imported yet") {
 		t.Fatalf("a fetch gets %+v", resp)
 	}
+	stop()
+	_, err = export.Run(t.Context(), export.Options{From: dir, To: t.TempDir(), FS: vfs.OS()})
+	if err == nil || !strings.Contains(err.Error(), "not converted yet") {
+		t.Errorf("an export ends with %v", err)
+	}
+	c, _ = serve(t, dir)
 	must(t, c.DeleteTopic(t.Context(), kafkastate.Topic))
 	wantNext(t, c, 2, 0, 1)
 }
