@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sekali/group"
+	"sekali/plog"
 	"sekali/store"
 )
 
@@ -32,7 +33,7 @@ func (t topics) Watch(fn func(changed []string)) { t.st.Watch(fn) }
 func (t topics) LogStart(topic string, partition int32) int64 {
 	if found := t.st.Catalog().ByName[topic]; found != nil {
 		if l, err := found.Partition(partition); err == nil {
-			return l.Offsets().Start
+			return plog.Tiered(l).LogStart()
 		}
 	}
 	return 0

@@ -148,3 +148,6 @@ func EmptyImage(end, nextProducerID int64, put PutFile) error {
 	}
 	return err
 }
+
+// Partition returns the topic id and the number of the log's partition.
+func (t Tier) Partition() (topic [16]byte, n int32) { return t.l.o.TopicID, t.l.o.Partition }

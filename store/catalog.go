@@ -72,6 +72,7 @@ func (s *Store) configOf(name string) TopicConfig {
 	if s.records[name].Imported {
 		s.holdImported(&c)
 	}
+	c.compactionHeld = c.compactionHeld || c.Tier.On // a later default may ask for compaction
 	return c
 }
 
@@ -188,6 +189,7 @@ func (s *Store) apply(c meta.Change) {
 	for name, r := range topics {
 		s.applyTopic(name, r)
 	}
+	s.tiers.apply(c.Ops)
 	s.reconfigure(maps.Keys(changed))
 	s.applied = c.Rev
 	close(s.moved)

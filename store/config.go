@@ -22,6 +22,7 @@ type TopicConfig struct {
 	TimeAfterMaxMs       int64   // message.timestamp.after.max.ms
 	DecompressedBytesMax int32   // max.decompressed.message.bytes
 	CleanRatio           float64 // min.cleanable.dirty.ratio
+	Remote               RemoteConfig
 
 	base            map[string]string // effective defaults by topic setting, shared by all topics
 	segmentOverride int64             // internal.segment.bytes, 0: not set
@@ -78,6 +79,7 @@ func ParseTopic(set map[string]string, defaults TopicConfig) (TopicConfig, error
 			r.apply(&c, v)
 		}
 	}
+	c.resolveTier()
 	return c, c.consistent()
 }
 

@@ -47,7 +47,7 @@ func TestParseTopicTable(t *testing.T) {
 		{"message.timestamp.type", "LogAppendTime", ""},
 		{"message.timestamp.type", "createtime", "must be one of"},
 		{"remote.storage.enable", "false", ""},
-		{"remote.storage.enable", "true", "no tiered storage"},
+		{"remote.storage.enable", "true", ""},
 		{"leader.replication.throttled.replicas", "*", ""},
 		{"leader.replication.throttled.replicas", "0:1,2:3", ""},
 		{"leader.replication.throttled.replicas", "x", "partition:broker"},

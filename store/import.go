@@ -206,7 +206,8 @@ func (im *importer) topic(name string, rec record) map[string]string {
 		set = map[string]string{}
 	}
 	im.s.warnNoEffect(name, nil, set)
-	if strings.EqualFold(strings.TrimSpace(inKafka["remote.storage.enable"]), "true") {
+	if strings.EqualFold(strings.TrimSpace(inKafka[tierSetting]), "true") {
+		delete(set, tierSetting)
 		im.warn(NoticeNotImported, name, "the segments in tiered storage: the topic begins with its first local record. "+
 			"Remote storage is left as it is; copy older records from Kafka with a client")
 	}

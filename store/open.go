@@ -35,7 +35,7 @@ func Open(c Config) (*Store, error) {
 		servers: map[string]map[string]string{}, prepared: map[TopicID][]*part{},
 		leaving: map[TopicID]*leaving{}, groups: groupSets{byID: map[string]map[string]string{}},
 	}
-	s.retuned = make(chan struct{}, 1)
+	s.retuned, s.tiers.s = make(chan struct{}, 1), s
 	s.tuning.Store(&tuning{c.Clean, c.ProducerExpire})
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
 	s.calm = clock.NewCalm(c.Clock, func(ahead time.Duration) {
@@ -202,6 +202,7 @@ func (s *Store) loadCatalog() (meta.Rev, error) {
 		}
 		s.applyTopic(t.Name, &r)
 	}
+	s.tiers.apply(state.Since(&meta.State{}))
 	return rev, nil
 }
 
@@ -343,7 +344,7 @@ func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
 	s.mu.Lock()
 	c := s.configOf(p.tp.Topic)
 	s.mu.Unlock()
-	return s.openWith(p, c, clean)
+	return s.tiers.open(p, c, clean)
 }
 
 func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report, error) {
@@ -354,7 +355,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 		Lazy:     func() { s.sync.later(p) },
 		Hurry:    func() { s.sync.mark(p); s.sync.kick() },
 		Recovery: p.recovery.Load(), LogStart: p.start.Load(), Mark: p.durable.Load(), FirstDirty: p.cleaned.Load(),
-		Clean: clean, Adopt: s.adopting, Gaps: s.gaps, Persist: p.persist,
+		Clean: clean, Adopt: s.adopting, Gaps: s.gaps, Persist: p.persist, Tier: p.tierMark,
 	}
 	o.Partition, o.Calm, o.IDGroup = p.tp.Partition, s.calm, func() *plog.IDGroup { return s.ids.join(p.tp.ID) }
 	o.Pids.ProducersMax, o.Pids.ExpireAfter = s.c.ProducersMax, s.tuning.Load().producerExpire

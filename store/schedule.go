@@ -51,7 +51,7 @@ func (s *Store) Tick() {
 		s.sched.sweep = now
 		s.c.Shared.Sweep()
 	}
-	s.repeat(FeaturesFile, errors.Join(s.noticeIDs(), s.noticeMirror()))
+	s.repeat(FeaturesFile, errors.Join(s.noticeIDs(), s.noticeMirror(), s.tiers.notice()))
 	s.tickLogs()
 	s.c.Shared.Trim()
 	s.repeat("recovery points", s.filePoints())

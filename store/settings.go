@@ -81,7 +81,7 @@ const (
 
 // table is the one place that knows topic settings: parsing, checks, defaults, description and effect. Names, types,
 // defaults and bounds are those of Kafka 4.4 (its LogConfig class); "no effect" is said where it is true.
-var table = withIDRules([]rule{
+var table = withIDRules(append([]rule{
 	mirrorRule,
 	{name: "cleanup.policy", typ: TypeList, def: "delete", server: byName("log.cleanup.policy"),
 		valid: oneOf("compact", "delete"),
@@ -131,10 +131,6 @@ var table = withIDRules([]rule{
 		apply: func(c *TopicConfig, v value) { c.segmentOverride = v.n }},
 	{name: "leader.replication.throttled.replicas", typ: TypeList, valid: throttled,
 		doc: "On a cluster: the replicas, as PARTITION:NODE or *, that send at leader.replication.throttled.rate."},
-	{name: "local.retention.bytes", typ: TypeLong, def: "-2", server: byName("log.local.retention.bytes"),
-		min: -2, max: math.MaxInt64, doc: "No effect: there is no tiered storage."},
-	{name: "local.retention.ms", typ: TypeLong, def: "-2", server: byName("log.local.retention.ms"),
-		min: -2, max: math.MaxInt64, doc: "No effect: there is no tiered storage."},
 	{name: "max.compaction.lag.ms", typ: TypeLong, def: strconv.Itoa(math.MaxInt64),
 		server: byName("log.cleaner.max.compaction.lag.ms"), min: 1, max: math.MaxInt64,
 		doc:   "The longest time a record may stay out of reach of compaction, in milliseconds.",
@@ -174,19 +170,6 @@ var table = withIDRules([]rule{
 		apply: func(c *TopicConfig, v value) { c.MinISR = int32(v.n) }},
 	{name: "preallocate", typ: TypeBool, def: "false", server: byName("log.preallocate"),
 		doc: "No effect: blocks are always reserved ahead of the writes, in steps."},
-	{name: "remote.copy.lag.bytes", typ: TypeLong, def: "-1", server: byName("log.remote.copy.lag.bytes"),
-		min: -1, max: math.MaxInt64, doc: "No effect: there is no tiered storage."},
-	{name: "remote.copy.lag.ms", typ: TypeLong, def: "0", server: byName("log.remote.copy.lag.ms"),
-		min: -1, max: math.MaxInt64, doc: "No effect: there is no tiered storage."},
-	{name: "remote.log.copy.disable", typ: TypeBool, def: "false", doc: "No effect: there is no tiered storage."},
-	{name: "remote.log.delete.on.disable", typ: TypeBool, def: "false",
-		doc: "No effect: there is no tiered storage."},
-	{name: "remote.storage.enable", typ: TypeBool, def: "false", valid: func(v string) string {
-		if v == "true" {
-			return "there is no tiered storage"
-		}
-		return ""
-	}, doc: "Cannot be switched on: there is no tiered storage."},
 	{name: "retention.bytes", typ: TypeLong, def: "-1", server: byName("log.retention.bytes"),
 		min: math.MinInt64, max: math.MaxInt64,
 		doc:   "The size of a partition above which its oldest segments are deleted, in bytes; negative: no limit.",
@@ -215,7 +198,7 @@ var table = withIDRules([]rule{
 		server: byName("unclean.leader.election.enable"),
 		doc: "On a cluster: with no in-sync replica up, another one leads, and the acknowledged records that it lacks " +
 			"are lost."},
-})
+}, tierRules...))
 
 // replicaPair is an element of a list of throttled replicas.
 var replicaPair = regexp.MustCompile(`^(\*|[0-9]+:[0-9]+|)$`)

@@ -37,12 +37,7 @@ func TestTopicSettingsAsKafka(t *testing.T) {
 		}
 		for _, v := range values(f[3]) {
 			c, err := ParseTopic(map[string]string{name: v}, TopicConfig{})
-			// LogConfig accepts tiered storage, but a broker that has none rejects it.
-			if tiered := name == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(v), "true"); tiered {
-				if err == nil {
-					t.Errorf("%s=%q is accepted", name, v)
-				}
-			} else if err != nil || c.Value(name) != v {
+			if err != nil || c.Value(name) != v {
 				t.Errorf("%s=%q, which Kafka accepts, is %q: %v", name, v, c.Value(name), err)
 			}
 		}
@@ -97,7 +92,7 @@ func TestNoEffectWarnsOnce(t *testing.T) {
 	n := mustStart(t, vfs.NewMem(), nil)
 	defer mustClose(t, n)
 	n.create(t, "quiet", 1, map[string]string{"compression.type": "producer", "flush.ms": "5", "retention.ms": "5"})
-	set := map[string]string{"compression.type": "lz4", "local.retention.ms": "5"}
+	set := map[string]string{"compression.type": "lz4", "preallocate": "true"}
 	if err := n.s.Alter(n.create(t, "t", 1, set).ID, set); err != nil {
 		t.Fatal(err)
 	}

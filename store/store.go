@@ -73,6 +73,9 @@ type Config struct {
 	// defaults of topic settings are imported.
 	Import func(*kraft.Metadata) error
 
+	// AdmitTiered says why no topic can become tiered now, if so. With nil none ever can. It must not call the store.
+	AdmitTiered func() error
+
 	// Cluster makes the store a node of a cluster; nil: a single node. Epoch is then ignored and Written rejected.
 	Cluster *Cluster
 }
@@ -162,6 +165,7 @@ type Store struct {
 	disks   Disks
 	rooms   rooms
 	ids     idTopics
+	tiers   tiers
 
 	mirrorSeen, mirrorListed atomic.Bool // FeatureMirror is needed; it is in the features of the directory
 
@@ -220,6 +224,8 @@ type part struct {
 	flag atomic.Uint32            // of the syncer: idle, queued, queued again
 	out  atomic.Bool              // the syncer leaves it alone
 	lazy atomic.Bool              // in the syncer's lazy
+
+	tier atomic.Pointer[plog.TierMark] // nil: it has no key
 
 	imaged atomic.Bool // an Image needs its directory
 	logged atomic.Bool // it is among the owners of the write-ahead log

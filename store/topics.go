@@ -87,6 +87,9 @@ func (s *Store) noteFeatures(rec record, c TopicConfig) (_ record, err error) {
 	if err == nil && !rec.Mirrored && c.Mirror != "" {
 		rec.Mirrored, err = true, s.useMirror()
 	}
+	if err == nil && c.Tier.On {
+		err = s.tiers.use()
+	}
 	return rec, err
 }
 
@@ -230,6 +233,9 @@ func (s *Store) validate(in []NewTopic) error {
 		var config TopicConfig
 		if err == nil {
 			config, err = ParseTopic(n.Config.Set, s.defaults)
+		}
+		if err == nil {
+			err = checkTier(false, &config, s.c.AdmitTiered)
 		}
 		total, mapped = total+int(n.Partitions), mapped+mappedBy(n.Partitions, &config)
 		if err == nil {
@@ -425,6 +431,9 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 	if err == nil && t.Internal && (c.Delete || !c.Compact) {
 		err = &InvalidConfigError{"cleanup.policy", "this topic must stay compact: committed offsets and transactions are " +
 			"read from it at each start, however old they are"}
+	}
+	if err == nil {
+		err = checkTier(t.Config.Tier.On, &c, s.c.AdmitTiered)
 	}
 	ids := t.Config.IDs
 	if err == nil {

@@ -33,6 +33,7 @@ var optionalFeatures = []string{
 	FeatureGroupSettings,
 	FeatureMixedGroups,
 	FeatureShareGroups,
+	FeatureTiering,
 	FeatureQuotas,
 	FeatureMirror,
 	featureWAL,

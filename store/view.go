@@ -149,6 +149,7 @@ func (s *Store) absorb(state *meta.State, c meta.Change) []string {
 		s.absorbTopic(name, topics[name])
 		s.cl.topicsMoved = c.Rev
 	}
+	s.tiers.apply(c.Ops)
 	s.reconfigure(maps.Keys(sets))
 	s.cl.state, s.cl.rev = state, c.Rev
 	return names

@@ -83,7 +83,7 @@ func (q *part) leaderLog(s *Server, t *store.Topic, partition int32) (*plog.Log,
 func (q *part) replicable(in *plog.AppendIn) bool {
 	if log := q.leader.Log; q.p.acks == acksAll && !q.leader.Writable() || q.leader.FollowersFull() {
 		log.Refuse(in.Batch)
-		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
+		q.refuse(kerr.NotEnoughReplicas.Code, plog.Tiered(log).LogStart())
 		return false
 	}
 	in.Epoch = q.leader.Epoch
@@ -146,7 +146,7 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 		return
 	}
 	switch epoch, end := log.EpochEnd(w.LastEpoch); {
-	case epoch < 0 || w.Offset < log.Offsets().Start:
+	case epoch < 0 || w.Offset < plog.Tiered(log).LogStart():
 		p.code = kerr.OffsetOutOfRange.Code
 	case epoch < w.LastEpoch || end < w.Offset:
 		p.diverging = &wire.EpochEnd{Epoch: epoch, End: end}
@@ -156,7 +156,7 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 
 // readWatermarks takes the place of a read for a response without records.
 func (p *fetchPart) readWatermarks() {
-	at := p.log.Offsets()
+	at := plog.Tiered(p.log).Offsets()
 	p.read.Release()
 	p.read = plog.Fetch{Start: at.Start, Stable: at.Stable, High: at.High}
 }

@@ -38,7 +38,7 @@ func TestHolesHideNoRecordsAndAreNoLag(t *testing.T) {
 			t.Fatalf("the records of [%d, %d) end at %d, want %d", to/3, to, got, want)
 		}
 	}
-	if p := console.ReadRecords(l, &console.RecordQuery{From: -1}); len(p.Entries) != 50 || p.From != 211 ||
+	if p := console.ReadRecords(l, l.Read, &console.RecordQuery{From: -1}); len(p.Entries) != 50 || p.From != 211 ||
 		p.Next != 1290 || p.From-p.Back != 62 {
 		t.Errorf("the newest page has %d entries from %d to %d, and goes back %d", len(p.Entries), p.From, p.Next, p.Back)
 	}

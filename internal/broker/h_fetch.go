@@ -10,6 +10,7 @@ import (
 	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/fetchsession"
+	"sekali/internal/tier/whole"
 	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"
@@ -53,6 +54,7 @@ type fetchPart struct {
 	epoch     int32          // on a cluster node: the leader epoch under which it was read
 	redirect  *int32         // on a leader: nothing was read, since this follower is to serve the client
 	followed  bool           // log is a follower's
+	download  whole.Download // nothing was read, since the records are on their way from the bucket
 }
 
 // readable is false if the client gets an error or a direction in place of records.
@@ -143,8 +145,12 @@ func (f *fetch) attempt() {
 		f.confirmRanges()
 	}
 	empty := len(f.parts) == 0 && f.cx.Sess == nil
-	done := failed || more || total >= f.minBytes || empty || f.c.s.clk.Mono() >= f.ends
+	cold := total == 0 && !failed && f.awaitDownloads()
+	done := failed || more || total >= f.minBytes && !cold || empty || f.c.s.clk.Mono() >= f.ends
 	if done || f.c.draining.Load() || !f.c.s.parkings.enter(len(f.parts)) {
+		if cold {
+			f.failDownloads()
+		}
 		f.finish()
 		return
 	}
@@ -161,7 +167,7 @@ func (f *fetch) read() (total int, more, failed bool) {
 	cat := f.c.s.store.Catalog()
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
-		p.bytes, p.aborted, p.diverging, p.redirect, p.followed = 0, nil, nil, nil, false
+		p.bytes, p.aborted, p.diverging, p.redirect, p.followed, p.download = 0, nil, nil, nil, false, nil
 		if p.resolve(cat, w, f); p.readable() {
 			p.read1(w, f, total)
 		}
@@ -228,7 +234,8 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 		SkipEmpty: f.version < emptyBatchVersion,
 		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
 	}
-	if err := p.log.Read(in, &p.read); err != nil {
+	var err error
+	if p.download, err = f.c.s.core.Whole(p.log).TryRead(in, &p.read); err != nil {
 		p.code = old(api.ByID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)
 		if p.followed { // the leader may have what this copy lacks
 			p.code = kerr.NotLeaderForPartition.Code
@@ -340,7 +347,7 @@ func (f *fetch) clearParts() {
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.read.Release()
-		p.log, p.topic, p.code, p.aborted, p.bytes, p.diverging = nil, nil, 0, nil, 0, nil
+		p.log, p.topic, p.code, p.aborted, p.bytes, p.diverging, p.download = nil, nil, 0, nil, 0, nil, nil
 	}
 }
 

@@ -240,11 +240,11 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		q.invalid(errSeveral, log)
 		return
 	case t.Internal: // also from "__admin_client", whom Kafka lets pass: the next start would have to load it
-		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
+		q.refuse(kerr.InvalidTopicException.Code, plog.Tiered(log).LogStart())
 		return
 	case q.p.c.forgesReceipts(t):
 		q.answer.ErrorMessage = new("the topic is internal and written by the nodes alone")
-		q.refuse(kerr.InvalidTopicException.Code, log.Offsets().Start)
+		q.refuse(kerr.InvalidTopicException.Code, plog.Tiered(log).LogStart())
 		return
 	}
 	ids, checked, err := validate(v, limits, &t.Config.IDs)
@@ -407,7 +407,7 @@ func (q *part) invalid(err error, log *plog.Log) {
 		q.answer.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{
 			{RelativeOffset: r.Index, ErrorMessage: &text}}
 	}
-	q.refuse(batch.Code(err), log.Offsets().Start)
+	q.refuse(batch.Code(err), plog.Tiered(log).LogStart())
 }
 
 // done lets left fall; the last one completes the answer.

@@ -19,13 +19,13 @@ func (q *part) rejected(log *plog.Log, tp store.TP, err error) {
 	code := api.ByID(api.CodeOf(err), q.ids)
 	switch {
 	case code == kerr.DuplicateSequenceNumber.Code:
-		q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, log.Offsets().Start
+		q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, plog.Tiered(log).LogStart()
 		q.settle(log)
 	case q.p.acks == acksNone || !rejection.Provisional(err):
 		q.explain(err)
-		q.refuse(code, log.Offsets().Start)
+		q.refuse(code, plog.Tiered(log).LogStart())
 	case q.leader != nil && !q.leader.Writable(): // held rejections would pile up
-		q.refuse(kerr.NotEnoughReplicas.Code, log.Offsets().Start)
+		q.refuse(kerr.NotEnoughReplicas.Code, plog.Tiered(log).LogStart())
 	default:
 		q.hold(log, tp, code, err)
 	}
@@ -54,7 +54,7 @@ func (q *part) hold(log *plog.Log, tp store.TP, code int16, cause error) {
 			q.p.c.s.core.Replicas().Confirm(cluster.TP{Topic: tp.ID, Partition: tp.Partition}, epoch, done)
 		}
 	}
-	start := log.Offsets().Start
+	start := plog.Tiered(log).LogStart()
 	q.held.Store(true)
 	rejection.Uphold(log, epoch, confirm, func(err error) {
 		if err != nil {

@@ -143,7 +143,7 @@ func (q *part) unconfirmed(t *txnPart, code int16) {
 	} else {
 		q.p.c.s.metrics.Unconfirmed()
 	}
-	q.refuse(code, t.b.Log.Offsets().Start)
+	q.refuse(code, plog.Tiered(t.b.Log).LogStart())
 }
 
 // produceTxnCode is what a version of Produce is told of the coordinator's refusal (spec/transactions.md 5.0, 5.4).

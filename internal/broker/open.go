@@ -93,6 +93,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
+		Tier: func() settings.Tier { return s.settings.Current().Tier() },
 	}
 	if s.clustered {
 		s.configureMember(ctx, &core)

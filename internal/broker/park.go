@@ -32,8 +32,8 @@ func (k *parkings) enter(n int) bool {
 func (k *parkings) leave(n int) { k.parts.Add(-int64(n)) }
 
 // wait parks the fetch: it wakes when what partition i lets its readers see passes above[i], or when an idle partition
-// of its session has more. The caller holds the execution turn and looks at parked fetches again before it gives the
-// turn back, so no wake is lost.
+// of its session has more, or when a download ends. The caller holds the execution turn and looks at parked fetches
+// again before it gives the turn back, so no wake is lost.
 func (f *fetch) wait(above []int64) {
 	k := &parking{c: f.c, waiters: make([]plog.Waiter, len(above)), cancels: make([]func(), 0, len(above))}
 	f.park = k
@@ -42,6 +42,10 @@ func (f *fetch) wait(above []int64) {
 	f.c.mu.Unlock()
 	fn := k.moved
 	for i := range above {
+		if d := f.parts[i].download; d != nil {
+			k.cancels = append(k.cancels, d(k.wake))
+			continue
+		}
 		k.waiters[i].Fn = fn
 		k.cancels = append(k.cancels, f.parts[i].log.AfterReadable(above[i], f.committed, &k.waiters[i]))
 		if k.woken.Load() {

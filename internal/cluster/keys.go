@@ -31,6 +31,8 @@ const (
 	LevelMirror = 4
 	// LevelQueues is the level from which share groups may be used.
 	LevelQueues = 4
+	// LevelTiering is the feature level that tiered topics need.
+	LevelTiering = 4
 	// OffsetsTopic has one partition for each group shard.
 	OffsetsTopic = "__consumer_offsets"
 

@@ -6,6 +6,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/metrics/series"
+	"sekali/plog"
 	"sekali/store"
 )
 
@@ -94,7 +95,7 @@ func (c *storeCollector) Collect(out series.Sink) {
 			if !watermarks {
 				continue
 			}
-			at, n := l.Offsets(), strconv.Itoa(i)
+			at, n := plog.Tiered(l).Offsets(), strconv.Itoa(i)
 			gauge(c.start, float64(at.Start), t.Name, n)
 			gauge(c.stable, float64(at.Stable), t.Name, n)
 			gauge(c.high, float64(at.High), t.Name, n)

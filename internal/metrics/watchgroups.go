@@ -10,6 +10,7 @@ import (
 	"sekali/internal/holes"
 	"sekali/internal/metrics/series"
 	"sekali/internal/share"
+	"sekali/plog"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -153,7 +154,7 @@ func behind(c *store.Catalog, tp group.TP, offset int64) int64 {
 	if l == nil || l.Err() != nil {
 		return 0
 	}
-	at := l.Offsets()
+	at := plog.Tiered(l).Offsets()
 	from := max(offset, at.Start)
 	if t.Config.IDs.WindowMs > 0 { // most consumers never commit past dropped duplicates at the end
 		return holes.End(l, from, at.Stable) - from

@@ -165,6 +165,9 @@ func (n *Node) assembleMember(ctx context.Context, c store.Config) (err error) {
 			return err
 		}
 	}
+	if err := n.openTier(); err != nil {
+		return err
+	}
 	return n.join(ctx, c)
 }
 

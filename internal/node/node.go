@@ -17,6 +17,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/shareroute"
 	"sekali/internal/share/queues"
+	"sekali/internal/tier/tiering"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -46,6 +47,9 @@ type Config struct {
 
 	IndexCacheBytes int64 // sealed indexes in memory, of all logs; 0: 64 MiB
 
+	// Tier returns the present settings of tiered storage; nil: it is off.
+	Tier func() tiering.Settings
+
 	// MetaOpened, if set, runs when the directory is locked and the metadata open, before the start epoch is raised.
 	// Its error fails Open.
 	MetaOpened func(context.Context, meta.MetadataStore) error
@@ -73,7 +77,8 @@ type Node struct {
 	store     *store.Store
 	engine    *engine.Engine
 	shares    *shareroute.Router
-	member    *member // nil on a single node
+	tier      *tiering.Service // nil: off
+	member    *member          // nil on a single node
 
 	reopened    reopened
 	tickers     sync.WaitGroup
@@ -117,6 +122,9 @@ func newNode(c Config) *Node {
 	if c.Pool == nil {
 		c.Pool = buf.New(poolBytesDefault)
 	}
+	if c.Tier == nil {
+		c.Tier = func() tiering.Settings { return tiering.Settings{} }
+	}
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
@@ -130,7 +138,7 @@ func newNode(c Config) *Node {
 func (n *Node) assemble(ctx context.Context) (err error) {
 	c := n.cfg.Store
 	c.HoldTxns = n.cfg.Cluster == nil // a cluster node reconciles nothing, so nothing would end the hold
-	c.Notice, c.MetaElsewhere = n.notice, n.cfg.Meta != nil
+	c.Notice, c.MetaElsewhere, c.AdmitTiered = n.notice, n.cfg.Meta != nil, n.admitTiered
 	if n.cfg.Cluster != nil {
 		return n.assembleMember(ctx, c)
 	}
@@ -164,6 +172,9 @@ func (n *Node) assemble(ctx context.Context) (err error) {
 		}
 	}
 	n.openShares(shareroute.Config{})
+	if err := n.openTier(); err != nil {
+		return err
+	}
 	return n.loadEngine(ctx, c)
 }
 
@@ -240,7 +251,12 @@ func (n *Node) fail(cause error) {
 
 // Drain ends the store's housekeeping without waiting for it. The coordinators keep their timers until Close, so that
 // requests under way get their responses.
-func (n *Node) Drain() { n.drain.Do(func() { close(n.draining) }) }
+func (n *Node) Drain() {
+	n.drain.Do(func() { close(n.draining) })
+	if n.tier != nil {
+		n.tier.Stop()
+	}
+}
 
 // CloseEngine closes the coordinators ahead of Close and so fails every request that waits for them. A second call
 // waits for the first.
@@ -253,6 +269,9 @@ func (n *Node) Close(ctx context.Context) error {
 	n.leave(ctx)
 	close(n.closing)
 	n.tickers.Wait()
+	if n.tier != nil {
+		n.tier.Close()
+	}
 	var errs []error
 	keep := func(what string, err error) {
 		if err != nil {

@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,7 +24,8 @@ func (s *Handlers) attachCopies(out *kmsg.ListOffsetsResponseTopicPartition, top
 
 // attachIntact tells how far the log has no discarded records. Since that reads the log, the request must name only
 // one partition.
-func (s *Handlers) attachIntact(out *kmsg.ListOffsetsResponseTopicPartition, req *kmsg.ListOffsetsRequest) {
+func (s *Handlers) attachIntact(ctx context.Context, out *kmsg.ListOffsetsResponseTopicPartition,
+	req *kmsg.ListOffsetsRequest) {
 	t := &req.Topics[0]
 	if len(req.Topics) != 1 || len(t.Partitions) != 1 || out.ErrorCode != 0 {
 		return
@@ -33,6 +35,6 @@ func (s *Handlers) attachIntact(out *kmsg.ListOffsetsResponseTopicPartition, req
 		return
 	}
 	if l, code := s.topology.Log(t.Topic, out.Partition, -1); code == 0 {
-		fronttag.AttachIntact(&out.UnknownTags, l.IntactUntil(from))
+		fronttag.AttachIntact(&out.UnknownTags, s.core.Whole(l).IntactUntil(ctx, from))
 	}
 }

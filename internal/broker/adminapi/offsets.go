@@ -1,10 +1,13 @@
 package adminapi
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/tier/whole"
 	"sekali/plog"
 )
 
@@ -34,6 +37,8 @@ type partitionKey struct {
 func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	ctx, cancel := s.bucketContext(req.TimeoutMillis)
+	defer cancel()
 	count := map[partitionKey]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -50,9 +55,9 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 			case p.Timestamp < 0 && (!known || req.Version < since):
 				out.ErrorCode = kerr.UnsupportedVersion.Code
 			default:
-				s.listOffset(&out, t.Topic, &p, req)
+				s.listOffset(ctx, &out, t.Topic, &p, req)
 				s.attachCopies(&out, t.Topic, &req.UnknownTags)
-				s.attachIntact(&out, req)
+				s.attachIntact(ctx, &out, req)
 				s.attachIDFloor(&out, t.Topic, &req.UnknownTags)
 			}
 			if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableVersion {
@@ -66,7 +71,7 @@ func (s *Handlers) ListOffsets(r *api.Request) kmsg.Response {
 }
 
 // listOffset answers one partition. Nothing found is no error: offset and timestamp stay -1.
-func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic string,
+func (s *Handlers) listOffset(ctx context.Context, out *kmsg.ListOffsetsResponseTopicPartition, topic string,
 	p *kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest) {
 	l, code := s.topology.Log(topic, p.Partition, p.CurrentLeaderEpoch)
 	follows := code == kerr.NotLeaderForPartition.Code && req.ReplicaID == api.DebugReplica
@@ -82,7 +87,8 @@ func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic
 		return
 	}
 	lags := !follows && !s.topology.Settled(l) // a new leader's end of what is visible may lie below the last one's
-	at := l.Offsets()
+	w := s.core.Whole(l)
+	at := w.Offsets()
 	limit := at.High
 	if req.IsolationLevel != 0 {
 		limit = at.Stable
@@ -95,18 +101,21 @@ func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic
 			out.ErrorCode = kerr.OffsetNotAvailable.Code
 			return
 		}
-		out.Offset, out.LeaderEpoch = limit, s.epochOf(l, at.End, at.End)
+		out.Offset, out.LeaderEpoch = limit, s.epochOf(w, at.End, at.End)
 		return
 	case earliestOffset, earliestLocal:
-		// Nothing is tiered: all that there is, is local.
-		out.Offset, out.LeaderEpoch = at.Start, s.epochOf(l, at.Start, at.End)
+		if p.Timestamp == earliestLocal {
+			at.Start = max(at.Start, l.Offsets().Start)
+		}
+		out.Offset, out.LeaderEpoch = at.Start, s.epochOf(w, at.Start, at.End)
 		return
 	case latestTiered, earliestUpload:
+		s.listTierEnd(out, w, p.Timestamp)
 		return
 	case maxTimestamp:
-		offset, ms, err = l.OffsetOfMaxTime()
+		offset, ms, err = w.OffsetOfMaxTime(ctx)
 	default:
-		offset, ms, err = l.OffsetForTime(p.Timestamp)
+		offset, ms, err = w.OffsetForTime(ctx, p.Timestamp)
 	}
 	if err != nil {
 		out.ErrorCode = api.CodeOf(err)
@@ -116,16 +125,16 @@ func (s *Handlers) listOffset(out *kmsg.ListOffsetsResponseTopicPartition, topic
 	case lags && (!found || p.Timestamp == maxTimestamp):
 		out.ErrorCode = kerr.OffsetNotAvailable.Code
 	case found:
-		out.Offset, out.Timestamp, out.LeaderEpoch = offset, ms, s.epochOf(l, offset, at.End)
+		out.Offset, out.Timestamp, out.LeaderEpoch = offset, ms, s.epochOf(w, offset, at.End)
 	}
 }
 
 // epochOf is the leader epoch under which the record at offset was written; of the log end the present one.
-func (s *Handlers) epochOf(l *plog.Log, offset, end int64) int32 {
+func (s *Handlers) epochOf(w whole.Log, offset, end int64) int32 {
 	if offset < end {
-		return l.EpochAt(offset)
+		return w.EpochAt(offset)
 	}
-	return s.topology.Epoch(l)
+	return s.topology.Epoch(w.Local)
 }
 
 // OffsetForLeaderEpoch tells the end of an epoch: the largest epoch not above the one asked for and the start of
@@ -133,6 +142,8 @@ func (s *Handlers) epochOf(l *plog.Log, offset, end int64) int32 {
 func (s *Handlers) OffsetForLeaderEpoch(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	ctx, cancel := s.bucketContext(0)
+	defer cancel()
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
@@ -142,7 +153,9 @@ func (s *Handlers) OffsetForLeaderEpoch(r *api.Request) kmsg.Response {
 				code = api.CodeOf(l.Err())
 			}
 			if out.ErrorCode = code; code == 0 {
-				out.LeaderEpoch, out.EndOffset = l.EpochEnd(p.LeaderEpoch)
+				var err error
+				out.LeaderEpoch, out.EndOffset, err = s.core.Whole(l).EpochEnd(ctx, p.LeaderEpoch)
+				out.ErrorCode = api.CodeOf(err)
 				if !s.topology.Leads(l) { // it may have been truncated meanwhile
 					out.ErrorCode, out.LeaderEpoch, out.EndOffset = kerr.NotLeaderForPartition.Code, -1, -1
 				}
@@ -201,7 +214,7 @@ func (s *Handlers) deleteRecords(mirror, topic string, partition int32, offset i
 		return 0, api.CodeOf(l.Err())
 	}
 	lags := !s.topology.Settled(l)
-	at := l.Offsets()
+	at := plog.Tiered(l).Offsets()
 	if lags && (offset == deleteToHigh || offset > at.High) {
 		return 0, kerr.LeaderNotAvailable.Code
 	}
@@ -215,11 +228,11 @@ func (s *Handlers) deleteRecords(mirror, topic string, partition int32, offset i
 		if s.topology.NeedsAbsentNode(t, partition) {
 			return 0, kerr.NotEnoughReplicas.Code
 		}
-		if err := l.DeleteBefore(offset); err != nil {
+		if err := s.core.Tier().DeleteBefore(l, offset); err != nil {
 			return 0, api.CodeOf(err)
 		}
 	}
-	return l.Offsets().Start, 0
+	return plog.Tiered(l).LogStart(), 0
 }
 
 // offsetNotAvailableVersion is the first version of ListOffsets that knows that code (KIP-207).

@@ -37,7 +37,7 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 		}
 		if q.Records != nil && q.Records.TP.Topic == t.Name {
 			if l := s.servedLog(t, q.Records.TP.Partition); l != nil {
-				r.Records = console.ReadRecords(l, q.Records)
+				r.Records = s.records(l, q.Records)
 			}
 		}
 	}
@@ -138,7 +138,7 @@ func (s *Reporter) logsOf(t *store.Topic) console.TopicLogs {
 	out := console.TopicLogs{Topic: t.Name}
 	for i := range int32(len(t.Partitions)) {
 		if l := s.servedLog(t, i); l != nil {
-			at, ids := l.Offsets(), l.IDStats()
+			at, ids := plog.Tiered(l).Offsets(), l.IDStats()
 			out.Logs = append(out.Logs, console.Log{
 				Partition: i, Start: at.Start, Stable: at.Stable, High: at.High, Bytes: l.Size(), IDs: ids.IDs, IDAge: ids.Age,
 			})

@@ -119,6 +119,7 @@ type Config struct {
 	given          map[string]given
 	idle           map[string]string // Kafka's settings that have no effect here
 	hostLimits     map[string]int    // by address: the limits of the host names in ConnsMaxPerIPOf
+	tier           Tier
 	auditFile      string
 	brokerID       *int32
 	deadLetters    deadLetters

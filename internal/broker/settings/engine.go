@@ -104,5 +104,5 @@ func (c *Config) validate() error {
 	case c.ConnsMaxPerIP < 0 && len(c.ConnsMaxPerIPOf) == 0:
 		return bad("max.connections.per.ip", "0 without max.connections.per.ip.overrides lets nobody in")
 	}
-	return nil
+	return c.tier.Check()
 }

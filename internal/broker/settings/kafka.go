@@ -71,8 +71,6 @@ func (c *Config) fixedValue(name string) (string, bool) {
 		return "classic,consumer", true
 	case "group.consumer.assignors":
 		return "uniform,range", true
-	case "remote.log.storage.system.enable":
-		return "false", true
 	case "offsets.topic.compression.codec":
 		return "0", true
 	case "max.incremental.fetch.session.cache.slots":

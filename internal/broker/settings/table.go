@@ -228,7 +228,7 @@ var serverSettings = sorted(slices.Concat(engineSettings(), securitySettings(), 
 		func(c *Config) *bool { return &c.Store.NoZeros }),
 	integer("socket.request.max.bytes", "The largest Produce request.",
 		1, math.MaxInt32, func(c *Config) *int { return &c.Limits.Produce }),
-}, deadLetterSettings(),
+}, deadLetterSettings(), tierSettings(),
 	joinSettings(), initialUserSettings(), httpSettings(), clientMetricsSettings(), quotaSettings(), auditSettings()))
 
 func sorted(s []Setting) []Setting {

@@ -45,6 +45,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		"sekali.http.hosts": "a.example", "sekali.http.listeners": "PLAINTEXT://127.0.0.1:3",
 		"sekali.http.idempotency.ms": "5000", "sekali.http.read.max.bytes": "2048", "sekali.http.request.max.bytes": "4096",
 		"sekali.wal": "true", "sekali.wal.bytes": "2097152", "sekali.connection.quotas.enable": "false",
+		"remote.log.storage.system.enable": "true", "sekali.tier.cache.bytes": "2097152",
 		"sekali.zeros.ahead": "false", "sekali.cluster.trust.flushes": "never", "queued.max.request.bytes": "4194304",
 		"fetch.max.bytes":                "4096",
 		"allow.everyone.if.no.acl.found": "true", "authorizer.class.name": "acl", "super.users": "User:a;User:CN=b,O=c",

@@ -53,16 +53,16 @@ func (l ledLog) Leads() bool {
 
 func (l ledLog) Offsets() plog.Offsets { return plog.Tiered(l.Log).Offsets() }
 
-func (l ledLog) Read(_ context.Context, in plog.ReadIn, out *plog.Fetch) error {
-	return l.Log.Read(in, out)
+func (l ledLog) Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error {
+	return l.node.Core.Whole(l.Log).Read(ctx, in, out)
 }
 
-func (l ledLog) OffsetForTime(_ context.Context, ms int64) (int64, error) {
-	offset, _, err := l.Log.OffsetForTime(ms)
+func (l ledLog) OffsetForTime(ctx context.Context, ms int64) (int64, error) {
+	offset, _, err := l.node.Core.Whole(l.Log).OffsetForTime(ctx, ms)
 	return offset, err
 }
 
-func (l ledLog) EpochEnd(_ context.Context, epoch int32) (int64, error) {
-	_, end := l.Log.EpochEnd(epoch)
-	return end, nil
+func (l ledLog) EpochEnd(ctx context.Context, epoch int32) (int64, error) {
+	_, end, err := l.node.Core.Whole(l.Log).EpochEnd(ctx, epoch)
+	return end, err
 }

@@ -36,6 +36,7 @@ type partition struct {
 	resigning bool
 	followed  bool // its log has passed a prefix test since the start
 	undecided bool // its log is closed with plog.ErrUndecided
+	leftToISR bool // it has resigned because it does not continue its tier
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	unable    backoff        // between resignations in different epochs
@@ -142,6 +143,9 @@ func (m *Manager) lead(p *partition) {
 		m.endRole(p)
 		if !p.mayLead(m.nodeEpoch) {
 			m.resignFrom(p, cluster.Reopened, "its log was opened anew")
+			return
+		}
+		if !m.continuesTier(p) {
 			return
 		}
 		at := p.log.Position()

@@ -88,10 +88,13 @@ type pageReader struct {
 	fetch   plog.Fetch
 }
 
+// ReadFunc is plog.Log.Read, or a read that reaches the partition's tier too.
+type ReadFunc func(plog.ReadIn, *plog.Fetch) error
+
 // ReadRecords reads a page of a log. Without q.Content it copies nothing but sizes.
-func ReadRecords(l *plog.Log, q *RecordQuery) *RecordPage {
+func ReadRecords(l *plog.Log, read ReadFunc, q *RecordQuery) *RecordPage {
 	r := pageReader{content: q.Content, open: map[int64]int64{}}
-	at := l.Offsets()
+	at := plog.Tiered(l).Offsets()
 	l.OpenTxns(func(pid int64, _ int16, first int64) bool {
 		r.open[pid] = first
 		return true
@@ -104,7 +107,7 @@ func ReadRecords(l *plog.Log, q *RecordQuery) *RecordPage {
 	r.RecordPage = &RecordPage{Start: at.Start, Stable: at.Stable, High: at.High, From: from, Next: from,
 		Back: from - pageBefore(l, at.Start, from)}
 	for reads := 0; r.Next < r.High && reads < readsMax; reads++ {
-		if err := r.read(l); errors.Is(err, errPageFull) {
+		if err := r.read(read); errors.Is(err, errPageFull) {
 			break
 		} else if err != nil {
 			r.Fault = err.Error()
@@ -123,11 +126,11 @@ func pageBefore(l *plog.Log, start, end int64) int64 {
 }
 
 // read adds the batches of one read. Below the last stable offset it reads committed, to learn what was aborted.
-func (r *pageReader) read(l *plog.Log) error {
+func (r *pageReader) read(read ReadFunc) error {
 	defer r.fetch.Release()
 	in := plog.ReadIn{From: r.Next, BytesMax: readBytes, Committed: r.Next < r.Stable, AtLeast1: true, Copy: true,
 		Verify: true, SkipEmpty: true}
-	if err := l.Read(in, &r.fetch); err != nil {
+	if err := read(in, &r.fetch); err != nil {
 		return err
 	}
 	if r.fetch.Size == 0 && in.Committed {

@@ -1,0 +1,74 @@
+package settings
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/tier/tiering"
+)
+
+// Tier is the settings of tiered storage.
+type Tier = tiering.Settings
+
+// Tier returns the settings of tiered storage.
+func (c *Config) Tier() Tier { return c.tier }
+
+func tierSettings() []Setting {
+	return append(bucketSettings(),
+		boolean("remote.log.storage.system.enable", "Lets topics move old segments to a bucket (remote.storage.enable).",
+			func(c *Config) *bool { return &c.tier.Enabled }),
+		withDefault(integer("sekali.tier.cache.bytes", "The memory for chunks and indexes that were read from the bucket.",
+			1<<20, 1<<50, func(c *Config) *int64 { return &c.tier.CacheBytes }), 256<<20),
+		withDefault(integer("sekali.tier.backup.interval.ms",
+			"How often a backup goes into the bucket, from the first tiered topic on; -1: never.",
+			-1, LongestMs, func(c *Config) *int64 { return &c.tier.BackupIntervalMs }), time.Hour.Milliseconds()),
+		withDefault(duration("sekali.tier.delete.delay.ms",
+			"How long objects stay in the bucket once nothing needs them. A sweep runs every quarter of it.",
+			1, func(c *Config) *time.Duration { return &c.tier.DeleteDelay }), 24*time.Hour),
+		withDefault(duration("remote.log.manager.task.interval.ms",
+			"How often a leader looks for segments to upload and to expire.",
+			1, func(c *Config) *time.Duration { return &c.tier.Interval }), 30*time.Second),
+		dynamic(withDefault(integer("remote.log.manager.copier.thread.pool.size", "How many partitions upload at a time.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.tier.Copiers }), 10)),
+		dynamic(withDefault(integer("remote.log.reader.threads", "How many downloads run at a time.",
+			1, math.MaxInt32, func(c *Config) *int { return &c.tier.Readers }), 10)),
+		dynamic(withDefault(integer("remote.log.manager.copy.max.bytes.per.second", "The node's limit for uploads.",
+			1, math.MaxInt64, func(c *Config) *int64 { return &c.tier.CopyRate }), int64(math.MaxInt64))),
+		dynamic(withDefault(integer("remote.log.manager.fetch.max.bytes.per.second", "The node's limit for downloads.",
+			1, math.MaxInt64, func(c *Config) *int64 { return &c.tier.FetchRate }), int64(math.MaxInt64))),
+		dynamic(withDefault(duration("remote.list.offsets.request.timeout.ms",
+			"How long ListOffsets waits for the bucket, unless the request has its own timeout.",
+			1, func(c *Config) *time.Duration { return &c.tier.ListTimeout }), 30*time.Second)),
+	)
+}
+
+// bucketSettings are not dynamic, so that no client can send the records or the credentials elsewhere.
+func bucketSettings() []Setting {
+	text := func(name, doc string, at func(*Tier) *string) Setting {
+		return Setting{Name: "sekali.tier." + name, Type: kmsg.ConfigTypeString, Doc: doc,
+			get: func(c *Config) string { return *at(&c.tier) },
+			set: func(c *Config, v string) error {
+				*at(&c.tier) = strings.TrimSpace(v)
+				return nil
+			}}
+	}
+	return []Setting{
+		text("url", "The bucket, as s3://BUCKET/PREFIX or file:///PATH. Not set: sekali.remote in the data directory of "+
+			"a single node.", func(t *Tier) *string { return &t.URL }),
+		text("endpoint", "The URL of the S3 service. Not set: AWS.", func(t *Tier) *string { return &t.Endpoint }),
+		text("region", "The region of the bucket. Not set: us-east-1.", func(t *Tier) *string { return &t.Region }),
+		text("ca.file", "The certificates, in PEM, by which the S3 service is verified. Not set: the system's.",
+			func(t *Tier) *string { return &t.CAFile }),
+		text("credentials.file", "A properties file with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps "+
+			"AWS_SESSION_TOKEN. Not set: those environment variables.", func(t *Tier) *string { return &t.CredentialsFile }),
+		text("web.identity.token.file", "A file with a token that is exchanged for credentials, as Kubernetes provides it.",
+			func(t *Tier) *string { return &t.TokenFile }),
+		text("web.identity.role.arn", "The role for which that token is exchanged.",
+			func(t *Tier) *string { return &t.RoleARN }),
+		text("web.identity.endpoint", "The URL of the service that exchanges that token.",
+			func(t *Tier) *string { return &t.STSEndpoint }),
+	}
+}

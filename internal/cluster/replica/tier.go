@@ -1,0 +1,33 @@
+package replica
+
+import (
+	"sekali/internal/cluster"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// continuesTier reports whether an elected replica may lead without reusing offsets of the bucket (B12). One that may
+// not first leaves the partition to the rest of the ISR. If it is called on again, it restarts at the tier end.
+func (m *Manager) continuesTier(p *partition) bool {
+	switch t := plog.Tiered(p.log); {
+	case !t.Diverged():
+		p.leftToISR = false
+		return true
+	case p.resigning:
+	case len(p.key.ISR) > 1 && !p.leftToISR:
+		m.resignFrom(p, cluster.Unable, "its log does not continue the bucket")
+		p.leftToISR = p.resigning
+	case p.fetch == nil && m.mayRetry(p, &p.copy.retry):
+		m.log.Error("the elected replica does not continue the bucket, and restarts empty at the tier end",
+			"partition", p.place.String(), "log_end", p.log.Offsets().End, "tier_end", t.Mark().End)
+		m.attach(p, nil)
+		p.busy, p.previous = true, plog.Position{} // the tail that goes is no loss
+		m.beside(&m.cuts, func() error { return store.RestartAtTier(m.cfg.Store, p.place) }, func(err error) {
+			if err != nil {
+				m.warn("the restart at the tier end failed", p, "error", err)
+			}
+			m.resume(p, err)
+		})
+	}
+	return false
+}

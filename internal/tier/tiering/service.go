@@ -1,0 +1,82 @@
+// Package tiering runs tiered storage in a node. It gives package tier its goroutines and timers, and the partitions
+// that the node leads.
+package tiering
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path"
+	"sync"
+
+	"sekali/internal/blob"
+	"sekali/internal/blob/bucket"
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/tier/tierstatus"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/store"
+)
+
+// Config is what Open needs.
+type Config struct {
+	Settings func() Settings // the present ones
+	Store    *store.Store
+	Meta     meta.MetadataStore
+	View     func() *cluster.View // returns nil on a single node
+	FS       vfs.FS
+	Clock    clock.Clock
+	Log      *slog.Logger
+}
+
+// Service is the tiered storage of one node. Any goroutine may use it.
+type Service struct {
+	c      Config
+	bucket *tierstatus.Meter
+	ctx    context.Context
+	stop   context.CancelFunc
+	tasks  sync.WaitGroup
+}
+
+// Off returns why a node with these settings has no tiered storage, or nil.
+func (s Settings) Off(clustered bool) error {
+	switch {
+	case !s.Enabled:
+		return errors.New("tiered storage is off on this node: start it with remote.log.storage.system.enable=true")
+	case clustered && s.URL == "":
+		return errors.New("a cluster needs a bucket that all nodes reach: set sekali.tier.url on each")
+	}
+	return nil
+}
+
+// Open makes no request to the bucket, and neither does the service until a topic is tiered.
+func Open(c Config) (_ *Service, err error) {
+	var objects blob.Store = blob.NewDir(c.FS, path.Join(c.Store.Dir(), store.RemoteDir))
+	if set := c.Settings(); set.URL != "" {
+		if objects, err = bucket.Open(set.Config, c.FS, c.Clock); err != nil {
+			return nil, err
+		}
+	}
+	s := &Service{c: c, bucket: tierstatus.NewMeter(objects)}
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	return s, nil
+}
+
+// Bucket returns the object store.
+func (s *Service) Bucket() blob.Store { return s.bucket }
+
+// Settings returns the present settings.
+func (s *Service) Settings() Settings { return s.c.Settings() }
+
+// Context ends with Stop.
+func (s *Service) Context() context.Context { return s.ctx }
+
+// Stop fails all requests to the bucket from now on, without waiting.
+func (s *Service) Stop() { s.stop() }
+
+// Close is Stop, and returns when no log is in use any more.
+func (s *Service) Close() {
+	s.stop()
+	s.tasks.Wait()
+}

@@ -1,0 +1,121 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"sync/atomic"
+
+	"sekali/meta"
+	"sekali/plog"
+)
+
+// FeatureTiering is the feature of a directory in which a topic is, or once was, tiered.
+const FeatureTiering = "tiering"
+
+// RemoteDir is the default bucket of a single node, at the top of its data directory.
+const RemoteDir = "sekali.remote"
+
+// tiers shows each log the key of its tier, in step with the catalog: a node that learns of its election knows every
+// upload before it.
+type tiers struct {
+	s            *Store
+	seen, listed atomic.Bool // FeatureTiering is needed; it is in the features of the directory
+}
+
+// use lists the feature, before a topic is tiered.
+func (t *tiers) use() error {
+	if t.listed.Load() {
+		return nil
+	}
+	err := t.s.UseFeature(FeatureTiering)
+	t.listed.Store(err == nil)
+	return err
+}
+
+// notice lists the feature where another node has tiered a topic.
+func (t *tiers) notice() error {
+	if t.seen.Load() {
+		return t.use()
+	}
+	return nil
+}
+
+// apply takes in the keys among ops, once the catalog has their topics; under Store.mu. A key is deleted only after
+// its topic.
+func (t *tiers) apply(ops []meta.Op) {
+	for _, op := range ops {
+		tp, mark, ok := decodeMark(op)
+		if topic := t.s.cat.Load().ByID[tp.ID]; ok && topic != nil && int(tp.Partition) < len(topic.parts) {
+			topic.parts[tp.Partition].tier.Store(new(mark))
+			t.seen.Store(true)
+		}
+	}
+}
+
+func (p *part) tierMark() plog.TierMark {
+	if m := p.tier.Load(); m != nil {
+		return *m
+	}
+	return plog.TierMark{}
+}
+
+// TopicConds holds while a topic's record and settings stay as they are in state.
+func TopicConds(state *meta.State, name string) []meta.Cond {
+	return []meta.Cond{asRead(state, topicPrefix+name), asRead(state, configPrefix+name)}
+}
+
+// RestartAtTier replaces a replica that does not continue its tier by an empty log at the tier end (B12). It is for a
+// node that is elected and does not lead yet.
+func RestartAtTier(s *Store, tp TP) error {
+	p, err := s.copyOf(tp)
+	if err != nil {
+		return err
+	}
+	end := p.tierMark().End
+	return s.Seed(tp, func(put plog.PutFile) (Marks, error) {
+		return Marks{Start: end, End: end, Recovery: end}, s.tiers.putEmpty(end, put)
+	})
+}
+
+func (t *tiers) putEmpty(end int64, put plog.PutFile) error {
+	next, err := t.s.nextPID()
+	if err != nil {
+		return err
+	}
+	return plog.EmptyImage(end, next, put)
+}
+
+// open opens the log of a single node so that it continues its tier, which a repair may have prevented.
+func (t *tiers) open(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report, error) {
+	l, report, err := t.s.openWith(p, c, clean)
+	if err != nil || !plog.Tiered(l).Diverged() {
+		return l, report, err
+	}
+	if err := t.restart(p, l); err != nil {
+		return nil, report, fmt.Errorf("store: partition %s: %w", p.tp, err)
+	}
+	return t.s.openWith(p, c, false)
+}
+
+// restart is RestartAtTier for a single node, whose log l was just opened. It closes l, and leaves the files as
+// retention would if it were interrupted, for the next open to finish.
+func (t *tiers) restart(p *part, l *plog.Log) error {
+	s, end, buffer := t.s, p.tierMark().End, make([]byte, seedBufferBytes)
+	s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: p.dir, Text: "the log restarts empty at the end of its tier",
+		Err: fmt.Errorf("it ends at offset %d, and the bucket at %d; later records are lost", l.Offsets().End, end)})
+	if err := errors.Join(s.wal.void(p, l), l.Close()); err != nil {
+		return err
+	}
+	err := t.putEmpty(end, func(name string, size int64, content io.Reader) error {
+		return s.receive(path.Join(p.dir, name), size, content, buffer)
+	})
+	if err == nil {
+		err = s.c.FS.SyncDir(p.dir)
+	}
+	if err == nil {
+		err = errors.Join(p.persist(plog.MarkRecovery, end), p.persist(plog.MarkStart, end))
+	}
+	return err
+}
