@@ -102,8 +102,8 @@ func (s *Server) shareRoutes() []route {
 		{kmsg.ShareAcknowledge, guard.ShareAcknowledge, h.ShareAcknowledge, needs.Queues, coordinated},
 		{kmsg.DescribeShareGroupOffsets, guard.DescribeShareGroupOffsets, h.DescribeShareGroupOffsets, nil,
 			largeResponse | mostlyWaits},
-		{kmsg.AlterShareGroupOffsets, guard.AlterShareGroupOffsets, h.AlterShareGroupOffsets, needs.CurrentView,
-			mostlyWaits | coordinated},
+		{kmsg.AlterShareGroupOffsets, guard.AlterShareGroupOffsets, h.AlterShareGroupOffsets,
+			needs.AlterShareGroupOffsets, mostlyWaits | coordinated},
 		{kmsg.DeleteShareGroupOffsets, guard.DeleteShareGroupOffsets, h.DeleteShareGroupOffsets, nil, mostlyWaits},
 	}
 }

@@ -40,6 +40,13 @@ func (s *Needs) Queues(r *api.Request) {
 	}
 }
 
+// AlterShareGroupOffsets waits for the view, and for a coordinator that this node is about to load: franz-go does not
+// repeat this request.
+func (s *Needs) AlterShareGroupOffsets(r *api.Request) {
+	s.CurrentView(r)
+	s.core.AwaitGroupCoordinator(r.Msg.(*kmsg.AlterShareGroupOffsetsRequest).GroupID)
+}
+
 // Metadata waits for a failover that is under way, and for the view: longer if the request names an unknown topic.
 func (s *Needs) Metadata(r *api.Request) {
 	s.awaitReady()
