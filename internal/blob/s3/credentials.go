@@ -21,7 +21,7 @@ const (
 )
 
 // secretFileMax is the size limit of a file with keys or a token.
-const secretFileMax = 64 << 10
+const secretFileMax = 1 << 20
 
 // keySource is a credentials.Provider that is asked before each request, by one goroutine at a time.
 type keySource func() (credentials.Value, error)

@@ -87,8 +87,11 @@ func (s *store) put(ctx context.Context, name string, body io.ReaderAt, size int
 		return cmp.Or(err, io.ErrUnexpectedEOF)
 	}
 	// The signature covers Content-MD5, so the body needs no second hash.
-	_, err := s.client.PutObject(ctx, s.Bucket, s.Prefix+name, io.NewSectionReader(lent, 0, size), size,
+	stored, err := s.client.PutObject(ctx, s.Bucket, s.Prefix+name, io.NewSectionReader(lent, 0, size), size,
 		base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", minio.PutObjectOptions{DisableContentSha256: true})
+	if err == nil && stored.ETag == "" {
+		return errors.New("the response has no ETag; check that sekali.tier.endpoint names an S3 server")
+	}
 	return err
 }
 
