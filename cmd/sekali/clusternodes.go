@@ -132,9 +132,13 @@ func otherNodes(ctx context.Context, flags clientFlags, node int32) ([]string, e
 
 func sendChange(ctx context.Context, flags clientFlags, addr string, change status.Change) (status.Outcome, error) {
 	var out status.Outcome
-	ctx, cancel := context.WithTimeout(ctx, changeStepTimeout)
+	timeout, what, opts := changeStepTimeout, "changing the nodes", []kgo.Opt{kgo.SeedBrokers(addr)}
+	if change.Action == status.ClaimTier {
+		timeout, what, opts = claimTimeout, "a claim", append(opts, kgo.RequestTimeoutOverhead(claimTimeout))
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	cl, err := flags.client(kgo.SeedBrokers(addr), kgo.WithContext(ctx))
+	cl, err := flags.client(append(opts, kgo.WithContext(ctx))...)
 	if err != nil {
 		return out, err
 	}
@@ -147,7 +151,7 @@ func sendChange(ctx context.Context, flags clientFlags, addr string, change stat
 		return out, err
 	}
 	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
-		return out, explain(kerr.ClusterAuthorizationFailed, "changing the nodes needs the ACL to alter the cluster")
+		return out, explain(kerr.ClusterAuthorizationFailed, what+" needs the ACL to alter the cluster")
 	}
 	body, ok := wire.TaggedField(&resp.UnknownTags, status.ChangeTag)
 	if !ok {

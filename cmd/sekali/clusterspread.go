@@ -237,7 +237,8 @@ func (s *spreading) showProgress(ctx context.Context, running int) {
 	}
 	line := fmt.Sprintf("%d of %d done, %d moving", s.begun-running, s.total, running)
 	seeds, _ := s.cl.OptValue(kgo.SeedBrokers).([]string)
-	if now, err := (&clusterStatusCmd{clientFlags: s.clientFlags}).gather(ctx, seeds); err == nil {
+	if reports, failures, err := (&clusterStatusCmd{clientFlags: s.clientFlags}).gather(ctx, seeds); err == nil {
+		now := status.Merge(reports, failures)
 		line += movesSummary(now)
 	}
 	fmt.Fprintln(s.out, line)

@@ -33,6 +33,8 @@ type clusterStatusCmd struct {
 	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most for the cluster to be healthy."`
 	All  bool          `name:"all" help:"List every finding and unhealthy or moving partition, not only 20."`
 	JSON bool          `name:"json" help:"JSON instead of tables."`
+
+	extra string // what the reports are to include, such as status.WithTier
 }
 
 // Run asks every node and prints the verdict.
@@ -43,48 +45,62 @@ func (c *clusterStatusCmd) Run(io streams) error {
 	} else if err == nil {
 		err = c.print(io.out, s)
 	}
+	return statusExit(io, err, err == nil && s.Health == status.Healthy)
+}
+
+// statusExit ends a command that gives a verdict: with 1 for a bad one, and with 2 if there is none.
+func statusExit(io streams, err error, good bool) error {
 	switch {
 	case err != nil:
 		fmt.Fprintln(io.err, "sekali:", printable(err.Error()))
 		return exitError{exitUsage}
-	case s.Health != status.Healthy:
+	case !good:
 		return exitError{exitFailed}
 	}
 	return nil
 }
 
 // await gathers the status, again and again until it is healthy or --wait is over.
-func (c *clusterStatusCmd) await() (*status.Status, error) {
+func (c *clusterStatusCmd) await() (s *status.Status, err error) {
+	err = c.poll(func(reports []*status.Report, failures map[int32]error) bool {
+		s = status.Merge(reports, failures)
+		return s.Health == status.Healthy
+	})
+	return s, err
+}
+
+// poll gathers the nodes' reports until done accepts them or --wait is over.
+func (c *clusterStatusCmd) poll(done func([]*status.Report, map[int32]error) bool) error {
 	if c.Wait < 0 {
-		return nil, errors.New("--wait must not be negative")
+		return errors.New("--wait must not be negative")
 	}
 	ctx, stop := interruptible()
 	defer stop()
 	cl, err := c.client()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
 	cl.Close()
 	for clk := clock.Real(); ; {
-		s, err := c.gather(ctx, seeds)
+		reports, failures, err := c.gather(ctx, seeds)
 		if ctx.Err() != nil {
-			return nil, errors.New("interrupted")
+			return errors.New("interrupted")
 		}
 		_, rejected := errors.AsType[*kerr.Error](err)
 		final := rejected || errors.Is(err, errNoStatus) || errors.Is(err, errSeveralClusters)
-		if err == nil && s.Health == status.Healthy || final || clk.Mono() >= c.Wait {
-			return s, err
+		if err == nil && done(reports, failures) || final || clk.Mono() >= c.Wait {
+			return err
 		}
 		clock.SleepUnless(clk, statusPause, ctx.Done())
 	}
 }
 
 // gather needs no Metadata response, which a node without a quorum does not give: each report names the other nodes.
-func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) (*status.Status, error) {
+func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) ([]*status.Report, map[int32]error, error) {
 	first, err := c.askAny(ctx, seeds)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	timeout := min(c.Timeout, statusNodeTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -109,10 +125,8 @@ func (c *clusterStatusCmd) gather(ctx context.Context, seeds []string) (*status.
 		})
 	}
 	err = c.checkOneCluster(ctx, seeds)
-	if wg.Wait(); err != nil {
-		return nil, err
-	}
-	return status.Merge(reports, failures), nil
+	wg.Wait()
+	return reports, failures, err
 }
 
 var errSeveralClusters = errors.New("the addresses belong to different clusters")
@@ -195,7 +209,7 @@ func (c *clusterStatusCmd) ask(ctx context.Context, addr string) (*status.Report
 	}
 	defer cl.Close()
 	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.UnknownTags.Set(status.Tag, nil)
+	req.UnknownTags.Set(status.Tag, []byte(c.extra))
 	resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
 	if err != nil {
 		if ctx.Err() != nil {
@@ -251,16 +265,20 @@ func (c *clusterStatusCmd) print(w io.Writer, s *status.Status) error {
 	if err := c.printFindings(w, s.Findings); err != nil {
 		return err
 	}
-	if len(s.Problems)+len(s.Warnings) > 0 {
+	printProblems(w, s.Problems, s.Warnings)
+	return nil
+}
+
+func printProblems(w io.Writer, problems, warnings []string) {
+	if len(problems)+len(warnings) > 0 {
 		fmt.Fprintln(w)
 	}
-	for _, problem := range s.Problems {
+	for _, problem := range problems {
 		fmt.Fprintln(w, "!", printable(problem))
 	}
-	for _, warning := range s.Warnings {
+	for _, warning := range warnings {
 		fmt.Fprintln(w, "warning:", printable(warning))
 	}
-	return nil
 }
 
 func (c *clusterStatusCmd) printPartitions(w io.Writer, s *status.Status) error {

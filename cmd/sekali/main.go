@@ -44,6 +44,7 @@ type cli struct {
 	ACL     aclCmd     `cmd:"" name:"acl" help:"List, add and delete ACLs: who may do what."`
 	Quota   quotaCmd   `cmd:"" help:"List, set and delete quotas: how much a user, client id or address may take."`
 	Mirror  mirrorCmd  `cmd:"" help:"Follow a Kafka or sekali cluster offset for offset, and take over from it."`
+	Tier    tierCmd    `cmd:"" help:"Show what is in object storage, and take a bucket over."`
 	Backup  backupCmd  `cmd:"" help:"Copy the data directory of a running daemon, as it is at one moment."`
 	Restore restoreCmd `cmd:"" help:"Make a data directory of a backup."`
 	Check   checkCmd   `cmd:"" help:"Verify the data directory of a stopped daemon; exit 0 clean, 1 damage, 2 not done."`

@@ -17,6 +17,7 @@ import (
 	"sekali/internal/mirror/monitor"
 	mirrorstatus "sekali/internal/mirror/status"
 	"sekali/internal/oauth"
+	"sekali/internal/tier/tierstatus"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,6 +55,7 @@ func busyMetrics(t *testing.T) exposed {
 	n.metrics.WatchFindings(findingKinds(someFindings))
 	n.metrics.WatchCertificates(startSecure(t, func(*Config) {}).certificates())
 	n.metrics.WatchOAuth(oauth.Mechanism, oauthKeys(startOAuth(t, startProvider(t), nil).securities))
+	n.metrics.WatchTier(func() *tierstatus.Node { return new(tierstatus.Node) }, n.clk)
 	n.metrics.Denied(auth.Write)
 	committed := make(chan *kerr.Error, 1)
 	n.engine.Groups().Commit(group.CommitIn{Member: group.Member{Group: "g", Generation: -1}, Version: 8, PID: -1,

@@ -122,6 +122,9 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	if s.importing, err = newQueueImport(ctx, s); err != nil {
 		return err
 	}
+	if s.core.Tier() != nil {
+		s.metrics.WatchTier(s.reporter.Tier, s.clk)
+	}
 	if s.clustered {
 		if s.admin != nil {
 			s.admin.SetCheck(s.reporter.NotReady)

@@ -164,7 +164,11 @@ var table = map[string]row{
 		project: []string{"internal/testkit/porttest", "internal/cluster/status"},
 		third:   []string{"github.com/twmb/franz-go"},
 	},
-	"internal/cluster/status": {project: []string{"internal/cluster"}},
+	"internal/localcluster/locals3": {project: []string{
+		"internal/blob", "internal/blob/bucket", "internal/blob/s3", "internal/clock", "internal/localcluster",
+		"internal/testkit/porttest", "internal/vfs",
+	}},
+	"internal/cluster/status": {project: []string{"internal/cluster", "internal/tier/tierstatus"}},
 
 	"internal/cluster/receipts": {project: []string{"internal/cluster/peer", "plog"}},
 	"internal/cluster/heal": {project: []string{
@@ -244,6 +248,7 @@ var table = map[string]row{
 	"internal/holes": {project: []string{"batch", "plog"}},
 	"internal/web/console": {
 		project: []string{
+			"internal/tier/tierstatus",
 			"internal/audit",
 			"internal/search",
 			"internal/holes",
@@ -254,6 +259,7 @@ var table = map[string]row{
 	},
 	"internal/metrics": {
 		project: []string{
+			"internal/tier/tierstatus",
 			"internal/share", "internal/share/queues",
 			"internal/audit",
 			"internal/holes",
@@ -397,6 +403,7 @@ var table = map[string]row{
 	},
 	"internal/broker/report": {
 		project: []string{
+			"internal/tier/tierstatus",
 			"internal/share", "internal/share/queues",
 			"internal/audit",
 			"coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi",
@@ -626,7 +633,7 @@ var testOnly = []string{
 	"internal/testkit", "internal/testkit/porttest",
 	"internal/metrics/metricstest", "internal/metrics/prom", "internal/mirror/monitor", "internal/mirror/status",
 	"internal/testkit/storetest", "internal/fsck",
-	"internal/kraft/krafttest", "internal/oauth/oauthtest",
+	"internal/kraft/krafttest", "internal/oauth/oauthtest", "internal/tier/tierstatus",
 	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 	"sekalitest",

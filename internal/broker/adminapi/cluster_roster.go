@@ -17,8 +17,8 @@ import (
 	"sekali/store"
 )
 
-// ChangeNodes responds to `sekali cluster remove`, `replace` and `accept-loss`, whose request is DescribeQuorum with
-// status.ChangeTag.
+// ChangeNodes responds to `sekali cluster remove`, `replace`, `accept-loss` and `sekali tier claim`, whose request is
+// DescribeQuorum with status.ChangeTag.
 func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if !s.guard.May(r.Caller, auth.Alter, auth.Cluster, auth.ClusterName) {
@@ -30,8 +30,10 @@ func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
-	out, err := s.applyChange(change)
+	out, err := s.applyChange(r.Caller.Context(), change)
 	switch {
+	case err == nil && change.Action == status.ClaimTier:
+		s.log.Warn("took the bucket over", "principal", r.Caller.Who().Name)
 	case err == nil && change.Action == status.SkipLost:
 		if change.AcceptLoss && len(out.Losses) > 0 {
 			s.log.Warn("accepted the loss of records", "ranges", out.Losses, "principal", r.Caller.Who().Name)
@@ -51,7 +53,10 @@ func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 	return resp
 }
 
-func (s *Handlers) applyChange(c status.Change) (out status.Outcome, err error) {
+func (s *Handlers) applyChange(ctx context.Context, c status.Change) (out status.Outcome, err error) {
+	if c.Action == status.ClaimTier {
+		return s.claimTier(ctx)
+	}
 	if !s.clustered {
 		return out, errors.New("this is a single node, not a cluster")
 	}

@@ -79,7 +79,11 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 	c.action = "ChangeNode"
 	e := c.event("NODE", decimal(asked.Node), c.whole,
 		audit.Details{"operation": string(asked.Action), "accept_loss": asked.AcceptLoss})
-	if asked.Action == status.SkipLost {
+	switch asked.Action {
+	case status.ClaimTier:
+		c.action = "ClaimTier"
+		e = c.event("CLUSTER", auth.ClusterName, c.whole, nil)
+	case status.SkipLost:
 		c.action = "AcceptLoss"
 		e = c.event("PARTITION", asked.Partition, c.whole, nil)
 	}

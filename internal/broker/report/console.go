@@ -70,6 +70,7 @@ func (s *Reporter) reportHealth(r *console.Report) {
 	} else {
 		s.reportAlone(r.Status, address)
 	}
+	r.Status.Tier = s.Tier()
 	r.Status.Trim()
 	if total, usable, err := s.cfg.Store.FS.Free(s.store.Dir()); err == nil {
 		r.DiskBytes, r.DiskFree = total, usable

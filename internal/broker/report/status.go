@@ -37,7 +37,8 @@ func (s *Reporter) DescribeQuorum(r *api.Request) kmsg.Response {
 	if change, asked := wire.TaggedField(&req.UnknownTags, status.ChangeTag); asked {
 		return s.adminAPI.ChangeNodes(r, change)
 	}
-	if _, asked := wire.TaggedField(&req.UnknownTags, status.Tag); !asked {
+	extra, asked := wire.TaggedField(&req.UnknownTags, status.Tag)
+	if !asked {
 		return s.adminAPI.DescribeQuorum(r)
 	}
 	report := s.newReport()
@@ -46,6 +47,9 @@ func (s *Reporter) DescribeQuorum(r *api.Request) kmsg.Response {
 	} else {
 		host, port := r.Caller.Advertised()
 		s.reportAlone(report, net.JoinHostPort(host, strconv.Itoa(int(port))))
+	}
+	if string(extra) == status.WithTier {
+		report.Tier = s.Tier()
 	}
 	report.Trim()
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)

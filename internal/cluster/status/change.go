@@ -15,6 +15,8 @@ const (
 
 	// SkipLost concerns no node. It lists the ranges that no replica can read, and with AcceptLoss gives them up.
 	SkipLost Action = "skip_lost"
+	// ClaimTier concerns no node either. It takes the bucket over, also for a single node.
+	ClaimTier Action = "claim_tier"
 )
 
 // Change asks for the next step of an action. It needs the right to alter the cluster.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"sekali/internal/cluster"
+	"sekali/internal/tier/tierstatus"
 )
 
 // Tag is the tagged field that asks for a Report in a DescribeQuorum request, and carries it as JSON in the response.
@@ -46,6 +47,8 @@ type Report struct {
 	Closed   int       `json:"closed,omitempty"` // partitions that it is to lead, and whose log does not serve
 	Findings []Finding `json:"findings,omitempty"`
 	Heal     *Heal     `json:"heal,omitempty"` // from the controller
+
+	Tier *tierstatus.Node `json:"tier,omitempty"` // on request; nil if tiering is off
 }
 
 // State is where a node stands.

@@ -20,6 +20,7 @@ type Node struct {
 	Backup     Backup      `json:"backup,omitzero"`
 	ReadErrors int64       `json:"read_errors"` // failed downloads, and missing or damaged objects
 	CacheBytes int64       `json:"cache_bytes"`
+	Tiered     int         `json:"tiered"`               // partitions of tiered topics, whoever leads them
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered ones that it leads
 }
 

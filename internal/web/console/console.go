@@ -65,6 +65,7 @@ var routes = map[string]route{
 	"group":        {"group", "Groups", (*visit).group},
 	"quotas":       {"quotas", "Quotas", (*visit).quotas},
 	"mirrors":      {"mirrors", "Mirrors", (*visit).mirrors},
+	"tiering":      {"tiering", "Tiering", (*visit).tiering},
 	"nodes":        {"nodes", "Nodes", (*visit).nodes},
 }
 

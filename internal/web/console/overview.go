@@ -59,6 +59,7 @@ func (v *visit) overview() (any, *failure) {
 	}
 	if p.Cluster {
 		p.addHealth(v.health(reports))
+		p.addTiering(tierOf(reports))
 		rows, sum, steps := v.producerRows(reports)
 		p.addProducers(rows, sum, historyOf(reports, telemetry.Everybody), steps)
 	} else if c := p.Counts; c.Offline > 0 {

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"sekali/internal/cluster/status"
+	"sekali/internal/tier/tierstatus"
+)
+
+// claimTimeout allows for a claim after a restore, which uploads a manifest for each partition.
+const claimTimeout = 10 * time.Minute
+
+type tierCmd struct {
+	Status tierStatusCmd `cmd:"" help:"Show the bytes on disk, in the bucket and due; exit 0 sound, 1 not, 2 unknown."`
+	Claim  tierClaimCmd  `cmd:"" help:"Take the bucket over from its previous owner, as after a restore."`
+}
+
+type tierStatusCmd struct {
+	clientFlags
+	Wait time.Duration `name:"wait" placeholder:"DURATION" help:"Wait so long at most until nothing is due or wrong."`
+	JSON bool          `name:"json" help:"JSON with every partition, instead of tables."`
+}
+
+// surveyTier asks every node, and again until tiering has settled or wait is over.
+func surveyTier(flags clientFlags, wait time.Duration) (s *tierstatus.Status, first *status.Report, err error) {
+	survey := clusterStatusCmd{clientFlags: flags, Wait: wait, extra: status.WithTier}
+	err = survey.poll(func(reports []*status.Report, failures map[int32]error) bool {
+		s, first = status.MergeTier(reports, failures), reports[0]
+		return s.Settled() || !s.Enabled
+	})
+	return s, first, err
+}
+
+// Run prints the state of tiering.
+func (c *tierStatusCmd) Run(io streams) error {
+	s, _, err := surveyTier(c.clientFlags, c.Wait)
+	if err != nil {
+		return statusExit(io, err, false)
+	}
+	if c.Wait > 0 && s.DueBytes > 0 {
+		s.Problems = append(s.Problems, fmt.Sprintf("%s still due after %v", bytesCell(s.DueBytes), c.Wait))
+	}
+	if c.JSON {
+		err = printJSON(io.out, s)
+	} else {
+		err = printTier(io.out, s)
+	}
+	return statusExit(io, err, len(s.Problems) == 0)
+}
+
+func printTier(w io.Writer, s *tierstatus.Status) error {
+	defer printProblems(w, s.Problems, s.Warnings)
+	if !s.Enabled {
+		fmt.Fprintln(w, "bucket       none")
+		return nil
+	}
+	backup := "none"
+	if b := s.Backup; b.Name != "" {
+		backup = cell(b.Name) + ", " + humanize.Time(time.UnixMilli(b.TimeMs))
+	}
+	fmt.Fprintf(w, "bucket       %s\nclaim        %s\nlast backup  %s\nbytes        %s local, %s remote, %s due\n\n",
+		printable(s.URL), cell(string(s.Claim)), backup, bytesCell(s.LocalBytes), bytesCell(s.RemoteBytes),
+		bytesCell(s.DueBytes))
+	if len(s.Topics) == 0 {
+		fmt.Fprintln(w, "To tier a topic: sekali topic alter TOPIC --set remote.storage.enable=true")
+		return nil
+	}
+	var rows [][]string
+	for _, t := range s.Topics {
+		rows = append(rows, []string{
+			cell(t.Name), fmt.Sprint(t.Partitions), bytesCell(t.LocalBytes), bytesCell(t.RemoteBytes), bytesCell(t.DueBytes),
+		})
+	}
+	return printTable(w, []string{"TOPIC", "PARTITIONS", "LOCAL", "REMOTE", "DUE"}, rows)
+}
+
+type tierClaimCmd struct {
+	clientFlags
+	Execute bool `name:"execute" help:"Take the bucket over. Without it nothing changes."`
+}
+
+// Run sends the claim to the controller. It may be repeated.
+func (c *tierClaimCmd) Run(io streams) error {
+	s, view, err := surveyTier(c.clientFlags, 0)
+	switch {
+	case err != nil:
+		return err
+	case !s.Enabled:
+		return errors.New(s.Problems[0])
+	case !c.Execute:
+		fmt.Fprintf(io.out, "bucket  %s\nclaim   %s\n\nNothing was changed. With --execute this cluster owns the prefix, "+
+			"and any other cluster that uses it stops uploading. After sekali.tier.delete.delay.ms, every segment there that "+
+			"this cluster does not know is deleted. Do not claim in a drill.\n", printable(s.URL), cell(string(s.Claim)))
+		return nil
+	}
+	at := slices.IndexFunc(view.Members, func(m status.Member) bool { return m.ID == view.Controller })
+	if at < 0 || view.Members[at].Address == "" {
+		return errors.New("the cluster has no controller to ask; see sekali cluster status")
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	out, err := sendChange(ctx, c.clientFlags, view.Members[at].Address, status.Change{Action: status.ClaimTier})
+	if err != nil {
+		return err
+	}
+	if !out.Done {
+		return errors.New(cmp.Or(out.Rejected, out.Stalled))
+	}
+	fmt.Fprintln(io.out, "claimed", printable(s.URL))
+	return nil
+}

@@ -1,0 +1,43 @@
+package metrics
+
+import (
+	"sekali/internal/clock"
+	"sekali/internal/tier/tierstatus"
+)
+
+// WatchTier shows the state of tiering from now on. A node with tiering calls it once.
+func (m *Metrics) WatchTier(status func() *tierstatus.Node, clk clock.Clock) {
+	m.registerDeadlined("tier", sampler(func(out samples) { out.tier(status()) }), clk)
+}
+
+func (s samples) tier(n *tierstatus.Node) {
+	var sum tierstatus.Sizes
+	var blocked int64
+	for _, p := range n.Partitions {
+		sum.Add(p)
+		blocked += oneIf(p.Blocked != "")
+	}
+	s.gauge("sekali_tier_partitions", "Tiered partitions that this node leads.", int64(len(n.Partitions)))
+	s.gauge("sekali_tier_blocked_partitions", "Led partitions whose uploads wait.", blocked)
+	s.gauge("sekali_tier_local_bytes", "Bytes of the led tiered partitions on this node's disk.", sum.LocalBytes)
+	s.gauge("sekali_tier_remote_bytes", "Bytes of the led partitions in the bucket.", sum.RemoteBytes)
+	s.gauge("sekali_tier_due_bytes", "Bytes of the led partitions that are due for upload.", sum.DueBytes)
+	s.gauge("sekali_tier_cache_bytes", "Bytes from the bucket that are cached in memory.", n.CacheBytes)
+	s.gauge("sekali_tier_read_only", "1 while this node lacks the claim on the bucket.",
+		oneIf(n.Claim == tierstatus.Missing))
+	s.counter("sekali_tier_read_errors_total", "Failed downloads, and missing or damaged objects.", n.ReadErrors)
+	s.gauge("sekali_tier_backup_timestamp_seconds", "Time of the newest backup that this node knows of; 0: none.",
+		n.Backup.TimeMs/1000)
+	s.gauge("sekali_tier_backup_interval_seconds", "Time between periodic backups; 0: none are taken.",
+		max(0, (n.Backup.IntervalMs+999)/1000))
+	s.gauge("sekali_tier_backup_failed", "1 if this node's last attempt at a backup failed.", oneIf(n.Backup.Error != ""))
+
+	t := n.Traffic
+	s.gauge("sekali_tier_last_request_failed", "1 if the last request to the bucket failed.", oneIf(t.LastError != ""))
+	s.counter("sekali_tier_uploaded_bytes_total", "Bytes stored in the bucket.", t.Put.Bytes)
+	s.counter("sekali_tier_downloaded_bytes_total", "Bytes read from the bucket.", t.Get.Bytes)
+	for kind, r := range map[string]tierstatus.Requests{"put": t.Put, "get": t.Get, "list": t.List, "delete": t.Delete} {
+		s.counter("sekali_tier_requests_total", "Requests to the bucket.", r.Total, "kind", kind)
+		s.counter("sekali_tier_request_errors_total", "Requests to the bucket that failed.", r.Failed, "kind", kind)
+	}
+}
