@@ -29,6 +29,13 @@ rejected sourceRanges secured --set external.type=NodePort
 rejected 'needs auth.existingSecret' plain --set-json 'auth.users={"eve":[]}'
 rejected topics secured --set-json 'auth.users={"eve":[{"producer":true,"topics":"a"}]}'
 
+tiered() { plain --set tiering.url=s3://ledger/prod "$@"; }
+renders =sekali.tier.credentials.file=/etc/sekali/tier/credentials tiered --set tiering.existingSecret=keys
+renders 'key: ca.crt' tiered --set tiering.existingSecret=keys,tiering.caSecret=ca
+renders serviceAccountToken tiered --set tiering.webIdentity.endpoint=https://sts.test,serviceAccountName=pay
+renders StatefulSet plain --set tiering=null
+rejected 'either existingSecret or' tiered
+
 renders 'port: 9194, endPort: 65535' plain
 renders 'port: 9194, endPort: 9643' plain --set auth.existingSecret=mine
 renders 'port: 9194, endPort: 9643' plain --set-json 'admin.allowFrom=[{"podSelector":{}}]'

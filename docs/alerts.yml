@@ -369,6 +369,43 @@ groups:
         annotations:
           summary: "etcd on {{ $labels.instance }} has raised an alarm"
           action: "`sekali cluster status` names it, and the log gives the cause."
+  - name: sekali-tiering
+    rules:
+      - alert: SekaliTierBucketFails
+        expr: sekali_tier_last_request_failed > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "requests of {{ $labels.instance }} to the bucket fail"
+          action: "`sekali tier status` shows the error. Meanwhile the disks fill, and readers of old records wait."
+      - alert: SekaliTierReadOnly
+        expr: sekali_tier_read_only > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the claim on its bucket"
+          action: "`sekali tier status` says why. If another cluster took the prefix by mistake, stop it before sekali.tier.delete.delay.ms is over, and run `sekali tier claim` here."
+      - alert: SekaliTierUploadsLag
+        expr: sekali_tier_due_bytes > 0 and (sekali_tier_blocked_partitions > 0 or sekali_tier_due_bytes > 900 * rate(sekali_tier_uploaded_bytes_total[15m]))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B due for upload"
+          action: "This is expected after a large topic is tiered. Otherwise `sekali tier status` names the open transaction or the error."
+      - alert: SekaliTierReadsFail
+        expr: increase(sekali_tier_read_errors_total[5m]) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read records from the bucket"
+          action: The log names the object. If it is missing or damaged, put it back from the bucket's versions or replica.
+      - alert: SekaliTierBackupIsOld
+        expr: time() - max without (instance, pod) (sekali_tier_backup_timestamp_seconds) > 2 * max without (instance, pod) (sekali_tier_backup_interval_seconds > 0) and sum without (instance, pod) (sekali_tier_partitions) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the bucket of {{ $labels.job }} has no backup from the last two intervals"
+          action: "A restore would lose all that came after the last one. `sekali tier status` shows why backups fail."
   - name: sekali-mirror
     rules:
       - alert: SekaliMirrorDown

@@ -122,6 +122,23 @@ fires MirrorSkippedRecords 10 sekali_mirror_skipped_offsets_total '0x5 7x4'
 quiet MirrorSkippedRecords 10 sekali_mirror_skipped_offsets_total 7x10
 lasting MirrorLacksTopics 5 sekali_mirror_outside_topics 0 1
 
+lasting OAuthNoKeys 1 sekali_oauth_keys 1 0
+lasting OAuthKeysStale 10 sekali_oauth_keys_failing 0 1 sekali_oauth_keys 1x10
+lasting ClusterHealBlocked 15 'sekali_cluster_heal_replicas{state="blocked"}' 0 1
+
+lasting TierBucketFails 5 sekali_tier_last_request_failed 0 1
+lasting TierReadOnly 2 sekali_tier_read_only 0 1
+lasting TierUploadsLag 30 sekali_tier_blocked_partitions 0 1 sekali_tier_due_bytes 100x30
+fires TierUploadsLag 40 sekali_tier_due_bytes 100x40 sekali_tier_uploaded_bytes_total 0+1x40
+quiet TierUploadsLag 40 sekali_tier_due_bytes 100x40 sekali_tier_uploaded_bytes_total 0+100x40
+fires TierReadsFail 15 sekali_tier_read_errors_total 0+1x15
+quiet TierReadsFail 15 sekali_tier_read_errors_total '0 1x14'
+no_backup=('sekali_tier_backup_timestamp_seconds{instance="a"}' 0x60 sekali_tier_partitions 1x60)
+fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60
+quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 0x60
+quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60 \
+  'sekali_tier_backup_timestamp_seconds{instance="b"}' 0+60x60
+
 promtool check rules docs/alerts.yml
 # promtool evaluates all the rules that it is given in every test, so each gets files of its own.
 while read -r alert; do

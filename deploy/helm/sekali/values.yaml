@@ -49,6 +49,26 @@ external:
   # Allows access from outside without tls or auth.
   allowInsecure: false
 
+# Old segments and backups in S3; see docs/tiering.md. Each topic opts in with remote.storage.enable.
+tiering:
+  # s3://BUCKET/PREFIX. Empty: off.
+  url: ""
+  # Empty: AWS, in us-east-1.
+  endpoint: ""
+  region: ""
+  # A secret whose entry ca.crt has the endpoint's CA; "" for a public CA.
+  caSecret: ""
+  # A secret whose entry "credentials" has the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=...
+  existingSecret: ""
+  # Or else a token of serviceAccountName, which the token service at this endpoint exchanges for the role's keys.
+  webIdentity:
+    endpoint: ""
+    roleArn: ""
+    audience: sts.amazonaws.com
+
+# An existing service account for the nodes.
+serviceAccountName: ""
+
 # Who reaches metrics and profiles on port 9644, as the `from` of a network policy.
 # Empty: only the nodes if tls or auth is on, and otherwise every pod.
 admin:
@@ -58,7 +78,7 @@ admin:
 skipUpgradeCheck: false
 
 # Any setting of docs/configuration.md, such as log.retention.hours: 24. They override the chart's own, but one that
-# would replace what tls, auth, http or external set is rejected.
+# would replace what tls, auth, http, external or tiering set is rejected.
 settings: {}
 extraArgs: []
 extraEnv: []

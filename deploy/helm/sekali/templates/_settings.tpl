@@ -26,7 +26,7 @@ and are read as (.Values.tls).key, with their defaults repeated.
 {{- $advertised := printf "%s://$(POD_NAME).%s:9092" $protocol (include "sekali.domain" .) }}
 {{- $defaults := dict "sekali.cluster.nodes" (include "sekali.nodes" .) "advertised.listeners" $advertised }}
 {{- /* Overriding one of $fixed could turn off a protection that the values ask for. $lists add to the user's lists. */}}
-{{- $fixed := dict }}
+{{- $fixed := include "sekali.tierSettings" . | fromJson }}
 {{- $lists := dict }}
 
 {{- if or (include "sekali.secured" .) (.Values.external).addresses }}
@@ -66,7 +66,7 @@ and are read as (.Values.tls).key, with their defaults repeated.
 
 {{- range $setting, $_ := $fixed }}
   {{- if hasKey $given $setting }}
-    {{- fail (printf "settings has %s, which the values tls, auth, http or external set too; keep one" $setting) }}
+    {{- fail (printf "settings has %s, which the values tls, auth, http, external or tiering set too; keep one" $setting) }}
   {{- end }}
 {{- end }}
 {{- mergeOverwrite $defaults $given $fixed $lists | toJson }}

@@ -24,6 +24,9 @@ spec:
       {{- end }}
     spec:
       {{- include "sekali.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       # A stop hands over the node's leaderships first, for 30 s at most.
       terminationGracePeriodSeconds: 60
       affinity:
@@ -100,8 +103,11 @@ spec:
             {{- if (.Values.tls).existingSecret }}
             - {name: sekali-keystore, mountPath: /etc/sekali/keystore, readOnly: true}
             {{- end }}
+            {{- if (.Values.tiering).url }}
+            - {name: sekali-tier, mountPath: /etc/sekali/tier, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
-      {{- if or $secured .Values.extraVolumes }}
+      {{- if or $secured (.Values.tiering).url .Values.extraVolumes }}
       volumes:
         {{- if $secured }}{{ include "sekali.clientVolume" . | nindent 8 }}{{ end }}
         {{- with (.Values.tls).existingSecret }}
@@ -111,6 +117,7 @@ spec:
             defaultMode: 0440
             items: [{key: {{ $.Values.tls.key | default "tls-combined.pem" | quote }}, path: node.pem}]
         {{- end }}
+        {{- if (.Values.tiering).url }}{{ include "sekali.tierVolume" .Values.tiering | nindent 8 }}{{ end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- end }}
   volumeClaimTemplates:
