@@ -181,6 +181,16 @@ compat-mirror: build ## switches and 20 promotions each from Apache Kafka and se
 compat-mirror-part: build ## a part of that: one promotion from three sekali nodes to three, without Java
 	./compat/mirror/run.sh -run sekali/promote-01
 
+.PHONY: compat-tier compat-tier-part
+TIER_TEST = s3=$$(./compat/tier/server.sh $(S3)) && \
+	$(GO) test -count=1 -v ./fuzz/tiering $(1) -args -sekali '$(CURDIR)/sekali' -s3 "$$s3"
+compat-tier: build ## tiering to rclone's S3 server through kills, an outage and the loss of all disks; or S3=minio
+	./compat/tier/libraries.sh
+	$(call TIER_TEST,$(ARGS))
+
+compat-tier-part: build ## a part of that, with franz-go alone
+	$(call TIER_TEST,-short -run 'Disaster|Server|WrongKey|WithoutTiering')
+
 .PHONY: compat-oauth compat-keycloak
 compat-oauth: build ## Java, librdkafka, franz-go and a mirror with tokens of oidc-provider, through expiry and a new key
 	./compat/oauth/run.sh
@@ -246,6 +256,10 @@ bench-search: build ## a text search through 2 GiB beside kcat and grep, and a l
 .PHONY: bench-mirror
 bench-mirror: build ## the mirror's catch-up beside MirrorMaker 2, the age of its cuts, a promotion; or ARGS='-rows age'
 	$(GO) run ./bench/run mirror $(ARGS)
+
+.PHONY: bench-tier
+bench-tier: build ## tiering: cold reads, acknowledgements, a new replica, a restore and a start; or ARGS='-rows s3'
+	s3=$$(./compat/tier/server.sh $(S3)) && $(GO) run ./bench/run tier -s3 "$$s3" $(ARGS)
 
 .PHONY: bench-load
 bench-load: build ## heavy load, consumers and stalls beside Apache Kafka 4.4.0, with a plot; or ARGS='-rows cold'

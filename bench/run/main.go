@@ -18,6 +18,7 @@ import (
 	"sekali/bench/internal/racks"
 	"sekali/bench/internal/search"
 	"sekali/bench/internal/suite"
+	"sekali/bench/internal/tier"
 	"sekali/bench/internal/worker"
 )
 
@@ -32,6 +33,7 @@ var suites = map[string]suite.Run{
 	"partitions": partitions.Run,
 	"racks":      racks.Run,
 	"search":     search.Run,
+	"tier":       tier.Run,
 	"worker":     worker.Run,
 }
 

@@ -64,6 +64,7 @@ async function empty(node) {
   node.hello = suggested.split('&&')[1];
   await visit('empty-transactions', `${node.console}/transactions`, 'No reader is held back');
   await visit('empty-quotas', `${node.console}/quotas`, 'No quotas');
+  await visit('empty-tiering', `${node.console}/tiering`, 'Tiering is off');
   await visit('empty-mirrors', `${node.console}/mirrors`, 'No mirrors');
   await visit('not-found', `${node.console}/topic?name=none`, 'No such topic');
 }

@@ -29,6 +29,7 @@ var (
 	patience = flag.Duration("patience", time.Minute, "after which a step counts as stuck")
 	dir      = flag.String("dir", "", "where data and logs go; default: the temporary directory")
 	keep     = flag.Bool("keep", false, "keep the files of all rounds, not only of those that fail")
+	tiered   = flag.Bool("tier", false, "tier every topic to a directory that the nodes share")
 	recent   = flag.Bool("recent", false, "kill all nodes, and damage another of each partition's latest batches on each")
 )
 

@@ -80,12 +80,14 @@ func (r *round) run(ctx context.Context) error {
 		{"found the cluster", r.found, errSetup},
 		{"copy the victim's directory", r.copyEarlier, errSetup},
 		{"write on", r.writeOn, errSetup},
+		{"move records to the bucket", r.awaitTiered, errSetup},
 		{"kill and harm", r.strike, errSetup},
 		{"start", r.start, errSetup},
 		{"recover", r.settle, errStuck},
 		{"move the leaders", func(ctx context.Context) error { return r.moveLeaders(ctx, r.leadsLast) }, errStuck},
 		{"read everything", r.read, errStuck},
 		{"compare the replicas", func(ctx context.Context) error { return r.await(ctx, r.load.CompareReplicas) }, errDiffer},
+		{"end with nothing due", r.awaitTiered, errStuck},
 		{"end healthy", r.awaitHealthy, errStuck},
 		{"stop and check", r.check, errCheck},
 	} {
@@ -146,10 +148,12 @@ func (r *round) found(ctx context.Context) (err error) {
 	if err := os.Mkdir(r.dir, 0o700); err != nil {
 		return err
 	}
-	if r.cluster, err = localcluster.Start(ctx, r.dir, localcluster.Sekali(*binary, settings...)); err != nil {
+	program := localcluster.Sekali(*binary, slices.Concat(settings, r.tierSettings())...)
+	if r.cluster, err = localcluster.Start(ctx, r.dir, program); err != nil {
 		return err
 	}
-	if r.load, err = workload.Start(ctx, r.cluster, workload.Config{Large: r.large, Pace: pace}); err != nil {
+	load := workload.Config{Large: r.large, Pace: pace, Tiered: *tiered}
+	if r.load, err = workload.Start(ctx, r.cluster, load); err != nil {
 		return err
 	}
 	return errors.Join(r.settle(ctx), r.moveLeaders(ctx, r.leadsFirst), sleep(ctx, r.before))

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"sekali/batch"
 )
 
 // CompareReplicas is nil if all nodes' segments hold the same batches, in the workload's topics and the internal ones.
 // Every node must have every partition, and nothing may have been compacted. While the nodes run their files lag a
-// little, so a difference is then a reason to ask again.
+// little, so a difference is then a reason to ask again. Replicas of a tiered topic may begin at different offsets.
 func (w *Workload) CompareReplicas() error {
 	names := map[string]bool{}
 	for topic, count := range w.topics {
@@ -30,13 +31,15 @@ func (w *Workload) CompareReplicas() error {
 	}
 	for name := range names {
 		var first []byte
+		tiered := w.config.Tiered && !strings.HasPrefix(name, "__")
 		for i, n := range w.cluster.Nodes {
 			got, err := Batches(filepath.Join(n.Dir, name))
 			switch {
 			case err != nil:
 				return err
-			case i == 0:
+			case i == 0, tiered && bytes.HasSuffix(got, first):
 				first = got
+			case tiered && bytes.HasSuffix(first, got):
 			case !bytes.Equal(got, first):
 				return fmt.Errorf("%s differs between nodes 1 and %d, which have %d and %d bytes", name, n.ID, len(first), len(got))
 			}

@@ -44,6 +44,8 @@ var Settings = []string{
 type Config struct {
 	Pace  time.Duration // between two steps of a client; 0: 100 ms
 	Large bool          // the batches of a burst to Ledger, and every 32nd otherwise, have about 200 KB
+
+	Tiered bool // records leave the disks after two seconds; the nodes need tiering
 }
 
 // Workload belongs to the goroutine of its cluster.
@@ -90,6 +92,9 @@ func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Worklo
 
 func (w *Workload) create(ctx context.Context, topic string, partitions int32, more map[string]string) error {
 	settings := map[string]string{"segment.bytes": "1048576", "retention.ms": "-1"}
+	if w.config.Tiered {
+		settings["remote.storage.enable"], settings["local.retention.ms"] = "true", "2000"
+	}
 	maps.Copy(settings, more)
 	w.topics[topic] = partitions
 	return w.cluster.CreateTopic(ctx, topic, partitions, settings)
