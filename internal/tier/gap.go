@@ -1,0 +1,60 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+
+	"sekali/internal/tier/tierformat"
+)
+
+// closeGap returns a key that reaches the local start. Either the log dropped the offsets in between while it was not
+// tiered, or the metadata has lost their uploads. Only in the second case does the bucket have a manifest with them that
+// is newer than the key.
+func (t *Tier) closeGap(ctx context.Context, v *view) (tierformat.Key, error) {
+	if !v.claim.Restored { // later uploads belong to a history that the restore gave up
+		if k, err := t.findLost(ctx, v); err != nil || k.Holds() {
+			return k, err
+		}
+		if _, err := t.Check(ctx); err != nil { // finding nothing in the wrong place proves nothing
+			return v.key, err
+		}
+	}
+	if v.key.Holds() {
+		return v.key, v.gapError()
+	}
+	return v.key.EmptyAt(v.local.Start), nil
+}
+
+func (v *view) gapError() error {
+	return fmt.Errorf("the tier ends at offset %d and the local log begins at %d: let a replica lead that has the "+
+		"offsets in between, or delete the records before %[2]d", v.key.End, v.local.Start)
+}
+
+// findLost returns a key for the newest such manifest, or an empty one. It takes only what the disk lacks, since the
+// manifest may never have been published.
+func (t *Tier) findLost(ctx context.Context, v *view) (found tierformat.Key, err error) {
+	listed, err := t.c.Bucket.List(ctx, v.id.Prefix())
+	if err != nil {
+		return found, err
+	}
+	var newest []string
+	seq := max(v.key.Seq, v.claim.Void)
+	for _, o := range listed {
+		if n, ok := tierformat.ParseName(o.Name); ok && n.Suffix == tierformat.ManifestSuffix && n.Seq >= seq {
+			if n.Seq > seq {
+				seq, newest = n.Seq, nil
+			}
+			newest = append(newest, o.Name)
+		}
+	}
+	for _, name := range newest {
+		m, err := tierformat.LoadNamed(ctx, t.c.Bucket, "", name)
+		if err != nil {
+			return found, err
+		}
+		if m = m.Within(v.key.Start, v.local.Start); m.End == v.local.Start {
+			return tierformat.KeyOf(name, m), nil
+		}
+	}
+	return found, nil
+}

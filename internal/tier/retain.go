@@ -1,0 +1,109 @@
+package tier
+
+import (
+	"context"
+
+	"sekali/internal/tier/tierformat"
+	"sekali/plog"
+)
+
+// DeleteBefore raises the log start, with the contract of plog.Log.DeleteBefore. It needs no bucket (B6). Clients see
+// the new start as soon as the log's mark has it.
+func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) error {
+	tiered := false
+	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) {
+		switch tiered = v.exists || v.policy.Tier.On; {
+		case offset < 0 || offset > p.Log.Offsets().High:
+			return v.key, plog.ErrRange
+		case !tiered || !v.key.Holds() && offset < v.local.Start:
+			return v.key, nil
+		case v.key.End <= offset && offset < v.local.Start: // an empty key would hide the rest of the gap
+			return v.key, v.gapError()
+		}
+		return v.key.From(offset), p.Log.Flush(offset) // or a crash could leave the log shorter than its key
+	})
+	if err != nil {
+		return err
+	}
+	if err := p.Log.DeleteBefore(offset); !tiered { // a tiered log follows its key at the next tick anyway
+		return err
+	}
+	return nil
+}
+
+// retain first deletes what the key alone proves to have expired, so that an outage of the bucket stops no more than it
+// must. Then it looks at each object.
+func (t *Tier) retain(ctx context.Context, p Partition) error {
+	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) { return v.retained(summary(v.key)), nil })
+	if err != nil {
+		return err
+	}
+	return t.change(ctx, p, func(v *view) (tierformat.Key, error) {
+		if !outdated(v.key) {
+			return v.key, nil
+		}
+		m, err := tierformat.LoadManifest(ctx, t.c.Bucket, v.key)
+		if err != nil {
+			return v.key, err
+		}
+		var objects []tierformat.Extent
+		for _, o := range m.Objects {
+			objects = append(objects, o.Extent())
+		}
+		return v.retained(objects).Summing(m), nil
+	})
+}
+
+func outdated(k tierformat.Key) bool { return k.Holds() && k.Start >= k.Oldest.Next }
+
+func (v *view) retentionDue() bool { return outdated(v.key) || v.retained(summary(v.key)) != v.key }
+
+// summary shows a tier as two objects: the oldest, and all others.
+func summary(k tierformat.Key) []tierformat.Extent {
+	if !k.Holds() {
+		return nil
+	}
+	return []tierformat.Extent{k.Oldest, {Next: k.End, Bytes: k.Bytes - k.Oldest.Bytes, Written: k.Written}}
+}
+
+// retained returns the key after retention, over the given objects and the segments above them.
+func (v *view) retained(extents []tierformat.Extent) tierformat.Key {
+	c := &v.policy
+	if !c.Tier.On || !c.Delete || c.Mirror != "" || !v.settled() {
+		return v.key
+	}
+	for _, s := range v.above() {
+		extents = append(extents, tierformat.Extent{Next: s.Next, Bytes: s.Size, Written: s.Written})
+	}
+	start, newer := v.key.Start, int64(0)
+	for _, e := range extents {
+		newer += e.Bytes
+	}
+	for _, e := range extents {
+		newer -= e.Bytes
+		expired := c.RetainBytes >= 0 && newer >= c.RetainBytes || c.RetainMs >= 0 && v.now-e.Written > c.RetainMs
+		if e.Next > start && (!expired || e.Next > v.local.Keep) {
+			break
+		}
+		start = max(start, e.Next)
+	}
+	return v.key.From(start)
+}
+
+// above returns the segments with offsets above the tier end. The size of the first leaves out what the tier has of it.
+func (v *view) above() (list []plog.SegmentInfo) {
+	var total int64
+	for _, s := range v.local.Segments {
+		if s.Next > max(v.key.End, s.Base) {
+			list, total = append(list, s), total+s.Size
+		}
+	}
+	if len(list) > 0 && list[0].Base < v.key.End {
+		rest, err := plog.Tiered(v.log).BytesFrom(v.key.End)
+		if err != nil {
+			rest = 0 // too few bytes only delay retention, and the upload reports the damage
+		}
+		list[0].Size = max(list[0].Size-max(total-rest, 0), 1)
+	}
+	return list
+}

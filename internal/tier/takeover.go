@@ -1,0 +1,79 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"sekali/internal/tier/tierformat"
+)
+
+// TakeOver makes this cluster the owner of the bucket, and any other read-only. It may be repeated.
+func (t *Tier) TakeOver(ctx context.Context) error {
+	if _, err := t.Check(ctx); !errors.Is(err, ErrNotOwner) {
+		return err
+	}
+	if err := retry(func() error { return t.outbid(ctx) }); err != nil {
+		return err
+	}
+	_, err := t.Check(ctx)
+	return err
+}
+
+func (t *Tier) outbid(ctx context.Context) error {
+	state, _, err := t.c.Meta.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	all, err := t.readCatalog(state)
+	if err != nil {
+		return err
+	}
+	old := readClaim(state)
+	if err := t.recognise(ctx, all, old); err != nil {
+		return err
+	}
+	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+	if err != nil {
+		return err
+	}
+	newest := old.newest()
+	for _, o := range listed {
+		newest = max(newest, generationOf(o.Name))
+	}
+	for _, k := range all.keys {
+		newest = max(newest, k.Seq/seqsPerGeneration)
+	}
+	c := claim{Taken: newest + takeoverLead, Void: old.Void}
+	if c.Confirmed = t.claimName(c.Taken); old.Restored {
+		c.Void = c.floor()
+	}
+	if err := t.putClaim(ctx, c.Confirmed); err != nil {
+		return err
+	}
+	return t.swap(ctx, state, c.op())
+}
+
+// takeoverLead passes the claims that the nodes of the former owner may have on their way.
+const takeoverLead = 100
+
+// recognise rejects a bucket that is plainly not this cluster's, which a mistyped URL would hand to the sweep.
+func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
+	listed, err := t.c.Bucket.List(ctx, tierformat.SegmentsPrefix)
+	if err != nil {
+		return err
+	}
+	for _, o := range listed {
+		if n, ok := tierformat.ParseName(o.Name); ok && n.Suffix == tierformat.LogSuffix && all.topics[n.ID.Topic] {
+			return nil
+		}
+	}
+	switch {
+	case all.holds:
+		return fmt.Errorf("%s has none of the records that this cluster uploaded: check sekali.tier.url, or if they "+
+			"are lost, turn tiering off for their topics first", t.c.Bucket)
+	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
+		return fmt.Errorf("%s holds the topics of another cluster: give each cluster a prefix of its own", t.c.Bucket)
+	}
+	return nil
+}

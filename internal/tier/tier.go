@@ -1,0 +1,120 @@
+// Package tier moves the old records of partitions into a bucket, and deletes them there.
+//
+// A partition's key in the metadata says what the bucket holds. Objects are written under new names and count only from
+// the swap of the key, and only the sweep deletes any. So every step may fail or be repeated, on any node. The rules
+// are B1 to B12 in docs/INVARIANTS.md.
+//
+// The package has no goroutines or timers: a node or a simulator makes the calls.
+package tier
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"sekali/internal/blob"
+	"sekali/internal/tier/tierformat"
+	"sekali/meta"
+)
+
+const (
+	defaultChunkBytes = 4 << 20
+	// attemptsMax bounds how often a step begins again because the metadata has changed under it.
+	attemptsMax = 16
+)
+
+var errChanged = errors.New("tier: the metadata changed meanwhile")
+
+// Config is what New needs.
+type Config struct {
+	Bucket blob.Store
+	Meta   meta.MetadataStore
+	// Topics returns the ids of all topics, or an error if it cannot be sure of them.
+	Topics func(*meta.State) (map[[16]byte]bool, error)
+	Now    func() int64 // wall milliseconds, as deletion may believe them
+
+	Random     func() uint64 // optional
+	ChunkBytes int64         // optional
+}
+
+// Tier is the writing side of a bucket, for one start of one node. Any goroutine may use it.
+type Tier struct {
+	c       Config
+	renewed atomic.Bool   // this start has confirmed a claim of its own
+	turn    chan struct{} // held while a claim is made
+	pending string        // the last claim that this start tried to put; under turn
+}
+
+// New makes no request.
+func New(c Config) *Tier {
+	if c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes); c.Random == nil {
+		c.Random = rand.Uint64
+	}
+	return &Tier{c: c, turn: make(chan struct{}, 1)}
+}
+
+// swap sets a key that is still as in state, if conds hold too. An unknown outcome is read back.
+func (t *Tier) swap(ctx context.Context, state *meta.State, op meta.Op, conds ...meta.Cond) error {
+	old, _ := state.Get(op.Key)
+	out, err := t.c.Meta.Txn(ctx, append([]meta.Cond{{Key: op.Key, Rev: old.Rev}}, conds...), []meta.Op{op})
+	if errors.Is(err, meta.ErrUnknown) {
+		if after, _, readErr := t.c.Meta.Snapshot(ctx); readErr == nil {
+			if now, _ := after.Get(op.Key); bytes.Equal(now.Value, op.Value) {
+				return nil
+			}
+		}
+	}
+	if err == nil && !out.Applied {
+		return errChanged
+	}
+	return err
+}
+
+// retry repeats a step while it fails with errChanged.
+func retry(step func() error) (err error) {
+	for range attemptsMax {
+		if err = step(); !errors.Is(err, errChanged) {
+			break
+		}
+	}
+	return err
+}
+
+// keyOf returns the key of a partition, or an empty one at offset 0.
+func keyOf(state *meta.State, id tierformat.ID) (k tierformat.Key, exists bool, err error) {
+	item, exists := state.Get(id.Key())
+	if !exists {
+		return k, false, nil
+	}
+	if k, err = tierformat.DecodeKey(item.Value); err != nil {
+		err = fmt.Errorf("%s: %w", item.Key, err)
+	}
+	return k, true, err
+}
+
+// catalog is all keys and topics of one state. A key outlives its topic, as the proof that it was deleted.
+type catalog struct {
+	ids    []tierformat.ID // of the keys, in their order
+	keys   map[tierformat.ID]tierformat.Key
+	topics map[[16]byte]bool
+	holds  bool // some topic has records in the bucket
+}
+
+func (t *Tier) readCatalog(state *meta.State) (c catalog, err error) {
+	if c.topics, err = t.c.Topics(state); err != nil {
+		return c, err
+	}
+	c.keys = map[tierformat.ID]tierformat.Key{}
+	state.Range(tierformat.KeyPrefix, func(item meta.Item) bool {
+		if id, ok := tierformat.ParseKeyName(item.Key); ok {
+			c.keys[id], _, err = keyOf(state, id)
+			c.ids, c.holds = append(c.ids, id), c.holds || c.topics[id.Topic] && c.keys[id].Holds()
+		}
+		return err == nil
+	})
+	return c, err
+}

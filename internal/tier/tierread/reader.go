@@ -1,0 +1,106 @@
+// Package tierread reads tiered partitions from the bucket, through a cache in memory.
+package tierread
+
+import (
+	"context"
+	"sync"
+
+	"github.com/dgraph-io/ristretto/v2"
+
+	"sekali/internal/clock"
+	"sekali/internal/tier/tierformat"
+)
+
+// Config is what New needs.
+type Config struct {
+	Context    context.Context // of all downloads, which outlive the reads that start them
+	Bucket     tierformat.Getter
+	Clock      clock.Clock
+	CacheBytes int64
+	Readers    int          // downloads at a time
+	Go         func(func()) // runs a download; nil: the read does, and there are no goroutines
+	Failed     func(error)  // optional: told of each download that fails
+}
+
+// Reader is the cache of one node. Any goroutine may use it.
+//
+// ristretto may reject or drop any value, and does so with most that have not been read yet. So downloads first stay in
+// queues of the reader's own, and ristretto keeps the popular ones among those that leave them.
+type Reader struct {
+	c                      Config
+	chunkBytes, tableBytes int64
+
+	mu                         sync.Mutex
+	entries                    map[string]*entry // those of all queues
+	queuedTables, queuedChunks queue
+	loading, failed            queue
+	tables                     queue // manifests and indexes
+	unread, spent              queue // chunks, before and after a read to their end
+	alarmed                    bool  // a timer waits for the end of a lease
+
+	popular *ristretto.Cache[string, *entry] // under mu; nil, which keeps nothing, without Go and after Close
+}
+
+// New makes no request.
+func New(c Config) (r *Reader, err error) {
+	c.Readers = max(c.Readers, 1)
+	eighth := max(c.CacheBytes/8, 1)
+	r = &Reader{c: c, chunkBytes: 5 * eighth, tableBytes: eighth, entries: map[string]*entry{}}
+	if c.Go != nil {
+		r.popular, err = ristretto.NewCache(&ristretto.Config[string, *entry]{
+			NumCounters: 1 << 16, MaxCost: 2 * eighth, BufferItems: 64, IgnoreInternalCost: true,
+		})
+	}
+	return r, err
+}
+
+// Bytes returns how much the cache holds or is downloading.
+func (r *Reader) Bytes() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.loading.bytes + r.tables.bytes + r.unread.bytes + r.spent.bytes +
+		r.popular.MaxCost() - r.popular.RemainingCost()
+}
+
+// Close ends the goroutines of the cache. Downloads end with Config.Context.
+func (r *Reader) Close() {
+	r.mu.Lock()
+	defer r.unlock()
+	r.popular.Close()
+	r.popular = nil
+}
+
+// peek returns the value of an item if it is in memory.
+func (r *Reader) peek(name string) any {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e := r.entries[name]
+	if e == nil {
+		e, _ = r.popular.Get(name)
+	}
+	if e == nil || e.name != name || !e.ready() {
+		return nil
+	}
+	return e.value
+}
+
+// await returns the value of an entry.
+func await[T any](ctx context.Context, e *entry) (value T, err error) {
+	select {
+	case <-e.done.Done():
+	case <-ctx.Done():
+	}
+	if !e.ready() {
+		return value, ctx.Err()
+	}
+	value, _ = e.value.(T)
+	return value, e.err
+}
+
+// try returns the value of an entry if its download has succeeded.
+func try[T any](e *entry) (value T, ok bool) {
+	if e != nil && e.ready() {
+		value, ok = e.value.(T)
+	}
+	return value, ok
+}

@@ -1,0 +1,229 @@
+package tier
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sort"
+	"sync"
+
+	"sekali/batch"
+	"sekali/internal/tier/tierformat"
+	"sekali/meta"
+	"sekali/plog"
+)
+
+// One swap takes segments until it has reached either limit.
+const (
+	swapBytes    = 128 << 20
+	swapSegments = 64
+)
+
+var errDiverged = errors.New("the local log does not continue the records in the bucket")
+
+// Backlog is what should be in the bucket by now and is not.
+type Backlog struct {
+	Bytes int64
+	Ready bool // Upload has work
+	Held  bool // some of it lies above the stable offset
+}
+
+// Due makes no request. It finds nothing in a partition that this node does not lead in that state.
+func (t *Tier) Due(state *meta.State, p Partition) (b Backlog) {
+	v, err := t.look(context.Background(), state, p)
+	if err != nil {
+		return b
+	}
+	for _, s := range v.due() {
+		b.Bytes += s.Size
+		b.Held = s.Next > v.local.Ready
+		b.Ready = b.Ready || !b.Held && v.settled()
+	}
+	return b
+}
+
+// due returns the sealed segments above the tier end whose lag has passed.
+func (v *view) due() []plog.SegmentInfo {
+	if v.policy.paused() {
+		return nil
+	}
+	lagMs, lagBytes := v.policy.LagMs, v.policy.LagBytes
+	if lagMs < 0 {
+		lagMs = v.policy.Tier.LocalMs
+	}
+	if lagBytes < 0 {
+		lagBytes = v.policy.Tier.LocalBytes
+	}
+	list, newer := v.above(), int64(0)
+	for ; len(list) > 0; list = list[:len(list)-1] {
+		s := list[len(list)-1]
+		old := lagMs >= 0 && max(v.now-s.Written, 0) >= lagMs
+		if s.Sealed && (old || lagBytes >= 0 && newer >= lagBytes || max(lagMs, lagBytes) < 0) {
+			break
+		}
+		newer += s.Size
+	}
+	return list
+}
+
+// Upload moves some due segments into the tier, under one swap, and returns their bytes. If one fails, those before it
+// are still published. It may run beside any other call.
+func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) {
+	v, err := t.look(ctx, nil, p)
+	if err != nil {
+		return 0, err
+	}
+	due := v.due()
+	if len(due) == 0 || due[0].Next > v.local.Ready || !v.settled() {
+		return 0, nil
+	}
+	if plog.Tiered(p.Log).Diverged() {
+		return 0, errDiverged
+	}
+	if _, err := t.Check(ctx); err != nil {
+		return 0, err
+	}
+	m, err := tierformat.LoadManifest(ctx, t.c.Bucket, v.key)
+	if err != nil {
+		return 0, err
+	}
+	m.ID = v.id
+	for i, s := range due {
+		if i == swapSegments || size >= swapBytes || s.Next > v.local.Ready {
+			break
+		}
+		if err = t.putSegment(ctx, v, s, &m); err != nil {
+			break
+		}
+		size += m.Objects[len(m.Objects)-1].Size
+	}
+	if errors.Is(err, plog.ErrRange) { // its records were deleted meanwhile
+		err = nil
+	}
+	if m.End == v.key.End {
+		return 0, err
+	}
+	if published, err := t.publish(ctx, p, v, m); !published || err != nil {
+		return 0, err
+	}
+	return size, err
+}
+
+// putSegment uploads the batches from the end of m to that of a segment, and adds them to m.
+func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *tierformat.Manifest) error {
+	r, err := plog.Tiered(v.log).Pin(m.End)
+	if err != nil {
+		return err
+	}
+	body := &checkedBody{from: r}
+	defer body.close()
+	if r.Next != s.Next { // a last compaction has merged it with others
+		return plog.ErrRange
+	}
+	o := tierformat.Object{From: r.From, Next: r.Next, Seq: v.key.Seq, Tag: t.c.Random(), Written: s.Written}
+	x, encoded, err := o.Describe(func(add func(batch.View) error) error {
+		return r.Batches(func(b batch.View) error { return errors.Join(ctx.Err(), add(b)) })
+	}, r.Aborted, t.c.ChunkBytes)
+	if err != nil {
+		return err
+	}
+	if _, err := tierformat.DecodeIndex(v.id, o, encoded); err != nil {
+		return fmt.Errorf("the batches from offset %d on are out of order", o.From)
+	}
+	body.chunks = x.Chunks
+	if err := t.put(ctx, o.Log(v.id), body, o.Size); err != nil {
+		return err
+	}
+	if err := t.put(ctx, o.Index(v.id), bytes.NewReader(encoded), o.IndexSize); err != nil {
+		return err
+	}
+	m.Objects, m.End = append(m.Objects, o), o.Next
+	m.BeginEpoch(-1, o.From)
+	for _, e := range r.Epochs {
+		m.BeginEpoch(e.Epoch, e.Start)
+	}
+	return nil
+}
+
+// put also reads the last byte back. A store that cuts objects short, or a key that may only write, must show before
+// the local copy goes.
+func (t *Tier) put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
+	err := t.c.Bucket.Put(ctx, name, body, size)
+	if err == nil && size > 0 {
+		_, err = t.c.Bucket.Get(ctx, name, size-1, 1)
+	}
+	return err
+}
+
+// publish puts the manifest and swaps the key, unless the partition has changed in more than its log start.
+func (t *Tier) publish(ctx context.Context, p Partition, began *view, m tierformat.Manifest) (done bool, err error) {
+	k, encoded := began.key.Publish(m)
+	if err := t.put(ctx, k.Manifest, bytes.NewReader(encoded), int64(len(encoded))); err != nil {
+		return false, err
+	}
+	if _, err := t.Check(ctx); err != nil { // the bucket may have been emptied or taken over meanwhile
+		return false, err
+	}
+	err = t.change(ctx, p, func(v *view) (tierformat.Key, error) {
+		if done = v.key.Seq == began.key.Seq && v.epoch == began.epoch && v.settled(); !done {
+			return v.key, nil
+		}
+		return k.From(v.key.Start).Summing(m), nil
+	})
+	return done, err
+}
+
+// checkedBody reads a range again, and gives out only the bytes that were verified and indexed (B1).
+type checkedBody struct {
+	chunks []tierformat.Chunk
+
+	mu     sync.Mutex
+	from   *plog.Range // nil after close: an HTTP client may read on after its request has failed
+	held   *tierformat.Chunk
+	buffer []byte // the content of held
+}
+
+// ReadAt implements io.ReaderAt.
+func (b *checkedBody) ReadAt(p []byte, pos int64) (n int, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	i := sort.Search(len(b.chunks), func(i int) bool { return b.chunks[i].Pos+b.chunks[i].Size > pos })
+	for ; n < len(p); i++ {
+		if i == len(b.chunks) {
+			return n, io.EOF
+		}
+		if err := b.hold(&b.chunks[i]); err != nil {
+			return n, err
+		}
+		n += copy(p[n:], b.buffer[pos+int64(n)-b.held.Pos:])
+	}
+	return n, nil
+}
+
+func (b *checkedBody) hold(c *tierformat.Chunk) error {
+	switch {
+	case b.from == nil:
+		return io.ErrClosedPipe
+	case b.held == c:
+		return nil
+	}
+	b.held, b.buffer = nil, slices.Grow(b.buffer[:0], int(c.Size))[:c.Size]
+	if n, err := b.from.ReadAt(b.buffer, c.Pos); n < len(b.buffer) {
+		return err
+	}
+	if !c.Intact(b.buffer) {
+		return fmt.Errorf("the local batches from offset %d on changed during their upload", c.From)
+	}
+	b.held = c
+	return nil
+}
+
+func (b *checkedBody) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.from.Release()
+	b.from = nil
+}
