@@ -21,6 +21,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/kraft"
+	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -225,7 +226,7 @@ type part struct {
 	out  atomic.Bool              // the syncer leaves it alone
 	lazy atomic.Bool              // in the syncer's lazy
 
-	tier atomic.Pointer[plog.TierMark] // nil: it has no key
+	tier atomic.Pointer[tierformat.Key] // nil: it has no key
 
 	imaged atomic.Bool // an Image needs its directory
 	logged atomic.Bool // it is among the owners of the write-ahead log

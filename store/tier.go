@@ -7,7 +7,6 @@ import (
 	"path"
 	"sync/atomic"
 
-	"sekali/meta"
 	"sekali/plog"
 )
 
@@ -40,30 +39,6 @@ func (t *tiers) notice() error {
 		return t.use()
 	}
 	return nil
-}
-
-// apply takes in the keys among ops, once the catalog has their topics; under Store.mu. A key is deleted only after
-// its topic.
-func (t *tiers) apply(ops []meta.Op) {
-	for _, op := range ops {
-		tp, mark, ok := decodeMark(op)
-		if topic := t.s.cat.Load().ByID[tp.ID]; ok && topic != nil && int(tp.Partition) < len(topic.parts) {
-			topic.parts[tp.Partition].tier.Store(new(mark))
-			t.seen.Store(true)
-		}
-	}
-}
-
-func (p *part) tierMark() plog.TierMark {
-	if m := p.tier.Load(); m != nil {
-		return *m
-	}
-	return plog.TierMark{}
-}
-
-// TopicConds holds while a topic's record and settings stay as they are in state.
-func TopicConds(state *meta.State, name string) []meta.Cond {
-	return []meta.Cond{asRead(state, topicPrefix+name), asRead(state, configPrefix+name)}
 }
 
 // RestartAtTier replaces a replica that does not continue its tier by an empty log at the tier end (B12). It is for a

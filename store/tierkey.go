@@ -1,23 +1,99 @@
 package store
 
 import (
-	"encoding/json"
-	"strconv"
-	"strings"
+	"context"
+	"errors"
 
+	"sekali/internal/tier/tierformat"
 	"sekali/meta"
 	"sekali/plog"
 )
 
-func decodeMark(op meta.Op) (tp TP, m plog.TierMark, ok bool) {
-	rest, ok := strings.CutPrefix(op.Key, "tier/")
-	id, number, _ := strings.Cut(rest, "/")
-	n, err := strconv.ParseUint(number, 10, 31)
-	if !ok || err != nil {
-		return tp, m, false
+// apply takes in the keys among ops, once the catalog has their topics; under Store.mu. A key is deleted only after
+// its topic.
+func (t *tiers) apply(ops []meta.Op) {
+	for _, op := range ops {
+		id, ok := tierformat.ParseKeyName(op.Key)
+		if p := t.part(id); ok && p != nil && op.Value != nil {
+			key, err := tierformat.DecodeKey(op.Value)
+			if err != nil { // the uploader reports it; meanwhile nothing is deleted, and reads of the tier fail
+				key = tierformat.Key{End: 1, Epoch: -1}
+			}
+			p.tier.Store(&key)
+			t.seen.Store(true)
+		}
 	}
-	tp.ID, err = ParseTopicID(id)
-	tp.Partition, m.Known = int32(n), true
-	ok = err == nil && json.Unmarshal(op.Value, &m) == nil
-	return tp, m, ok
+}
+
+func (t *tiers) part(id tierformat.ID) *part {
+	if topic := t.s.cat.Load().ByID[id.Topic]; topic != nil && uint(id.Partition) < uint(len(topic.parts)) {
+		return topic.parts[id.Partition]
+	}
+	return nil
+}
+
+func (p *part) tierMark() plog.TierMark {
+	if k := p.tier.Load(); k != nil {
+		return plog.TierMark{Known: true, Start: k.Start, End: k.End, Epoch: k.Epoch}
+	}
+	return plog.TierMark{}
+}
+
+// TierMeta is the metadata as tiering uses it. When Snapshot or Txn returns, the catalog and the logs show its result.
+type TierMeta struct {
+	meta.MetadataStore
+	Store *Store
+}
+
+// Key returns the key of a partition as its log sees it, without a lock.
+func (m TierMeta) Key(id tierformat.ID) (tierformat.Key, bool) {
+	if p := m.Store.tiers.part(id); p != nil && p.tier.Load() != nil {
+		return *p.tier.Load(), true
+	}
+	return tierformat.Key{}, false
+}
+
+// Topic returns a topic with the conditions that its record and settings stay as they are in a state that the catalog
+// has reached. It is nil if the topic is gone.
+func (m TierMeta) Topic(state *meta.State, id TopicID) (*Topic, []meta.Cond) {
+	t := m.Store.cat.Load().ByID[id]
+	if t == nil {
+		return nil, nil
+	}
+	return t, []meta.Cond{asRead(state, topicPrefix+t.Name), asRead(state, configPrefix+t.Name)}
+}
+
+// Now is the wall time by which retention counts, in milliseconds. It believes a jump ahead only after a while.
+func (m TierMeta) Now() int64 { return m.Store.calm.Wall() }
+
+// Snapshot implements meta.MetadataStore.
+func (m TierMeta) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
+	state, rev, err := m.MetadataStore.Snapshot(ctx)
+	if err == nil {
+		err = m.await(ctx, rev)
+	}
+	return state, rev, err
+}
+
+// Txn implements meta.MetadataStore. It may use the reserved blocks, since an upload is how a full disk gets space.
+func (m TierMeta) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (out meta.Outcome, err error) {
+	err = m.Store.needed(func() (err error) {
+		out, err = m.MetadataStore.Txn(ctx, conds, then)
+		return err
+	})
+	if err == nil && out.Applied {
+		if err = m.await(ctx, out.Rev); err != nil {
+			err = errors.Join(meta.ErrUnknown, err)
+		}
+	}
+	return out, err
+}
+
+func (m TierMeta) await(ctx context.Context, rev meta.Rev) error {
+	if m.Store.cl == nil {
+		return m.Store.Await(ctx, rev)
+	}
+	ctx, done := m.Store.deadline(ctx)
+	defer done()
+	return m.Store.metaError(ctx, m.Store.Await(ctx, rev))
 }

@@ -228,7 +228,7 @@ func (s *Handlers) deleteRecords(mirror, topic string, partition int32, offset i
 		if s.topology.NeedsAbsentNode(t, partition) {
 			return 0, kerr.NotEnoughReplicas.Code
 		}
-		if err := s.core.Tier().DeleteBefore(l, offset); err != nil {
+		if err := s.core.Tier().DeleteBefore(t, l, offset); err != nil {
 			return 0, api.CodeOf(err)
 		}
 	}

@@ -1,11 +1,14 @@
 package tiering
 
 import (
-	"context"
-	"errors"
+	"iter"
 
-	"sekali/internal/tier/tierstatus"
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/tier"
+	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/whole"
+	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -13,8 +16,8 @@ import (
 // InBucket names a topic that has records in a bucket, if there is one.
 func InBucket(st *store.Store) string {
 	for _, t := range st.Catalog().ByID {
-		for _, l := range t.Partitions {
-			if l != nil && plog.Tiered(l).Mark().Holds() {
+		for n := range int32(len(t.Partitions)) {
+			if key, _ := (store.TierMeta{Store: st}).Key(tierformat.ID{Topic: t.ID, Partition: n}); key.Holds() {
 				return t.Name
 			}
 		}
@@ -22,16 +25,95 @@ func InBucket(st *store.Store) string {
 	return ""
 }
 
-// Of implements whole.Tiers.
-func (s *Service) Of(*plog.Log) whole.Remote { return nil }
-
-// DeleteBefore raises the log start of a partition that this node leads.
-func (s *Service) DeleteBefore(l *plog.Log, offset int64) error { return l.DeleteBefore(offset) }
-
-// Status makes no request.
-func (s *Service) Status() tierstatus.Node {
-	return tierstatus.Node{URL: s.bucket.String(), Claim: tierstatus.Unclaimed, Traffic: s.bucket.Traffic()}
+func idOf(l *plog.Log) (id tierformat.ID) {
+	id.Topic, id.Partition = plog.Tiered(l).Partition()
+	return id
 }
 
-// Claim takes the bucket over.
-func (s *Service) Claim(context.Context) error { return errors.ErrUnsupported }
+// Of implements whole.Tiers, for a nil service too.
+func (s *Service) Of(l *plog.Log) whole.Remote {
+	if s == nil {
+		return nil
+	}
+	if key, ok := s.meta.Key(idOf(l)); ok {
+		return s.reader.Of(idOf(l), key)
+	}
+	return nil
+}
+
+func tiered(t *store.Topic, l *plog.Log) bool {
+	return t.Config.Tier.On || plog.Tiered(l).Mark().Holds()
+}
+
+// DeleteBefore raises the log start of a partition that this node leads, in its key first if it is tiered (B6). A nil
+// service does it for the partitions that are not.
+func (s *Service) DeleteBefore(t *store.Topic, l *plog.Log, offset int64) error {
+	switch {
+	case !tiered(t, l):
+	case s == nil:
+		return whole.ErrUnreachable
+	default:
+		ctx, cancel := clock.WithTimeout(s.ctx, s.c.Clock, deleteWait)
+		defer cancel()
+		if err := s.core.DeleteBefore(ctx, s.partition(l), offset); err != nil {
+			return err
+		}
+	}
+	if err := l.DeleteBefore(offset); err != nil || plog.Tiered(l).LogStart() >= offset {
+		return err
+	}
+	return plog.ErrNotTiered // the topic became tiered meanwhile
+}
+
+// led yields the tiered partitions that this node leads.
+func (s *Service) led() iter.Seq2[*store.Topic, *plog.Log] {
+	return func(yield func(*store.Topic, *plog.Log) bool) {
+		single := s.c.View() == nil
+		for _, t := range s.c.Store.Catalog().ByID {
+			for _, l := range t.Partitions {
+				if l != nil && tiered(t, l) && l.Err() == nil && (single || l.Role().Leader) && !yield(t, l) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// partition ties the work on a log to its present leader epoch (B4).
+func (s *Service) partition(l *plog.Log) tier.Partition {
+	id, epoch := idOf(l), l.Epoch()
+	return tier.Partition{Log: l, Lead: func(state *meta.State) (tier.Policy, []meta.Cond, error) {
+		t, conds := s.meta.Topic(state, id.Topic)
+		if t == nil {
+			return tier.Policy{}, nil, plog.ErrDeleted
+		}
+		if v := s.c.View(); v != nil {
+			p, role := v.Partition(cluster.TP{Topic: id.Topic, Partition: id.Partition}), l.Role()
+			if p == nil || p.Leader != s.c.Store.NodeID() || p.LeaderEpoch != epoch || !role.Leader || role.Epoch != epoch {
+				return tier.Policy{}, nil, plog.ErrNotLeader
+			}
+			conds = append(conds, p.Unchanged())
+		}
+		r := t.Config.Remote
+		return tier.Policy{Config: t.Config.Config, CopyDisabled: r.CopyDisabled, DeleteOnDisable: r.DeleteOnDisable,
+			LagMs: r.LagMs, LagBytes: r.LagBytes}, conds, l.Err()
+	}}
+}
+
+// state returns the metadata that this node has applied. It asks no other node.
+func (s *Service) state() (*meta.State, error) {
+	if state, _ := s.c.Store.State(); state != nil {
+		return state, nil
+	}
+	state, _, err := s.meta.Snapshot(s.ctx)
+	return state, err
+}
+
+func topicsIn(state *meta.State) (map[[16]byte]bool, error) {
+	topics, _, err := store.ReadCatalog(state)
+	ids := make(map[[16]byte]bool, len(topics))
+	for _, t := range topics {
+		ids[t.ID] = true
+	}
+	return ids, err
+}

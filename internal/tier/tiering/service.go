@@ -8,14 +8,18 @@ import (
 	"log/slog"
 	"path"
 	"sync"
+	"sync/atomic"
 
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
+	"sekali/internal/tier"
+	"sekali/internal/tier/tierread"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 	"sekali/meta"
+	"sekali/plog"
 	"sekali/store"
 )
 
@@ -37,6 +41,15 @@ type Service struct {
 	ctx    context.Context
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
+	meta   store.TierMeta
+	core   *tier.Tier
+	reader *tierread.Reader
+
+	work                    atomic.Pointer[map[*plog.Log]*work] // replaced by each round
+	probe, sweep, complaint job
+	verified                atomic.Bool           // the claim was found, and not missed since
+	notOwner                atomic.Pointer[error] // why it is missing
+	readErrors              atomic.Int64
 }
 
 // Off returns why a node with these settings has no tiered storage, or nil.
@@ -58,8 +71,18 @@ func Open(c Config) (_ *Service, err error) {
 			return nil, err
 		}
 	}
-	s := &Service{c: c, bucket: tierstatus.NewMeter(objects)}
+	s := &Service{c: c, bucket: tierstatus.NewMeter(objects), meta: store.TierMeta{MetadataStore: c.Meta, Store: c.Store}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	objects = &paced{Store: s.bucket, settings: c.Settings, clk: c.Clock}
+	s.core = tier.New(tier.Config{Bucket: objects, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now})
+	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
+		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() }})
+	if err != nil {
+		s.stop()
+		return nil, err
+	}
+	s.work.Store(new(map[*plog.Log]*work))
+	s.tasks.Go(s.run)
 	return s, nil
 }
 
@@ -79,4 +102,5 @@ func (s *Service) Stop() { s.stop() }
 func (s *Service) Close() {
 	s.stop()
 	s.tasks.Wait()
+	s.reader.Close()
 }

@@ -1,0 +1,151 @@
+package tiering
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/meta"
+	"sekali/plog"
+	"sekali/store"
+)
+
+const (
+	tickMax     = time.Second // so soon a node acts on new settings and leaderships
+	backoffMax  = 30 * time.Second
+	deleteWait  = 15 * time.Second
+	maintainers = 8 // partitions whose keys are maintained at a time
+)
+
+// job is recurring work that runs once at a time.
+type job struct {
+	mu      sync.Mutex
+	running bool
+	due     time.Duration
+	backoff time.Duration
+	err     error // of the last run
+}
+
+// begin reports whether the job is to run now. If so, end must follow.
+func (j *job) begin(now time.Duration) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.running || now < j.due {
+		return false
+	}
+	j.running, j.due = true, now+1
+	return true
+}
+
+// end schedules the next run: after an interval, or after a failure with a growing pause. It reports whether the error
+// is the first since a success.
+func (j *job) end(now, interval time.Duration, err error) (first bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.backoff = min(max(2*j.backoff, min(interval, tickMax)), backoffMax); err == nil {
+		j.backoff = 0
+	} else {
+		interval = j.backoff
+	}
+	if j.due != 0 { // not hastened meanwhile
+		j.due = now + interval
+	}
+	first, j.running, j.err = err != nil && j.err == nil, false, err
+	return first
+}
+
+// hasten makes the job due.
+func (j *job) hasten() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.due = 0
+}
+
+func (j *job) lastError() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.err
+}
+
+// work is the jobs of one led partition. Retention does not wait for an upload, which may take long or hang.
+type work struct {
+	topic            *store.Topic // as of the last round
+	maintain, upload job
+}
+
+// run starts the jobs that are due, until Stop.
+func (s *Service) run() {
+	var copiers chan struct{}
+	keepers := make(chan struct{}, maintainers)
+	for wait := time.Duration(0); clock.SleepUnless(s.c.Clock, wait, s.ctx.Done()); {
+		set := s.Settings()
+		if wait = min(set.Interval, tickMax); cap(copiers) != set.Copiers {
+			copiers = make(chan struct{}, set.Copiers)
+		}
+		old, now := *s.work.Load(), map[*plog.Log]*work{}
+		for t, l := range s.led() {
+			w := old[l]
+			if w == nil {
+				w = new(work)
+			}
+			if now[l] = w; w.topic != t {
+				w.topic = t
+				w.maintain.hasten()
+				w.upload.hasten()
+			}
+			s.startFor(t, l, &w.maintain, "retention in the bucket", keepers, s.maintain)
+			if plog.Tiered(l).Mark().Known {
+				s.startFor(t, l, &w.upload, "upload", copiers, s.upload)
+			}
+		}
+		s.work.Store(&now)
+		s.tendBucket(set, len(now) > 0)
+	}
+}
+
+// step is one piece of a partition's job; more asks for another.
+type step func(*meta.State, *plog.Log) (more bool, err error)
+
+// startFor runs a partition's job if it is due. Each step waits for a slot anew, so that partitions take turns.
+func (s *Service) startFor(t *store.Topic, l *plog.Log, j *job, what string, slots chan struct{}, do step) {
+	s.start(j, s.Settings().Interval, func() (err error) {
+		for more := true; more && err == nil && s.ctx.Err() == nil; <-slots {
+			slots <- struct{}{}
+			var state *meta.State
+			if state, err = s.state(); err == nil {
+				more, err = do(state, l)
+			}
+		}
+		return err
+	}, what, "topic", t.Name, "partition", idOf(l).Partition)
+}
+
+func (s *Service) start(j *job, interval time.Duration, do func() error, what string, about ...any) {
+	if !j.begin(s.c.Clock.Mono()) {
+		return
+	}
+	s.tasks.Go(func() {
+		err := do()
+		s.noteClaim(err)
+		expected := s.ctx.Err() != nil || errors.Is(err, plog.ErrNotLeader) || errors.Is(err, plog.ErrDeleted)
+		if j.end(s.c.Clock.Mono(), interval, err) && !expected {
+			s.c.Log.Warn("a task of tiered storage failed and will be repeated", append(about, "task", what,
+				"bucket", s.bucket.String(), "err", err, "help", "sekali tier status")...)
+		}
+	})
+}
+
+func (s *Service) maintain(state *meta.State, l *plog.Log) (bool, error) {
+	return false, s.core.Maintain(s.ctx, state, s.partition(l))
+}
+
+func (s *Service) upload(state *meta.State, l *plog.Log) (more bool, err error) {
+	p := s.partition(l)
+	if !s.core.Due(state, p).Ready {
+		return false, nil
+	}
+	before := plog.Tiered(l).Mark().End
+	_, err = s.core.Upload(s.ctx, p)
+	return plog.Tiered(l).Mark().End > before, err
+}
