@@ -109,9 +109,13 @@ func decodeManifest(b []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// plain tells whether a name is that of a file in a data directory or in a partition's: nothing leads out of it.
+// plain tells whether a name is that of a file in a data directory, in a partition's or among the objects of a tier, or
+// of a part of one: nothing leads out of it.
 func plain(name string) bool {
-	return filepath.IsLocal(name) && path.Clean(name) == name && strings.Count(name, "/") <= 1 &&
+	name = wholeName(name)
+	top, below, _ := strings.Cut(name, "/")
+	placed := !strings.Contains(below, "/") || top == store.RemoteDir || top == store.ManifestsDir
+	return filepath.IsLocal(name) && path.Clean(name) == name && placed &&
 		!strings.ContainsAny(name, "\\\n") && name != "." && name != store.ManifestFile
 }
 

@@ -8,7 +8,9 @@ import (
 	"io"
 	"os"
 	"path"
+	"slices"
 
+	"sekali/internal/blob"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -92,24 +94,46 @@ func Restore(ctx context.Context, fs vfs.FS, from, to string, now int64, count f
 	if err != nil {
 		return nil, err
 	}
-	size, err := m.Size(fs, from)
+	s, err := Location{Bucket: blob.NewDir(fs, from), Serial: true}.Open(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := m.Verify(ctx, fs, from, count); err != nil {
 		return nil, err
 	}
-	t, err := newTarget(fs, to, size, count)
+	err = s.Restore(ctx, fs, to, now, func(n int64) { count(2 * n) }, func() error {
+		if features, _ := store.Features(fs, to); slices.Contains(features, store.FeatureTiering) {
+			return errors.New("the backup has tiered topics, for which only sekali restore finds the bucket")
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
+	return m, nil
+}
+
+// Restore is like the function of that name, but verifies only on the way, and counts each byte once. amend may change
+// the directory when its files are durable, before it can be served.
+func (s *Source) Restore(ctx context.Context, fs vfs.FS, to string, now int64, count func(int64), amend func() error,
+) error {
+	t, err := newTarget(fs, to, s.Size, count)
+	if err != nil {
+		return err
+	}
 	defer t.abandon()
-	err = t.restore(ctx, m, from)
+	err = s.Files(ctx, func(string) bool { return true }, func(name string, content io.Reader) error {
+		_, err := t.put(name, content)
+		return err
+	})
 	if err == nil {
 		err = t.sync()
 	}
 	if err == nil {
-		err = store.Renew(ctx, fs, to, now, m.age(now))
+		err = amend()
+	}
+	if err == nil {
+		err = store.Renew(ctx, fs, to, now, s.Manifest.age(now))
 	}
 	if err == nil {
 		err = fs.Remove(path.Join(to, store.ManifestFile))
@@ -118,27 +142,7 @@ func Restore(ctx context.Context, fs vfs.FS, from, to string, now int64, count f
 		err = fs.SyncDir(to)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("backup: %s is not finished and may be removed: %w", to, err)
-	}
-	return m, nil
-}
-
-func (t *target) restore(ctx context.Context, m *Manifest, from string) error {
-	for _, e := range m.files {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		f, err := t.fs.OpenFile(path.Join(from, e.name), os.O_RDONLY, 0)
-		if err != nil {
-			return err
-		}
-		s, err := t.put(e.name, &reader{f: f, count: t.count})
-		if err == nil && s != e.sum {
-			err = fmt.Errorf("%w: %s has changed since it was verified", ErrDamaged, e.name)
-		}
-		if err = errors.Join(err, f.Close()); err != nil {
-			return err
-		}
+		return fmt.Errorf("backup: %s is not finished and may be removed: %w", to, err)
 	}
 	return nil
 }

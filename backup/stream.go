@@ -54,7 +54,9 @@ func Receive(r io.Reader, fs vfs.FS, dir string, need int64, count func(bytes in
 		return nil, err
 	}
 	defer t.abandon()
-	m, err := t.receive(tar.NewReader(r))
+	m, err := receive(tar.NewReader(r), func(name string, _ int64, content io.Reader) (sum, error) {
+		return t.put(name, content)
+	})
 	if err == nil {
 		err = t.sync()
 	}
@@ -67,7 +69,7 @@ func Receive(r io.Reader, fs vfs.FS, dir string, need int64, count func(bytes in
 	return m, nil
 }
 
-func (t *target) receive(in *tar.Reader) (*Manifest, error) {
+func receive(in *tar.Reader, put func(name string, size int64, content io.Reader) (sum, error)) (*Manifest, error) {
 	got := map[string]sum{}
 	for {
 		h, err := in.Next()
@@ -83,7 +85,7 @@ func (t *target) receive(in *tar.Reader) (*Manifest, error) {
 		if !plain(h.Name) {
 			return nil, fmt.Errorf("a file named %q has no place in a backup", h.Name)
 		}
-		if got[h.Name], err = t.put(h.Name, in); err != nil {
+		if got[h.Name], err = put(h.Name, h.Size, in); err != nil {
 			return nil, fmt.Errorf("%s: %w", h.Name, err)
 		}
 	}

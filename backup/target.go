@@ -87,6 +87,9 @@ func (t *target) put(name string, content io.Reader) (s sum, err error) {
 		if err := t.fs.MkdirAll(dir, 0o700); err != nil {
 			return s, err
 		}
+		for inner := path.Dir(name); inner != "."; inner = path.Dir(inner) {
+			t.dirs[path.Join(t.dir, inner)] = true
+		}
 		t.dirs[dir] = true
 	}
 	f, err := t.fs.OpenFile(full, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)

@@ -27,6 +27,7 @@ type Image struct {
 	view     *cluster.View // no older than any image
 	size     int64
 	features []string
+	tiered   map[string]bool // topics
 }
 
 // Take takes an image that holds everything acknowledged before the call. It needs the metadata store, and a leader
@@ -63,6 +64,9 @@ func (m *Image) attempt() error {
 	if err != nil {
 		return err
 	}
+	if m.tiered, err = tieredTopics(before); err != nil {
+		return err
+	}
 	if err := m.plan(before); err != nil {
 		return err
 	}
@@ -90,7 +94,7 @@ func (m *Image) attempt() error {
 	if !maps.Equal(leaderEpochs(before), leaderEpochs(m.view)) {
 		return errChanged
 	}
-	return m.checkOwners(before)
+	return cmp.Or(m.checkOwners(before), m.checkTiered(before))
 }
 
 // watchLeaders cancels an attempt that can no longer succeed. A leader whose link was down before the first request
@@ -133,6 +137,9 @@ func (m *Image) plan(v *cluster.View) error {
 				byNode[p.Leader] = src
 			}
 			src.targets, src.names = append(src.targets, peer.Target{TP: p.TP, Epoch: p.LeaderEpoch}), append(src.names, name)
+			if m.tiered[t.Name] {
+				src.tiered = append(src.tiered, peer.Target{TP: p.TP})
+			}
 		}
 	}
 	s := m.s

@@ -41,6 +41,7 @@ type session struct {
 // led is a partition that the node leads.
 type led struct {
 	*replica.Leader
+	tp       cluster.TP
 	name     store.TP
 	internal bool
 	image    *plog.Image
@@ -76,7 +77,7 @@ func (n *session) step(req peer.BackupRequest, resp *peer.BackupResponse) error 
 	case peer.BackupOffsets, peer.BackupRecords:
 		return n.takeImages(func(l *led) bool { return l.internal == (req.Step == peer.BackupOffsets) })
 	case peer.BackupRelease:
-		return n.release(resp)
+		return n.release(req.Partitions, resp)
 	case peer.BackupRead:
 		return n.stream()
 	}
@@ -104,7 +105,8 @@ func (n *session) begin(targets []peer.Target) error {
 		if topic == nil {
 			return errors.New("its topics have changed")
 		}
-		l := &led{Leader: leader, internal: topic.Internal, name: store.TP{Topic: topic.Name, Partition: t.TP.Partition}}
+		l := &led{Leader: leader, tp: t.TP, internal: topic.Internal,
+			name: store.TP{Topic: topic.Name, Partition: t.TP.Partition}}
 		if leader == nil || leader.Epoch != t.Epoch {
 			return fmt.Errorf("%s: %w", l.name, plog.ErrNotLeader)
 		}
@@ -165,7 +167,7 @@ func (n *session) takeImages(of func(*led) bool) error {
 	return nil
 }
 
-func (n *session) release(resp *peer.BackupResponse) error {
+func (n *session) release(tiered []peer.Target, resp *peer.BackupResponse) error {
 	if err := n.journals.release(); err != nil {
 		return err
 	}
@@ -179,6 +181,7 @@ func (n *session) release(resp *peer.BackupResponse) error {
 	if err != nil {
 		return err
 	}
+	n.shorten(tiered)
 	for _, l := range n.logs {
 		resp.Size += l.image.Size()
 	}

@@ -20,6 +20,7 @@ type source struct {
 	node      int32
 	session   int64
 	targets   []peer.Target
+	tiered    []peer.Target
 	names     []store.TP
 	responses chan peer.BackupResponse
 }
@@ -34,8 +35,11 @@ func (src *source) deliver(resp peer.BackupResponse) {
 
 func (src *source) ask(step peer.BackupStep) {
 	req := peer.BackupRequest{Session: src.session, Step: step}
-	if step == peer.BackupBegin {
+	switch step {
+	case peer.BackupBegin:
 		req.Partitions = src.targets
+	case peer.BackupRelease:
+		req.Partitions = src.tiered
 	}
 	src.s.send(src.node, &peer.Replication{BackupRequests: []peer.BackupRequest{req}})
 }

@@ -1,0 +1,162 @@
+package backup
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+
+	"sekali/internal/blob"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// An image can be read only once, and a Put must know its checksum first. So that an upload needs no disk and little
+// memory, a large file goes as the parts NAME.parts/000000, NAME.parts/000001 and so on, which a restore joins.
+const (
+	partLen     = 16 << 20
+	partsSuffix = ".parts/"
+	partDigits  = 6
+)
+
+// Requests to a bucket run side by side, for at most this many objects and this many large ones.
+const (
+	requestsMax = 16
+	largeMax    = 3
+	largeFrom   = 1 << 20
+)
+
+// attempts is how often a request is made before it fails the whole copy. A repeated Put carries the same bytes, so it
+// does not matter which one lands last.
+const attempts = 3
+
+func persist(ctx context.Context, request func() error) (err error) {
+	for range attempts {
+		if err = request(); err == nil || ctx.Err() != nil || errors.Is(err, blob.ErrNotFound) {
+			break
+		}
+	}
+	return err
+}
+
+// wholeName returns the name of the file of which name is a part, or name itself.
+func wholeName(name string) string {
+	whole, number, cut := strings.Cut(name, partsSuffix)
+	if !cut || len(number) != partDigits || strings.Trim(number, "0123456789") != "" {
+		return name
+	}
+	return whole
+}
+
+// Location is a backup in a bucket.
+type Location struct {
+	Bucket blob.Store
+	Prefix string // empty, or with a slash at its end
+	Serial bool   // one request at a time, from the caller's goroutine
+}
+
+// String returns the URL.
+func (l Location) String() string { return strings.TrimSuffix(l.Bucket.String()+"/"+l.Prefix, "/") }
+
+// Upload stores an image where there is nothing yet, the manifest last. After an error the objects are no backup. taken
+// is when the image was taken, RFC 3339; count is told of the bytes read.
+func (l Location) Upload(ctx context.Context, image Image, taken string, count func(int64)) (*Manifest, error) {
+	return l.upload(ctx, count, func(put plog.PutFile) (string, error) { return taken, image.Files(put) })
+}
+
+// Receive is Upload for what Send sends.
+func (l Location) Receive(ctx context.Context, r io.Reader, count func(int64)) (*Manifest, error) {
+	return l.upload(ctx, count, func(put plog.PutFile) (string, error) {
+		sent, err := receive(tar.NewReader(r), func(name string, size int64, content io.Reader) (sum, error) {
+			hash := sha256.New()
+			err := put(name, size, io.TeeReader(content, hash))
+			return sum(hash.Sum(nil)), err
+		})
+		if err != nil {
+			return "", err
+		}
+		return sent.Taken, nil
+	})
+}
+
+func (l Location) upload(ctx context.Context, count func(int64), fill func(plog.PutFile) (string, error),
+) (*Manifest, error) {
+	there, err := l.Bucket.List(ctx, l.Prefix)
+	if err != nil {
+		return nil, fmt.Errorf("backup: %w", err)
+	}
+	if len(there) > 0 {
+		return nil, fmt.Errorf("backup: %s: %w, it holds %s", l, ErrTarget, there[0].Name)
+	}
+	u := &upload{to: l, count: count, requests: make(chan struct{}, requestsMax), large: make(chan struct{}, largeMax)}
+	u.ctx, u.fail = context.WithCancelCause(ctx)
+	defer u.fail(nil)
+	if u.manifest.Taken, err = fill(u.file); err != nil {
+		u.fail(err)
+	}
+	u.wg.Wait()
+	if err = context.Cause(u.ctx); err == nil {
+		err = u.put(store.ManifestFile, u.manifest.encode())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("backup: %s is not finished and may be removed: %w", l, err)
+	}
+	return &u.manifest, nil
+}
+
+// upload is a backup on its way into a bucket. The first error ends ctx.
+type upload struct {
+	to       Location
+	ctx      context.Context
+	fail     context.CancelCauseFunc
+	count    func(int64)
+	manifest Manifest
+
+	wg              sync.WaitGroup
+	requests, large chan struct{} // semaphores
+}
+
+func (u *upload) file(name string, size int64, content io.Reader) error {
+	if size <= partLen {
+		return u.object(name, size, content)
+	}
+	for n := 0; size > 0; n, size = n+1, size-partLen {
+		part := fmt.Sprintf("%s%s%0*d", name, partsSuffix, partDigits, n)
+		if err := u.object(part, min(size, partLen), content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *upload) object(name string, size int64, content io.Reader) error {
+	b := make([]byte, size)
+	if _, err := io.ReadFull(content, b); err != nil {
+		return err
+	}
+	u.count(size)
+	u.manifest.files = append(u.manifest.files, entry{name, sha256.Sum256(b)})
+	if u.to.Serial {
+		return u.put(name, b)
+	}
+	slots := u.requests
+	if size >= largeFrom {
+		slots = u.large
+	}
+	slots <- struct{}{}
+	u.wg.Go(func() {
+		if err := u.put(name, b); err != nil {
+			u.fail(err)
+		}
+		<-slots
+	})
+	return context.Cause(u.ctx)
+}
+
+func (u *upload) put(name string, b []byte) error {
+	return persist(u.ctx, func() error { return blob.PutBytes(u.ctx, u.to.Bucket, u.to.Prefix+name, b) })
+}
