@@ -8,10 +8,11 @@ import (
 	"io"
 	"os"
 	"path"
-	"slices"
 
 	"sekali/internal/blob"
+	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -102,7 +103,7 @@ func Restore(ctx context.Context, fs vfs.FS, from, to string, now int64, count f
 		return nil, err
 	}
 	err = s.Restore(ctx, fs, to, now, func(n int64) { count(2 * n) }, func() error {
-		if features, _ := store.Features(fs, to); slices.Contains(features, store.FeatureTiering) {
+		if state, _, err := meta.Read(to, fs); err == nil && stored.InUse(state) {
 			return errors.New("the backup has tiered topics, for which only sekali restore finds the bucket")
 		}
 		return nil

@@ -62,6 +62,18 @@ type Location struct {
 // String returns the URL.
 func (l Location) String() string { return strings.TrimSuffix(l.Bucket.String()+"/"+l.Prefix, "/") }
 
+// Vacant returns nil if there is no object, and ErrTarget if there is one.
+func (l Location) Vacant(ctx context.Context) error {
+	there, err := l.Bucket.List(ctx, l.Prefix)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	if len(there) > 0 {
+		return fmt.Errorf("backup: %s: %w, it holds %s", l, ErrTarget, there[0].Name)
+	}
+	return nil
+}
+
 // Upload stores an image where there is nothing yet, the manifest last. After an error the objects are no backup. taken
 // is when the image was taken, RFC 3339; count is told of the bytes read.
 func (l Location) Upload(ctx context.Context, image Image, taken string, count func(int64)) (*Manifest, error) {
@@ -85,12 +97,9 @@ func (l Location) Receive(ctx context.Context, r io.Reader, count func(int64)) (
 
 func (l Location) upload(ctx context.Context, count func(int64), fill func(plog.PutFile) (string, error),
 ) (*Manifest, error) {
-	there, err := l.Bucket.List(ctx, l.Prefix)
+	err := l.Vacant(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
-	}
-	if len(there) > 0 {
-		return nil, fmt.Errorf("backup: %s: %w, it holds %s", l, ErrTarget, there[0].Name)
+		return nil, err
 	}
 	u := &upload{to: l, count: count, requests: make(chan struct{}, requestsMax), large: make(chan struct{}, largeMax)}
 	u.ctx, u.fail = context.WithCancelCause(ctx)

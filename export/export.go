@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sekali/internal/blob"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/mirror/owner"
@@ -35,6 +36,8 @@ type Options struct {
 	Clock    clock.Clock
 	// Begin is told how many bytes of logs there are, Read how many more have been read. Nil: nobody listens.
 	Begin, Read func(bytes int64)
+	// Bucket has the old records of tiered topics. Nil: the default one, in From.
+	Bucket blob.Store
 }
 
 // Partition is what became of one partition.
@@ -125,7 +128,7 @@ func (x *exporter) all(ctx context.Context, plan []planned) error {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("export: %w", err)
 		}
-		if err := x.partition(p); err != nil {
+		if err := x.partition(ctx, p); err != nil {
 			return fmt.Errorf("export: %s: %w", p.name(), err)
 		}
 	}
@@ -206,6 +209,7 @@ func room(o *Options, src *source, all []planned) error {
 		if err != nil {
 			return err
 		}
+		total += src.tier(p).Bytes
 		for _, s := range segs {
 			total += s.size
 		}

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -23,7 +24,7 @@ const (
 const snapshotSuffix = ".snapshot"
 
 // partition copies one partition, batch by batch, as a follower does.
-func (x *exporter) partition(p planned) error {
+func (x *exporter) partition(ctx context.Context, p planned) error {
 	segs, err := x.src.segments(p)
 	if err != nil {
 		return err
@@ -32,12 +33,16 @@ func (x *exporter) partition(p planned) error {
 	if err != nil { // they only say where segments end
 		c, _ = store.ParseTopic(nil, x.o.Defaults)
 	}
-	l, err := x.begin(p, segs[0].base, c.Config)
+	base, err := x.src.firstOffset(ctx, p, segs[0].base)
+	if err != nil {
+		return err
+	}
+	l, err := x.begin(p, base, c.Config)
 	if err != nil {
 		return err
 	}
 	defer l.log.Close() // after an error; else it is closed
-	if err := x.src.each(p, l.take); err != nil {
+	if err := x.src.whole(ctx, p, l.take); err != nil {
 		return err
 	}
 	aborted, err := l.abortOpen(x.o.Clock.Wall())
@@ -48,7 +53,7 @@ func (x *exporter) partition(p planned) error {
 	if err != nil {
 		return err
 	}
-	start := min(max(x.src.start(p), segs[0].base), end)
+	start := min(x.src.logStart(p, base), end)
 	x.dst.made(p, start, end)
 	x.rep.Partitions = append(x.rep.Partitions, Partition{Topic: p.topic, Partition: p.n, Start: start, End: end,
 		Batches: l.batches, Bytes: l.bytes, Aborted: aborted})
@@ -83,6 +88,7 @@ func (x *exporter) begin(p planned, base int64, c plog.Config) (*copied, error) 
 	}
 	c.Compact, c.Delete = true, false // holes are as they are, and nothing expires here
 	c.IDs.WindowMs = 0                // Kafka has no use for id files
+	c.Tier = plog.TierConfig{}
 	c.SegmentBytes = max(c.SegmentBytes, int64(c.BatchBytesMax))
 	l.log, _, err = plog.Open(plog.Options{Dir: l.dir, Epoch: l.epoch, Config: c, FS: l.fs, Clock: x.o.Clock,
 		Shared: x.shared, LogStart: base, Pids: pidmap.Options{ProducersMax: producersMax}})

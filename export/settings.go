@@ -18,6 +18,7 @@ func (s *source) settingsOf(t store.TopicInfo) map[string]string {
 	set := keepingDefaults(s.servers, s.node)
 	maps.Copy(set, t.Set)
 	maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, store.IDSettingPrefix) })
+	maps.DeleteFunc(set, isTierSetting)
 	return set
 }
 

@@ -12,8 +12,10 @@ import (
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/group"
+	"sekali/internal/blob"
 	"sekali/internal/quota"
 	"sekali/internal/share"
+	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -37,6 +39,9 @@ type source struct {
 	queues        []*share.Stored
 	buf           []byte
 	read          func(int64)
+
+	tiers  map[store.Place]stored.Partition
+	bucket blob.Store
 }
 
 // openSource reads what a data directory says besides records. It must have been stopped in order: then its logs end
@@ -67,6 +72,9 @@ func openSource(o *Options) (*source, error) {
 	}
 	if err == nil {
 		s.groups, err = store.ReadGroupSettings(state)
+	}
+	if err == nil {
+		err = s.openTiers(o, state)
 	}
 	if err == nil {
 		s.quotas, err = quota.Read(state)

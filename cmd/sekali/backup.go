@@ -15,9 +15,7 @@ import (
 	"strings"
 	"syscall"
 
-	"sekali/backup"
 	"sekali/broker"
-	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -25,24 +23,32 @@ import (
 // backupCmd copies the directory of a running daemon, which it reaches over the socket file in it.
 type backupCmd struct {
 	Dir    string `arg:"" name:"dir" help:"Data directory of a running daemon; that of any node stands for its cluster."`
-	Target string `arg:"" name:"target" help:"Where the backup goes: a directory that is missing or empty."`
+	Target string `arg:"" optional:"" name:"target" help:"A directory that is missing or empty, or s3://BUCKET/PREFIX."`
+
+	ToTier bool        `name:"to-tier" help:"Into the bucket of the daemon's tiered storage, in place of a target."`
+	Bucket bucketFlags `embed:""`
+}
+
+// Validate demands one place for the backup.
+func (c *backupCmd) Validate() error {
+	if c.ToTier == (c.Target != "") {
+		return errors.New(`expected either "<target>" or --to-tier`)
+	}
+	return nil
 }
 
 // Run asks for a copy and writes it.
 func (c *backupCmd) Run(io streams) error {
-	fs := vfs.OS()
-	if err := requireLocal(c.Target); err != nil {
-		return err
-	}
-	if within(c.Target, c.Dir) {
-		return fmt.Errorf("%s lies in the data directory: a backup belongs elsewhere, best on another disk", c.Target)
-	}
-	if err := backup.Vacant(fs, c.Target); err != nil {
-		return err
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	resp, err := c.ask(ctx)
+	if c.ToTier {
+		return c.toTier(ctx, io)
+	}
+	receive, err := c.receiver(ctx)
+	if err != nil {
+		return err
+	}
+	resp, err := c.ask(ctx, http.MethodGet)
 	if err != nil {
 		return err
 	}
@@ -53,7 +59,7 @@ func (c *backupCmd) Run(io streams) error {
 	}
 	bar, total := newMeter(io.err, "copying"), int64(0)
 	bar.begin(size)
-	m, err := backup.Receive(resp.Body, fs, c.Target, size, func(n int64) {
+	m, err := receive(resp.Body, size, func(n int64) {
 		total += n
 		bar.add(n)
 	})
@@ -91,13 +97,13 @@ func within(name, dir string) bool {
 }
 
 // ask sends the request; the copy is the body of the answer.
-func (c *backupCmd) ask(ctx context.Context) (*http.Response, error) {
+func (c *backupCmd) ask(ctx context.Context, method string) (*http.Response, error) {
 	name := filepath.Join(c.Dir, store.SocketFile)
 	client := http.Client{Transport: &http.Transport{
 		DisableCompression: true,
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return vfs.DialLocal(ctx, name) },
 	}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://sekali/backup", nil)
+	req, err := http.NewRequestWithContext(ctx, method, "http://sekali/backup", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -131,37 +137,4 @@ func unfinished(err error, resp *http.Response) error {
 		return fmt.Errorf("the daemon went away, there is no backup: %w", err)
 	}
 	return err
-}
-
-// restoreCmd is the way back.
-type restoreCmd struct {
-	Backup string `arg:"" name:"backup" help:"Directory that sekali backup has written."`
-	Dir    string `arg:"" name:"dir" help:"The new data directory: missing or empty."`
-}
-
-// Run verifies the backup and writes the directory.
-func (c *restoreCmd) Run(io streams) error {
-	fs := vfs.OS()
-	if err := requireLocal(c.Dir); err != nil {
-		return err
-	}
-	m, err := backup.ReadManifest(fs, c.Backup)
-	if err != nil {
-		return err
-	}
-	size, err := m.Size(fs, c.Backup)
-	if err != nil {
-		return err
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	bar := newMeter(io.err, "restoring")
-	bar.begin(3 * size) // verified, read and written
-	_, err = backup.Restore(ctx, fs, c.Backup, c.Dir, clock.Real().Wall(), bar.add)
-	bar.end()
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(io.out, "%s holds what the daemon had at %s; start it by: sekali serve --data %s\n", c.Dir, m.Taken, c.Dir)
-	return nil
 }

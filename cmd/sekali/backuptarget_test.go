@@ -14,7 +14,7 @@ func TestBackupAndRestoreTakeOnlyDirectories(t *testing.T) {
 		t.Fatal(errs)
 	}
 	t.Chdir(t.TempDir())
-	for _, name := range []string{"s3://b/x", "FILE:///x", "-", "me@vault:x", "vault:/x"} {
+	for _, name := range []string{"gs://b/x", "FILE:///x", "-", "me@vault:x", "vault:/x"} {
 		for _, words := range [][]string{{"backup", data, name}, {"restore", saved, name}} {
 			if code, _, errs := command("", words...); code != exitFailed || !strings.Contains(errs, "local directory") {
 				t.Errorf("%v: status %d: %s", words, code, errs)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
+	"sekali/internal/blob"
 	"sekali/internal/cluster/metacheck"
 	"sekali/internal/config"
 	"sekali/internal/fsck"
@@ -31,6 +32,7 @@ type checkCmd struct {
 	Yes    bool     `name:"yes" short:"y" help:"Repair without asking."`
 	JSON   bool     `name:"json" help:"JSON instead of a table."`
 
+	Tier     bool `name:"tier" help:"Also read every object of the tiered topics from the bucket."`
 	KafkaEnv bool `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
 }
 
@@ -76,6 +78,7 @@ func (c *checkCmd) run(s streams) (code int, err error) {
 		_, err := metacheck.Inspect(dir)
 		return err
 	}
+	o.ReadBucket, o.OpenBucket = c.Tier, func() (blob.Store, error) { return openBucket(conf, "") }
 	rep, err := fsck.Check(o)
 	if err != nil {
 		return 0, err

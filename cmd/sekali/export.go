@@ -22,6 +22,8 @@ type exportCmd struct {
 	Topic   []string `name:"topic" placeholder:"TOPIC" help:"${export_topic}"`
 	Replace bool     `name:"replace" help:"Although Kafka has records in these partitions: they are removed."`
 	JSON    bool     `name:"json" help:"JSON instead of a table."`
+
+	Bucket bucketFlags `embed:""`
 }
 
 // Run exports and says what came of each partition.
@@ -32,12 +34,16 @@ func (c *exportCmd) Run(s streams) error {
 		return err
 	}
 	defer hold.Close()
+	bucket, err := c.Bucket.open("")
+	if err != nil {
+		return err
+	}
 	ctx, cancel := interruptible()
 	defer cancel()
 	bar := newMeter(s.err, "copying")
 	rep, err := export.Run(ctx, export.Options{
 		From: path.Clean(c.Dir), To: path.Clean(c.To), Topics: c.Topic, Replace: c.Replace, FS: fs, Clock: clock.Real(),
-		Defaults: broker.Defaults().Store.Topic, Begin: bar.begin, Read: bar.add,
+		Defaults: broker.Defaults().Store.Topic, Begin: bar.begin, Read: bar.add, Bucket: bucket,
 	})
 	bar.end()
 	if err != nil {

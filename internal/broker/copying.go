@@ -44,7 +44,8 @@ func (s *Server) startCopies() {
 	}
 	c := &copyServer{s: s, ln: ln}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /backup", c.backup)
+	mux.HandleFunc("GET /backup", c.audited(c.backup))
+	mux.HandleFunc("POST /backup", c.audited(c.toTier))
 	c.srv = &http.Server{Handler: mux, ReadHeaderTimeout: copyHeaderTimeout, IdleTimeout: copyIdleTimeout}
 	bounded := connlimit.New(ln, connlimit.Backup)
 	c.srv.ConnState = bounded.Track
@@ -62,42 +63,56 @@ func (s *Server) stopCopies() error {
 	return err
 }
 
-func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) {
-	s := c.s
-	s.mu.Lock()
-	if s.stopping {
+// audited runs a backup unless the daemon stops, and records whether it succeeded.
+func (c *copyServer) audited(take func(http.ResponseWriter, *http.Request) bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s := c.s
+		s.mu.Lock()
+		if s.stopping {
+			s.mu.Unlock()
+			http.Error(w, "the daemon stops", http.StatusServiceUnavailable)
+			return
+		}
+		c.wg.Add(1)
 		s.mu.Unlock()
-		http.Error(w, "the daemon stops", http.StatusServiceUnavailable)
-		return
+		defer c.wg.Done()
+		event := audit.Event{Kind: audit.Backup, Actor: audit.Actor{Via: audit.ViaSocket}, Outcome: audit.Started}
+		s.audit.Record(event)
+		event.Outcome = audit.Failure
+		defer func() { s.audit.Record(event) }()
+		if take(w, r) {
+			event.Outcome = audit.Success
+		}
 	}
-	c.wg.Add(1)
-	s.mu.Unlock()
-	defer c.wg.Done()
-	event := audit.Event{Kind: audit.Backup, Actor: audit.Actor{Via: audit.ViaSocket}, Outcome: audit.Started}
-	s.audit.Record(event)
-	event.Outcome = audit.Failure
-	defer func() { s.audit.Record(event) }()
+}
+
+func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
+	s := c.s
 	image, err := s.core.Image(r.Context())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
-		return
+		return false
 	}
 	defer image.Close()
 	began := s.clk.Mono()
 	s.log.Info("a copy of the data directory begins", "bytes", image.Size())
 	w.Header().Set(CopyBytesHeader, strconv.FormatInt(image.Size(), 10))
 	w.Header().Set("Trailer", CopyErrorTrailer)
-	out := &patient{w: w, rc: http.NewResponseController(w)}
-	out.timer = s.clk.AfterFunc(copyStallMax, out.giveUp)
-	out.timer.Stop()
-	err = backup.Send(out, image, time.UnixMilli(s.clk.Wall()).UTC().Format(time.RFC3339))
+	err = backup.Send(c.patient(w), image, time.UnixMilli(s.clk.Wall()).UTC().Format(time.RFC3339))
 	if err != nil {
 		s.log.Error("a copy of the data directory failed", "err", err)
 		w.Header().Set(CopyErrorTrailer, strings.Join(strings.Fields(err.Error()), " "))
-		return
+		return false
 	}
-	event.Outcome = audit.Success
 	s.log.Info("a copy of the data directory was taken", "took", s.clk.Mono()-began)
+	return true
+}
+
+func (c *copyServer) patient(w http.ResponseWriter) *patient {
+	out := &patient{w: w, rc: http.NewResponseController(w)}
+	out.timer = c.s.clk.AfterFunc(copyStallMax, out.giveUp)
+	out.timer.Stop()
+	return out
 }
 
 // patient writes to a client that may be slow, but not asleep: retention gives no room back while a copy is taken.

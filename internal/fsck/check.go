@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 
 	"sekali/broker"
+	"sekali/internal/blob"
+	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -29,6 +31,10 @@ type Options struct {
 	Only   []string      // partitions as TOPIC-N; empty: all
 	// Quorum, unless nil, verifies the etcd member of a cluster node, given store.QuorumDir's path.
 	Quorum func(dir string) error
+	// OpenBucket returns the bucket of tiered topics, or nil for the default one, which is also taken without it. It is
+	// needed for ReadBucket, which verifies every object, and where metadata is lost.
+	OpenBucket func() (blob.Store, error)
+	ReadBucket bool
 
 	// Progress in bytes of log; each may be nil. Any goroutine may call Read.
 	Begin func(total int64)
@@ -39,6 +45,13 @@ type Options struct {
 // Check verifies the directory and changes nothing. Damage is in the report; an error means that it could not be done.
 func Check(o Options) (*Report, error) {
 	k := checker{fs: o.FS, dir: path.Clean(o.Dir), conf: o.Config, only: o.Only, bar: progress{o.Begin, o.Read, o.End}}
+	k.readBucket = o.ReadBucket
+	if o.OpenBucket != nil {
+		k.bucket, k.bucketErr = o.OpenBucket()
+	}
+	if k.readBucket && k.bucketErr != nil {
+		return nil, k.bucketErr
+	}
 	rep, err := k.check()
 	if err == nil && k.node && o.Quorum != nil {
 		err = rep.checkQuorum(o)
@@ -167,7 +180,13 @@ type checker struct {
 	node     bool           // the directory is a cluster node's
 	replicas store.Replicas // of that node; without copies: cannot be read
 
+	tiers      map[store.Place]stored.Partition
+	bucket     blob.Store // nil: the default one
+	bucketErr  error
+	readBucket bool
+
 	metaLost bool // the metadata is damaged or ends too early: a start is refused
+	stuck    bool // and it cannot be repaired yet, so no partition may be
 
 	// As the next start will read them; nil: cannot be read.
 	recovery, starts, marks, cleaned, highs store.Offsets
@@ -192,6 +211,7 @@ func (k *checker) check() (*Report, error) {
 	if err := k.writeAhead(); err != nil {
 		return nil, err
 	}
+	k.readTiers()
 	parts, err := k.partitions(names)
 	if err != nil {
 		return nil, err
@@ -201,6 +221,7 @@ func (k *checker) check() (*Report, error) {
 		return nil, err
 	}
 	for _, p := range parts {
+		total += p.remoteBytes()
 		p.txns.markers.most = max(markersShare, markersMax/len(parts))
 	}
 	k.bar.begin(total)
@@ -211,11 +232,15 @@ func (k *checker) check() (*Report, error) {
 	}
 	k.transactions(parts)
 	k.keepInDoubt(parts)
+	k.bridgeTiers(parts)
 	rep := &Report{fix: k.fix, ring: k.ring, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
 		Partitions: []*Partition{}}
 	for _, p := range parts {
 		if p.fix != nil {
 			p.fix.endOpen()
+		}
+		if k.stuck {
+			p.out.fix = nil
 		}
 		rep.Partitions = append(rep.Partitions, p.out)
 	}

@@ -386,7 +386,7 @@ func (k *checker) unlisted(name string, gone map[string]bool) (*partCheck, error
 		return nil, err
 	}
 	switch {
-	case k.node && !isPart && nodeFile(strings.TrimSuffix(name, ".tmp")):
+	case k.node && !isPart && nodeFile(strings.TrimSuffix(name, ".tmp")), st.IsDir && tierDir(name):
 		return nil, nil
 	case topFile(name) && !st.IsDir:
 		k.strangeSnapshot(name)

@@ -162,8 +162,9 @@ func (p *partCheck) run() error {
 	if p.k.node {
 		p.spareRecords()
 	}
+	err = p.checkTier()
 	p.out.Damage, p.out.Notes, p.out.Findings = p.finds.damage, p.finds.notes, p.finds.list
-	return nil
+	return err
 }
 
 // checkID holds the topic id that the directory bears against the metadata.

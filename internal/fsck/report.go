@@ -76,6 +76,7 @@ type Partition struct {
 	Damage    int       `json:"damage"`
 	Notes     int       `json:"notes"`
 	Findings  []Finding `json:"findings,omitempty"`
+	Tier      *Tier     `json:"tier,omitempty"`
 
 	fix *repair // what --repair would do; nil: nothing
 
@@ -139,7 +140,7 @@ func (r *Report) Print(w io.Writer) error {
 		}
 	}
 	_, err := fmt.Fprintf(w, "\n%s: %s; %d partitions, %d batches, %d records, %d bytes; %s\n", r.Dir,
-		verdict(r.Damage, r.Notes), len(r.Partitions), r.Batches, r.Records, r.Bytes, stop)
+		verdict(r.Damage, r.Notes), len(r.Partitions), r.Batches, r.Records, r.Bytes, stop+r.tierSummary())
 	return err
 }
 

@@ -50,6 +50,13 @@ func (k *checker) mendMeta(names []string) error {
 	}
 	ops, kept := k.keepTopics(s, names)
 	ops = append(ops, epochAbove(s, k.marks[store.MetaPlace])...)
+	tierOps, tierNotes, err := k.salvageTiers(s.After.With(meta.Change{Rev: s.Last() + 1, Ops: ops}), names)
+	if err != nil {
+		k.damage(meta.LogName, -1, ruleTier, "its repair needs the bucket of the tiered topics: "+err.Error(), giveBucket)
+		k.stuck = true
+		return nil
+	}
+	ops = append(ops, tierOps...)
 	what := fmt.Sprintf("write %s anew with its whole records, up to revision %d, %d given up among them; keep all of it "+
 		"as %s.cut", meta.LogName, s.Last(), lostAbove(s, 0), meta.LogName)
 	if anew {
@@ -69,7 +76,7 @@ func (k *checker) mendMeta(names []string) error {
 		k.fix.notes = append(k.fix.notes, "topics whose settings may be lost get retention.ms=-1 and retention.bytes=-1, "+
 			"and grow until you set theirs again: "+strings.Join(kept, ", "))
 	}
-	k.fix.notes = append(k.fix.notes, metaWarning)
+	k.fix.notes = append(append(k.fix.notes, tierNotes...), metaWarning)
 	return nil
 }
 

@@ -3,19 +3,23 @@ package node
 import (
 	"context"
 
-	"sekali/plog"
+	"sekali/internal/tier/tierbackup"
 )
 
 // Image is the files of a single node's data directory, to be copied while the node serves.
-type Image interface {
-	Size() int64
-	Files(put plog.PutFile) error
-	Close()
-}
+type Image = tierbackup.Image
 
 // Image takes an image of the directory, or on a cluster node of the whole cluster. ctx ends the waits for other nodes,
 // also those of Files.
-func (n *Node) Image(ctx context.Context) (image Image, err error) {
+func (n *Node) Image(ctx context.Context) (Image, error) {
+	if n.tier != nil {
+		return n.tier.Backups().Image(ctx)
+	}
+	return n.localImage(ctx)
+}
+
+// localImage is what the disks have of an Image.
+func (n *Node) localImage(ctx context.Context) (image Image, err error) {
 	if n.member == nil {
 		image, err = n.store.Image()
 	} else {

@@ -108,6 +108,9 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 		_ = n.store.Disks().Tend() // holds the spare blocks before the node serves; tendDisks reports a failure
 		n.tickers.Go(n.tendDisks)
 	}
+	if n.tier != nil {
+		n.tickers.Go(func() { n.tier.Backups().Run(n.tier.Context()) })
+	}
 	n.tickers.Go(n.reload)
 	return n, nil
 }

@@ -33,7 +33,7 @@ func (n *Node) openTier() (err error) {
 	off := set.Off(n.Clustered())
 	if off == nil {
 		n.tier, err = tiering.Open(tiering.Config{Settings: n.cfg.Tier, Store: n.store, Meta: n.cfg.Meta, View: n.View,
-			FS: n.cfg.Store.FS, Clock: n.clk, Log: n.log})
+			FS: n.cfg.Store.FS, Clock: n.clk, Log: n.log, Image: n.localImage})
 		return err
 	}
 	if topic := tiering.InBucket(n.store); topic != "" {

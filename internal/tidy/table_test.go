@@ -98,7 +98,15 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
-	"backup": {project: []string{"store", "plog", "internal/blob", "internal/vfs"}},
+	"backup": {project: []string{"store", "plog", "meta", "internal/blob", "internal/tier/stored", "internal/vfs"}},
+	"internal/tier/stored": {project: []string{
+		"internal/tier", "internal/tier/tierformat", "internal/blob", "store", "meta", "batch", "internal/checkpoint",
+		"internal/vfs",
+	}},
+	"internal/tier/tierbackup": {project: []string{
+		"internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/tier/tierstatus", "internal/blob",
+		"backup", "store", "plog", "meta", "internal/clock", "internal/vfs",
+	}},
 	"internal/twophase": {
 		project: []string{"internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
@@ -155,6 +163,7 @@ var table = map[string]row{
 		"internal/cluster/metacheck", "internal/cluster/status", "internal/textfile", "internal/vfs", "internal/clock",
 	}},
 	"internal/cluster/convert": {project: []string{
+		"internal/tier", "internal/tier/stored",
 		"internal/cluster", "internal/cluster/bootstrap", "internal/cluster/etcdmeta", "internal/node", "store", "meta",
 		"internal/vfs",
 	}},
@@ -185,6 +194,7 @@ var table = map[string]row{
 	},
 
 	"internal/cluster/imaging": {project: []string{
+		"internal/tier/stored",
 		"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
 		"store", "meta", "coord", "plog", "internal/clock", "internal/mirror/owner",
 	}},
@@ -223,6 +233,7 @@ var table = map[string]row{
 
 	"internal/node": {
 		project: []string{
+			"internal/tier/tierbackup",
 			"internal/space", "internal/connlimit", "internal/cluster/receipts",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
 			"internal/cluster/heal", "internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
@@ -233,6 +244,7 @@ var table = map[string]row{
 	},
 	"export": {
 		project: []string{
+			"internal/blob", "internal/tier/stored",
 			"internal/mirror/owner",
 			"internal/kraft", "internal/retention", "internal/quota",
 			"store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch",
@@ -309,6 +321,7 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
+			"internal/tier/tierbackup",
 			"internal/share", "internal/deadletter", "internal/share/queues",
 			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner", "internal/broker/mirrorapi",
@@ -561,6 +574,7 @@ var table = map[string]row{
 	"internal/render": {},
 	"internal/fsck": {
 		project: []string{
+			"internal/blob", "internal/tier", "internal/tier/stored",
 			"internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",

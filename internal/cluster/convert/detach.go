@@ -10,6 +10,8 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/etcdmeta"
+	"sekali/internal/tier"
+	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -29,6 +31,7 @@ type Options struct {
 type Findings struct {
 	Single   bool     // it is a single node's, so there is nothing to detach
 	Alone    bool     // the cluster has no other node
+	Tiered   bool     // the cluster uses a bucket
 	Revision meta.Rev // of that metadata
 
 	Behind  []string // partitions whose copy is outside the ISR, or damaged
@@ -86,6 +89,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 		return f, err
 	}
 	view := cluster.NewView(state, f.Revision)
+	f.Tiered = stored.InUse(state)
 	epoch, err := f.examine(c, view, o.Runs)
 	if err != nil || o.DryRun {
 		return f, err
@@ -94,6 +98,9 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 		return f, ErrIncomplete
 	}
 	ops := append(cluster.DropThrottles(state), view.RaiseEpoch(epoch))
+	if f.Tiered {
+		ops = append(ops, tier.Disown(false))
+	}
 	log, snapshot := meta.Image(state.With(meta.Change{Rev: rev + 1, Ops: ops}), rev+1)
 	if err := vfs.WriteFileAtomic(c.FS, c.Dir, meta.SnapshotName, snapshot); err != nil {
 		return f, err

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/tier/stored"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
@@ -64,9 +65,7 @@ func (m *Image) attempt() error {
 	if err != nil {
 		return err
 	}
-	if m.tiered, err = tieredTopics(before); err != nil {
-		return err
-	}
+	m.tiered = stored.Topics(before.State())
 	if err := m.plan(before); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
+	"sekali/internal/tier/stored"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
@@ -13,24 +14,20 @@ import (
 // Turning tiering off gives up the bucket but keeps what is on the disks. An image may therefore rely on the bucket
 // only if its topic is tiered in the metadata of the backup, which the leader does not see.
 
-// tieredTopics names the topics that are tiered in a view.
-func tieredTopics(v *cluster.View) (map[string]bool, error) {
-	topics, _, err := store.ReadCatalog(v.State())
-	tiered := map[string]bool{}
-	for _, t := range topics {
-		if c, err := store.ParseTopic(t.Set, store.TopicConfig{}); err == nil && c.Tier.On {
-			tiered[t.Name] = true
-		}
-	}
-	return tiered, err
-}
-
 // checkTiered rejects images during which the settings of a tiered topic have changed.
 func (m *Image) checkTiered(before *cluster.View) error {
-	for name := range m.tiered {
-		if !slices.Equal(store.TopicConds(before.State(), name), store.TopicConds(m.view.State(), name)) {
+	catalog := store.TierMeta{Store: m.s.c.Store}
+	for t := range before.Topics() {
+		if !m.tiered[t.Name] {
+			continue
+		}
+		known, old := catalog.Topic(before.State(), t.ID)
+		if _, now := catalog.Topic(m.view.State(), t.ID); known == nil || !slices.Equal(old, now) {
 			return errChanged
 		}
+	}
+	if stored.InUse(m.view.State()) { // a node lists the feature only at its next tick
+		m.features = append(m.features, store.FeatureTiering)
 	}
 	return nil
 }

@@ -52,6 +52,9 @@ func (s *Service) sweepOnce() error {
 // Generation verifies that the cluster owns the bucket, and returns the generation of its claim.
 func (s *Service) Generation(ctx context.Context) (int64, error) {
 	generation, err := s.core.Check(ctx)
+	if err == nil && !s.verified.Load() {
+		err = s.republish(ctx, true)
+	}
 	if s.noteClaim(err); err == nil {
 		s.notOwner.Store(nil)
 		if !s.verified.Swap(true) {
@@ -74,6 +77,9 @@ func (s *Service) noteClaim(err error) {
 
 // Claim takes the bucket over.
 func (s *Service) Claim(ctx context.Context) error {
+	if err := s.republish(ctx, false); err != nil {
+		return err
+	}
 	if err := s.core.TakeOver(ctx); err != nil {
 		return err
 	}

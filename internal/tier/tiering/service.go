@@ -15,6 +15,8 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/tier"
+	"sekali/internal/tier/stored"
+	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierread"
 	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
@@ -32,6 +34,7 @@ type Config struct {
 	FS       vfs.FS
 	Clock    clock.Clock
 	Log      *slog.Logger
+	Image    func(context.Context) (tierbackup.Image, error) // of what the disks hold
 }
 
 // Service is the tiered storage of one node. Any goroutine may use it.
@@ -44,6 +47,8 @@ type Service struct {
 	meta   store.TierMeta
 	core   *tier.Tier
 	reader *tierread.Reader
+
+	backups *tierbackup.Service
 
 	work                    atomic.Pointer[map[*plog.Log]*work] // replaced by each round
 	probe, sweep, complaint job
@@ -74,6 +79,8 @@ func Open(c Config) (_ *Service, err error) {
 	s := &Service{c: c, bucket: tierstatus.NewMeter(objects), meta: store.TierMeta{MetadataStore: c.Meta, Store: c.Store}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	objects = &paced{Store: s.bucket, settings: c.Settings, clk: c.Clock}
+	objects = stored.Bucket(c.FS, c.Store.Dir(), objects)
+	s.backups = s.newBackups(objects)
 	s.core = tier.New(tier.Config{Bucket: objects, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
 		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() }})

@@ -18,7 +18,7 @@ const readFailuresEvery = 10 * time.Second
 // Status asks neither the bucket nor another node.
 func (s *Service) Status() tierstatus.Node {
 	out := tierstatus.Node{URL: s.bucket.String(), Claim: tierstatus.Unclaimed, Traffic: s.bucket.Traffic(),
-		ReadErrors: s.readErrors.Load(), CacheBytes: s.reader.Bytes()}
+		ReadErrors: s.readErrors.Load(), CacheBytes: s.reader.Bytes(), Backup: s.backups.Status()}
 	state, err := s.state()
 	if err != nil {
 		out.Claim, out.ClaimError = tierstatus.Missing, err.Error()

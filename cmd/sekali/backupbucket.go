@@ -1,0 +1,103 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"sekali/backup"
+	"sekali/internal/blob"
+	"sekali/internal/blob/bucket"
+	"sekali/internal/clock"
+	"sekali/internal/config"
+	"sekali/internal/tier/tierbackup"
+	"sekali/internal/vfs"
+)
+
+// bucketFlags give a command the sekali.tier settings.
+type bucketFlags struct {
+	Config string   `name:"config" placeholder:"FILE" help:"The daemon's settings, for the way to the bucket."`
+	Set    []string `name:"set" sep:"none" placeholder:"NAME=VALUE" help:"One setting, over the file; may be repeated."`
+}
+
+// open returns the store at a URL. The empty one stands for sekali.tier.url, and gives nil if that is not set.
+func (f bucketFlags) open(url string) (blob.Store, error) {
+	conf, err := (&checkCmd{Config: f.Config, Set: f.Set}).settings()
+	if err != nil {
+		return nil, err
+	}
+	return openBucket(conf, url)
+}
+
+func openBucket(conf *config.Resolved, url string) (blob.Store, error) {
+	get := func(name string) string { return conf.Get("sekali.tier." + name) }
+	c := bucket.Config{URL: get("url"), Endpoint: get("endpoint"), Region: get("region"), CAFile: get("ca.file"),
+		CredentialsFile: get("credentials.file"), TokenFile: get("web.identity.token.file"),
+		RoleARN: get("web.identity.role.arn"), STSEndpoint: get("web.identity.endpoint")}
+	if err := c.Check(); err != nil {
+		return nil, err
+	}
+	if c.URL = cmp.Or(url, c.URL); c.URL == "" {
+		return nil, nil
+	}
+	return bucket.Open(c, vfs.OS(), clock.Real())
+}
+
+// receiver stores what the daemon sends, which is about size bytes.
+type receiver func(r io.Reader, size int64, count func(int64)) (*backup.Manifest, error)
+
+// receiver rejects a target that cannot take a backup, before the daemon is asked for one.
+func (c *backupCmd) receiver(ctx context.Context) (receiver, error) {
+	if strings.HasPrefix(c.Target, "s3://") {
+		objects, err := c.Bucket.open(c.Target)
+		if err != nil {
+			return nil, err
+		}
+		to := backup.Location{Bucket: objects}
+		return func(r io.Reader, _ int64, count func(int64)) (*backup.Manifest, error) {
+			return to.Receive(ctx, r, count)
+		}, to.Vacant(ctx)
+	}
+	if err := requireLocal(c.Target); err != nil {
+		return nil, fmt.Errorf("%w. A bucket is named as s3://BUCKET/PREFIX", err)
+	}
+	if within(c.Target, c.Dir) {
+		return nil, fmt.Errorf("%s lies in the data directory: a backup belongs elsewhere, best on another disk", c.Target)
+	}
+	return func(r io.Reader, size int64, count func(int64)) (*backup.Manifest, error) {
+		return backup.Receive(r, vfs.OS(), c.Target, size, count)
+	}, backup.Vacant(vfs.OS(), c.Target)
+}
+
+// toTier has the daemon put a backup into its own bucket.
+func (c *backupCmd) toTier(ctx context.Context, s streams) error {
+	resp, err := c.ask(ctx, http.MethodPost)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	bar, lines := newMeter(s.err, "uploading"), json.NewDecoder(resp.Body)
+	var state tierbackup.Progress
+	for err == nil && state.Name+state.Error == "" {
+		before := state
+		if err = lines.Decode(&state); state.Total != before.Total {
+			bar.begin(state.Total)
+		}
+		if state.Done > before.Done {
+			bar.add(state.Done - before.Done)
+		}
+	}
+	bar.end()
+	switch {
+	case err != nil:
+		return fmt.Errorf("the daemon did not confirm the backup: %w", err)
+	case state.Error != "":
+		return fmt.Errorf("the backup failed: %s", state.Error)
+	}
+	fmt.Fprintf(s.out, "%s holds the backup %s\n", state.URL, state.Name)
+	return nil
+}

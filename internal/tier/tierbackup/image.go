@@ -1,0 +1,119 @@
+package tierbackup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path"
+
+	"sekali/internal/blob"
+	"sekali/internal/tier/stored"
+	"sekali/internal/tier/tierformat"
+	"sekali/meta"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// Image is the files of a single node's data directory, to be copied while the node serves.
+type Image interface {
+	Size() int64
+	Files(put plog.PutFile) error
+	Metadata() *meta.State
+	Close()
+}
+
+// Wrap adds to an image the manifests that its keys name, since the bucket keeps only recent ones. withObjects adds all
+// that they list too, as the default bucket. After an error the image is closed.
+func Wrap(ctx context.Context, image Image, bucket blob.Store, withObjects bool) (Image, error) {
+	tiers, err := stored.Sorted(image.Metadata())
+	if err != nil {
+		image.Close()
+		return nil, err
+	}
+	w := &wrapped{Image: image, ctx: ctx, bucket: bucket, withObjects: withObjects, size: image.Size()}
+	for _, p := range tiers {
+		if p.Holds() {
+			if w.tiers = append(w.tiers, p); withObjects {
+				w.size += p.Bytes
+			}
+		}
+	}
+	return w, nil
+}
+
+type wrapped struct {
+	Image
+	ctx         context.Context
+	bucket      blob.Store
+	tiers       []stored.Partition
+	withObjects bool
+	size        int64
+}
+
+func (w *wrapped) Size() int64 { return w.size }
+
+// Files begins with the manifests, which the next uploads outdate, and ends with the objects, which hold up no log.
+func (w *wrapped) Files(put plog.PutFile) error {
+	var copied []tierformat.Manifest
+	for _, p := range w.tiers {
+		m, err := tierformat.Manifest{}, tierformat.ErrNoManifest
+		if p.Manifest != "" {
+			m, err = tierformat.LoadNamed(w.ctx, w.bucket, "", p.Manifest)
+		}
+		if err == nil {
+			err = putBytes(put, path.Join(store.ManifestsDir, p.Manifest), m.Encode())
+		}
+		if err != nil {
+			return fmt.Errorf("the tier of %s: %w", p.TP, err)
+		}
+		if w.withObjects {
+			copied = append(copied, m.Within(p.Start, p.End))
+		}
+	}
+	if err := w.Image.Files(put); err != nil {
+		return err
+	}
+	for _, m := range copied {
+		for _, o := range m.Objects {
+			if err := w.object(put, m.ID, o); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func putBytes(put plog.PutFile, name string, b []byte) error {
+	return put(name, int64(len(b)), bytes.NewReader(b))
+}
+
+func (w *wrapped) object(put plog.PutFile, id tierformat.ID, o tierformat.Object) error {
+	index, err := tierformat.LoadIndex(w.ctx, w.bucket, id, o)
+	if err == nil {
+		err = putBytes(put, path.Join(store.RemoteDir, o.Index(id)), index.Encode())
+	}
+	if err != nil {
+		return err
+	}
+	load := func(c tierformat.Chunk) ([]byte, error) { return tierformat.LoadChunk(w.ctx, w.bucket, id, o, c) }
+	return put(path.Join(store.RemoteDir, o.Log(id)), o.Size, &chunkReader{chunks: index.Chunks, load: load})
+}
+
+// chunkReader reads an object by its verified chunks.
+type chunkReader struct {
+	chunks []tierformat.Chunk
+	load   func(tierformat.Chunk) ([]byte, error)
+	rest   bytes.Reader
+}
+
+func (r *chunkReader) Read(p []byte) (int, error) {
+	if r.rest.Len() == 0 && len(r.chunks) > 0 {
+		b, err := r.load(r.chunks[0])
+		if err != nil {
+			return 0, err
+		}
+		r.rest.Reset(b)
+		r.chunks = r.chunks[1:]
+	}
+	return r.rest.Read(p)
+}

@@ -1,0 +1,195 @@
+package tierbackup
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"sekali/backup"
+	"sekali/internal/blob"
+	"sekali/internal/clock"
+	"sekali/internal/tier/tierformat"
+	"sekali/internal/tier/tierstatus"
+)
+
+const (
+	lookEvery = time.Second
+	// retryMax is the longest pause after failures. Each attempt may leave objects for the sweep.
+	retryMax = 5 * time.Minute
+)
+
+// Config is what New needs.
+type Config struct {
+	Bucket   blob.Store
+	Inside   bool          // the bucket lies in the data directory, so a copy of that must include it
+	Interval time.Duration // not positive: no periodic backups
+	Clock    clock.Clock
+	Log      *slog.Logger
+
+	// Image takes an image of the node or the cluster.
+	Image func(context.Context) (Image, error)
+	// Generation returns that of the claim, or why this node must not write to the bucket.
+	Generation func(context.Context) (int64, error)
+	// InCharge reports, without I/O, whether this node takes the periodic backups now.
+	InCharge func() bool
+}
+
+// Service takes the backups of a node with tiered storage. Any goroutine may use it.
+type Service struct {
+	c    Config
+	turn chan struct{} // held during a backup into the bucket
+
+	mu     sync.Mutex
+	status tierstatus.Backup
+}
+
+// New starts nothing.
+func New(c Config) *Service {
+	return &Service{c: c, turn: make(chan struct{}, 1), status: tierstatus.Backup{IntervalMs: c.Interval.Milliseconds()}}
+}
+
+// Status describes the newest backup that this node knows.
+func (s *Service) Status() tierstatus.Backup {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
+}
+
+func (s *Service) note(newest listed, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if newest.finished {
+		s.status.Name, s.status.TimeMs = newest.String(), min(newest.TimeMs, s.c.Clock.Wall())
+	}
+	if s.status.Error = ""; err != nil {
+		s.status.Error = err.Error()
+	}
+}
+
+// Run takes the periodic backups until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	if s.c.Interval <= 0 {
+		return
+	}
+	usual := min(s.c.Interval, lookEvery)
+	for pause := usual; clock.SleepUnless(s.c.Clock, pause, ctx.Done()); {
+		if err := s.takeIfDue(ctx); err != nil && ctx.Err() == nil {
+			pause = min(2*pause, retryMax, s.c.Interval)
+			s.c.Log.Warn("the backup into the bucket failed", "err", err, "retry", pause)
+		} else {
+			pause = usual
+		}
+	}
+}
+
+func (s *Service) takeIfDue(ctx context.Context) error {
+	if !s.c.InCharge() {
+		s.note(listed{}, nil)
+		return nil
+	}
+	if !s.due(s.Status().TimeMs) {
+		return nil
+	}
+	_, err := s.take(ctx, true, func(int64, int64) {})
+	return err
+}
+
+// due also holds for a time far ahead: a clock that was once wrong must not end the backups.
+func (s *Service) due(lastMs int64) bool {
+	age := s.c.Clock.Wall() - lastMs
+	return lastMs == 0 || max(age, -age) >= s.c.Interval.Milliseconds()
+}
+
+// Take puts a backup into the bucket and returns its name. progress gets the bytes read, and about how many there are.
+func (s *Service) Take(ctx context.Context, progress func(done, total int64)) (string, error) {
+	return s.take(ctx, false, progress)
+}
+
+func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, total int64)) (_ string, err error) {
+	if err := s.await(ctx); err != nil {
+		return "", err
+	}
+	defer func() { <-s.turn }()
+	var newest listed
+	defer func() { s.note(newest, err) }()
+	generation, err := s.c.Generation(ctx)
+	if err != nil {
+		return "", err
+	}
+	all, err := list(ctx, s.c.Bucket)
+	if err != nil {
+		return "", err
+	}
+	nameMs := s.c.Clock.Wall() // above all others, whatever the clocks say
+	for _, b := range all {
+		if b.Generation == generation {
+			if nameMs = max(nameMs, b.TimeMs+1); b.finished {
+				newest = b
+			}
+		}
+	}
+	if ifDue && !s.due(newest.TimeMs) { // another node, or an earlier start, has taken it
+		return newest.String(), nil
+	}
+	stamp := tierformat.Stamp{Generation: generation, TimeMs: nameMs}
+	if err := s.upload(ctx, stamp.String(), progress); err != nil {
+		return "", err
+	}
+	newest = listed{stamp, true}
+	return stamp.String(), nil
+}
+
+func (s *Service) upload(ctx context.Context, name string, progress func(done, total int64)) error {
+	image, err := s.image(ctx, false)
+	if err != nil {
+		return err
+	}
+	defer image.Close()
+	to := backup.Location{Bucket: s.c.Bucket, Prefix: tierformat.BackupsPrefix + name + "/",
+		Serial: clock.Simulated(s.c.Clock)}
+	taken, began, done := time.UnixMilli(s.c.Clock.Wall()).UTC().Format(time.RFC3339), s.c.Clock.Mono(), int64(0)
+	_, err = to.Upload(ctx, image, taken, func(n int64) {
+		done += n
+		progress(done, image.Size())
+	})
+	if err == nil {
+		s.c.Log.Info("a backup was stored in the bucket", "name", name, "bytes", done, "took", s.c.Clock.Mono()-began)
+	}
+	return err
+}
+
+// Image takes an image for a backup that goes elsewhere. It waits for one that is on its way into the bucket.
+func (s *Service) Image(ctx context.Context) (Image, error) {
+	if err := s.await(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { <-s.turn }()
+	return s.image(ctx, s.c.Inside)
+}
+
+func (s *Service) image(ctx context.Context, withObjects bool) (Image, error) {
+	image, err := s.c.Image(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return Wrap(ctx, image, s.c.Bucket, withObjects)
+}
+
+func (s *Service) await(ctx context.Context) error {
+	select {
+	case s.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Progress is a line of JSON in the daemon's response to a request for a backup. The last one has a Name or an Error.
+type Progress struct {
+	Done  int64  `json:"done"`
+	Total int64  `json:"total"`
+	Name  string `json:"name,omitempty"`
+	URL   string `json:"url,omitempty"` // of the bucket
+	Error string `json:"error,omitempty"`
+}

@@ -1,0 +1,27 @@
+package tiering
+
+import (
+	"context"
+	"time"
+
+	"sekali/internal/blob"
+	"sekali/internal/tier/stored"
+	"sekali/internal/tier/tierbackup"
+)
+
+// Backups takes the node's backups. The node runs the periodic ones once it can take images.
+func (s *Service) Backups() *tierbackup.Service { return s.backups }
+
+func (s *Service) newBackups(objects blob.Store) *tierbackup.Service {
+	set := s.Settings()
+	return tierbackup.New(tierbackup.Config{
+		Bucket: objects, Inside: set.URL == "", Interval: time.Duration(set.BackupIntervalMs) * time.Millisecond,
+		Clock: s.c.Clock, Log: s.c.Log, Image: s.c.Image, Generation: s.Generation,
+		InCharge: func() bool { return s.Controls() && s.InUse() },
+	})
+}
+
+// republish returns to the bucket the manifests that a restore has left on this node.
+func (s *Service) republish(ctx context.Context, claimed bool) error {
+	return stored.Republish(ctx, s.c.FS, s.c.Store.Dir(), s.bucket, claimed)
+}
