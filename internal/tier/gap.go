@@ -1,15 +1,17 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"sekali/internal/tier/tierformat"
 )
 
 // closeGap returns a key that reaches the local start. Either the log dropped the offsets in between while it was not
-// tiered, or the metadata has lost their uploads. Only in the second case does the bucket have a manifest with them that
-// is newer than the key.
+// tiered, or the metadata has lost their uploads. Only in the second case does the bucket have a manifest with them
+// that is newer than the key.
 func (t *Tier) closeGap(ctx context.Context, v *view) (tierformat.Key, error) {
 	if !v.claim.Restored { // later uploads belong to a history that the restore gave up
 		if k, err := t.findLost(ctx, v); err != nil || k.Holds() {
@@ -37,23 +39,25 @@ func (t *Tier) findLost(ctx context.Context, v *view) (found tierformat.Key, err
 	if err != nil {
 		return found, err
 	}
-	var newest []string
-	seq := max(v.key.Seq, v.claim.Void)
+	var manifests []tierformat.Name
+	least, highest := max(v.key.Seq, v.claim.Void), v.key.Seq
 	for _, o := range listed {
-		if n, ok := tierformat.ParseName(o.Name); ok && n.Suffix == tierformat.ManifestSuffix && n.Seq >= seq {
-			if n.Seq > seq {
-				seq, newest = n.Seq, nil
+		if n, ok := tierformat.ParseName(o.Name); ok && n.Seq >= least {
+			if highest = max(highest, n.Seq); n.Suffix == tierformat.ManifestSuffix {
+				manifests = append(manifests, n)
 			}
-			newest = append(newest, o.Name)
 		}
 	}
-	for _, name := range newest {
-		m, err := tierformat.LoadNamed(ctx, t.c.Bucket, "", name)
+	slices.SortStableFunc(manifests, func(a, b tierformat.Name) int { return cmp.Compare(b.Seq, a.Seq) })
+	for _, n := range manifests {
+		m, err := tierformat.LoadNamed(ctx, t.c.Bucket, "", n.String())
 		if err != nil {
 			return found, err
 		}
 		if m = m.Within(v.key.Start, v.local.Start); m.End == v.local.Start {
-			return tierformat.KeyOf(name, m), nil
+			found = tierformat.KeyOf(n.String(), m)
+			found.Seq = highest + 1
+			break
 		}
 	}
 	return found, nil

@@ -111,6 +111,7 @@ func (t *Tier) settle(ctx context.Context, v *view) (k tierformat.Key, err error
 	default:
 		k.Seq++
 	}
+	k.Surplus = k.Holds() && (k.Surplus || v.gap() || v.key.Seq < v.claim.floor()) // it may be cut out of a manifest
 	k.Seq, k.Paused = max(k.Seq, v.claim.floor()), v.policy.paused()
 	return k, err
 }

@@ -37,12 +37,17 @@ func (t *Tier) Due(state *meta.State, p Partition) (b Backlog) {
 	if err != nil {
 		return b
 	}
-	for _, s := range v.due() {
+	due := v.due()
+	for _, s := range due {
 		b.Bytes += s.Size
 		b.Held = s.Next > v.local.Ready
-		b.Ready = b.Ready || !b.Held && v.settled()
 	}
+	b.Ready = v.hasWork(due)
 	return b
+}
+
+func (v *view) hasWork(due []plog.SegmentInfo) bool {
+	return v.settled() && (v.key.Surplus || len(due) > 0 && due[0].Next <= v.local.Ready)
 }
 
 // due returns the sealed segments above the tier end whose lag has passed.
@@ -77,7 +82,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 		return 0, err
 	}
 	due := v.due()
-	if len(due) == 0 || due[0].Next > v.local.Ready || !v.settled() {
+	if !v.hasWork(due) {
 		return 0, nil
 	}
 	if plog.Tiered(p.Log).Diverged() {
@@ -103,7 +108,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if errors.Is(err, plog.ErrRange) { // its records were deleted meanwhile
 		err = nil
 	}
-	if m.End == v.key.End {
+	if m.End == v.key.End && !v.key.Surplus {
 		return 0, err
 	}
 	if published, err := t.publish(ctx, p, v, m); !published || err != nil {
@@ -161,6 +166,7 @@ func (t *Tier) put(ctx context.Context, name string, body io.ReaderAt, size int6
 // publish puts the manifest and swaps the key, unless the partition has changed in more than its log start.
 func (t *Tier) publish(ctx context.Context, p Partition, began *view, m tierformat.Manifest) (done bool, err error) {
 	k, encoded := began.key.Publish(m)
+	k.Paused = began.key.Paused
 	if err := t.put(ctx, k.Manifest, bytes.NewReader(encoded), int64(len(encoded))); err != nil {
 		return false, err
 	}

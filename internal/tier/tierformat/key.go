@@ -17,6 +17,8 @@ type Key struct {
 	Seq      int64  `json:"seq"`
 	Manifest string `json:"manifest,omitempty"` // the object's name, which contains its hash
 	Paused   bool   `json:"paused,omitempty"`   // the settings forbid uploads, and Seq has risen since
+	// Surplus asks for a new manifest. This one lists dead objects, which each backup would keep from the sweep.
+	Surplus bool `json:"surplus,omitempty"`
 
 	// The rest sums up the manifest. It is outdated if Start has reached Oldest.Next.
 	Bytes   int64  `json:"bytes"`
@@ -60,6 +62,7 @@ func (k Key) From(start int64) Key {
 		return k.EmptyAt(start)
 	}
 	k.Start = max(k.Start, start)
+	k.Surplus = k.Surplus || k.Holds() && k.Start >= k.Oldest.Next
 	return k
 }
 
