@@ -372,7 +372,7 @@ groups:
   - name: sekali-tiering
     rules:
       - alert: SekaliTierBucketFails
-        expr: sekali_tier_last_request_failed > 0
+        expr: sekali_tier_last_request_failed > 0 or (increase(sekali_tier_uploaded_bytes_total[3m]) == 0 and ignoring (kind) increase(sekali_tier_request_errors_total{kind="put"}[3m]) > 0)
         for: 5m
         labels: {severity: critical}
         annotations:

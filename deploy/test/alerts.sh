@@ -127,6 +127,9 @@ lasting OAuthKeysStale 10 sekali_oauth_keys_failing 0 1 sekali_oauth_keys 1x10
 lasting ClusterHealBlocked 15 'sekali_cluster_heal_replicas{state="blocked"}' 0 1
 
 lasting TierBucketFails 5 sekali_tier_last_request_failed 0 1
+failed_puts=('sekali_tier_request_errors_total{kind="put"}' 0+2x10)
+fires TierBucketFails 10 "${failed_puts[@]}" sekali_tier_uploaded_bytes_total 5x10 # a key that may only read
+quiet TierBucketFails 10 "${failed_puts[@]}" sekali_tier_uploaded_bytes_total 5+5x10
 lasting TierReadOnly 2 sekali_tier_read_only 0 1
 lasting TierUploadsLag 30 sekali_tier_blocked_partitions 0 1 sekali_tier_due_bytes 100x30
 fires TierUploadsLag 40 sekali_tier_due_bytes 100x40 sekali_tier_uploaded_bytes_total 0+1x40

@@ -20,12 +20,13 @@ func (r *round) tierSettings() []string {
 	}
 	return []string{
 		"remote.log.storage.system.enable=true", "sekali.tier.url=file://" + filepath.Join(r.dir, "bucket"),
-		"remote.log.manager.task.interval.ms=300", "log.retention.check.interval.ms=300",
+		"remote.log.manager.task.interval.ms=300",
 		"sekali.tier.backup.interval.ms=5000", "sekali.tier.delete.delay.ms=4000",
 	}
 }
 
-// awaitTiered waits until tiering works without an operator's step, and some records are in the bucket alone.
+// awaitTiered waits until tiering works without an operator's step, and some records are in the bucket alone. Once
+// the clients have ended, nothing may be due.
 func (r *round) awaitTiered(ctx context.Context) error {
 	if !*tiered {
 		return nil
@@ -36,7 +37,7 @@ func (r *round) awaitTiered(ctx context.Context) error {
 			strings.Join(r.cluster.Addrs(), ",")).Output()
 		err = errors.Join(err, json.Unmarshal(out, &s))
 		moved := slices.ContainsFunc(s.Partitions, func(p tierstatus.Partition) bool { return p.LocalStart > p.LogStart })
-		if err == nil && s.Settled() && moved {
+		if err == nil && moved && (s.Settled() || !r.verified) {
 			return nil
 		}
 		return errors.Join(err, fmt.Errorf("tiering has %+v: %q", s.Sizes, slices.Concat(s.Problems, s.Warnings)))

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -91,10 +92,15 @@ func (t *trial) objects(prefix string) []blob.Object {
 
 // settings are those of a node that tiers promptly, through the relay. Later ones override earlier ones.
 func (t *trial) settings(more ...string) []string {
-	return slices.Concat(workload.Settings, t.s3.Settings(t.s3.Relayed, prod), []string{
-		"remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100",
+	byName := map[string]string{}
+	for _, setting := range slices.Concat(workload.Settings, t.s3.Settings(t.s3.Relayed, prod), []string{
+		"remote.log.manager.task.interval.ms=100",
 		"sekali.tier.backup.interval.ms=-1", "sekali.wal.bytes=4194304",
-	}, more)
+	}, more) {
+		name, _, _ := strings.Cut(setting, "=")
+		byName[name] = setting
+	}
+	return slices.Sorted(maps.Values(byName))
 }
 
 // site is a cluster or a single node.

@@ -93,6 +93,7 @@ func auditedRequests(t *testing.T) []auditedRequest {
 			"name:group.version,outcome:success"},
 		{nodes(`{"action":"remove","node":2}`), "ChangeNode name:2,outcome:failure operation:remove"},
 		{nodes(`{"action":"skip_lost","accept_loss":true,"partition":"t-0"}`), "AcceptLoss name:t-0,outcome:failure"},
+		{nodes(`{"action":"claim_tier"}`), "ClaimTier,resource:CLUSTER outcome:failure"},
 		{requestOf(t, kmsg.OffsetCommit, 2, commitJSON), "name:g,outcome:success,details:{topic:t},latest:{0:7}"},
 		{requestOf(t, kmsg.LeaveGroup, 3, `{"Group":"g","Members":[{"InstanceID":"i"}]}`), "UNKNOWN_MEMBER_ID instance:i"},
 		{requestOf(t, kmsg.OffsetDelete, 0, `{"Group":"g","Topics":[{"Topic":"auto","Partitions":[{}]}]}`),
