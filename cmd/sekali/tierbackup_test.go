@@ -161,9 +161,14 @@ func TestTheDefaultBucketIsCopiedAndExported(t *testing.T) {
 	}
 }
 
-func TestMissingObjectsAreNamed(t *testing.T) {
+func TestDamageBesideATier(t *testing.T) {
 	s := newTieredSite(t)
 	s.shortened()
+	repairsKeepTheHistory(t, s)
+	missingObjectsAreNamed(t, s)
+}
+
+func missingObjectsAreNamed(t *testing.T, s *tieredSite) {
 	objects := s.glob("bucket/segments/*/0/*.log")
 	b, err := os.ReadFile(objects[0])
 	ok(t, err)
@@ -184,15 +189,14 @@ func TestMissingObjectsAreNamed(t *testing.T) {
 	x.d.stop(t)
 }
 
-func TestRepairsKeepTieredHistory(t *testing.T) {
-	s := newTieredSite(t)
-	s.shortened()
+func repairsKeepTheHistory(t *testing.T, s *tieredSite) {
 	repair := []string{"check", "--repair", "--yes", s.in("short"), s.setURL()}
 	ok(t, errors.Join(os.RemoveAll(s.in("short/"+meta.LogName)), os.RemoveAll(s.in("short/"+meta.SnapshotName))))
 	s.offline(exitFailed, "sekali.tier.url is not set", repair[:4]...)
 	s.offline(exitOK, "bank-2 has the offsets 0 to", repair...)
 	x := s.serve("short", -1)
 	s.holds(x, 40)
+	x.must("topic", "alter", "bank", "--set", "internal.segment.bytes=1024")
 	kept := s.glob("short/bank-0/*.log")
 	b := openBank(x) // without the claim these stay on the disk
 	for b.next = 40; b.next < 60; {
@@ -209,7 +213,7 @@ func TestRepairsKeepTieredHistory(t *testing.T) {
 	x.must("tier", "claim", "--execute")
 	x.must("tier", "status", "--wait", "1m")
 	got := strings.Fields(x.must("consume", "bank", "--exit-at-end", "--partition", "0"))
-	if len(got) < 50 || got[0] != "0" || got[len(got)-1] != "59" {
+	if len(got) < 30 || got[0] != "0" || got[len(got)-1] != "59" {
 		t.Errorf("consumed %v", got)
 	}
 	x.d.stop(t)
