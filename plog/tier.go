@@ -25,6 +25,7 @@ type TierMark struct {
 	Known      bool
 	Start, End int64
 	Epoch      int32 // the leader epoch of offset End-1
+	Uploading  bool  // a local start above End may be due to uploads that the mark has missed
 }
 
 // Holds reports whether the tier has any offset.
@@ -49,7 +50,7 @@ func (t Tier) Mark() TierMark {
 func (t Tier) LogStart() int64 {
 	local := t.l.lim.start.Load() // before the mark, which moves first
 	m := t.Mark()
-	if m.Holds() {
+	if m.Holds() || m.Uploading {
 		return m.Start
 	}
 	return max(m.Start, local)

@@ -33,10 +33,13 @@ func (t *tiers) part(id tierformat.ID) *part {
 }
 
 func (p *part) tierMark() plog.TierMark {
-	if k := p.tier.Load(); k != nil {
-		return plog.TierMark{Known: true, Start: k.Start, End: k.End, Epoch: k.Epoch}
+	k := p.tier.Load()
+	if k == nil {
+		return plog.TierMark{}
 	}
-	return plog.TierMark{}
+	t := p.s.cat.Load().ByID[p.tp.ID]
+	return plog.TierMark{Known: true, Start: k.Start, End: k.End, Epoch: k.Epoch,
+		Uploading: !k.Paused && t != nil && t.Config.Tier.On}
 }
 
 // TierMeta is the metadata as tiering uses it. When Snapshot or Txn returns, the catalog and the logs show its result.

@@ -22,8 +22,10 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/testkit/rawclient"
+	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/internal/web/console"
+	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -235,7 +237,7 @@ func TestTieredTopicReadsWhole(t *testing.T) {
 	if page.Start != 0 || len(page.Entries) != 32 || page.Fault != "" {
 		t.Errorf("the console shows %+v", page)
 	}
-	p.webClient().want(200, `"hits":25,`,
+	p.webClient().want(200, `"hits":25,"searched":32,"total":32,"done":true,"complete":true`,
 		fmt.Sprint(searchT, "?from=@", rawclient.Time+7), "")
 	p.deleteBelow(5)
 	p.wantRecords(5, 32)
@@ -441,5 +443,56 @@ func TestTieringWithoutBucketStaysIdle(t *testing.T) {
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("true")}}})
 	if got.ErrorCode != kerr.InvalidConfig.Code || !strings.Contains(*got.ErrorMessage, "sekali.tier.url") {
 		t.Errorf("a tiered topic without a bucket: %+v", got)
+	}
+}
+
+func TestTieredKeyThatWentBackSkipsNothing(t *testing.T) {
+	t.Parallel()
+	b := newBucket()
+	p, _ := startTiered(t, b)
+	b.down.Store(true)
+	name := tierformat.ID{Topic: p.store.Catalog().ByName["t"].ID}.Key()
+	back := []meta.Op{{Key: name, Value: tierformat.Key{}.EmptyAt(0).Encode()}}
+	if _, err := (store.TierMeta{MetadataStore: p.meta, Store: p.store}).Txn(t.Context(), nil, back); err != nil {
+		t.Fatal(err)
+	}
+	p.wantListed(map[int64]int64{-2: 0})
+	if got := p.fetchAt(0); got.ErrorCode != kerr.KafkaStorageError.Code {
+		t.Errorf("with a key from before the first upload: %+v", got)
+	}
+	b.down.Store(false)
+	eventually(t, "the uploads to be found", func() bool { return p.fetchAt(0).ErrorCode == 0 })
+	p.wantRecords(0, 20)
+}
+
+func TestTieredFullDiskEmptiesAfterOutage(t *testing.T) {
+	t.Parallel()
+	b := newBucket()
+	p, fs := startTiered(t, b)
+	b.down.Store(true)
+	p.write(20, 60)
+	fs.SetCapacity(fs.Used())
+	b.down.Store(false)
+	p.awaitMoved(60)
+	p.wantRecords(0, 60)
+}
+
+// Fetch 11 is of the clients that must not get batches without records.
+func TestTieredEmptyBatchesAreHiddenFromOldClients(t *testing.T) {
+	t.Parallel()
+	p, _ := startTiered(t, nil)
+	p.putEmpty("t", 40)
+	end := p.local().Offsets().End
+	p.awaitMoved(end)
+	p.alter("local.retention.bytes", "-2")
+	fetch := func() kmsg.FetchResponseTopicPartition {
+		return call[*kmsg.FetchResponse](t, p.c, rawclient.Fetch(11, "t", 0, 20)).Topics[0].Partitions[0]
+	}
+	if got := fetch(); got.ErrorCode != 0 || len(got.RecordBatches) > 0 || got.HighWatermark != 20 {
+		t.Errorf("before nothing but empty batches: %+v", got)
+	}
+	p.write(end, end+1)
+	if got := fetch(); len(got.RecordBatches) == 0 || batch.View(got.RecordBatches).BaseOffset() != end {
+		t.Errorf("before empty batches and a local record: %+v", got)
 	}
 }

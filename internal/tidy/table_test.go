@@ -81,6 +81,12 @@ var table = map[string]row{
 		"clean", "segment", "index", "pidmap", "internal/idmap", "batch",
 		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
 	}},
+	"internal/tier/whole": {project: []string{"plog"}},
+	"internal/tier/tiering": {project: []string{
+		"internal/tier", "internal/tier/tierformat", "internal/tier/tierread", "internal/tier/tierstatus",
+		"internal/tier/whole", "internal/blob", "internal/blob/bucket", "internal/cluster", "internal/clock", "internal/vfs",
+		"store", "meta", "plog", "segment", "internal/tier/stored", "internal/tier/tierbackup",
+	}},
 	"internal/firstbatch": {project: []string{"batch", "store"}},
 	"internal/rejection":  {project: []string{"pidmap", "plog"}},
 
@@ -88,6 +94,7 @@ var table = map[string]row{
 	"internal/patch": {project: []string{"plog", "segment", "index", "batch", "internal/vfs"}},
 	"store": {
 		project: []string{
+			"internal/tier/tierformat",
 			"internal/mirror/owner",
 			"internal/space",
 			"internal/patch",
@@ -234,6 +241,7 @@ var table = map[string]row{
 	"internal/node": {
 		project: []string{
 			"internal/tier/tierbackup",
+			"internal/tier/tiering", "internal/tier/whole",
 			"internal/space", "internal/connlimit", "internal/cluster/receipts",
 			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
 			"internal/cluster/heal", "internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
@@ -322,6 +330,7 @@ var table = map[string]row{
 	"internal/broker": {
 		project: []string{
 			"internal/tier/tierbackup",
+			"internal/tier/whole",
 			"internal/share", "internal/deadletter", "internal/share/queues",
 			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner", "internal/broker/mirrorapi",
@@ -343,6 +352,7 @@ var table = map[string]row{
 	},
 	"internal/broker/adminapi": {
 		project: []string{
+			"internal/tier/whole",
 			"internal/audit", "internal/broker/changes",
 			"internal/mirror/owner",
 			"auth", "engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
@@ -428,6 +438,7 @@ var table = map[string]row{
 	},
 	"internal/broker/settings": {
 		project: []string{
+			"internal/tier/tiering",
 			"internal/share",
 			"internal/mirror/owner",
 			"auth", "coord", "engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica",
@@ -650,7 +661,7 @@ var testOnly = []string{
 	"internal/kraft/krafttest", "internal/oauth/oauthtest", "internal/tier/tierstatus",
 	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
-	"sekalitest",
+	"sekalitest", "internal/blob", "internal/blob/bucket", "internal/tier/tierformat",
 	"internal/mirror/target",
 }
 

@@ -42,7 +42,7 @@ func (d *debt) take(now time.Duration, rate, n int64) time.Duration {
 }
 
 func (p *paced) wait(ctx context.Context, name string, d *debt, rate func() int64, n int64) error {
-	for strings.HasSuffix(name, segment.LogSuffix) {
+	for strings.HasSuffix(name, segment.LogSuffix) && n > 1 { // an upload reads one byte back
 		if wait := d.take(p.clk.Mono(), rate(), n); wait == 0 || !clock.SleepUnless(p.clk, wait, ctx.Done()) {
 			break
 		}
@@ -58,7 +58,7 @@ func (p *paced) Put(ctx context.Context, name string, body io.ReaderAt, size int
 }
 
 func (p *paced) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
-	if err := p.wait(ctx, name, &p.down, func() int64 { return p.settings().FetchRate }, max(n, 0)); err != nil {
+	if err := p.wait(ctx, name, &p.down, func() int64 { return p.settings().FetchRate }, n); err != nil {
 		return nil, err
 	}
 	return p.Store.Get(ctx, name, off, n)

@@ -65,13 +65,16 @@ func (s *Service) DeleteBefore(t *store.Topic, l *plog.Log, offset int64) error 
 	return plog.ErrNotTiered // the topic became tiered meanwhile
 }
 
-// led yields the tiered partitions that this node leads.
+// led yields the partitions that this node leads and that are or were tiered.
 func (s *Service) led() iter.Seq2[*store.Topic, *plog.Log] {
 	return func(yield func(*store.Topic, *plog.Log) bool) {
 		single := s.c.View() == nil
 		for _, t := range s.c.Store.Catalog().ByID {
 			for _, l := range t.Partitions {
-				if l != nil && tiered(t, l) && l.Err() == nil && (single || l.Role().Leader) && !yield(t, l) {
+				if l == nil || !t.Config.Tier.On && !plog.Tiered(l).Mark().Known {
+					continue
+				}
+				if l.Err() == nil && (single || l.Role().Leader) && !yield(t, l) {
 					return
 				}
 			}

@@ -34,7 +34,9 @@ func (s *Service) Status() tierstatus.Node {
 		out.Claim = tierstatus.Held
 	}
 	for t, l := range s.led() {
-		out.Partitions = append(out.Partitions, s.describe(state, t.Name, l))
+		if tiered(t, l) {
+			out.Partitions = append(out.Partitions, s.describe(state, t.Name, l))
+		}
 	}
 	slices.SortFunc(out.Partitions, func(a, b tierstatus.Partition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
