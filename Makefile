@@ -103,6 +103,10 @@ endif
 model: ## the explicit-state models of replication and transactions: their deep searches, and SEEDS random walks
 	$(GO) test -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
 
+.PHONY: tier-model
+tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violations of B1 to B12
+	$(GO) test ./fuzz/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
+
 .PHONY: mirror-model
 mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M14
 	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300

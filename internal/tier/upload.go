@@ -95,7 +95,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if err != nil {
 		return 0, err
 	}
-	m.ID = v.id
+	m.ID, m.Nonce = v.id, t.c.Random()
 	for i, s := range due {
 		if i == swapSegments || size >= swapBytes || s.Next > v.local.Ready {
 			break

@@ -11,6 +11,7 @@ const manifestMagic = "SKTIERM1"
 type Manifest struct {
 	ID         ID
 	Start, End int64
+	Nonce      uint64 // gives each attempt a hash, and so a name, of its own (B3)
 	Objects    []Object
 	Epochs     []Epoch
 }
@@ -97,14 +98,15 @@ func (m Manifest) EpochAt(offset int64) int32 {
 
 // Encode returns the content of the object.
 func (m Manifest) Encode() []byte {
-	return encode(manifestMagic, m.ID, m.Start, m.End, uint32(len(m.Objects)), m.Objects, uint32(len(m.Epochs)), m.Epochs)
+	return encode(manifestMagic, m.ID, m.Start, m.End, m.Nonce,
+		uint32(len(m.Objects)), m.Objects, uint32(len(m.Epochs)), m.Epochs)
 }
 
 // DecodeManifest verifies b against the name that it has in the bucket.
 func DecodeManifest(name string, b []byte) (m Manifest, err error) {
 	n, ok := ParseName(name)
 	d := newDecoder(b, manifestMagic, n.Tag)
-	d.read(&m.ID, &m.Start, &m.End)
+	d.read(&m.ID, &m.Start, &m.End, &m.Nonce)
 	m.Objects, m.Epochs = readList[Object](d), readList[Epoch](d)
 	if !ok || !d.done() || m.ID != n.ID || !m.valid() {
 		return Manifest{}, damaged(name)

@@ -1,0 +1,221 @@
+package tierread
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sekali/batch"
+	"sekali/internal/clock"
+	"sekali/internal/tier/tierformat"
+	"sekali/internal/tier/whole"
+	"sekali/plog"
+)
+
+const (
+	latency    = 30 * time.Millisecond
+	chunkBytes = 64 << 10
+)
+
+// rig is a reader of a slow bucket, in simulated time.
+type rig struct {
+	*Reader
+	t       *testing.T
+	objects map[string][]byte
+	fetched atomic.Int64 // bytes of batches
+	parts   int32
+}
+
+func withRig(t *testing.T, cacheBytes int64, test func(*rig)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{t: t, objects: map[string][]byte{}}
+		var downloads sync.WaitGroup
+		var err error
+		r.Reader, err = New(Config{
+			Context: t.Context(), Bucket: r, Clock: clock.Real(), CacheBytes: cacheBytes, Readers: 10, Go: downloads.Go,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		defer downloads.Wait()
+		test(r)
+	})
+}
+
+func (r *rig) Get(_ context.Context, name string, off, n int64) ([]byte, error) {
+	time.Sleep(latency)
+	b, ok := r.objects[name]
+	switch {
+	case !ok:
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+	case n < 0:
+		return b, nil
+	case strings.HasSuffix(name, tierformat.LogSuffix):
+		r.fetched.Add(n)
+	}
+	return bytes.Clone(b[off : off+n]), nil
+}
+
+func record(offset int64) batch.View {
+	b := batch.Builder{BaseTime: offset}
+	b.Add(batch.Record{Value: make([]byte, chunkBytes/4-100)})
+	v := b.Done(0, -1, -1, -1)
+	v.Stamp(offset, 0)
+	return v
+}
+
+// upload stores a partition with an object for every 16 offsets.
+func (r *rig) upload(end int64, batches ...batch.View) (*Partition, tierformat.Manifest) {
+	r.parts++
+	m := tierformat.Manifest{ID: tierformat.ID{Partition: r.parts}, End: end}
+	for from := int64(0); from < end; from += 16 {
+		o := tierformat.Object{From: from, Next: from + 16}
+		_, r.objects[o.Index(m.ID)], _ = o.Describe(func(add func(batch.View) error) (err error) {
+			for _, v := range batches {
+				if v.BaseOffset()/16 == from/16 {
+					r.objects[o.Log(m.ID)], err = append(r.objects[o.Log(m.ID)], v...), add(v)
+				}
+			}
+			return err
+		}, nil, chunkBytes)
+		m.Objects = append(m.Objects, o)
+	}
+	k, b := tierformat.Key{}.Publish(m)
+	r.objects[k.Manifest] = b
+	return r.Of(m.ID, k), m
+}
+
+func dense(end int64) (batches []batch.View) {
+	for offset := range end {
+		batches = append(batches, record(offset))
+	}
+	return batches
+}
+
+func read(p *Partition, in plog.ReadIn) (plog.Fetch, error) {
+	for in.AtLeast1 = true; ; {
+		out := plog.Fetch{High: 1000, Stable: 1000}
+		download, err := p.TryRead(in, &out)
+		if download == nil {
+			return out, err
+		}
+		woken := make(chan struct{})
+		download(func() { close(woken) })
+		<-woken
+	}
+}
+
+func TestEachByteIsFetchedOnceWithinTheBudget(t *testing.T) {
+	batches := dense(64)
+	for _, c := range []struct{ partitions, readers, cacheChunks int64 }{{1, 8, 64}, {16, 1, 64}, {24, 1, 8}, {3, 1, 0}} {
+		withRig(t, c.cacheChunks*chunkBytes, func(r *rig) {
+			var parts []*Partition
+			for range c.partitions {
+				p, _ := r.upload(64, batches...)
+				parts = append(parts, p)
+			}
+			var readers sync.WaitGroup
+			for _, p := range slices.Repeat(parts, int(c.readers)) {
+				readers.Go(func() {
+					for _, v := range batches {
+						time.Sleep(time.Millisecond)
+						out, err := read(p, plog.ReadIn{From: v.BaseOffset()})
+						if err != nil || !bytes.Equal(out.Parts[0], v) || r.Bytes() > max(c.cacheChunks, 2)*chunkBytes {
+							r.t.Errorf("%+v: offset %d: %v, with %d bytes cached", c, v.BaseOffset(), err, r.Bytes())
+						}
+					}
+				})
+			}
+			readers.Wait()
+			if want := c.partitions * 64 * int64(len(batches[0])); r.fetched.Load() != want {
+				r.t.Errorf("%+v: %d bytes were fetched for %d", c, r.fetched.Load(), want)
+			}
+		})
+	}
+}
+
+func TestOnlyASequentialReaderGetsChunksAhead(t *testing.T) {
+	withRig(t, 64*chunkBytes, func(r *rig) {
+		p, _ := r.upload(16, dense(16)...)
+		for offset, chunks := range []int{1, 1 + chunksAhead} {
+			out, err := read(p, plog.ReadIn{From: int64(offset)})
+			if time.Sleep(time.Second); err != nil || r.fetched.Load() != int64(chunks*4*out.Size) {
+				r.t.Errorf("after offset %d, %d bytes were fetched: %v", offset, r.fetched.Load(), err)
+			}
+		}
+	})
+}
+
+func TestAbandonedChunkGivesWay(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		p, _ := r.upload(16, dense(16)...)
+		for _, offset := range []int64{0, 8, 4} {
+			if out, err := read(p, plog.ReadIn{From: offset}); err != nil || !bytes.Equal(out.Parts[0], record(offset)) {
+				r.t.Errorf("offset %d: %v", offset, err)
+			}
+		}
+	})
+}
+
+func TestLossCostsOnlyItsOffsets(t *testing.T) {
+	withRig(t, 64*chunkBytes, func(r *rig) {
+		p, m := r.upload(48, dense(48)...)
+		r.objects[m.Objects[0].Log(m.ID)][7]++ // a base offset, which no batch's checksum covers
+		delete(r.objects, m.Objects[1].Log(m.ID))
+		for offset := range int64(48) {
+			_, err := read(p, plog.ReadIn{From: offset})
+			lost := offset < 4 || offset/16 == 1
+			if errors.Is(err, whole.ErrUnreachable) != lost ||
+				lost && !strings.Contains(err.Error(), m.Objects[offset/16].Log(m.ID)) {
+				r.t.Errorf("offset %d: %v", offset, err)
+			}
+		}
+		if offset, _, err := p.OffsetForTime(r.t.Context(), 20); err == nil {
+			r.t.Errorf("a time in the missing object leads to offset %d", offset)
+		}
+		time.Sleep(time.Second)
+		r.objects[m.Objects[0].Log(m.ID)][7]--
+		if _, err := read(p, plog.ReadIn{}); err != nil {
+			r.t.Errorf("after the object was mended: %v", err)
+		}
+	})
+}
+
+func TestHolesAndEmptyBatches(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		discarded := batch.View(batch.AppendEmpty(nil, 35, 39, 0))
+		p, _ := r.upload(64, record(2), record(34), discarded, record(40), batch.AppendEmpty(nil, 50, 51, 0))
+		for _, c := range []struct {
+			from int64
+			skip bool
+			want []batch.View
+		}{
+			{0, false, []batch.View{record(2)}},
+			{3, false, []batch.View{record(34), discarded, record(40)}},
+			{3, true, []batch.View{record(34), record(40)}},
+			{41, true, nil},
+			{52, false, nil},
+		} {
+			out, err := read(p, plog.ReadIn{From: c.from, SkipEmpty: c.skip, BytesMax: 1 << 20})
+			if err != nil || !bytes.Equal(slices.Concat(out.Parts...), slices.Concat(c.want...)) ||
+				out.OnlyEmpty != (c.want == nil) {
+				r.t.Errorf("from %d, skipping %t: %d bytes, %v", c.from, c.skip, out.Size, err)
+			}
+		}
+		for from, want := range map[int64]int64{0: 35, 36: 36, 52: 64} {
+			if got := p.IntactUntil(r.t.Context(), from); got != want {
+				r.t.Errorf("intact from %d until %d, want %d", from, got, want)
+			}
+		}
+	})
+}
