@@ -121,6 +121,9 @@ func (c *backupCmd) ask(ctx context.Context, method string) (*http.Response, err
 	case err != nil:
 		return nil, err
 	}
+	if resp.StatusCode == http.StatusMethodNotAllowed {
+		return nil, errors.Join(errors.New("the daemon is of a version without tiered storage"), resp.Body.Close())
+	}
 	if resp.StatusCode != http.StatusOK {
 		text, err := io.ReadAll(io.LimitReader(resp.Body, 4096))
 		return nil, errors.Join(fmt.Errorf("the daemon refuses: %s", strings.TrimSpace(string(text))), err, resp.Body.Close())

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sekali/export"
+	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -60,7 +61,20 @@ func (s *tieredSite) transfer(x *tools, from, to int) {
 	for b.next = from; b.next < to; {
 		ok(s.T, b.transfer(context.Background()))
 	}
-	x.must("tier", "status", "--wait", "1m")
+	s.uploaded(x)
+}
+
+// uploaded waits until nothing is due, in shorter steps than --wait takes.
+func (s *tieredSite) uploaded(x *tools) {
+	s.Helper()
+	until(s.T, func() error {
+		var got tierstatus.Status
+		code, out, errs := x.run("tier", "status", "--json")
+		if code != exitOK || json.Unmarshal([]byte(out), &got) != nil || got.DueBytes > 0 {
+			return errors.New(out + errs)
+		}
+		return nil
+	})
 }
 
 func (s *tieredSite) holds(x *tools, want int) {
@@ -211,7 +225,7 @@ func repairsKeepTheHistory(t *testing.T, s *tieredSite) {
 	s.offline(exitOK, "", repair...)
 	x = s.serve("short", -1)
 	x.must("tier", "claim", "--execute")
-	x.must("tier", "status", "--wait", "1m")
+	s.uploaded(x)
 	got := strings.Fields(x.must("consume", "bank", "--exit-at-end", "--partition", "0"))
 	if len(got) < 30 || got[0] != "0" || got[len(got)-1] != "59" {
 		t.Errorf("consumed %v", got)

@@ -621,6 +621,7 @@ var table = map[string]row{
 
 	"cmd/sekali": {
 		project: []string{
+			"internal/tier/tierbackup",
 			"internal/front", "internal/share",
 			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
 			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",

@@ -47,7 +47,7 @@ func Recover(ctx context.Context, bucket blob.Store, state *meta.State, log Log)
 	if err != nil {
 		return p, nil, err
 	}
-	best, bestSeq, nextSeq := p, int64(-1), p.Seq
+	best, bestSeq, nextSeq, latest := p, int64(-1), p.Seq, int32(-1)
 	for _, n := range names {
 		nextSeq = max(nextSeq, n.Seq+1)
 		if n.Seq < p.Seq && n.String() != p.Manifest {
@@ -62,12 +62,16 @@ func Recover(ctx context.Context, bucket blob.Store, state *meta.State, log Log)
 		if !found.Holds() {
 			found.Key = found.EmptyAt(max(p.Start, log.Start))
 		}
-		fits := err == nil && m.End >= log.Start && found.Epoch <= log.startEpoch()
-		if fits && (bestSeq < 0 || cmp.Or(cmp.Compare(found.Epoch, best.Epoch), cmp.Compare(n.Seq, bestSeq)) > 0) {
+		if err != nil || found.Epoch > log.startEpoch() {
+			continue
+		}
+		latest = max(latest, found.Epoch)
+		better := bestSeq < 0 || cmp.Or(cmp.Compare(found.Epoch, best.Epoch), cmp.Compare(n.Seq, bestSeq)) > 0
+		if better && m.End >= log.Start {
 			best, bestSeq = found, n.Seq
 		}
 	}
-	if bestSeq < 0 {
+	if bestSeq < 0 || best.Holds() && best.Epoch < latest { // only the other history reaches the log
 		return p, nil, nil
 	}
 	best.Seq = nextSeq
