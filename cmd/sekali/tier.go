@@ -61,7 +61,7 @@ func printTier(w io.Writer, s *tierstatus.Status) error {
 		fmt.Fprintln(w, "bucket       none")
 		return nil
 	}
-	backup := "none"
+	backup := "none known"
 	if b := s.Backup; b.Name != "" {
 		backup = cell(b.Name) + ", " + humanize.Time(time.UnixMilli(b.TimeMs))
 	}

@@ -101,11 +101,7 @@ func (s site) grow() {
 	secret := filepath.Join(dir, "secret")
 	s.sekali("cluster", "secret", "--out", secret)
 	s.ok(first.Stop(s.ctx))
-	found := []string{"cluster", "init", "--data", first.Dir, "--peer", first.Peer, "--cluster-secret-file", secret}
-	for _, setting := range s.settings(quickSweep) {
-		found = append(found, "--set", setting)
-	}
-	s.sekali(found...)
+	s.sekali("cluster", "init", "--data", first.Dir, "--peer", first.Peer, "--cluster-secret-file", secret)
 	s.revive(first)
 	join := func(_ *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
 		return append(localcluster.Serve(*binary, n.Dir, n.Addr, s.settings(quickSweep)...).Args,

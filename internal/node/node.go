@@ -89,6 +89,8 @@ type Node struct {
 	lost        chan struct{}
 	lose        sync.Once
 	cause       error // set before lost is closed
+
+	settling bool // it was opened by Settle and serves nobody
 }
 
 // Open locks the data directory, raises the start epoch, recovers the store, loads the coordinators and starts their

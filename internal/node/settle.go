@@ -17,6 +17,7 @@ const settleMax = time.Minute
 func Settle(ctx context.Context, c Config) (lock io.Closer, err error) {
 	c.Store.Clean.Off = true
 	n := newNode(c)
+	n.settling = true
 	if err = n.assemble(ctx); err == nil {
 		settling, cancel := clock.WithTimeout(ctx, n.clk, settleMax)
 		err = n.engine.Settle(settling)

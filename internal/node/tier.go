@@ -29,6 +29,9 @@ func (n *Node) admitTiered() error {
 
 // openTier comes before anything is served. Without tiered storage it fails if a topic has records in a bucket.
 func (n *Node) openTier() (err error) {
+	if n.settling {
+		return nil
+	}
 	set := n.cfg.Tier()
 	off := set.Off(n.Clustered())
 	if off == nil {
