@@ -33,12 +33,18 @@ type Config struct {
 	Generation func(context.Context) (int64, error)
 	// InCharge reports, without I/O, whether this node takes the periodic backups now.
 	InCharge func() bool
+	// Claimed reports, without I/O, whether the bucket is or was the cluster's, and so may hold its backups.
+	Claimed func() bool
 }
 
 // Service takes the backups of a node with tiered storage. Any goroutine may use it.
 type Service struct {
 	c    Config
 	turn chan struct{} // held during a backup into the bucket
+
+	// Run owns these.
+	discovered bool
+	begun      bool // a periodic backup has succeeded
 
 	mu     sync.Mutex
 	status tierstatus.Backup
@@ -67,31 +73,51 @@ func (s *Service) note(newest listed, err error) {
 	}
 }
 
-// Run takes the periodic backups until ctx ends.
+// Run takes the periodic backups until ctx ends. A new claim, as after a start, gets its first backup at once.
 func (s *Service) Run(ctx context.Context) {
-	if s.c.Interval <= 0 {
-		return
+	longest := retryMax
+	if s.c.Interval > 0 {
+		longest = min(longest, s.c.Interval)
 	}
-	usual := min(s.c.Interval, lookEvery)
+	usual := min(longest, lookEvery)
 	for pause := usual; clock.SleepUnless(s.c.Clock, pause, ctx.Done()); {
-		if err := s.takeIfDue(ctx); err != nil && ctx.Err() == nil {
-			pause = min(2*pause, retryMax, s.c.Interval)
-			s.c.Log.Warn("the backup into the bucket failed", "err", err, "retry", pause)
+		if err := s.tend(ctx); err != nil && ctx.Err() == nil {
+			pause = min(2*pause, longest)
+			s.c.Log.Warn("backups in the bucket are failing", "err", err, "retry", pause)
 		} else {
 			pause = usual
 		}
 	}
 }
 
-func (s *Service) takeIfDue(ctx context.Context) error {
-	if !s.c.InCharge() {
+func (s *Service) tend(ctx context.Context) error {
+	unread := s.discover(ctx)
+	if s.c.Interval <= 0 || !s.c.InCharge() {
 		s.note(listed{}, nil)
-		return nil
+		return unread
 	}
-	if !s.due(s.Status().TimeMs) {
-		return nil
+	if s.begun && !s.due(s.Status().TimeMs) {
+		return unread
 	}
 	_, err := s.take(ctx, true, func(int64, int64) {})
+	s.begun = s.begun || err == nil
+	return err
+}
+
+// discover learns, once, of the newest backup from before this start.
+func (s *Service) discover(ctx context.Context) error {
+	if s.discovered || !s.c.Claimed() {
+		return nil
+	}
+	if err := s.await(ctx); err != nil {
+		return err
+	}
+	defer func() { <-s.turn }()
+	all, err := list(ctx, s.c.Bucket)
+	if all = finished(all); len(all) > 0 {
+		s.note(all[len(all)-1], nil)
+	}
+	s.discovered = err == nil
 	return err
 }
 
@@ -129,7 +155,7 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 			}
 		}
 	}
-	if ifDue && !s.due(newest.TimeMs) { // another node, or an earlier start, has taken it
+	if ifDue && !s.due(newest.TimeMs) { // another node has taken it
 		return newest.String(), nil
 	}
 	stamp := tierformat.Stamp{Generation: generation, TimeMs: nameMs}

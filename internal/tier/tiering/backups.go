@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sekali/internal/blob"
+	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierbackup"
 )
@@ -18,6 +19,14 @@ func (s *Service) newBackups(objects blob.Store) *tierbackup.Service {
 		Bucket: objects, Inside: set.URL == "", Interval: time.Duration(set.BackupIntervalMs) * time.Millisecond,
 		Clock: s.c.Clock, Log: s.c.Log, Image: s.c.Image, Generation: s.Generation,
 		InCharge: func() bool { return s.Controls() && s.InUse() },
+		Claimed: func() bool {
+			state, err := s.state()
+			if err != nil {
+				return false
+			}
+			claimed, disowned := tier.Claimed(state)
+			return claimed || disowned
+		},
 	})
 }
 

@@ -1,0 +1,60 @@
+package tierbackup
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"sekali/internal/blob"
+	"sekali/internal/clock"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/plog"
+)
+
+type oneFile struct{}
+
+func (oneFile) Size() int64                  { return 1 }
+func (oneFile) Files(put plog.PutFile) error { return putBytes(put, "file", []byte("x")) }
+func (oneFile) Metadata() *meta.State        { return &meta.State{} }
+func (oneFile) Close()                       {}
+
+func TestSchedule(t *testing.T) {
+	var claimErr error
+	clk, generation, yes := clock.NewSim(5000), int64(9), func() bool { return true }
+	c := Config{Bucket: blob.NewDir(vfs.NewMem(), "/b"), Interval: time.Second, Clock: clk, InCharge: yes, Claimed: yes,
+		Log:        slog.New(slog.DiscardHandler),
+		Image:      func(context.Context) (Image, error) { return oneFile{}, nil },
+		Generation: func(context.Context) (int64, error) { return generation, claimErr }}
+	s := New(c)
+	newest := func(want string) {
+		t.Helper()
+		err := s.tend(t.Context())
+		at, _ := Find(t.Context(), c.Bucket, "")
+		if got := s.Status(); !errors.Is(err, claimErr) || got.Name != want || (got.Error == "") != (err == nil) ||
+			at.Prefix != "backups/"+want+"/" {
+			t.Fatalf("want %s: %+v, %s, %v", want, got, at, err)
+		}
+	}
+	newest("9-5000")
+	clk.Advance(time.Second / 2)
+	newest("9-5000")
+	clk.Advance(time.Second / 2)
+	claimErr = errors.New("the bucket is down")
+	newest("9-5000")
+	claimErr = nil
+	newest("9-6000")
+
+	c.Clock, generation = clock.NewSim(5900), 10 // a new owner, whose clock is behind
+	s = New(c)
+	newest("10-5900")
+
+	if err := blob.PutBytes(t.Context(), c.Bucket, "backups/11-1/unfinished", nil); err != nil {
+		t.Fatal(err)
+	}
+	c.Interval, generation = -1, 11
+	s = New(c)
+	newest("10-5900")
+}
