@@ -145,8 +145,8 @@ func (f *fetch) attempt() {
 		f.confirmRanges()
 	}
 	empty := len(f.parts) == 0 && f.cx.Sess == nil
-	cold := total == 0 && !failed && f.awaitDownloads()
-	done := failed || more || total >= f.minBytes && !cold || empty || f.c.s.clk.Mono() >= f.ends
+	ends, cold := f.deadline(total == 0 && !failed)
+	done := failed || more || total >= f.minBytes && !cold || empty || f.c.s.clk.Mono() >= ends
 	if done || f.c.draining.Load() || !f.c.s.parkings.enter(len(f.parts)) {
 		if cold {
 			f.failDownloads()
@@ -159,7 +159,7 @@ func (f *fetch) attempt() {
 		above[i] = f.parts[i].limit(f.committed)
 		f.parts[i].read.Release()
 	}
-	f.wait(above)
+	f.wait(above, ends)
 }
 
 // read reads all partitions in order. more: some limit of bytes cut what could be read, so waiting makes no sense.

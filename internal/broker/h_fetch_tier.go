@@ -10,16 +10,15 @@ import (
 // the time that clients allow a request on top of their wait.
 const downloadWait = 5 * time.Second
 
-// awaitDownloads keeps a Fetch without any records waiting while one of its partitions is being downloaded, and reports
-// whether that is so. Some clients take an empty response for the end of the partition.
-func (f *fetch) awaitDownloads() bool {
-	for i := range f.parts {
+// deadline returns when a Fetch must respond. One that has nothing to send while a partition is being downloaded (cold)
+// gets more time, since some clients take an empty response for the end of the partition.
+func (f *fetch) deadline(nothing bool) (ends time.Duration, cold bool) {
+	for i := 0; nothing && i < len(f.parts); i++ {
 		if f.parts[i].download != nil {
-			f.ends = max(f.ends, f.c.ident.Load().limitWait(f.slot.read+downloadWait))
-			return true
+			return max(f.ends, f.c.ident.Load().limitWait(f.slot.read+downloadWait)), true
 		}
 	}
-	return false
+	return f.ends, false
 }
 
 // failDownloads gives the partitions that are still being downloaded an error that clients retry (B11).

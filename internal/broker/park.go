@@ -2,6 +2,7 @@ package broker
 
 import (
 	"sync/atomic"
+	"time"
 
 	"sekali/internal/clock"
 	"sekali/plog"
@@ -34,7 +35,7 @@ func (k *parkings) leave(n int) { k.parts.Add(-int64(n)) }
 // wait parks the fetch: it wakes when what partition i lets its readers see passes above[i], or when an idle partition
 // of its session has more, or when a download ends. The caller holds the execution turn and looks at parked fetches
 // again before it gives the turn back, so no wake is lost.
-func (f *fetch) wait(above []int64) {
+func (f *fetch) wait(above []int64, ends time.Duration) {
 	k := &parking{c: f.c, waiters: make([]plog.Waiter, len(above)), cancels: make([]func(), 0, len(above))}
 	f.park = k
 	f.c.mu.Lock()
@@ -55,7 +56,7 @@ func (f *fetch) wait(above []int64) {
 	if f.cx.Sess != nil {
 		f.cx.Notify(k.wake)
 	}
-	k.timer = f.c.s.clk.AfterFunc(f.ends-f.c.s.clk.Mono(), k.wake)
+	k.timer = f.c.s.clk.AfterFunc(ends-f.c.s.clk.Mono(), k.wake)
 }
 
 // moved is a waiter's function: it marks and leaves. An error means that the log is gone; reading again tells.

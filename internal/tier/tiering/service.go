@@ -63,7 +63,8 @@ func (s Settings) Off(clustered bool) error {
 	case !s.Enabled:
 		return errors.New("tiered storage is off on this node: start it with remote.log.storage.system.enable=true")
 	case clustered && s.URL == "":
-		return errors.New("a cluster needs a bucket that all nodes reach: set sekali.tier.url on each")
+		return errors.New("a cluster needs a bucket that all nodes reach: set sekali.tier.url on each, and if the first " +
+			"was a single node, copy the content of its " + store.RemoteDir + " there")
 	}
 	return nil
 }
