@@ -17,6 +17,9 @@ import (
 
 const ledger = "ledger"
 
+// unthrottled lifts the limit on moves, which would decide the baseline's time.
+const unthrottled = "sekali.replica.move.bytes.per.second=8GiB"
+
 func (b *bench) copies(ctx context.Context) error {
 	return b.staged(ctx, func(s *stage) error {
 		replicas, restores := map[string]func() (float64, error){}, map[string]func() (float64, error){}
@@ -27,7 +30,7 @@ func (b *bench) copies(ctx context.Context) error {
 			if side == baseline {
 				t.local, settings, target = untiered, nil, append(s.s3.Flags(), url)
 			}
-			c, err := s.start(localcluster.Size, s.sekali(settings...))
+			c, err := s.start(localcluster.Size, s.sekali(append(settings, unthrottled)...))
 			if err != nil {
 				return err
 			}

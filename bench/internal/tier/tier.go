@@ -83,7 +83,7 @@ bucket's files may be in the page cache for both sides.
 - **Acks.** One producer sends 50 MB/s for %v to a single node with segments of 16 MiB. A record's time counts from when
   it was due to be sent.
 - **Copies.** The local retention is 5 %% of the topic. A new replica counts from the reassignment until it is in
-  sync, and a restore from S3 until its node serves. The baseline has tiering off.
+  sync, and a restore from S3 until its node serves. The baseline has tiering off. Moves are not throttled.
 - **Scale.** The baseline has a tenth of the data, in segments of 1 MiB. Memory is the peak of the node's anonymous
   pages while a consumer reads everything through a cache of 64 MiB.
 
