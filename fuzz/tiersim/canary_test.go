@@ -41,6 +41,7 @@ var plants = []struct{ rule, shows, name, file, right, wrong string }{
 	{"B7", "orphan", "a former owner's uploads stay", "takeover.go", "old.Restored", "@ && !PLANT"},
 	{"B8", "", "a newer claim is ignored", "claim.go", "!slices.Contains(c.Pending, o.Name)", "@ && !PLANT"},
 	{"B8", "", "a start makes no claim", "claim.go", "if !t.renewed.Load()", "@ && !PLANT"},
+	{"B8", "", "an older copy keeps the claim", "claim.go", "generationOf(c.Confirmed) > above", "(@ || PLANT)"},
 	{"B9", "", "the claim may be missing", "claim.go", "if !found", "@ && !PLANT"},
 	{"B9", "", "any bucket can be taken over", "takeover.go", "case all.holds", "@ && !PLANT"},
 	{"B10", "", "chunks are not verified", "tierformat/load.go", "!c.Intact(b)", "@ && !PLANT"},

@@ -204,6 +204,16 @@ func (c *cluster) elect() {
 
 // electUnclean elects a replica that lacks some of the tier, or has other records there.
 func (c *cluster) electUnclean() {
+	if c.w.rng.IntN(3) == 0 { // a deposed leader keeps a long tail, and its successor uploads those offsets
+		for range 20 {
+			c.appendBatch(-1)
+		}
+		c.elect()
+		for range 4 {
+			c.produce()
+		}
+		c.w.calmly(func() { c.w.must(c.leader().upload()) })
+	}
 	k := c.key()
 	i := slices.IndexFunc(c.nodes[:], func(n *node) bool { return n != nil && n.agreed < k.End })
 	if i < 0 || !k.Holds() || c.txnAcross(k.End) {

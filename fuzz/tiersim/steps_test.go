@@ -172,12 +172,15 @@ func (b slowBucket) Put(ctx context.Context, name string, body io.ReaderAt, size
 	return b.Store.Put(ctx, name, body, size)
 }
 
-// rival starts a second cluster on the prefix, or a copy of this one from before its last start.
+// rival starts a second cluster on the prefix, or a copy of this one from before its last start or upload.
 func (c *cluster) rival() {
 	w, n := c.w, c.leader()
 	other := &cluster{w: w, state: pick(w, c.state, &meta.State{}), rev: c.rev}
 	w.calmly(func() {
-		_, err := n.newTier(n.bucket).Check(n.ctx)
+		size, err := n.tier.Upload(n.ctx, n.partition())
+		if w.must(err); size == 0 {
+			_, err = n.newTier(n.bucket).Check(n.ctx)
+		}
 		w.must(err)
 		w.checkReadOnly(&node{c: other, ctx: n.ctx})
 	})
@@ -209,6 +212,8 @@ func (w *world) finish() {
 	c.commit()
 	w.wait()
 	c.allowRetention()
+	w.must(errors.Join(n.maintain(), n.upload()))
+	c.tick() // the active segment rolls; a former leader's failed upload of its records stays until they are published
 	w.must(n.maintain())
 	w.must(n.upload())
 	if b := n.tier.Due(c.state, n.partition()); b != (tier.Backlog{}) {

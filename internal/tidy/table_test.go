@@ -105,7 +105,16 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
-	"backup": {project: []string{"store", "plog", "meta", "internal/blob", "internal/tier/stored", "internal/vfs"}},
+	"backup":        {project: []string{"store", "plog", "meta", "internal/blob", "internal/tier/stored", "internal/vfs"}},
+	"internal/tier": {project: []string{"batch", "meta", "plog", "store", "internal/blob", "internal/tier/tierformat"}},
+
+	"internal/tier/tierformat": {project: []string{"batch", "index"}, third: []string{"github.com/cespare/xxhash"}},
+
+	"internal/tier/tierread": {
+		project: []string{"batch", "plog", "internal/clock", "internal/tier/tierformat", "internal/tier/whole"},
+		third:   []string{"github.com/dgraph-io/ristretto"},
+	},
+
 	"internal/tier/stored": {project: []string{
 		"internal/tier", "internal/tier/tierformat", "internal/blob", "store", "meta", "batch", "internal/checkpoint",
 		"internal/vfs",

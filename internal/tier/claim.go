@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,7 +19,7 @@ import (
 const ClaimKey = "tierclaim"
 
 // seqsPerGeneration puts the sequence numbers after a takeover above all that a former owner can reach.
-const seqsPerGeneration = 1_000_000_000
+const seqsPerGeneration = 100_000_000
 
 // ErrNotOwner means that the bucket was reached and may only be read. It comes wrapped, with the reason.
 var ErrNotOwner = errors.New("the bucket is read-only")
@@ -60,7 +61,7 @@ func (c claim) newest() int64 {
 // generationOf is 0 for a name that is no claim's.
 func generationOf(name string) int64 {
 	number, _, _ := strings.Cut(strings.TrimPrefix(name, tierformat.ClaimsPrefix), "-")
-	if n, err := strconv.ParseUint(number, 10, 32); err == nil {
+	if n, err := strconv.ParseUint(number, 10, 35); err == nil {
 		return int64(n)
 	}
 	return 0
@@ -84,7 +85,7 @@ func Claimed(state *meta.State) (claimed, disowned bool) {
 // renews the claim, or makes the very first.
 func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
 	if !t.renewed.Load() {
-		if err := t.renew(ctx, false); err != nil {
+		if err := t.renew(ctx, 0); err != nil {
 			return 0, err
 		}
 	}
@@ -92,47 +93,45 @@ func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
 	return generationOf(c.Confirmed), err
 }
 
-// verify compares the current claim with those in the bucket.
+// verify compares the claims in the bucket with the current one. Other nodes may renew that at any time, so the
+// metadata is read on both sides of the listing: all listed claims of this cluster are known after it.
 func (t *Tier) verify(ctx context.Context) (state *meta.State, c claim, err error) {
 	if state, _, err = t.c.Meta.Snapshot(ctx); err != nil {
 		return nil, c, err
 	}
-	err = retry(func() (err error) {
-		c = readClaim(state)
-		verdict := t.judge(ctx, state, c)
-		if !errors.Is(verdict, ErrNotOwner) {
-			return verdict
+	err = retry(func() error {
+		before := readClaim(state).Confirmed
+		listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+		if err != nil {
+			return err
 		}
-		before, _ := state.Get(ClaimKey)
+		var unfit error
+		if before == "" && !readClaim(state).Disowned {
+			unfit = t.judgeFirst(ctx, state)
+		}
 		if state, _, err = t.c.Meta.Snapshot(ctx); err != nil {
 			return err
 		}
-		if after, _ := state.Get(ClaimKey); after.Rev != before.Rev { // another node of this cluster is renewing it
+		c = readClaim(state)
+		if err = cmp.Or(t.judge(listed, before, c), unfit); err != nil && c.Confirmed != before {
 			return errChanged
 		}
-		return verdict
+		return err
 	})
 	return state, c, err
 }
 
-func (t *Tier) judge(ctx context.Context, state *meta.State, c claim) error {
-	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
-	if err != nil {
-		return err
-	}
+func (t *Tier) judge(listed []blob.Object, before string, c claim) error {
 	if c.Disowned {
 		return t.notOwner("was not claimed since a restore, detach or repair: run 'sekali tier claim'")
 	}
-	found := false
+	found := c.Confirmed == ""
 	for _, o := range listed {
-		if o.Name == c.Confirmed {
+		if o.Name == c.Confirmed || o.Name == before {
 			found = true
 		} else if generationOf(o.Name) >= max(generationOf(c.Confirmed), 1) && !slices.Contains(c.Pending, o.Name) {
 			return t.notOwner("is claimed by another cluster, or by a copy of this one (" + o.Name + ")")
 		}
-	}
-	if c.Confirmed == "" {
-		return t.judgeFirst(ctx, state)
 	}
 	if !found {
 		return t.notOwner("lacks this cluster's claim: check sekali.tier.url, and that all nodes reach the same place")
@@ -165,45 +164,53 @@ func (t *Tier) notOwner(why string) error {
 	return fmt.Errorf("%w: %s %s", ErrNotOwner, t.c.Bucket, why)
 }
 
-// renew lists, stores the next claim, puts it, and lists again. No two processes ever put the same name.
-func (t *Tier) renew(ctx context.Context, again bool) error {
+// renew verifies the claim, and goes on unless this start has made one and the generation is above the given one. It
+// stores the next claim, puts it, and lists again. No two processes ever put the same name.
+func (t *Tier) renew(ctx context.Context, above int64) error {
 	select {
 	case t.turn <- struct{}{}:
 		defer func() { <-t.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if t.renewed.Load() && !again {
-		return nil
-	}
+	recent := false
 	err := retry(func() error {
 		state, c, err := t.verify(ctx)
-		if err != nil || slices.Contains(c.Pending, t.pending) {
+		recent = t.renewed.Load() && generationOf(c.Confirmed) > above
+		if err != nil || recent || slices.Contains(c.Pending, t.pending) && generationOf(t.pending) > above {
 			return err
 		}
 		t.pending = t.claimName(c.newest() + 1)
 		c.Pending = append(c.Pending, t.pending)
 		return t.swap(ctx, state, c.op())
 	})
-	if err != nil {
+	if err != nil || recent {
 		return err
 	}
 	if err := t.putClaim(ctx, t.pending); err != nil {
 		return err
 	}
+	var outdated string
 	err = retry(func() error {
 		state, c, err := t.verify(ctx)
+		if err == nil && c.Confirmed == t.pending { // a swap with an unknown outcome has arrived
+			outdated = ""
+			return nil
+		}
 		i := slices.Index(c.Pending, t.pending)
-		if err != nil || i < 0 { // a later one may have been confirmed
+		if outdated = t.pending; err != nil || i < 0 { // a later one may have been confirmed
 			return err
 		}
-		c.Confirmed, c.Pending = t.pending, c.Pending[i+1:]
+		outdated, c.Confirmed, c.Pending = c.Confirmed, t.pending, c.Pending[i+1:]
 		return t.swap(ctx, state, c.op())
 	})
-	if err == nil {
-		t.renewed.Store(true)
+	if err != nil {
+		return err
 	}
-	return err
+	if t.renewed.Store(true); outdated != "" {
+		_ = t.c.Bucket.Delete(ctx, outdated) // it only keeps the listing short, and the sweep tries again
+	}
+	return nil
 }
 
 func (t *Tier) putClaim(ctx context.Context, name string) error {

@@ -3,6 +3,7 @@ package tier
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -49,16 +50,21 @@ func (t *Tier) findLost(ctx context.Context, v *view) (found tierformat.Key, err
 		}
 	}
 	slices.SortStableFunc(manifests, func(a, b tierformat.Name) int { return cmp.Compare(b.Seq, a.Seq) })
+	var damage error // it may be that of a failed upload, so it counts only if no other manifest fits
 	for _, n := range manifests {
 		m, err := tierformat.LoadNamed(ctx, t.c.Bucket, "", n.String())
+		if errors.Is(err, tierformat.ErrDamaged) {
+			damage = err
+			continue
+		}
 		if err != nil {
 			return found, err
 		}
 		if m = m.Within(v.key.Start, v.local.Start); m.End == v.local.Start {
 			found = tierformat.KeyOf(n.String(), m)
 			found.Seq = highest + 1
-			break
+			return found, nil
 		}
 	}
-	return found, nil
+	return found, damage
 }

@@ -31,7 +31,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 	if claimed, disowned := Claimed(state); !claimed && !disowned {
 		return n, nil
 	}
-	if err := t.renew(ctx, true); err != nil {
+	if err := t.renew(ctx, generationOf(readClaim(state).Confirmed)); err != nil {
 		return n, err
 	}
 	c, err := t.takeCensus(ctx)

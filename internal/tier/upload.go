@@ -170,7 +170,9 @@ func (t *Tier) publish(ctx context.Context, p Partition, began *view, m tierform
 	if err := t.put(ctx, k.Manifest, bytes.NewReader(encoded), int64(len(encoded))); err != nil {
 		return false, err
 	}
-	if _, err := t.Check(ctx); err != nil { // the bucket may have been emptied or taken over meanwhile
+	// The bucket may have been emptied or taken over meanwhile. And an older copy of the metadata must lose the claim,
+	// since its sweep would take these objects for orphans.
+	if err := t.renew(ctx, began.claim.newest()); err != nil {
 		return false, err
 	}
 	err = t.change(ctx, p, func(v *view) (tierformat.Key, error) {
