@@ -91,7 +91,7 @@ func call[R kmsg.Response](s *site, c *rawclient.Client, req kmsg.Request) R {
 func ask[R kmsg.Response](s *site, node int32, req kmsg.Request) R {
 	s.t.Helper()
 	c := s.dial(node)
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	return call[R](s, c, req)
 }
 
