@@ -55,7 +55,8 @@ func (c *cluster) open(fs *vfs.Mem, marks store.Marks, agreed int64) *node {
 		Dir: logDir, TopicID: partition.Topic, Config: n.policy.Config, FS: fs, Clock: w.clock, Shared: w.shared,
 		Replicated: true, LogStart: marks.Start, Recovery: marks.Recovery, Mark: marks.End, Persist: n.persist,
 		Tier: func() plog.TierMark {
-			return plog.TierMark{Known: n.known, Start: n.key.Start, End: n.key.End, Epoch: n.key.Epoch}
+			return plog.TierMark{Known: n.known, Start: n.key.Start, End: n.key.End, Epoch: n.key.Epoch,
+				Uploading: n.known && !n.key.Paused && n.policy.Tier.On}
 		},
 	})
 	w.must(err)

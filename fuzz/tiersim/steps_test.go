@@ -209,11 +209,12 @@ func (w *world) finish() {
 	for _, pid := range c.openTxns() {
 		c.endTxn(pid)
 	}
+	c.appendBatch(-1) // what a failed upload has left is dead only after the next one
 	c.commit()
 	w.wait()
 	c.allowRetention()
 	w.must(errors.Join(n.maintain(), n.upload()))
-	c.tick() // the active segment rolls; a former leader's failed upload of its records stays until they are published
+	c.tick() // the active segment rolls
 	w.must(n.maintain())
 	w.must(n.upload())
 	if b := n.tier.Due(c.state, n.partition()); b != (tier.Backlog{}) {
