@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -118,6 +119,38 @@ func TestQueueAcknowledgements(t *testing.T) {
 	d.Inject(sekalitest.Rule{Request: kmsg.ShareAcknowledge, Do: sekalitest.LoseAnswer})
 	d.fails(d.db.Reject(d.ctx, again[1]), sekali.ErrUnknownOutcome)
 	d.drained()
+}
+
+// post is finish over HTTP.
+func (d *desk) post(output string, receipt sekali.Receipt) {
+	d.t.Helper()
+	body := fmt.Sprintf(`{"accept": [%q], "writes": [{"topic": "out", "records": [{"value": %q}]}]}`, receipt, output)
+	req, err := http.NewRequestWithContext(d.ctx, http.MethodPost, d.URL()+"/v1/writes", strings.NewReader(body))
+	d.must(err)
+	req.Header, req.Close = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {output}}, true
+	resp, err := http.DefaultClient.Do(req)
+	d.must(err)
+	defer resp.Body.Close()
+	if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+		d.t.Fatalf("%s", text)
+	}
+}
+
+func TestQueueAfterTransactionalIDsExpire(t *testing.T) {
+	d := openDesk(t, sekalitest.Set("transactional.id.expiration.ms", "2000"))
+	d.put(0, "a", "b")
+	d.post("A", d.take("a:1")[0])
+	d.await("the ids to expire", func() bool {
+		ids, err := d.admin.ListTransactions(d.ctx, nil, nil)
+		return err == nil && len(ids) == 0
+	})
+	receipt := d.take("b:1")[0]
+	err := d.w.Transact(d.ctx, func(tx *sekali.Tx) error { return tx.Accept(d.ctx, receipt) })
+	if d.fails(err, sekali.ErrFenced); errors.Is(err, sekali.ErrUnknownOutcome) {
+		t.Errorf("nothing was claimed, but: %v", err)
+	}
+	d.post("B", receipt)
+	d.drained("A", "B")
 }
 
 func TestQueueOutputNeedsItsClaim(t *testing.T) {

@@ -13,6 +13,7 @@ func TestQueueCommands(t *testing.T) {
 	x.must("topic", "create", "t", "-p", "1")
 	x.fill("t", 1, 6)
 	x.prints("consume t --queue q -n 2", "0 1")
+	x.refused("needs --queue", words("consume t --group q -e")...)
 
 	client, err := front.Connect(t.Context(), front.Remote{Addrs: []string{x.d.addr}})
 	ok(t, err)

@@ -171,7 +171,7 @@ func (c Caller) send(ctx context.Context, addr string, req kmsg.Request, wait ti
 	if key := kmsg.Key(req.Key()); (key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge) && k.versions[req.Key()] == 0 {
 		c.c.conns.discard(k)
 		return nil, &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported,
-			Message: "the broker at " + addr + " has no queues; upgrade every node"}
+			Message: "a node runs a release that has no queues; upgrade every node"}
 	}
 	if req.GetVersion() == 0 {
 		req.SetVersion(min(req.MaxVersion(), k.versions[req.Key()]))

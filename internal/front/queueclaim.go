@@ -33,20 +33,21 @@ func (tx *Tx) accept(ctx context.Context, member string, receipts []Receipt) err
 	}
 	all, err := gather(receipts)
 	if len(all) > 0 {
-		t.begun, t.filled = true, true
-		err = tx.caller.claim(ctx, &t.w.producer, member, all)
+		t.begun = true
+		err = tx.caller.claim(ctx, &t.w.producer, member, all, &t.filled)
 	}
 	return t.doom(err).orNil()
 }
 
-// claim stages receipts in a producer's transaction. A request has one group, and each partition once.
-func (c Caller) claim(ctx context.Context, by *producer, member string, all []held) *Error {
+// claim stages receipts in a producer's transaction. A request has one group, and each partition once. It sets filled
+// if an attempt may have staged some.
+func (c Caller) claim(ctx context.Context, by *producer, member string, all []held, filled *bool) *Error {
 	for len(all) > 0 {
 		n := 1
 		for n < len(all) && all[n].Group == all[0].Group && all[n].TP != all[n-1].TP {
 			n++
 		}
-		if err := c.claimTogether(ctx, by, member, all[:n]); err != nil {
+		if err := c.claimTogether(ctx, by, member, all[:n], filled); err != nil {
 			return err
 		}
 		all = all[n:]
@@ -54,7 +55,7 @@ func (c Caller) claim(ctx context.Context, by *producer, member string, all []he
 	return nil
 }
 
-func (c Caller) claimTogether(ctx context.Context, by *producer, member string, all []held) *Error {
+func (c Caller) claimTogether(ctx context.Context, by *producer, member string, all []held, filled *bool) *Error {
 	key := groupKey(all[0].Group)
 	req := &kmsg.TxnOffsetCommitRequest{Version: 6, TransactionalID: *by.txnID, ProducerID: by.pid,
 		ProducerEpoch: by.epoch, Group: key.name, MemberID: member, Generation: 1}
@@ -69,7 +70,7 @@ func (c Caller) claimTogether(ctx context.Context, by *producer, member string, 
 		t.Partitions = append(t.Partitions, p)
 	}
 	err := c.c.retry(ctx, func() *Error {
-		return coordinate(ctx, c, key, req, func(resp *kmsg.TxnOffsetCommitResponse) (err *Error) {
+		err := coordinate(ctx, c, key, req, func(resp *kmsg.TxnOffsetCommitResponse) (err *Error) {
 			partitions := 0
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
@@ -83,6 +84,8 @@ func (c Caller) claimTogether(ctx context.Context, by *producer, member string, 
 			}
 			return err
 		})
+		*filled = *filled || !err.is(ErrFenced)
+		return err
 	})
 	switch {
 	case err.hasCode(kerr.IllegalGeneration, kerr.GroupIDNotFound, kerr.UnknownMemberID), err.is(ErrNotFound):
@@ -113,7 +116,7 @@ func (c Caller) PrepareAccepting(ctx context.Context, id string, owner twophase.
 	if err != nil {
 		return twophase.Token{}, err
 	}
-	failed = c.claim(ctx, &producer{pid: token.PID, epoch: token.Epoch, txnID: &id}, share.ClaimMember, all)
+	failed = c.claim(ctx, &producer{pid: token.PID, epoch: token.Epoch, txnID: &id}, share.ClaimMember, all, new(bool))
 	if failed == nil {
 		return token, nil
 	}

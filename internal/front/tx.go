@@ -75,7 +75,7 @@ func (t *transaction) doom(err *Error) *Error {
 	case t.w.own: // nobody else has the id, and a repeat gets a new epoch
 		err = errorf(ErrUnavailable, "the transaction was aborted, probably by its timeout of %v", ownTimeout)
 	default:
-		err.Message += " (another writer has taken the id, or the transaction has timed out)"
+		err.Message += " (another writer has taken the id, the idle id has expired, or the transaction has timed out)"
 	}
 	t.failed = err
 	return err

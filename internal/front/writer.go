@@ -108,7 +108,7 @@ func (c Caller) Recover(ctx context.Context, id string, timeout time.Duration,
 }
 
 // Transact runs fn in a transaction with one of the node's own ids, which times out after 10 s. It needs a client of a
-// node in this process.
+// node in this process. If the id has expired since its last use, the first step fails and fn runs a second time.
 func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 	if c.c.local == nil {
 		return errorf(ErrInvalid, "only a node has transactional ids of its own")
@@ -119,15 +119,22 @@ func (c Caller) Transact(ctx context.Context, fn func(*Tx) error) error {
 	}
 	defer c.c.writers.giveBack(lent)
 	c.as.Reserved = true
-	w := lent.item
-	if w == nil || w.owed != nil || w.stale || w.ended != nil {
-		w = c.newWriter(fmt.Sprintf("%s%d.%d", ReservedIDs, c.c.local.Node, lent.n), ownTimeout)
-		if _, err := w.init(ctx); err != nil {
+	if w := lent.item; w != nil && w.owed == nil && !w.stale && w.ended == nil {
+		w.caller = c
+		filled := false
+		err := w.Transact(ctx, func(tx *Tx) error {
+			defer func() { filled = tx.t.filled }()
+			return fn(tx)
+		})
+		if filled || !w.stale {
 			return err
 		}
-		w.own, lent.item = true, w
 	}
-	w.caller = c
+	w := c.newWriter(fmt.Sprintf("%s%d.%d", ReservedIDs, c.c.local.Node, lent.n), ownTimeout)
+	if _, err := w.init(ctx); err != nil {
+		return err
+	}
+	w.own, lent.item = true, w
 	return w.Transact(ctx, fn)
 }
 

@@ -30,8 +30,8 @@ func (s *Handlers) JoinGroup(r *api.Request) kmsg.Response {
 	s.engine.Groups().Join(in, func(out group.JoinOut, code *kerr.Error) {
 		if code == kerr.InconsistentGroupProtocol { // the response has no room for a reason
 			s.complaints.Warn("group member rejected", "group", api.Clip(in.Group), "client_id", api.Clip(in.ClientID),
-				"reason", "Its protocol type or assignors do not match the group's, or the group uses the consumer "+
-					"protocol and group.consumer.migration.policy is disabled.")
+				"reason", "Its protocol type or assignors do not match the group's, the group is a share group, or it "+
+					"uses the consumer protocol and group.consumer.migration.policy is disabled.")
 		}
 		answer(api.JoinAnswer(req, &out, code))
 	})

@@ -213,6 +213,9 @@ func fatal(fetches kgo.Fetches) error {
 		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):
 		case ofGroup && (!coded || code.Retriable || rebalanced(code)):
 		case code == kerr.NotLeaderForPartition, code == kerr.FencedLeaderEpoch, code == kerr.UnknownLeaderEpoch:
+		case code == kerr.InconsistentGroupProtocol:
+			return fmt.Errorf("%s: the group is a queue, which needs --queue, or its members use another protocol or "+
+				"assignor; see: sekali group list", code.Message)
 		case f.Topic == "":
 			return f.Err
 		case code == kerr.UnknownTopicOrPartition, code == kerr.UnknownTopicID:
