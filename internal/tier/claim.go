@@ -214,5 +214,9 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 }
 
 func (t *Tier) putClaim(ctx context.Context, name string) error {
-	return blob.PutBytes(ctx, t.c.Bucket, name, []byte("A sekali cluster owns this prefix. Do not delete this.\n"))
+	return blob.PutBytes(ctx, t.c.Bucket, name, []byte(t.claimText()))
+}
+
+func (t *Tier) claimText() string {
+	return "A sekali cluster owns this prefix. Do not delete this.\ncluster.id=" + t.c.ClusterID + "\n"
 }

@@ -87,3 +87,23 @@ func TestStrangersLeaveEachOthersObjects(t *testing.T) {
 		succeeds(t, err)
 	}
 }
+
+// The sweep of a restored cluster deletes all that it does not know, so a wrong URL must not pass for its own bucket.
+func TestOnlyARestoreOfTheSameClusterTakesOver(t *testing.T) {
+	for _, name := range []string{tierformat.Object{}.Log(tierformat.ID{}), "backups/1-1/sekali.backup"} {
+		bucket := blob.NewDir(vfs.NewMem(), "/bucket")
+		restored := func(id string) error {
+			c := newCluster(t, bucket)
+			c.ClusterID = id
+			_, err := c.Meta.Txn(t.Context(), nil, []meta.Op{Disown(true)})
+			succeeds(t, err)
+			return New(c).TakeOver(t.Context())
+		}
+		succeeds(t, restored("production"))
+		succeeds(t, blob.PutBytes(t.Context(), bucket, name, []byte(name)))
+		if err := restored("staging"); err == nil || !strings.Contains(err.Error(), "another id") {
+			t.Errorf("a takeover of %s by another cluster: %v", name, err)
+		}
+		succeeds(t, restored("production"))
+	}
+}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
+	"sekali/meta"
 )
 
 // TakeOver makes this cluster the owner of the bucket, and any other read-only. It may be repeated.
@@ -19,6 +21,9 @@ func (t *Tier) TakeOver(ctx context.Context) error {
 	_, err := t.Check(ctx)
 	return err
 }
+
+// LastTakeover returns the generation at which the cluster last took the bucket over, or 0.
+func LastTakeover(state *meta.State) int64 { return readClaim(state).Taken }
 
 func (t *Tier) outbid(ctx context.Context) error {
 	state, _, err := t.c.Meta.Snapshot(ctx)
@@ -74,6 +79,30 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 			"are lost, turn tiering off for their topics first", t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
 		return fmt.Errorf("%s holds the topics of another cluster: give each cluster a prefix of its own", t.c.Bucket)
+	case t.c.ClusterID == "":
+		return nil
+	case len(listed) == 0:
+		if listed, err = t.c.Bucket.List(ctx, tierformat.BackupsPrefix); len(listed) == 0 {
+			return err
+		}
 	}
-	return nil
+	return t.recogniseClaim(ctx)
+}
+
+// recogniseClaim rejects a bucket that only other clusters have claimed. A restored directory keeps its cluster id.
+func (t *Tier) recogniseClaim(ctx context.Context) error {
+	claims, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+	if len(claims) == 0 {
+		return err
+	}
+	for _, o := range claims {
+		text, err := blob.GetAll(ctx, t.c.Bucket, o.Name)
+		if errors.Is(err, blob.ErrNotFound) { // it was renewed
+			return errChanged
+		}
+		if err != nil || string(text) == t.claimText() {
+			return err
+		}
+	}
+	return fmt.Errorf("%s holds the data of a cluster with another id: check sekali.tier.url", t.c.Bucket)
 }

@@ -37,6 +37,7 @@ type Config struct {
 	Topics func(*meta.State) (map[[16]byte]bool, error)
 	Now    func() int64 // wall milliseconds, as deletion may believe them
 
+	ClusterID  string        // optional: goes into each claim, so that no other cluster takes the bucket over
 	Random     func() uint64 // optional
 	ChunkBytes int64         // optional
 }

@@ -31,6 +31,8 @@ type Config struct {
 	Image func(context.Context) (Image, error)
 	// Generation returns that of the claim, or why this node must not write to the bucket.
 	Generation func(context.Context) (int64, error)
+	// Takeover returns, without I/O, the generation of the last takeover. Backups below it are a former owner's.
+	Takeover func() int64
 	// InCharge reports, without I/O, whether this node takes the periodic backups now.
 	InCharge func() bool
 	// Claimed reports, without I/O, whether the bucket is or was the cluster's, and so may hold its backups.
@@ -42,12 +44,11 @@ type Service struct {
 	c    Config
 	turn chan struct{} // held during a backup into the bucket
 
-	// Run owns these.
-	discovered bool
-	begun      bool // a periodic backup has succeeded
+	discovered bool // Run owns it
 
-	mu     sync.Mutex
-	status tierstatus.Backup
+	mu         sync.Mutex
+	status     tierstatus.Backup
+	generation int64 // of that backup
 }
 
 // New starts nothing.
@@ -67,13 +68,15 @@ func (s *Service) note(newest listed, err error) {
 	defer s.mu.Unlock()
 	if newest.finished {
 		s.status.Name, s.status.TimeMs = newest.String(), min(newest.TimeMs, s.c.Clock.Wall())
+		s.generation = newest.Generation
 	}
 	if s.status.Error = ""; err != nil {
 		s.status.Error = err.Error()
 	}
 }
 
-// Run takes the periodic backups until ctx ends. A new claim, as after a start, gets its first backup at once.
+// Run takes the periodic backups until ctx ends. A takeover gets one at once. A start does not, or a node that keeps
+// restarting would push out the backups from before its trouble.
 func (s *Service) Run(ctx context.Context) {
 	longest := retryMax
 	if s.c.Interval > 0 {
@@ -96,11 +99,13 @@ func (s *Service) tend(ctx context.Context) error {
 		s.note(listed{}, nil)
 		return unread
 	}
-	if s.begun && !s.due(s.Status().TimeMs) {
+	s.mu.Lock()
+	newest := tierformat.Stamp{Generation: s.generation, TimeMs: s.status.TimeMs}
+	s.mu.Unlock()
+	if !s.due(newest) {
 		return unread
 	}
 	_, err := s.take(ctx, true, func(int64, int64) {})
-	s.begun = s.begun || err == nil
 	return err
 }
 
@@ -122,9 +127,9 @@ func (s *Service) discover(ctx context.Context) error {
 }
 
 // due also holds for a time far ahead: a clock that was once wrong must not end the backups.
-func (s *Service) due(lastMs int64) bool {
-	age := s.c.Clock.Wall() - lastMs
-	return lastMs == 0 || max(age, -age) >= s.c.Interval.Milliseconds()
+func (s *Service) due(last tierformat.Stamp) bool {
+	age := s.c.Clock.Wall() - last.TimeMs
+	return last.TimeMs == 0 || last.Generation < s.c.Takeover() || max(age, -age) >= s.c.Interval.Milliseconds()
 }
 
 // Take puts a backup into the bucket and returns its name. progress gets the bytes read, and about how many there are.
@@ -150,12 +155,13 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 	nameMs := s.c.Clock.Wall() // above all others, whatever the clocks say
 	for _, b := range all {
 		if b.Generation == generation {
-			if nameMs = max(nameMs, b.TimeMs+1); b.finished {
-				newest = b
-			}
+			nameMs = max(nameMs, b.TimeMs+1)
+		}
+		if b.finished {
+			newest = b
 		}
 	}
-	if ifDue && !s.due(newest.TimeMs) { // another node has taken it
+	if ifDue && !s.due(newest.Stamp) { // another node has taken it
 		return newest.String(), nil
 	}
 	stamp := tierformat.Stamp{Generation: generation, TimeMs: nameMs}

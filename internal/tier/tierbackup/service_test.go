@@ -23,10 +23,12 @@ func (oneFile) Close()                       {}
 
 func TestSchedule(t *testing.T) {
 	var claimErr error
+	var takeover int64
 	clk, generation, yes := clock.NewSim(5000), int64(9), func() bool { return true }
 	c := Config{Bucket: blob.NewDir(vfs.NewMem(), "/b"), Interval: time.Second, Clock: clk, InCharge: yes, Claimed: yes,
 		Log:        slog.New(slog.DiscardHandler),
 		Image:      func(context.Context) (Image, error) { return oneFile{}, nil },
+		Takeover:   func() int64 { return takeover },
 		Generation: func(context.Context) (int64, error) { return generation, claimErr }}
 	s := New(c)
 	newest := func(want string) {
@@ -47,7 +49,11 @@ func TestSchedule(t *testing.T) {
 	claimErr = nil
 	newest("9-6000")
 
-	c.Clock, generation = clock.NewSim(5900), 10 // a new owner, whose clock is behind
+	generation = 10 // a restart
+	s = New(c)
+	newest("9-6000")
+
+	c.Clock, takeover = clock.NewSim(5900), 10 // a new owner, whose clock is behind
 	s = New(c)
 	newest("10-5900")
 

@@ -19,6 +19,13 @@ func (s *Service) newBackups(objects blob.Store) *tierbackup.Service {
 		Bucket: objects, Inside: set.URL == "", Interval: time.Duration(set.BackupIntervalMs) * time.Millisecond,
 		Clock: s.c.Clock, Log: s.c.Log, Image: s.c.Image, Generation: s.Generation,
 		InCharge: func() bool { return s.Controls() && s.InUse() },
+		Takeover: func() int64 {
+			state, err := s.state()
+			if err != nil {
+				return 0
+			}
+			return tier.LastTakeover(state)
+		},
 		Claimed: func() bool {
 			state, err := s.state()
 			if err != nil {

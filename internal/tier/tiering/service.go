@@ -82,7 +82,8 @@ func Open(c Config) (_ *Service, err error) {
 	objects = &paced{Store: s.bucket, settings: c.Settings, clk: c.Clock}
 	objects = stored.Bucket(c.FS, c.Store.Dir(), objects)
 	s.backups = s.newBackups(objects)
-	s.core = tier.New(tier.Config{Bucket: objects, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now})
+	s.core = tier.New(tier.Config{Bucket: objects, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
+		ClusterID: c.Store.ClusterID()})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
 		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() }})
 	if err != nil {
