@@ -32,8 +32,9 @@ type checkCmd struct {
 	Yes    bool     `name:"yes" short:"y" help:"Repair without asking."`
 	JSON   bool     `name:"json" help:"JSON instead of a table."`
 
-	Tier     bool `name:"tier" help:"Also read every object of the tiered topics from the bucket."`
-	KafkaEnv bool `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
+	Tier       bool `name:"tier" help:"Also read every object of the tiered topics from the bucket."`
+	AcceptLoss bool `name:"accept-data-loss" help:"Repair tiered topics although the bucket lacks their records."`
+	KafkaEnv   bool `name:"kafka-env" help:"Also read KAFKA_* variables, as the daemon does with this flag."`
 }
 
 // Run checks the directory. Its exit codes are 0 clean, 1 damage, 2 could not run.
@@ -78,6 +79,7 @@ func (c *checkCmd) run(s streams) (code int, err error) {
 		_, err := metacheck.Inspect(dir)
 		return err
 	}
+	o.AcceptLoss = c.AcceptLoss
 	o.ReadBucket, o.OpenBucket = c.Tier, func() (blob.Store, error) { return openBucket(conf, "") }
 	rep, err := fsck.Check(o)
 	if err != nil {

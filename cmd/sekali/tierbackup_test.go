@@ -182,6 +182,35 @@ func TestDamageBesideATier(t *testing.T) {
 	missingObjectsAreNamed(t, s)
 }
 
+func TestARepairTakesUploadedSegmentsFromTheBucket(t *testing.T) {
+	s := newTieredSite(t)
+	s.begin().d.stop(t)
+	damaged := s.glob("data/bank-0/*.log")[1]
+	b, err := os.ReadFile(damaged)
+	ok(t, err)
+	clear(b[100:400])
+	ok(t, os.WriteFile(damaged, b, 0o600))
+	ok(t, os.Remove(s.glob("data/bank-1/*.log")[1]))
+	ok(t, os.Truncate(s.glob("data/bank-2/*.log")[0], 200))
+	repair := []string{"check", "--repair", "--yes", s.in("data"), s.setURL()}
+	s.offline(exitFailed, "--accept-data-loss", repair[:4]...)
+	s.offline(exitFailed, "LOST", "check", "--repair", "--accept-data-loss", s.in("data")) // not confirmed
+	s.offline(exitOK, "download", repair...)
+	x := s.serve("data", -1)
+	s.holds(x, 30)
+	x.d.stop(t)
+
+	ok(t, os.RemoveAll(s.in("data/bank-0")))
+	s.offline(exitFailed, "download", repair...)
+	s.offline(exitOK, "LOST", repair...) // the active segment
+	x = s.serve("data", -1)
+	got := strings.Fields(x.must("consume", "bank", "--exit-at-end", "--partition", "0"))
+	if len(got) < 20 || got[len(got)-1] != fmt.Sprint(len(got)-1) {
+		t.Errorf("consumed %v", got)
+	}
+	x.d.stop(t)
+}
+
 func missingObjectsAreNamed(t *testing.T, s *tieredSite) {
 	objects := s.glob("bucket/segments/*/0/*.log")
 	b, err := os.ReadFile(objects[0])
@@ -203,10 +232,28 @@ func missingObjectsAreNamed(t *testing.T, s *tieredSite) {
 	x.d.stop(t)
 }
 
+func theRightBucketBringsTheHistoryBack(s *tieredSite) {
+	x := s.serve("short", -1)
+	x.must("tier", "claim", "--execute")
+	x.must("topic", "alter", "bank", "--set", "remote.storage.enable=true")
+	until(s.T, func() error {
+		if _, out, errs := x.run("consume", "bank", "--exit-at-end"); len(strings.Fields(out)) != 3*40 {
+			return errors.New(out + errs)
+		}
+		return nil
+	})
+	x.d.stop(s.T)
+}
+
 func repairsKeepTheHistory(t *testing.T, s *tieredSite) {
 	repair := []string{"check", "--repair", "--yes", s.in("short"), s.setURL()}
 	ok(t, errors.Join(os.RemoveAll(s.in("short/"+meta.LogName)), os.RemoveAll(s.in("short/"+meta.SnapshotName))))
 	s.offline(exitFailed, "sekali.tier.url is not set", repair[:4]...)
+	wrong := "--set=sekali.tier.url=file://" + s.in("elsewhere")
+	s.offline(exitFailed, "--accept-data-loss", "check", "--repair", "--yes", s.in("short"), wrong)
+	s.offline(exitOK, "BEGINS AT OFFSET", "check", "--repair", "--yes", s.in("short"), wrong, "--accept-data-loss")
+	theRightBucketBringsTheHistoryBack(s)
+	ok(t, errors.Join(os.RemoveAll(s.in("short/"+meta.LogName)), os.RemoveAll(s.in("short/"+meta.SnapshotName))))
 	s.offline(exitOK, "bank-2 has the offsets 0 to", repair...)
 	x := s.serve("short", -1)
 	s.holds(x, 40)

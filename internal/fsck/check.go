@@ -35,6 +35,8 @@ type Options struct {
 	// needed for ReadBucket, which verifies every object, and where metadata is lost.
 	OpenBucket func() (blob.Store, error)
 	ReadBucket bool
+	// AcceptLoss lets a repair give up records that the bucket has, or that the right bucket may have.
+	AcceptLoss bool
 
 	// Progress in bytes of log; each may be nil. Any goroutine may call Read.
 	Begin func(total int64)
@@ -45,7 +47,7 @@ type Options struct {
 // Check verifies the directory and changes nothing. Damage is in the report; an error means that it could not be done.
 func Check(o Options) (*Report, error) {
 	k := checker{fs: o.FS, dir: path.Clean(o.Dir), conf: o.Config, only: o.Only, bar: progress{o.Begin, o.Read, o.End}}
-	k.readBucket = o.ReadBucket
+	k.readBucket, k.acceptLoss = o.ReadBucket, o.AcceptLoss
 	if o.OpenBucket != nil {
 		k.bucket, k.bucketErr = o.OpenBucket()
 	}
@@ -184,9 +186,10 @@ type checker struct {
 	bucket     blob.Store // nil: the default one
 	bucketErr  error
 	readBucket bool
+	acceptLoss bool
 
 	metaLost bool // the metadata is damaged or ends too early: a start is refused
-	stuck    bool // and it cannot be repaired yet, so no partition may be
+	stuck    bool // something must come from the bucket before any partition is repaired
 
 	// As the next start will read them; nil: cannot be read.
 	recovery, starts, marks, cleaned, highs store.Offsets
@@ -232,6 +235,7 @@ func (k *checker) check() (*Report, error) {
 	}
 	k.transactions(parts)
 	k.keepInDoubt(parts)
+	k.refetch(parts)
 	k.bridgeTiers(parts)
 	rep := &Report{fix: k.fix, ring: k.ring, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),
 		Partitions: []*Partition{}}

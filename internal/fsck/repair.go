@@ -49,6 +49,7 @@ type repair struct {
 	oldEnd   int64 // up to here offsets are not given out again
 	newEnd   int64 // where the log ends as it was read, what breaches cover included
 	newStart int64 // the log start is raised to it; -1: it stays
+	tierEnd  int64 // the bucket stands in for what a raised start drops below it
 
 	id      store.TopicID // written into partition.metadata; zero: it stays
 	gone    bool          // the directory is missing and made anew
@@ -216,8 +217,10 @@ func (r *repair) describe(w io.Writer) {
 			r.path(store.TopicIDFile))
 	}
 	if r.newStart >= 0 {
-		fmt.Fprintf(w, "  raise the log start from %d to %d\n  LOST: %s\n", r.start, r.newStart,
-			span(r.start, r.newStart-1))
+		fmt.Fprintf(w, "  raise the log start from %d to %d\n", r.start, r.newStart)
+		if r.newStart > r.tierEnd {
+			fmt.Fprintf(w, "  LOST: %s\n", span(max(r.start, r.tierEnd), r.newStart-1))
+		}
 	}
 	r.describeBreaches(w)
 	for _, s := range r.shrunk {

@@ -52,7 +52,8 @@ func (k *checker) mendMeta(names []string) error {
 	ops = append(ops, epochAbove(s, k.marks[store.MetaPlace])...)
 	tierOps, tierNotes, err := k.salvageTiers(s.After.With(meta.Change{Rev: s.Last() + 1, Ops: ops}), names)
 	if err != nil {
-		k.damage(meta.LogName, -1, ruleTier, "its repair needs the bucket of the tiered topics: "+err.Error(), giveBucket)
+		k.damage(meta.LogName, -1, ruleTier, "its repair needs the bucket of the tiered topics: "+err.Error(),
+			giveBucket+orAcceptLoss)
 		k.stuck = true
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/blob"
 	"sekali/internal/checkpoint"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
@@ -34,22 +35,30 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 	if err != nil || !listed && !inside && !stored.InUse(state) {
 		return nil, nil, err
 	}
-	if k.bucketErr != nil || k.bucket == nil && !inside {
+	if k.bucketErr != nil || k.bucket == nil && !inside && !k.acceptLoss {
 		return nil, nil, cmp.Or(k.bucketErr, errors.New("sekali.tier.url is not set"))
 	}
 	bucket, tiered := stored.Bucket(k.fs, k.dir, k.bucket), map[string]bool{}
+	var gaps tierGaps
 	for _, name := range names {
 		log, ok := k.localLog(name)
 		if !ok {
 			continue
 		}
 		t, keyOps, err := stored.Recover(context.Background(), bucket, state, log)
+		if err == nil {
+			err = gaps.note(bucket, t, log, len(keyOps) > 0, isTiered(state, log.TP.Topic))
+		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", name, err)
 		}
 		ops = append(ops, keyOps...)
 		if topic := log.TP.Topic; t.Holds() {
-			notes = append(notes, fmt.Sprintf("%s has the offsets %d to %d in %s", name, t.Start, t.End-1, bucket))
+			note := fmt.Sprintf("%s has the offsets %d to %d in %s", name, t.Start, t.End-1, bucket)
+			if len(keyOps) == 0 {
+				note = fmt.Sprintf("%s CANNOT BE READ UP TO OFFSET %d from %s", name, log.Start, bucket)
+			}
+			notes = append(notes, note)
 			if !tiered[topic] && !isTiered(state, topic) {
 				ops = append(ops, meta.Op{Key: metaConfig + topic, Value: []byte(keepAllTiered)})
 			}
@@ -59,7 +68,40 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 				log.Start, bucket))
 		}
 	}
+	if lost := gaps.suspects(); len(lost) > 0 && !k.acceptLoss {
+		return nil, nil, fmt.Errorf("%s has nothing that leads up to %s (partitions like that: %d)", bucket, lost[0],
+			len(lost))
+	}
 	return append(ops, tier.Disown(false)), append(notes, tierWarning), nil
+}
+
+// tierGaps collects the logs that begin above offset 0 for no known reason. Plain retention leaves such logs too.
+type tierGaps struct {
+	all, tiered []string
+	recognised  bool // the bucket has objects of some partition, so it is the right one
+}
+
+// note takes in the result of stored.Recover. found says that it has found a manifest, on that the topic is tiered.
+func (g *tierGaps) note(bucket blob.Store, t stored.Partition, log stored.Log, found, on bool) error {
+	if store.IsInternalName(log.TP.Topic) {
+		return nil
+	}
+	objects, err := bucket.List(context.Background(), t.ID().Prefix())
+	if g.recognised = g.recognised || len(objects) > 0; !found && t.Start < log.Start {
+		gap := fmt.Sprintf("offset %d of %s", log.Start, log.TP)
+		if g.all = append(g.all, gap); on || t.Holds() || len(objects) > 0 {
+			g.tiered = append(g.tiered, gap)
+		}
+	}
+	return err
+}
+
+// suspects are the logs whose history the repair may hide.
+func (g *tierGaps) suspects() []string {
+	if g.recognised {
+		return g.tiered
+	}
+	return g.all
 }
 
 func isTiered(state *meta.State, topic string) bool {

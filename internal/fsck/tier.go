@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	ruleTier   = "tier"
-	giveBucket = "give the daemon's sekali.tier settings by --config or --set"
+	ruleTier     = "tier"
+	giveBucket   = "give the daemon's sekali.tier settings by --config or --set"
+	orAcceptLoss = "; if the bucket cannot help, repair with --accept-data-loss"
 )
 
 // tierDir knows the directories of tiered storage at the top of a data directory.
@@ -74,7 +75,10 @@ func (p *partCheck) checkTier() error {
 func (k *checker) bridgeTiers(parts []*partCheck) {
 	for _, p := range parts {
 		t := k.tiers[p.place()]
-		if !t.Holds() || p.fix == nil || p.fix.newStart <= t.End || p.out.Start > t.End {
+		if p.fix != nil && t.Holds() {
+			p.fix.tierEnd = t.End
+		}
+		if k.stuck || !t.Holds() || p.fix == nil || p.fix.newStart <= t.End || p.out.Start > t.End {
 			continue
 		}
 		name := segment.Name(t.End, segment.LogSuffix)

@@ -594,7 +594,7 @@ var table = map[string]row{
 	"internal/render": {},
 	"internal/fsck": {
 		project: []string{
-			"internal/blob", "internal/tier", "internal/tier/stored",
+			"internal/blob", "internal/tier", "internal/tier/stored", "internal/tier/tierformat",
 			"internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",

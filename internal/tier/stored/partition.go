@@ -2,6 +2,7 @@
 package stored
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -144,6 +145,19 @@ func (p Partition) read(ctx context.Context, bucket blob.Store, o tierformat.Obj
 		}
 	}
 	return nil
+}
+
+// WriteSegment writes the verified batches of an object, as the file of a segment that begins where the object does.
+func (p Partition) WriteSegment(ctx context.Context, bucket blob.Store, o tierformat.Object, to io.Writer) error {
+	w := bufio.NewWriter(to)
+	err := p.read(ctx, bucket, o, o.From, func(v batch.View) error {
+		if v.BaseOffset() < o.From {
+			return fmt.Errorf("%s begins inside a batch", o.Log(p.ID()))
+		}
+		_, err := w.Write(v)
+		return err
+	})
+	return cmp.Or(err, w.Flush())
 }
 
 // Verify reads all objects, and returns an entry with the offsets for each that is missing or damaged. An error means
