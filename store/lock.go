@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -73,8 +74,15 @@ func checkOurs(c Config) error {
 		return err
 	}
 	version, err := readFormat(c.FS, c.Dir)
-	if err != nil || version == 0 || c.MetaElsewhere {
+	if err != nil || c.MetaElsewhere {
 		return err
+	}
+	witness := FormatFile
+	if version == 0 { // a takeover of its topics would hide what they have in the bucket
+		if features, _ := listedFeatures(c.FS, c.Dir); !slices.Contains(features, FeatureTiering) {
+			return nil
+		}
+		witness = FeaturesFile
 	}
 	ok, err := vfs.Exists(c.FS, path.Join(c.Dir, meta.LogName))
 	if err != nil {
@@ -82,7 +90,7 @@ func checkOurs(c Config) error {
 	}
 	if !ok {
 		return fmt.Errorf("%w: %s is missing beside %s: put it back from a copy, or accept the loss: "+
-			"sekali check --repair %s", ErrFormat, path.Join(c.Dir, meta.LogName), FormatFile, c.Dir)
+			"sekali check --repair %s", ErrFormat, path.Join(c.Dir, meta.LogName), witness, c.Dir)
 	}
 	return nil
 }

@@ -254,6 +254,10 @@ func repairsKeepTheHistory(t *testing.T, s *tieredSite) {
 	s.offline(exitOK, "BEGINS AT OFFSET", "check", "--repair", "--yes", s.in("short"), wrong, "--accept-data-loss")
 	theRightBucketBringsTheHistoryBack(s)
 	ok(t, errors.Join(os.RemoveAll(s.in("short/"+meta.LogName)), os.RemoveAll(s.in("short/"+meta.SnapshotName))))
+	ok(t, os.Remove(s.in("short/"+store.FormatFile)))
+	if _, err := store.Lock(store.Config{FS: vfs.OS(), Dir: s.in("short")}); !errors.Is(err, store.ErrFormat) {
+		t.Fatalf("a start without metadata and marker: %v", err)
+	}
 	s.offline(exitOK, "bank-2 has the offsets 0 to", repair...)
 	x := s.serve("short", -1)
 	s.holds(x, 40)

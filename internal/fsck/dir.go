@@ -193,7 +193,7 @@ func (k *checker) metadata(names []string, node int32, cluster string) error {
 	if err != nil {
 		return err
 	}
-	if !found && !k.ours && !slices.Contains(names, meta.SnapshotName) {
+	if !found && !k.ours && !slices.Contains(names, meta.SnapshotName) && !k.listsTiering() {
 		return nil // Kafka's directory
 	}
 	help := k.restoreOrRepair()

@@ -29,11 +29,9 @@ const tierWarning = "the node only reads the bucket until you have checked its t
 // salvageTiers finds in the bucket what the repaired metadata lacks of it. Without that a start would take the local
 // start for the log start, and the sweep would take the history for dead.
 func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op, notes []string, err error) {
-	features, _, err := k.read(store.FeaturesFile)
-	listed := slices.Contains(strings.Fields(string(features)), store.FeatureTiering)
 	inside := slices.Contains(names, store.RemoteDir)
-	if err != nil || !listed && !inside && !stored.InUse(state) {
-		return nil, nil, err
+	if !k.listsTiering() && !inside && !stored.InUse(state) {
+		return nil, nil, nil
 	}
 	if k.bucketErr != nil || k.bucket == nil && !inside && !k.acceptLoss {
 		return nil, nil, cmp.Or(k.bucketErr, errors.New("sekali.tier.url is not set"))
@@ -102,6 +100,12 @@ func (g *tierGaps) suspects() []string {
 		return g.tiered
 	}
 	return g.all
+}
+
+// listsTiering also holds if the features cannot be read.
+func (k *checker) listsTiering() bool {
+	features, _, err := k.read(store.FeaturesFile)
+	return err != nil || slices.Contains(strings.Fields(string(features)), store.FeatureTiering)
 }
 
 func isTiered(state *meta.State, topic string) bool {
