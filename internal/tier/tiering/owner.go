@@ -24,18 +24,34 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 	}
 	claimed, disowned := tier.Claimed(state)
 	if !leads && !claimed && !disowned {
+		if set.URL != "" {
+			s.start(&s.watch, max(set.Interval, tickMax), s.probeUnused, "checking the bucket")
+		}
 		return
 	}
-	// An idle node asks again after a failure, or its status would never recover.
+	check := func() error {
+		_, err := s.Generation(s.ctx)
+		return err
+	}
+	// An idle node keeps asking, or its status would show neither a recovery nor a new owner.
 	if !s.verified.Load() || s.bucket.Traffic().LastError != "" {
-		s.start(&s.probe, min(set.Interval, backoffMax), func() error {
-			_, err := s.Generation(s.ctx)
-			return err
-		}, "checking the claim")
+		s.start(&s.probe, min(set.Interval, backoffMax), check, "checking the claim")
+	} else {
+		s.start(&s.watch, max(set.Interval, tickMax), check, "checking the claim")
 	}
 	if claimed && s.verified.Load() && s.Controls() {
 		s.start(&s.sweep, set.DeleteDelay/sweepsPerDelay, s.sweepOnce, "sweep")
 	}
+}
+
+// probeUnused lets the status show a wrong URL or key before any topic depends on the bucket.
+func (s *Service) probeUnused() error {
+	why := s.notOwner.Load()
+	err := s.core.Probe(s.ctx)
+	if err == nil {
+		s.notOwner.CompareAndSwap(why, nil)
+	}
+	return err
 }
 
 func (s *Service) sweepOnce() error {

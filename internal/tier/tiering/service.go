@@ -52,6 +52,7 @@ type Service struct {
 
 	work                    atomic.Pointer[map[*plog.Log]*work] // replaced by each round
 	probe, sweep, complaint job
+	watch                   job                   // asks a bucket that is unused, or not known to fail
 	verified                atomic.Bool           // the claim was found, and not missed since
 	notOwner                atomic.Pointer[error] // why it is missing
 	readErrors              atomic.Int64
@@ -69,7 +70,7 @@ func (s Settings) Off(clustered bool) error {
 	return nil
 }
 
-// Open makes no request to the bucket, and neither does the service until a topic is tiered.
+// Open makes no request to the bucket, and the service writes nothing there until a topic is tiered.
 func Open(c Config) (_ *Service, err error) {
 	var objects blob.Store = blob.NewDir(c.FS, path.Join(c.Store.Dir(), store.RemoteDir))
 	if set := c.Settings(); set.URL != "" {
