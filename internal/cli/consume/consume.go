@@ -95,6 +95,8 @@ type session struct {
 	heard time.Duration // when the broker was last known to be there
 	gone  bool
 
+	stalls map[Partition]stall
+
 	mu   sync.Mutex         // a group's callbacks run in the client's goroutines
 	open map[Partition]bool // not yet read to their end; nil while a member has no assignment
 	next Offsets            // where each partition goes on
@@ -143,7 +145,7 @@ func (s *session) readPartitions(ctx context.Context, from Offsets) error {
 // loop polls until the session is complete; if ctx ends first, it returns its error.
 func (s *session) loop(ctx context.Context) error {
 	now := clock.Real().Mono
-	s.heard = now()
+	s.heard, s.stalls = now(), map[Partition]stall{}
 	for ctx.Err() == nil {
 		wait, cancel := context.WithTimeout(ctx, pollWait)
 		fetches := s.cl.PollFetches(wait)
@@ -157,6 +159,9 @@ func (s *session) loop(ctx context.Context) error {
 			return err
 		}
 		if err := fatal(fetches); err != nil {
+			return err
+		}
+		if err := s.awaitStorage(ctx, fetches, now()); err != nil {
 			return err
 		}
 		if err := s.watch(ctx, now, fetches.NumRecords() > 0); err != nil {
@@ -218,6 +223,7 @@ func fatal(fetches kgo.Fetches) error {
 				"assignor; see: sekali group list", code.Message)
 		case f.Topic == "":
 			return f.Err
+		case code == kerr.KafkaStorageError: // left to awaitStorage
 		case code == kerr.UnknownTopicOrPartition, code == kerr.UnknownTopicID:
 			return fmt.Errorf("%s: the topic was deleted (%s)", f.Topic, code.Message)
 		default:
