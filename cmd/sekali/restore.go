@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
@@ -43,17 +44,33 @@ func (c *restoreCmd) Run(s streams) error {
 	for _, lost := range done.Lost {
 		fmt.Fprintln(s.err, "lost:", lost)
 	}
-	fmt.Fprintf(s.out, "%s holds what the daemon had at %s; start it by: sekali serve --data %s", c.Dir, done.Taken, c.Dir)
+	fmt.Fprintf(s.out, "%s holds what the daemon had at %s; start it by: sekali serve --data %s", c.Dir, done.Taken,
+		shellQuoted(c.Dir))
 	if done.Tiered {
-		fmt.Fprint(s.out, " --set remote.log.storage.system.enable=true")
-		if done.URL != "" {
-			fmt.Fprint(s.out, " --set sekali.tier.url=", done.URL)
-		}
-		fmt.Fprint(s.out, "\nAdd your other sekali.tier settings. The node only reads the bucket until it takes it over "+
-			"by: sekali tier claim --execute")
+		fmt.Fprint(s.out, c.tierFlags(done.URL), "\nIt needs the daemon's sekali.tier.url and other sekali.tier settings, "+
+			"if it had any. The node only reads the bucket until it takes it over by: sekali tier claim --execute")
 	}
 	fmt.Fprintln(s.out)
 	return nil
+}
+
+// tierFlags returns the flags by which serve reaches the bucket as this command did. url is the bucket's, if known.
+// Other settings are left out, since they may hold passwords.
+func (c *restoreCmd) tierFlags(url string) (flags string) {
+	const setURL = "sekali.tier.url="
+	if c.Bucket.Config != "" {
+		flags = " --config " + shellQuoted(c.Bucket.Config)
+	}
+	sets := []string{"remote.log.storage.system.enable=true"}
+	for _, set := range c.Bucket.Set {
+		if strings.HasPrefix(set, "sekali.tier.") && (url == "" || !strings.HasPrefix(set, setURL)) {
+			sets = append(sets, shellQuoted(set))
+		}
+	}
+	if url != "" {
+		sets = append(sets, shellQuoted(setURL+url))
+	}
+	return flags + " --set " + strings.Join(sets, " --set ")
 }
 
 // locate finds the backup, and the bucket of its tiered topics.
