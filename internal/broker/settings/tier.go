@@ -2,6 +2,7 @@ package settings
 
 import (
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,8 +32,7 @@ func tierSettings() []Setting {
 		withDefault(duration("remote.log.manager.task.interval.ms",
 			"How often a leader looks for segments to upload and to expire.",
 			1, func(c *Config) *time.Duration { return &c.tier.Interval }), 30*time.Second),
-		dynamic(withDefault(integer("remote.log.manager.copier.thread.pool.size", "How many partitions upload at a time.",
-			1, math.MaxInt32, func(c *Config) *int { return &c.tier.Copiers }), 10)),
+		dynamic(copiersSetting()),
 		dynamic(withDefault(integer("remote.log.reader.threads",
 			"How many downloads run at a time. A change holds from the next start.",
 			1, math.MaxInt32, func(c *Config) *int { return &c.tier.Readers }), 10)),
@@ -44,6 +44,21 @@ func tierSettings() []Setting {
 			"How long ListOffsets waits for the bucket, unless the request has its own timeout.",
 			1, func(c *Config) *time.Duration { return &c.tier.ListTimeout }), 30*time.Second)),
 	)
+}
+
+// copiersSetting takes -1 for the default, since that is the value in the files of Kafka 3.9.
+func copiersSetting() Setting {
+	const copiers = 10
+	s := integer("remote.log.manager.copier.thread.pool.size", "How many partitions upload at a time.",
+		1, math.MaxInt32, func(c *Config) *int { return &c.tier.Copiers })
+	set := s.set
+	s.set = func(c *Config, v string) error {
+		if strings.TrimSpace(v) == "-1" {
+			v = strconv.Itoa(copiers)
+		}
+		return set(c, v)
+	}
+	return withDefault(s, copiers)
 }
 
 // bucketSettings are not dynamic, so that no client can send the records or the credentials elsewhere.
