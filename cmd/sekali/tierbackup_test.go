@@ -178,6 +178,7 @@ func TestTheDefaultBucketIsCopiedAndExported(t *testing.T) {
 func TestDamageBesideATier(t *testing.T) {
 	s := newTieredSite(t)
 	s.shortened()
+	consumeWaitsForTheBucket(t, s)
 	repairsKeepTheHistory(t, s)
 	missingObjectsAreNamed(t, s)
 }
