@@ -104,7 +104,7 @@ var plants = []plant{
 	{
 		name: "shows the offsets of a transaction before its marker",
 		edits: []edit{{
-			"group/txnoffsets.go", "s.apply(base+int64(i), pid, &recs[i])", "s.apply(base+int64(i), -1, &recs[i])",
+			"group/txnoffsets.go", "s.applyLogged(base+int64(i), pid,", "s.applyLogged(base+int64(i), -1,",
 		}},
 		finds: `I12|staged`, seeds: 300, txns: true,
 	},
