@@ -20,7 +20,7 @@ import (
 const sessionTxnID = "session"
 
 // sessionWorker sends what Java's client does: it has a share session with the leader of one partition, and claims
-// through TxnOffsetCommit, here under transaction version 1.
+// through TxnOffsetCommit.
 type sessionWorker struct {
 	w     *world
 	conns map[int32]link
@@ -34,7 +34,6 @@ type sessionWorker struct {
 
 	pid      int64
 	pidEpoch int16
-	sequence int32
 }
 
 type link struct {
@@ -162,11 +161,8 @@ func (k *sessionWorker) commit(ctx context.Context, jobs []job, by string) (outc
 	for _, j := range jobs {
 		receipts = append(receipts, fmt.Sprintf("%d:%d", j.offset, j.count))
 	}
-	ask(ctx, k, k.txnsAt, &kmsg.AddOffsetsToTxnRequest{
-		Version: 3, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch, Group: queueName,
-	}, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return r.ErrorCode })
 	ask(ctx, k, k.groupAt, &kmsg.TxnOffsetCommitRequest{
-		Version: 3, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch,
+		Version: 5, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch,
 		Group: queueName, Generation: 1, MemberID: "sekali.share",
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: input, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
 			{Partition: k.partition, LeaderEpoch: -1, Metadata: new(strings.Join(receipts, ","))},
@@ -185,8 +181,11 @@ func (k *sessionWorker) commit(ctx context.Context, jobs []job, by string) (outc
 		outcome = errAbort
 	}
 	ask(ctx, k, k.txnsAt, &kmsg.EndTxnRequest{
-		Version: 3, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch, Commit: outcome == nil,
-	}, func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
+		Version: 5, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch, Commit: outcome == nil,
+	}, func(r *kmsg.EndTxnResponse) int16 {
+		k.pid, k.pidEpoch = r.ProducerID, r.ProducerEpoch
+		return r.ErrorCode
+	})
 	return cmp.Or(k.err, outcome)
 }
 
@@ -195,15 +194,10 @@ func (k *sessionWorker) produce(ctx context.Context, jobs []job, by string) {
 	for _, j := range jobs {
 		b.Add(batch.Record{Value: []byte(outputOf(j, by))})
 	}
-	ask(ctx, k, k.txnsAt, &kmsg.AddPartitionsToTxnRequest{
-		Version: 3, TransactionalID: sessionTxnID, ProducerID: k.pid, ProducerEpoch: k.pidEpoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: output, Partitions: []int32{0}}},
-	}, func(r *kmsg.AddPartitionsToTxnResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 	ask(ctx, k, k.outLeader, &kmsg.ProduceRequest{
-		Version: 9, TransactionID: new(sessionTxnID), Acks: -1, TimeoutMillis: int32(patience.Milliseconds()),
+		Version: 12, TransactionID: new(sessionTxnID), Acks: -1, TimeoutMillis: int32(patience.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{{Topic: output, Partitions: []kmsg.ProduceRequestTopicPartition{
-			{Records: b.Done(batch.AttrTransactional, k.pid, k.pidEpoch, k.sequence)},
+			{Records: b.Done(batch.AttrTransactional, k.pid, k.pidEpoch, 0)},
 		}}},
 	}, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
-	k.sequence += int32(len(jobs))
 }

@@ -14,8 +14,16 @@ import (
 
 // claim completes a commit that claims records of a share group. A claim is all or nothing, so the error of one
 // partition becomes that of all, and nothing goes to the group.
-func (c *commit) claim(caller api.Caller, req *kmsg.TxnOffsetCommitRequest) {
+func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommitRequest) {
 	code := cmp.Or(c.codes...)
+	// Under transaction version 1 an abort keeps the epoch. A delayed claim would join the producer's next transaction,
+	// and finish its records without their output.
+	if req.Version < api.TxnCommitAdds {
+		code = kerr.UnsupportedVersion.Code
+		s.complaints.Warn("a claim was rejected because its producer uses transaction version 1",
+			"remote", caller.Remote(), "group", api.Clip(req.Group), "transactional_id", api.Clip(req.TransactionalID),
+			"help", "use a producer of transaction version 2, such as Java's from 4.0 on, or give the outputs message ids")
+	}
 	if req.MemberID == share.DeadMember && !caller.Reserved() {
 		code = kerr.GroupIDNotFound.Code
 	}

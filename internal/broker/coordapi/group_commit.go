@@ -126,7 +126,7 @@ func (s *Handlers) TxnOffsetCommit(r *api.Request) kmsg.Response {
 		}
 	}
 	if api.IsClaim(req) {
-		c.claim(r.Caller, req)
+		s.claim(&c, r.Caller, req)
 	}
 	if len(c.in.TPs) > 0 {
 		c.settle(s.commitTxn(r.Caller, &c.in, req.TransactionalID), func(code *kerr.Error) int16 {

@@ -176,8 +176,9 @@ func TestClaims(t *testing.T) {
 	txn := s.transaction("x")
 	pid, epoch, err := txn.ProducerID(t.Context())
 	s.must(err)
+	version := int16(4) // the last of transaction version 1
 	claim := func(member, receipts string, topics ...string) string {
-		req := &kmsg.TxnOffsetCommitRequest{Version: 5, TransactionalID: "x", Group: "g", ProducerID: pid,
+		req := &kmsg.TxnOffsetCommitRequest{Version: version, TransactionalID: "x", Group: "g", ProducerID: pid,
 			ProducerEpoch: epoch, Generation: 1, MemberID: member}
 		for _, topic := range topics {
 			req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic,
@@ -185,6 +186,8 @@ func TestClaims(t *testing.T) {
 		}
 		return name(ask[*kmsg.TxnOffsetCommitResponse](s, 1, req).Topics[0].Partitions[0].ErrorCode)
 	}
+	s.expect(claim(share.ClaimMember, "2:1", "t"), "UNSUPPORTED_VERSION")
+	version++
 	s.expect(claim(share.ClaimMember, "2:1", "t", "missing"), "UNKNOWN_TOPIC_OR_PARTITION")
 	s.expect(claim(share.ClaimMember, "2:1", "t", "secret"), "TOPIC_AUTHORIZATION_FAILED")
 	s.expect(claim(share.DeadMember, "2:1", "t"), "GROUP_ID_NOT_FOUND")
