@@ -89,6 +89,18 @@ func TestImportedQueueGoesOnWhereItWas(t *testing.T) {
 	wantNext(t, c, 100, 9)
 }
 
+func TestImportedQueueSkipsNoPartitionWithoutAPosition(t *testing.T) {
+	dir := kafkaDir(t)
+	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
+	b.Add(batch.Record{Value: []byte("waiting")})
+	backlog := b.Done(0, -1, -1, -1)
+	backlog.Stamp(0, 0)
+	must(t, os.WriteFile(filepath.Join(dir, "jobs-1", "00000000000000000000.log"), backlog, 0o600))
+	c, _ := serve(t, dir)
+	must(t, c.ConfigureGroup(t.Context(), "billing", map[string]string{"share.auto.offset.reset": "latest"}))
+	wantNext(t, c, 100, 3, 7, 9, 0)
+}
+
 func TestUnreadableStateHoldsQueuesUntilItIsGivenUp(t *testing.T) {
 	dir := kafkaDir(t)
 	var b batch.Builder

@@ -49,20 +49,15 @@ func (v *view) movedQueues(
 	names = slices.DeleteFunc(append(names, s.QueueNames()...), func(name string) bool { return !v.filter.Group(name) })
 	slices.Sort(names)
 	queues, err := src.Queues(ctx, slices.Compact(names), v.filter.Topic)
-	copied := map[cut.OffsetKey]share.Progress{}
+	copied := map[cut.OffsetKey]*share.Progress{}
 	for _, q := range s.Queues {
 		id := cut.Partition{Topic: q.Topic, Index: q.Partition}
-		copied[cut.OffsetKey{Group: string(q.Group), Partition: id}] = q.Progress()
+		copied[cut.OffsetKey{Group: string(q.Group), Partition: id}] = new(q.Progress())
 	}
 	for name, q := range queues {
 		for id, now := range q.Partitions {
-			switch has, ok := copied[cut.OffsetKey{Group: name, Partition: id}]; {
-			case now.Start < 0:
-			case !ok || has.Start != now.Start:
-				moved = append(moved, fmt.Sprintf("queue %q acknowledges records", name))
-			case now.Lag >= 0 && now.Lag < has.Lag(v.bounds[id].End):
-				moved = append(moved, fmt.Sprintf("queue %q has finished records behind offset %d of %s that the target "+
-					"would deliver again; let its workers finish that one", name, now.Start, id))
+			if how := differs(id, now, copied[cut.OffsetKey{Group: name, Partition: id}], v.bounds[id]); how != "" {
+				moved = append(moved, fmt.Sprintf("queue %q %s", name, how))
 			}
 		}
 		if len(q.Partitions) == 0 {
@@ -79,4 +74,22 @@ func (v *view) movedQueues(
 	}
 	slices.Sort(moved)
 	return slices.Compact(moved), err
+}
+
+// differs says how a queue's progress on the source may differ from its copy, which is nil if there is none.
+func differs(id cut.Partition, now source.QueuePosition, copied *share.Progress, b source.Bounds) string {
+	switch {
+	case copied == nil:
+		return fmt.Sprintf("is not copied yet in %s", id)
+	case now.Start < 0:
+	case copied.Start != now.Start:
+		return "acknowledges records"
+	case now.Lag < 0 && max(now.Start+1, b.Start) < b.End:
+		return fmt.Sprintf("may have finished records behind offset %d of %s that the target would deliver again; the "+
+			"source reports no lag, so let its workers finish that partition", now.Start, id)
+	case now.Lag >= 0 && now.Lag < copied.Lag(b.End):
+		return fmt.Sprintf("has finished records behind offset %d of %s that the target would deliver again; let its "+
+			"workers finish that one", now.Start, id)
+	}
+	return ""
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,31 +25,44 @@ func Convert(ctx context.Context, c front.Caller, topicOf func(share.TP) string,
 		return fmt.Errorf("read %s: %w", Topic, err)
 	}
 	for _, inKafka := range state.Queues() {
-		q := share.Queue{Group: inKafka.Group}
-		for _, p := range inKafka.Partitions {
-			if p.Topic = topicOf(p.TP); p.Topic == "" {
-				continue
-			}
-			b, err := c.BoundsOf(ctx, p.Topic, p.Partition)
-			if err != nil {
-				return err
-			}
-			if p.Start < 0 && b.Start < b.End {
-				log.Warn("Kafka has stored no position of a share group in a partition with records; as after a restart of "+
-					"Kafka, share.auto.offset.reset applies", "group", q.Group, "topic", p.Topic, "partition", p.Partition)
-				continue
-			}
-			if p.Start < 0 {
-				p.Start = b.Start
-			}
-			q.Partitions = append(q.Partitions, p.Below(b.End))
+		q, err := place(ctx, c, inKafka, topicOf)
+		if err == nil {
+			err = store(ctx, c, q)
 		}
-		if err := store(ctx, c, q); err != nil {
+		if err != nil {
 			return fmt.Errorf("group %q: %w", q.Group, err)
 		}
 		log.Info("imported a share group from Kafka", "group", q.Group, "partitions", len(q.Partitions))
 	}
 	return nil
+}
+
+// place gives a group a position in every partition of its topics. Kafka stores none before the first acknowledgement,
+// so any record of such a partition may be waiting, and the group starts at the first.
+func place(ctx context.Context, c front.Caller, in share.Queue, topicOf func(share.TP) string) (share.Queue, error) {
+	q, stored := share.Queue{Group: in.Group}, map[string]map[int]share.Progress{}
+	for _, p := range in.Partitions {
+		topic := topicOf(p.TP)
+		if stored[topic] == nil {
+			stored[topic] = map[int]share.Progress{}
+		}
+		stored[topic][int(p.Partition)] = p
+	}
+	delete(stored, "")
+	for _, topic := range slices.Sorted(maps.Keys(stored)) {
+		bounds, err := c.Bounds(ctx, topic)
+		if err != nil {
+			return q, err
+		}
+		for n, b := range bounds {
+			p, ok := stored[topic][n]
+			if p.Topic, p.Partition = topic, int32(n); !ok || p.Start < 0 {
+				p.Start = b.Start
+			}
+			q.Partitions = append(q.Partitions, p.Below(b.End))
+		}
+	}
+	return q, nil
 }
 
 func read(ctx context.Context, c front.Caller) (state State, _ error) {
