@@ -331,6 +331,22 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 	}
 }
 
+func TestDeadLetterOutlivesItsOriginal(t *testing.T) {
+	d := openDesk(t)
+	d.set("errors.deadletterqueue.topic.name", "dlq.q")
+	d.set("errors.deadletterqueue.copy.record.enable", "true")
+	d.put(0, "a", "b")
+	d.must(d.db.Reject(d.ctx, d.take("a:1 b:1")...))
+	deleted, err := d.admin.DeleteRecords(d.ctx, kadm.Offsets{"in": {0: {Topic: "in", At: 1}}})
+	d.must(err, deleted.Error())
+	d.take("") // tells the queue of the new log start
+	d.must(d.db.EnsureTopic(d.ctx, "dlq.q", 1, map[string]string{"errors.deadletterqueue.group.enable": "true"}))
+	got := d.letters(2)
+	if !strings.HasSuffix(got[0], "It no longer exists, and was not copied.") || !strings.HasPrefix(got[1], "0 k=b") {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestManyDeadLettersOnACluster(t *testing.T) {
 	d := openDesk(t, sekalitest.Nodes(3), sekalitest.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	d.set("errors.deadletterqueue.topic.name", "dlq.q")

@@ -91,6 +91,33 @@ func TestDamageIsNotSkipped(t *testing.T) {
 	})
 }
 
+// The letter of a damaged record waits until it can have its copy, and holds up no other.
+func TestDeadLetterWaitsForItsOriginal(t *testing.T) {
+	playScene(t, func(w *world) {
+		w.write("invalid-3", "invalid-4", "invalid-5")
+		sendTo := func(topic string) {
+			w.insist("configure the dead letters", func(ctx context.Context, c client) error {
+				return c.ConfigureGroup(ctx, queueName, map[string]string{"errors.deadletterqueue.topic.name": topic})
+			})
+		}
+		sendTo("dlq.missing")
+		w.insist("reject three records", func(ctx context.Context, c client) error {
+			taken, err := c.Take(ctx, queueName, input, front.TakeOptions{MaxRecords: 6})
+			if err != nil {
+				return err
+			}
+			return c.Acknowledge(ctx, front.Reject, taken.Receipts[3:]...)
+		})
+		shutDown(w.overwrite("invalid-4", "XXXXXXX-4"), 0)
+		sendTo(deadLetters)
+		time.Sleep(time.Minute)
+		if letters := w.readAll(deadLetters, 1); len(letters) != 2 {
+			w.failf("%d dead letters beside the damaged record, want 2", len(letters))
+		}
+		shutDown(w.overwrite("XXXXXXX-4", "invalid-4"), 0)
+	})
+}
+
 // Q8: after a reset, the commit of an older claim would not finish its record.
 func TestResetWaitsForAClaim(t *testing.T) {
 	rewind := reset.Requests(share.Queue{Group: queueName, Partitions: []share.Progress{{TP: share.TP{Topic: input}}}})[0]

@@ -14,7 +14,7 @@ var (
 )
 
 // Releases reports whether the type gives records back, which succeeds with any receipt.
-func (t AckType) Releases() bool { return t == Release || t == Return || t == Unsent }
+func (t AckType) Releases() bool { return t == Release || t >= Return }
 
 // Acknowledge applies all acknowledgements, or none with ErrStale or ErrMalformed. Of two for the same receipt, only
 // one takes effect, so they must be of the same type.
@@ -46,10 +46,21 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 				p.release(r, CountMax)
 			case Unsent:
 				p.unsend(r)
+			case Leave:
+				p.release(r, set.leaveLimit())
 			}
 		})
 	}
 	return nil
+}
+
+// leaveLimit is the delivery limit of Leave. A record may be what makes its clients close, so it is given up if that
+// does not lose it.
+func (s *Settings) leaveLimit() int16 {
+	if s.DeadTopic == "" {
+		return CountMax
+	}
+	return s.DeliveryLimit
 }
 
 // distinct returns the acknowledgements of this incarnation, each receipt once.
@@ -61,7 +72,7 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	out := acks[:0]
 	for _, a := range acks {
 		switch n := len(out) - 1; {
-		case !a.valid() || a.Type < Gap || a.Type > Unsent:
+		case !a.valid() || a.Type < Gap || a.Type > Leave:
 			return nil, ErrMalformed
 		case a.Incarnation != p.incarnation && !a.Type.Releases():
 			return nil, ErrStale

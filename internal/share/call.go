@@ -44,6 +44,7 @@ const (
 	Renew
 	Return // a release that is not the worker's fault, so that the delivery limit does not apply
 	Unsent // a Return of records that no worker has seen, so that the delivery does not count
+	Leave  // a Release by a client that closes, which may have fetched the records ahead; it drops none
 )
 
 // Outline describes the offsets from From up to, but without, To, as a successful read has found them (Q7). Those in

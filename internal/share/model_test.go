@@ -124,7 +124,7 @@ func (m *model) fetch() {
 }
 
 func (m *model) acknowledge() {
-	a := Ack{m.receipt(), 1, AckType(m.IntN(int(Return) + 1))}
+	a := Ack{m.receipt(), 1, []AckType{Gap, Accept, Release, Reject, Renew, Return, Leave}[m.IntN(7)]}
 	stale := !a.Type.Releases() && slices.ContainsFunc(m.of(a.Span), func(e entry) bool {
 		return !e.current(a.Count) && (e.state != done || a.Type > Accept)
 	})
@@ -134,12 +134,12 @@ func (m *model) acknowledge() {
 	m.each(a.Span, func(e *entry) {
 		switch {
 		case stale || !e.current(a.Count):
-		case a.Type == Release:
+		case a.Type == Release, a.Type == Leave && m.set.DeadTopic != "":
 			e.release(m.set.DeliveryLimit)
 		case a.Type == Renew:
 			e.until = m.now + m.set.Lock
 		default:
-			e.state = map[AckType]state{Gap: done, Accept: done, Reject: rejected, Return: available}[a.Type]
+			e.state = map[AckType]state{Gap: done, Accept: done, Reject: rejected, Return: available, Leave: available}[a.Type]
 		}
 	})
 }
@@ -196,7 +196,7 @@ func (m *model) pass() {
 		}
 	})
 	m.each(Span{Last: m.logStart - 1}, func(e *entry) {
-		if !e.staged && e.state != acquired && e.state != done {
+		if e.state == available {
 			e.state, m.dropped = done, m.dropped+1
 		}
 	})

@@ -152,11 +152,11 @@ func (p *Partition) Isolate(committed bool) {
 	p.committed, p.outline, p.effects.Changed = committed, nil, true
 }
 
-// Trim drops the records below the log start that no worker and no transaction holds.
+// Trim drops the available records below the log start. Dead ones still get their letters.
 func (p *Partition) Trim(logStart int64) {
 	p.extend(logStart)
 	p.runs.edit(Span{Last: logStart - 1}, func(r *run) {
-		if r.claims == 0 && (r.state == available || r.dead()) {
+		if r.is(available) {
 			p.drop(r, Failed{r.Span, Retention})
 		}
 	})

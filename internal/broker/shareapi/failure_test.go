@@ -147,3 +147,15 @@ func TestAFullDisk(t *testing.T) {
 	disk.SetCapacity(1 << 40)
 	s.expect(w.fetch(1, span(0, 0, accept)), fmt.Sprintf("%d-%[1]d:1", next-1))
 }
+
+func TestClientsThatCloseDropNoRecord(t *testing.T) {
+	s := start(t)
+	s.configure("share.delivery.count.limit", "2")
+	s.put(0, 2)
+	for count := 1; count < 5; count++ {
+		w := s.worker(fmt.Sprint(count))
+		s.expect(w.poll(), fmt.Sprint("0-1:", count))
+		w.epoch = -1
+		s.expect(w.ack(span(0, 0, release)), "")
+	}
+}

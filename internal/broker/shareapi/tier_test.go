@@ -40,4 +40,13 @@ func TestAQueueReadsWhatHasLeftTheDisk(t *testing.T) {
 	for _, want := range []string{"6-10:1", "11-15:1", "17-21:1", "22-26:1", "27-31:1"} {
 		s.expect(w.fetch(5), want)
 	}
+
+	s.configure("errors.deadletterqueue.topic.name", "dlq.g")
+	s.configure("errors.deadletterqueue.copy.record.enable", "true")
+	s.expect(w.ack(span(2, 2, reject)), "")
+	s.Kill() // which empties the cache
+	s.Restart()
+	s.must(s.DB().EnsureTopic(t.Context(), "dlq.g", 1, map[string]string{"errors.deadletterqueue.group.enable": "true"}))
+	testkit.Eventually(t, "a dead letter", func() bool { return len(s.Records("dlq.g")) > 0 })
+	s.expect(string(s.Records("dlq.g")[0].Value), string(s.Records("t")[2].Value))
 }

@@ -158,6 +158,11 @@ func (x *exchange) receiptsFor(p *part) (acks []share.Ack, code int16) {
 	defer x.mu.Unlock()
 	if r := x.session.held[p.Key]; r != nil && r.epoch == p.led.Epoch {
 		if acks, ok := r.translate(p.acks); ok {
+			for i := range acks {
+				if acks[i].Type == share.Release && x.req.Epoch == finalEpoch {
+					acks[i].Type = share.Leave
+				}
+			}
 			return acks, 0
 		}
 	}

@@ -136,6 +136,8 @@ func (l *Leader) end(s *session, conn <-chan struct{}) {
 		r, how := held[k], share.Release
 		if _, code := l.c.Lead(k); stopping || code != 0 {
 			how = share.Return
+		} else if conn == nil {
+			how = share.Leave
 		}
 		addAcks(&call, r.tp, r.epoch, r.all(how))
 	}
