@@ -52,6 +52,8 @@ func (s queueShard) Hold(bytes int)        { s.heldBytes += bytes }
 
 func (s queueShard) Topic(name string) ([16]byte, int32, bool) { return s.m.topics.Lookup(name) }
 
+func (s queueShard) Serves(id string) bool { return Partition(id, int32(len(s.m.all()))) == s.id }
+
 func (s queueShard) Random() uint64 {
 	if s.m.cfg.Random == nil {
 		return rand.Uint64()

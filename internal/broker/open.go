@@ -90,6 +90,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.Warn)
 	s.cfg.Groups.Settings = s.settings.OfGroup
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
+	s.cfg.Groups.Queues.Spares = s.settings.Spares()
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
@@ -159,7 +160,7 @@ func (s *Server) storeOpened(st *store.Store) error {
 		return err
 	}
 	s.settings.FollowGroups() // before groups are loaded, which starts the sessions of their members
-	return nil
+	return s.settings.Spares().Attach(s.meta, st, s.clk, s.clustered)
 }
 
 // engineConfig is what the engine needs of this server.

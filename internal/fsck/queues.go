@@ -24,7 +24,7 @@ func (r *repair) describeQueues(w io.Writer) {
 	breached := slices.ContainsFunc(r.breaches, func(b breach) bool { return !b.kept })
 	if r.queues && (breached || r.gone || r.cuts() || r.newStart >= 0 || len(r.shrunk) > 0) {
 		fmt.Fprint(w, "  SHARE GROUPS of this partition may deliver finished records again. One that has lost all its\n"+
-			"  records starts at share.auto.offset.reset, which may skip its backlog. Before workers start, look at each\n"+
-			"  with 'sekali group describe', and reset those that are missing\n")
+			"  records starts at the beginning of its topics. Before workers start, look at each with\n"+
+			"  'sekali group describe', and reset those that are set back\n")
 	}
 }

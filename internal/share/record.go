@@ -119,6 +119,16 @@ func (s Bits) Without(n int32) Bits {
 	return s
 }
 
+// Within returns the partitions of s that are also in o.
+func (s Bits) Within(o Bits) Bits {
+	b, other := []byte(s.bits), make([]byte, len(s.bits))
+	copy(other, o.bits)
+	for i := range b {
+		b[i] &= other[i]
+	}
+	return Bits{s.ID, string(b)}
+}
+
 // Encode implements Value.
 func (g *Group) Encode() []byte {
 	b := []byte{0, 0, flags(g.ByTake, g.Joined)}

@@ -218,6 +218,10 @@ var table = map[string]row{
 		project: []string{"group", "internal/cluster", "internal/cluster/peer", "internal/share"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
+	"internal/share/spare": {
+		project: []string{"internal/clock", "internal/share", "meta", "store"},
+		third:   []string{"github.com/twmb/franz-go/pkg/kbin"},
+	},
 	"internal/share/reset": {
 		project: []string{"internal/fronttag", "internal/share"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
@@ -394,7 +398,7 @@ var table = map[string]row{
 			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/fronttag",
 			"internal/share", "internal/share/queues", "internal/share/serve", "plog", "store", "wire",
 			"internal/share/reset",
-			"internal/broker", // for its external tests
+			"internal/broker", "internal/fsck", // for its external tests
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -448,7 +452,7 @@ var table = map[string]row{
 	"internal/broker/settings": {
 		project: []string{
 			"internal/tier/tiering",
-			"internal/share",
+			"internal/share", "internal/share/spare",
 			"internal/mirror/owner",
 			"auth", "coord", "engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica",
 			"internal/fetchsession", "internal/kafkaconf", "internal/node", "internal/quota", "internal/telemetry",

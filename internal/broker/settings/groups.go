@@ -97,13 +97,14 @@ func (st *Live) OfGroup(id string) (own group.Settings, ok bool) {
 
 // DescribeGroup reports the settings of a group, which need not exist: its own, then the broker's.
 func (st *Live) DescribeGroup(id string, names []string, synonyms, docs bool) []Described {
-	conf, set := st.Current(), st.store.GroupConfig(id)
+	conf, set, defaults := st.Current(), st.store.GroupConfig(id), st.queueDefaults(id)
 	var all []Described
 	for _, t := range kafkaconf.GroupSettings() {
 		value, own := set[t.Name]
 		if !Asked(names, t.Name) || t.Internal && !own {
 			continue
 		}
+		t.Default = cmp.Or(defaults[t.Name], t.Default)
 		chain := []sourced{{t.Name, t.Default, kmsg.ConfigSourceDefaultConfig}}
 		if t.Broker != "" {
 			_, _, chain = st.nodeSetting(nil, t.Broker, conf)

@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/kafkaconf"
 	"sekali/internal/share"
+	"sekali/internal/share/spare"
 )
 
 // The settings of a share group, and the broker's limit of its size.
@@ -62,6 +63,17 @@ type queueCache struct {
 type queueKey struct {
 	id     string // empty for all groups without settings of their own
 	byTake bool
+}
+
+// Spares are the records of share groups that every node has. They tell which defaults a group has.
+func (st *Live) Spares() *spare.Records { return &st.spares }
+
+// queueDefaults returns the defaults of a group that differ from Kafka's.
+func (st *Live) queueDefaults(id string) map[string]string {
+	if g := st.spares.Get(id); g != nil && g.ByTake {
+		return share.TakeSettings()
+	}
+	return nil
 }
 
 // OfQueue is queues.Config.Settings. It asks the store each time, because a setting that came a tick late could fix

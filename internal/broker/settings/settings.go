@@ -11,6 +11,7 @@ import (
 
 	"sekali/engine"
 	"sekali/group"
+	"sekali/internal/share/spare"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +40,7 @@ type Live struct {
 	groupsVersion uint64                                    // of the stored settings that they were made from
 
 	queues queueCache
+	spares spare.Records
 }
 
 // liveSettings is one immutable state of the settings.

@@ -99,7 +99,7 @@ func (r *request) alter(g *group, change, send func()) {
 	}
 	before, fresh := g.sorted(), maps.Clone(g.record.Fresh)
 	change()
-	g.altering, g.pending.record = true, true
+	g.altering, g.pending.record, g.pending.spare = true, true, true
 	g.sync(func(code *kerr.Error) {
 		g.altering = false
 		if code != nil {

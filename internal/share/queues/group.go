@@ -35,12 +35,16 @@ type partition struct {
 	weight int
 }
 
+// create makes a group of which the journal has no record.
 func (t *Table) create(id string, byTake bool) *group {
-	g := &group{
-		Table: t, id: id, record: share.Group{ByTake: byTake, Fresh: map[string]share.Bits{}},
-		parts: map[share.TP]*partition{}, members: map[string]*member{},
-	}
+	g := t.add(id, share.Group{ByTake: byTake, Fresh: map[string]share.Bits{}})
 	g.pending.record = true
+	return g
+}
+
+func (t *Table) add(id string, record share.Group) *group {
+	g := &group{Table: t, id: id, record: record, parts: map[share.TP]*partition{}, members: map[string]*member{}}
+	g.recall()
 	t.groups[id] = g
 	t.shard.Hold(groupCost + len(id))
 	return g
@@ -68,7 +72,8 @@ func (g *group) begin(from share.Progress, partitions int32) *partition {
 	g.remove(from.TP)
 	p := &partition{Partition: share.NewPartition(from, g.newIncarnation())}
 	g.parts[from.TP] = p
-	g.record.Fresh[from.Topic], g.pending.record = g.fresh(from.TP, partitions).Without(from.Partition), true
+	g.record.Fresh[from.Topic] = g.fresh(from.TP, partitions).Without(from.Partition)
+	g.pending.record, g.pending.spare = true, true
 	return p
 }
 

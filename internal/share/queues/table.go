@@ -25,6 +25,8 @@ type Shard interface {
 	Random() uint64
 	Timers() *actor.Timers
 	Topic(name string) (id [16]byte, partitions int32, ok bool)
+	// Serves reports whether a group belongs to this shard.
+	Serves(group string) bool
 	// Taken reports whether a group of another type has this id.
 	Taken(group string) bool
 	// Admit reports whether the node's groups may take so many more bytes. Hold counts them.
@@ -64,18 +66,23 @@ func (s *Service) NewTable(shard Shard) *Table {
 
 // Restore makes the groups of the live records, and stages the claims that are still open (Q5). It may block.
 func (t *Table) Restore(live *share.Replay) error {
-	stored := live.Groups()
-	if len(stored)+len(t.claims) == 0 {
+	stored, spared := live.Groups(), t.spared()
+	if len(stored)+len(spared)+len(t.claims) == 0 {
 		return nil
 	}
 	if err := t.service.useFeature(); err != nil {
 		return err
 	}
 	for _, s := range stored {
-		g := t.create(s.ID, s.ByTake)
-		g.record, g.pending.record, g.pending.spent = s.Group, s.Incomplete, s.Spent
+		g := t.add(s.ID, s.Group)
+		g.pending.record, g.pending.spent = g.pending.record || g.pending.spare || s.Incomplete, s.Spent
 		for tp, p := range s.Partitions {
 			g.parts[tp] = &partition{Partition: p}
+		}
+	}
+	for _, id := range spared {
+		if !t.Has(id) {
+			t.create(id, false)
 		}
 	}
 	for _, pid := range slices.Sorted(maps.Keys(t.claims)) {

@@ -17,6 +17,7 @@ type Config struct {
 	Settings func(group string, byTake bool) share.Settings
 	// UseFeature is called before the first group is created or served, until it has succeeded. It may block.
 	UseFeature func() error
+	Spares     Spares
 	Logger     *slog.Logger
 }
 

@@ -24,6 +24,7 @@ type writer struct {
 // changes are what one write stores.
 type changes struct {
 	record  bool
+	spare   bool // the record goes to the Spares too
 	parts   map[share.TP]bool
 	spent   []share.Key // committed claims, which need no record once the states are stored
 	drops   []drop
@@ -82,7 +83,7 @@ func (g *group) write() {
 	c := g.pending
 	g.pending, g.flying = changes{}, &c
 	g.shard.Timers().Stop(g.delay)
-	g.shard.Write(g.records(&c), func(code *kerr.Error) {
+	g.store(&c, func(code *kerr.Error) {
 		g.flying = nil
 		if code == nil {
 			g.report(c.drops)
@@ -101,7 +102,7 @@ func (g *group) write() {
 
 // retry adds the changes of a write that has failed.
 func (c *changes) retry(failed *changes) {
-	c.record = c.record || failed.record
+	c.record, c.spare = c.record || failed.record, c.spare || failed.spare
 	c.spent, c.drops = append(failed.spent, c.spent...), append(failed.drops, c.drops...)
 	for tp := range failed.parts {
 		c.touch(tp)

@@ -1,0 +1,94 @@
+package queues
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/share"
+)
+
+// Spares keep a copy of each group's own record outside the journal. Without it, a group whose records are lost would
+// pass for a new one, and skip its backlog under share.auto.offset.reset.
+type Spares interface {
+	// Groups lists the groups that have a copy, on any shard.
+	Groups() []string
+	// Get returns the copy, or nil. It does not block.
+	Get(group string) *share.Group
+	// Put stores an encoded share.Group durably, or with nil removes the copy.
+	Put(group string, record []byte) error
+}
+
+// spared lists the groups of this shard that have a spare record.
+func (t *Table) spared() []string {
+	spares := t.service.cfg.Spares
+	if spares == nil {
+		return nil
+	}
+	return slices.DeleteFunc(spares.Groups(), func(id string) bool { return !t.shard.Serves(id) || t.shard.Taken(id) })
+}
+
+// recall adds the starts that only the spare record knows. Those partitions go on from their beginning.
+func (g *group) recall() {
+	spares := g.service.cfg.Spares
+	if spares == nil {
+		return
+	}
+	spare := spares.Get(g.id)
+	if spare == nil {
+		g.pending.spare = len(g.record.Fresh) > 0
+		return
+	}
+	g.record.ByTake = spare.ByTake
+	for _, name := range sortedKeys(spare.Fresh) {
+		fresh, own := spare.Fresh[name], g.record.Fresh[name]
+		if id, _, _ := g.shard.Topic(name); id != fresh.ID {
+			continue
+		}
+		if own.ID == fresh.ID {
+			fresh = own.Within(fresh)
+		}
+		if fresh != own {
+			g.record.Fresh[name], g.pending.record = fresh, true
+			g.service.cfg.Logger.Warn("a share group has lost its progress in partitions of a topic, and delivers their "+
+				"records from the beginning", "group", g.id, "topic", name)
+		}
+	}
+	g.pending.spare = !maps.Equal(g.record.Fresh, spare.Fresh)
+}
+
+// store writes changes to the journal and to the spare record. A start goes to the journal first, and a deletion goes
+// there last, so that a crash between the two does not look like a loss.
+func (g *group) store(c *changes, done func(*kerr.Error)) {
+	recs, spares := g.records(c), g.service.cfg.Spares
+	if !c.spare || spares == nil {
+		g.shard.Write(recs, done)
+		return
+	}
+	var record []byte
+	if !g.deleted {
+		record = g.record.Encode()
+	}
+	first := func(then func(*kerr.Error)) { g.shard.Write(recs, then) }
+	second := func(then func(*kerr.Error)) {
+		g.shard.Aside(func() error { return spares.Put(g.id, record) }, func(err error) {
+			if err != nil {
+				g.warn("cannot store the start of a share group in the metadata", "group", g.id, "err", err)
+				then(kerr.CoordinatorNotAvailable)
+				return
+			}
+			then(nil)
+		})
+	}
+	if g.altering {
+		first, second = second, first
+	}
+	first(func(code *kerr.Error) {
+		if code != nil {
+			done(code)
+			return
+		}
+		second(done)
+	})
+}
