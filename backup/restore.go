@@ -123,10 +123,7 @@ func (s *Source) Restore(ctx context.Context, fs vfs.FS, to string, now int64, c
 		return err
 	}
 	defer t.abandon()
-	err = s.Files(ctx, func(string) bool { return true }, func(name string, content io.Reader) error {
-		_, err := t.put(name, content)
-		return err
-	})
+	err = s.Files(ctx, func(string) bool { return true }, t.write)
 	if err == nil {
 		err = t.sync()
 	}

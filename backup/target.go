@@ -81,11 +81,18 @@ func makePrivate(fs vfs.FS, dir string) error {
 }
 
 // put writes a new file and returns the checksum of what it wrote. It is durable after sync.
-func (t *target) put(name string, content io.Reader) (s sum, err error) {
+func (t *target) put(name string, content io.Reader) (sum, error) {
+	hash := sha256.New()
+	err := t.write(name, io.TeeReader(content, hash))
+	return sum(hash.Sum(nil)), err
+}
+
+// write is put for content that verifies itself.
+func (t *target) write(name string, content io.Reader) error {
 	full := path.Join(t.dir, name)
 	if dir := path.Dir(full); !t.dirs[dir] {
 		if err := t.fs.MkdirAll(dir, 0o700); err != nil {
-			return s, err
+			return err
 		}
 		for inner := path.Dir(name); inner != "."; inner = path.Dir(inner) {
 			t.dirs[path.Join(t.dir, inner)] = true
@@ -94,10 +101,10 @@ func (t *target) put(name string, content io.Reader) (s sum, err error) {
 	}
 	f, err := t.fs.OpenFile(full, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return s, err
+		return err
 	}
 	t.open = append(t.open, f)
-	hash, pos := sha256.New(), int64(0)
+	pos := int64(0)
 	for err == nil {
 		n := 0
 		for n < len(t.piece) && err == nil { // whole pieces, whatever the source gives at a time
@@ -106,22 +113,21 @@ func (t *target) put(name string, content io.Reader) (s sum, err error) {
 			n += k
 		}
 		if _, werr := f.WriteAt(t.piece[:n], pos); werr != nil {
-			return s, werr
+			return werr
 		}
-		hash.Write(t.piece[:n]) // never fails
 		pos += int64(n)
 		t.count(int64(n))
 	}
 	if !errors.Is(err, io.EOF) {
-		return s, err
+		return err
 	}
 	if err = f.StartWriteback(0, pos); err != nil {
-		return s, err
+		return err
 	}
 	if t.dirty += pos; len(t.open) >= openMax || t.dirty >= dirtyMax {
 		err = t.flush()
 	}
-	return sum(hash.Sum(nil)), err
+	return err
 }
 
 // flush makes the files that are open durable, and closes them.
