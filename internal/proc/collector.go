@@ -3,6 +3,7 @@ package proc
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -34,18 +35,30 @@ func PaceCollector(ctx context.Context) {
 		return
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
-	for was, tick := 0, time.Tick(time.Second); ; {
+	for was, tick, collected := smallHeapPercent, time.Tick(time.Second), nextCollection(); ; {
+		early := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick:
+		case <-collected:
+			early, collected = true, nextCollection()
 		}
 		metrics.Read(heap)
-		if percent := garbagePercent(heap[0].Value.Uint64(), heap[1].Value.Uint64()); percent != was {
+		percent := garbagePercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
+		// A cache can fill between two ticks, and would then triple at the pace for a small heap.
+		if grown := percent < was && percent <= 2*percentStep; grown || !early && percent != was {
 			debug.SetGCPercent(percent)
 			was = percent
 		}
 	}
+}
+
+// nextCollection returns a channel that is closed after a collection.
+func nextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, done)
+	return done
 }
 
 // garbagePercent is GOGC for a heap of so many live bytes, of which so many hold pointers.
