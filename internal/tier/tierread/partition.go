@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	chunksAhead = 2
+	chunksAhead = 4
 	objectBytes = 96 // about what a manifest takes in memory for an object or an epoch
 )
 
@@ -138,7 +138,7 @@ func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, 
 
 // readAhead requests the chunks from an offset on, and the index for the one after them.
 func (p *Partition) readAhead(m tierformat.Manifest, from int64) {
-	left := chunksAhead
+	left := p.r.depth()
 	for _, o := range m.Overlap(from, m.End) {
 		x, ok := try[tierformat.Index](p.index(o))
 		if left == 0 {

@@ -44,11 +44,12 @@ type Reader struct {
 // New makes no request.
 func New(c Config) (r *Reader, err error) {
 	c.Readers = max(c.Readers, 1)
-	eighth := max(c.CacheBytes/8, 1)
-	r = &Reader{c: c, chunkBytes: 5 * eighth, tableBytes: eighth, entries: map[string]*entry{}}
+	// The shares leave a quarter for evicted chunks, which take memory until the next garbage collection.
+	sixteenth := max(c.CacheBytes/16, 1)
+	r = &Reader{c: c, chunkBytes: 9 * sixteenth, tableBytes: sixteenth, entries: map[string]*entry{}}
 	if c.Go != nil {
 		r.popular, err = ristretto.NewCache(&ristretto.Config[string, *entry]{
-			NumCounters: 1 << 16, MaxCost: 2 * eighth, BufferItems: 64, IgnoreInternalCost: true,
+			NumCounters: 1 << 16, MaxCost: 2 * sixteenth, BufferItems: 64, IgnoreInternalCost: true,
 		})
 	}
 	return r, err
@@ -68,6 +69,16 @@ func (r *Reader) Close() {
 	defer r.unlock()
 	r.popular.Close()
 	r.popular = nil
+}
+
+// depth returns how many chunks to read ahead. Many readers keep the bucket busy with fewer, and must share the memory.
+func (r *Reader) depth() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.queuedChunks.bytes+r.loading.bytes+r.unread.bytes > r.chunkBytes/4 {
+		return chunksAhead / 2
+	}
+	return chunksAhead
 }
 
 // peek returns the value of an item if it is in memory.

@@ -146,12 +146,30 @@ func TestEachByteIsFetchedOnceWithinTheBudget(t *testing.T) {
 
 func TestOnlyASequentialReaderGetsChunksAhead(t *testing.T) {
 	withRig(t, 64*chunkBytes, func(r *rig) {
-		p, _ := r.upload(16, dense(16)...)
-		for offset, chunks := range []int{1, 1 + chunksAhead} {
+		p, _ := r.upload(32, dense(32)...)
+		// The second read finds only three more chunks in its object, and requests the next index.
+		for offset, chunks := range []int{1, 4, 1 + chunksAhead} {
 			out, err := read(p, plog.ReadIn{From: int64(offset)})
 			if time.Sleep(time.Second); err != nil || r.fetched.Load() != int64(chunks*4*out.Size) {
 				r.t.Errorf("after offset %d, %d bytes were fetched: %v", offset, r.fetched.Load(), err)
 			}
+		}
+	})
+}
+
+func TestReadAheadHidesLatency(t *testing.T) {
+	const chunks = 64
+	withRig(t, 64*chunkBytes, func(r *rig) {
+		p, _ := r.upload(4*chunks, dense(4*chunks)...)
+		began := time.Now()
+		for offset := range int64(4 * chunks) {
+			time.Sleep(time.Microsecond) // lets all downloads end that are due
+			if _, err := read(p, plog.ReadIn{From: offset}); err != nil {
+				r.t.Fatal(err)
+			}
+		}
+		if trips := time.Since(began) / latency; trips > chunks/3 {
+			r.t.Errorf("%d chunks took %d round trips, more than with three requests at a time", chunks, trips)
 		}
 	})
 }
