@@ -25,7 +25,8 @@ func (b *bench) copies(ctx context.Context) error {
 		replicas, restores := map[string]func() (float64, error){}, map[string]func() (float64, error){}
 		for i, side := range []string{tiered, baseline} {
 			url := fmt.Sprint(locals3.URL, "/", i)
-			t := topic{name: ledger, partitions: 1, bytes: b.bytes, segment: b.bytes / 64, local: b.bytes / 20}
+			t := topic{name: ledger, partitions: 1, bytes: b.bytes, segment: b.bytes / 64}
+			t.local = b.bytes/20 - t.segment/2 // retention keeps up to one segment more
 			settings, target := s.s3.Settings(s.s3.Direct, url), []string{"--to-tier"}
 			if side == baseline {
 				t.local, settings, target = untiered, nil, append(s.s3.Flags(), url)
@@ -71,7 +72,7 @@ func (c *cluster) assign(replicas ...int32) error {
 	if err := errors.Join(err, moved.Error()); err != nil {
 		return err
 	}
-	return c.Await(c.ctx, func() error {
+	for ; ; time.Sleep(2 * time.Millisecond) { // Await's pause would be a large part of the figure
 		m, err := c.Nodes[0].Metadata(c.ctx)
 		if err != nil {
 			return err
@@ -81,8 +82,7 @@ func (c *cluster) assign(replicas ...int32) error {
 				return nil
 			}
 		}
-		return fmt.Errorf("the ISR does not become %v", replicas)
-	})
+	}
 }
 
 func (s *stage) restore(url string, settings []string) (float64, error) {

@@ -20,7 +20,10 @@ import (
 	"sekali/internal/tier/tierstatus"
 )
 
-const enable = "remote.log.storage.system.enable=true"
+const (
+	enable    = "remote.log.storage.system.enable=true"
+	noBackups = "sekali.tier.backup.interval.ms=-1"
+)
 
 // prompt makes sekali and Kafka move a sealed segment without delay.
 var prompt = []string{"remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200"}
@@ -60,7 +63,7 @@ func (s *stage) command(words ...string) ([]byte, error) {
 }
 
 func (s *stage) sekali(settings ...string) localcluster.Program {
-	return localcluster.Sekali(s.Sekali, slices.Concat(prompt, []string{"sekali.tier.backup.interval.ms=-1"}, settings)...)
+	return localcluster.Sekali(s.Sekali, slices.Concat(prompt, []string{noBackups}, settings)...)
 }
 
 // cluster is brokers on a stage.

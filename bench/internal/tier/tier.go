@@ -32,7 +32,7 @@ type bench struct {
 func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 5 * time.Second, Page: "bench/results/tier.md"}}
 	b.Flags.StringVar(&b.server, "s3", "rclone", "the path of rclone or minio")
-	mib := b.Flags.Int64("mib", 1024, "of a topic; at least 64")
+	mib := b.Flags.Int64("mib", 1024, "of a topic, at least 64; cold reads take half")
 	names := []string{"directory", "s3", "acks", "copies", "scale"}
 	rows := []func(context.Context) error{b.directory, b.s3, b.acks, b.copies, b.scale}
 	if err := b.Parse("tier [flags]", args, names...); err != nil {
@@ -72,19 +72,7 @@ func (b *bench) judge(row string, bound goal.Bound, what, unit, against string) 
 }
 
 const method = `
-Brokers, franz-go clients and the S3 server (%s) share one machine and one disk, so the server's work competes with
-the broker's. A topic has %d MiB in records of 1 KiB. A read is cold in that sekali has just started; the
-bucket's files may be in the page cache for both sides.
-
-- **Directory.** The baseline is Apache Kafka 4.4.0 with LocalTieredStorage, which is a test fixture and not tuned for
-  speed. Kafka reads each topic once beforehand and is not restarted.
-- **S3.** The baseline downloads the same objects with three ranged GETs of 4 MiB at a time, and decodes nothing.
-  A relay adds the delay to each request.
-- **Acks.** One producer sends 50 MB/s for %v to a single node with segments of 16 MiB. A record's time counts from when
-  it was due to be sent.
-- **Copies.** The local retention is 5 %% of the topic. A new replica counts from the reassignment until it is in
-  sync, and a restore from S3 until its node serves. The baseline has tiering off. Moves are not throttled.
-- **Scale.** The baseline has a tenth of the data, in segments of 1 MiB. Memory is the peak of the node's anonymous
-  pages while a consumer reads everything through a cache of 64 MiB.
+The S3 server is %s. Topics have %d MiB, or half of that for cold reads, and a producer's turn lasts %v.
+[The method](../../docs/performance.md#tiering) names each baseline, and what limits the figures.
 
 %s`
