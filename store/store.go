@@ -115,6 +115,7 @@ const (
 	NoticeKept                          // imported records are kept because Kafka's settings for them are not known
 	NoticeNotImported                   // something that Apache Kafka had does not come along
 	NoticeWAL                           // the write-ahead log is damaged or out of use
+	NoticeRestarted                     // a log did not continue its tier, and is replaced by an empty one
 )
 
 // Notice is something an operator should read. Which fields are set depends on the kind.

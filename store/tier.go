@@ -49,9 +49,17 @@ func RestartAtTier(s *Store, tp TP) error {
 		return err
 	}
 	end := p.tierMark().End
+	s.tiers.tellRestart(p, end)
 	return s.Seed(tp, func(put plog.PutFile) (Marks, error) {
 		return Marks{Start: end, End: end, Recovery: end}, s.tiers.putEmpty(end, put)
 	})
+}
+
+// tellRestart comes before the restart, so that a crash cannot hide one.
+func (t *tiers) tellRestart(p *part, end int64) {
+	t.s.c.notice(Notice{Kind: NoticeRestarted, TP: p.tp, Path: p.dir, Text: fmt.Sprintf("the log does not continue the "+
+		"bucket, and restarts empty at offset %d: later records are lost, a message id that is sent again is stored "+
+		"again, and running idempotent producers must be restarted", end)})
 }
 
 func (t *tiers) putEmpty(end int64, put plog.PutFile) error {
@@ -78,8 +86,7 @@ func (t *tiers) open(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report
 // retention would if it were interrupted, for the next open to finish.
 func (t *tiers) restart(p *part, l *plog.Log) error {
 	s, end, buffer := t.s, p.tierMark().End, make([]byte, seedBufferBytes)
-	s.c.notice(Notice{Kind: NoticeFault, TP: p.tp, Path: p.dir, Text: "the log restarts empty at the end of its tier",
-		Err: fmt.Errorf("it ends at offset %d, and the bucket at %d; later records are lost", l.Offsets().End, end)})
+	t.tellRestart(p, end)
 	if err := errors.Join(s.wal.void(p, l), l.Close()); err != nil {
 		return err
 	}
@@ -90,7 +97,10 @@ func (t *tiers) restart(p *part, l *plog.Log) error {
 		err = s.c.FS.SyncDir(p.dir)
 	}
 	if err == nil {
-		err = errors.Join(p.persist(plog.MarkRecovery, end), p.persist(plog.MarkStart, end))
+		err = p.persist(plog.MarkStart, end)
+	}
+	if err == nil { // last: with the old start, a crash would leave a log that ends below its recovery point
+		err = p.persist(plog.MarkRecovery, end)
 	}
 	return err
 }

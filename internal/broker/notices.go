@@ -59,6 +59,7 @@ var noticeKinds = map[store.NoticeKind]struct {
 	store.NoticeKept:        {"imported records are kept until you decide", slog.LevelWarn},
 	store.NoticeNotImported: {"not imported from Kafka", slog.LevelWarn},
 	store.NoticeWAL:         {"write-ahead log", slog.LevelWarn},
+	store.NoticeRestarted:   {"data loss", slog.LevelError},
 }
 
 // notice logs what the data directory wants an operator to read, one line each. It needs s.log and s.metrics alone, so
@@ -69,6 +70,8 @@ func (s *Server) notice(n store.Notice) {
 		s.foreign.add(n.Path)
 	case store.NoticeCheckpoint:
 		s.metrics.Fault("offset file")
+	case store.NoticeRestarted:
+		s.metrics.Fault("restart at tier end")
 	case store.NoticeNoEffect:
 		if _, ok := s.noEffect.Allow(s.clk); !ok {
 			return

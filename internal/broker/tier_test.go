@@ -35,6 +35,8 @@ type testBucket struct {
 	blob.Store
 	down atomic.Bool
 	held atomic.Pointer[chan struct{}]
+
+	beforePut atomic.Pointer[func(name string) error]
 }
 
 var errBucketDown = errors.New("the bucket is down")
@@ -57,6 +59,11 @@ func (b *testBucket) Get(ctx context.Context, name string, off, n int64) ([]byte
 func (b *testBucket) Put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
 	if b.down.Load() {
 		return errBucketDown
+	}
+	if before := b.beforePut.Load(); before != nil {
+		if err := (*before)(name); err != nil {
+			return err
+		}
 	}
 	return b.Store.Put(ctx, name, body, size)
 }
@@ -431,6 +438,7 @@ func TestTieredUncleanLeaderRestartsAtTierEnd(t *testing.T) {
 	p.write(20, 30)
 	p.awaitMoved(30)
 	p.wantRecords(0, 30)
+	p.wantRestarts(1)
 	c.start(1)
 	c.awaitISR("t", 2)
 }

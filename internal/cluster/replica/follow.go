@@ -78,7 +78,7 @@ func (m *Manager) storeBatches(p *partition, b *peer.Batches) (err error) {
 	if end := p.log.Offsets().End; !p.follow.accept(b, end) {
 		return fmt.Errorf("batches begin at offset %d, the log ends at %d", b.From, end)
 	}
-	p.followed = true
+	p.followed, p.leftToISR = true, nil
 	followIDs(b, p.log)
 	for i := 0; i < len(b.Parts) && err == nil; i++ {
 		err = p.log.Replicate(b.Epoch, b.Parts[i])

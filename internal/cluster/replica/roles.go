@@ -31,12 +31,13 @@ type partition struct {
 	led    int32 // the highest epoch that it has led, with any log; -1: none
 	reopening
 
+	leftToISR *int32 // the leader epoch in which it resigned because it does not continue its tier
+
 	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
 	storing   bool // a new log start
 	resigning bool
 	followed  bool // its log has passed a prefix test since the start
 	undecided bool // its log is closed with plog.ErrUndecided
-	leftToISR bool // it has resigned because it does not continue its tier
 	troubled  bool // something is to be tried again at the deadline
 	resign    backoff
 	unable    backoff        // between resignations in different epochs

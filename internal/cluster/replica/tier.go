@@ -7,16 +7,19 @@ import (
 )
 
 // continuesTier reports whether an elected replica may lead without reusing offsets of the bucket (B12). One that may
-// not first leaves the partition to the rest of the ISR. If it is called on again, it restarts at the tier end.
+// not first leaves the partition to the rest of the ISR. If it is elected again, it restarts at the tier end.
+//
+// Without an unclean election, what a replica knows to be committed is what the bucket holds. Another epoch there is
+// then a damaged number, which no checksum covers, and no reason to give up records.
 func (m *Manager) continuesTier(p *partition) bool {
 	switch t := plog.Tiered(p.log); {
-	case !t.Diverged():
-		p.leftToISR = false
+	case !t.Diverged(), !p.key.Recovering && p.log.Offsets().High >= t.Mark().End:
+		p.leftToISR = nil
 		return true
 	case p.resigning:
-	case len(p.key.ISR) > 1 && !p.leftToISR:
+	case len(p.key.ISR) > 1 && (p.leftToISR == nil || *p.leftToISR == p.key.LeaderEpoch):
 		m.resignFrom(p, cluster.Unable, "its log does not continue the bucket")
-		p.leftToISR = p.resigning
+		p.leftToISR = new(p.key.LeaderEpoch)
 	case p.fetch == nil && m.mayRetry(p, &p.copy.retry):
 		m.log.Error("the elected replica does not continue the bucket, and restarts empty at the tier end",
 			"partition", p.place.String(), "log_end", p.log.Offsets().End, "tier_end", t.Mark().End)

@@ -1,0 +1,186 @@
+package broker
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"path"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/testkit/rawclient"
+	"sekali/internal/tier/tierformat"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/plog"
+	"sekali/store"
+)
+
+func (p tieredPart) wantRestarts(want float64) {
+	p.t.Helper()
+	if got := scrape(p.t, p.metrics)[`sekali_storage_faults_total{op="restart at tier end"}`]; got != want {
+		p.t.Errorf("%v restarts at the tier end are reported, not %v", got, want)
+	}
+}
+
+func (c *trio) tieredLeader(id int32) tieredPart {
+	c.t.Helper()
+	p := tieredAt(c.node(id))
+	eventually(c.t, "the leader", func() bool { return p.core.Leads(p.store.Catalog().ByName["t"], 0) })
+	return p
+}
+
+// shorterThanTier returns the disk of a node whose log ends at offset 3, and whose tier at 20. The log knows
+// the first batch of producer 7.
+func shorterThanTier(t *testing.T) *vfs.Mem {
+	n := startNode(t, tiersTo(t, nil))
+	n.topic("t", 1, tieredTopic("local.retention.bytes", "-2"))
+	acknowledged(t, n.node.dial(), rawclient.Produce(9, "t", 0, rawclient.BatchAt(rawclient.Time, 0, 7, 0, 0, 1, 9)), 0)
+	tieredAt(n.node).write(1, 3)
+	n.stop()
+	early := n.fs.Snapshot()
+	p := tieredAt(startNodeOn(t, n.fs, tiersTo(t, nil)).node)
+	p.alter()
+	p.write(3, 20)
+	p.awaitMoved(20)
+	p.stop()
+	names, err := early.ReadDir("/data/t-0")
+	err = errors.Join(err, vfs.RemoveAll(n.fs, "/data/t-0"), n.fs.MkdirAll("/data/t-0", 0o755))
+	for _, name := range append(names, "../"+store.StartFile, "../"+store.RecoveryFile, "../"+store.MarkFile) {
+		name = path.Join("/data/t-0", name)
+		b, failed := vfs.ReadFile(early, name)
+		err = errors.Join(err, failed, vfs.WriteFileAtomic(n.fs, path.Dir(name), path.Base(name), b))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n.fs
+}
+
+func TestTieredRestartSurvivesPowerCuts(t *testing.T) {
+	t.Parallel()
+	short := shorterThanTier(t)
+	for at, cut := int64(1), true; cut; at++ {
+		for _, kept := range []int{0, 100} {
+			fs, after := short.Snapshot(), make(chan *vfs.Mem, 1)
+			files := vfs.Inject(fs)
+			var begun atomic.Bool
+			var count atomic.Int64
+			for _, op := range []string{"writeat", "truncate", "datasync", "rename", "remove", "syncdir"} {
+				files.Add(vfs.Rule{Op: op, Do: func() {
+					if begun.Load() && count.Add(1) == at {
+						after <- fs.Crash(vfs.CrashPlan{KeepUnsynced: kept})
+					}
+				}})
+			}
+			c := DaemonDefaults()
+			c.Listeners, c.Admin, c.Store.FS, c.Store.Dir = nil, "", files, "/data"
+			c.Log = slog.New(slog.NewTextHandler(lossWatch{&begun}, nil))
+			tiersTo(t, nil)(&c)
+			s, err := Open(t.Context(), c)
+			if !begun.Swap(false) {
+				t.Fatalf("no loss was logged: %v", err)
+			}
+			if err == nil {
+				_ = s.Shutdown(t.Context()) // it fails after a cut
+			}
+			if cut = len(after) > 0; cut {
+				fs = <-after
+			}
+			p := tieredAt(startNodeOn(t, fs, tiersTo(t, nil)).node)
+			retry := rawclient.Produce(9, "t", 0, rawclient.Batch(0, 7, 0, 1, 1, 9))
+			got := call[*kmsg.ProduceResponse](t, p.c, retry).Topics[0].Partitions[0]
+			if l := p.local(); l == nil || l.Offsets().Start != 20 || got.ErrorCode == 0 {
+				t.Fatalf("a cut at change %d that keeps %d%%: open %t, a possible retry gets %+v", at, kept, l != nil, got)
+			}
+			p.write(20, 21)
+			p.wantRecords(0, 21)
+			p.stop()
+		}
+	}
+}
+
+// lossWatch is a log that notes a report of lost data.
+type lossWatch struct{ seen *atomic.Bool }
+
+func (w lossWatch) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("data loss")) {
+		w.seen.Store(true)
+	}
+	return len(line), nil
+}
+
+func TestTieredUncleanLeaderWithOtherRecordsRestarts(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, tiersTo(t, newBucket()))
+	unclean := []string{"min.insync.replicas", "1", "unclean.leader.election.enable", "true"}
+	c.createWith("t", 1, tieredTopic(append(unclean, "remote.storage.enable", "false")...), 1, 2)
+	p := c.tieredLeader(1)
+	p.write(0, 2)
+	c.stop(2)
+	acknowledged(t, p.c, idempotent(7, 0, 30), 2)
+	c.stop(1)
+	c.start(2)
+	p = c.tieredLeader(2)
+	p.alter(unclean...)
+	p.write(2, 20)
+	p.awaitMoved(20)
+	c.stop(2)
+	c.start(1)
+	p = c.tieredLeader(1)
+	p.write(20, 25)
+	p.wantRecords(0, 25)
+	p.wantRestarts(1)
+	c.start(2)
+	c.awaitISR("t", 2)
+}
+
+// No checksum covers a batch's leader epoch, so an upload can put a wrong one into the key.
+func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
+	t.Parallel()
+	b := newBucket()
+	c := startTrio(t, tiersTo(t, b))
+	c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2"), 1, 2)
+	p := c.tieredLeader(1)
+	p.write(0, 4)
+	p.tickUntil("an upload", func(l *plog.Log) bool { return plog.Tiered(l).Mark().Holds() })
+	b.down.Store(true)
+	acknowledged(t, p.c, idempotent(7, 0, 1), 4)
+	keys, id := store.TierMeta{MetadataStore: c.meta, Store: p.store}, p.store.Catalog().ByName["t"].ID
+	key, _ := keys.Key(tierformat.ID{Topic: id})
+	key.Epoch += 64
+	wrong := []meta.Op{{Key: tierformat.ID{Topic: id}.Key(), Value: key.Encode()}}
+	if _, err := keys.Txn(t.Context(), nil, wrong); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []int32{2, 1} {
+		c.leadWith(id)
+		p = c.tieredLeader(id)
+		eventually(t, "the last record", func() bool { return len(p.fetchAt(4).RecordBatches) > 0 })
+		acknowledged(t, p.c, idempotent(7, 0, 1), 4)
+		p.wantRestarts(0)
+	}
+}
+
+func TestTieredWrittenModeNeedsNoRestart(t *testing.T) {
+	t.Parallel()
+	written := func(c *Config) { c.Store.Written = true }
+	for _, trim := range []bool{false, true} {
+		n := startNode(t, tiersTo(t, nil), written)
+		n.topic("t", 1, tieredTopic("local.retention.bytes", "-2"))
+		p := tieredAt(n.node)
+		acknowledged(t, p.c, idempotent(7, 0, 1), 0)
+		p.write(1, 20)
+		p.tickUntil("an upload", func(l *plog.Log) bool { return plog.Tiered(l).Mark().Holds() })
+		if p.write(20, 30); trim {
+			p.deleteBelow(30)
+		}
+		fs := n.fs.Crash(vfs.CrashPlan{})
+		n.abandon()
+		p = tieredAt(startNodeOn(t, fs, tiersTo(t, nil), written).node)
+		p.wantRestarts(0)
+		acknowledged(t, p.c, idempotent(7, 0, 1), 0)
+	}
+}
