@@ -70,6 +70,11 @@ func (c *clusterInitCmd) Run(io streams) error {
 	if conf.Store.Written {
 		return errors.New("durability=written cannot be used on a cluster; remove that setting first")
 	}
+	if conf.Get("sekali.tier.url") == "" && convert.NeedsBucket(conf.Store) {
+		return errors.New("this node has tiered records, and a cluster needs a bucket that all nodes reach: give " +
+			"sekali.tier.url by --config or --set; if the node had none, first copy the content of its " +
+			store.RemoteDir + " there")
+	}
 	secret, file, err := clusterSecret(conf, "")
 	if err == nil {
 		err = bootstrap.CheckSecret(secret, addr)

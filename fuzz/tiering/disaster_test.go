@@ -101,7 +101,8 @@ func (s site) grow() {
 	secret := filepath.Join(dir, "secret")
 	s.sekali("cluster", "secret", "--out", secret)
 	s.ok(first.Stop(s.ctx))
-	s.sekali("cluster", "init", "--data", first.Dir, "--peer", first.Peer, "--cluster-secret-file", secret)
+	s.sekali("cluster", "init", "--data", first.Dir, "--peer", first.Peer, "--cluster-secret-file", secret,
+		"--set", "sekali.tier.url="+prod)
 	s.revive(first)
 	join := func(_ *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
 		return append(localcluster.Serve(*binary, n.Dir, n.Addr, s.settings(quickSweep)...).Args,
