@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -33,6 +34,9 @@ func (s *Service) Status() tierstatus.Node {
 	case claimed:
 		out.Claim = tierstatus.Held
 	}
+	if err := s.probe.lastError(); err != nil && !s.verified.Load() {
+		out.ClaimError = cmp.Or(out.ClaimError, err.Error())
+	}
 	for t, l := range s.led() {
 		if tiered(t, l) {
 			out.Partitions = append(out.Partitions, s.describe(state, t.Name, l))
@@ -57,7 +61,10 @@ func (s *Service) describe(state *meta.State, topic string, l *plog.Log) tiersta
 		})
 	}
 	if w := (*s.work.Load())[l]; w != nil {
-		if err := cmp.Or(w.maintain.lastError(), w.upload.lastError()); err != nil {
+		failed := w.upload.lastError()
+		// The claim and the leadership have reports of their own, which are more recent.
+		out.Failed = failed != nil && !errors.Is(failed, tier.ErrNotOwner) && !errors.Is(failed, plog.ErrNotLeader)
+		if err := cmp.Or(failed, w.maintain.lastError()); err != nil {
 			out.Blocked = err.Error()
 		}
 	}

@@ -71,6 +71,10 @@ func Merge(nodes map[int32]*Node, silent map[int32]error) *Status {
 		}
 	}
 	s.sumPartitions()
+	if i := slices.IndexFunc(s.Partitions, func(p Partition) bool { return p.Failed }); i >= 0 {
+		p := s.Partitions[i]
+		s.problem("the last upload of %s-%d failed: %s", p.Topic, p.Partition, p.Blocked)
+	}
 	if missing := tiered - len(s.Partitions); missing > 0 {
 		s.problem("no leader has reported on %d of %d tiered partitions; see `sekali cluster status`", missing, tiered)
 	}
@@ -97,6 +101,8 @@ func (s *Status) addNode(id int32, n Node) {
 	}
 	if n.Claim == Missing {
 		s.problem("node %d only reads the bucket: %s", id, cmp.Or(n.ClaimError, "see `sekali tier claim`"))
+	} else if n.ClaimError != "" {
+		s.problem("node %d cannot confirm the claim: %s", id, n.ClaimError)
 	}
 	if n.Traffic.LastError != "" {
 		s.problem("the last request of node %d failed: %s", id, n.Traffic.LastError)
