@@ -145,8 +145,15 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 	if w.LastEpoch < 0 {
 		return
 	}
-	switch epoch, end := log.EpochEnd(w.LastEpoch); {
-	case epoch < 0 || w.Offset < plog.Tiered(log).LogStart():
+	switch epoch, end, download, err := f.c.s.core.Whole(log).TryEpochEnd(w.LastEpoch); {
+	case w.Offset < plog.Tiered(log).LogStart():
+		p.code = kerr.OffsetOutOfRange.Code
+	case err != nil:
+		p.code = f.readCode(log, err)
+	case download != nil:
+		p.download = download
+		p.readWatermarks()
+	case epoch < 0:
 		p.code = kerr.OffsetOutOfRange.Code
 	case epoch < w.LastEpoch || end < w.Offset:
 		p.diverging = &wire.EpochEnd{Epoch: epoch, End: end}

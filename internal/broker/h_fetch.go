@@ -10,6 +10,7 @@ import (
 	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/fetchsession"
+	"sekali/internal/fronttag"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
 	"sekali/store"
@@ -31,6 +32,7 @@ type fetch struct {
 	minBytes  int
 	maxBytes  int
 	committed bool
+	ownClient bool // it knows the codes of fronttag for the bucket
 	choice    replicaChoice
 
 	wants    []fetchsession.Want
@@ -79,6 +81,7 @@ func (s *Server) fetch(c *conn, p *pending) {
 	f.c, f.slot, f.version = c, p.slot, req.Version
 	f.committed = req.IsolationLevel != 0 // whatever is not known reads what is safe
 	f.choice = f.choiceOf(req)
+	f.ownClient = c.front.Load() || fronttag.Marked(&req.UnknownTags)
 	f.maxBytes = int(max(0, min(req.MaxBytes, s.cfg.FetchBytesMax)))
 	if p.quota != nil {
 		f.maxBytes = p.quota.FetchLimit(f.maxBytes)
@@ -168,7 +171,7 @@ func (f *fetch) read() (total int, more, failed bool) {
 	for i := range f.parts {
 		p, w := &f.parts[i], &f.wants[i]
 		p.bytes, p.aborted, p.diverging, p.redirect, p.followed, p.download = 0, nil, nil, nil, false, nil
-		if p.resolve(cat, w, f); p.readable() {
+		if p.resolve(cat, w, f); p.readable() && p.download == nil {
 			p.read1(w, f, total)
 		}
 		total += p.bytes
@@ -195,7 +198,7 @@ func (p *fetchPart) resolve(cat *store.Catalog, w *fetchsession.Want, f *fetch) 
 		return
 	}
 	if f.c.s.clustered {
-		if p.resolveLed(w, f); f.choice.allowsFollowers() {
+		if p.resolveLed(w, f); f.choice.allowsFollowers() && p.download == nil {
 			p.chooseReplica(w, f)
 		}
 		return
@@ -236,7 +239,7 @@ func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 	}
 	var err error
 	if p.download, err = f.c.s.core.Whole(p.log).TryRead(in, &p.read); err != nil {
-		p.code = old(api.ByID(f.c.s.rangeCode(p.log, err), f.cx.IDs), f.version)
+		p.code = f.readCode(p.log, err)
 		if p.followed { // the leader may have what this copy lacks
 			p.code = kerr.NotLeaderForPartition.Code
 		}

@@ -47,7 +47,7 @@ func (p *fetchPart) limit(committed bool) int64 {
 
 // atEnd is fetchsession.Answered.AtEnd for a partition without an error.
 func (p *fetchPart) atEnd(w *fetchsession.Want, committed bool) plog.Seen {
-	if !p.readable() || w.Offset < p.limit(committed) {
+	if !p.readable() || p.download != nil || w.Offset < p.limit(committed) {
 		return plog.Seen{}
 	}
 	return plog.Seen{Log: p.log, Epoch: p.epoch, Start: p.read.Start, Stable: p.read.Stable, High: p.read.High}

@@ -1,9 +1,15 @@
 package broker
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
+	"sekali/internal/tier/whole"
+	"sekali/plog"
 )
 
 // downloadWait is how long a Fetch that has nothing else waits for the bucket, whatever wait it asks for. It is below
@@ -21,11 +27,23 @@ func (f *fetch) deadline(nothing bool) (ends time.Duration, cold bool) {
 	return f.ends, false
 }
 
+// readCode is the code for a failed read of a partition, from the disk or the bucket.
+func (f *fetch) readCode(log *plog.Log, err error) int16 {
+	if f.ownClient && errors.Is(err, whole.ErrUnreachable) && !errors.Is(err, whole.ErrDamaged) {
+		return fronttag.BucketDown
+	}
+	return old(api.ByID(f.c.s.rangeCode(log, err), f.cx.IDs), f.version)
+}
+
 // failDownloads gives the partitions that are still being downloaded an error that clients retry (B11).
 func (f *fetch) failDownloads() {
+	code := old(kerr.KafkaStorageError.Code, f.version)
+	if f.ownClient {
+		code = fronttag.Downloading
+	}
 	for i := range f.parts {
 		if p := &f.parts[i]; p.download != nil {
-			p.code = old(kerr.KafkaStorageError.Code, f.version)
+			p.code = code
 		}
 	}
 }

@@ -5,14 +5,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
+	"sekali/internal/fronttag"
 )
 
 // Offsets to read from that the leader resolves.
@@ -128,7 +131,7 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 
 // accept fills the page from the response of the leader at addr.
 func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.FetchResponseTopicPartition) *Error {
-	if err := partitionError(p.ErrorCode, nil, to.Name); err.is(ErrOutOfRange) {
+	if err := partitionError(p.ErrorCode, r.explain(p.ErrorCode), to.Name); err.is(ErrOutOfRange) {
 		return r.outOfRange(ctx, addr)
 	} else if err != nil {
 		return err
@@ -145,6 +148,22 @@ func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.Fe
 		return unreadable(to.Name, err)
 	}
 	return nil
+}
+
+// explain returns the message for a code of a Fetch whose usual text would mislead, or nil.
+func (r *reading) explain(code int16) *string {
+	var why string
+	switch code {
+	case fronttag.Downloading:
+		why = "is still being downloaded from the bucket"
+	case fronttag.BucketDown:
+		why = "is in a bucket that the broker cannot reach; see sekali tier status"
+	case kerr.KafkaStorageError.Code:
+		why = "is damaged, missing or offline (KAFKA_STORAGE_ERROR); the broker's log names the file or object"
+	default:
+		return nil
+	}
+	return new(fmt.Sprintf("offset %d of partition %d %s", r.page.Next.Offset, r.page.Next.Partition, why))
 }
 
 func (r *reading) request(to *route, wait time.Duration) *kmsg.FetchRequest {

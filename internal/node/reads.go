@@ -76,6 +76,9 @@ func (c Consumer) fits(log *plog.Log) bool {
 		return true
 	}
 	epoch, end := log.EpochEnd(c.LastEpoch)
+	if m := plog.Tiered(log).Mark(); m.Holds() && end <= log.Offsets().Start && epoch != m.Epoch {
+		return false // only the bucket knows where that epoch ends
+	}
 	return epoch == c.LastEpoch && end >= c.Offset
 }
 

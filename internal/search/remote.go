@@ -34,6 +34,7 @@ const retryPause = 100 * time.Millisecond
 var (
 	errNoLeader = errors.New("it is offline or has no leader")
 	errNoData   = errors.New("its leader returned nothing")
+	errNoBucket = errors.New("its leader cannot reach the bucket")
 )
 
 // remoteTopic is a topic at its leaders.
@@ -200,13 +201,14 @@ func (t *remoteTopic) intactUntil(ctx context.Context, partition int32, from int
 	return fronttag.IntactOf(&topics[0].Partitions[0].UnknownTags)
 }
 
-// fetch reads batches from the one that holds an offset on. It waits for quotas, but not for records.
+// fetch reads batches from the one that holds an offset on. It waits for quotas and downloads, but not for records.
 func (t *remoteTopic) fetch(ctx context.Context, partition int32, offset int64, bytes int32,
 	committed bool) (*kmsg.FetchResponseTopicPartition, error) {
 	p, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, bytes
 	req.ReplicaID, req.SessionEpoch, req.MaxBytes, req.IsolationLevel = -1, -1, bytes, int8(bit(committed))
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	fronttag.Mark(&req.UnknownTags)
 	for {
 		if wait := t.throttled(); wait > 0 && !clock.SleepUnless(t.Clock, wait, ctx.Done()) {
 			return nil, ctx.Err()
@@ -218,6 +220,15 @@ func (t *remoteTopic) fetch(ctx context.Context, partition int32, offset int64, 
 		resp := got.(*kmsg.FetchResponse)
 		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
 			part := &resp.Topics[0].Partitions[0]
+			switch part.ErrorCode {
+			case fronttag.BucketDown:
+				return nil, errNoBucket
+			case fronttag.Downloading:
+				if !clock.SleepUnless(t.Clock, retryPause, ctx.Done()) {
+					return nil, ctx.Err()
+				}
+				continue
+			}
 			return part, codeError(part.ErrorCode)
 		}
 		if resp.ErrorCode != 0 || resp.ThrottleMillis == 0 {

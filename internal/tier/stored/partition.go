@@ -164,7 +164,7 @@ func (p Partition) WriteSegment(ctx context.Context, bucket blob.Store, o tierfo
 // that the bucket did not respond. count is told of the bytes read.
 func (p Partition) Verify(ctx context.Context, bucket blob.Store, count func(int64)) (damage []error, _ error) {
 	judge := func(from, to int64, err error) error {
-		if !isLoss(err) {
+		if !IsLoss(err) {
 			return err
 		}
 		damage = append(damage, fmt.Errorf("offsets %d to %d: %w", max(from, p.Start), to-1, err))
@@ -182,8 +182,8 @@ func (p Partition) Verify(ctx context.Context, bucket blob.Store, count func(int
 	return damage, err
 }
 
-// isLoss tells an object that is missing or damaged from a request that failed.
-func isLoss(err error) bool {
+// IsLoss tells an object that is missing or damaged from a request that failed.
+func IsLoss(err error) bool {
 	return errors.Is(err, blob.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, tierformat.ErrDamaged) || errors.Is(err, tierformat.ErrNoManifest)
 }

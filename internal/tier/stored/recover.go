@@ -54,7 +54,7 @@ func Recover(ctx context.Context, bucket blob.Store, state *meta.State, log Log)
 			continue
 		}
 		m, err := tierformat.LoadNamed(ctx, bucket, "", n.String())
-		if err != nil && !isLoss(err) {
+		if err != nil && !IsLoss(err) {
 			return p, nil, err
 		}
 		// What the log has itself is uploaded again.

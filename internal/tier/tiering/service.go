@@ -86,7 +86,8 @@ func Open(c Config) (_ *Service, err error) {
 	s.core = tier.New(tier.Config{Bucket: objects, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
 		ClusterID: c.Store.ClusterID()})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
-		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() }})
+		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() },
+		IsLoss: stored.IsLoss})
 	if err != nil {
 		s.stop()
 		return nil, err

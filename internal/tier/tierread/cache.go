@@ -192,8 +192,12 @@ func (r *Reader) download(e *entry) {
 		if r.c.Failed != nil && r.c.Context.Err() == nil {
 			r.c.Failed(e.err)
 		}
+		kind := whole.ErrUnreachable
+		if r.c.IsLoss != nil && r.c.IsLoss(e.err) {
+			kind = fmt.Errorf("%w: %w", kind, whole.ErrDamaged)
+		}
 		// The cause stays text, so that nobody takes it for a fault of the local log (B11).
-		e.value, e.err = nil, fmt.Errorf("%w: %s", whole.ErrUnreachable, e.err.Error())
+		e.value, e.err = nil, fmt.Errorf("%w: %s", kind, e.err.Error())
 	}
 	r.mu.Lock()
 	defer r.unlock()

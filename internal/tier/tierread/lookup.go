@@ -7,6 +7,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/tier/tierformat"
+	"sekali/internal/tier/whole"
 )
 
 // MaxTime is an upper bound of the timestamps.
@@ -124,19 +125,24 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	return m.EpochAt(offset)
 }
 
-// EpochEnd returns the largest epoch at or below the given one that wrote here, and the offset after its last batch.
-func (p *Partition) EpochEnd(ctx context.Context, epoch int32) (int32, int64, error) {
-	m, err := await[tierformat.Manifest](ctx, p.manifest())
+// TryEpochEnd returns the largest epoch at or below the given one that wrote here, and the offset after its last batch.
+func (p *Partition) TryEpochEnd(epoch int32) (int32, int64, whole.Download, error) {
+	manifest := p.manifest()
+	m, ok := try[tierformat.Manifest](manifest)
+	if !ok {
+		download, err := miss(manifest)
+		return -1, -1, download, err
+	}
 	found := epoch
 	for _, e := range m.Epochs {
 		if e.Epoch > epoch {
-			return found, e.Start, nil
+			return found, e.Start, nil, nil
 		}
 		if e.Epoch >= 0 {
 			found = e.Epoch
 		}
 	}
-	return found, m.End, err
+	return found, m.End, nil, nil
 }
 
 // IntactUntil returns an offset such that no repair has discarded records between from and it. It returns from itself

@@ -20,6 +20,8 @@ type Config struct {
 	Readers    int          // downloads at a time
 	Go         func(func()) // runs a download; nil: the read does, and there are no goroutines
 	Failed     func(error)  // optional: told of each download that fails
+
+	IsLoss func(error) bool // optional: which failures are whole.ErrDamaged
 }
 
 // Reader is the cache of one node. Any goroutine may use it.

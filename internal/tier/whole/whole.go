@@ -12,9 +12,22 @@ import (
 // ErrUnreachable is for offsets that were not deleted and that this node cannot read. Clients try again (B11).
 var ErrUnreachable = errors.New("tier: the records are not on the disk, and this node does not find them in a bucket")
 
+// ErrDamaged comes with ErrUnreachable where waiting does not help.
+var ErrDamaged = errors.New("an object is missing or damaged")
+
 // Download is records on their way from the bucket. It calls wake, which must not block, when a read is worth another
 // try. After cancel a call may still be under way.
 type Download func(wake func()) (cancel func())
+
+func (d Download) await(ctx context.Context) error {
+	done, wake := context.WithCancel(ctx)
+	cancel := d(wake)
+	<-done.Done()
+	if cancel(); ctx.Err() != nil {
+		return errors.Join(errors.New("tier: the records are still being downloaded"), ctx.Err())
+	}
+	return nil
+}
 
 // Remote is the tier of one partition, as of one version of its key.
 type Remote interface {
@@ -28,8 +41,8 @@ type Remote interface {
 	OffsetOfMaxTime(ctx context.Context) (offset, time int64, err error)
 	// EpochAt is -1 unless the leader epoch of an offset is known without a request.
 	EpochAt(offset int64) int32
-	// EpochEnd is for epochs below that of the tier end.
-	EpochEnd(ctx context.Context, epoch int32) (int32, int64, error)
+	// TryEpochEnd is for epochs below that of the tier end.
+	TryEpochEnd(epoch int32) (int32, int64, Download, error)
 	IntactUntil(ctx context.Context, from int64) int64
 }
 
@@ -99,11 +112,8 @@ func (w Log) Read(ctx context.Context, in plog.ReadIn, out *plog.Fetch) error {
 		if download == nil {
 			return err
 		}
-		done, wake := context.WithCancel(ctx)
-		cancel := download(wake)
-		<-done.Done()
-		if cancel(); ctx.Err() != nil {
-			return errors.Join(errors.New("tier: the records are still being downloaded"), ctx.Err())
+		if err := download.await(ctx); err != nil {
+			return err
 		}
 	}
 }
@@ -158,23 +168,34 @@ func (w Log) EpochAt(offset int64) int32 {
 	return epoch
 }
 
-// EpochEnd asks the bucket only for an epoch that has left the disk and is not the tier's last.
-func (w Log) EpochEnd(ctx context.Context, epoch int32) (int32, int64, error) {
+// TryEpochEnd never waits. It needs a Download only for an epoch that has left the disk and is not the tier's last.
+func (w Log) TryEpochEnd(epoch int32) (int32, int64, Download, error) {
 	found, end := w.Local.EpochEnd(epoch)
-	if found < 0 || end > w.Local.Offsets().Start || epoch == w.Local.Epoch() {
-		return found, end, nil
+	if found < 0 || !w.Mark().Known || end > w.Local.Offsets().Start || epoch == w.Local.Epoch() {
+		return found, end, nil, nil
 	}
-	r, err := w.remote()
-	switch {
+	switch r, err := w.remote(); {
+	case err != nil:
+		return -1, -1, nil, err
 	case r != nil && epoch < r.Mark().Epoch:
-		found, end, err = r.EpochEnd(ctx, epoch)
-	case r != nil:
+		return r.TryEpochEnd(epoch)
+	case r != nil && r.Mark().Epoch >= 0:
 		found = r.Mark().Epoch
 	}
-	if err != nil {
-		return -1, -1, err
+	return found, end, nil, nil
+}
+
+// EpochEnd is TryEpochEnd that waits for the download.
+func (w Log) EpochEnd(ctx context.Context, epoch int32) (int32, int64, error) {
+	for {
+		found, end, download, err := w.TryEpochEnd(epoch)
+		if download == nil {
+			return found, end, err
+		}
+		if err := download.await(ctx); err != nil {
+			return -1, -1, err
+		}
 	}
-	return found, end, nil
 }
 
 // IntactUntil returns from itself where the tier cannot tell.
