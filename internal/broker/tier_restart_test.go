@@ -62,7 +62,8 @@ func shorterThanTier(t *testing.T) *vfs.Mem {
 func TestTieredRestartSurvivesPowerCuts(t *testing.T) {
 	t.Parallel()
 	short := shorterThanTier(t)
-	for at, cut := int64(1), true; cut; at++ {
+	const ownChanges = 17 // those after them are of an ordinary start, and are only sampled
+	for at, cut := int64(1), true; cut; at += 1 + at/ownChanges*6 {
 		for _, kept := range []int{0, 100} {
 			fs, after := short.Snapshot(), make(chan *vfs.Mem, 1)
 			files := vfs.Inject(fs)
