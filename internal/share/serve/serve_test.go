@@ -238,7 +238,11 @@ func TestOnlyAnEmptyFetchWaitsForTheBucket(t *testing.T) {
 		ack := fetch("", 0)
 		ack.Parts[0].Acks = []Acks{{Span: share.Span{Count: 1}, Incarnation: 1, Types: []int8{1}}}
 		response := w.begin(ack)
-		w.expect(fmt.Sprint(response(), w.acks, w.next), "waits[accept 0-0] 0")
+		w.expect(response(), "waits")
+		unlock := w.locked() // the request goes on when its timer fires
+		seen := fmt.Sprint(w.acks, w.next)
+		unlock()
+		w.expect(seen, "[accept 0-0] 0")
 		time.Sleep(2 * time.Second)
 		w.expect(response(), "0 0 []")
 		w.expect(w.next, "2")
