@@ -47,3 +47,20 @@ func TestQueueCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestQueueWarnsOfItsDeadLetterTopic(t *testing.T) {
+	x := withDaemon(t)
+	const set = "--set=errors.deadletterqueue.topic.name="
+	x.must("topic", "create", "dlq.plain")
+	x.must("topic", "create", "dlq.good", "--set", "errors.deadletterqueue.group.enable=true")
+	x.refused("two underscores", "group", "alter", "q", set+"__a")
+	for topic, want := range map[string]string{
+		"": "", "dlq.good": "", "failed": `begin with "dlq."`, "dlq.a b": "name", "dlq.none": "does not exist",
+		"dlq.plain": "needs the setting",
+	} {
+		code, _, errs := x.run("group", "alter", "q", set+topic)
+		if code != exitOK || !strings.Contains(errs, want) || want == "" && errs != "" {
+			t.Errorf("%q: %d %s", topic, code, errs)
+		}
+	}
+}

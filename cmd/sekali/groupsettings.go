@@ -163,6 +163,11 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 			}
 		}
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
+		if topic := strings.TrimSpace(settings["errors.deadletterqueue.topic.name"]); topic != "" {
+			if err := checkDeadLetterTopic(ctx, kadm.NewClient(cl), topic); err != nil {
+				printWarnings(io.err, []string{fmt.Sprintf("dead letters cannot be written to %s: %v", cell(topic), err)})
+			}
+		}
 		return nil
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"sekali"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/journal"
@@ -11,6 +13,7 @@ import (
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/share"
 	"sekali/internal/share/reset"
+	"sekali/internal/testkit/rawclient"
 	"sekali/sekalitest"
 )
 
@@ -47,15 +50,39 @@ func (s *site) wantQueueSettings() {
 	}
 }
 
+// wantSessionWaits demands that a stock client gets neither records of "jobs" nor an error.
+func (s *site) wantSessionWaits() {
+	s.t.Helper()
+	topics, err := s.admin.ListTopics(s.t.Context(), "jobs")
+	must(s.t, err)
+	c, err := rawclient.Dial(s.Addrs()[0])
+	must(s.t, err)
+	defer func() { _ = c.Close() }()
+	resp, err := c.Call(&kmsg.ShareFetchRequest{Version: 2, GroupID: new("q"), MemberID: new("m"), MaxRecords: 9,
+		MaxBytes: 1 << 20, Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: topics["jobs"].ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}})
+	must(s.t, err)
+	got := resp.(*kmsg.ShareFetchResponse)
+	if got.ErrorCode != 0 || got.Topics[0].Partitions[0].ErrorCode != 0 || len(got.Topics[0].Partitions[0].Records) > 0 {
+		s.t.Fatalf("M14: before the takeover, a session gets %+v", got)
+	}
+}
+
 func TestQueueGoesOnAfterAPromotion(t *testing.T) {
 	p, _ := newQueuePair(t)
 	must(t, p.from.DB().Accept(t.Context(), p.from.take("local", "a", "b", "c")...))
 	p.copyAll(mirror.Options{ExcludeGroups: "local"})
 	p.from.Kill()
-	early := p.to.take("q", "a", "b", "c")
-	_, err := takeover.Promote(t.Context(), p.to.c, name, false)
+	_, err := p.to.DB().Take(t.Context(), "q", "jobs", sekali.TakeOptions{})
+	wantError(t, "M14", err, "belongs to a mirror")
+	p.to.wantSessionWaits()
+	must(t, p.to.DB().EnsureTopic(t.Context(), "own", 1, nil))
+	p.to.write("own", "x")
+	held, err := p.to.DB().Take(t.Context(), "q", "own", sekali.TakeOptions{})
+	must(t, err)
+	_, err = takeover.Promote(t.Context(), p.to.c, name, false)
 	wantError(t, "M11", err, `["q"]`)
-	must(t, p.to.DB().Accept(t.Context(), early...))
+	must(t, p.to.DB().Accept(t.Context(), held[0].Receipt))
 	if got := p.promote().Queues; !slices.Equal(got, []string{"q"}) {
 		t.Errorf("the plan names the queues %q", got)
 	}

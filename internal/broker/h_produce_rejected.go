@@ -17,6 +17,9 @@ import (
 // stored data, so it waits like a duplicate (D3).
 func (q *part) rejected(log *plog.Log, tp store.TP, err error) {
 	code := api.ByID(api.CodeOf(err), q.ids)
+	if errors.Is(err, plog.ErrFull) {
+		q.p.c.s.core.RejectedForSpace()
+	}
 	switch {
 	case code == kerr.DuplicateSequenceNumber.Code:
 		q.code, q.out.Base, q.out.Time, q.out.Start = code, -1, -1, plog.Tiered(log).LogStart()

@@ -9,6 +9,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/mirror/owner"
 	"sekali/internal/share/queues"
+	"sekali/store"
 )
 
 // enableSetting is a topic's consent. Letters are written with the node's rights, so no ACL protects it.
@@ -19,7 +20,7 @@ func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic
 	ctx, cancel := s.step(ctx)
 	defer cancel()
 	name, policy := d.DeadTopic, s.c.Policy()
-	if err := policy.checkName(name, d.Topic); err != nil {
+	if err := policy.CheckName(name, d.Topic); err != nil {
 		return front.Topic{}, err
 	}
 	t, err := s.c.Node.Topic(ctx, name)
@@ -37,10 +38,11 @@ func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic
 	if err != nil {
 		return t, err
 	}
-	return t, checkSettings(settings)
+	return t, CheckSettings(settings)
 }
 
-func (p Policy) checkName(name, source string) error {
+// CheckName returns why a topic of this name may not have the letters for records of source.
+func (p Policy) CheckName(name, source string) error {
 	switch {
 	case strings.HasPrefix(name, "__"):
 		return errors.New("a name that begins with __ is for internal topics")
@@ -49,10 +51,11 @@ func (p Policy) checkName(name, source string) error {
 	case name == source:
 		return errors.New("the queue would be delivered its own letters without end; read them with another group")
 	}
-	return nil
+	return store.CheckName(name)
 }
 
-func checkSettings(settings map[string]string) error {
+// CheckSettings returns why a topic with these settings may not have letters.
+func CheckSettings(settings map[string]string) error {
 	switch {
 	case !strings.EqualFold(strings.TrimSpace(settings[enableSetting]), "true"):
 		return errors.New("the topic needs the setting " + enableSetting + "=true")

@@ -20,7 +20,7 @@ func TestTopicsThatMayHaveLetters(t *testing.T) {
 	} {
 		settings := map[string]string{enableSetting: "true"}
 		settings[c.setting] = c.value
-		err := cmp.Or(Policy{Prefix: c.prefix}.checkName(c.name, "dlq.source"), checkSettings(settings))
+		err := cmp.Or(Policy{Prefix: c.prefix}.CheckName(c.name, "dlq.source"), CheckSettings(settings))
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -257,6 +257,9 @@ func (n *Node) receive(from int32, msg peer.Message) {
 	case *peer.Heartbeat:
 		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
 		m.replicas.DiskFull(from, msg.Full)
+		if msg.Full {
+			n.noteFullDisk()
+		}
 		m.agent.Heartbeat(from, msg)
 	case *peer.Replication:
 		switch {

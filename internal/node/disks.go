@@ -2,8 +2,10 @@ package node
 
 import (
 	"fmt"
+	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
 	"sekali/internal/connlimit"
@@ -56,6 +58,28 @@ func (n *Node) fullDisks() (found []status.Finding) {
 		"remove no file of the data directory by hand")
 	add(disks.Quorum, "new topics", "enlarge that disk, or move other programs' files off it")
 	return found
+}
+
+// fullMemory is how long a sign of a full disk counts. It outlasts the pause between two heartbeats or ticks.
+const fullMemory = 3 * time.Second
+
+// noteFullDisk notes that this node or another has no space for records. Any goroutine may call it.
+func (n *Node) noteFullDisk() { n.fullUntil.Store(int64(n.clk.Mono() + fullMemory)) }
+
+// RejectedForSpace tells the queues of all nodes that this one has rejected records for lack of space. By the next
+// heartbeat, a worker could have used up the deliveries of a record. It does not block.
+func (n *Node) RejectedForSpace() {
+	n.noteFullDisk()
+	now := n.clk.Mono()
+	if v := n.View(); v != nil && v.Level() >= cluster.LevelQueues && int64(now) >= n.tellFullAt.Load() {
+		n.shares.TellFull()
+		n.tellFullAt.Store(int64(now + fullMemory/3))
+	}
+}
+
+// anyDiskFull reports whether this node or another has no space for records, or had none a moment ago.
+func (n *Node) anyDiskFull() bool {
+	return n.store.Disks().Data.Full() || int64(n.clk.Mono()) < n.fullUntil.Load()
 }
 
 // tellingFull is a network whose heartbeats say whether the node's disk is full.

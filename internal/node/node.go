@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"sekali/engine"
 	"sekali/internal/buf"
@@ -91,6 +92,9 @@ type Node struct {
 	cause       error // set before lost is closed
 
 	settling bool // it was opened by Settle and serves nobody
+
+	fullUntil  atomic.Int64 // monotonic: until when a disk counts as full
+	tellFullAt atomic.Int64 // monotonic: when RejectedForSpace next tells the other nodes
 }
 
 // Open locks the data directory, raises the start epoch, recovers the store, loads the coordinators and starts their
@@ -207,7 +211,7 @@ func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e := n.cfg.Engine
 	e.Store, e.Meta, e.FS, e.Clock = n.store, n.cfg.Meta, c.FS, n.clk
 	n.engine = engine.New(e)
-	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) { h.Notice = n.shares.Notify })
+	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) { h.Notice, h.DiskFull = n.shares.Notify, n.anyDiskFull })
 	return n.engine.Load(ctx)
 }
 

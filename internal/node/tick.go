@@ -39,6 +39,7 @@ func (n *Node) housekeep() {
 		}
 		n.endDeletions(told)
 		n.store.Tick()
+		n.engine.Groups().Queues().Tend(n.ledLogStart)
 		if n.member != nil {
 			n.forgetShortened(led)
 			n.member.pids.tend(n.engine.PIDs(), n.cfg.Meta)

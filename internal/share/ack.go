@@ -37,7 +37,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			case Gap, Accept:
 				p.set(r, done)
 			case Release:
-				p.release(r, set.DeliveryLimit)
+				p.release(r, set.limit())
 			case Reject:
 				p.set(r, rejected)
 			case Renew:
@@ -60,7 +60,7 @@ func (s *Settings) leaveLimit() int16 {
 	if s.DeadTopic == "" {
 		return CountMax
 	}
-	return s.DeliveryLimit
+	return s.limit()
 }
 
 // distinct returns the acknowledgements of this incarnation, each receipt once.

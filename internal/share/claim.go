@@ -120,7 +120,7 @@ func (p *Partition) Decide(receipts []Span, commit bool, set *Settings) {
 	}
 	p.unstage(receipts, func(r *run) {
 		if r.state == acquired {
-			p.release(r, set.DeliveryLimit)
+			p.release(r, set.limit())
 		}
 		p.effects.Died = p.effects.Died || r.dead()
 	})

@@ -47,6 +47,8 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 		rounding := begun && !b.Exact
 		alone := set.DeliveryLimit > 2 && s.Count >= set.DeliveryLimit-1
 		switch {
+		case s.Count > 0 && set.DiskFull:
+			continue
 		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= set.Window && !rounding):
 			p.blocked = true
 			if s.First >= p.end {

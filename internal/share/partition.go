@@ -77,6 +77,9 @@ func (p *Partition) set(r *run, s state) {
 
 // release ends a lock. The record is dead if it has had so many deliveries.
 func (p *Partition) release(r *run, limit int16) {
+	if r.excused {
+		limit = CountMax
+	}
 	if r.Count >= limit {
 		p.set(r, exhausted)
 	} else {
@@ -101,7 +104,7 @@ func (p *Partition) Expire(now time.Duration, set *Settings) {
 		case r.loaded:
 			p.release(r, CountMax)
 		default:
-			p.release(r, set.DeliveryLimit)
+			p.release(r, set.limit())
 		}
 	}
 }
@@ -172,7 +175,9 @@ func (p *Partition) Settle(set *Settings) Effects {
 	p.runs.compact()
 	expiry := Never
 	for i := range p.runs {
-		switch r := &p.runs[i]; {
+		r := &p.runs[i]
+		r.excused = r.state == acquired && (r.excused || set.DiskFull)
+		switch {
 		case r.is(acquired):
 			expiry = min(expiry, r.until)
 		case r.dead() && r.claims == 0 && set.DeadTopic == "":

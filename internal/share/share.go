@@ -82,6 +82,18 @@ type Settings struct {
 	SizeMax       int           // [group.share.max.size]
 	DeadTopic     string        // [errors.deadletterqueue.topic.name]
 	DeadCopy      bool          // [errors.deadletterqueue.copy.record.enable]
+
+	// DiskFull says that workers may be unable to write their output. No record is delivered again meanwhile, and the
+	// delivery limit does not apply to the deliveries under way.
+	DiskFull bool
+}
+
+// limit is the number of deliveries after which a failure gives a record up.
+func (s *Settings) limit() int16 {
+	if s.DiskFull {
+		return CountMax
+	}
+	return s.DeliveryLimit
 }
 
 // Start is where a group begins in a partition.

@@ -542,6 +542,7 @@ var table = map[string]row{
 
 	"internal/deadletter": {project: []string{
 		"batch", "internal/clock", "internal/front", "internal/mirror/owner", "internal/share", "internal/share/queues",
+		"store",
 	}},
 	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
 
@@ -635,7 +636,7 @@ var table = map[string]row{
 	"cmd/sekali": {
 		project: []string{
 			"internal/tier/tierbackup",
-			"internal/front", "internal/share",
+			"internal/front", "internal/share", "internal/deadletter",
 			"internal/mirror", "internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status",
 			"internal/mirror/takeover", "internal/mirror/target", "internal/metrics/prom", "internal/web/admin",
 			"internal/search", "internal/fronttag", "internal/oauth", "internal/oauth/oauthclient",

@@ -26,7 +26,7 @@ func (s *Handlers) lead(k serve.Key) (serve.Led, int16) {
 		return serve.Led{}, codeOf(err)
 	}
 	return serve.Led{Topic: t.Name, Epoch: epoch, Log: ledLog{log, s.node, epoch},
-		Settled: s.node.Topology.Settled(log)}, 0
+		Settled: s.node.Topology.Settled(log), Mirrored: t.Config.Mirror != ""}, 0
 }
 
 // codeOf returns one of the few codes that share consumers accept for a partition.

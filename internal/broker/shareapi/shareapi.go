@@ -50,7 +50,7 @@ func New(n *api.Node, g *guard.Guard, host Host) *Handlers {
 	s := &Handlers{node: n, guard: g, host: host, queues: n.Engine.Groups().Queues()}
 	s.leader = serve.New(serve.Config{
 		Node: n.Store.NodeID(), Clock: n.Config.Clock, SessionsMax: n.Config.ShareSessionsMax(),
-		Lead: s.lead, Call: router.Call, CodeOf: codeOf, Stopped: n.Stopped,
+		Lead: s.lead, Call: router.Call, CodeOf: codeOf, Stopped: n.Stopped, Warn: n.Complaints.Warn,
 	})
 	router.OnNotice(s.leader.Notice)
 	return s

@@ -8,6 +8,7 @@ func (r *Replication) HasShare() bool { return len(r.Shares) > 0 }
 type Share struct {
 	ID                  int64 // of a call and its reply
 	Call, Reply, Notice []byte
+	Full                bool // in their place: the sender has just rejected records for lack of space
 }
 
 func (e *Share) fields(c *codec) {
@@ -15,4 +16,5 @@ func (e *Share) fields(c *codec) {
 	c.payload(2, &e.Call)
 	c.payload(3, &e.Reply)
 	c.payload(4, &e.Notice)
+	c.flag(5, &e.Full)
 }

@@ -28,6 +28,8 @@ type Config struct {
 	View        func() *cluster.View
 	// Local serves a call at this node's coordinators. It does not block.
 	Local func(call share.Call, done func(share.Reply))
+	// Full runs when another node calls TellFull. It does not block.
+	Full func()
 }
 
 // Router is one node's end. Any goroutine may call its methods, and none blocks.
@@ -98,6 +100,16 @@ func (r *Router) Notify(node int32, id string, tp share.TP) {
 	}
 }
 
+// TellFull tells the coordinators of all other nodes that this one has no space for records.
+func (r *Router) TellFull() {
+	r.mu.Lock()
+	nodes := slices.Sorted(maps.Keys(r.up))
+	r.mu.Unlock()
+	for _, node := range nodes {
+		r.send(node, peer.Share{Full: true})
+	}
+}
+
 func (r *Router) send(to int32, e peer.Share) {
 	r.c.Net.Send(to, &peer.Replication{Shares: []peer.Share{e}})
 }
@@ -107,6 +119,8 @@ func (r *Router) Receive(from int32, m *peer.Replication) {
 	defer m.Done()
 	for _, e := range m.Shares {
 		switch {
+		case e.Full:
+			r.c.Full()
 		case len(e.Call) > 0:
 			r.serve(from, e.ID, e.Call)
 		case len(e.Reply) > 0:

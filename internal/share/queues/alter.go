@@ -82,7 +82,7 @@ func (g *group) forget(chosen func(topic string) bool) {
 // inUse returns why the group's history may not change now (Q8).
 func (g *group) inUse() *kerr.Error {
 	switch {
-	case len(g.members) > 0 || g.open > 0 || slices.ContainsFunc(g.sorted(), (*partition).Taken):
+	case len(g.members) > 0 || g.open > 0 || slices.ContainsFunc(g.sorted(), (*partition).Taken) || len(g.dead()) > 0:
 		return kerr.NonEmptyGroup
 	case g.shard.Now() < g.rejoinBy:
 		return kerr.CoordinatorLoadInProgress

@@ -52,6 +52,9 @@ func (t *Table) add(id string, record share.Group) *group {
 
 func (g *group) settings() *share.Settings {
 	set := g.service.cfg.Settings(g.id, g.record.ByTake)
+	if full := g.hooks().DiskFull; full != nil {
+		set.DiskFull = full()
+	}
 	return &set
 }
 

@@ -28,6 +28,8 @@ type Hooks struct {
 	Notice func(node int32, group string, tp share.TP)
 	// Dead reports that Service.Dead may have something new.
 	Dead func()
+	// DiskFull returns share.Settings.DiskFull.
+	DiskFull func() bool
 
 	Redelivered  func(records int64)
 	ClaimRefused func(group string, code *kerr.Error)

@@ -169,6 +169,9 @@ func (x *exchange) onlyFailed() bool {
 // round makes one call, and reads what that has granted.
 func (x *exchange) round(ctx context.Context) step {
 	next := x.resolve()
+	if x.resp.Err != nil {
+		return respond
+	}
 	call, called := x.prepare(ctx)
 	if slices.ContainsFunc(x.parts, func(p *part) bool { return p.Code != 0 }) {
 		next = respond
@@ -217,6 +220,9 @@ func (x *exchange) resolve() (next step) {
 			p.fail(code)
 		} else if p.fetch {
 			p.offsets, fetches = p.led.Log.Offsets(), true
+			if p.led.Mirrored {
+				x.withhold(p)
+			}
 		}
 	}
 	if !fetches {
@@ -227,7 +233,7 @@ func (x *exchange) resolve() (next step) {
 		if !p.fetch {
 			continue
 		}
-		if !p.led.Settled {
+		if !p.led.grants() {
 			next = pause
 		}
 		if p.cursor == nil {
@@ -242,6 +248,16 @@ func (x *exchange) resolve() (next step) {
 	x.mu.Unlock()
 	slices.SortFunc(x.parts, func(a, b *part) int { return cmp.Or(cmp.Compare(a.served, b.served), a.compare(b.Key)) })
 	return next
+}
+
+// withhold says why a mirror's copy yields no records. A session gets no error, since that would end a stock client.
+func (x *exchange) withhold(p *part) {
+	const why = "the topic belongs to a mirror, and queues get none of its records until sekali mirror switch or promote"
+	if x.session == nil {
+		x.resp.Err, x.resp.Reason = kerr.PolicyViolation, why
+		return
+	}
+	x.c.Warn("a share consumer waits", "group", x.req.Group, "topic", p.led.Topic, "reason", why)
 }
 
 // fail gives what is left of a part an error.
@@ -268,7 +284,7 @@ func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part
 	}
 	budget := outlineBytesMax
 	for _, p := range x.parts {
-		out := share.Part{TP: p.tp(), LeaderEpoch: p.led.Epoch, Fetch: p.fetch && p.led.Settled}
+		out := share.Part{TP: p.tp(), LeaderEpoch: p.led.Epoch, Fetch: p.fetch && p.led.grants()}
 		if p.acks != nil {
 			if out.Acks, p.AckCode = x.receiptsFor(p); p.AckCode != 0 {
 				p.acks = nil
@@ -335,7 +351,7 @@ func (x *exchange) note(p *part, asked *share.Part, r *share.PartReply, committe
 // response lists the partitions that have something to report.
 func (x *exchange) response() Response {
 	if x.resp.Err != nil {
-		return Response{Err: x.resp.Err}
+		return Response{Err: x.resp.Err, Reason: x.resp.Reason}
 	}
 	for _, p := range x.parts {
 		if p.acks != nil { // Java's client throws at a coordinator's error

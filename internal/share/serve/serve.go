@@ -38,11 +38,15 @@ type Log interface {
 
 // Led is a partition that this node leads.
 type Led struct {
-	Topic   string
-	Epoch   int32
-	Log     Log
-	Settled bool // its high watermark is at least what any earlier leader has shown
+	Topic    string
+	Epoch    int32
+	Log      Log
+	Settled  bool // its high watermark is at least what any earlier leader has shown
+	Mirrored bool // it is a mirror's copy, so only the source knows which records are done
 }
+
+// grants reports whether records may be acquired.
+func (l *Led) grants() bool { return l.Settled && !l.Mirrored }
 
 // Config is what New needs.
 type Config struct {
@@ -55,6 +59,8 @@ type Config struct {
 	Call func(call share.Call, done func(share.Reply))
 	// CodeOf returns the error code for a failure of a Log.
 	CodeOf func(error) int16
+	// Warn logs why a session waits, and limits its own rate.
+	Warn func(msg string, args ...any)
 	// Stopped is closed when the node begins to stop, from when on the end of a connection is not its client's fault.
 	Stopped <-chan struct{}
 }
