@@ -70,6 +70,7 @@ func scripts() []script {
 		table("group-new", false, newRows),
 		table("group-settings", false, groupSettingRows),
 		table("group-mixed", false, mixedRows),
+		table("share", false, shareRows),
 	}
 }
 

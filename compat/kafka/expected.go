@@ -45,7 +45,6 @@ const (
 		"Kafka drops the repetition."
 	whyCodecs = "Compressed data that some consumers cannot read is rejected: a second gzip member (which librdkafka " +
 		"skips) or snappy-java header, bytes after a gzip member or an LZ4 frame, or a wrong content checksum."
-	whyShare  = "Share groups and streams groups are not supported."
 	whyNode   = "The requests between Kafka's brokers and controllers are not supported."
 	whySecure = "There are no delegation tokens."
 	whyBomb   = "`max.decompressed.message.bytes` is 64 MiB by default, to bound memory. Kafka allows 2 GiB."
@@ -62,6 +61,7 @@ func expectations() []expectation {
 	all = append(all, adminExpectations()...)
 	all = append(all, transactionExpectations()...)
 	all = append(all, groupExpectations()...)
+	all = append(all, shareExpectations()...)
 	all = append(all, quotaExpectations()...)
 	return append(all, servedExpectations()...)
 }
@@ -204,8 +204,9 @@ func servedExpectations() []expectation {
 		return expectation{"api-versions", keys, "*-*", "not served", len(keys), reason}
 	}
 	all := []expectation{
-		no(whyShare, "key 76 *", "key 77 *", "key 78 *", "key 79 *", "key 83 *", "key 84 *", "key 85 *", "key 86 *", "key 87 *",
-			"key 88 *", "key 89 *", "key 90 *", "key 91 *", "key 92 *", "key 93 *"),
+		no("Streams groups are not supported.", "key 88 *", "key 89 *", "key 93 *"),
+		no("There is no share coordinator, because a queue's state lies with its group.",
+			"key 83 *", "key 84 *", "key 85 *", "key 86 *", "key 87 *"),
 		no(whySecure, "key 38 *", "key 39 *", "key 40 *", "key 41 *"),
 		no(whyNode, "key 64 *", "key 80 *", "key 81 *", "key 94 *"),
 		{"api-versions", []string{"key 71 *", "key 72 *"}, "not served", "0-0", 2,
@@ -213,8 +214,8 @@ func servedExpectations() []expectation {
 		{"api-versions", []string{"key 8 *"}, "2-10", "1-10", 1, whyOldCommit},
 		{"group-offsets", []string{"no group, every version: *. commit v1"}, "closed", "0 code 0", 1, whyOldCommit},
 	}
-	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 3,
-		"ApiVersions lists only supported features, because clients choose by them. Those for share groups, streams groups " +
+	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 2,
+		"ApiVersions lists only supported features, because clients choose by them. Those for streams groups " +
 			"and eligible leader replicas are absent."})
 }
 

@@ -125,7 +125,8 @@ func (k *kafkaNode) start() (*process, error) {
 
 // startKafka starts the broker that the daemon is compared with.
 func (j java) startKafka(ctx context.Context) (*process, error) {
-	k, err := j.newKafka(ctx, "kafka", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
+	k, err := j.newKafka(ctx, "kafka", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+		"share.coordinator.state.topic.num.partitions=1")
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func area(script string) string {
 	for _, a := range [][2]string{
 		{"^txn-", "Transactions"}, {"^group-", "Consumer groups"}, {"^fetch-|^list-offsets$|-made-again$", "Fetching"},
 		{"-configs$|topic|^metadata$|^delete-records$|-quotas$|^throttling$", "Topics, settings and quotas"},
-		{"^api-versions$", "Available requests"}, {"^oauth-", "Logins"},
+		{"^api-versions$", "Available requests"}, {"^oauth-", "Logins"}, {"^share$", "Queues"},
 	} {
 		if regexp.MustCompile(a[0]).MatchString(script) {
 			return a[1]

@@ -59,7 +59,8 @@ func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
 	}
 	if len(voters) == 1 {
 		lines = append(lines, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
-			"transaction.state.log.min.isr=1")
+			"transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1",
+			"share.coordinator.state.topic.min.isr=1")
 	}
 	if err := os.WriteFile(file, []byte(strings.Join(append(lines, k.Settings...), "\n")+"\n"), 0o600); err != nil {
 		return err
