@@ -251,6 +251,8 @@ type Log struct {
 	ck     checkpoint // of the housekeeper; ck.begun under mu
 	gather gather     // scratch of AppendAll
 	marker [batch.MarkerLen]byte
+
+	tierRelease tierRelease
 }
 
 // todo collects what may only happen outside mu: waiters to fire, events to tell.

@@ -69,20 +69,19 @@ func (l *Log) retain(now int64) {
 	cfg.Delete = cfg.Delete && l.leading() // a follower removes only what lies below its leader's log start
 	segs := l.view.Load().segs
 	start, stable := l.lim.start.Load(), min(l.belowIDs(l.lim.stable.Load()), Tiered(l).ceiling(&cfg))
-	n, base := 0, segs[0].ID().Base
-	total := l.Size()
+	n, total := 0, l.Size()
 	for n < min(len(segs), dropMax) {
 		next := segs[n].NextOffset()
 		if next > stable || segs[n].Size() == 0 || !l.expired(&cfg, segs[n], next, start, total, now) {
 			break
 		}
 		total -= segs[n].Size()
-		base = next
 		n++
 	}
-	if n == 0 {
+	if n = Tiered(l).released(&cfg, segs[:n]); n == 0 {
 		return
 	}
+	base := min(segs[n-1].NextOffset(), stable)
 	if n == len(segs) {
 		// All of it must go: an empty segment remains, after which the snapshot of its base makes them removable.
 		l.mu.Lock()

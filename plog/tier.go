@@ -26,6 +26,8 @@ type TierMark struct {
 	Start, End int64
 	Epoch      int32 // the leader epoch of offset End-1
 	Uploading  bool  // a local start above End may be due to uploads that the mark has missed
+	// LostSeq is positive if the metadata has forgotten the tier. It is the sequence number that its key had reached.
+	LostSeq int64
 }
 
 // Holds reports whether the tier has any offset.
@@ -66,9 +68,9 @@ func (t Tier) Offsets() Offsets {
 }
 
 // ceiling is the highest local start that the log may choose (B5). It outlasts the setting until the tier has given up
-// its records, so that turning tiering off and on again leaves no gap.
+// its records and uploads, so that turning tiering off and on again leaves no gap.
 func (t Tier) ceiling(c *Config) int64 {
-	if m := t.Mark(); c.Tier.On || m.Holds() {
+	if m := t.Mark(); c.Tier.On || m.Holds() || m.Uploading {
 		return max(m.End, m.Start, t.l.lim.start.Load())
 	}
 	return math.MaxInt64
@@ -121,18 +123,30 @@ func (t Tier) Diverged() bool {
 	if epoch := l.EpochAt(m.End - 1); epoch == m.Epoch || epoch < 0 {
 		return false
 	}
-	return at.High < m.End || t.hasRecordsAt(m.End-1)
+	_, proven := t.recordsAt(m.End - 1)
+	return at.High < m.End || proven
 }
 
-// hasRecordsAt is false for a hole, for damage, and for the empty batch of a repair. Their epochs prove nothing.
-func (t Tier) hasRecordsAt(offset int64) bool {
+// Contradicts reports whether both the log's batch before the tier end and its list of epochs name another leader than
+// the tier does. It is for a log without replicas, of which Diverged compares only the length.
+func (t Tier) Contradicts() bool {
+	m := t.Mark()
+	if !m.Holds() || m.Epoch < 0 || t.l.EpochAt(m.End-1) == m.Epoch {
+		return false
+	}
+	epoch, ok := t.recordsAt(m.End - 1)
+	return ok && epoch >= 0 && epoch != m.Epoch
+}
+
+// recordsAt is false for a hole, for damage, and for the empty batch of a repair. Their epochs prove nothing.
+func (t Tier) recordsAt(offset int64) (epoch int32, ok bool) {
 	var f Fetch
 	defer f.Release()
 	if t.l.Read(ReadIn{From: offset, AtLeast1: true, Copy: true}, &f) != nil || f.Size == 0 {
-		return false
+		return -1, false
 	}
 	v := batch.View(f.Parts[0])
-	return v.Count() > 0 && v.BaseOffset() <= offset
+	return v.LeaderEpoch(), v.Count() > 0 && v.BaseOffset() <= offset
 }
 
 // EmptyImage puts the files of an empty log that begins at end, which is also its recovery point and durable mark.

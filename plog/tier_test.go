@@ -38,13 +38,20 @@ func TestLocalStartStopsAtTierEnd(t *testing.T) {
 
 	border := Tiered(r.log).Survey(testWall).Segments[1].Base
 	m = TierMark{Known: true, End: border + 1}
+	startsAt(0, 0)
+	if below, waits := Tiered(r.log).Expired(); below != border || !waits {
+		t.Fatalf("expired below %d, waiting: %t", below, waits)
+	}
+	Tiered(r.log).Release(20)
 	startsAt(border, 0)
 
 	off := r.log.config()
 	off.Tier, off.RetainBytes = TierConfig{}, 0
 	r.log.Configure(off)
 	startsAt(border, 0)
-	m.Start = m.End
+	m.Start, m.Uploading = m.End, true
+	startsAt(m.End, m.End)
+	m.Uploading = false
 	startsAt(20, 20)
 }
 

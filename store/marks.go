@@ -42,6 +42,9 @@ func (p *part) persist(kind plog.MarkKind, offset int64) error {
 }
 
 func (p *part) raiseStart(offset int64) error {
+	if err := p.s.tiers.saveCopy(p); err != nil {
+		return err
+	}
 	if p.s.filed.Load() < p.rose.Load() {
 		if err := p.s.filePoints(); err != nil {
 			return err

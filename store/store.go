@@ -227,7 +227,8 @@ type part struct {
 	out  atomic.Bool              // the syncer leaves it alone
 	lazy atomic.Bool              // in the syncer's lazy
 
-	tier atomic.Pointer[tierformat.Key] // nil: it has no key
+	tier     atomic.Pointer[tierformat.Key] // nil: it has no key
+	tierCopy tierCopy
 
 	imaged atomic.Bool // an Image needs its directory
 	logged atomic.Bool // it is among the owners of the write-ahead log

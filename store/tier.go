@@ -21,6 +21,7 @@ const RemoteDir = "sekali.remote"
 type tiers struct {
 	s            *Store
 	seen, listed atomic.Bool // FeatureTiering is needed; it is in the features of the directory
+	unattended   atomic.Bool // the node runs without tiered storage
 }
 
 // use lists the feature, before a topic is tiered.
@@ -33,12 +34,19 @@ func (t *tiers) use() error {
 	return err
 }
 
-// notice lists the feature where another node has tiered a topic.
+// notice lists the feature where another node has tiered a topic, and tends the copies of the keys.
 func (t *tiers) notice() error {
-	if t.seen.Load() {
-		return t.use()
+	if !t.seen.Load() {
+		return nil
 	}
-	return nil
+	for _, topic := range t.s.cat.Load().ByID {
+		for _, p := range topic.parts {
+			if l := p.log.Load(); l != nil && l.Err() == nil {
+				t.tendCopy(p)
+			}
+		}
+	}
+	return t.use()
 }
 
 // RestartAtTier replaces a replica that does not continue its tier by an empty log at the tier end (B12). It is for a
@@ -73,6 +81,11 @@ func (t *tiers) putEmpty(end int64, put plog.PutFile) error {
 // open opens the log of a single node so that it continues its tier, which a repair may have prevented.
 func (t *tiers) open(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report, error) {
 	l, report, err := t.s.openWith(p, c, clean)
+	if err == nil && t.s.cl == nil && plog.Tiered(l).Contradicts() {
+		return nil, report, errors.Join(fmt.Errorf("%w: %s has other records below offset %d than the bucket, as a "+
+			"replica that was out of sync may; move it out of the data directory, keep it, and run: sekali check --repair %s",
+			ErrIdentity, p.dir, p.tierMark().End, t.s.c.Dir), t.s.wal.void(p, l), l.Close())
+	}
 	if err != nil || !plog.Tiered(l).Diverged() {
 		return l, report, err
 	}

@@ -34,12 +34,15 @@ func (t *tiers) part(id tierformat.ID) *part {
 
 func (p *part) tierMark() plog.TierMark {
 	k := p.tier.Load()
-	if k == nil {
+	if own := p.tierCopy.lostBy(k); own != nil && k == p.tier.Load() {
+		return plog.TierMark{Known: true, Start: own.Start, End: own.Start, Epoch: -1, Uploading: true, LostSeq: own.Seq}
+	}
+	if k = p.tier.Load(); k == nil { // again, since the copy may be of a key that has just arrived
 		return plog.TierMark{}
 	}
 	t := p.s.cat.Load().ByID[p.tp.ID]
 	return plog.TierMark{Known: true, Start: k.Start, End: k.End, Epoch: k.Epoch,
-		Uploading: !k.Paused && t != nil && t.Config.Tier.On}
+		Uploading: !k.Paused && t != nil && (t.Config.Tier.On || !p.s.tiers.unattended.Load())}
 }
 
 // TierMeta is the metadata as tiering uses it. When Snapshot or Txn returns, the catalog and the logs show its result.
@@ -47,6 +50,9 @@ type TierMeta struct {
 	meta.MetadataStore
 	Store *Store
 }
+
+// Unattended tells that this node maintains no keys, so that a topic whose tiering is turned off need not wait for one.
+func (m TierMeta) Unattended() { m.Store.tiers.unattended.Store(true) }
 
 // Key returns the key of a partition as its log sees it, without a lock.
 func (m TierMeta) Key(id tierformat.ID) (tierformat.Key, bool) {

@@ -56,7 +56,7 @@ func (c *cluster) open(fs *vfs.Mem, marks store.Marks, agreed int64) *node {
 		Replicated: true, LogStart: marks.Start, Recovery: marks.Recovery, Mark: marks.End, Persist: n.persist,
 		Tier: func() plog.TierMark {
 			return plog.TierMark{Known: n.known, Start: n.key.Start, End: n.key.End, Epoch: n.key.Epoch,
-				Uploading: n.known && !n.key.Paused && n.policy.Tier.On}
+				Uploading: n.known && !n.key.Paused}
 		},
 	})
 	w.must(err)

@@ -84,6 +84,8 @@ func (c *cluster) tick() {
 	before := n.log.Offsets().Start
 	flush(n.log)
 	n.log.Tick(c.w.clock.Wall())
+	c.w.calmly(func() { c.w.note(n.tier.Release(n.ctx, n.log)) })
+	n.log.Tick(c.w.clock.Wall())
 	if start := n.log.Offsets().Start; n.policy.Tier.On && start > max(before, n.key.End) {
 		c.w.fail("B5", "the local start %d has passed the tier end %d", start, n.key.End)
 	}
@@ -101,11 +103,6 @@ func (c *cluster) deleteRecords() {
 
 func (c *cluster) configure() {
 	w := c.w
-	// Otherwise a failed upload could be taken for a lost one, and bring back what retention deleted while it was off.
-	if n := c.leader(); n != nil && !c.policy.Tier.On && !c.key().Holds() {
-		n.learn()
-		w.calmly(func() { w.must(n.maintain()) })
-	}
 	p := tier.Policy{
 		Config: untiered, DeleteOnDisable: true, CopyDisabled: w.rng.IntN(12) == 0,
 		LagMs: pick[int64](w, 0, 0, 0, -1, 8000), LagBytes: pick[int64](w, -1, 500),
@@ -193,6 +190,12 @@ func (c *cluster) wrongBucket() {
 	w, n, empty := c.w, c.leader(), c.w.newBucket()
 	w.calmly(func() {
 		t := n.newTier(empty)
+		n.log.Tick(w.clock.Wall())
+		_, waited := plog.Tiered(n.log).Expired()
+		w.note(t.Release(n.ctx, n.log))
+		if _, waits := plog.Tiered(n.log).Expired(); waited && !waits {
+			w.fail("B9", "segments may leave the disk although the bucket is empty")
+		}
 		_, uploadErr := t.Upload(n.ctx, n.partition())
 		_, err := t.Check(n.ctx)
 		if !errors.Is(err, tier.ErrNotOwner) || c.key().Holds() && t.TakeOver(n.ctx) == nil || empty.writes > 0 {

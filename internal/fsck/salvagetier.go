@@ -14,6 +14,8 @@ import (
 	"sekali/internal/checkpoint"
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
+	"sekali/internal/tier/tierformat"
+	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/segment"
 	"sekali/store"
@@ -38,14 +40,19 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 	}
 	bucket, tiered := stored.Bucket(k.fs, k.dir, k.bucket), map[string]bool{}
 	var gaps tierGaps
+	var outdated []string // directories whose copy of the key would make readers wait
 	for _, name := range names {
 		log, ok := k.localLog(name)
 		if !ok {
 			continue
 		}
 		t, keyOps, err := stored.Recover(context.Background(), bucket, state, log)
+		_, copied, _ := k.read(path.Join(name, tierformat.KeyFile))
+		if copied && !t.Holds() {
+			outdated = append(outdated, name)
+		}
 		if err == nil {
-			err = gaps.note(bucket, t, log, len(keyOps) > 0, isTiered(state, log.TP.Topic))
+			err = gaps.note(bucket, t, log, len(keyOps) > 0, copied || isTiered(state, log.TP.Topic))
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", name, err)
@@ -69,6 +76,12 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 	if lost := gaps.suspects(); len(lost) > 0 && !k.acceptLoss {
 		return nil, nil, fmt.Errorf("%s has nothing that leads up to %s (partitions like that: %d)", bucket, lost[0],
 			len(lost))
+	}
+	for _, name := range outdated {
+		k.mend("remove "+path.Join(name, tierformat.KeyFile), func(fs vfs.FS, dir string) error {
+			dir = path.Join(dir, name)
+			return errors.Join(vfs.IgnoreMissing(fs.Remove(path.Join(dir, tierformat.KeyFile))), fs.SyncDir(dir))
+		})
 	}
 	return append(ops, tier.Disown(false)), append(notes, tierWarning), nil
 }

@@ -7,6 +7,7 @@ import (
 	"sekali/internal/tier/tiering"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
+	"sekali/store"
 )
 
 // Tier is the node's tiered storage, or nil if that is off.
@@ -42,6 +43,7 @@ func (n *Node) openTier() (err error) {
 	if topic := tiering.InBucket(n.store); topic != "" {
 		return fmt.Errorf("topic %s has records in a bucket, but %w", topic, off)
 	}
+	store.TierMeta{Store: n.store}.Unattended()
 	if set.Enabled || set.URL != "" {
 		n.log.Warn("no topic can be tiered", "reason", off)
 	}

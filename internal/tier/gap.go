@@ -28,6 +28,20 @@ func (t *Tier) closeGap(ctx context.Context, v *view) (tierformat.Key, error) {
 	return v.key.EmptyAt(v.local.Start), nil
 }
 
+// regain returns a key for a tier that only the disk remembers. The settings may have gone back with the key, so they
+// are no reason to give it up.
+func (t *Tier) regain(ctx context.Context, v *view) (tierformat.Key, error) {
+	if start := max(v.key.Start, v.lost.Start); start >= v.local.Start {
+		return v.key.EmptyAt(start), nil
+	}
+	if v.policy.Tier.On {
+		if k, err := t.findLost(ctx, v); err != nil || k.Holds() {
+			return k.From(v.lost.Start), err
+		}
+	}
+	return v.key, tierformat.ErrKeyLost
+}
+
 func (v *view) gapError() error {
 	return fmt.Errorf("the tier ends at offset %d and the local log begins at %d: let a replica lead that has the "+
 		"offsets in between, or delete the records before %[2]d", v.key.End, v.local.Start)

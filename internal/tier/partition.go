@@ -38,7 +38,8 @@ type view struct {
 	conds  []meta.Cond
 	claim  claim
 	key    tierformat.Key
-	exists bool // the key
+	exists bool          // the key
+	lost   plog.TierMark // what the disk knows of a tier that the key has forgotten, or zero
 }
 
 // look uses the given state, or else reads the current one. It does that after the survey, so that a local start above
@@ -63,6 +64,9 @@ func (t *Tier) look(ctx context.Context, state *meta.State, p Partition) (v *vie
 	}
 	v.claim = readClaim(v.state)
 	v.key, v.exists, err = keyOf(v.state, v.id)
+	if m := plog.Tiered(p.Log).Mark(); !v.key.Holds() && v.key.Seq < m.LostSeq {
+		v.lost = m
+	}
 	return v, err
 }
 
@@ -86,6 +90,9 @@ func (v *view) gap() bool { return v.local.Start > v.key.End || v.key.Holds() &&
 
 // settled reports whether the key fits the log, the settings and the claim.
 func (v *view) settled() bool {
+	if v.lost.Known {
+		return false
+	}
 	if !v.policy.Tier.On {
 		return !v.exists || v.key.Paused && !v.key.Holds()
 	}
@@ -100,6 +107,8 @@ func (t *Tier) settle(ctx context.Context, v *view) (k tierformat.Key, err error
 	switch k = v.key; {
 	case v.settled():
 		return k, nil
+	case v.lost.Known:
+		k, err = t.regain(ctx, v)
 	case !v.policy.Tier.On && (v.policy.DeleteOnDisable || !k.Holds()):
 		k = k.EmptyAt(max(k.Start, v.local.Start))
 	case v.gap():
@@ -112,7 +121,7 @@ func (t *Tier) settle(ctx context.Context, v *view) (k tierformat.Key, err error
 		k.Seq++
 	}
 	k.Surplus = k.Holds() && (k.Surplus || v.gap() || v.key.Seq < v.claim.floor()) // it may be cut out of a manifest
-	k.Seq, k.Paused = max(k.Seq, v.claim.floor()), v.policy.paused()
+	k.Seq, k.Paused = max(k.Seq, v.claim.floor(), v.lost.LostSeq), v.policy.paused()
 	return k, err
 }
 

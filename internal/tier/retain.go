@@ -12,9 +12,14 @@ import (
 func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) error {
 	tiered := false
 	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) {
-		switch tiered = v.exists || v.policy.Tier.On; {
+		switch tiered = v.exists || v.policy.Tier.On || v.lost.Known; {
 		case offset < 0 || offset > p.Log.Offsets().High:
 			return v.key, plog.ErrRange
+		case v.lost.Known && offset < v.local.Start:
+			return v.key, tierformat.ErrKeyLost
+		case v.lost.Known:
+			k := tierformat.Key{Seq: v.lost.LostSeq}.EmptyAt(max(offset, v.key.Start, v.lost.Start))
+			return k, p.Log.Flush(offset)
 		case !tiered || !v.key.Holds() && offset < v.local.Start:
 			return v.key, nil
 		case v.key.End <= offset && offset < v.local.Start: // an empty key would hide the rest of the gap

@@ -2,10 +2,18 @@ package tierformat
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
 )
+
+// KeyFile is a recent copy of the key in a partition's directory. It exists while the tier holds records.
+const KeyFile = "sekali.tier"
+
+// ErrKeyLost is for a partition whose KeyFile shows records of which the metadata knows nothing.
+var ErrKeyLost = errors.New("the metadata has forgotten the partition's records in the bucket: with the right " +
+	"sekali.tier.url, remote.storage.enable=true finds them again; 'sekali topic trim' to the local start gives them up")
 
 // Key is what the metadata holds of a partition. The tier has the offsets [Start, End), whatever else the manifest
 // lists.

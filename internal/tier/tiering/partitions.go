@@ -42,7 +42,8 @@ func (s *Service) Of(l *plog.Log) whole.Remote {
 }
 
 func tiered(t *store.Topic, l *plog.Log) bool {
-	return t.Config.Tier.On || plog.Tiered(l).Mark().Holds()
+	m := plog.Tiered(l).Mark()
+	return t.Config.Tier.On || m.Holds() || m.Uploading
 }
 
 // DeleteBefore raises the log start of a partition that this node leads, in its key first if it is tiered (B6). A nil

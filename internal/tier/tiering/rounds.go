@@ -70,14 +70,14 @@ func (j *job) lastError() error {
 
 // work is the jobs of one led partition. Retention does not wait for an upload, which may take long or hang.
 type work struct {
-	topic            *store.Topic // as of the last round
-	maintain, upload job
+	topic                     *store.Topic // as of the last round
+	maintain, upload, release job
 }
 
 // run starts the jobs that are due, until Stop.
 func (s *Service) run() {
 	var copiers chan struct{}
-	keepers := make(chan struct{}, maintainers)
+	keepers, releasers := make(chan struct{}, maintainers), make(chan struct{}, maintainers)
 	for wait := time.Duration(0); clock.SleepUnless(s.c.Clock, wait, s.ctx.Done()); {
 		set := s.Settings()
 		if wait = min(set.Interval, tickMax); cap(copiers) != set.Copiers {
@@ -97,6 +97,12 @@ func (s *Service) run() {
 			s.startFor(t, l, &w.maintain, "retention in the bucket", keepers, s.maintain)
 			if plog.Tiered(l).Mark().Known {
 				s.startFor(t, l, &w.upload, "upload", copiers, s.upload)
+			}
+			if _, waits := plog.Tiered(l).Expired(); waits || w.release.lastError() != nil {
+				if w.release.lastError() == nil {
+					w.release.hasten() // the disk does not wait for the task interval
+				}
+				s.startFor(t, l, &w.release, "local retention", releasers, s.release)
 			}
 		}
 		s.work.Store(&now)
@@ -138,6 +144,10 @@ func (s *Service) start(j *job, interval time.Duration, do func() error, what st
 
 func (s *Service) maintain(state *meta.State, l *plog.Log) (bool, error) {
 	return false, s.core.Maintain(s.ctx, state, s.partition(l))
+}
+
+func (s *Service) release(_ *meta.State, l *plog.Log) (bool, error) {
+	return false, s.core.Release(s.ctx, l)
 }
 
 func (s *Service) upload(state *meta.State, l *plog.Log) (more bool, err error) {

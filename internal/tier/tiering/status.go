@@ -61,7 +61,7 @@ func (s *Service) describe(state *meta.State, topic string, l *plog.Log) tiersta
 		})
 	}
 	if w := (*s.work.Load())[l]; w != nil {
-		failed := w.upload.lastError()
+		failed := cmp.Or(w.upload.lastError(), w.release.lastError())
 		// The claim and the leadership have reports of their own, which are more recent.
 		out.Failed = failed != nil && !errors.Is(failed, tier.ErrNotOwner) && !errors.Is(failed, plog.ErrNotLeader)
 		if err := cmp.Or(failed, w.maintain.lastError()); err != nil {

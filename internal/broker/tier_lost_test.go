@@ -1,0 +1,124 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/blob"
+	"sekali/internal/clock"
+	"sekali/internal/tier/tierformat"
+	"sekali/internal/vfs"
+	"sekali/meta"
+	"sekali/plog"
+)
+
+func (p tieredPart) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p tieredPart) awaitBlocked(reason string) {
+	p.t.Helper()
+	p.tickUntil(reason, func(*plog.Log) bool {
+		parts := p.core.Tier().Status().Partitions
+		return len(parts) == 1 && strings.Contains(parts[0].Blocked, reason)
+	})
+}
+
+// stopAndChange changes the metadata behind the node's back.
+func (p tieredPart) stopAndChange(fs vfs.FS, ops ...meta.Op) {
+	p.stop()
+	m, closer, err := meta.Open("/data", fs, clock.NewSim(1))
+	p.must(err)
+	_, err = m.Txn(p.t.Context(), nil, ops)
+	p.must(err)
+	p.must(closer.Close())
+}
+
+func TestTieredSegmentsStayWhileTheBucketLacksThem(t *testing.T) {
+	t.Parallel()
+	for _, lacks := range []string{tierformat.ClaimsPrefix, ".manifest", ".index", ".log"} {
+		b := newBucket()
+		n := startNode(t, tiersTo(t, b))
+		n.topic("t", 1, tieredTopic("local.retention.bytes", "-2"))
+		p := tieredAt(n.node)
+		p.write(0, 4)
+		p.tickUntil("the upload", func(l *plog.Log) bool { return plog.Tiered(l).Mark().End == 3 })
+		p.stop()
+		objects, err := b.List(t.Context(), "")
+		p.must(err)
+		taken := map[string][]byte{}
+		for _, o := range objects {
+			if strings.Contains(o.Name, lacks) {
+				taken[o.Name], err = blob.GetAll(t.Context(), b, o.Name)
+				p.must(err)
+				p.must(b.Delete(t.Context(), o.Name))
+			}
+		}
+		p = tieredAt(startNodeOn(t, n.fs, tiersTo(t, b)).node)
+		p.alter("local.retention.bytes", "1")
+		p.awaitBlocked("stay on the disk")
+		p.wantListed(map[int64]int64{-4: 0})
+		for name, content := range taken {
+			p.must(blob.PutBytes(t.Context(), b, name, content))
+		}
+		p.awaitMoved(3)
+		p.wantRecords(0, 4)
+	}
+}
+
+func TestTieredMetadataFromBeforeTheTierSkipsNothing(t *testing.T) {
+	t.Parallel()
+	b := newBucket()
+	p, fs := startTiered(t, b)
+	goBack := func(key []byte, settings string) {
+		p.stopAndChange(fs, meta.Op{Key: idOfT(p).Key(), Value: key},
+			meta.Op{Key: "config/topic/t", Value: []byte(settings)})
+		b.down.Store(true)
+		p = tieredAt(startNodeOn(t, fs, tiersTo(t, b)).node)
+		p.wantListed(map[int64]int64{-2: 0})
+		if got := p.fetchAt(0); got.ErrorCode != kerr.KafkaStorageError.Code {
+			t.Fatalf("with the key %q and %s: %+v", key, settings, got)
+		}
+		b.down.Store(false)
+	}
+	for settings, key := range map[string][]byte{
+		`{"remote.storage.enable":"true","retention.ms":"-1"}`: nil,
+		`{}`: nil,
+		`{"remote.log.delete.on.disable":"true"}`: tierformat.Key{Paused: true}.Encode(),
+	} {
+		goBack(key, settings)
+		p.alter()
+		eventually(t, "the uploads to be found", func() bool { return p.fetchAt(0).ErrorCode == 0 })
+		p.wantRecords(0, 20)
+	}
+	goBack(nil, `{"retention.ms":"-1"}`)
+	p.awaitBlocked("remote.storage.enable=true")
+	p.deleteBelow(20)
+	p.write(20, 22)
+	p.wantRecords(20, 22)
+}
+
+func idOfT(p tieredPart) tierformat.ID {
+	return tierformat.ID{Topic: p.store.Catalog().ByName["t"].ID}
+}
+
+// A replica that was detached while out of sync may have a deposed leader's records at offsets of the bucket.
+func TestTieredLogOfAnotherEpochIsNotServed(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, tiersTo(t, nil))
+	n.topic("t", 1, tieredTopic("local.retention.bytes", "-2"))
+	p := tieredAt(n.node)
+	p.write(0, 5)
+	p.stopAndChange(n.fs, meta.Op{Key: idOfT(p).Key(), Value: tierformat.Key{End: 4, Epoch: p.Epoch() + 1}.Encode()})
+	c := DaemonDefaults()
+	c.Listeners, c.Admin, c.Log, c.Store.FS, c.Store.Dir = nil, "", p.log, n.fs, "/data"
+	tiersTo(t, nil)(&c)
+	if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), "other records below offset 4") {
+		t.Errorf("the start: %v", err)
+	}
+}
