@@ -348,10 +348,6 @@ func (s *Store) openLog(p *part, clean bool) (*plog.Log, plog.Report, error) {
 }
 
 func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Report, error) {
-	if err := s.tiers.loadCopy(p); err != nil {
-		return nil, plog.Report{}, fmt.Errorf("store: partition %s: %w", p.tp, err)
-	}
-	s.tiers.tendCopy(p)
 	o := plog.Options{
 		Dir: p.dir, TopicID: p.tp.ID, Epoch: s.c.Epoch, Config: c.forLog(p.tp), Written: s.c.Written, Ahead: !s.c.NoZeros,
 		FS: s.c.FS, Clock: s.c.Clock, Shared: s.c.Shared, Load: &s.load,
@@ -371,7 +367,7 @@ func (s *Store) openWith(p *part, c TopicConfig, clean bool) (*plog.Log, plog.Re
 	if s.c.Events != nil {
 		o.Events = s.c.Events(p.tp)
 	}
-	l, report, err := s.wal.open(p, o)
+	l, report, err := s.tiers.openWithCopy(p, o)
 	if err != nil {
 		return nil, report, fmt.Errorf("store: partition %s: %w", p.tp, err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
+	"sekali/plog"
 )
 
 // tierCopy is a partition's tierformat.KeyFile. It tells metadata that has lost a tier from a partition that has none.
@@ -25,7 +26,15 @@ func (c *tierCopy) lostBy(k *tierformat.Key) *tierformat.Key {
 	return nil
 }
 
-// loadCopy comes before the log is opened.
+// openWithCopy opens a log whose mark is right from its first use.
+func (t *tiers) openWithCopy(p *part, o plog.Options) (*plog.Log, plog.Report, error) {
+	if err := t.loadCopy(p); err != nil {
+		return nil, plog.Report{}, err
+	}
+	t.tendCopy(p)
+	return t.s.wal.open(p, o)
+}
+
 func (t *tiers) loadCopy(p *part) error {
 	c, name := &p.tierCopy, path.Join(p.dir, tierformat.KeyFile)
 	c.mu.Lock()

@@ -212,6 +212,21 @@ func TestARepairTakesUploadedSegmentsFromTheBucket(t *testing.T) {
 	x.d.stop(t)
 }
 
+func TestARepairOfMetadataAndSegmentsTakesBothFromTheBucket(t *testing.T) {
+	s := newTieredSite(t)
+	s.begin().d.stop(t)
+	ok(t, errors.Join(os.RemoveAll(s.in("data/"+meta.LogName)), os.RemoveAll(s.in("data/"+meta.SnapshotName)),
+		os.Truncate(s.glob("data/bank-0/*.log")[1], 200), os.Remove(s.glob("data/bank-1/*.log")[1]),
+		os.Remove(s.glob("data/bank-2/*.log")[0])))
+	repair := []string{"check", "--repair", "--yes", s.in("data"), s.setURL()}
+	s.offline(exitFailed, "tier claim", repair...)
+	s.offline(exitFailed, "--accept-data-loss", repair[:4]...)
+	s.offline(exitOK, "download", repair...)
+	x := s.serve("data", -1)
+	s.holds(x, 30)
+	x.d.stop(t)
+}
+
 func missingObjectsAreNamed(t *testing.T, s *tieredSite) {
 	objects := s.glob("bucket/segments/*/0/*.log")
 	b, err := os.ReadFile(objects[0])
@@ -273,6 +288,8 @@ func repairsKeepTheHistory(t *testing.T, s *tieredSite) {
 	for _, name := range kept {
 		ok(t, os.Remove(name))
 	}
+	s.offline(exitFailed, "download", "check", "--repair", s.in("short"), s.setURL()) // not confirmed
+	repair = append(repair, "--accept-data-loss")
 	s.offline(exitFailed, "then repair again", repair...)
 	s.offline(exitOK, "", repair...)
 	x = s.serve("short", -1)

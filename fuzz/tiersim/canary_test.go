@@ -44,6 +44,8 @@ var plants = []struct{ rule, shows, name, file, right, wrong string }{
 	{"B8", "", "an older copy keeps the claim", "claim.go", "generationOf(c.Confirmed) > above", "(@ || PLANT)"},
 	{"B9", "", "the claim may be missing", "claim.go", "if !found", "@ && !PLANT"},
 	{"B9", "", "any bucket can be taken over", "takeover.go", "case all.holds", "@ && !PLANT"},
+	{"B9", "", "local retention trusts the key", "release.go", "if !waits {",
+		"if PLANT { plog.Tiered(l).Release(below) }; @"},
 	{"B10", "", "chunks are not verified", "tierformat/load.go", "!c.Intact(b)", "@ && !PLANT"},
 	{"B10", "B7", "manifests and indexes are not verified", "tierformat/codec.go",
 		"xxhash.Sum64(b) == hash", "(@ || PLANT)"},

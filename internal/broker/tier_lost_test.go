@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -107,18 +109,26 @@ func idOfT(p tieredPart) tierformat.ID {
 	return tierformat.ID{Topic: p.store.Catalog().ByName["t"].ID}
 }
 
-// A replica that was detached while out of sync may have a deposed leader's records at offsets of the bucket.
-func TestTieredLogOfAnotherEpochIsNotServed(t *testing.T) {
+func TestTieredRangeIsNotGivenUp(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, tiersTo(t, nil))
-	n.topic("t", 1, tieredTopic("local.retention.bytes", "-2"))
-	p := tieredAt(n.node)
-	p.write(0, 5)
-	p.stopAndChange(n.fs, meta.Op{Key: idOfT(p).Key(), Value: tierformat.Key{End: 4, Epoch: p.Epoch() + 1}.Encode()})
-	c := DaemonDefaults()
-	c.Listeners, c.Admin, c.Log, c.Store.FS, c.Store.Dir = nil, "", p.log, n.fs, "/data"
-	tiersTo(t, nil)(&c)
-	if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), "other records below offset 4") {
-		t.Errorf("the start: %v", err)
+	c := startTrio(t, tiersTo(t, newBucket()))
+	c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2"), 1, 2)
+	p := tieredAt(c.node(1))
+	p.write(0, 10)
+	p.tickUntil("the upload", func(l *plog.Log) bool { return plog.Tiered(l).Mark().End == 9 })
+	for id := int32(1); id <= 2; id++ {
+		f, err := c.disks[id].OpenFile("/data/t-0/00000000000000000000.log", os.O_RDWR, 0)
+		p.must(err)
+		_, err = f.WriteAt([]byte("damage in a record"), 400)
+		p.must(errors.Join(err, f.Close()))
+		tieredAt(c.node(id)).local().VerifyAnew()
 	}
+	eventually(t, "the loss to be refused", func() bool {
+		p.fetchAt(1) // it meets the damage
+		losses, err := p.core.Healer().Losses("", true)
+		return err == nil && len(losses) == 1 && strings.Contains(losses[0].Kept, "the bucket has")
+	})
+	p.alter()
+	p.awaitMoved(10)
+	p.wantRecords(0, 10)
 }

@@ -20,6 +20,7 @@ import (
 	"sekali/internal/blob"
 	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -183,7 +184,8 @@ type checker struct {
 	replicas store.Replicas // of that node; without copies: cannot be read
 
 	tiers      map[store.Place]stored.Partition
-	bucket     blob.Store // nil: the default one
+	tierState  *meta.State // set if a repair, detach or restore may have left uploads out of the keys
+	bucket     blob.Store  // nil: the default one
 	bucketErr  error
 	readBucket bool
 	acceptLoss bool
@@ -235,6 +237,7 @@ func (k *checker) check() (*Report, error) {
 	}
 	k.transactions(parts)
 	k.keepInDoubt(parts)
+	k.adoptTiers(parts)
 	k.refetch(parts)
 	k.bridgeTiers(parts)
 	rep := &Report{fix: k.fix, ring: k.ring, Dir: k.dir, CleanStop: slices.Contains(names, store.CleanFile),

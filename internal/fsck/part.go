@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/plog"
@@ -325,9 +324,9 @@ func (p *partCheck) file(name string, covered func(int64) bool, swaps map[int64]
 // foreign judges a name that is none of a segment's.
 func (p *partCheck) foreign(name string) {
 	switch name {
-	case epochName, store.TopicIDFile, plog.AbortedFile, plog.HolesFile, tierformat.KeyFile:
+	case epochName, store.TopicIDFile, plog.AbortedFile, plog.HolesFile, tierKeyFile:
 	case epochName + ".tmp", store.TopicIDFile + ".tmp", plog.AbortedFile + ".tmp", plog.HolesFile + ".tmp",
-		tierformat.KeyFile + ".tmp":
+		tierKeyFile + ".tmp":
 		p.note(name, ruleFiles, "an unfinished file", "")
 	default:
 		p.note(name, ruleFiles, "not a file of the partition, left alone", "")

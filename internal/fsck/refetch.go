@@ -14,6 +14,7 @@ import (
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/segment"
+	"sekali/store"
 )
 
 // loss is offsets [from, to) that a repair would replace by batches without records.
@@ -47,16 +48,49 @@ func (k *checker) refetch(parts []*partCheck) {
 			continue
 		}
 		for _, l := range p.fix.losses() {
-			if l.from, l.to = max(l.from, t.Start, p.start), min(l.to, t.End); l.from >= l.to {
-				continue
-			}
-			k.stuck = true
-			if err := k.refetchRange(p.fix, t, l); err != nil {
-				k.damage(p.out.name(), -1, ruleTier, fmt.Sprintf("the repair cannot take %s from the bucket: %v",
-					span(l.from, l.to-1), err), giveBucket+orAcceptLoss)
-			}
+			l.from = max(l.from, p.start)
+			k.refetchLoss(p, t, l)
+		}
+		if k.tierState != nil && !store.IsInternalName(p.out.Topic) {
+			k.refetchUnlisted(p, t.End)
 		}
 	}
+}
+
+// refetchUnlisted looks above the tier end, since a repair of the metadata ends each key at the local start.
+func (k *checker) refetchUnlisted(p *partCheck, tierEnd int64) {
+	log, ok := k.localLog(p.out.name())
+	if !ok {
+		log.TP = store.TP{Topic: p.out.Topic, ID: p.id, Partition: p.out.Partition}
+	}
+	for _, l := range append(p.fix.losses(), loss{p.fix.start, p.fix.newStart, true}) {
+		if l.from = max(l.from, tierEnd, p.fix.start); l.from >= l.to {
+			continue
+		}
+		t, err := stored.Unlisted(context.Background(), stored.Bucket(k.fs, k.dir, k.bucket), log, l.from, l.to)
+		if err = cmp.Or(k.bucketErr, err); err != nil {
+			k.cannotRefetch(p, l, err)
+			return
+		}
+		t.End = min(t.End, max(l.to, p.fix.end())) // a restore has given up what lies behind the log
+		k.refetchLoss(p, t, l)
+	}
+}
+
+func (k *checker) refetchLoss(p *partCheck, t stored.Partition, l loss) {
+	if l.from, l.to = max(l.from, t.Start), min(l.to, t.End); l.from >= l.to {
+		return
+	}
+	k.stuck = true
+	if err := k.refetchRange(p.fix, t, l); err != nil {
+		k.cannotRefetch(p, l, err)
+	}
+}
+
+func (k *checker) cannotRefetch(p *partCheck, l loss, err error) {
+	k.stuck = true
+	k.damage(p.out.name(), -1, ruleTier, fmt.Sprintf("the repair cannot take %s from the bucket: %v",
+		span(l.from, l.to-1), err), giveBucket+orAcceptLoss)
 }
 
 // refetchRange plans all that is possible, and returns the first obstacle.

@@ -137,10 +137,11 @@ func (k *checker) localLog(name string) (log stored.Log, ok bool) {
 		return log, false
 	}
 	tp.ID = id
-	log = stored.Log{TP: tp, Start: k.starts[store.Place{Topic: tp.Topic, Partition: tp.Partition}]}
+	start, filed := k.starts[store.Place{Topic: tp.Topic, Partition: tp.Partition}]
+	log = stored.Log{TP: tp, Start: start}
 	files, _ := k.fs.ReadDir(path.Join(k.dir, name)) // the partition's own check meets an error again
 	for _, file := range files {
-		if base, suffix, ok := segment.ParseName(file); ok && suffix == segment.LogSuffix && k.starts == nil {
+		if base, suffix, ok := segment.ParseName(file); ok && suffix == segment.LogSuffix && !filed {
 			log.Start = base
 			break
 		}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"path"
 
+	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
+	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/segment"
@@ -14,6 +16,7 @@ import (
 
 const (
 	ruleTier     = "tier"
+	tierKeyFile  = tierformat.KeyFile
 	giveBucket   = "give the daemon's sekali.tier settings by --config or --set"
 	orAcceptLoss = "; if the bucket cannot help, repair with --accept-data-loss"
 )
@@ -32,6 +35,23 @@ func (k *checker) readTiers() {
 	}
 	if err != nil {
 		k.damage(meta.LogName, -1, ruleTier, err.Error(), "restore a backup")
+	} else if _, disowned := tier.Claimed(state); disowned || tier.LastTakeover(state) > 0 {
+		k.tierState = state
+	}
+}
+
+// adoptTiers finds the keys of damaged partitions whose topics only the next start enters into repaired metadata.
+func (k *checker) adoptTiers(parts []*partCheck) {
+	for _, p := range parts {
+		if _, known := k.tiers[p.place()]; known || p.fix == nil || k.tierState == nil {
+			continue
+		}
+		log, _ := k.localLog(p.out.name())
+		t := stored.Partition{TP: log.TP}
+		if it, ok := k.tierState.Get(t.ID().Key()); ok {
+			t.Key, _ = tierformat.DecodeKey(it.Value) // a damaged key is a lost one
+			k.tiers[p.place()] = t
+		}
 	}
 }
 

@@ -197,7 +197,7 @@ var table = map[string]row{
 
 	"internal/cluster/receipts": {project: []string{"internal/cluster/peer", "plog"}},
 	"internal/cluster/heal": {project: []string{
-		"internal/cluster/receipts",
+		"internal/cluster/receipts", "internal/tier/tierformat",
 		"internal/cluster", "internal/cluster/peer", "internal/cluster/status", "internal/patch", "internal/space",
 		"store", "plog", "segment", "batch", "internal/clock",
 	}},

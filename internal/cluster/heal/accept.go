@@ -9,6 +9,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
 	"sekali/internal/space"
+	"sekali/internal/tier/tierformat"
 	"sekali/segment"
 )
 
@@ -21,7 +22,7 @@ func (s *Service) Losses(partition string, accept bool) (all []status.Loss, err 
 		if partition != "" && partition != name {
 			continue
 		}
-		obstacle := cmp.Or(decidingObstacle(p), s.spaceObstacle(p))
+		obstacle := cmp.Or(decidingObstacle(p), tierObstacle(v, p), s.spaceObstacle(p))
 		for _, l := range p.Losses() {
 			loss := status.Loss{Partition: name, First: l.First, Last: l.Next - 1, Kept: obstacle}
 			switch {
@@ -52,6 +53,25 @@ func decidingObstacle(p *cluster.Partition) string {
 		if l.Deciding {
 			return "the partition would not open again over the lost records at " + offsets(l.First, l.Next) + ": " +
 				DecidingHelp
+		}
+	}
+	return ""
+}
+
+// tierObstacle names a loss that the bucket has, or is empty. Reads prefer the disk, so skipping it would hide that.
+func tierObstacle(v *cluster.View, p *cluster.Partition) string {
+	item, tiered := v.State().Get(tierformat.ID{Topic: p.TP.Topic, Partition: p.TP.Partition}.Key())
+	if !tiered {
+		return ""
+	}
+	key, err := tierformat.DecodeKey(item.Value)
+	if err != nil {
+		return err.Error()
+	}
+	for _, l := range p.Losses() {
+		if from, to := max(l.First, key.Start), min(l.Next, key.End); from < to && !l.Accepted {
+			return "the bucket has the records at " + offsets(from, to) + ": lower local.retention.ms until they have left " +
+				"the disks; if the partition is offline, detach a node and repair it"
 		}
 	}
 	return ""

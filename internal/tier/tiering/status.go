@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/internal/tier"
+	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 	"sekali/meta"
 	"sekali/plog"
@@ -62,6 +63,9 @@ func (s *Service) describe(state *meta.State, topic string, l *plog.Log) tiersta
 	}
 	if w := (*s.work.Load())[l]; w != nil {
 		failed := cmp.Or(w.upload.lastError(), w.release.lastError())
+		if plog.Tiered(l).Mark().LostSeq > 0 {
+			failed = tierformat.ErrKeyLost
+		}
 		// The claim and the leadership have reports of their own, which are more recent.
 		out.Failed = failed != nil && !errors.Is(failed, tier.ErrNotOwner) && !errors.Is(failed, plog.ErrNotLeader)
 		if err := cmp.Or(failed, w.maintain.lastError()); err != nil {

@@ -44,5 +44,5 @@ type Partition struct {
 	RemoteBytes int64  `json:"remote_bytes"`
 	DueBytes    int64  `json:"due_bytes"`         // in sealed segments that should be in the bucket by now
 	Blocked     string `json:"blocked,omitempty"` // why uploads wait
-	Failed      bool   `json:"failed,omitempty"`  // the last upload failed, and Blocked says why
+	Failed      bool   `json:"failed,omitempty"`  // the last upload or check failed, and Blocked says why
 }

@@ -73,7 +73,7 @@ func Merge(nodes map[int32]*Node, silent map[int32]error) *Status {
 	s.sumPartitions()
 	if i := slices.IndexFunc(s.Partitions, func(p Partition) bool { return p.Failed }); i >= 0 {
 		p := s.Partitions[i]
-		s.problem("the last upload of %s-%d failed: %s", p.Topic, p.Partition, p.Blocked)
+		s.problem("the last upload or check of %s-%d failed: %s", p.Topic, p.Partition, p.Blocked)
 	}
 	if missing := tiered - len(s.Partitions); missing > 0 {
 		s.problem("no leader has reported on %d of %d tiered partitions; see `sekali cluster status`", missing, tiered)
