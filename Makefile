@@ -198,6 +198,10 @@ compat-tier: build ## tiering to rclone's S3 server through kills, an outage and
 compat-tier-part: build ## a part of that, with franz-go alone
 	$(call TIER_TEST,-short -run 'Disaster|Server|WrongKey|WithoutTiering')
 
+.PHONY: compat-queue
+compat-queue: build ## queues: workers in Go, HTTP and Java through pauses and kills; stock clients; import and export
+	./compat/queue/run.sh $(ARGS)
+
 .PHONY: compat-oauth compat-keycloak
 compat-oauth: build ## Java, librdkafka, franz-go and a mirror with tokens of oidc-provider, through expiry and a new key
 	./compat/oauth/run.sh
@@ -251,6 +255,10 @@ bench-partitions: build ## many partitions, a slow disk and three nodes beside A
 .PHONY: bench-oauth
 bench-oauth: build ## throughput with OAuth and the audit log against SCRAM without
 	$(GO) run ./bench/run oauth $(ARGS)
+
+.PHONY: bench-queue
+bench-queue: build ## share consumers beside Apache Kafka 4.4.0, claims, and memory; or ARGS='-rows claims'
+	$(GO) run ./bench/run queue $(ARGS)
 
 .PHONY: bench-racks
 bench-racks: build ## reads from followers: the share of bytes from the own rack, and the delay beside the leader's

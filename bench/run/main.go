@@ -15,6 +15,7 @@ import (
 	"sekali/bench/internal/mirror"
 	"sekali/bench/internal/oauth"
 	"sekali/bench/internal/partitions"
+	"sekali/bench/internal/queue"
 	"sekali/bench/internal/racks"
 	"sekali/bench/internal/search"
 	"sekali/bench/internal/suite"
@@ -31,6 +32,7 @@ var suites = map[string]suite.Run{
 	"mirror":     mirror.Run,
 	"oauth":      oauth.Run,
 	"partitions": partitions.Run,
+	"queue":      queue.Run,
 	"racks":      racks.Run,
 	"search":     search.Run,
 	"tier":       tier.Run,

@@ -1,0 +1,56 @@
+package queue
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"sekali"
+	"sekali/bench/goal"
+	"sekali/bench/internal/suite"
+)
+
+// workedRecords are accepted before the memory is read.
+const workedRecords = 20_000
+
+func (b *bench) memory(ctx context.Context, node *suite.Brokers) error {
+	for _, backlog := range []int{b.backlog / 100, b.backlog / 10, b.backlog} {
+		topic := rand.Text()
+		err := fill(ctx, node, topic, workedRecords+backlog)
+		sizes := make([]float64, b.Rounds)
+		for round := 0; round < b.Rounds && err == nil; round++ {
+			sizes[round], err = memoryAtWork(ctx, node, topic)
+		}
+		if err != nil {
+			return err
+		}
+		b.results = append(b.results, goal.Bound{}.Judge(fmt.Sprint("backlog of ", backlog), "resident, MiB", sizes))
+	}
+	return nil
+}
+
+// memoryAtWork restarts the daemon first, so that the buffers of the filling do not count.
+func memoryAtWork(ctx context.Context, node *suite.Brokers, topic string) (mib float64, err error) {
+	n := node.Nodes[0]
+	if err := errors.Join(n.Stop(ctx), n.Start(), node.AwaitInSync(ctx)); err != nil {
+		return 0, err
+	}
+	db, err := sekali.Connect(ctx, node.Addrs(), sekali.ConnectOptions{})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	for group, done := rand.Text(), 0; done < workedRecords; {
+		_, receipts, err := take(ctx, db, group, topic)
+		if len(receipts) == 0 {
+			return 0, errors.Join(err, errors.New("the queue delivers nothing"))
+		}
+		if err := db.Accept(ctx, receipts...); err != nil {
+			return 0, err
+		}
+		done += len(receipts)
+	}
+	status, err := suite.Status(n.PID())
+	return float64(status.VmRSS) / (1 << 20), err
+}
