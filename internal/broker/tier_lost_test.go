@@ -109,6 +109,25 @@ func idOfT(p tieredPart) tierformat.ID {
 	return tierformat.ID{Topic: p.store.Catalog().ByName["t"].ID}
 }
 
+// A replica that was detached while out of sync may have a deposed leader's records at offsets of the bucket.
+func TestTieredLogOfAnotherEpochIsNotServed(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, tiersTo(t, nil))
+	n.topic("t", 1, tieredTopic("local.retention.bytes", "-2"))
+	p := tieredAt(n.node)
+	p.write(0, 5)
+	p.stopAndChange(n.fs, meta.Op{Key: idOfT(p).Key(), Value: tierformat.Key{End: 4, Epoch: p.Epoch() + 1}.Encode()})
+	p = tieredAt(startNodeOn(t, n.fs, tiersTo(t, nil)).node)
+	if got := p.fetchAt(0); got.ErrorCode != kerr.KafkaStorageError.Code {
+		t.Errorf("a read: %+v", got)
+	}
+	p.down.Store(true) // the shutdown names the offline partition
+	if err := p.Shutdown(t.Context()); err == nil || !strings.Contains(err.Error(), "other records below offset 4") {
+		t.Errorf("the shutdown: %v", err)
+	}
+	<-p.ended
+}
+
 func TestTieredRangeIsNotGivenUp(t *testing.T) {
 	t.Parallel()
 	c := startTrio(t, tiersTo(t, newBucket()))
