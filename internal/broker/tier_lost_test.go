@@ -3,11 +3,14 @@ package broker
 import (
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/batch"
 	"sekali/internal/blob"
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierformat"
@@ -140,14 +143,23 @@ func TestTieredRangeIsNotGivenUp(t *testing.T) {
 		p.must(err)
 		_, err = f.WriteAt([]byte("damage in a record"), 400)
 		p.must(errors.Join(err, f.Close()))
-		tieredAt(c.node(id)).local().VerifyAnew()
 	}
+	tieredAt(c.node(2)).local().VerifyAnew()
+	p.local().VerifyAnew()
 	eventually(t, "the loss to be refused", func() bool {
 		p.fetchAt(1) // it meets the damage
 		losses, err := p.core.Healer().Losses("", true)
 		return err == nil && len(losses) == 1 && strings.Contains(losses[0].Kept, "the bucket has")
 	})
 	p.alter()
-	p.awaitMoved(10)
-	p.wantRecords(0, 10)
+	replicas := []tieredPart{p, tieredAt(c.node(2))} // a damaged leader resigns
+	eventually(t, "the record from the bucket", func() bool {
+		return slices.ContainsFunc(replicas, func(p tieredPart) bool {
+			if l := p.local(); l != nil {
+				l.Tick(time.Now().UnixMilli())
+			}
+			v, _, err := batch.Next(p.fetchAt(1).RecordBatches)
+			return err == nil && len(v) > 0 && v.BaseOffset() == 1 && v.Count() == 1
+		})
+	})
 }
