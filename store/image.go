@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sekali/internal/tier/tierformat"
 	"sekali/meta"
 	"sekali/plog"
 )
@@ -67,6 +68,9 @@ func (m *Image) take() (err error) {
 	for i, p := range m.parts {
 		if logs[i] = p.log.Load(); logs[i] == nil || logs[i].Err() != nil { // it may be there again when faultOf looks
 			return &OfflineError{TP: p.tp, Err: m.s.faultOf(p)}
+		}
+		if plog.Tiered(logs[i]).Mark().LostSeq > 0 { // the copy would pass for whole without its old records
+			return fmt.Errorf("store: %s: %w", p.tp, tierformat.ErrKeyLost)
 		}
 	}
 	if m.logs, err = plog.Images(logs); err != nil {

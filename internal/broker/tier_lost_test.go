@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/blob"
 	"sekali/internal/clock"
+	"sekali/internal/cluster"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -103,9 +105,62 @@ func TestTieredMetadataFromBeforeTheTierSkipsNothing(t *testing.T) {
 	}
 	goBack(nil, `{"retention.ms":"-1"}`)
 	p.awaitBlocked("remote.storage.enable=true")
+	p.wantNoBackup()
 	p.deleteBelow(20)
 	p.write(20, 22)
 	p.wantRecords(20, 22)
+}
+
+func TestTieredReplicaSeededWithoutAKeySkipsNothing(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, tiersTo(t, newBucket()))
+	c.createWith("t", 1, tieredTopic("min.insync.replicas", "1"), 1)
+	p := c.tieredLeader(1)
+	p.write(0, 20)
+	p.awaitMoved(20)
+	key := idOfT(p).Key()
+	for id := int32(1); id <= 3; id++ {
+		c.stop(id)
+	}
+	_, err := c.meta.Txn(t.Context(), nil, []meta.Op{{Key: key},
+		{Key: "config/topic/t", Value: []byte(`{"retention.ms":"-1","min.insync.replicas":"1"}`)}})
+	p.must(err)
+	for id := int32(1); id <= 3; id++ {
+		c.start(id)
+	}
+	c.tieredLeader(1)
+	for _, n := range c.connected() {
+		eventually(t, "the node to be live again", n.core.Current)
+	}
+	c.await("three live nodes", func(v *cluster.View) bool { return v.Live(1) && v.Live(2) && v.Live(3) })
+	c.beginMove(1, 2)
+	c.awaitReplicas(1, 2)
+	c.beginMove(2)
+	c.awaitReplicas(2)
+	p = c.tieredLeader(2)
+	eventually(t, "old reads to wait", func() bool { return p.fetchAt(0).ErrorCode == kerr.KafkaStorageError.Code })
+	p.wantNoBackup()
+	p.alter()
+	eventually(t, "the uploads to be found", func() bool { return p.fetchAt(0).ErrorCode == 0 })
+	p.wantRecords(0, 20)
+}
+
+func (p tieredPart) wantNoBackup() {
+	p.t.Helper()
+	eventually(p.t, "a backup to be refused for the lost key", func() bool {
+		image, err := p.Image(p.t.Context())
+		if err == nil {
+			defer image.Close()
+			err = image.Files(func(_ string, _ int64, content io.Reader) error {
+				_, err := io.Copy(io.Discard, content)
+				return err
+			})
+		}
+		if err == nil {
+			p.t.Fatal("a backup lacks the records in the bucket")
+		}
+		return strings.Contains(err.Error(), "the metadata has forgotten")
+	})
 }
 
 func idOfT(p tieredPart) tierformat.ID {

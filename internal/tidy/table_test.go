@@ -203,14 +203,14 @@ var table = map[string]row{
 	}},
 	"internal/cluster/replica": {
 		project: []string{
-			"internal/cluster/heal", "internal/cluster/receipts", "segment",
+			"internal/cluster/heal", "internal/cluster/receipts", "segment", "internal/tier/tierformat",
 			"internal/cluster", "internal/cluster/peer", "store", "plog", "meta", "batch", "internal/clock", "internal/vfs",
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
 
 	"internal/cluster/imaging": {project: []string{
-		"internal/tier/stored",
+		"internal/tier/stored", "internal/tier/tierformat",
 		"internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
 		"store", "meta", "coord", "plog", "internal/clock", "internal/mirror/owner",
 	}},

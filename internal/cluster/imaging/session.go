@@ -15,6 +15,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/replica"
+	"sekali/internal/tier/tierformat"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -238,6 +239,9 @@ func (n *session) stream() error {
 
 func (l *led) send(put plog.PutFile) error {
 	defer l.image.Release()
+	if plog.Tiered(l.Log).Mark().LostSeq > 0 { // the copy would pass for whole without its old records
+		return tierformat.ErrKeyLost
+	}
 	recovery, err := l.image.Files(put)
 	if err != nil {
 		return err

@@ -124,6 +124,9 @@ func (s *image) send(log *plog.Log) error {
 	}
 	defer img.Release()
 	recovery, err := img.Files(s.put)
+	if err == nil {
+		err = putLostKey(log, img.Start, s.put)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"bytes"
+
 	"sekali/internal/cluster"
+	"sekali/internal/tier/tierformat"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -33,4 +36,15 @@ func (m *Manager) continuesTier(p *partition) bool {
 		})
 	}
 	return false
+}
+
+// putLostKey tells a new replica of a tier that the metadata has forgotten. As leader it would otherwise report its
+// local start as the log start, and consumers would skip the records in the bucket.
+func putLostKey(log *plog.Log, localStart int64, put plog.PutFile) error {
+	mark := plog.Tiered(log).Mark()
+	if mark.LostSeq == 0 || localStart <= mark.Start {
+		return nil
+	}
+	key := tierformat.Key{Start: mark.Start, End: localStart, Epoch: -1, Seq: mark.LostSeq}.Encode()
+	return put(tierformat.KeyFile, int64(len(key)), bytes.NewReader(key))
 }
