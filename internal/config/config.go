@@ -65,7 +65,10 @@ func apply(layers ...Layer) (*Resolved, error) {
 		}
 	}
 	for _, name := range settingOrder(values) {
-		if err := c.Set(name, values[name]); err != nil {
+		if err := c.Set(name, values[name]); err != nil && onlyWarns(name) {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("%s: %v; the default applies", c.From[name], err))
+			delete(c.From, name)
+		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.From[name], err)
 		}
 	}

@@ -58,3 +58,11 @@ func isIdle(name, value string) bool {
 	}
 	return !isSetting(name)
 }
+
+// lenientPrefixes begin Kafka's settings of tiering and share groups, with which 0.2.0 starts whatever their value.
+var lenientPrefixes = []string{"remote.", "log.local.", "log.remote.", "group.share.", "errors.deadletterqueue."}
+
+// onlyWarns reports whether an invalid value leaves a setting at its default instead of stopping the start.
+func onlyWarns(name string) bool {
+	return slices.ContainsFunc(lenientPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}

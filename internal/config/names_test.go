@@ -81,3 +81,22 @@ func TestControllerListenersAreDropped(t *testing.T) {
 		t.Errorf("left: %v", values)
 	}
 }
+
+func TestInvalidSettingsOfTieringAndQueuesOnlyWarn(t *testing.T) {
+	for _, s := range []struct{ name, value, want string }{
+		{"remote.log.storage.system.enable", "maybe", "false"},
+		{"remote.log.reader.threads", "0", "10"},
+		{"log.local.retention.ms", "-3", ""},
+		{"log.remote.copy.lag.ms", "soon", ""},
+		{"group.share.delivery.count.limit", "100", "5"},
+		{"errors.deadletterqueue.auto.create.topics.enable", "maybe", "false"},
+	} {
+		c, err := Resolve(Layer{Source: "file", Values: map[string]string{s.name: s.value}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.Get(s.name) != s.want || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], s.name+"="+s.value) {
+			t.Errorf("%s is %q, with the warnings %q", s.name, c.Get(s.name), c.Warnings)
+		}
+	}
+}
