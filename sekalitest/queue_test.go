@@ -130,7 +130,7 @@ func (d *desk) post(output string, receipt sekali.Receipt) {
 	req.Header, req.Close = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {output}}, true
 	resp, err := http.DefaultClient.Do(req)
 	d.must(err)
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
 		d.t.Fatalf("%s", text)
 	}
