@@ -335,6 +335,15 @@ func tail(s string, n int) string {
 	return strings.Join(all[max(0, len(all)-n):], "\n")
 }
 
+// retained is the broker's memory. In process it leaves out garbage, whose amount depends on the heap of earlier tests.
+func (n *node) retained() int64 {
+	if !full {
+		runtime.GC()
+		runtime.GC() // pools take two
+	}
+	return n.heap()
+}
+
 // peak runs fn and returns by how much the broker's memory rose meanwhile, at most.
 func (n *node) peak(fn func()) (most int64) {
 	if !full {

@@ -33,7 +33,7 @@ func TestI1LengthsThatLie(t *testing.T) {
 	}
 	undisturbed()
 	l := &liar{n: n}
-	before := n.heap()
+	before := n.retained()
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, k := range n.ranges() {
 		for v := k.MinVersion; v <= k.MaxVersion; v++ {
@@ -73,7 +73,7 @@ func TestI1LengthsThatLie(t *testing.T) {
 	}
 	l.hangUp()
 	undisturbed()
-	if rise := n.heap() - before; rise > 64<<20 {
+	if rise := n.retained() - before; rise > 64<<20 {
 		t.Errorf("memory rose by %d bytes", rise)
 	}
 	if strings.Contains(n.log(), "panic") {
