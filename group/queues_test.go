@@ -305,12 +305,8 @@ func TestQueueLeavesNothingBehind(t *testing.T) {
 	w.beat("a", 0, nil, "orders")
 	w.take(2, "0-1:1")
 	w.claim(1, "0:1").want(t, "claim", nil)
-	w.topics.set("orders", 1, -1)
-	err := errors.New("no response")
-	if w.m.DropTopics(0, []TP{TP(w.part.TP)}, func(e error) { err = e }); err != nil {
-		t.Fatal(err)
-	}
-	w.topics.set("orders", 2, 1)
+	w.recreateTopic()
+	w.part.ID[0] = 1
 	w.take(1, kerr.UnknownTopicOrPartition.Message)
 	w.part.ID[0] = 2
 	w.take(0, "")

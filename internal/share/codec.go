@@ -13,6 +13,11 @@ func appendNumbers(b []byte, numbers ...int64) []byte {
 	return b
 }
 
+// appendSpanAfter is the counterpart of reader.span.
+func appendSpanAfter(b []byte, s Span, next int64) []byte {
+	return appendNumbers(b, s.First-next, s.Len()-1, int64(s.Count))
+}
+
 func flags(first, second bool) (b byte) {
 	if first {
 		b |= 1

@@ -14,6 +14,7 @@ type Partition struct {
 	committed   bool  // the acquired records were granted under read_committed
 	end         int64 // offsets from here on are available, and were never delivered
 	runs        runs  // offsets below end that are in no run are done
+	strays      Span  // covers the receipts of sessions whose lock has ended in a release
 	outline     []Batch
 
 	blocked bool // a full window has stopped a grant
@@ -77,6 +78,9 @@ func (p *Partition) set(r *run, s state) {
 
 // release ends a lock. The record is dead if it has had so many deliveries.
 func (p *Partition) release(r *run, limit int16) {
+	if r.session {
+		p.strays = cover(p.strays, r.Span)
+	}
 	if r.excused {
 		limit = CountMax
 	}
@@ -176,7 +180,9 @@ func (p *Partition) Settle(set *Settings) Effects {
 	expiry := Never
 	for i := range p.runs {
 		r := &p.runs[i]
-		r.excused = r.state == acquired && (r.excused || set.DiskFull)
+		if set.DiskFull {
+			p.excuse(r)
+		}
 		switch {
 		case r.is(acquired):
 			expiry = min(expiry, r.until)

@@ -91,7 +91,8 @@ type Group struct {
 	Joined bool // it has had members
 	// Fresh has, for each topic that the group has read, a bit for each partition to which share.auto.offset.reset still
 	// applies. Any other partition without a state is new or has lost it, and starts at its beginning.
-	Fresh map[string]Bits
+	Fresh  map[string]Bits
+	Strays Strays
 }
 
 // Bits is a set of partitions of one topic. It is a value.
@@ -131,7 +132,10 @@ func (s Bits) Within(o Bits) Bits {
 
 // Encode implements Value.
 func (g *Group) Encode() []byte {
-	b := []byte{0, 0, flags(g.ByTake, g.Joined)}
+	b := appendNumbers([]byte{0, 0, flags(g.ByTake, g.Joined)}, int64(len(g.Strays)))
+	for _, name := range slices.Sorted(maps.Keys(g.Strays)) {
+		b = appendSpanAfter(appendText(b, name), g.Strays[name], 0)
+	}
 	for _, name := range slices.Sorted(maps.Keys(g.Fresh)) {
 		s := g.Fresh[name]
 		b = append(appendText(b, name), s.ID[:]...)
@@ -141,8 +145,12 @@ func (g *Group) Encode() []byte {
 }
 
 func readGroup(r *reader) *Group {
-	g := &Group{Fresh: map[string]Bits{}}
+	g := &Group{Fresh: map[string]Bits{}, Strays: Strays{}}
 	g.ByTake, g.Joined = r.flags()
+	for range r.number(strayTopicsMax + 1) {
+		name := r.text()
+		g.Strays[name] = r.span(new(int64))
+	}
 	for r.more() {
 		name := r.text()
 		g.Fresh[name] = Bits{r.id(), string(r.take(int(r.number(math.MaxInt32))))}
@@ -155,6 +163,9 @@ func (g *Group) Fields(add func(string, any)) {
 	add("created_by_take", g.ByTake)
 	add("had_members", g.Joined)
 	add("topics", slices.Sorted(maps.Keys(g.Fresh)))
+	if len(g.Strays) > 0 {
+		add("topics_with_stray_receipts", slices.Sorted(maps.Keys(g.Strays)))
+	}
 }
 
 // State is the record of a settled Partition. Staged records are stored as what they were before.
@@ -163,20 +174,27 @@ type State struct {
 	ByTake bool // as in Group, in case that record is lost
 }
 
-const sessionBit = 4
+// Bits that are stored with the state of a run.
+const (
+	sessionBit = 4
+	excusedBit = 8
+)
 
 // Encode implements Value.
 func (s *State) Encode() []byte {
 	b := append(make([]byte, 0, 32+6*len(s.runs)), 0, 0, flags(s.ByTake, s.committed))
 	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
-	b = appendNumbers(b, s.end)
+	b = appendSpanAfter(appendNumbers(b, s.end), s.strays, 0)
 	next := int64(0)
 	for _, r := range s.runs {
 		kind := int64(r.state)
 		if r.session {
 			kind |= sessionBit
 		}
-		b, next = appendNumbers(b, r.First-next, r.Len()-1, int64(r.Count), kind), r.Last+1
+		if r.excused {
+			kind |= excusedBit
+		}
+		b, next = appendNumbers(appendSpanAfter(b, r.Span, next), kind), r.Last+1
 	}
 	return b
 }
@@ -185,9 +203,10 @@ func readState(r *reader, tp TP) *State {
 	s := &State{Partition: &Partition{TP: tp}}
 	s.ByTake, s.committed = r.flags()
 	s.incarnation, s.epoch, s.end = int64(r.fixed(8)), int32(r.fixed(4)), r.number(OffsetMax)
+	s.strays = r.span(new(int64))
 	for next := int64(0); r.more(); {
-		span, kind := r.span(&next), r.number(2*sessionBit-1)
-		st := status{state: state(kind &^ sessionBit), session: kind&sessionBit != 0}
+		span, kind := r.span(&next), r.number(2*excusedBit-1)
+		st := status{state: state(kind % sessionBit), session: kind&sessionBit != 0, excused: kind&excusedBit != 0}
 		if next > s.end || st.state == available && span.Count == CountMax || st.state != available && span.Count == 0 {
 			r.fail()
 		}
@@ -221,7 +240,7 @@ type Claim struct {
 func (c *Claim) Encode() []byte {
 	b, next := be.AppendUint64(make([]byte, 2, 16+4*len(c.Receipts)), uint64(c.Incarnation)), int64(0)
 	for _, s := range c.Receipts {
-		b, next = appendNumbers(b, s.First-next, s.Len()-1, int64(s.Count)), s.Last+1
+		b, next = appendSpanAfter(b, s, next), s.Last+1
 	}
 	return b
 }

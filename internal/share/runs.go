@@ -31,7 +31,7 @@ type status struct {
 	state   state
 	session bool // acquired through a session
 	loaded  bool // and before a load: that session may have ended with its node
-	excused bool // a disk was full during this delivery, so its failure does not give the record up
+	excused bool // the broker may be why this delivery fails, as on a full disk, so that does not give the record up
 	// claims counts the open claims, all of one transaction. With any the run is staged, and state is what it was before.
 	claims int32
 	until  time.Duration // the end of the lock; Never until the grant is committed

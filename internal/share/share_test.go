@@ -2,6 +2,7 @@ package share
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -119,6 +120,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(Key{Type: KeyGroup}.Encode(), (&Group{Fresh: map[string]Bits{"t": AllOf([16]byte{1}, 9)}}).Encode())
 	f.Add(Key{Type: KeyState, Group: "g"}.Encode(), (&State{p, true}).Encode())
 	f.Add(Key{KeyClaim, "g", TP{Topic: "t"}, 7}.Encode(), (&Claim{1, []Span{{3, 4, 1}}}).Encode())
+	f.Add(Key{Type: KeyGroup}.Encode(), (&Group{Strays: Strays{"t": {3, 4, 1}}}).Encode())
 	f.Add([]byte{}, []byte("40-44:1,47:2"))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if spans, err := ParseReceipts(string(value)); err == nil {
@@ -133,4 +135,17 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestStraysAreBounded(t *testing.T) {
+	var s Strays
+	for i := range int64(strayTopicsMax + 9) {
+		topic, receipt := fmt.Sprint(i), Span{i, i, 1}
+		if s = s.With(topic, receipt); !s.Include(topic, []Span{receipt}) || s.Include(topic, []Span{{i, i, 2}}) {
+			t.Fatalf("topic %s has %v", topic, s.Of(topic))
+		}
+	}
+	if len(s) != strayTopicsMax+1 {
+		t.Errorf("%d names", len(s))
+	}
 }

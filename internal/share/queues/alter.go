@@ -50,7 +50,11 @@ func (s *Service) DeleteOffsets(id string, topics []string, done func(codes []*k
 				codes[i] = kerr.UnknownTopicOrPartition
 			}
 		}
-		r.alter(g, func() { g.forget(func(name string) bool { return named[name] }) }, func() { done(codes, nil) })
+		chosen := func(name string) bool { return named[name] }
+		r.alter(g, func() {
+			g.forget(chosen)
+			g.record.Strays = g.record.Strays.Without(chosen)
+		}, func() { done(codes, nil) })
 	})
 }
 
@@ -97,12 +101,13 @@ func (r *request) alter(g *group, change, send func()) {
 		r.fail(code)
 		return
 	}
-	before, fresh := g.sorted(), maps.Clone(g.record.Fresh)
+	before, fresh, strays := g.sorted(), maps.Clone(g.record.Fresh), g.record.Strays
 	change()
 	g.altering, g.pending.record, g.pending.spare = true, true, true
 	g.sync(func(code *kerr.Error) {
 		g.altering = false
 		if code != nil {
+			g.record.Strays = strays
 			g.revert(before, fresh)
 			r.fail(code)
 			return
@@ -134,6 +139,11 @@ func (t *Table) DropTopics(id string, gone map[string]bool, done func(*kerr.Erro
 	case g.altering:
 		g.sync(func(*kerr.Error) { t.DropTopics(id, gone, done) })
 	default:
+		for _, p := range g.sorted() {
+			if gone[p.Topic] {
+				g.keepStrays(p, 0)
+			}
+		}
 		g.forget(func(name string) bool { return gone[name] })
 		if g.pending.names(gone) || g.flying != nil && g.flying.names(gone) {
 			g.sync(done)

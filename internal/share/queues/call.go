@@ -84,6 +84,7 @@ func (c *call) run() {
 		}
 		c.binding = c.binding || len(out.Grants) > 0
 	}
+	c.excuseAmbiguous()
 	// Even an empty response promises that the start is fixed, and the group's record goes with each start.
 	c.binding = c.binding || c.g.pending.record || c.g.flying != nil && c.g.flying.record
 }
@@ -178,6 +179,7 @@ func (c *call) follow(p *partition, in *share.Part, out *share.PartReply) bool {
 	default:
 		g.service.cfg.Logger.Warn("a partition has lost records that a share group had passed; their offsets are "+
 			"delivered again", "group", g.id, "topic", in.Topic, "partition", in.Partition, "from", end)
+		g.keepStrays(p, end)
 		p.Forget(max(end, in.LogStart), g.newIncarnation())
 	}
 	p.Lead(in.LeaderEpoch, in.High)

@@ -100,6 +100,9 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 		if ok, staged := p.Claimable(receipts, dead); !ok || staged && t.contested(in.PID, c) {
 			return nil, kerr.IllegalGeneration
 		}
+		if g.ambiguous(&part, receipts) {
+			return nil, kerr.IllegalGeneration
+		}
 		claims, seen[p] = append(claims, c), true
 	}
 	return claims, nil

@@ -72,8 +72,11 @@ func (g *group) fresh(tp share.TP, partitions int32) share.Bits {
 
 // begin gives a partition a new state. Its topic has so many partitions.
 func (g *group) begin(from share.Progress, partitions int32) *partition {
-	g.remove(from.TP)
 	p := &partition{Partition: share.NewPartition(from, g.newIncarnation())}
+	if old := g.parts[from.TP]; old != nil {
+		p.Inherit(old.Partition)
+	}
+	g.remove(from.TP)
 	g.parts[from.TP] = p
 	g.record.Fresh[from.Topic] = g.fresh(from.TP, partitions).Without(from.Partition)
 	g.pending.record, g.pending.spare = true, true

@@ -41,6 +41,11 @@ func (g *group) recall() {
 		return
 	}
 	g.record.ByTake = spare.ByTake
+	for _, name := range sortedKeys(spare.Strays) {
+		if strays := spare.Strays[name]; strays != g.record.Strays[name] {
+			g.record.Strays = g.record.Strays.With(name, strays)
+		}
+	}
 	for _, name := range sortedKeys(spare.Fresh) {
 		fresh, own := spare.Fresh[name], g.record.Fresh[name]
 		if id, _, _ := g.shard.Topic(name); id != fresh.ID {

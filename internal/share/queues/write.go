@@ -25,6 +25,7 @@ type writer struct {
 type changes struct {
 	record  bool
 	spare   bool // the record goes to the Spares too
+	strays  bool // the record has taken over stray receipts from states
 	parts   map[share.TP]bool
 	spent   []share.Key // committed claims, which need no record once the states are stored
 	drops   []drop
@@ -102,15 +103,19 @@ func (g *group) write() {
 
 // retry adds the changes of a write that has failed.
 func (c *changes) retry(failed *changes) {
-	c.record, c.spare = c.record || failed.record, c.spare || failed.spare
+	c.record, c.spare, c.strays = c.record || failed.record, c.spare || failed.spare, c.strays || failed.strays
 	c.spent, c.drops = append(failed.spent, c.spent...), append(failed.drops, c.drops...)
 	for tp := range failed.parts {
 		c.touch(tp)
 	}
 }
 
-// records puts the states first: a claim may go only after the state that has its records done.
+// records has an order in which no prefix loses a record: a state may go only after the group's record has its stray
+// receipts, and a claim only after the state that has its records done.
 func (g *group) records(c *changes) (recs []Record) {
+	if c.strays {
+		recs = append(recs, Record{share.Key{Type: share.KeyGroup, Group: g.id}.Encode(), g.record.Encode()})
+	}
 	for _, tp := range slices.SortedFunc(maps.Keys(c.parts), share.TP.Compare) {
 		r := Record{Key: share.Key{Type: share.KeyState, Group: g.id, TP: tp}.Encode()}
 		if p := g.parts[tp]; p != nil {
