@@ -121,10 +121,12 @@ func (re *reply) send(confirm bool, respond func()) {
 	}
 }
 
-// failAll rejects the open requests, in the order of their arrival.
+// failAll rejects the open requests, in the order of their arrival. One rejection may end later requests.
 func (rs *replies) failAll(code *kerr.Error) {
 	for _, id := range slices.Sorted(maps.Keys(rs.open)) {
-		rs.open[id].fail(code)
+		if re := rs.open[id]; re != nil {
+			re.fail(code)
+		}
 	}
 }
 

@@ -333,3 +333,13 @@ func TestQueueNeedsFeatureAndRoom(t *testing.T) {
 	w.ack(share.Accept, "0:1").want(t, "accept", nil)
 	w.claim(1, "1:1").want(t, "claim", nil)
 }
+
+// The rejection of a queue's write ends the requests that wait for it.
+func TestRejectionMayEndLaterRequests(t *testing.T) {
+	s := &shard{replies: &replies{open: map[uint64]*reply{}}}
+	var o outcomes
+	waiting := &reply{s: s, id: 2, reject: o.add}
+	s.replies.open[1], s.replies.open[2] = &reply{s: s, id: 1, reject: waiting.fail}, waiting
+	s.replies.failAll(kerr.NotCoordinator)
+	o.want(t, "the request that waits", kerr.NotCoordinator)
+}
