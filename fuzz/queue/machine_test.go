@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -149,10 +150,15 @@ var logOptions = &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr)
 	return a
 }}
 
-// Write puts a line of the node's log into the trace.
+// Write puts a line of the node's log into the trace. Like an operator, it restarts a node that asks for that
+// after a failed flush of its metadata (I15).
 func (p *process) Write(line []byte) (int, error) {
 	if !p.dead() {
 		p.w.tracef("  node %d: %s", p.id, line[:len(line)-1])
+	}
+	if p.harmed.Load() && bytes.Contains(line, []byte(meta.ErrFailed.Error())) {
+		p.w.count("restarts that a node asked for")
+		p.w.running.Go(func() { shutDown(p, 0) })
 	}
 	return len(line), nil
 }
