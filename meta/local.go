@@ -160,7 +160,7 @@ func (s *local) write(c Change) error {
 	}
 	if err := s.f.Datasync(); err != nil {
 		s.fail(fmt.Errorf("flush of %s: %w", s.logPath(), err))
-		return fmt.Errorf("%w: %w", ErrUnknown, s.fault)
+		return fmt.Errorf("%w: %w; restart needed", ErrUnknown, s.fault)
 	}
 	s.size += int64(len(s.buf))
 	if s.size+reserveBytes/2 > s.reserved {
