@@ -156,7 +156,7 @@ func (p *process) Write(line []byte) (int, error) {
 	if !p.dead() {
 		p.w.tracef("  node %d: %s", p.id, line[:len(line)-1])
 	}
-	if p.harmed.Load() && bytes.Contains(line, []byte(meta.ErrFailed.Error())) {
+	if p.harmed.Load() && bytes.Contains(line, []byte("restart needed")) {
 		p.w.count("restarts that a node asked for")
 		p.w.running.Go(func() { shutDown(p, 0) })
 	}
@@ -278,8 +278,10 @@ type client struct {
 }
 
 // connect returns the client of a random node; false: that node does not serve.
-func (w *world) connect() (client, bool) {
-	if p := w.machines[w.intN(len(w.machines))].current(); p != nil && !p.dead() {
+func (w *world) connect() (client, bool) { return w.machines[w.intN(len(w.machines))].connect() }
+
+func (m *machine) connect() (client, bool) {
+	if p := m.current(); p != nil && !p.dead() {
 		if s := p.server.Load(); s != nil {
 			return client{s.Front().As(front.Owner), p}, true
 		}

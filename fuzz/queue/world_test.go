@@ -285,14 +285,33 @@ func drained(ctx context.Context, c client) error {
 			starts[int(p.Partition)] = p.StartOffset
 		}
 	}
-	bounds, err := c.Bounds(ctx, input)
-	err = cmp.Or(err, kerr.ErrorForCode(g.ErrorCode))
-	for i, b := range bounds {
-		if starts[i] != b.End {
-			err = cmp.Or(err, fmt.Errorf("partition %d has %+v, and the queue starts at %d", i, b, starts[i]))
+	err = kerr.ErrorForCode(g.ErrorCode)
+	for i := 0; i < inputPartitions && err == nil; i++ {
+		var end int64
+		if end, err = c.p.w.endOf(ctx, input, int32(i)); err == nil && starts[i] != end {
+			err = fmt.Errorf("partition %d ends at %d, and the queue starts at %d", i, end, starts[i])
 		}
 	}
 	return err
+}
+
+// endOf asks every node, because a deposed leader reports an earlier end until it hears of its successor.
+func (w *world) endOf(ctx context.Context, topic string, partition int32) (end int64, _ error) {
+	for i, m := range w.machines {
+		c, ok := m.connect()
+		if !ok {
+			return 0, fmt.Errorf("node %d does not serve", m.id)
+		}
+		b, err := c.BoundsOf(ctx, topic, partition)
+		if err != nil {
+			return 0, err
+		}
+		if i > 0 && b.End != end {
+			w.count("differing ends of " + topic)
+		}
+		end = max(end, b.End)
+	}
+	return end, nil
 }
 
 // readAll returns the committed records of a topic, once no transaction is open in it.
@@ -300,8 +319,8 @@ func (w *world) readAll(topic string, partitions int32) (all []front.Stored) {
 	for partition := range partitions {
 		at := front.Position{Topic: topic, Partition: partition}
 		w.insist("read "+topic, func(ctx context.Context, c client) error {
-			b, err := c.BoundsOf(ctx, topic, partition)
-			for err == nil && at.Offset < b.End {
+			end, err := w.endOf(ctx, topic, partition)
+			for err == nil && at.Offset < end {
 				var page front.Page
 				if page, err = c.Read(ctx, at, front.ReadOptions{Wait: 200 * ms}); err == nil {
 					all, at = append(all, page.Records...), page.Next
