@@ -28,19 +28,15 @@ func (l Location) Open(ctx context.Context) (*Source, error) {
 	if errors.Is(err, blob.ErrNotFound) {
 		err = ErrNone
 	}
-	s := &Source{at: l, sizes: map[string]int64{}}
+	s := &Source{at: l}
 	if err == nil {
 		s.Manifest, err = decodeManifest(b)
 	}
-	var objects []blob.Object
 	if err == nil {
-		objects, err = l.Bucket.List(ctx, l.Prefix)
+		s.sizes, err = l.sizes(ctx)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("backup: %s: %w", l, err)
-	}
-	for _, o := range objects {
-		s.sizes[o.Name[len(l.Prefix):]] = o.Size
 	}
 	for _, e := range s.Manifest.files {
 		size, there := s.sizes[e.name]
@@ -50,6 +46,16 @@ func (l Location) Open(ctx context.Context) (*Source, error) {
 		s.Size += size
 	}
 	return s, nil
+}
+
+// sizes lists the objects by their names within the backup.
+func (l Location) sizes(ctx context.Context) (map[string]int64, error) {
+	objects, err := l.Bucket.List(ctx, l.Prefix)
+	sizes := make(map[string]int64, len(objects))
+	for _, o := range objects {
+		sizes[o.Name[len(l.Prefix):]] = o.Size
+	}
+	return sizes, err
 }
 
 func (l Location) get(ctx context.Context, name string, off, n int64) (b []byte, err error) {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -109,6 +110,9 @@ func (l Location) upload(ctx context.Context, count func(int64), fill func(plog.
 	}
 	u.wg.Wait()
 	if err = context.Cause(u.ctx); err == nil {
+		err = persist(u.ctx, u.checkListing)
+	}
+	if err == nil {
 		err = u.put(store.ManifestFile, u.manifest.encode())
 	}
 	if err != nil {
@@ -124,6 +128,7 @@ type upload struct {
 	fail     context.CancelCauseFunc
 	count    func(int64)
 	manifest Manifest
+	sent     []blob.Object
 
 	wg              sync.WaitGroup
 	requests, large chan struct{} // semaphores
@@ -149,6 +154,7 @@ func (u *upload) object(name string, size int64, content io.Reader) error {
 	}
 	u.count(size)
 	u.manifest.files = append(u.manifest.files, entry{name, sha256.Sum256(b)})
+	u.sent = append(u.sent, blob.Object{Name: name, Size: size})
 	if u.to.Serial {
 		return u.put(name, b)
 	}
@@ -166,6 +172,32 @@ func (u *upload) object(name string, size int64, content io.Reader) error {
 	return context.Cause(u.ctx)
 }
 
+// put stores an object and reads its end back. A server may acknowledge an object and then not serve it: rclone shows
+// it as empty if several requests have created its folder at once.
 func (u *upload) put(name string, b []byte) error {
-	return persist(u.ctx, func() error { return blob.PutBytes(u.ctx, u.to.Bucket, u.to.Prefix+name, b) })
+	size := int64(len(b))
+	return persist(u.ctx, func() error {
+		if err := blob.PutBytes(u.ctx, u.to.Bucket, u.to.Prefix+name, b); err != nil {
+			return err
+		}
+		if _, err := u.to.Bucket.Get(u.ctx, u.to.Prefix+name, max(size-1, 0), min(size, 1)); err != nil {
+			// Not wrapped, because persist gives up on a missing object.
+			return cmp.Or(u.ctx.Err(), fmt.Errorf("%s was stored but cannot be read back: %s", name, err.Error()))
+		}
+		return nil
+	})
+}
+
+// checkListing verifies the sizes on which a restore will rely.
+func (u *upload) checkListing() error {
+	sizes, err := u.to.sizes(u.ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range u.sent {
+		if size, listed := sizes[o.Name]; !listed || size != o.Size {
+			return fmt.Errorf("%s was stored but is not listed with its %d bytes", o.Name, o.Size)
+		}
+	}
+	return nil
 }

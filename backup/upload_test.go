@@ -75,6 +75,67 @@ func TestFailedUploadIsNoBackup(t *testing.T) {
 	fails("", bytes.Replace(sent, []byte("records"), []byte("RECORDS"), 1))
 }
 
+// forgetful acknowledges so many Puts of one name, and stores nothing or an empty object.
+type forgetful struct {
+	blob.Store
+	name  string
+	times int
+	empty bool
+}
+
+func (f *forgetful) Put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
+	if name == f.name && f.times > 0 {
+		if f.times--; !f.empty {
+			return nil
+		}
+		size = 0
+	}
+	return f.Store.Put(ctx, name, body, size)
+}
+
+func TestUploadThatSucceedsRestores(t *testing.T) {
+	for _, name := range []string{sample[0].name, store.ManifestFile} {
+		for _, empty := range []bool{false, true} {
+			for times := 1; times <= attempts; times++ {
+				m := vfs.NewMem()
+				at := Location{Bucket: &forgetful{blob.NewDir(m, "/bucket"), name, times, empty}}
+				_, err := at.Upload(t.Context(), sample, "", nobody)
+				restoreErr := restoreFrom(t.Context(), at, m, "/data")
+				if want := times < attempts; (err == nil) != want || (restoreErr == nil) != want {
+					t.Errorf("%s lost %d times (empty: %v): %v, then %v", name, times, empty, err, restoreErr)
+				}
+			}
+		}
+	}
+}
+
+// mislisting serves all objects, and changes their listing.
+type mislisting struct {
+	blob.Store
+	change func([]blob.Object) []blob.Object
+}
+
+func (m mislisting) List(ctx context.Context, prefix string) ([]blob.Object, error) {
+	all, err := m.Store.List(ctx, prefix)
+	if len(all) > 0 {
+		all = m.change(all)
+	}
+	return all, err
+}
+
+func TestWrongListingIsNoBackup(t *testing.T) {
+	for name, change := range map[string]func([]blob.Object) []blob.Object{
+		"omitted":    func(all []blob.Object) []blob.Object { return all[1:] },
+		"wrong size": func(all []blob.Object) []blob.Object { all[0].Size++; return all },
+	} {
+		at := Location{Bucket: mislisting{blob.NewDir(vfs.NewMem(), "/bucket"), change}, Prefix: "monday/"}
+		_, err := at.Upload(t.Context(), sample, "", nobody)
+		if _, openErr := at.Open(t.Context()); err == nil || !errors.Is(openErr, ErrNone) {
+			t.Errorf("%s: %v, then %v", name, err, openErr)
+		}
+	}
+}
+
 func TestDamagedObjectIsNotRestored(t *testing.T) {
 	ctx, m := t.Context(), vfs.NewMem()
 	at := Location{Bucket: blob.NewDir(m, "/bucket")}
