@@ -62,7 +62,7 @@ func (l Location) get(ctx context.Context, name string, off, n int64) (b []byte,
 	if n == 0 {
 		return nil, nil
 	}
-	err = persist(ctx, func() (err error) {
+	err = l.persist(ctx, func() (err error) {
 		b, err = l.Bucket.Get(ctx, l.Prefix+name, off, n)
 		return err
 	})

@@ -10,8 +10,10 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"time"
 
 	"sekali/internal/blob"
+	"sekali/internal/clock"
 	"sekali/plog"
 	"sekali/store"
 )
@@ -35,8 +37,14 @@ const (
 // does not matter which one lands last.
 const attempts = 3
 
-func persist(ctx context.Context, request func() error) (err error) {
-	for range attempts {
+// retryPause precedes the second attempt, and four times as much the third.
+const retryPause = 200 * time.Millisecond
+
+func (l Location) persist(ctx context.Context, request func() error) (err error) {
+	for n := range time.Duration(attempts) {
+		if n > 0 && !l.Serial && !clock.SleepUnless(clock.Real(), n*n*retryPause, ctx.Done()) {
+			return ctx.Err()
+		}
 		if err = request(); err == nil || ctx.Err() != nil || errors.Is(err, blob.ErrNotFound) {
 			break
 		}
@@ -57,7 +65,7 @@ func wholeName(name string) string {
 type Location struct {
 	Bucket blob.Store
 	Prefix string // empty, or with a slash at its end
-	Serial bool   // one request at a time, from the caller's goroutine
+	Serial bool   // one request at a time, from the caller's goroutine, and no pause before a retry
 }
 
 // String returns the URL.
@@ -110,7 +118,7 @@ func (l Location) upload(ctx context.Context, count func(int64), fill func(plog.
 	}
 	u.wg.Wait()
 	if err = context.Cause(u.ctx); err == nil {
-		err = persist(u.ctx, u.checkListing)
+		err = l.persist(u.ctx, u.checkListing)
 	}
 	if err == nil {
 		err = u.put(store.ManifestFile, u.manifest.encode())
@@ -176,7 +184,7 @@ func (u *upload) object(name string, size int64, content io.Reader) error {
 // it as empty if several requests have created its folder at once.
 func (u *upload) put(name string, b []byte) error {
 	size := int64(len(b))
-	return persist(u.ctx, func() error {
+	return u.to.persist(u.ctx, func() error {
 		if err := blob.PutBytes(u.ctx, u.to.Bucket, u.to.Prefix+name, b); err != nil {
 			return err
 		}

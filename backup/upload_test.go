@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"sekali/internal/blob"
 	"sekali/internal/vfs"
@@ -58,7 +60,9 @@ func (r rejecting) Put(ctx context.Context, name string, body io.ReaderAt, size 
 	return r.Store.Put(ctx, name, body, size)
 }
 
-func TestFailedUploadIsNoBackup(t *testing.T) {
+func TestFailedUploadIsNoBackup(t *testing.T) { synctest.Test(t, failedUploadIsNoBackup) }
+
+func failedUploadIsNoBackup(t *testing.T) {
 	fails := func(rejected string, sent []byte) {
 		t.Helper()
 		at := Location{Bucket: rejecting{blob.NewDir(vfs.NewMem(), "/bucket"), rejected}}
@@ -93,7 +97,9 @@ func (f *forgetful) Put(ctx context.Context, name string, body io.ReaderAt, size
 	return f.Store.Put(ctx, name, body, size)
 }
 
-func TestUploadThatSucceedsRestores(t *testing.T) {
+func TestUploadThatSucceedsRestores(t *testing.T) { synctest.Test(t, uploadThatSucceedsRestores) }
+
+func uploadThatSucceedsRestores(t *testing.T) {
 	for _, name := range []string{sample[0].name, store.ManifestFile} {
 		for _, empty := range []bool{false, true} {
 			for times := 1; times <= attempts; times++ {
@@ -123,7 +129,9 @@ func (m mislisting) List(ctx context.Context, prefix string) ([]blob.Object, err
 	return all, err
 }
 
-func TestWrongListingIsNoBackup(t *testing.T) {
+func TestWrongListingIsNoBackup(t *testing.T) { synctest.Test(t, wrongListingIsNoBackup) }
+
+func wrongListingIsNoBackup(t *testing.T) {
 	for name, change := range map[string]func([]blob.Object) []blob.Object{
 		"omitted":    func(all []blob.Object) []blob.Object { return all[1:] },
 		"wrong size": func(all []blob.Object) []blob.Object { all[0].Size++; return all },
@@ -134,6 +142,21 @@ func TestWrongListingIsNoBackup(t *testing.T) {
 			t.Errorf("%s: %v, then %v", name, err, openErr)
 		}
 	}
+}
+
+func TestUploadOutlastsABriefFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		at := Location{Bucket: mislisting{blob.NewDir(vfs.NewMem(), "/bucket"), func(all []blob.Object) []blob.Object {
+			if time.Since(began) < time.Second/2 {
+				return nil
+			}
+			return all
+		}}}
+		if _, err := at.Upload(t.Context(), sample, "", nobody); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestDamagedObjectIsNotRestored(t *testing.T) {

@@ -105,7 +105,9 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
-	"backup":        {project: []string{"store", "plog", "meta", "internal/blob", "internal/tier/stored", "internal/vfs"}},
+	"backup": {project: []string{
+		"store", "plog", "meta", "internal/blob", "internal/tier/stored", "internal/clock", "internal/vfs",
+	}},
 	"internal/tier": {project: []string{"batch", "meta", "plog", "store", "internal/blob", "internal/tier/tierformat"}},
 
 	"internal/tier/tierformat": {project: []string{"batch", "index"}, third: []string{"github.com/cespare/xxhash"}},

@@ -74,7 +74,7 @@ func (c *census) keptBackups() []tierformat.Stamp {
 	var newest tierformat.Stamp
 	for _, o := range c.listed {
 		b, file, ok := tierformat.ParseBackup(o.Name)
-		if ok && file == store.ManifestFile {
+		if ok && file == store.ManifestFile && o.Size > 0 { // an upload that failed may leave it empty
 			finished = append(finished, b)
 		}
 		if ok && b.Compare(newest) > 0 {

@@ -32,7 +32,7 @@ func list(ctx context.Context, bucket blob.Store) (all []listed, err error) {
 		if len(all) == 0 || all[len(all)-1].Stamp != stamp {
 			all = append(all, listed{Stamp: stamp})
 		}
-		if file == store.ManifestFile {
+		if file == store.ManifestFile && o.Size > 0 { // an upload that failed may leave it empty
 			all[len(all)-1].finished = true
 		}
 	}

@@ -57,8 +57,10 @@ func TestSchedule(t *testing.T) {
 	s = New(c)
 	newest("10-5900")
 
-	if err := blob.PutBytes(t.Context(), c.Bucket, "backups/11-1/unfinished", nil); err != nil {
-		t.Fatal(err)
+	for _, empty := range []string{"backups/11-1/unfinished", "backups/11-2/sekali.backup"} {
+		if err := blob.PutBytes(t.Context(), c.Bucket, empty, nil); err != nil {
+			t.Fatal(err)
+		}
 	}
 	c.Interval, generation = -1, 11
 	s = New(c)
