@@ -48,7 +48,7 @@ type cli struct {
 	Backup  backupCmd  `cmd:"" help:"Copy the data directory of a running daemon, as it is at one moment."`
 	Restore restoreCmd `cmd:"" help:"Make a data directory of a backup."`
 	Check   checkCmd   `cmd:"" help:"Verify the data directory of a stopped daemon; exit 0 clean, 1 damage, 2 not done."`
-	Dump    dumpCmd    `cmd:"" help:"Show any file of a data directory as text."`
+	Dump    dumpCmd    `cmd:"" help:"Show a file of a data directory as text."`
 	Export  exportCmd  `cmd:"" help:"Put the partitions of a stopped daemon under a stopped Kafka broker."`
 	Version versionCmd `cmd:"" help:"Say what this binary is."`
 

@@ -25,7 +25,7 @@ type listenerSetting struct {
 
 // listenerSettings by name; a listener's own are listener.name.<name in small letters>.<setting>.
 var listenerSettings = withOAuth(map[string]listenerSetting{
-	"connections.max.reauth.ms": {"How long until a SASL client must authenticate again; 0: never.", "0",
+	"connections.max.reauth.ms": {"How long a SASL login lasts; 0: no limit but an OAuth token's expiry.", "0",
 		kmsg.ConfigTypeLong, func(v string) error {
 			_, err := ParseBetween(v, 0, math.MaxInt64)
 			return err
