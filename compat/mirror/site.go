@@ -107,6 +107,7 @@ func (s *site) bootstrap() string { return strings.Join(s.Addrs(), ",") }
 // clientOptions are those of a franz-go client that finds a new leader quickly.
 func clientOptions(bootstrap string, more ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.DisableClientMetrics(),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.RequestRetries(200),
 		kgo.MetadataMinAge(200 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 150 * time.Millisecond })}, more...)

@@ -340,6 +340,7 @@ func (r *rawStream) take() error {
 func (l *load) franz(streams ...*stream) {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(l.p.address()), kgo.DefaultProduceTopic(killTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.StopProducerOnDataLossDetected(),
 		kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RetryTimeout(time.Minute),

@@ -36,6 +36,7 @@ type traffic struct {
 func newClient(t *testing.T, addrs []string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addrs...), kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(200*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))...)
 	ok(t, err)

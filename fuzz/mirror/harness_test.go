@@ -64,6 +64,7 @@ func newSite(t *testing.T, o ...sekalitest.Option) *site {
 func (s *site) options(h hook) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(s.Addrs()...), h.dialer(), kgo.MetadataMinAge(10 * time.Millisecond),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 	}
 }

@@ -39,6 +39,7 @@ func valueOf(key []byte) []byte { return bytes.Repeat(key, valueBytes/len(key)) 
 func (s site) options(more ...kgo.Opt) []kgo.Opt {
 	const backoff = 100 * time.Millisecond
 	return append(more, kgo.SeedBrokers(s.Addrs()...), kgo.WithContext(s.ctx), kgo.DisableClientMetrics(),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.MetadataMinAge(backoff), kgo.RetryBackoffFn(func(int) time.Duration { return backoff }),
 		kgo.RequestRetries(int(*patience/backoff)), kgo.RetryTimeout(*patience), kgo.UnknownTopicRetries(-1),
 		kgo.TransactionTimeout(*patience), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),

@@ -285,6 +285,7 @@ func (c *trio) client(opts ...kgo.Opt) *kgo.Client {
 		return new(net.Dialer).DialContext(ctx, network, addr.(string))
 	}
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.Dialer(dial),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.MetadataMinAge(20 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond })}, opts...)...)
 	if err != nil {

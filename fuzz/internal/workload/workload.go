@@ -103,6 +103,7 @@ func (w *Workload) create(ctx context.Context, topic string, partitions int32, m
 // newClient returns a client that is closed when ctx ends. Nothing else ends the retries of a batch that was sent.
 func (w *Workload) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.addrs...), kgo.WithContext(ctx),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
 		kgo.MetadataMinAge(2*backoff), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * backoff }),
 		kgo.RequestTimeoutOverhead(3*time.Second), kgo.ProduceRequestTimeout(2*time.Second),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
