@@ -81,6 +81,8 @@ type Node struct {
 	tier      *tiering.Service // nil: off
 	member    *member          // nil on a single node
 
+	Watchers Watchers // the parts above the node that have findings
+
 	reopened    reopened
 	tickers     sync.WaitGroup
 	drain       sync.Once
