@@ -11,6 +11,7 @@ import (
 
 	"sekali/internal/blob"
 	"sekali/internal/tier/stored"
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -134,6 +135,9 @@ func (s *Source) Restore(ctx context.Context, fs vfs.FS, to string, now int64, c
 		err = store.Renew(ctx, fs, to, now, s.Manifest.age(now))
 	}
 	if err == nil {
+		err = markRestored(ctx, fs, to)
+	}
+	if err == nil {
 		err = fs.Remove(path.Join(to, store.ManifestFile))
 	}
 	if err == nil {
@@ -143,4 +147,14 @@ func (s *Source) Restore(ctx context.Context, fs vfs.FS, to string, now int64, c
 		return fmt.Errorf("backup: %s is not finished and may be removed: %w", to, err)
 	}
 	return nil
+}
+
+// markRestored makes the first start check its settings against those that the metadata has recorded.
+func markRestored(ctx context.Context, fs vfs.FS, dir string) error {
+	m, closer, err := meta.Open(dir, fs, nil)
+	if err != nil {
+		return err
+	}
+	_, err = m.Txn(ctx, nil, []meta.Op{{Key: retention.RestoredKey, Value: []byte("1")}})
+	return errors.Join(err, closer.Close())
 }

@@ -193,6 +193,14 @@ type Config struct {
 	// TwoPhase: recover and prepare are served. Complete always is, so that what was prepared earlier can end.
 	TwoPhase bool
 	Random   func() uint64 // draws claims, on any goroutine; nil: the runtime's generator
+	IDExpiry func() int64  // IDExpireMs as it is now, on any goroutine; nil: it does not change
+}
+
+func (c *Config) idExpireMs() int64 {
+	if c.IDExpiry == nil {
+		return c.IDExpireMs
+	}
+	return c.IDExpiry()
 }
 
 // OpenTxn is an open transaction found in a partition at start. First is its first offset there.

@@ -119,6 +119,9 @@ type Config struct {
 	AssignIntervalMs    int32 // [group.consumer.assignment.interval.ms] between two target assignments; <= 0: no wait
 	AssignAtOnceMax     int   // a group of at most so many members does not wait for AssignIntervalMs
 
+	// Retention returns RetainMs as it is now, unless that is negative. Any goroutine calls it. nil: it does not change.
+	Retention func() int64
+
 	// Settings returns the settings of a group that has its own. It is called at each heartbeat and when a group is
 	// loaded, from any goroutine, and must not block. nil: no group has any.
 	Settings func(group string) (Settings, bool)
@@ -142,6 +145,13 @@ type Config struct {
 	Random func(b []byte) // fills b for member ids; nil: the random source of the machine
 	Aged   func() int64   // the wall time by which offsets expire, milliseconds; nil: that of the clock
 	Events Events
+}
+
+func (c *Config) retainMs() int64 {
+	if c.Retention == nil || c.RetainMs < 0 {
+		return c.RetainMs
+	}
+	return c.Retention()
 }
 
 // Defaults are Kafka's settings.

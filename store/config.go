@@ -158,6 +158,15 @@ func (c TopicConfig) Value(name string) string {
 	return c.base[name]
 }
 
+// WithoutCompaction returns defaults under which no topic is compacted, whatever its settings are.
+func (c TopicConfig) WithoutCompaction() TopicConfig {
+	if c.base == nil {
+		c = builtin
+	}
+	c.compactionHeld = true
+	return c
+}
+
 // forLog is what the log of one partition gets: segment.ms less a jitter that is the partition's own.
 func (c *TopicConfig) forLog(tp TP) plog.Config {
 	p := c.Config

@@ -37,7 +37,7 @@ func (s *Store) holdImported(c *TopicConfig) {
 		c.RetainMs, c.base = -1, maps.Clone(c.base)
 		c.base["retention.ms"] = "-1"
 	}
-	c.compactionHeld = !stated("min.compaction.lag.ms") || !stated("delete.retention.ms")
+	c.compactionHeld = c.compactionHeld || !stated("min.compaction.lag.ms") || !stated("delete.retention.ms")
 }
 
 // AwaitsKafkaSettings reports whether some topic was imported from Apache Kafka while the settings of this start give
@@ -98,5 +98,6 @@ func (s *Store) storedDefaults() TopicConfig {
 	maps.Copy(all, s.c.Topic.Set)
 	maps.Copy(all, props)
 	d, _ := ParseServer(all) // every value has been checked; contradicting lags still resolve
+	d.compactionHeld = s.c.Topic.compactionHeld
 	return d
 }

@@ -23,6 +23,8 @@ type configCmd struct {
 	List  configListCmd  `cmd:"" aliases:"ls,get" help:"Show the settings in force, and their sources."`
 	Set   configSetCmd   `cmd:"" help:"Change settings of all nodes, one node or a topic, without a restart."`
 	Unset configUnsetCmd `cmd:"" help:"Remove what set has stored, so that the next source applies."`
+
+	Accept configAcceptCmd `cmd:"" help:"Let a default take effect that keeps less than the recorded value."`
 }
 
 // configScope says whose settings are meant; by default those of all nodes.

@@ -37,9 +37,6 @@ func (s *Server) configureMember(ctx context.Context, c *corenode.Config) {
 		if err := s.storeOpened(st); err != nil {
 			return err
 		}
-		if err := s.settingsDrift.Publish(ctx, s.meta, &s.cfg); err != nil {
-			s.log.Warn("other nodes cannot compare their settings with this one's", "err", err)
-		}
 		return s.register(ctx)
 	}
 }
@@ -111,7 +108,7 @@ func (s *Server) viewApplied(v *cluster.View) {
 		s.complaints.Warn("changed quotas cannot be read; the earlier ones stay in force", "err", err)
 	}
 	s.markQuotas()
-	s.settings.Follow()
+	s.settings.Follow(v.State())
 	s.settingsDrift.Compare(s.log, v, s.nodeID)
 	s.clashes.report(s.log, v, s.nodeID)
 }

@@ -88,12 +88,14 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.cfg.Txns.Events = s.metrics.TxnEvents(s.log, s.complaints.Warn)
 	s.cfg.Groups.Events = s.metrics.GroupEvents(s.complaints.Warn)
+	s.cfg.Txns.IDExpiry = func() int64 { return s.settings.Current().Txns.IDExpireMs }
+	s.cfg.Groups.Retention = func() int64 { return s.settings.Current().Groups.RetainMs }
 	s.cfg.Groups.Settings = s.settings.OfGroup
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
 	s.cfg.Groups.Queues.Spares = s.settings.Spares()
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
-		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: func() { s.openAges.Look() },
+		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: s.afterTick,
 		Tier: func() settings.Tier { return s.settings.Current().Tier() },
 	}
 	if s.clustered {
@@ -104,6 +106,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
 	s.settings.AttachEngine(s.engine)
+	s.core.Watchers.Add(s.settings.Findings)
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)
@@ -145,7 +148,10 @@ func (s *Server) metaOpened(ctx context.Context, m meta.MetadataStore) error {
 	if err := s.openQuotas(ctx); err != nil {
 		return err
 	}
-	return s.openAuth(ctx)
+	if err := s.openAuth(ctx); err != nil {
+		return err
+	}
+	return s.protection.check(ctx, s)
 }
 
 // storeOpened attaches what must know the store before the coordinators load and housekeeping starts.
@@ -159,8 +165,32 @@ func (s *Server) storeOpened(st *store.Store) error {
 	if err := s.settings.Attach(st); err != nil {
 		return err
 	}
+	s.storeSettings()
 	s.settings.FollowGroups() // before groups are loaded, which starts the sessions of their members
 	return s.settings.Spares().Attach(s.meta, st, s.clk, s.clustered)
+}
+
+func (s *Server) afterTick() {
+	s.openAges.Look()
+	s.storeSettings()
+}
+
+// storeSettings writes what the metadata lacks of this node's settings. It does no I/O once that has succeeded.
+func (s *Server) storeSettings() {
+	ctx := context.Background() // on a cluster each call has a timeout
+	var err error
+	if s.clustered {
+		err = s.settingsDrift.Publish(ctx, s.meta, s.settings)
+	}
+	if err == nil {
+		err = s.settings.RecordPolicy(ctx)
+	}
+	if err == nil {
+		err = s.protection.record(ctx, s.meta)
+	}
+	if err != nil {
+		s.complaints.Warn("this node's settings are not stored with the metadata yet", "err", err)
+	}
 }
 
 // engineConfig is what the engine needs of this server.

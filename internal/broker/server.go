@@ -111,6 +111,7 @@ type Server struct {
 	foreign       foreignFiles
 	noEffect      api.LineBudget // of topic settings without effect
 	settingsDrift settings.Drift
+	protection    protection
 	clashes       clashes
 	goroutines    sync.WaitGroup // acceptors and connections
 

@@ -1,4 +1,5 @@
-// Package retention knows which settings decide how long records are kept, and the values that keep them all.
+// Package retention decides whether something may expire: which policy is in force when the settings of nodes change
+// or differ, and how much time has really passed. The parts that delete or forget ask it.
 package retention
 
 import "strings"

@@ -20,6 +20,8 @@ type resource struct {
 }
 
 // AlterConfigs replaces the whole set of a resource's own settings; what is not named falls back to its default.
+// sekali's own settings stay unless they are named: tools that send this request know only Kafka's, and would end the
+// window of message ids without meaning to.
 func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.AlterConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
@@ -58,7 +60,7 @@ func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsReques
 		return unknownResource(at.kind) // the level of a logger can only be altered incrementally
 	}
 	return s.alterResource(at, author{}, validateOnly, func(own map[string]string, _ func(string) (string, bool)) error {
-		clear(own)
+		maps.DeleteFunc(own, func(name, _ string) bool { return !strings.HasPrefix(name, "sekali.") })
 		for name, value := range set {
 			own[name] = value
 		}
@@ -115,6 +117,10 @@ func (s *Handlers) changeConfigs(at resource, by author, ops []kmsg.IncrementalA
 			return no
 		}
 		return s.setLogger(ops, validateOnly)
+	}
+	if at == (resource{kind: kmsg.ConfigResourceTypeBroker}) && len(ops) > 0 &&
+		strings.HasPrefix(ops[0].Name, settings.AcceptPrefix) {
+		return s.acceptSettings(ops, validateOnly)
 	}
 	return s.alterResource(at, by, validateOnly, func(own map[string]string, list func(string) (string, bool)) error {
 		for _, op := range ops {
@@ -197,8 +203,9 @@ func (s *Handlers) alterResource(at resource, by author, validateOnly bool, fn a
 func (s *Handlers) alterTopic(t *store.Topic, by author, validateOnly bool, fn alterFunc) *api.Refused {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
+	var old, set map[string]string
 	change := func(own map[string]string) (map[string]string, error) {
-		old := maps.Clone(own)
+		old, set = maps.Clone(own), own
 		if err := fn(own, list); err != nil {
 			return nil, err
 		}
@@ -213,6 +220,9 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, validateOnly bool, fn a
 	}
 	if err := update(t.ID, change); err != nil {
 		return api.RefuseErr(err)
+	}
+	if !validateOnly {
+		logShortened(s.log, t.Name, old, set, defaults)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -187,15 +188,24 @@ func (c *Config) shared() map[string]string {
 // Drift finds shared settings that differ between nodes. That is logged and does not stop a node, since a setting
 // is changed by restarting one node after the other.
 type Drift struct {
-	mu   sync.Mutex
-	own  map[string]string
-	seen map[int32]meta.Rev
+	mu     sync.Mutex
+	own    map[string]string
+	seen   map[int32]meta.Rev
+	stored bool // Publish has succeeded
 }
 
-// Publish stores this node's values for the others.
-func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, c *Config) error {
-	a.own, a.seen = c.shared(), map[int32]meta.Rev{}
+// Publish stores this node's values for the others, unless an earlier call has. Calls do not overlap.
+func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, st *Live) error {
+	if a.stored {
+		return nil
+	}
+	c := &st.static
+	if a.own == nil {
+		a.own, a.seen = c.shared(), map[int32]meta.Rev{}
+	}
 	published := maps.Clone(a.own)
+	maps.Copy(published, st.policy.own.Values)
+	published[namedKey] = strings.Join(st.policy.own.Named, ",")
 	if dirs := c.idle[cluster.CordonSetting]; dirs != "" {
 		published[cluster.CordonSetting] = dirs
 	}
@@ -206,6 +216,7 @@ func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, c *Config) er
 	if err != nil {
 		return fmt.Errorf("broker: store this node's settings: %w", err)
 	}
+	a.stored = true
 	return nil
 }
 
@@ -232,11 +243,12 @@ func (a *Drift) Compare(log *slog.Logger, v *cluster.View, self int32) {
 	}
 }
 
-// Follow applies run-time changes that were stored through any node.
-func (st *Live) Follow() {
+// Follow applies run-time changes that were stored through any node, and the policy that follows from the state.
+func (st *Live) Follow(state *meta.State) {
 	st.FollowGroups()
+	changed := st.readPolicy(state)
 	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
-	if was := st.followed.Load(); was != nil && maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
+	if was := st.followed.Load(); !changed && was != nil && maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
 		return
 	}
 	st.mu.Lock()

@@ -124,6 +124,7 @@ type Config struct {
 	brokerID       *int32
 	deadLetters    deadLetters
 	rack           string
+	restoredOpen   bool
 	shareSessions  int
 	acceptRate     int
 	silence, stall time.Duration
@@ -137,6 +138,12 @@ type Config struct {
 
 // AllListeners are the Kafka listeners and then the HTTP ones: the order of Server.securities.
 func (c *Config) AllListeners() []Listener { return slices.Concat(c.Listeners, c.HTTP.Listeners) }
+
+// RestoredOpenSetting lets a restored directory start with less protection than it had.
+const RestoredOpenSetting = "sekali.restored.open"
+
+// RestoredOpen is RestoredOpenSetting.
+func (c *Config) RestoredOpen() bool { return c.restoredOpen }
 
 // ShareSessionsMax is group.share.max.share.sessions.
 func (c *Config) ShareSessionsMax() int { return c.shareSessions }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"sekali/internal/kafkaconf"
@@ -98,7 +97,8 @@ var errLockout = &SettingError{Name: "max.connections", Value: "0", Reason: "no 
 
 // resolve computes what holds with these changes; the error is a *SettingError, or wraps ErrReadOnly.
 func (st *Live) resolve(cluster, node map[string]string) (*liveSettings, error) {
-	live := &liveSettings{conf: st.static, cluster: cluster, node: node}
+	live := &liveSettings{cluster: cluster, node: node}
+	live.conf, live.held = st.under(st.policy.current())
 	for i, changes := range []map[string]string{cluster, node} {
 		for _, name := range slices.Sorted(maps.Keys(changes)) {
 			if err := live.conf.setAtRunTime(name, changes[name], i == 0); err != nil {
@@ -112,8 +112,9 @@ func (st *Live) resolve(cluster, node map[string]string) (*liveSettings, error) 
 	return live, st.hosts.resolve(&live.conf)
 }
 
-// Preload gives the store's configuration the stored changes that matter while logs are recovered: without them a
-// restart would forget producers earlier than the operator has asked for. Bad values are left for attach to log.
+// Preload gives the store's configuration the recorded policy, and the stored changes that matter while logs are
+// recovered: without them a restart would delete or forget earlier than the operator has asked for. Bad values are
+// left for Attach to log.
 func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Config) error {
 	state, _, err := m.Snapshot(ctx)
 	if err != nil {
@@ -123,11 +124,17 @@ func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Conf
 	if err != nil {
 		return fmt.Errorf("broker: stored settings: %w", err)
 	}
-	conf, resources := st.static, []string{""}
-	if id, err := store.ReadIdentity(c.FS, c.Dir); err == nil {
-		resources = append(resources, strconv.Itoa(int(id.NodeID)))
+	node := st.static.NewNodeID()
+	if id, err := store.ReadIdentity(c.FS, c.Dir); st.static.Cluster != nil {
+		node = st.static.NodeID
+	} else if err == nil {
+		node = id.NodeID
 	}
-	for _, resource := range resources {
+	st.loadPolicy(m, state, node, stored[NodeName(node)])
+	start := &liveSettings{}
+	start.conf, start.held = st.under(st.policy.current())
+	conf := &start.conf
+	for _, resource := range []string{"", NodeName(node)} {
 		for _, name := range []string{"producer.id.expiration.ms", "num.recovery.threads.per.data.dir"} {
 			if value, ok := stored[resource][name]; ok {
 				_ = conf.Set(name, value)
@@ -135,6 +142,7 @@ func (st *Live) Preload(ctx context.Context, m meta.MetadataStore, c *store.Conf
 		}
 	}
 	c.ProducerExpire, c.RecoveryThreads = conf.Store.ProducerExpire, conf.Store.RecoveryThreads
+	c.Topic, c.ProducersMax = start.topicDefaults(), conf.Store.ProducersMax
 	return nil
 }
 

@@ -60,6 +60,13 @@ type queueCache struct {
 	parsed  map[queueKey]share.Settings
 }
 
+// forget makes the next use parse the settings again, since the node's defaults have changed.
+func (c *queueCache) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.parsed)
+}
+
 type queueKey struct {
 	id     string // empty for all groups without settings of their own
 	byTake bool

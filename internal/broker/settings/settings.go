@@ -11,6 +11,8 @@ import (
 
 	"sekali/engine"
 	"sekali/group"
+	"sekali/internal/cluster/status"
+	"sekali/internal/retention"
 	"sekali/internal/share/spare"
 	"sekali/store"
 
@@ -39,6 +41,9 @@ type Live struct {
 	groups        atomic.Pointer[map[string]group.Settings] // in force, by group id
 	groupsVersion uint64                                    // of the stored settings that they were made from
 
+	policy policy
+	logged []status.Finding // under mu
+
 	queues queueCache
 	spares spare.Records
 }
@@ -47,6 +52,7 @@ type Live struct {
 type liveSettings struct {
 	conf          Config
 	cluster, node map[string]string // changes made at run time, for all nodes and for this one
+	held          retention.Policy  // what the policy in force has in place of the settings of the start
 }
 
 // NewLive returns settings without run-time changes. c has its defaults filled in, and defaults is what it would be
@@ -135,13 +141,16 @@ var ErrReadOnly = errors.New("broker: setting cannot change at run time")
 
 // apply makes a state hold: topic defaults reach the running logs, the log level changes, and readers of conf see it.
 func (st *Live) apply(live *liveSettings) {
-	st.store.SetDefaults(live.conf.Store.Topic)
+	st.store.SetDefaults(live.topicDefaults())
 	st.store.Tune(live.conf.Store.Clean, live.conf.Store.ProducerExpire)
 	if st.engine != nil {
 		tuneEngine(st.engine, &live.conf)
 	}
 	old := st.now.Swap(live)
+	st.queues.forget()
 	st.warnOfChanges(old, live)
+	st.logShortened(old, live)
+	st.logFindings()
 	if st.level != nil && getLevel(&old.conf) != getLevel(&live.conf) {
 		st.level.Set(live.conf.LogLevel.Level())
 	}
@@ -209,9 +218,12 @@ func (st *Live) changed(name string) []sourced {
 }
 
 // chain lists where the value of a server-wide setting comes from, the one that holds first: changed for this node,
-// changed for all, set at start, built in. text is the built-in default of a topic setting.
+// changed for all, recorded, set at start, built in. text is the built-in default of a topic setting.
 func (st *Live) chain(name string, synonyms []string, text string) []sourced {
 	all := st.changed(name)
+	if v, ok := st.now.Load().held[name]; ok {
+		all = append(all, sourced{name, v, kmsg.ConfigSourceStaticBrokerConfig})
+	}
 	if s, ok := settingNamed(name); ok {
 		at, given := s.value(&st.static)
 		def := s.get(&st.defaults)

@@ -16,6 +16,15 @@ type Finding struct {
 	Help      string `json:"help,omitempty"`      // the safe next step, if the operator has to take one
 	// Resolved marks a finding that puts nothing at risk now. Any other keeps the cluster from being Healthy.
 	Resolved bool `json:"resolved,omitempty"`
+	// Held is the setting that `sekali config accept` would change, if the finding is about one.
+	Held *HeldSetting `json:"held,omitempty"`
+}
+
+// HeldSetting is a setting whose new value keeps less, and has not taken effect.
+type HeldSetting struct {
+	Name    string `json:"name"`
+	InForce string `json:"in_force"`
+	New     string `json:"new"`
 }
 
 // addFindings lists the findings of all nodes. The first open one of each node and kind is a problem too.

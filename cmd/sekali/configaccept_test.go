@@ -1,0 +1,91 @@
+package main
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// restoredFrom returns a directory restored from the backup of a daemon with these settings, after prepare.
+func restoredFrom(t *testing.T, prepare func(*tools), settings ...string) (serve []string) {
+	t.Helper()
+	top := t.TempDir()
+	data, target, restored := filepath.Join(top, "data"), filepath.Join(top, "backup"), filepath.Join(top, "restored")
+	words := []string{"--data", data, "--admin", "none"}
+	for _, s := range settings {
+		words = append(words, "--set", s)
+	}
+	x := &tools{t, startDaemon(t, words...)}
+	prepare(x)
+	code, _, errs := command("", "backup", data, target)
+	x.d.stop(t)
+	if code == exitOK {
+		code, _, errs = command("", "restore", target, restored)
+	}
+	if code != exitOK {
+		t.Fatal(errs)
+	}
+	return []string{"--data", restored, "--admin", "none", "--listen", "127.0.0.1:0"}
+}
+
+func TestARestoreKeepsTheRetentionUntilTheDefaultIsAccepted(t *testing.T) {
+	serve := restoredFrom(t, func(x *tools) {
+		x.must("topic", "create", "books")
+		x.must("topic", "create", "own", "--set", "retention.ms=-1")
+		cl := x.client()
+		for _, topic := range []string{"books", "own"} {
+			for _, days := range []int{400, 400, 0} {
+				r := &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: time.Now().AddDate(0, 0, -days)}
+				ok(t, cl.ProduceSync(t.Context(), r).FirstErr())
+			}
+		}
+	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.retention.ms=-1")
+	x := &tools{t, startDaemon(t, serve...)}
+	defer x.d.stop(t)
+	held := func() {
+		t.Helper()
+		if code, out, _ := x.run("cluster", "status"); code != exitFailed ||
+			!strings.Contains(out, "run: sekali config accept log.retention.ms") {
+			t.Fatalf("status %d:\n%s", code, out)
+		}
+	}
+	held()
+	plan := x.must("config", "accept", "log.retention.ms")
+	if !regexp.MustCompile(`from -1 to 604800000 +books-0 +1[0-9][0-9] B +offsets 0 to 1\n`).MatchString(plan) ||
+		strings.Contains(plan, "own-0") {
+		t.Errorf("the plan:\n%s", plan)
+	}
+	x.refused("no new value", "config", "accept", "log.retention.bytes", "--execute")
+	held()
+	x.must("config", "accept", "--execute")
+	x.must("cluster", "status")
+	if out := x.must("config", "list", "log.retention.ms"); !regexp.MustCompile(`default .* 604800000`).MatchString(out) {
+		t.Errorf("after accept:\n%s", out)
+	}
+}
+
+func TestARestoredNodeDoesNotComeUpOpen(t *testing.T) {
+	secured := []string{"listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+		"authorizer.class.name=acl"}
+	serve := restoredFrom(t, func(*tools) {}, secured...)
+	refused := func(lacks string, words ...string) {
+		t.Helper()
+		code, _, errs := command("", append([]string{"serve"}, words...)...)
+		if code != exitFailed || !strings.Contains(errs, "that had "+lacks+", and") ||
+			!strings.Contains(errs, "--set sekali.restored.open=true") {
+			t.Fatalf("status %d: %s", code, errs)
+		}
+	}
+	refused("ACLs and a listener with logins and logins on every listener", serve...)
+	withLogins := append(serve[:4:4], "--set", secured[0], "--set", secured[1])
+	refused("ACLs", withLogins...)
+	startDaemon(t, append(withLogins, "--set", secured[2])...).stop(t)
+
+	serve = restoredFrom(t, func(*tools) {}, secured...)
+	startDaemon(t, append(serve, "--set", "sekali.restored.open=true")...).stop(t)
+	startDaemon(t, serve...).stop(t)
+}
