@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/alecthomas/kong"
 )
+
+var writeWords = flag.String("write-words", "", "write the commands, flags and settings of this tree to that file")
 
 // spellings lists a command and those below it, each alone and with every flag.
 func spellings(prefix string, n *kong.Node) []string {
@@ -39,7 +42,11 @@ func TestReleasedWords(t *testing.T) {
 	for _, name := range config.KnownSettings() {
 		have = append(have, "setting "+name)
 	}
-	for _, release := range []string{"10ec83b", "a2ef75b"} {
+	if *writeWords != "" {
+		ok(t, os.WriteFile(*writeWords, []byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(have))), "\n")+"\n"),
+			0o644))
+	}
+	for _, release := range []string{"10ec83b", "a2ef75b", "69d2d2b"} {
 		t.Run(release, func(t *testing.T) { hasWords(t, have, "testdata/"+release+"-words.txt") })
 	}
 }

@@ -148,12 +148,16 @@ func TestSamplesOfTheRelease(t *testing.T) {
 			}
 			c := startSampleNodes(t, home, nodes, "", releaseSettings...)
 			c.hasEveryFeature()
-			for _, n := range c.nodes {
-				if log := n.log.String(); strings.Contains(log, "level=ERROR") || strings.Contains(log, "founding") {
-					t.Errorf("the node does not go on where it was:\n%s", log)
-				}
-			}
+			c.wentOn()
 		})
+	}
+}
+
+func (c *sampleCluster) wentOn() {
+	for _, n := range c.nodes {
+		if log := n.log.String(); strings.Contains(log, "level=ERROR") || strings.Contains(log, "founding") {
+			c.t.Errorf("the node does not go on where it was:\n%s", log)
+		}
 	}
 }
 
@@ -162,6 +166,12 @@ func writeReleaseSample(t *testing.T, sample string, nodes int) {
 	c := startSampleNodes(t, home, nodes, *writeReleaseSamples, releaseSettings...)
 	c.tools().must("cluster", "status", "--wait", "1m")
 	c.useEveryFeature()
+	c.killAndPack(home, sample)
+}
+
+// killAndPack ends all nodes at one moment, and packs the folder that has their directories.
+func (c *sampleCluster) killAndPack(home, sample string) {
+	t := c.t
 	for _, n := range c.nodes {
 		ok(t, n.cmd.Process.Signal(syscall.SIGSTOP))
 	}

@@ -22,8 +22,8 @@ import (
 	"sekali/store"
 )
 
-// releasedLevel is the highest feature level of the daemon that packaging/released.sh builds.
-const releasedLevel = 2
+// unreportedLevel is the highest feature level of 0.2.0, which reports neither that nor its version.
+const unreportedLevel = 2
 
 // upgrade is nodes under a workload that change between the released program and the present one.
 type upgrade struct {
@@ -32,6 +32,7 @@ type upgrade struct {
 	ctx                context.Context
 	load               *workload.Workload
 	older, newer, held localcluster.Program
+	oldLevel           int // the highest feature level of the release
 	topics             int
 }
 
@@ -45,10 +46,8 @@ func startUpgrade(t *testing.T, nodes int) *upgrade {
 		ok(t, os.Mkdir(dir, 0o700))
 	}
 	settings := slices.Concat(workload.Settings, []string{"sekali.wal.bytes=16MiB"})
-	hold := []string{fmt.Sprint("sekali.cluster.level.max=", releasedLevel)}
 	u := &upgrade{
 		T: t, older: localcluster.Sekali(*released, settings...), newer: localcluster.Sekali(*binary, settings...),
-		held: localcluster.Sekali(*binary, slices.Concat(settings, hold)...),
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -60,6 +59,12 @@ func startUpgrade(t *testing.T, nodes int) *upgrade {
 	ok(t, err)
 	t.Cleanup(u.load.Close)
 	u.step("the release serves", u.recovers)
+	if nodes > 1 {
+		s, err := u.Status(t.Context())
+		ok(t, err)
+		u.oldLevel = max(s.Nodes[0].LevelMax, unreportedLevel)
+		u.held = localcluster.Sekali(*binary, append(settings, fmt.Sprint("sekali.cluster.level.max=", u.oldLevel))...)
+	}
 	return u
 }
 
@@ -145,7 +150,7 @@ func (u *upgrade) hasLevels(level int, highest ...int) {
 			return err
 		}
 		for i, n := range s.Nodes {
-			if s.Level != level || n.LevelMax != highest[i] || (n.Version == "") != (highest[i] == releasedLevel) {
+			if s.Level != level || n.LevelMax != highest[i] || (n.Version == "") != (highest[i] == unreportedLevel) {
 				return fmt.Errorf("level %d with %+v, want %d and %d", s.Level, n, level, highest[i])
 			}
 		}
@@ -222,8 +227,8 @@ func (u *upgrade) finish() {
 }
 
 func TestUpgradeOfACluster(t *testing.T) {
-	const old, now = releasedLevel, cluster.Level
 	u := startUpgrade(t, localcluster.Size)
+	old, now := u.oldLevel, cluster.Level
 	a, b, c := u.Nodes[0], u.Nodes[1], u.Nodes[2]
 	u.step("one new node, and kills", func() {
 		u.roll(u.newer, a)
@@ -259,6 +264,16 @@ func TestUpgradeOfACluster(t *testing.T) {
 		u.hasLevels(now, now, now, now)
 		u.kills(a)
 	})
+	if now > old {
+		u.keepsReleaseOut(b, c)
+	}
+	u.step("the release serves a backup", u.releaseServesBackup)
+	u.step("every record once", u.finish)
+}
+
+// keepsReleaseOut tries the release on two nodes of a cluster whose level is beyond it.
+func (u *upgrade) keepsReleaseOut(b, c *localcluster.Node) {
+	const now = cluster.Level
 	u.step("the release changes no file", func() {
 		u.kill(b)
 		before := u.digests(b)
@@ -275,13 +290,14 @@ func TestUpgradeOfACluster(t *testing.T) {
 		u.rejectsRelease(c, cluster.ErrLevel.Error())
 		u.start(c, u.newer)
 	})
-	u.step("the release serves a backup", u.releaseServesBackup)
-	u.step("every record once", u.finish)
 }
 
 // A node that is down while the level rises has no mark in its directory, so the release gets as far as the metadata.
 func TestUpgradeWhileANodeIsDown(t *testing.T) {
 	u := startUpgrade(t, localcluster.Size)
+	if u.oldLevel == cluster.Level {
+		t.Skip("the release has the present feature level")
+	}
 	a, b, c := u.Nodes[0], u.Nodes[1], u.Nodes[2]
 	u.step("the level rises without it", func() {
 		u.roll(u.newer, a, b)

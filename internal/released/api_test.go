@@ -20,7 +20,7 @@ import (
 )
 
 // releases are the released commits, the latest last.
-var releases = []string{"10ec83b", "a2ef75b"}
+var releases = []string{"10ec83b", "a2ef75b", "69d2d2b"}
 
 // listOf names the file with the declarations of the public packages at a release, as Go source without bodies.
 func listOf(release string) string { return "testdata/" + release + ".txt" }
