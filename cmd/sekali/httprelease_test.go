@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-var httpReleased = flag.String("http-released", "", "a released daemon, for TestHTTPRepeatsInAMixedCluster")
+var httpReleased = flag.String("http-released", "", "the daemon of a2ef75b, for TestHTTPRepeatsInAMixedCluster")
 
 const (
 	httpOn    = "sekali.http.listeners=127.0.0.1:0"
@@ -148,17 +148,15 @@ func TestHTTPRepeatsInAMixedCluster(t *testing.T) {
 	lockSamplePorts(t)
 	c := startSampleNodes(t, t.TempDir(), 3, *httpReleased, httpOn)
 	c.tools().must("cluster", "status", "--wait", "1m")
+	if read[struct{ Level int }](c.tools(), "cluster", "status").Level > 0 { // a2ef75b reports none
+		t.Skip("releases after a2ef75b place and spell records as this program does")
+	}
 	c.createScopes()
-	// Only a cluster with nodes of a2ef75b, which reports no level, has two ways to place a record without a key.
-	twoWays := read[struct{ Level int }](c.tools(), "cluster", "status").Level == 0
 	sent := map[string]string{}
 	for stage, next := range c.nodes {
 		for i, n := range c.nodes {
 			round := fmt.Sprint(stage, "-", i, "-")
 			sent[round] = n.sendKeyed(round)
-			if !twoWays {
-				continue
-			}
 			got, err := httpPost(n.httpAddr(), "/v1/topics/partition/records", round, `{"records": [{}, {}, {}]}`)
 			if err != nil || got.status == 200 {
 				t.Fatalf("records without a key, which the releases place differently: %v, %v", got, err)
