@@ -16,3 +16,8 @@ func (s *Handlers) claimTier(ctx context.Context) (status.Outcome, error) {
 	err := tier.Claim(ctx)
 	return status.Outcome{Done: err == nil}, err
 }
+
+// changeClaim serves the actions that concern the bucket.
+func (s *Handlers) changeClaim(ctx context.Context, _ status.Change) (status.Outcome, error) {
+	return s.claimTier(ctx)
+}
