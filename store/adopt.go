@@ -304,7 +304,7 @@ func (s *Store) settle(names []string) error {
 func ownName(name string) bool {
 	switch name {
 	case FormatFile, PropertiesFile, CleanFile, LockFile, RecoveryFile, StartFile, MarkFile, CleanerFile, HighFile,
-		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, meta.LogName, meta.SnapshotName:
+		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName:
 		return true
 	}
 	return walName(name) || strings.HasPrefix(name, meta.LogName+".") ||
