@@ -133,7 +133,7 @@ func otherNodes(ctx context.Context, flags clientFlags, node int32) ([]string, e
 func sendChange(ctx context.Context, flags clientFlags, addr string, change status.Change) (status.Outcome, error) {
 	var out status.Outcome
 	timeout, what, opts := changeStepTimeout, "changing the nodes", []kgo.Opt{kgo.SeedBrokers(addr)}
-	if change.Action == status.ClaimTier {
+	if change.Action == status.ClaimTier || change.Action == status.PlanClaim {
 		timeout, what, opts = claimTimeout, "a claim", append(opts, kgo.RequestTimeoutOverhead(claimTimeout))
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

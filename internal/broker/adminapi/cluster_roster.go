@@ -54,8 +54,8 @@ func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 }
 
 func (s *Handlers) applyChange(ctx context.Context, c status.Change) (out status.Outcome, err error) {
-	if c.Action == status.ClaimTier {
-		return s.claimTier(ctx)
+	if c.Action == status.ClaimTier || c.Action == status.PlanClaim {
+		return s.changeClaim(ctx, c)
 	}
 	if !s.clustered {
 		return out, errors.New("this is a single node, not a cluster")

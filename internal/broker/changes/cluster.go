@@ -72,7 +72,8 @@ func updateFeatures(c *change, req *kmsg.UpdateFeaturesRequest, resp *kmsg.Updat
 func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.DescribeQuorumResponse) {
 	var asked status.Change
 	body, tagged := wire.TaggedField(&req.UnknownTags, status.ChangeTag)
-	if !tagged || json.Unmarshal(body, &asked) != nil || asked.Action == status.SkipLost && !asked.AcceptLoss {
+	if !tagged || json.Unmarshal(body, &asked) != nil || asked.Action == status.PlanClaim ||
+		asked.Action == status.SkipLost && !asked.AcceptLoss {
 		return
 	}
 	c.noteWhole(resp.ErrorCode)
@@ -83,6 +84,9 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 	case status.ClaimTier:
 		c.action = "ClaimTier"
 		e = c.event("CLUSTER", auth.ClusterName, c.whole, nil)
+		if asked.AcceptLoss {
+			e.Details = audit.Details{"accept_loss": true}
+		}
 	case status.SkipLost:
 		c.action = "AcceptLoss"
 		e = c.event("PARTITION", asked.Partition, c.whole, nil)

@@ -1,5 +1,7 @@
 package status
 
+import "sekali/internal/tier/tierstatus"
+
 // ChangeTag is the tagged field that carries a Change in a DescribeQuorum request, and its Outcome in the response,
 // both as JSON.
 const ChangeTag = Tag + 0x100
@@ -17,6 +19,9 @@ const (
 	SkipLost Action = "skip_lost"
 	// ClaimTier concerns no node either. It takes the bucket over, also for a single node.
 	ClaimTier Action = "claim_tier"
+	// PlanClaim says what ClaimTier would give up. It is an action of its own, since an older node would ignore a flag
+	// and claim.
+	PlanClaim Action = "plan_claim"
 )
 
 // Change asks for the next step of an action. It needs the right to alter the cluster.
@@ -43,4 +48,6 @@ type Outcome struct {
 	Rejected string  `json:"rejected,omitempty"`
 	Stalled  string  `json:"stalled,omitempty"` // why this attempt made no progress
 	Losses   []Loss  `json:"losses,omitempty"`
+
+	Claim *tierstatus.ClaimPlan `json:"claim,omitempty"`
 }
