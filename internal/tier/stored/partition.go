@@ -14,6 +14,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/blob"
 	"sekali/internal/tier"
+	"sekali/internal/tier/rebuild"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
 	"sekali/store"
@@ -184,6 +185,5 @@ func (p Partition) Verify(ctx context.Context, bucket blob.Store, count func(int
 
 // IsLoss tells an object that is missing or damaged from a request that failed.
 func IsLoss(err error) bool {
-	return errors.Is(err, blob.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, tierformat.ErrDamaged) || errors.Is(err, tierformat.ErrNoManifest)
+	return rebuild.IsLoss(err) || errors.Is(err, tierformat.ErrNoManifest)
 }

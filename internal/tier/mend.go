@@ -1,0 +1,76 @@
+package tier
+
+import (
+	"bytes"
+	"context"
+
+	"sekali/internal/tier/rebuild"
+	"sekali/internal/tier/tierformat"
+	"sekali/meta"
+)
+
+// Mender replaces lost manifests. It lists the backups once, so it serves one round of partitions.
+type Mender struct {
+	t       *Tier
+	builder *rebuild.Builder
+}
+
+// Mender makes no request.
+func (t *Tier) Mender() *Mender { return &Mender{t: t} }
+
+// Mend gives a partition a new manifest if the one that its key names is missing or damaged, and returns the name of
+// that one. Any node may call it, since the key keeps its offsets. Its sequence number stays too: a key
+// that has gone back must still find the later uploads (B5).
+func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (lost string, err error) {
+	t := m.t
+	state, _, err := t.c.Meta.Snapshot(ctx)
+	if err != nil {
+		return "", err
+	}
+	k, _, err := keyOf(state, id)
+	if err != nil || k.Manifest == "" {
+		return "", err
+	}
+	if _, err = tierformat.LoadManifest(ctx, t.c.Bucket, k); !rebuild.IsLoss(err) {
+		return "", err
+	}
+	if topics, err := t.c.Topics(state); err != nil || !topics[id.Topic] {
+		return "", err
+	}
+	if _, err := t.Check(ctx); err != nil {
+		return "", err
+	}
+	if c := readClaim(state); m.builder == nil {
+		builder, err := rebuild.New(ctx, t.c.Bucket, rebuild.Takeover{Generation: c.Taken, Seq: c.floor()})
+		if err != nil {
+			return "", err
+		}
+		m.builder = builder
+	}
+	manifest, err := m.builder.Manifest(ctx, id, k)
+	if err != nil {
+		return "", err
+	}
+	return k.Manifest, t.replaceManifest(ctx, k.Manifest, manifest)
+}
+
+func (t *Tier) replaceManifest(ctx context.Context, lost string, m tierformat.Manifest) error {
+	old, _ := tierformat.ParseName(lost)
+	m.Nonce = t.c.Random()
+	next, encoded := tierformat.Key{Seq: old.Seq}.Publish(m)
+	if err := t.put(ctx, next.Manifest, bytes.NewReader(encoded), int64(len(encoded))); err != nil {
+		return err
+	}
+	return retry(func() error {
+		state, _, err := t.c.Meta.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		k, _, err := keyOf(state, m.ID)
+		if err != nil || k.Manifest != lost || k.Start < m.Start || k.End > m.End {
+			return err
+		}
+		k.Manifest = next.Manifest
+		return t.swap(ctx, state, meta.Op{Key: m.ID.Key(), Value: k.Summing(m).Encode()})
+	})
+}

@@ -1,0 +1,127 @@
+// Package rebuild works out a partition's lost manifest from its key, from other manifests and from the objects. It
+// only reads the bucket.
+//
+// A bucket also has the objects of uploads that failed, and of histories that a restore gave up. Of all objects with an
+// offset, the published one has the highest sequence number up to that of the lost manifest: had an earlier one been
+// published, the offset would not have been uploaded again. The sums in the key then confirm the result.
+package rebuild
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"sekali/internal/blob"
+	"sekali/internal/tier/tierformat"
+	"sekali/store"
+)
+
+// basesMax is how many other manifests are tried before the objects alone are.
+const basesMax = 8
+
+// errMismatch means that the objects cover all offsets but are not those that the key sums up.
+var errMismatch = errors.New("the objects in the bucket are not those that the metadata describes")
+
+// Hole is the error for offsets [From, Next) of which neither a manifest nor a whole object is left.
+type Hole struct{ From, Next int64 }
+
+// Error implements error.
+func (h Hole) Error() string {
+	return fmt.Sprintf("the bucket has no object for offsets %d to %d", h.From, h.Next-1)
+}
+
+// IsLoss tells an object that is missing or damaged from a request that failed.
+func IsLoss(err error) bool {
+	return errors.Is(err, blob.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, tierformat.ErrDamaged)
+}
+
+// Takeover is the cluster's last one, or zero.
+type Takeover struct {
+	Generation int64
+	Seq        int64 // the least sequence number of an upload since
+}
+
+// Builder rebuilds the manifests of one bucket.
+type Builder struct {
+	bucket blob.Store
+	copies map[tierformat.ID][]base // the manifests in backups
+}
+
+// base is a manifest that gives the older objects.
+type base struct {
+	prefix string
+	name   tierformat.Name
+	// sure is the sequence number below which it knows better than the listing. A manifest outside a backup may be that
+	// of a failed upload, so it is not sure of its own.
+	sure int64
+}
+
+// New lists the backups.
+func New(ctx context.Context, bucket blob.Store, last Takeover) (*Builder, error) {
+	listed, err := bucket.List(ctx, tierformat.BackupsPrefix)
+	b := &Builder{bucket: bucket, copies: map[tierformat.ID][]base{}}
+	for _, o := range slices.Backward(listed) {
+		stamp, file, inBackup := tierformat.ParseBackup(o.Name)
+		name, _ := strings.CutPrefix(file, store.ManifestsDir+"/")
+		if n, ok := tierformat.ParseName(name); ok && inBackup && n.Suffix == tierformat.ManifestSuffix {
+			c := base{strings.TrimSuffix(o.Name, name), n, n.Seq + 1}
+			if stamp.Generation >= last.Generation { // it shows which of the earlier histories the cluster continues
+				c.sure = max(c.sure, last.Seq)
+			}
+			b.copies[n.ID] = append(b.copies[n.ID], c)
+		}
+	}
+	return b, err
+}
+
+// Manifest returns what a key holds. It downloads the objects that no other manifest lists, for their leader epochs,
+// and dates them as the newest in the key, so that none expires early.
+func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.Key) (tierformat.Manifest, error) {
+	lost, _ := tierformat.ParseName(k.Manifest)
+	p := &partition{bucket: b.bucket, id: id, key: k, limit: lost.Seq, sizes: map[string]int64{},
+		indexed: map[tierformat.Name]*piece{}}
+	bases, err := p.list(ctx)
+	if err != nil {
+		return tierformat.Manifest{}, err
+	}
+	bases = append(bases, b.copies[id]...)
+	slices.SortStableFunc(bases, func(a, b base) int {
+		return cmp.Or(prefer(a.name == lost, b.name == lost), cmp.Compare(b.sure, a.sure),
+			cmp.Compare(b.name.Seq, a.name.Seq))
+	})
+	tried := map[tierformat.Name]bool{}
+	for _, c := range bases {
+		if tried[c.name] || len(tried) == basesMax {
+			continue
+		}
+		known, err := tierformat.LoadNamed(ctx, b.bucket, c.prefix, c.name.String())
+		if IsLoss(err) {
+			continue
+		}
+		if err != nil {
+			return known, err
+		}
+		tried[c.name] = true
+		m, err := p.build(ctx, known, c.sure)
+		if !errors.Is(err, errMismatch) && !errors.As(err, new(Hole)) {
+			return m, err
+		}
+	}
+	return p.build(ctx, tierformat.Manifest{}, 0)
+}
+
+// prefer sorts the one first for which something holds.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}

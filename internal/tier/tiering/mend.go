@@ -1,0 +1,58 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"sekali/internal/tier/rebuild"
+	"sekali/internal/tier/tierformat"
+	"sekali/plog"
+)
+
+// mendManifests rebuilds the manifests that some request has found missing or damaged.
+func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
+	mender := s.core.Mender()
+	for _, id := range watcher.Take() {
+		topic := s.c.Store.Catalog().ByID[id.Topic]
+		if topic == nil {
+			continue
+		}
+		if lost, err := mender.Mend(s.ctx, id); err != nil {
+			watcher.Suspect(id)
+			first = cmp.Or(first, s.explainMend(topic.Name, id, err))
+		} else if lost != "" {
+			s.c.Log.Warn("a manifest in the bucket was missing or damaged, and has been rebuilt", "topic", topic.Name,
+				"partition", id.Partition, "object", lost)
+		}
+	}
+	return first
+}
+
+// explainMend advises a trim only where that takes no record that the bucket or this node's disk still has.
+func (s *Service) explainMend(topic string, id tierformat.ID, err error) error {
+	err = fmt.Errorf("the manifest of %s-%d cannot be rebuilt: %w", topic, id.Partition, err)
+	var hole rebuild.Hole
+	if !errors.As(err, &hole) {
+		return err
+	}
+	err = fmt.Errorf("%w. Put the objects back below %s from the store's versions or a copy", err, id.Prefix())
+	key, _ := s.meta.Key(id)
+	if l := s.localLog(id); l != nil && hole.From == key.Start && hole.Next <= l.Offsets().Start {
+		err = fmt.Errorf("%w. If they are gone for good; run: sekali topic trim %s --partition %d --before %d", err, topic,
+			id.Partition, hole.Next)
+	}
+	return err
+}
+
+// localLog returns this node's replica of a partition, or nil unless it has one that is online.
+func (s *Service) localLog(id tierformat.ID) *plog.Log {
+	t := s.c.Store.Catalog().ByID[id.Topic]
+	if t == nil || int(id.Partition) >= len(t.Partitions) {
+		return nil
+	}
+	if l := t.Partitions[id.Partition]; l != nil && l.Err() == nil {
+		return l
+	}
+	return nil
+}
