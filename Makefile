@@ -157,7 +157,7 @@ cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node
 	$(GO) run ./fuzz/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
 
 cluster-full: build ## three daemons whose disks fill, on ext4 and xfs, with restarts (as root)
-	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
+	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
 		-args -sekali '$(CURDIR)/sekali' -filled-by "$$released"
 
 power: build ## CUTS power cuts under a busy daemon on ext4 and xfs, each followed by a check of every record (as root)
