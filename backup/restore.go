@@ -10,8 +10,8 @@ import (
 	"path"
 
 	"sekali/internal/blob"
-	"sekali/internal/tier/stored"
 	"sekali/internal/retention"
+	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

@@ -248,7 +248,8 @@ func (st *Live) Follow(state *meta.State) {
 	st.FollowGroups()
 	changed := st.readPolicy(state)
 	stored := [2]map[string]string{st.store.BrokerConfig(""), st.store.BrokerConfig(st.NodeName())}
-	if was := st.followed.Load(); !changed && was != nil && maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
+	if was := st.followed.Load(); !changed && was != nil &&
+		maps.Equal(was[0], stored[0]) && maps.Equal(was[1], stored[1]) {
 		return
 	}
 	st.mu.Lock()
