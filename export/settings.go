@@ -9,16 +9,35 @@ import (
 	"sekali/internal/kraft"
 	"sekali/internal/retention"
 	"sekali/internal/vfs"
+	"sekali/meta"
 	"sekali/store"
 )
 
 // settingsOf returns what Kafka must be told about a topic: its own settings but those of message ids, and the
-// defaults stored at run time that decide how long its records are kept.
+// stored defaults that decide how long its records are kept.
 func (s *source) settingsOf(t store.TopicInfo) map[string]string {
-	set := keepingDefaults(s.servers, s.node)
+	set := map[string]string{}
+	maps.Copy(set, s.recorded)
+	maps.Copy(set, keepingDefaults(s.servers, s.node))
 	maps.Copy(set, t.Set)
 	maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, store.IDSettingPrefix) })
 	maps.DeleteFunc(set, isTierSetting)
+	return set
+}
+
+// recordedDefaults returns, by the names of topic settings, the recorded defaults that keep what Kafka's built-in ones
+// would delete.
+func recordedDefaults(state *meta.State) map[string]string {
+	var policy retention.Policy
+	if it, ok := state.Get(retention.PolicyKey); ok {
+		policy = retention.Decode(it.Value)
+	}
+	set := map[string]string{}
+	for _, s := range retention.Settings {
+		if v, ok := policy[s.Name]; ok && s.Topic != "" && s.KeepsLess(store.TopicConfig{}.Value(s.Topic), v) {
+			set[s.Topic] = v
+		}
+	}
 	return set
 }
 

@@ -6,6 +6,7 @@ import (
 
 	kt "sekali/internal/kraft/krafttest"
 	"sekali/internal/vfs"
+	"sekali/meta"
 	"sekali/store"
 )
 
@@ -28,6 +29,16 @@ func TestMissingSettings(t *testing.T) {
 	}
 	const flags = " --config cleanup.policy=compact,delete --config compression.type=lz4 --config retention.ms=-1"
 	if got := configFlags(src.settingsOf(src.topics[0])); got != flags {
+		t.Errorf("flags %q", got)
+	}
+}
+
+func TestExportNamesTheRecordedRetention(t *testing.T) {
+	policy := `{"log.retention.ms":"-1","log.retention.bytes":"5","log.cleanup.policy":"compact"}`
+	state := (&meta.State{}).With(meta.Change{Rev: 1, Ops: []meta.Op{{Key: "policy", Value: []byte(policy)}}})
+	src := &source{recorded: recordedDefaults(state)}
+	const flags = " --config cleanup.policy=compact --config retention.ms=-1"
+	if got := configFlags(src.settingsOf(store.TopicInfo{})); got != flags {
 		t.Errorf("flags %q", got)
 	}
 }

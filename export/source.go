@@ -29,6 +29,7 @@ type source struct {
 	dir           string
 	topics        []store.TopicInfo
 	servers       map[string]map[string]string // run-time settings by node
+	recorded      map[string]string            // see recordedDefaults
 	groups        map[string]map[string]string // settings by group
 	node          int32
 	starts, marks store.Offsets
@@ -68,7 +69,7 @@ func openSource(o *Options) (*source, error) {
 	if err == nil {
 		s.topics, s.servers, err = store.ReadCatalog(state)
 		s.node = nodeOf(s.fs, s.dir)
-		s.gaps = store.Adopted(state)
+		s.gaps, s.recorded = store.Adopted(state), recordedDefaults(state)
 	}
 	if err == nil {
 		s.groups, err = store.ReadGroupSettings(state)

@@ -44,6 +44,10 @@ func TestARestoreKeepsTheRetentionUntilTheDefaultIsAccepted(t *testing.T) {
 			}
 		}
 	}, "listeners=PLAINTEXT://127.0.0.1:0", "log.retention.ms=-1")
+	if _, out, _ := command("", append([]string{"serve", "--print-config"}, serve...)...); !strings.Contains(out,
+		"# recorded in the data directory\nlog.retention.ms=-1\n") {
+		t.Errorf("the printed settings would shorten the retention:\n%s", out)
+	}
 	x := &tools{t, startDaemon(t, serve...)}
 	defer x.d.stop(t)
 	held := func() {

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/config"
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -93,6 +94,7 @@ func effective(c *config.Resolved) ([]printedSetting, error) {
 	replicas := defaultReplicas(c, state)
 	for i, s := range all {
 		all[i].workOut(c, replicas)
+		all[i].hold(state)
 		if written, secret := c.References.Written(s.Name); written != "" && s.Source == c.From[s.Name] {
 			all[i].Source += ", from " + strconv.Quote(written)
 			if secret {
@@ -121,6 +123,16 @@ func (s *printedSetting) workOut(c *config.Resolved, replicas int) {
 	case s.Name == "node.id" && namesCluster(c) && !c.NamesNode():
 		if _, err := store.ReadIdentity(vfs.OS(), c.Store.Dir); err != nil {
 			s.Value, s.Source, s.implied = "", "default: found at the first start", true
+		}
+	}
+}
+
+// hold replaces a default that keeps less than the recorded value. A file that named the default would order the loss.
+func (s *printedSetting) hold(state *meta.State) {
+	setting, guarded := retention.Named(s.Name)
+	if it, ok := state.Get(retention.PolicyKey); ok && guarded && s.Source == "default" {
+		if value, ok := retention.Decode(it.Value)[s.Name]; ok && setting.KeepsLess(s.Value, value) {
+			s.Value, s.Source = value, "recorded in the data directory"
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"encoding/json"
 	"maps"
 	"math"
 	"slices"
@@ -107,6 +108,14 @@ type Policy map[string]string
 // Unknown stands for the policy of data whose own was not recorded. It lets nothing expire.
 func Unknown() Policy {
 	return Policy{"log.retention.ms": "-1", "offsets.retention.minutes": strconv.Itoa(math.MaxInt32)}
+}
+
+// Decode reads the value of PolicyKey. What cannot be read is Unknown.
+func Decode(value []byte) (p Policy) {
+	if json.Unmarshal(value, &p) != nil {
+		return Unknown()
+	}
+	return p
 }
 
 // Wish is the policy that the settings of one node ask for. A node that has told nothing has no Values.

@@ -231,6 +231,10 @@ func (s *Handlers) deleteRecords(mirror, topic string, partition int32, offset i
 		if err := s.core.Tier().DeleteBefore(t, l, offset); err != nil {
 			return 0, api.CodeOf(err)
 		}
+		if mirror == "" { // a mirror follows its source's retention, and shortens its journal all the time
+			s.log.Info("records deleted by request", "topic", topic, "partition", partition, "first_offset", at.Start,
+				"last_offset", offset-1)
+		}
 	}
 	return plog.Tiered(l).LogStart(), 0
 }

@@ -99,9 +99,7 @@ func (st *Live) readPolicy(state *meta.State) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if it, ok := state.Get(retention.PolicyKey); ok && it.Rev > p.rev { // a view may be behind this node's own write
-		if p.recorded, p.rev = nil, it.Rev; json.Unmarshal(it.Value, &p.recorded) != nil {
-			p.recorded = retention.Unknown()
-		}
+		p.recorded, p.rev = retention.Decode(it.Value), it.Rev
 	}
 	was := p.inForce
 	p.wishes = st.wishesIn(state)
