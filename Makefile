@@ -144,7 +144,7 @@ cluster-heal: build ## five daemons under load; two are destroyed in turn, and t
 cluster-upgrade: build ## from the latest release and back under load, with kills; or SEKALI_RELEASED=FILE for its daemon
 	released=$$(./packaging/released.sh) && $(GO) test -count=1 -timeout 20m -v ./fuzz/cluster -run '^TestUpgrade' \
 		-args -sekali '$(CURDIR)/sekali' -released "$$released"
-	released=$$(./packaging/released.sh) && $(GO) test -count=1 -v ./cmd/sekali -run '^TestHTTPRepeats' \
+	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -v ./cmd/sekali -run '^TestHTTPRepeats' \
 		-args -http-released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
