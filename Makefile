@@ -109,7 +109,7 @@ tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violatio
 	$(GO) test ./fuzz/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
 
 .PHONY: mirror-model
-mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M14
+mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M15
 	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300
 	$(GO) test ./fuzz/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
 	$(GO) test ./internal/mirror/policy -count=1 -run TestCanary -args -plants
@@ -156,6 +156,12 @@ cluster-damage: ROUNDS = $(if $(SEED),1,300)
 cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node's files harmed, with the table; or SEED=7
 	$(GO) run ./fuzz/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
 
+.PHONY: mistakes
+mistakes: ROUNDS = $(if $(SEED),1,300)
+mistakes: REF =
+mistakes: ## ROUNDS mistakes of an operator who then runs all advice, with the table; or SEED=7, or REF=COMMIT's daemon
+	CGO_ENABLED=0 $(GO) run -trimpath ./fuzz/mistakes -rounds $(ROUNDS) -seed $(or $(SEED),1) -ref '$(REF)' $(ARGS)
+
 cluster-full: build ## three daemons whose disks fill, on ext4 and xfs, with restarts (as root)
 	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
 		-args -sekali '$(CURDIR)/sekali' -filled-by "$$released"
@@ -182,7 +188,7 @@ compat-cluster: build ## clients, Kafka Streams and Kafka Connect on three nodes
 	./compat/ecosystem/run.sh connect-cluster
 
 .PHONY: compat-mirror compat-mirror-part
-compat-mirror: build ## switches and 20 promotions each from Apache Kafka and sekali, through kills; or ARGS='-run ^sekali/'
+compat-mirror: build ## switches and promotions from Apache Kafka and sekali, through kills and late markers; or ARGS='-run ^sekali/'
 	./compat/mirror/run.sh $(ARGS)
 
 compat-mirror-part: build ## a part of that: one promotion from three sekali nodes to three, without Java

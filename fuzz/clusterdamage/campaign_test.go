@@ -8,19 +8,15 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 
-	"sekali/fuzz/internal/workload"
+	"sekali/fuzz/internal/campaign"
 )
 
 func TestSeedsRepeatAndCoverEveryHarm(t *testing.T) {
-	plans, err := choosePlans(1, *rounds, "")
-	if err != nil {
-		t.Fatal(err)
-	}
 	covered := map[string]bool{}
-	for _, p := range plans {
+	for seed := range uint64(campaign.Rounds) {
+		p := newPlan(seed + 1)
 		if covered[p.target.name+string(p.harm)] = true; !reflect.DeepEqual(p, newPlan(p.seed)) {
 			t.Errorf("seed %d has two plans", p.seed)
 		}
@@ -36,12 +32,13 @@ func TestSeedsRepeatAndCoverEveryHarm(t *testing.T) {
 
 func TestHarmHitsWrittenBytesOfItsTarget(t *testing.T) {
 	written := bytes.Repeat([]byte("batch"), 100)
-	now, then := append(bytes.Clone(written), zeros[:]...), append([]byte("batch"), zeros[:]...)
+	zeros := make([]byte, 64<<10)
+	now, then := append(bytes.Clone(written), zeros...), append([]byte("batch"), zeros...)
 	for seed := range uint64(40) {
 		h, dir, old := harms[seed%4], t.TempDir(), filepath.Join(t.TempDir(), "old")
 		full, active := filepath.Join(dir, "t-0", "00.log"), filepath.Join(dir, "t-0", "10.log")
 		if err := errors.Join(os.Mkdir(filepath.Dir(full), 0o700), os.WriteFile(full, written, 0o600),
-			os.WriteFile(active, then, 0o600), copyTree(old, dir), os.WriteFile(active, now, 0o600)); err != nil {
+			os.WriteFile(active, then, 0o600), campaign.CopyTree(old, dir), os.WriteFile(active, now, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		did, err := inflict(rand.New(rand.NewPCG(seed, 0)), h, "active segment", dir, old)
@@ -58,40 +55,6 @@ func TestHarmHitsWrittenBytesOfItsTarget(t *testing.T) {
 			missing: errors.Is(err, os.ErrNotExist), earlier: bytes.Equal(got, then),
 		}[h] {
 			t.Errorf("%s: %d bytes are left, %d bits differ: %v", did, len(got), flipped, err)
-		}
-	}
-}
-
-var messages = map[string]string{
-	"sekali: /d/sekali.quorum/member/snap/db is damaged; remove /d/sekali.quorum.": moveAside + "sekali.quorum",
-	"sekali: sekali.cluster is damaged: remove sekali.cluster, or empty it":        moveAside + "sekali.cluster",
-	"sekali: etcd: EOF; start this node again. If that fails, move /d aside":       moveAside + everything,
-	"sekali: /d/sekali.replicas is damaged\nRun `sekali check --repair /d`":        repair,
-	"sekali: the data directory is an old copy. Empty the data directory":          moveAside + everything,
-	"sekali: /d/sekali.format is damaged":                                          "",
-	"sekali: unexpected EOF; run sekali check --repair":                            "",
-	"sekali: /d/sekali.format is damaged; remove /d/../other/file":                 "",
-}
-
-func TestAdvice(t *testing.T) {
-	for message, want := range messages {
-		log := "sekali: remove sekali.meta\ntime=1 msg=starting\n" + message + "\n"
-		got, err := advised(lastMessage(log), "/d", []string{startAgain})
-		if got != want || (err != nil) != (want == "") {
-			t.Errorf("%q: got %q, %v; want %q", message, got, err, want)
-		}
-	}
-}
-
-func TestSummaryCountsTheWorstFailure(t *testing.T) {
-	p := plan{target: targets[1], harm: bit}
-	got := summary([]result{{plan: p}, {plan: p, steps: []string{repair}},
-		{plan: p, err: errors.Join(errStuck, workload.ErrLost)}, {plan: p, err: errors.New("no ports")}})
-	for _, want := range []string{
-		"| FAIL: lost | FAIL: not set up |\n", "| sealed segment | bit | 1 | 1 | 1 | 1 |\n", "2 of 4 rounds", "--repair (1)",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is not in:\n%s", want, got)
 		}
 	}
 }

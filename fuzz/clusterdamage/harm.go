@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"math"
 	"math/rand/v2"
@@ -15,6 +14,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"sekali/fuzz/internal/campaign"
 )
 
 type harm string
@@ -112,7 +113,7 @@ func (h harm) apply(rng *rand.Rand, path, old string) (string, error) {
 	}
 	at := position(rng, data)
 	if h == truncation {
-		at = pick(rng, at, at, at, at-at%4096, 0)
+		at = campaign.Pick(rng, at, at, at, at-at%4096, 0)
 		return fmt.Sprintf("cut to %d of %d written bytes", at, len(data)), os.Truncate(path, int64(at))
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -130,13 +131,14 @@ func position(rng *rand.Rand, data []byte) int {
 	const span = 16
 	var used []int
 	for at := 0; at < len(data); at += span {
-		if !allZero(data[at:min(at+span, len(data))]) {
+		if len(bytes.Trim(data[at:min(at+span, len(data))], "\x00")) > 0 {
 			used = append(used, at)
 		}
 	}
 	share := rng.Float64()
 	anywhere, near := int(share*float64(len(used))), int(math.Pow(float64(len(used)), share))-1
-	return min(used[pick(rng, anywhere, anywhere, len(used)-1-near, len(used)-1-near, near)]+rng.IntN(span), len(data)-1)
+	at := used[campaign.Pick(rng, anywhere, anywhere, len(used)-1-near, len(used)-1-near, near)]
+	return min(at+rng.IntN(span), len(data)-1)
 }
 
 func putBack(path, old string) error {
@@ -153,50 +155,5 @@ func putBack(path, old string) error {
 			return cmp.Or(err, errNoEffect)
 		}
 	}
-	return errors.Join(os.RemoveAll(path), copyTree(path, old))
-}
-
-var zeros [64 << 10]byte
-
-func allZero(b []byte) bool { return bytes.Equal(b, zeros[:len(b)]) }
-
-// copyTree copies a file or a directory. Zeros become holes: most of a node's bytes are space that it set aside.
-func copyTree(to, from string) error {
-	buf := make([]byte, len(zeros))
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir():
-			return os.MkdirAll(to+path[len(from):], 0o700)
-		case !d.Type().IsRegular():
-			return nil
-		}
-		return copyFile(to+path[len(from):], path, buf)
-	})
-}
-
-func copyFile(to, from string, buf []byte) (err error) {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, in.Close()) }()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	for size := int64(0); ; {
-		n, err := in.Read(buf)
-		if errors.Is(err, io.EOF) {
-			return out.Truncate(size)
-		}
-		if err == nil && !allZero(buf[:n]) {
-			_, err = out.WriteAt(buf[:n], size)
-		}
-		if size += int64(n); err != nil {
-			return err
-		}
-	}
+	return errors.Join(os.RemoveAll(path), campaign.CopyTree(path, old))
 }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"sekali/fuzz/internal/campaign"
 	"sekali/internal/localcluster"
 )
 
@@ -32,8 +33,6 @@ type start struct {
 	node  int
 }
 
-func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
-
 func newPlan(seed uint64) plan {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var weighted []target
@@ -45,26 +44,29 @@ func newPlan(seed uint64) plan {
 	// The stored high watermarks lag by up to 2 s, so the longer times let them move.
 	const short, long = 300 * time.Millisecond, 2500 * time.Millisecond
 	p := plan{
-		seed: seed, target: pick(rng, weighted...), harm: pick(rng, bit, bit, truncation, missing, earlier),
+		seed: seed, target: campaign.Pick(rng, weighted...),
+		harm:   campaign.Pick(rng, bit, bit, truncation, missing, earlier),
 		victim: rng.IntN(localcluster.Size), killAll: rng.IntN(4) > 0, large: rng.IntN(2) == 0,
-		before: pick(rng, short, long), after: pick(rng, 0, short, long), restart: rng.IntN(5) == 0,
-		burst: 3 + rng.IntN(10), leadsFirst: rng.IntN(2) == 0, leadsLast: rng.IntN(3) > 0,
+		before: campaign.Pick(rng, short, long), after: campaign.Pick(rng, 0, short, long),
+		restart: rng.IntN(5) == 0,
+		burst:   3 + rng.IntN(10), leadsFirst: rng.IntN(2) == 0, leadsLast: rng.IntN(3) > 0,
 	}
 	if p.target.directory {
-		p.harm = pick(rng, missing, earlier, earlier, earlier)
+		p.harm = campaign.Pick(rng, missing, earlier, earlier, earlier)
 	}
 	if *recent {
 		p.target, p.harm, p.killAll = target{name: activeSegment}, bit, true
 	}
 	p.large = p.large || p.target.name == sealedSegment
 	if !p.killAll {
-		p.starts = []start{{pick(rng, 0, short, long), p.victim}}
+		p.starts = []start{{campaign.Pick(rng, 0, short, long), p.victim}}
 		return p
 	}
 	// In a long pause before the last start, two nodes decide without the third.
 	order := rng.Perm(localcluster.Size)
 	p.starts = []start{
-		{0, order[0]}, {pick(rng, 0, short, time.Second), order[1]}, {pick(rng, 0, short, long, long, 2*long), order[2]},
+		{0, order[0]}, {campaign.Pick(rng, 0, short, time.Second), order[1]},
+		{campaign.Pick(rng, 0, short, long, long, 2*long), order[2]},
 	}
 	return p
 }

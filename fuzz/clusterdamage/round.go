@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/fuzz/internal/campaign"
 	"sekali/fuzz/internal/workload"
 	"sekali/internal/localcluster"
 )
@@ -26,198 +25,105 @@ var settings = slices.Concat(workload.Settings, []string{
 })
 
 const (
-	pace      = 400 * time.Millisecond // of the clients between bursts; most of a round's CPU time goes by it
-	pollEvery = 200 * time.Millisecond
+	pace = 400 * time.Millisecond // of the clients between bursts; most of a round's CPU time goes by it
 	// segmentBatches are enough large batches to fill a segment.
 	segmentBatches = 21
 )
 
 // round is one plan on a cluster of its own.
 type round struct {
-	result
-	dir      string
-	cluster  *localcluster.Cluster
-	load     *workload.Workload
-	harmed   *localcluster.Node // nil before the harm
-	verified bool               // every record has been looked for
-	journal  string             // what was done when, to be read beside the nodes' logs
+	*campaign.Round
+	plan
 }
 
-// play runs a round in dir, which it removes unless the round fails.
-func play(ctx context.Context, dir string, p plan) result {
-	r, began := &round{result: result{plan: p}, dir: dir}, time.Now()
-	r.err = r.run(ctx)
-	if r.load != nil {
-		if r.err != nil && !r.verified { // whatever went wrong, a loss is the greater news
-			last, cancel := context.WithTimeout(ctx, *patience/6)
-			r.err = errors.Join(r.err, r.load.Verify(last))
-			cancel()
-		}
-		r.load.Close()
-		r.records = r.load.Acknowledged()
+func steps(played *campaign.Round, p plan) []campaign.Step {
+	r := &round{played, p}
+	r.Row = row(p.target, p.harm)
+	return []campaign.Step{
+		{Name: "found the cluster", Do: r.found, Failure: campaign.ErrSetup},
+		{Name: "copy the victim's directory", Do: r.copyEarlier, Failure: campaign.ErrSetup},
+		{Name: "write on", Do: r.writeOn, Failure: campaign.ErrSetup},
+		{Name: "move records to the bucket", Do: r.awaitTiered, Failure: campaign.ErrSetup},
+		{Name: "kill and harm", Do: r.strike, Failure: campaign.ErrSetup},
+		{Name: "start", Do: r.start, Failure: campaign.ErrSetup},
+		{Name: "recover", Do: r.Settle, Failure: campaign.ErrStuck},
+		{Name: "move the leaders", Do: r.moveLeadersLast, Failure: campaign.ErrStuck},
+		{Name: "read everything", Do: r.Read, Failure: campaign.ErrStuck},
+		{Name: "compare the replicas", Do: r.compareReplicas, Failure: campaign.ErrDiffer},
+		{Name: "end with nothing due", Do: r.awaitTiered, Failure: campaign.ErrStuck},
+		{Name: "end healthy", Do: r.AwaitHealthy, Failure: campaign.ErrStuck},
+		{Name: "stop and check", Do: r.Check, Failure: campaign.ErrCheck},
 	}
-	if r.cluster != nil {
-		r.err = errors.Join(r.err, as(errExit, r.cluster.Close()), r.traces())
-	}
-	if r.took = time.Since(began); r.err == nil && !*keep {
-		r.err = os.RemoveAll(dir)
-	} else {
-		r.err = errors.Join(r.err, os.WriteFile(filepath.Join(dir, "round.log"), []byte(r.journal+r.String()), 0o600))
-	}
-	return r.result
-}
-
-func (r *round) note(format string, args ...any) {
-	r.journal += time.Now().Format("time=2006-01-02T15:04:05.000Z07:00 ") + fmt.Sprintf(format, args...) + "\n"
-}
-
-func (r *round) run(ctx context.Context) error {
-	for _, step := range []struct {
-		name    string
-		do      func(context.Context) error
-		failure error
-	}{
-		{"found the cluster", r.found, errSetup},
-		{"copy the victim's directory", r.copyEarlier, errSetup},
-		{"write on", r.writeOn, errSetup},
-		{"move records to the bucket", r.awaitTiered, errSetup},
-		{"kill and harm", r.strike, errSetup},
-		{"start", r.start, errSetup},
-		{"recover", r.settle, errStuck},
-		{"move the leaders", func(ctx context.Context) error { return r.moveLeaders(ctx, r.leadsLast) }, errStuck},
-		{"read everything", r.read, errStuck},
-		{"compare the replicas", func(ctx context.Context) error { return r.await(ctx, r.load.CompareReplicas) }, errDiffer},
-		{"end with nothing due", r.awaitTiered, errStuck},
-		{"end healthy", r.awaitHealthy, errStuck},
-		{"stop and check", r.check, errCheck},
-	} {
-		r.note("%s", step.name)
-		ctx, cancel := context.WithTimeout(ctx, *patience)
-		err := step.do(ctx)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("%s: %w", step.name, as(step.failure, err))
-		}
-	}
-	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// await repeats try until it succeeds, and looks after the nodes that exit meanwhile.
-func (r *round) await(ctx context.Context, try func() error) error {
-	var last error
-	for {
-		if err := r.tend(ctx); err != nil {
-			return err
-		}
-		err := try()
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		if sleep(ctx, pollEvery) != nil {
-			return last
-		}
-	}
-}
-
-func (r *round) awaitHealthy(ctx context.Context) error {
-	return r.await(ctx, func() error { return r.cluster.Healthy(ctx) })
-}
-
-// settle waits until the cluster is healthy and serves every client.
-func (r *round) settle(ctx context.Context) error {
-	progress := r.load.Progress()
-	if err := r.awaitHealthy(ctx); err != nil {
-		return err
-	}
-	return r.await(ctx, progress)
 }
 
 func (r *round) found(ctx context.Context) (err error) {
-	if err := os.Mkdir(r.dir, 0o700); err != nil {
-		return err
-	}
-	program := localcluster.Sekali(*binary, slices.Concat(settings, r.tierSettings())...)
-	if r.cluster, err = localcluster.Start(ctx, r.dir, program); err != nil {
+	program := localcluster.Sekali(r.Daemon, slices.Concat(settings, r.tierSettings())...)
+	if r.Cluster, err = localcluster.Start(ctx, r.Dir, program); err != nil {
 		return err
 	}
 	load := workload.Config{Large: r.large, Pace: pace, Tiered: *tiered}
-	if r.load, err = workload.Start(ctx, r.cluster, load); err != nil {
+	if r.Load, err = workload.Start(ctx, r.Cluster, load); err != nil {
 		return err
 	}
-	return errors.Join(r.settle(ctx), r.moveLeaders(ctx, r.leadsFirst), sleep(ctx, r.before))
+	return errors.Join(r.Settle(ctx), r.moveLeaders(ctx, r.leadsFirst), campaign.Sleep(ctx, r.before))
 }
 
-func (r *round) earlierCopy() string { return filepath.Join(r.dir, "earlier") }
+func (r *round) earlierCopy() string { return filepath.Join(r.Dir, "earlier") }
 
 // copyEarlier copies the victim's directory as a snapshot of its volume would.
 func (r *round) copyEarlier(ctx context.Context) error {
 	if r.harm != earlier {
 		return nil
 	}
-	n := r.cluster.Nodes[r.victim]
-	return errors.Join(n.Pause(), r.await(ctx, func() error { // a rename that was under way fails the first attempt
-		return errors.Join(os.RemoveAll(r.earlierCopy()), copyTree(r.earlierCopy(), n.Dir))
-	}), n.Resume())
+	return r.Snapshot(ctx, r.Cluster.Nodes[r.victim], r.earlierCopy())
 }
 
 // writeOn makes the earlier state an outdated one, in records and in metadata.
 func (r *round) writeOn(ctx context.Context) error {
-	if n := r.cluster.Nodes[r.victim]; r.restart {
-		if err := errors.Join(n.Stop(ctx), n.Start(), r.settle(ctx), r.cluster.Rebalance(ctx)); err != nil {
+	if n := r.Cluster.Nodes[r.victim]; r.restart {
+		if err := errors.Join(n.Stop(ctx), n.Start(), r.Settle(ctx), r.Cluster.Rebalance(ctx)); err != nil {
 			return err
 		}
 	}
 	if r.target.name == sealedSegment {
-		if err := r.load.Burst(ctx, segmentBatches); err != nil {
+		if err := r.Load.Burst(ctx, segmentBatches); err != nil {
 			return err
 		}
 	}
-	return errors.Join(r.load.AddTopic(ctx, "late"), sleep(ctx, r.after), r.awaitHealthy(ctx))
+	return errors.Join(r.Load.AddTopic(ctx, "late"), campaign.Sleep(ctx, r.after), r.AwaitHealthy(ctx))
 }
 
 func (r *round) strike(ctx context.Context) (err error) {
-	n := r.cluster.Nodes[r.victim]
+	n := r.Cluster.Nodes[r.victim]
 	kill := n.Kill
 	if r.killAll {
-		kill = r.cluster.KillAll
+		kill = r.Cluster.KillAll
 	}
-	if err := errors.Join(r.load.Burst(ctx, r.burst), kill()); err != nil {
+	if err := errors.Join(r.Load.Burst(ctx, r.burst), kill()); err != nil {
 		return err
 	}
 	if *recent {
-		r.did = "flipped a bit in recent batches on every node"
-		return damageRecent(r.cluster)
+		r.Did = "flipped a bit in recent batches on every node"
+		return damageRecent(r.Cluster)
 	}
 	rng := rand.New(rand.NewPCG(r.seed, 1))
 	// If no file of the target has content yet, or has changed, another target takes its place.
 	for _, r.target = range slices.Concat([]target{r.target}, targets) {
-		if r.did, err = inflict(rng, r.harm, r.target.name, n.Dir, r.earlierCopy()); !errors.Is(err, errNoEffect) {
+		if r.Did, err = inflict(rng, r.harm, r.target.name, n.Dir, r.earlierCopy()); !errors.Is(err, errNoEffect) {
 			break
 		}
 	}
-	r.harmed = n
-	r.note("%s", r.did)
+	r.Harmed, r.Row = n, row(r.target, r.harm)
+	r.Note("%s", r.Did)
 	return err
 }
 
 func (r *round) start(ctx context.Context) error {
 	for _, s := range r.starts {
-		if err := errors.Join(sleep(ctx, s.pause), r.cluster.Nodes[s.node].Start()); err != nil {
+		if err := errors.Join(campaign.Sleep(ctx, s.pause), r.Cluster.Nodes[s.node].Start()); err != nil {
 			return err
 		}
-		r.note("started node %d", s.node+1)
+		r.Note("started node %d", s.node+1)
 	}
 	return nil
 }
@@ -227,15 +133,15 @@ func (r *round) moveLeaders(ctx context.Context, planned bool) error {
 	if !planned {
 		return nil
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.cluster.Addrs()...), kgo.DisableClientMetrics())
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.Cluster.Addrs()...), kgo.DisableClientMetrics())
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	admin, id := kadm.NewClient(client), int32(r.victim+1)
 	replicas := []int32{id, id%localcluster.Size + 1, (id+1)%localcluster.Size + 1}
-	err = r.await(ctx, func() error {
-		m, err := r.cluster.Nodes[r.victim].Metadata(ctx)
+	err = r.Await(ctx, func() error {
+		m, err := r.Cluster.Nodes[r.victim].Metadata(ctx)
 		if err != nil {
 			return err
 		}
@@ -260,26 +166,11 @@ func (r *round) moveLeaders(ctx context.Context, planned bool) error {
 	if err != nil {
 		return err
 	}
-	return r.settle(ctx)
+	return r.Settle(ctx)
 }
 
-func (r *round) read(ctx context.Context) error {
-	err := r.load.Finish(ctx)
-	r.verified = ctx.Err() == nil
-	return err
-}
+func (r *round) moveLeadersLast(ctx context.Context) error { return r.moveLeaders(ctx, r.leadsLast) }
 
-// check requires that every node stops in order and leaves a sound directory.
-func (r *round) check(ctx context.Context) error {
-	for _, n := range r.cluster.Nodes {
-		if err := n.Stop(ctx); err != nil {
-			return err
-		}
-	}
-	for _, n := range r.cluster.Nodes {
-		if out, err := exec.CommandContext(ctx, *binary, "check", n.Dir).CombinedOutput(); err != nil {
-			return fmt.Errorf("node %d: %w\n%s", n.ID, err, out)
-		}
-	}
-	return nil
+func (r *round) compareReplicas(ctx context.Context) error {
+	return r.Await(ctx, r.Load.CompareReplicas)
 }

@@ -14,20 +14,29 @@ import (
 
 // Status is what `sekali cluster status` shows. It fails only if no node sends a report, as none of Kafka does.
 func (c *Cluster) Status(ctx context.Context) (*status.Status, error) {
+	reports, failures, err := c.Reports(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	return status.Merge(reports, failures), nil
+}
+
+// Reports asks every node, for extra such as status.WithTier too, and says why some sent none. It fails if all did.
+func (c *Cluster) Reports(ctx context.Context, extra string) ([]*status.Report, map[int32]error, error) {
 	var reports []*status.Report
 	var all error
 	failures := map[int32]error{}
 	for _, n := range c.Nodes {
-		if r, err := n.report(ctx); err != nil {
+		if r, err := n.report(ctx, extra); err != nil {
 			failures[n.ID], all = err, errors.Join(all, err)
 		} else {
 			reports = append(reports, r)
 		}
 	}
 	if len(reports) == 0 {
-		return nil, all
+		return nil, nil, all
 	}
-	return status.Merge(reports, failures), nil
+	return reports, failures, nil
 }
 
 // Healthy is nil if the status is healthy now, and otherwise lists its problems.
@@ -40,12 +49,12 @@ func (c *Cluster) Healthy(ctx context.Context) error {
 		s.Unhealthy[:min(len(s.Unhealthy), 3)])
 }
 
-func (n *Node) report(ctx context.Context) (*status.Report, error) {
+func (n *Node) report(ctx context.Context, extra string) (*status.Report, error) {
 	if !n.running() {
 		return nil, fmt.Errorf("node %d does not run", n.ID)
 	}
 	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.UnknownTags.Set(status.Tag, nil)
+	req.UnknownTags.Set(status.Tag, []byte(extra))
 	resp, err := Request[*kmsg.DescribeQuorumResponse](ctx, n, req)
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ import (
 const (
 	readerGroup     = "audit"
 	transactionalID = "payer"
+	orderSender     = "the sender of message ids"
 	smallValue      = 200
 	largeValue      = 10_000
 )
@@ -36,7 +37,7 @@ func (w *Workload) startClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.admin = kadm.NewClient(producer)
+	w.admin, w.member = kadm.NewClient(producer), consumer
 	listed, err := w.admin.ListTopics(ctx, marked.topic)
 	if err := cmp.Or(err, listed.Error()); err != nil {
 		return err
@@ -44,11 +45,15 @@ func (w *Workload) startClients(ctx context.Context) error {
 	for p := range int32(ledgerPartitions) {
 		w.loop(fmt.Sprint("the producer of ", partition{Ledger, p}), func(n int) error { return w.book(producer, p, n) })
 	}
-	w.loop("the sender of message ids", func(n int) error { return w.order(producer, n) })
+	w.loop(orderSender, func(n int) error { return w.order(producer, n) })
 	w.loop("the committer of offsets", w.bookmark)
 	w.loop("the transactional producer", (&payer{Workload: w, markedID: listed[marked.topic].ID}).transfer)
 	w.loop("the group's member", (&member{w, consumer, map[partition]*kgo.Record{}}).poll)
-	return nil
+	if !w.config.Full {
+		return nil
+	}
+	w.loop("the producer of balances", func(n int) error { return w.balance(producer, n) })
+	return w.startWorker(ctx)
 }
 
 // newRecord makes the ith record of a client's nth step. Keys are unique, and sort in the order of sending.
@@ -65,7 +70,7 @@ func (w *Workload) send(ctx context.Context, client *kgo.Client, records ...*kgo
 		if r.Err == nil {
 			w.history.acknowledge(r.Record)
 		} else if ctx.Err() == nil {
-			w.history.report(ErrRejected, "%s: %v", r.Record.Key, r.Err)
+			w.history.report(ErrRejected, "%s: %v", nameOf(r.Record), r.Err)
 		}
 	}
 	return results.FirstErr()
@@ -90,8 +95,25 @@ func (w *Workload) book(client *kgo.Client, p int32, n int) error {
 	return err
 }
 
+// accounts is how many keys Balances has beside those that are written once.
+const accounts = 3
+
+func newBalance(n int) *kgo.Record {
+	r := newRecord(partition{Balances, 0}, n, 0, smallValue)
+	r.Headers, r.Key = []kgo.RecordHeader{{Key: nameHeader, Value: r.Key}}, fmt.Append(nil, "account-", n%accounts)
+	return r
+}
+
+// balance writes a record that a later one will supersede, and one that compaction must keep.
+func (w *Workload) balance(client *kgo.Client, n int) error {
+	return w.send(w.alive, client, newBalance(n), newRecord(partition{Balances, 0}, n, 1, smallValue))
+}
+
 // AddTopic creates a topic and writes a few records to it, once. They are verified with all others.
-func (w *Workload) AddTopic(ctx context.Context, name string) error {
+func (w *Workload) AddTopic(ctx context.Context, name string) error { return w.Backfill(ctx, name, 0) }
+
+// Backfill is AddTopic with timestamps of this age.
+func (w *Workload) Backfill(ctx context.Context, name string, age time.Duration) error {
 	if err := w.create(ctx, name, 1, nil); err != nil {
 		return err
 	}
@@ -99,24 +121,44 @@ func (w *Workload) AddTopic(ctx context.Context, name string) error {
 	defer cancel()
 	client, err := w.newClient(ctx)
 	for n := 0; n < 3 && err == nil; n++ {
-		err = w.send(ctx, client, newRecord(partition{name, 0}, n, 0, smallValue))
+		r := newRecord(partition{name, 0}, n, 0, smallValue)
+		r.Timestamp = time.Now().Add(-age)
+		err = w.send(ctx, client, r)
 	}
 	return err
 }
 
+func message(n int) *kgo.Record {
+	r := newRecord(partition{Orders, int32(n % otherPartitions)}, n, 0, smallValue)
+	r.Headers = []kgo.RecordHeader{{Key: "message-id", Value: r.Key}}
+	return r
+}
+
 // order sends a new message, and then a recent and an old one again, the first of them to another partition.
 func (w *Workload) order(client *kgo.Client, n int) error {
-	message := func(n int) *kgo.Record {
-		r := newRecord(partition{Orders, int32(n % otherPartitions)}, n, 0, smallValue)
-		r.Headers = []kgo.RecordHeader{{Key: "message-id", Value: r.Key}}
-		return r
-	}
 	if err := w.send(w.alive, client, message(n)); err != nil {
 		return err
 	}
 	recent := message(max(0, n-2))
 	recent.Partition = (recent.Partition + 1) % otherPartitions
-	return client.ProduceSync(w.alive, recent, message(n/2)).FirstErr()
+	return client.ProduceSync(w.alive, w.history.owed(recent, message(n/2))...).FirstErr()
+}
+
+// RepeatIDs sends every acknowledged message again. The clients must run.
+func (w *Workload) RepeatIDs(ctx context.Context) error {
+	w.mu.Lock()
+	all := make([]*kgo.Record, w.next[orderSender])
+	w.mu.Unlock()
+	for n := range all {
+		all[n] = message(n)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client, err := w.newClient(ctx)
+	if err != nil {
+		return err
+	}
+	return client.ProduceSync(ctx, w.history.owed(all...)...).FirstErr()
 }
 
 // marked is the partition for which the groups without members commit.

@@ -54,7 +54,17 @@ type transaction struct {
 	mayCommit bool // a commit was requested
 }
 
-// history is all that the clients have sent and were told. Records go by their keys.
+// nameHeader names a record whose key is not unique.
+const nameHeader = "name"
+
+func nameOf(r *kgo.Record) string {
+	if len(r.Headers) > 0 && r.Headers[0].Key == nameHeader {
+		return string(r.Headers[0].Value)
+	}
+	return string(r.Key)
+}
+
+// history is all that the clients have sent and were told. Records go by their names.
 type history struct {
 	mu           sync.Mutex
 	sent         map[string]uint32 // the checksum of the value
@@ -62,6 +72,9 @@ type history struct {
 	seen         map[place]string // by an acknowledgement or a reader
 	committed    map[position]int64
 	transactions []*transaction
+	sharedKeys   map[string]string // of the records that compaction may remove
+	invoiced     map[string]bool   // the orders whose invoice has committed, or may have
+	excused      []Range
 
 	violations struct {
 		sync.Mutex
@@ -73,7 +86,7 @@ type history struct {
 
 func newHistory() *history {
 	h := &history{sent: map[string]uint32{}, acked: map[string]place{}, seen: map[place]string{},
-		committed: map[position]int64{}}
+		committed: map[position]int64{}, sharedKeys: map[string]string{}, invoiced: map[string]bool{}}
 	h.violations.first, h.violations.count, h.violations.known = map[error]string{}, map[error]int{}, map[string]bool{}
 	return h
 }
@@ -104,8 +117,21 @@ func (h *history) send(records []*kgo.Record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, r := range records {
-		h.sent[string(r.Key)] = crc32.ChecksumIEEE(r.Value)
+		name := nameOf(r)
+		if h.sent[name] = crc32.ChecksumIEEE(r.Value); name != string(r.Key) {
+			h.sharedKeys[name] = string(r.Key)
+		}
 	}
+}
+
+// owed returns those of the records that are acknowledged.
+func (h *history) owed(records ...*kgo.Record) []*kgo.Record {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.DeleteFunc(records, func(r *kgo.Record) bool {
+		_, acked := h.acked[nameOf(r)]
+		return !acked
+	})
 }
 
 func (h *history) begin(group string, records []*kgo.Record) *transaction {
@@ -122,7 +148,7 @@ func (h *history) acknowledge(records ...*kgo.Record) {
 	for _, r := range records {
 		h.see(r)
 		h.mu.Lock()
-		h.acked[string(r.Key)] = placeOf(r)
+		h.acked[nameOf(r)] = placeOf(r)
 		h.mu.Unlock()
 	}
 }
@@ -131,7 +157,7 @@ func (h *history) acknowledge(records ...*kgo.Record) {
 func (h *history) see(r *kgo.Record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	at, key := placeOf(r), string(r.Key)
+	at, key := placeOf(r), nameOf(r)
 	if sum, sent := h.sent[key]; !sent || sum != crc32.ChecksumIEEE(r.Value) {
 		h.report(ErrChanged, "%v holds %q, which was not sent like this", at, key)
 	}
@@ -179,14 +205,15 @@ func (h *history) judge(logs map[partition][]*kgo.Record, offsets map[position]i
 	for _, log := range logs {
 		for i, r := range log {
 			h.see(r)
-			if first, twice := stored[string(r.Key)]; twice {
-				h.report(ErrDoubled, "%s is at %v and at %v", r.Key, first, placeOf(r))
-			} else if i > 0 && string(log[i-1].Key) > string(r.Key) {
-				h.report(ErrChanged, "%s follows %s at %v", r.Key, log[i-1].Key, placeOf(r))
+			if first, twice := stored[nameOf(r)]; twice {
+				h.report(ErrDoubled, "%s is at %v and at %v", nameOf(r), first, placeOf(r))
+			} else if i > 0 && nameOf(log[i-1]) > nameOf(r) && r.Topic != Invoices { // a queue has no order
+				h.report(ErrChanged, "%s follows %s at %v", nameOf(r), nameOf(log[i-1]), placeOf(r))
 			}
-			stored[string(r.Key)] = placeOf(r)
+			stored[nameOf(r)] = placeOf(r)
 		}
 	}
+	h.forgetExcused(logs, stored)
 	for _, key := range slices.Sorted(maps.Keys(h.acked)) {
 		_, read := logs[h.acked[key].partition]
 		if _, found := stored[key]; read && !found {

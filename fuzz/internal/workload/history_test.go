@@ -18,6 +18,7 @@ func TestOracleCatchesEachViolation(t *testing.T) {
 	var logs map[partition][]*kgo.Record
 	var offsets map[position]int64
 	var undecided *transaction
+	var h *history
 	for _, c := range []struct {
 		name  string
 		plant func()
@@ -29,6 +30,9 @@ func TestOracleCatchesEachViolation(t *testing.T) {
 		{"a partition was not read", func() { delete(logs, ledger); delete(logs, left) }, nil},
 		{"the end is cut", func() { logs[ledger] = logs[ledger][:1] }, ErrLost},
 		{"a log is empty", func() { logs[ledger] = nil }, ErrLost},
+		{"a plan named the loss", func() { logs[ledger], h.excused = logs[ledger][1:], []Range{{Ledger, 0, 0, 0}} }, nil},
+		{"a plan named less", func() { logs[ledger], h.excused = nil, []Range{{Ledger, 0, 0, 0}} }, ErrLost},
+		{"a plan named another partition", func() { logs[ledger], h.excused = nil, []Range{{Ledger, 1, 0, 9}} }, ErrLost},
 		{"a retry is stored", func() { logs[ledger] = append(logs[ledger], at(ledger, 1, 2)) }, ErrDoubled},
 		{"an offset moves", func() { logs[ledger][1].Offset++ }, ErrChanged},
 		{"a value changes", func() { logs[ledger][1].Value[9] ^= 1 }, ErrChanged},
@@ -40,7 +44,7 @@ func TestOracleCatchesEachViolation(t *testing.T) {
 		{"an older offset", func() { offsets[bookmark]-- }, ErrOffsetBack},
 		{"no offset", func() { delete(offsets, bookmark) }, ErrOffsetBack},
 	} {
-		h := newHistory()
+		h = newHistory()
 		h.send([]*kgo.Record{at(ledger, 0, 0), at(ledger, 1, 0), at(ledger, 2, 0), at(ledger, 3, 0)})
 		h.acknowledge(at(ledger, 0, 0), at(ledger, 1, 1))
 		h.commit(bookmark, 7)
@@ -53,6 +57,46 @@ func TestOracleCatchesEachViolation(t *testing.T) {
 		c.plant()
 		if h.judge(logs, offsets); !errors.Is(h.err(), c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, h.err(), c.want)
+		}
+	}
+}
+
+func TestCompactionMayRemoveOnlyWhatIsSuperseded(t *testing.T) {
+	balances := partition{Balances, 0}
+	var written []*kgo.Record
+	for n := range accounts + 1 {
+		written = append(written, newBalance(n))
+		written[n].Offset = int64(n)
+	}
+	for first, want := range []error{nil, nil, ErrLost} {
+		h := newHistory()
+		h.send(written)
+		h.acknowledge(written...)
+		if h.judge(map[partition][]*kgo.Record{balances: written[first:]}, nil); !errors.Is(h.err(), want) {
+			t.Errorf("from offset %d: got %v, want %v", first, h.err(), want)
+		}
+	}
+}
+
+func TestGoBackKeepsWhatCameBeforeTheMark(t *testing.T) {
+	ledger := partition{Ledger, 0}
+	for _, c := range []struct {
+		left int
+		kept []Range
+		want error
+	}{{2, nil, nil}, {1, nil, nil}, {0, nil, ErrLost}, {1, []Range{{Ledger, 0, 0, 1}}, ErrLost}} {
+		w := &Workload{history: newHistory()}
+		var log []*kgo.Record
+		var mark Mark
+		for n := range 2 {
+			mark, log = w.Mark(), append(log, newRecord(ledger, n, 0, smallValue))
+			log[n].Offset = int64(n)
+			w.history.send(log[n:])
+			w.history.acknowledge(log[n])
+		}
+		w.GoBack(mark, c.kept...)
+		if w.history.judge(map[partition][]*kgo.Record{ledger: log[:c.left]}, nil); !errors.Is(w.Err(), c.want) {
+			t.Errorf("%+v: got %v", c, w.Err())
 		}
 	}
 }

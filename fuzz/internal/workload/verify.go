@@ -79,11 +79,16 @@ func (w *Workload) readMissing(ctx context.Context, client *kgo.Client, logs map
 // readLog returns the committed records of a partition, in which no transaction may be open. A consumer would not do:
 // it cannot tell that it is at the end if the last offsets are holes.
 func readLog(ctx context.Context, leader *kgo.Broker, p partition, id [16]byte) (log []*kgo.Record, _ error) {
-	if err := knowsItsEnd(ctx, leader, p); err != nil {
+	// This fails while a new leader's high watermark may be below that of the old one, which would look like a loss.
+	if _, err := listOffset(ctx, leader, p, latest); err != nil {
+		return nil, err
+	}
+	start, err := listOffset(ctx, leader, p, earliest)
+	if err != nil {
 		return nil, err
 	}
 	from := kmsg.NewFetchRequestTopicPartition()
-	from.Partition, from.PartitionMaxBytes = p.index, 8<<20
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.index, start, 8<<20
 	for {
 		req := kmsg.NewPtrFetchRequest()
 		req.IsolationLevel = 1
@@ -112,16 +117,22 @@ func readLog(ctx context.Context, leader *kgo.Broker, p partition, id [16]byte) 
 	}
 }
 
-// knowsItsEnd fails while a new leader's high watermark may be below that of the old one, which would look like a loss.
-func knowsItsEnd(ctx context.Context, leader *kgo.Broker, p partition) error {
+// The timestamps of ListOffsets that stand for the ends of a log.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+func listOffset(ctx context.Context, leader *kgo.Broker, p partition, at int64) (int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic,
-		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: -1}}}}
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: at}}}}
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	listed := resp.Topics[0].Partitions[0]
+	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }
 
 func fetchOffsets(ctx context.Context, admin *kadm.Client, groups ...string) (map[position]int64, error) {

@@ -2,7 +2,8 @@
 // producers, transactions with offsets, message ids that are sent again, and groups. The clients retry through any
 // outage.
 //
-// A test calls Start, injects its faults, awaits Progress after each, and ends with Finish.
+// A test calls Start, injects its faults, awaits Progress after each, and ends with Finish. Between Rest and Resume no
+// client runs.
 package workload
 
 import (
@@ -26,6 +27,10 @@ const (
 	Ledger    = "ledger"    // of the idempotent producers
 	Transfers = "transfers" // of the transactions
 	Orders    = "orders"    // with message ids
+
+	// With Config.Full.
+	Balances = "balances" // compacted
+	Invoices = "invoices" // what the worker of Queue writes for each of Orders
 )
 
 const (
@@ -46,6 +51,10 @@ type Config struct {
 	Large bool          // the batches of a burst to Ledger, and every 32nd otherwise, have about 200 KB
 
 	Tiered bool // records leave the disks after two seconds; the nodes need tiering
+	Full   bool // with a compacted topic and a queue
+
+	// Tune may change the settings with which a topic is created.
+	Tune func(topic string, settings map[string]string)
 }
 
 // Workload belongs to the goroutine of its cluster.
@@ -56,6 +65,8 @@ type Workload struct {
 	admin   *kadm.Client
 	topics  map[string]int32 // with their partitions
 	history *history
+	member  *kgo.Client
+	worker  *worker // nil without Config.Full
 
 	alive, stepping context.Context // of the clients; of their loops, which finish the step that they are in
 	abort, stop     context.CancelFunc
@@ -66,6 +77,7 @@ type Workload struct {
 
 	mu    sync.Mutex
 	wake  chan struct{}    // closed to end the pauses
+	next  map[string]int   // the number of each client's next step
 	steps map[string]int   // that succeeded, by client
 	errs  map[string]error // of the latest step, by client
 }
@@ -73,29 +85,47 @@ type Workload struct {
 // Start creates the topics and starts the clients, which run until Finish or Close. ctx bounds only the start.
 func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Workload, error) {
 	config.Pace = cmp.Or(config.Pace, 100*time.Millisecond)
-	w := &Workload{cluster: c, addrs: c.Addrs(), config: config, topics: map[string]int32{}, history: newHistory(),
+	w := &Workload{cluster: c, config: config, topics: map[string]int32{}, history: newHistory(), next: map[string]int{},
 		midBurst: make(chan struct{}, 1), wake: make(chan struct{}), steps: map[string]int{}, errs: map[string]error{}}
 	err := errors.Join(w.create(ctx, Ledger, ledgerPartitions, nil), w.create(ctx, Transfers, otherPartitions, nil),
 		w.create(ctx, Orders, otherPartitions,
 			map[string]string{"sekali.dedup.window.ms": "3600000", "sekali.dedup.max.ids": "100000"}))
-	if err != nil {
-		return nil, err
+	if err == nil && config.Full {
+		err = errors.Join(w.create(ctx, Invoices, 1, nil), w.create(ctx, Balances, 1,
+			map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}))
 	}
-	w.alive, w.abort = context.WithCancel(context.Background())
-	w.stepping, w.stop = context.WithCancel(w.alive)
-	if err := w.startClients(ctx); err != nil {
-		w.Close()
+	if err == nil {
+		err = w.Resume(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return w, nil
 }
+
+// Resume starts new clients, which go on where those before Rest or Verify ended. ctx bounds only the start.
+func (w *Workload) Resume(ctx context.Context) error {
+	w.addrs = w.cluster.Addrs()
+	w.alive, w.abort = context.WithCancel(context.Background())
+	w.stepping, w.stop = context.WithCancel(w.alive)
+	err := w.startClients(ctx)
+	if err != nil {
+		w.Close()
+	}
+	return err
+}
+
+// MoveTo names the cluster that has taken the place of the former one. No client may run.
+func (w *Workload) MoveTo(c *localcluster.Cluster) { w.cluster = c }
 
 func (w *Workload) create(ctx context.Context, topic string, partitions int32, more map[string]string) error {
 	settings := map[string]string{"segment.bytes": "1048576", "retention.ms": "-1"}
 	if w.config.Tiered {
 		settings["remote.storage.enable"], settings["local.retention.ms"] = "true", "2000"
 	}
-	maps.Copy(settings, more)
+	if maps.Copy(settings, more); w.config.Tune != nil {
+		w.config.Tune(topic, settings)
+	}
 	w.topics[topic] = partitions
 	return w.cluster.CreateTopic(ctx, topic, partitions, settings)
 }
@@ -121,13 +151,14 @@ func (w *Workload) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client,
 func (w *Workload) loop(name string, step func(n int) error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	first := w.next[name]
 	w.steps[name] = 0
 	w.loops.Go(func() {
 		var err error
-		for n := 0; w.alive.Err() == nil && (err != nil || w.stepping.Err() == nil); n++ {
+		for n := first; w.alive.Err() == nil && (err != nil || w.stepping.Err() == nil); n++ {
 			err = step(n)
 			w.mu.Lock()
-			if w.errs[name] = err; err == nil {
+			if w.next[name], w.errs[name] = n+1, err; err == nil {
 				w.steps[name]++
 			}
 			wake := w.wake
@@ -192,13 +223,27 @@ func (w *Workload) Acknowledged() int {
 
 // Finish lets the clients end their steps, and then does Verify.
 func (w *Workload) Finish(ctx context.Context) error {
+	if err := w.Rest(ctx); err != nil {
+		return err
+	}
+	return w.Verify(ctx)
+}
+
+// Rest lets the clients end their steps and the queue's worker catch up, and then closes them. It may be repeated.
+func (w *Workload) Rest(ctx context.Context) error {
+	defer w.Close()
 	w.stop()
 	cancel := context.AfterFunc(ctx, w.abort)
 	w.loops.Wait()
-	if !cancel() {
-		return errors.Join(w.Err(), fmt.Errorf("the clients do not finish: %w", ctx.Err()))
+	var behind error
+	if w.alive.Err() == nil {
+		_ = w.member.LeaveGroupContext(w.alive) // or the next member waits until this one's session ends
+		behind = w.worker.catchUp()
 	}
-	return w.Verify(ctx)
+	if !cancel() {
+		return errors.Join(w.Err(), fmt.Errorf("the clients do not finish: %w", ctx.Err()), behind)
+	}
+	return nil
 }
 
 // Close ends the clients wherever they are. It may be repeated.

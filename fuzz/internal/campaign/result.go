@@ -1,4 +1,4 @@
-package main
+package campaign
 
 import (
 	"errors"
@@ -13,18 +13,19 @@ import (
 
 // The ways in which a round fails, beside the workload's violations.
 var (
-	errCrash  = errors.New("panic or fault")
-	errExit   = errors.New("unexpected exit")
-	errAdvice = errors.New("no working advice")
-	errStuck  = errors.New("not recovered")
-	errDiffer = errors.New("replicas differ")
-	errCheck  = errors.New("check fails")
-	errSetup  = errors.New("not set up")
+	ErrCrash  = errors.New("panic or fault")
+	ErrExit   = errors.New("unexpected exit")
+	ErrAdvice = errors.New("no working advice")
+	ErrSilent = errors.New("no finding")
+	ErrStuck  = errors.New("not recovered")
+	ErrDiffer = errors.New("replicas differ")
+	ErrCheck  = errors.New("check fails")
+	ErrSetup  = errors.New("not set up")
 )
 
 // failures are all of them, the worst first.
 var failures = slices.Concat(workload.Violations,
-	[]error{errCrash, errExit, errAdvice, errStuck, errDiffer, errCheck, errSetup})
+	[]error{ErrCrash, ErrExit, ErrAdvice, ErrSilent, ErrStuck, ErrDiffer, ErrCheck, ErrSetup})
 
 // failureOf returns the worst failure in err, or nil.
 func failureOf(err error) error {
@@ -36,8 +37,8 @@ func failureOf(err error) error {
 	return nil
 }
 
-// as makes err a failure of this kind, unless it is nil or has one.
-func as(kind, err error) error {
+// As makes err a failure of this kind, unless it is nil or has one.
+func As(kind, err error) error {
 	if err == nil || failureOf(err) != nil {
 		return err
 	}
@@ -50,28 +51,36 @@ const (
 	afterAStep = "recovered after the advised step"
 )
 
-type result struct {
-	plan
-	did     string   // to which file
-	steps   []string // that the harmed node advised
-	records int      // acknowledged
+// Result is how a round went. Its steps fill in the exported fields.
+type Result struct {
+	Row      string   // of the table
+	Did      string   // what the plan left open, such as the file that was harmed
+	Followed []string // the advice that was followed
+
+	seed    uint64
+	plan    string
+	records int // acknowledged
 	took    time.Duration
 	err     error
 }
 
-func (r result) outcome() string {
+func (r Result) outcome() string {
 	switch {
 	case r.err != nil:
-		return "FAIL: " + failureOf(as(errSetup, r.err)).Error()
-	case len(r.steps) > 0:
+		return "FAIL: " + failureOf(As(ErrSetup, r.err)).Error()
+	case len(r.Followed) > 0:
 		return afterAStep
 	}
 	return byItself
 }
 
-func (r result) String() string {
-	text := fmt.Sprintf("seed %d: %s (%.0f s): %v; %s", r.seed, r.outcome(), r.took.Seconds(), r.plan, r.did)
-	for _, step := range r.steps {
+// String is one line, and the errors below it.
+func (r Result) String() string {
+	text := fmt.Sprintf("seed %d: %s (%.0f s): %s", r.seed, r.outcome(), r.took.Seconds(), r.plan)
+	if r.Did != "" {
+		text += "; " + r.Did
+	}
+	for _, step := range r.Followed {
 		text += "; advised: " + step
 	}
 	if r.err != nil {
@@ -80,38 +89,31 @@ func (r result) String() string {
 	return text + "\n"
 }
 
-// summary is a Markdown table of rounds by harm and outcome. A round counts under its worst failure.
-func summary(results []result) string {
+// summary is a Markdown table of rounds by row and outcome. A round counts under its worst failure.
+func summary(header string, rows []string, results []Result) string {
 	counts, steps, records := map[string]map[string]int{}, map[string]int{}, 0
 	const all = "all | "
 	for _, r := range results {
-		for _, row := range []string{r.target.name + " | " + string(r.harm), all} {
+		for _, row := range []string{r.Row, all} {
 			if counts[row] == nil {
 				counts[row] = map[string]int{}
 			}
 			counts[row][r.outcome()]++
 		}
-		for _, step := range r.steps {
+		for _, step := range r.Followed {
 			steps[step]++
 		}
 		records += r.records
 	}
 	columns := []string{byItself, afterAStep}
 	for _, kind := range failures {
-		if name := (result{err: kind}).outcome(); counts[all][name] > 0 {
+		if name := (Result{err: kind}).outcome(); counts[all][name] > 0 {
 			columns = append(columns, name)
 		}
 	}
-	var rows []string
-	for _, t := range targets {
-		for _, h := range harms {
-			if row := t.name + " | " + string(h); counts[row] != nil {
-				rows = append(rows, row)
-			}
-		}
-	}
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row string) bool { return counts[row] == nil })
 	var b strings.Builder
-	fmt.Fprintf(&b, "| file | harm | %s |\n|---|---|%s\n", strings.Join(columns, " | "),
+	fmt.Fprintf(&b, "| %s | %s |\n|---|---|%s\n", header, strings.Join(columns, " | "),
 		strings.Repeat("---:|", len(columns)))
 	for _, row := range append(rows, all) {
 		fmt.Fprintf(&b, "| %s |", row)

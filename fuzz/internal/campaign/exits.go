@@ -1,4 +1,4 @@
-package main
+package campaign
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"sekali/internal/localcluster"
 )
 
 // stepsMax is how often a harmed node may exit and ask for a step.
@@ -62,28 +64,28 @@ func lastMessage(log string) string {
 	return log[max(strings.LastIndex(log, "\nsekali: "), strings.LastIndex(log, "\ntime="))+1:]
 }
 
-// tend acts as an operator who does just what a node says. Only the harmed node may exit.
-func (r *round) tend(ctx context.Context) error {
-	for _, n := range r.cluster.Nodes {
+// Tend acts as an operator who does just what a node says. Only the harmed node may exit.
+func (r *Round) Tend(ctx context.Context) error {
+	for _, n := range r.Cluster.Nodes {
 		if !n.Exited() {
 			continue
 		}
-		if r.traces() != nil {
+		if traces(r.Cluster) != nil {
 			return fmt.Errorf("node %d has crashed", n.ID)
 		}
 		message := lastMessage(n.Tail())
-		r.note("node %d has exited: %s", n.ID, message)
-		if n != r.harmed {
-			return fmt.Errorf("%w: node %d: %s", errExit, n.ID, message)
+		r.Note("node %d has exited: %s", n.ID, message)
+		if n != r.Harmed {
+			return fmt.Errorf("%w: node %d: %s", ErrExit, n.ID, message)
 		}
-		step, err := advised(message, n.Dir, r.steps)
-		if err == nil && len(r.steps) == stepsMax {
+		step, err := advised(message, n.Dir, r.exits)
+		if err == nil && len(r.exits) == stepsMax {
 			err = errors.New("still does not start")
 		}
 		if err != nil {
-			return fmt.Errorf("%w: node %d %w: %s", errAdvice, n.ID, err, message)
+			return fmt.Errorf("%w: node %d %w: %s", ErrAdvice, n.ID, err, message)
 		}
-		r.steps = append(r.steps, step)
+		r.exits, r.Followed = append(r.exits, step), append(r.Followed, step)
 		if err := errors.Join(r.follow(ctx, step), n.Start()); err != nil {
 			return err
 		}
@@ -91,33 +93,39 @@ func (r *round) tend(ctx context.Context) error {
 	return nil
 }
 
-func (r *round) follow(ctx context.Context, step string) error {
+func (r *Round) follow(ctx context.Context, step string) error {
 	switch step {
 	case repair: // the next start shows whether it has helped
-		out, err := exec.CommandContext(ctx, *binary, "check", "--repair", "--yes", r.harmed.Dir).CombinedOutput()
-		if r.note("%s: %v\n%s", step, err, out); trace.Match(out) {
-			return fmt.Errorf("%w: %s: %s", errCrash, step, trace.Find(out))
-		}
-		return nil
+		out, err := exec.CommandContext(ctx, r.Daemon, "check", "--repair", "--yes", r.Harmed.Dir).CombinedOutput()
+		r.Note("%s: %v\n%s", step, err, out)
+		return Crashed(step, out)
 	case startAgain:
 		return nil
 	case moveAside + everything:
 		step = moveAside
 	}
-	return as(errAdvice, os.Rename(filepath.Join(r.harmed.Dir, strings.TrimPrefix(step, moveAside)),
-		filepath.Join(r.dir, fmt.Sprint("aside-", len(r.steps)))))
+	return As(ErrAdvice, os.Rename(filepath.Join(r.Harmed.Dir, strings.TrimPrefix(step, moveAside)),
+		filepath.Join(r.Dir, fmt.Sprint("aside-", len(r.exits)))))
 }
 
 // traces looks for a panic or a fault in all lives of all nodes.
-func (r *round) traces() error {
-	for _, n := range r.cluster.Nodes {
+func traces(c *localcluster.Cluster) error {
+	for _, n := range c.Nodes {
 		log, err := os.ReadFile(n.Log)
 		if err != nil {
 			return err
 		}
-		if line := trace.Find(log); line != nil {
-			return fmt.Errorf("%w: node %d: %s", errCrash, n.ID, line)
+		if err := Crashed(fmt.Sprint("node ", n.ID), log); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// Crashed returns an error if the output of a program has the trace of a panic or a fault.
+func Crashed(who string, output []byte) error {
+	if line := trace.Find(output); line != nil {
+		return fmt.Errorf("%w: %s: %s", ErrCrash, who, line)
 	}
 	return nil
 }
