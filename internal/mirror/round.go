@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"sekali/internal/mirror/cut"
@@ -18,7 +19,7 @@ const (
 	// After quickRepeats rounds without a cut, they are slowPause apart.
 	quickRepeats = 50
 	slowPause    = 100 * time.Millisecond
-	// A hold delays the source's commits, so the next one waits so many times as long as the round with the last.
+	// A hold delays the source's commits, so the next one waits so many times as long as the last may have lasted.
 	holdRest = 10
 
 	begunMax = 1 << 16
@@ -64,11 +65,11 @@ func (r *rounder) round(ctx context.Context) error {
 	if r.Loose {
 		return r.looseRound(ctx, b, md, ids)
 	}
-	hold := r.unpaired && b.at.After(r.holdAt)
+	hold := (r.unpaired || r.finder.NeedsHold()) && b.at.After(r.holdAt)
 	r.finder.Begin()
 	ends, err := r.Source.Ends(ctx, md, ids, hold)
-	if r.unpaired = false; hold {
-		r.holdAt = time.Now().Add(holdRest * time.Since(b.at))
+	if r.unpaired = false; hold && !ends.Holdless {
+		r.holdAt = time.Now().Add(holdRest * cmp.Or(ends.Took, time.Since(b.at)))
 	}
 	if err == nil {
 		err = cmp.Or(r.listMissing(ctx, ends.Topics), r.checkSettings(ctx))
@@ -121,7 +122,7 @@ func (r *rounder) awaitOutcome(ctx context.Context) {
 			return
 		case why.Kind == cut.Behind && late:
 			return
-		case why.Kind == cut.Unpaired, why.Kind == cut.Overtaken, late:
+		case late, slices.Contains([]cut.Kind{cut.Unpaired, cut.Unordered, cut.Clocks, cut.Overtaken}, why.Kind):
 			r.locked(func() { r.state.Progress.DroppedRounds++ })
 			if r.unpaired = why.Kind == cut.Unpaired; why.Again() {
 				r.repeats++

@@ -2,56 +2,120 @@ package cut
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"sort"
+	"time"
 )
 
-// closure grows a round's ends into a cut, by the rules (a) to (c).
+// stampSlack is how long a decision may take from its timestamp to the high watermark.
+const stampSlack = time.Second
+
+// closure grows a round's ends into a cut.
 type closure struct {
-	f      *Finder
-	r      *round
-	flight []*txn
-	ends   map[Partition]int64 // of the mirrored partitions
-	taken  map[*txn]bool
-	latest map[string]int64    // by transactional id, the offset of the last decision taken in
-	read   map[Partition]int64 // the highest offset that those taken in commit
+	f     *Finder
+	r     *round
+	ends  map[Partition]int64 // of the mirrored partitions
+	taken map[*txn]bool
+	order []*txn // the keys of taken
+
+	byStamp bool           // timestamps have chosen among the decisions between S2 and S3
+	near    map[int64]bool // the producers of those decisions
 }
 
-func newClosure(f *Finder, r *round) *closure { return &closure{f: f, r: r} }
+func newClosure(f *Finder, r *round) *closure {
+	return &closure{f: f, r: r, taken: map[*txn]bool{}, near: map[int64]bool{}}
+}
 
 // solve returns nil if the round has a cut. An obstacle that is not final may give way to more data or rounds.
 func (c *closure) solve() (why *Obstacle, final bool) {
-	if why, final = c.findFlight(); why != nil {
+	if why = c.choose(); why != nil {
+		return why, true
+	}
+	if why, final = c.checkPairs(); why != nil {
 		return why, final
 	}
 	c.ends = make(map[Partition]int64, len(c.r.D))
-	c.taken, c.latest, c.read = map[*txn]bool{}, map[string]int64{}, map[Partition]int64{}
 	for p := range c.f.logs {
 		if !Internal(p.Topic) {
 			c.ends[p] = c.r.D[p]
 		}
 	}
-	for grown := true; grown; {
-		grown = false
-		for _, t := range c.flight {
-			if !c.taken[t] && c.requires(t) {
-				c.take(t)
-				grown = true
+	for _, t := range c.order {
+		for _, g := range t.legs {
+			if c.repeatedInto(g) {
+				return t.obstacle(Overtaken, g.log.Partition), true
+			}
+			c.raise(g.log.Partition, g.span.end)
+			for _, o := range g.span.staged {
+				c.raise(o.key.Partition, o.value.Offset)
 			}
 		}
 	}
 	if why, final = c.checkEnds(); why != nil {
 		return why, final
 	}
-	return c.checkInputs(), true
+	return c.checkOffsets(), true
 }
 
-// findFlight collects the decisions in flight, which must all be paired.
-func (c *closure) findFlight() (why *Obstacle, final bool) {
+// choose takes in the decisions up to one moment.
+//
+// The order of the requests shows that a decision above S2 is newer than those below S1, and one above S3 newer than
+// those below S2. A partition orders its own. That is enough, unless different partitions have decisions between S1 and
+// S2 and between S2 and S3. A hold prevents that. A busy source without holds may never have such a round, and then
+// only its timestamps can order the two groups.
+func (c *closure) choose() *Obstacle {
+	var before, after []*txn
 	for _, t := range c.f.txns {
-		if !t.decidedIn(c.r) || t.endedBefore(c.r) {
-			continue
+		switch {
+		case !t.inFlight(c.r) || len(t.legs) == 0:
+		case !t.decidedIn(c.r):
+			after, c.near[t.pid] = append(after, t), true
+		case t.ended < c.r.S3[t.state.Partition] || c.f.omit != ruleAcknowledged:
+			if c.take(t); t.decided >= c.r.S1[t.state.Partition] {
+				before = append(before, t)
+			}
 		}
-		c.flight = append(c.flight, t)
+	}
+	if len(before) == 0 || len(after) == 0 || c.f.omit == ruleMoment {
+		return nil
+	}
+	both := slices.Concat(before, after)
+	if !slices.ContainsFunc(both, func(t *txn) bool { return t.state != both[0].state }) {
+		return nil
+	}
+	if !c.r.Holdless {
+		c.f.needsHold = true
+		return after[0].obstacle(Unordered, after[0].state.Partition)
+	}
+	oldest, newest := slices.MinFunc(both, compareStamps), slices.MaxFunc(both, compareStamps)
+	if newest.decidedMs-oldest.decidedMs > (c.r.Took+stampSlack).Milliseconds() && c.f.omit != ruleClocks {
+		return newest.obstacle(Clocks, newest.state.Partition)
+	}
+	c.takeUntil(slices.MaxFunc(before, compareStamps).decidedMs, after)
+	return nil
+}
+
+func compareStamps(a, b *txn) int { return cmp.Compare(a.decidedMs, b.decidedMs) }
+
+// takeUntil takes in the decisions of each partition up to the first that is stamped after a time. That time lies
+// before the end of S2, so all that was acknowledged by then is below S3.
+func (c *closure) takeUntil(ms int64, decisions []*txn) {
+	c.byStamp = true
+	slices.SortFunc(decisions, func(a, b *txn) int { return cmp.Compare(a.decided, b.decided) })
+	passed := map[*log]bool{}
+	for _, t := range decisions {
+		if passed[t.state] = passed[t.state] || t.decidedMs > ms; !passed[t.state] {
+			c.take(t)
+		}
+	}
+}
+
+func (c *closure) take(t *txn) { c.taken[t], c.order = true, append(c.order, t) }
+
+// checkPairs demands that the markers of all that is taken in are known.
+func (c *closure) checkPairs() (why *Obstacle, final bool) {
+	for _, t := range c.order {
 		for _, g := range t.legs {
 			if g.lost {
 				return t.obstacle(Unpaired, g.log.Partition), true
@@ -64,28 +128,16 @@ func (c *closure) findFlight() (why *Obstacle, final bool) {
 	return why, false
 }
 
-func (c *closure) requires(t *txn) bool {
-	if t.decided < c.latest[t.id] && c.f.omit != ruleEarlier {
-		return true
+// repeatedInto reports whether a repeated marker above D, which the round's count has not seen, has ended some of a
+// leg's records. Those are then missing from its span.
+func (c *closure) repeatedInto(g *leg) bool {
+	index := func(offset int64) int {
+		return sort.Search(len(g.log.commits), func(i int) bool { return g.log.commits[i].marker >= offset })
 	}
-	return slices.ContainsFunc(t.legs, func(g *leg) bool {
-		p := g.log.Partition
-		return g.span.marker < max(c.ends[p], c.r.D[p]) && c.f.omit != ruleMarker ||
-			g.span.first < c.read[p] && c.f.omit != ruleInput
+	from := index(c.r.D[g.log.Partition])
+	return slices.ContainsFunc(g.log.commits[from:max(from, index(g.span.marker))], func(s *span) bool {
+		return s.pid == g.span.pid && s.mayHaveRecords() && !c.taken[s.txn]
 	})
-}
-
-func (c *closure) take(t *txn) {
-	c.taken[t] = true
-	c.latest[t.id] = max(c.latest[t.id], t.decided)
-	for _, g := range t.legs {
-		c.raise(g.log.Partition, g.span.end)
-		for _, o := range g.span.staged {
-			p := o.key.Partition
-			c.raise(p, o.value.Offset)
-			c.read[p] = max(c.read[p], o.value.Offset)
-		}
-	}
 }
 
 func (c *closure) raise(p Partition, to int64) {
@@ -102,7 +154,7 @@ func (c *closure) checkEnds() (why *Obstacle, final bool) {
 		switch at, thinned := c.r.thinned[p]; {
 		case thinned && at < end:
 			return &Obstacle{Kind: Compacted, Partition: p}, true
-		case end < l.lastCut, from < end && slices.ContainsFunc(l.commits, foreign):
+		case end < l.lastCut, from < end && slices.ContainsFunc(l.commits, foreign) && c.f.omit != ruleMarker:
 			return &Obstacle{Kind: Overtaken, Partition: p}, true
 		case l.next < end:
 			why = &Obstacle{Kind: Behind, Partition: p}
@@ -111,20 +163,31 @@ func (c *closure) checkEnds() (why *Obstacle, final bool) {
 	return why, false
 }
 
-// checkInputs covers the two cases in which rule (c) cannot be evaluated.
-func (c *closure) checkInputs() *Obstacle {
-	for _, t := range c.flight {
-		marked := slices.ContainsFunc(t.legs, func(g *leg) bool { return g.span.marker < c.r.D[g.log.Partition] })
-		for _, g := range t.legs {
-			// Its first records may lie below the offset where reading began.
-			if !c.taken[t] && g.span.partial && c.read[g.log.Partition] > 0 {
-				return t.obstacle(Overtaken, g.log.Partition)
+// checkOffsets demands that no offset which is taken in passes a transaction that is left out: neither its records,
+// which are the input, nor its commit of the same offset. A stale leader or a skewed clock can bring that about.
+//
+// It is also the source's true state if a consumer reads uncommitted records, which must not stop all cuts. So it is
+// accepted after some rounds, unless it may be the work of the timestamps.
+func (c *closure) checkOffsets() *Obstacle {
+	leftOut := map[Partition][]*span{}
+	for p, l := range c.f.logs {
+		end := max(c.ends[p], c.r.D[p])
+		for _, s := range slices.AppendSeq(slices.Clip(l.commits), maps.Values(l.open)) {
+			if s.marker >= end && !c.taken[s.txn] {
+				leftOut[p] = append(leftOut[p], s)
 			}
-			// The decision about its input is not below S2: a leader is stale, or a consumer reads uncommitted
-			// records. The latter is the source's true state if t has a marker below D, and must not stop all cuts.
-			excused := marked && c.f.undecided > patience || c.f.omit == ruleInput
+		}
+	}
+	for _, t := range c.order {
+		excused := func(s *span) bool {
+			return c.f.undecided > patience && (!c.byStamp || t.decidedIn(c.r) && !c.near[s.pid])
+		}
+		for _, g := range t.legs {
 			for _, o := range g.span.staged {
-				if c.taken[t] && !excused && c.abortsBelow(o.key.Partition, o.value.Offset) {
+				input := func(s *span) bool { return (s.partial || s.first < o.value.Offset) && !excused(s) }
+				earlier := func(s *span) bool { return s.stagesBefore(o) && !excused(s) }
+				if slices.ContainsFunc(leftOut[o.key.Partition], input) && c.f.omit != ruleInput ||
+					slices.ContainsFunc(leftOut[g.log.Partition], earlier) && c.f.omit != ruleEarlier {
 					c.f.undecided++
 					return t.obstacle(Overtaken, o.key.Partition)
 				}
@@ -134,19 +197,9 @@ func (c *closure) checkInputs() *Obstacle {
 	return nil
 }
 
-// abortsBelow reports whether the cut would abort records below an offset that the source has not aborted.
-func (c *closure) abortsBelow(p Partition, offset int64) bool {
-	l := c.f.logs[p]
-	if l == nil {
-		return false
-	}
-	aborted := func(s *span) bool { return (s.partial || s.first < offset) && s.marker >= c.ends[p] && !c.taken[s.txn] }
-	for _, s := range l.open {
-		if aborted(s) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(l.commits, aborted)
+func (s *span) stagesBefore(o offsetRecord) bool {
+	earlier := func(e offsetRecord) bool { return e.at < o.at && e.key == o.key }
+	return s.first < o.at && slices.ContainsFunc(s.staged, earlier)
 }
 
 // cut returns the result of solve, below which no later cut may lie.

@@ -1,17 +1,15 @@
 // Package cut finds states of a mirror's source in which every transaction is whole or absent, and group offsets match
 // the outputs. It does no I/O and reads no clock.
 //
-// The partitions of a cluster cannot be read at one moment, so their ends alone would tear transactions. A round
-// therefore reads the ends of the transaction log before (S1) and after (S2) those of the data (D). A decision is a
-// PrepareCommit record. One that was complete below S1 has all its markers below D, and one above S2 has none there.
-// The others are in flight. The cut starts at D, and takes in a decision in flight if
+// A commit is acknowledged once it is decided, by a PrepareCommit record, and its markers follow later. A client may
+// act on the acknowledgement in ways that no log shows. So there is one rule (M15): nothing in a cut is newer than a
+// decision that it leaves out.
 //
-//	(a) one of its markers is below the cut,
-//	(b) a later decision of its transactional id is taken in, or
-//	(c) it has records below an offset that a decision which is taken in commits.
-//
-// The cut rises over the records of what it takes in, and to the offsets committed there. The true state of the source
-// at the end of reading D satisfies all three rules, so the cut does not grow beyond it.
+// The partitions of a cluster cannot be read at one moment. A round therefore reads the ends of the transaction log
+// before (S1) and twice after (S2, S3) those of the data (D). A decision that was complete below S1 has all its markers
+// below D, and one above S2 is newer than everything below D. The cut starts at D, takes in every decision below S2,
+// and rises over their records and to the offsets that they commit. That leaves one doubt, which closure.choose
+// settles: S2 itself is no moment, so a decision just above it may be older than one just below it.
 //
 // This needs to know which marker belongs to which decision. The comment on tally explains how they are paired.
 package cut
@@ -51,10 +49,12 @@ type Ends struct {
 	S1     map[Partition]int64 // high watermarks of both internal topics
 	D      map[Partition]int64 // high watermarks of the mirrored partitions and of OffsetsTopic
 	S2     map[Partition]int64 // high watermarks of StateTopic
+	S3     map[Partition]int64 // the same again; S2 itself if that equals S1
 	Topics map[string]int32    // the number of partitions of every topic of the source; see Finder.Missing
 
-	Time time.Time // when the round began
-	Held bool      // the source held decisions back from S1 to S2
+	Time     time.Time     // when the round began
+	Took     time.Duration // from the first request for S1 to the last response for S3
+	Holdless bool          // the source was asked to hold decisions back from S1 to S2, and has no such feature
 }
 
 // Cut is a consistent state of the source: the records below Ends, once the transactions in Commit are committed and

@@ -28,7 +28,8 @@ type Finder struct {
 	begun     *round   // between Begin and Add
 	rounds    []*round // pending, oldest first
 	dropped   *Obstacle
-	undecided int // rounds since the last cut that were dropped for input without a decision
+	undecided int // rounds since the last cut that were dropped by checkOffsets
+	needsHold bool
 
 	kept, added int // events in memory at the last trim, and those fed since
 	keptMax     int
@@ -38,11 +39,14 @@ type Finder struct {
 type rule int
 
 const (
-	ruleMarker  rule = iota + 1 // (a)
-	ruleEarlier                 // (b)
-	ruleInput                   // (c)
-	ruleBalance                 // M4
-	ruleProof                   // only a producer at rest proves a count
+	ruleAcknowledged rule = iota + 1 // a decision counts before its markers exist
+	ruleMoment                       // decisions are taken in up to one moment
+	ruleClocks                       // timestamps that contradict the round are not used
+	ruleMarker                       // no marker below the cut is left out
+	ruleInput                        // nor the input of what is taken in
+	ruleEarlier                      // nor an earlier commit of its offsets
+	ruleBalance                      // M4
+	ruleProof                        // only a producer at rest proves a count
 )
 
 // New returns a Finder for the topics that matches accepts.

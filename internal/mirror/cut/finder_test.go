@@ -44,6 +44,10 @@ func (s *scene) ask() {
 
 func (s *scene) round() (*Cut, *Obstacle) {
 	s.ask()
+	return s.outcome()
+}
+
+func (s *scene) outcome() (*Cut, *Obstacle) {
 	for p := range s.logs {
 		s.feed(s.f, p, s.end(p))
 	}

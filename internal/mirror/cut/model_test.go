@@ -13,22 +13,33 @@ import (
 
 var seeds = flag.Int("seeds", 25, "seeds of the model for each scenario")
 
-// scenario says what happens in a run of the model. Reads are always skewed.
+// scenario says what happens in a run of the model. Reads are always skewed, and a commit is acknowledged before its
+// markers are written.
 type scenario struct {
 	name     string
 	versions []int16
-	repeats  bool // commit markers are delivered again, into the next transaction too
-	stale    bool // a deposed leader answers for a few rounds
-	restarts bool // the mirror starts again in the middle of the logs
+	repeats  bool  // commit markers are delivered again, into the next transaction too
+	stale    bool  // a deposed leader answers for a few rounds
+	restarts bool  // the mirror starts again in the middle of the logs
+	busy     bool  // hardly a round passes without commits at both coordinators
+	holds    bool  // the source holds decisions back on request, as sekali does
+	skewMs   int64 // how far the clock of one coordinator is ahead; a step takes 1 ms
 }
 
 var (
-	version1 = scenario{name: "version 1", versions: []int16{0}}
-	version2 = scenario{name: "version 2", versions: []int16{2}}
-	repeats  = scenario{name: "repeated markers", versions: []int16{0, 0, 2}, repeats: true}
-	stale    = scenario{name: "stale leaders", versions: []int16{0, 2}, stale: true}
-	restarts = scenario{name: "restarts", versions: []int16{0, 2, 2}, restarts: true}
+	version1   = scenario{name: "version 1", versions: []int16{0}}
+	version2   = scenario{name: "version 2", versions: []int16{2}}
+	repeats    = scenario{name: "repeated markers", versions: []int16{0, 0, 2}, repeats: true}
+	stale      = scenario{name: "stale leaders", versions: []int16{0, 2}, stale: true}
+	restarts   = scenario{name: "restarts", versions: []int16{0, 2, 2}, restarts: true}
+	busy       = scenario{name: "busy", versions: []int16{2}, busy: true}
+	holding    = scenario{name: "holds", versions: []int16{0, 2}, busy: true, holds: true, skewMs: 500}
+	skewed     = scenario{name: "skewed clocks", versions: []int16{2}, busy: true, skewMs: 500}
+	wrongClock = scenario{name: "a wrong clock", versions: []int16{2}, busy: true, skewMs: 60_000}
 )
+
+// ordered reports whether the mirror can know the order of all commits. If not, only what the logs show must hold.
+func (s scenario) ordered() bool { return !s.stale && s.name != skewed.name }
 
 // place is where a record lies.
 type place struct {
@@ -36,25 +47,62 @@ type place struct {
 	offset int64
 }
 
-// work is the truth about one transaction.
+// work is the truth about one transaction. Its times are steps, or never.
 type work struct {
-	inputs, outputs []place
-	commit          bool
-	endedAt         int64 // the step, or never
+	inputs, outputs           []place
+	commit                    bool
+	askedAt, ackedAt, endedAt int64
 }
 
-// worker runs transactions. One with an input is a stage of a read-process-write loop.
-type worker struct {
+// writer is a transactional id, with what its coordinator has left to do.
+type writer struct {
 	id string
 	producer
-	version        int16
-	input          Partition
+	version int16
+	state   Partition
+	ending  script
+	marked  []Partition // where its last commit marker can still be repeated
+}
+
+// sequel is what a worker does as soon as a commit is acknowledged, besides beginning the next transaction.
+type sequel int
+
+const (
+	nothing      sequel = iota
+	commitsInput        // outside the transaction
+	writesReceipt
+)
+
+// worker runs transactions, with the ids of its pool in turn. One with an input is a stage of a pipeline.
+type worker struct {
+	group          string
+	pool           []*writer
+	input, offsets Partition
 	output         string
-	state, offsets Partition
+	sequel         sequel
 	position       int64
-	script         []func()
+	script         script
 	history        []*work
-	marked         []Partition // where its last commit marker can still be repeated
+}
+
+// logged reports whether the source's logs show what each of its transactions depends on.
+func (k *worker) logged() bool { return k.input.Topic != "" && k.sequel != commitsInput }
+
+// script is a list of steps. One that returns false is tried again.
+type script []func() bool
+
+func (s *script) then(step func()) { *s = append(*s, func() bool { step(); return true }) }
+
+func (s *script) run() {
+	if (*s)[0]() {
+		*s = (*s)[1:]
+	}
+}
+
+func (s *script) finish() {
+	for len(*s) > 0 {
+		s.run()
+	}
 }
 
 // world is a source with its clients, and a mirror.
@@ -66,6 +114,8 @@ type world struct {
 	workers []*worker
 	now     int64
 	closing bool
+	held    map[Partition]bool
+	plainAt map[place]int64 // when each record outside transactions was written
 
 	frozen       Partition
 	frozenEnd    int64
@@ -74,16 +124,21 @@ type world struct {
 	finder       *Finder
 	last         *Cut
 	cuts, listed int
+	loaded       int // cuts of rounds during which the workers ran
 }
 
 var (
-	feedIn  = Partition{"stage0", 0}
-	copyOut = Partition{"copy", 0}
-	copier  = OffsetKey{"copier", feedIn}
+	feedIn   = Partition{"stage0", 0}
+	copyOut  = Partition{"copy", 0}
+	receipts = Partition{"receipts", 0}
+	copier   = OffsetKey{"copier", feedIn}
 )
 
 func newWorld(s scenario, seed int, omit rule) *world {
-	w := &world{scenario: s, rnd: rand.New(rand.NewPCG(uint64(seed), 1)), logs: logs{feedIn: nil, copyOut: nil}}
+	w := &world{
+		scenario: s, rnd: rand.New(rand.NewPCG(uint64(seed), 1)), logs: logs{feedIn: nil, copyOut: nil, receipts: nil},
+		held: map[Partition]bool{}, plainAt: map[place]int64{},
+	}
 	for _, topic := range []string{"stage1", "stage2", "stage3", StateTopic, OffsetsTopic} {
 		w.logs[Partition{topic, 0}], w.logs[Partition{topic, 1}] = nil, nil
 	}
@@ -93,8 +148,17 @@ func newWorld(s scenario, seed int, omit rule) *world {
 		{input: Partition{"stage1", 0}, output: "stage2"}, {input: Partition{"stage1", 1}, output: "stage2"},
 		{input: Partition{"stage2", 0}, output: "stage3"}, {input: Partition{"stage2", 1}, output: "stage3"},
 	} {
-		k.id, k.pid, k.version = fmt.Sprint("worker", i), int64(i), s.versions[w.rnd.IntN(len(s.versions))]
-		k.state, k.offsets = w.pick(StateTopic), w.pick(OffsetsTopic)
+		k.group, k.offsets = fmt.Sprint("worker", i), w.pick(OffsetsTopic)
+		ids := 1
+		if !s.stale { // no log shows that a deposed leader hides a commit without markers; M4 confirms the leaders
+			ids, k.sequel = 1+w.rnd.IntN(2), []sequel{nothing, nothing, commitsInput, writesReceipt}[w.rnd.IntN(4)]
+		}
+		for n := range ids {
+			k.pool = append(k.pool, &writer{
+				id: fmt.Sprint(k.group, "-", n), producer: producer{pid: int64(2*i + n)},
+				version: s.versions[w.rnd.IntN(len(s.versions))], state: w.pick(StateTopic),
+			})
+		}
 		w.workers = append(w.workers, k)
 	}
 	w.start(omit)
@@ -118,12 +182,12 @@ func (w *world) start(omit rule) {
 // poll returns the next records for a consumer of committed ones.
 func (w *world) poll(k *worker) (inputs []place) {
 	stable := w.logs.end(k.input)
-	committed, open := w.logs.visible(k.input, stable)
+	committed, open := w.logs.visible(k.input, k.position, stable)
 	for _, offsets := range open {
 		stable = min(stable, offsets[0])
 	}
 	for _, o := range committed {
-		if k.position <= o && o < stable && len(inputs) < 3 {
+		if o < stable && len(inputs) < 3 {
 			inputs = append(inputs, place{k.input, o})
 		}
 	}
@@ -131,88 +195,133 @@ func (w *world) poll(k *worker) (inputs []place) {
 }
 
 // plan gives a worker the steps of its next transaction.
-func (w *world) plan(k *worker) {
-	t := &work{inputs: w.poll(k), commit: w.rnd.IntN(6) > 0, endedAt: never}
+func (w *world) plan(k *worker, by *writer) {
+	t := &work{inputs: w.poll(k), commit: w.rnd.IntN(6) > 0, askedAt: never, ackedAt: never, endedAt: never}
 	if k.input.Topic != "" && len(t.inputs) == 0 {
 		return
 	}
 	k.history = append(k.history, t)
 	var parts []Partition
-	then := func(step func()) { k.script = append(k.script, step) }
 	join := func(p Partition) Partition {
 		if !slices.Contains(parts, p) {
 			parts = append(parts, p)
 			known := parts
-			then(func() { w.logs.state(k.state, k.id, k.producer, k.version, coord.Ongoing, known...) })
+			k.script.then(func() { w.logs.state(by.state, by.id, by.producer, by.version, coord.Ongoing, known...) })
 		}
 		return p
 	}
 	t.outputs = make([]place, 1+w.rnd.IntN(2))
 	for i := range t.outputs {
 		p := join(w.pick(k.output))
-		then(func() {
+		k.script.then(func() {
 			t.outputs[i] = place{p, w.logs.end(p)}
-			w.logs.write(p, k.producer, nil, nil)
+			w.logs.write(p, by.producer, nil, nil)
 		})
 	}
 	if w.rnd.IntN(8) == 0 {
 		join(w.pick(k.output)) // a partition without records
 	}
+	key, next := OffsetKey{k.group, k.input}, int64(0)
 	if len(t.inputs) > 0 {
-		next, p := t.inputs[len(t.inputs)-1].offset+1, join(k.offsets)
-		then(func() { w.logs.commitOffset(p, k.producer, OffsetKey{k.id, k.input}, next) })
-		if t.commit {
-			k.position = next
-		}
+		next = t.inputs[len(t.inputs)-1].offset + 1
 	}
-	w.planEnd(k, t, parts)
+	if k.logged() {
+		join(k.offsets)
+		k.script.then(func() { w.logs.commitOffset(k.offsets, by.producer, key, next) })
+	}
+	if w.planEnd(k, by, t, parts); !t.commit {
+		return
+	}
+	if k.position = next; k.sequel == writesReceipt {
+		k.script.then(func() { w.writePlain(receipts) })
+	} else if k.sequel == commitsInput && next > 0 {
+		k.script.then(func() { w.logs.commitOffset(k.offsets, nobody, key, next) })
+	}
 }
 
-func (w *world) planEnd(k *worker, t *work, parts []Partition) {
-	then := func(step func()) { k.script = append(k.script, step) }
+func (w *world) writePlain(p Partition) {
+	w.now++
+	w.plainAt[place{p, w.logs.end(p)}] = w.now
+	w.logs.write(p, nobody, nil, nil)
+}
+
+// planEnd lets the coordinator stamp the decision, and then store and acknowledge it. The markers follow at its own
+// pace.
+func (w *world) planEnd(k *worker, by *writer, t *work, parts []Partition) {
 	prepare, complete := coord.PrepareCommit, coord.CompleteCommit
 	if !t.commit {
 		// A commit marker inside an aborted transaction would tear it on the source itself, for good.
-		prepare, complete, k.marked = coord.PrepareAbort, coord.CompleteAbort, nil
+		prepare, complete, by.marked = coord.PrepareAbort, coord.CompleteAbort, nil
 	}
-	then(func() {
-		if k.version == 2 || !t.commit && w.rnd.IntN(2) == 0 {
-			k.epoch, k.marked = k.epoch+1, nil
-		}
-		w.logs.state(k.state, k.id, k.producer, k.version, prepare, parts...)
-	})
+	decide := func() {
+		stamp := t.askedAt + int64(by.state.Index)*w.skewMs
+		w.logs.stateAt(stamp, by.state, by.id, by.producer, by.version, prepare, parts...)
+	}
+	var ending script
 	for _, i := range w.rnd.Perm(len(parts)) {
-		then(func() { w.logs.mark(parts[i], k.producer, t.commit) })
+		ending.then(func() { w.logs.mark(parts[i], by.producer, t.commit) })
 		if w.rnd.IntN(10) == 0 { // sekali shortens its log
-			then(func() { w.logs.state(k.state, k.id, k.producer, k.version, prepare, parts...) })
+			ending.then(decide)
 		}
 	}
-	then(func() {
-		w.logs.state(k.state, k.id, k.producer, k.version, complete)
+	ending.then(func() {
+		w.logs.state(by.state, by.id, by.producer, by.version, complete)
 		if t.endedAt = w.now; t.commit {
-			k.marked = parts
+			by.marked = parts
 		}
+	})
+	k.script.then(func() { t.askedAt = w.now })
+	k.script = append(k.script, func() bool {
+		if w.held[by.state] {
+			return false
+		}
+		if by.version == 2 || !t.commit && w.rnd.IntN(2) == 0 {
+			by.epoch, by.marked = by.epoch+1, nil
+		}
+		decide()
+		t.ackedAt, by.ending = w.now, ending
+		return true
 	})
 }
 
 func (w *world) step(k *worker) {
 	w.now++
+	some, next := k.pool[w.rnd.IntN(len(k.pool))], k.pool[len(k.history)%len(k.pool)]
 	switch {
-	case w.repeats && len(k.marked) > 0 && !w.closing && w.rnd.IntN(100) == 0:
-		w.logs.mark(k.marked[w.rnd.IntN(len(k.marked))], k.producer, true)
+	case w.repeats && len(some.marked) > 0 && w.rnd.IntN(100) == 0:
+		w.logs.mark(some.marked[w.rnd.IntN(len(some.marked))], some.producer, true)
+	case len(some.ending) > 0 && w.rnd.IntN(3) == 0:
+		some.ending.run()
 	case len(k.script) > 0:
-		k.script[0]()
-		k.script = k.script[1:]
-	case !w.closing:
-		w.plan(k)
+		k.script.run()
+	case len(next.ending) > 0:
+		next.ending.run()
+	default:
+		w.plan(k, next)
+	}
+}
+
+// complete lets the coordinator of a partition end the transactions that it has decided.
+func (w *world) complete(state Partition) {
+	for _, k := range w.workers {
+		for _, by := range k.pool {
+			if by.state == state {
+				by.ending.finish()
+			}
+		}
 	}
 }
 
 // pass lets time pass: mostly very little, and sometimes enough for whole transactions of several stages.
-func (w *world) pass() {
+func (w *world) pass(busy bool) {
+	if w.closing {
+		return
+	}
 	bursts := 0
 	if n := w.rnd.IntN(60); n == 0 {
 		bursts = 14
+	} else if busy {
+		bursts = 5
 	} else if n < 8 {
 		bursts = 1
 	}
@@ -221,9 +330,9 @@ func (w *world) pass() {
 		for range 1 + w.rnd.IntN(12) {
 			w.step(k)
 		}
-		if !w.closing && w.rnd.IntN(8) == 0 { // new input, which a consumer without transactions copies
-			w.logs.write(feedIn, nobody, nil, nil)
-			w.logs.write(copyOut, nobody, nil, nil)
+		if w.rnd.IntN(8) == 0 { // new input, which a consumer without transactions copies
+			w.writePlain(feedIn)
+			w.writePlain(copyOut)
 			w.logs.commitOffset(Partition{OffsetsTopic, 0}, nobody, copier, w.logs.end(feedIn))
 		}
 	}
@@ -238,20 +347,25 @@ func (w *world) end(p Partition) int64 {
 
 func (w *world) round() error {
 	w.rnd.Shuffle(len(w.order), func(i, j int) { w.order[i], w.order[j] = w.order[j], w.order[i] })
-	began := time.Unix(w.now, 0)
+	began, hold, asked := w.now, w.finder.NeedsHold(), map[Partition]bool{}
 	w.finder.Begin()
 	e := w.logs.ends(w.order, func(p Partition) int64 {
-		w.pass()
+		w.pass(w.busy && p.Topic == StateTopic)
 		q := w.order[w.rnd.IntN(len(w.order))]
 		if w.logs.feed(w.finder, q, w.end(q)); w.rnd.IntN(20) == 0 {
 			w.finder.trim()
 		}
+		if hold && w.holds && p.Topic == StateTopic { // from its first request to its second
+			if w.held[p], asked[p] = !asked[p], true; w.held[p] {
+				w.complete(p)
+			}
+		}
 		return w.end(p)
 	})
-	e.Time = began
+	e.Time, e.Took, e.Holdless = time.UnixMilli(began), time.Duration(w.now-began)*time.Millisecond, hold && !w.holds
 	w.finder.Add(e)
 	for _, p := range w.order {
-		if w.pass(); w.closing || w.rnd.IntN(12) > 0 {
+		if w.pass(false); w.closing || w.rnd.IntN(12) > 0 {
 			w.logs.feed(w.finder, p, w.end(p))
 		}
 		if c, _ := w.finder.Next(); c != nil {
@@ -280,10 +394,12 @@ func (w *world) run() error {
 			return err
 		}
 	}
-	w.closing, w.frozenRounds = true, 0
+	w.closing, w.frozenRounds, w.loaded = true, 0, w.cuts
+	w.now++
 	for _, k := range w.workers {
-		for len(k.script) > 0 {
-			w.step(k)
+		k.script.finish()
+		for _, by := range k.pool {
+			by.ending.finish()
 		}
 	}
 	for range patience + 2 {
@@ -306,7 +422,7 @@ func (w *world) run() error {
 func (w *world) judge(c *Cut) error {
 	seen := map[place]bool{}
 	for p, end := range c.Ends {
-		committed, open := w.logs.visible(p, end)
+		committed, open := w.logs.visible(p, 0, end)
 		for _, t := range c.Commit {
 			if slices.Contains(t.Partitions, p) {
 				committed = append(committed, open[t.ProducerID]...)
@@ -316,48 +432,86 @@ func (w *world) judge(c *Cut) error {
 			seen[place{p, o}] = true
 		}
 	}
-	unseen := func(p place) bool { return !seen[p] }
 	for _, k := range w.workers {
-		position, skipped := int64(0), false
-		for i, t := range k.history {
-			in := slices.ContainsFunc(t.outputs, func(p place) bool { return seen[p] })
-			switch {
-			case in && (!t.commit || slices.ContainsFunc(t.outputs, unseen)):
-				return fmt.Errorf("transaction %d of %s is torn", i, k.id)
-			case in && skipped:
-				return fmt.Errorf("transaction %d of %s is in the cut without an earlier one", i, k.id)
-			case in && slices.ContainsFunc(t.inputs, unseen):
-				return fmt.Errorf("transaction %d of %s is in the cut without its input", i, k.id)
-			case !in && t.commit && t.endedAt <= c.Time.Unix() && !w.stale:
-				return fmt.Errorf("transaction %d of %s ended before the cut and is missing", i, k.id)
-			case in && len(t.inputs) > 0:
-				position = t.inputs[len(t.inputs)-1].offset + 1
-			}
-			skipped = skipped || !in && t.commit
-		}
-		if got := c.Offsets[OffsetKey{k.id, k.input}].Offset; got != position {
-			return fmt.Errorf("%s has offset %d, and outputs up to %d", k.id, got, position)
+		if err := w.judgeWorker(c, k, seen); err != nil {
+			return fmt.Errorf("%s: %w", k.group, err)
 		}
 	}
 	if got := c.Offsets[copier].Offset; got > c.Ends[copyOut] {
 		return fmt.Errorf("the copier has offset %d, and outputs up to %d", got, c.Ends[copyOut])
 	}
+	return w.judgeOrder(seen)
+}
+
+func (w *world) judgeWorker(c *Cut, k *worker, seen map[place]bool) error {
+	unseen := func(p place) bool { return !seen[p] }
+	position, skipped, known := int64(0), false, w.ordered() || w.stale || k.logged()
+	for i, t := range k.history {
+		in := t.in(seen)
+		switch {
+		case in && (!t.commit || slices.ContainsFunc(t.outputs, unseen)):
+			return fmt.Errorf("transaction %d is torn", i)
+		case in && skipped && (known || len(k.pool) == 1):
+			return fmt.Errorf("transaction %d is in the cut without an earlier one", i)
+		// A transaction without offsets does not tell how far it has read a partition of plain records.
+		case in && slices.ContainsFunc(t.inputs, unseen) && known && (k.logged() || k.input != feedIn):
+			return fmt.Errorf("transaction %d is in the cut without its input", i)
+		case !in && t.commit && t.ackedAt <= c.Time.UnixMilli() && !w.stale:
+			return fmt.Errorf("transaction %d was acknowledged before the cut and is missing", i)
+		case in && len(t.inputs) > 0 && !skipped:
+			position = t.inputs[len(t.inputs)-1].offset + 1
+		}
+		skipped = skipped || !in && t.commit
+	}
+	if got := c.Offsets[OffsetKey{k.group, k.input}].Offset; got > position || got < position && k.logged() {
+		return fmt.Errorf("it has offset %d, and outputs up to %d", got, position)
+	}
+	return nil
+}
+
+func (t *work) in(seen map[place]bool) bool {
+	return slices.ContainsFunc(t.outputs, func(p place) bool { return seen[p] })
+}
+
+// judgeOrder demands that nothing in a cut is newer than a commit that it leaves out, whoever wrote the two.
+func (w *world) judgeOrder(seen map[place]bool) error {
+	newest, leftOut := int64(0), int64(never)
+	for p := range seen {
+		newest = max(newest, w.plainAt[p])
+	}
+	for _, k := range w.workers {
+		for _, t := range k.history {
+			if t.in(seen) {
+				newest = max(newest, t.askedAt)
+			} else if t.commit {
+				leftOut = min(leftOut, t.ackedAt)
+			}
+		}
+	}
+	if newest > leftOut && w.ordered() {
+		return fmt.Errorf("the cut reaches step %d, and lacks a commit of step %d", newest, leftOut)
+	}
 	return nil
 }
 
 func TestModel(t *testing.T) {
-	for _, s := range []scenario{version1, version2, repeats, stale, restarts} {
+	for _, s := range []scenario{version1, version2, repeats, stale, restarts, busy, holding, skewed, wrongClock} {
 		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
 			cuts, listed := 0, 0
 			for seed := range *seeds {
 				w := newWorld(s, seed, 0)
 				if err := w.run(); err != nil {
 					t.Fatalf("seed %d: %v", seed, err)
 				}
-				cuts, listed = cuts+w.cuts, listed+w.listed
+				cuts, listed = cuts+w.loaded, listed+w.listed
 			}
-			t.Logf("%d cuts, with %d transactions to commit", cuts, listed)
-			if listed < *seeds/4 {
+			t.Logf("%d cuts under load, with %d transactions to commit", cuts, listed)
+			least := 2 // of 30 rounds
+			if s.busy && s.name != wrongClock.name {
+				least = 10
+			}
+			if listed < *seeds/4 || cuts < *seeds*least {
 				t.Error("too few cuts were made under load")
 			}
 		})
@@ -365,12 +519,15 @@ func TestModel(t *testing.T) {
 }
 
 func TestModelNeedsEveryRule(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		omit rule
 		in   scenario
 	}{
-		{"(a)", ruleMarker, version2}, {"(b)", ruleEarlier, version2}, {"(c)", ruleInput, version2},
+		{"M15, commits without markers", ruleAcknowledged, version2}, {"M15, one moment", ruleMoment, busy},
+		{"M15, one moment by a hold", ruleMoment, holding}, {"M15, clocks that disagree", ruleClocks, wrongClock},
+		{"markers", ruleMarker, skewed}, {"inputs", ruleInput, skewed}, {"earlier offsets", ruleEarlier, skewed},
 		{"M4 with stale leaders", ruleBalance, stale}, {"M4 with repeats", ruleBalance, repeats},
 		{"the proof of a count", ruleProof, repeats},
 	} {

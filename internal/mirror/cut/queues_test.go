@@ -55,7 +55,7 @@ func TestOutputBringsItsClaimAndItsInput(t *testing.T) {
 	s.mark(credits, ended, true)
 	s.mark(offsets, ended, true)
 	s.state(states, "teller", ended, 2, coord.CompleteCommit)
-	ends.D[credits], ends.S2[states] = s.end(credits), s.end(states)
+	ends.D[credits], ends.S2[states], ends.S3[states] = s.end(credits), s.end(states), s.end(states)
 	s.f.Add(ends)
 	s.queueState(1, 2)
 	for p := range s.logs {

@@ -25,7 +25,7 @@ func (r *round) bounds(p Partition) (first, last int64, ok bool) {
 	before, after := r.D, r.D
 	switch p.Topic {
 	case StateTopic:
-		before, after = r.S1, r.S2
+		before, after = r.S1, r.S3
 	case OffsetsTopic:
 		before = r.S1
 	}
@@ -96,7 +96,8 @@ func (f *Finder) checkCoverage(r *round) *Obstacle {
 func (f *Finder) checkOrder(r *round) (why *Obstacle) {
 	for p, l := range f.logs {
 		first, last, _ := r.bounds(p)
-		if first < max(l.atBegin, l.reported) || last < first {
+		between, ok := r.S2[p]
+		if first < max(l.atBegin, l.reported) || last < first || ok && (between < first || last < between) {
 			why = &Obstacle{Kind: Stale, Partition: p}
 		}
 		l.reported = last
@@ -116,7 +117,8 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 		obstacle, final := c.solve()
 		if obstacle == nil {
 			cut := c.cut()
-			f.cutSerial, f.undecided, f.rounds = c.r.serial, 0, slices.Delete(f.rounds, 0, i+1)
+			f.cutSerial, f.undecided, f.needsHold = c.r.serial, 0, false
+			f.rounds = slices.Delete(f.rounds, 0, i+1)
 			f.trim()
 			return cut, nil
 		}
@@ -132,6 +134,13 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 		}
 	}
 	return nil, nil
+}
+
+// NeedsHold reports whether a round since the last cut was dropped because the source went on deciding during it.
+func (f *Finder) NeedsHold() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.needsHold
 }
 
 func (f *Finder) dropRound(i int, why *Obstacle) {
@@ -221,7 +230,7 @@ func (f *Finder) checkNames(r *round) (why *Obstacle) {
 	}
 	for _, t := range f.txns {
 		for _, p := range t.partitions {
-			if f.failed[p.Topic] && t.decidedIn(r) && !t.endedBefore(r) {
+			if f.failed[p.Topic] && t.inFlight(r) {
 				why = t.obstacle(Failed, p)
 			}
 		}

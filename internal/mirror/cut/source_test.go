@@ -39,9 +39,15 @@ func (s logs) mark(p Partition, by producer, commit bool) {
 }
 
 func (s logs) state(p Partition, id string, by producer, version int16, state coord.State, parts ...Partition) {
+	s.stateAt(0, p, id, by, version, state, parts...)
+}
+
+func (s logs) stateAt(
+	ms int64, p Partition, id string, by producer, version int16, state coord.State, parts ...Partition,
+) {
 	l := coord.Logged{
 		Info:    coord.Info{TxnID: id, State: state, PID: by.pid, Epoch: by.epoch},
-		PrevPID: -1, NextPID: -1, LastEpoch: -1, NextEpoch: -1, RemainingMs: -1, ClientTV: version,
+		PrevPID: -1, NextPID: -1, LastEpoch: -1, NextEpoch: -1, RemainingMs: -1, ClientTV: version, UpdatedMs: ms,
 	}
 	for _, q := range slices.SortedFunc(slices.Values(parts), Partition.Compare) {
 		l.TPs = append(l.TPs, coord.TP{Topic: q.Topic, Partition: q.Index})
@@ -75,6 +81,7 @@ func (s logs) ends(order []Partition, end func(Partition) int64) Ends {
 	e.S1 = step(Internal)
 	e.D = step(func(topic string) bool { return topic != StateTopic })
 	e.S2 = step(func(topic string) bool { return topic == StateTopic })
+	e.S3 = step(func(topic string) bool { return topic == StateTopic })
 	for p := range s {
 		e.Topics[p.Topic]++
 	}
@@ -89,10 +96,11 @@ func (s logs) feed(f *Finder, p Partition, end int64) {
 	}
 }
 
-// visible returns the offsets of committed records below end, and those of open transactions by producer id.
-func (s logs) visible(p Partition, end int64) (committed []int64, open map[int64][]int64) {
+// visible returns the offsets of committed records from one offset to another, and those of open transactions by
+// producer id.
+func (s logs) visible(p Partition, from, end int64) (committed []int64, open map[int64][]int64) {
 	open = map[int64][]int64{}
-	for _, v := range s[p][:end] {
+	for _, v := range s[p][from:end] {
 		switch pid, _ := v.Producer(); {
 		case v.Attrs().Control():
 			if m, _ := batch.ParseMarker(v); m.Commit {

@@ -18,6 +18,7 @@ type txn struct {
 	id string
 	producer
 	startedMs  int64
+	decidedMs  int64 // by its coordinator's clock
 	version2   bool
 	prepared   string
 	partitions []Partition
@@ -41,6 +42,11 @@ type leg struct {
 func (t *txn) endedBefore(r *round) bool { return t.ended < r.S1[t.state.Partition] }
 func (t *txn) decidedIn(r *round) bool   { return t.decided < r.S2[t.state.Partition] }
 func (t *txn) openIn(r *round) bool      { return t.began < r.S2[t.state.Partition] && !t.endedBefore(r) }
+
+// inFlight reports whether t is a decision that a round has seen, and that may have markers above D.
+func (t *txn) inFlight(r *round) bool {
+	return t.decided < r.S3[t.state.Partition] && !t.endedBefore(r)
+}
 
 func (t *txn) obstacle(kind Kind, p Partition) *Obstacle {
 	return &Obstacle{Kind: kind, Partition: p, TransactionalID: t.id, ProducerID: t.pid}
@@ -101,6 +107,7 @@ func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 		}
 	}
 	if rec.State == coord.PrepareCommit {
+		t.decidedMs = rec.UpdatedMs
 		f.decide(t, offset)
 	}
 }

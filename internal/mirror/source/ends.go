@@ -42,7 +42,7 @@ var (
 // listed is the response for one partition.
 type listed struct {
 	offset, idFloor int64
-	held            bool
+	knowsHolds      bool
 	err             error
 }
 
@@ -102,11 +102,11 @@ func (c *Client) listAt(
 	if err != nil {
 		return nil, err
 	}
-	held, _ := fronttag.Held(&resp.UnknownTags)
+	_, knowsHolds := fronttag.Held(&resp.UnknownTags)
 	got := make(map[cut.Partition]listed, len(parts))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			l := listed{p.Offset, fronttag.IDFloorOf(&p.UnknownTags), held, topicError(t.Topic, p.ErrorCode)}
+			l := listed{p.Offset, fronttag.IDFloorOf(&p.UnknownTags), knowsHolds, topicError(t.Topic, p.ErrorCode)}
 			if l.err == nil && l.offset < 0 {
 				l.err = kerr.OffsetNotAvailable
 			}
@@ -150,7 +150,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 	state, offsets := m.partitions(cut.StateTopic), m.partitions(cut.OffsetsTopic)
 	all := slices.Concat(mirrored, offsets, state)
 	began := time.UnixMilli(clock.Real().Wall())
-	e := cut.Ends{Time: began, Held: hold && len(state) > 0, Topics: map[string]int32{}}
+	e := cut.Ends{Time: began, Holdless: hold, Topics: map[string]int32{}}
 	err := m.Hidden
 	step := func(parts []cut.Partition, q query) map[cut.Partition]int64 {
 		if err != nil {
@@ -160,9 +160,7 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		values := make(map[cut.Partition]int64, len(parts))
 		for _, p := range parts {
 			values[p], err = got[p].offset, cmp.Or(err, got[p].err)
-			if p.Topic == cut.StateTopic && q.tag != nil {
-				e.Held = e.Held && got[p].held
-			}
+			e.Holdless = e.Holdless && !got[p].knowsHolds
 		}
 		return values
 	}
@@ -176,12 +174,17 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 	if err != nil {
 		return cut.Ends{}, err
 	}
+	asked := time.Now()
 	e.S1 = step(state, first)
 	e.D = step(slices.Concat(mirrored, offsets), queryEnd)
 	if err != nil && hold {
 		c.list(ctx, m, state, last) // otherwise the source's commits wait until the hold expires
 	}
-	if e.S2 = step(state, last); err != nil {
+	e.S2 = step(state, last)
+	if e.S3 = e.S2; !maps.Equal(e.S1, e.S2) {
+		e.S3 = step(state, queryEnd)
+	}
+	if e.Took = time.Since(asked); err != nil {
 		return cut.Ends{}, err
 	}
 	maps.Copy(e.S1, plain)
