@@ -384,7 +384,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lacks the claim on its bucket"
-          action: "`sekali tier status` says why. If another cluster took the prefix by mistake, stop it before sekali.tier.delete.delay.ms is over, and run `sekali tier claim` here."
+          action: "`sekali tier status` says why. A test copy or a drill needs no claim, and an old snapshot is replaced by a restore. If another cluster took the prefix by mistake, stop it before sekali.tier.delete.delay.ms is over."
       - alert: SekaliTierUploadsLag
         expr: sekali_tier_due_bytes > 0 and (sekali_tier_blocked_partitions > 0 or sekali_tier_due_bytes > 900 * rate(sekali_tier_uploaded_bytes_total[15m]))
         for: 30m
@@ -399,6 +399,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot read records from the bucket"
           action: The log names the object. If it is missing or damaged, put it back from the bucket's versions or replica.
+      - alert: SekaliTierObjectsAreBad
+        expr: sekali_tier_bad_objects > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} objects of {{ $labels.instance }} are missing or damaged in the bucket"
+          action: "`sekali tier status` names them. Put them back from the bucket's versions or replica, and remove any lifecycle rule that expires current objects."
+      - alert: SekaliTierObjectsWereReplaced
+        expr: increase(sekali_tier_reuploads_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replaced missing or damaged objects from its disk"
+          action: "Nothing is lost yet, but older objects have no other copy. The log names them. Look for a lifecycle rule or another writer."
+      - alert: SekaliTierSweepFails
+        expr: sekali_tier_sweep_failed > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the sweep by {{ $labels.instance }} fails"
+          action: "`sekali tier status` shows the error. Meanwhile dead objects and old backups stay, and the bucket grows."
       - alert: SekaliTierBackupIsOld
         expr: time() - max without (instance, pod) (sekali_tier_backup_timestamp_seconds) > 2 * max without (instance, pod) (sekali_tier_backup_interval_seconds > 0) and sum without (instance, pod) (sekali_tier_partitions) > 0
         for: 30m

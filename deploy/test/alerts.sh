@@ -136,6 +136,10 @@ fires TierUploadsLag 40 sekali_tier_due_bytes 100x40 sekali_tier_uploaded_bytes_
 quiet TierUploadsLag 40 sekali_tier_due_bytes 100x40 sekali_tier_uploaded_bytes_total 0+100x40
 fires TierReadsFail 15 sekali_tier_read_errors_total 0+1x15
 quiet TierReadsFail 15 sekali_tier_read_errors_total '0 1x14'
+lasting TierObjectsAreBad 2 sekali_tier_bad_objects 0 1
+fires TierObjectsWereReplaced 10 sekali_tier_reuploads_total '0x5 1x4'
+quiet TierObjectsWereReplaced 10 sekali_tier_reuploads_total 1x10
+lasting TierSweepFails 30 sekali_tier_sweep_failed 0 1
 no_backup=('sekali_tier_backup_timestamp_seconds{instance="a"}' 0x60 sekali_tier_partitions 1x60)
 fires TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 600x60
 quiet TierBackupIsOld 60 "${no_backup[@]}" sekali_tier_backup_interval_seconds 0x60

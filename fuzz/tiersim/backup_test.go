@@ -100,7 +100,7 @@ func (w *world) restore(name string) *cluster {
 	w.must(err)
 	m := w.images[i]
 	c := &cluster{w: w, state: state, rev: rev, policy: m.then.policy, epoch: w.owner.epoch, history: m.then.history,
-		least: m.then.least, most: m.then.most}
+		least: m.then.least, most: m.then.most, place: vfs.Place{Inode: w.rng.Uint64()}}
 	c.rewind(m.End)
 	offset := func(file string) int64 {
 		all, err := store.ReadOffsets(fs, dataDir, file)

@@ -78,7 +78,7 @@ func (c *cluster) named() (names []string) {
 		names = append(c.w.listed(k.Manifest, k.Start, k.End), k.Manifest)
 	}
 	for _, name := range names {
-		if c.w.bucket.objects[name] == nil {
+		if c.w.bucket.objects[name] == nil && name != c.w.spoiled {
 			c.w.fail("B7", "the key needs %s, which is gone", name)
 		}
 	}

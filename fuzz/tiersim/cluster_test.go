@@ -36,6 +36,7 @@ type cluster struct {
 	nodes  [replicas]*node // nil: to be seeded
 	leads  int
 	epoch  int32
+	place  vfs.Place // of its directories
 
 	history, tail []batch.View // committed; at the leader alone
 	twin          *plog.Log

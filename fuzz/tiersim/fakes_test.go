@@ -79,7 +79,7 @@ func (b *bucket) Put(ctx context.Context, name string, body io.ReaderAt, size in
 	}
 	b.writes++
 	return b.w.write(func() {
-		if old, exists := b.objects[name]; exists && ofSegment && !bytes.Equal(old, content) {
+		if old, exists := b.objects[name]; exists && ofSegment && name != b.w.spoiled && !bytes.Equal(old, content) {
 			b.w.fail("B3", "%s is overwritten", name)
 		}
 		b.objects[name] = content

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"time"
 
 	"sekali/internal/blob"
 	"sekali/internal/tier"
@@ -105,10 +106,14 @@ func (n *node) persist(kind plog.MarkKind, offset int64) error {
 	return nil
 }
 
-func (n *node) newTier(b blob.Store) *tier.Tier {
+func (n *node) newTier(b blob.Store) *tier.Tier { return n.tierWith(b, deleteDelay) }
+
+func (n *node) tierWith(b blob.Store, delay time.Duration) *tier.Tier {
 	w := n.c.w
 	return tier.New(tier.Config{
-		Bucket: b, Meta: metadata{n: n}, Now: w.clock.Wall, Random: w.rng.Uint64, ChunkBytes: 1 + w.rng.Int64N(500),
+		Bucket: b, Meta: metadata{n: n}, Now: w.clock.Wall, Random: w.rng.Uint64,
+		ChunkBytes: pick(w, 200, 1+w.rng.Int64N(500)), Delay: func() time.Duration { return delay },
+		Home: tier.Home{Place: n.c.place, WatchMs: watchEvery.Milliseconds()}, Mono: w.clock.Mono,
 		Topics: func(state *meta.State) (map[[16]byte]bool, error) {
 			return map[[16]byte]bool{partition.Topic: asIn(state, topicKey).Rev != 0}, nil
 		},

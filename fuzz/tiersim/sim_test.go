@@ -15,6 +15,7 @@ import (
 
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
@@ -46,6 +47,7 @@ type world struct {
 	depth int      // of steps
 	late  []func() // requests that have failed and will still be applied
 
+	spoiled  string // the object that an audit is to find bad
 	used     []string
 	lastUsed map[string]time.Duration
 	seen     map[string]int
@@ -104,7 +106,7 @@ func run(seed uint64) (w *world, broken violation) {
 	w.shared, err = plog.NewShared(1<<20, 256, buf.New(64<<20))
 	w.must(err)
 	defer w.shared.Close()
-	c := &cluster{w: w, state: &meta.State{}}
+	c := &cluster{w: w, state: &meta.State{}, place: vfs.Place{Inode: 1}}
 	w.bucket, w.owner = w.newBucket(), c
 	c.set(meta.Op{Key: topicKey,
 		Value: fmt.Appendf(nil, `{"id":"%s","partitions":1,"state":"active"}`, store.TopicID(partition.Topic))})
@@ -148,7 +150,8 @@ func TestTieredPartitionReadsLikeItsTwin(t *testing.T) {
 	t.Log(seen)
 	for _, what := range []string{
 		"remote reads", "steps within a step", "late requests", "torn objects", "unclean elections", "lost keys",
-		"restores", "takeovers",
+		"restores", "takeovers", "copies", "snapshots", "moves", "twins that win", "objects replaced", "objects split",
+		"objects lost",
 	} {
 		if *seeds >= 60 && seen[what] == 0 {
 			t.Errorf("no seed had %s", what)

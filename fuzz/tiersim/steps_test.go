@@ -36,6 +36,7 @@ func (w *world) steps() []step {
 		{"delete records", 2, c.deleteRecords},
 		{"configure", 2, c.configure},
 		{"sweep", 5, func() { c.earlier = nil; w.note(c.leader().sweep()) }},
+		{"audit", 2, c.audit},
 		{"late requests", 2, w.deliver},
 		{"outage", 3, func() { w.bucket.down = !w.bucket.down && w.fault(25) }},
 	}
@@ -45,7 +46,8 @@ func (w *world) steps() []step {
 	return append(list,
 		step{"wait", 3, w.wait}, step{"unclean election", 1, c.electUnclean}, step{"backup", 2, c.backUp},
 		step{"disaster", 1, w.disaster}, step{"rival", 1, c.rival}, step{"wrong bucket", 1, c.wrongBucket},
-		step{"lost metadata", 1, c.rollBack}, step{"slow upload", 1, c.slowUpload})
+		step{"lost metadata", 1, c.rollBack}, step{"slow upload", 1, c.slowUpload},
+		step{"second start", 2, c.secondStart}, step{"rot", 3, c.rot})
 }
 
 func (w *world) step() {
@@ -224,6 +226,7 @@ func (w *world) finish() {
 		w.fail("progress", "the backlog stays at %+v", b)
 	}
 	c.checkRetained()
+	c.sweepTwice() // a snapshot's protest may outlast the first two
 	c.sweepTwice()
 	c.checkAll()
 	w.checkOrphans()

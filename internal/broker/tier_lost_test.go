@@ -66,13 +66,20 @@ func TestTieredSegmentsStayWhileTheBucketLacksThem(t *testing.T) {
 				p.must(b.Delete(t.Context(), o.Name))
 			}
 		}
+		b.beforePut.Store(new(func(name string) error { // or the node would replace them
+			if strings.HasPrefix(name, tierformat.SegmentsPrefix) {
+				return errBucketDown
+			}
+			return nil
+		}))
 		p = tieredAt(startNodeOn(t, n.fs, tiersTo(t, b)).node)
 		p.alter("local.retention.bytes", "1")
 		p.awaitBlocked("stay on the disk")
 		p.wantListed(map[int64]int64{-4: 0})
 		for name, content := range taken {
-			p.must(blob.PutBytes(t.Context(), b, name, content))
+			p.must(blob.PutBytes(t.Context(), b.Store, name, content))
 		}
+		b.beforePut.Store(nil)
 		p.awaitMoved(3)
 		p.wantRecords(0, 4)
 	}

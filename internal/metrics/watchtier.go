@@ -12,10 +12,11 @@ func (m *Metrics) WatchTier(status func() *tierstatus.Node, clk clock.Clock) {
 
 func (s samples) tier(n *tierstatus.Node) {
 	var sum tierstatus.Sizes
-	var blocked int64
+	var blocked, bad int64
 	for _, p := range n.Partitions {
 		sum.Add(p)
 		blocked += oneIf(p.Blocked != "")
+		bad += int64(p.BadObjects)
 	}
 	s.gauge("sekali_tier_partitions", "Tiered partitions that this node leads.", int64(len(n.Partitions)))
 	s.gauge("sekali_tier_blocked_partitions", "Led partitions whose uploads wait.", blocked)
@@ -31,6 +32,10 @@ func (s samples) tier(n *tierstatus.Node) {
 	s.gauge("sekali_tier_backup_interval_seconds", "Time between periodic backups; 0: none are taken.",
 		max(0, (n.Backup.IntervalMs+999)/1000))
 	s.gauge("sekali_tier_backup_failed", "1 if this node's last attempt at a backup failed.", oneIf(n.Backup.Error != ""))
+	s.gauge("sekali_tier_bad_objects", "Objects of the led partitions that are missing or damaged in the bucket.", bad)
+	s.counter("sekali_tier_reuploads_total", "Missing or damaged objects that were replaced from the disk.", n.Reuploads)
+	s.counter("sekali_tier_scrubbed_bytes_total", "Bytes that the scrub has read from the bucket.", n.ScrubbedBytes)
+	s.gauge("sekali_tier_sweep_failed", "1 if the last sweep by this node failed.", oneIf(n.Sweep.Error != ""))
 
 	t := n.Traffic
 	s.gauge("sekali_tier_last_request_failed", "1 if the last request to the bucket failed.", oneIf(t.LastError != ""))

@@ -7,12 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
+	"sekali/store"
 )
 
 // ClaimKey is the metadata key of the cluster's claim on its bucket.
@@ -32,6 +31,10 @@ type claim struct {
 	Void      int64    `json:"void,omitempty"`      // a restore has given up unpublished uploads below this number
 	Disowned  bool     `json:"disowned,omitempty"`
 	Restored  bool     `json:"restored,omitempty"`
+
+	// By node: the directories that may use the claim, and those that ask to.
+	Homes  map[int32]Home `json:"homes,omitempty"`
+	Guests map[int32]Home `json:"guests,omitempty"`
 }
 
 // readClaim takes a value that it cannot read for a lost claim.
@@ -58,19 +61,6 @@ func (c claim) newest() int64 {
 	return generationOf(c.Confirmed)
 }
 
-// generationOf is 0 for a name that is no claim's.
-func generationOf(name string) int64 {
-	number, _, _ := strings.Cut(strings.TrimPrefix(name, tierformat.ClaimsPrefix), "-")
-	if n, err := strconv.ParseUint(number, 10, 35); err == nil {
-		return int64(n)
-	}
-	return 0
-}
-
-func (t *Tier) claimName(generation int64) string {
-	return fmt.Sprintf("%s%010d-%016x", tierformat.ClaimsPrefix, generation, t.c.Random())
-}
-
 // Disown returns the change after which only TakeOver allows writes. restored says that the metadata went back on
 // purpose, so that later uploads are to be deleted. Otherwise they may be the only copy of their records.
 func Disown(restored bool) meta.Op { return claim{Disowned: true, Restored: restored}.op() }
@@ -82,27 +72,43 @@ func Claimed(state *meta.State) (claimed, disowned bool) {
 }
 
 // Check returns the generation of the claim if this node may write to the bucket now (B9). The first success of a start
-// renews the claim, or makes the very first.
+// renews the claim, or makes the very first. So does a knock, which tells the one who knocks that the owner lives.
 func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
+	if err := t.enter(ctx); err != nil {
+		return 0, err
+	}
 	if !t.renewed.Load() {
-		if err := t.renew(ctx, 0); err != nil {
+		if err := cmp.Or(t.renew(ctx, 0), t.enter(ctx)); err != nil { // a first claim has no home yet
 			return 0, err
 		}
 	}
-	_, c, err := t.verify(ctx)
+	_, c, listed, err := t.inspect(ctx)
+	for _, o := range listed {
+		m := parseMark(o.Name)
+		if err == nil && m.twin && m.generation >= generationOf(c.Confirmed) && m.lineage == t.lineage(c.Taken) {
+			if err = t.renew(ctx, m.generation); err == nil {
+				_, c, err = t.verify(ctx)
+			}
+		}
+	}
 	return generationOf(c.Confirmed), err
 }
 
-// verify compares the claims in the bucket with the current one. Other nodes may renew that at any time, so the
-// metadata is read on both sides of the listing: all listed claims of this cluster are known after it.
-func (t *Tier) verify(ctx context.Context) (state *meta.State, c claim, err error) {
+// verify compares the claims in the bucket with the current one.
+func (t *Tier) verify(ctx context.Context) (*meta.State, claim, error) {
+	state, c, _, err := t.inspect(ctx)
+	return state, c, err
+}
+
+// inspect is verify with its listing. Other nodes may renew the claim at any time, so the metadata is read on both
+// sides of the listing: all listed claims of this cluster are known after it.
+func (t *Tier) inspect(ctx context.Context) (state *meta.State, c claim, listed []blob.Object, err error) {
 	if state, _, err = t.c.Meta.Snapshot(ctx); err != nil {
-		return nil, c, err
+		return nil, c, nil, err
 	}
-	err = retry(func() error {
+	err = retry(func() (err error) {
 		before := readClaim(state).Confirmed
-		listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
-		if err != nil {
+		if listed, err = t.c.Bucket.List(ctx, tierformat.ClaimsPrefix); err != nil {
 			return err
 		}
 		var unfit error
@@ -118,25 +124,36 @@ func (t *Tier) verify(ctx context.Context) (state *meta.State, c claim, err erro
 		}
 		return err
 	})
-	return state, c, err
+	return state, c, listed, err
 }
 
 func (t *Tier) judge(listed []blob.Object, before string, c claim) error {
 	if c.Disowned {
-		return t.notOwner("was not claimed since a restore, detach or repair: run 'sekali tier claim'")
+		return t.readOnly(ErrDisowned)
 	}
 	found := c.Confirmed == ""
 	for _, o := range listed {
 		if o.Name == c.Confirmed || o.Name == before {
 			found = true
 		} else if generationOf(o.Name) >= max(generationOf(c.Confirmed), 1) && !slices.Contains(c.Pending, o.Name) {
-			return t.notOwner("is claimed by another cluster, or by a copy of this one (" + o.Name + ")")
+			return t.outdatedBy(o.Name, c)
 		}
 	}
 	if !found {
 		return t.notOwner("lacks this cluster's claim: check sekali.tier.url, and that all nodes reach the same place")
 	}
 	return nil
+}
+
+func (t *Tier) outdatedBy(name string, c claim) error {
+	switch {
+	case c.Confirmed == "":
+		return t.notOwner("is claimed by another cluster (" + name + "): give each cluster a prefix of its own")
+	case parseMark(name).lineage == t.lineage(c.Taken):
+		return t.readOnly(ErrTwin)
+	}
+	return t.notOwner("is claimed by another cluster, or by a restore or copy of this one (" + name + "), or this data " +
+		"directory is an old snapshot. To see what a claim would delete; run: sekali tier claim")
 }
 
 // judgeFirst allows a first claim only where neither the cluster nor the prefix has been used.
@@ -148,10 +165,13 @@ func (t *Tier) judgeFirst(ctx context.Context, state *meta.State) error {
 	if all.holds {
 		return t.notOwner("has no claim, although records were uploaded: check sekali.tier.url")
 	}
-	for _, prefix := range []string{tierformat.SegmentsPrefix, tierformat.BackupsPrefix} {
+	for _, prefix := range []string{store.ManifestFile, tierformat.SegmentsPrefix, tierformat.BackupsPrefix} {
 		listed, err := t.c.Bucket.List(ctx, prefix)
 		if err != nil {
 			return err
+		}
+		if len(listed) > 0 && prefix == store.ManifestFile {
+			return t.notOwner("holds a backup that was taken by hand: move it, or give the tier a prefix of its own")
 		}
 		if len(listed) > 0 {
 			return t.notOwner("already holds " + listed[0].Name + ": give each cluster a prefix of its own")
@@ -160,8 +180,10 @@ func (t *Tier) judgeFirst(ctx context.Context, state *meta.State) error {
 	return nil
 }
 
-func (t *Tier) notOwner(why string) error {
-	return fmt.Errorf("%w: %s %s", ErrNotOwner, t.c.Bucket, why)
+func (t *Tier) notOwner(why string) error { return t.readOnly(errors.New(why)) }
+
+func (t *Tier) readOnly(why error) error {
+	return fmt.Errorf("%w: %s %w", ErrNotOwner, t.c.Bucket, why)
 }
 
 // renew verifies the claim, and goes on unless this start has made one and the generation is above the given one. It
@@ -180,7 +202,7 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 		if err != nil || recent || slices.Contains(c.Pending, t.pending) && generationOf(t.pending) > above {
 			return err
 		}
-		t.pending = t.claimName(c.newest() + 1)
+		t.pending = t.nameOf(tierformat.ClaimsPrefix, c.newest()+1, c.Taken)
 		c.Pending = append(c.Pending, t.pending)
 		return t.swap(ctx, state, c.op())
 	})
@@ -191,8 +213,10 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 		return err
 	}
 	var outdated string
+	var listed []blob.Object
 	err = retry(func() error {
-		state, c, err := t.verify(ctx)
+		state, c, claims, err := t.inspect(ctx)
+		listed = claims
 		if err == nil && c.Confirmed == t.pending { // a swap with an unknown outcome has arrived
 			outdated = ""
 			return nil
@@ -207,10 +231,17 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 	if err != nil {
 		return err
 	}
-	if t.renewed.Store(true); outdated != "" {
+	if t.renewed.Store(true); outdated != "" && !longest(outdated, listed) {
 		_ = t.c.Bucket.Delete(ctx, outdated) // it only keeps the listing short, and the sweep tries again
 	}
 	return nil
+}
+
+// longest reports whether a claim has a longer delete delay than all others. The sweep must then see it.
+func longest(name string, claims []blob.Object) bool {
+	return !slices.ContainsFunc(claims, func(o blob.Object) bool {
+		return o.Name != name && generationOf(o.Name) > 0 && parseMark(o.Name).delay >= parseMark(name).delay
+	})
 }
 
 func (t *Tier) putClaim(ctx context.Context, name string) error {

@@ -18,6 +18,7 @@ func (t *Tier) Probe(ctx context.Context) error {
 		return err
 	}
 	if c := readClaim(state); c.Confirmed == "" {
+		t.entered.Store(true)
 		return t.judge(listed, "", c)
 	}
 	return nil

@@ -8,20 +8,26 @@ import (
 	"sekali/plog"
 )
 
-// Release lets local retention delete what has expired, as far as the bucket still has it under this cluster's claim
-// (B5). It writes nothing, so it works on a full disk. If nothing waits it makes no request.
+// Release lets local retention delete what has expired, as far as the bucket returns it intact under this cluster's
+// claim (B5). Followers delete only what their leader has. It needs no write, so it works on a full disk. If nothing
+// waits it makes no request. An error that is a Flaw is for Audit.
 func (t *Tier) Release(ctx context.Context, l *plog.Log) error {
 	below, waits := plog.Tiered(l).Expired()
 	if !waits {
 		return nil
 	}
 	if err := t.release(ctx, l, below); err != nil {
-		return fmt.Errorf("expired segments stay on the disk until their copies are found: %w", err)
+		return fmt.Errorf("expired segments stay on the disk until their copies are verified: %w", err)
 	}
 	return nil
 }
 
 func (t *Tier) release(ctx context.Context, l *plog.Log, below int64) error {
+	if !t.entered.Load() {
+		if err := t.enter(ctx); err != nil {
+			return err
+		}
+	}
 	state, _, err := t.verify(ctx)
 	if err != nil {
 		return err
@@ -36,12 +42,10 @@ func (t *Tier) release(ctx context.Context, l *plog.Log, below int64) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range m.Overlap(min(l.Offsets().Start, below), below) {
-		if _, err = tierformat.LoadIndex(ctx, t.c.Bucket, id, o); err == nil && o.Size > 0 {
-			_, err = t.c.Bucket.Get(ctx, o.Log(id), o.Size-1, 1)
-		}
-		if err != nil {
-			return fmt.Errorf("offsets %d to %d: %w", o.From, o.Next-1, err)
+	from := min(l.Offsets().Start, below)
+	for _, o := range m.Overlap(from, below) {
+		if err := t.readBack(ctx, m, o, from, below, nil); err != nil {
+			return err
 		}
 		plog.Tiered(l).Release(min(o.Next, below))
 	}

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,8 +18,10 @@ const deletesPerCheck = 100
 // Swept counts what a sweep found.
 type Swept struct {
 	Deleted int
-	Waiting int // dead, but not for long enough
-	Unknown int // kept, since the metadata knows nothing of their partitions
+	Waiting int    // dead, but not for long enough
+	Unknown int    // kept, since the metadata knows nothing of their partitions
+	Missing int    // needed, and not in the bucket. The dead objects of their partitions stay, and so do old backups.
+	Held    string // why else dead objects stay beyond the delay
 }
 
 // Sweep notes what is dead, and deletes what a sweep noted at least the delay ago and is still dead (B7). Any error
@@ -31,6 +34,9 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 	if claimed, disowned := Claimed(state); !claimed && !disowned {
 		return n, nil
 	}
+	if err := t.enter(ctx); err != nil {
+		return n, err
+	}
 	if err := t.renew(ctx, generationOf(readClaim(state).Confirmed)); err != nil {
 		return n, err
 	}
@@ -38,6 +44,8 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 	if err != nil {
 		return n, err
 	}
+	old, delay, held := c.judgeClaims(delay, t.lineage(c.claim.Taken))
+	n.Missing, n.Held = c.missing, cmp.Or(held, c.damageText())
 	ripe, spent, err := t.readNotes(ctx, c, delay.Milliseconds())
 	if err != nil {
 		return n, err
@@ -51,7 +59,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 		}
 	}
 	n.Waiting, n.Unknown = len(c.dead)-len(doomed), c.unknown
-	for i, name := range slices.Concat(doomed, spent, c.oldClaims()) {
+	for i, name := range slices.Concat(doomed, spent, old) {
 		if i%deletesPerCheck == 0 {
 			if _, err := t.Check(ctx); err != nil {
 				return n, err
@@ -60,7 +68,10 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 		if err := t.remove(ctx, c.state, name); err != nil {
 			return n, err
 		}
-		n.Deleted = min(i+1, len(doomed))
+		if i < len(doomed) {
+			n.Deleted++
+			t.c.Deleted(blob.Object{Name: name, Size: max(c.sizeOf(name), 0)})
+		}
 	}
 	if len(fresh) > 0 {
 		at := tierformat.Stamp{Generation: generationOf(c.claim.Confirmed), TimeMs: t.c.Now()}
@@ -81,6 +92,7 @@ func (t *Tier) readNotes(ctx context.Context, c *census, delayMs int64) (map[str
 		}
 		at, ok := tierformat.ParseStamp(name)
 		void, due := at.Generation < c.claim.Taken || at.TimeMs-now > delayMs, now-at.TimeMs >= delayMs
+		due = due && (t.c.Passed == nil || t.c.Passed(at.TimeMs, delayMs))
 		if ok && (void || due) {
 			spent = append(spent, o.Name)
 		}

@@ -2,7 +2,7 @@
 //
 // A partition's key in the metadata says what the bucket holds. Objects are written under new names and count only from
 // the swap of the key, and only the sweep deletes any. So every step may fail or be repeated, on any node. The rules
-// are B1 to B12 in docs/INVARIANTS.md.
+// are B1 to B14 in docs/INVARIANTS.md.
 //
 // The package has no goroutines or timers: a node or a simulator makes the calls.
 package tier
@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
+	"time"
 
 	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
@@ -35,11 +36,23 @@ type Config struct {
 	Meta   meta.MetadataStore
 	// Topics returns the ids of all topics, or an error if it cannot be sure of them.
 	Topics func(*meta.State) (map[[16]byte]bool, error)
-	Now    func() int64 // wall milliseconds, as deletion may believe them
+	Now    func() int64 // wall milliseconds; it dates things, and judges none if Passed is set
+	// Passed, if set, must confirm that a window has really passed since a date, both in milliseconds.
+	Passed func(date, window int64) bool
 
 	ClusterID  string        // optional: goes into each claim, so that no other cluster takes the bucket over
 	Random     func() uint64 // optional
 	ChunkBytes int64         // optional
+
+	Delay   func() time.Duration // optional: the delete delay, which each claim states
+	Deleted func(blob.Object)    // optional: is told of each dead object or key that the sweep has deleted
+	// ReadBackup, if set, verifies all of the backup below a prefix. A bad one gives tierformat.ErrDamaged.
+	ReadBackup func(ctx context.Context, bucket blob.Store, prefix string) error
+
+	// Optional: what tells this node's directory from its copies, and a monotonic clock.
+	Node int32
+	Home Home
+	Mono func() time.Duration
 }
 
 // Tier is the writing side of a bucket, for one start of one node. Any goroutine may use it.
@@ -48,12 +61,21 @@ type Tier struct {
 	renewed atomic.Bool   // this start has confirmed a claim of its own
 	turn    chan struct{} // held while a claim is made
 	pending string        // the last claim that this start tried to put; under turn
+
+	entered atomic.Bool                   // the metadata is known to be no copy
+	asked   atomic.Pointer[time.Duration] // since when this start has been a guest
 }
 
 // New makes no request.
 func New(c Config) *Tier {
 	if c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes); c.Random == nil {
 		c.Random = rand.Uint64
+	}
+	if c.Delay == nil {
+		c.Delay = func() time.Duration { return 0 }
+	}
+	if c.Deleted == nil {
+		c.Deleted = func(blob.Object) {}
 	}
 	return &Tier{c: c, turn: make(chan struct{}, 1)}
 }

@@ -123,26 +123,17 @@ func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *t
 	if err != nil {
 		return err
 	}
-	body := &checkedBody{from: r}
+	body := &checkedBody{from: span{r}}
 	defer body.close()
 	if r.Next != s.Next { // a last compaction has merged it with others
 		return plog.ErrRange
 	}
 	o := tierformat.Object{From: r.From, Next: r.Next, Seq: v.key.Seq, Tag: t.c.Random(), Written: s.Written}
-	x, encoded, err := o.Describe(func(add func(batch.View) error) error {
-		return r.Batches(func(b batch.View) error { return errors.Join(ctx.Err(), add(b)) })
-	}, r.Aborted, t.c.ChunkBytes)
+	encoded, err := t.describe(ctx, v.id, &o, body)
+	if err == nil {
+		err = t.putObject(ctx, v.id, o, body, encoded)
+	}
 	if err != nil {
-		return err
-	}
-	if _, err := tierformat.DecodeIndex(v.id, o, encoded); err != nil {
-		return fmt.Errorf("the batches from offset %d on are out of order", o.From)
-	}
-	body.chunks = x.Chunks
-	if err := t.put(ctx, o.Log(v.id), body, o.Size); err != nil {
-		return err
-	}
-	if err := t.put(ctx, o.Index(v.id), bytes.NewReader(encoded), o.IndexSize); err != nil {
 		return err
 	}
 	m.Objects, m.End = append(m.Objects, o), o.Next
@@ -151,6 +142,29 @@ func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *t
 		m.BeginEpoch(e.Epoch, e.Start)
 	}
 	return nil
+}
+
+// describe verifies the batches of a body that belong to o, completes o, and returns its encoded index.
+func (t *Tier) describe(ctx context.Context, id tierformat.ID, o *tierformat.Object, body *checkedBody,
+) ([]byte, error) {
+	x, encoded, err := o.Describe(func(add func(batch.View) error) error {
+		return body.from.batches(o.Next, func(b batch.View) error { return errors.Join(ctx.Err(), add(b)) })
+	}, body.from.aborted(o.Next), t.c.ChunkBytes)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := tierformat.DecodeIndex(id, *o, encoded); err != nil {
+		return nil, fmt.Errorf("the batches from offset %d on are out of order", o.From)
+	}
+	body.chunks = x.Chunks
+	return encoded, nil
+}
+
+func (t *Tier) putObject(ctx context.Context, id tierformat.ID, o tierformat.Object, body io.ReaderAt, x []byte) error {
+	if err := t.put(ctx, o.Log(id), body, o.Size); err != nil {
+		return err
+	}
+	return t.put(ctx, o.Index(id), bytes.NewReader(x), o.IndexSize)
 }
 
 // put also reads the last byte back. A store that cuts objects short, or a key that may only write, must show before
@@ -189,7 +203,7 @@ type checkedBody struct {
 	chunks []tierformat.Chunk
 
 	mu     sync.Mutex
-	from   *plog.Range // nil after close: an HTTP client may read on after its request has failed
+	from   span // nil after close: an HTTP client may read on after its request has failed
 	held   *tierformat.Chunk
 	buffer []byte // the content of held
 }
@@ -232,6 +246,6 @@ func (b *checkedBody) hold(c *tierformat.Chunk) error {
 func (b *checkedBody) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.from.Release()
+	b.from.release()
 	b.from = nil
 }

@@ -3,12 +3,29 @@ package tiering
 import (
 	"context"
 	"errors"
+	"path"
+	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/tier"
+	"sekali/internal/tier/tierformat"
+	"sekali/internal/vfs"
+	"sekali/store"
 )
 
-// sweepsPerDelay is how many sweeps run within sekali.tier.delete.delay.ms.
-const sweepsPerDelay = 4
+// homeOf returns no home for a directory that contains its bucket, since a copy of it has a bucket of its own.
+func homeOf(c Config) (home tier.Home, err error) {
+	set, dir := c.Settings(), c.Store.Dir()
+	if set.URL == "" && !vfs.LeadsOut(c.FS, dir, path.Join(store.RemoteDir, tierformat.SegmentsPrefix)) {
+		return home, nil
+	}
+	home.WatchMs = watchEvery(set).Milliseconds()
+	home.Place, err = vfs.Locate(c.FS, dir)
+	return home, err
+}
+
+// watchEvery is the time between two looks at a claim that is held.
+func watchEvery(set Settings) time.Duration { return min(max(set.Interval, tickMax), backoffMax) }
 
 // Controls reports whether this node does the work that one node does for all.
 func (s *Service) Controls() bool {
@@ -31,16 +48,42 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 	}
 	check := func() error {
 		_, err := s.Generation(s.ctx)
+		if err == nil && s.unreached.Swap(false) {
+			s.retryFailed()
+		} else if err != nil {
+			s.unreached.Store(true)
+		}
 		return err
+	}
+	if rev, guests := tier.Guests(state); rev != s.claimRev && (guests || !s.verified.Load()) {
+		s.claimRev = rev
+		s.watch.hasten()
+		s.probe.hasten()
+	}
+	if why := s.notOwner.Load(); why != nil && errors.Is(*why, tier.ErrTwin) {
+		s.start(&s.protest, set.DeleteDelay/sweepsPerDelay, func() error { return s.core.Protest(s.ctx) }, "protest")
 	}
 	// An idle node keeps asking, or its status would show neither a recovery nor a new owner.
 	if !s.verified.Load() || s.bucket.Traffic().LastError != "" {
 		s.start(&s.probe, min(set.Interval, backoffMax), check, "checking the claim")
 	} else {
-		s.start(&s.watch, max(set.Interval, tickMax), check, "checking the claim")
+		s.start(&s.watch, watchEvery(set), check, "checking the claim")
 	}
 	if claimed && s.verified.Load() && s.Controls() {
 		s.start(&s.sweep, set.DeleteDelay/sweepsPerDelay, s.sweepOnce, "sweep")
+	}
+}
+
+// retryFailed ends the long pauses after failures, which an outage that is over now may have caused.
+func (s *Service) retryFailed() {
+	jobs := []*job{&s.sweep}
+	for _, w := range *s.work.Load() {
+		jobs = append(jobs, &w.audit, &w.scrub)
+	}
+	for _, j := range jobs {
+		if j.lastError() != nil {
+			j.hasten()
+		}
 	}
 }
 
@@ -54,20 +97,23 @@ func (s *Service) probeUnused() error {
 	return err
 }
 
-func (s *Service) sweepOnce() error {
-	swept, err := s.core.Sweep(s.ctx, s.Settings().DeleteDelay)
-	if swept.Deleted > 0 {
-		s.c.Log.Info("the sweep deleted dead objects", "objects", swept.Deleted, "waiting", swept.Waiting)
+// check is tier.Tier.Check, but waits until the directory is known to be a copy or none.
+func (s *Service) check(ctx context.Context) (int64, error) {
+	for {
+		generation, err := s.core.Check(ctx)
+		asking := errors.Is(err, tier.ErrAsking)
+		if !s.asking.Swap(asking) && asking {
+			s.c.Log.Info("uploads and backups begin later", "reason", err)
+		}
+		if !asking || !clock.SleepUnless(s.c.Clock, min(max(s.Settings().Interval, tickMax/10), tickMax), ctx.Done()) {
+			return generation, err
+		}
 	}
-	if swept.Unknown > 0 {
-		s.c.Log.Warn("the sweep keeps objects that the metadata does not explain", "objects", swept.Unknown)
-	}
-	return err
 }
 
 // Generation verifies that the cluster owns the bucket, and returns the generation of its claim.
 func (s *Service) Generation(ctx context.Context) (int64, error) {
-	generation, err := s.core.Check(ctx)
+	generation, err := s.check(ctx)
 	if err == nil && !s.verified.Load() {
 		err = s.republish(ctx, true)
 	}
@@ -86,13 +132,18 @@ func (s *Service) Generation(ctx context.Context) (int64, error) {
 // noteClaim remembers an error that says that the claim is not held.
 func (s *Service) noteClaim(err error) {
 	if errors.Is(err, tier.ErrNotOwner) {
-		s.notOwner.Store(&err)
+		if old := s.notOwner.Swap(&err); errors.Is(err, tier.ErrCopy) && (old == nil || !errors.Is(*old, tier.ErrCopy)) {
+			s.c.Log.Warn("the data directory is a copy", "dir", s.c.Store.Dir(), "err", err)
+		}
 		s.verified.Store(false)
 	}
 }
 
 // Claim takes the bucket over.
 func (s *Service) Claim(ctx context.Context) error {
+	if _, err := s.check(ctx); err != nil && !errors.Is(err, tier.ErrNotOwner) {
+		return err
+	}
 	if err := s.republish(ctx, false); err != nil {
 		return err
 	}

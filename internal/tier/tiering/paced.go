@@ -18,7 +18,9 @@ type paced struct {
 	blob.Store
 	settings func() Settings
 	clk      clock.Clock
-	up, down debt
+	up       *debt
+	down     debt
+	downRate func(Settings) int64
 }
 
 // debt is the bytes that were transferred ahead of a rate.
@@ -51,14 +53,14 @@ func (p *paced) wait(ctx context.Context, name string, d *debt, rate func() int6
 }
 
 func (p *paced) Put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
-	if err := p.wait(ctx, name, &p.up, func() int64 { return p.settings().CopyRate }, size); err != nil {
+	if err := p.wait(ctx, name, p.up, func() int64 { return p.settings().CopyRate }, size); err != nil {
 		return err
 	}
 	return p.Store.Put(ctx, name, body, size)
 }
 
 func (p *paced) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
-	if err := p.wait(ctx, name, &p.down, func() int64 { return p.settings().FetchRate }, n); err != nil {
+	if err := p.wait(ctx, name, &p.down, func() int64 { return p.downRate(p.settings()) }, n); err != nil {
 		return nil, err
 	}
 	return p.Store.Get(ctx, name, off, n)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/tier"
 	"sekali/meta"
 	"sekali/plog"
 	"sekali/store"
@@ -14,12 +15,15 @@ import (
 const (
 	tickMax     = time.Second // so soon a node acts on new settings and leaderships
 	backoffMax  = 30 * time.Second
+	slowBackoff = 15 * time.Second // the first pause of a slow job
 	deleteWait  = 15 * time.Second
 	maintainers = 8 // partitions whose keys are maintained at a time
 )
 
 // job is recurring work that runs once at a time.
 type job struct {
+	slow bool // a run is costly, so its pauses after failures grow up to its interval
+
 	mu      sync.Mutex
 	running bool
 	due     time.Duration
@@ -43,7 +47,11 @@ func (j *job) begin(now time.Duration) bool {
 func (j *job) end(now, interval time.Duration, err error) (first bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.backoff = min(max(2*j.backoff, min(interval, tickMax)), backoffMax); err == nil {
+	least, most := min(interval, tickMax), backoffMax
+	if j.slow {
+		least, most = min(interval, slowBackoff), interval
+	}
+	if j.backoff = min(max(2*j.backoff, least), most); err == nil {
 		j.backoff = 0
 	} else {
 		interval = j.backoff
@@ -72,12 +80,14 @@ func (j *job) lastError() error {
 type work struct {
 	topic                     *store.Topic // as of the last round
 	maintain, upload, release job
+	copies
 }
 
 // run starts the jobs that are due, until Stop.
 func (s *Service) run() {
 	var copiers chan struct{}
 	keepers, releasers := make(chan struct{}, maintainers), make(chan struct{}, maintainers)
+	auditors, scrubber := make(chan struct{}, maintainers), make(chan struct{}, 1)
 	for wait := time.Duration(0); clock.SleepUnless(s.c.Clock, wait, s.ctx.Done()); {
 		set := s.Settings()
 		if wait = min(set.Interval, tickMax); cap(copiers) != set.Copiers {
@@ -87,23 +97,24 @@ func (s *Service) run() {
 		for t, l := range s.led() {
 			w := old[l]
 			if w == nil {
-				w = new(work)
+				w = &work{copies: copies{audit: job{slow: true}, scrub: job{slow: true}}}
 			}
 			if now[l] = w; w.topic != t {
 				w.topic = t
 				w.maintain.hasten()
 				w.upload.hasten()
 			}
-			s.startFor(t, l, &w.maintain, "retention in the bucket", keepers, s.maintain)
+			s.startFor(t, l, &w.maintain, set.Interval, "retention in the bucket", keepers, s.maintain)
 			if plog.Tiered(l).Mark().Known {
-				s.startFor(t, l, &w.upload, "upload", copiers, s.upload)
+				s.startFor(t, l, &w.upload, set.Interval, "upload", copiers, s.upload)
 			}
 			if _, waits := plog.Tiered(l).Expired(); waits || w.release.lastError() != nil {
 				if w.release.lastError() == nil {
 					w.release.hasten() // the disk does not wait for the task interval
 				}
-				s.startFor(t, l, &w.release, "local retention", releasers, s.release)
+				s.startFor(t, l, &w.release, set.Interval, "local retention", releasers, s.releaseFor(w))
 			}
+			s.watchCopies(t, l, w, set, auditors, scrubber)
 		}
 		s.work.Store(&now)
 		s.tendBucket(set, len(now) > 0)
@@ -114,8 +125,10 @@ func (s *Service) run() {
 type step func(*meta.State, *plog.Log) (more bool, err error)
 
 // startFor runs a partition's job if it is due. Each step waits for a slot anew, so that partitions take turns.
-func (s *Service) startFor(t *store.Topic, l *plog.Log, j *job, what string, slots chan struct{}, do step) {
-	s.start(j, s.Settings().Interval, func() (err error) {
+func (s *Service) startFor(t *store.Topic, l *plog.Log, j *job, interval time.Duration, what string,
+	slots chan struct{}, do step,
+) {
+	s.start(j, interval, func() (err error) {
 		for more := true; more && err == nil && s.ctx.Err() == nil; <-slots {
 			slots <- struct{}{}
 			var state *meta.State
@@ -134,20 +147,31 @@ func (s *Service) start(j *job, interval time.Duration, do func() error, what st
 	s.tasks.Go(func() {
 		err := do()
 		s.noteClaim(err)
-		expected := s.ctx.Err() != nil || errors.Is(err, plog.ErrNotLeader) || errors.Is(err, plog.ErrDeleted)
-		if j.end(s.c.Clock.Mono(), interval, err) && !expected {
+		told := errors.Is(err, errFlawed) || errors.Is(err, tier.ErrCopy)
+		if j.end(s.c.Clock.Mono(), interval, err) && s.ctx.Err() == nil && !expected(err) && !told {
 			s.c.Log.Warn("a task of tiered storage failed and will be repeated", append(about, "task", what,
 				"bucket", s.bucket.String(), "err", err, "help", "sekali tier status")...)
 		}
 	})
 }
 
+// expected reports whether an error ends by itself, and says nothing about the bucket.
+func expected(err error) bool {
+	return errors.Is(err, plog.ErrNotLeader) || errors.Is(err, plog.ErrDeleted) || errors.Is(err, tier.ErrAsking)
+}
+
 func (s *Service) maintain(state *meta.State, l *plog.Log) (bool, error) {
 	return false, s.core.Maintain(s.ctx, state, s.partition(l))
 }
 
-func (s *Service) release(_ *meta.State, l *plog.Log) (bool, error) {
-	return false, s.core.Release(s.ctx, l)
+func (s *Service) releaseFor(w *work) step {
+	return func(_ *meta.State, l *plog.Log) (bool, error) {
+		err := s.core.Release(s.ctx, l)
+		if f, ok := errors.AsType[tier.Flaw](err); ok {
+			w.suspect(f)
+		}
+		return false, err
+	}
 }
 
 func (s *Service) upload(state *meta.State, l *plog.Log) (more bool, err error) {

@@ -41,3 +41,16 @@ func TestFailedJobBacksOff(t *testing.T) {
 		t.Error("a change during a run waits for the interval")
 	}
 }
+
+func TestCostlyJobBacksOffToItsInterval(t *testing.T) {
+	j, runs := job{slow: true}, 0
+	for now := time.Duration(1); now < 48*time.Hour; now += time.Second {
+		if j.begin(now) {
+			j.end(now, 6*time.Hour, errors.New("denied"))
+			runs++
+		}
+	}
+	if runs != 18 {
+		t.Errorf("%d runs in two days", runs)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"path"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
@@ -35,6 +36,8 @@ type Config struct {
 	Clock    clock.Clock
 	Log      *slog.Logger
 	Image    func(context.Context) (tierbackup.Image, error) // of what the disks hold
+
+	ScrubEvery time.Duration // between two passes over a partition's objects
 }
 
 // Service is the tiered storage of one node. Any goroutine may use it.
@@ -56,6 +59,15 @@ type Service struct {
 	verified                atomic.Bool           // the claim was found, and not missed since
 	notOwner                atomic.Pointer[error] // why it is missing
 	readErrors              atomic.Int64
+
+	protest             job
+	claimRev            meta.Rev                         // run owns it
+	unreached           atomic.Bool                      // the last check of the claim has failed
+	asking              atomic.Bool                      // tier.ErrAsking
+	swept               atomic.Pointer[tierstatus.Sweep] // by the last sweep that succeeded
+	gone                map[string]*gone                 // the sweep owns it
+	scrubbing           debt
+	scrubbed, reuploads atomic.Int64
 }
 
 // Off returns why a node with these settings has no tiered storage, or nil.
@@ -78,13 +90,24 @@ func Open(c Config) (_ *Service, err error) {
 			return nil, err
 		}
 	}
+	home, err := homeOf(c)
+	if err != nil {
+		return nil, err
+	}
 	s := &Service{c: c, bucket: tierstatus.NewMeter(objects), meta: store.TierMeta{MetadataStore: c.Meta, Store: c.Store}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	objects = &paced{Store: s.bucket, settings: c.Settings, clk: c.Clock}
-	objects = stored.Bucket(c.FS, c.Store.Dir(), objects)
+	up := new(debt)
+	pace := func(downRate func(Settings) int64) blob.Store {
+		return stored.Bucket(c.FS, c.Store.Dir(),
+			&paced{Store: s.bucket, settings: c.Settings, clk: c.Clock, up: up, downRate: downRate})
+	}
+	objects = pace(func(set Settings) int64 { return set.FetchRate })
+	// What was uploaded is read back at the rate of uploads, or a low limit for readers would fill the disk.
+	own := pace(func(set Settings) int64 { return set.CopyRate })
 	s.backups = s.newBackups(objects)
-	s.core = tier.New(tier.Config{Bucket: objects, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
-		ClusterID: c.Store.ClusterID()})
+	s.core = tier.New(tier.Config{Bucket: own, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
+		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono,
+		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
 		CacheBytes: c.Settings().CacheBytes, Readers: c.Settings().Readers, Go: func(download func()) { go download() },
 		IsLoss: stored.IsLoss})
@@ -92,6 +115,7 @@ func Open(c Config) (_ *Service, err error) {
 		s.stop()
 		return nil, err
 	}
+	s.sweep.slow = true
 	s.work.Store(new(map[*plog.Log]*work))
 	s.tasks.Go(s.run)
 	return s, nil

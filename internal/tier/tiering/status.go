@@ -20,7 +20,8 @@ const readFailuresEvery = 10 * time.Second
 // Status asks neither the bucket nor another node.
 func (s *Service) Status() tierstatus.Node {
 	out := tierstatus.Node{URL: s.bucket.String(), Claim: tierstatus.Unclaimed, Traffic: s.bucket.Traffic(),
-		ReadErrors: s.readErrors.Load(), CacheBytes: s.reader.Bytes(), Backup: s.backups.Status()}
+		ReadErrors: s.readErrors.Load(), CacheBytes: s.reader.Bytes(), Backup: s.backups.Status(),
+		Sweep: s.sweepStatus(), ScrubbedBytes: s.scrubbed.Load(), Reuploads: s.reuploads.Load()}
 	state, err := s.state()
 	if err != nil {
 		out.Claim, out.ClaimError = tierstatus.Missing, err.Error()
@@ -34,6 +35,9 @@ func (s *Service) Status() tierstatus.Node {
 		out.Claim, out.ClaimError = tierstatus.Missing, "the data directory was restored, detached or repaired"
 	case claimed:
 		out.Claim = tierstatus.Held
+	}
+	if s.asking.Load() {
+		out.ClaimError = cmp.Or(out.ClaimError, tier.ErrAsking.Error())
 	}
 	if err := s.probe.lastError(); err != nil && !s.verified.Load() {
 		out.ClaimError = cmp.Or(out.ClaimError, err.Error())
@@ -67,7 +71,8 @@ func (s *Service) describe(state *meta.State, topic string, l *plog.Log) tiersta
 			failed = tierformat.ErrKeyLost
 		}
 		// The claim and the leadership have reports of their own, which are more recent.
-		out.Failed = failed != nil && !errors.Is(failed, tier.ErrNotOwner) && !errors.Is(failed, plog.ErrNotLeader)
+		out.Failed = failed != nil && !errors.Is(failed, tier.ErrNotOwner) && !expected(failed)
+		out.BadObjects, out.Bad = w.flawed(l)
 		if err := cmp.Or(failed, w.maintain.lastError()); err != nil {
 			out.Blocked = err.Error()
 		}

@@ -22,6 +22,17 @@ type Node struct {
 	CacheBytes int64       `json:"cache_bytes"`
 	Tiered     int         `json:"tiered"`               // partitions of tiered topics, whoever leads them
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered ones that it leads
+
+	Sweep         Sweep `json:"sweep,omitzero"` // of the controller
+	ScrubbedBytes int64 `json:"scrubbed_bytes"`
+	Reuploads     int64 `json:"reuploads"` // missing or damaged objects that it has replaced from its disk
+}
+
+// Sweep is the state of the deletion of dead objects.
+type Sweep struct {
+	TimeMs int64  `json:"time_ms,omitempty"` // of the last one that succeeded since the node's start
+	Held   string `json:"held,omitempty"`    // why it kept dead objects beyond the delay
+	Error  string `json:"error,omitempty"`   // of the last attempt
 }
 
 // Backup is the newest complete backup in the bucket that a node knows of.
@@ -42,7 +53,9 @@ type Partition struct {
 	LogEnd      int64  `json:"log_end"`
 	LocalBytes  int64  `json:"local_bytes"`
 	RemoteBytes int64  `json:"remote_bytes"`
-	DueBytes    int64  `json:"due_bytes"`         // in sealed segments that should be in the bucket by now
-	Blocked     string `json:"blocked,omitempty"` // why uploads wait
-	Failed      bool   `json:"failed,omitempty"`  // the last upload or check failed, and Blocked says why
+	DueBytes    int64  `json:"due_bytes"`             // in sealed segments that should be in the bucket by now
+	Blocked     string `json:"blocked,omitempty"`     // why uploads wait
+	Failed      bool   `json:"failed,omitempty"`      // the last upload or check failed, and Blocked says why
+	BadObjects  int    `json:"bad_objects,omitempty"` // missing or damaged in the bucket
+	Bad         string `json:"bad,omitempty"`         // describes the first
 }

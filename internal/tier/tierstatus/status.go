@@ -49,7 +49,7 @@ type Member struct {
 	Node
 }
 
-// blockedMax is how many blocked partitions get a warning of their own.
+// blockedMax is how many blocked or damaged partitions get a line of their own.
 const blockedMax = 10
 
 // Merge joins the reports of the nodes, which are nil where tiering is off. silent says why the others sent none.
@@ -74,6 +74,13 @@ func Merge(nodes map[int32]*Node, silent map[int32]error) *Status {
 	if i := slices.IndexFunc(s.Partitions, func(p Partition) bool { return p.Failed }); i >= 0 {
 		p := s.Partitions[i]
 		s.problem("the last upload or check of %s-%d failed: %s", p.Topic, p.Partition, p.Blocked)
+	}
+	bad := slices.DeleteFunc(slices.Clone(s.Partitions), func(p Partition) bool { return p.BadObjects == 0 })
+	for _, p := range bad[:min(len(bad), blockedMax)] {
+		s.problem("objects of %s-%d: %s", p.Topic, p.Partition, p.Bad)
+	}
+	if len(bad) > blockedMax {
+		s.problem("%d partitions in all have missing or damaged objects; `sekali tier status --json` lists them", len(bad))
 	}
 	if missing := tiered - len(s.Partitions); missing > 0 {
 		s.problem("no leader has reported on %d of %d tiered partitions; see `sekali cluster status`", missing, tiered)
@@ -106,6 +113,14 @@ func (s *Status) addNode(id int32, n Node) {
 	}
 	if n.Traffic.LastError != "" {
 		s.problem("the last request of node %d failed: %s", id, n.Traffic.LastError)
+	}
+	if n.Sweep.Error != "" {
+		s.problem("the last sweep by node %d failed: %s", id, n.Sweep.Error)
+	} else if n.Sweep.Held != "" {
+		s.warn("the sweep keeps dead objects: %s", n.Sweep.Held)
+	}
+	if n.Reuploads > 0 {
+		s.warn("node %d has replaced %d missing or damaged objects since its start; its log names them", id, n.Reuploads)
 	}
 	if n.Backup.TimeMs >= s.Backup.TimeMs {
 		s.Backup = n.Backup

@@ -1,0 +1,147 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"sekali/internal/vfs"
+	"sekali/meta"
+)
+
+// Reasons for ErrNotOwner. None advises a command that a test copy would regret.
+var (
+	// ErrCopy means that the claim was made from other directories.
+	ErrCopy = errors.New("belongs to the original of this data directory, which is a copy and neither uploads, sweeps " +
+		"nor backs up. A test copy needs nothing more. Only if the original is gone for good, see \"The claim\" in " +
+		"docs/tiering.md")
+	// ErrTwin means that another directory with the same history has renewed the claim.
+	ErrTwin = errors.New("has a newer claim than this metadata knows: this data directory is an old snapshot, or a " +
+		"snapshot of it was started. If both run, stop the snapshot. To see what a claim would delete; run: sekali " +
+		"tier claim")
+	// ErrDisowned means that the metadata has given the claim up.
+	ErrDisowned = errors.New("was not claimed since a restore, detach or repair. A drill needs no claim. To see what " +
+		"one would delete; run: sekali tier claim")
+)
+
+// ErrAsking means that it is too early to tell whether the directory is a copy. Check is to be repeated.
+var ErrAsking = errors.New("the data directory is new here, or on another host or device, and waits to learn " +
+	"whether it is a copy")
+
+// Home is where a node's data directory is.
+type Home struct {
+	vfs.Place
+	WatchMs int64  `json:"watch_ms"`        // the node calls Check at least so often
+	Knock   string `json:"knock,omitempty"` // the object by which it has asked for a living owner
+}
+
+// Guests returns the revision of the claim, and whether a node waits for a Check by one of the others.
+func Guests(state *meta.State) (meta.Rev, bool) {
+	item, _ := state.Get(ClaimKey)
+	return item.Rev, len(readClaim(state).Guests) > 0
+}
+
+// enter succeeds if the metadata is not a copy (B13), and then vouches for the guests: they share that metadata, so
+// it does not matter where their directories came from. A claim without homes is adopted, since it is new or 0.3.0's.
+func (t *Tier) enter(ctx context.Context) error {
+	if t.c.Home.Inode == 0 {
+		return nil
+	}
+	return retry(func() error {
+		state, _, err := t.c.Meta.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		c := readClaim(state)
+		if c.Confirmed == "" {
+			t.entered.Store(true)
+			return nil
+		}
+		me, known := c.homeOf(t.c.Home.Place)
+		if !t.entered.Load() && len(c.Homes) > 0 && (!known || me.Mount != t.c.Home.Mount) {
+			if err := t.ask(ctx, state, c, known); err != nil {
+				return err
+			}
+		}
+		t.entered.Store(true)
+		homes := map[int32]Home{}
+		maps.Copy(homes, c.Homes)
+		maps.Copy(homes, c.Guests)
+		me = t.c.Home
+		me.Knock = homes[t.c.Node].Knock
+		if homes[t.c.Node] = me; len(c.Guests) == 0 && maps.Equal(homes, c.Homes) {
+			return nil
+		}
+		c.Homes, c.Guests = homes, nil
+		return t.swap(ctx, state, c.op())
+	})
+}
+
+// homeOf prefers a home on the same mount. It ignores the node's id, which is only a setting.
+func (c claim) homeOf(p vfs.Place) (found Home, ok bool) {
+	for _, h := range c.Homes {
+		if h.SameFile(p) && (!ok || h.Mount == p.Mount) {
+			found, ok = h, true
+		}
+	}
+	return found, ok
+}
+
+// ask makes the node a guest, for whom another may vouch. Failing that, a new directory is a copy. A known one on a new
+// mount has moved with its volume or is a snapshot, so it knocks: a living owner would answer by renewing the claim.
+func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) error {
+	if known {
+		if _, _, err := t.verify(ctx); err != nil {
+			return err
+		}
+	}
+	guest := c.Guests[t.c.Node]
+	if guest.Place != t.c.Home.Place {
+		if guest = t.c.Home; known {
+			guest.Knock = t.nameOf(twinsPrefix, c.newest(), c.Taken)
+		}
+		if c.Guests == nil {
+			c.Guests = map[int32]Home{}
+		}
+		c.Guests[t.c.Node] = guest
+		if err := t.swap(ctx, state, c.op()); err != nil {
+			return err
+		}
+	}
+	if t.asked.Load() == nil {
+		if known {
+			if err := t.putClaim(ctx, guest.Knock); err != nil {
+				return err
+			}
+		}
+		t.asked.CompareAndSwap(nil, new(t.c.Mono()))
+	}
+	patience, allCopied := time.Duration(0), true
+	for id, h := range c.Homes {
+		patience = max(patience, 2*time.Duration(h.WatchMs)*time.Millisecond+time.Second)
+		g, waits := c.Guests[id]
+		allCopied = allCopied && waits && !g.SameFile(h.Place)
+	}
+	switch waited := t.c.Mono() - *t.asked.Load(); {
+	case !known && (allCopied || waited >= 2*patience): // the others may have to knock first
+		return t.readOnly(ErrCopy)
+	case !known || waited < patience:
+		return ErrAsking
+	}
+	_, _, err := t.verify(ctx) // the first listing may have begun before the wait was over
+	return err
+}
+
+// Protest keeps the sweep of a twin that holds the claim from deleting anything for one more delete delay. Neither
+// knows which of the two is the original.
+func (t *Tier) Protest(ctx context.Context) error {
+	if _, err := t.Check(ctx); !errors.Is(err, ErrTwin) {
+		return err
+	}
+	state, _, err := t.c.Meta.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	return t.putClaim(ctx, t.nameOf(twinsPrefix, 0, readClaim(state).Taken))
+}

@@ -1,0 +1,75 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sekali/internal/cluster/status"
+	"sekali/internal/tier"
+	"sekali/internal/tier/stored"
+	"sekali/plog"
+)
+
+// The kinds of findings.
+const (
+	kindCopy     = "tier_copy"
+	kindReadOnly = "tier_read_only"
+	kindObjects  = "tier_objects"
+	kindRelease  = "tier_release"
+	kindSweep    = "tier_sweep"
+)
+
+// putBack names no command, since a trim would give up all records before the object too.
+const putBack = "put the object back from the bucket's versions or replica, and remove any lifecycle rule that " +
+	"expires current objects"
+
+// Findings lists what endangers records in the bucket or holds a deletion back. It waits for no I/O.
+func (s *Service) Findings() (all []status.Finding) {
+	if why := s.notOwner.Load(); why != nil {
+		f := status.Finding{Kind: kindReadOnly, Text: (*why).Error(), Resolved: errors.Is(*why, tier.ErrDisowned)}
+		if errors.Is(*why, tier.ErrCopy) {
+			f.Kind = kindCopy
+		}
+		all = append(all, f)
+	}
+	if sweep := s.sweepStatus(); sweep.Error != "" {
+		all = append(all, status.Finding{Kind: kindSweep, Text: "the last sweep of the bucket failed: " + sweep.Error})
+	} else if sweep.Held != "" {
+		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: true})
+	}
+	for l, w := range *s.work.Load() {
+		if t := s.c.Store.Catalog().ByID[idOf(l).Topic]; t != nil {
+			if f := w.finding(l); f.Kind != "" {
+				f.Partition = fmt.Sprintf("%s-%d", t.Name, idOf(l).Partition)
+				all = append(all, f)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b status.Finding) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
+
+func (w *work) finding(l *plog.Log) status.Finding {
+	if n, text := w.flawed(l); n > 0 {
+		return status.Finding{Kind: kindObjects, Text: text, Help: putBack}
+	}
+	if err := w.release.lastError(); err != nil && !expected(err) {
+		return status.Finding{Kind: kindRelease, Text: err.Error()}
+	}
+	return status.Finding{}
+}
+
+// flawed counts and describes the objects of a partition that are missing or damaged.
+func (w *work) flawed(l *plog.Log) (n int, text string) {
+	if flaws := w.lacking(l); len(flaws) > 0 {
+		return len(flaws), fmt.Sprintf("%d missing or damaged in the bucket, the first with %v", len(flaws), flaws[0])
+	}
+	if err := w.audit.lastError(); stored.IsLoss(err) {
+		return 1, "the manifest cannot be read: " + err.Error()
+	}
+	return 0, ""
+}
