@@ -117,6 +117,7 @@ func run(seed uint64) (w *world, broken violation) {
 	for range stepsPerSeed {
 		w.step()
 		w.owner.check()
+		w.owner.checkRebuild()
 	}
 	w.finish()
 	return w, ""

@@ -39,6 +39,9 @@ func (s *Service) Findings() (all []status.Finding) {
 	} else if sweep.Held != "" {
 		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: true})
 	}
+	if err := s.mend.lastError(); err != nil {
+		all = append(all, status.Finding{Kind: kindObjects, Text: err.Error()})
+	}
 	for l, w := range *s.work.Load() {
 		if t := s.c.Store.Catalog().ByID[idOf(l).Topic]; t != nil {
 			if f := w.finding(l); f.Kind != "" {

@@ -117,6 +117,7 @@ func (s *Service) run() {
 			s.watchCopies(t, l, w, set, auditors, scrubber)
 		}
 		s.work.Store(&now)
+		s.start(&s.mend, wait, func() error { return s.mendManifests(s.manifests) }, "rebuilding a manifest")
 		s.tendBucket(set, len(now) > 0)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/tier"
+	"sekali/internal/tier/rebuild"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierread"
@@ -51,7 +52,9 @@ type Service struct {
 	core   *tier.Tier
 	reader *tierread.Reader
 
-	backups *tierbackup.Service
+	backups   *tierbackup.Service
+	manifests *rebuild.Watcher
+	mend      job
 
 	work                    atomic.Pointer[map[*plog.Log]*work] // replaced by each round
 	probe, sweep, complaint job
@@ -96,10 +99,10 @@ func Open(c Config) (_ *Service, err error) {
 	}
 	s := &Service{c: c, bucket: tierstatus.NewMeter(objects), meta: store.TierMeta{MetadataStore: c.Meta, Store: c.Store}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.manifests = &rebuild.Watcher{Store: stored.Bucket(c.FS, c.Store.Dir(), s.bucket)}
 	up := new(debt)
 	pace := func(downRate func(Settings) int64) blob.Store {
-		return stored.Bucket(c.FS, c.Store.Dir(),
-			&paced{Store: s.bucket, settings: c.Settings, clk: c.Clock, up: up, downRate: downRate})
+		return &paced{Store: s.manifests, settings: c.Settings, clk: c.Clock, up: up, downRate: downRate}
 	}
 	objects = pace(func(set Settings) int64 { return set.FetchRate })
 	// What was uploaded is read back at the rate of uploads, or a low limit for readers would fill the disk.

@@ -22,6 +22,9 @@ func (s *Service) Status() tierstatus.Node {
 	out := tierstatus.Node{URL: s.bucket.String(), Claim: tierstatus.Unclaimed, Traffic: s.bucket.Traffic(),
 		ReadErrors: s.readErrors.Load(), CacheBytes: s.reader.Bytes(), Backup: s.backups.Status(),
 		Sweep: s.sweepStatus(), ScrubbedBytes: s.scrubbed.Load(), Reuploads: s.reuploads.Load()}
+	if err := s.mend.lastError(); err != nil {
+		out.ManifestError = err.Error()
+	}
 	state, err := s.state()
 	if err != nil {
 		out.Claim, out.ClaimError = tierstatus.Missing, err.Error()

@@ -23,9 +23,10 @@ type Node struct {
 	Tiered     int         `json:"tiered"`               // partitions of tiered topics, whoever leads them
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered ones that it leads
 
-	Sweep         Sweep `json:"sweep,omitzero"` // of the controller
-	ScrubbedBytes int64 `json:"scrubbed_bytes"`
-	Reuploads     int64 `json:"reuploads"` // missing or damaged objects that it has replaced from its disk
+	Sweep         Sweep  `json:"sweep,omitzero"` // of the controller
+	ScrubbedBytes int64  `json:"scrubbed_bytes"`
+	Reuploads     int64  `json:"reuploads"`                // missing or damaged objects that it has replaced from its disk
+	ManifestError string `json:"manifest_error,omitempty"` // why a lost manifest cannot be rebuilt
 }
 
 // Sweep is the state of the deletion of dead objects.

@@ -114,6 +114,9 @@ func (s *Status) addNode(id int32, n Node) {
 	if n.Traffic.LastError != "" {
 		s.problem("the last request of node %d failed: %s", id, n.Traffic.LastError)
 	}
+	if n.ManifestError != "" {
+		s.problem("node %d: %s", id, n.ManifestError)
+	}
 	if n.Sweep.Error != "" {
 		s.problem("the last sweep by node %d failed: %s", id, n.Sweep.Error)
 	} else if n.Sweep.Held != "" {
