@@ -26,7 +26,7 @@ var timers = slices.Concat(workload.Settings, []string{
 	"log.cleaner.backoff.ms=1000", "log.cleaner.dedupe.buffer.size=1MiB", "offsets.retention.check.interval.ms=1000",
 	"group.share.min.record.lock.duration.ms=5000", "group.share.record.lock.duration.ms=5000",
 	"group.share.delivery.count.limit=10",
-	"remote.log.manager.task.interval.ms=300", "sekali.tier.delete.delay.ms=2000",
+	"remote.log.manager.task.interval.ms=500", "sekali.tier.delete.delay.ms=2000",
 })
 
 const (
