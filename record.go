@@ -19,7 +19,7 @@ type Record struct {
 	Headers []Header
 
 	// Time is stored in milliseconds. The zero value stands for the time of the append. Retention goes by it: a
-	// record that is older than the topic's retention.ms can be deleted at once, and its append logs a warning.
+	// record that is older than the topic's retention.ms can be deleted within a day, and its append logs a warning.
 	Time time.Time
 
 	// Partition, if set, is where the record goes. Otherwise it goes by its Key as with Kafka's Java producer, else by

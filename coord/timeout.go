@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/clock"
 )
 
 // tick does what is due; the cost is that of what is due, however many ids there are.
@@ -150,9 +152,8 @@ func (s *shard) armRemaining(e *entry, remainingMs int64) {
 	s.armAt(e, now+d)
 }
 
-// since takes off what has passed since a record was written, of which the clock on the wall is the only witness. It
-// may have been set: an open transaction loses no more by it than it could have lost without a record, an id keeps the
-// last eighth of its time.
+// since takes off what has passed since a record was written. The wall clock may have been set: an open transaction
+// loses no more by it than it could have lost without a record. An id keeps at least the last eighth of its time.
 func (s *shard) since(t *txn, remainingMs int64) int64 {
 	d, ends := s.full(t)
 	if !ends {
@@ -168,8 +169,11 @@ func (s *shard) since(t *txn, remainingMs int64) int64 {
 	if t.updateMs <= 0 {
 		return remainingMs // it does not say when it was written
 	}
-	passed := min(max(s.c.clk.Wall()-t.updateMs, 0), most.Milliseconds())
-	return max(remainingMs-passed, 0)
+	passed := clock.Age(s.c.clk, t.updateMs)
+	if t.state == Ongoing { // it holds readers up, and to abort it early loses nothing that was acknowledged
+		passed = max(s.c.clk.Wall()-t.updateMs, 0)
+	}
+	return max(remainingMs-min(passed, most.Milliseconds()), 0)
 }
 
 // remaining is what a record of e as it is now says about its time: milliseconds left, -1 if it has no end.

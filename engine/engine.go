@@ -102,12 +102,12 @@ func New(c Config) *Engine {
 		return &snapshots{fs: c.FS, dir: c.Store.Dir(), prefix: prefix, fault: c.Fault,
 			journal: func(shard int) *partition { return nth(of.Load(), shard) }}
 	}
-	c.Groups.Aged = clock.NewCalm(c.Clock, nil).Wall
+	calm := c.Store.Timekeeper().Calm()
 	c.Groups.UseMixed = func() error { return c.Store.UseFeature(store.FeatureMixedGroups) }
 	c.Groups.Queues.UseFeature = func() error { return c.Store.UseFeature(store.FeatureShareGroups) }
-	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), c.Clock)
+	e.groups = group.New(c.Groups, topics{c.Store}, snaps(GroupSnapshotPrefix, &e.offsetsParts), calm)
 	c.Txns.RenewedBelow = c.Store.RenewedBelow()
-	e.txns = coord.New(c.Txns, e.pids, sink{e}, snaps(TxnSnapshotPrefix, &e.txnParts), c.Clock)
+	e.txns = coord.New(c.Txns, e.pids, sink{e}, snaps(TxnSnapshotPrefix, &e.txnParts), calm)
 	return e
 }
 

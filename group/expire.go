@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/internal/clock"
 )
 
 // A pass over the groups of a shard goes in steps of so many groups, and so many tombstones in a batch, or as many as
@@ -100,10 +102,10 @@ func (s *shard) expired(g *group, k tpKey, c *committed, now int64) bool {
 		return false
 	}
 	if c.expireMs >= 0 {
-		return now >= c.expireMs
+		return now >= c.expireMs && clock.Passed(s.m.clk, c.timeMs, c.expireMs-c.timeMs)
 	}
 	retain := s.m.cfg.RetainMs
-	return retain >= 0 && since <= math.MaxInt64-retain && now >= since+retain
+	return retain >= 0 && since <= math.MaxInt64-retain && now >= since+retain && clock.Passed(s.m.clk, since, retain)
 }
 
 // expiresSince is the wall time from which an offset of topic ages; may is false while it does not.

@@ -283,6 +283,7 @@ func (l *Log) wrote(v batch.View, last, time int64) {
 	if l.rep != nil {
 		l.enqueue(n, last)
 	}
+	l.noteArrival(last + 1)
 	l.end.Store(last + 1)
 }
 

@@ -61,6 +61,15 @@ func (l *Log) cleanable(now int64) (segs []*segment.Segment, cfg Config) {
 	l.chore.Lock()
 	bound := l.ck.recovery
 	l.chore.Unlock()
+	segs, cfg = l.settledBelow(bound)
+	if n := slices.IndexFunc(segs, func(s *segment.Segment) bool { return l.tooYoung(s, &cfg, now) }); n >= 0 {
+		segs = segs[:n:n]
+	}
+	return segs, cfg
+}
+
+// settledBelow is cleanable whatever the records' age, for a recovery point.
+func (l *Log) settledBelow(bound int64) (segs []*segment.Segment, cfg Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	cfg = l.cfg
@@ -73,7 +82,7 @@ func (l *Log) cleanable(now int64) (segs []*segment.Segment, cfg Config) {
 	}
 	n := 0
 	for _, s := range l.segs[:len(l.segs)-1] {
-		if s.NextOffset() > bound || !s.Sealed() || slices.Contains(l.unsynced, s) || l.tooYoung(s, now) {
+		if s.NextOffset() > bound || !s.Sealed() || slices.Contains(l.unsynced, s) {
 			break
 		}
 		if _, damaged := s.Unverified(); damaged > 0 {
@@ -84,10 +93,11 @@ func (l *Log) cleanable(now int64) (segs []*segment.Segment, cfg Config) {
 	return l.segs[:n:n], cfg
 }
 
-// tooYoung: min.compaction.lag.ms keeps the records of a segment from being looked at; under mu.
-func (l *Log) tooYoung(s *segment.Segment, now int64) bool {
+// tooYoung: min.compaction.lag.ms keeps the records of a segment from being looked at; mu is free.
+func (l *Log) tooYoung(s *segment.Segment, cfg *Config, now int64) bool {
 	ms, _ := s.MaxTime()
-	return l.cfg.CompactLagMinMs > 0 && s.NextOffset() > l.firstDirty.Load() && ms > now-l.cfg.CompactLagMinMs
+	return cfg.CompactLagMinMs > 0 && s.NextOffset() > l.firstDirty.Load() &&
+		!l.outlived(s, ms, cfg.CompactLagMinMs-1, now)
 }
 
 // Clean compacts what can be compacted (spec: on disk, 9): it learns the newest record of each key above the first
@@ -159,8 +169,10 @@ func (c *cleaning) run() error {
 	if err != nil {
 		return err
 	}
+	// Horizons are judged by a time that may lag, but the new ones are dated by the wall clock.
+	now := c.l.ages(c.in.Now).Lagging(c.cfg.DeleteHorizonMs)
 	c.filter = clean.NewFilter(clean.Options{
-		Keys: keys, End: end, Now: c.in.Now, HorizonMs: c.cfg.DeleteHorizonMs, Aborted: c.aborted,
+		Keys: keys, End: end, Now: now, HorizonMs: c.in.Now - now + c.cfg.DeleteHorizonMs, Aborted: c.aborted,
 		Live: func(v batch.View) bool { return IsSeal(v) || c.l.counts(v) }, // a replay needs the seal
 	})
 	for rest := c.segs; len(rest) > 0 && rest[0].ID().Base < end; {

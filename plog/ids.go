@@ -118,12 +118,9 @@ func (l *Log) configureIDs(c idmap.Config) (load bool) {
 	return false
 }
 
-// idNow is the wall time by which ids age, in milliseconds. No lock may be held: the clock may log a jump.
-func (l *Log) idNow() int64 {
-	if l.o.Calm != nil {
-		return l.o.Calm.Wall()
-	}
-	return l.o.Clock.Wall()
+// idsDue tells of a date whether a window has passed since.
+func (l *Log) idsDue(now, window int64) idmap.Due {
+	return func(date int64) bool { return l.ages(now).Passed(date, window) }
 }
 
 // lockWithIDs takes the id lock, if the log has a window, and then Log.mu through lock. Without an error the caller
@@ -131,7 +128,7 @@ func (l *Log) idNow() int64 {
 func (l *Log) lockWithIDs(lock func() error) (d *dedup, now int64, err error) {
 	for {
 		if d = l.ids.state.Load(); d != nil {
-			now = l.idNow()
+			now = l.wall()
 			d.mu.Lock()
 		}
 		if err = lock(); err == nil {
@@ -195,7 +192,7 @@ func (l *Log) IDStats() IDStats {
 	}
 	s := IDStats{IDs: d.count.Load()}
 	if oldest := d.oldest.Load(); oldest > 0 {
-		s.Age = time.Duration(max(l.idNow()-oldest, 0)) * time.Millisecond
+		s.Age = time.Duration(l.ages(l.wall()).Of(oldest)) * time.Millisecond
 	}
 	return s
 }
@@ -230,7 +227,7 @@ func (d *dedup) expire(now int64) {
 	ages := (l.rep == nil || role.Leader) && mono-d.graceFrom >= min(time.Duration(window)*time.Millisecond, idGraceMax)
 	for more := ages; more; {
 		d.mu.Lock()
-		more = d.table.Expire(now-window, idExpireBudget)
+		more = d.table.Expire(l.idsDue(now, window), idExpireBudget)
 		d.mu.Unlock()
 	}
 	d.mu.Lock()

@@ -57,7 +57,7 @@ func (l *Log) appendWithIDs(in AppendIn) (AppendOut, error) {
 // word: a retry is acknowledged whatever its ids say.
 func (a *idAppend) try(d *dedup) {
 	l, c := a.l, d.cfg.Load()
-	now, touch := l.idNow(), l.touch()
+	now, touch := l.wall(), l.touch()
 	a.out = l.nothing()
 	d.mu.Lock()
 	verdict := d.judge(a.in.Batch, a.ids, c, now)
@@ -71,7 +71,7 @@ func (a *idAppend) try(d *dedup) {
 			enterIDs(d.table, a.in.Batch, verdict.fresh, a.out.Base, idmap.StampAt(now))
 		}
 		if wrote && len(verdict.fresh) > 0 {
-			d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, now-c.WindowMs)))
+			d.group.Forgotten.Add(int64(d.table.Shrink(c.MaxIDs, l.idsDue(now, c.WindowMs))))
 		}
 	})
 	switch {

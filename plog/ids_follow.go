@@ -40,10 +40,10 @@ func (l *Log) IDProgress(from, next int64) IDProgress {
 	}
 	p := IDProgress{Floor: d.floor.Load(), Held: d.held.Load()}
 	if from < min(next, l.lim.high.Load()) { // what is uncommitted is taken for new
-		now := l.idNow()
+		now := l.wall()
 		d.mu.Lock()
 		if when, ok := d.table.SettledBy(next); ok {
-			p.AgeMs = max(now-when.Ms(), 0)
+			p.AgeMs = l.ages(now).Of(when.Ms())
 		}
 		d.mu.Unlock()
 	}
@@ -63,7 +63,7 @@ func (l *Log) FollowIDs(epoch int32, p IDProgress) {
 func (d *dedup) follow(raw []byte, end, now int64) {
 	l, limit := d.l, d.cfg.Load().MaxIDs
 	if role := l.Role(); role.follows(d.leaderEpoch) {
-		now, limit = now-max(d.leader.AgeMs, 0), max(limit, int(d.leader.Held))
+		now, limit = l.ages(now).Ago(max(d.leader.AgeMs, 0)), max(limit, int(d.leader.Held))
 	}
 	for len(raw) > 0 {
 		v, rest, err := batch.Next(raw)
@@ -75,7 +75,7 @@ func (d *dedup) follow(raw []byte, end, now int64) {
 		}
 		raw = rest
 	}
-	d.table.Shrink(limit, now)
+	d.table.Shrink(limit, nil)
 }
 
 // takeIDs replays one stored batch into a table. Ids that a client could not have written are skipped.

@@ -63,7 +63,7 @@ func (x *idTopic) pass(d time.Duration) {
 
 func (r *rig) tickIDs() {
 	succeeds(r.t, r.sync())
-	r.log.Tick(r.log.idNow())
+	r.log.Tick(r.log.wall())
 }
 
 // killAll ends the process after a flush, and starts it again.

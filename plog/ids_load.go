@@ -92,7 +92,7 @@ type idLoad struct {
 // load reads the files and the log after them, or without files a window of the log, and makes the table ready.
 func (d *dedup) load() (err error) {
 	l := d.l
-	r, files := idLoad{d: d, t: new(idmap.Table), now: l.idNow()}, idFiles{newest: -1}
+	r, files := idLoad{d: d, t: new(idmap.Table), now: l.wall()}, idFiles{newest: -1}
 	if d.fromFiles {
 		if files, err = d.readFiles(r.t); errors.Is(err, errLoadEnded) {
 			return err
@@ -109,7 +109,7 @@ func (d *dedup) load() (err error) {
 		}
 	}
 	for pass := 0; pass == 0 || pass < idLoadPasses && r.bytes > idLoadSmall; pass++ {
-		r.now = l.idNow()
+		r.now = l.wall()
 		if err := r.replay(); err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (r *idLoad) replay() error {
 		if err := takeIDs(r.t, r.d.header, v, when); err != nil {
 			l.late.put(opIDs, err)
 		}
-		r.t.Shrink(r.limit, 0)
+		r.t.Shrink(r.limit, nil)
 		r.t.Passed(l.lim.high.Load())
 		r.bytes += len(v)
 	}, func(err error) {
@@ -230,11 +230,11 @@ func (r *idLoad) fileTime(s *segment.Segment) int64 {
 func (r *idLoad) windowStart() (int64, error) {
 	l, c := r.d.l, r.d.cfg.Load()
 	segs := slices.DeleteFunc(slices.Clone(l.view.Load().segs), func(s *segment.Segment) bool { return s.Size() == 0 })
-	until, i, ids := r.now, len(segs), 0
+	ages, idle, i, ids := l.ages(r.now), int64(0), len(segs), 0
 	if r.d.fromFiles && i > 0 {
-		until = r.fileTime(segs[i-1])
+		idle = ages.Of(r.fileTime(segs[i-1]))
 	}
-	for ; i > 0 && r.fileTime(segs[i-1]) >= until-c.WindowMs; i-- {
+	for ; i > 0 && ages.Of(r.fileTime(segs[i-1]))-idle <= c.WindowMs; i-- {
 		if i == len(segs) || r.guessTo-segs[0].ID().Base <= int64(c.MaxIDs) {
 			continue
 		}

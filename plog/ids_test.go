@@ -228,7 +228,7 @@ func TestAFailedWriteLeavesNoID(t *testing.T) {
 }
 
 func TestIDsAgeFromTheirArrivalByACalmClock(t *testing.T) {
-	x := newIDTopic(t, 1, func(o *Options) { o.Calm = clock.NewCalm(o.Clock, nil) })
+	x := newIDTopic(t, 1, func(o *Options) { o.Calm = clock.NewCalm(o.Clock, clock.SteadyUntil(o.Clock.Wall())) })
 	r := x.parts[0]
 	for id, ms := range map[string]int64{"1970": 1, "2100": 4_102_444_800_000} {
 		b := batch.Builder{BaseTime: ms}

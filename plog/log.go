@@ -146,7 +146,7 @@ type Options struct {
 	// For message ids. IDGroup is called, under Log.mu, when the log gets a window; nil: its ids count for itself alone.
 	Partition int32
 	IDGroup   func() *IDGroup
-	Calm      *clock.Calm // by which ids age; nil: Clock
+	Calm      *clock.Calm // by which records and ids age; nil: the wall clock is believed
 
 	// Tier, if set, returns the mark of the partition's tier. It may be called under any lock, and must take none.
 	Tier func() TierMark
@@ -253,6 +253,7 @@ type Log struct {
 	marker [batch.MarkerLen]byte
 
 	tierRelease tierRelease
+	arrivals    arrivals
 }
 
 // todo collects what may only happen outside mu: waiters to fire, events to tell.

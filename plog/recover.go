@@ -404,6 +404,7 @@ func (l *Log) begin(r *recovery) error {
 		}
 	}
 	l.end.Store(end)
+	l.arrivals = arrivals{opened: l.wall(), found: end}
 	if r.o.FirstDirty > 0 {
 		l.firstDirty.Store(max(min(r.o.FirstDirty, end), 1))
 	}

@@ -2,7 +2,6 @@ package plog
 
 import (
 	"errors"
-	"path"
 
 	"sekali/segment"
 )
@@ -131,28 +130,8 @@ func (l *Log) expired(cfg *Config, s *segment.Segment, next, start, total, now i
 	if cfg.RetainBytes >= 0 && total-cfg.RetainBytes >= s.Size() {
 		return true
 	}
-	if cfg.RetainMs < 0 {
-		return false
-	}
 	largest, _ := s.MaxTime()
-	if now-l.writtenBy(s, largest, now) <= cfg.RetainMs {
-		return false
-	}
-	return l.rep == nil || now-l.writtenBy(s, l.newestTime(s), now) > cfg.RetainMs
-}
-
-// writtenBy is the wall time by which a segment counts as written: that of its newest record. A record from the future
-// would keep the segment, and all behind it, until then; it counts as written when the file was, and so does a segment
-// without any time. Where that is not known either, it stays.
-func (l *Log) writtenBy(s *segment.Segment, largest, now int64) int64 {
-	if largest >= 0 && largest <= now {
-		return largest
-	}
-	st, err := l.o.FS.Stat(path.Join(l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix)))
-	if err != nil || st.Changed <= 0 {
-		return now
-	}
-	return st.Changed
+	return l.outlived(s, largest, cfg.RetainMs, now) && (l.rep == nil || l.outlived(s, l.newestTime(s), cfg.RetainMs, now))
 }
 
 // drop removes segments from the front, up to the base offset of the first that stays.

@@ -104,26 +104,26 @@ func TestRetentionHasAPace(t *testing.T) {
 }
 
 // TestRetentionOfTimesFromTheFuture: a record that is dated years ahead does not keep its segment, nor those behind it,
-// longer than retention.ms from when the segment was written; where nobody knows when that was, it stays.
+// longer than retention.ms from its arrival. After a start the file's time tells when that was, or else the start's.
 func TestRetentionOfTimesFromTheFuture(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.Config.SegmentBytes, o.Config.RetainMs = 300, 1e7 })
-	r.log.Append(in(at(testWall+1e11, "from the future")))
-	for i := range int32(6) {
-		r.p(1, 0, i*2, 2)
-	}
-	r.clk.SetWall(testWall + 2e7)
-	r.ticks(4)
-	if o := r.log.Offsets(); o.Start != 0 {
-		t.Fatalf("nothing says when it was written: %+v", o)
-	}
-	first := testDir + "/" + segment.Name(0, segment.LogSuffix)
-	for _, step := range []struct{ written, start int64 }{{testWall + 1.5e7, 0}, {testWall + 1e9, 0}, {testWall, 13}} {
-		if err := r.mem.SetChanged(first, step.written); err != nil {
+	for _, c := range []struct {
+		restart       bool
+		file, arrived int64
+	}{{false, 0, testWall}, {true, 0, testWall + 5e6}, {true, testWall + 1e6, testWall + 1e6},
+		{true, testWall + 1e9, testWall + 5e6}} {
+		r := newRig(t, func(o *Options) { o.Config.SegmentBytes, o.Config.RetainMs = 300, 1e7 })
+		r.put(at(testWall+1e11, "from the future"))
+		if r.clk.SetWall(testWall + 5e6); c.restart {
+			r.restart()
+		}
+		if err := r.mem.SetChanged(testDir+"/"+segment.Name(0, segment.LogSuffix), c.file); err != nil {
 			t.Fatal(err)
 		}
-		r.ticks(4)
-		if o := r.log.Offsets(); o.Start != step.start {
-			t.Fatalf("written at %d: %+v, must begin at %d", step.written, o, step.start)
+		for start, wall := range []int64{c.arrived + 1e7 - 1e5, c.arrived + 1e7 + 1} {
+			r.clk.SetWall(wall)
+			if r.ticks(4); r.log.Offsets().Start != int64(start) {
+				t.Fatalf("%+v: %+v, must begin at %d", c, r.log.Offsets(), start)
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sekali/batch"
 	"sekali/index"
 	ckpt "sekali/internal/checkpoint"
+	"sekali/internal/retention"
 	"sekali/segment"
 )
 
@@ -17,6 +18,7 @@ type Survey struct {
 	Ready    int64 // everything below is stable and durable (B1)
 	Keep     int64 // retention must not pass it, for the sake of open transactions and message ids
 	Segments []SegmentInfo
+	Ages     retention.Ages // judges the Written of segments and objects
 }
 
 // SegmentInfo describes a segment with the offsets [Base, Next).
@@ -35,7 +37,7 @@ func (t Tier) Survey(now int64) Survey {
 	l.marks.Lock()
 	out := Survey{Start: l.lim.start.Load(), Ready: t.ready(), Keep: l.belowIDs(l.lim.stable.Load())}
 	l.marks.Unlock()
-	out.Keep = min(out.Keep, out.Ready)
+	out.Keep, out.Ages = min(out.Keep, out.Ready), l.ages(now)
 	if l.Err() != nil {
 		return out
 	}
@@ -44,9 +46,9 @@ func (t Tier) Survey(now int64) Survey {
 		s := v.segs[i]
 		next := v.next(i, s.NextOffset()) // before the time, which must cover it
 		largest, _ := s.MaxTime()
-		written := l.writtenBy(s, largest, now)
-		if l.rep != nil && c.RetainMs >= 0 && now-written > c.RetainMs { // the time index may have lost its end
-			written = l.writtenBy(s, l.newestTime(s), now)
+		written := out.Ages.CountsFrom(largest, l.arrived(s, out.Ages))
+		if l.rep != nil && out.Ages.Outlived(written, c.RetainMs) { // the time index may have lost its end
+			written = out.Ages.CountsFrom(l.newestTime(s), written)
 		}
 		out.Segments = append(out.Segments, SegmentInfo{s.ID().Base, next, s.Size(), written, i+1 < len(v.segs)})
 	}

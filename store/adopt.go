@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/idmap"
 	"sekali/internal/kraft"
+	"sekali/internal/retention"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -304,7 +305,8 @@ func (s *Store) settle(names []string) error {
 func ownName(name string) bool {
 	switch name {
 	case FormatFile, PropertiesFile, CleanFile, LockFile, RecoveryFile, StartFile, MarkFile, CleanerFile, HighFile,
-		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName:
+		ReserveFile, SpareFile, SocketFile, FeaturesFile, RemoteDir, ManifestsDir, meta.LogName, meta.SnapshotName,
+		retention.ClockFile:
 		return true
 	}
 	return walName(name) || strings.HasPrefix(name, meta.LogName+".") ||

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 )
 
@@ -58,6 +59,7 @@ func (s *Store) close() error {
 		p.seen = p.durable.Load()
 	}
 	s.marks.Unlock()
+	s.report(retention.ClockFile, s.time.Save()) // without it, up to a minute does not count
 	if ferr := s.fileOffsets(); ferr != nil {
 		return errors.Join(err, ferr)
 	}

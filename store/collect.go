@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"sekali/internal/retention"
 	"sekali/meta"
 	"sekali/plog"
 )
@@ -13,15 +14,17 @@ import (
 // Collector turns the images of logs, which may lie on several nodes, into the files of a single node's data directory.
 // One goroutine uses it.
 type Collector struct {
-	id  Identity
-	put plog.PutFile
+	id   Identity
+	time *retention.Timekeeper
+	put  plog.PutFile
 
 	recovery, starts, marks, cleaned Offsets
 }
 
 // Collect begins a copy that has this store's identity. put gets names that are relative to the data directory.
 func (s *Store) Collect(put plog.PutFile) *Collector {
-	return &Collector{id: s.id, put: put, recovery: Offsets{}, starts: Offsets{}, marks: Offsets{}, cleaned: Offsets{}}
+	return &Collector{id: s.id, time: s.time, put: put,
+		recovery: Offsets{}, starts: Offsets{}, marks: Offsets{}, cleaned: Offsets{}}
 }
 
 // Partition adds a partition. fill puts the files of a plog.Image and returns its offsets.
@@ -61,6 +64,7 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 		{CleanerFile, EncodeOffsets(c.cleaned)},
 		{meta.SnapshotName, snapshot},
 		{meta.LogName, log},
+		{retention.ClockFile, c.time.Backup()},
 		{PropertiesFile, encodeProperties(c.id)},
 	} {
 		if err := c.small(f.name, f.b); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"sekali/internal/kraft"
 	kt "sekali/internal/kraft/krafttest"
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -37,6 +38,8 @@ func oldKafka(t *testing.T, records [][]byte) *vfs.Mem {
 		putKey(t, l, int32(i), "key", fmt.Sprint(i))
 	}
 	mustClose(t, n)
+	dateSegments(t, m, "orders-0", stampedAt)
+	ok(t, m.Remove(dataDir+"/"+retention.ClockFile))
 	id := ordersID(t, m)
 	if records != nil {
 		kt.Log(t, m, dataDir, firstLog, 0, append([][]byte{kt.Record(2, kt.Text("orders"), id[:])}, records...)...)

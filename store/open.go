@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
@@ -38,10 +37,7 @@ func Open(c Config) (*Store, error) {
 	s.retuned, s.tiers.s = make(chan struct{}, 1), s
 	s.tuning.Store(&tuning{c.Clean, c.ProducerExpire})
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
-	s.calm = clock.NewCalm(c.Clock, func(ahead time.Duration) {
-		s.c.notice(Notice{Kind: NoticeClock, Path: c.Dir,
-			Text: "retention waits an hour for it to be put right; ahead by " + ahead.String()})
-	})
+	s.openTimekeeper()
 	s.watchSpace()
 	s.wal.init(s)
 	s.sync = newSyncer(s)
@@ -72,6 +68,7 @@ func Open(c Config) (*Store, error) {
 	}
 	now := c.Clock.Mono()
 	s.sched.marks, s.sched.sweep, s.sched.told = now, now, map[string]string{}
+	s.keepTime()
 	s.watchFaults(now) // what could not be opened is told before anybody is served
 	return s, nil
 }

@@ -38,6 +38,7 @@ func (s *Store) Tick() {
 	} else {
 		s.repeat(ReserveFile, s.replenish())
 	}
+	s.keepTime()
 	s.wal.tick()
 	now := s.c.Clock.Mono()
 	if now-s.sched.marks >= markEvery {

@@ -21,6 +21,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/kraft"
+	"sekali/internal/retention"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -109,7 +110,7 @@ const (
 	NoticeOffline                       // a partition does not serve
 	NoticeReopened                      // a partition serves again
 	NoticeFault                         // background work failed and will be tried again
-	NoticeClock                         // the wall clock jumped ahead and is not believed yet
+	NoticeClock                         // the wall clock stepped, which ages nothing
 	NoticeNoEffect                      // a setting was stored that does nothing here
 	NoticeImported                      // a run-time setting of Apache Kafka was imported
 	NoticeKept                          // imported records are kept because Kafka's settings for them are not known
@@ -171,7 +172,8 @@ type Store struct {
 
 	mirrorSeen, mirrorListed atomic.Bool // FeatureMirror is needed; it is in the features of the directory
 
-	calm     *clock.Calm
+	time     *retention.Timekeeper
+	calm     *clock.Calm // its clock
 	sync     *syncer
 	wal      writeAhead
 	adopting bool // written by Apache Kafka, not yet ours

@@ -72,7 +72,7 @@ func (m TierMeta) Topic(state *meta.State, id TopicID) (*Topic, []meta.Cond) {
 	return t, []meta.Cond{asRead(state, topicPrefix+t.Name), asRead(state, configPrefix+t.Name)}
 }
 
-// Now is the wall time by which retention counts, in milliseconds. It believes a jump ahead only after a while.
+// Now is the wall time in milliseconds. It dates things; Store.Timekeeper judges their age.
 func (m TierMeta) Now() int64 { return m.Store.calm.Wall() }
 
 // Snapshot implements meta.MetadataStore.

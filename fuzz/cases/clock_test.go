@@ -51,6 +51,12 @@ func TestClockJumps(t *testing.T) {
 	w.hangUp()
 	m.jump(30 * 24 * time.Hour)
 	n.pass(2 * time.Second) // it is seen
+	m.sim.Advance(2 * time.Hour)
+	if n.pass(10 * time.Second); n.logStart(l.p) != 0 {
+		t.Errorf("records up to %d expired by a clock that stays wrong", n.logStart(l.p))
+	}
+	m.sim.Advance(21 * time.Hour) // and one more below, so that the connections are never idle for a day
+	n.logStart(l.p)
 	m.sim.Advance(time.Hour)
-	n.until("what is old by a clock that stays is removed", func() bool { return n.logStart(l.p) > 0 })
+	n.until("what is a day old is removed", func() bool { return n.logStart(l.p) > 0 })
 }

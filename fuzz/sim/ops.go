@@ -243,7 +243,7 @@ func (w *world) started(p *part, start, wall int64) {
 	if start < p.m.Start || start > p.m.End() {
 		w.fail("partition %d: log start %d, it was %d, the log ends at %d", p.n, start, p.m.Start, p.m.End())
 	}
-	if err := p.m.Removable(start, wall, w.retainMs, w.retainBytes); err != nil {
+	if err := w.removable(p, start, wall); err != nil {
 		w.fail("partition %d: log start raised from %d to %d: %v", p.n, p.m.Start, start, err)
 	}
 	p.m.Start = start

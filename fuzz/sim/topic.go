@@ -2,8 +2,10 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
+	"time"
 
 	"sekali/fuzz/model"
 	"sekali/store"
@@ -50,11 +52,29 @@ func (w *world) unjudged() {
 	for _, p := range w.parts {
 		p.changed = p.changed || p.away
 		start := filed[store.Place{Topic: topicName, Partition: int32(p.n)}]
-		if start > p.m.Start && start <= p.m.End() &&
-			p.m.Removable(start, w.node.clk.Wall(), w.retainMs, w.retainBytes) == nil {
+		if start > p.m.Start && start <= p.m.End() && w.removable(p, start, w.node.clk.Wall()) == nil {
 			p.starts = max(p.starts, start)
 		}
 	}
+}
+
+// removable tells whether retention may raise the log start. Whatever the wall clock and the timestamps say, time takes
+// a batch only when it has really passed since the arrival. Where a timestamp is missing or in the future, that is all.
+func (w *world) removable(p *part, start, wall int64) error {
+	youngest, undated := int64(math.MaxInt64), false
+	for _, b := range p.m.Batches {
+		if b.Last < start && b.Last >= p.m.Start {
+			youngest = min(youngest, (w.now() - b.Touch).Milliseconds())
+			undated = undated || b.Time < 0 || b.Time > wall
+		}
+	}
+	switch {
+	case undated && w.retainMs >= 0 && youngest >= w.retainMs:
+		return nil
+	case youngest < min(w.retainMs, (24 * time.Hour).Milliseconds()):
+		return p.m.Removable(start, wall, -1, w.retainBytes)
+	}
+	return p.m.Removable(start, wall, w.retainMs, w.retainBytes)
 }
 
 // retained reads back which retention holds.

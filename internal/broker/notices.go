@@ -52,7 +52,7 @@ var noticeKinds = map[store.NoticeKind]struct {
 	store.NoticeOffline:    {"partition offline", slog.LevelError},
 	store.NoticeReopened:   {"partition serves again", slog.LevelInfo},
 	store.NoticeFault:      {"housekeeping failed and will be tried again", slog.LevelError},
-	store.NoticeClock:      {"the wall clock jumped ahead", slog.LevelWarn},
+	store.NoticeClock:      {"the wall clock jumped", slog.LevelWarn},
 
 	store.NoticeNoEffect:    {"setting accepted without effect", slog.LevelWarn},
 	store.NoticeImported:    {"setting imported from Kafka", slog.LevelInfo},

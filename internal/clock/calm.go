@@ -1,59 +1,287 @@
 package clock
 
 import (
+	"cmp"
+	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
+// All in milliseconds.
 const (
-	// calmFor is how long a wall clock that jumped ahead has to keep the new time before it is believed.
-	calmFor = time.Hour
-	// calmSlack is what a clock may gain between two looks without having jumped.
-	calmSlack = time.Minute
+	// ownSlack and peerSlack are how far a reading may be off a line and still count as on it. Another node's reading has
+	// crossed the network.
+	ownSlack, peerSlack = 250, 5000
+	// LineMargin is how far a line counts beyond its ends. It covers file times, which are coarse, and the dates that a
+	// process gave out between the last saving of its History and its death.
+	LineMargin = 120_000
+	// Always is the From of a line whose beginning nobody saw. No date or offset of a History is further from 0.
+	Always = -1 << 53
 )
 
-// Calm is the wall clock for what cannot be undone: retention and the expiry of offsets. A jump ahead would make
-// everything old at once, and a wrong clock is put right within minutes where somebody looks after it; so Calm goes on
-// from the time before for an hour. What it shows is never later than the wall clock. Any goroutine may use it.
+// linesMax bounds a History.
+const linesMax = 64
+
+// Line is a stretch in which a wall clock ran without a step. It showed the dates From to To, each at the passed time
+// that is the date less Offset.
+type Line struct {
+	Offset int64 `json:"offset"`
+	From   int64 `json:"from"`
+	To     int64 `json:"to"`
+}
+
+// History is what the wall clocks have shown. Passed is a count of milliseconds that rises only with monotonic time.
+// The last line is that of the own clock.
+type History struct {
+	Passed int64  `json:"passed"`
+	Lines  []Line `json:"lines"`
+}
+
+// SteadyUntil is the history of a clock that is taken to have been right up to a date.
+func SteadyUntil(date int64) History {
+	return History{Passed: date, Lines: []Line{{From: Always, To: date}}}
+}
+
+// Calm tells how much time has really passed since a date, for what cannot be undone. Things are dated by the plain
+// wall clock, of this node or another. Calm remembers when those clocks showed which dates, and counts the monotonic
+// time from the last moment at which one showed the date in question. So no step of a clock ever makes anything older,
+// however long it lasts, and what was dated by a wrong clock still ages.
+//
+// It is the Clock that it was made from in all else. Any goroutine may use it, under any lock.
 type Calm struct {
-	c    Clock
-	told func(ahead time.Duration)
+	Clock
+	base   int64        // the passed time at Mono 0
+	offset atomic.Int64 // of the own line
 
-	mu     sync.Mutex
-	wall   int64         // believed
-	mono   time.Duration // when that was
-	ahead  bool
-	jumped time.Duration // when the wall clock was first seen as far ahead as it is
-	by     time.Duration // how far that is
+	mu      sync.Mutex
+	lines   []Line
+	changes int
+	skews   map[int32]skew
+	held    hold
 }
 
-// NewCalm begins with the present time. told hears of every jump ahead, once, outside every lock; nil: nobody does.
-func NewCalm(c Clock, told func(ahead time.Duration)) *Calm {
-	if told == nil {
-		told = func(time.Duration) {}
-	}
-	return &Calm{c: c, told: told, wall: c.Wall(), mono: c.Mono()}
+// skew is how far another node's clock was ahead of the own one, at a passed time.
+type skew struct{ by, at int64 }
+
+// hold is a date whose window had ended by the wall clock only, at a passed time.
+type hold struct{ date, window, at int64 }
+
+// NewCalm goes on from a history, which must have a line.
+func NewCalm(c Clock, h History) *Calm {
+	k := &Calm{Clock: c, base: h.Passed - c.Mono().Milliseconds(), lines: slices.Clone(h.Lines), skews: map[int32]skew{}}
+	k.offset.Store(k.lines[len(k.lines)-1].Offset)
+	k.Wall()
+	return k
 }
 
-// Wall is the time of day in milliseconds, as Clock.Wall, but for jumps ahead.
+func (k *Calm) passed() int64 { return k.base + k.Mono().Milliseconds() }
+
+// Wall is the plain wall clock. A date that comes from here is in the history even if the clock showed it only briefly.
 func (k *Calm) Wall() int64 {
+	if wall := k.Clock.Wall(); abs(wall-k.passed()-k.offset.Load()) <= ownSlack {
+		return wall
+	}
 	k.mu.Lock()
-	wall, mono := k.c.Wall(), k.c.Mono()
-	steady := k.wall + (mono - k.mono).Milliseconds()
-	ahead := time.Duration(wall-steady) * time.Millisecond
-	first := ahead > calmSlack && (!k.ahead || ahead > k.by+calmSlack)
-	switch {
-	case first:
-		k.ahead, k.jumped, k.by = true, mono, ahead
-	case ahead <= calmSlack, mono-k.jumped >= calmFor:
-		k.wall, k.mono, k.ahead = wall, mono, false
-		steady = wall
-	default:
-		k.by = min(k.by, ahead)
-	}
-	k.mu.Unlock()
-	if first {
-		k.told(ahead)
-	}
-	return steady
+	defer k.mu.Unlock()
+	wall, _ := k.look()
+	return wall
 }
+
+// look brings the own line up to date; under mu.
+func (k *Calm) look() (wall, now int64) {
+	before := k.passed() // the goroutine may be put to sleep between two readings
+	wall, now = k.Clock.Wall(), k.passed()
+	own := &k.lines[len(k.lines)-1]
+	own.To = max(own.To, now+own.Offset)
+	if own.Offset >= wall-now-ownSlack && own.Offset <= wall-before+ownSlack {
+		return wall, now
+	}
+	i := k.extend(wall, now, ownSlack, wall)
+	line := k.lines[i]
+	k.lines = append(slices.Delete(k.lines, i, i+1), line)
+	k.offset.Store(line.Offset)
+	k.changes++
+	k.trim()
+	return wall, now
+}
+
+// extend returns the index of the line that a reading is on. If there is none it adds one, before the own line.
+func (k *Calm) extend(wall, now, slack, from int64) int {
+	for i := range k.lines {
+		if l := &k.lines[i]; abs(wall-now-l.Offset) <= slack {
+			l.To = max(l.To, now+l.Offset)
+			return i
+		}
+	}
+	k.changes++
+	k.lines = slices.Insert(k.lines, 0, Line{Offset: wall - now, From: from, To: wall})
+	return 0
+}
+
+// trim joins the two lines that differ least, other than the own one, if there are too many. The lower offset makes
+// their dates younger.
+func (k *Calm) trim() {
+	if len(k.lines) <= linesMax {
+		return
+	}
+	past, best := k.lines[:len(k.lines)-1], 1
+	slices.SortFunc(past, func(a, b Line) int { return cmp.Compare(a.Offset, b.Offset) })
+	for i := 2; i < len(past); i++ {
+		if past[i].Offset-past[i-1].Offset < past[best].Offset-past[best-1].Offset {
+			best = i
+		}
+	}
+	low, high := &past[best-1], past[best]
+	low.From, low.To = min(low.From, high.From), max(low.To, high.To)
+	k.lines = slices.Delete(k.lines, best, best+1)
+}
+
+// Heard takes a reading of another node's wall clock. What that node dates is judged here once the leader changes.
+func (k *Calm) Heard(node int32, theirs int64) {
+	if theirs <= 0 || theirs >= -Always/2 {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	wall, now := k.look()
+	from := theirs
+	if _, known := k.skews[node]; !known {
+		from = Always
+	}
+	if k.skews[node] = (skew{theirs - wall, now}); abs(theirs-wall) > peerSlack {
+		k.extend(theirs, now, peerSlack, from)
+		k.trim()
+	}
+}
+
+// Age returns how many milliseconds have surely passed since a date.
+func (k *Calm) Age(date int64) int64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	wall, now := k.look()
+	return k.age(date, wall, now)
+}
+
+func (k *Calm) age(date, wall, now int64) int64 {
+	date = min(max(date, Always), -Always)
+	shown, below := int64(math.MinInt64), Line{To: math.MinInt64}
+	for _, l := range k.lines {
+		if l.From-LineMargin <= date && date <= l.To+LineMargin {
+			shown = max(shown, date-l.Offset)
+		} else if l.To < date && l.To > below.To {
+			below = l
+		}
+	}
+	switch {
+	case shown == math.MinInt64 && (date > wall || below.To == math.MinInt64):
+		return 0
+	case shown == math.MinInt64: // the clock skipped the date, or the node was down
+		shown = below.To - below.Offset
+	}
+	if date <= wall { // an earlier line may have been the wrong one
+		return max(min(now-shown, wall-date), 0)
+	}
+	return max(now-shown, 0)
+}
+
+// Passed reports whether a window of milliseconds has surely passed since a date.
+func (k *Calm) Passed(date, window int64) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	wall, now := k.look()
+	age := k.age(date, wall, now)
+	if age < window && wall-date >= window && wall-date-age > LineMargin {
+		k.held = hold{date, window, now}
+	}
+	return age >= window
+}
+
+// Ago returns a date for something that is known to be of an age. It is not from before the clock's last step, since
+// such a date would be judged by another line.
+func (k *Calm) Ago(age int64) int64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	wall, _ := k.look()
+	return max(wall-age, k.lines[len(k.lines)-1].From)
+}
+
+// Lagging returns a time by which one window may be judged with a plain subtraction: it has surely passed since every
+// date that is the window or more below that time. This is coarser than Passed. After a clock was behind, the time
+// stays behind for the length of the window.
+func (k *Calm) Lagging(window int64) int64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	lowest, now := k.look()
+	window = min(window, -Always)
+	for _, l := range k.lines {
+		if began := now - window + l.Offset; began <= l.To+LineMargin {
+			lowest = min(lowest, max(began, l.From-LineMargin)+window)
+		}
+	}
+	return lowest
+}
+
+// History returns a copy of the history, and a count that rises whenever a clock steps.
+func (k *Calm) History() (h History, changes int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, now := k.look()
+	return History{Passed: now, Lines: slices.Clone(k.lines)}, k.changes
+}
+
+// Held returns by how much the wall clock overstates the age of something that Passed keeps for that reason. It is 0 if
+// nobody has recently asked about such a thing.
+func (k *Calm) Held(recently time.Duration) time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	wall, now := k.look()
+	h := k.held
+	age := k.age(h.date, wall, now)
+	if now-h.at > recently.Milliseconds() || age >= h.window || wall-h.date < h.window {
+		return 0
+	}
+	return Millis(wall - h.date - age)
+}
+
+// Skews returns how far ahead of the own clock those of the recently heard nodes are.
+func (k *Calm) Skews(recently time.Duration) map[int32]time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	all, now := map[int32]time.Duration{}, k.passed()
+	for node, s := range k.skews {
+		if now-s.at <= recently.Milliseconds() {
+			all[node] = Millis(s.by)
+		}
+	}
+	return all
+}
+
+// Age is Calm.Age if c is a Calm, and otherwise goes by the wall clock.
+func Age(c Clock, date int64) int64 {
+	if k, ok := c.(*Calm); ok {
+		return k.Age(date)
+	}
+	return max(c.Wall()-date, 0)
+}
+
+// Passed is Calm.Passed if c is a Calm. Any other clock has no objection.
+func Passed(c Clock, date, window int64) bool {
+	k, ok := c.(*Calm)
+	return !ok || k.Passed(date, window)
+}
+
+// Millis converts milliseconds. A Duration holds 292 years, and a wrong clock may be off by more.
+func Millis(ms int64) time.Duration {
+	const most = math.MaxInt64 / int64(time.Millisecond)
+	return time.Duration(min(max(ms, -most), most)) * time.Millisecond
+}
+
+// OfMachine reports whether c was made by Real.
+func OfMachine(c Clock) bool {
+	_, ok := c.(*realClock)
+	return ok
+}
+
+func abs(n int64) int64 { return max(n, -n) }

@@ -1,48 +1,130 @@
 package clock
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 )
 
-// TestCalm: a jump ahead counts after an hour in which it was not taken back, one back at once.
-func TestCalm(t *testing.T) {
-	const day = 24 * time.Hour
-	s := NewSim(1_700_000_000_000)
-	var told []time.Duration
-	k := NewCalm(s, func(ahead time.Duration) { told = append(told, ahead) })
-	jump := func(d time.Duration) { s.SetWall(s.Wall() + d.Milliseconds()) }
-	want := func(what string, ms int64) {
-		t.Helper()
-		if got := k.Wall(); got != ms {
-			t.Errorf("%s: %v off", what, time.Duration(got-ms)*time.Millisecond)
-		}
+const (
+	calmStart = 1_700_000_000_000
+	hourMs    = 3600_000
+	dayMs     = 24 * hourMs
+)
+
+func calmSim() (s *Sim, k *Calm, step func(ms int64)) {
+	s = NewSim(calmStart)
+	k = NewCalm(s, SteadyUntil(calmStart))
+	return s, k, func(ms int64) { s.SetWall(s.Wall() + ms); k.Wall() }
+}
+
+func wantAge(t *testing.T, k *Calm, what string, date int64, want time.Duration) {
+	t.Helper()
+	if got := Millis(k.Age(date)); got != want {
+		t.Errorf("%s is %v old, want %v", what, got, want)
 	}
-	s.Advance(3 * day)
-	want("as time goes by", s.Wall())
-	right := s.Wall()
-	jump(8 * day)
-	want("ahead", right)
-	s.Advance(50 * time.Minute)
-	want("still ahead", right+(50*time.Minute).Milliseconds())
-	jump(-8 * day)
-	want("put right", s.Wall())
-	jump(8 * day)
-	want("ahead again", s.Wall()-(8*day).Milliseconds())
+}
+
+func TestAStepAheadAgesNothingHoweverLongItStays(t *testing.T) {
+	s, k, step := calmSim()
+	before := k.Wall()
 	s.Advance(time.Hour)
-	want("ahead for an hour", s.Wall())
-	jump(-20 * day)
-	want("back", s.Wall())
-	jump(2 * time.Minute)
-	want("a little ahead", s.Wall()-(2*time.Minute).Milliseconds())
-	s.Advance(59 * time.Minute)
-	jump(8 * day)
-	want("farther ahead", s.Wall()-(8*day+2*time.Minute).Milliseconds())
+	step(30 * dayMs)
+	after := k.Wall()
+	s.Advance(48 * time.Hour)
+	wantAge(t, k, "a date from before", before, 49*time.Hour)
+	wantAge(t, k, "a date from after", after, 48*time.Hour)
+	wantAge(t, k, "a skipped date", before+10*dayMs, 48*time.Hour)
+	wantAge(t, k, "a date in the future", k.Wall()+dayMs, 0)
+	if k.Passed(before, 7*dayMs) || k.Held(time.Minute) != 30*24*time.Hour {
+		t.Errorf("a week has passed, or %v are held", k.Held(time.Minute))
+	}
+	if s.Advance(5 * 24 * time.Hour); !k.Passed(before, 7*dayMs) || k.Held(1000*time.Hour) != 0 {
+		t.Error("a week has not passed")
+	}
+}
+
+func TestWhatAWrongClockDatedAgesAfterTheCorrection(t *testing.T) {
+	for _, by := range []int64{-2 * hourMs, 1 - calmStart, 400 * dayMs} {
+		s, k, step := calmSim()
+		before := k.Wall()
+		s.Advance(10 * time.Hour)
+		step(by)
+		during := k.Wall()
+		s.Advance(4 * time.Second)
+		step(-by)
+		s.Advance(time.Hour)
+		wantAge(t, k, "a date by the wrong clock", during, time.Hour+4*time.Second)
+		wantAge(t, k, "a date from before", before, 11*time.Hour+4*time.Second)
+	}
+}
+
+func TestAFirstClockThatWasAheadIsNotBelievedAfterItsCorrection(t *testing.T) {
+	s, k, step := calmSim()
+	step(-30 * dayMs)
 	s.Advance(time.Minute)
-	want("farther ahead for a minute", s.Wall()-(8*day+2*time.Minute).Milliseconds())
-	s.Advance(59 * time.Minute)
-	want("farther ahead for an hour", s.Wall())
-	if len(told) != 4 || told[0] != 8*day {
-		t.Errorf("told of %v", told)
+	wantAge(t, k, "a true date", k.Wall()-hourMs, time.Hour)
+}
+
+func TestDatesOfOtherNodesAgeByTheirClocks(t *testing.T) {
+	s, k, _ := calmSim()
+	slow, fast := k.Wall()-30*dayMs, k.Wall()+30*dayMs
+	k.Heard(1, slow)
+	k.Heard(2, fast)
+	k.Heard(3, 0) // an earlier release
+	if skews := k.Skews(time.Second); len(skews) != 2 || skews[1] != -30*24*time.Hour {
+		t.Errorf("skews %v", skews)
+	}
+	s.Advance(time.Hour)
+	wantAge(t, k, "a date of the slow node", slow, time.Hour)
+	wantAge(t, k, "one from before it was heard", slow-hourMs, 2*time.Hour)
+	wantAge(t, k, "a date of the fast node", fast, time.Hour)
+	wantAge(t, k, "an own date", calmStart, time.Hour)
+	if skews := k.Skews(time.Second); len(skews) != 0 {
+		t.Errorf("skews of silent nodes: %v", skews)
+	}
+}
+
+// Clocks step at random, and the node goes down for random times. No age is ever overstated, and all end in the end.
+func TestNoAgeExceedsTheTimeThatPassed(t *testing.T) {
+	type dated struct{ date, at int64 }
+	for seed := range uint64(30) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		s, k, step := calmSim()
+		var dates []dated
+		span := func() int64 { return r.Int64N(1 << r.IntN(34)) }
+		for range 400 {
+			switch by := (span() + 2*peerSlack) * (1 - 2*r.Int64N(2)); r.IntN(5) {
+			case 0:
+				step(by)
+			case 1:
+				h, _ := k.History()
+				s.Advance(Millis(span()))
+				s.SetWall(s.Wall() + by)
+				k = NewCalm(s, h)
+				step = func(ms int64) { s.SetWall(s.Wall() + ms); k.Wall() }
+			case 2:
+				k.Heard(r.Int32N(3), s.Wall()+by)
+				dates = append(dates, dated{s.Wall() + by, s.Mono().Milliseconds()})
+			default:
+				s.Advance(Millis(span()))
+			}
+			age := span()
+			dates = append(dates, dated{k.Wall(), s.Mono().Milliseconds()}, dated{k.Ago(age), s.Mono().Milliseconds() - age})
+			d, window := dates[r.IntN(len(dates))], span()
+			most := s.Mono().Milliseconds() - d.at + peerSlack
+			if k.Age(d.date) > most || k.Lagging(window)-d.date >= window && window > most {
+				t.Fatalf("seed %d: %d ms old, a window of %d, but only %d passed", seed, k.Age(d.date), window, most)
+			}
+		}
+		if h, _ := k.History(); len(h.Lines) > linesMax {
+			t.Fatalf("seed %d: %d lines", seed, len(h.Lines))
+		}
+		s.Advance(100_000 * time.Hour)
+		for _, d := range dates {
+			if !k.Passed(d.date, dayMs) || k.Lagging(dayMs) != s.Wall() {
+				t.Fatalf("seed %d: date %d never ages", seed, d.date)
+			}
+		}
 	}
 }

@@ -42,5 +42,6 @@ func (c Caller) PastRetention(ctx context.Context, topic string, records []Recor
 	}
 	at := records[i].Time.UTC()
 	return fmt.Sprintf("record %d has the timestamp %d (%s), which is past retention.ms=%d of topic %q, so it may be "+
-		"deleted at once; timestamps are in milliseconds", i, at.UnixMilli(), at.Format(time.DateOnly), to.RetentionMs, topic)
+		"deleted within a day; timestamps are in milliseconds",
+		i, at.UnixMilli(), at.Format(time.DateOnly), to.RetentionMs, topic)
 }

@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/checkpoint"
 	"sekali/internal/quota"
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"
@@ -70,7 +71,7 @@ func (k *checker) ownFiles(names []string) error {
 		return err
 	}
 	for _, step := range []func() error{
-		k.format, k.cleanFile, func() error { return k.metadata(names, node, cluster) },
+		k.format, k.cleanFile, k.clockFile, func() error { return k.metadata(names, node, cluster) },
 	} {
 		if err := step(); err != nil {
 			return err
@@ -488,7 +489,7 @@ func topFile(name string) bool {
 	switch name {
 	case store.FormatFile, store.PropertiesFile, store.CleanFile, store.LockFile, store.RecoveryFile, store.StartFile,
 		store.MarkFile, store.CleanerFile, store.HighFile, store.SocketFile, store.ManifestFile, meta.LogName,
-		meta.SnapshotName, reserveName, store.SpareFile, store.FeaturesFile:
+		meta.SnapshotName, reserveName, store.SpareFile, store.FeaturesFile, retention.ClockFile:
 		return true
 	}
 	return strings.HasPrefix(name, meta.LogName+".") || strings.HasPrefix(name, "sekali.coord-") ||

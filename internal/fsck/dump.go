@@ -11,6 +11,7 @@ import (
 	"sekali/internal/checkpoint"
 	"sekali/internal/idmap"
 	"sekali/internal/render"
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"
@@ -114,8 +115,8 @@ func (d *dumper) dump() error {
 	show, ok := map[string]func([]byte) error{
 		store.FormatFile: d.format, store.PropertiesFile: d.properties, store.TopicIDFile: d.topicID,
 		store.CleanFile: d.text, store.LockFile: d.text, reserveName: d.text, store.ManifestFile: d.text,
-		store.SpareFile: d.text,
-		epochName:       d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
+		store.SpareFile: d.text, retention.ClockFile: d.text,
+		epochName: d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
 		store.CleanerFile: d.offsets, store.HighFile: d.offsets,
 		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets, store.IncarnationsFile: d.text,

@@ -68,7 +68,7 @@ func FuzzIDFile(f *testing.F) {
 		for _, x := range file.Txns {
 			table.Commit(x.PID, file.End, Stamp{})
 		}
-		if table.Shrink(0, 0); table.Len() != 0 || table.Floor(file.End) != file.End {
+		if table.Shrink(0, nil); table.Len() != 0 || table.Floor(file.End) != file.End {
 			t.Fatalf("%d ids are left, floor %d", table.Len(), table.Floor(file.End))
 		}
 	})

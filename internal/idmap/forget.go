@@ -2,12 +2,15 @@ package idmap
 
 import "sort"
 
-// Expire forgets the oldest ids as long as they were settled by cutoffMs, at most budget of them. It reports whether
-// more are due.
-func (t *Table) Expire(cutoffMs int64, budget int) (more bool) {
+// Due reports whether the window has ended for the ids that were settled at a wall time. A clock may have stepped, so a
+// lower time need not be an earlier one.
+type Due func(ms int64) bool
+
+// Expire forgets the oldest ids as long as they are due, at most budget of them. It reports whether more are due.
+func (t *Table) Expire(due Due, budget int) (more bool) {
 	for limit := t.head + int64(budget); t.head < t.tail; {
 		when, end := t.stampAt(t.head)
-		if when.Ms() > cutoffMs {
+		if !due(when.Ms()) {
 			return false
 		}
 		if t.head >= limit {
@@ -18,15 +21,14 @@ func (t *Table) Expire(cutoffMs int64, budget int) (more bool) {
 	return false
 }
 
-// CanSpare reports whether the oldest n entries may go when room is needed: each was settled by cutoffMs, or its age
-// is a guess.
-func (t *Table) CanSpare(n int, cutoffMs int64) bool {
+// CanSpare reports whether the oldest n entries may go when room is needed: each is due, or its age is a guess.
+func (t *Table) CanSpare(n int, due Due) bool {
 	for at := t.head; at < t.head+int64(n); {
 		if at >= t.tail {
 			return false
 		}
 		when, end := t.stampAt(at)
-		if when.Ms() > cutoffMs && !when.Guessed {
+		if !due(when.Ms()) && !when.Guessed {
 			return false
 		}
 		at = end
@@ -35,13 +37,13 @@ func (t *Table) CanSpare(n int, cutoffMs int64) bool {
 }
 
 // Shrink forgets the oldest settled ids until Held is at most limit or none is left. It returns how many of them were
-// settled after cutoffMs.
-func (t *Table) Shrink(limit int, cutoffMs int64) (early int) {
+// not due; 0 if due is nil.
+func (t *Table) Shrink(limit int, due Due) (early int) {
 	for t.Held() > limit && t.head < t.tail {
 		when, end := t.stampAt(t.head)
 		before := t.n
 		t.forgetUpTo(min(end, t.head+int64(t.Held()-limit)))
-		if when.Ms() > cutoffMs {
+		if due != nil && !due(when.Ms()) {
 			early += before - t.n
 		}
 	}

@@ -55,7 +55,7 @@ func TestTheIndexWidensWithTheTable(t *testing.T) {
 			t.Fatalf("found %d of %d ids, in words of %d and %d bytes", found, len(all), first, last)
 		}
 	}
-	table.Shrink(0, 0)
+	table.Shrink(0, nil)
 	wantEmptyIndex(t, table)
 }
 
@@ -81,7 +81,7 @@ func TestIDsWithOneKeyStayApart(t *testing.T) {
 			ids[i] = ID{Digest: d, Delta: int32(i), hash: d.hash()}
 		}
 		table.Add(ids[:400], 0, Stamp{})
-		table.Shrink(300, 0)
+		table.Shrink(300, nil)
 		var got, want []int64
 		table.Find(ids, func(i int, h Hit) { got = append(got, int64(i), h.Offset) })
 		for i := int64(100); i < 400; i++ {
@@ -90,7 +90,7 @@ func TestIDsWithOneKeyStayApart(t *testing.T) {
 		if !slices.Equal(got, want) || table.shards[0].n != 300 {
 			t.Errorf("key %#x: %d ids in the shard; found %v", key, table.shards[0].n, got)
 		}
-		table.Shrink(0, 0)
+		table.Shrink(0, nil)
 		wantEmptyIndex(t, table)
 	}
 }

@@ -31,7 +31,7 @@ func BenchmarkTable(b *testing.B) {
 				for i, ids := range batches {
 					table.Find(ids, func(int, Hit) { b.Fatal("a new id was found") })
 					table.Add(ids, int64(i*benchBatch), Stamp{})
-					table.Shrink(limit, 0)
+					table.Shrink(limit, nil)
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed())/float64(b.N*n), "ns/id")

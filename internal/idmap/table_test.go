@@ -94,7 +94,7 @@ func TestTableAgreesWithItsModel(t *testing.T) {
 			delete(m.pending, pid)
 		case op == 16:
 			cutoff := int64(second) - rng.Int64N(30)
-			for table.Expire(cutoff*1000, 100) {
+			for table.Expire(upTo(cutoff*1000), 100) {
 			}
 			m.settled = slices.DeleteFunc(m.settled, func(k kept) bool { return int64(k.second) <= cutoff })
 		case op == 17:
@@ -172,7 +172,7 @@ func TestATableStaysWithinItsReservationAndGivesMemoryBack(t *testing.T) {
 		if used := heapBytes() - before; used > n*c.bytes {
 			t.Errorf("%d ids take %d bytes each", n, used/n)
 		}
-		if early := table.Shrink(1000, 99_000); early != n-101_000 || table.Len() != 1000 {
+		if early := table.Shrink(1000, upTo(99_000)); early != n-101_000 || table.Len() != 1000 {
 			t.Errorf("%d forgotten early, %d left", early, table.Len())
 		}
 		if used := heapBytes() - before; used > 1<<20 {
@@ -181,3 +181,5 @@ func TestATableStaysWithinItsReservationAndGivesMemoryBack(t *testing.T) {
 		runtime.KeepAlive(table)
 	}
 }
+
+func upTo(cutoff int64) Due { return func(ms int64) bool { return ms <= cutoff } }

@@ -255,6 +255,7 @@ const uncleanSetting = "unclean.leader.election.enable"
 func (n *Node) receive(from int32, msg peer.Message) {
 	switch m := n.member; msg := msg.(type) {
 	case *peer.Heartbeat:
+		n.store.Timekeeper().Calm().Heard(from, msg.WallMs)
 		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
 		m.replicas.DiskFull(from, msg.Full)
 		if msg.Full {

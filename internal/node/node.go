@@ -107,6 +107,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err := n.assemble(ctx); err != nil {
 		return nil, errors.Join(err, n.Close(ctx))
 	}
+	n.Watchers.Add(n.clockFindings)
 	n.tickers.Go(n.housekeep)
 	n.tickers.Go(n.tickEngine)
 	if c.Store.Written {

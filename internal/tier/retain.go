@@ -39,7 +39,7 @@ func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) erro
 // retain first deletes what the key alone proves to have expired, so that an outage of the bucket stops no more than it
 // must. Then it looks at each object.
 func (t *Tier) retain(ctx context.Context, p Partition) error {
-	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) { return v.retained(summary(v.key)), nil })
+	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) { return v.retained(v.summary()), nil })
 	if err != nil {
 		return err
 	}
@@ -61,12 +61,16 @@ func (t *Tier) retain(ctx context.Context, p Partition) error {
 
 func outdated(k tierformat.Key) bool { return k.Holds() && k.Start >= k.Oldest.Next }
 
-func (v *view) retentionDue() bool { return outdated(v.key) || v.retained(summary(v.key)) != v.key }
+func (v *view) retentionDue() bool { return outdated(v.key) || v.retained(v.summary()) != v.key }
 
 // summary shows a tier as two objects: the oldest, and all others.
-func summary(k tierformat.Key) []tierformat.Extent {
+func (v *view) summary() []tierformat.Extent {
+	k, keep := v.key, v.policy.RetainMs
 	if !k.Holds() {
 		return nil
+	}
+	if keep >= 0 && v.local.Ages.Lagging(keep)-k.Written <= keep { // a lower date may be a later one, by a wrong clock
+		k.Written = v.now
 	}
 	return []tierformat.Extent{k.Oldest, {Next: k.End, Bytes: k.Bytes - k.Oldest.Bytes, Written: k.Written}}
 }
@@ -86,7 +90,7 @@ func (v *view) retained(extents []tierformat.Extent) tierformat.Key {
 	}
 	for _, e := range extents {
 		newer -= e.Bytes
-		expired := c.RetainBytes >= 0 && newer >= c.RetainBytes || c.RetainMs >= 0 && v.now-e.Written > c.RetainMs
+		expired := c.RetainBytes >= 0 && newer >= c.RetainBytes || v.local.Ages.Outlived(e.Written, c.RetainMs)
 		if e.Next > start && (!expired || e.Next > v.local.Keep) {
 			break
 		}

@@ -100,7 +100,7 @@ func (p *producer) describe(ctx context.Context) limits {
 // secondsBelow is a time in 1973. A timestamp in milliseconds that lies before it is most likely one in seconds.
 const secondsBelow = 100_000_000_000
 
-// warnOfAge names the first record of a run that retention may delete at once.
+// warnOfAge names the first record of a run that retention may delete within a day.
 func (p *producer) warnOfAge(round []recordio.Record) {
 	l, now := &p.limits, p.clock.Wall()
 	for i := 0; i < len(round) && !p.warnedOfAge; i++ {
@@ -109,9 +109,9 @@ func (p *producer) warnOfAge(round []recordio.Record) {
 		case !r.Timed || r.Timestamp < 0:
 			continue
 		case l.retainMs > 0 && now-r.Timestamp > l.retainMs:
-			text = fmt.Sprintf("is past the topic's retention.ms of %d, so the record can be deleted at once", l.retainMs)
+			text = fmt.Sprintf("is past the topic's retention.ms of %d, so the record may go within a day", l.retainMs)
 		case !l.known && r.Timestamp < secondsBelow:
-			text = "is so old that retention may delete the record at once"
+			text = "is so old that retention may delete the record within a day"
 		default:
 			continue
 		}

@@ -27,6 +27,8 @@ type Heartbeat struct {
 	// NodeEpoch of that heartbeat: a recent Echo under the receiver's own epoch shows that heartbeats pass both ways.
 	Sent, Echo time.Duration
 	EchoEpoch  int64
+
+	WallMs int64 // the sender's wall clock; 0: it does not tell
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -41,6 +43,7 @@ func (h *Heartbeat) fields(c *codec) {
 	integer(c, 7, &h.Echo)
 	integer(c, 8, &h.EchoEpoch)
 	c.flag(9, &h.Full)
+	integer(c, 10, &h.WallMs)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose

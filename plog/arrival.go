@@ -1,0 +1,71 @@
+package plog
+
+import (
+	"path"
+	"slices"
+	"sort"
+
+	"sekali/internal/retention"
+	"sekali/segment"
+)
+
+// arrivals knows by when a log's records had arrived on this node, in wall milliseconds; under Log.mu. It goes by
+// offsets, so that compaction, which replaces files, makes nothing younger.
+type arrivals struct {
+	opened int64     // the date
+	found  int64     // the segments that end at or below this offset were not written to since
+	marks  []arrival // one for each other segment, by ascending offset
+}
+
+// arrival says that the offsets below end had arrived by a date.
+type arrival struct{ end, date int64 }
+
+// noteArrival notes a write to the active segment, which now ends at end; under mu.
+func (l *Log) noteArrival(end int64) {
+	a, base := &l.arrivals, l.active.ID().Base
+	n := len(a.marks)
+	for n > 0 && a.marks[n-1].end > base {
+		n--
+	}
+	if a.marks = a.marks[:n]; n == cap(a.marks) {
+		first := l.segs[0].ID().Base
+		a.marks = slices.DeleteFunc(a.marks, func(m arrival) bool { return m.end <= first })
+	}
+	a.found, a.marks = min(a.found, base), append(a.marks, arrival{end, l.wall()})
+}
+
+// arrived returns a date by which all records of a segment had arrived; mu is free.
+func (l *Log) arrived(s *segment.Segment, ages retention.Ages) int64 {
+	l.mu.Lock()
+	a, next, date := &l.arrivals, s.NextOffset(), ages.Now
+	if i := sort.Search(len(a.marks), func(i int) bool { return a.marks[i].end >= next }); i < len(a.marks) {
+		date = a.marks[i].date
+	}
+	found, opened := next <= a.found, a.opened
+	l.mu.Unlock()
+	if !found {
+		return date
+	}
+	st, err := l.o.FS.Stat(path.Join(l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix)))
+	if err == nil && st.Changed > 0 && ages.Of(st.Changed) > ages.Of(opened) {
+		return st.Changed
+	}
+	return opened
+}
+
+// outlived reports whether the records of a segment, whose largest timestamp is newest, are older than keep
+// milliseconds; mu is free.
+func (l *Log) outlived(s *segment.Segment, newest, keep, now int64) bool {
+	ages := l.ages(now)
+	return ages.Expired(newest, func() int64 { return l.arrived(s, ages) }, keep)
+}
+
+// wall dates things, in milliseconds. Only ages may judge them.
+func (l *Log) wall() int64 {
+	if l.o.Calm != nil {
+		return l.o.Calm.Wall()
+	}
+	return l.o.Clock.Wall()
+}
+
+func (l *Log) ages(now int64) retention.Ages { return retention.Ages{Calm: l.o.Calm, Now: now} }
