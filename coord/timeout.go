@@ -121,7 +121,7 @@ func (s *shard) full(t *txn) (time.Duration, bool) {
 	case t.state == Ongoing && t.timeoutMs != neverMs:
 		return time.Duration(t.timeoutMs) * time.Millisecond, true
 	case expirable(t.state):
-		return time.Duration(s.c.cfg.IDExpireMs) * time.Millisecond, true
+		return time.Duration(s.c.cfg.idExpireMs()) * time.Millisecond, true
 	}
 	return 0, false
 }

@@ -104,7 +104,7 @@ func (s *shard) expired(g *group, k tpKey, c *committed, now int64) bool {
 	if c.expireMs >= 0 {
 		return now >= c.expireMs && clock.Passed(s.m.clk, c.timeMs, c.expireMs-c.timeMs)
 	}
-	retain := s.m.cfg.RetainMs
+	retain := s.m.cfg.retainMs()
 	return retain >= 0 && since <= math.MaxInt64-retain && now >= since+retain && clock.Passed(s.m.clk, since, retain)
 }
 
