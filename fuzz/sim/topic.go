@@ -71,7 +71,7 @@ func (w *world) removable(p *part, start, wall int64) error {
 	switch {
 	case undated && w.retainMs >= 0 && youngest >= w.retainMs:
 		return nil
-	case youngest < min(w.retainMs, (24 * time.Hour).Milliseconds()):
+	case youngest < min(w.retainMs, (24*time.Hour).Milliseconds()):
 		return p.m.Removable(start, wall, -1, w.retainBytes)
 	}
 	return p.m.Removable(start, wall, w.retainMs, w.retainBytes)
