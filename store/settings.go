@@ -177,8 +177,8 @@ var table = withIDRules(append([]rule{
 	{name: "retention.ms", typ: TypeLong, def: strconv.Itoa(7 * dayMs), server: []server{
 		{"log.retention.ms", 1}, {"log.retention.minutes", 60_000}, {"log.retention.hours", hourMs}},
 		min: -1, max: math.MaxInt64,
-		doc: "How long a segment is kept after its newest record, in milliseconds; -1: for ever. A record dated in the " +
-			"future counts as written when its file was.",
+		doc: "How long a segment is kept after its newest timestamp, in milliseconds; -1: for ever. Whatever its " +
+			"timestamp, a record stays that long after it arrived, or a day if that is shorter.",
 		apply: func(c *TopicConfig, v value) { c.RetainMs = v.n }},
 	{name: "segment.bytes", typ: TypeInt, def: "1073741824", server: byName("log.segment.bytes"),
 		min: 1 << 20, max: math.MaxInt32, doc: "The size at which a new segment is begun, in bytes.",

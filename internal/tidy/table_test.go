@@ -18,7 +18,7 @@ var table = map[string]row{
 	"internal/clock":      {},
 
 	"internal/javahash":  {},
-	"internal/retention": {},
+	"internal/retention": {project: []string{"internal/clock", "internal/vfs"}},
 	"internal/match":     {},
 
 	"internal/proc": {},
@@ -77,9 +77,8 @@ var table = map[string]row{
 	"internal/kraft/krafttest": {project: []string{"batch", "internal/vfs"}},
 
 	"plog": {project: []string{
-		"internal/space",
-		"clean", "segment", "index", "pidmap", "internal/idmap", "batch",
-		"internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf", "internal/check",
+		"internal/space", "clean", "segment", "index", "pidmap", "internal/idmap", "batch", "internal/checkpoint",
+		"internal/vfs", "internal/clock", "internal/buf", "internal/check", "internal/retention",
 	}},
 	"internal/tier/rebuild": {
 		project: []string{"internal/blob", "internal/tier/tierformat", "store"},
@@ -90,7 +89,7 @@ var table = map[string]row{
 		"internal/tier", "internal/tier/tierformat", "internal/tier/tierread", "internal/tier/tierstatus",
 		"internal/tier/whole", "internal/blob", "internal/blob/bucket", "internal/cluster", "internal/clock",
 		"internal/vfs", "store", "meta", "plog", "segment", "internal/tier/stored", "internal/tier/tierbackup",
-		"internal/tier/rebuild",
+		"internal/tier/rebuild", "backup", "internal/cluster/status",
 	}},
 	"internal/firstbatch": {project: []string{"batch", "store"}},
 	"internal/rejection":  {project: []string{"pidmap", "plog"}},
@@ -116,6 +115,7 @@ var table = map[string]row{
 	}},
 	"internal/tier": {project: []string{
 		"batch", "meta", "plog", "store", "internal/blob", "internal/tier/tierformat", "internal/tier/rebuild",
+		"index", "internal/vfs",
 	}},
 
 	"internal/tier/tierformat": {project: []string{"batch", "index"}, third: []string{"github.com/cespare/xxhash"}},
@@ -603,12 +603,10 @@ var table = map[string]row{
 	"internal/render": {},
 	"internal/fsck": {
 		project: []string{
-			"internal/blob", "internal/tier", "internal/tier/stored", "internal/tier/tierformat",
-			"internal/share",
+			"internal/blob", "internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
-			"internal/twophase",
-			"internal/idmap", "internal/quota",
+			"internal/twophase", "internal/idmap", "internal/quota", "internal/retention",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
