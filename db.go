@@ -23,7 +23,11 @@ type DB struct {
 }
 
 func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {
-	return &DB{client: c, caller: c.As(front.Owner), close: sync.OnceValue(stop), log: log,
+	leave := sync.OnceValue(func() error {
+		c.As(front.Owner).Leave()
+		return stop()
+	})
+	return &DB{client: c, caller: c.As(front.Owner), close: leave, log: log,
 		ages: &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
 }
 

@@ -41,9 +41,12 @@ type TakeOptions struct {
 // same partitions, so records are not processed in order. The result is empty if no record is available. If ctx ends
 // the wait, the error is that of ctx.
 //
-// The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. A
-// record that is not accepted within the group's share.delivery.count.limit, 5 by default, goes to the group's dead
-// letters. It is dropped if the group has no errors.deadletterqueue.topic.name; see [DB.ConfigureQueue].
+// The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. If
+// the queue is deleted after this DB has used it, the error is [ErrNotFound] until something else creates it.
+//
+// A record that is not accepted within the group's share.delivery.count.limit, 5 by default, goes to the group's dead
+// letters; see [DB.ConfigureQueue]. If the group has no errors.deadletterqueue.topic.name, it is dropped when a worker
+// releases its last delivery or fails on it in a transaction. A lock that expires drops it only if the limit is set.
 func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]Delivery, error) {
 	taken, err := db.caller.Take(ctx, group, topic,
 		front.TakeOptions{MaxRecords: o.MaxRecords, MaxBytes: o.MaxBytes, Wait: o.Wait})
@@ -54,6 +57,7 @@ func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]D
 	}
 	page, err := taken.Page(0, 0)
 	if err != nil {
+		db.caller.Excuse(taken.Receipts...)
 		return nil, err
 	}
 	out := make([]Delivery, len(taken.Receipts))

@@ -22,7 +22,13 @@ func (m *Manager) Delete(id string, done func(*kerr.Error)) {
 		case g.consumer != nil && !g.consumer.empty(), g.classic != nil && g.classic.state != stateEmpty:
 			done(kerr.NonEmptyGroup)
 		default:
-			s.remove(g, done)
+			log := s.forgetting(g, slices.Collect(maps.Keys(g.offsets.live)), "a request has deleted the group")
+			s.remove(g, func(code *kerr.Error) {
+				if code == nil {
+					log()
+				}
+				done(code)
+			})
 		}
 	})
 }

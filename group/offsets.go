@@ -247,6 +247,7 @@ func (s *shard) offsetDelete(id string, tps []TP, done codesDone) {
 	codes := make([]*kerr.Error, len(tps))
 	held := s.heldKeys(g)
 	var recs []Record
+	var keys []tpKey
 	room := s.journal.BatchBytesMax()
 	for i, tp := range tps {
 		k := tpKey{tp.Topic, tp.Partition}
@@ -255,7 +256,7 @@ func (s *shard) offsetDelete(id string, tps []TP, done codesDone) {
 			codes[i] = kerr.GroupSubscribedToTopic
 		case held[k] && room >= 0: // beyond it the journal refuses the batch, whatever else it holds
 			key := offsetKey(id, k)
-			recs, room = append(recs, Record{Key: key}), room-len(key)
+			recs, keys, room = append(recs, Record{Key: key}), append(keys, k), room-len(key)
 			delete(held, k) // named twice: one tombstone
 		}
 	}
@@ -266,8 +267,11 @@ func (s *shard) offsetDelete(id string, tps []TP, done codesDone) {
 		done(codes, nil)
 		return
 	}
+	log := s.forgetting(g, keys, "a request has deleted them")
 	s.append(recs, func(_ int64, code *kerr.Error) {
-		fillRest(codes, code)
+		if fillRest(codes, code); code == nil {
+			log()
+		}
 		done(codes, nil)
 	})
 }

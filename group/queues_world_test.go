@@ -19,6 +19,7 @@ type queueWorld struct {
 	part        share.Part
 	epochEnd    int64
 	session     bool
+	worker      share.Worker
 	incarnation int64 // of the last grant
 	log         bytes.Buffer
 }
@@ -49,6 +50,7 @@ func (w *queueWorld) fetch(records int32, answer share.Question, done func(share
 		part.Outline.Batches = append(part.Outline.Batches, share.Batch{First: at, Last: at, Bytes: 1})
 	}
 	call := share.Call{Group: "q", Session: w.session, MaxRecords: records, MaxBytes: 1000, Parts: []share.Part{part}}
+	call.Worker = w.worker
 	w.m.Queues().Call(call, func(r share.Reply) {
 		if r.Code == 0 && r.Parts[0].Ask.Kind != share.NoQuestion {
 			w.fetch(records, share.Question{Kind: r.Parts[0].Ask.Kind, Of: r.Parts[0].Ask.Of, Offset: w.epochEnd}, done)

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/share"
 )
 
 // groupCmd groups what is asked of consumer groups and done to them.
@@ -111,12 +114,54 @@ type groupDeleteCmd struct {
 	changeReport
 	Groups    []string `arg:"" name:"group"`
 	IfPresent bool     `name:"if-exists" help:"A group that does not exist is no error."`
+	DryRun    bool     `name:"dry-run" help:"Only show the offsets that would go."`
 }
 
-// Run deletes each group and says so.
+// positionsOf describes what the deletion of each group takes. A group that cannot be read is left out, and is an error.
+func positionsOf(ctx context.Context, adm *kadm.Client, groups []string) (map[string]string, error) {
+	listed, err := groupQuery{names: groups}.list(ctx, adm)
+	all := map[string]string{}
+	for _, group := range groups {
+		g, exists := listed[group]
+		if !exists {
+			continue
+		}
+		offsets, failed := groupOffsets(ctx, adm, group, g.GroupType == share.Type)
+		if err = errors.Join(err, failed); failed != nil {
+			continue
+		}
+		var text strings.Builder
+		for _, o := range offsets.Sorted() {
+			fmt.Fprintf(&text, "%s loses its position in %s-%d, offset %d\n", cell(group), cell(o.Topic), o.Partition, o.At)
+		}
+		all[group] = text.String()
+	}
+	return all, err
+}
+
+func (c *groupDeleteCmd) plan(io streams, positions map[string]string) (err error) {
+	for _, group := range c.Groups {
+		if text, exists := positions[group]; exists {
+			c.report(io, group, "planned", "would delete %s\n", cell(group))
+			fmt.Fprint(io.err, text)
+		} else if !c.IfPresent {
+			err = errors.Join(err, fmt.Errorf("delete %s: no such group; see: sekali group list", cell(group)))
+		}
+	}
+	fmt.Fprintln(io.err, "Nothing was changed; to do it, leave out --dry-run.")
+	return err
+}
+
+// Run deletes each group, and says so with the offsets that it had.
 func (c *groupDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+		positions, err := positionsOf(ctx, adm, c.Groups) // a deletion does not need the right to read them
+		if c.DryRun && err != nil {
+			return err
+		} else if c.DryRun {
+			return c.plan(io, positions)
+		}
 		answers, err := adm.DeleteGroups(ctx, c.Groups...)
 		if err != nil {
 			return err
@@ -127,6 +172,7 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 			switch {
 			case a.Err == nil:
 				c.report(io, a.Group, "deleted", "deleted %s\n", name)
+				fmt.Fprint(io.err, positions[a.Group])
 			case errors.Is(a.Err, kerr.GroupIDNotFound) && c.IfPresent:
 				c.report(io, a.Group, "absent", "%s does not exist\n", name)
 			case errors.Is(a.Err, kerr.GroupIDNotFound):

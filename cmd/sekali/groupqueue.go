@@ -19,8 +19,8 @@ import (
 
 // This file is what the group commands do differently for a queue. Its start offsets stand in for committed ones.
 
-const queueBusy = "it has members, locked records, an open transaction or unwritten dead letters; stop its workers, " +
-	"and wait for their locks and the letters"
+const queueBusy = "it has members or workers, locked records, an open transaction or unwritten dead letters; stop " +
+	"its workers, and wait for their locks, their sessions and the letters"
 
 // queueBacklog counts the records of a partition that a queue has delivered and that are not done.
 type queueBacklog struct {

@@ -10,7 +10,7 @@ import (
 func TestQueueCommands(t *testing.T) {
 	x := withDaemon(t)
 	words := strings.Fields
-	x.must("topic", "create", "t", "-p", "1")
+	x.must("topic", "create", "t", "-p", "1", "--set", "retention.ms=-1") // fill writes old timestamps
 	x.fill("t", 1, 6)
 	x.prints("consume t --queue q -n 2", "0 1")
 	x.refused("needs --queue", words("consume t --group q -e")...)
@@ -23,7 +23,7 @@ func TestQueueCommands(t *testing.T) {
 	ok(t, err)
 	x.prints("consume t --queue q -e", "3 4 5")
 	x.shows("START END LAG LOCKED CLAIMED DEAD ERROR t 0 2 6 1 1 0 0", "group", "describe", "q")
-	x.shows("q share Empty share 0 1", words("group list --type share --wide")...)
+	x.shows("q share Stable share 1 1", words("group list --type share --wide")...)
 	x.shows("share.delivery.count.limit 5 broker", "group", "settings", "q")
 	const reset, forget = "group reset-offsets q --all-topics --shift-by=2", "group delete-offsets q -t t --execute"
 	for _, line := range []string{reset + " --execute", forget, "group delete q"} {

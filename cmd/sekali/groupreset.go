@@ -80,6 +80,7 @@ func (c *groupResetCmd) Run(io streams) error {
 		if c.Queue {
 			printWarnings(io.err, []string{"the queue delivers every record from the new offsets on, also those that are done"})
 		}
+		printWarnings(io.err, resetEffects(plan))
 		if c.Execute {
 			offsets := kadm.Offsets{}
 			for _, r := range plan {
@@ -104,6 +105,22 @@ func (c *groupResetCmd) Run(io streams) error {
 	})
 }
 
+// resetEffects names the offsets that a reset makes the group skip or repeat.
+func resetEffects(plan []resetOffset) (lines []string) {
+	for _, r := range plan {
+		if r.Committed < 0 || r.New == r.Committed {
+			continue
+		}
+		verb := "skips"
+		if r.New < r.Committed {
+			verb = "repeats"
+		}
+		lines = append(lines, fmt.Sprintf("%s-%d: the group %s offsets %d to %d", cell(r.Topic), r.Partition, verb,
+			min(r.Committed, r.New), max(r.Committed, r.New)-1))
+	}
+	return lines
+}
+
 func (c *groupResetCmd) print(io streams, plan []resetOffset) error {
 	if c.JSON {
 		return printJSON(io.out, plan)
@@ -117,6 +134,7 @@ func (c *groupResetCmd) print(io streams, plan []resetOffset) error {
 }
 
 // idle refuses a group with members: their next commits would overwrite what is set here. It sets c.Queue.
+// A queue's coordinator decides by itself, since it can wait for a worker that has just stopped.
 func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
 	listed, err := groupQuery{names: []string{c.Group}}.list(ctx, adm)
 	if err != nil {
@@ -126,7 +144,7 @@ func (c *groupResetCmd) idle(ctx context.Context, adm *kadm.Client) error {
 	if exists && c.Queue && g.GroupType != share.Type {
 		return fmt.Errorf("%s is a consumer group; leave out --queue", cell(c.Group))
 	}
-	if c.Queue = c.Queue || g.GroupType == share.Type; exists && g.State != "Empty" {
+	if c.Queue = c.Queue || g.GroupType == share.Type; exists && !c.Queue && g.State != "Empty" {
 		return fmt.Errorf("%s is %s: offsets can be set only while it has no members; stop them first; "+
 			"see: sekali group describe %s", cell(c.Group), g.State, cell(c.Group))
 	}

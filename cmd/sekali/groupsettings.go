@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/share"
 )
 
 // groupSettingsCmd shows the settings of groups.
@@ -41,6 +43,7 @@ func (c *groupSettingsCmd) Run(io streams) error {
 			}
 		}
 		all, err := describeGroupSettings(ctx, cl, groups)
+		defer printWarnings(io.err, pendingDefaults(all))
 		if c.JSON {
 			return errors.Join(printJSON(io.out, all), err)
 		}
@@ -84,13 +87,14 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 		}
 		for _, r := range resp.Resources {
 			errs = append(errs, groupError("settings of", r.ResourceName, r.ErrorCode, r.ErrorMessage))
+			queue := queues[r.ResourceName].GroupType == share.Type || isConfiguredQueue(r.Configs)
 			for _, s := range r.Configs {
 				line := groupSetting{r.ResourceName, exactName(r.ResourceName), s.Name, textOf(s.Value), "broker"}
 				own := s.Source == kmsg.ConfigSourceGroupConfig
 				if own {
 					line.Source = "group"
 				}
-				if own || showsDefault(s.Name, queues[r.ResourceName].GroupType == "share") {
+				if own || queue && queueSetting(s.Name) || !queue && strings.HasPrefix(s.Name, "consumer.") {
 					all = append(all, line)
 				}
 			}
@@ -99,13 +103,27 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 	return all, errors.Join(errs...)
 }
 
-// showsDefault leaves out the two defaults that depend on who has created a queue: the broker reports Kafka's.
-func showsDefault(name string, queue bool) bool {
-	family, _, _ := strings.Cut(name, ".")
-	if !queue {
-		return family == "consumer"
+// queueSetting reports whether a group's setting is one of a queue.
+func queueSetting(name string) bool {
+	return strings.HasPrefix(name, "share.") || strings.HasPrefix(name, "errors.")
+}
+
+// isConfiguredQueue reports whether a group that need not exist has settings of a queue.
+func isConfiguredQueue(configs []kmsg.DescribeConfigsResponseResourceConfig) bool {
+	return slices.ContainsFunc(configs, func(s kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return s.Source == kmsg.ConfigSourceGroupConfig && queueSetting(s.Name)
+	})
+}
+
+// pendingDefaults names the values that are in force only until a worker of sekali's own uses the queue.
+func pendingDefaults(all []groupSetting) (lines []string) {
+	for _, s := range all {
+		if then, ok := share.TakeSettings()[s.Name]; ok && s.Source != "group" && s.Value != then {
+			lines = append(lines, fmt.Sprintf("%s: %s becomes %s with the first worker of Go, HTTP or sekali consume",
+				cell(s.Group), s.Name, then))
+		}
 	}
-	return family == "errors" || family == "share" && name != "share.auto.offset.reset" && name != "share.isolation.level"
+	return lines
 }
 
 func textOf(s *string) string {
@@ -153,6 +171,7 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = append(req.Resources, r)
+		dropped := c.droppedRecords(ctx, cl, settings)
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
 			return err
@@ -163,11 +182,33 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 			}
 		}
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
-		if topic := strings.TrimSpace(settings["errors.deadletterqueue.topic.name"]); topic != "" {
+		printWarnings(io.err, dropped)
+		if topic := strings.TrimSpace(settings[deadTopicSetting]); topic != "" {
 			if err := checkDeadLetterTopic(ctx, kadm.NewClient(cl), topic); err != nil {
 				printWarnings(io.err, []string{fmt.Sprintf("dead letters cannot be written to %s: %v", cell(topic), err)})
 			}
 		}
 		return nil
 	})
+}
+
+const deadTopicSetting = "errors.deadletterqueue.topic.name"
+
+// droppedRecords names the dead records that go if the change removes the dead-letter topic, as far as the user may
+// see them.
+func (c *groupAlterCmd) droppedRecords(ctx context.Context, cl *kgo.Client, set map[string]string) (lines []string) {
+	if topic, named := set[deadTopicSetting]; !slices.Contains(c.Unset, deadTopicSetting) &&
+		(!named || strings.TrimSpace(topic) != "") {
+		return nil
+	}
+	groups, _ := describeGroups(ctx, cl, []string{c.Group})
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			if o.Queue != nil && o.Queue.Dead > 0 {
+				lines = append(lines, fmt.Sprintf("%s-%d: the queue drops %d dead records from offset %d on, without letters; "+
+					"the node logs their offsets", cell(o.Topic), o.Partition, o.Queue.Dead, o.Committed))
+			}
+		}
+	}
+	return lines
 }

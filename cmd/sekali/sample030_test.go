@@ -37,13 +37,6 @@ func startSample030(t *testing.T, home string, nodes int, program string) *sampl
 	return &sample030{c, home}
 }
 
-func (s *sample030) connect() *sekali.DB {
-	db, err := sekali.Connect(s.t.Context(), []string{s.nodes[0].addr}, sekali.ConnectOptions{})
-	ok(s.t, err)
-	s.t.Cleanup(func() { _ = db.Close() })
-	return db
-}
-
 func numberLines(n int) (text string) {
 	for i := range n {
 		text += fmt.Sprintln(i)
@@ -54,7 +47,7 @@ func numberLines(n int) (text string) {
 // fillQueue leaves the offsets of "jobs" in these states: 0 accepted, 1 claimed and committed, 2 claimed and prepared,
 // 3 claimed in an open transaction, 4 rejected, 5 locked, 6 accepted, 7 never delivered.
 func (s *sample030) fillQueue() {
-	t, x, db, ctx := s.t, s.tools(), s.connect(), s.t.Context()
+	t, x, db, ctx := s.t, s.tools(), s.tools().connect(), s.t.Context()
 	x.must("topic", "create", "jobs", "invoices")
 	x.must("topic", "create", "dlq.billing", "--set", "errors.deadletterqueue.group.enable=true")
 	ok(t, db.ConfigureQueue(ctx, "billing", map[string]string{"share.record.lock.duration.ms": "60000",
@@ -97,7 +90,7 @@ func (s *sample030) fillQueue() {
 }
 
 func (s *sample030) hasQueue() {
-	t, x, db := s.t, s.tools(), s.connect()
+	t, x, db := s.t, s.tools(), s.tools().connect()
 	x.comesToShow("jobs 0 2 8 4 1 2 0", "group", "describe", "billing")
 	receipt, err := os.ReadFile(filepath.Join(s.home, "receipt"))
 	ok(t, err)

@@ -79,6 +79,7 @@ type Client struct {
 	writers   *lender[Writer]
 	throttles throttles
 	waits     queueWaits
+	queues    knownQueues
 	// decoding holds an element for each bounded read that decodes a response. A record shows its size only once it is
 	// decoded, so no more of them do that at once than can run.
 	decoding chan struct{}

@@ -56,7 +56,7 @@ func (c Caller) acknowledge(ctx context.Context, ack Ack, h *held) *Error {
 			if err != nil {
 				return err
 			}
-			got, err := c.send(ctx, addr, h.request(ack), 0)
+			got, err := c.send(ctx, addr, h.request(ack, c.workerID()), 0)
 			if err == nil {
 				err = h.outcome(got.(*kmsg.ShareAcknowledgeResponse))
 			}
@@ -74,7 +74,7 @@ func (c Caller) acknowledge(ctx context.Context, ack Ack, h *held) *Error {
 	return err
 }
 
-func (h *held) request(ack Ack) *kmsg.ShareAcknowledgeRequest {
+func (h *held) request(ack Ack, worker *string) *kmsg.ShareAcknowledgeRequest {
 	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: h.Partition}
 	for _, s := range h.spans {
 		b := kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
@@ -82,7 +82,7 @@ func (h *held) request(ack Ack) *kmsg.ShareAcknowledgeRequest {
 		fronttag.Lease{Incarnation: h.Incarnation, Count: s.Count}.Attach(&b.UnknownTags)
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches, b)
 	}
-	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, IsRenewAck: ack == Renew,
+	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, MemberID: worker, IsRenewAck: ack == Renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: h.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}}
 	fronttag.Mark(&req.UnknownTags)

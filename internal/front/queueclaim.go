@@ -33,7 +33,9 @@ func (tx *Tx) accept(ctx context.Context, member string, receipts []Receipt) err
 	}
 	all, err := gather(receipts)
 	if len(all) > 0 {
-		t.begun = true
+		if t.begun = true; member == share.ClaimMember {
+			t.receipts, t.taker = append(t.receipts, receipts...), tx.caller
+		}
 		err = tx.caller.claim(ctx, &t.w.producer, member, all, &t.filled)
 	}
 	return t.doom(err).orNil()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/fronttag"
@@ -33,7 +34,8 @@ type taking struct {
 }
 
 // Take locks records of a topic for a worker of a queue: at least one, unless none is available within o.Wait. It
-// locks nothing while it waits, so a caller that gives up then costs no record a delivery.
+// locks nothing while it waits, so a caller that gives up then costs no record a delivery. If the client has
+// seen the queue and that was deleted since, the error is ErrNotFound.
 func (c Caller) Take(ctx context.Context, group, topic string, o TakeOptions) (*Taken, error) {
 	if o.MaxRecords < 0 || o.MaxBytes < 0 || o.Wait < 0 {
 		return nil, errorf(ErrInvalid, "MaxRecords %d, MaxBytes %d or Wait %v is negative", o.MaxRecords, o.MaxBytes, o.Wait)
@@ -96,7 +98,7 @@ func (t *taking) attempt(ctx context.Context, to *route) (failed *Error) {
 }
 
 func (t *taking) fetch(ctx context.Context, l led) *Error {
-	req := l.shareFetch(t.group, t.to)
+	req := t.shareFetch(l, t.group, t.to)
 	req.MaxRecords = int32(min(max(t.o.MaxRecords, 1), math.MaxInt32))
 	req.BatchSize, req.MaxBytes = req.MaxRecords, int32(min(cmp.Or(t.o.MaxBytes, pageBytesDefault), math.MaxInt32))
 	got, err := t.send(ctx, l.addr, req, 0)
@@ -105,13 +107,19 @@ func (t *taking) fetch(ctx context.Context, l led) *Error {
 	}
 	resp := got.(*kmsg.ShareFetchResponse)
 	t.got.Lock = time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond
+	if resp.ErrorCode == kerr.UnknownMemberID.Code {
+		return queueForgotten(t.group, t.to.Name)
+	}
 	err = queueError(resp.ErrorCode, resp.ErrorMessage, t.group)
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			failed := partitionError(p.ErrorCode, p.ErrorMessage, t.to.Name)
+			lease, _ := fronttag.LeaseOf(&p.UnknownTags)
+			if lease.Incarnation != 0 {
+				t.c.queues.add(queueTopic{t.group, t.to.ID}, l.addr)
+			}
 			if failed == nil && len(p.AcquiredRecords) > 0 {
-				lease, _ := fronttag.LeaseOf(&p.UnknownTags)
 				failed = t.got.add(Queue{t.group, share.TP{Topic: t.to.Name, ID: t.to.ID, Partition: p.Partition},
 					lease.Incarnation}, p)
 			}
@@ -144,13 +152,14 @@ func (r *route) byLeader(first int) (all []led) {
 }
 
 // shareFetch returns a request without a session, for no records.
-func (l led) shareFetch(group string, to *route) *kmsg.ShareFetchRequest {
+func (c Caller) shareFetch(l led, group string, to *route) *kmsg.ShareFetchRequest {
 	const exactLimit = 1
 	t := kmsg.ShareFetchRequestTopic{TopicID: to.ID}
 	for _, p := range l.partitions {
 		t.Partitions = append(t.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
 	}
 	req := &kmsg.ShareFetchRequest{Version: 2, GroupID: &group, MinBytes: 1, MaxBytes: pageBytesDefault,
+		MemberID: c.workerID(), ShareSessionEpoch: c.workerEpoch(queueTopic{group, to.ID}),
 		ShareAcquireMode: exactLimit, Topics: []kmsg.ShareFetchRequestTopic{t}}
 	fronttag.Mark(&req.UnknownTags)
 	return req

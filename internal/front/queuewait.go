@@ -12,13 +12,19 @@ import (
 	"sekali/internal/fronttag"
 )
 
-// queueWaits are the requests with which a client waits for available records. Calls share them, and leave them
-// running: to end one early would cost its connection, and the next one a login.
+// queueWaits are the requests with which a client waits for available records. Calls share them, and unless they are
+// canceled leave them running: to end one early would cost its connection, and the next one a login.
 type queueWaits struct {
 	takes atomic.Uint32
 
 	mu      sync.Mutex
-	running map[queueWait]context.Context // ends with the request
+	running map[queueWait]*waitRequest
+}
+
+type waitRequest struct {
+	ctx     context.Context // ends with the request
+	end     func()
+	callers atomic.Int32
 }
 
 type queueWait struct {
@@ -34,38 +40,50 @@ func (w *queueWaits) firstPartition(n int) int {
 
 // awaitAvailable returns when a leader may have a record for the group, or after limit.
 func (c Caller) awaitAvailable(ctx context.Context, group string, to *route, limit time.Duration) {
-	ctx, wake := context.WithCancel(ctx)
+	waiting, wake := context.WithCancel(ctx)
 	defer wake()
 	for _, l := range to.byLeader(0) {
-		defer context.AfterFunc(c.joinWait(group, to, l), wake)()
+		r := c.joinWait(group, to, l, limit)
+		defer context.AfterFunc(r.ctx, wake)()
+		defer func() {
+			// The request would keep a worker that was stopped among the queue's members.
+			if r.callers.Add(-1) == 0 && ctx.Err() == context.Canceled {
+				r.end()
+			}
+		}()
 	}
-	c.c.sleep(ctx, limit)
+	c.c.sleep(waiting, limit)
 }
 
-func (c Caller) joinWait(group string, to *route, l led) context.Context {
+func (c Caller) joinWait(group string, to *route, l led, limit time.Duration) *waitRequest {
 	w, key := &c.c.waits, queueWait{c.as, l.addr, group, to.ID}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if ctx := w.running[key]; ctx != nil {
-		return ctx
+	if r := w.running[key]; r != nil && r.ctx.Err() == nil {
+		r.callers.Add(1)
+		return r
 	}
 	if w.running == nil {
-		w.running = map[queueWait]context.Context{}
+		w.running = map[queueWait]*waitRequest{}
 	}
-	ctx, end := context.WithCancel(context.Background())
-	w.running[key] = ctx
+	r := &waitRequest{}
+	r.ctx, r.end = context.WithCancel(context.Background())
+	r.callers.Add(1)
+	w.running[key] = r
 	go func() {
-		defer end()
-		req, began := l.shareFetch(group, to), c.c.clk.Mono()
-		req.MaxWaitMillis = int32(fetchWaitMax.Milliseconds())
-		got, err := c.send(ctx, l.addr, req, fetchWaitMax)
+		defer r.end()
+		req, began := c.shareFetch(l, group, to), c.c.clk.Mono()
+		req.MaxWaitMillis = int32(min(limit, fetchWaitMax).Milliseconds())
+		got, err := c.send(r.ctx, l.addr, req, fetchWaitMax)
 		ready := err == nil && fronttag.Marked(&got.(*kmsg.ShareFetchResponse).UnknownTags)
-		if early := pauseLast - (c.c.clk.Mono() - began); !ready && early > 0 { // a failure must not make callers spin
-			c.c.sleep(ctx, early)
+		if early := min(pauseLast, limit) - (c.c.clk.Mono() - began); !ready && early > 0 {
+			c.c.sleep(r.ctx, early) // a failure must not make callers spin
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		delete(w.running, key)
+		if w.running[key] == r {
+			delete(w.running, key)
+		}
 	}()
-	return ctx
+	return r
 }

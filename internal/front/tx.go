@@ -28,6 +28,8 @@ type transaction struct {
 	failed   *Error
 	staged   map[groupPartition]advance
 	claimed  [2]string // the group and the topic of Claim
+	receipts []Receipt // of Accept
+	taker    Caller    // who may acknowledge them
 }
 
 type groupPartition struct {
@@ -102,6 +104,9 @@ func (t *transaction) fail(ctx context.Context, cause error) error {
 		return t.w.ended.because(cause)
 	}
 	if t.begun && !t.decided {
+		if len(t.receipts) > 0 && t.workersFault(ctx) {
+			t.taker.Excuse(t.receipts...) // before the abort, which counts as a failed delivery
+		}
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer t.w.caller.c.clk.AfterFunc(abortWait, cancel).Stop()

@@ -2,9 +2,9 @@ package fronttag
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// A marked ShareFetch or ShareAcknowledge has no session: its member id and epoch are ignored. A marked ShareFetch for
-// no records waits until some could be granted, and its response is then marked too. A marked
-// DescribeShareGroupOffsets asks for each partition's Backlog.
+// A marked ShareFetch or ShareAcknowledge has no session: its member id and epoch are those of a share.Worker, and
+// 0.3.0 ignores them. A marked ShareFetch for no records waits until some could be granted, and its response is then
+// marked too. A marked DescribeShareGroupOffsets asks for each partition's Backlog.
 
 // Lease is what a receipt has beside its record's place. In a partition of a ShareFetch response or of a claim, only
 // the Incarnation counts. Each batch of a marked ShareAcknowledge has both.

@@ -13,7 +13,7 @@ var (
 	ErrMalformed = errors.New("share: malformed receipts")
 )
 
-// Releases reports whether the type gives records back, which succeeds with any receipt.
+// Releases reports whether the type gives records back or excuses them, which succeeds with any receipt.
 func (t AckType) Releases() bool { return t == Release || t >= Return }
 
 // Acknowledge applies all acknowledgements, or none with ErrStale or ErrMalformed. Of two for the same receipt, only
@@ -30,6 +30,9 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 	}
 	for _, a := range acks {
 		p.runs.edit(a.Span, func(r *run) {
+			if a.Type == Excuse && r.Count == a.Count && set.DeadTopic == "" {
+				p.excuse(r) // a claimed record too
+			}
 			if !r.current(a.Count) {
 				return
 			}
@@ -72,7 +75,7 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	out := acks[:0]
 	for _, a := range acks {
 		switch n := len(out) - 1; {
-		case !a.valid() || a.Type < Gap || a.Type > Leave:
+		case !a.valid() || a.Type < Gap || a.Type > Excuse:
 			return nil, ErrMalformed
 		case a.Incarnation != p.incarnation && !a.Type.Releases():
 			return nil, ErrStale

@@ -11,7 +11,21 @@ type Call struct {
 	Exact      bool  // MaxRecords is not rounded up to the end of a batch
 	Dry        bool  // acquire nothing, whatever the limits say, and report Ready
 	Parts      []Part
+	Worker     Worker // of a call without a session
 }
+
+// Worker is who takes records without a session. The zero value is unknown: a leader of 0.3.0 does not tell.
+type Worker struct {
+	ID, ClientID, Host string
+	Resumes            bool // it has seen the group's progress in the topics, so the call must not begin them anew
+	Leaves             bool // it closes
+}
+
+// A request without a session has these in place of a session's epoch, or else 0.
+const (
+	WorkerResumes = 1
+	WorkerLeaves  = -1
+)
 
 // Part is one partition of a Call. Earlier ones are served first, so the leader rotates them.
 type Part struct {
@@ -45,6 +59,7 @@ const (
 	Return // a release that is not the worker's fault, so that the delivery limit does not apply
 	Unsent // a Return of records that no worker has seen, so that the delivery does not count
 	Leave  // a Release by a client that closes, which may have fetched the records ahead; it drops none
+	Excuse // keeps the lock; if this delivery fails, that drops no record
 )
 
 // Outline describes the offsets from From up to, but without, To, as a successful read has found them (Q7). Those in
@@ -80,12 +95,14 @@ const (
 
 // Reply is the response to a Call. All that it reports is committed (Q1).
 type Reply struct {
-	// Code is a coordinator's error, or GROUP_ID_NOT_FOUND for a group of another type. Then there are no Parts, nothing
-	// was acquired, and the acknowledgements may or may not apply.
+	// Code is a coordinator's error, GROUP_ID_NOT_FOUND for a group of another type, or UNKNOWN_MEMBER_ID if a worker
+	// resumes what was deleted. Then there are no Parts, nothing was acquired, and the acknowledgements may or may not
+	// apply.
 	Code      int16
 	LockMs    int32
 	Committed bool        // the group's isolation level
 	Parts     []PartReply // in the order of the call
+	Dead      int64       // of a call without Parts: the group's records that wait for their dead letters
 }
 
 // PartReply is one partition of a Reply.

@@ -26,7 +26,7 @@ func (g *Stored) Positions(topic string, partitions int32) (all []Progress) {
 	return all
 }
 
-// TakeSettings are the settings that give any group the defaults of one that Take has created.
+// TakeSettings are the settings that give any group the defaults of one that Take has used.
 func TakeSettings() map[string]string {
 	return map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
 }

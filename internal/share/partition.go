@@ -107,8 +107,10 @@ func (p *Partition) Expire(now time.Duration, set *Settings) {
 		case !r.is(acquired) || r.until > now:
 		case r.loaded:
 			p.release(r, CountMax)
-		default:
+		case r.session:
 			p.release(r, set.limit())
+		default:
+			p.release(r, set.silenceLimit())
 		}
 	}
 }

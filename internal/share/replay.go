@@ -51,7 +51,7 @@ func (r *Replay) Groups() (all []*Stored) {
 			g.Fresh = maps.Clone(v.Fresh)
 			continue
 		case *State:
-			g.Partitions[k.TP], g.ByTake = v.Partition, v.ByTake
+			g.Partitions[k.TP], g.ByTake = v.Partition, g.ByTake || v.ByTake
 		case *Claim:
 			if p := g.Partitions[k.TP]; p != nil && p.incarnation == v.Incarnation {
 				p.Finish(v.Receipts)

@@ -82,6 +82,7 @@ type Settings struct {
 	SizeMax       int           // [group.share.max.size]
 	DeadTopic     string        // [errors.deadletterqueue.topic.name]
 	DeadCopy      bool          // [errors.deadletterqueue.copy.record.enable]
+	OwnLimit      bool          // the group sets DeliveryLimit itself
 
 	// DiskFull says that workers may be unable to write their output. No record is delivered again meanwhile, and the
 	// delivery limit does not apply to the deliveries under way.
@@ -96,6 +97,15 @@ func (s *Settings) limit() int16 {
 	return s.DeliveryLimit
 }
 
+// silenceLimit is the delivery limit for a lock without a session that expires. The worker may have died, or never got
+// the record, so that drops the record only under a limit that someone has set.
+func (s *Settings) silenceLimit() int16 {
+	if s.OwnLimit || s.DeliveryLimit != defaultLimit {
+		return s.limit()
+	}
+	return s.leaveLimit()
+}
+
 // Start is where a group begins in a partition.
 type Start uint8
 
@@ -106,10 +116,12 @@ const (
 	ByDuration
 )
 
-// Defaults are Kafka's settings, but earliest and read_committed for a group that Take has created.
+const defaultLimit = 5
+
+// Defaults are Kafka's settings, but earliest and read_committed for a group that Take has used, whoever created it.
 func Defaults(byTake bool) Settings {
 	s := Settings{
-		Lock: 30 * time.Second, DeliveryLimit: 5, Window: 2000, Renew: true,
+		Lock: 30 * time.Second, DeliveryLimit: defaultLimit, Window: 2000, Renew: true,
 		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200,
 	}
 	if byTake {

@@ -2,13 +2,16 @@ package adminapi
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
 	"sekali/internal/kafkaconf"
+	"sekali/internal/share"
 	"sekali/store"
 )
 
@@ -41,7 +44,41 @@ func (s *Handlers) alterGroupSettings(id string, validateOnly bool, fn alterFunc
 		return api.RefuseErr(err)
 	}
 	s.settings.FollowGroups()
-	s.settings.WarnOfGroup(clipTo(id, store.NameBytesMax), old, s.store.GroupConfig(id))
+	name, now := clipTo(id, store.NameBytesMax), s.store.GroupConfig(id)
+	s.settings.WarnOfGroup(name, old, now)
+	for _, setting := range slices.Sorted(maps.Keys(old)) {
+		if _, kept := now[setting]; !kept {
+			s.log.Info("a request has removed a setting of a group", "group", name, "setting", setting,
+				"was", api.Clip(old[setting]))
+		}
+	}
+	return nil
+}
+
+// guardDeadRecords rejects an AlterConfigs that would drop records by leaving out a group's dead-letter topic. Any
+// other setting that it leaves out falls back to its default, as in Kafka.
+func (s *Handlers) guardDeadRecords(at resource, set map[string]string) *api.Refused {
+	const setting = "errors.deadletterqueue.topic.name"
+	_, named := set[setting]
+	if at.kind != kmsg.ConfigResourceTypeGroupConfig || named || s.store.GroupConfig(at.name)[setting] == "" ||
+		s.engine.Idle() {
+		return nil
+	}
+	replies := make(chan share.Reply, 1)
+	s.core.Shares().Call(share.Call{Group: at.name, Node: s.nodeID}, func(r share.Reply) { replies <- r })
+	var reply share.Reply
+	select {
+	case reply = <-replies:
+	case <-s.stopped:
+		reply.Code = kerr.CoordinatorNotAvailable.Code
+	}
+	switch {
+	case reply.Code != 0:
+		return api.Refuse(kerr.RequestTimedOut, "The group's coordinator cannot tell whether records wait for dead letters.")
+	case reply.Dead > 0:
+		return api.Refuse(kerr.PolicyViolation, fmt.Sprintf("The request leaves out %s, which would drop %d records that "+
+			"wait for their dead letters. Name the setting; an empty value accepts the loss.", setting, reply.Dead))
+	}
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/broker/api"
+	"sekali/internal/share/queues"
 )
 
 // stateDead is what DescribeGroups calls a group that is not there.
@@ -94,12 +95,16 @@ func (s *Handlers) ListGroups(r *api.Request) kmsg.Response {
 func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
+	patience := queues.NewPatience(s.clk, r.Caller.Context().Done())
 	for _, id := range req.Groups {
 		out := kmsg.DeleteGroupsResponseGroup{Group: id}
 		code := kerr.GroupIDNotFound
 		if !s.engine.Idle() {
-			_, code = api.Await(func(done func(struct{}, *kerr.Error)) {
-				s.engine.Groups().Delete(id, func(code *kerr.Error) { done(struct{}{}, code) })
+			code = patience.Try(func() *kerr.Error {
+				_, code := api.Await(func(done func(struct{}, *kerr.Error)) {
+					s.engine.Groups().Delete(id, func(code *kerr.Error) { done(struct{}{}, code) })
+				})
+				return code
 			})
 		}
 		if out.ErrorCode = api.CodeNumber(code); code != nil && req.Version >= 3 {

@@ -1,6 +1,7 @@
 package shareapi
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -97,6 +98,9 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 	if no := s.checkLevel(); no != nil {
 		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
 	}
+	if !in.Session {
+		in.Worker = workerOf(r, in)
+	}
 	in.MayRead = func(id [16]byte) bool {
 		return s.guard.MayTopic(r.Caller, auth.Read, s.node.Store.Catalog().ByID[id], "")
 	}
@@ -107,6 +111,16 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 		respond(encode(&out))
 	})
 	return nil
+}
+
+// workerOf names the sender of a request without a session. A client of 0.3.0 gives no id, and is known by its host.
+func workerOf(r *api.Request, in *serve.Request) share.Worker {
+	host := api.MemberHost(r.Caller)
+	return share.Worker{
+		ID: api.Clip(cmp.Or(in.Member, "take"+host)), ClientID: api.Clip(r.Header.ClientID), Host: host,
+		Resumes: in.Fetch && in.Epoch == share.WorkerResumes,
+		Leaves:  len(in.Parts) == 0 && in.Epoch == share.WorkerLeaves,
+	}
 }
 
 // awaitCluster waits briefly for partitions that a cluster node is about to lead. It creates the coordinators' topic,

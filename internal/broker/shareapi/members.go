@@ -66,7 +66,7 @@ func groupError(err *kerr.Error, group string) (int16, *string) {
 	case kerr.GroupIDNotFound:
 		return errorFields(err, fmt.Sprintf("Group %s does not exist, or is not a share group.", api.Clip(group)))
 	case kerr.NonEmptyGroup:
-		return errorFields(err, "The group has members, or records that are locked or claimed by a transaction.")
+		return errorFields(err, "The group has members or workers, or records that are locked or claimed by a transaction.")
 	}
 	return errorFields(err, "")
 }

@@ -11,6 +11,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/fronttag"
 	"sekali/internal/share"
+	"sekali/internal/share/queues"
 	"sekali/internal/share/reset"
 	"sekali/store"
 )
@@ -113,7 +114,11 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 			q.Partitions = append(q.Partitions, reset.ProgressOf(t.Topic, &p))
 		}
 	}
-	codes, err := api.Await(func(done func([]*kerr.Error, *kerr.Error)) { apply(q, done) })
+	var codes []*kerr.Error
+	err := queues.NewPatience(s.node.Config.Clock, s.node.Stopped).Try(func() (err *kerr.Error) {
+		codes, err = api.Await(func(done func([]*kerr.Error, *kerr.Error)) { apply(q, done) })
+		return err
+	})
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)
 		return resp
@@ -138,8 +143,12 @@ func (s *Handlers) DeleteShareGroupOffsets(r *api.Request) kmsg.Response {
 	for _, t := range req.Topics {
 		topics = append(topics, t.Topic)
 	}
-	codes, err := ask(s, req.GroupID, func(id string, done func([]*kerr.Error, *kerr.Error)) {
-		s.queues.DeleteOffsets(id, topics, done)
+	var codes []*kerr.Error
+	err := queues.NewPatience(s.node.Config.Clock, s.node.Stopped).Try(func() (err *kerr.Error) {
+		codes, err = ask(s, req.GroupID, func(id string, done func([]*kerr.Error, *kerr.Error)) {
+			s.queues.DeleteOffsets(id, topics, done)
+		})
+		return err
 	})
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupError(err, req.GroupID)

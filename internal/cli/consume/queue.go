@@ -48,6 +48,7 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 	}
 	defer client.Close()
 	w := queueWorker{Config: c, node: client.As(front.Identity{}), out: out}
+	defer w.node.Leave()
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
 		switch taken, err := w.take(ctx, left); {
 		case err != nil && ctx.Err() != nil:
@@ -118,7 +119,11 @@ func (w *queueWorker) deliver(ctx context.Context, taken *front.Taken) error {
 	err := w.write(taken)
 	close(written)
 	if renewing.Wait(); err != nil {
-		_ = acknowledge(front.Release) // otherwise the locks expire
+		if errors.Is(err, front.ErrStorage) { // a batch cannot be read; the others go on while it stays locked
+			w.node.Excuse(taken.Receipts...)
+		} else {
+			w.node.Unsend(taken.Receipts...)
+		}
 		return err
 	}
 	if err := acknowledge(front.Accept); err != nil {

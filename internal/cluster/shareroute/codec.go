@@ -50,6 +50,15 @@ func (c *codec) flags(all ...*bool) {
 	}
 }
 
+// added reports whether a message goes on with fields that 0.3.0 does not send. A flag stands before them.
+func (c *codec) added() bool {
+	more := !c.decoding || len(c.b) > 0
+	if more {
+		c.flags(&more)
+	}
+	return more
+}
+
 // length codes the length of something whose elements take at least a byte each.
 func (c *codec) length(n int) int {
 	if numbers(c, &n); c.decoding && (n < 0 || n > len(c.b)) {
@@ -80,6 +89,12 @@ func (c *codec) call(v *share.Call) {
 	numbers(c, &v.Node, &v.MaxRecords, &v.MaxBytes)
 	c.flags(&v.Session, &v.Exact, &v.Dry)
 	list(c, &v.Parts, (*codec).part)
+	if w := &v.Worker; c.added() {
+		c.text(&w.ID)
+		c.text(&w.ClientID)
+		c.text(&w.Host)
+		c.flags(&w.Resumes, &w.Leaves)
+	}
 }
 
 func (c *codec) part(v *share.Part) {
@@ -128,6 +143,9 @@ func (c *codec) reply(v *share.Reply) {
 	numbers(c, &v.LockMs)
 	c.flags(&v.Committed)
 	list(c, &v.Parts, (*codec).partReply)
+	if c.added() {
+		numbers(c, &v.Dead)
+	}
 }
 
 func (c *codec) partReply(v *share.PartReply) {

@@ -2,7 +2,6 @@ package queues
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -85,9 +84,11 @@ func (g *group) forget(chosen func(topic string) bool) {
 
 // inUse returns why the group's history may not change now (Q8).
 func (g *group) inUse() *kerr.Error {
-	switch {
-	case len(g.members) > 0 || g.open > 0 || slices.ContainsFunc(g.sorted(), (*partition).Taken) || len(g.dead()) > 0:
+	switch left := g.workersLeaveIn(); {
+	case len(g.members) > 0 || left > workerStay || g.working() || len(g.dead()) > 0:
 		return kerr.NonEmptyGroup
+	case left > 0:
+		return errWorkerWasHere
 	case g.shard.Now() < g.rejoinBy:
 		return kerr.CoordinatorLoadInProgress
 	}
@@ -112,12 +113,35 @@ func (r *request) alter(g *group, change, send func()) {
 			r.fail(code)
 			return
 		}
+		g.logReplaced(before)
 		if g.deleted {
+			for _, w := range g.workers {
+				g.forgetWorker(w)
+			}
 			delete(g.groups, g.id)
 			g.shard.Hold(-groupCost - len(g.id))
 		}
 		r.respond(false, send)
 	})
+}
+
+// logReplaced logs the states that an order has ended. A reset to their starts is the way back.
+func (g *group) logReplaced(before []*partition) {
+	for _, p := range before {
+		now := g.parts[p.TP]
+		if now == p {
+			continue
+		}
+		was, message := p.Progress(), "a request has deleted the progress of a share group"
+		args := []any{"group", g.id, "topic", p.Topic, "partition", p.TP.Partition, "start", was.Start}
+		if n := len(was.Done); n > 0 {
+			args = append(args, "last_done", was.Done[n-1].Last)
+		}
+		if now != nil {
+			message, args = "a request has reset a share group", append(args, "new_start", now.Progress().Start)
+		}
+		g.service.cfg.Logger.Info(message, args...)
+	}
 }
 
 func (g *group) revert(parts []*partition, fresh map[string]share.Bits) {

@@ -13,15 +13,25 @@ import (
 func (s *Service) Call(in share.Call, done func(share.Reply)) {
 	fetches := slices.ContainsFunc(in.Parts, func(p share.Part) bool { return p.Fetch })
 	reject := func(code *kerr.Error) {
-		if !fetches && errors.Is(code, kerr.GroupIDNotFound) {
+		switch missing := errors.Is(code, kerr.GroupIDNotFound); {
+		case missing && !fetches:
 			done(withoutGroup(&in))
-			return
+		case missing && in.Worker.Resumes:
+			done(share.Reply{Code: kerr.UnknownMemberID.Code})
+		default:
+			done(share.Reply{Code: code.Code})
 		}
-		done(share.Reply{Code: code.Code})
 	}
-	s.on(in.Group, fetches, reject, func(r *request, g *group) {
+	s.on(in.Group, fetches && !in.Worker.Resumes, reject, func(r *request, g *group) {
 		if g == nil {
 			g = r.create(in.Group, !in.Session)
+		}
+		if in.Worker.Resumes && g.hasForgotten(&in) {
+			r.fail(kerr.UnknownMemberID)
+			return
+		}
+		if !in.Session {
+			g.serveTake(&in, fetches)
 		}
 		c := &call{Call: in, g: g, set: g.settings()}
 		c.run()
@@ -83,6 +93,12 @@ func (c *call) run() {
 			c.g.settle(p, c.set)
 		}
 		c.binding = c.binding || len(out.Grants) > 0
+	}
+	if len(c.Parts) == 0 {
+		for _, p := range c.g.parts {
+			c.reply.Dead += p.Progress().Dead
+		}
+		c.binding = c.Worker.Leaves
 	}
 	c.excuseAmbiguous()
 	// Even an empty response promises that the start is fixed, and the group's record goes with each start.

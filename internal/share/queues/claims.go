@@ -76,6 +76,7 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 	case !dead && !g.settings().Committed:
 		t.warn("a claim was rejected because its share group may deliver aborted records; set the group's "+
 			"share.isolation.level to read_committed", "group", g.id)
+		g.excuseLocks(g.settings()) // their workers are likely to stop
 		return nil, kerr.InvalidRequest
 	}
 	seen := make(map[*partition]bool)

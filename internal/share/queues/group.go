@@ -18,6 +18,7 @@ type group struct {
 	open   int // claims
 
 	members  map[string]*member
+	workers  map[string]*worker
 	epoch    int32
 	rejoinBy time.Duration // members from before the load may be unknown until then
 
@@ -44,6 +45,7 @@ func (t *Table) create(id string, byTake bool) *group {
 
 func (t *Table) add(id string, record share.Group) *group {
 	g := &group{Table: t, id: id, record: record, parts: map[share.TP]*partition{}, members: map[string]*member{}}
+	g.workers = map[string]*worker{}
 	g.recall()
 	t.groups[id] = g
 	t.shard.Hold(groupCost + len(id))

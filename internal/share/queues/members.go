@@ -139,7 +139,10 @@ func (g *group) leave(m *member) {
 func (g *group) info() Info {
 	info := Info{Group: g.id, State: "Empty", Epoch: g.epoch}
 	for _, id := range sortedKeys(g.members) {
-		info.State, info.Members = "Stable", append(info.Members, g.members[id].Member)
+		info.Members = append(info.Members, g.members[id].Member)
+	}
+	if info.Members = append(info.Members, g.presentWorkers()...); len(info.Members) > 0 {
+		info.State = "Stable"
 	}
 	return info
 }

@@ -40,7 +40,7 @@ func (g *group) recall() {
 		g.pending.spare = len(g.record.Fresh) > 0
 		return
 	}
-	g.record.ByTake = spare.ByTake
+	g.record.ByTake = g.record.ByTake || spare.ByTake
 	for _, name := range sortedKeys(spare.Strays) {
 		if strays := spare.Strays[name]; strays != g.record.Strays[name] {
 			g.record.Strays = g.record.Strays.With(name, strays)
@@ -60,7 +60,7 @@ func (g *group) recall() {
 				"records from the beginning", "group", g.id, "topic", name)
 		}
 	}
-	g.pending.spare = !maps.Equal(g.record.Fresh, spare.Fresh)
+	g.pending.spare = !maps.Equal(g.record.Fresh, spare.Fresh) || g.record.ByTake != spare.ByTake
 }
 
 // store writes changes to the journal and to the spare record. A start goes to the journal first, and a deletion goes

@@ -274,7 +274,7 @@ func (p *part) fail(code int16) {
 func (x *exchange) prepare(ctx context.Context) (call share.Call, called []*part) {
 	req := x.req
 	call = share.Call{Group: req.Group, Session: req.Session, MaxRecords: max(req.MaxRecords, 0),
-		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry()}
+		MaxBytes: min(max(req.MaxBytes, 0), responseBytesMax), Exact: req.Exact, Dry: x.dry(), Worker: req.Worker}
 	ctx, cancel := clock.WithTimeout(ctx, x.c.Clock, answerWait)
 	defer cancel()
 	reading, stop := clock.WithTimeout(ctx, x.c.Clock, downloadStep)

@@ -123,15 +123,16 @@ func (r *receipts) translate(batches []Acks) (acks []share.Ack, ok bool) {
 
 // wellFormed tests the acknowledgements of one partition. Those of a session must ascend.
 func (r *Request) wellFormed(batches []Acks) bool {
-	highest := int8(share.Reject)
-	if r.Renews {
-		highest = int8(share.Renew)
+	unknown := func(number int8) bool {
+		t := share.AckType(number)
+		return (t < share.Gap || t > share.Reject) && (t != share.Renew || !r.Renews) &&
+			(t != share.Unsent && t != share.Excuse || r.Session)
 	}
 	from := int64(0)
 	for _, b := range batches {
 		if b.First < from || b.Last < b.First || b.Last >= share.OffsetMax ||
 			len(b.Types) != 1 && (!r.Session || int64(len(b.Types)) != b.Len()) ||
-			slices.Min(b.Types) < 0 || slices.Max(b.Types) > highest {
+			slices.ContainsFunc(b.Types, unknown) {
 			return false
 		}
 		if r.Session {

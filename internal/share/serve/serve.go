@@ -81,7 +81,8 @@ type Request struct {
 	Session bool // otherwise Member, Epoch and Forget do not count, and acknowledgements carry their receipts
 	Member  string
 	Epoch   int32
-	Renews  bool // acknowledgements may renew locks
+	Worker  share.Worker // without a session
+	Renews  bool         // acknowledgements may renew locks
 	Parts   []Asked
 	// MayRead is asked for each topic whenever it is about to be used.
 	MayRead func(topic [16]byte) bool
@@ -154,6 +155,9 @@ func New(c Config) *Leader {
 func (l *Leader) Serve(conn context.Context, req *Request) Response {
 	if reason := req.fault(); reason != "" {
 		return Response{Err: kerr.InvalidRequest, Reason: reason}
+	}
+	if req.Worker.Leaves {
+		return Response{Err: kerr.TypedErrorForCode(l.call(share.Call{Group: req.Group, Worker: req.Worker}).Code)}
 	}
 	ctx, cancel := context.WithCancel(conn)
 	defer cancel()

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"sekali/auth"
@@ -68,26 +69,41 @@ func (c *call) take() error {
 	return c.sendTaken(taken, &memory)
 }
 
+// sendTaken sees to it that no record is dropped because its response could not be sent.
 func (c *call) sendTaken(taken *front.Taken, memory *lease) error {
+	if err := c.r.Context().Err(); err != nil && len(taken.Receipts) > 0 {
+		c.as.Unsend(taken.Receipts...)
+		return &front.Error{Kind: front.ErrUnavailable, Cause: err}
+	}
 	c.w.Header().Set("Content-Type", "application/json")
 	text := append(appendInt(nil, `{"lock_ms":`, taken.Lock.Milliseconds()), `,"records":[`...)
 	for sent := 0; sent < len(taken.Receipts); {
 		page, err := c.takenPage(taken, sent, memory)
+		if errors.Is(err, front.ErrStorage) {
+			c.as.Excuse(taken.Receipts[sent:]...) // other records go on while these stay locked
+		} else if err != nil {
+			c.as.Unsend(taken.Receipts[sent:]...)
+		}
 		if err != nil && sent == 0 {
 			return err
 		} else if err != nil {
-			break // the others return when their locks expire
+			break
 		}
 		for i := range page.Records {
 			r := &taken.Receipts[sent]
 			text = c.appendStored(comma(text, sent), &page.Records[i])
 			text = append(appendInt(text[:len(text)-len("}")], `,"count":`, int64(r.Count)), `,"receipt":"`...)
 			if text, sent = append(append(text, r.String()...), `"}`...), sent+1; !c.sendIfFull(&text) {
+				c.as.Excuse(taken.Receipts[:sent]...) // the client may have read some
+				c.as.Unsend(taken.Receipts[sent:]...)
 				return nil
 			}
 		}
 	}
-	return c.send(append(text, "]}\n"...))
+	if _, err := c.w.Write(append(text, "]}\n"...)); err != nil {
+		c.as.Excuse(taken.Receipts...)
+	}
+	return nil
 }
 
 // takenPage decodes the next records. If they need more memory than is free, it waits for that without holding them.
