@@ -36,13 +36,18 @@ func takeOne(t *testing.T, db *sekali.DB) sekali.Delivery {
 	return jobs[0]
 }
 
-func httpTake(t *testing.T, b *sekalitest.Broker) (status int, body string) {
+func postTake(t *testing.T, b *sekalitest.Broker) *http.Response {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, b.URL()+"/v1/queues/q/take",
-		strings.NewReader(`{"topic": "t"}`))
+		strings.NewReader(`{"topic": "t", "max_records": 100}`))
 	ok(t, err)
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(req)
 	ok(t, err)
+	return resp
+}
+
+func httpTake(t *testing.T, b *sekalitest.Broker) (status int, body string) {
+	resp := postTake(t, b)
 	defer func() { _ = resp.Body.Close() }()
 	text, err := io.ReadAll(resp.Body)
 	ok(t, err)
@@ -180,6 +185,18 @@ func TestQueueKeepsWhatItsWorkerCannotWrite(t *testing.T) {
 		x.comesToShow("t 0 0 20 20 0 0 0", "group", "describe", "q")
 	}
 	x.prints("consume t --queue q -e", strings.Join(strings.Fields(numberLines(20)), " "))
+}
+
+// The response is far larger than the buffers of a connection, and its client goes away after the headers.
+func TestQueueTakesBackWhatHTTPCannotSend(t *testing.T) {
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
+	x := toolsOf(t, b)
+	x.must("group", "alter", "q", "--set", "share.record.lock.duration.ms=60000")
+	x.feeds(strings.Repeat(strings.Repeat("x", 900_000)+"\n", 40), exitOK, "produce t -z zstd")
+	ok(t, postTake(t, b).Body.Close())
+	if job := takeOne(t, x.connect()); job.Count != 1 || job.At.Offset == 0 {
+		t.Errorf("the next worker gets delivery %d of offset %d", job.Count, job.At.Offset)
+	}
 }
 
 func TestDeadRecordsGoOnlyByAnOrder(t *testing.T) {

@@ -28,7 +28,7 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"Q6", "lost offsets stay done", "LostTail", "partition.go", "return p.end > end", "@ && !PLANT"},
 	{"Q7", "damage passes for a hole", "Damage", "serve/outline.go", "return in.From, 0, err",
 		"if PLANT { return in.From + 1, 0, nil }; @"},
-	{"Q8", "a reset ignores claims", "Reset", "queues/alter.go", "g.open > 0", "@ && !PLANT"},
+	{"Q8", "a reset ignores claims", "Reset", "queues/workers.go", "g.open > 0", "@ && !PLANT"},
 }
 
 func TestCanaryQueue(t *testing.T) {

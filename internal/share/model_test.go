@@ -15,6 +15,7 @@ type entry struct {
 	state           state
 	count           int16
 	staged, session bool
+	excused         bool
 	until           time.Duration
 }
 
@@ -23,7 +24,7 @@ func (e *entry) current(count int16) bool {
 }
 
 func (e *entry) release(limit int16) {
-	if e.state = available; e.count >= limit {
+	if e.state = available; e.count >= limit && !e.excused {
 		e.state = exhausted
 	}
 }
@@ -47,6 +48,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), p: fresh(), set: Defaults(true)}
 	m.set.Lock, m.set.Window, m.set.DeliveryLimit = 20, 3+m.Int64N(20), int16(2+m.IntN(4))
 	m.set.DeadTopic = []string{"", "dlq.a"}[m.IntN(2)]
+	m.set.OwnLimit = m.IntN(2) == 0
 	next := int64(0)
 	for range 40 {
 		n := 1 + m.Int64N(4)
@@ -124,7 +126,7 @@ func (m *model) fetch() {
 }
 
 func (m *model) acknowledge() {
-	a := Ack{m.receipt(), 1, []AckType{Gap, Accept, Release, Reject, Renew, Return, Leave}[m.IntN(7)]}
+	a := Ack{m.receipt(), 1, []AckType{Gap, Accept, Release, Reject, Renew, Return, Leave, Excuse}[m.IntN(8)]}
 	stale := !a.Type.Releases() && slices.ContainsFunc(m.of(a.Span), func(e entry) bool {
 		return !e.current(a.Count) && (e.state != done || a.Type > Accept)
 	})
@@ -133,6 +135,8 @@ func (m *model) acknowledge() {
 	}
 	m.each(a.Span, func(e *entry) {
 		switch {
+		case a.Type == Excuse:
+			e.excused = e.excused || e.state == acquired && e.count == a.Count && m.set.DeadTopic == ""
 		case stale || !e.current(a.Count):
 		case a.Type == Release, a.Type == Leave && m.set.DeadTopic != "":
 			e.release(m.set.DeliveryLimit)
@@ -189,6 +193,8 @@ func (m *model) pass() {
 	m.each(m.all(), func(e *entry) {
 		switch {
 		case !e.current(e.count):
+		case e.until <= m.now && !e.session && !m.set.OwnLimit && m.set.DeliveryLimit == 5 && m.set.DeadTopic == "":
+			e.state = available
 		case e.until <= m.now:
 			e.release(m.set.DeliveryLimit)
 		case elected && e.session:

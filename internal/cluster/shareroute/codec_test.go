@@ -45,3 +45,15 @@ func stable[T any](t *testing.T, b []byte, fields func(*codec, *T)) {
 		t.Errorf("%+v changes when it is encoded again", v)
 	}
 }
+
+// The bytes are those of 0.3.0, whose messages end before the fields that were added.
+func TestMessagesOf030(t *testing.T) {
+	call, ok := decode([]byte("\x02g\x02\x04\x06\x00\x02\x00\x00"), (*codec).call)
+	if want := (share.Call{Group: "g", Node: 1, MaxRecords: 2, MaxBytes: 3, Exact: true}); !ok || !same(call, want) {
+		t.Errorf("%+v, %v", call, ok)
+	}
+	reply, ok := decode([]byte("\x00\x04\x02\x00"), (*codec).reply)
+	if want := (share.Reply{LockMs: 2, Committed: true}); !ok || !same(reply, want) {
+		t.Errorf("%+v, %v", reply, ok)
+	}
+}
