@@ -51,6 +51,7 @@ type daemon struct {
 	b     *testing.B
 	dir   string
 	flags []string
+	other string // the program, if it is not the one built here
 	*child.Process
 }
 
@@ -70,7 +71,7 @@ func (d *daemon) start() time.Duration {
 	program, err := build()
 	must(d.b, err)
 	return timed(func() {
-		d.Process, err = child.Start(child.Serve(program, d.dir, d.flags...))
+		d.Process, err = child.Start(child.Serve(cmp.Or(d.other, program), d.dir, d.flags...))
 		must(d.b, err)
 		d.dial().roundTrip()
 	})

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"runtime"
 	"slices"
 	"syscall"
@@ -43,9 +44,10 @@ type Fetch struct {
 	pins                []*segment.Segment
 	bufs                [][]byte
 	pool                *buf.Pool
-	head                [12]byte // of a batch at a border; on the heap once
-	later               []span   // of pins, for Read
-	read                int      // spans of later that are done
+	head                [12]byte  // of a batch at a border; on the heap once
+	later               []stretch // of pins, for Read
+	read                int       // of later, those that are done
+	judged              int64     // segments that begin below it were verified anew for this read, and need no chain
 }
 
 // span is a part of a segment.
@@ -56,6 +58,15 @@ type span struct {
 
 // Release gives back pins and buffers. A Fetch that was never read into may be released too.
 func (f *Fetch) Release() {
+	f.drop()
+	if f.log != nil {
+		f.log.released()
+	}
+	*f = Fetch{Parts: f.Parts, Aborted: f.Aborted[:0], pins: f.pins, bufs: f.bufs, later: f.later}
+}
+
+// drop gives back the batches that were found.
+func (f *Fetch) drop() {
 	for i, s := range f.pins {
 		s.Unpin()
 		f.pins[i] = nil
@@ -66,27 +77,33 @@ func (f *Fetch) Release() {
 	}
 	clear(f.Parts)
 	clear(f.later)
-	if f.log != nil {
-		f.log.released()
-	}
-	*f = Fetch{Parts: f.Parts[:0], Aborted: f.Aborted[:0], pins: f.pins[:0], bufs: f.bufs[:0], later: f.later[:0]}
+	f.Parts, f.pins, f.bufs, f.later = f.Parts[:0], f.pins[:0], f.bufs[:0], f.later[:0]
+	f.Size, f.More, f.skipped = 0, false, 0
 }
 
 // Read gives what a Log.Read with Later found, Size bytes in all, and then io.EOF. Any other error is one of Log.Read.
+// The headers are checked only now, so after an error all that was read before has to be thrown away.
 func (f *Fetch) Read(b []byte) (int, error) {
 	for ; f.read < len(f.later); f.read++ {
 		if at := &f.later[f.read]; at.pos < at.to {
-			gate := f.log.rep.enterRead()
-			n, err := at.s.ReadAt(b[:min(int64(len(b)), at.to-at.pos)], at.pos)
-			gate.leaveRead()
-			at.pos += int64(n)
-			if err != nil {
-				err = f.log.readFailed(err)
-			}
-			return n, err
+			return f.log.readPiece(at, b[:min(int64(len(b)), at.to-at.pos)])
 		}
 	}
 	return 0, io.EOF
+}
+
+// readPiece fills b from the front of a stretch, and moves that.
+func (l *Log) readPiece(at *stretch, b []byte) (int, error) {
+	defer l.rep.enterRead().leaveRead()
+	n, err := at.s.ReadAt(b, at.pos)
+	at.pos += int64(n)
+	if err == nil && (!at.feed(b) || at.pos == at.to && !at.endsAt(at.follows)) {
+		err = l.reconsider(at)
+	}
+	if err != nil {
+		return 0, l.readFailed(err)
+	}
+	return n, nil
 }
 
 // released notes that a fetch has given everything back; Delete may wait for the last one.
@@ -172,9 +189,19 @@ func (l *Log) readFailed(err error) error {
 	return l.fail("read", err)
 }
 
-// collect gathers parts segment by segment until the budget is used up or the limit reached, and returns an exclusive
-// end of what was gathered: exact, or somewhat above it.
+// collect gathers parts into an empty out until the budget is used up or the limit reached, and returns an exclusive
+// end of what was gathered: exact, or somewhat above it. It starts over after each segment whose chain breaks.
 func (l *Log) collect(in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
+	for {
+		judged := out.judged
+		if upto, err = l.collectOnce(in, from, limit, out); out.judged == judged {
+			return upto, err
+		}
+		out.drop()
+	}
+}
+
+func (l *Log) collectOnce(in *ReadIn, from int64, limit spot, out *Fetch) (upto int64, err error) {
 	v, i, s := l.pin(from)
 	if s == nil {
 		return 0, l.down.Load().err
@@ -188,6 +215,10 @@ func (l *Log) collect(in *ReadIn, from int64, limit spot, out *Fetch) (upto int6
 		var n int64
 		n, upto, err = l.take(s, from, left, in, limit, out)
 		left -= n
+		if suspicious(err) && s.ID().Base >= out.judged {
+			l.doubt(s)
+			out.judged = s.ID().Base + 1
+		}
 		if damaged(err) && out.Size > 0 {
 			out.More = true // the next read is told
 			return from, nil
@@ -233,14 +264,21 @@ func (l *Log) take(
 		}
 	}
 	pos, err := s.Find(from)
-	if err != nil || pos >= to {
+	if err != nil {
 		return 0, upto, err
+	}
+	at := stretch{span: span{s, pos, to}, start: pos, follows: upto}
+	if s.ID().Base >= out.judged {
+		at.chain = l.chainFrom(from)
+	}
+	if pos >= to {
+		return 0, upto, chained(from >= upto || at.endsAt(upto))
 	}
 	if in.Verify && !s.Sound(pos, pos+min(to-pos, max(left, 1))) {
 		l.doubt(s)
 	}
 	if in.SkipEmpty && l.mayBeEmpty(from) {
-		n, upto, err = l.takeRecords(span{s, pos, to}, left, upto, in, out)
+		n, upto, err = l.takeRecords(&at, left, in, out)
 		if keep = n > 0 && !in.Copy; keep {
 			out.pins = append(out.pins, s)
 		}
@@ -248,93 +286,107 @@ func (l *Log) take(
 	}
 	if to-pos > left {
 		first := in.AtLeast1 && out.Size == 0
-		cut, next, err := l.cut(s, pos, pos+left, to, first, out.head[:])
 		out.More = true
-		if err != nil || cut == pos {
+		if err := at.cut(pos+left, first, out.head[:]); err != nil || at.to == pos {
 			return 0, from, err
 		}
-		to, upto = cut, next
-		out.More = upto < limit.offset
+		if at.follows >= 0 {
+			upto = at.follows
+		}
+		out.More = at.to < to || upto < limit.offset
 	}
-	sound, err := s.Verify(pos, to)
+	sound, err := s.Verify(pos, at.to)
 	if err != nil {
 		return 0, from, err
 	}
-	if sound < to {
-		to, out.More = sound, true
+	if sound < at.to {
+		at.to, at.follows, out.More = sound, -1, true
 	}
 	if keep = !in.Copy; keep {
 		out.pins = append(out.pins, s)
 	}
-	return to - pos, upto, l.add(span{s, pos, to}, in, out)
+	return at.to - pos, upto, l.add(&at, in, out)
+}
+
+// chained turns the verdict of a chain into an error.
+func chained(ok bool) error {
+	if !ok {
+		return errChain
+	}
+	return nil
 }
 
 // add puts verified batches into out, in the form that in asks for. Unless they are copied, out must pin their segment.
-func (l *Log) add(at span, in *ReadIn, out *Fetch) error {
+func (l *Log) add(at *stretch, in *ReadIn, out *Fetch) error {
 	out.Size += int(at.to - at.pos)
 	switch {
 	case in.Copy:
-		return l.copyOut(at.s, at.pos, at.to, out)
+		return l.copyOut(at, out)
 	case in.Later:
-		out.later = append(out.later, at)
+		out.later = append(out.later, *at)
 		return nil
 	}
-	return l.lend(at.s, at.pos, at.to, out)
+	return lend(at, out)
 }
 
 // lend adds a slice of the mapping of a segment that out has pinned.
-func (l *Log) lend(s *segment.Segment, pos, to int64, out *Fetch) error {
-	b, err := s.Bytes(pos, to)
+func lend(at *stretch, out *Fetch) error {
+	b, err := at.s.Bytes(at.pos, at.to)
 	if err != nil {
 		return err
 	}
-	out.Parts = append(out.Parts, b)
-	return nil
+	if out.Parts = append(out.Parts, b); !at.on {
+		return nil
+	}
+	at.s.Load(at.pos, at.to)
+	return chained(at.feedMapped(b) && at.endsAt(at.follows))
 }
 
 // copyOut adds bytes read into a pooled buffer.
-func (l *Log) copyOut(s *segment.Segment, pos, to int64, out *Fetch) error {
+func (l *Log) copyOut(at *stretch, out *Fetch) error {
 	out.pool = l.o.Shared.pool
-	b := out.pool.Get(int(to - pos))
+	b := out.pool.Get(int(at.to - at.pos))
 	out.bufs = append(out.bufs, b)
-	if _, err := s.ReadAt(b, pos); err != nil {
+	if _, err := at.s.ReadAt(b, at.pos); err != nil {
 		return err
 	}
 	out.Parts = append(out.Parts, b)
-	return nil
+	return chained(at.feed(b) && at.endsAt(at.follows))
 }
 
-// cut finds the last batch border in (pos, want], and the offset of the batch behind it; pos itself if there is none,
-// except that first asks for one whole batch at any size. to is a border above want, head room for the head of a batch.
-func (l *Log) cut(
-	s *segment.Segment, pos, want, to int64, first bool, head []byte,
-) (border, next int64, err error) {
-	if want > pos {
-		if border, err = s.Border(pos, want); err != nil {
-			return pos, 0, err
+// cut ends a stretch at its last batch border at or below want. That may leave it empty, except that first asks for one
+// whole batch at any size. head is room for the head of a batch.
+func (at *stretch) cut(want int64, first bool, head []byte) (err error) {
+	s, border := at.s, at.pos
+	if want > at.pos {
+		if border, err = s.Border(at.pos, want); err != nil {
+			return err
 		}
 	}
-	if border <= pos {
+	if border <= at.pos {
 		if !first {
-			return pos, 0, nil
+			at.to = at.pos
+			return nil
 		}
-		if _, err := s.ReadAt(head, pos); err != nil {
-			return pos, 0, err
+		if _, err := s.ReadAt(head, at.pos); err != nil {
+			return err
 		}
-		border = pos + 12 + int64(int32(binary.BigEndian.Uint32(head[8:])))
+		border = at.pos + batchLen(head)
 	}
-	if border >= to {
-		return to, s.NextOffset(), nil
+	if border >= at.to {
+		return nil
 	}
+	at.to, at.follows = border, -1
 	if _, err := s.Verify(border, border+1); damaged(err) {
-		return border, s.NextOffset(), nil // somewhat above
+		return nil
 	} else if err != nil {
-		return pos, 0, err
+		return err
 	}
 	if _, err := s.ReadAt(head[:8], border); err != nil {
-		return pos, 0, err
+		return err
 	}
-	return border, int64(binary.BigEndian.Uint64(head)), nil
+	at.follows = int64(binary.BigEndian.Uint64(head) & math.MaxInt64)
+	return nil
 }
 
 // aborted lists the aborted transactions that may touch [from, upto): the entries stand with the marker, so later

@@ -31,20 +31,20 @@ func (l *Log) collectRecords(in *ReadIn, limit spot, out *Fetch) (upto int64, er
 	return upto, nil
 }
 
-// takeRecords adds the batches of a span that have a record at or above in.From, at most left bytes of them (n). end is
-// the offset after the span, upto an exclusive end of what was added.
-func (l *Log) takeRecords(at span, left, end int64, in *ReadIn, out *Fetch) (n, upto int64, err error) {
+// takeRecords adds the batches of a stretch that have a record at or above in.From, at most left bytes of them (n).
+// upto is an exclusive end of what was added. The chain runs over the batches that are left out too.
+func (l *Log) takeRecords(at *stretch, left int64, in *ReadIn, out *Fetch) (n, upto int64, err error) {
 	w := l.walk(at.s, at.to)
 	defer w.close()
-	kept := span{at.s, at.pos, at.pos} // adjacent batches, not yet added
+	kept := stretch{span: span{at.s, at.pos, at.pos}} // adjacent batches, not yet added
 	flush := func() error {
 		if kept.pos == kept.to {
 			return nil
 		}
 		n += kept.to - kept.pos
-		return l.add(kept, in, out)
+		return l.add(&kept, in, out)
 	}
-	for upto = end; kept.to < at.to && !out.More; {
+	for upto = at.follows; kept.to < at.to && !out.More; {
 		nothing := out.Size == 0 && kept.pos == kept.to
 		h, next, holds, err := l.holdsRecord(&w, kept.to, in.From)
 		switch {
@@ -52,6 +52,8 @@ func (l *Log) takeRecords(at span, left, end int64, in *ReadIn, out *Fetch) (n, 
 			out.More = true // the next read reports it
 		case err != nil:
 			return n, 0, err
+		case !at.step(h):
+			return n, 0, errChain
 		case !holds:
 			if nothing {
 				out.skipped = h.LastOffset() + 1
@@ -65,6 +67,9 @@ func (l *Log) takeRecords(at span, left, end int64, in *ReadIn, out *Fetch) (n, 
 		default:
 			kept.to = next
 		}
+	}
+	if !out.More && !at.endsAt(at.follows) {
+		return n, 0, errChain
 	}
 	err = flush()
 	return n, upto, err

@@ -20,7 +20,7 @@ func (l *Log) OffsetForTime(ms int64) (offset, time int64, err error) {
 		if s == nil {
 			return -1, -1, l.Err()
 		}
-		offset, time, _, err = s.FindTime(ms, at)
+		offset, time, err = l.findTime(s, ms, at)
 		next := v.next(i, high.offset)
 		s.Unpin()
 		switch {
@@ -70,7 +70,7 @@ func (l *Log) OffsetOfMaxTime() (offset, time int64, err error) {
 		return -1, -1, l.Err()
 	}
 	defer s.Unpin()
-	offset, time, _, err = s.FindTime(best, from)
+	offset, time, err = l.findTime(s, best, from)
 	if err != nil {
 		return -1, -1, l.readFailed(err)
 	}

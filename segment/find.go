@@ -50,8 +50,9 @@ func (w *walker) find(offset int64) (pos int64, err error) {
 }
 
 // seek walks from the border pos to the first batch whose last offset is at or above offset; w.end if there is none.
+// Offsets must rise on the way, or a batch whose base offset has fallen would be passed over.
 func (w *walker) seek(pos, offset int64) (int64, error) {
-	for pos < w.end {
+	for passed := int64(-1); pos < w.end; {
 		v, next, err := w.header(pos)
 		if e := damage(err); e != nil && offset >= e.Next {
 			pos = e.To
@@ -60,7 +61,10 @@ func (w *walker) seek(pos, offset int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if v.LastOffset() >= offset {
+		if v.BaseOffset() <= passed && !w.raw {
+			return 0, w.s.corrupt(pos, ErrBase)
+		}
+		if passed = v.LastOffset(); passed >= offset {
 			return pos, nil
 		}
 		pos = next
@@ -69,14 +73,19 @@ func (w *walker) seek(pos, offset int64) (int64, error) {
 }
 
 // trusted returns the position entry i names, or that of the next entry before it that holds what it says. Index files
-// have no checksum: a wrong entry costs time, never data.
+// have no checksum: a wrong entry costs time, never data. An entry may name a later offset than its batch has, as in
+// Apache Kafka's files; the first such entry is passed over, so that the batches before it vouch for that offset.
 func (w *walker) trusted(x finder, i int) (pos int64, err error) {
-	for ; i >= 0; i-- {
+	for vouched := w.raw; i >= 0; i-- {
 		offset, pos := x.Ref(i)
 		if pos >= w.end {
 			continue // its batch is written but was not published when the walk began
 		}
 		v, _, err := w.header(pos)
+		if err == nil && v.LastOffset() < offset && !vouched {
+			vouched = true
+			continue
+		}
 		if err == nil && v.LastOffset() <= offset {
 			return pos, nil
 		}

@@ -24,6 +24,14 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 	return h.m.Bytes()[from:to:to], nil
 }
 
+// Load lets Go code read a slice that Bytes has returned. Pages that are not in memory are waited for in a system call,
+// since a page fault would stop a processor of the scheduler for as long. Only while pinned.
+func (s *Segment) Load(from, to int64) {
+	if h := s.handle.Load(); h != nil && h.m != nil && (s.sealed.Load() || from < s.size.Load()-hotTail) {
+		h.m.Load(from, to-from)
+	}
+}
+
 // ReadAt fills p from pos with pread, bounded by the published size: io.EOF when it meets it. Only while pinned. For
 // TLS, scrubbing and checksums.
 func (s *Segment) ReadAt(p []byte, pos int64) (int, error) {

@@ -200,8 +200,8 @@ func (v *verifier) batch() error {
 	return nil
 }
 
-// epochFits holds the leader epoch of a batch against what the log knows. Where they differ a neighbour decides which
-// of them is wrong: what the log knows comes from a file without a checksum.
+// epochFits holds the leader epoch of a batch against what the log knows. That may come from a file without a
+// checksum, so the batch is right after all if a neighbour differs in the same way, and none agrees with the log.
 func (v *verifier) epochFits(h batch.View) bool {
 	if v.d.known.Epoch == nil {
 		return true
@@ -210,12 +210,17 @@ func (v *verifier) epochFits(h batch.View) bool {
 	if want < 0 || h.LeaderEpoch() == want {
 		return true
 	}
-	agrees := func(h batch.View) bool { return h.LeaderEpoch() == want && v.d.known.Epoch(h.BaseOffset()) == want }
-	if v.before != nil && agrees(v.before) {
-		return false
+	own, seconded := h.LeaderEpoch(), false
+	for _, other := range []batch.View{v.before, v.peek()} {
+		if other == nil || v.d.known.Epoch(other.BaseOffset()) != want {
+			continue
+		}
+		if other.LeaderEpoch() == want {
+			return false
+		}
+		seconded = seconded || other.LeaderEpoch() == own
 	}
-	after := v.peek()
-	return after == nil || !agrees(after)
+	return seconded
 }
 
 // peek is the header behind the batch read last, as it stands there; nil: there is none.

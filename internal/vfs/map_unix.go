@@ -24,7 +24,7 @@ func (f *osFile) Map(size int64) (*Mapping, error) {
 	if err != nil {
 		return nil, pathErr("map", f.name, err)
 	}
-	return &Mapping{b: b, unmap: unmapOS, resid: residentOS}, nil
+	return &Mapping{b: b, unmap: unmapOS, resid: residentOS, load: loadOS}, nil
 }
 
 // poisoned holds the last regions unmapped under check.Costly: their addresses stay taken and unreadable for a

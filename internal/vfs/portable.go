@@ -141,5 +141,8 @@ func (f *osFile) checkRange(op string, off, n int64) error {
 	return nil
 }
 
+// loadOS leaves the pages to their faults.
+func loadOS([]byte) {}
+
 // residentOS cannot tell, so it promises nothing.
 func residentOS([]byte) bool { return false }

@@ -133,6 +133,9 @@ func residentOS(b []byte) bool {
 	return err == nil && !absent
 }
 
+// loadOS needs Linux 5.14. If it fails, the pages are left to their faults.
+func loadOS(b []byte) { _ = unix.Madvise(b, unix.MADV_POPULATE_READ) }
+
 // residency asks mincore about the pages of b, which begins on a page border. With absent it reports whether any
 // page is not in memory, without whether any is. It allocates nothing.
 func residency(b []byte, absent bool) (bool, error) {

@@ -90,6 +90,7 @@ type Mapping struct {
 	b     []byte
 	unmap func(b []byte) error
 	resid func(b []byte) bool // nil: always resident
+	load  func(b []byte)
 }
 
 // Bytes is the whole mapping, Map's size long. Writers of the file show through; who reads below a published end,
@@ -101,6 +102,13 @@ func (m *Mapping) Bytes() []byte { return m.b }
 func (m *Mapping) Resident(off, n int64) bool {
 	b := m.pages(off, n)
 	return len(b) == 0 || m.resid == nil || m.resid(b)
+}
+
+// Load brings a range into memory, where the system can do that.
+func (m *Mapping) Load(off, n int64) {
+	if m.load != nil && !m.Resident(off, n) {
+		m.load(m.pages(off, n))
+	}
 }
 
 // Unmap ends the mapping; slices of Bytes are invalid from here on. Mem, and the machine's file system under

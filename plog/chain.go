@@ -1,0 +1,203 @@
+package plog
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"runtime/debug"
+	"sort"
+
+	"sekali/batch"
+	"sekali/segment"
+)
+
+// chainHead is how much of a header a chain looks at: base offset, length, leader epoch, magic, checksum, attributes
+// and last offset delta.
+const chainHead = 27
+
+// errChain means that the headers of a read contradict each other or the leader epochs of the log. It names no culprit:
+// the segment is verified anew, which finds the damaged batch and reports it.
+var errChain = errors.New("plog: batch headers contradict each other")
+
+// suspicious reports whether a read has met offsets or epochs that cannot be right, and that no verification has seen
+// yet. A header that makes no sense by itself is left to Log.distrust.
+func suspicious(err error) bool {
+	if err == nil || damaged(err) {
+		return false
+	}
+	return errors.Is(err, errChain) || errors.Is(err, segment.ErrBase) || errors.Is(err, segment.ErrDelta)
+}
+
+// chain checks the headers of consecutive batches as they are read. No checksum covers base offset, length, leader
+// epoch and magic, so a client would believe them. Where compaction has left holes, it can only require that offsets
+// rise. The zero value accepts everything.
+type chain struct {
+	epochs []epochStart
+	holes  int64 // a batch may follow a hole up to this base offset
+	from   int64 // the offset that was asked for
+	on     bool
+	begun  bool
+
+	// A batch with this base offset and epoch needs no second look if it begins below until.
+	next, until int64
+	epoch       int32
+
+	// Between two calls of feed.
+	skip int64 // bytes that are left of the current batch
+	have int   // bytes of the next header that head holds
+	head [chainHead]byte
+}
+
+// chainFrom begins a chain at the first batch that reaches an offset. The segment is pinned: compaction sets its mark
+// before it publishes one.
+func (l *Log) chainFrom(from int64) chain {
+	return chain{epochs: *l.epochs.Load(), holes: l.holes.Load(), from: from, on: true, until: math.MinInt64}
+}
+
+// step takes the next header, of at least chainHead bytes.
+func (c *chain) step(h batch.View) bool {
+	if !c.on {
+		return true
+	}
+	base := h.BaseOffset()
+	if !c.begun {
+		c.begun, c.next = true, min(base, c.from)
+	}
+	if !c.leadsTo(base) || h.Magic() != 2 || batchLen(h) < batch.HeaderLen {
+		return false
+	}
+	if base >= c.until {
+		i := sort.Search(len(c.epochs), func(i int) bool { return c.epochs[i].start > base })
+		if i == 0 { // the batch begins below the log start, or is older than leader epochs
+			c.next = h.LastOffset() + 1
+			return true
+		}
+		c.epoch, c.until = c.epochs[i-1].epoch, math.MaxInt64
+		if i < len(c.epochs) {
+			c.until = c.epochs[i].start
+		}
+	}
+	c.next = h.LastOffset() + 1
+	return h.LeaderEpoch() == c.epoch
+}
+
+// leadsTo reports whether a batch with that base offset may come next.
+func (c *chain) leadsTo(base int64) bool { return base == c.next || base > c.next && base <= c.holes }
+
+// endsAt reports whether all batches were whole and lead to the offset that is known to follow them; -1: none is. Only
+// that vouches for the last one.
+func (c *chain) endsAt(next int64) bool {
+	if !c.begun {
+		c.next = c.from
+	}
+	return !c.on || c.skip == 0 && c.have == 0 && (next < 0 || c.leadsTo(next))
+}
+
+// feed takes the next bytes of the batches, in pieces of any size.
+func (c *chain) feed(b []byte) bool {
+	for c.on && len(b) > 0 {
+		n := min(c.skip, int64(len(b)))
+		if c.skip, b = c.skip-n, b[n:]; c.have == 0 {
+			b = c.run(b)
+		}
+		copied := copy(c.head[c.have:], b)
+		if c.have, b = c.have+copied, b[copied:]; c.have < chainHead {
+			break
+		}
+		if !c.step(c.head[:]) {
+			return false
+		}
+		c.have, c.skip = 0, batchLen(c.head[:])-chainHead
+	}
+	return true
+}
+
+// run passes the whole batches at the front of b that need no second look, and returns the rest. It is the loop that
+// every fetched batch goes through.
+func (c *chain) run(b []byte) []byte {
+	next, until, epoch := c.next, c.until, uint32(c.epoch) //nolint:gosec // compared bit for bit
+	for len(b) >= batch.HeaderLen && next < until {
+		h := (*[chainHead]byte)(b)
+		n := batchLen(h[:])
+		if batch.View(h[:]).BaseOffset() != next || binary.BigEndian.Uint32(h[12:]) != epoch || h[16] != 2 ||
+			n < batch.HeaderLen || n > int64(len(b)) {
+			break
+		}
+		next += int64(binary.BigEndian.Uint32(h[23:])) + 1
+		b = b[n:]
+	}
+	c.next = next
+	return b
+}
+
+// feedMapped is feed for a slice of a mapping, where an I/O error is a signal.
+func (c *chain) feedMapped(b []byte) (ok bool) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if fault := recover(); fault != nil {
+			if _, memory := fault.(interface{ Addr() uintptr }); !memory {
+				panic(fault)
+			}
+		}
+	}()
+	return c.feed(b)
+}
+
+// batchLen is the size of a whole batch by its length field. A negative length gives more than any segment holds.
+func batchLen(h []byte) int64 { return 12 + int64(binary.BigEndian.Uint32(h[8:])) }
+
+// stretch is consecutive batches for a reader, with what their headers are held against.
+type stretch struct {
+	span
+	chain
+	start   int64 // pos before Fetch.Read has moved it
+	follows int64 // the offset after them; -1: not known
+}
+
+// reconsider has a stretch verified whose chain broke while it was being sent, and returns nil if it is sound after all.
+func (l *Log) reconsider(at *stretch) error {
+	at.on = false
+	l.doubt(at.s)
+	pos, err := at.s.Find(at.from)
+	if err != nil {
+		return err
+	}
+	sound, err := at.s.Verify(min(pos, at.start), at.to)
+	if err == nil && sound < at.to {
+		_, err = at.s.Verify(sound, at.to)
+	}
+	return err
+}
+
+// findTime is Segment.FindTime, but it gives no offset that the neighbouring batches contradict.
+func (l *Log) findTime(s *segment.Segment, ms, from int64) (offset, time int64, err error) {
+	offset, time, pos, err := s.FindTime(ms, from)
+	if suspicious(err) || err == nil && offset >= 0 && !l.holds(s, pos, offset) {
+		l.doubt(s)
+		offset, time, _, err = s.FindTime(ms, from)
+	}
+	return offset, time, err
+}
+
+// holds reports whether the batches around the one at pos agree that it holds an offset.
+func (l *Log) holds(s *segment.Segment, pos, offset int64) bool {
+	l.mu.Lock()
+	size, follows := s.Size(), s.NextOffset()
+	l.mu.Unlock()
+	w, c := l.walk(s, size), l.chainFrom(offset)
+	defer w.close()
+	h, next, err := w.header(pos)
+	if found, _ := s.Find(offset); found != pos || err != nil || !c.step(h) {
+		return false
+	}
+	if next < size {
+		if _, err := s.Verify(next, next+1); err != nil {
+			return true // which is known already
+		}
+		if h, _, err = w.header(next); err != nil {
+			return false
+		}
+		follows = h.BaseOffset()
+	}
+	return c.endsAt(follows)
+}
