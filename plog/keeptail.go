@@ -40,3 +40,18 @@ func KeepTail(l *Log, from int64) (string, error) {
 		name = segment.Name(from, fmt.Sprint(segment.CutSuffix, ".", n))
 	}
 }
+
+// WriteBuffered makes the files of a log hold all that it does, for a caller that reads them directly.
+func WriteBuffered(l *Log) error {
+	defer l.rep.enterRead().leaveRead()
+	for _, s := range l.view.Load().segs {
+		if !s.TryPin() {
+			continue
+		}
+		err := s.WriteBuffered()
+		if s.Unpin(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -13,4 +13,6 @@ type clusterCmd struct {
 	Secret  clusterSecretCmd  `cmd:"" help:"Print a new random secret for the nodes of a cluster."`
 
 	AcceptLoss clusterAcceptLossCmd `cmd:"" name:"accept-loss" help:"Skip damaged records that no replica can read."`
+	GiveUp     clusterGiveUpCmd     `cmd:"" name:"give-up" help:"Let partitions go on without a node that is down."`
+	ElectStale clusterElectStaleCmd `cmd:"" name:"elect-stale" help:"Plan leaders where no in-sync copy is left."`
 }

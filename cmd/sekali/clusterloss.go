@@ -36,7 +36,11 @@ func (c *clusterAcceptLossCmd) Run(io streams) error {
 			kept++
 			fmt.Fprintf(io.out, "%s: offsets %d to %d stay: %s\n", l.Partition, l.First, l.Last, l.Kept)
 		} else {
-			fmt.Fprintf(io.out, "%s: %s offsets %d to %d\n", l.Partition, verb, l.First, l.Last)
+			size := ""
+			if l.Bytes > 0 {
+				size = fmt.Sprintf(" (%d bytes)", l.Bytes)
+			}
+			fmt.Fprintf(io.out, "%s: %s offsets %d to %d%s\n", l.Partition, verb, l.First, l.Last, size)
 		}
 	}
 	switch {

@@ -280,21 +280,25 @@ func (a *Agent) applied(c *change) {
 		a.cfg.Log.Warn("fenced a node; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
-	if c.events&(electedUnclean|gaveUp|rebuilding) == 0 {
+	if c.events&(electedUnclean|electedRest|gaveUp|rebuilding) == 0 {
 		return
 	}
 	r, _ := decodePart(c.ops[0].Value) // written here
 	tp, _ := parseTP(strings.TrimPrefix(c.ops[0].Key, partPrefix))
 	switch {
 	case c.events&electedUnclean != 0:
-		a.cfg.Log.Warn("unclean leader election: acknowledged records that the new leader lacks are lost",
+		a.cfg.Log.Warn("unclean leader election: if another replica has more than the new leader, it keeps those "+
+			"records in files and reports them",
+			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
+	case c.events&electedRest != 0:
+		a.cfg.Log.Info("elected the best in-sync copy without waiting for the nodes that were given up",
 			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
 	case c.events&rebuilding != 0:
 		a.cfg.Log.Info("rebuilding a replica of a node that is gone", "topic", r.Topic, "partition", tp.Partition,
 			"from", r.Origin, "to", r.target())
 	case len(r.ISR) == 0:
 		a.cfg.Log.Error("partition offline: every in-sync copy is lost", "topic", r.Topic, "partition", tp.Partition,
-			"help", "delete the topic, or accept the loss with an unclean election"+copyFirst)
+			"help", "to see what is left, run: "+ElectStaleCommand(r.Topic, tp.Partition))
 	}
 }
 

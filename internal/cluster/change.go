@@ -20,6 +20,7 @@ type event uint
 const (
 	elected event = 1 << iota
 	electedUnclean
+	electedRest // without nodes that were given up
 	electedPreferred
 	fenced
 	shrunk

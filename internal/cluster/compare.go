@@ -120,6 +120,9 @@ func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
 	if c := o.elect(v, p, ids, false); c != nil {
 		return c
 	}
+	if c := o.electRest(v, p); c != nil {
+		return c
+	}
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) })
 	if unclean && !o.conclusive(v, p, ids) {
 		if c := o.dropAbsent(v, p, len(ids)); c != nil {
@@ -169,44 +172,51 @@ func (o *poll) elect(v *View, p *Partition, ids []int32, unclean bool) *change {
 	if len(ids) == 0 || !clean && !unclean {
 		return nil
 	}
-	order := func(a, b int32) int { return comparePositions(o.members[a], o.members[b]) }
 	e := v.edit(p)
 	if !clean {
 		e.ISR, e.Recovering = ids, true
 		e.events |= electedUnclean
 	}
-	top := slices.MaxFunc(ids, order)
-	top = o.overrule(top, ids, order)
+	top := o.top(ids)
 	if id := o.ahead(v, p, o.members[top]); id != NoNode && !o.credible(v, p, ids) {
 		if !unclean || v.eligible(id) {
 			return o.electOutsider(&e, id, o.members[top], unclean)
 		}
 		e.Recovering, e.events = true, e.events|electedUnclean
 	}
-	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return order(id, top) != 0 })
-	e.prove(v, best...)
+	return o.electEquals(&e, ids, top)
+}
+
+func (o *poll) order(a, b int32) int { return comparePositions(o.members[a], o.members[b]) }
+
+// electEquals proves those of ids that hold as much as top, and elects one of them; or returns nil.
+func (o *poll) electEquals(e *edit, ids []int32, top int32) *change {
+	best := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return o.order(id, top) != 0 })
+	e.prove(e.v, best...)
 	winner := e.candidate(best, NoNode)
 	if winner == NoNode {
 		return nil
 	}
-	return o.appoint(&e, winner)
+	return o.appoint(e, winner)
 }
 
 // appoint elects the winner of a comparison, and stores its history.
 func (o *poll) appoint(e *edit, winner int32) *change {
 	e.elect(winner)
-	e.History = History{Epoch: e.LeaderEpoch, Start: o.members[winner].Start, Epochs: o.members[winner].Epochs}
+	at := o.members[winner]
+	e.History = History{Epoch: e.LeaderEpoch, Start: at.Start, From: max(at.High-1, at.Start), Epochs: at.Epochs}
 	return e.change()
 }
 
-// overrule returns top, or the next best member if top is ahead of it only by the epoch of its last batch, which no
+// top returns the best member, or the next if the best is ahead of it only by the epoch of its last batch, which no
 // checksum covers. If that epoch is right, the two differ in this batch, so it is not committed and either may lead. If
 // one epoch is wrong, the lower does no harm, whereas a higher one would tell consumers that the log was truncated.
-func (o *poll) overrule(top int32, ids []int32, order func(a, b int32) int) int32 {
+func (o *poll) top(ids []int32) int32 {
+	top := slices.MaxFunc(ids, o.order)
 	if len(ids) < 2 {
 		return top
 	}
-	second := slices.MaxFunc(except(ids, top), order)
+	second := slices.MaxFunc(except(ids, top), o.order)
 	t, s := o.members[top], o.members[second]
 	if s.End >= t.End && s.LastEpoch >= max(t.Vouched, 0) && s.LastEpoch < t.LastEpoch {
 		return second

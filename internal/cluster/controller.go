@@ -93,7 +93,8 @@ func (c *controller) observe(v *View, now time.Duration) {
 
 // converge returns all that the view itself calls for, elections first.
 func (y policy) converge(v *View) []*change {
-	var elections, rest []*change
+	var elections []*change
+	rest := unmarkLost(v)
 	var deleting []*Topic
 	for t := range v.Topics() {
 		if t.Deleting {

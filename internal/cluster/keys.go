@@ -49,6 +49,7 @@ const (
 	levelKey    = "level"  // levelRecord
 
 	vacatePrefix = "vacate/" // vacate/<id>: present while the node's replicas are being moved away
+	lostPrefix   = "lost/"   // lost/<id>: present from when the node is given up until it is back
 )
 
 // Keys of package store that are read here. The controller removes a deleted topic's and raises the epoch.
@@ -115,11 +116,12 @@ type partRecord struct {
 	Recovering bool    `json:"recovering,omitzero"`
 	Damaged    []int32 `json:"damaged,omitempty"`
 	// Proofs has the Lineage of each proven ISR member.
-	Proofs  []int64 `json:"proofs,omitempty"`
-	History History `json:"history,omitzero"`
-	Ahead   int32   `json:"ahead,omitzero"` // see Partition.Ahead
-	Lost    []Loss  `json:"lost,omitempty"`
-	Missing []int32 `json:"missing,omitempty"` // see Partition.Missing
+	Proofs    []int64    `json:"proofs,omitempty"`
+	History   History    `json:"history,omitzero"`
+	Ahead     int32      `json:"ahead,omitzero"` // see Partition.Ahead
+	Overrides []override `json:"overrides,omitempty"`
+	Lost      []Loss     `json:"lost,omitempty"`
+	Missing   []int32    `json:"missing,omitempty"` // see Partition.Missing
 	// Origin is the replicas before a reassignment, and empty unless one is under way.
 	Origin   []int32        `json:"origin,omitempty"`
 	Adding   []int32        `json:"adding,omitempty"`

@@ -12,7 +12,8 @@ const LossesMax = 32
 type Loss struct {
 	First int64 `json:"first"`
 	Next  int64 `json:"next"`
-	Epoch int32 `json:"epoch"` // the leader epoch of the batch without records that takes its place
+	Epoch int32 `json:"epoch"`          // the leader epoch of the batch without records that takes its place
+	Bytes int64 `json:"bytes,omitzero"` // of the damaged batches on the replica that listed it; 0: not known
 	// Deciding says that it may hold the outcome of a transaction. Such a loss cannot be accepted.
 	Deciding bool `json:"deciding,omitzero"`
 	Accepted bool `json:"accepted,omitzero"` // by an operator: every replica skips it

@@ -50,12 +50,8 @@ func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool)
 	// No client is promised the log start of an internal topic, which moves all the time.
 	undeletes := at.Start < top.Start && !e.v.TopicByID(e.p.TP.Topic).Internal
 	if at.Surplus || undeletes || !extends(at, top) || at.Faulty || !e.v.eligible(id) {
-		if !unclean && e.Ahead == id {
-			return nil
-		}
 		if !unclean {
-			e.Ahead = id
-			return e.change()
+			return e.leaveToOperator(id)
 		}
 		e.Recovering, e.events = true, e.events|electedUnclean
 	}
@@ -64,4 +60,13 @@ func (o *poll) electOutsider(e *edit, id int32, top peer.Position, unclean bool)
 	}
 	e.ISR = among(e.Replicas, including(e.ISR, id))
 	return o.appoint(e, id)
+}
+
+// leaveToOperator notes the outsider that is ahead, or returns nil if the key says so already.
+func (e *edit) leaveToOperator(id int32) *change {
+	if e.Ahead == id {
+		return nil
+	}
+	e.Ahead = id
+	return e.change()
 }

@@ -15,10 +15,6 @@ var (
 	ErrUnknownPartition = errors.New("unknown partition")
 )
 
-// copyFirst ends every advice to delete a topic or to elect uncleanly.
-const copyFirst = ". Giving records up erases what is left of them, so first copy the partition's directory from " +
-	"every node and former disk"
-
 func (r *partRecord) lead(n *Node) {
 	r.Leader, r.LeaderNodeEpoch, r.LeaderLive = n.ID, n.Epoch, int64(n.liveRev)
 }
@@ -63,6 +59,7 @@ func (v *View) edit(p *Partition) edit { return edit{partRecord: p.record, v: v,
 func (e *edit) change() *change {
 	record := e.partRecord
 	record.prove(e.v)
+	record.Overrides = e.overrides()
 	c := e.v.put(partKey(e.p.TP), encode(&record), e.guards...)
 	c.events = e.events
 	if len(among(e.p.ISR, e.ISR)) < len(e.p.ISR) {
@@ -110,13 +107,18 @@ func (e *edit) electUnclean() bool {
 	if id == NoNode || slices.ContainsFunc(e.ISR, e.v.Live) {
 		return false
 	}
+	e.overrule(id)
+	return true
+}
+
+// overrule elects a replica in the place of the whole ISR, provided that no member comes or goes meanwhile.
+func (e *edit) overrule(id int32) {
 	for _, member := range e.ISR {
 		e.guards = append(e.guards, nodeKey(livePrefix, member))
 	}
 	e.ISR, e.Damaged, e.Recovering = []int32{id}, except(e.Damaged, id), len(e.Replicas) > 1
 	e.events |= electedUnclean
 	e.elect(id)
-	return true
 }
 
 // reconcile returns what brings a partition in line with the nodes and the floor, or nil. The ISR of a partition

@@ -15,8 +15,9 @@ import (
 type History struct {
 	Epoch int32 `json:"epoch"`
 	Start int64 `json:"start,omitzero"`
-	// Epochs begins at the last batch that the leader knew to be committed.
+	// Epochs begins at the last batch that the leader knew to be committed, which holds the offset From.
 	Epochs []peer.EpochEnd `json:"epochs,omitempty"`
+	From   int64           `json:"from,omitzero"`
 }
 
 // Verifies reports whether the feature level asks for proofs.
@@ -77,14 +78,16 @@ func (v *View) Compares(p *Partition) bool {
 		!slices.ContainsFunc(p.ISR, func(id int32) bool { return v.eligible(id) && v.Proven(p, id) })
 }
 
-// Awaited returns the replicas that are down while the live ISR members have not been enough for a comparison.
+// Awaited returns the replicas that are down, and not given up, while the live ISR members have not been enough for a
+// comparison.
 func (v *View) Awaited(p *Partition) []int32 {
 	if !v.Compares(p) || !slices.ContainsFunc(p.ISR, v.Live) {
 		return nil
 	}
 	for _, ids := range [][]int32{p.ISR, p.outsiders()} {
-		if slices.ContainsFunc(ids, v.down) {
-			return slices.DeleteFunc(slices.Clone(ids), v.Live)
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return v.Live(id) || v.GivenUp(id) })
+		if len(ids) > 0 {
+			return ids
 		}
 	}
 	return nil

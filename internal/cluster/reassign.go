@@ -147,8 +147,8 @@ func retarget(v *View, p *Partition, target []int32, s settings, rebuild bool) (
 	case !slices.ContainsFunc(target, v.Live):
 		return nil, fmt.Errorf("%w: all of the nodes %v are down; start one, or choose others", ErrLastCopy, target)
 	case len(p.ISR) == 0:
-		return nil, fmt.Errorf("%w: every in-sync copy of the partition is lost; delete the topic, or accept the loss "+
-			"with `sekali cluster elect --unclean TOPIC`"+copyFirst, ErrLastCopy)
+		return nil, fmt.Errorf("%w: every in-sync copy of the partition is lost; run: %s", ErrLastCopy,
+			ElectStaleCommand(e.Topic, p.TP.Partition))
 	case p.Leader == NoNode && len(among(target, p.ISR)) == 0:
 		return nil, fmt.Errorf("%w: the partition has no leader to copy from; start a node of its ISR %v", ErrLastCopy, p.ISR)
 	}

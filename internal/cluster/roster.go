@@ -129,7 +129,7 @@ func (r Roster) others(id int32) []Member {
 func (r Roster) Forget(id int32) []meta.Op {
 	r.Members, r.Removed = r.others(id), including(r.Removed, id)
 	ops := []meta.Op{r.Op()}
-	for _, prefix := range []string{nodePrefix, livePrefix, drainPrefix, SettingsPrefix, serverConfigKey} {
+	for _, prefix := range []string{nodePrefix, livePrefix, drainPrefix, lostPrefix, SettingsPrefix, serverConfigKey} {
 		ops = append(ops, meta.Op{Key: nodeKey(prefix, id)})
 	}
 	return ops

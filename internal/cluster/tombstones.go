@@ -64,10 +64,13 @@ func topicTombstones(v *View, topic [16]byte) (ops []meta.Op) {
 	return ops
 }
 
-// tombstones marks the replicas that the edit drops, and unmarks those that it brings back.
+// tombstones marks the replicas that the edit drops, and unmarks those that it brings back. A replica that may
+// hold overridden records gets no mark, so its node sets the copy aside (R24).
 func (e *edit) tombstones() (ops []meta.Op) {
 	for _, id := range without(e.p.Replicas, e.Replicas) {
-		ops = append(ops, meta.Op{Key: dropKey(id, e.p.TP), Value: []byte("{}")})
+		if !e.p.MayHoldOverridden(id) {
+			ops = append(ops, meta.Op{Key: dropKey(id, e.p.TP), Value: []byte("{}")})
+		}
 	}
 	for _, id := range without(e.Replicas, e.p.Replicas) {
 		if e.v.hasTombstone(id, e.p.TP) {

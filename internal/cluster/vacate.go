@@ -49,21 +49,18 @@ func (v *View) CheckVacate(id int32) error {
 			switch {
 			case p == nil || !p.HasReplica(id):
 			case !t.Internal && len(p.Target()) > rest:
-				return fmt.Errorf("%w: topic %q has %d replicas, and %d nodes would be left; add a node, or lower the "+
-					"number with `sekali cluster spread --replicas %[4]d`", ErrNoRoom, t.Name, len(p.Target()), rest)
+				return fmt.Errorf("%w: topic %q has %d replicas, and %d nodes would be left; add a node, or give the topic "+
+					"fewer replicas with `sekali topic move`", ErrNoRoom, t.Name, len(p.Target()), rest)
 			case !v.Live(id) && len(p.Replicas) == 1: // no other replica could win an unclean election
-				return fmt.Errorf("%w: node %d is down, and has the only replica of partition %d of topic %q; start the node, "+
-					"delete the topic, or give those records up: run `sekali cluster replace %[2]d --accept-data-loss`, "+
-					"start a successor, and run `sekali cluster elect --unclean %[4]s`"+copyFirst,
+				return fmt.Errorf("%w: node %d is down, and has the only replica of partition %d of topic %q; start the node. "+
+					"If its disk is lost, it needs a successor; run: sekali cluster replace %[2]d",
 					ErrLastCopy, id, p.TP.Partition, t.Name)
+			case len(p.ISR) == 0 || v.Stranded(p) && !v.Live(p.Ahead()): // it could never move
+				return fmt.Errorf("%w: partition %d of topic %q is offline, and no in-sync copy is left; run: %s",
+					ErrLastCopy, p.TP.Partition, t.Name, ElectStaleCommand(t.Name, p.TP.Partition))
 			case !v.Live(id) && len(except(p.ISR, id)) == 0:
 				return fmt.Errorf("%w: node %d is down, and no other is in sync with partition %d of topic %q; start the "+
-					"node, delete the topic, or accept the loss with an unclean election"+copyFirst,
-					ErrLastCopy, id, p.TP.Partition, t.Name)
-			case len(p.ISR) == 0: // it could never move
-				return fmt.Errorf("%w: partition %d of topic %q is offline, and every in-sync copy is lost; delete the topic, "+
-					"or accept the loss with `sekali cluster elect --unclean %[3]s`"+copyFirst,
-					ErrLastCopy, p.TP.Partition, t.Name)
+					"node. If its disk is lost, run: sekali cluster give-up %[2]d", ErrLastCopy, id, p.TP.Partition, t.Name)
 			}
 		}
 	}

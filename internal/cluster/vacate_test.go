@@ -17,7 +17,7 @@ func TestRemovingTheOnlyReplicaNamesAStepThatWorks(t *testing.T) {
 		w.kill(3)
 		w.sleep(time.Second)
 		_, err = a.Retire(ctx, 3)
-		if !errors.Is(err, ErrLastCopy) || !strings.Contains(err.Error(), "`sekali cluster replace 3 --accept-data-loss`") {
+		if !errors.Is(err, ErrLastCopy) || !strings.HasSuffix(err.Error(), "run: sekali cluster replace 3") {
 			t.Errorf("with the only replica: %v", err)
 		}
 		w.check(a.Abandon(ctx, 3, true))
@@ -30,11 +30,11 @@ func TestPartitionWithAnEmptyISRRejectsRemovalAndMove(t *testing.T) {
 	for p := range f.v.Partitions() {
 		p.Leader, p.ISR = NoNode, nil
 		if err := f.v.CheckVacate(1); !errors.Is(err, ErrLastCopy) ||
-			!strings.HasSuffix(err.Error(), "--unclean t`"+copyFirst) {
+			!strings.HasSuffix(err.Error(), "run: sekali cluster elect-stale t -p 0") {
 			t.Errorf("removal: %v", err)
 		}
 		_, err := f.policy.alter(f.v, p, &Reassignment{TP: p.TP, Replicas: []int32{2}})
-		if !errors.Is(err, ErrLastCopy) || !strings.Contains(err.Error(), "elect --unclean") {
+		if !errors.Is(err, ErrLastCopy) || !strings.Contains(err.Error(), "elect-stale t -p 0") {
 			t.Errorf("move: %v", err)
 		}
 		return

@@ -216,6 +216,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
 		Timers: replica.Timers{Stall: m.Stall, Lag: m.Lag, Hold: m.Hold}, Leadership: n.leadership,
 		MoveRate: m.MoveRate, Heal: m.healer, Receipts: book, RackReads: m.RackReads,
+		Kept: func() { n.listStrays(&m.strays) },
 	})
 	m.txns = txnroute.New(txnroute.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
@@ -244,7 +245,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.healer.Start(m.replicas.Changed)
 	m.Net.Listen(peer.Handler{Message: n.receive, Up: m.up, Broke: n.broke})
 	n.tickers.Go(n.markLevel)
-	n.tendDeletions(c)
+	n.tickers.Go(func() { n.releaseTombstones(c) })
 	n.tickers.Go(n.followViews)
 	n.tickers.Go(n.reservePIDs)
 	return nil

@@ -110,6 +110,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	n.Watchers.Add(n.clockFindings)
 	n.tickers.Go(n.housekeep)
 	n.tickers.Go(n.tickEngine)
+	n.watchStrays()
 	if c.Store.Written {
 		n.tickers.Go(n.noteHighs)
 	}

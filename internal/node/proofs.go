@@ -90,6 +90,15 @@ func (n *Node) haltFindings() (all []status.Finding) {
 		return nil
 	}
 	for _, h := range n.member.replicas.Halts() {
+		if h.Unkept {
+			all = append(all, status.Finding{
+				Kind: "overridden", Partition: h.Partition,
+				Text: fmt.Sprintf("this copy does not follow, since the records that an election may have overridden in it "+
+					"cannot be set aside (%v)", h.Cause),
+				Help: "free some space, or move the partition's directory elsewhere while the node is stopped",
+			})
+			continue
+		}
 		all = append(all, status.Finding{
 			Kind: "diverged", Partition: h.Partition,
 			Text: fmt.Sprintf("this copy has records that its leader, node %d, lacks, and does not follow (%v)",

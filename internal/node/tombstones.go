@@ -2,10 +2,7 @@ package node
 
 import (
 	"context"
-	"path"
 	"slices"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"sekali/internal/clock"
@@ -19,9 +16,6 @@ const (
 	// A tombstone is removed at the second look, so it also serves a node that comes back in a slightly earlier state.
 	tombstonesEvery  = time.Minute
 	tombstonesAtOnce = 500
-
-	straysEvery = 2 * time.Second
-	straysMax   = 100 // that are reported
 )
 
 // dropped is the store's evidence for a deletion. A node that sees the very write that takes its replica needs no
@@ -29,7 +23,8 @@ const (
 func (m *member) dropped(tp store.TP) bool {
 	before, v, key := m.view.Load(), m.next.Load(), keyOf(tp)
 	return v.Dropped(m.NodeID, key) ||
-		before != nil && v.Rev() == before.Rev()+1 && before.Hosts(m.NodeID, key) && v.Removed(m.NodeID, key)
+		before != nil && v.Rev() == before.Rev()+1 && before.Hosts(m.NodeID, key) && v.Removed(m.NodeID, key) &&
+			!before.Partition(key).MayHoldOverridden(m.NodeID)
 }
 
 // releaseTombstones removes, until Drain, the tombstones that have done their work.
@@ -71,54 +66,9 @@ func (n *Node) spentTombstones(c store.Config, upTo meta.Rev) (spent []meta.Cond
 	return spent
 }
 
-// strays reports the directories that were kept for lack of evidence, for as long as they are in the data directory.
-type strays struct {
-	findings atomic.Pointer[[]status.Finding]
-	stale    atomic.Bool // the directory is to be listed again
-}
-
-func (s *strays) list(c store.Config) {
-	names, err := c.FS.ReadDir(c.Dir)
-	var all []status.Finding
-	for _, name := range names {
-		if dot := strings.LastIndexByte(name, '.'); dot > 0 && strings.HasSuffix(name, "-stray") && len(all) < straysMax {
-			all = append(all, status.Finding{Kind: "stray", Partition: name[:dot],
-				Text: path.Join(c.Dir, name) + " holds records that the cluster does not know of",
-				Help: "they may be the only copy: read them with `sekali dump`, then move the directory elsewhere"})
-		}
+func (n *Node) metadataFindings() []status.Finding {
+	if m := n.member; m != nil && m.Findings != nil {
+		return m.Findings()
 	}
-	if err != nil || len(all) > 0 {
-		s.stale.Store(true)
-	}
-	if err == nil {
-		s.findings.Store(&all)
-	}
-}
-
-// tendDeletions starts the loops of this file.
-func (n *Node) tendDeletions(c store.Config) {
-	s := &n.member.strays
-	s.list(c)
-	n.tickers.Go(func() { n.releaseTombstones(c) })
-	n.tickers.Go(func() {
-		for clock.SleepUnless(n.clk, straysEvery, n.draining) {
-			if s.stale.Swap(false) {
-				s.list(c)
-			}
-		}
-	})
-}
-
-func (n *Node) metadataFindings() (all []status.Finding) {
-	m := n.member
-	if m == nil {
-		return nil
-	}
-	if m.Findings != nil {
-		all = m.Findings()
-	}
-	if kept := m.strays.findings.Load(); kept != nil {
-		all = append(all, *kept...)
-	}
-	return all
+	return nil
 }

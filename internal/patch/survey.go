@@ -54,6 +54,9 @@ type Gap struct {
 	kept          bool   // its bytes were copied aside
 }
 
+// Bytes is the size of what stands in the place of the batches.
+func (g *Gap) Bytes() int64 { return max(g.to-g.pos, 0) }
+
 // Closed reports whether no batch is missing any more.
 func (g *Gap) Closed() bool { return g.First >= g.Next }
 

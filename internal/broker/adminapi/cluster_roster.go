@@ -17,8 +17,8 @@ import (
 	"sekali/store"
 )
 
-// ChangeNodes responds to `sekali cluster remove`, `replace`, `accept-loss` and `sekali tier claim`, whose request is
-// DescribeQuorum with status.ChangeTag.
+// ChangeNodes responds to `sekali cluster remove`, `replace`, `give-up`, `elect-stale`, `accept-loss` and
+// `sekali tier claim`, whose request is DescribeQuorum with status.ChangeTag.
 func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 	resp := r.Msg.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	if !s.guard.May(r.Caller, auth.Alter, auth.Cluster, auth.ClusterName) {
@@ -38,6 +38,9 @@ func (s *Handlers) ChangeNodes(r *api.Request, body []byte) kmsg.Response {
 		if change.AcceptLoss && len(out.Losses) > 0 {
 			s.log.Warn("accepted the loss of records", "ranges", out.Losses, "principal", r.Caller.Who().Name)
 		}
+	case err == nil && change.Action == status.ElectStale:
+		s.log.Warn("elected a stale replica", "partition", change.Partition, "node", change.Node,
+			"principal", r.Caller.Who().Name)
 	case err == nil && out.Done:
 		s.log.Info("changed the cluster's nodes", "action", change.Action, "node", change.Node,
 			"accept_data_loss", change.AcceptLoss, "principal", r.Caller.Who().Name)
@@ -72,6 +75,10 @@ func (s *Handlers) applyChange(ctx context.Context, c status.Change) (out status
 		out.Losses, err = s.core.Healer().Losses(c.Partition, c.AcceptLoss)
 		out.Done = err == nil
 		return out, err
+	case status.GiveUp:
+		err = s.core.GiveUp(c.Node)
+	case status.ElectStale:
+		err = s.core.ElectStale(c.Partition, c.Epoch, c.Node)
 	case status.Keep:
 		err = s.core.Keep(c.Node)
 	case status.Replace:

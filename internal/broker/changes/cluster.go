@@ -87,6 +87,9 @@ func changeNodes(c *change, req *kmsg.DescribeQuorumRequest, resp *kmsg.Describe
 		if asked.AcceptLoss {
 			e.Details = audit.Details{"accept_loss": true}
 		}
+	case status.ElectStale:
+		c.action = "ElectStale"
+		e = c.event("PARTITION", asked.Partition, c.whole, audit.Details{"node": asked.Node})
 	case status.SkipLost:
 		c.action = "AcceptLoss"
 		e = c.event("PARTITION", asked.Partition, c.whole, nil)

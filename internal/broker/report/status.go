@@ -90,6 +90,7 @@ func (s *Reporter) reportAlone(report *status.Report, address string) {
 func (s *Reporter) reportCluster(report *status.Report, listener string) {
 	view := s.core.View()
 	report.SetView(view, s.cfg.Cluster.RosterOf(view), listener)
+	report.Copies = s.core.Leaderless(view)
 	report.Heal = status.HealOf(s.core.Agent().Rebuild())
 	report.NotReady, report.Seeding, report.Failed = s.NotReady(false), s.core.Replicas().Stats().Seeding, s.failedLogs()
 	for p := range view.Partitions() {

@@ -24,7 +24,7 @@ func (s *Service) Losses(partition string, accept bool) (all []status.Loss, err 
 		}
 		obstacle := cmp.Or(decidingObstacle(p), tierObstacle(v, p), s.spaceObstacle(p))
 		for _, l := range p.Losses() {
-			loss := status.Loss{Partition: name, First: l.First, Last: l.Next - 1, Kept: obstacle}
+			loss := status.Loss{Partition: name, First: l.First, Last: l.Next - 1, Bytes: l.Bytes, Kept: obstacle}
 			switch {
 			case l.Accepted:
 				continue

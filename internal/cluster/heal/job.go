@@ -352,10 +352,11 @@ func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
 	return o, err
 }
 
-// sources lists the other replicas: the leader first, then those in the ISR.
+// sources lists the other replicas: the leader first, then those in the ISR. Nobody waits for a node that was given up.
 func (a *attempt) sources() (ids []int32) {
 	for _, id := range slices.Concat([]int32{a.key.Leader}, a.key.ISR, a.key.Replicas) {
-		if id != cluster.NoNode && id != a.cfg.ID && !slices.Contains(ids, id) && !slices.Contains(a.silent, id) {
+		if id != cluster.NoNode && id != a.cfg.ID && !slices.Contains(ids, id) && !slices.Contains(a.silent, id) &&
+			!a.cfg.View().GivenUp(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -479,6 +480,7 @@ func (a *attempt) list(g *patch.Gap, next int64) error {
 	ctx, done := a.bounded()
 	defer done()
 	return a.cfg.Agent.ListLoss(ctx, a.tp, cluster.Loss{
-		First: g.First, Next: next, Epoch: epoch, Deciding: marker || a.place.Topic == transactionsTopic,
+		First: g.First, Next: next, Bytes: g.Bytes(), Epoch: epoch,
+		Deciding: marker || a.place.Topic == transactionsTopic,
 	})
 }

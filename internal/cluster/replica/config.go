@@ -22,6 +22,7 @@
 //	R16  leader.awaitsHistory, agreedEnd
 //	R21  leader.exposed, and the receipts of Manager.stepLeader and Manager.stepFollower
 //	R22  Manager.admitReaders
+//	R24  Manager.keepOverridden
 package replica
 
 import (
@@ -64,6 +65,7 @@ type Config struct {
 	Heal  *heal.Service        // nil: a damaged copy is always replaced
 
 	Receipts *receipts.Book
+	Kept     func() // is called when overridden records were set aside; it may block, and may be nil
 
 	RackReads bool // followers serve the consumers of their racks
 

@@ -35,6 +35,7 @@ type copyState struct {
 	sampled  bool // an image has arrived whole since, and was thrown away: its leader has every record
 	released bool // the node has given the copy up (T2), and acknowledged nothing since
 	retry    backoff
+	diverged int64 // from where its leader lacks its committed records; nowhere: that is not known
 }
 
 // copies is the replacements that are under way or wait for their turn.

@@ -124,8 +124,10 @@ func (m *Manager) stepFetch(p *partition) {
 		if !f.running {
 			f.running, f.idleSince = true, never
 			m.copies.fetching++
+			diverged := p.copy.diverged
+			keep := func() error { return m.keepOverridden(p.tp, p.place, diverged) }
 			m.running.Go(func() {
-				err := (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).run(p.place)
+				err := (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).run(p.place, keep)
 				m.call(func() { m.seeded(p, err) })
 			})
 		}
@@ -209,11 +211,19 @@ func (r *receiver) next() fetchEvent {
 	return p
 }
 
-func (r *receiver) run(place store.TP) error {
-	if !r.fetch.sample {
-		return r.m.cfg.Store.Seed(place, r.fill)
+// run calls keep when the image is whole, and the old copy is about to go.
+func (r *receiver) run(place store.TP, keep func() error) error {
+	fill := func(put plog.PutFile) (store.Marks, error) {
+		marks, err := r.fill(put)
+		if err == nil {
+			err = keep()
+		}
+		return marks, err
 	}
-	_, err := r.fill(func(_ string, size int64, content io.Reader) error {
+	if !r.fetch.sample {
+		return r.m.cfg.Store.Seed(place, fill)
+	}
+	_, err := fill(func(_ string, size int64, content io.Reader) error {
 		_, err := io.CopyN(io.Discard, content, size)
 		return err
 	})

@@ -78,7 +78,7 @@ func (m *Manager) storeBatches(p *partition, b *peer.Batches) (err error) {
 	if end := p.log.Offsets().End; !p.follow.accept(b, end) {
 		return fmt.Errorf("batches begin at offset %d, the log ends at %d", b.From, end)
 	}
-	p.followed, p.leftToISR = true, nil
+	p.followed, p.leftToISR, p.copy.diverged = true, nil, nowhere
 	followIDs(b, p.log)
 	for i := 0; i < len(b.Parts) && err == nil; i++ {
 		err = p.log.Replicate(b.Epoch, b.Parts[i])
@@ -123,6 +123,7 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 	p.follow.end()
 	p.busy = true
 	recovered, high := !p.followed && p.led < 0, log.Offsets().High
+	overridden := p.key.MayOverride(log.EpochAt(offset)) // the high watermark here may trail what was acknowledged
 	m.beside(&m.cuts, func() (err error) {
 		var misstamped bool
 		if offset < high {
@@ -133,7 +134,13 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 		if misstamped {
 			offset = high
 		}
-		if recovered && offset >= high && offset < end {
+		switch {
+		case offset < high || offset >= end:
+		case overridden:
+			if err := m.keepOverridden(p.tp, p.place, offset); err != nil {
+				return err
+			}
+		case recovered:
 			m.keepTail(log, p.place.String(), offset)
 		}
 		if err := log.Truncate(d.Epoch, offset); err != nil || !misstamped {
@@ -172,6 +179,7 @@ func (m *Manager) truncated(p *partition, offset, end int64, err error) {
 		m.warn("follower cannot truncate its log", p, "error", err)
 		p.follow.fail(m.now, retryMax)
 	case p.key.Recovering || p.key.Adds(m.cfg.ID) && !p.key.InISR(m.cfg.ID): // the copy of an earlier stay may be older
+		p.copy.diverged = offset
 		m.outrun(p)
 	default:
 		m.count.truncationsRejected.Add(1)

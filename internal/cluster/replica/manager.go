@@ -30,6 +30,7 @@ type Manager struct {
 	leaders atomic.Pointer[map[TP]*Leader]
 	count   counters
 	halts   sync.Map // of Halt, by TP
+	unkept  sync.Map // likewise, where keepOverridden has failed
 
 	throttle     *throttle
 	cuts, starts workers

@@ -112,6 +112,7 @@ func (m *Manager) disprove(p *partition) {
 func (l *leader) beginHistory(p *partition, at plog.Position) {
 	log, key := p.log, p.key
 	l.history = cluster.History{Epoch: key.LeaderEpoch, Start: at.Start, Epochs: epochsOf(log, at)}
+	l.history.From = max(at.High-1, at.Start)
 	l.contradicted = agreedEnd(log, at, key.History()).End < at.End || p.lostTail()
 }
 

@@ -120,7 +120,7 @@ func TestUnprovenFollowerDeposesNobody(t *testing.T) {
 		m.call(func() { m.truncated(m.partitions[w.tp], 0, 1, plog.ErrCommitted) })
 		w.sleep(time.Second)
 		equal(t, "leader", w.key().Leader, 1)
-		equal(t, "halted copies", m.Halts(), []Halt{{"pay-0", 1, plog.ErrCommitted}})
+		equal(t, "halted copies", m.Halts(), []Halt{{"pay-0", 1, plog.ErrCommitted, false}})
 		w.kill(2)
 	})
 }

@@ -99,7 +99,7 @@ func (m *Manager) assign(tp TP) {
 		return
 	case p == nil:
 		place := store.TP{Topic: m.view.TopicByID(tp.Topic).Name, ID: tp.Topic, Partition: tp.Partition}
-		p = &partition{tp: tp, place: place, led: -1, due: never}
+		p = &partition{tp: tp, place: place, led: -1, due: never, copy: copyState{diverged: nowhere}}
 		m.partitions[tp] = p
 	}
 	if p.key != nil && p.key.LeaderEpoch != key.LeaderEpoch {
@@ -155,7 +155,8 @@ func (m *Manager) lead(p *partition) {
 			m.resignFrom(p, cluster.Unable, err.Error())
 			return
 		}
-		p.led, p.copy.released = epoch, false
+		p.led, p.copy.released, p.copy.diverged = epoch, false, nowhere
+		m.unkept.Delete(p.tp)
 		p.lead = newTerm(m.cfg.ID, &Leader{Log: p.log, Epoch: epoch, Start: start}, m.cfg.Timers)
 		p.lead.beginHistory(p, at)
 		m.count.leaders.Add(1)
@@ -210,6 +211,7 @@ func (m *Manager) drop(p *partition) {
 	m.attach(p, nil)
 	m.cancelImages(p)
 	p.dropped = true
+	m.unkept.Delete(p.tp)
 	delete(m.partitions, p.tp)
 }
 
@@ -223,7 +225,7 @@ func (m *Manager) attach(p *partition, log *plog.Log) {
 	if p.log != nil {
 		p.log.Watch(nil)
 	}
-	p.log, p.copy.outrun, p.copy.corrupt = log, false, false
+	p.log, p.copy.outrun, p.copy.corrupt, p.copy.diverged = log, false, false, nowhere
 	if log == nil {
 		return
 	}

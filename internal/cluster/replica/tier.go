@@ -26,9 +26,18 @@ func (m *Manager) continuesTier(p *partition) bool {
 	case p.fetch == nil && m.mayRetry(p, &p.copy.retry):
 		m.log.Error("the elected replica does not continue the bucket, and restarts empty at the tier end",
 			"partition", p.place.String(), "log_end", p.log.Offsets().End, "tier_end", t.Mark().End)
+		diverged := int64(nowhere)
+		if end := t.Mark().End; p.log.Offsets().End >= end { // its epoch there is not the bucket's
+			diverged = p.log.DivergedAt(p.log.EpochAt(end-1)-1, end)
+		}
 		m.attach(p, nil)
-		p.busy, p.previous = true, plog.Position{} // the tail that goes is no loss
-		m.beside(&m.cuts, func() error { return store.RestartAtTier(m.cfg.Store, p.place) }, func(err error) {
+		p.busy, p.previous = true, plog.Position{} // the tail that goes voids no proof
+		m.beside(&m.cuts, func() error {
+			if err := m.keepOverridden(p.tp, p.place, diverged); err != nil {
+				return err
+			}
+			return store.RestartAtTier(m.cfg.Store, p.place)
+		}, func(err error) {
 			if err != nil {
 				m.warn("the restart at the tier end failed", p, "error", err)
 			}

@@ -14,6 +14,9 @@ const (
 	Remove  Action = "remove"
 	Keep    Action = "keep" // ends a removal
 	Replace Action = "replace"
+	GiveUp  Action = "give_up" // no election waits for the node
+	// ElectStale gives a stranded partition to the node. Once it has, a repetition is rejected.
+	ElectStale Action = "elect_stale"
 
 	// SkipLost concerns no node. It lists the ranges that no replica can read, and with AcceptLoss gives them up.
 	SkipLost Action = "skip_lost"
@@ -29,7 +32,8 @@ type Change struct {
 	Action     Action `json:"action"`
 	Node       int32  `json:"node"`
 	AcceptLoss bool   `json:"accept_loss,omitempty"`
-	Partition  string `json:"partition,omitempty"` // of SkipLost, as topic-number; empty: all
+	Partition  string `json:"partition,omitempty"` // as topic-number; for SkipLost, empty means all
+	Epoch      int32  `json:"epoch,omitzero"`      // of ElectStale: the leader epoch that the plan has seen
 }
 
 // Loss is a range of offsets that no replica can read.
@@ -37,6 +41,7 @@ type Loss struct {
 	Partition string `json:"partition"`
 	First     int64  `json:"first"`
 	Last      int64  `json:"last"`
+	Bytes     int64  `json:"bytes,omitzero"` // 0: not known
 	Kept      string `json:"kept,omitempty"` // why it cannot be given up
 }
 

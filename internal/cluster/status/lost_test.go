@@ -9,7 +9,7 @@ import (
 func TestAdviceForAnEmptyISRKeepsWhatIsLeft(t *testing.T) {
 	s := Status{Etcd: &Etcd{}, Unhealthy: []Partition{{Condition: Offline}}}
 	s.judgePartitions()
-	if text := fmt.Sprint(s.Problems); !strings.Contains(text, "first copy these partitions' directories") {
+	if text := fmt.Sprint(s.Problems); !strings.Contains(text, "keep their directories on former disks") {
 		t.Error(text)
 	}
 }

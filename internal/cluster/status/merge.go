@@ -71,10 +71,11 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 		s.addNode(m, byID, failures[m.ID])
 	}
 	s.addLags(reports)
+	s.addCopies(reports)
 	s.addMoves(latest, reports)
 	s.addHeal(byID[s.Controller])
 	s.judgeEmptyVoters()
-	s.judgeCopies()
+	s.judgeCopies(latest.ReplicasMax)
 	s.Warnings = append(s.Warnings, latest.FloorWarnings()...)
 	s.addLevels(byID)
 	s.addFindings(reports)
@@ -82,7 +83,7 @@ func Merge(reports []*Report, failures map[int32]error) *Status {
 }
 
 // judgeCopies names the partitions that are fully in sync and yet have too few replicas, as after a single node grew.
-func (s *Status) judgeCopies() {
+func (s *Status) judgeCopies(replicasMax int) {
 	c, growing := s.Partitions, 0
 	for _, m := range s.Moves {
 		if len(m.To) > len(m.From) {
@@ -94,8 +95,12 @@ func (s *Status) judgeCopies() {
 	}
 	s.Warnings = []string{}
 	if c.OneReplica > 0 && len(s.Nodes) > 1 {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have one replica, and are lost with its disk: "+
-			"run `sekali cluster spread --replicas %d`", c.OneReplica, c.Total, min(len(s.Nodes), 3)))
+		next := fmt.Sprintf("run `sekali cluster spread --replicas %d`", min(len(s.Nodes), 3))
+		if replicasMax > min(len(s.Nodes), 3) { // spread would take replicas from other topics
+			next = "give them more with `sekali topic move`"
+		}
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%d of %d partitions have one replica, and are lost with its disk: %s",
+			c.OneReplica, c.Total, next))
 	}
 }
 
@@ -137,14 +142,13 @@ func (s *Status) judgePartitions() {
 	c := s.Partitions
 	lost := 0
 	for _, p := range s.Unhealthy {
-		if s.Etcd != nil && p.Condition == Offline && len(p.ISR) == 0 {
+		if s.Etcd != nil && p.Condition == Offline && (len(p.ISR) == 0 || p.Stranded && p.Ahead == 0) {
 			lost++
 		}
 	}
 	if lost > 0 {
-		s.problem(Unavailable, "%d of %d partitions are offline with an empty ISR, because every in-sync copy is lost: "+
-			"accept the loss with `sekali cluster elect --unclean TOPIC`, or delete the topic. Either can erase "+
-			"records that are left, so first copy these partitions' directories from every node and former disk", lost, c.Total)
+		s.problem(Unavailable, "%d of %d partitions are offline because every in-sync copy is lost or given up; keep their "+
+			"directories on former disks. To see what is left, run: sekali cluster elect-stale", lost, c.Total)
 	}
 	if rest := c.Offline - lost - s.judgeProofs(); rest > 0 {
 		next := "start a node of their ISR"

@@ -17,7 +17,7 @@ func (s *Status) judgeProofs() (waiting int) {
 			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
 			counts[strings.ReplaceAll(ids, " ", " or ")]++
 			waiting++
-		case p.Ahead != 0:
+		case p.Ahead != 0 && len(p.ISR) > 0:
 			ahead[p.Ahead]++
 			waiting++
 		case p.Condition == Offline && len(p.Unproven) > 0 && len(p.Unproven) >= min(2, len(p.ISR)):
@@ -26,13 +26,16 @@ func (s *Status) judgeProofs() (waiting int) {
 		}
 	}
 	for _, nodes := range slices.Sorted(maps.Keys(counts)) {
+		next := "start it. Only if its disk is lost, run: sekali cluster give-up " + nodes
+		if strings.Contains(nodes, " ") { // only the operator knows which one is lost
+			next = "start them. The command `cluster give-up` ends the wait for a node whose disk is lost"
+		}
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
-			"own: start it. Only if its disk is lost, accept a possible loss with `sekali cluster elect --unclean TOPIC`",
-			counts[nodes], total, nodes)
+			"own: %s", counts[nodes], total, nodes, next)
 	}
 	for _, node := range slices.Sorted(maps.Keys(ahead)) {
 		s.problem(Unavailable, "%d of %d partitions are offline because node %d, which is not in sync, has records that "+
-			"the restarted in-sync copies lack: see \"After a crash\" in docs/cluster.md", ahead[node], total, node)
+			"the restarted in-sync copies lack; to see the copies, run: sekali cluster elect-stale", ahead[node], total, node)
 	}
 	if comparing > 0 {
 		s.problem(Unavailable, "%d of %d partitions are offline until their restarted copies are open and compared: "+

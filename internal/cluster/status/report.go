@@ -36,6 +36,8 @@ type Report struct {
 	MinISROne  []string    `json:"min_isr_one,omitempty"` // the topics behind the two Counts of these names
 	NoSpare    []string    `json:"no_spare_replica,omitempty"`
 
+	ReplicasMax int `json:"replicas_max,omitzero"` // of any partition
+
 	Levels   *Levels `json:"levels,omitempty"`   // nil on a single node, and from a program below level 3
 	Etcd     *Etcd   `json:"etcd,omitempty"`     // nil on a single node
 	Unlinked []int32 `json:"unlinked,omitempty"` // the nodes to which its link is down
@@ -45,6 +47,7 @@ type Report struct {
 	Stalled  bool    `json:"stalled,omitempty"`  // replication did not report its lag in time
 
 	Closed   int       `json:"closed,omitempty"` // partitions that it is to lead, and whose log does not serve
+	Copies   []Copy    `json:"copies,omitempty"` // of its partitions that have no leader
 	Findings []Finding `json:"findings,omitempty"`
 	Heal     *Heal     `json:"heal,omitempty"` // from the controller
 
@@ -118,6 +121,12 @@ type Partition struct {
 	Unproven  []int32   `json:"unproven,omitempty"`
 	Awaited   []int32   `json:"awaited,omitempty"` // one or all of them have to start before an election
 	Ahead     int32     `json:"ahead,omitzero"`    // this replica outside the ISR has more than its members
+
+	// These are set only for a partition that is offline.
+	Epoch    int32   `json:"leader_epoch,omitzero"`
+	GivenUp  []int32 `json:"given_up,omitempty"` // replicas that no election waits for
+	Stranded bool    `json:"stranded,omitzero"`  // only a replica outside the ISR can lead it
+	Copies   []Copy  `json:"copies,omitempty"`   // set by Merge
 }
 
 // Etcd is the metadata store as one member sees it.
@@ -209,6 +218,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 		r.Counts.OneReplica++
 	}
 	r.addFloor(topic, p)
+	r.ReplicasMax = max(r.ReplicasMax, len(p.Target()))
 	var condition Condition
 	switch {
 	case p.Leader == cluster.NoNode:
@@ -222,11 +232,16 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	default:
 		return
 	}
-	r.Unhealthy = append(r.Unhealthy, Partition{
+	out := Partition{
 		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
 		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
 		Unproven: v.Unproven(p), Awaited: v.Awaited(p), Ahead: p.Ahead(),
-	})
+	}
+	if condition == Offline {
+		out.Epoch, out.Stranded = p.LeaderEpoch, v.Stranded(p)
+		out.GivenUp = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.GivenUp(id) })
+	}
+	r.Unhealthy = append(r.Unhealthy, out)
 }
 
 // Trim sorts the lists, the worst first, and cuts them to ListedMax.

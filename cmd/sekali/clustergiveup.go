@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"sekali/internal/cluster/status"
+
+	"github.com/dustin/go-humanize"
+)
+
+type clusterGiveUpCmd struct {
+	clientFlags
+	Node int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
+}
+
+// Run stores the decision, and waits up to --timeout for the elections that it allows.
+func (c *clusterGiveUpCmd) Run(io streams) error {
+	if err := changeNodes(c.clientFlags, status.Change{Action: status.GiveUp, Node: c.Node}, io); err != nil {
+		return err
+	}
+	fmt.Fprintf(io.out, "no partition waits for node %d until it is back\n", c.Node)
+	due := func(p status.Partition) bool {
+		return p.Condition == status.Offline && slices.Contains(p.GivenUp, c.Node) && len(p.Unproven) > 0 &&
+			len(p.Awaited) == 0 && !p.Stranded
+	}
+	offline, watch := 0, clusterStatusCmd{clientFlags: c.clientFlags, Wait: c.Timeout}
+	err := watch.poll(func(reports []*status.Report, failures map[int32]error) bool {
+		s := status.Merge(reports, failures)
+		offline = s.Partitions.Offline
+		return !slices.ContainsFunc(s.Unhealthy, due)
+	})
+	if offline > 0 {
+		fmt.Fprintf(io.out, "%s still offline; run: sekali cluster status\n",
+			counted(offline, "partition is", "partitions are"))
+	}
+	return err
+}
+
+type clusterElectStaleCmd struct {
+	clientFlags
+	Topic      string  `arg:"" optional:"" help:"By default all topics."`
+	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
+	Execute    bool    `name:"execute" help:"Hold the elections. Without it nothing changes."`
+}
+
+// Run prints the plan, and carries it out with --execute. Then it fails if a listed partition stays offline.
+func (c *clusterElectStaleCmd) Run(io streams) error {
+	if c.Topic == "" && len(c.Partitions) > 0 {
+		return errors.New("--partition needs the name of a topic")
+	}
+	s, err := (&clusterStatusCmd{clientFlags: c.clientFlags}).await()
+	if err != nil {
+		return err
+	}
+	if s.Etcd == nil {
+		return errors.New("this is a single node, not a cluster")
+	}
+	var plan []status.Change
+	listed := 0
+	for _, p := range s.Unhealthy {
+		if p.Condition != status.Offline || c.Topic != "" && p.Topic != c.Topic ||
+			len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Partition) {
+			continue
+		}
+		listed++
+		name := fmt.Sprint(p.Topic, "-", p.Partition)
+		if node := printStalePlan(io.out, printable(name), p); node != 0 {
+			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node})
+		}
+	}
+	switch {
+	case listed == 0:
+		fmt.Fprintln(io.out, "no such partition is offline")
+		return nil
+	case !c.Execute && len(plan) > 0:
+		fmt.Fprintln(io.out, "Nothing was changed. With --execute these replicas lead, and new records take the offsets "+
+			"that go. A node that has the old ones keeps them in files, and reports the finding `overridden`.")
+		return nil
+	case !c.Execute:
+		return nil
+	}
+	return c.execute(io, plan, listed)
+}
+
+func (c *clusterElectStaleCmd) execute(io streams, plan []status.Change, listed int) error {
+	ctx, stop := interruptible()
+	defer stop()
+	addrs, err := otherNodes(ctx, c.clientFlags, 0)
+	if err != nil {
+		return err
+	}
+	for _, change := range plan {
+		out, err := sendChange(ctx, c.clientFlags, addrs[0], change)
+		if err != nil {
+			return err
+		}
+		outcome := "no election: " + cmp.Or(out.Rejected, out.Stalled)
+		if out.Done {
+			outcome = fmt.Sprintf("node %d was elected", change.Node)
+			listed--
+		}
+		fmt.Fprintf(io.out, "%s: %s\n", printable(change.Partition), printable(outcome))
+	}
+	if listed > 0 {
+		return fmt.Errorf("%s; see `sekali cluster status`",
+			counted(listed, "partition had no election", "partitions had no election"))
+	}
+	return nil
+}
+
+// printStalePlan says what becomes of an offline partition, and returns the node that would lead it, or 0.
+func printStalePlan(w io.Writer, name string, p status.Partition) int32 {
+	if !p.Stranded {
+		fmt.Fprintf(w, "%s: left alone, since a copy that is in sync may return; its ISR is %s\n", name, nodesCell(p.ISR))
+		return 0
+	}
+	best, ok := p.BestCopy()
+	if !ok {
+		fmt.Fprintf(w, "%s: left alone, since no running node reports an open copy; its replicas are %s\n", name,
+			nodesCell(p.Replicas))
+		return 0
+	}
+	fmt.Fprintf(w, "%s: node %d would lead with %s\n", name, best.Node, holding(best))
+	for _, id := range p.Replicas {
+		i := slices.IndexFunc(p.Copies, func(c status.Copy) bool { return c.Node == id })
+		switch {
+		case i < 0:
+			fmt.Fprintf(w, "  %s: offsets %d to the end go, if node %d has them; it does not report their number or size\n",
+				name, best.End, id)
+		case p.Copies[i].End > best.End:
+			fmt.Fprintf(w, "  %s: offsets %d to %d go from node %d, which has %s\n", name, best.End, p.Copies[i].End-1, id,
+				holding(p.Copies[i]))
+		}
+	}
+	if len(p.ISR) == 0 {
+		fmt.Fprintf(w, "  %s: offsets %d to the end were on the in-sync copies, which are lost\n", name, best.End)
+	}
+	return best.Node
+}
+
+// holding describes a copy in other words than a range that goes.
+func holding(c status.Copy) string {
+	if c.End <= c.Start {
+		return "no records"
+	}
+	size := humanize.IBytes(uint64(max(c.Bytes, 0))) //nolint:gosec // not negative
+	return fmt.Sprintf("%s, from offset %d up to and including %d", size, c.Start, c.End-1)
+}

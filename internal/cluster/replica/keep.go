@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"errors"
+	"math"
+
+	"sekali/internal/kept"
+	"sekali/plog"
+	"sekali/store"
+)
+
+// nowhere is the offset of a divergence that is not known.
+const nowhere = math.MaxInt64
+
+// keepOverridden sets aside what an election has overridden in a copy (R24): the batches from an offset on, or from an
+// earlier one that the partition's key names. After an error the copy must stay as it is. It runs beside the manager's
+// goroutine, while the copy takes no batches.
+func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
+	key := m.cfg.View().Partition(tp)
+	if key == nil || min(from, key.OverriddenFrom()) == nowhere {
+		return nil
+	}
+	var r kept.Records
+	c, err := m.cfg.Store.Copy(place)
+	if err == nil && c.Log != nil && c.Log.Err() == nil {
+		err = plog.WriteBuffered(c.Log)
+	} else if err == nil && c.Log == nil && !errors.Is(c.Fault, store.ErrMissing) {
+		err = c.Settle()
+	}
+	if err == nil {
+		r, err = kept.Save(kept.Order{
+			FS: c.Files.FS, Dir: c.Files.Dir, From: min(from, key.OverriddenFrom()),
+			Lost:      func(epoch int32, last int64) bool { return last >= from || key.Overrides(epoch, last) },
+			Committed: c.Files.High, Cause: "an election", MayGrow: m.cfg.Store.MayGrow,
+		})
+	}
+	if err != nil {
+		m.unkept.Store(tp, Halt{Partition: place.String(), Leader: key.Leader, Cause: err, Unkept: true})
+		return err
+	}
+	if m.unkept.Delete(tp); r.Bytes > 0 {
+		m.log.Warn("an election has overridden records of this copy; they are kept in files", "partition", r.Partition,
+			"first", r.First, "last", r.Last, "bytes", r.Bytes, "path", r.Dir)
+		if m.cfg.Kept != nil {
+			m.cfg.Kept()
+		}
+	}
+	return nil
+}

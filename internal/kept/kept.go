@@ -1,0 +1,244 @@
+// Package kept saves records that a log is about to lose to another history, and finds them again.
+//
+// They go into a directory beside the partition's, so they outlive the replica. Its name ends in -stray, which every
+// release leaves alone. It holds the batches as .log files, and a note that says what they are. Only an operator
+// removes it.
+package kept
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sekali/batch"
+	"sekali/internal/vfs"
+	"sekali/segment"
+)
+
+const (
+	// NoteFile holds Records as JSON.
+	NoteFile = "sekali.overridden"
+
+	pieceBytes = 256 << 10
+	nameMax    = 255
+)
+
+// Records describes what one directory keeps.
+type Records struct {
+	Partition string `json:"partition"` // as topic-number
+	First     int64  `json:"first"`
+	Last      int64  `json:"last"`      // of what can be read
+	Committed int64  `json:"committed"` // the offsets below it were acknowledged; the others may have been
+	Bytes     int64  `json:"bytes"`
+	Cause     string `json:"cause"` // such as "an unclean election"
+	Dir       string `json:"-"`
+}
+
+// FirstFile is the file in which the records begin.
+func (r Records) FirstFile() string {
+	return path.Join(r.Dir, segment.Name(r.First, segment.LogSuffix))
+}
+
+// Read returns the note of a directory.
+func Read(fs vfs.FS, dir string) (Records, error) {
+	r := Records{Dir: dir}
+	text, err := vfs.ReadFile(fs, path.Join(dir, NoteFile))
+	if err == nil {
+		err = json.Unmarshal(text, &r)
+	}
+	return r, err
+}
+
+// Order says what Save keeps: the batches of a partition, from the first one that Lost accepts to the end.
+type Order struct {
+	FS  vfs.FS
+	Dir string // the partition's; its files hold all that the log does, and nothing is appended meanwhile
+
+	From int64                              // no batch that ends below it is lost
+	Lost func(epoch int32, last int64) bool // by a batch's leader epoch and last offset; nil: every one
+
+	Committed int64
+	Cause     string
+	MayGrow   func() error // whether the disk has room
+}
+
+// piece is the bytes [pos, end) of a segment, which begin at an offset.
+type piece struct {
+	file            string
+	first, pos, end int64
+}
+
+// Save returns once the records are durable, with a zero result if there are none. It goes by the files alone, so the
+// log may be closed or damaged. The same records are not saved twice.
+func Save(o Order) (Records, error) {
+	s := search{Order: o}
+	if err := s.run(); err != nil || len(s.pieces) == 0 {
+		return Records{}, err
+	}
+	r := Records{Partition: path.Base(o.Dir), First: s.pieces[0].first, Committed: o.Committed, Cause: o.Cause}
+	r.Last = max(s.last, r.First)
+	for _, p := range s.pieces {
+		r.Bytes += p.end - p.pos
+	}
+	id := sha256.Sum256(fmt.Append(s.head[:], r.Partition, r.First, r.Last, r.Bytes))
+	r.Dir = sibling(o.Dir, id[:16], "-stray")
+	if done, err := vfs.Exists(o.FS, r.Dir); err != nil {
+		return Records{}, err
+	} else if !done {
+		staged := sibling(o.Dir, id[:16], "-future") // which the next start of a cluster node removes
+		if err := s.write(staged, r); err != nil {
+			return Records{}, errors.Join(err, vfs.RemoveAll(o.FS, staged))
+		}
+	}
+	return r, o.FS.SyncDir(path.Dir(o.Dir))
+}
+
+// sibling names a directory as the store does those that it moves aside.
+func sibling(dir string, id []byte, suffix string) string {
+	name := path.Base(dir)
+	dash := strings.LastIndexByte(name, '-')
+	tail := fmt.Sprintf("%s.%x%s", name[dash:], id, suffix)
+	return path.Join(path.Dir(dir), name[:min(dash, nameMax-len(tail))]+tail)
+}
+
+// search finds the lost batches.
+type search struct {
+	Order
+	pieces []piece
+	head   [batch.HeaderLen]byte // of the first one
+	last   int64                 // the last offset of the latest batch that was read, and its epoch
+	epoch  int32
+}
+
+func (s *search) run() error {
+	names, err := s.FS.ReadDir(s.Dir)
+	var bases []int64
+	for _, name := range names {
+		base, _ := strconv.ParseInt(strings.TrimSuffix(name, segment.LogSuffix), 10, 64)
+		if name == segment.Name(base, segment.LogSuffix) {
+			bases = append(bases, base)
+		}
+	}
+	slices.Sort(bases)
+	err = vfs.IgnoreMissing(err)
+	for i := 0; i < len(bases) && err == nil; i++ {
+		next := int64(math.MaxInt64)
+		if i+1 < len(bases) {
+			next = bases[i+1]
+		}
+		if next > s.From {
+			err = s.segment(bases[i], next)
+		}
+	}
+	return err
+}
+
+func (s *search) lost(last int64) bool {
+	return len(s.pieces) > 0 || last >= s.From && (s.Lost == nil || s.Lost(s.epoch, last))
+}
+
+// segment looks through the file that has the offsets [base, next).
+func (s *search) segment(base, next int64) (err error) {
+	p := piece{file: path.Join(s.Dir, segment.Name(base, segment.LogSuffix)), pos: -1}
+	f, err := s.FS.OpenFile(p.file, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	r := segment.NewReader(f, base, size)
+	r.Holes, r.Epoch, r.Ahead = math.MaxInt64, math.MinInt32, true
+	// The length and offsets of a batch that fails its checksum may be wrong, so it goes with the batch behind it.
+	var sound struct{ pos, next int64 }
+	for sound.next = base; p.end < size; {
+		first, last := sound.next, next-1
+		h, bad := r.Skip()
+		if errors.Is(bad, io.EOF) && sound.pos == p.end {
+			break
+		}
+		if errors.Is(bad, segment.ErrChecksum) {
+			h = make(batch.View, batch.HeaderLen)
+			_, bad = f.ReadAt(h, r.Pos)
+			if r.Pos += 12 + int64(binary.BigEndian.Uint32(h[8:])); bad == nil && r.Pos < size {
+				p.end = r.Pos
+				continue
+			}
+			bad = segment.ErrChecksum
+		}
+		end := size // behind a bad header nothing tells the batches apart, so all count as lost if the last may be
+		if bad == nil {
+			last, end, s.epoch, s.last = h.LastOffset(), r.Pos, h.LeaderEpoch(), h.LastOffset()
+		}
+		if bad == nil && sound.pos == p.end {
+			first = h.BaseOffset()
+		}
+		if p.pos < 0 && s.lost(last) {
+			if p.first, p.pos = first, sound.pos; len(s.pieces) == 0 {
+				copy(s.head[:], h)
+			}
+		}
+		p.end, sound.pos, sound.next = end, end, r.Next
+	}
+	if p.pos >= 0 {
+		s.pieces = append(s.pieces, p)
+	}
+	return nil
+}
+
+func (s *search) write(staged string, r Records) error {
+	if err := s.FS.MkdirAll(staged, 0o755); err != nil {
+		return err
+	}
+	for _, p := range s.pieces {
+		if err := s.copy(p, path.Join(staged, segment.Name(p.first, segment.LogSuffix))); err != nil {
+			return err
+		}
+	}
+	note, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(s.FS, staged, NoteFile, append(note, '\n')); err != nil { // flushes the directory too
+		return err
+	}
+	return s.FS.Rename(staged, r.Dir)
+}
+
+func (s *search) copy(p piece, name string) (err error) {
+	from, err := s.FS.OpenFile(p.file, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	to, err := s.FS.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+	buffer := make([]byte, min(pieceBytes, p.end-p.pos))
+	for at := p.pos; at < p.end; at += pieceBytes {
+		b := buffer[:min(pieceBytes, p.end-at)]
+		if _, err := io.ReadFull(io.NewSectionReader(from, at, p.end-at), b); err != nil {
+			return err
+		}
+		if err := s.MayGrow(); err != nil {
+			return err
+		}
+		if _, err := to.WriteAt(b, at-p.pos); err != nil {
+			return err
+		}
+	}
+	return to.Datasync()
+}

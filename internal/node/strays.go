@@ -1,0 +1,100 @@
+package node
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
+	"sekali/internal/kept"
+)
+
+const (
+	straysEvery = 2 * time.Second
+	straysMax   = 100 // that are reported
+)
+
+// strays reports the directories that were kept for lack of evidence, or for the overridden records in them, for as
+// long as they are in the data directory.
+type strays struct {
+	listing  sync.Mutex
+	findings atomic.Pointer[[]status.Finding]
+	stale    atomic.Bool // the directory is to be listed again
+}
+
+// listStrays reads the data directory. A single node reports only overridden records, which it may have from a cluster.
+func (n *Node) listStrays(s *strays) {
+	c := n.cfg.Store
+	s.listing.Lock()
+	defer s.listing.Unlock()
+	names, err := c.FS.ReadDir(c.Dir)
+	var all []status.Finding
+	for _, name := range names {
+		dot := strings.LastIndexByte(name, '.')
+		if dot <= 0 || !strings.HasSuffix(name, "-stray") || len(all) == straysMax {
+			continue
+		}
+		if r, err := kept.Read(c.FS, path.Join(c.Dir, name)); err == nil {
+			all = append(all, overridden(r))
+		} else if n.member != nil {
+			all = append(all, status.Finding{Kind: "stray", Partition: name[:dot],
+				Text: path.Join(c.Dir, name) + " holds records that the cluster does not know of",
+				Help: "they may be the only copy: read them with `sekali dump`, then move the directory elsewhere"})
+		}
+	}
+	if err != nil || len(all) > 0 {
+		s.stale.Store(true)
+	}
+	if err == nil {
+		s.findings.Store(&all)
+	}
+}
+
+var plainPath = regexp.MustCompile(`^[\w./][\w./-]*$`)
+
+func overridden(r kept.Records) status.Finding {
+	acknowledged := "they may have been acknowledged"
+	if r.Committed > r.Last {
+		acknowledged = "they were committed"
+	} else if r.Committed > r.First {
+		acknowledged = fmt.Sprintf("those below %d were committed, and the others may have been", r.Committed)
+	}
+	file := r.FirstFile()
+	if !plainPath.MatchString(file) {
+		file = "-- '" + strings.ReplaceAll(file, "'", `'\''`) + "'"
+	}
+	return status.Finding{Kind: "overridden", Partition: r.Partition,
+		Text: fmt.Sprintf("%s has overridden offsets %d to %d (%d bytes); %s, and are kept in %s",
+			r.Cause, r.First, r.Last, r.Bytes, acknowledged, r.Dir),
+		Help: "send again what you need from its .log files, and then move that directory elsewhere; to read the " +
+			"first on that node, run: sekali dump --records " + file}
+}
+
+// watchStrays keeps their findings current until Drain.
+func (n *Node) watchStrays() {
+	s := new(strays)
+	if n.member != nil {
+		s = &n.member.strays
+	}
+	n.Watchers.Add(func() []status.Finding {
+		if all := s.findings.Load(); all != nil {
+			return *all
+		}
+		return nil
+	})
+	if n.listStrays(s); n.member == nil && !s.stale.Load() {
+		return
+	}
+	n.tickers.Go(func() {
+		for clock.SleepUnless(n.clk, straysEvery, n.draining) {
+			if s.stale.Swap(false) {
+				n.listStrays(s)
+			}
+		}
+	})
+}
