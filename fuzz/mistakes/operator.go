@@ -32,6 +32,8 @@ const (
 	// lingerFor lets every periodic chore of a daemon run. A machine too busy for that hides a fault, but reports none.
 	lingerFor = 3 * time.Second
 	lookEvery = 1500 * time.Millisecond
+	// repeatAfter is when advice that is still shown is followed again.
+	repeatAfter = 10 * time.Second
 	// commandLimit ends a command that waits for something which the round does later.
 	commandLimit = 15 * time.Second
 	// chainMax bounds the commands of which each is advised by the one before.
@@ -84,9 +86,9 @@ func (r *round) heed(ctx context.Context, c *localcluster.Cluster, how resolve) 
 	var advised []command
 	for line := range strings.Lines(r.look(ctx, c)) {
 		for _, cmd := range commandsIn(line) {
-			if !isStatus(cmd) && !slices.ContainsFunc(advised, func(known command) bool { return slices.Equal(known, cmd) }) {
+			if key := fmt.Sprint(c.Addrs(), how, cmd); !isStatus(cmd) && time.Since(r.heeded[key]) > repeatAfter {
 				r.Note("advised: %s", strings.TrimSpace(line))
-				advised = append(advised, cmd)
+				advised, r.heeded[key] = append(advised, cmd), time.Now()
 			}
 		}
 	}

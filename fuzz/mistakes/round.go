@@ -49,6 +49,7 @@ type round struct {
 	alerts   []alert
 	admins   map[*localcluster.Node]string // their admin addresses
 	logsRead map[string]int                // bytes that the operator has seen, by file
+	heeded   map[string]time.Time          // when each advice was last followed
 	sites    int                           // clusters and directories that have been made
 	restored bool                          // a restored node has taken the cluster's place
 	resting  bool                          // no client runs
@@ -60,7 +61,8 @@ type round struct {
 func newRound(played *campaign.Round, p plan, alerts []alert) *round {
 	played.Row = row(p.kind, p.nodes)
 	return &round{Round: played, plan: p, clock: clockFile{path: filepath.Join(played.Dir, "clock")}, alerts: alerts,
-		admins: map[*localcluster.Node]string{}, logsRead: map[string]int{}, afterwards: func() {}}
+		admins: map[*localcluster.Node]string{}, logsRead: map[string]int{}, heeded: map[string]time.Time{},
+		afterwards: func() {}}
 }
 
 func (r *round) steps() []campaign.Step {
@@ -68,8 +70,8 @@ func (r *round) steps() []campaign.Step {
 		{Name: "found the cluster", Do: r.found, Failure: campaign.ErrSetup},
 		{Name: "move records to the bucket", Do: r.awaitTiered, Failure: campaign.ErrSetup},
 		{Name: "age the records", Do: r.ageRecords, Failure: campaign.ErrSetup},
-		{Name: "make the mistake", Do: r.makeMistake, Failure: campaign.ErrStuck},
-		{Name: "follow the advice", Do: r.mend, Failure: campaign.ErrStuck},
+		{Name: "make the mistake", Do: r.makeMistake, Failure: campaign.ErrStuck, Waits: 3},
+		{Name: "follow the advice", Do: r.mend, Failure: campaign.ErrStuck, Waits: 2},
 		{Name: "read everything", Do: r.readAll, Failure: campaign.ErrStuck},
 		{Name: "write on, and send every id again", Do: r.writeOn, Failure: campaign.ErrStuck},
 		{Name: "read everything again", Do: r.Read, Failure: campaign.ErrStuck},

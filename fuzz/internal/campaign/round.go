@@ -36,6 +36,7 @@ type Step struct {
 	Name    string
 	Do      func(context.Context) error
 	Failure error
+	Waits   int // how many times the patience it gets, if more than once
 }
 
 // play runs the steps, and removes the round's files unless it fails or they are to be kept.
@@ -71,7 +72,7 @@ func (r *Round) run(ctx context.Context, steps []Step) error {
 	}
 	for _, step := range steps {
 		r.Note("%s", step.Name)
-		ctx, cancel := context.WithTimeout(ctx, r.Patience)
+		ctx, cancel := context.WithTimeout(ctx, r.Patience*time.Duration(max(step.Waits, 1)))
 		err := step.Do(ctx)
 		cancel()
 		if err != nil {
