@@ -82,7 +82,10 @@ func TestTieredBadCopyIsReplacedBeforeTheDisksGoes(t *testing.T) {
 func TestTieredMissingCopyIsReplacedUnasked(t *testing.T) {
 	t.Parallel()
 	b := newBucket()
-	c := startTrio(t, tiersTo(t, b), watchesBucket(t, "0"))
+	c := startTrio(t, func(c *Config) {
+		tiersTo(t, b)(c)
+		watchesBucket(t, "0")(c)
+	})
 	c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2"), 1, 2)
 	p := tieredAt(c.node(1))
 	p.write(0, 7)

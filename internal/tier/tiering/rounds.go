@@ -112,7 +112,7 @@ func (s *Service) run() {
 				if w.release.lastError() == nil {
 					w.release.hasten() // the disk does not wait for the task interval
 				}
-				s.startFor(t, l, &w.release, set.Interval, "local retention", releasers, s.releaseFor(w))
+				s.startFor(t, l, &w.release, set.Interval, "local retention", releasers, s.releaseFor(t, w))
 			}
 			s.watchCopies(t, l, w, set, auditors, scrubber)
 		}
@@ -165,11 +165,16 @@ func (s *Service) maintain(state *meta.State, l *plog.Log) (bool, error) {
 	return false, s.core.Maintain(s.ctx, state, s.partition(l))
 }
 
-func (s *Service) releaseFor(w *work) step {
+func (s *Service) releaseFor(t *store.Topic, w *work) step {
 	return func(_ *meta.State, l *plog.Log) (bool, error) {
+		from := l.Offsets().Start
+		below, waits := plog.Tiered(l).Expired()
 		err := s.core.Release(s.ctx, l)
 		if f, ok := errors.AsType[tier.Flaw](err); ok {
 			w.suspect(f)
+		} else if err == nil && waits {
+			s.c.Log.Info("segments leave the disk, since their copies in the bucket are verified", "topic", t.Name,
+				"partition", idOf(l).Partition, "first_offset", from, "last_offset", below-1)
 		}
 		return false, err
 	}
