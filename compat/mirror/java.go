@@ -42,6 +42,9 @@ func (r *round) jvm(archive string) []string {
 func (r *round) kafkaBroker(ctx context.Context) localcluster.Program {
 	return func(c *localcluster.Cluster, n *localcluster.Node) ([]string, error) {
 		listeners, err := r.listeners(r.from, n, ",CONTROLLER://"+n.Peer)
+		if err == nil && r.pool {
+			listeners, err = r.delayMarkers(listeners)
+		}
 		if err != nil {
 			return nil, err
 		}

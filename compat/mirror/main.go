@@ -1,5 +1,6 @@
 // Command mirror tests `sekali mirror` through its command line. Each round runs an exactly-once pipeline on a new
 // source, kills leaders and the mirror, takes over, finishes the pipeline on the target and counts its outputs.
+// The rounds named pool/ share a source instead, whose clients act on commits that have no markers yet.
 // run.sh builds it and runs it in this directory.
 package main
 
@@ -13,6 +14,7 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -58,6 +60,7 @@ type plan struct {
 	kafka     bool // the source is Apache Kafka
 	nodes     int  // of the target
 	secured   bool // the mirror reaches both sides by TLS and SASL, and both enforce ACLs
+	pool      bool // the clients are those of Pool.java
 	archiving bool // the JVMs write their class archives
 	loss      loss
 }
@@ -70,6 +73,7 @@ const (
 	atOnce                 // all brokers die at one moment, and the mirror runs on
 	withMirror             // the mirror dies with them
 	oneFirst               // one broker dies shortly before the others
+	onlyMirror             // the mirror dies, and the source lives on for the next round
 )
 
 func plans(promotions int) (all []plan) {
@@ -81,7 +85,8 @@ func plans(promotions int) (all []plan) {
 			plan{name: source + "/switch-tls", kafka: kafka, nodes: 1, secured: true})
 		for i := range promotions {
 			all = append(all, plan{name: fmt.Sprintf("%s/promote-%02d", source, i+1), kafka: kafka,
-				nodes: []int{3, 3, 3, 1}[i%4], loss: []loss{atOnce, withMirror, oneFirst}[i%3]})
+				nodes: []int{3, 3, 3, 1}[i%4], loss: []loss{atOnce, withMirror, oneFirst}[i%3]},
+				plan{name: fmt.Sprintf("pool/%s-%02d", source, i+1), kafka: kafka, pool: true, nodes: 1, loss: onlyMirror})
 		}
 	}
 	return all
@@ -122,31 +127,42 @@ func campaign(ctx context.Context, o options, all []plan) error {
 	if len(all) == 0 {
 		return errors.New("-run matches no round")
 	}
-	if slices.ContainsFunc(all, func(p plan) bool { return p.kafka }) {
+	if slices.ContainsFunc(all, func(p plan) bool { return p.kafka || p.pool }) {
 		if err := prepareJava(ctx, o); err != nil {
 			return err
 		}
 	}
+	var mu sync.Mutex
 	var total tally
 	var passed, promotions int
 	printRow("round", headings, "")
-	for _, p := range all {
-		counts, err := inRound(ctx, o, p, (*round).play)
+	play := func(ctx context.Context, p plan, do playFunc) {
+		counts, err := inRound(ctx, o, p, do)
+		mu.Lock()
+		defer mu.Unlock()
 		if err != nil {
 			printRow(p.name, counts, "FAILED: "+err.Error())
 		} else {
 			printRow(p.name, counts, "ok")
 			passed++
 		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if p.loss != notLost {
+		if p.loss != notLost && !p.pool {
 			promotions++
 		}
 		for i, n := range counts {
 			total[i] += n
 		}
+	}
+	pools := map[bool][]plan{} // by whether the source is Kafka
+	for _, p := range all {
+		if p.pool {
+			pools[p.kafka] = append(pools[p.kafka], p)
+		} else if play(ctx, p, (*round).play); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	if err := errors.Join(sharePool(ctx, o, pools[false], play), sharePool(ctx, o, pools[true], play)); err != nil {
+		return err
 	}
 	printRow("all", total, fmt.Sprint(passed, " of ", len(all), " passed"))
 	switch {

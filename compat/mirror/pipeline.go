@@ -53,17 +53,19 @@ func (r *round) createTopics(ctx context.Context) error {
 		if topic == payments && !r.kafka {
 			settings["sekali.dedup.window.ms"] = "3600000"
 		}
-		all = append(all, func(ctx context.Context) error {
-			return await(ctx, func() error {
-				// An attempt that an election interrupted may have created the topic.
-				if err := r.from.CreateTopic(ctx, topic, partitions, settings); !errors.Is(err, kerr.TopicAlreadyExists) {
-					return err
-				}
-				return nil
-			})
-		})
+		all = append(all, func(ctx context.Context) error { return r.createTopic(ctx, topic, settings) })
 	}
 	return together(all...)(ctx)
+}
+
+func (r *round) createTopic(ctx context.Context, topic string, settings map[string]string) error {
+	return await(ctx, func() error {
+		// An attempt that an election interrupted may have created the topic.
+		if err := r.from.CreateTopic(ctx, topic, partitions, settings); !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		return nil
+	})
 }
 
 func (r *round) startClients(ctx context.Context, s *site) {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sekali/internal/localcluster"
@@ -29,13 +30,16 @@ type round struct {
 	sent     history
 	prepared preparedTxn
 	counts   tally
+	delayed  atomic.Int64 // WriteTxnMarkers requests
 
 	mu       sync.Mutex
 	cleanups []func()
 }
 
+type playFunc = func(*round, context.Context) error
+
 // inRound calls play in a new directory, and ends all that it started. The directory of a failed round stays.
-func inRound(ctx context.Context, o options, p plan, play func(*round, context.Context) error) (tally, error) {
+func inRound(ctx context.Context, o options, p plan, play playFunc) (tally, error) {
 	began := time.Now()
 	home, err := os.MkdirTemp(o.dir, "mirror-"+strings.ReplaceAll(p.name, "/", "-")+"-")
 	if err != nil {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Switches and promotions of a mirror under real clients and kills; see docs/testing.md. Needs a C compiler, and for
-# rounds from Apache Kafka a JDK, Maven and openssl. Arguments go to the program; -h lists them.
+# the rounds kafka/ and pool/ a JDK, Maven and openssl. Arguments go to the program; -h lists them.
 set -euo pipefail
 cd "$(dirname "$0")"
 go test .

@@ -34,6 +34,9 @@ var commonSettings = []string{"offsets.topic.num.partitions=3", "transaction.sta
 
 func (r *round) startSource(ctx context.Context) error {
 	r.from = &site{name: "source", skew: sourceSkew}
+	if r.kafka && r.pool {
+		return r.startSite(ctx, r.from, 2, r.kafkaBroker(ctx))
+	}
 	if r.kafka {
 		return r.startSite(ctx, r.from, localcluster.Size, r.kafkaBroker(ctx))
 	}
@@ -86,7 +89,7 @@ func (r *round) listeners(s *site, n *localcluster.Node, more string) ([]string,
 	bound, advertised := addrs[0], addrs[0]
 	if delay := time.Duration(n.ID-1) * s.skew; delay > 0 {
 		advertised = addrs[1]
-		closeLink, err := openLink(advertised, bound, delay)
+		closeLink, err := openLink(advertised, bound, lateRequests(delay))
 		if err != nil {
 			return nil, err
 		}

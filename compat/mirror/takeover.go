@@ -91,6 +91,14 @@ var (
 	wouldAbort  = regexp.MustCompile(`(?m)^would abort the transaction `)
 )
 
+// showPromotion returns the plan, and counts its transactions.
+func (r *round) showPromotion(ctx context.Context) (string, error) {
+	out, err := r.command(ctx, r.mirrorArgs("promote")...)
+	r.counts[colCommitted] = len(wouldCommit.FindAllString(out, -1))
+	r.counts[colAborted] = len(wouldAbort.FindAllString(out, -1))
+	return out, err
+}
+
 func (r *round) promote(ctx context.Context) error {
 	if err := errors.Join(r.commitPrepared(ctx), r.prepare(ctx, inDoubt), r.awaitCut(ctx)); err != nil {
 		return err
@@ -98,15 +106,13 @@ func (r *round) promote(ctx context.Context) error {
 	if err := r.destroySource(ctx); err != nil {
 		return err
 	}
-	out, err := r.command(ctx, r.mirrorArgs("promote")...)
+	out, err := r.showPromotion(ctx)
 	if err != nil {
 		return err
 	}
 	if !r.kafka && !strings.Contains(out, inDoubt) {
 		return fmt.Errorf("promote does not name the prepared transaction: %s", out)
 	}
-	r.counts[colCommitted] = len(wouldCommit.FindAllString(out, -1))
-	r.counts[colAborted] = len(wouldAbort.FindAllString(out, -1))
 	if r.mirror != nil {
 		r.mirror.mayExit.Store(true)
 	}
