@@ -23,6 +23,7 @@ type mirrorCmd struct {
 	Status  mirrorStatusCmd  `cmd:"" help:"Show the lag and the last cut; exit 1 if the mirror needs attention."`
 	Switch  mirrorSwitchCmd  `cmd:"" help:"Take over from a source whose clients have stopped; nothing is lost."`
 	Promote mirrorPromoteCmd `cmd:"" help:"Take over from a lost source, at the last cut."`
+	Discard mirrorDiscardCmd `cmd:"" help:"Delete a topic to copy it anew, and keep what the source lacks."`
 }
 
 // mirrorRequestTimeout bounds one request, however long a command may take as a whole.
@@ -39,6 +40,22 @@ type mirrorTarget struct {
 type mirrorSource struct {
 	From       []string `name:"from" required:"" placeholder:"HOST:PORT" help:"Brokers of the source: Kafka or sekali."`
 	FromConfig string   `name:"from-config" placeholder:"FILE" help:"TLS and SASL for the source, as client properties."`
+}
+
+// words returns the flags for an advised command, each after a space.
+func (m mirrorTarget) words() string {
+	return flagWords("-b", strings.Join(m.Bootstrap, ",")) + flagWords("--command-config", m.Security)
+}
+
+func (m mirrorSource) words() string {
+	return flagWords("--from", strings.Join(m.From, ",")) + flagWords("--from-config", m.FromConfig)
+}
+
+func flagWords(flag, value string) string {
+	if value == "" {
+		return ""
+	}
+	return " " + flag + " " + shellQuoted(value)
 }
 
 // mirrorDialer makes the clients of one command.

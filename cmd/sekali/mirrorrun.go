@@ -114,6 +114,7 @@ func (c *mirrorRunCmd) follow(ctx context.Context, io streams, log *slog.Logger)
 	return mirror.Run(ctx, mirror.Options{
 		Name: c.Name, Source: src, Target: tgt, Topics: c.Topics, ExcludeGroups: c.ExcludeGroups, Interval: c.Interval,
 		NoACLs: c.NoACLs, Adopt: c.Adopt, Loose: c.Loose, Log: log, Report: watcher.Report,
+		Flags: c.Source.words() + c.Target.words(),
 	})
 }
 

@@ -58,7 +58,7 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 			}
 		}})
 	if err != nil && !errors.Is(err, takeover.ErrSourceMoved) {
-		return takeoverError(ctx, err)
+		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
 	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}
 	return errors.Join(err, report.check(), report.print(io.out, c.JSON))
@@ -104,7 +104,7 @@ func (c *mirrorPromoteCmd) Run(io streams) error {
 	}
 	done()
 	if err != nil {
-		return takeoverError(ctx, err)
+		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
 	report := takeoverReport{Name: c.Name, Promoted: c.Execute || plan.AlreadyDone, Plan: plan}
 	return errors.Join(report.check(), report.print(io.out, c.JSON))
@@ -125,12 +125,19 @@ func sayIfSlow(w io.Writer, after time.Duration) (done func()) {
 	}
 }
 
+// advisePlan ends a refusal with the command that shows what a promotion would lose.
+func advisePlan(err error, name string, t mirrorTarget) error {
+	if !errors.Is(err, takeover.ErrTorn) {
+		return err
+	}
+	return fmt.Errorf("%w\nA promotion with --accept-torn accepts that. To see its plan, run: sekali mirror promote %s%s",
+		err, name, t.words())
+}
+
 // takeoverError adds what to do next.
 func takeoverError(ctx context.Context, err error) error {
 	const repeat = "repeat the command, which finishes whatever it has begun"
 	switch {
-	case errors.Is(err, takeover.ErrTorn):
-		return fmt.Errorf("%w\nTo take over all the same, use: sekali mirror promote NAME --execute --accept-torn", err)
 	case errors.Is(err, target.ErrDiskFull):
 		return fmt.Errorf("%w; add space, and %s", target.ErrDiskFull, repeat)
 	case errors.Is(ctx.Err(), context.Canceled):
@@ -171,7 +178,7 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 		verb, commit, abort = "promoted", "committed", "aborted"
 	}
 	if r.AlreadyDone {
-		fmt.Fprintf(w, "mirror %s was already promoted; nothing was changed\n", r.Name)
+		fmt.Fprintf(w, "mirror %s was already promoted; nothing was changed in its topics\n", r.Name)
 	} else {
 		fmt.Fprintf(w, "%s mirror %s: %s, %s, %s\n", verb, r.Name, counted(len(r.Topics), "topic", "topics"),
 			counted(r.Partitions, "partition", "partitions"), counted(r.Groups, "group", "groups"))
@@ -196,11 +203,31 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 		}
 		fmt.Fprintf(w, "%s the %s of %s\n", outcome, kind, who)
 	}
+	r.printOverridden(w, abort)
+	for _, note := range r.Notes {
+		fmt.Fprintln(w, "note:", printable(note))
+	}
 	for _, risk := range r.Risks {
 		fmt.Fprintln(w, "risk:", printable(risk))
 	}
 	_, err := fmt.Fprintln(w, r.nextStep())
 	return err
+}
+
+func (r takeoverReport) printOverridden(w io.Writer, abort string) {
+	keep, remove, leave := "would keep", "would remove", "would leave"
+	if r.Promoted {
+		keep, remove, leave = "kept", "removed", "left"
+	}
+	for _, g := range r.Overridden {
+		if g.KeptIn == "" {
+			fmt.Fprintf(w, "%s records in %s\n", abort, rangeText(g))
+		} else {
+			fmt.Fprintf(w, "%s records beyond the cut in topic %s: %s\n", keep, g.KeptIn, rangeText(g))
+		}
+	}
+	printPositions(w, remove, r.RemovedPositions)
+	printPositions(w, leave, r.RemainingPositions)
 }
 
 // neverNull makes JSON show an empty list as one.

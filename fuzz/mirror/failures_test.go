@@ -249,6 +249,8 @@ func TestJournalDeleted(t *testing.T) {
 			p.catchUp()
 			if down.Store(true); want == nil {
 				p.promote()
+			} else {
+				p.to.delete("a")
 			}
 			deleted, err := p.to.admin.DeleteTopic(t.Context(), target.JournalTopic(name))
 			must(t, errors.Join(err, deleted.Err))

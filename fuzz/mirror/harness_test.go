@@ -297,9 +297,14 @@ func (p *pair) switchOver() error {
 // wantSwitchWaits checks that a switch gives a reason to wait, and interrupts it.
 func (p *pair) wantSwitchWaits(quiet time.Duration, reason string) {
 	p.t.Helper()
+	p.wantSwitchFromWaits(p.from.asSource(p.t, nil), quiet, reason)
+}
+
+func (p *pair) wantSwitchFromWaits(src *source.Client, quiet time.Duration, reason string) {
+	p.t.Helper()
 	ctx, cancel := context.WithCancel(p.t.Context())
 	defer cancel()
-	_, err := takeover.Switch(ctx, p.from.asSource(p.t, nil), p.to.c, name, takeover.SwitchOptions{
+	_, err := takeover.Switch(ctx, src, p.to.c, name, takeover.SwitchOptions{
 		Quiet: quiet, Timeout: patience, Waiting: func(got string) {
 			if strings.Contains(got, reason) {
 				cancel()

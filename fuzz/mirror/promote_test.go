@@ -107,7 +107,8 @@ func TestPromotionStopsAfterEveryWrite(t *testing.T) {
 				p.to.transact("new", "a", "b")
 				p.to.commit("g", "a", offset)
 			}
-			if _, err := takeover.Promote(t.Context(), p.to.c, name, false); err != nil {
+			plan, err := takeover.Promote(t.Context(), p.to.c, name, false)
+			if err != nil {
 				t.Fatal("M12: the repeat fails:", err)
 			}
 			p.to.wantOffset("M12", "g", "a", offset)
@@ -116,6 +117,7 @@ func TestPromotionStopsAfterEveryWrite(t *testing.T) {
 			p.to.wantValues("M3", "a", want...)
 			p.to.wantValues("M3", "b", append(want, "last")...)
 			p.to.wantForgotten(7)
+			p.to.wantValues("M17", plan.Overridden[0].KeptIn, "out")
 		})
 	}
 }

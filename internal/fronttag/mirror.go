@@ -74,6 +74,14 @@ func OwnerTags(message any) *kmsg.Tags {
 		return &m.UnknownTags
 	case *kmsg.CreateTopicsResponse:
 		return &m.UnknownTags
+	case *kmsg.DeleteTopicsRequest:
+		return &m.UnknownTags
+	case *kmsg.DeleteTopicsResponse:
+		return &m.UnknownTags
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		return &m.UnknownTags
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		return &m.UnknownTags
 	case *kmsg.CreatePartitionsRequest:
 		return &m.UnknownTags
 	case *kmsg.CreatePartitionsResponse:

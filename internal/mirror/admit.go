@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
@@ -20,13 +21,13 @@ var errRejected = errors.New("exists on the target")
 
 func rejection(topic, why string) error { return fmt.Errorf("topic %s %w %s", topic, errRejected, why) }
 
-const needsAdopt = "already; delete it there, leave it out of --topics, or give --adopt if the source continues it"
+const needsAdopt = "already; give --adopt if the source continues it, or leave it out of --topics"
 
 // mayTake rejects a topic of the target that the mirror must not touch.
 func (r *run) mayTake(name string, has target.Topic) error {
 	switch {
 	case has.Owner.Name == "" && !r.Adopt:
-		return rejection(name, needsAdopt)
+		return rejection(name, needsAdopt+r.adviseDiscard(name))
 	case has.Owner.Name != "" && has.Owner.Name != r.Name:
 		return rejection(name, "and belongs to the mirror "+has.Owner.Name)
 	}
@@ -49,6 +50,7 @@ func (d *discovery) admit(ctx context.Context, has map[string]target.Topic) (err
 		return err
 	}
 	var missing []string
+	var unadopted []error
 	for _, name := range slices.Sorted(maps.Keys(d.metadata.Topics)) {
 		t := d.topics[name]
 		if !d.filter.Topic(name) || len(d.metadata.Topics[name].Partitions) == 0 || t != nil && len(t.parts) > 0 {
@@ -57,12 +59,11 @@ func (d *discovery) admit(ctx context.Context, has map[string]target.Topic) (err
 		if found, ok := has[name]; !ok {
 			missing = append(missing, name)
 		} else if t == nil || t.rejected != found.ID {
-			failed := d.adopt(ctx, name, found)
-			d.stopIfFatal(failed)
-			err = cmp.Or(err, failed)
+			unadopted = append(unadopted, d.adopt(ctx, name, found))
 		}
 	}
-	if len(missing) == 0 {
+	d.stopIfFatal(errors.Join(unadopted...)) // it names them all
+	if err = cmp.Or(unadopted...); len(missing) == 0 {
 		return err
 	}
 	return cmp.Or(err, d.create(ctx, missing))
@@ -73,6 +74,7 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 	var topics []target.NewTopic
 	for _, name := range names {
 		if err = cmp.Or(err, unread[name]); unread[name] == nil {
+			maps.Copy(settings[name], d.ownSettings[name])
 			count := int32(len(d.metadata.Topics[name].Partitions))
 			topics = append(topics, target.NewTopic{Name: name, Partitions: count, Settings: settings[name]})
 		}
@@ -84,7 +86,8 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 			if errs[i] != nil {
 				err = cmp.Or(err, fmt.Errorf("create topic %s on the target: %w", t.Name, errs[i]))
 			} else if has[t.Name].Owner == d.journal.Owner {
-				d.enter(t.Name, has[t.Name], slices.Repeat([]journal.Partition{newPartition()}, int(t.Partitions)))
+				d.enter(t.Name, has[t.Name], make([]journal.Partition, t.Partitions))
+				delete(d.ownSettings, t.Name)
 				changed = true
 			}
 		}
@@ -95,10 +98,13 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 
 // enter adds a topic to the state. An empty copy of a new one leaves the cut intact for the others.
 func (d *discovery) enter(name string, has target.Topic, parts []journal.Partition) {
-	if d.topics[name] != nil || slices.ContainsFunc(parts, func(p journal.Partition) bool { return p.End > 0 }) {
+	empty := !slices.ContainsFunc(parts, func(p journal.Partition) bool { return p.End > 0 })
+	if d.topics[name] != nil || !empty {
 		d.voidCut("it does not cover topic " + name)
 	}
-	d.addTopic(journal.Topic{Name: name, SourceID: d.metadata.Topics[name].ID, TargetID: has.ID, Partitions: parts})
+	d.addTopic(journal.Topic{
+		Name: name, SourceID: d.metadata.Topics[name].ID, TargetID: has.ID, Partitions: parts, New: empty,
+	})
 	d.Log.Info("copying a topic", "topic", name, "partitions", len(parts))
 }
 
@@ -121,7 +127,9 @@ func (d *discovery) adopt(ctx context.Context, name string, has target.Topic) er
 		}
 	}
 	if err == nil {
-		parts, err = d.compare(ctx, name, has)
+		if parts, err = d.compare(ctx, name, has); errors.Is(err, errRejected) {
+			err = fmt.Errorf("%w%s", err, d.adviseDiscard(name))
+		}
 		if misconfigured(err) && d.Adopt {
 			err = cmp.Or(d.journal.Target.Release(ctx, []string{name})[0], err)
 		}
@@ -152,7 +160,7 @@ func (d *discovery) compare(ctx context.Context, name string, has target.Topic) 
 	}
 	ends := d.journal.Target.Ends(ctx, at)
 	open, errs := d.Target.OpenTransactions(ctx, at)
-	parts := slices.Repeat([]journal.Partition{newPartition()}, len(at))
+	parts := make([]journal.Partition, len(at))
 	for i, end := range ends {
 		switch err = standby.About(at[i], cmp.Or(end.Err, errs[i])); {
 		case err != nil, end.End == 0:
@@ -173,7 +181,7 @@ func (d *discovery) compare(ctx context.Context, name string, has target.Topic) 
 func (d *discovery) compareEnd(
 	ctx context.Context, f *source.Fetcher, at target.Partition, end int64,
 ) (journal.Partition, error) {
-	p := newPartition()
+	var p journal.Partition
 	has := d.Target.Bounds(ctx, []target.Partition{at})[0]
 	p.End, p.Stored, p.Floor = end, end, has.Start
 	last, err := d.lastBatch(ctx, at, end)
@@ -194,7 +202,7 @@ func (d *discovery) compareEnd(
 			return p, b.Err
 		}
 	case compared:
-		p.Last, p.Fresh = last, min(p.Fresh, last.MaxTime())
+		p.Last, p.Fresh = last, min(time.Now().UnixMilli(), last.MaxTime())
 		return p, nil
 	}
 	return p, rejection(at.Topic, "and cannot be adopted: one side has deleted the last batch of "+id.String())

@@ -49,7 +49,7 @@ func (a *advancer) advance(ctx context.Context) error {
 		}
 	})
 	if noted {
-		a.unprepared = a.noteQueues(ctx)
+		a.unprepared = cmp.Or(a.noteQueues(ctx), a.checkGroups(ctx))
 	}
 	if !arrived {
 		return nil // a newer cut would replace one that a promotion can complete by one that it perhaps cannot
@@ -61,6 +61,9 @@ func (a *advancer) advance(ctx context.Context) error {
 	}
 	if c := a.next(); c != nil {
 		defer a.fed.raise()
+		if a.unprepared = a.checkGroups(ctx); a.unprepared != nil {
+			return a.unprepared
+		}
 		queues, whole, err := a.prepareQueues(ctx, c)
 		if a.unprepared = err; whole {
 			return cmp.Or(a.save(ctx, func() bool { return a.record(c, queues) }), a.unsettled)
@@ -93,7 +96,7 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	parts := map[cut.Partition]*partition{}
 	for p := range a.followed() {
 		end, ok := c.Ends[p.id()]
-		if !ok || end < p.Limit || end > p.Stored {
+		if !ok || end < p.Limit || end > p.Stored || !p.topic.fed() || a.undecided(p) {
 			return false
 		}
 		parts[p.id()] = p
@@ -103,7 +106,14 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	}
 	recorded := &journal.Cut{Time: c.Time.UTC(), After: a.rounds.begun[i].after}
 	for id, p := range parts {
+		if start := c.Starts[id]; start > max(p.Start, p.Floor) && !p.topic.New {
+			a.Log.Info("the source has deleted records, and the copy follows", "partition", id.String(),
+				"range", standby.Range(max(p.Start, p.Floor), start))
+		}
 		p.Limit, p.Start, p.Commit = c.Ends[id], c.Starts[id], nil
+	}
+	for _, p := range parts {
+		p.topic.New = false
 	}
 	for n, t := range slices.Concat(c.Commit, c.Open) {
 		commit := n < len(c.Commit)
@@ -120,7 +130,7 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	}
 	a.state.Cut, a.state.Offsets, a.rounds.begun = recorded, a.offsetsOf(c), a.rounds.begun[i+1:]
 	a.setQueues(queues, func(id cut.Partition) bool { return parts[id] == nil })
-	a.state.Uncovered = nil
+	a.state.Uncovered, a.state.Damage = nil, ""
 	a.state.Progress.Cuts++
 	return true
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/source"
@@ -23,6 +24,7 @@ const policyTicks = 10
 type discovery struct {
 	*run
 	began, policyCopied time.Time
+	ownSettings         map[string]policy.Settings // what the operator had set on the copies that are made anew
 }
 
 func (d *discovery) discover(ctx context.Context) error {
@@ -52,7 +54,7 @@ func (d *discovery) discover(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(d.topics)) {
 		err = cmp.Or(err, d.review(ctx, d.topics[name], has[name]))
 	}
-	return cmp.Or(d.admit(ctx, has), d.copyPolicy(ctx), err, d.measure(ctx))
+	return cmp.Or(d.admit(ctx, has), d.copyPolicy(ctx), err, d.measure(ctx), d.checkTransactions(ctx))
 }
 
 // followInternal adds the feeds of the internal topics, which Kafka creates on first use.
@@ -68,7 +70,7 @@ func (d *discovery) followInternal() {
 func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) error {
 	now, exists := d.metadata.Topics[t.Name]
 	same := exists && now.ID == t.SourceID
-	var ask, grow bool
+	var ask, grow, anew bool
 	d.locked(func() {
 		switch {
 		case len(t.parts) == 0:
@@ -83,9 +85,12 @@ func (d *discovery) review(ctx context.Context, t *topic, has target.Topic) erro
 		case t.Deleted && exists:
 			d.fail(t, "it was deleted and created again on the source")
 		case t.followed():
-			ask, grow = !same, same && len(now.Partitions) > len(t.parts)
+			ask, grow, anew = !same, same && len(now.Partitions) > len(t.parts), same && t.mixed != nil
 		}
 	})
+	if anew {
+		return d.copyAnew(ctx, t, has)
+	}
 	if grow {
 		return d.grow(ctx, t, has, int32(len(now.Partitions)))
 	}
@@ -116,7 +121,7 @@ func (d *discovery) grow(ctx context.Context, t *topic, has target.Topic, total 
 	}
 	return d.save(ctx, func() bool {
 		for len(t.parts) < int(total) {
-			t.addPartition(newPartition())
+			t.addPartition(journal.Partition{})
 		}
 		return true
 	})
@@ -148,6 +153,9 @@ func (d *discovery) copyPolicy(ctx context.Context) error {
 				d.fail(t, failed.Error())
 			}
 			if err = cmp.Or(err, failed); failed == nil && (aclErr == nil || t.settings != nil) {
+				for _, change := range want[name].KeepsLess(t.settings) {
+					d.Log.Warn("the source keeps less of a topic, and the copy follows", "topic", name, "setting", change)
+				}
 				t.settings = want[name]
 				d.finder.SetDeduplicated(name, t.settings.Deduplicated() && !t.settings.Compacted())
 			}
@@ -198,7 +206,9 @@ func (d *discovery) measure(ctx context.Context) error {
 	err = d.save(ctx, func() bool { return d.noteBounds(parts, bounds) })
 	d.locked(func() {
 		for _, p := range parts {
-			p.measured = true
+			if !p.measured {
+				p.measured, p.firstEnd = true, bounds[p.id()].End
+			}
 		}
 	})
 	return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
 )
@@ -29,7 +30,9 @@ func (r *run) borrow(wanted func(*partition) bool) (parts []*partition, copies [
 func (r *run) drain(ctx context.Context) error { return r.replay(ctx, false) }
 
 // mend does what may have to wait for a partition of the target that is unavailable.
-func (r *run) mend(ctx context.Context) error { return cmp.Or(r.open(ctx), r.replay(ctx, true)) }
+func (r *run) mend(ctx context.Context) error {
+	return cmp.Or(r.open(ctx), r.replay(ctx, true), r.keepHeld(ctx))
+}
 
 // replay moves the held batches of the partitions whose last append failed, or one page of those of the others.
 func (r *run) replay(ctx context.Context, stalled bool) error {
@@ -46,12 +49,19 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 	for i, p := range parts {
 		c := copies[i]
 		p.busy, p.End, p.From, p.Waiting = false, c.End, c.From, c.Waiting && c.Limit == p.savedLimit
-		if unread == nil {
+		if p.PassedLost = c.PassedLost; unread == nil {
 			p.Err = c.Err
 		}
 		if errors.Is(c.Err, target.ErrMoved) || errors.Is(c.Err, target.ErrRejected) {
 			r.fail(p.topic, c.Err.Error())
 			p.Stored = p.End
+		}
+		if errors.Is(c.Err, journal.ErrDamaged) && p.topic.followed() {
+			r.stop(c.Err)
+		} else if errors.Is(c.Err, journal.ErrDamaged) {
+			r.Log.Error("held batches of a topic that is no longer followed are lost", "partition", p.id().String(),
+				"range", standby.Range(p.End, p.Stored), "reason", c.Err)
+			p.Stored, p.Err = p.End, nil
 		}
 		if err = cmp.Or(err, p.Err); unread == nil && p.Err == nil {
 			r.held.raise()

@@ -21,8 +21,12 @@ const (
 	internalDoublings = 7
 )
 
-var errCompacted = errors.New("was compacted while the mirror was more than delete.retention.ms behind, " +
-	"so a tombstone or a marker may be missing")
+var (
+	errCompacted = errors.New("was compacted while the mirror was more than delete.retention.ms behind, " +
+		"so a tombstone or a marker may be missing")
+	errMixed = errors.New("may have another leader than when its copy began, and that replica may have compacted " +
+		"away a tombstone or a marker that the copied records need")
+)
 
 // feed is the reading of one partition of the source.
 type feed struct {
@@ -48,6 +52,9 @@ type feed struct {
 	last     batch.View // the header of the last batch whose leader epoch is known
 	unsaved  batch.View // the header of the target's last batch, if that is a later one
 
+	replica          source.Leader // the one that is being read, once begun
+	begun            bool
+	origin           journal.Origin
 	fresh            int64 // as in journal.Partition
 	markEnd, markSet int64 // an end of the source and its time, which becomes fresh when next reaches it
 }
@@ -67,7 +74,8 @@ type delivery struct {
 	skipTo  int64 // where the batches begin if the log start had passed the feed, or else 0
 	skipped int64
 	header  batch.View
-	asOf    int64 // the feed's fresh
+	asOf    int64          // the feed's fresh
+	since   journal.Origin // the feed's origin
 }
 
 // verify checks that a leader continues what was read.
@@ -110,9 +118,14 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 		d.chunks, d.skipTo = append(d.chunks, gap), base
 	}
 	if base > f.next || f.last == nil && f.unsaved == nil {
-		f.fresh = asked.UnixMilli() // there is no earlier record that a tombstone or a marker could be meant for
+		// There is no earlier record that a tombstone or a marker could be meant for.
+		f.origin = journal.Origin{Node: f.replica.Node, Epoch: f.replica.Epoch, Time: asked.UnixMilli()}
 	} else if f.missedTombstones(got, now) {
-		return d, fmt.Errorf("source partition %s %w", f.id, errCompacted)
+		why := errCompacted
+		if (f.fresh == 0 || f.origin.Time > 0) && !f.atOrigin() {
+			why = errMixed
+		}
+		return d, fmt.Errorf("source partition %s %w", f.id, why)
 	}
 	if got.Last != nil && f.part != nil {
 		batches, err := fillHoles(base, got.Batches)
@@ -127,18 +140,42 @@ func (f *feed) accept(got source.Fetched, asked time.Time) (delivery, error) {
 	f.next = got.Next
 	f.end = max(f.end, got.End)
 	f.noteEnd(f.end, asked.UnixMilli())
-	d.header, d.asOf = f.last, f.fresh
+	if f.fresh >= f.origin.Time {
+		f.origin = journal.Origin{}
+	}
+	d.header, d.asOf, d.since = f.last, f.fresh, f.origin
 	return d, nil
 }
 
-// missedTombstones applies M10. All that the feed has not read was written after fresh, and compaction keeps a
+// moveTo notes the replica that is read next. The last one may have been deposed and gone on showing its old end, so
+// its word counts only up to a time when the leaders were confirmed.
+func (f *feed) moveTo(replica source.Leader, confirmed time.Time) {
+	if f.begun && replica != f.replica {
+		f.fresh, f.markSet = min(f.fresh, confirmed.UnixMilli()), min(f.markSet, confirmed.UnixMilli())
+	}
+	f.replica, f.begun = replica, true
+}
+
+func (f *feed) atOrigin() bool {
+	return f.origin.Time > 0 && f.replica == source.Leader{Node: f.origin.Node, Epoch: f.origin.Epoch}
+}
+
+// missedTombstones applies M10. All that the feed has not read was written after fresh, and every replica keeps a
 // tombstone or a marker for delete.retention.ms.
+//
+// A first copy has no such time. But a replica starts that period only when it removes the records that the tombstone
+// or marker is meant for, so what it showed at the origin stays explained for as long. That says nothing of another
+// replica, which compacts at its own times and may have dropped both long ago.
 func (f *feed) missedTombstones(got source.Fetched, now int64) bool {
 	retention, compacted := internalRetention<<min(f.rereads, internalDoublings), true
 	if f.part != nil {
 		retention, compacted = f.settings.DeleteRetention(), f.settings.Compacted()
 	}
-	return (got.Gaps || got.Thinned && compacted) && now-f.fresh > retention.Milliseconds()
+	since := f.fresh
+	if f.atOrigin() {
+		since = max(since, f.origin.Time)
+	}
+	return (got.Gaps || got.Thinned && compacted) && (since == 0 || now-since > retention.Milliseconds())
 }
 
 func (f *feed) noteEnd(end, at int64) {

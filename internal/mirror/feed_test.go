@@ -92,6 +92,43 @@ func TestCompactionFailsOnlyALateFeed(t *testing.T) {
 	}
 }
 
+func TestFirstCopyTrustsOnlyItsReplica(t *testing.T) {
+	first := source.Leader{Node: 1, Epoch: 4}
+	for name, c := range map[string]struct {
+		end     int64 // that the first response shows, which has the offsets 0 and 1
+		replica source.Leader
+		want    error
+	}{
+		"the same leader":          {22, first, nil},
+		"another node":             {22, source.Leader{Node: 2, Epoch: 5}, errMixed},
+		"a node that led again":    {22, source.Leader{Node: 1, Epoch: 6}, errMixed},
+		"after it reached the end": {2, source.Leader{Node: 2, Epoch: 5}, nil},
+	} {
+		f := feed{part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"}, replica: first}
+		_, err := f.accept(response(0, c.end, 0), time.Now())
+		if f.replica = c.replica; err == nil {
+			_, err = f.accept(response(2, 22, 20), time.Now())
+		}
+		if !errors.Is(err, c.want) {
+			t.Errorf("M10: %s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestDeposedLeaderProvesNoEnd(t *testing.T) {
+	for age, want := range map[time.Duration]error{time.Second: nil, 48 * time.Hour: errCompacted} {
+		f := feed{part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"}}
+		f.moveTo(source.Leader{Node: 1}, time.Now())
+		_, err := f.accept(response(0, 2, 0), time.Now())
+		if f.moveTo(source.Leader{Node: 2}, time.Now().Add(-age)); err == nil {
+			_, err = f.accept(response(2, 22, 20), time.Now())
+		}
+		if !errors.Is(err, want) {
+			t.Errorf("M10: with a cut that is %s old: %v, want %v", age, err, want)
+		}
+	}
+}
+
 func TestTimeLeft(t *testing.T) {
 	var m meter
 	for second, c := range []struct {

@@ -41,7 +41,7 @@ type lane struct {
 // laneOf returns the lane that should read a feed, if any. It needs mu.
 func (r *run) laneOf(f *feed) (laneID, bool) {
 	id := laneID{r.metadata.Leader(f.id).Node, f.slot}
-	if p := f.part; p != nil && (!p.topic.followed() || r.metadata.Topics[f.id.Topic].ID != p.topic.SourceID) {
+	if p := f.part; p != nil && (!p.topic.fed() || r.metadata.Topics[f.id.Topic].ID != p.topic.SourceID) {
 		return id, false
 	}
 	return id, id.node >= 0
@@ -170,13 +170,21 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 	for i, f := range feeds {
 		ids[i] = f.id
 	}
+	confirmed := time.Now()
+	l.locked(func() {
+		if l.state.Cut != nil {
+			confirmed = l.state.Cut.Time
+		}
+	})
 	bounds, began := l.Source.Bounds(ctx, md, ids), time.Now()
 	for _, f := range feeds {
 		b, topicID := bounds[f.id], md.Topics[f.id.Topic].ID
+		f.moveTo(md.Replica(f.id), confirmed)
 		switch f.start, f.end = b.Start, b.End; {
 		case b.Err != nil:
 		case f.part == nil && (f.lost || f.start > f.next || f.topicID != topicID):
-			f.lost, f.topicID, f.next, f.last, f.markEnd = false, topicID, b.Start, nil, 0
+			f.lost, f.topicID, f.next, f.last = false, topicID, b.Start, nil
+			f.fresh, f.markEnd, f.markSet = 0, 0, 0
 			l.finder.Track(f.id, b.Start)
 		default:
 			b.Err = f.verify(ctx, l.fetcher, md)
@@ -210,7 +218,12 @@ func (l *lane) suspend(f *feed, err error) {
 		return
 	}
 	f.err, f.retryAt = err, time.Now().Add(l.tick/5)
-	if errors.Is(err, source.ErrDiverged) || errors.Is(err, errCompacted) {
+	switch {
+	case errors.Is(err, errMixed):
+		if f.lost = true; f.part != nil {
+			f.part.topic.mixed = err
+		}
+	case errors.Is(err, source.ErrDiverged), errors.Is(err, errCompacted):
 		if f.lost, f.rereads = true, f.rereads+1; f.part != nil {
 			l.fail(f.part.topic, err.Error())
 		}

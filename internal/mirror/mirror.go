@@ -1,5 +1,5 @@
 // Package mirror copies topics, offset for offset, from Apache Kafka or sekali, so that the target can take over with
-// every transaction whole or absent. The rules M1 to M14 are in docs/INVARIANTS.md.
+// every transaction whole or absent. The rules M1 to M17 are in docs/INVARIANTS.md.
 //
 // The target never truncates, and an open transaction can always be aborted. So only a commit marker is final, and each
 // partition has a limit below which those may enter it. Batches go straight to their partition up to the first commit
@@ -26,6 +26,8 @@ import (
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/policy"
+	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/source"
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/target"
@@ -50,6 +52,7 @@ type Options struct {
 	Adopt         bool // continue topics that the target has, if the source continues them
 	Loose         bool // make no cuts, and read no internal topic
 
+	Flags  string // those that name the two clusters in an advised command, each after a space
 	Log    *slog.Logger
 	Report func(status.Status) // called with each state that is saved; it must not block
 }
@@ -57,12 +60,14 @@ type Options struct {
 // Run follows the source until ctx ends, and outlasts failures of both sides. It returns nil after a takeover.
 func Run(ctx context.Context, o Options) error {
 	o.Interval, o.Log = cmp.Or(o.Interval, time.Second), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	r := &run{
-		Options: o, tick: min(o.Interval, time.Second), topics: map[string]*topic{}, feeds: map[cut.Partition]*feed{},
-		lanes: map[laneID]bool{}, slots: map[int32]int{}, troubles: troubles{log: o.Log},
-		fed: newSignal(), held: newSignal(), unopened: newSignal(), again: newSignal(), outdated: newSignal(),
-	}
+	r := newRun(o)
 	err := r.follow(ctx)
+	for errors.Is(err, journal.ErrDamaged) && retry.Sleep(ctx, r.tick) {
+		o.Log.Warn("the held batches are fetched again", "reason", err)
+		r = newRun(o)
+		r.heldLost = true
+		err = r.follow(ctx)
+	}
 	if errors.Is(err, target.ErrFenced) || errors.Is(err, journal.ErrNoMirror) {
 		err = r.awaitSuccessor(ctx)
 	}
@@ -74,10 +79,19 @@ func Run(ctx context.Context, o Options) error {
 	return cmp.Or(ctx.Err(), err)
 }
 
+func newRun(o Options) *run {
+	return &run{
+		Options: o, tick: min(o.Interval, time.Second), topics: map[string]*topic{}, feeds: map[cut.Partition]*feed{},
+		lanes: map[laneID]bool{}, slots: map[int32]int{}, troubles: troubles{log: o.Log},
+		fed: newSignal(), held: newSignal(), unopened: newSignal(), again: newSignal(), outdated: newSignal(),
+	}
+}
+
 // run is one generation of a mirror.
 type run struct {
 	Options
 	tick     time.Duration // the pace of everything but rounds
+	heldLost bool          // the last generation could not read all held batches
 	filter   journal.Filter
 	finder   *cut.Finder
 	stop     context.CancelCauseFunc
@@ -112,7 +126,7 @@ func (r *run) follow(ctx context.Context) error {
 	if err := r.start(ctx); err != nil {
 		return err
 	}
-	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r}).discover)
+	r.loop(ctx, taskDiscover, r.tick, r.outdated, (&discovery{run: r, ownSettings: map[string]policy.Settings{}}).discover)
 	r.loop(ctx, taskRound, r.Interval, r.again, (&rounder{run: r}).round)
 	r.loop(ctx, taskAdvance, r.tick, r.fed, (&advancer{run: r, copiedQueues: map[string]copiedQueue{}}).advance)
 	r.loop(ctx, taskDrain, r.tick, r.held, r.drain)

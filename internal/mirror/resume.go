@@ -133,7 +133,8 @@ func (r *run) resume(p *partition, end int64, last batch.View) {
 	p.open, p.End, p.Stored = true, end, max(p.Stored, end)
 	if p.topic.followed() {
 		r.feeds[p.id()] = &feed{
-			id: p.id(), part: p, slot: r.nextSlot(p.id()), next: p.Stored, last: p.Last, unsaved: last, fresh: p.Fresh,
+			id: p.id(), part: p, slot: r.nextSlot(p.id()), next: p.Stored, last: p.Last, unsaved: last,
+			fresh: p.Fresh, origin: p.Origin,
 		}
 	}
 }

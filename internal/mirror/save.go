@@ -62,8 +62,6 @@ func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 		for _, p := range t.parts {
 			if p.Lag = 0; t.followed() {
 				p.Lag = max(p.sourceEnd-max(p.Stored, p.sourceStart), 0)
-			} else if p.Waiting {
-				p.Stored = p.End // no cut will cover the rest, and it would keep the journal from being shortened
 			}
 			saved.Partitions, limits[p], lag = append(saved.Partitions, p.Partition), p.Limit, lag+p.Lag
 		}

@@ -99,6 +99,11 @@ func (r *run) preflight(ctx context.Context) error {
 	if r.metadata.Hidden != nil && !r.Loose {
 		return fmt.Errorf("%w; --loose works without that, but does not keep transactions whole", r.metadata.Hidden)
 	}
+	if !r.Loose {
+		if err := cmp.Or(r.checkGroups(ctx), r.Source.CheckTransactions(ctx, r.metadata)); err != nil {
+			return err
+		}
+	}
 	if err = r.Source.CheckNamed(ctx, r.Topics); s.Progress.Cuts == 0 {
 		err = errors.Join(err, r.checkConflicts(ctx, topics))
 	}
@@ -175,6 +180,12 @@ func (r *run) restore(s *journal.State) error {
 		if r.filter.Topic(name) && !old.Topic(name) {
 			r.voidCut("--topics now matches " + name)
 		}
+	}
+	if r.heldLost {
+		r.forgetHeld()
+	}
+	if s.Damage != "" {
+		r.Log.Warn("until the next cut, a promotion needs --accept-torn", "reason", s.Damage)
 	}
 	if oldScope.Loose != r.Loose {
 		r.voidCut("--loose has changed")

@@ -50,6 +50,9 @@ func (r *run) route(deliveries []delivery) (straight []piece, appends []target.A
 	defer r.mu.Unlock()
 	for _, d := range deliveries {
 		p, chunks := d.part, d.chunks
+		if p != nil { // before a state can count the batches as stored
+			p.Transactional = stillTransactional(p.Transactional && d.skipTo == 0, d.fetched.Batches)
+		}
 		if len(chunks) == 2 && !chunks[0].Gap {
 			all := slices.Concat(chunks[0].Batches, chunks[1].Batches)
 			chunks = []journal.Chunk{{Base: chunks[0].Base, Next: chunks[1].Next, Batches: all}}
@@ -104,6 +107,9 @@ func (r *run) hold(ctx context.Context, pieces []piece) error {
 func (r *run) noteStored(d delivery) {
 	if p, progress := d.part, &r.state.Progress; p != nil {
 		p.Fresh, p.sourceEnd = max(p.Fresh, d.asOf), max(p.sourceEnd, d.fetched.End)
+		if d.asOf > 0 || d.since.Time > 0 { // an empty delivery has neither
+			p.Origin = d.since
+		}
 		if d.fetched.Last != nil {
 			p.Last = d.header
 			progress.Offsets += d.fetched.Next - d.chunks[len(d.chunks)-1].Base

@@ -3,10 +3,10 @@ package mirror
 import (
 	"iter"
 	"slices"
-	"time"
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/owner"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
@@ -20,10 +20,14 @@ type topic struct {
 	parts         []*partition
 	settings      policy.Settings // nil until they and the ACLs are copied, which must precede the records (M13)
 	removed       bool            // the target no longer has the copy
+	mixed         error           // why the copy cannot go on at the present leader
 	rejected      journal.ID      // the target's topic that this run found in the way
 }
 
 func (t *topic) followed() bool { return t.Followed() && !t.removed }
+
+// fed reports whether the lanes should read the topic.
+func (t *topic) fed() bool { return t.followed() && t.mixed == nil }
 
 // partition is a partition of the mirror. While End equals Stored, only its lane appends to it. Otherwise the lane
 // writes to the journal, and drain or mend appends.
@@ -38,6 +42,7 @@ type partition struct {
 	measured   bool  // the bounds and the floor of message ids have been read on the source
 
 	sourceStart, sourceEnd int64
+	firstEnd               int64 // sourceEnd when this run first measured it
 }
 
 func (p *partition) id() cut.Partition {
@@ -85,9 +90,15 @@ func (r *run) fail(t *topic, why string) {
 	if t.Failed != "" || t.removed {
 		return
 	}
-	t.Failed, t.Deleted = why+"; delete the topic on the target to copy it anew", false
+	t.Failed, t.Deleted = why+r.adviseDiscard(t.Name), false
 	r.finder.Fail(t.Name)
 	r.Log.Error("a topic has failed", "topic", t.Name, "reason", t.Failed)
+}
+
+// adviseDiscard ends a message about a topic that must be copied anew. The source may lack some of its records, so the
+// advice is never to delete it.
+func (r *run) adviseDiscard(topic string) string {
+	return "; to see what copying it anew would delete and keep, run: " + owner.DiscardCommand(topic, r.Flags)
 }
 
 // voidCut gives up the cut, and the rounds that have begun, because they do not hold for all topics any more.
@@ -106,9 +117,14 @@ func (r *run) voidCut(why string) {
 // remove forgets a topic that the target no longer has. That takes several calls if appends are under way, since they
 // must not reach a new topic of the same name.
 func (r *run) remove(t *topic) {
-	if !t.Deleted {
+	switch {
+	case t.Deleted:
+	case !t.New:
 		r.voidCut("topic " + t.Name + " was deleted on the target")
+	case r.state.Cut != nil && !slices.Contains(r.state.Uncovered, t.Name): // the cut holds for the others
+		r.state.Uncovered = append(slices.Clip(r.state.Uncovered), t.Name)
 	}
+	r.rounds.begun = nil // their cuts may lack the topic
 	t.removed = true
 	r.finder.Forget(t.Name)
 	for _, p := range t.parts {
@@ -125,5 +141,3 @@ func (r *run) remove(t *topic) {
 		return q.Topic == t.Name
 	})
 }
-
-func newPartition() journal.Partition { return journal.Partition{Fresh: time.Now().UnixMilli()} }

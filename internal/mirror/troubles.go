@@ -63,13 +63,14 @@ func misconfigured(err error) bool {
 	_, denied := errors.AsType[*source.RightError](err)
 	return denied || errors.Is(err, policy.ErrDenied) || errors.Is(err, policy.ErrNoAuthorizer) ||
 		errors.Is(err, errRejected) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
-		errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, policy.ErrMirrored)
+		errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, policy.ErrMirrored) ||
+		errors.Is(err, source.ErrOmitted)
 }
 
 // stopIfFatal ends a run that cannot go on. A mirror that has never worked also ends if it is misconfigured, since
 // somebody is setting it up. Later, that is reported, and the other topics go on.
 func (r *run) stopIfFatal(err error) {
-	fatal := errors.Is(err, journal.ErrFormat) || errors.Is(err, errOtherCluster)
+	fatal := errors.Is(err, journal.ErrFormat) || errors.Is(err, journal.ErrDamaged) || errors.Is(err, errOtherCluster)
 	if misconfigured(err) {
 		r.locked(func() { fatal = fatal || r.state.Progress.Cuts == 0 })
 	}

@@ -1,7 +1,9 @@
 package adminapi
 
 import (
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -32,6 +34,46 @@ func checkNewOwner(set map[string]string, sender string) *api.Refused {
 		return api.Refuse(kerr.PolicyViolation, "Only sekali mirror sets "+owner.Setting+".")
 	}
 	return nil
+}
+
+// checkDeletion lets a mirror delete only its own topics (M2), and nobody a journal whose copies depend on it.
+func checkDeletion(c *store.Catalog, id store.TopicID, sender string) *api.Refused {
+	t := c.ByID[id]
+	switch {
+	case t == nil:
+		return nil
+	case sender != "" && t.Config.Mirror != sender:
+		return api.RefuseErr(plog.ErrMirrorFenced)
+	}
+	mirror, _ := owner.Parse(t.Config.Mirror)
+	if mirror.Name == "" || t.Name != owner.JournalPrefix+mirror.Name {
+		return nil
+	}
+	var copies []string
+	for name, other := range c.ByName {
+		if by, _ := owner.Parse(other.Config.Mirror); by.Name == mirror.Name && other.ID != id {
+			copies = append(copies, name)
+		}
+	}
+	if len(copies) == 0 {
+		return nil
+	}
+	return api.Refuse(kerr.PolicyViolation, fmt.Sprintf("Without this journal, %s and any other copy of the mirror "+
+		"(%d in all) would lose their cut and stay read-only. It can go after a takeover, or with the copies. "+
+		"To see them, run: sekali mirror status %s", slices.Min(copies), len(copies), mirror.Name))
+}
+
+// journalsLast lets one request delete a journal and its copies.
+func journalsLast(c *store.Catalog, asked []kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsRequestTopic {
+	var others, journals []kmsg.DeleteTopicsRequestTopic
+	for _, t := range asked {
+		if found := findTopic(c, t); found != nil && owner.IsJournal(found.Name, found.Config.Mirror) {
+			journals = append(journals, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	return append(others, journals...)
 }
 
 // author is who changes a topic's settings. The zero value is an ordinary client.

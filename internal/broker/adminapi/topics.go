@@ -258,7 +258,7 @@ func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
 			targets[found.ID]++
 		}
 	}
-	for _, t := range asked {
+	for _, t := range journalsLast(catalog, asked) {
 		out := kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		var no *api.Refused
 		switch {
@@ -324,6 +324,9 @@ func (s *Handlers) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTo
 	case found.Internal:
 		return found, api.Refuse(kerr.InvalidRequest, "Topic "+found.Name+" is internal and cannot be deleted.")
 	}
+	if no := checkDeletion(s.store.Catalog(), found.ID, r.Mirror); no != nil {
+		return found, no
+	}
 	if no := r.Mutate(len(found.Partitions)); no != nil {
 		return found, no
 	}
@@ -337,6 +340,7 @@ func (s *Handlers) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTo
 		s.complaints.Warn("topic was not deleted", "topic", found.Name, "err", err)
 		return found, api.RefuseErr(err)
 	}
+	s.log.Info("topic deleted", "topic", found.Name, "id", found.ID, "partitions", len(found.Partitions))
 	return found, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
 	"sekali/internal/fronttag"
 	"sekali/internal/mirror/owner"
 	"sekali/store"
@@ -30,8 +31,9 @@ type Handlers struct {
 	commits sync.Mutex
 }
 
-// New returns the handlers of a node.
+// New returns the handlers of a node, and makes it report the topics that mirrors have left behind.
 func New(n *api.Node, g *guard.Guard) *Handlers {
+	n.Core.Watchers.Add(func() []status.Finding { return findings(n.Store.Catalog()) })
 	return &Handlers{node: n, guard: g, holds: holds{node: n}}
 }
 
@@ -112,7 +114,7 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 	if no := s.catchUp(); no != nil {
 		return reject(r, no)
 	}
-	if req, ok := r.Msg.(*kmsg.OffsetCommitRequest); ok || r.Msg.Key() == kmsg.AlterShareGroupOffsets.Int16() {
+	if req, ok := r.Msg.(*kmsg.OffsetCommitRequest); ok || movesQueue(r.Msg) {
 		s.commits.Lock()
 		defer s.commits.Unlock()
 		if ok && deletesOffsets(req) {
@@ -127,6 +129,11 @@ func (s *Handlers) change(r *api.Request, text string, next api.Handler) kmsg.Re
 	return next(r)
 }
 
+func movesQueue(req kmsg.Request) bool {
+	key := kmsg.Key(req.Key())
+	return key == kmsg.AlterShareGroupOffsets || key == kmsg.DeleteShareGroupOffsets
+}
+
 // checkGeneration compares the sender with the owner of its journal. Without a journal, which may have been deleted
 // after a takeover, it admits only the requests that also compare the owner of each topic.
 func (s *Handlers) checkGeneration(r *api.Request, sender owner.Owner) *api.Refused {
@@ -138,7 +145,8 @@ func (s *Handlers) checkGeneration(r *api.Request, sender owner.Owner) *api.Refu
 		return nil
 	}
 	switch r.Msg.(type) {
-	case *kmsg.OffsetCommitRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:
+	case *kmsg.OffsetCommitRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest,
+		*kmsg.CreateACLsRequest, *kmsg.DeleteACLsRequest:
 		return api.Refuse(kerr.ProducerFenced, "the mirror has no journal")
 	}
 	return nil

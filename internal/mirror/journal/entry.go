@@ -24,6 +24,9 @@ const (
 	chunkKeyLen = stateKeyLen + 20
 )
 
+// ErrDamaged means that held batches were in an entry that is lost.
+var ErrDamaged = retry.Final(errors.New("the mirror's journal is damaged"))
+
 // ErrFormat means that the journal has an entry that this release cannot read.
 var ErrFormat = retry.Final(errors.New("the mirror's journal is damaged, or was written by a newer release"))
 
@@ -42,6 +45,7 @@ type Chunk struct {
 type Entry struct {
 	Offset, Next int64
 	Chunks       []Chunk // none in a state
+	Lost         bool    // it is damaged, or was given up by a repair
 
 	stateAt  int64 // the offset of the latest state, which may be this entry
 	position int64 // the size of all entries that were ever written before it
@@ -64,8 +68,12 @@ func (e *Entry) encodeState(s *State) error {
 	if err != nil {
 		return err
 	}
+	notes, err := s.encodeNotes()
+	if err != nil {
+		return err
+	}
 	b := batch.Builder{BaseTime: time.Now().UnixMilli()}
-	b.Add(batch.Record{Key: e.key(kindState), Value: value})
+	b.Add(batch.Record{Key: e.key(kindState), Value: value, Headers: []batch.Header{{Key: notesHeader, Value: notes}}})
 	if b.Len() > batch.DecodedMax {
 		return fmt.Errorf("the state of %d topics and %d group offsets exceeds %d bytes; "+
 			"mirror fewer topics, or use --exclude-groups", len(s.Topics), len(s.Offsets), batch.DecodedMax)
@@ -92,13 +100,10 @@ func (e *Entry) encodeChunks() {
 	e.finish(&b, batch.None)
 }
 
-// decode reads an entry, but not the content of a state. The entry shares the memory of v.
+// decode reads a valid batch, but not the content of a state. The entry shares the memory of v.
 func decode(v batch.View) (Entry, error) {
 	e := Entry{Offset: v.BaseOffset(), Next: v.LastOffset() + 1, stateAt: -1, raw: v}
-	_, err := v.Validate(batch.Limits{})
-	if err == nil {
-		err = v.Records(e.decodeRecord)
-	}
+	err := v.Records(e.decodeRecord)
 	if err == nil && (e.stateAt < 0 || e.stateAt > e.Offset || e.Next <= e.Offset) {
 		err = errors.New("it points to no state")
 	}
@@ -150,7 +155,16 @@ func (e *Entry) state() (*State, error) {
 	err := e.raw.Records(func(r batch.Record) error {
 		d := json.NewDecoder(bytes.NewReader(r.Value))
 		d.DisallowUnknownFields()
-		return d.Decode(s)
+		if err := d.Decode(s); err != nil {
+			return err
+		}
+		var notes []byte
+		for _, h := range r.Headers {
+			if h.Key == notesHeader {
+				notes = h.Value
+			}
+		}
+		return s.decodeNotes(notes)
 	})
 	if err == nil {
 		err = s.validate()

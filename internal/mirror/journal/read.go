@@ -12,13 +12,22 @@ import (
 	"sekali/internal/mirror/target"
 )
 
-const pageBytes = 4 << 20
+const (
+	pageBytes   = 4 << 20
+	attemptsMax = 10
+
+	// Damaged begins the text of every risk that comes from damage to the journal.
+	Damaged = "the journal is damaged"
+)
+
+// ErrEnd means that an offset lies at the end of the journal. A new leader may show that end too early.
+var ErrEnd = errors.New("has no entry at offset")
 
 // ErrNoMirror means that the target has no journal of that name.
 var ErrNoMirror = retry.Final(errors.New("the target has no such mirror"))
 
-// errShortened is temporary: a running mirror deletes each state soon after it has written the next.
-var errShortened = errors.New("the mirror's journal was shortened while it was read")
+// ErrShortened is temporary: a running mirror deletes each state soon after it has written the next.
+var ErrShortened = errors.New("the mirror's journal was shortened while it was read")
 
 // Reader reads a journal. Each call makes one attempt.
 type Reader struct {
@@ -40,40 +49,90 @@ func (r *Reader) Exists(topics map[string]target.Topic) error {
 	return nil
 }
 
-// Latest returns the latest state and the end of the journal. An empty journal has the zero state.
-func (r *Reader) Latest(ctx context.Context) (s *State, end int64, err error) {
-	for range 10 {
-		if s, end, err = r.latest(ctx); !errors.Is(err, errShortened) {
-			break
+// Latest returns the latest state that can be read, and the end of the journal. An empty journal has the zero state.
+func (r *Reader) Latest(ctx context.Context) (*State, int64, error) { return r.latest(ctx, false) }
+
+// Complete is Latest, but adds the batches that were held after the state.
+func (r *Reader) Complete(ctx context.Context) (*State, int64, error) { return r.latest(ctx, true) }
+
+func (r *Reader) latest(ctx context.Context, held bool) (*State, int64, error) {
+	for attempt := 1; ; attempt++ {
+		b := r.c.Bounds(ctx, []target.Partition{r.at})[0]
+		if b.Err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", r.at.Topic, b.Err)
+		}
+		found, err := r.stateIn(ctx, b.Start, b.End)
+		if err == nil && held {
+			err = r.addHeld(ctx, found, b.End)
+		}
+		if !errors.Is(err, ErrShortened) || attempt == attemptsMax {
+			return found.State, b.End, err
 		}
 	}
-	return s, end, err
 }
 
-func (r *Reader) latest(ctx context.Context) (*State, int64, error) {
-	b := r.c.Bounds(ctx, []target.Partition{r.at})[0]
-	if b.Err != nil {
-		return nil, 0, fmt.Errorf("%s: %w", r.at.Topic, b.Err)
-	}
-	s, _, err := r.stateBelow(ctx, b.End)
-	return s, b.End, err
+// located is a state and its place.
+type located struct {
+	*State
+	offset   int64 // the end of the journal if there is no state
+	position int64 // behind the last entry that can be read
 }
 
-// stateBelow returns the last state and the last entry below an end.
-func (r *Reader) stateBelow(ctx context.Context, end int64) (*State, Entry, error) {
-	if end == 0 {
-		return new(State), Entry{}, nil
+// stateIn returns the last state that can be read. Each is complete, and the copies are checked against it, so an
+// earlier one serves if the last is lost.
+func (r *Reader) stateIn(ctx context.Context, start, end int64) (found located, _ error) {
+	lost := false
+	for at := end - 1; at >= start; {
+		e, err := r.entry(ctx, at)
+		if err != nil {
+			return found, err
+		}
+		if e.Lost {
+			lost, at = true, e.Offset-1
+			continue
+		}
+		if found.position = max(found.position, e.position+int64(len(e.raw))); e.stateAt != e.Offset {
+			at = e.stateAt
+			continue
+		}
+		found.offset = e.Offset
+		if found.State, err = e.state(); err == nil && lost {
+			found.Damage = fmt.Sprintf("%s, so its state of %s stands in for the last one", Damaged,
+				found.Time.Format("2006-01-02T15:04:05.000Z"))
+		}
+		return found, err
 	}
-	last, err := r.entry(ctx, end-1)
-	e := last
-	if err == nil && e.stateAt != e.Offset {
-		e, err = r.entry(ctx, e.stateAt)
+	if found.State, found.offset = new(State), end; end > 0 {
+		found.Damage = Damaged + ", and no state of it can be read"
 	}
-	if err != nil {
-		return nil, last, err
+	return found, nil
+}
+
+// addHeld notes the batches that were held after a state, up to the first entry that is lost.
+func (r *Reader) addHeld(ctx context.Context, s located, end int64) error {
+	copies := map[ID][]Partition{}
+	for _, t := range s.Topics {
+		if t.Followed() {
+			copies[t.TargetID] = t.Partitions
+		}
 	}
-	s, err := e.state()
-	return s, last, err
+	for at := s.offset + 1; at < end; {
+		entries, err := r.Entries(ctx, at)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if at = e.Next; e.Lost || e.Offset >= end {
+				return nil
+			}
+			for _, c := range e.Chunks {
+				if parts := copies[c.Topic]; int(c.Partition) < len(parts) {
+					parts[c.Partition].Hold(c, e.Offset)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 func (r *Reader) entry(ctx context.Context, offset int64) (Entry, error) {
@@ -92,20 +151,33 @@ func (r *Reader) Entries(ctx context.Context, offset int64) ([]Entry, error) {
 func (r *Reader) read(ctx context.Context, offset int64, size int32) (entries []Entry, _ error) {
 	page, err := r.c.Read(ctx, r.at, offset, size)
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return nil, errShortened
+		return nil, ErrShortened
+	}
+	if errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.CorruptMessage) {
+		if size > 1 {
+			return r.read(ctx, offset, 1) // the damage may lie in a later entry
+		}
+		if r.c.Bounds(ctx, []target.Partition{r.at})[0].Err == nil { // otherwise the whole log is offline
+			return []Entry{{Offset: offset, Next: offset + 1, Lost: true}}, nil
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.at.Topic, err)
 	}
 	for v, rest, short := batch.Next(page.Batches); short == nil; v, rest, short = batch.Next(rest) {
-		e, err := decode(v)
-		if err != nil {
-			return nil, err
+		if _, err := v.Validate(batch.Limits{}); err != nil || v.BaseOffset() > offset || v.LastOffset() < offset {
+			return append(entries, Entry{Offset: offset, Next: offset + 1, Lost: true}), nil
 		}
-		entries = append(entries, e)
+		e := Entry{Offset: v.BaseOffset(), Next: v.LastOffset() + 1, Lost: true}
+		if !v.GivenUp() {
+			if e, err = decode(v); err != nil {
+				return nil, err
+			}
+		}
+		entries, offset = append(entries, e), e.Next
 	}
 	if len(entries) == 0 {
-		return nil, fmt.Errorf("%s has no entry at offset %d", r.at.Topic, offset)
+		return nil, fmt.Errorf("%s %w %d", r.at.Topic, ErrEnd, offset)
 	}
 	return entries, nil
 }

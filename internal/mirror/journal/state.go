@@ -41,6 +41,9 @@ type State struct {
 	Applied   int64     `json:"applied,omitzero"`
 	Progress  Progress  `json:"progress"`
 	Promotion Promotion `json:"promotion,omitzero"`
+
+	// Damage says why a later state may have been lost. It is a note, and lasts until the next cut.
+	Damage string `json:"-"`
 }
 
 // Consistent reports whether the limits of the partitions form a cut in which all transactions are whole.
@@ -122,6 +125,9 @@ type Topic struct {
 	Failed     string      `json:"failed,omitzero"`  // the reason
 	Deleted    bool        `json:"deleted,omitzero"` // on the source
 	Partitions []Partition `json:"partitions,omitempty"`
+
+	// New says that the copy began empty, and that no cut has covered it. It is a note.
+	New bool `json:"-"`
 }
 
 // HasCopy reports whether the mirror owns a topic of this name on the target.
@@ -148,6 +154,8 @@ type Partition struct {
 	Fresh   int64  `json:"fresh,omitzero"`    // when the source had nothing beyond Stored, in Unix milliseconds (M10)
 	IDFloor int64  `json:"id_floor,omitzero"` // the source remembers no message id below it
 	Lag     int64  `json:"lag,omitzero"`      // offsets that remain to be copied
+
+	PartitionNotes `json:"-"`
 }
 
 // Hold notes that the entry at an offset of the journal holds the partition's next batches.
@@ -224,4 +232,6 @@ type Promotion struct {
 	Switch   bool     `json:"switch,omitzero"`    // the source was at rest
 	// OffsetEnds are the ends of the source's __consumer_offsets when a switch found it at rest.
 	OffsetEnds []int64 `json:"offset_ends,omitempty"`
+
+	PromotionNotes `json:"-"`
 }

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ type Writer struct {
 
 	end, stateAt int64
 	position     int64 // of the next entry
-	needed       int64 // the first entry that the latest state needs
+	latestNeeds  int64 // the first entry that the latest state needs
+	needed       int64 // the same for the last two, since the earlier one stands in if the latest is damaged
 
 	start, startPosition int64
 }
@@ -39,16 +41,17 @@ func Take(ctx context.Context, c *target.Client, name string, create bool) (*Wri
 		return nil, nil, err
 	}
 	end := w.Target.Ends(ctx, []target.Partition{w.at})[0]
-	if end.Err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", w.at.Topic, end.Err)
+	b := c.Bounds(ctx, []target.Partition{w.at})[0]
+	if err := cmp.Or(end.Err, b.Err); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", w.at.Topic, err)
 	}
-	s, last, err := w.stateBelow(ctx, end.End)
+	s, err := w.stateIn(ctx, b.Start, end.End)
 	if err != nil {
 		return nil, nil, err
 	}
-	w.end, w.stateAt, w.position = end.End, last.stateAt, last.position+int64(len(last.raw))
+	w.end, w.stateAt, w.position = end.End, s.offset, s.position
 	w.startPosition = w.position - s.Progress.JournalBytes
-	return w, s, w.addHeld(ctx, s)
+	return w, s.State, w.addHeld(ctx, s, w.end)
 }
 
 func (w *Writer) claim(ctx context.Context, create bool) error {
@@ -77,30 +80,6 @@ func (w *Writer) claim(ctx context.Context, create bool) error {
 	return err
 }
 
-func (w *Writer) addHeld(ctx context.Context, s *State) error {
-	copies := map[ID][]Partition{}
-	for _, t := range s.Topics {
-		if t.Followed() {
-			copies[t.TargetID] = t.Partitions
-		}
-	}
-	for at := w.stateAt + 1; at < w.end; {
-		entries, err := w.Entries(ctx, at)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			for _, c := range e.Chunks {
-				if parts := copies[c.Topic]; int(c.Partition) < len(parts) {
-					parts[c.Partition].Hold(c, e.Offset)
-				}
-			}
-			at = e.Next
-		}
-	}
-	return nil
-}
-
 // End returns the offset of the next entry.
 func (w *Writer) End() int64 { return w.end }
 
@@ -114,14 +93,15 @@ func (w *Writer) Save(ctx context.Context, s *State) error {
 	if err := w.append(ctx, &e); err != nil {
 		return err
 	}
-	w.needed = e.Offset
+	needs := e.Offset
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
 			if p.End < p.Stored {
-				w.needed = min(w.needed, p.From)
+				needs = min(needs, p.From)
 			}
 		}
 	}
+	w.needed, w.latestNeeds = min(needs, w.latestNeeds), needs
 	return nil
 }
 
@@ -152,16 +132,16 @@ func (w *Writer) append(ctx context.Context, e *Entry) error {
 	return nil
 }
 
-// Shorten makes one attempt to delete the entries that the latest state does not need.
+// Shorten makes one attempt to delete the entries that the last two states do not need.
 func (w *Writer) Shorten(ctx context.Context) error {
 	if w.needed <= w.start || w.position-w.startPosition < shortenBytes {
 		return nil
 	}
 	first, err := w.entry(ctx, w.needed)
-	if err == nil {
-		err = w.Target.Trim(ctx, []target.Position{{Partition: w.at, Offset: w.needed}})[0]
+	if err != nil || first.Lost {
+		return err
 	}
-	if err == nil {
+	if err = w.Target.Trim(ctx, []target.Position{{Partition: w.at, Offset: w.needed}})[0]; err == nil {
 		w.start, w.startPosition = w.needed, first.position
 	}
 	return err

@@ -13,7 +13,22 @@ const (
 	Setting = "sekali.mirror"
 	// JournalPrefix and a mirror's name make the name of its journal topic.
 	JournalPrefix = "__mirror."
+	// KeptPrefix begins the name of a topic with overridden records.
+	KeptPrefix = JournalPrefix + "kept."
+	// Discarding is the name of the owner that keeps clients from writing a topic while it is discarded.
+	Discarding = "__discard"
 )
+
+// OfKept owns the topics with overridden records.
+var OfKept = Owner{Name: "__kept", Generation: 1}
+
+// DiscardCommand returns the command that shows what would go with a topic. Each of flags follows a space.
+func DiscardCommand(topic, flags string) string {
+	if strings.HasPrefix(topic, "-") {
+		return "sekali mirror discard" + flags + " -- " + topic
+	}
+	return "sekali mirror discard " + topic + flags
+}
 
 // Owner is one generation of a mirror. The zero value stands for an ordinary topic or client.
 type Owner struct {

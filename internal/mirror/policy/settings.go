@@ -18,6 +18,9 @@ const (
 	idMax    = store.IDSettingPrefix + "max.ids"
 
 	segmentBytesMin = 1 << 20
+
+	// foreverMs stands for the delete.retention.ms of -1 that Redpanda describes and the target rejects: 100 years.
+	foreverMs = "3155760000000"
 )
 
 // Settings are the copied settings of one topic, by name. They include the defaults of the source, because those of
@@ -49,11 +52,14 @@ var targetsOwn = []string{
 	"flush.", "remote.", "local.retention.", "sekali.mirror",
 }
 
+func isTargetsOwn(name string) bool {
+	return slices.ContainsFunc(targetsOwn, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
 var copiedSettings = sync.OnceValue(func() map[string]store.Setting {
 	all := map[string]store.Setting{}
 	for _, s := range store.Settings() {
-		own := slices.ContainsFunc(targetsOwn, func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) })
-		if !own && !s.Hidden {
+		if !isTargetsOwn(s.Name) && !s.Hidden {
 			all[s.Name] = s
 		}
 	}
@@ -79,6 +85,16 @@ func (s Settings) mayKeepMore(than Settings, name string) bool {
 	}
 	limit, other := s.number(name), than.number(name)
 	return other >= 0 && (limit < 0 || limit > other)
+}
+
+// KeepsLess describes the settings under which a topic may keep less than before. old may be nil.
+func (s Settings) KeepsLess(old Settings) (changes []string) {
+	for _, name := range keepingSettings() {
+		if old != nil && old.mayKeepMore(s, name) && !strings.HasPrefix(name, store.IDSettingPrefix) {
+			changes = append(changes, fmt.Sprintf("%s from %s to %s", name, old.value(name), s.value(name)))
+		}
+	}
+	return changes
 }
 
 // choose returns what is copied of all settings of a topic, in the form in which the target describes them.

@@ -26,6 +26,14 @@ func ReadSettings(ctx context.Context, src kmsg.Requestor, topics []string) (map
 	return all, failed
 }
 
+// TargetsOwn returns the settings that an operator may have given a copy.
+func TargetsOwn(ctx context.Context, tgt kmsg.Requestor, topic string) (Settings, error) {
+	described, failed := describe(ctx, tgt, onTarget, []string{topic})
+	own := described[topic].own
+	maps.DeleteFunc(own, func(name, _ string) bool { return !isTargetsOwn(name) && name != idMax })
+	return own, failed[topic]
+}
+
 // CheckSettings compares the copied settings that decide which records and message ids a topic keeps with the source's.
 // It returns the topics that it could not read, and with ErrChanged those of which the source may keep more.
 func CheckSettings(ctx context.Context, src kmsg.Requestor, copied map[string]Settings) map[string]error {
@@ -144,7 +152,9 @@ func descriptionOf(resp *kmsg.DescribeConfigsResponse, s side, topic string) (de
 			if c.Value == nil {
 				continue
 			}
-			d.effective[c.Name] = *c.Value
+			if d.effective[c.Name] = *c.Value; c.Name == "delete.retention.ms" && *c.Value == "-1" {
+				d.effective[c.Name] = foreverMs
+			}
 			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
 				d.own[c.Name] = *c.Value
 			}

@@ -18,11 +18,22 @@ const groupsPerRequest = 100
 // GroupOffsets asks the coordinators for all committed offsets on the topics that matches accepts. They belong to no
 // cut. It needs Describe on the groups, and on the cluster, without which the source lists only some of them.
 func (c *Client) GroupOffsets(ctx context.Context, matches func(string) bool) (map[cut.OffsetKey]cut.Offset, error) {
+	all, denied, err := c.VisibleOffsets(ctx, matches)
+	if len(denied) > 0 {
+		return nil, groupError(denied[0], kerr.GroupAuthorizationFailed)
+	}
+	return all, err
+}
+
+// VisibleOffsets is GroupOffsets, but passes over the groups that the user may not describe, and returns their names.
+func (c *Client) VisibleOffsets(
+	ctx context.Context, matches func(string) bool,
+) (all map[cut.OffsetKey]cut.Offset, denied []string, _ error) {
 	names, err := c.groupNames(ctx, false)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	all := map[cut.OffsetKey]cut.Offset{}
+	all = map[cut.OffsetKey]cut.Offset{}
 	for some := range slices.Chunk(names, groupsPerRequest) {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		for _, name := range some {
@@ -31,12 +42,33 @@ func (c *Client) GroupOffsets(ctx context.Context, matches func(string) bool) (m
 			req.Groups = append(req.Groups, g)
 		}
 		for _, shard := range c.kafka.RequestSharded(ctx, req) {
+			denied = append(denied, takeDenied(&shard)...)
 			if err := addShard(all, shard, matches); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 	}
-	return all, nil
+	slices.Sort(denied)
+	return all, denied, nil
+}
+
+// takeDenied removes the groups that the user may not describe from a shard.
+func takeDenied(shard *kgo.ResponseShard) (denied []string) {
+	if req, ok := shard.Req.(*kmsg.OffsetFetchRequest); ok && errors.Is(shard.Err, kerr.GroupAuthorizationFailed) {
+		for _, g := range req.Groups {
+			denied = append(denied, g.Group)
+		}
+		shard.Resp, shard.Err = new(kmsg.OffsetFetchResponse), nil
+	}
+	if resp, ok := shard.Resp.(*kmsg.OffsetFetchResponse); ok && shard.Err == nil {
+		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.OffsetFetchResponseGroup) bool {
+			if g.ErrorCode == kerr.GroupAuthorizationFailed.Code {
+				denied = append(denied, g.Group)
+			}
+			return g.ErrorCode == kerr.GroupAuthorizationFailed.Code
+		})
+	}
+	return denied
 }
 
 func addShard(all map[cut.OffsetKey]cut.Offset, shard kgo.ResponseShard, matches func(string) bool) error {
@@ -81,8 +113,7 @@ func groupError(group string, err error) error {
 	return fmt.Errorf("offsets of group %q on the source: %w", group, err)
 }
 
-// groupNames lists the share groups, or the others.
-func (c *Client) groupNames(ctx context.Context, queues bool) ([]string, error) {
+func (c *Client) listGroups(ctx context.Context) ([]kmsg.ListGroupsResponseGroup, error) {
 	list, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.kafka)
 	if err == nil {
 		err = kerr.ErrorForCode(list.ErrorCode)
@@ -90,12 +121,17 @@ func (c *Client) groupNames(ctx context.Context, queues bool) ([]string, error) 
 	if err != nil {
 		return nil, fmt.Errorf("groups of the source: %w", err)
 	}
-	var names []string
-	for _, g := range list.Groups {
+	return list.Groups, nil
+}
+
+// groupNames lists the share groups, or the others.
+func (c *Client) groupNames(ctx context.Context, queues bool) (names []string, _ error) {
+	groups, err := c.listGroups(ctx)
+	for _, g := range groups {
 		if queues == (g.ProtocolType == "share") {
 			names = append(names, g.Group)
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), nil
+	return slices.Compact(names), err
 }

@@ -24,6 +24,7 @@ type Metadata struct {
 
 	brokers []int32
 	inSync  map[cut.Partition][]int32
+	sole    map[cut.Partition]bool // it has one replica
 }
 
 // Topic is a topic of the source.
@@ -44,6 +45,16 @@ func (m *Metadata) Leader(p cut.Partition) Leader {
 		return leaders[p.Index]
 	}
 	return noLeader
+}
+
+// Replica returns a value that changes whenever a partition's leader may have another replica's log. A node can lose
+// its log and fetch another one while it does not lead, so the epoch counts too, unless there is no other replica.
+func (m *Metadata) Replica(p cut.Partition) Leader {
+	leader := m.Leader(p)
+	if m.sole[p] {
+		leader.Epoch = -1
+	}
+	return leader
 }
 
 // Internal returns the partitions of both internal topics. Kafka creates these on first use.
@@ -136,7 +147,10 @@ func readMetadata(ctx context.Context, from kmsg.Requestor, topics []string) (*M
 	if err != nil {
 		return nil, fmt.Errorf("metadata of the source: %w", err)
 	}
-	m := &Metadata{ClusterID: *resp.ClusterID, Topics: map[string]Topic{}, inSync: map[cut.Partition][]int32{}}
+	m := &Metadata{
+		ClusterID: *resp.ClusterID, Topics: map[string]Topic{},
+		inSync: map[cut.Partition][]int32{}, sole: map[cut.Partition]bool{},
+	}
 	for _, b := range resp.Brokers {
 		m.brokers = append(m.brokers, b.NodeID)
 	}
@@ -153,7 +167,8 @@ func (m *Metadata) addTopic(name string, t kmsg.MetadataResponseTopic) {
 	for _, p := range t.Partitions {
 		if p.Partition >= 0 && int(p.Partition) < len(leaders) {
 			leaders[p.Partition] = Leader{Node: p.Leader, Epoch: p.LeaderEpoch}
-			m.inSync[cut.Partition{Topic: name, Index: p.Partition}] = p.ISR
+			id := cut.Partition{Topic: name, Index: p.Partition}
+			m.inSync[id], m.sole[id] = p.ISR, len(p.Replicas) == 1
 		}
 	}
 	m.Topics[name] = Topic{ID: t.TopicID, Partitions: leaders, Err: topicError(name, t.ErrorCode)}

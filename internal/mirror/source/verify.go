@@ -103,7 +103,7 @@ func (f *Fetcher) verifyBatch(ctx context.Context, m *Metadata, p cut.Partition,
 	switch {
 	case err != nil:
 		return false, about(p, errOmitted)
-	case sameBatch(now, tail.Batch):
+	case SameBatch(now, tail.Batch):
 		return true, nil
 	case now.GivenUp(), tail.Compacted && (got.Converted > 0 || compactedFrom(now, tail.Batch)):
 		return false, nil
@@ -111,8 +111,8 @@ func (f *Fetcher) verifyBatch(ctx context.Context, m *Metadata, p cut.Partition,
 	return false, about(p, fmt.Errorf("%w: the batches at offset %d differ", ErrDiverged, at))
 }
 
-// sameBatch compares two headers, with length and checksum, except for the leader epoch.
-func sameBatch(a, b batch.View) bool {
+// SameBatch compares two headers, with length and checksum, except for the leader epoch.
+func SameBatch(a, b batch.View) bool {
 	return bytes.Equal(a[:frameLen], b[:frameLen]) && bytes.Equal(a[magicAt:batch.HeaderLen], b[magicAt:batch.HeaderLen])
 }
 

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/owner"
 	"sekali/internal/mirror/target"
 )
 
@@ -27,7 +29,24 @@ type Audit struct {
 	Copies []*Copy  // their partitions, with their true ends
 	Risks  []string // why a promotion would not give a consistent state of the source
 
+	NoJournal bool
+
 	overtaken bool // a span to be scanned had been deleted
+}
+
+// Owns reports whether a topic is one of the mirror's copies.
+func (a *Audit) Owns(topic string) bool {
+	_, found := slices.BinarySearch(a.Owned, topic)
+	return found
+}
+
+// IsDamage reports whether a risk comes from damage to the journal.
+func IsDamage(risk string) bool { return strings.HasPrefix(risk, journal.Damaged) }
+
+// Unkept describes a promotion that is complete, except that it has not kept what it has overridden.
+func Unkept(name string) string {
+	return "the records beyond the cut are not kept yet, so do not delete the journal; to keep them, run: " +
+		"sekali mirror promote " + name + " --execute"
 }
 
 // Risks returns those risks of a promotion that the state alone shows.
@@ -37,6 +56,9 @@ func Risks(s *journal.State) (risks []string) {
 		risks = append(risks, "the mirror has no cut")
 	case s.Scope.Loose && !s.Promotion.Switch:
 		risks = append(risks, "the mirror runs with --loose, so transactions and group offsets may be torn")
+	}
+	if s.Damage != "" {
+		risks = append(risks, s.Damage)
 	}
 	for _, name := range s.Uncovered {
 		risks = append(risks, fmt.Sprintf("topic %s came into view after the last cut, so it may lack older records "+
@@ -53,7 +75,8 @@ func TopicRisks(s *journal.State) (risks []string) {
 		if parts[t.Name] = t.Partitions; t.Failed != "" {
 			risks = append(risks, fmt.Sprintf("topic %s has failed: %s", t.Name, t.Failed))
 		} else if t.Deleted {
-			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; delete its copy on the target", t.Name))
+			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; to see how its copy would be set aside, "+
+				"run: %s", t.Name, owner.DiscardCommand(t.Name, "")))
 		}
 	}
 	offsets := slices.Clip(s.Offsets)
@@ -70,28 +93,49 @@ func TopicRisks(s *journal.State) (risks []string) {
 		}
 		if p := parts[o.Topic][o.Partition]; max(o.Offset, p.Start) < p.Floor {
 			risks = append(risks, fmt.Sprintf("group %q needs records of %s-%d that the target had deleted before the "+
-				"topic was adopted; let the group read on, or delete the topic on the target", o.Group, o.Topic, o.Partition))
+				"topic was adopted; let the group read on", o.Group, o.Topic, o.Partition))
 		}
 	}
 	return risks
 }
 
-// Inspect makes one attempt to audit a mirror that may be running, and changes nothing. With quiet, the caller has
-// found the source at rest, which makes even a loose copy consistent.
-func Inspect(ctx context.Context, c *target.Client, name string, quiet bool) (*Audit, error) {
+// Mirrors returns the names of those that have a journal or a copy among the topics, sorted.
+func Mirrors(topics map[string]target.Topic) (names []string) {
+	for _, t := range topics {
+		if target.CheckName(t.Owner.Name) == nil {
+			names = append(names, t.Owner.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Inspection says what an audit is for.
+type Inspection struct {
+	Quiet bool // the caller has found the source at rest, which makes even a loose copy consistent
+	Held  bool // the batches that were held after the last state count too
+}
+
+// Inspect makes one attempt to audit a mirror that may be running, and changes nothing.
+func Inspect(ctx context.Context, c *target.Client, name string, how Inspection) (*Audit, error) {
 	r := journal.NewReader(c, name)
 	topics, err := c.Topics(ctx)
-	if err == nil {
-		err = r.Exists(topics)
+	if err != nil {
+		return nil, err
+	}
+	s, read, missing := &journal.State{Damage: "the journal is missing"}, r.Latest, r.Exists(topics)
+	if how.Held {
+		read = r.Complete
+	}
+	if missing == nil {
+		s, _, err = read(ctx)
+	} else if !slices.Contains(Mirrors(topics), name) {
+		err = missing
 	}
 	if err != nil {
 		return nil, err
 	}
-	s, _, err := r.Latest(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.Promotion.Switch = s.Promotion.Switch || quiet
+	s.Promotion.Switch = s.Promotion.Switch || how.Quiet
 	ends := func(ctx context.Context, ps []target.Partition) (out []target.Result) {
 		for _, b := range c.Bounds(ctx, ps) {
 			out = append(out, target.Result{End: b.End, Err: b.Err})
@@ -99,7 +143,7 @@ func Inspect(ctx context.Context, c *target.Client, name string, quiet bool) (*A
 		return out
 	}
 	a, found, err := compare(ctx, c, name, s, ends)
-	if err != nil {
+	if a.NoJournal = missing != nil; err != nil || a.NoJournal {
 		return a, err
 	}
 	// The mirror may have moved on. Only a state that was read after the ends covers all markers below them.

@@ -26,6 +26,22 @@ type Copy struct {
 
 	Waiting bool  // the next held batch needs a higher Limit
 	Err     error // why Replay could not append
+
+	PassedLost bool // Replay has passed a lost entry since it last found a batch
+}
+
+// Tail returns what would be overridden if the copy ended now, given its open transactions.
+func (c *Copy) Tail(open []target.Transaction) journal.Tail {
+	t := journal.Tail{
+		Topic: c.At.Topic, TopicID: c.Topic, Partition: c.At.Partition, Open: map[int64]int64{},
+		From: c.End, Next: c.Stored, Held: c.End < c.Stored, Entry: c.From,
+	}
+	for _, txn := range open {
+		if !slices.Contains(c.Commit, txn.ProducerID) {
+			t.Open[txn.ProducerID] = txn.First
+		}
+	}
+	return t
 }
 
 // Due reports whether Replay has work to do for the copy.
@@ -33,6 +49,9 @@ func (c *Copy) Due() bool { return c.End < c.Stored && !c.Waiting }
 
 // Name returns TOPIC-INDEX.
 func Name(p target.Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+// Range describes the offsets from first up to, but not including, next.
+func Range(first, next int64) string { return fmt.Sprintf("offsets %d to %d", first, next-1) }
 
 // About adds the name of a partition to an error that is not nil.
 func About(p target.Partition, err error) error {
@@ -116,10 +135,21 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 		return nil
 	}
 	entries, err := r.Entries(ctx, from)
+	if errors.Is(err, journal.ErrEnd) && slices.ContainsFunc(moves, func(m *move) bool { return m.PassedLost }) {
+		for _, m := range moves {
+			if m.PassedLost {
+				m.lose()
+			}
+		}
+		return nil
+	}
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
+		for i := 0; e.Lost && i < len(moves); i++ {
+			moves[i].PassedLost = moves[i].PassedLost || e.Next > moves[i].From
+		}
 		for _, c := range e.Chunks {
 			if m := byKey[key{c.Topic, c.Partition}]; m != nil && !m.closed && e.Offset >= m.From && c.Next > m.next {
 				m.from = e.Offset
@@ -147,15 +177,43 @@ func ReplayAll(ctx context.Context, r *journal.Reader, to Appender, copies []*Co
 	return err
 }
 
+// Loss is held batches that cannot be read.
+type Loss struct {
+	*Copy
+	Next int64 // the offset behind them; the copy's End is their first
+}
+
+// ReplayReadable is ReplayAll, but ends a copy where the journal has lost its batches, and goes on with the others.
+func ReplayReadable(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy) (losses []Loss, _ error) {
+	for {
+		err := ReplayAll(ctx, r, to, copies)
+		for _, c := range copies {
+			if errors.Is(c.Err, journal.ErrDamaged) {
+				losses, c.Stored, c.Err = append(losses, Loss{c, c.Stored}), c.End, nil
+			}
+		}
+		if !errors.Is(err, journal.ErrDamaged) {
+			return losses, err
+		}
+	}
+}
+
+func (m *move) lose() {
+	m.Err = fmt.Errorf("%w: it lacks offset %d of %s", journal.ErrDamaged, m.next, Name(m.At))
+}
+
 func (m *move) add(c journal.Chunk) {
 	if c.Gap && len(m.pieces) > 0 {
 		m.closed = true // a gap needs an append of its own
 		return
 	}
 	if _, c = splitAt(c, func(v batch.View) bool { return v.LastOffset() >= m.next }); c.Base != m.next {
-		m.closed, m.Err = true, fmt.Errorf("%w: it lacks offset %d of %s", journal.ErrFormat, m.next, Name(m.At))
+		if m.closed = true; len(m.pieces) == 0 { // otherwise the next page begins here
+			m.lose()
+		}
 		return
 	}
+	m.PassedLost = false
 	free, held := Split(c, m.Limit)
 	if len(free.Batches) > 0 {
 		m.pieces, m.next, m.gap = append(m.pieces, free.Batches), free.Next, m.gap || c.Gap

@@ -17,15 +17,9 @@ import (
 const pollInterval = 50 * time.Millisecond
 
 // Names returns the mirrors of a target, sorted.
-func Names(ctx context.Context, c *target.Client) (names []string, _ error) {
+func Names(ctx context.Context, c *target.Client) ([]string, error) {
 	topics, err := c.Topics(ctx)
-	for topic, t := range topics {
-		if t.Owner.Name != "" && topic == target.JournalTopic(t.Owner.Name) {
-			names = append(names, t.Owner.Name)
-		}
-	}
-	slices.Sort(names)
-	return names, err
+	return standby.Mirrors(topics), err
 }
 
 // Read returns the status, after the checks that a promotion makes. A check that cannot be completed is a problem.
@@ -41,11 +35,20 @@ func Read(ctx context.Context, c *target.Client, name string) (Status, error) {
 }
 
 func read(ctx context.Context, c *target.Client, name string) (Status, error) {
-	a, err := standby.Inspect(ctx, c, name, false)
+	a, err := standby.Inspect(ctx, c, name, standby.Inspection{})
 	if a == nil {
 		return Status{}, err
 	}
-	return Of(name, a.State, a.Risks), err
+	st := Of(name, a.State, a.Risks)
+	for _, topic := range a.Owned {
+		if !slices.ContainsFunc(st.Topics, func(t Topic) bool { return t.Name == topic }) && a.State.Damage != "" {
+			st.Topics = append(st.Topics, Topic{Name: topic, Failed: "the journal does not know it"})
+		}
+	}
+	if a.State.Promotion.Step == journal.Done && len(a.State.Promotion.Tails) > 0 {
+		st.Problems = append(st.Problems, standby.Unkept(name))
+	}
+	return st, err
 }
 
 // Wait returns once all that the source had at the call is in a cut that is applied. It also waits for the mirror to

@@ -5,11 +5,13 @@ package takeover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"sekali/batch"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/keep"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
@@ -26,6 +28,14 @@ type Plan struct {
 	Risks        []string      `json:"risks"`        // each needs --accept-torn
 	BusyGroups   []string      `json:"busy_groups"`  // their members on the target stop a promotion
 	AlreadyDone  bool          `json:"already_done"`
+	Notes        []string      `json:"notes,omitempty"` // what the operator must know, and stops nothing
+
+	// Overridden are the records that the mirror has fetched and the cut leaves out. Without KeptIn they stay in their
+	// partition as aborted records, and the mirror has seen no commit of them there.
+	Overridden []journal.Range `json:"overridden,omitempty"`
+	// These are the positions in the copies that do not come from the source.
+	RemovedPositions   []target.GroupPosition `json:"removed_positions,omitempty"`
+	RemainingPositions []target.GroupPosition `json:"remaining_positions,omitempty"`
 }
 
 // Transaction is an open transaction that a promotion ends.
@@ -44,7 +54,7 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 		return plan, err
 	}
 	err = retry.Briefly(ctx, func() error {
-		a, err := standby.Inspect(ctx, c, name, false)
+		a, err := standby.Inspect(ctx, c, name, standby.Inspection{Held: true})
 		if err != nil {
 			return err
 		}
@@ -52,26 +62,53 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 			return err
 		}
 		open, err := openTransactions(ctx, c, a.Copies)
-		if err == nil && a.State.Promotion.Step < journal.Finished {
-			err = finishCut(ctx, journal.NewReader(c, name), open, a)
+		if err != nil {
+			return err
 		}
-		plan.Transactions = open.describe(a)
-		return err
+		return plan.simulate(ctx, keep.Keeper{Client: c, Journal: journal.NewReader(c, name)}, a, open)
 	})
 	return plan, err
 }
 
-// outline returns a plan without its transactions.
+// simulate adds what finishing the cut and sealing would do.
+func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit, open openSet) (err error) {
+	tails, ends := a.State.Promotion.Tails, map[target.Partition]journal.Partition{}
+	if a.State.Promotion.Step < journal.Finished {
+		for _, c := range a.Copies {
+			ends[c.At] = c.Partition
+		}
+		if err := finishCut(ctx, k.Journal, open, a); err != nil {
+			return err
+		}
+		plan.Risks, tails = risksOf(a), open.tails(a.Copies)
+	}
+	plan.Transactions, k.Unapplied = open.describe(a), ends
+	if plan.Overridden, err = k.Measure(ctx, tails); errors.Is(err, journal.ErrShortened) { // a repeat may be as slow
+		plan.Overridden, err = nil, nil
+		plan.Notes = append(plan.Notes, "the mirror has moved on, so the records beyond this cut could not be measured")
+	}
+	return err
+}
+
+func risksOf(a *standby.Audit) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Risks, a.State.Promotion.Accepted))))
+}
+
+// outline returns a plan without its transactions and what it overrides of them.
 func outline(ctx context.Context, c *target.Client, a *standby.Audit) (Plan, error) {
 	s := a.State
-	plan := Plan{AlreadyDone: s.Promotion.Step == journal.Done, Risks: slices.Concat(a.Risks, s.Promotion.Accepted)}
-	slices.Sort(plan.Risks)
-	if plan.Risks = slices.Compact(plan.Risks); s.Cut != nil {
+	plan := Plan{
+		AlreadyDone: s.Promotion.Step == journal.Done, Risks: risksOf(a), Topics: a.Owned, Partitions: len(a.Copies),
+		Overridden: s.Promotion.Overridden, RemovedPositions: slices.Clone(s.Promotion.Removed),
+	}
+	if s.Cut != nil {
 		plan.CutTime = s.Cut.Time
 	}
+	if s.Promotion.Step >= journal.Committed { // some may have been released
+		plan.Topics = nil
+	}
 	for _, t := range s.Topics {
-		_, owned := slices.BinarySearch(a.Owned, t.Name)
-		if t.HasCopy() && (owned || s.Promotion.Step >= journal.Committed) {
+		if t.HasCopy() && s.Promotion.Step >= journal.Committed {
 			plan.Topics, plan.Partitions = append(plan.Topics, t.Name), plan.Partitions+len(t.Partitions)
 		}
 	}
@@ -86,7 +123,9 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit) (Plan, err
 		return plan, nil
 	}
 	busy, err := c.BusyGroups(ctx)
-	plan.BusyGroups = standby.Mirrored(s, busy)
+	if plan.BusyGroups = standby.Mirrored(s, slices.Clone(busy)); err == nil {
+		err = plan.findPositions(ctx, c, a, busy)
+	}
 	return plan, err
 }
 
@@ -111,9 +150,11 @@ func (o openSet) Append(_ context.Context, appends []target.Append) []target.Res
 		list := o[a.Partition]
 		for v, rest, err := batch.Next(a.Batches); err == nil; v, rest, err = batch.Next(rest) {
 			pid, _ := v.Producer()
-			list = slices.DeleteFunc(list, func(t target.Transaction) bool { return t.ProducerID == pid || target.IsSeal(v) })
-			if v.Attrs().Transactional() && !v.Attrs().Control() {
-				list = append(list, target.Transaction{ProducerID: pid})
+			same := func(t target.Transaction) bool { return t.ProducerID == pid || target.IsSeal(v) }
+			if v.Attrs().Control() {
+				list = slices.DeleteFunc(list, same)
+			} else if v.Attrs().Transactional() && !slices.ContainsFunc(list, same) {
+				list = append(list, target.Transaction{ProducerID: pid, First: v.BaseOffset()})
 			}
 		}
 		o[a.Partition] = list

@@ -46,12 +46,12 @@ type promotion struct {
 func (p *promotion) run(ctx context.Context) error {
 	// A refusal at this point leaves the mirror running.
 	err := retry.Briefly(ctx, func() (err error) {
-		if p.audit, err = standby.Inspect(ctx, p.c, p.name, p.note.Switch); err != nil {
+		if p.audit, err = standby.Inspect(ctx, p.c, p.name, standby.Inspection{Quiet: p.note.Switch}); err != nil {
 			return err
 		}
 		return p.judge(ctx)
 	})
-	if err != nil || p.plan.AlreadyDone {
+	if err != nil || p.plan.AlreadyDone && len(p.audit.State.Promotion.Tails) == 0 {
 		return err
 	}
 	for range fencesMax {
@@ -72,12 +72,16 @@ func (p *promotion) judge(ctx context.Context) (err error) {
 		return err
 	}
 	p.plan.Transactions = ended
+	return cmp.Or(p.checkRisks(), busyError(p.plan.BusyGroups))
+}
+
+func (p *promotion) checkRisks() error {
 	for _, risk := range p.audit.Risks {
 		if !p.acceptTorn && !slices.Contains(p.audit.State.Promotion.Accepted, risk) {
 			return fmt.Errorf("%w: %s", ErrTorn, some(p.audit.Risks))
 		}
 	}
-	return busyError(p.plan.BusyGroups)
+	return nil
 }
 
 func busyError(groups []string) error {
@@ -98,9 +102,12 @@ func some(items []string) string {
 
 // fence stops the mirror, and judges the state in which it stopped.
 func (p *promotion) fence(ctx context.Context) error {
-	j, s, err := journal.Take(ctx, p.c, p.name, false)
+	j, s, err := journal.Take(ctx, p.c, p.name, p.audit.NoJournal)
 	if err != nil {
 		return err
+	}
+	if p.audit.NoJournal && s.Generation == 0 {
+		s.Damage = p.audit.State.Damage
 	}
 	if p.journal = j; s.Promotion.Step == journal.NotBegun {
 		s.Promotion = p.note
@@ -108,9 +115,11 @@ func (p *promotion) fence(ctx context.Context) error {
 	if err := standby.Claim(ctx, p.c, j); err != nil {
 		return err
 	}
-	if p.audit, err = standby.Verify(ctx, p.c, j, s); err != nil {
+	audit, err := standby.Verify(ctx, p.c, j, s)
+	if err != nil {
 		return err
 	}
+	p.audit = audit
 	return p.judge(ctx)
 }
 
@@ -130,25 +139,36 @@ func (p *promotion) steps(ctx context.Context) error {
 			return err
 		}
 	}
-	_ = p.journal.Shorten(ctx) // this only frees space
+	p.keep(ctx)
 	return nil
 }
 
 func (p *promotion) begin(context.Context) error {
-	p.audit.State.Promotion.Accepted = p.plan.Risks
+	note := &p.audit.State.Promotion
+	note.Accepted, note.Removed = p.plan.Risks, p.plan.RemovedPositions
 	return nil
 }
 
-// finish completes the cut, and fixes in the state where each copy ends. What is still held is given up.
+// finish completes the cut, and fixes in the state where each copy ends. What lies beyond is kept later.
 func (p *promotion) finish(ctx context.Context) error {
 	if err := finishCut(ctx, p.journal.Reader, p.journal.Target, p.audit); err != nil {
 		return err
 	}
-	copies := map[target.Partition]*standby.Copy{}
+	if err := p.checkRisks(); err != nil { // only now have the held batches been read
+		return err
+	}
+	open, err := openTransactions(ctx, p.c, p.audit.Copies)
+	if err != nil {
+		return err
+	}
+	s, copies := p.audit.State, map[target.Partition]*standby.Copy{}
+	p.plan.Risks = risksOf(p.audit)
+	s.Promotion.Accepted, s.Promotion.Tails = p.plan.Risks, open.tails(p.audit.Copies)
 	for _, c := range p.audit.Copies {
 		copies[c.At] = c
+		enter(s, c)
 	}
-	for _, t := range p.audit.State.Topics {
+	for _, t := range s.Topics {
 		for i := range t.Partitions {
 			part := &t.Partitions[i]
 			if c := copies[target.Partition{Topic: t.Name, Partition: int32(i)}]; c != nil {
@@ -160,14 +180,34 @@ func (p *promotion) finish(ctx context.Context) error {
 	return nil
 }
 
-// finishCut appends the held batches that the cut covers, or all of them if there is none.
+// enter adds a copy to a state that does not know it, so that a repeat reports it too.
+func enter(s *journal.State, c *standby.Copy) {
+	i := slices.IndexFunc(s.Topics, func(t journal.Topic) bool { return t.Name == c.At.Topic })
+	if i < 0 {
+		i, s.Topics = len(s.Topics), append(s.Topics, journal.Topic{Name: c.At.Topic, TargetID: c.Topic})
+	}
+	if t := &s.Topics[i]; int(c.At.Partition) == len(t.Partitions) {
+		t.Partitions = append(t.Partitions, journal.Partition{})
+	}
+}
+
+// finishCut appends the held batches that the cut covers, or all of them if there is none. It adds a risk for those
+// that the journal has lost.
 func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *standby.Audit) error {
 	if !a.State.Consistent() {
 		for _, c := range a.Copies {
 			c.Limit = standby.NoLimit
 		}
 	}
-	if err := standby.ReplayAll(ctx, r, to, a.Copies); err != nil {
+	losses, err := standby.ReplayReadable(ctx, r, to, a.Copies)
+	for _, l := range losses {
+		if l.End < l.Limit {
+			l.Commit = nil // what is open there may be another transaction
+			a.Risks = append(a.Risks, fmt.Sprintf("%s, so %s lacks %s", journal.Damaged, standby.Name(l.At),
+				standby.Range(l.End, l.Next)))
+		}
+	}
+	if err != nil {
 		return err
 	}
 	return standby.Trim(ctx, to, a.Copies)
@@ -209,29 +249,6 @@ func (p *promotion) seal(ctx context.Context) error {
 		err = cmp.Or(err, standby.About(appends[i].Partition, got.Err))
 	}
 	return err
-}
-
-// commitOffsets gives each mirrored group the offsets of the cut, and no others on the copies (M11).
-func (p *promotion) commitOffsets(ctx context.Context) error {
-	groups := standby.Groups(p.audit.State.Offsets, p.audit.Copies)
-	busy, err := standby.EachGroup(groups, func(group string, want standby.Offsets) error {
-		has, err := p.c.GroupOffsets(ctx, group)
-		if err != nil {
-			return err
-		}
-		for at := range has {
-			_, owned := slices.BinarySearch(p.audit.Owned, at.Topic)
-			if _, wanted := want[at]; owned && !wanted {
-				want[at] = target.Offset{Offset: journal.Deleted}
-			}
-		}
-		return p.journal.Target.CommitOffsets(ctx, group, want)
-	})
-	p.plan.BusyGroups = busy
-	if err = cmp.Or(busyError(busy), err); err != nil {
-		return err
-	}
-	return p.resetQueues(ctx)
 }
 
 func (p *promotion) release(ctx context.Context) error {

@@ -68,7 +68,10 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 		if moved := slices.Concat(now.uncopied(s), groups, queues); len(moved) > 0 {
 			return retry.Final(errors.New(some(moved)))
 		}
-		return cmp.Or(err, unread)
+		if err = cmp.Or(err, unread); err == nil {
+			p.plan.Notes = append(p.plan.Notes, now.notes(ctx, src)...)
+		}
+		return err
 	})
 	if err != nil {
 		err = fmt.Errorf("%w: %w", ErrSourceMoved, err)
@@ -98,7 +101,7 @@ func (w *watch) await(parent context.Context) error {
 	for {
 		err := w.poll(ctx)
 		if _, denied := errors.AsType[*source.RightError](err); denied || errors.Is(err, policy.ErrDenied) ||
-			!retry.Temporary(err) {
+			errors.Is(err, source.ErrOmitted) || !retry.Temporary(err) {
 			return err
 		}
 		if err.Error() != reason && (reason == "" || ctx.Err() == nil) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
@@ -20,6 +21,10 @@ type view struct {
 	partitions []cut.Partition // sorted
 	bounds     map[cut.Partition]source.Bounds
 	offsetEnds []int64 // of __consumer_offsets; none for a loose mirror
+
+	// These are set by movedGroups.
+	excluded []string // groups that have offsets in mirrored topics
+	denied   []string // groups whose coordinators did not tell their offsets
 }
 
 func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view, err error) {
@@ -38,6 +43,11 @@ func observe(ctx context.Context, src *source.Client, s *journal.State) (v *view
 	}
 	if v.metadata.Hidden != nil && !s.Scope.Loose {
 		return nil, v.metadata.Hidden
+	}
+	if !s.Scope.Loose {
+		if err := src.CheckGroups(ctx, v.metadata); err != nil {
+			return nil, err
+		}
 	}
 	var offsets []cut.Partition
 	for _, name := range slices.Sorted(maps.Keys(v.metadata.Topics)) {
@@ -88,29 +98,64 @@ func (v *view) uncopied(s *journal.State) (found []string) {
 
 // movedGroups names the groups whose offsets differ from those of a state, whose round began after the source's
 // __consumer_offsets had the given ends. An idle consumer commits the same offsets again, so the ends do not tell.
+// The coordinators are asked too, since only they prove that the log has everything.
 func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.State, ends []int64) ([]string, error) {
 	copied := map[cut.OffsetKey]cut.Offset{}
 	for _, o := range s.Offsets {
 		key := cut.OffsetKey{Group: string(o.Group), Partition: cut.Partition{Topic: o.Topic, Index: o.Partition}}
 		copied[key] = cut.Offset{Offset: o.Offset, Metadata: string(o.Metadata)}
 	}
-	var now map[cut.OffsetKey]cut.Offset
-	var err error
+	told, err := v.askCoordinators(ctx, src, s.Scope.Loose)
+	if err != nil {
+		return nil, err
+	}
+	logged := map[cut.OffsetKey]cut.Offset{}
 	if s.Scope.Loose {
-		now, err = src.GroupOffsets(ctx, v.filter.Topic)
 		for key := range copied {
-			if _, ok := now[key]; !ok && err == nil {
-				now[key] = cut.Offset{Offset: journal.Deleted}
-			}
+			logged[key] = cut.Offset{Offset: journal.Deleted}
 		}
+		maps.Copy(logged, told)
 	} else if !slices.Equal(ends, v.offsetEnds) {
 		from := map[cut.Partition]int64{}
 		for i, end := range ends {
 			from[cut.Partition{Topic: cut.OffsetsTopic, Index: int32(i)}] = end
 		}
-		now, err = src.Commits(ctx, v.metadata, from)
+		logged, err = src.Commits(ctx, v.metadata, from)
 	}
-	moved := map[string]bool{}
+	moved := map[string]string{}
+	for _, key := range v.differing(told, copied) {
+		moved[key.Group] = fmt.Sprintf("group %q has the offset %d in %s at its coordinator, which the cut lacks; if "+
+			"the group is at rest, %s does not show it, and the mirror needs --loose",
+			key.Group, told[key].Offset, key.Partition, cut.OffsetsTopic)
+	}
+	for _, key := range v.differing(logged, copied) {
+		moved[key.Group] = fmt.Sprintf("group %q commits offsets", key.Group)
+	}
+	return slices.Sorted(maps.Values(moved)), err
+}
+
+// askCoordinators returns the offsets that they have. Only a loose mirror needs the right to ask, so others pass over
+// the groups that are denied.
+func (v *view) askCoordinators(
+	ctx context.Context, src *source.Client, loose bool,
+) (told map[cut.OffsetKey]cut.Offset, err error) {
+	if loose {
+		told, err = src.GroupOffsets(ctx, v.filter.Topic)
+	} else {
+		told, v.denied, err = src.VisibleOffsets(ctx, v.filter.Topic)
+	}
+	excluded := map[string]bool{}
+	for key := range told {
+		if !v.filter.Group(key.Group) {
+			excluded[key.Group] = true
+		}
+	}
+	v.excluded = slices.Sorted(maps.Keys(excluded))
+	return told, err
+}
+
+// differing returns the mirrored offsets of now that are not those of a cut, in a stable order.
+func (v *view) differing(now, copied map[cut.OffsetKey]cut.Offset) (keys []cut.OffsetKey) {
 	for key, o := range now {
 		b, exists := v.bounds[key.Partition]
 		has, ok := copied[key]
@@ -119,8 +164,33 @@ func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.S
 			same = !ok || has.Offset < 0
 		}
 		if !same && exists && v.filter.Topic(key.Topic) && v.filter.Group(key.Group) {
-			moved[fmt.Sprintf("group %q commits offsets", key.Group)] = true
+			keys = append(keys, key)
 		}
 	}
-	return slices.Sorted(maps.Keys(moved)), err
+	slices.SortFunc(keys, func(a, b cut.OffsetKey) int { return b.Compare(a.Partition) })
+	return keys
+}
+
+// notes names the group offsets that a switch leaves behind, or could not compare with the coordinators' own.
+func (v *view) notes(ctx context.Context, src *source.Client) (notes []string) {
+	if len(v.excluded) > 0 {
+		notes = append(notes, "--exclude-groups leaves the offsets of these groups on the source: "+quoted(v.excluded))
+	}
+	if len(v.denied) > 0 {
+		notes = append(notes, fmt.Sprintf("the offsets of these groups are those of %s, and were not compared with "+
+			"their coordinators', for which the source's user needs Describe on them: %s", cut.OffsetsTopic, quoted(v.denied)))
+	}
+	if len(v.offsetEnds) == 0 && !src.ListsAllGroups(ctx) {
+		notes = append(notes, "the source's user may lack Describe on the cluster, so the offsets of groups that it may "+
+			"not describe have stayed on the source; compare the groups of both sides before you start consumers")
+	}
+	return notes
+}
+
+func quoted(names []string) string {
+	all := make([]string, len(names))
+	for i, name := range names {
+		all[i] = strconv.Quote(name)
+	}
+	return some(all)
 }

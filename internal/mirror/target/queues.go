@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	queue "sekali/internal/share"
 	"sekali/internal/share/reset"
@@ -28,4 +29,26 @@ func (w *Writer) ResetQueue(ctx context.Context, q queue.Queue) error {
 		}
 	}
 	return nil
+}
+
+// ForgetQueue removes the progress in some topics from a share group that is not in use.
+func (w *Writer) ForgetQueue(ctx context.Context, group string, topics []string) error {
+	req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group}
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic})
+	}
+	raw, err := w.send(ctx, w.c.kafka, req)
+	if err == nil {
+		resp := raw.(*kmsg.DeleteShareGroupOffsetsResponse)
+		err = errorOf(resp.ErrorCode, nil)
+		for _, t := range resp.Topics {
+			if err == nil && t.ErrorCode != kerr.UnknownTopicOrPartition.Code { // it has none there
+				err = errorOf(t.ErrorCode, nil)
+			}
+		}
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	return needs("Delete on the group, and Read on its topics", err)
 }

@@ -47,7 +47,12 @@ type Position struct {
 func JournalTopic(name string) string { return JournalPrefix + name }
 
 // CheckName rejects a name that a mirror cannot have.
-func CheckName(name string) error { return owner.CheckName(name) }
+func CheckName(name string) error {
+	if name == owner.OfKept.Name || name == owner.Discarding {
+		return fmt.Errorf("the name %s is reserved", name)
+	}
+	return owner.CheckName(name)
+}
 
 // Client reads the target.
 type Client struct {

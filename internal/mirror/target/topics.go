@@ -2,9 +2,11 @@ package target
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/fronttag"
@@ -150,4 +152,34 @@ func (w *Writer) Grow(ctx context.Context, topic string, total int32) error {
 		return errIncomplete
 	}
 	return needs("Alter on the topic", errorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
+}
+
+// Delete deletes a topic that w owns, and succeeds if it is gone already.
+func (w *Writer) Delete(ctx context.Context, id [16]byte) error {
+	defer w.c.routes.Store(nil)
+	to, err := w.controller(ctx)
+	if err != nil {
+		return err
+	}
+	// A node of release 0.3.0 ignores the tag, and would also delete a topic that has been promoted meanwhile.
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	resp, err := w.send(ctx, to, req)
+	if err != nil {
+		return err
+	}
+	if _, checked := fronttag.AdmissionOf(fronttag.OwnerTags(resp)); !checked {
+		return fmt.Errorf("%w: to delete a copy, all its nodes must run a release after 0.3.0", ErrUnsupported)
+	}
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}
+	if resp, err = w.send(ctx, to, req); err != nil {
+		return err
+	}
+	switch got := resp.(*kmsg.DeleteTopicsResponse).Topics; {
+	case len(got) != 1:
+		return errIncomplete
+	case got[0].ErrorCode == kerr.UnknownTopicID.Code:
+		return nil
+	default:
+		return needs("Delete on the topic", errorOf(got[0].ErrorCode, got[0].ErrorMessage))
+	}
 }

@@ -24,7 +24,15 @@ func (w *Writer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	if fronttag.OwnerTags(req) == nil {
 		return w.c.kafka.Request(ctx, req)
 	}
-	// The node is chosen here, since the Kafka client drops the tags of a request that it divides among nodes.
+	to, err := w.controller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w.send(ctx, to, req)
+}
+
+// controller chooses a node, since the Kafka client drops the tags of a request that it divides among nodes.
+func (w *Writer) controller(ctx context.Context) (kmsg.Requestor, error) {
 	meta, err := w.c.metadata(ctx, []kmsg.MetadataRequestTopic{})
 	if err != nil {
 		return nil, err
@@ -32,7 +40,7 @@ func (w *Writer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	if meta.ControllerID < 0 {
 		return nil, kerr.NotController
 	}
-	return w.send(ctx, w.c.kafka.Broker(int(meta.ControllerID)), req)
+	return w.c.kafka.Broker(int(meta.ControllerID)), nil
 }
 
 func (w *Writer) send(ctx context.Context, to kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {

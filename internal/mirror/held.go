@@ -1,0 +1,56 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/keep"
+	"sekali/internal/mirror/standby"
+)
+
+// keepHeld moves the held batches of the topics that are no longer followed out of the journal. No cut will cover them,
+// and they would keep it from being shortened. But they have commits, which the source may have lost.
+func (r *run) keepHeld(ctx context.Context) error {
+	parts, copies := r.borrow(func(p *partition) bool { return !p.topic.followed() && p.Waiting && p.End < p.Stored })
+	if len(parts) == 0 {
+		return nil
+	}
+	var tails []journal.Tail
+	var ranges []journal.Range
+	var err error
+	open, errs := r.Target.OpenTransactions(ctx, standby.Partitions(copies))
+	for i, c := range copies {
+		if tails = append(tails, c.Tail(open[i])); errs[i] != nil {
+			err = standby.About(c.At, errs[i])
+		}
+	}
+	if err == nil {
+		ranges, err = keep.Keeper{Client: r.Target, Journal: r.journal.Reader}.Keep(ctx, tails)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range parts {
+		if p.busy = false; err == nil {
+			p.Stored = p.End
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the journal grows, because the last commits of %s cannot be kept: %w", parts[0].id(), err)
+	}
+	for _, kept := range ranges {
+		r.Log.Warn("records that no cut covers are kept", "partition", fmt.Sprintf("%s-%d", kept.Topic, kept.Partition),
+			"range", standby.Range(kept.First, kept.Last+1), "bytes", kept.Bytes, "kept_in", kept.KeptIn)
+	}
+	return nil
+}
+
+// forgetHeld makes the lanes fetch again what a damaged journal held.
+func (r *run) forgetHeld() {
+	r.voidCut("the journal has lost held batches")
+	for p := range r.followed() {
+		if p.End < p.Stored {
+			p.Stored, p.Last, p.Fresh, p.Origin = p.End, nil, 0, journal.Origin{}
+		}
+	}
+}

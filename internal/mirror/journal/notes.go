@@ -1,0 +1,83 @@
+package journal
+
+import (
+	"encoding/json"
+
+	"sekali/internal/mirror/target"
+)
+
+// notesHeader names the record header that has the notes of a state. Release 0.3.0 rejects a state with a field that it
+// does not know, but ignores headers. So a note must be something that a reader can do without.
+const notesHeader = "notes"
+
+// PartitionNotes are the notes of one partition.
+type PartitionNotes struct {
+	Origin Origin `json:"origin,omitzero"`
+	// Transactional says that a batch of a transaction was copied, and no seal behind it.
+	Transactional bool `json:"transactional,omitzero"`
+}
+
+// Origin is the replica of the source at which a first copy began, and when, in Unix milliseconds. It stands in for
+// Partition.Fresh until the copy has reached an end, but only for that replica's log (M10).
+type Origin struct {
+	Node  int32 `json:"node"`
+	Epoch int32 `json:"epoch"`
+	Time  int64 `json:"time"`
+}
+
+// PromotionNotes are what a takeover overrides.
+type PromotionNotes struct {
+	Removed    []target.GroupPosition `json:"removed,omitempty"`
+	Tails      []Tail                 `json:"tails,omitempty"`      // until they are kept
+	Overridden []Range                `json:"overridden,omitempty"` // from then on
+}
+
+type notes struct {
+	Damage string `json:"damage,omitzero"`
+	PromotionNotes
+	Topics map[string]topicNotes `json:"topics,omitempty"`
+}
+
+type topicNotes struct {
+	New        bool                   `json:"new,omitzero"`
+	Partitions map[int]PartitionNotes `json:"partitions,omitempty"`
+}
+
+func (s *State) encodeNotes() ([]byte, error) {
+	n := notes{s.Damage, s.Promotion.PromotionNotes, map[string]topicNotes{}}
+	for _, t := range s.Topics {
+		of := topicNotes{t.New, map[int]PartitionNotes{}}
+		for i, p := range t.Partitions {
+			if p.PartitionNotes != (PartitionNotes{}) {
+				of.Partitions[i] = p.PartitionNotes
+			}
+		}
+		if of.New || len(of.Partitions) > 0 {
+			n.Topics[t.Name] = of
+		}
+	}
+	return json.Marshal(n)
+}
+
+// decodeNotes takes nil for a state of release 0.3.0.
+func (s *State) decodeNotes(text []byte) error {
+	var n notes
+	if text != nil {
+		if err := json.Unmarshal(text, &n); err != nil {
+			return err
+		}
+	}
+	s.Damage, s.Promotion.PromotionNotes = n.Damage, n.PromotionNotes
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		t.New = n.Topics[t.Name].New
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			p.PartitionNotes = n.Topics[t.Name].Partitions[j]
+			if text == nil && p.Lag > 0 && (s.Cut == nil || p.Limit == 0) {
+				p.Fresh = 0 // that release gives the start of a first copy here, without its replica
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+// Package keep saves the records that a takeover or a new copy overrides. They go to a topic of their own on the same
+// cluster, at their old partitions and offsets, with their transactions' outcomes.
+//
+// Such a topic has the name and the owner of a journal. So it is read-only, never expires, is never mirrored, and needs
+// the same right to be read, since the ACLs of the original do not cover it.
+package keep
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/batch"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/owner"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+// nameMax leaves room for a prefix and a suffix in the name of a topic.
+const nameMax = 200
+
+// Keeper reads tails from a cluster, and from a journal on it.
+type Keeper struct {
+	Client  *target.Client
+	Journal *journal.Reader // only needed for tails that are Held
+	// Unapplied serves a preview. It has the state of partitions that do not reach the From of their tails yet.
+	Unapplied map[target.Partition]journal.Partition
+}
+
+// Measure returns the records of the tails, and where Keep puts them. A tail that has only the records of open
+// transactions is not kept, since those would be aborted there too.
+func (k Keeper) Measure(ctx context.Context, tails []journal.Tail) (all []journal.Range, _ error) {
+	sizes := map[target.Partition]*journal.Range{}
+	err := k.scan(ctx, tails, func(appends []target.Append) error {
+		for _, a := range appends {
+			if sizes[a.Partition] == nil {
+				sizes[a.Partition] = &journal.Range{Topic: a.Topic, Partition: a.Partition.Partition}
+			}
+			for v, rest, err := batch.Next(a.Batches); err == nil; v, rest, err = batch.Next(rest) {
+				sizes[a.Partition].Add(v)
+			}
+		}
+		return nil
+	})
+	names := keptNames(tails)
+	for _, t := range tails {
+		if r := sizes[t.At()]; r != nil && r.Bytes > 0 {
+			if t.From < t.Next {
+				r.KeptIn = names[t.Topic]
+			}
+			all = append(all, *r)
+		}
+	}
+	return all, err
+}
+
+// keptNames gives the same tails the same topic, so that a repeat continues it, and others another.
+func keptNames(tails []journal.Tail) map[string]string {
+	described := map[string][]byte{}
+	for _, t := range tails {
+		if t.From < t.Next {
+			described[t.Topic] = fmt.Appendln(described[t.Topic], t.TopicID, t.Partition, t.From, t.Next)
+		}
+	}
+	names := map[string]string{}
+	for topic, text := range described {
+		sum := sha256.Sum256(text)
+		names[topic] = fmt.Sprintf("%s%s.%x", owner.KeptPrefix, topic[:min(len(topic), nameMax)], sum[:6])
+	}
+	return names
+}
+
+// Keep makes one attempt to save the tails, and returns what Measure does. A repeat goes on where it stopped.
+func (k Keeper) Keep(ctx context.Context, tails []journal.Tail) ([]journal.Range, error) {
+	ranges, err := k.Measure(ctx, tails)
+	if err != nil {
+		return nil, err
+	}
+	w := writer{c: k.Client, w: k.Client.As(owner.OfKept), into: map[target.Partition]*kept{}}
+	if err := w.open(ctx, ranges); err != nil {
+		return ranges, err
+	}
+	tails = slices.DeleteFunc(slices.Clone(tails), func(t journal.Tail) bool { return w.into[t.At()] == nil })
+	if err := k.scan(ctx, tails, func(appends []target.Append) error { return w.write(ctx, appends) }); err != nil {
+		return ranges, err
+	}
+	return ranges, w.close(ctx)
+}
+
+// writer fills the kept topics.
+type writer struct {
+	c    *target.Client
+	w    *target.Writer
+	into map[target.Partition]*kept // by the original
+}
+
+type kept struct {
+	at  target.Partition
+	end int64
+}
+
+func (w *writer) all() (list []*kept, at []target.Partition) {
+	for _, k := range w.into {
+		list, at = append(list, k), append(at, k.at)
+	}
+	return list, at
+}
+
+func (w *writer) open(ctx context.Context, ranges []journal.Range) (err error) {
+	counts := map[string]int32{}
+	for _, r := range ranges {
+		if r.KeptIn != "" {
+			counts[r.KeptIn] = max(counts[r.KeptIn], r.Partition+1)
+			at := target.Partition{Topic: r.KeptIn, Partition: r.Partition}
+			w.into[target.Partition{Topic: r.Topic, Partition: r.Partition}] = &kept{at: at}
+		}
+	}
+	var topics []target.NewTopic
+	for name, count := range counts {
+		topics = append(topics, target.NewTopic{Name: name, Partitions: count})
+	}
+	for i, failed := range w.w.Create(ctx, topics) {
+		if failed != nil && !errors.Is(failed, kerr.TopicAlreadyExists) {
+			return fmt.Errorf("create topic %s: %w", topics[i].Name, failed)
+		}
+	}
+	list, at := w.all()
+	for i, got := range w.w.Ends(ctx, at) {
+		list[i].end, err = got.End, cmp.Or(err, standby.About(at[i], got.Err))
+	}
+	return err
+}
+
+// write appends the batches that are not there yet, with fillers for the offsets between them.
+func (w *writer) write(ctx context.Context, originals []target.Append) error {
+	var appends []target.Append
+	for _, o := range originals {
+		k := w.into[o.Partition]
+		a := target.Append{Partition: k.at, End: k.end}
+		for v, rest, err := batch.Next(o.Batches); err == nil; v, rest, err = batch.Next(rest) {
+			if v.BaseOffset() >= k.end {
+				a.Batches, k.end = append(target.AppendFiller(a.Batches, k.end, v.BaseOffset()), v...), v.LastOffset()+1
+			}
+		}
+		if len(a.Batches) > 0 {
+			appends = append(appends, a)
+		}
+	}
+	return w.append(ctx, appends)
+}
+
+// close aborts the transactions whose outcome is not known, so that they hide nothing from readers.
+func (w *writer) close(ctx context.Context) error {
+	list, at := w.all()
+	open, errs := w.c.OpenTransactions(ctx, at)
+	var appends []target.Append
+	for i, k := range list {
+		if errs[i] != nil {
+			return standby.About(k.at, errs[i])
+		}
+		a := target.Append{Partition: k.at, End: k.end}
+		for n, t := range open[i] {
+			a.Batches = target.AppendEnd(a.Batches, k.end+int64(n), t, false, time.Now().UnixMilli())
+		}
+		if len(a.Batches) > 0 {
+			appends = append(appends, a)
+		}
+	}
+	return w.append(ctx, appends)
+}
+
+func (w *writer) append(ctx context.Context, appends []target.Append) (err error) {
+	for i, got := range w.w.Append(ctx, appends) {
+		if errors.Is(got.Err, target.ErrMoved) {
+			got.Err = errors.New("an earlier attempt to write it arrived late")
+		}
+		err = cmp.Or(err, standby.About(appends[i].Partition, got.Err))
+	}
+	return err
+}

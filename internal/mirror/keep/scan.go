@@ -1,0 +1,115 @@
+package keep
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"sekali/batch"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
+)
+
+// Partitions are read so many at a time, in pages of this size.
+const (
+	scanPartitions = 32
+	scanBytes      = 1 << 20
+)
+
+// sink takes the batches of tails, for each partition in order. As a standby.Appender it takes the held ones.
+type sink func([]target.Append) error
+
+// Append reports an error for all partitions.
+func (s sink) Append(_ context.Context, appends []target.Append) []target.Result {
+	return slices.Repeat([]target.Result{{Err: s(appends)}}, len(appends))
+}
+
+// Trim deletes nothing.
+func (s sink) Trim(_ context.Context, to []target.Position) []error { return make([]error, len(to)) }
+
+func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) error {
+	var held []*standby.Copy
+	var cursors []*cursor
+	inJournal := map[target.Partition]*cursor{}
+	for _, t := range tails {
+		c, rest := &cursor{t, t.From, t.Next}, journal.Partition{End: t.Next}
+		for _, first := range t.Open {
+			c.next = min(c.next, first)
+		}
+		if p, ok := k.Unapplied[t.At()]; ok {
+			rest = journal.Partition{End: p.End, From: p.From}
+		} else if t.Held {
+			rest = journal.Partition{End: t.From, From: t.Entry}
+		}
+		c.end, rest.Stored, rest.Limit = rest.End, t.Next, standby.NoLimit
+		cursors, inJournal[t.At()] = append(cursors, c), &cursor{Tail: t, end: t.Next}
+		held = append(held, &standby.Copy{Partition: rest, At: t.At(), Topic: t.TopicID})
+	}
+	for some := range slices.Chunk(cursors, scanPartitions) {
+		if err := k.scanPartitions(ctx, some, into); err != nil {
+			return err
+		}
+	}
+	_, err := standby.ReplayReadable(ctx, k.Journal, sink(func(appends []target.Append) error {
+		for i, a := range appends {
+			appends[i].Batches = inJournal[a.Partition].take(a.Batches)
+		}
+		return into(appends)
+	}), held)
+	return err
+}
+
+// cursor is the reading of a tail up to an end.
+type cursor struct {
+	journal.Tail
+	next, end int64
+}
+
+func (k Keeper) scanPartitions(ctx context.Context, cursors []*cursor, into sink) error {
+	at := make([]target.Partition, len(cursors))
+	for i, c := range cursors {
+		at[i] = c.At()
+	}
+	for i, b := range k.Client.Bounds(ctx, at) {
+		if b.Err != nil {
+			return standby.About(at[i], b.Err)
+		}
+		cursors[i].next = max(cursors[i].next, b.Start)
+	}
+	for {
+		if cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.next >= c.end }); len(cursors) == 0 {
+			return nil
+		}
+		from, appends := make([]target.Position, len(cursors)), make([]target.Append, len(cursors))
+		for i, c := range cursors {
+			from[i] = target.Position{Partition: c.At(), Offset: c.next}
+		}
+		pages, errs := k.Client.ReadAll(ctx, from, scanBytes)
+		for i, c := range cursors {
+			if errs[i] == nil && len(pages[i].Batches) == 0 {
+				errs[i] = kerr.OffsetNotAvailable
+			}
+			if errs[i] != nil {
+				return standby.About(c.At(), errs[i])
+			}
+			appends[i] = target.Append{Partition: c.At(), Batches: c.take(pages[i].Batches)}
+		}
+		if err := into(appends); err != nil {
+			return err
+		}
+	}
+}
+
+// take advances over a page, and returns those of its batches that belong to the tail.
+func (c *cursor) take(page []byte) (batches []byte) {
+	for v, rest, err := batch.Next(page); err == nil; v, rest, err = batch.Next(rest) {
+		pid, _ := v.Producer()
+		first, open := c.Open[pid]
+		if c.next = v.LastOffset() + 1; v.BaseOffset() < c.end && (c.next > c.From || open && c.next > first) {
+			batches = append(batches, v...)
+		}
+	}
+	return batches
+}
