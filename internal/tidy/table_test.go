@@ -84,6 +84,22 @@ var table = map[string]row{
 		project: []string{"internal/blob", "internal/tier/tierformat", "store"},
 		third:   []string{"github.com/cespare/xxhash/v2"},
 	},
+	"internal/kept": {project: []string{"batch", "internal/vfs", "segment"}},
+	"internal/mirror/discard": {
+		project: []string{
+			"batch", "internal/mirror/cut", "internal/mirror/journal", "internal/mirror/keep", "internal/mirror/owner",
+			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source", "internal/mirror/standby",
+			"internal/mirror/target",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
+	},
+	"internal/mirror/keep": {
+		project: []string{
+			"batch", "internal/mirror/journal", "internal/mirror/owner", "internal/mirror/standby",
+			"internal/mirror/target",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
+	},
 	"internal/tier/whole": {project: []string{"plog"}},
 	"internal/tier/tiering": {project: []string{
 		"internal/tier", "internal/tier/tierformat", "internal/tier/tierread", "internal/tier/tierstatus",
@@ -148,7 +164,7 @@ var table = map[string]row{
 	},
 	"internal/share": {},
 	"internal/share/queues": {
-		project: []string{"internal/actor", "internal/share"},
+		project: []string{"internal/actor", "internal/share", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"group": {
@@ -214,7 +230,8 @@ var table = map[string]row{
 	"internal/cluster/replica": {
 		project: []string{
 			"internal/cluster/heal", "internal/cluster/receipts", "segment", "internal/tier/tierformat",
-			"internal/cluster", "internal/cluster/peer", "store", "plog", "meta", "batch", "internal/clock", "internal/vfs",
+			"internal/cluster", "internal/cluster/peer", "store", "plog", "meta", "batch", "internal/clock",
+			"internal/vfs", "internal/kept",
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
@@ -263,13 +280,12 @@ var table = map[string]row{
 
 	"internal/node": {
 		project: []string{
-			"internal/tier/tierbackup",
-			"internal/tier/tiering", "internal/tier/whole",
-			"internal/space", "internal/connlimit", "internal/cluster/receipts",
-			"internal/cluster", "internal/cluster/peer", "internal/cluster/replica", "internal/cluster/txnroute",
-			"internal/cluster/heal", "internal/cluster/imaging", "internal/cluster/tunnel", "internal/cluster/status",
-			"engine", "store", "meta", "coord", "group", "plog", "batch", "internal/vfs", "internal/clock", "internal/buf",
-			"internal/cluster/shareroute", "internal/share", "internal/share/queues",
+			"internal/tier/tierbackup", "internal/tier/tiering", "internal/tier/whole", "internal/space",
+			"internal/connlimit", "internal/cluster/receipts", "internal/cluster", "internal/cluster/peer",
+			"internal/cluster/replica", "internal/cluster/txnroute", "internal/cluster/heal", "internal/cluster/imaging",
+			"internal/cluster/tunnel", "internal/cluster/status", "engine", "store", "meta", "coord", "group", "plog",
+			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/cluster/shareroute", "internal/share",
+			"internal/share/queues", "internal/kept",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -370,13 +386,11 @@ var table = map[string]row{
 	},
 	"internal/broker/adminapi": {
 		project: []string{
-			"internal/tier/whole",
-			"internal/audit", "internal/broker/changes",
-			"internal/mirror/owner",
-			"auth", "engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
+			"internal/tier/whole", "internal/audit", "internal/broker/changes", "internal/mirror/owner", "auth",
+			"engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
 			"internal/broker/topology", "internal/clock", "internal/cluster", "internal/cluster/status",
 			"internal/fronttag", "internal/kafkaconf", "internal/node", "internal/quota", "internal/retention", "meta",
-			"pidmap", "plog", "store", "wire",
+			"pidmap", "plog", "store", "wire", "internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -409,10 +423,9 @@ var table = map[string]row{
 	},
 	"internal/broker/coordapi": {
 		project: []string{
-			"plog",
-			"auth", "batch", "coord", "engine", "group", "internal/broker/api", "internal/clock", "internal/cluster",
-			"internal/fronttag", "internal/twophase", "pidmap", "store", "wire",
-			"internal/share",
+			"plog", "auth", "batch", "coord", "engine", "group", "internal/broker/api", "internal/clock",
+			"internal/cluster", "internal/fronttag", "internal/twophase", "pidmap", "store", "wire", "internal/share",
+			"internal/share/queues",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -437,8 +450,9 @@ var table = map[string]row{
 	},
 	"internal/broker/mirrorapi": {
 		project: []string{
-			"auth", "coord", "engine", "group", "internal/broker/api", "internal/broker/guard", "internal/broker/topology",
-			"internal/cluster", "internal/fronttag", "internal/mirror/owner", "plog", "store",
+			"auth", "coord", "engine", "group", "internal/broker/api", "internal/broker/guard",
+			"internal/broker/topology", "internal/cluster", "internal/fronttag", "internal/mirror/owner", "plog",
+			"store", "internal/cluster/status",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -493,10 +507,8 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
 	"internal/mirror/standby": {
-		project: []string{
-			"batch", "internal/mirror/journal", "internal/mirror/target",
-		},
-		third: []string{"github.com/twmb/franz-go/pkg"},
+		project: []string{"batch", "internal/mirror/journal", "internal/mirror/target", "internal/mirror/owner"},
+		third:   []string{"github.com/twmb/franz-go/pkg"},
 	},
 	"internal/mirror/status": {
 		project: []string{
@@ -506,19 +518,17 @@ var table = map[string]row{
 	},
 	"internal/mirror/takeover": {
 		project: []string{
-			"batch", "internal/mirror/cut", "internal/mirror/journal",
-			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source",
-			"internal/mirror/standby", "internal/mirror/target",
-			"internal/share",
+			"batch", "internal/mirror/cut", "internal/mirror/journal", "internal/mirror/policy", "internal/mirror/retry",
+			"internal/mirror/source", "internal/mirror/standby", "internal/mirror/target", "internal/share",
+			"internal/mirror/keep",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
 	"internal/mirror": {
 		project: []string{
-			"batch", "internal/mirror/cut", "internal/mirror/journal",
-			"internal/mirror/policy", "internal/mirror/retry", "internal/mirror/source",
-			"internal/mirror/standby", "internal/mirror/status", "internal/mirror/target",
-			"internal/share",
+			"batch", "internal/mirror/cut", "internal/mirror/journal", "internal/mirror/policy", "internal/mirror/retry",
+			"internal/mirror/source", "internal/mirror/standby", "internal/mirror/status", "internal/mirror/target",
+			"internal/share", "internal/mirror/keep", "internal/mirror/owner",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
@@ -648,7 +658,8 @@ var table = map[string]row{
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf",
 			"internal/check", "internal/proc", "internal/twophase", "internal/quota", "internal/mirror/owner",
-			"internal/units", "internal/broker/settings", "internal/retention",
+			"internal/units", "internal/broker/settings", "internal/retention", "internal/mirror/discard",
+			"internal/mirror/journal", "internal/mirror/standby",
 		},
 		third: []string{
 			"github.com/willabides/kongplete", "golang.org/x/term", "github.com/dustin/go-humanize",

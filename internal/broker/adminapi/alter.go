@@ -59,6 +59,9 @@ func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsReques
 	if at.kind == kmsg.ConfigResourceTypeBrokerLogger {
 		return unknownResource(at.kind) // the level of a logger can only be altered incrementally
 	}
+	if no := s.guardDeadRecords(at, set); no != nil {
+		return no
+	}
 	return s.alterResource(at, author{}, validateOnly, func(own map[string]string, _ func(string) (string, bool)) error {
 		maps.DeleteFunc(own, func(name, _ string) bool { return !strings.HasPrefix(name, "sekali.") })
 		for name, value := range set {

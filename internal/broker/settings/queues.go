@@ -34,8 +34,8 @@ var queueDocs = map[string]string{
 	queueWindow:    "How many delivered records of one partition may be unfinished in a share group.",
 	queueSession:   "A member of a share group silent for this long is removed.",
 	queueHeartbeat: "How often members of a share group send a heartbeat.",
-	queueStart:     "Where a share group starts in a topic. The default is earliest for a group that Take has created.",
-	queueIsolation: "Which records a share group gets. The default is read_committed for a group that Take has created.",
+	queueStart:     "Where a share group starts in a topic. The default is earliest for a group that Take has used.",
+	queueIsolation: "Which records a share group gets. The default is read_committed for a group that Take has used.",
 	queueRenew:     "Whether workers may renew their locks.",
 	queueDeadTopic: "The topic for dead letters. Without one, records that are given up are dropped.",
 	queueDeadCopy:  "Whether a dead letter has the key and value of its record.",
@@ -117,6 +117,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 		set.Heartbeat = max(set.Session/3, time.Millisecond)
 	}
 	set.DeliveryLimit, set.Window = int16(number(queueLimit)), number(queueWindow)
+	set.OwnLimit = own[queueLimit] != ""
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])
