@@ -126,7 +126,8 @@ func TestResetWaitsForAClaim(t *testing.T) {
 			k := &goWorker{client: c, transact: func(ctx context.Context, work func(*front.Tx) error) error {
 				return c.Transact(ctx, func(tx *front.Tx) error {
 					w.must(work(tx))
-					time.Sleep(5 * lockTime) // until neither the lock nor the membership of the worker is in the way
+					time.Sleep(2 * lockTime)
+					c.Leave() // so that only the claim is in the way
 					resp, err := c.Request(ctx, rewind)
 					if err == nil && !errors.Is(reset.Err(resp), kerr.NonEmptyGroup) {
 						w.failf("a reset beside a claim ends with %v", reset.Err(resp))
