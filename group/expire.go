@@ -64,7 +64,11 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 		recs[i].Key = offsetKey(g.id, k)
 	}
 	removed, lost := len(keys), s.losesPlace(g, keys)
+	log := s.forgetting(g, keys, whyExpired)
 	told := func(code *kerr.Error) {
+		if code == nil {
+			log()
+		}
 		if f := s.m.cfg.Events.Expired; f != nil && code == nil && removed > 0 {
 			f(removed)
 		}
@@ -82,6 +86,7 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 	}
 	if batches := cut(recs); len(batches) > 1 { // the id of the group is long
 		recs, removed, more = batches[0], len(batches[0]), true
+		log = s.forgetting(g, keys[:removed], whyExpired)
 	}
 	s.append(recs, func(_ int64, code *kerr.Error) {
 		told(code)

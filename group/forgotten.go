@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+const whyExpired = "they have expired"
+
 // forgetting notes the committed offsets of g that are about to be removed. The result logs them, with a line for each
 // topic, once they are gone: the log is then the only place from which an operator can set them again.
 func (s *shard) forgetting(g *group, keys []tpKey, why string) (log func()) {

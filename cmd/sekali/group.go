@@ -117,7 +117,7 @@ type groupDeleteCmd struct {
 	DryRun    bool     `name:"dry-run" help:"Only show the offsets that would go."`
 }
 
-// positionsOf describes what the deletion of each group takes. A group that cannot be read is left out, and is an error.
+// positionsOf describes what the deletion of each group takes. One that cannot be read is left out, with an error.
 func positionsOf(ctx context.Context, adm *kadm.Client, groups []string) (map[string]string, error) {
 	listed, err := groupQuery{names: groups}.list(ctx, adm)
 	all := map[string]string{}

@@ -70,9 +70,9 @@ func (c Caller) workerEpoch(q queueTopic) int32 {
 }
 
 func queueForgotten(group, topic string) *Error {
-	return errorf(ErrNotFound, "queue %.300q, or its progress in topic %q, was deleted, and a new one would deliver every "+
-		"record again; to go on, create it with sekali group reset-offsets --queue, at the start offsets that the node "+
-		"logged at the deletion", group, topic)
+	return errorf(ErrNotFound, "queue %.300q, or its progress in topic %q, was deleted, and a new one would deliver "+
+		"every record again; to go on, create it with sekali group reset-offsets --queue, at the start offsets that the "+
+		"node logged at the deletion", group, topic)
 }
 
 // Leave tells the queues that the caller has taken from that it stops. It tries once, since they also notice silence.

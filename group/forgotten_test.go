@@ -1,0 +1,23 @@
+package group
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func TestExpiredOffsetsAreLogged(t *testing.T) {
+	var log strings.Builder
+	cfg := testConfig()
+	cfg.RetainMs, cfg.Queues.Logger = day.Milliseconds(), slog.New(slog.NewTextHandler(&log, nil))
+	w := newWorld(t, cfg)
+	w.topics.set("orders", 1, 4)
+	w.m.Commit(plain("g", 2, 5), commitTo(new(outcomes)))
+	if w.advance(day / 2); log.Len() > 0 {
+		t.Fatalf("before the expiry: %s", &log)
+	}
+	w.advance(day)
+	if want := `group=g topic=orders partition_offsets=2:5 cause="they have`; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %s:\n%s", want, &log)
+	}
+}
