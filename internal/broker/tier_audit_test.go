@@ -13,6 +13,7 @@ import (
 	"sekali/internal/cluster/status"
 	"sekali/internal/tier/tierstatus"
 	"sekali/plog"
+	"sekali/store"
 )
 
 // watchesBucket makes the sweep, the audit and the scrub frequent.
@@ -153,4 +154,23 @@ func TestTieredSweepFailureIsReportedSteadily(t *testing.T) {
 	})
 	u.denied.Store(false)
 	eventually(t, "the end of the report", func() bool { return len(p.core.Findings()) == 0 })
+}
+
+// Nothing tells these two directories apart, and the snapshot starts last.
+func TestTieredSnapshotThatWinsDeletesNothing(t *testing.T) {
+	t.Parallel()
+	b := newBucket()
+	original, fs := startTiered(t, b)
+	original.stop()
+	snapshot := fs.Snapshot()
+	twin := tieredAt(startNodeOn(t, snapshot, tiersTo(t, b), watchesBucket(t, "0")).node)
+	p := twin.core.Tier()
+	eventually(t, "the original's delay", func() bool { return strings.Contains(p.Status().Sweep.Held, "delay is 24h") })
+	twin.must(twin.store.DeleteTopic(twin.store.Catalog().ByName["t"].ID, func(store.Topic) error { return nil }))
+	original = tieredAt(startNodeOn(t, fs, tiersTo(t, b)).node)
+	eventually(t, "the protest", func() bool { return strings.Contains(p.Status().Sweep.Held, "stopped for 24h") })
+	if !original.reports("tier_read_only", "snapshot") {
+		t.Errorf("the original reports %+v", original.core.Findings())
+	}
+	original.wantRecords(0, 20)
 }

@@ -13,9 +13,8 @@ import (
 // Reasons for ErrNotOwner. None advises a command that a test copy would regret.
 var (
 	// ErrCopy means that the claim was made from other directories.
-	ErrCopy = errors.New("belongs to the original of this data directory, which is a copy and neither uploads, sweeps " +
-		"nor backs up. A test copy needs nothing more. Only if the original is gone for good, see \"The claim\" in " +
-		"docs/tiering.md")
+	ErrCopy = errors.New("belongs to the original of this data directory. This one is a copy, and neither uploads, " +
+		"sweeps nor backs up before a tier claim. Never claim for a test, only if the original is gone for good")
 	// ErrTwin means that another directory with the same history has renewed the claim.
 	ErrTwin = errors.New("has a newer claim than this metadata knows: this data directory is an old snapshot, or a " +
 		"snapshot of it was started. If both run, stop the snapshot. To see what a claim would delete; run: sekali " +

@@ -109,6 +109,7 @@ func Open(c Config) (_ *Service, err error) {
 	own := pace(func(set Settings) int64 { return set.CopyRate })
 	s.backups = s.newBackups(objects)
 	s.core = tier.New(tier.Config{Bucket: own, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
+		Passed:    c.Store.Timekeeper().Calm().Passed,
 		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono,
 		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
