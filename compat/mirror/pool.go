@@ -25,8 +25,9 @@ var poolGroups = []string{inside, afterwards}
 // poolLanes is how many rounds run at a time. They spend most of it waiting.
 const poolLanes = 4
 
-// markerDelay is added to each WriteTxnMarkers request of Kafka's first broker.
-const markerDelay = 200 * time.Millisecond
+// markerDelay is added to each WriteTxnMarkers request of Kafka's first broker. It must outlast a whole transaction,
+// also on a busy machine.
+const markerDelay = 2 * time.Second
 
 // poolSettings make a cluster of two Kafka brokers, of which none is ever taken for dead.
 var poolSettings = []string{"offsets.topic.replication.factor=2", "transaction.state.log.replication.factor=2",
