@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
+	"sekali/internal/fronttag"
 	"sekali/internal/mirror"
+	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
 	"sekali/sekalitest"
 )
@@ -23,7 +27,7 @@ func runner(step int) string { return fmt.Sprint("runner", step%runners) }
 
 // relay lets each runner commit as soon as the one before it has been acknowledged, and then commits the group "after"
 // outside the transaction. A runner has its own id, group and output, so no log of the source shows their order.
-func (s *site) relay(ctx context.Context) error {
+func (s *site) relay(ctx context.Context, steps *atomic.Int64) error {
 	db, writers := s.DB(), map[string]*sekali.Writer{}
 	for step := 0; ctx.Err() == nil; step++ {
 		ctx, id := context.WithoutCancel(ctx), runner(step)
@@ -50,8 +54,34 @@ func (s *site) relay(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		steps.Add(1)
 	}
 	return nil
+}
+
+// lagBehind lets a relay run on before some of the requests for the ends of the transaction log, so that its nodes are
+// seen at different steps. It lets those of a hold pass, since the relay waits for them.
+func lagBehind(ctx context.Context, steps *atomic.Int64) hook {
+	return func(key kmsg.Key, frame []byte) bool {
+		if key != kmsg.ListOffsets || rand.N(3) > 0 {
+			return true
+		}
+		header := kbin.Reader{Src: frame[6:]}
+		req := kmsg.ListOffsetsRequest{Version: header.Int16()}
+		header.Int32()
+		header.NullableString()
+		kmsg.SkipTags(&header)
+		if req.ReadFrom(header.Src) != nil {
+			return false
+		}
+		if _, held := fronttag.HoldOf(&req.UnknownTags); !held && len(req.Topics) == 1 &&
+			req.Topics[0].Topic == cut.StateTopic {
+			for until := steps.Load() + runners/2; steps.Load() < until && ctx.Err() == nil; {
+				time.Sleep(time.Millisecond)
+			}
+		}
+		return true
+	}
 }
 
 // relayed returns the number of steps in a cut, and demands that none is missing below the last.
@@ -69,26 +99,21 @@ func relayed(t *testing.T, s *journal.State) (steps int) {
 	return steps
 }
 
-// The relay never rests, and each ListOffsets of the mirror is delayed at random.
 func TestRelayOfCommits(t *testing.T) {
 	t.Parallel()
 	from := newSite(t, sekalitest.Nodes(3), sekalitest.Topic("in", 1), sekalitest.Topic("out", runners))
 	p := &pair{t, from, newSite(t)}
 	ctx, stop := context.WithCancel(t.Context())
+	var done atomic.Int64
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() {
-		if err := from.relay(ctx); err != nil {
+		if err := from.relay(ctx, &done); err != nil {
 			t.Error(err)
 		}
 	})
-	m := p.run(mirror.Options{Source: from.asSource(t, func(key kmsg.Key, _ []byte) bool {
-		if key == kmsg.ListOffsets {
-			time.Sleep(rand.N(interval / 2))
-		}
-		return true
-	})})
+	m := p.run(mirror.Options{Source: from.asSource(t, lagBehind(ctx, &done))})
 	steps := 0
 	for range *writesMax / 10 {
 		before := steps
