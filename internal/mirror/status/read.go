@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,15 +41,28 @@ func read(ctx context.Context, c *target.Client, name string) (Status, error) {
 		return Status{}, err
 	}
 	st := Of(name, a.State, a.Risks)
-	for _, topic := range a.Owned {
-		if !slices.ContainsFunc(st.Topics, func(t Topic) bool { return t.Name == topic }) && a.State.Damage != "" {
-			st.Topics = append(st.Topics, Topic{Name: topic, Failed: "the journal does not know it"})
-		}
+	if a.State.Damage != "" {
+		st.Topics = append(st.Topics, unknownTopics(a)...)
 	}
 	if a.State.Promotion.Step == journal.Done && len(a.State.Promotion.Tails) > 0 {
 		st.Problems = append(st.Problems, standby.Unkept(name))
 	}
 	return st, err
+}
+
+// unknownTopics returns the copies that the state lacks.
+func unknownTopics(a *standby.Audit) (all []Topic) {
+	partitions := map[string]int{}
+	for _, c := range a.Copies {
+		partitions[c.At.Topic]++
+	}
+	for _, t := range a.State.Topics {
+		delete(partitions, t.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(partitions)) {
+		all = append(all, Topic{Name: name, Partitions: partitions[name], Failed: "the journal does not know it"})
+	}
+	return all
 }
 
 // Wait returns once all that the source had at the call is in a cut that is applied. It also waits for the mirror to

@@ -161,7 +161,7 @@ func TestRepairAndBackup(t *testing.T) {
 }
 
 func TestRetentionWaitsForTheRelease(t *testing.T) {
-	d := newDisk(t, map[string]string{"retention.bytes": "1", "segment.ms": "1000"})
+	d := newDisk(t, map[string]string{"retention.ms": "5000", "retention.bytes": "1", "segment.ms": "1000"})
 	want(t, d.try(0, plain(0, "old"), seal(1)), nil)
 	d.Tick(30)
 	d.check(0) // a start leaves nothing for a later flush

@@ -268,9 +268,11 @@ func TestClientsCannotAdminister(t *testing.T) {
 			want(t, err, nil)
 			want(t, altered[0].Err, wanted)
 		}
-		replaced, err := adm.AlterTopicConfigsState(ctx, nil, "t")
+		replaced, err := adm.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("1")}}, "t")
 		want(t, err, nil)
 		want(t, replaced[0].Err, kerr.PolicyViolation)
+		_, err = adm.AlterTopicConfigsState(ctx, nil, "t") // it leaves the owner, who goes on below
+		want(t, err, nil)
 
 		want(t, s.w.Grow(ctx, "t", 2), nil)
 		want(t, s.w.Configure(ctx, "t", map[string]*string{"cleanup.policy": new("compact")}), nil)
