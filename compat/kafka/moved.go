@@ -115,7 +115,7 @@ func (m *move) begin() (err error) {
 		return fmt.Errorf("the daemon on the directory of a running Kafka: %w: %s", err, out)
 	}
 	m.now.kill()
-	return os.Rename(m.kafka.data, m.home)
+	return errors.Join(os.Rename(m.kafka.data, m.home), ageOld(m.home))
 }
 
 // compacted waits until Kafka has compacted the table and filed where the trimmed log begins.

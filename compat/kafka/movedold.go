@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -62,12 +64,24 @@ func (m *mover) writeOld(topic string) error {
 	return m.cl.ProduceSync(m.ctx, records...).FirstErr()
 }
 
-// oldKept waits until retention has emptied a topic that keeps records for a day. The old topic must then still have
+// ageOld makes the old topic's records arrive when they are dated, or they would stay for a day under any setting.
+func ageOld(data string) error {
+	segments, err := filepath.Glob(filepath.Join(data, oldTopic+"-0", "*.log"))
+	if len(segments) == 0 {
+		return errors.Join(err, fmt.Errorf("%s has no segment in %s", oldTopic, data))
+	}
+	for _, name := range segments {
+		err = errors.Join(err, os.Chtimes(name, time.Time{}, time.Now().AddDate(0, 0, -30)))
+	}
+	return err
+}
+
+// oldKept waits until retention has emptied a topic that keeps records for 1 s. The old topic must then still have
 // its records, and the user and the ACL must be there.
 func (m *mover) oldKept() error {
 	const control = "moved-control"
-	day := "86400000"
-	if _, err := m.adm.CreateTopic(m.ctx, 1, 1, map[string]*string{"retention.ms": &day}, control); err != nil {
+	brief := "1000"
+	if _, err := m.adm.CreateTopic(m.ctx, 1, 1, map[string]*string{"retention.ms": &brief}, control); err != nil {
 		return err
 	}
 	if err := m.writeOld(control); err != nil {

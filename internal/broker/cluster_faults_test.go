@@ -370,7 +370,7 @@ func TestClockJumpsMoveNoLeader(t *testing.T) {
 	t.Parallel()
 	var shifts [4]atomic.Int64
 	c := startTrio(t, func(c *Config) {
-		c.Store.Clock, c.Cluster.Stall = jumpingClock{clock.Real(), &shifts[c.Cluster.NodeID]}, time.Minute
+		c.Clock, c.Cluster.Stall = jumpingClock{clock.Real(), &shifts[c.Cluster.NodeID]}, time.Minute
 		c.Cluster.Timers.Silence, c.Cluster.Lag = time.Minute, time.Minute
 	})
 	c.create("t", 1, 1, 2, 3)

@@ -58,7 +58,7 @@ func TestDeletionByRetentionIsLogged(t *testing.T) {
 	var log transcript
 	n := start(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	ctx, c := frontContext(t), n.Front().As(front.Owner)
-	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, nil), nil)
+	frontWant(t, "create", c.EnsureTopic(ctx, "t", 1, map[string]string{"retention.ms": "100"}), nil)
 	old := front.Record{Time: time.UnixMilli(1_790_000_000)}
 	frontWant(t, "append", frontAppend(ctx, c, "t", []front.Record{old, old}), nil)
 	eventually(t, "the log line", func() bool {
