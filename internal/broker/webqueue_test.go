@@ -79,7 +79,7 @@ func TestHTTPQueue(t *testing.T) {
 		}
 	}
 	n.wantValues("dlq.unwilling", true)
-	n.page("groups").has("q Empty share 0 1 1")
+	n.page("groups").has("q Stable share 1 1 1")
 	n.page("group?id=q").has("Start Lag Locked Claimed Dead t 0 1 1 0 0 1")
 }
 
