@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"math"
+	"strings"
 )
 
 const (
@@ -60,12 +61,31 @@ func (c *TopicConfig) resolveTier() {
 	}
 }
 
-// checkTier tests the settings that a topic is to have, given whether it is tiered now. admit is Config.AdmitTiered.
-func checkTier(tiered bool, c *TopicConfig, admit func() error) error {
-	switch {
+// describeTiers lists what a topic has in the bucket, briefly enough for an error message of the protocol.
+func describeTiers(t *Topic) string {
+	const listedMax = 100
+	var lines []string
+	for _, p := range t.parts {
+		if k := p.tier.Load(); k != nil && k.Holds() {
+			lines = append(lines, fmt.Sprintf("%s: offsets %d to %d, %d bytes", p.tp, k.Start, k.End-1, k.Bytes))
+		}
+	}
+	if len(lines) > listedMax {
+		lines = append(lines[:listedMax], fmt.Sprintf("and more in %d partitions", len(lines)-listedMax))
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return ". Of these the disks keep only what they still have: " + strings.Join(lines, "; ")
+}
+
+// checkTier tests the settings that a topic is to have; t is nil for a new one. admit is Config.AdmitTiered.
+func checkTier(t *Topic, c *TopicConfig, admit func() error) error {
+	switch tiered := t != nil && t.Config.Tier.On; {
 	case tiered && !c.Tier.On && !c.Remote.DeleteOnDisable:
 		return &InvalidConfigError{tierSetting, "turning it off deletes the records that only the bucket has: set " +
-			"remote.log.delete.on.disable=true with it, or keep them with remote.log.copy.disable=true"}
+			"remote.log.delete.on.disable=true with it, or keep them with remote.log.copy.disable=true" +
+			describeTiers(t)}
 	case !c.Tier.On:
 		return nil
 	case !tiered && admit == nil:

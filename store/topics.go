@@ -235,7 +235,7 @@ func (s *Store) validate(in []NewTopic) error {
 			config, err = ParseTopic(n.Config.Set, s.defaults)
 		}
 		if err == nil {
-			err = checkTier(false, &config, s.c.AdmitTiered)
+			err = checkTier(nil, &config, s.c.AdmitTiered)
 		}
 		total, mapped = total+int(n.Partitions), mapped+mappedBy(n.Partitions, &config)
 		if err == nil {
@@ -433,7 +433,7 @@ func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string
 			"read from it at each start, however old they are"}
 	}
 	if err == nil {
-		err = checkTier(t.Config.Tier.On, &c, s.c.AdmitTiered)
+		err = checkTier(t, &c, s.c.AdmitTiered)
 	}
 	ids := t.Config.IDs
 	if err == nil {

@@ -251,12 +251,42 @@ type topicDeleteCmd struct {
 	changeReport
 	Names     []string `arg:"" name:"topic"`
 	IfPresent bool     `name:"if-exists" help:"A topic that does not exist is no error."`
+	DryRun    bool     `name:"dry-run" help:"Only show the offsets and bytes that would go."`
+}
+
+// preview deletes nothing.
+func (c *topicDeleteCmd) preview(ctx context.Context, adm *kadm.Client, io streams) (errs error) {
+	for _, name := range c.Names {
+		plan, err := wholeTopic(ctx, c.clientFlags, adm, name)
+		if c.IfPresent && isUnknown(err) {
+			c.report(io, name, "absent", "%s does not exist\n", cell(name))
+			continue
+		}
+		if errs = errors.Join(errs, err); err == nil {
+			c.report(io, name, "planned", "would delete %s\n", cell(name))
+		}
+		if c.JSON {
+			printGoing(io.err, plan)
+		} else {
+			printGoing(io.out, plan)
+		}
+	}
+	return errs
 }
 
 // Run deletes each topic and says so.
 func (c *topicDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
 	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+		if c.DryRun {
+			return c.preview(ctx, adm, io)
+		}
+		plans := map[string][]trimStep{}
+		listing, cancel := whileListing(ctx)
+		defer cancel()
+		for _, name := range c.Names {
+			plans[name], _ = wholeTopic(listing, c.clientFlags, adm, name) // a topic that cannot be read can be deleted
+		}
 		answers, err := adm.DeleteTopics(ctx, c.Names...)
 		if err != nil {
 			return err
@@ -270,6 +300,7 @@ func (c *topicDeleteCmd) Run(io streams) (err error) {
 				errs = append(errs, fmt.Errorf("delete %s: %w", cell(a.Topic), explain(a.Err, a.ErrMessage)))
 			default:
 				c.report(io, a.Topic, "deleted", "deleted %s\n", a.Topic)
+				printGoing(io.err, plans[a.Topic])
 			}
 		}
 		return errors.Join(errs...)

@@ -57,6 +57,7 @@ type trimStep struct {
 	Start    int64 `json:"log_start_offset"`
 	NewStart int64 `json:"new_log_start_offset"`
 	End      int64 `json:"high_watermark"`
+	Bytes    int64 `json:"bytes"` // about so many go; -1: unknown
 }
 
 // Validate is called by the parser, so what it rejects is a usage error.
@@ -82,9 +83,14 @@ func (c *topicTrimCmd) Run(io streams) error {
 		if err != nil {
 			return err
 		}
+		sizes := topicBytes(ctx, c.clientFlags, adm, c.Name)
+		for i := range plan {
+			plan[i].estimate(sizes)
+		}
 		if c.Execute {
 			err = trimPartitions(ctx, adm, plan)
 		}
+		printGoing(io.err, plan)
 		var rows [][]string
 		for _, s := range plan {
 			rows = append(rows, s.row("trimmed", known(s.Start), known(s.NewStart), known(s.End)))
@@ -145,7 +151,8 @@ func (c *topicTrimCmd) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicD
 			return nil, fmt.Errorf("%s-%d has an open transaction from offset %d, which would lose records; nothing was "+
 				"deleted. Trim up to there, or see: sekali txn list --state Ongoing", c.Name, p.Partition, stable)
 		}
-		plan = append(plan, trimStep{planStep{Topic: c.Name, Partition: p.Partition}, start, max(start, target), end})
+		plan = append(plan, trimStep{planStep: planStep{Topic: c.Name, Partition: p.Partition}, Start: start,
+			NewStart: max(start, target), End: end})
 	}
 	return plan, nil
 }
