@@ -8,6 +8,7 @@ import (
 	iofs "io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"os/signal"
 	"path/filepath"
 	"regexp"
@@ -48,7 +49,11 @@ func (c *backupCmd) Run(io streams) error {
 	if err != nil {
 		return err
 	}
-	resp, err := c.ask(ctx, http.MethodGet)
+	place, err := c.place()
+	if err != nil {
+		return err
+	}
+	resp, err := c.ask(ctx, http.MethodGet, place)
 	if err != nil {
 		return err
 	}
@@ -72,6 +77,15 @@ func (c *backupCmd) Run(io streams) error {
 	switch strings.ToLower(filepath.Ext(c.Target)) {
 	case ".tar", ".tgz", ".gz", ".bz2", ".xz", ".zst", ".zip":
 		fmt.Fprintf(io.err, "warning: %s is a directory, not an archive\n", c.Target)
+	}
+	return lacking(resp)
+}
+
+// lacking returns what the daemon says after a whole copy, which is that it refers to missing objects.
+func lacking(resp *http.Response) error {
+	_, _ = io.Copy(io.Discard, resp.Body) // the trailer comes last
+	if why := resp.Trailer.Get(broker.CopyErrorTrailer); why != "" {
+		return errors.New(why)
 	}
 	return nil
 }
@@ -97,13 +111,13 @@ func within(name, dir string) bool {
 }
 
 // ask sends the request; the copy is the body of the answer.
-func (c *backupCmd) ask(ctx context.Context, method string) (*http.Response, error) {
+func (c *backupCmd) ask(ctx context.Context, method string, query url.Values) (*http.Response, error) {
 	name := filepath.Join(c.Dir, store.SocketFile)
 	client := http.Client{Transport: &http.Transport{
 		DisableCompression: true,
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return vfs.DialLocal(ctx, name) },
 	}}
-	req, err := http.NewRequestWithContext(ctx, method, "http://sekali/backup", nil)
+	req, err := http.NewRequestWithContext(ctx, method, "http://sekali/backup?"+query.Encode(), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"path/filepath"
 	"strings"
 
 	"sekali/backup"
@@ -31,6 +34,19 @@ func (f bucketFlags) open(url string) (blob.Store, error) {
 		return nil, err
 	}
 	return openBucket(conf, url)
+}
+
+// find is open for a path too, and fails where there is no URL at all.
+func (f bucketFlags) find(place string) (blob.Store, error) {
+	if place != "" && !bucket.IsURL(place) {
+		dir, err := filepath.Abs(place)
+		return blob.NewDir(vfs.OS(), dir), err
+	}
+	found, err := f.open(place)
+	if found == nil && err == nil {
+		err = errors.New("name the bucket or directory, or give sekali.tier.url by --config or --set")
+	}
+	return found, err
 }
 
 func openBucket(conf *config.Resolved, url string) (blob.Store, error) {
@@ -73,9 +89,26 @@ func (c *backupCmd) receiver(ctx context.Context) (receiver, error) {
 	}, backup.Vacant(vfs.OS(), c.Target)
 }
 
+// place tells the daemon where the backup goes, so that it can refuse its own bucket.
+func (c *backupCmd) place() (url.Values, error) {
+	to, err := c.Bucket.find(c.Target)
+	if err != nil {
+		return nil, err
+	}
+	place := url.Values{"target": {to.String()}}
+	if bucket.IsURL(c.Target) {
+		conf, err := (&checkCmd{Config: c.Bucket.Config, Set: c.Bucket.Set}).settings()
+		if err != nil {
+			return nil, err
+		}
+		place.Set("endpoint", conf.Get("sekali.tier.endpoint"))
+	}
+	return place, nil
+}
+
 // toTier has the daemon put a backup into its own bucket.
 func (c *backupCmd) toTier(ctx context.Context, s streams) error {
-	resp, err := c.ask(ctx, http.MethodPost)
+	resp, err := c.ask(ctx, http.MethodPost, nil)
 	if err != nil {
 		return err
 	}
@@ -95,6 +128,8 @@ func (c *backupCmd) toTier(ctx context.Context, s streams) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("the daemon did not confirm the backup: %w", err)
+	case state.Error != "" && state.Name != "":
+		return fmt.Errorf("%s: %s", state.Name, state.Error)
 	case state.Error != "":
 		return fmt.Errorf("the backup failed: %s", state.Error)
 	}

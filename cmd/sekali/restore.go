@@ -1,15 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 
+	"sekali/backup"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierbackup"
+	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 )
 
@@ -18,7 +21,7 @@ type restoreCmd struct {
 	Backup string `arg:"" name:"backup" help:"What sekali backup has written, or the URL of a tier's bucket."`
 	Dir    string `arg:"" name:"dir" help:"The new data directory: missing or empty."`
 
-	Name       string      `name:"backup" placeholder:"NAME" help:"This backup of the tier's bucket, not the newest."`
+	Name       string      `name:"backup" placeholder:"NAME" help:"Not the newest, but this one of: sekali tier backups."`
 	AcceptLoss bool        `name:"accept-data-loss" help:"Although the bucket lacks old records that the backup names."`
 	Bucket     bucketFlags `embed:""`
 }
@@ -39,7 +42,7 @@ func (c *restoreCmd) Run(s streams) error {
 	done, err := tierbackup.Restore(ctx, o)
 	bar.end()
 	if err != nil {
-		return err
+		return c.offerOlder(ctx, o, err)
 	}
 	for _, lost := range done.Lost {
 		fmt.Fprintln(s.err, "lost:", lost)
@@ -51,39 +54,77 @@ func (c *restoreCmd) Run(s streams) error {
 			"if it had any. The node only reads the bucket until it takes it over by: sekali tier claim --execute")
 	}
 	fmt.Fprintln(s.out)
+	printLater(s, done)
 	return nil
 }
 
-// tierFlags returns the flags by which serve reaches the bucket as this command did. url is the bucket's, if known.
-// Other settings are left out, since they may hold passwords.
-func (c *restoreCmd) tierFlags(url string) (flags string) {
-	const setURL = "sekali.tier.url="
-	if c.Bucket.Config != "" {
-		flags = " --config " + shellQuoted(c.Bucket.Config)
+// printLater says what the bucket has beyond the backup.
+func printLater(s streams, done tierbackup.Result) {
+	if done.LaterErr != nil {
+		printWarnings(s.err, []string{"what a claim would give up is not known: " + done.LaterErr.Error()})
 	}
-	sets := []string{"remote.log.storage.system.enable=true"}
-	for _, set := range c.Bucket.Set {
+	if len(done.Later) > 0 {
+		fmt.Fprint(s.out, printableLines(tierstatus.ClaimPlan{Losses: done.Later}.Goes()))
+	}
+	if done.Newer != "" {
+		fmt.Fprintf(s.out, "The tier's backup %s is newer, so a claim is refused unless it accepts the loss.\n", done.Newer)
+	}
+}
+
+// offerOlder adds to the error for a damaged backup the command that restores the one before it.
+func (c *restoreCmd) offerOlder(ctx context.Context, o tierbackup.Options, err error) error {
+	if !tierbackup.IsDamage(err) {
+		return err
+	}
+	older := tierbackup.Before(ctx, o.From)
+	if older == "" {
+		return err
+	}
+	first := "To restore the backup before it"
+	if backup.Vacant(o.FS, c.Dir) != nil {
+		first += ", empty " + printable(c.Dir)
+	}
+	return fmt.Errorf("%w. %s; run: sekali restore %s %s --backup %s%s", err, first, shellQuoted(c.Backup),
+		shellQuoted(c.Dir), older, c.Bucket.words(""))
+}
+
+// tierFlags returns the flags by which serve reaches the bucket as this command did. url is the bucket's, if known.
+func (c *restoreCmd) tierFlags(url string) string {
+	return c.Bucket.words(url, "remote.log.storage.system.enable=true")
+}
+
+// words returns the flags again, with more settings and, unless it is empty, another URL. Those that do not concern the
+// tier are left out, since they may hold passwords.
+func (f bucketFlags) words(url string, sets ...string) (flags string) {
+	const setURL = "sekali.tier.url="
+	if f.Config != "" {
+		flags = " --config " + shellQuoted(f.Config)
+	}
+	for _, set := range f.Set {
 		if strings.HasPrefix(set, "sekali.tier.") && (url == "" || !strings.HasPrefix(set, setURL)) {
-			sets = append(sets, shellQuoted(set))
+			sets = append(sets, set)
 		}
 	}
 	if url != "" {
-		sets = append(sets, shellQuoted(setURL+url))
+		sets = append(sets, setURL+url)
 	}
-	return flags + " --set " + strings.Join(sets, " --set ")
+	for _, set := range sets {
+		flags += " --set " + shellQuoted(set)
+	}
+	return flags
 }
 
 // locate finds the backup, and the bucket of its tiered topics.
 func (c *restoreCmd) locate(ctx context.Context, o *tierbackup.Options) error {
-	dir, err := filepath.Abs(c.Backup)
-	var from blob.Store = blob.NewDir(o.FS, dir)
-	if o.VerifyFirst = !bucket.IsURL(c.Backup); !o.VerifyFirst {
-		from, err = c.Bucket.open(c.Backup)
-	}
+	from, err := c.Bucket.find(cmp.Or(c.Backup, "."))
 	if err != nil {
 		return err
 	}
-	o.From, err = tierbackup.Find(ctx, from, c.Name)
+	o.VerifyFirst = !bucket.IsURL(c.Backup)
 	o.OpenTier = func() (blob.Store, error) { return c.Bucket.open("") }
+	if o.From, err = tierbackup.Find(ctx, from, c.Name); errors.Is(err, tierbackup.ErrAmbiguous) {
+		return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shellQuoted(c.Backup),
+			c.Bucket.words(""))
+	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -20,6 +21,8 @@ const claimTimeout = 10 * time.Minute
 type tierCmd struct {
 	Status tierStatusCmd `cmd:"" help:"Show the bytes on disk, in the bucket and due; exit 0 sound, 1 not, 2 unknown."`
 	Claim  tierClaimCmd  `cmd:"" help:"Take the bucket over from its previous owner, as after a restore."`
+
+	Backups tierBackupsCmd `cmd:"" help:"List the backups in a bucket; needs no daemon."`
 }
 
 type tierStatusCmd struct {
@@ -83,36 +86,70 @@ func printTier(w io.Writer, s *tierstatus.Status) error {
 
 type tierClaimCmd struct {
 	clientFlags
-	Execute bool `name:"execute" help:"Take the bucket over. Without it nothing changes."`
+	Execute    bool `name:"execute" help:"Take the bucket over. Without it nothing changes."`
+	AcceptLoss bool `name:"accept-data-loss" help:"Although the bucket has newer records or backups than this cluster."`
 }
 
-// Run sends the claim to the controller. It may be repeated.
+// Run asks the controller for the plan, or sends it the claim. It may be repeated.
 func (c *tierClaimCmd) Run(io streams) error {
 	s, view, err := surveyTier(c.clientFlags, 0)
-	switch {
-	case err != nil:
-		return err
-	case !s.Enabled:
-		return errors.New(s.Problems[0])
-	case !c.Execute:
-		fmt.Fprintf(io.out, "bucket  %s\nclaim   %s\n\nNothing was changed. With --execute this cluster owns the prefix, "+
-			"and any other cluster that uses it stops uploading. After sekali.tier.delete.delay.ms, every segment there that "+
-			"this cluster does not know is deleted. Do not claim in a drill.\n", printable(s.URL), cell(string(s.Claim)))
-		return nil
-	}
-	at := slices.IndexFunc(view.Members, func(m status.Member) bool { return m.ID == view.Controller })
-	if at < 0 || view.Members[at].Address == "" {
-		return errors.New("the cluster has no controller to ask; see sekali cluster status")
-	}
-	ctx, stop := interruptible()
-	defer stop()
-	out, err := sendChange(ctx, c.clientFlags, view.Members[at].Address, status.Change{Action: status.ClaimTier})
 	if err != nil {
 		return err
 	}
-	if !out.Done {
-		return errors.New(cmp.Or(out.Rejected, out.Stalled))
+	if !s.Enabled {
+		return errors.New(s.Problems[0])
+	}
+	if !c.Execute {
+		out, err := c.send(view, status.PlanClaim)
+		fmt.Fprintf(io.out, "bucket  %s\nclaim   %s\n\n%s\n", printable(s.URL), cell(string(s.Claim)),
+			claimPlanText(out.Claim, err))
+		return nil
+	}
+	out, err := c.send(view, status.ClaimTier)
+	if err != nil {
+		return err
+	}
+	if out.Claim != nil && len(out.Claim.Losses) > 0 {
+		fmt.Fprint(io.out, printableLines(out.Claim.Goes()))
 	}
 	fmt.Fprintln(io.out, "claimed", printable(s.URL))
 	return nil
+}
+
+func (c *tierClaimCmd) send(view *status.Report, action status.Action) (status.Outcome, error) {
+	at := slices.IndexFunc(view.Members, func(m status.Member) bool { return m.ID == view.Controller })
+	if at < 0 || view.Members[at].Address == "" {
+		return status.Outcome{}, errors.New("the cluster has no controller to ask; see sekali cluster status")
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	change := status.Change{Action: action, AcceptLoss: c.AcceptLoss}
+	out, err := sendChange(ctx, c.clientFlags, view.Members[at].Address, change)
+	if why := cmp.Or(out.Rejected, out.Stalled); err == nil && why != "" {
+		err = errors.New(printableLines(why))
+	}
+	return out, err
+}
+
+// claimPlanText also serves where there is no plan, as from an older node or without the right to alter the cluster.
+func claimPlanText(plan *tierstatus.ClaimPlan, err error) string {
+	const effect = "Nothing was changed. With --execute this cluster owns the prefix, and any other that uses it stops " +
+		"uploading. Claim only if that one is gone for good: a drill or a test copy needs no claim."
+	switch {
+	case plan == nil:
+		return fmt.Sprintf("There is no plan: %v\nAfter a claim and sekali.tier.delete.delay.ms, every segment in the "+
+			"bucket that this cluster does not know is deleted.\n%s", err, effect)
+	case plan.Refusal != "":
+		return "Nothing was changed, and with --execute " + printableLines(plan.Refused())
+	}
+	return printableLines(plan.Goes()) + effect
+}
+
+// printableLines is printable for a text whose line breaks are to stay.
+func printableLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i] = printable(lines[i])
+	}
+	return strings.Join(lines, "\n")
 }

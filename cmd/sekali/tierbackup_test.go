@@ -293,7 +293,8 @@ func repairsKeepTheHistory(t *testing.T, s *tieredSite) {
 	s.offline(exitFailed, "then repair again", repair...)
 	s.offline(exitOK, "", repair...)
 	x = s.serve("short", -1)
-	x.must("tier", "claim", "--execute")
+	x.refused("bank-0: offsets 60 to", "tier", "claim", "--execute") // the repair gave them up without a download
+	x.must("tier", "claim", "--execute", "--accept-data-loss")
 	s.uploaded(x)
 	got := strings.Fields(x.must("consume", "bank", "--exit-at-end", "--partition", "0"))
 	if len(got) < 30 || got[0] != "0" || got[len(got)-1] != "59" {

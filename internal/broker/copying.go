@@ -14,6 +14,7 @@ import (
 	"sekali/internal/audit"
 	"sekali/internal/clock"
 	"sekali/internal/connlimit"
+	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )
 
@@ -88,6 +89,10 @@ func (c *copyServer) audited(take func(http.ResponseWriter, *http.Request) bool)
 
 func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
 	s := c.s
+	if err := s.core.Tier().AdmitBackup(r.FormValue("target"), r.FormValue("endpoint")); err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return false
+	}
 	image, err := s.core.Image(r.Context())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
@@ -103,6 +108,10 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
 		s.log.Error("a copy of the data directory failed", "err", err)
 		w.Header().Set(CopyErrorTrailer, strings.Join(strings.Fields(err.Error()), " "))
 		return false
+	}
+	if err := tierbackup.Lacks(image); err != nil {
+		s.log.Error("a copy of the data directory refers to missing objects", "err", err)
+		w.Header().Set(CopyErrorTrailer, err.Error())
 	}
 	s.log.Info("a copy of the data directory was taken", "took", s.clk.Mono()-began)
 	return true

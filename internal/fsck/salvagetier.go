@@ -25,8 +25,8 @@ import (
 const keepAllTiered = `{"cleanup.policy":"delete","remote.storage.enable":"true","retention.bytes":"-1",` +
 	`"retention.ms":"-1"}`
 
-const tierWarning = "the node only reads the bucket until you have checked its topics and run: sekali tier claim " +
-	"--execute. Records that were deleted from a tiered topic may be back"
+const tierWarning = "the node only reads the bucket until it claims it, and records that were deleted from a " +
+	"tiered topic may be back. 'sekali tier claim' then lists what a claim would give up"
 
 // salvageTiers finds in the bucket what the repaired metadata lacks of it. Without that a start would take the local
 // start for the log start, and the sweep would take the history for dead.

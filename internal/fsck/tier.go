@@ -2,6 +2,7 @@ package fsck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 
@@ -84,8 +85,12 @@ func (p *partCheck) checkTier() error {
 	bucket := stored.Bucket(k.fs, k.dir, k.bucket)
 	damage, err := t.Verify(context.Background(), bucket, k.bar.add)
 	for _, err := range damage {
+		help := "restore the object from a copy. A trim to its end would give up the records before it too"
+		if errors.Is(err, stored.ErrManifest) {
+			help = "start the node, which rebuilds the manifest once it has the claim"
+		}
 		p.finds.add(Finding{levelDamage, bucket.String(), -1, -1, ruleTier, err.Error(), "if this is the wrong bucket, " +
-			giveBucket + "; else restore the object from a copy, or give up the records up to there: sekali topic trim"})
+			giveBucket + "; else " + help})
 	}
 	return err
 }

@@ -44,7 +44,8 @@ func (t *Tier) regain(ctx context.Context, v *view) (tierformat.Key, error) {
 
 func (v *view) gapError() error {
 	return fmt.Errorf("the tier ends at offset %d and the local log begins at %d: let a replica lead that has the "+
-		"offsets in between, or delete the records before %[2]d", v.key.End, v.local.Start)
+		"offsets in between, or put their objects back. A trim to %[2]d would give up the offsets from %d on too",
+		v.key.End, v.local.Start, v.key.Start)
 }
 
 // findLost returns a key for the newest such manifest, or an empty one. It takes only what the disk lacks, since the

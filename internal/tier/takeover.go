@@ -8,6 +8,7 @@ import (
 	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
+	"sekali/store"
 )
 
 // TakeOver makes this cluster the owner of the bucket, and any other read-only. It may be repeated.
@@ -64,6 +65,9 @@ const takeoverLead = 100
 
 // recognise rejects a bucket that is plainly not this cluster's, which a mistyped URL would hand to the sweep.
 func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
+	if err := t.avoidBackup(ctx); err != nil {
+		return err
+	}
 	listed, err := t.c.Bucket.List(ctx, tierformat.SegmentsPrefix)
 	if err != nil {
 		return err
@@ -75,9 +79,12 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 	}
 	switch {
 	case all.holds:
-		return fmt.Errorf("%s has none of the records that this cluster uploaded: check sekali.tier.url, or if they "+
-			"are lost, turn tiering off for their topics first", t.c.Bucket)
+		return fmt.Errorf("%s has none of the records that this cluster uploaded: check sekali.tier.url. If they "+
+			"are lost for good, 'sekali topic trim' to each partition's tier_end gives them up", t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
+		if own, err := t.superseded(ctx, c); err != nil || own && t.c.ClusterID != "" {
+			return err // the metadata is from before the cluster's first claim
+		}
 		return fmt.Errorf("%s holds the topics of another cluster: give each cluster a prefix of its own", t.c.Bucket)
 	case t.c.ClusterID == "":
 		return nil
@@ -87,6 +94,19 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 		}
 	}
 	return t.recogniseClaim(ctx)
+}
+
+// avoidBackup rejects a prefix that is a backup, unless a tier has already begun there.
+func (t *Tier) avoidBackup(ctx context.Context) error {
+	byHand, err := t.c.Bucket.List(ctx, store.ManifestFile)
+	if len(byHand) == 0 {
+		return err
+	}
+	if claims, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix); err != nil || len(claims) > 0 {
+		return err
+	}
+	return fmt.Errorf("%s holds a backup that was taken by hand: move it, or give the tier a prefix of its own",
+		t.c.Bucket)
 }
 
 // recogniseClaim rejects a bucket that only other clusters have claimed. A restored directory keeps its cluster id.

@@ -7,17 +7,28 @@ import (
 	"sekali/internal/cluster/status"
 )
 
-// claimTier makes this cluster the owner of its bucket's prefix.
-func (s *Handlers) claimTier(ctx context.Context) (status.Outcome, error) {
+// changeClaim plans a claim of the bucket's prefix, or makes it. The check is here so that no command can pass it by.
+func (s *Handlers) changeClaim(ctx context.Context, c status.Change) (status.Outcome, error) {
 	tier := s.core.Tier()
 	if tier == nil {
 		return status.Outcome{}, errors.New("tiering is off on this node")
 	}
-	err := tier.Claim(ctx)
-	return status.Outcome{Done: err == nil}, err
-}
-
-// changeClaim serves the actions that concern the bucket.
-func (s *Handlers) changeClaim(ctx context.Context, _ status.Change) (status.Outcome, error) {
-	return s.claimTier(ctx)
+	plan, err := tier.PlanClaim(ctx)
+	if err != nil {
+		return status.Outcome{}, err
+	}
+	out := status.Outcome{Claim: &plan}
+	switch {
+	case c.Action == status.PlanClaim:
+		return out, nil
+	case plan.Refusal != "" && !c.AcceptLoss:
+		return out, errors.New(plan.Refused())
+	}
+	for _, l := range plan.Losses { // first, since a claim that fails may have taken effect
+		s.log.Warn("the claim gives up records in the bucket", "topic", l.Topic, "partition", l.Partition,
+			"first", l.First, "last", l.Last, "bytes", l.Bytes, "accept_data_loss", c.AcceptLoss)
+	}
+	err = tier.Claim(ctx)
+	out.Done = err == nil
+	return out, err
 }

@@ -113,25 +113,35 @@ func (p *partition) candidates(ctx context.Context, known tierformat.Manifest, f
 	return all, nil
 }
 
-// index describes an object by its index, or returns nil unless the two fit.
+// index returns nil for an object that is not whole.
 func (p *partition) index(ctx context.Context, n tierformat.Name) (*piece, error) {
 	if c, done := p.indexed[n]; done {
 		return c, nil
 	}
-	o := tierformat.Object{From: n.From, Next: n.From, Seq: n.Seq, Tag: n.Tag, Size: p.sizes[n.String()], MaxTime: -1,
-		Written: p.key.Written}
-	b, err := blob.GetAll(ctx, p.bucket, o.Index(p.id))
-	if err != nil && !IsLoss(err) {
-		return nil, err
+	o, x, err := Describe(ctx, p.bucket, n, p.sizes[n.String()])
+	if IsLoss(err) {
+		p.indexed[n] = nil
+		return nil, nil
 	}
-	o.IndexSize, o.IndexHash, p.indexed[n] = int64(len(b)), xxhash.Sum64(b), nil
-	if x, err := tierformat.DecodeIndex(p.id, o, b); err == nil {
-		for _, c := range x.Chunks {
-			o.Next, o.MaxTime = max(o.Next, c.Next), max(o.MaxTime, c.MaxTime)
-		}
-		p.indexed[n] = &piece{Object: o, unread: x.Chunks}
+	o.Written = p.key.Written
+	p.indexed[n] = &piece{Object: o, unread: x.Chunks}
+	return p.indexed[n], err
+}
+
+// Describe returns what its index says of the batches with that name and size. Next is the end of the last batch.
+func Describe(ctx context.Context, bucket blob.Store, n tierformat.Name, size int64,
+) (o tierformat.Object, x tierformat.Index, err error) {
+	o = tierformat.Object{From: n.From, Next: n.From, Seq: n.Seq, Tag: n.Tag, Size: size, MaxTime: -1}
+	b, err := blob.GetAll(ctx, bucket, o.Index(n.ID))
+	if err != nil {
+		return o, x, err
 	}
-	return p.indexed[n], nil
+	o.IndexSize, o.IndexHash = int64(len(b)), xxhash.Sum64(b)
+	x, err = tierformat.DecodeIndex(n.ID, o, b)
+	for _, c := range x.Chunks {
+		o.Next, o.MaxTime = max(o.Next, c.Next), max(o.MaxTime, c.MaxTime)
+	}
+	return o, x, err
 }
 
 // chain picks the objects from the tier end backwards, as far as the key sums them up. It also returns the offsets

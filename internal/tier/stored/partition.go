@@ -161,6 +161,9 @@ func (p Partition) WriteSegment(ctx context.Context, bucket blob.Store, o tierfo
 	return cmp.Or(err, w.Flush())
 }
 
+// ErrManifest marks the entry of Verify for a manifest, whose loss costs no record.
+var ErrManifest = errors.New("the manifest cannot be read")
+
 // Verify reads all objects, and returns an entry with the offsets for each that is missing or damaged. An error means
 // that the bucket did not respond. count is told of the bytes read.
 func (p Partition) Verify(ctx context.Context, bucket blob.Store, count func(int64)) (damage []error, _ error) {
@@ -172,6 +175,9 @@ func (p Partition) Verify(ctx context.Context, bucket blob.Store, count func(int
 		return nil
 	}
 	m, err := tierformat.LoadManifest(ctx, bucket, p.Key)
+	if IsLoss(err) {
+		err = fmt.Errorf("%w: %w", ErrManifest, err)
+	}
 	err = judge(p.Start, p.End, err)
 	for i := 0; err == nil && i < len(m.Objects); i++ {
 		o := m.Objects[i]

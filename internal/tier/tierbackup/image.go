@@ -3,10 +3,12 @@ package tierbackup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 
 	"sekali/internal/blob"
+	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
 	"sekali/meta"
@@ -48,6 +50,28 @@ type wrapped struct {
 	tiers       []stored.Partition
 	withObjects bool
 	size        int64
+	lacks       []string // the first flaw of each partition that has one
+}
+
+// ErrLacking is for a backup that is finished, but refers to objects that the bucket lacks. It is kept all the same,
+// since it has everything else.
+var ErrLacking = errors.New("the backup was stored, but the bucket lacks")
+
+// Lacks returns ErrLacking or nil for an image whose files have been put.
+func Lacks(image Image) error {
+	w, ok := image.(*wrapped)
+	if !ok || len(w.lacks) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w %s (partitions with missing objects: %d)", ErrLacking, w.lacks[0], len(w.lacks))
+}
+
+func (w *wrapped) noteAbsent(p stored.Partition, m tierformat.Manifest) error {
+	flaws, err := tier.Absent(w.ctx, w.bucket, m.Within(p.Start, p.End))
+	if len(flaws) > 0 {
+		w.lacks = append(w.lacks, fmt.Sprintf("%s: %v", p.TP, flaws[0]))
+	}
+	return err
 }
 
 func (w *wrapped) Size() int64 { return w.size }
@@ -62,6 +86,9 @@ func (w *wrapped) Files(put plog.PutFile) error {
 		}
 		if err == nil {
 			err = putBytes(put, path.Join(store.ManifestsDir, p.Manifest), m.Encode())
+		}
+		if err == nil && !w.withObjects {
+			err = w.noteAbsent(p, m)
 		}
 		if err != nil {
 			return fmt.Errorf("the tier of %s: %w", p.TP, err)

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/tier"
 	"sekali/internal/tier/stored"
 	"sekali/internal/tier/tierformat"
+	"sekali/internal/tier/tierstatus"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"
@@ -19,12 +20,6 @@ import (
 
 // ErrObjectsMissing rejects the restore of a backup whose old records are not all in the bucket.
 var ErrObjectsMissing = errors.New("objects of the backup are missing")
-
-const (
-	listedMax = 10 // losses that an error names
-	// outlineDir holds, in memory, the files of a backup that say what it needs of the bucket.
-	outlineDir = "/backup"
-)
 
 // Options say what Restore restores, and where.
 type Options struct {
@@ -49,6 +44,10 @@ type Result struct {
 	Tiered bool     // it needs a claim
 	URL    string   // of the bucket, unless that is the default one or was not needed
 	Lost   []string // the offsets whose objects are missing
+
+	Later    []tierstatus.Loss // what the tier's bucket has beyond the backup, and a claim gives up
+	Newer    string            // the tier's newest backup, if that has some of it
+	LaterErr error             // why those two are not known
 }
 
 // Restore makes a data directory of any backup. It has no claim, and its tiers end where its logs begin. Nothing is
@@ -64,32 +63,57 @@ func Restore(ctx context.Context, o Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &restore{o: o, source: source, outline: vfs.NewMem(), Result: Result{Taken: source.Manifest.Taken}}
+	r := &restore{o: o, source: source, Result: Result{Taken: source.Manifest.Taken}}
 	if err := r.plan(ctx); err != nil {
 		return Result{}, err
 	}
 	if len(r.Lost) > 0 && !o.AcceptLoss {
 		return Result{}, fmt.Errorf("%w in %s, in %d places:\n%s\nif this is the right bucket, take a newer backup or give "+
-			"--accept-data-loss", ErrObjectsMissing, r.URL, len(r.Lost),
-			strings.Join(r.Lost[:min(len(r.Lost), listedMax)], "\n"))
+			"--accept-data-loss", ErrObjectsMissing, r.URL, len(r.Lost), strings.Join(r.Lost, "\n"))
 	}
 	if err := r.begin(ctx); err != nil {
 		return Result{}, err
 	}
-	return r.Result, source.Restore(ctx, o.FS, o.Dir, o.Now, o.Count, r.amend)
+	if err := source.Restore(ctx, o.FS, o.Dir, o.Now, o.Count, r.amend); err != nil {
+		return Result{}, err
+	}
+	r.LaterErr = r.compare(ctx)
+	return r.Result, nil
+}
+
+// compare finds what a claim by the new directory would give up.
+func (r *restore) compare(ctx context.Context) (err error) {
+	if r.bucket == nil && r.Tiered && !r.hasObjects && r.o.OpenTier != nil {
+		r.bucket, err = r.o.OpenTier()
+	}
+	if err != nil {
+		return err
+	}
+	if r.bucket == nil {
+		r.bucket = r.o.From.Bucket // a tier may have begun beside a backup by hand
+	}
+	survey, err := newSurvey(ctx, r.bucket, r.o.From.Serial)
+	if err != nil {
+		return err
+	}
+	var behind bool
+	r.Later, behind, err = survey.Losses(ctx, Claimant{State: r.state, Log: func(id tierformat.ID) Log {
+		log := r.logs[id]
+		return Log{log.Start, log.End, log.EpochAt}
+	}})
+	if behind {
+		r.Newer = survey.Backup
+	}
+	return err
 }
 
 // restore is one Restore under way.
 type restore struct {
 	Result
-	o       Options
-	source  *backup.Source
-	outline *vfs.Mem
-
-	hasObjects bool       // the backup includes the default bucket
-	bucket     blob.Store // once it is needed
-	state      *meta.State
-	rev        meta.Rev
+	*outline // plan changes its metadata into that of the new directory
+	o        Options
+	source   *backup.Source
+	bucket   blob.Store // once it is needed
 }
 
 func (r *restore) begin(ctx context.Context) error {
@@ -105,50 +129,29 @@ func (r *restore) begin(ctx context.Context) error {
 	})
 }
 
-func (r *restore) readOutline(ctx context.Context) error {
-	files := blob.NewDir(r.outline, outlineDir)
-	return r.source.Files(ctx, func(name string) bool {
-		top, _, nested := strings.Cut(name, "/")
-		r.hasObjects = r.hasObjects || top == store.RemoteDir
-		return !nested || top == store.ManifestsDir
-	}, func(name string, content io.Reader) error {
-		b, err := io.ReadAll(content)
-		if err != nil {
-			return err
-		}
-		return blob.PutBytes(ctx, files, name, b)
-	})
-}
-
 // plan works out the metadata of the new directory.
-func (r *restore) plan(ctx context.Context) error {
-	if err := r.readOutline(ctx); err != nil {
+func (r *restore) plan(ctx context.Context) (err error) {
+	if r.outline, err = readOutline(ctx, r.source); err != nil {
 		return err
 	}
-	state, rev, err := meta.Read(outlineDir, r.outline)
-	if err != nil {
-		return err
-	}
-	if r.Tiered = stored.InUse(state); !r.Tiered {
+	if r.Tiered = stored.InUse(r.state); !r.Tiered {
 		return nil
 	}
-	if r.o.From.Prefix != "" {
+	if _, _, own := tierformat.ParseBackup(r.o.From.Prefix); own {
 		r.bucket, r.URL = r.o.From.Bucket, r.o.From.Bucket.String()
 	}
-	tiers, err := stored.Sorted(state)
-	starts, startsErr := store.ReadOffsets(r.outline, outlineDir, store.StartFile)
-	ends, endsErr := store.ReadOffsets(r.outline, outlineDir, store.MarkFile)
-	if err := errors.Join(err, startsErr, endsErr); err != nil {
+	tiers, err := stored.Sorted(r.state)
+	if err != nil {
 		return err
 	}
 	ops := []meta.Op{tier.Disown(true)}
 	for _, p := range tiers {
-		if p, err = r.fit(ctx, p, starts[p.Place()], ends[p.Place()]); err != nil {
+		if p, err = r.fit(ctx, p, r.logs[p.ID()].Start, r.logs[p.ID()].End); err != nil {
 			return fmt.Errorf("%s: %w", p.TP, err)
 		}
 		ops = append(ops, p.Op())
 	}
-	r.state, r.rev = state.With(meta.Change{Rev: rev + 1, Ops: ops}), rev+1
+	r.state, r.rev = r.state.With(meta.Change{Rev: r.rev + 1, Ops: ops}), r.rev+1
 	return nil
 }
 
@@ -158,7 +161,7 @@ func (r *restore) fit(ctx context.Context, p stored.Partition, start, end int64)
 	if !p.Holds() || p.Start >= start {
 		return p.Holding("", tierformat.Manifest{Start: min(max(p.Start, start), end)}), nil
 	}
-	m, err := tierformat.LoadManifest(ctx, stored.Bucket(r.outline, outlineDir, nil), p.Key)
+	m, err := tierformat.LoadManifest(ctx, stored.Bucket(r.files, outlineDir, nil), p.Key)
 	if err != nil {
 		return p, err
 	}
@@ -193,7 +196,8 @@ func (r *restore) present(ctx context.Context, tp store.TP, m tierformat.Manifes
 		if from == m.Start {
 			start = next
 		}
-		r.Lost = append(r.Lost, fmt.Sprintf("%s: offsets %d to %d, from %s on", tp, from, next-1, first.Log(m.ID)))
+		lost := extend(tierstatus.Loss{Topic: tp.Topic, Partition: tp.Partition, Last: -1}, m, from, next)
+		r.Lost = append(r.Lost, fmt.Sprintf("%s, from %s on", lost, first.Log(m.ID)))
 	}
 	return m.Within(start, m.End), nil
 }

@@ -2,6 +2,7 @@ package tierbackup
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -133,6 +134,7 @@ func (s *Service) due(last tierformat.Stamp) bool {
 }
 
 // Take puts a backup into the bucket and returns its name. progress gets the bytes read, and about how many there are.
+// ErrLacking comes with a name.
 func (s *Service) Take(ctx context.Context, progress func(done, total int64)) (string, error) {
 	return s.take(ctx, false, progress)
 }
@@ -152,7 +154,7 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 	if err != nil {
 		return "", err
 	}
-	nameMs := s.c.Clock.Wall() // above all others, whatever the clocks say
+	nameMs := max(s.c.Clock.Wall(), tierformat.BackupTimeMin) // above all others, whatever the clocks say
 	for _, b := range all {
 		if b.Generation == generation {
 			nameMs = max(nameMs, b.TimeMs+1)
@@ -165,11 +167,11 @@ func (s *Service) take(ctx context.Context, ifDue bool, progress func(done, tota
 		return newest.String(), nil
 	}
 	stamp := tierformat.Stamp{Generation: generation, TimeMs: nameMs}
-	if err := s.upload(ctx, stamp.String(), progress); err != nil {
+	if err = s.upload(ctx, stamp.String(), progress); err != nil && !errors.Is(err, ErrLacking) {
 		return "", err
 	}
 	newest = listed{stamp, true}
-	return stamp.String(), nil
+	return stamp.String(), err
 }
 
 func (s *Service) upload(ctx context.Context, name string, progress func(done, total int64)) error {
@@ -185,10 +187,11 @@ func (s *Service) upload(ctx context.Context, name string, progress func(done, t
 		done += n
 		progress(done, image.Size())
 	})
-	if err == nil {
-		s.c.Log.Info("a backup was stored in the bucket", "name", name, "bytes", done, "took", s.c.Clock.Mono()-began)
+	if err != nil {
+		return err
 	}
-	return err
+	s.c.Log.Info("a backup was stored in the bucket", "name", name, "bytes", done, "took", s.c.Clock.Mono()-began)
+	return Lacks(image)
 }
 
 // Image takes an image for a backup that goes elsewhere. It waits for one that is on its way into the bucket.
@@ -217,7 +220,7 @@ func (s *Service) await(ctx context.Context) error {
 	}
 }
 
-// Progress is a line of JSON in the daemon's response to a request for a backup. The last one has a Name or an Error.
+// Progress is a line of JSON in the response to a request for a backup. The last has a Name, an Error or both.
 type Progress struct {
 	Done  int64  `json:"done"`
 	Total int64  `json:"total"`

@@ -24,7 +24,7 @@ func (oneFile) Close()                       {}
 func TestSchedule(t *testing.T) {
 	var claimErr error
 	var takeover int64
-	clk, generation, yes := clock.NewSim(5000), int64(9), func() bool { return true }
+	clk, generation, yes := clock.NewSim(1800000005000), int64(9), func() bool { return true }
 	c := Config{Bucket: blob.NewDir(vfs.NewMem(), "/b"), Interval: time.Second, Clock: clk, InCharge: yes, Claimed: yes,
 		Log:        slog.New(slog.DiscardHandler),
 		Image:      func(context.Context) (Image, error) { return oneFile{}, nil },
@@ -40,29 +40,29 @@ func TestSchedule(t *testing.T) {
 			t.Fatalf("want %s: %+v, %s, %v", want, got, at, err)
 		}
 	}
-	newest("9-5000")
+	newest("9-1800000005000")
 	clk.Advance(time.Second / 2)
-	newest("9-5000")
+	newest("9-1800000005000")
 	clk.Advance(time.Second / 2)
 	claimErr = errors.New("the bucket is down")
-	newest("9-5000")
+	newest("9-1800000005000")
 	claimErr = nil
-	newest("9-6000")
+	newest("9-1800000006000")
 
 	generation = 10 // a restart
 	s = New(c)
-	newest("9-6000")
+	newest("9-1800000006000")
 
-	c.Clock, takeover = clock.NewSim(5900), 10 // a new owner, whose clock is behind
+	c.Clock, takeover = clock.NewSim(1800000005900), 10 // a new owner, whose clock is behind
 	s = New(c)
-	newest("10-5900")
+	newest("10-1800000005900")
 
-	for _, empty := range []string{"backups/11-1/unfinished", "backups/11-2/sekali.backup"} {
+	for _, empty := range []string{"backups/11-1800000000001/unfinished", "backups/11-1800000000002/sekali.backup"} {
 		if err := blob.PutBytes(t.Context(), c.Bucket, empty, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.Interval, generation = -1, 11
 	s = New(c)
-	newest("10-5900")
+	newest("10-1800000005900")
 }

@@ -13,7 +13,7 @@ const KeyFile = "sekali.tier"
 
 // ErrKeyLost is for a partition whose KeyFile shows records of which the metadata knows nothing.
 var ErrKeyLost = errors.New("the metadata has forgotten the partition's records in the bucket: with the right " +
-	"sekali.tier.url, remote.storage.enable=true finds them again; 'sekali topic trim' to the local start gives them up")
+	"sekali.tier.url, remote.storage.enable=true finds them again")
 
 // Key is what the metadata holds of a partition. The tier has the offsets [Start, End), whatever else the manifest
 // lists.

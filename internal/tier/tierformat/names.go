@@ -117,10 +117,15 @@ func ParseStamp(name string) (Stamp, bool) {
 	return s, s.String() == name
 }
 
+// BackupTimeMin is the least time in the name of a new backup, in 1973. It tells the tier's backups from those that
+// someone has put beside them under a date, such as backups/20260131-1200.
+const BackupTimeMin = 100_000_000_000
+
 // ParseBackup splits the name of an object into its backup and the file within that.
 func ParseBackup(name string) (backup Stamp, file string, ok bool) {
 	rest, below := strings.CutPrefix(name, BackupsPrefix)
 	dir, file, _ := strings.Cut(rest, "/")
 	backup, ok = ParseStamp(dir)
-	return backup, file, ok && below
+	dated := backup.Generation >= 1000 && backup.TimeMs < BackupTimeMin // it begins with a year
+	return backup, file, ok && below && !dated
 }

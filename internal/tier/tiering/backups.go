@@ -2,6 +2,8 @@ package tiering
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"sekali/internal/blob"
@@ -12,6 +14,19 @@ import (
 
 // Backups takes the node's backups. The node runs the periodic ones once it can take images.
 func (s *Service) Backups() *tierbackup.Service { return s.backups }
+
+// AdmitBackup rejects a backup by hand to a URL where a restore would seek the tier's own. The same URL at another
+// endpoint is another place. A nil service admits all.
+func (s *Service) AdmitBackup(url, endpoint string) error {
+	if s == nil || !tierbackup.Overlaps(url, s.bucket.String()) {
+		return nil
+	}
+	own := strings.TrimSuffix(s.Settings().Endpoint, "/")
+	if strings.HasPrefix(url, "s3:") && strings.TrimSuffix(endpoint, "/") != own {
+		return nil
+	}
+	return fmt.Errorf("%s is where its tier keeps its objects and backups: give --to-tier, or another target", url)
+}
 
 func (s *Service) newBackups(objects blob.Store) *tierbackup.Service {
 	set := s.Settings()

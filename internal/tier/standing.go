@@ -1,0 +1,69 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"sekali/internal/blob"
+	"sekali/internal/tier/tierformat"
+	"sekali/meta"
+)
+
+// Standing is how a cluster's metadata relates to the claims in its bucket.
+type Standing struct {
+	State    *meta.State
+	Owner    bool // TakeOver would change nothing
+	Disowned bool // by a restore, detach or repair
+	Restored bool
+	// Superseded means that a copy of this cluster has renewed the claim or taken it over, unknown to this metadata.
+	Superseded bool
+}
+
+// Standing fails where TakeOver would, because the bucket is not this cluster's.
+func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
+	err = retry(func() error {
+		state, _, err := t.c.Meta.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		c := readClaim(state)
+		s = Standing{State: state, Disowned: c.Disowned, Restored: c.Restored}
+		if c.Confirmed != "" { // or Check would make the first claim
+			if _, err := t.Check(ctx); !errors.Is(err, ErrNotOwner) {
+				s.Owner = err == nil
+				return err
+			}
+		}
+		all, err := t.readCatalog(state)
+		if err == nil {
+			err = t.recognise(ctx, all, c)
+		}
+		if err == nil && !c.Disowned {
+			s.Superseded, err = t.superseded(ctx, c)
+		}
+		return err
+	})
+	return s, err
+}
+
+func (t *Tier) superseded(ctx context.Context, c claim) (bool, error) {
+	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+	for _, o := range listed {
+		own := o.Name == c.Confirmed || slices.Contains(c.Pending, o.Name)
+		if own || generationOf(o.Name) < max(generationOf(c.Confirmed), 1) {
+			continue
+		}
+		text, err := blob.GetAll(ctx, t.c.Bucket, o.Name)
+		if errors.Is(err, blob.ErrNotFound) { // it was renewed
+			return false, errChanged
+		}
+		if err != nil || string(text) == t.claimText() {
+			return err == nil, err
+		}
+	}
+	return false, err
+}
+
+// TakeoverOf returns the generation of the takeover that a sequence number follows, or 0.
+func TakeoverOf(seq int64) int64 { return seq / seqsPerGeneration }
