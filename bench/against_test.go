@@ -10,7 +10,7 @@ import (
 )
 
 // BenchmarkFetchAgainst compares the processor time of a Fetch of 1 MB with that of the daemon that BENCH_OTHER_DAEMON
-// names, for batches of several sizes. Both read 64 MB from the page cache, in turns of eight requests. Without the
+// names, for batches of several sizes. Both read 32 MB from the page cache, in turns of eight requests. Without the
 // variable both are the same program, which shows the noise.
 func BenchmarkFetchAgainst(b *testing.B) {
 	for _, shape := range []struct {
@@ -24,7 +24,7 @@ func BenchmarkFetchAgainst(b *testing.B) {
 }
 
 func fetchAgainst(b *testing.B, p *payload) {
-	const blocks, turn, piece = 64, 8, 20
+	const blocks, turn, piece = 32, 8, 60
 	var askers [2]*asker
 	for i, program := range []string{"", os.Getenv("BENCH_OTHER_DAEMON")} {
 		d := &daemon{b: b, dir: b.TempDir(), flags: []string{"--durability=written"}, other: program}

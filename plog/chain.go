@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"runtime/debug"
+	"slices"
 	"sort"
 
 	"sekali/batch"
@@ -112,8 +113,7 @@ func (c *chain) feed(b []byte) bool {
 	return true
 }
 
-// run passes the whole batches at the front of b that need no second look, and returns the rest. It is the loop that
-// every fetched batch goes through.
+// run passes the whole batches at the front of b that need no second look, and returns the rest.
 func (c *chain) run(b []byte) []byte {
 	next, until, epoch := c.next, c.until, uint32(c.epoch) //nolint:gosec // compared bit for bit
 	for len(b) >= batch.HeaderLen && next < until {
@@ -130,8 +130,58 @@ func (c *chain) run(b []byte) []byte {
 	return b
 }
 
-// feedMapped is feed for a slice of a mapping, where an I/O error is a signal.
-func (c *chain) feedMapped(b []byte) (ok bool) {
+// lanesMax is about how many reads from memory a processor has under way at once.
+const lanesMax = 16
+
+// lane is a part of some bytes that begins and ends at batch borders.
+type lane struct{ pos, end, first, next int64 }
+
+// runLanes is feed for whole batches of one leader epoch, which it walks in lanes that begin at the given positions.
+// Each header tells where the next one is, so a single walk waits for the memory at every batch, whereas the lanes wait
+// together. With false it has changed nothing, and feed has to decide.
+func (c *chain) runLanes(b []byte, borders []int64) bool {
+	begun := *c
+	if len(b) < batch.HeaderLen || !begun.step(b[:chainHead]) {
+		return false
+	}
+	var all [lanesMax]lane
+	lanes, end := all[:len(borders)], int64(len(b))
+	for i, pos := range slices.Backward(borders) {
+		if pos < 0 || pos > end-batch.HeaderLen {
+			return false
+		}
+		base := batch.View(b[pos:]).BaseOffset()
+		lanes[i], end = lane{pos, end, base, base}, pos
+	}
+	epoch, holes := uint32(begun.epoch), c.holes //nolint:gosec // compared bit for bit
+	for busy := true; busy; {
+		busy = false
+		for i := range lanes {
+			l := &lanes[i]
+			if l.end-l.pos < batch.HeaderLen {
+				continue
+			}
+			h := (*[chainHead]byte)(b[l.pos:])
+			base, n := batch.View(h[:]).BaseOffset(), batchLen(h[:])
+			if base != l.next && (base < l.next || base > holes) || binary.BigEndian.Uint32(h[12:]) != epoch ||
+				h[16] != 2 || n < batch.HeaderLen {
+				return false
+			}
+			l.pos, l.next, busy = l.pos+n, base+int64(binary.BigEndian.Uint32(h[23:]))+1, true
+		}
+	}
+	for i, l := range lanes {
+		if l.pos != l.end || l.next > begun.until || i > 0 && !begun.leadsTo(l.first) {
+			return false
+		}
+		begun.next = l.next
+	}
+	*c = begun
+	return true
+}
+
+// feedMapped is feed for the slice of a mapping that is a whole stretch. An I/O error there is a signal.
+func (at *stretch) feedMapped(b []byte) (ok bool) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if fault := recover(); fault != nil {
@@ -140,7 +190,8 @@ func (c *chain) feedMapped(b []byte) (ok bool) {
 			}
 		}
 	}()
-	return c.feed(b)
+	var room [lanesMax]int64
+	return at.runLanes(b, at.s.Approach(at.pos, at.to, room[:0])) || at.feed(b)
 }
 
 // batchLen is the size of a whole batch by its length field. A negative length gives more than any segment holds.

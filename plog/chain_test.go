@@ -149,6 +149,29 @@ func TestCompactedLogKeepsItsOrderUnderAFlippedOffset(t *testing.T) {
 	}
 }
 
+func TestLanesPassSoundBatches(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.Config.IndexInterval = 300 })
+	for seq := range int32(200) {
+		r.p(1, 0, seq, 1)
+	}
+	r.sync()
+	all, s := storedBatches(r), r.log.active
+	b, err := s.Bytes(all[7].pos, s.Size())
+	c, borders := r.log.chainFrom(7), s.Approach(all[7].pos, s.Size(), make([]int64, 0, lanesMax))
+	if err != nil || len(borders) != lanesMax || !c.runLanes(b, borders) || !c.endsAt(200) {
+		t.Fatalf("lanes at %v: %v", borders, err)
+	}
+	for victim := 7; victim < len(all); victim++ {
+		for _, bit := range []int{victim % 64, 64 + victim%72} {
+			at := all[victim].pos - all[7].pos + int64(bit/8)
+			flipped, c := slices.Clone(b), r.log.chainFrom(7)
+			if flipped[at] ^= 1 << (bit % 8); c.runLanes(flipped, borders) && c.endsAt(200) {
+				t.Fatalf("bit %d of batch %d went unnoticed", bit, victim)
+			}
+		}
+	}
+}
+
 func TestTimeLookupGivesNoFlippedOffset(t *testing.T) {
 	r := newRig(t)
 	for i := range int64(20) {
@@ -171,16 +194,18 @@ func FuzzChain(f *testing.F) {
 	first, second := values(-1, -1, -1, 0, "a", "b"), values(-1, -1, -1, 0, "c")
 	first.Stamp(0, 0)
 	second.Stamp(2, 0)
-	f.Add([]byte(slices.Concat(first, second)), uint8(5))
+	f.Add([]byte(slices.Concat(first, second)), uint8(len(first)))
 	f.Add([]byte(slices.Concat(second, first)), uint8(70))
 	f.Fuzz(func(t *testing.T, b []byte, piece uint8) {
 		whole := chain{epochs: []epochStart{{0, 0}, {1, 3}}, on: true}
-		split, ok := whole, true
+		split, laned, ok := whole, whole, true
 		for part := range slices.Chunk(b, int(piece)+1) {
 			ok = ok && split.feed(part)
 		}
 		if want := whole.feed(b) && whole.endsAt(3); want != (ok && split.endsAt(3)) {
 			t.Fatalf("in one piece: %t", want)
+		} else if laned.runLanes(b, []int64{0, int64(piece)}) && laned.endsAt(3) && !want {
+			t.Fatal("only the lanes accept it")
 		}
 	})
 }

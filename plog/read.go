@@ -338,7 +338,6 @@ func lend(at *stretch, out *Fetch) error {
 	if out.Parts = append(out.Parts, b); !at.on {
 		return nil
 	}
-	at.s.Load(at.pos, at.to)
 	return chained(at.feedMapped(b) && at.endsAt(at.follows))
 }
 

@@ -24,12 +24,30 @@ func (s *Segment) Bytes(from, to int64) ([]byte, error) {
 	return h.m.Bytes()[from:to:to], nil
 }
 
-// Load lets Go code read a slice that Bytes has returned. Pages that are not in memory are waited for in a system call,
-// since a page fault would stop a processor of the scheduler for as long. Only while pinned.
-func (s *Segment) Load(from, to int64) {
+// Approach prepares Go code to read the slice [from, to) that Bytes has returned. It waits in a system call for pages
+// that are not in memory, since a page fault would stop a processor of the scheduler for as long. It fills the capacity
+// of borders with rising positions in that slice at which batches begin: 0, and others that only the index vouches for.
+// Only while pinned.
+func (s *Segment) Approach(from, to int64, borders []int64) []int64 {
 	if h := s.handle.Load(); h != nil && h.m != nil && (s.sealed.Load() || from < s.size.Load()-hotTail) {
 		h.m.Load(from, to-from)
 	}
+	borders = append(borders, 0)
+	if to-from <= windowLen {
+		return borders
+	}
+	x, err := s.finder()
+	if err != nil {
+		return borders
+	}
+	first := x.SearchPos(from)
+	entries := x.SearchPos(to-1) - first
+	lanes := min(cap(borders), entries+1)
+	for i := 1; i < lanes; i++ {
+		_, pos := x.Ref(first + i*(entries+1)/lanes)
+		borders = append(borders, pos-from)
+	}
+	return borders
 }
 
 // ReadAt fills p from pos with pread, bounded by the published size: io.EOF when it meets it. Only while pinned. For

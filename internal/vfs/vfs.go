@@ -104,9 +104,10 @@ func (m *Mapping) Resident(off, n int64) bool {
 	return len(b) == 0 || m.resid == nil || m.resid(b)
 }
 
-// Load brings a range into memory, where the system can do that.
+// Load brings a range into memory, where the system can do that. It looks only at the last page to see
+// whether that is needed, since files are read ahead in order.
 func (m *Mapping) Load(off, n int64) {
-	if m.load != nil && !m.Resident(off, n) {
+	if m.load != nil && !m.Resident(off+n-1, 1) {
 		m.load(m.pages(off, n))
 	}
 }
