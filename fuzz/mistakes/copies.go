@@ -78,10 +78,26 @@ func (r *round) olderSnapshot(ctx context.Context) error {
 			r.Load.GoBack(mark, uploaded...)
 		}
 	}
-	if err := errors.Join(r.stop(ctx, n), os.RemoveAll(n.Dir), os.Rename(snapshot, n.Dir), r.start(n)); err != nil {
+	if err := errors.Join(r.stop(ctx, n), r.putBack(n.Dir, snapshot), r.start(n), r.linger(ctx)); err != nil {
 		return err
 	}
-	return r.linger(ctx)
+	if r.variant == inPlace || r.nodes > 1 {
+		return nil
+	}
+	// A directory that was copied back cannot be told from a test copy, so only the manual advises the claim.
+	return errors.Join(r.Cluster.AwaitInSync(ctx), r.obey(ctx, r.Cluster, []command{{"tier", "claim"}}, reckless))
+}
+
+// putBack replaces dir by a snapshot. In place it stays the same directory, as on a volume that is rolled back.
+func (r *round) putBack(dir, snapshot string) error {
+	if r.variant != inPlace {
+		return errors.Join(os.RemoveAll(dir), os.Rename(snapshot, dir))
+	}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+	}
+	return errors.Join(err, campaign.CopyTree(dir, snapshot))
 }
 
 // restore loses every disk with its settings file, and goes on as the command prints.

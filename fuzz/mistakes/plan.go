@@ -41,7 +41,8 @@ var kinds = []*kind{
 	{name: "wrong clock later", nodes: both, make: (*round).wrongLater, shared: true, variants: offsets},
 	{name: "backfill", nodes: both, make: (*round).backfill, variants: []string{plainTopic, tieredTopic}},
 	{name: "test copy", nodes: both, make: (*round).testCopy},
-	{name: "older snapshot", nodes: both, make: (*round).olderSnapshot, goesBack: true},
+	{name: "older snapshot", nodes: both, make: (*round).olderSnapshot, goesBack: true,
+		variants: []string{inPlace, "copied back"}},
 	{name: "restore", nodes: both, make: (*round).restore, aged: true, goesBack: true,
 		variants: []string{freshBackup, staleBackup}},
 	{name: "AlterConfigs", nodes: both, make: (*round).alterConfigs},
@@ -57,6 +58,7 @@ const (
 	tieredTopic = "tiered topic"
 	freshBackup = "nothing written since the backup"
 	staleBackup = "more written since the backup"
+	inPlace     = "rolled back in place"
 	removed     = "removed"
 	flipped     = "a bit flipped"
 )

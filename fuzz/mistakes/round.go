@@ -244,11 +244,11 @@ func (r *round) makeMistake(ctx context.Context) error { return r.kind.make(r, c
 
 // mend gives the operator the time to put everything right, and then the daemons the time to delete what they will.
 func (r *round) mend(ctx context.Context) error {
+	defer r.afterwards()
 	return inTurn(ctx, r.followUntilSound, r.rest, r.passing(guardsEnd), r.linger, r.followUntilSound)
 }
 
 func (r *round) readAll(ctx context.Context) error {
-	r.afterwards()
 	err := r.Read(ctx)
 	r.Verified = err != nil // otherwise more is written
 	return err
