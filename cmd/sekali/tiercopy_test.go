@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/tier"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -65,9 +64,9 @@ func TestAVolumeOnAnotherHostNeedsNoClaim(t *testing.T) {
 	ok(t, err)
 	state, _, err := m.Snapshot(t.Context())
 	ok(t, err)
-	item, _ := state.Get(tier.ClaimKey)
+	item, _ := state.Get("tierclaim")
 	elsewhere := bytes.Replace(item.Value, []byte(`"mount":"`), []byte(`"mount":"another host `), 1)
-	_, err = m.Txn(t.Context(), nil, []meta.Op{{Key: tier.ClaimKey, Value: elsewhere}})
+	_, err = m.Txn(t.Context(), nil, []meta.Op{{Key: "tierclaim", Value: elsewhere}})
 	ok(t, errors.Join(err, closer.Close()))
 	x := s.serve("data", -1)
 	s.offline(exitOK, s.url, "backup", s.in("data"), "--to-tier")
