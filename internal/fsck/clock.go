@@ -1,6 +1,11 @@
 package fsck
 
-import "sekali/internal/retention"
+import (
+	"path"
+
+	"sekali/internal/retention"
+	"sekali/internal/vfs"
+)
 
 // clockFile verifies the history of the clock. A directory of an earlier release has none.
 func (k *checker) clockFile() error {
@@ -9,7 +14,10 @@ func (k *checker) clockFile() error {
 		return err
 	}
 	if err := retention.CheckClockFile(b); err != nil {
-		k.note(retention.ClockFile, ruleFormat, err.Error(), "the next start writes it anew")
+		k.damage(retention.ClockFile, 0, ruleFormat, err.Error(), "the next start writes it anew")
+		k.mend("remove "+retention.ClockFile+": the next start writes it anew", func(fs vfs.FS, dir string) error {
+			return vfs.IgnoreMissing(fs.Remove(path.Join(dir, retention.ClockFile)))
+		})
 	}
 	return nil
 }
