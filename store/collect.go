@@ -53,6 +53,11 @@ func (c *Collector) Partition(tp TP, fill func(plog.PutFile) (Marks, error)) err
 // Finish adds the files of the directory itself, the format marker last. features are those of the directories that
 // the images came from, in any order.
 func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) error {
+	if c.time != nil { // the zero Store collects too
+		if err := c.small(retention.ClockFile, c.time.Backup()); err != nil {
+			return err
+		}
+	}
 	log, snapshot := meta.Image(state, rev)
 	for _, f := range []struct {
 		name string
@@ -64,7 +69,6 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 		{CleanerFile, EncodeOffsets(c.cleaned)},
 		{meta.SnapshotName, snapshot},
 		{meta.LogName, log},
-		{retention.ClockFile, c.time.Backup()},
 		{PropertiesFile, encodeProperties(c.id)},
 	} {
 		if err := c.small(f.name, f.b); err != nil {
