@@ -146,8 +146,9 @@ var table = map[string]row{
 		"internal/checkpoint", "internal/vfs", "internal/tier/rebuild",
 	}},
 	"internal/tier/tierbackup": {project: []string{
-		"internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/tier/tierstatus", "internal/blob",
-		"backup", "store", "plog", "meta", "internal/clock", "internal/vfs",
+		"internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/tier/tierstatus",
+		"internal/blob", "backup", "store", "plog", "meta", "internal/clock", "internal/vfs", "internal/checkpoint",
+		"internal/tier/rebuild", "segment",
 	}},
 	"internal/twophase": {
 		project: []string{"internal/clock"},
