@@ -81,8 +81,11 @@ func (r *round) olderSnapshot(ctx context.Context) error {
 	if err := errors.Join(r.stop(ctx, n), r.putBack(n.Dir, snapshot), r.start(n), r.linger(ctx)); err != nil {
 		return err
 	}
-	if r.variant == inPlace || r.nodes > 1 {
+	switch {
+	case r.nodes > 1, r.accepts && r.variant == inPlace:
 		return nil
+	case !r.accepts: // the way out that the refusal of a claim describes
+		return errors.Join(r.stop(ctx, n), r.restoreNewest(ctx))
 	}
 	// A directory that was copied back cannot be told from a test copy, so only the manual advises the claim.
 	return errors.Join(r.Cluster.AwaitInSync(ctx), r.obey(ctx, r.Cluster, []command{{"tier", "claim"}}, reckless))
@@ -115,17 +118,23 @@ func (r *round) restore(ctx context.Context) error {
 	for _, n := range r.Cluster.Nodes {
 		err = errors.Join(err, os.RemoveAll(n.Dir), os.Remove(settingsFile(n)))
 	}
-	url := "file://" + r.bucket()
-	restore := command{"restore", url, r.newPath("restored"), "--set", "sekali.tier.url=" + url}
-	if err := errors.Join(err, r.obey(ctx, r.Cluster, []command{restore}, cautious)); err != nil {
+	if err := errors.Join(err, r.restoreNewest(ctx)); err != nil {
 		return err
-	}
-	if !r.restored {
-		return fmt.Errorf("%w: restore prints no command that starts the node", campaign.ErrAdvice)
 	}
 	// What the restored node holds back stays a finding until it gets the settings that were lost.
 	nodes := r.Cluster.Nodes
 	return inTurn(ctx, r.linger, r.passing(day+guardsEnd), r.linger, r.rebooting(nodes, writing(r.rightSettings(), nodes)))
+}
+
+// restoreNewest restores from the bucket, and starts the node as the command prints.
+func (r *round) restoreNewest(ctx context.Context) error {
+	url := "file://" + r.bucket()
+	restore := command{"restore", url, r.newPath("restored"), "--set", "sekali.tier.url=" + url}
+	err := r.obey(ctx, r.Cluster, []command{restore}, cautious)
+	if err == nil && !r.restored {
+		err = fmt.Errorf("%w: restore prints no command that starts the node", campaign.ErrAdvice)
+	}
+	return err
 }
 
 // replace runs the serve command that a restore has printed. Its node takes the place of the cluster.

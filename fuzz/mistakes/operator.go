@@ -237,7 +237,7 @@ func answer(c command, out string, how resolve, accepts bool) (next []command, e
 	for _, advised := range commandsIn(out) {
 		if advised.confirms() {
 			confirming = append(confirming, advised)
-		} else if !isStatus(advised) {
+		} else if !isStatus(advised) && !advised.is("--help") {
 			others = append(others, advised)
 		}
 	}

@@ -73,7 +73,7 @@ type plan struct {
 	kill    bool // nodes end by SIGKILL, not SIGTERM
 	restart bool // the nodes restart once more than the mistake needs
 	forever bool // the right settings keep records for ever, not for 30 days
-	accepts bool // given a refusal, the operator takes its flag, not the command that it advises
+	accepts bool // given a refusal, the operator takes its flag, not the way out that it names
 }
 
 func newPlan(seed uint64) plan {
