@@ -95,8 +95,10 @@ func (r *round) heed(ctx context.Context, c *localcluster.Cluster, how resolve) 
 	return r.obey(ctx, c, advised, how)
 }
 
+// isStatus reports whether a command only shows what the operator knows already.
 func isStatus(c command) bool {
-	return slices.ContainsFunc(statuses, func(status command) bool { return c.is(status[:2]...) })
+	return slices.Contains(c, "--help") ||
+		slices.ContainsFunc(statuses, func(status command) bool { return c.is(status[:2]...) })
 }
 
 // linger heeds the advice for a while.
@@ -207,6 +209,8 @@ func (o *operator) run(ctx context.Context, c command, chain []command) error {
 	switch {
 	case leaves(c, o.Dir):
 		return fmt.Errorf("%w: %v names a path outside the round", campaign.ErrAdvice, c)
+	case strings.Contains(c.String(), "…"):
+		return fmt.Errorf("%w: %v is cut off", campaign.ErrAdvice, c)
 	case len(chain) == chainMax || isStatus(c) || slices.Contains(o.ran, c.String()):
 		return nil
 	case c.is("serve"): // any other advice to serve is about a node that the round starts itself
@@ -237,7 +241,7 @@ func answer(c command, out string, how resolve, accepts bool) (next []command, e
 	for _, advised := range commandsIn(out) {
 		if advised.confirms() {
 			confirming = append(confirming, advised)
-		} else if !isStatus(advised) && !advised.is("--help") {
+		} else if !isStatus(advised) {
 			others = append(others, advised)
 		}
 	}
