@@ -13,6 +13,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
+	"sekali/internal/render"
 
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -310,7 +311,7 @@ func (c *clusterStatusCmd) printFirst(w io.Writer, head []string, all [][]string
 		shown = all[:min(len(all), statusRows)]
 	}
 	fmt.Fprintln(w)
-	err := printTable(w, head, shown)
+	err := render.UncutTable(w, head, shown)
 	if more := len(all) - len(shown); more > 0 {
 		fmt.Fprintf(w, "and %d more (--all)\n", more)
 	}

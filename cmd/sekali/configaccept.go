@@ -116,6 +116,9 @@ func exposedBy(ctx context.Context, adm *kadm.Client, h status.HeldSetting, repo
 		first, _ := kept.Lookup(start.Topic, start.Partition)
 		size, records := sizes[start.Topic][start.Partition], end.Offset-start.Offset
 		gone := first.Offset - start.Offset
+		if first.Timestamp > clock.Real().Wall() {
+			gone = records // a record from the future ages by its arrival, and hides how old those behind it are
+		}
 		if h.Name == "log.retention.bytes" {
 			gone = int64(float64(records) * float64(size-limit) / float64(max(size, 1)))
 		}

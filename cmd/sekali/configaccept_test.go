@@ -36,7 +36,11 @@ func TestARestoreKeepsTheRetentionUntilTheDefaultIsAccepted(t *testing.T) {
 	serve := restoredFrom(t, func(x *tools) {
 		x.must("topic", "create", "books")
 		x.must("topic", "create", "own", "--set", "retention.ms=-1")
+		x.must("topic", "create", "ahead")
 		cl := x.client()
+		for _, at := range []time.Time{time.Now().Add(30 * time.Minute), time.Now().AddDate(-1, 0, 0)} {
+			ok(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "ahead", Timestamp: at}).FirstErr())
+		}
 		for _, topic := range []string{"books", "own"} {
 			for _, days := range []int{400, 400, 0} {
 				r := &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: time.Now().AddDate(0, 0, -days)}
@@ -53,14 +57,14 @@ func TestARestoreKeepsTheRetentionUntilTheDefaultIsAccepted(t *testing.T) {
 	held := func() {
 		t.Helper()
 		if code, out, _ := x.run("cluster", "status"); code != exitFailed ||
-			!strings.Contains(out, "run: sekali config accept log.retention.ms") {
+			strings.Count(out, "run: sekali config accept log.retention.ms\n") != 2 { // the finding and the problem
 			t.Fatalf("status %d:\n%s", code, out)
 		}
 	}
 	held()
 	plan := x.must("config", "accept", "log.retention.ms")
 	if !regexp.MustCompile(`from -1 to 604800000 +books-0 +1[0-9][0-9] B +offsets 0 to 1\n`).MatchString(plan) ||
-		strings.Contains(plan, "own-0") {
+		!regexp.MustCompile(`ahead-0 .* offsets 0 to 1\n`).MatchString(plan) || strings.Contains(plan, "own-0") {
 		t.Errorf("the plan:\n%s", plan)
 	}
 	x.refused("no new value", "config", "accept", "log.retention.bytes", "--execute")

@@ -206,6 +206,7 @@ func TestABackupWithoutAPolicyKeepsEverything(t *testing.T) {
 		n = startNodeOn(t, fs)
 		wantSettingOn(n.node, brokerKind, "1", "log.retention.ms", "-1")
 		wantSettingOn(n.node, brokerKind, "1", "offsets.retention.minutes", "2147483647")
+		wantSettingOn(n.node, brokerKind, "1", "log.cleaner.enable", "false")
 	}
 }
 

@@ -16,23 +16,35 @@ const cellMax = 256
 
 // Cell is a name as a table shows it: on one line, without what a terminal would take for a command.
 func Cell(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) || r == utf8.RuneError }) {
-		s = strconv.Quote(s)
-	}
+	s = oneLine(s)
 	if r := []rune(s); len(r) > cellMax {
 		s = string(r[:cellMax]) + "…"
 	}
 	return s
 }
 
+func oneLine(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) || r == utf8.RuneError }) {
+		return strconv.Quote(s)
+	}
+	return s
+}
+
 // Table writes rows under a head, columns aligned.
-func Table(w io.Writer, head []string, rows [][]string) error {
+func Table(w io.Writer, head []string, rows [][]string) error { return table(w, head, rows, Cell) }
+
+// UncutTable is Table for sentences that may end in a command, which would mean something else if it were cut short.
+func UncutTable(w io.Writer, head []string, rows [][]string) error {
+	return table(w, head, rows, oneLine)
+}
+
+func table(w io.Writer, head []string, rows [][]string, cell func(string) string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.Join(head, "\t"))
 	for _, r := range rows {
 		cells := make([]string, len(r))
 		for i, s := range r {
-			cells[i] = Cell(s)
+			cells[i] = cell(s)
 		}
 		fmt.Fprintln(t, strings.Join(cells, "\t"))
 	}

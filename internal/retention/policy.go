@@ -105,9 +105,11 @@ func shared(a, b string) []string {
 // node's settings file and goes into backups. Changes made at run time, and a topic's own settings, lie over it.
 type Policy map[string]string
 
-// Unknown stands for the policy of data whose own was not recorded. It lets nothing expire.
+// Unknown stands for the policy of data whose own was not recorded. It lets no record or offset expire.
 func Unknown() Policy {
-	return Policy{"log.retention.ms": "-1", "offsets.retention.minutes": strconv.Itoa(math.MaxInt32)}
+	return Policy{
+		"log.retention.ms": "-1", "log.cleaner.enable": "false", "offsets.retention.minutes": strconv.Itoa(math.MaxInt32),
+	}
 }
 
 // Decode reads the value of PolicyKey. What cannot be read is Unknown.

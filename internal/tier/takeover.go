@@ -80,7 +80,8 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 	switch {
 	case all.holds:
 		return fmt.Errorf("%s has none of the records that this cluster uploaded: check sekali.tier.url. If they "+
-			"are lost for good, 'sekali topic trim' to each partition's tier_end gives them up", t.c.Bucket)
+			"are lost for good, turn tiering off for their topics, which keeps what the disks have; then claim, and turn "+
+			"it on again", t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
 		if own, err := t.superseded(ctx, c); err != nil || own && t.c.ClusterID != "" {
 			return err // the metadata is from before the cluster's first claim

@@ -10,7 +10,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -205,7 +204,6 @@ func (a *Drift) Publish(ctx context.Context, m meta.MetadataStore, st *Live) err
 	}
 	published := maps.Clone(a.own)
 	maps.Copy(published, st.policy.own.Values)
-	published[namedKey] = strings.Join(st.policy.own.Named, ",")
 	if dirs := c.idle[cluster.CordonSetting]; dirs != "" {
 		published[cluster.CordonSetting] = dirs
 	}

@@ -67,6 +67,7 @@ func (st *Live) wishOf(node int32, stored map[string]string) retention.Wish {
 			w.Named = append(w.Named, s.Name)
 		}
 	}
+	w.Values[namedKey] = strings.Join(w.Named, ",")
 	return w
 }
 
@@ -240,8 +241,7 @@ func (st *Live) Findings() (all []status.Finding) {
 		value := p.inForce[s.Name]
 		differs := slices.ContainsFunc(p.wishes, func(w retention.Wish) bool {
 			own, told := w.Values[s.Name]
-			_, speaks := w.Values[namedKey]
-			return told && (w.Node == p.own.Node || !speaks) && !s.Same(own, value)
+			return told && (w.Node == p.own.Node || isOfOlderRelease(w)) && !s.Same(own, value)
 		})
 		if _, overridden := live.cluster[s.Name]; differs && !overridden && live.node[s.Name] == "" {
 			all = append(all, heldFinding(s, value, p.wishes))
@@ -250,14 +250,23 @@ func (st *Live) Findings() (all []status.Finding) {
 	return all
 }
 
+func isOfOlderRelease(w retention.Wish) bool {
+	_, names := w.Values[namedKey]
+	return w.Values != nil && !names
+}
+
 func heldFinding(s retention.Setting, inForce string, wishes []retention.Wish) status.Finding {
 	most, _ := s.Most(wishes)
 	if slices.ContainsFunc(wishes, func(w retention.Wish) bool {
 		v, told := w.Values[s.Name]
 		return told && !s.Same(v, most)
 	}) {
+		apply := "all apply"
+		if slices.ContainsFunc(wishes, isOfOlderRelease) {
+			apply = "a node of an older release deletes by its own value; the others apply"
+		}
 		return status.Finding{Kind: "retention_differs",
-			Text: fmt.Sprintf("the nodes disagree about %s (%s), and all apply %s", s.Name, tellWishes(s, wishes),
+			Text: fmt.Sprintf("the nodes disagree about %s (%s), and %s %s", s.Name, tellWishes(s, wishes), apply,
 				shownValue(inForce)),
 			Help: "give it the same value in the settings of every node, and restart those that you change"}
 	}
