@@ -130,8 +130,13 @@ func (c *chain) run(b []byte) []byte {
 	return b
 }
 
-// lanesMax is about how many reads from memory a processor has under way at once.
-const lanesMax = 16
+const (
+	// lanesMax is about how many reads from memory a processor has under way at once.
+	lanesMax = 16
+	// lanesFrom is the least size of batches for lanes. A single walk over smaller ones reads so much of the memory in
+	// order that the processor fetches it ahead.
+	lanesFrom = 512
+)
 
 // lane is a part of some bytes that begins and ends at batch borders.
 type lane struct{ pos, end, first, next int64 }
@@ -191,7 +196,8 @@ func (at *stretch) feedMapped(b []byte) (ok bool) {
 		}
 	}()
 	var room [lanesMax]int64
-	return at.runLanes(b, at.s.Approach(at.pos, at.to, room[:0])) || at.feed(b)
+	borders := at.s.Approach(at.pos, at.to, room[:0])
+	return len(borders) > 1 && batchLen(b) >= lanesFrom && at.runLanes(b, borders) || at.feed(b)
 }
 
 // batchLen is the size of a whole batch by its length field. A negative length gives more than any segment holds.

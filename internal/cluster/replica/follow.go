@@ -134,13 +134,12 @@ func (m *Manager) onDiverged(k *link, d peer.Diverged) {
 		if misstamped {
 			offset = high
 		}
-		switch {
-		case offset < high || offset >= end:
-		case overridden:
+		if overridden && offset >= high {
 			if err := m.keepOverridden(p.tp, p.place, offset); err != nil {
 				return err
 			}
-		case recovered:
+		}
+		if recovered && offset >= high && offset < end {
 			m.keepTail(log, p.place.String(), offset)
 		}
 		if err := log.Truncate(d.Epoch, offset); err != nil || !misstamped {
