@@ -186,15 +186,9 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 }
 
 // feedMapped is feed for the slice of a mapping that is a whole stretch. An I/O error there is a signal.
-func (at *stretch) feedMapped(b []byte) (ok bool) {
+func (at *stretch) feedMapped(b []byte) bool {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if fault := recover(); fault != nil {
-			if _, memory := fault.(interface{ Addr() uintptr }); !memory {
-				panic(fault)
-			}
-		}
-	}()
+	defer func() { _ = recover() }() // the verification that follows reads with pread, and reports the error
 	var room [lanesMax]int64
 	borders := at.s.Approach(at.pos, at.to, room[:0])
 	return len(borders) > 1 && batchLen(b) >= lanesFrom && at.runLanes(b, borders) || at.feed(b)
@@ -211,7 +205,7 @@ type stretch struct {
 	follows int64 // the offset after them; -1: not known
 }
 
-// reconsider has a stretch verified whose chain broke while it was being sent, and returns nil if it is sound after all.
+// reconsider has a stretch verified whose chain broke while it was being sent. It returns nil if that is sound.
 func (l *Log) reconsider(at *stretch) error {
 	at.on = false
 	l.doubt(at.s)

@@ -18,7 +18,7 @@ func TestMissingCopiesAreNamed(t *testing.T) {
 				"topics, run-time defaults and settings files"}},
 		"two nodes": {func(r *Report) { r.Counts.OneReplica, r.Members = 4, r.Members[:2] }, Healthy, []string{
 			"4 of 6 partitions have one replica, and are lost with its disk: run `sekali cluster spread --replicas 2`"}},
-		"beside a topic with more replicas": {func(r *Report) { r.Counts.OneReplica, r.ReplicasMax = 4, 5 }, Healthy, []string{
+		"beside a wider topic": {func(r *Report) { r.Counts.OneReplica, r.ReplicasMax = 4, 5 }, Healthy, []string{
 			"4 of 6 partitions have one replica, and are lost with its disk: give them more with `sekali topic move`"}},
 		"one node": {func(r *Report) { r.Counts.OneReplica, r.Members = 6, r.Members[:1] }, Healthy, nil},
 		"growing": {func(r *Report) { r.Moves = []Move{{From: []int32{1}, To: []int32{1, 2, 3}}} }, Degraded, []string{

@@ -14,7 +14,8 @@ func TestAdviceForOfflinePartitions(t *testing.T) {
 		r := three()[:1]
 		r[0].Counts.Offline, r[0].Unhealthy = len(c.offline), c.offline
 		said := strings.Join(Merge(r, nil).Problems, "\n")
-		if strings.Contains(said, "start a node") != c.start || strings.Contains(said, "run: sekali cluster elect-stale") != c.stale ||
+		if strings.Contains(said, "start a node") != c.start ||
+			strings.Contains(said, "run: sekali cluster elect-stale") != c.stale ||
 			strings.Contains(said, "--") {
 			t.Errorf("%+v: %s", c.offline, said)
 		}
