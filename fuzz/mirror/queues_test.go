@@ -13,6 +13,7 @@ import (
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/share"
 	"sekali/internal/share/reset"
+	"sekali/internal/testkit"
 	"sekali/internal/testkit/rawclient"
 	"sekali/sekalitest"
 )
@@ -83,6 +84,10 @@ func TestQueueGoesOnAfterAPromotion(t *testing.T) {
 	_, err = takeover.Promote(t.Context(), p.to.c, name, false)
 	wantError(t, "M11", err, `["q"]`)
 	must(t, p.to.DB().Accept(t.Context(), held[0].Receipt))
+	testkit.Eventually(t, "the worker is no member", func() bool {
+		listed, err := p.to.admin.ListGroups(t.Context())
+		return err == nil && listed["q"].State == "Empty"
+	})
 	if got := p.promote().Queues; !slices.Equal(got, []string{"q"}) {
 		t.Errorf("the plan names the queues %q", got)
 	}

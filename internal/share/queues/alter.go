@@ -2,6 +2,7 @@ package queues
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -114,15 +115,23 @@ func (r *request) alter(g *group, change, send func()) {
 			return
 		}
 		g.logReplaced(before)
+		for _, w := range g.workers { // they have stopped; a return after this order is no pause between polls
+			g.forgetWorker(w)
+		}
 		if g.deleted {
-			for _, w := range g.workers {
-				g.forgetWorker(w)
+			if !slices.ContainsFunc(before, (*partition).advanced) {
+				g.unused = &group{id: g.id, record: share.Group{Fresh: fresh}}
 			}
 			delete(g.groups, g.id)
 			g.shard.Hold(-groupCost - len(g.id))
 		}
 		r.respond(false, send)
 	})
+}
+
+func (p *partition) advanced() bool {
+	at := p.Progress()
+	return at.Start > 0 || len(at.Done) > 0
 }
 
 // logReplaced logs the states that an order has ended. A reset to their starts is the way back.

@@ -13,22 +13,19 @@ import (
 func (s *Service) Call(in share.Call, done func(share.Reply)) {
 	fetches := slices.ContainsFunc(in.Parts, func(p share.Part) bool { return p.Fetch })
 	reject := func(code *kerr.Error) {
-		switch missing := errors.Is(code, kerr.GroupIDNotFound); {
-		case missing && !fetches:
+		if !fetches && errors.Is(code, kerr.GroupIDNotFound) {
 			done(withoutGroup(&in))
-		case missing && in.Worker.Resumes:
-			done(share.Reply{Code: kerr.UnknownMemberID.Code})
-		default:
-			done(share.Reply{Code: code.Code})
+			return
 		}
+		done(share.Reply{Code: code.Code})
 	}
-	s.on(in.Group, fetches && !in.Worker.Resumes, reject, func(r *request, g *group) {
-		if g == nil {
-			g = r.create(in.Group, !in.Session)
-		}
-		if in.Worker.Resumes && g.hasForgotten(&in) {
+	s.on(in.Group, fetches, reject, func(r *request, g *group) {
+		if in.Worker.Resumes && r.hasForgotten(g, &in) {
 			r.fail(kerr.UnknownMemberID)
 			return
+		}
+		if g == nil {
+			g = r.create(in.Group, !in.Session)
 		}
 		if !in.Session {
 			g.serveTake(&in, fetches)

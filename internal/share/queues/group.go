@@ -39,7 +39,9 @@ type partition struct {
 // create makes a group of which the journal has no record.
 func (t *Table) create(id string, byTake bool) *group {
 	g := t.add(id, share.Group{ByTake: byTake, Fresh: map[string]share.Bits{}})
-	g.pending.record = true
+	if g.pending.record = true; t.unused != nil && t.unused.id == id {
+		t.unused = nil
+	}
 	return g
 }
 

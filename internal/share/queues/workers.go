@@ -139,10 +139,16 @@ func (g *group) working() bool {
 	return g.open > 0 || slices.ContainsFunc(g.sorted(), (*partition).Taken)
 }
 
-// hasForgotten reports whether the group lacks all progress in a topic that a call fetches from.
-func (g *group) hasForgotten(in *share.Call) bool {
+// hasForgotten reports whether a call could repeat finished records, because its group, which may be nil, lacks all
+// progress in a topic that it fetches from.
+func (t *Table) hasForgotten(g *group, in *share.Call) bool {
+	if g == nil {
+		if g = t.unused; g == nil || g.id != in.Group {
+			return true
+		}
+	}
 	return slices.ContainsFunc(in.Parts, func(p share.Part) bool {
-		id, _, _ := g.shard.Topic(p.Topic)
+		id, _, _ := t.shard.Topic(p.Topic)
 		return p.Fetch && id == p.ID && g.record.Fresh[p.Topic].ID != id
 	})
 }
