@@ -296,7 +296,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} elected a replica outside the ISR"
-          action: Acknowledged records may be lost. The log names the partitions.
+          action: "The new leader may lack acknowledged records. A node that has them keeps them, and `sekali cluster status` then shows the finding `overridden`."
       - alert: SekaliReplicaTruncationRejected
         expr: increase(sekali_replication_truncations_rejected_total[1h]) > 0 or (sekali_replication_truncations_rejected_total > 0 unless (last_over_time(sekali_replication_truncations_rejected_total[5m] offset 1h) unless on (job, instance) changes(process_start_time_seconds[1h]) > 0))
         labels: {severity: critical}
