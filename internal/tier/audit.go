@@ -57,10 +57,10 @@ func Absent(ctx context.Context, bucket blob.Store, m tierformat.Manifest) (flaw
 
 // readBack downloads and verifies the chunks of an object that have offsets in [from, to). The error is a Flaw if the
 // bucket was reached. pace, if not nil, gets the size of each chunk beforehand.
-func (t *Tier) readBack(ctx context.Context, m tierformat.Manifest, o tierformat.Object, from, to int64,
+func readBack(ctx context.Context, bucket blob.Store, m tierformat.Manifest, o tierformat.Object, from, to int64,
 	pace func(int64) error,
 ) error {
-	x, err := twice(func() (tierformat.Index, error) { return tierformat.LoadIndex(ctx, t.c.Bucket, m.ID, o) })
+	x, err := twice(func() (tierformat.Index, error) { return tierformat.LoadIndex(ctx, bucket, m.ID, o) })
 	for _, c := range x.Chunks {
 		if err != nil || c.From >= min(to, o.Next) {
 			break
@@ -73,7 +73,7 @@ func (t *Tier) readBack(ctx context.Context, m tierformat.Manifest, o tierformat
 				return err
 			}
 		}
-		_, err = twice(func() ([]byte, error) { return tierformat.LoadChunk(ctx, t.c.Bucket, m.ID, o, c) })
+		_, err = twice(func() ([]byte, error) { return tierformat.LoadChunk(ctx, bucket, m.ID, o, c) })
 	}
 	if errors.Is(err, blob.ErrNotFound) || errors.Is(err, tierformat.ErrDamaged) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return flawOf(m, o, err)
@@ -112,7 +112,7 @@ func (t *Tier) Scrub(ctx context.Context, p Partition, from int64, pace func(int
 		if i == swapSegments || size >= swapBytes {
 			return o.From, suspects, nil
 		}
-		err := t.readBack(ctx, m, o, o.From, o.Next, pace)
+		err := readBack(ctx, t.c.Bucket, m, o, o.From, o.Next, pace)
 		if f, ok := errors.AsType[Flaw](err); ok {
 			suspects = append(suspects, f)
 		} else if err != nil {
@@ -147,7 +147,7 @@ func (t *Tier) Audit(ctx context.Context, p Partition, suspects []Flaw) (out Aud
 	for _, f := range suspects {
 		for _, o := range m.Overlap(f.From, f.Next) {
 			if _, known := found[o.Next]; !known {
-				found[o.Next] = t.readBack(ctx, m, o, o.From, o.Next, nil)
+				found[o.Next] = readBack(ctx, t.c.Bucket, m, o, o.From, o.Next, nil)
 			}
 		}
 	}
@@ -188,7 +188,7 @@ func (t *Tier) settleFlaw(ctx context.Context, p Partition, o tierformat.Object,
 	}
 	out.Mended = append(out.Mended, f)
 	for _, o := range m.Overlap(f.From, f.Next) {
-		err := t.readBack(ctx, m, o, o.From, o.Next, nil)
+		err := readBack(ctx, t.c.Bucket, m, o, o.From, o.Next, nil)
 		if f, ok := errors.AsType[Flaw](err); ok {
 			out.Flaws = append(out.Flaws, f)
 		} else if err != nil {

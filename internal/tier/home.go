@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -97,7 +98,13 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 	}
 	guest := c.Guests[t.c.Node]
 	if guest.Place != t.c.Home.Place {
-		if guest = t.c.Home; known {
+		// The claim remembers one knock for each node, and the sweep would take a forgotten one for a twin's.
+		earlier := cmp.Or(guest.Knock, c.Homes[t.c.Node].Knock)
+		guest = t.c.Home
+		if guest.Knock = earlier; known {
+			if earlier != "" {
+				_ = t.c.Bucket.Delete(ctx, earlier) // a failure only delays the sweep, and must not stop uploads
+			}
 			guest.Knock = t.nameOf(twinsPrefix, c.newest(), c.Taken)
 		}
 		if c.Guests == nil {

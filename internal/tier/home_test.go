@@ -88,6 +88,22 @@ func TestDisksAreReplacedOneAtATimeWithoutACommand(t *testing.T) {
 	}
 }
 
+func TestMovesBetweenTwoSweepsLeaveNoTwin(t *testing.T) {
+	s := newSite(t)
+	nodes := s.trio(0, "a")
+	s.settle(nil, nodes...)
+	for i, inode := range []uint64{3, 3, 3, 13, 13} {
+		if nodes[2] = s.start(3, inode, fmt.Sprint(i)); i != 1 {
+			s.settle(nil, nodes...)
+		} else if _, err := nodes[2].Check(t.Context()); !errors.Is(err, ErrAsking) { // it moves on as a guest
+			t.Fatalf("a node on another host gets %v", err)
+		}
+	}
+	if n, err := nodes[0].Sweep(t.Context(), 0); err != nil || n.Held != "" || strings.Contains(s.objects(), "twin") {
+		t.Errorf("the sweep gives %+v, %v, and leaves %s", n, err, s.objects())
+	}
+}
+
 func TestARestartInPlaceDoesNotWait(t *testing.T) {
 	s := newSite(t)
 	for node := range int32(2) {

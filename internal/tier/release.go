@@ -44,7 +44,7 @@ func (t *Tier) release(ctx context.Context, l *plog.Log, below int64) error {
 	}
 	from := min(l.Offsets().Start, below)
 	for _, o := range m.Overlap(from, below) {
-		if err := t.readBack(ctx, m, o, from, below, nil); err != nil {
+		if err := readBack(ctx, t.c.ReleaseFrom, m, o, from, below, nil); err != nil {
 			return err
 		}
 		plog.Tiered(l).Release(min(o.Next, below))

@@ -46,6 +46,8 @@ type Config struct {
 
 	Delay   func() time.Duration // optional: the delete delay, which each claim states
 	Deleted func(blob.Object)    // optional: is told of each dead object or key that the sweep has deleted
+	// ReleaseFrom, if set, is the bucket with a rate limit that Release shares with nothing else.
+	ReleaseFrom blob.Store
 	// ReadBackup, if set, verifies all of the backup below a prefix. A bad one gives tierformat.ErrDamaged.
 	ReadBackup func(ctx context.Context, bucket blob.Store, prefix string) error
 
@@ -70,6 +72,9 @@ type Tier struct {
 func New(c Config) *Tier {
 	if c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes); c.Random == nil {
 		c.Random = rand.Uint64
+	}
+	if c.ReleaseFrom == nil {
+		c.ReleaseFrom = c.Bucket
 	}
 	if c.Delay == nil {
 		c.Delay = func() time.Duration { return 0 }

@@ -106,9 +106,10 @@ func Open(c Config) (_ *Service, err error) {
 	}
 	objects = pace(func(set Settings) int64 { return set.FetchRate })
 	// What was uploaded is read back at the rate of uploads, or a low limit for readers would fill the disk.
-	own := pace(func(set Settings) int64 { return set.CopyRate })
+	copyRate := func(set Settings) int64 { return set.CopyRate }
 	s.backups = s.newBackups(objects)
-	s.core = tier.New(tier.Config{Bucket: own, Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
+	s.core = tier.New(tier.Config{Bucket: pace(copyRate), ReleaseFrom: pace(copyRate),
+		Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
 		Passed:    c.Store.Timekeeper().Calm().Passed,
 		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono,
 		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
