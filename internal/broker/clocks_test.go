@@ -64,3 +64,12 @@ func TestTheTierKeepsABackfillThroughAStepOfTheClock(t *testing.T) {
 	}
 	eventually(t, "the records to expire", func() bool { return p.listed(-2).Offset == 20 })
 }
+
+func TestHeartbeatsNameTheLineByWhichDowntimeIsConfirmed(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	eventually(t, "node 2 to be a witness of node 1", func() bool {
+		h, _ := c.node(1).store.Timekeeper().Calm().History()
+		return h.Witnesses[2].Seen == c.node(2).store.Timekeeper().Calm().Reading().Seen
+	})
+}

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -30,18 +31,21 @@ type Line struct {
 	Offset int64 `json:"offset"`
 	From   int64 `json:"from"`
 	To     int64 `json:"to"`
+	Seen   int64 `json:"seen"` // the first date that this node saw on it; to other nodes, the name of the line
 }
 
-// History is what the wall clocks have shown. Passed is a count of milliseconds that rises only with monotonic time.
-// The last line is that of the own clock.
+// History is what the wall clocks have shown. Passed is a count of milliseconds that rises only with monotonic time, of
+// this node or a witness. The last line is that of the own clock.
 type History struct {
-	Passed int64  `json:"passed"`
-	Lines  []Line `json:"lines"`
+	Passed    int64             `json:"passed"`
+	Lines     []Line            `json:"lines"`
+	Witnesses map[int32]Witness `json:"witnesses,omitempty"` // by node
+	Confirmed int64             `json:"-"`                   // what witnesses have added to Passed in this process
 }
 
 // SteadyUntil is the history of a clock that is taken to have been right up to a date.
 func SteadyUntil(date int64) History {
-	return History{Passed: date, Lines: []Line{{From: Always, To: date}}}
+	return History{Passed: date, Lines: []Line{{From: Always, To: date, Seen: date}}}
 }
 
 // Calm tells how much time has really passed since a date, for what cannot be undone. Things are dated by the plain
@@ -52,7 +56,7 @@ func SteadyUntil(date int64) History {
 // It is the Clock that it was made from in all else. Any goroutine may use it, under any lock.
 type Calm struct {
 	Clock
-	base   int64        // the passed time at Mono 0
+	base   atomic.Int64 // the passed time at Mono 0
 	offset atomic.Int64 // of the own line
 
 	mu      sync.Mutex
@@ -60,23 +64,26 @@ type Calm struct {
 	changes int
 	skews   map[int32]skew
 	held    hold
-}
 
-// skew is how far another node's clock was ahead of the own one, at a passed time.
-type skew struct{ by, at int64 }
+	witnesses map[int32]Witness
+	confirmed int64
+}
 
 // hold is a date whose window had ended by the wall clock only, at a passed time.
 type hold struct{ date, window, at int64 }
 
 // NewCalm goes on from a history, which must have a line.
 func NewCalm(c Clock, h History) *Calm {
-	k := &Calm{Clock: c, base: h.Passed - c.Mono().Milliseconds(), lines: slices.Clone(h.Lines), skews: map[int32]skew{}}
+	k := &Calm{Clock: c, lines: slices.Clone(h.Lines), skews: map[int32]skew{}, witnesses: map[int32]Witness{}}
+	maps.Copy(k.witnesses, h.Witnesses)
+	k.base.Store(h.Passed - c.Mono().Milliseconds())
 	k.offset.Store(k.lines[len(k.lines)-1].Offset)
 	k.Wall()
+	k.dropWitnesses(k.offset.Load()) // a clock without a battery resumes its line, however long it was off
 	return k
 }
 
-func (k *Calm) passed() int64 { return k.base + k.Mono().Milliseconds() }
+func (k *Calm) passed() int64 { return k.base.Load() + k.Mono().Milliseconds() }
 
 // Wall is the plain wall clock. A date that comes from here is in the history even if the clock showed it only briefly.
 func (k *Calm) Wall() int64 {
@@ -112,11 +119,12 @@ func (k *Calm) extend(wall, now, slack, from int64) int {
 	for i := range k.lines {
 		if l := &k.lines[i]; abs(wall-now-l.Offset) <= slack {
 			l.To = max(l.To, now+l.Offset)
+			k.dropWitnesses(l.Offset)
 			return i
 		}
 	}
 	k.changes++
-	k.lines = slices.Insert(k.lines, 0, Line{Offset: wall - now, From: from, To: wall})
+	k.lines = slices.Insert(k.lines, 0, Line{Offset: wall - now, From: from, To: wall, Seen: wall})
 	return 0
 }
 
@@ -135,25 +143,8 @@ func (k *Calm) trim() {
 	}
 	low, high := &past[best-1], past[best]
 	low.From, low.To = min(low.From, high.From), max(low.To, high.To)
+	k.dropWitnesses(low.Offset)
 	k.lines = slices.Delete(k.lines, best, best+1)
-}
-
-// Heard takes a reading of another node's wall clock. What that node dates is judged here once the leader changes.
-func (k *Calm) Heard(node int32, theirs int64) {
-	if theirs <= 0 || theirs >= -Always/2 {
-		return
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	wall, now := k.look()
-	from := theirs
-	if _, known := k.skews[node]; !known {
-		from = Always
-	}
-	if k.skews[node] = (skew{theirs - wall, now}); abs(theirs-wall) > peerSlack {
-		k.extend(theirs, now, peerSlack, from)
-		k.trim()
-	}
 }
 
 // Age returns how many milliseconds have surely passed since a date.
@@ -181,7 +172,7 @@ func (k *Calm) age(date, wall, now int64) int64 {
 		shown = below.To - below.Offset
 	}
 	if date <= wall { // an earlier line may have been the wrong one
-		return max(min(now-shown, wall-date), 0)
+		return max(min(now-shown, k.slowest(date, wall, now)-date), 0)
 	}
 	return max(now-shown, 0)
 }
@@ -213,7 +204,8 @@ func (k *Calm) Ago(age int64) int64 {
 func (k *Calm) Lagging(window int64) int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	lowest, now := k.look()
+	wall, now := k.look()
+	lowest := k.slowest(Always, wall, now)
 	window = min(window, -Always)
 	for _, l := range k.lines {
 		if began := now - window + l.Offset; began <= l.To+LineMargin {
@@ -228,7 +220,7 @@ func (k *Calm) History() (h History, changes int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_, now := k.look()
-	return History{Passed: now, Lines: slices.Clone(k.lines)}, k.changes
+	return History{now, slices.Clone(k.lines), maps.Clone(k.witnesses), k.confirmed}, k.changes
 }
 
 // Held returns by how much the wall clock overstates the age of something that Passed keeps for that reason. It is 0 if
@@ -243,19 +235,6 @@ func (k *Calm) Held(recently time.Duration) time.Duration {
 		return 0
 	}
 	return Millis(wall - h.date - age)
-}
-
-// Skews returns how far ahead of the own clock those of the recently heard nodes are.
-func (k *Calm) Skews(recently time.Duration) map[int32]time.Duration {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	all, now := map[int32]time.Duration{}, k.passed()
-	for node, s := range k.skews {
-		if now-s.at <= recently.Milliseconds() {
-			all[node] = Millis(s.by)
-		}
-	}
-	return all
 }
 
 // Age is Calm.Age if c is a Calm, and otherwise goes by the wall clock.

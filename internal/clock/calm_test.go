@@ -69,10 +69,10 @@ func TestAFirstClockThatWasAheadIsNotBelievedAfterItsCorrection(t *testing.T) {
 func TestDatesOfOtherNodesAgeByTheirClocks(t *testing.T) {
 	s, k, _ := calmSim()
 	slow, fast := k.Wall()-30*dayMs, k.Wall()+30*dayMs
-	k.Heard(1, slow)
-	k.Heard(2, fast)
-	k.Heard(3, 0) // an earlier release
-	if skews := k.Skews(time.Second); len(skews) != 2 || skews[1] != -30*24*time.Hour {
+	k.Heard(1, Reading{slow, slow - hourMs})
+	k.Heard(2, Reading{fast, fast})
+	k.Heard(3, Reading{}) // an earlier release
+	if skews := k.Skews(); len(skews) != 2 || skews[1] != -30*24*time.Hour {
 		t.Errorf("skews %v", skews)
 	}
 	s.Advance(time.Hour)
@@ -80,7 +80,7 @@ func TestDatesOfOtherNodesAgeByTheirClocks(t *testing.T) {
 	wantAge(t, k, "one from before it was heard", slow-hourMs, 2*time.Hour)
 	wantAge(t, k, "a date of the fast node", fast, time.Hour)
 	wantAge(t, k, "an own date", calmStart, time.Hour)
-	if skews := k.Skews(time.Second); len(skews) != 0 {
+	if skews := k.Skews(); len(skews) != 0 {
 		t.Errorf("skews of silent nodes: %v", skews)
 	}
 }
@@ -88,7 +88,7 @@ func TestDatesOfOtherNodesAgeByTheirClocks(t *testing.T) {
 // Clocks step at random, and the node goes down for random times. No age is ever overstated, and all end in the end.
 func TestNoAgeExceedsTheTimeThatPassed(t *testing.T) {
 	type dated struct{ date, at int64 }
-	for seed := range uint64(30) {
+	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s, k, step := calmSim()
 		var dates []dated
@@ -104,10 +104,14 @@ func TestNoAgeExceedsTheTimeThatPassed(t *testing.T) {
 				k = NewCalm(s, h)
 				step = func(ms int64) { s.SetWall(s.Wall() + ms); k.Wall() }
 			case 2:
-				k.Heard(r.Int32N(3), s.Wall()+by)
+				k.Heard(r.Int32N(3), Reading{s.Wall() + by, s.Wall() + by})
 				dates = append(dates, dated{s.Wall() + by, s.Mono().Milliseconds()})
 			default:
 				s.Advance(Millis(span()))
+			}
+			if r.IntN(4) == 0 { // the own clock is put right, and a node whose clock always was is heard
+				step(calmStart + s.Mono().Milliseconds() - s.Wall())
+				k.Heard(3+r.Int32N(2), Reading{s.Wall(), calmStart})
 			}
 			age := span()
 			dates = append(dates, dated{k.Wall(), s.Mono().Milliseconds()}, dated{k.Ago(age), s.Mono().Milliseconds() - age})
@@ -122,9 +126,60 @@ func TestNoAgeExceedsTheTimeThatPassed(t *testing.T) {
 		}
 		s.Advance(100_000 * time.Hour)
 		for _, d := range dates {
-			if !k.Passed(d.date, dayMs) || k.Lagging(dayMs) != s.Wall() {
+			if !k.Passed(d.date, dayMs) || s.Wall()-k.Lagging(dayMs) > ownSlack {
 				t.Fatalf("seed %d: date %d never ages", seed, d.date)
 			}
 		}
 	}
+}
+
+func TestANodeThatStayedUpConfirmsTheDowntime(t *testing.T) {
+	for name, c := range map[string]struct {
+		slowBefore, peerBegan int64
+		want                  time.Duration
+	}{
+		"the peer ran on":          {0, calmStart, 121 * time.Hour},
+		"the peer was off too":     {0, calmStart + 5*dayMs, time.Hour},
+		"the own clock was behind": {dayMs, calmStart, time.Hour},
+	} {
+		s, k, step := calmSim()
+		step(-c.slowBefore)
+		before := k.Wall()
+		k.Heard(2, Reading{calmStart, calmStart})
+		h, _ := k.History()
+		s = NewSim(calmStart + 5*dayMs)
+		k = NewCalm(s, h)
+		after := k.Wall()
+		s.Advance(time.Hour)
+		k.Heard(3, Reading{s.Wall(), after})
+		for range 2 {
+			k.Heard(2, Reading{s.Wall(), c.peerBegan})
+			k.Heard(3, Reading{s.Wall(), after})
+		}
+		wantAge(t, k, name+": a date from before", before, c.want)
+		wantAge(t, k, name+": a date from after", after, time.Hour)
+	}
+}
+
+func TestDatesOfAClockThatResumedAtItsStopGainNothing(t *testing.T) {
+	s, k, _ := calmSim()
+	k.Heard(2, Reading{calmStart, calmStart})
+	h, _ := k.History()
+	k = NewCalm(s, h)
+	s.Advance(time.Minute)
+	date := k.Wall()
+	s.SetWall(date + 5*dayMs)
+	k.Heard(2, Reading{s.Wall(), calmStart})
+	wantAge(t, k, "a date from after the boot", date, 0)
+}
+
+func TestAPeerThatBootsBehindHoldsNothingOnceItIsCorrected(t *testing.T) {
+	s, k, _ := calmSim()
+	slow := int64(calmStart - 3*dayMs)
+	k.Heard(2, Reading{slow, slow})
+	wantAge(t, k, "while it is behind, a week's date", calmStart-7*dayMs, 4*24*time.Hour)
+	s.Advance(time.Minute)
+	k.Heard(2, Reading{s.Wall(), s.Wall()})
+	wantAge(t, k, "afterwards, a week's date", s.Wall()-7*dayMs, 7*24*time.Hour)
+	wantAge(t, k, "what it has dated", slow, time.Minute)
 }

@@ -43,7 +43,6 @@ func (a *Agent) beat() {
 		a.updateCurrent(now)
 		a.mu.Unlock()
 		for i := range beats {
-			beats[i].WallMs = a.cfg.Clock.Wall()
 			a.cfg.Net.Send(peers[i].id, &beats[i])
 		}
 		a.wakeMember.send()

@@ -203,7 +203,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c), Boot: boot,
 		Listeners: m.Listeners, Peer: m.Peer(), Voters: m.Voters, Rack: m.Rack, LevelMax: m.LevelMax,
-		Net:  tellingFull{m.Net, n.store.Disks().Data},
+		Net:  tellingFull{tellingTime{m.Net, n.store.Timekeeper().Calm()}, n.store.Disks().Data},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
@@ -256,7 +256,7 @@ const uncleanSetting = "unclean.leader.election.enable"
 func (n *Node) receive(from int32, msg peer.Message) {
 	switch m := n.member; msg := msg.(type) {
 	case *peer.Heartbeat:
-		n.store.Timekeeper().Calm().Heard(from, msg.WallMs)
+		n.hearTime(from, msg)
 		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
 		m.replicas.DiskFull(from, msg.Full)
 		if msg.Full {

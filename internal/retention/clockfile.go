@@ -29,7 +29,7 @@ func checksumLine(b []byte) []byte {
 }
 
 func (s stored) encode() []byte {
-	b, _ := json.Marshal(s) // of numbers and a string
+	b, _ := json.Marshal(s) // it has only numbers and a string
 	return append(b, checksumLine(b)...)
 }
 
@@ -40,7 +40,10 @@ func decodeClock(b []byte) (s stored, err error) {
 	}
 	numbers := []int64{s.Passed, s.Settled, s.Uptime}
 	for _, l := range s.Lines {
-		numbers = append(numbers, l.Offset, l.From, l.To)
+		numbers = append(numbers, l.Offset, l.From, l.To, l.Seen)
+	}
+	for _, w := range s.Witnesses {
+		numbers = append(numbers, w.Seen, w.Offset, w.At)
 	}
 	for _, n := range numbers {
 		if n < clock.Always || n > -clock.Always {

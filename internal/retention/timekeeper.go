@@ -25,13 +25,11 @@ const (
 	settlesAfter = time.Hour
 	// heldFor spans the longest usual pause between two looks at the same thing: that of the groups' offsets.
 	heldFor = 15 * time.Minute
-	// heardFor is how long a silent node's clock stays a finding.
-	heardFor = 10 * time.Second
 )
 
 // Timekeeper has the one clock by which a node judges ages, and carries its history across restarts. The time in which
-// the node was down counts only as far as the machine's uptime confirms it: a month of downtime and a clock that is a
-// month ahead look the same. Nothing arrives while a node is down, so the disk holds no more for that.
+// the node was down counts only as far as the machine's uptime or another node confirms it: a month of downtime and a
+// clock that is a month ahead look the same. Nothing arrives while all nodes are down, so no disk holds more for that.
 //
 // Tick and Save are for one goroutine at a time, the rest for any.
 type Timekeeper struct {
@@ -42,11 +40,12 @@ type Timekeeper struct {
 	savedAt      time.Duration
 	savedChanges int
 
-	mu       sync.Mutex
-	offset   int64         // of the own line, as last seen
-	since    time.Duration // when that was last logged as a step, or the start
-	settled  int64
-	starting bool
+	mu        sync.Mutex
+	offset    int64         // of the own line, as last seen
+	since     time.Duration // when that was last logged as a step, or the start
+	settled   int64
+	confirmed int64 // History.Confirmed, as last seen
+	starting  bool
 }
 
 // OpenTimekeeper writes nothing. Without a usable ClockFile the clock is taken to have been right until the last change
@@ -105,7 +104,7 @@ func (t *Timekeeper) Calm() *clock.Calm { return t.calm }
 func (t *Timekeeper) Tick() (step string, err error) {
 	h, changes := t.calm.History()
 	now := t.calm.Mono()
-	if step = t.follow(h.Lines[len(h.Lines)-1].Offset, now); changes != t.savedChanges || now-t.savedAt >= saveEvery {
+	if step = t.follow(h, now); changes != t.savedChanges || now-t.savedAt >= saveEvery {
 		if err = t.Save(); err == nil {
 			t.savedAt, t.savedChanges = now, changes
 		}
@@ -113,10 +112,12 @@ func (t *Timekeeper) Tick() (step string, err error) {
 	return step, err
 }
 
-func (t *Timekeeper) follow(offset int64, now time.Duration) (step string) {
+func (t *Timekeeper) follow(h clock.History, now time.Duration) (step string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	by := clock.Millis(offset - t.offset)
+	offset := h.Lines[len(h.Lines)-1].Offset
+	by := clock.Millis(offset - t.offset + h.Confirmed - t.confirmed) // a confirmed gap is no step back
+	t.confirmed = h.Confirmed
 	if by.Abs() > stepNoticed && (!t.starting || by < 0 || by > far) {
 		step, t.since = stepText(by), now
 	}
@@ -131,7 +132,8 @@ func stepText(by time.Duration) string {
 		return "the clock is " + spell(by) + " behind the last time that this node knew; nothing expires early by that"
 	}
 	return "the clock is " + spell(by) + " ahead of the last time that this node knew, by downtime or by mistake; " +
-		"that time does not count, so records, ids and offsets wait for the rest of their time"
+		"that time does not count unless another node confirms it, " +
+		"so records, ids and offsets wait for the rest of their time"
 }
 
 func spell(d time.Duration) string {
@@ -179,7 +181,7 @@ func (t *Timekeeper) Doubts() (all []Doubt) {
 		all = append(all, Doubt{Text: "something that has expired by its date is kept until its time has really passed; " +
 			spell(held) + " of its age are downtime or steps of a clock"})
 	}
-	skews := t.calm.Skews(heardFor)
+	skews := t.calm.Skews()
 	for _, node := range slices.Sorted(maps.Keys(skews)) {
 		way := "ahead of"
 		if skews[node] < 0 {

@@ -140,12 +140,24 @@ func TestWithoutAUsableFileTheWitnessesTellTheLastTime(t *testing.T) {
 func TestNodesWhoseClocksDifferAreADoubt(t *testing.T) {
 	c := bootAt(firstDate)
 	k, _ := startOn(t, c, vfs.NewMem())
-	k.Calm().Heard(2, firstDate-600_000)
+	k.Calm().Heard(2, clock.Reading{Wall: firstDate - 600_000})
 	if d := k.Doubts(); len(d) != 1 || !d[0].Open || !strings.Contains(d[0].Text, "node 2 is 10m0s behind") {
 		t.Errorf("%v", d)
 	}
-	if k.Calm().Heard(2, firstDate); k.Doubts() != nil {
+	if k.Calm().Heard(2, clock.Reading{Wall: firstDate}); k.Doubts() != nil {
 		t.Errorf("after the correction: %v", k.Doubts())
+	}
+}
+
+func TestConfirmedDowntimeCountsAndIsNoDoubt(t *testing.T) {
+	files := vfs.NewMem()
+	k, _ := startOn(t, bootAt(firstDate), files)
+	k.Calm().Heard(2, clock.Reading{Wall: firstDate, Seen: firstDate})
+	tick(t, k)
+	k, _ = startOn(t, bootAt(firstDate+5*dayMs), files)
+	k.Calm().Heard(2, clock.Reading{Wall: firstDate + 5*dayMs, Seen: firstDate})
+	if step := tick(t, k); step != "" || k.Doubts() != nil || k.Calm().Age(firstDate) != 5*dayMs {
+		t.Errorf("log %q, %v, age %d", step, k.Doubts(), k.Calm().Age(firstDate))
 	}
 }
 

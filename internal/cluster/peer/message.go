@@ -28,7 +28,7 @@ type Heartbeat struct {
 	Sent, Echo time.Duration
 	EchoEpoch  int64
 
-	WallMs int64 // the sender's wall clock; 0: it does not tell
+	WallMs, SeenMs int64 // the sender's clock.Reading; 0: it does not tell
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -44,6 +44,7 @@ func (h *Heartbeat) fields(c *codec) {
 	integer(c, 8, &h.EchoEpoch)
 	c.flag(9, &h.Full)
 	integer(c, 10, &h.WallMs)
+	integer(c, 11, &h.SeenMs)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose
