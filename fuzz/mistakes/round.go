@@ -67,7 +67,7 @@ func newRound(played *campaign.Round, p plan, alerts []alert) *round {
 
 func (r *round) steps() []campaign.Step {
 	return []campaign.Step{
-		{Name: "found the cluster", Do: r.found, Failure: campaign.ErrSetup},
+		{Name: "found the cluster", Do: r.found, Failure: campaign.ErrSetup, Waits: 2},
 		{Name: "move records to the bucket", Do: r.awaitTiered, Failure: campaign.ErrSetup},
 		{Name: "age the records", Do: r.ageRecords, Failure: campaign.ErrSetup},
 		{Name: "make the mistake", Do: r.makeMistake, Failure: campaign.ErrStuck, Waits: 3},
