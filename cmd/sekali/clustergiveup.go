@@ -68,7 +68,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 		}
 		listed++
 		name := fmt.Sprint(p.Topic, "-", p.Partition)
-		if node := printStalePlan(io.out, printable(name), p); node != 0 {
+		if node := printStalePlan(io.out, printable(name), p, s.Nodes); node != 0 {
 			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node})
 		}
 	}
@@ -78,7 +78,8 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 		return nil
 	case !c.Execute && len(plan) > 0:
 		fmt.Fprintln(io.out, "Nothing was changed. With --execute these replicas lead, and new records take the offsets "+
-			"that go. A node that has the old ones keeps them in files, and reports the finding `overridden`.")
+			"that go. A node that has the old ones keeps them in files, and reports the finding `overridden`; "+
+			"a node of release 0.3.0 keeps nothing.")
 		return nil
 	case !c.Execute:
 		return nil
@@ -113,9 +114,14 @@ func (c *clusterElectStaleCmd) execute(io streams, plan []status.Change, listed 
 }
 
 // printStalePlan says what becomes of an offline partition, and returns the node that would lead it, or 0.
-func printStalePlan(w io.Writer, name string, p status.Partition) int32 {
+func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status.Node) int32 {
 	if !p.Stranded {
 		fmt.Fprintf(w, "%s: left alone, since a copy that is in sync may return; its ISR is %s\n", name, nodesCell(p.ISR))
+		return 0
+	}
+	if i := slices.IndexFunc(nodes, func(n status.Node) bool { return unreported(n, p) }); i >= 0 {
+		fmt.Fprintf(w, "%s: left alone, since node %d runs but has not reported its copy, which may be the best; "+
+			"wait until its log is open, or upgrade it if it runs release 0.3.0\n", name, nodes[i].ID)
 		return 0
 	}
 	best, ok := p.BestCopy()
@@ -140,6 +146,13 @@ func printStalePlan(w io.Writer, name string, p status.Partition) int32 {
 		fmt.Fprintf(w, "  %s: offsets %d to the end were on the in-sync copies, which are lost\n", name, best.End)
 	}
 	return best.Node
+}
+
+// unreported reports whether a node may be running with a copy of the partition about which nothing is known.
+func unreported(n status.Node, p status.Partition) bool {
+	down := n.State == status.Fenced || n.State == status.Unregistered || slices.Contains(p.GivenUp, n.ID)
+	return (n.Responds || !down) && slices.Contains(p.Replicas, n.ID) &&
+		!slices.ContainsFunc(p.Copies, func(c status.Copy) bool { return c.Node == n.ID })
 }
 
 // holding describes a copy in other words than a range that goes.

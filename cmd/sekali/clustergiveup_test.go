@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"sekali/internal/cluster/status"
 )
 
 // shows waits until the status has a match, and returns its last group.
@@ -73,6 +75,27 @@ func TestGivingUpANodeAndElectingAStaleReplica(t *testing.T) {
 	ok(t, os.Rename(filepath.Dir(file), filepath.Join(t.TempDir(), "archive")))
 	says(t, exitOK, "healthy", "cluster", "status", "--wait", "1m", "-b", a.addr)
 	a.serves("pair", "shared\nnew\n")
+}
+
+func TestNoStaleElectionWhileARunningReplicaIsUnreported(t *testing.T) {
+	p := status.Partition{Replicas: []int32{1, 2, 3}, GivenUp: []int32{1}, Stranded: true,
+		Copies: []status.Copy{{Node: 3, LastEpoch: -1}}}
+	for _, c := range []struct {
+		second   status.State
+		responds bool
+		elected  int32
+	}{{status.Live, true, 0}, {status.Unreachable, false, 0}, {status.Fenced, true, 0}, {status.Fenced, false, 3}} {
+		var plan strings.Builder
+		elected := printStalePlan(&plan, "t-0", p, []status.Node{
+			{Member: status.Member{ID: 1, State: status.Vacant}},
+			{Member: status.Member{ID: 2, State: c.second}, Responds: c.responds},
+			{Member: status.Member{ID: 3, State: status.Live}, Responds: true},
+			{Member: status.Member{ID: 4, State: status.Live}, Responds: true},
+		})
+		if elected != c.elected || strings.Contains(plan.String(), "left alone, since node 2 runs") != (elected == 0) {
+			t.Errorf("%+v: node %d: %s", c, elected, &plan)
+		}
+	}
 }
 
 func TestFlippedOffsetOnARunningLeaderIsHealedBeforeItIsRead(t *testing.T) {
