@@ -104,7 +104,8 @@ func (f *fixture) set(key, value string) { f.write(meta.Op{Key: key, Value: []by
 
 func (f *fixture) record(directory string) nodeRecord {
 	f.starts++
-	return nodeRecord{Directory: directory, Incarnation: fmt.Sprint(f.starts), LevelMin: 1, LevelMax: Level}
+	name := fmt.Sprint(f.starts)
+	return nodeRecord{Directory: directory, Incarnation: name, GivesUp: name, LevelMin: 1, LevelMax: Level}
 }
 
 func (f *fixture) restart(id int32, cut ...string) {

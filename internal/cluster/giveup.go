@@ -24,6 +24,11 @@ func (v *View) GivenUp(id int32) bool {
 	return marked && n != nil && int64(it.Rev) > n.Epoch || v.roster(0).Member(id).Vacant
 }
 
+// ignoresGivingUp reports whether a node is live and, as the controller, would wait for nodes that were given up.
+func (n *Node) ignoresGivingUp() bool {
+	return n != nil && n.Live && n.record.GivesUp != n.Incarnation
+}
+
 // Stranded reports whether a partition has no leader, and only a replica outside its ISR can give it one.
 func (v *View) Stranded(p *Partition) bool {
 	return p.Leader == NoNode &&
@@ -39,7 +44,7 @@ func ElectStaleCommand(topic string, partition int32) string {
 }
 
 // GiveUpNode ends every wait for a node that is down, until it is back. Its errors wrap ErrUnknownNode, ErrLive,
-// ErrClosed or the context's.
+// ErrClosed or the context's, or name a live node whose release cannot do that.
 func (a *Agent) GiveUpNode(ctx context.Context, id int32) error {
 	return a.submit(ctx, func(v *View) (*change, error) { return a.policy.markLost(v, id) })[0]
 }
@@ -50,6 +55,10 @@ func (y policy) markLost(v *View, id int32) (*change, error) {
 	}
 	if v.Live(id) {
 		return nil, fmt.Errorf("%w: nothing waits for node %d", ErrLive, id)
+	}
+	if i := slices.IndexFunc(v.nodes, (*Node).ignoresGivingUp); i >= 0 {
+		return nil, fmt.Errorf("node %d runs release 0.3.0, and as the controller would go on waiting for node %d: "+
+			"upgrade every node that runs, one at a time, and then repeat this command", v.nodes[i].ID, id)
 	}
 	if v.GivenUp(id) || v.Node(id) == nil {
 		return nil, nil

@@ -87,6 +87,9 @@ type nodeRecord struct {
 	// Boot is Config.Boot. Rebooted is set from the first start under another Boot until one finds all copies proven.
 	Boot     string `json:"boot,omitempty"`
 	Rebooted bool   `json:"rebooted,omitzero"`
+	// GivesUp equals Incarnation if this start holds elections without the nodes that were given up. A flag would not
+	// do, since release 0.3.0 carries the members that it does not know over to its own start.
+	GivesUp string `json:"gives_up,omitempty"`
 	// continues is Config.Continues.
 	continues string
 	// Cut lists, as <topic id>/<partition>, the copies that this start found shortened.
