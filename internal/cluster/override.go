@@ -64,6 +64,13 @@ func (p *Partition) OverriddenFrom() int64 {
 	return from
 }
 
+// ListsOverrides reports whether Overrides knows of the election that made the partition Recovering. Release 0.3.0
+// lists none, and a listed one tells nothing before its history is stored.
+func (p *Partition) ListsOverrides() bool {
+	list := p.record.Overrides
+	return len(list) > 0 && list[len(list)-1].Log != nil
+}
+
 // MayHoldOverridden reports whether a replica may have committed records that it has not set aside yet.
 func (p *Partition) MayHoldOverridden(id int32) bool {
 	return p != nil && p.Recovering && !p.InISR(id) && !p.Adds(id)

@@ -40,6 +40,8 @@ type Records struct {
 	Committed int64  `json:"committed"` // the offsets below it were acknowledged; the others may have been
 	Bytes     int64  `json:"bytes"`
 	Cause     string `json:"cause"` // such as "an unclean election"
+	// Undecided says that the leader may have some or all of them, so that sending them again could double them.
+	Undecided bool   `json:"undecided,omitzero"`
 	Dir       string `json:"-"`
 }
 
@@ -65,6 +67,7 @@ type Order struct {
 
 	From int64                              // no batch that ends below it is lost
 	Lost func(epoch int32, last int64) bool // by a batch's leader epoch and last offset; nil: every one
+	Sure int64                              // Lost only guesses if it accepts the first batch, below Sure
 
 	Committed int64
 	Cause     string
@@ -85,7 +88,7 @@ func Save(o Order) (Records, error) {
 		return Records{}, err
 	}
 	r := Records{Partition: path.Base(o.Dir), First: s.pieces[0].first, Committed: o.Committed, Cause: o.Cause}
-	r.Last = max(s.last, r.First)
+	r.Last, r.Undecided = max(s.last, r.First), s.guessed || s.whole && r.First < o.Sure
 	for _, p := range s.pieces {
 		r.Bytes += p.end - p.pos
 	}
@@ -117,6 +120,9 @@ type search struct {
 	head   [batch.HeaderLen]byte // of the first one
 	last   int64                 // the last offset of the latest batch that was read, and its epoch
 	epoch  int32
+
+	whole   bool // the first piece begins with the first batch of the copy
+	guessed bool // the first piece begins with damaged bytes, which may be older than the loss
 }
 
 func (s *search) run() error {
@@ -137,6 +143,7 @@ func (s *search) run() error {
 		}
 		if next > s.From {
 			err = s.segment(bases[i], next)
+			s.whole = s.whole || i == 0 && len(s.pieces) > 0 && s.pieces[0].pos == 0
 		}
 	}
 	return err
@@ -187,6 +194,7 @@ func (s *search) segment(base, next int64) (err error) {
 		if p.pos < 0 && s.lost(last) {
 			if p.first, p.pos = first, sound.pos; len(s.pieces) == 0 {
 				copy(s.head[:], h)
+				s.guessed = bad != nil || sound.pos != p.end
 			}
 		}
 		p.end, sound.pos, sound.next = end, end, r.Next

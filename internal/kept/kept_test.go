@@ -75,8 +75,23 @@ func TestEarlierDamageDoesNotWidenTheLoss(t *testing.T) {
 	batches[6][batch.HeaderLen]++
 	lay(t, o, 6, slices.Concat(batches[6:]...))
 	o.From = 8
-	if r, err := Save(o); err != nil || r.First != 8 || r.Last != 8 {
+	if r, err := Save(o); err != nil || r.First != 8 || r.Last != 8 || r.Undecided {
 		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestLossThatBeginsInDamageIsUndecided(t *testing.T) {
+	const inMagic = 16
+	for _, at := range []int{inMagic, batch.HeaderLen} {
+		o, batches := laid(t, "t")
+		batches[4][at]++
+		lay(t, o, 3, slices.Concat(batches[3:6]...))
+		o.Lost = func(_ int32, last int64) bool { return last >= 5 }
+		r, err := Save(o)
+		must(t, err)
+		if r, err = Read(o.FS, r.Dir); err != nil || r.First != 4 || !r.Undecided {
+			t.Errorf("byte %d: %+v, %v", at, r, err)
+		}
 	}
 }
 

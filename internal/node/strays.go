@@ -68,11 +68,18 @@ func overridden(r kept.Records) status.Finding {
 	if !plainPath.MatchString(file) {
 		file = "-- '" + strings.ReplaceAll(file, "'", `'\''`) + "'"
 	}
-	return status.Finding{Kind: "overridden", Partition: r.Partition,
-		Text: fmt.Sprintf("%s has overridden offsets %d to %d (%d bytes); %s, and are kept in %s",
-			r.Cause, r.First, r.Last, r.Bytes, acknowledged, r.Dir),
-		Help: "send again what you need from its .log files, and then move that directory elsewhere; to read the " +
-			"first on that node, run: sekali dump --records " + file}
+	text := fmt.Sprintf("%s has overridden offsets %d to %d (%d bytes); %s, and are kept in %s",
+		r.Cause, r.First, r.Last, r.Bytes, acknowledged, r.Dir)
+	help := "send again what you need from its .log files"
+	if r.Undecided {
+		text = fmt.Sprintf("it is undecided whether %s has overridden any of offsets %d to %d (%d bytes); they are "+
+			"kept in %s", r.Cause, r.First, r.Last, r.Bytes, r.Dir)
+		help = "the leader may have these records, or have delivered them already: compare its .log files with the " +
+			"same offsets of the partition before you send any record a second time"
+	}
+	return status.Finding{Kind: "overridden", Partition: r.Partition, Text: text,
+		Help: help + ", and then move that directory elsewhere; to read the first on that node, run: " +
+			"sekali dump --records " + file}
 }
 
 // watchStrays keeps their findings current until Drain.

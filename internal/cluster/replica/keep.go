@@ -17,7 +17,16 @@ const nowhere = math.MaxInt64
 // goroutine, while the copy takes no batches.
 func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 	key := m.cfg.View().Partition(tp)
-	if key == nil || min(from, key.OverriddenFrom()) == nowhere {
+	if key == nil {
+		return nil
+	}
+	// Only a known divergence shows that a whole copy is overridden: a history of release 0.3.0 does not say where it
+	// begins, and so seems to lack all older batches.
+	sure := from
+	if from == nowhere && key.MayHoldOverridden(m.cfg.ID) && !key.ListsOverrides() {
+		from = 0 // nothing tells which batches, so all are kept
+	}
+	if min(from, key.OverriddenFrom()) == nowhere {
 		return nil
 	}
 	var r kept.Records
@@ -29,7 +38,7 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 	}
 	if err == nil {
 		r, err = kept.Save(kept.Order{
-			FS: c.Files.FS, Dir: c.Files.Dir, From: min(from, key.OverriddenFrom()),
+			FS: c.Files.FS, Dir: c.Files.Dir, From: min(from, key.OverriddenFrom()), Sure: sure,
 			Lost:      func(epoch int32, last int64) bool { return last >= from || key.Overrides(epoch, last) },
 			Committed: c.Files.High, Cause: "an election", MayGrow: m.cfg.Store.MayGrow,
 		})
@@ -39,8 +48,12 @@ func (m *Manager) keepOverridden(tp TP, place store.TP, from int64) error {
 		return err
 	}
 	if m.unkept.Delete(tp); r.Bytes > 0 {
-		m.log.Warn("an election has overridden records of this copy; they are kept in files", "partition", r.Partition,
-			"first", r.First, "last", r.Last, "bytes", r.Bytes, "path", r.Dir)
+		verb := "has"
+		if r.Undecided {
+			verb = "may have"
+		}
+		m.log.Warn("an election "+verb+" overridden records of this copy; they are kept in files",
+			"partition", r.Partition, "first", r.First, "last", r.Last, "bytes", r.Bytes, "path", r.Dir)
 		if m.cfg.Kept != nil {
 			m.cfg.Kept()
 		}

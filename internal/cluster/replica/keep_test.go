@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -32,7 +34,9 @@ func (w *world) keptOn(id int32) (all []string) {
 		v, _, err := batch.Next(b)
 		ok(w.t, err)
 		equal(w.t, "first offset of the file", v.BaseOffset(), r.First)
-		all = append(all, fmt.Sprint(r.First, " to ", r.Last))
+		if all = append(all, fmt.Sprint(r.First, " to ", r.Last)); r.Undecided {
+			all = append(all, "undecided")
+		}
 	}
 	return all
 }
@@ -126,6 +130,39 @@ func overrideAndReturn(w *world, by, copies string) {
 	equal(t, "kept on 1", w.keptOn(1), []string{"2 to 4"})
 	equal(t, "kept on 2", w.keptOn(2), []string{"2 to 4"})
 	equal(t, "kept on 3", w.keptOn(3), nil)
+}
+
+// outrunOne has node 3 override the offsets 2 to 4, and then delete all that node 1, which is down, could continue.
+func (w *world) outrunOne() {
+	w.outpace()
+	w.sleep(time.Minute) // the marks are filed
+	w.leaveOnlyThree()
+	ok(w.t, w.nodes[3].Elect(w.t.Context(), []TP{w.tp}, true)[0])
+	w.awaitLeader(3)
+	w.forget(2, 3, 4)
+	w.start(2)
+	w.awaitISR(2, 3)
+	w.produce(3, "new", "history", "that", "is", "longer")
+	w.await(w.deleteBefore(3, 6), nil)
+}
+
+func TestWholeCopyIsKeptAfterAnElectionThatIsNotListed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.outrunOne()
+		key := fmt.Sprint("part/", base64.RawURLEncoding.EncodeToString(w.tp.Topic[:]), "/", w.tp.Partition)
+		state, _, err := w.meta.Snapshot(t.Context())
+		ok(t, err)
+		item, _ := state.Get(key)
+		var members map[string]json.RawMessage
+		ok(t, json.Unmarshal(item.Value, &members))
+		delete(members, "overrides")
+		value, err := json.Marshal(members)
+		ok(t, err)
+		_, err = w.meta.Txn(t.Context(), nil, []meta.Op{{Key: key, Value: value}})
+		ok(t, err)
+		w.converge()
+		equal(t, "kept", w.keptOn(1), []string{"0 to 4", "undecided"})
+	}, healing)
 }
 
 func TestFullDiskHoldsBackTheLossOfOverriddenRecords(t *testing.T) {
