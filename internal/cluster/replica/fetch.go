@@ -127,7 +127,15 @@ func (m *Manager) stepFetch(p *partition) {
 			diverged := p.copy.diverged
 			keep := func() error { return m.keepOverridden(p.tp, p.place, diverged) }
 			m.running.Go(func() {
-				err := (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).run(p.place, keep)
+				// After a failure to keep, no image is fetched until that has worked. Otherwise keeping comes last: until
+				// then the key may list another election, or one may call on this copy and make its records current again.
+				var err error
+				if _, failed := m.unkept.Load(p.tp); failed {
+					err = keep()
+				}
+				if err == nil {
+					err = (&receiver{m: m, fetch: f, files: map[string]peer.SeedFile{}}).run(p.place, keep)
+				}
 				m.call(func() { m.seeded(p, err) })
 			})
 		}

@@ -165,6 +165,24 @@ func TestWholeCopyIsKeptAfterAnElectionThatIsNotListed(t *testing.T) {
 	}, healing)
 }
 
+func TestNoImageIsFetchedAgainWhileRecordsCannotBeKept(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.outrunOne()
+		w.nodes[3].inbound.set(true)
+		n := w.start(1)
+		n.fs.Add(vfs.Rule{Op: "rename", Match: "*-stray", Err: syscall.ENOSPC})
+		w.nodes[3].inbound.set(false)
+		w.sleep(time.Minute)
+		received := n.m.count.seedBytesReceived.Load()
+		w.sleep(3 * time.Minute)
+		equal(t, "held after an image", received > 0 && len(n.m.Halts()) == 1, true)
+		equal(t, "bytes received", n.m.count.seedBytesReceived.Load(), received)
+		w.kill(1)
+		w.converge()
+		equal(t, "kept", w.keptOn(1), []string{"2 to 4"})
+	}, healing)
+}
+
 func TestFullDiskHoldsBackTheLossOfOverriddenRecords(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.outpace()
