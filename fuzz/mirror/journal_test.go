@@ -138,6 +138,45 @@ func TestPromotionWithoutItsHeldBatches(t *testing.T) {
 	}
 }
 
+// holdCommits holds one more transaction of a for each value, in an entry of its own, and returns the first entry.
+func holdCommits(t *testing.T, j *journal.Writer, s *journal.State, values ...string) (first int64) {
+	first, a := j.End(), &s.Topics[0].Partitions[0]
+	for i, value := range values {
+		batches := slices.Concat(data(a.Stored, 7, int32(2+i), value), commitMarker(a.Stored+1, 7))
+		_, err := j.Hold(t.Context(), []journal.Chunk{{Topic: s.Topics[0].TargetID, Batches: batches}})
+		must(t, err)
+		a.Stored += 2
+	}
+	return first
+}
+
+func TestUnreadableCommitsBeyondTheCutAreKeptLater(t *testing.T) {
+	t.Parallel()
+	p, j, s := unfinishedCut(t)
+	last := strings.Repeat("x", 1<<17) // enough to be worth shortening
+	entry, mended := holdCommits(t, j, s, "damaged", last), p.to.c
+	must(t, j.Save(t.Context(), s))
+	p.damageJournal("repaired", entry, entry)
+	preview, err := takeover.Preview(t.Context(), p.to.c, name)
+	must(t, err)
+	for _, plan := range []takeover.Plan{preview, p.promote()} {
+		wantError(t, "M17", errors.New(strings.Join(plan.Notes, "\n")), "a-0, offsets 4 to 7")
+	}
+	p.to.wantValues("M17", preview.Overridden[0].KeptIn, "out")
+	p.to.c = mended
+	p.to.wantValues("M17", p.promote().Overridden[0].KeptIn, "out", "damaged", last)
+}
+
+func TestDamageBehindTheLastStateIsNamed(t *testing.T) {
+	t.Parallel()
+	p, j, s := unfinishedCut(t)
+	entry := holdCommits(t, j, s, "damaged", "later")
+	_, err := j.Hold(t.Context(), []journal.Chunk{{Topic: s.Topics[1].TargetID, Batches: commitMarker(4, 7)}})
+	must(t, err)
+	p.damageJournal("repaired", entry, entry)
+	p.to.wantValues("M17", p.promoteTorn("a-0, offsets 4 to 7").Overridden[1].KeptIn, "out")
+}
+
 func TestMirrorFetchesDamagedBatchesAgain(t *testing.T) {
 	p, _ := newCopiedPair(t)
 	m := p.run(p.withoutCuts())

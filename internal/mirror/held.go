@@ -2,16 +2,24 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/keep"
 	"sekali/internal/mirror/standby"
 )
 
+// rereadEvery bounds the search for batches that a damaged journal lacks, which may read all of it.
+const rereadEvery = time.Minute
+
 // keepHeld moves the held batches of the topics that are no longer followed out of the journal. No cut will cover them,
 // and they would keep it from being shortened. But they have commits, which the source may have lost.
 func (r *run) keepHeld(ctx context.Context) error {
+	if time.Since(r.unreadableAt) < rereadEvery {
+		return r.unreadable
+	}
 	parts, copies := r.borrow(func(p *partition) bool { return !p.topic.followed() && p.Waiting && p.End < p.Stored })
 	if len(parts) == 0 {
 		return nil
@@ -36,7 +44,11 @@ func (r *run) keepHeld(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("the journal grows, because the last commits of %s cannot be kept: %w", parts[0].id(), err)
+		err = fmt.Errorf("the journal grows, because the last commits of %s cannot be kept: %w", parts[0].id(), err)
+		if errors.Is(err, keep.ErrUnreadable) {
+			r.unreadable, r.unreadableAt = err, time.Now()
+		}
+		return err
 	}
 	for _, kept := range ranges {
 		r.Log.Warn("records that no cut covers are kept", "partition", fmt.Sprintf("%s-%d", kept.Topic, kept.Partition),

@@ -98,6 +98,10 @@ type run struct {
 	workers  sync.WaitGroup
 	troubles troubles
 
+	// These belong to keepHeld.
+	unreadable   error
+	unreadableAt time.Time
+
 	fed      signal // a cut may be ready, or may have reached the partitions
 	held     signal // drain has work
 	unopened signal // mend has work

@@ -1,9 +1,13 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -108,29 +112,42 @@ func (r *Reader) stateIn(ctx context.Context, start, end int64) (found located, 
 	return found, nil
 }
 
-// addHeld notes the batches that were held after a state, up to the first entry that is lost.
+// addHeld notes the batches that were held after a state. Behind a lost entry, a partition takes only those that
+// continue its own, and Damage names the others.
 func (r *Reader) addHeld(ctx context.Context, s located, end int64) error {
-	copies := map[ID][]Partition{}
+	topics := map[ID]Topic{}
 	for _, t := range s.Topics {
 		if t.Followed() {
-			copies[t.TargetID] = t.Partitions
+			topics[t.TargetID] = t
 		}
 	}
+	lost, omitted := false, map[*Partition]string{}
 	for at := s.offset + 1; at < end; {
 		entries, err := r.Entries(ctx, at)
 		if err != nil {
 			return err
 		}
 		for _, e := range entries {
-			if at = e.Next; e.Lost || e.Offset >= end {
-				return nil
+			if at = e.Next; e.Offset >= end {
+				break
 			}
+			lost = lost || e.Lost
 			for _, c := range e.Chunks {
-				if parts := copies[c.Topic]; int(c.Partition) < len(parts) {
-					parts[c.Partition].Hold(c, e.Offset)
+				t := topics[c.Topic]
+				if int(c.Partition) >= len(t.Partitions) {
+					continue
+				}
+				if p := &t.Partitions[c.Partition]; lost && c.Base > p.Stored {
+					omitted[p] = fmt.Sprintf("; also %s-%d, offsets %d to %d", t.Name, c.Partition, p.Stored, c.Next-1)
+				} else {
+					p.Hold(c, e.Offset)
 				}
 			}
 		}
+	}
+	if lost {
+		s.Damage = cmp.Or(s.Damage, Damaged) + ", and records that were fetched after the cut may be left out" +
+			strings.Join(slices.Sorted(maps.Values(omitted)), "")
 	}
 	return nil
 }

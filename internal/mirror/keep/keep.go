@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,6 +27,32 @@ import (
 // nameMax leaves room for a prefix and a suffix in the name of a topic.
 const nameMax = 200
 
+// ErrUnreadable means that tails were read only up to a damaged entry of the journal. What lies below was measured or
+// kept. The journal has the only copy of the rest, so it must not be shortened.
+var ErrUnreadable = errors.New(journal.Damaged + ", so these held records cannot be kept until it is mended")
+
+func unreadable(losses []standby.Loss) error {
+	if len(losses) == 0 {
+		return nil
+	}
+	names := make([]string, len(losses))
+	for i, l := range losses {
+		names[i] = l.String()
+	}
+	return fmt.Errorf("%w: %s", ErrUnreadable, strings.Join(names, "; "))
+}
+
+// readable ends tails before their losses. That also gives them another kept topic, so the aborts which close that one
+// do not take the offsets of records that a repeat can read.
+func readable(tails []journal.Tail, losses []standby.Loss) []journal.Tail {
+	tails = slices.Clone(tails)
+	for _, l := range losses {
+		t := &tails[slices.IndexFunc(tails, func(t journal.Tail) bool { return t.At() == l.At })]
+		t.Next = max(l.End, t.From)
+	}
+	return tails
+}
+
 // Keeper reads tails from a cluster, and from a journal on it.
 type Keeper struct {
 	Client  *target.Client
@@ -36,9 +63,14 @@ type Keeper struct {
 
 // Measure returns the records of the tails, and where Keep puts them. A tail that has only the records of open
 // transactions is not kept, since those would be aborted there too.
-func (k Keeper) Measure(ctx context.Context, tails []journal.Tail) (all []journal.Range, _ error) {
+func (k Keeper) Measure(ctx context.Context, tails []journal.Tail) ([]journal.Range, error) {
+	ranges, losses, err := k.measure(ctx, tails)
+	return ranges, cmp.Or(err, unreadable(losses))
+}
+
+func (k Keeper) measure(ctx context.Context, tails []journal.Tail) (all []journal.Range, _ []standby.Loss, _ error) {
 	sizes := map[target.Partition]*journal.Range{}
-	err := k.scan(ctx, tails, func(appends []target.Append) error {
+	losses, err := k.scan(ctx, tails, func(appends []target.Append) error {
 		for _, a := range appends {
 			if sizes[a.Partition] == nil {
 				sizes[a.Partition] = &journal.Range{Topic: a.Topic, Partition: a.Partition.Partition}
@@ -49,6 +81,7 @@ func (k Keeper) Measure(ctx context.Context, tails []journal.Tail) (all []journa
 		}
 		return nil
 	})
+	tails = readable(tails, losses)
 	names := keptNames(tails)
 	for _, t := range tails {
 		if r := sizes[t.At()]; r != nil && r.Bytes > 0 {
@@ -58,7 +91,7 @@ func (k Keeper) Measure(ctx context.Context, tails []journal.Tail) (all []journa
 			all = append(all, *r)
 		}
 	}
-	return all, err
+	return all, losses, err
 }
 
 // keptNames gives the same tails the same topic, so that a repeat continues it, and others another.
@@ -79,7 +112,7 @@ func keptNames(tails []journal.Tail) map[string]string {
 
 // Keep makes one attempt to save the tails, and returns what Measure does. A repeat goes on where it stopped.
 func (k Keeper) Keep(ctx context.Context, tails []journal.Tail) ([]journal.Range, error) {
-	ranges, err := k.Measure(ctx, tails)
+	ranges, losses, err := k.measure(ctx, tails)
 	if err != nil {
 		return nil, err
 	}
@@ -87,11 +120,15 @@ func (k Keeper) Keep(ctx context.Context, tails []journal.Tail) ([]journal.Range
 	if err := w.open(ctx, ranges); err != nil {
 		return ranges, err
 	}
-	tails = slices.DeleteFunc(slices.Clone(tails), func(t journal.Tail) bool { return w.into[t.At()] == nil })
-	if err := k.scan(ctx, tails, func(appends []target.Append) error { return w.write(ctx, appends) }); err != nil {
+	tails = slices.DeleteFunc(readable(tails, losses), func(t journal.Tail) bool { return w.into[t.At()] == nil })
+	later, err := k.scan(ctx, tails, func(appends []target.Append) error { return w.write(ctx, appends) })
+	if err != nil {
 		return ranges, err
 	}
-	return ranges, w.close(ctx)
+	if len(later) > 0 {
+		return nil, fmt.Errorf("%s could be measured, but not read again", later[0])
+	}
+	return ranges, cmp.Or(w.close(ctx), unreadable(losses))
 }
 
 // writer fills the kept topics.

@@ -29,7 +29,8 @@ func (s sink) Append(_ context.Context, appends []target.Append) []target.Result
 // Trim deletes nothing.
 func (s sink) Trim(_ context.Context, to []target.Position) []error { return make([]error, len(to)) }
 
-func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) error {
+// scan returns where it ended tails because the journal cannot be read.
+func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) ([]standby.Loss, error) {
 	var held []*standby.Copy
 	var cursors []*cursor
 	inJournal := map[target.Partition]*cursor{}
@@ -49,16 +50,15 @@ func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) error
 	}
 	for some := range slices.Chunk(cursors, scanPartitions) {
 		if err := k.scanPartitions(ctx, some, into); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	_, err := standby.ReplayReadable(ctx, k.Journal, sink(func(appends []target.Append) error {
+	return standby.ReplayReadable(ctx, k.Journal, sink(func(appends []target.Append) error {
 		for i, a := range appends {
 			appends[i].Batches = inJournal[a.Partition].take(a.Batches)
 		}
 		return into(appends)
 	}), held)
-	return err
 }
 
 // cursor is the reading of a tail up to an end.

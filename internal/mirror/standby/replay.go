@@ -183,13 +183,22 @@ type Loss struct {
 	Next int64 // the offset behind them; the copy's End is their first
 }
 
-// ReplayReadable is ReplayAll, but ends a copy where the journal has lost its batches, and goes on with the others.
+// String names the partition and the offsets.
+func (l Loss) String() string { return Name(l.At) + ", " + Range(l.End, l.Next) }
+
+// ReplayReadable is ReplayAll, but stops a copy where the journal has lost its batches, and goes on with the others.
+// The rest stays held, and so belongs to the copy's Tail, since the journal may be mended.
 func ReplayReadable(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy) (losses []Loss, _ error) {
+	from := make([]int64, len(copies))
+	for i, c := range copies {
+		from[i] = c.From
+	}
 	for {
 		err := ReplayAll(ctx, r, to, copies)
-		for _, c := range copies {
+		for i, c := range copies {
 			if errors.Is(c.Err, journal.ErrDamaged) {
-				losses, c.Stored, c.Err = append(losses, Loss{c, c.Stored}), c.End, nil
+				losses, c.Err, c.Waiting = append(losses, Loss{c, c.Stored}), nil, true
+				c.From = from[i] // it may have passed the lost entry
 			}
 		}
 		if !errors.Is(err, journal.ErrDamaged) {

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -30,6 +31,10 @@ func (p *promotion) keep(ctx context.Context) {
 		var ranges []journal.Range
 		err := retry.Briefly(ctx, func() (err error) {
 			ranges, err = keep.Keeper{Client: p.c, Journal: p.journal.Reader}.Keep(ctx, s.Promotion.Tails)
+			if errors.Is(err, keep.ErrUnreadable) {
+				p.plan.Overridden = ranges
+				return retry.Final(err)
+			}
 			return err
 		})
 		if err == nil {

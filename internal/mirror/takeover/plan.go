@@ -86,6 +86,8 @@ func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit,
 	if plan.Overridden, err = k.Measure(ctx, tails); errors.Is(err, journal.ErrShortened) { // a repeat may be as slow
 		plan.Overridden, err = nil, nil
 		plan.Notes = append(plan.Notes, "the mirror has moved on, so the records beyond this cut could not be measured")
+	} else if errors.Is(err, keep.ErrUnreadable) {
+		plan.Notes, err = append(plan.Notes, err.Error()), nil
 	}
 	return err
 }
