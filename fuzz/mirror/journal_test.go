@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -93,6 +94,21 @@ func TestMirrorGoesOnAfterADamagedState(t *testing.T) {
 	p.copyAll(mirror.Options{Target: p.to.c})
 	p.promote()
 	p.to.wantValues("M16", "a", "1", "2")
+}
+
+func TestPassingStorageErrorIsNoDamage(t *testing.T) {
+	t.Parallel()
+	p, _, _ := unfinishedCut(t)
+	var reads atomic.Int32
+	c := p.to.onFetch(journalTopic, func(_ string, v batch.View) ([]byte, int16) {
+		if reads.Add(1) == 1 {
+			return damages["not served"](v)
+		}
+		return v, 0
+	}).target(p.to)
+	if s, _, err := journal.NewReader(c, name).Latest(t.Context()); err != nil || s.Damage != "" || s.Cut == nil {
+		t.Errorf("M16: %+v, %v", s, err)
+	}
 }
 
 func TestJournalWithoutAnyState(t *testing.T) {

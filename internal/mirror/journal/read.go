@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,6 +21,13 @@ import (
 const (
 	pageBytes   = 4 << 20
 	attemptsMax = 10
+
+	// An entry that the target fails to read is tried for damagePatience, since a lack of file descriptors, or a batch
+	// that is being healed, gives the same error as damage. After that, others are given up at once for damageMemory,
+	// or a damaged segment would cost the wait for each of its entries.
+	damagePatience = 5 * time.Second
+	damagePause    = 100 * time.Millisecond
+	damageMemory   = time.Minute
 
 	// Damaged begins the text of every risk that comes from damage to the journal.
 	Damaged = "the journal is damaged"
@@ -33,16 +42,18 @@ var ErrNoMirror = retry.Final(errors.New("the target has no such mirror"))
 // ErrShortened is temporary: a running mirror deletes each state soon after it has written the next.
 var ErrShortened = errors.New("the mirror's journal was shortened while it was read")
 
-// Reader reads a journal. Each call makes one attempt.
+// Reader reads a journal. Each call makes one attempt, but waits some seconds before it takes an entry for lost.
 type Reader struct {
 	c    *target.Client
 	name string
 	at   target.Partition
+
+	gaveUp atomic.Pointer[time.Time] // when damagePatience last ran out
 }
 
 // NewReader returns the reader of a mirror's journal.
 func NewReader(c *target.Client, name string) *Reader {
-	return &Reader{c, name, target.Partition{Topic: target.JournalTopic(name)}}
+	return &Reader{c: c, name: name, at: target.Partition{Topic: target.JournalTopic(name)}}
 }
 
 // Exists returns ErrNoMirror unless the topics of the target include the journal.
@@ -165,18 +176,34 @@ func (r *Reader) Entries(ctx context.Context, offset int64) ([]Entry, error) {
 	return r.read(ctx, offset, pageBytes)
 }
 
+// fetch reads a page, or finds that the entry at offset is lost.
+func (r *Reader) fetch(ctx context.Context, offset int64, size int32) (_ target.Page, lost bool, _ error) {
+	for began := time.Now(); ; size = 1 {
+		page, err := r.c.Read(ctx, r.at, offset, size)
+		switch last := r.gaveUp.Load(); {
+		case !errors.Is(err, kerr.KafkaStorageError) && !errors.Is(err, kerr.CorruptMessage):
+			return page, false, err
+		case size > 1: // the damage may lie in a later entry
+		case r.c.Bounds(ctx, []target.Partition{r.at})[0].Err != nil: // the whole log is offline
+			return page, false, err
+		case last != nil && time.Since(*last) < damageMemory:
+			return page, true, nil
+		case time.Since(began) > damagePatience:
+			r.gaveUp.Store(new(time.Now()))
+			return page, true, nil
+		case !retry.Sleep(ctx, damagePause):
+			return page, false, ctx.Err()
+		}
+	}
+}
+
 func (r *Reader) read(ctx context.Context, offset int64, size int32) (entries []Entry, _ error) {
-	page, err := r.c.Read(ctx, r.at, offset, size)
+	page, lost, err := r.fetch(ctx, offset, size)
+	if lost {
+		return []Entry{{Offset: offset, Next: offset + 1, Lost: true}}, nil
+	}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return nil, ErrShortened
-	}
-	if errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.CorruptMessage) {
-		if size > 1 {
-			return r.read(ctx, offset, 1) // the damage may lie in a later entry
-		}
-		if r.c.Bounds(ctx, []target.Partition{r.at})[0].Err == nil { // otherwise the whole log is offline
-			return []Entry{{Offset: offset, Next: offset + 1, Lost: true}}, nil
-		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.at.Topic, err)
