@@ -51,6 +51,7 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 	var last string
 	var lastAt time.Time
 	plan, err := takeover.Switch(ctx, src, tgt, c.Name, takeover.SwitchOptions{Quiet: c.Quiet, Timeout: c.Timeout,
+		Removing: func(all []target.GroupPosition) { printPositions(io.err, "sekali: removing", all) },
 		Waiting: func(reason string) {
 			if reason != last && time.Since(lastAt) >= time.Second {
 				last, lastAt = reason, time.Now()

@@ -20,7 +20,9 @@ import (
 	"sekali/internal/testkit"
 )
 
-func TestFailbackRemovesOldPositions(t *testing.T) {
+// oldPositions is a pair on its way back after a switch. The new site has deleted the groups "deleted" and "excluded",
+// and the queue, and has never had the group "local".
+func oldPositions(t *testing.T, loose bool) *pair {
 	p, receipts := newQueuePair(t)
 	must(t, p.from.DB().Accept(t.Context(), receipts[0], receipts[2]))
 	p.from.create("outside")
@@ -33,16 +35,26 @@ func TestFailbackRemovesOldPositions(t *testing.T) {
 	must(t, p.switchOver())
 	deleted, err := p.to.admin.DeleteGroups(t.Context(), "deleted", "excluded", "q")
 	must(t, errors.Join(err, deleted.Error()))
+	p.from.commit("local", "jobs", 1)
 
 	back := &pair{t, p.to, p.from}
-	back.run(mirror.Options{Adopt: true, ExcludeGroups: "excluded"})
+	back.run(mirror.Options{Adopt: true, ExcludeGroups: "excluded", Loose: loose})
 	back.catchUp()
+	return back
+}
+
+func TestFailbackRemovesOldPositions(t *testing.T) {
+	back := oldPositions(t, false)
+	testkit.Eventually(t, "the worker is no member", func() bool {
+		busy, err := back.to.c.BusyGroups(t.Context())
+		return err == nil && len(busy) == 0
+	})
 	preview, err := takeover.Preview(t.Context(), back.to.c, name)
 	must(t, err)
-	plan, err := back.switchFrom(p.to.asSource(t, nil))
-	must(t, err)
+	plan := back.promote()
 	removed := []target.GroupPosition{
-		{Group: "deleted", Topic: "jobs", Offset: 2}, {Group: "q", Queue: true, Topic: "jobs", Offset: 3},
+		{Group: "deleted", Topic: "jobs", Offset: 2}, {Group: "local", Topic: "jobs", Offset: 1},
+		{Group: "q", Queue: true, Topic: "jobs", Offset: 3},
 	}
 	for _, got := range []takeover.Plan{preview, plan, back.promote()} {
 		if !slices.Equal(got.RemovedPositions, removed) {
@@ -52,11 +64,37 @@ func TestFailbackRemovesOldPositions(t *testing.T) {
 	if left := plan.RemainingPositions; len(left) != 1 || left[0].Group != "excluded" {
 		t.Errorf("M11: the plan leaves %+v", left)
 	}
-	p.from.wantOffset("M11", "deleted", "jobs", -1)
-	p.from.wantOffset("M11", "deleted", "outside", 0)
-	p.from.wantOffset("M11", "excluded", "jobs", 2)
-	p.from.wantOffset("M11", "stays", "jobs", 2)
-	p.from.take("q", "a", "b", "c")
+	back.to.wantOffset("M11", "deleted", "jobs", -1)
+	back.to.wantOffset("M11", "deleted", "outside", 0)
+	back.to.wantOffset("M11", "excluded", "jobs", 2)
+	back.to.wantOffset("M11", "stays", "jobs", 2)
+	back.to.take("q", "a", "b", "c")
+}
+
+func TestSwitchRemovesOnlyWhatTheSourceDeleted(t *testing.T) {
+	back := oldPositions(t, false)
+	var named []target.GroupPosition
+	plan, err := takeover.Switch(t.Context(), back.from.asSource(t, nil), back.to.c, name, takeover.SwitchOptions{
+		Quiet: interval, Timeout: patience, Removing: func(all []target.GroupPosition) {
+			named = all
+			back.to.wantOffset("M11", "deleted", "jobs", 2)
+		},
+	})
+	must(t, err)
+	removed := []target.GroupPosition{{Group: "deleted", Topic: "jobs", Offset: 2}}
+	if !slices.Equal(named, removed) || !slices.Equal(plan.RemovedPositions, removed) ||
+		len(plan.RemainingPositions) != 3 {
+		t.Errorf("M11: it named %+v, and did %+v", named, plan)
+	}
+	back.to.wantOffset("M11", "deleted", "jobs", -1)
+	back.to.wantOffset("M11", "local", "jobs", 1)
+}
+
+func TestLooseMirrorProvesNoGroupAbsent(t *testing.T) {
+	plan, err := takeover.Preview(t.Context(), oldPositions(t, true).to.c, name)
+	if err != nil || len(plan.RemovedPositions) > 0 || len(plan.RemainingPositions) != 4 {
+		t.Errorf("M11: %+v, %v", plan, err)
+	}
 }
 
 func TestReaderOfTheCopiesKeepsItsPosition(t *testing.T) {

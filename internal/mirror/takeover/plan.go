@@ -58,7 +58,7 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 		if err != nil {
 			return err
 		}
-		if plan, err = outline(ctx, c, a); err != nil || a.State.Promotion.Step >= journal.Sealed {
+		if plan, err = outline(ctx, c, a, nil); err != nil || a.State.Promotion.Step >= journal.Sealed {
 			return err
 		}
 		open, err := openTransactions(ctx, c, a.Copies)
@@ -97,7 +97,7 @@ func risksOf(a *standby.Audit) []string {
 }
 
 // outline returns a plan without its transactions and what it overrides of them.
-func outline(ctx context.Context, c *target.Client, a *standby.Audit) (Plan, error) {
+func outline(ctx context.Context, c *target.Client, a *standby.Audit, deleted deletions) (Plan, error) {
 	s := a.State
 	plan := Plan{
 		AlreadyDone: s.Promotion.Step == journal.Done, Risks: risksOf(a), Topics: a.Owned, Partitions: len(a.Copies),
@@ -126,7 +126,7 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit) (Plan, err
 	}
 	busy, err := c.BusyGroups(ctx)
 	if plan.BusyGroups = standby.Mirrored(s, slices.Clone(busy)); err == nil {
-		err = plan.findPositions(ctx, c, a, busy)
+		err = plan.findPositions(ctx, c, a, busy, deleted)
 	}
 	return plan, err
 }

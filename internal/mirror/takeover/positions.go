@@ -6,14 +6,29 @@ import (
 	"fmt"
 	"slices"
 
+	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
 )
 
+// deletions reports whether the source is known to have deleted a group offset.
+type deletions func(context.Context, cut.OffsetKey) bool
+
+// has is false without a source.
+func (d deletions) has(ctx context.Context, p target.GroupPosition) bool {
+	at := cut.Partition{Topic: p.Topic, Index: p.Partition}
+	return d != nil && !p.Queue && d(ctx, cut.OffsetKey{Group: p.Group, Partition: at})
+}
+
 // findPositions adds the positions in the copies that the source does not have to a plan. They are from before an
 // adoption, or from a test, and their groups would skip the records below them (M11). busy are the groups with members.
-func (plan *Plan) findPositions(ctx context.Context, c *target.Client, a *standby.Audit, busy []string) error {
+//
+// A switch shows no plan, so it removes only what is proven stale: the source has the group without that offset, or has
+// deleted the offset. Any other position may belong to a group that only the target ever had.
+func (plan *Plan) findPositions(
+	ctx context.Context, c *target.Client, a *standby.Audit, busy []string, deleted deletions,
+) error {
 	s := a.State
 	filter, err := s.Filter()
 	if err != nil {
@@ -44,11 +59,14 @@ func (plan *Plan) findPositions(ctx context.Context, c *target.Client, a *standb
 			key.Partition = 0
 		}
 		// The source is known to have no such position if a cut covers the topic, or the mirror has read the group.
+		// A loose mirror sees only the groups that its user may describe.
 		t := topics[p.Topic]
-		known := t.HasCopy() && t.Followed() && (s.Cut != nil && !t.New || mirrored[p.Group])
+		known := t.HasCopy() && t.Followed() && (s.Consistent() && !t.New || mirrored[p.Group])
+		stale := mirrored[p.Group] && !p.Queue || slices.Contains(s.Promotion.Removed, p)
 		switch active := slices.Contains(busy, p.Group); {
 		case wanted[key]:
-		case !filter.Group(p.Group), !known, s.Damage != "", active && !p.Queue && !mirrored[p.Group]:
+		case !filter.Group(p.Group), !known, s.Damage != "", active && !p.Queue && !mirrored[p.Group],
+			s.Promotion.Switch && !stale && !deleted.has(ctx, p):
 			plan.RemainingPositions = append(plan.RemainingPositions, p)
 		default:
 			if plan.RemovedPositions = append(plan.RemovedPositions, p); active {

@@ -36,7 +36,11 @@ type promotion struct {
 	c          *target.Client
 	name       string
 	acceptTorn bool
-	note       journal.Promotion // what a switch adds to the first note
+
+	// Only a switch sets these.
+	note     journal.Promotion // what it adds to the first note
+	deleted  deletions
+	removing func([]target.GroupPosition)
 
 	journal *journal.Writer
 	audit   *standby.Audit
@@ -68,7 +72,7 @@ func (p *promotion) run(ctx context.Context) error {
 // judge sets the plan, and returns what speaks against it.
 func (p *promotion) judge(ctx context.Context) (err error) {
 	ended := p.plan.Transactions
-	if p.plan, err = outline(ctx, p.c, p.audit); err != nil {
+	if p.plan, err = outline(ctx, p.c, p.audit, p.deleted); err != nil {
 		return err
 	}
 	p.plan.Transactions = ended
@@ -126,6 +130,9 @@ func (p *promotion) fence(ctx context.Context) error {
 // steps does what remains. A step may be repeated until the next one begins, and its note prevents that later (M12).
 func (p *promotion) steps(ctx context.Context) error {
 	s := p.audit.State
+	if p.removing != nil && s.Promotion.Step < journal.Committed {
+		p.removing(p.plan.RemovedPositions)
+	}
 	steps := [...]func(context.Context) error{
 		journal.Begun: p.begin, journal.Finished: p.finish, journal.Sealed: p.seal,
 		journal.Committed: p.commitOffsets, journal.Done: p.release,

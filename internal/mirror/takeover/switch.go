@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/retry"
@@ -23,6 +24,8 @@ const (
 
 	// copyPatience is the rest after which the mirror is named as the reason to wait, and no longer the writers.
 	copyPatience = 10 * time.Second
+	// deletionsPatience bounds the search for deleted group offsets, during which the clients are down.
+	deletionsPatience = 15 * time.Second
 )
 
 var (
@@ -37,6 +40,8 @@ type SwitchOptions struct {
 	Quiet   time.Duration       // how long the source must rest
 	Timeout time.Duration       // of the wait for that; 0 is two minutes
 	Waiting func(reason string) // called when the reason to wait changes
+	// Removing is told of the positions on the target that the switch removes, before it does.
+	Removing func([]target.GroupPosition)
 }
 
 // Switch waits until the source rests and a running mirror has copied all of it, promotes the target, and checks that
@@ -50,7 +55,8 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 	if err := w.await(ctx); err != nil {
 		return Plan{}, err
 	}
-	p := promotion{c: c, name: name, note: journal.Promotion{Switch: true}}
+	p := promotion{c: c, name: name, note: journal.Promotion{Switch: true}, removing: o.Removing}
+	p.deleted = deletionsOf(src)
 	if w.base != nil {
 		p.note.OffsetEnds = w.base.offsetEnds
 	}
@@ -77,6 +83,28 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 		err = fmt.Errorf("%w: %w", ErrSourceMoved, err)
 	}
 	return p.plan, err
+}
+
+// deletionsOf reads the source's log of group offsets once, on first use. If that fails, or compaction has dropped a
+// tombstone, the deletion is not proven, and the position is only named.
+func deletionsOf(src *source.Client) deletions {
+	var logged map[cut.OffsetKey]cut.Offset
+	tried := false
+	return func(ctx context.Context, key cut.OffsetKey) bool {
+		if !tried {
+			tried = true
+			ctx, cancel := context.WithTimeout(ctx, deletionsPatience)
+			defer cancel()
+			_ = retry.Do(ctx, func() error {
+				m, err := src.Metadata(ctx)
+				if err == nil {
+					logged, err = src.Commits(ctx, m, nil)
+				}
+				return err
+			})
+		}
+		return logged[key].Offset == journal.Deleted
+	}
 }
 
 // watch waits for the source to rest.
