@@ -18,7 +18,7 @@ func (d *discovery) copyAnew(ctx context.Context, t *topic, has target.Topic) er
 	var cause error
 	var isNew bool
 	d.locked(func() { cause, isNew = t.mixed, t.New })
-	err := retry.Final(errors.New("a cut has covered it, or it was adopted"))
+	err := retry.Final(errors.New("a cut has covered it, it was adopted, or release 0.3.0 began it"))
 	if isNew {
 		err = d.deleteNew(ctx, t, has)
 	}

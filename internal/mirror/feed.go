@@ -156,6 +156,13 @@ func (f *feed) moveTo(replica source.Leader, confirmed time.Time) {
 	f.replica, f.begun = replica, true
 }
 
+// placeOrigin takes a partition's only replica for the one at which a copy began, if that was not recorded.
+func (f *feed) placeOrigin(sole bool) {
+	if sole && f.origin.Node == journal.UnknownNode {
+		f.origin.Node, f.origin.Epoch = f.replica.Node, f.replica.Epoch
+	}
+}
+
 func (f *feed) atOrigin() bool {
 	return f.origin.Time > 0 && f.replica == source.Leader{Node: f.origin.Node, Epoch: f.origin.Epoch}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/source"
 	"sekali/internal/mirror/target"
@@ -111,6 +112,24 @@ func TestFirstCopyTrustsOnlyItsReplica(t *testing.T) {
 		}
 		if !errors.Is(err, c.want) {
 			t.Errorf("M10: %s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestUnrecordedOriginTrustsOnlyASoleReplica(t *testing.T) {
+	for _, c := range []struct {
+		sole bool
+		age  time.Duration
+		want error
+	}{{true, 0, nil}, {true, 48 * time.Hour, errCompacted}, {false, 0, errMixed}} {
+		f := feed{
+			part: new(partition), settings: policy.Settings{"cleanup.policy": "compact"},
+			next: 2, last: response(0, 22, 0).Last, replica: source.Leader{Node: 1, Epoch: -1},
+			origin: journal.Origin{Node: journal.UnknownNode, Time: time.Now().Add(-c.age).UnixMilli()},
+		}
+		f.placeOrigin(c.sole)
+		if _, err := f.accept(response(2, 22, 20), time.Now()); !errors.Is(err, c.want) {
+			t.Errorf("M10: %+v: %v", c, err)
 		}
 	}
 }

@@ -180,6 +180,7 @@ func (l *lane) prepare(ctx context.Context, md *source.Metadata, feeds []*feed) 
 	for _, f := range feeds {
 		b, topicID := bounds[f.id], md.Topics[f.id.Topic].ID
 		f.moveTo(md.Replica(f.id), confirmed)
+		f.placeOrigin(md.Sole(f.id))
 		switch f.start, f.end = b.Start, b.End; {
 		case b.Err != nil:
 		case f.part == nil && (f.lost || f.start > f.next || f.topicID != topicID):

@@ -25,6 +25,9 @@ type Origin struct {
 	Time  int64 `json:"time"`
 }
 
+// UnknownNode is the Node of an Origin that release 0.3.0 recorded.
+const UnknownNode = -1
+
 // PromotionNotes are what a takeover overrides.
 type PromotionNotes struct {
 	Removed    []target.GroupPosition `json:"removed,omitempty"`
@@ -75,7 +78,8 @@ func (s *State) decodeNotes(text []byte) error {
 			p := &t.Partitions[j]
 			p.PartitionNotes = n.Topics[t.Name].Partitions[j]
 			if text == nil && p.Lag > 0 && (s.Cut == nil || p.Limit == 0) {
-				p.Fresh = 0 // that release gives the start of a first copy here, without its replica
+				// That release gives the start of a first copy as Fresh, without its replica.
+				p.Origin, p.Fresh = Origin{Node: UnknownNode, Time: p.Fresh}, 0
 			}
 		}
 	}

@@ -40,7 +40,8 @@ func TestNotesLeaveTheValueAsItWas(t *testing.T) {
 func TestFirstCopyWithoutNotesHasNoFreshTime(t *testing.T) {
 	parts := []Partition{{Fresh: 6, Lag: 1}, {Fresh: 6, Lag: 1, Limit: 1}}
 	s := State{Cut: new(Cut), Topics: []Topic{{Partitions: parts}}}
-	if err := s.decodeNotes(nil); err != nil || parts[0].Fresh != 0 || parts[1].Fresh != 6 {
+	if err := s.decodeNotes(nil); err != nil || parts[0].Fresh != 0 || parts[1].Fresh != 6 ||
+		parts[0].Origin != (Origin{Node: UnknownNode, Time: 6}) {
 		t.Errorf("M10: %+v, %v", s.Topics, err)
 	}
 }

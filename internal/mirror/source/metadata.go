@@ -47,6 +47,9 @@ func (m *Metadata) Leader(p cut.Partition) Leader {
 	return noLeader
 }
 
+// Sole reports whether a partition has one replica.
+func (m *Metadata) Sole(p cut.Partition) bool { return m.sole[p] }
+
 // Replica returns a value that changes whenever a partition's leader may have another replica's log. A node can lose
 // its log and fetch another one while it does not lead, so the epoch counts too, unless there is no other replica.
 func (m *Metadata) Replica(p cut.Partition) Leader {
