@@ -72,7 +72,11 @@ func (d mirrorDialer) target(ctx context.Context, m mirrorTarget) (*target.Clien
 	if err != nil {
 		return nil, err
 	}
-	return target.New(append(opts, kgo.WithHooks(&rediscover{clock: clock.Real()}))...)
+	c, err := target.New(append(opts, kgo.WithHooks(&rediscover{clock: clock.Real()}))...)
+	if err == nil {
+		c.Flags = m.words()
+	}
+	return c, err
 }
 
 func (d mirrorDialer) source(ctx context.Context, m mirrorSource) (*source.Client, error) {

@@ -179,7 +179,14 @@ func TestUnreadableCommitsBeyondTheCutAreKeptLater(t *testing.T) {
 		wantError(t, "M17", errors.New(strings.Join(plan.Notes, "\n")), "a-0, offsets 4 to 7")
 	}
 	p.to.wantValues("M17", preview.Overridden[0].KeptIn, "out")
-	p.to.c = mended
+	p.to.c, mended.Flags = mended, " -b standby"
+	st, err := status.Read(t.Context(), p.to.c, name)
+	if err != nil || len(st.Problems) != 1 || !strings.HasSuffix(st.Problems[0], "mirror promote dr -b standby") {
+		t.Errorf("M17: %q, %v", st.Problems, err)
+	}
+	preview, err = takeover.Preview(t.Context(), p.to.c, name)
+	must(t, err)
+	wantError(t, "M17", errors.New(strings.Join(preview.Notes, "\n")), "would keep a-0, offsets 2 to 6")
 	p.to.wantValues("M17", p.promote().Overridden[0].KeptIn, "out", "damaged", last)
 }
 

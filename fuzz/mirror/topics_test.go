@@ -105,7 +105,7 @@ func TestLaterConflictStopsNoOtherTopic(t *testing.T) {
 	wantError(t, "wait", err, "topic b exists on the target")
 	p.wantSame("a")
 	p.to.delete("b")
-	p.await("the copy", func(s *journal.State) bool { return len(standby.Risks(s)) == 0 })
+	p.await("the copy", func(s *journal.State) bool { return len(standby.Risks(s, "")) == 0 })
 	p.catchUp()
 	p.wantSame("b")
 }
@@ -119,7 +119,9 @@ func TestDeletedSourceTopic(t *testing.T) {
 	p.from.transact("2", "b")
 	p.catchUp()
 	p.to.wantValues("M8", "a", "1")
+	p.to.c.Flags = " -b standby"
 	p.wantRisk("M8", "topic a was deleted on the source")
+	p.wantRisk("the advice", "run: sekali mirror discard a -b standby")
 	p.wantSwitchWaits(0, "topic a was deleted on the source")
 	p.to.delete("a")
 	p.promote()

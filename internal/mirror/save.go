@@ -32,7 +32,7 @@ func (r *run) save(ctx context.Context, change func() bool) error {
 	}
 	r.enforce(limits)
 	if r.Report != nil {
-		r.Report(status.Of(r.Name, s, standby.Risks(s)))
+		r.Report(status.Of(r.Name, s, standby.Risks(s, r.Flags)))
 	}
 	return nil
 }

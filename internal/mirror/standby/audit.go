@@ -43,14 +43,21 @@ func (a *Audit) Owns(topic string) bool {
 // IsDamage reports whether a risk comes from damage to the journal.
 func IsDamage(risk string) bool { return strings.HasPrefix(risk, journal.Damaged) }
 
-// Unkept describes a promotion that is complete, except that it has not kept what it has overridden.
-func Unkept(name string) string {
-	return "the records beyond the cut are not kept yet, so do not delete the journal; to keep them, run: " +
-		"sekali mirror promote " + name + " --execute"
+// SameRisk ignores the advised commands, since a repeat may name the target by another address.
+func SameRisk(a, b string) bool {
+	a, _, _ = strings.Cut(a, ", run: ")
+	b, _, _ = strings.Cut(b, ", run: ")
+	return a == b
 }
 
-// Risks returns those risks of a promotion that the state alone shows.
-func Risks(s *journal.State) (risks []string) {
+// Unkept describes a promotion that is complete, except that it has not kept what it has overridden.
+func Unkept(name, flags string) string {
+	return "the records beyond the cut are not kept yet, so do not delete the journal; to see the plan, run: " +
+		"sekali mirror promote " + name + flags
+}
+
+// Risks returns those risks of a promotion that the state alone shows. flags name the target in their advice.
+func Risks(s *journal.State, flags string) (risks []string) {
 	switch {
 	case s.Cut == nil:
 		risks = append(risks, "the mirror has no cut")
@@ -64,19 +71,19 @@ func Risks(s *journal.State) (risks []string) {
 		risks = append(risks, fmt.Sprintf("topic %s came into view after the last cut, so it may lack older records "+
 			"and group offsets", name))
 	}
-	return append(risks, TopicRisks(s)...)
+	return append(risks, TopicRisks(s, flags)...)
 }
 
 // TopicRisks names the topics whose copies are out of date for good, or begin too late for a group, and the queues
 // without a position.
-func TopicRisks(s *journal.State) (risks []string) {
+func TopicRisks(s *journal.State, flags string) (risks []string) {
 	parts := map[string][]journal.Partition{}
 	for _, t := range s.Topics {
 		if parts[t.Name] = t.Partitions; t.Failed != "" {
 			risks = append(risks, fmt.Sprintf("topic %s has failed: %s", t.Name, t.Failed))
 		} else if t.Deleted {
 			risks = append(risks, fmt.Sprintf("topic %s was deleted on the source; to see how its copy would be set aside, "+
-				"run: %s", t.Name, owner.DiscardCommand(t.Name, "")))
+				"run: %s", t.Name, owner.DiscardCommand(t.Name, flags)))
 		}
 	}
 	offsets := slices.Clip(s.Offsets)
@@ -190,7 +197,7 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 	present.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t journal.Topic) bool {
 		return t.Deleted && topics[t.Name].ID != t.TargetID
 	})
-	a.Risks = Risks(&present)
+	a.Risks = Risks(&present, c.Flags)
 	for _, t := range present.Topics {
 		if t.Followed() && topics[t.Name].ID != t.TargetID {
 			a.Risks = append(a.Risks, fmt.Sprintf("the copy of topic %s was deleted on the target", t.Name))

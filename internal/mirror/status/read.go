@@ -45,7 +45,7 @@ func read(ctx context.Context, c *target.Client, name string) (Status, error) {
 		st.Topics = append(st.Topics, unknownTopics(a)...)
 	}
 	if a.State.Promotion.Step == journal.Done && len(a.State.Promotion.Tails) > 0 {
-		st.Problems = append(st.Problems, standby.Unkept(name))
+		st.Problems = append(st.Problems, standby.Unkept(name, c.Flags))
 	}
 	return st, err
 }
@@ -106,7 +106,7 @@ func (w *waiter) poll(ctx context.Context) error {
 	if w.mark < 0 {
 		w.mark = end
 	}
-	w.status = Of(w.name, s, standby.Risks(s))
+	w.status = Of(w.name, s, standby.Risks(s, w.c.Flags))
 	switch {
 	case s.Promotion.Step != journal.NotBegun:
 		return retry.Final(errors.New("the target has taken over, so the mirror no longer follows the source"))

@@ -42,7 +42,7 @@ func (p *promotion) keep(ctx context.Context) {
 			err = p.journal.Save(ctx, s)
 		}
 		if err != nil {
-			p.plan.Notes = append(p.plan.Notes, fmt.Sprintf("%v; %s", err, standby.Unkept(p.name)))
+			p.plan.Notes = append(p.plan.Notes, fmt.Sprintf("%v; %s", err, standby.Unkept(p.name, p.c.Flags)))
 			return
 		}
 		p.plan.Overridden = ranges

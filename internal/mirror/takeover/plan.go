@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -58,16 +59,41 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 		if err != nil {
 			return err
 		}
-		if plan, err = outline(ctx, c, a, nil); err != nil || a.State.Promotion.Step >= journal.Sealed {
+		if plan, err = outline(ctx, c, a, nil); err != nil {
 			return err
+		}
+		k := keep.Keeper{Client: c, Journal: journal.NewReader(c, name)}
+		if a.State.Promotion.Step >= journal.Sealed {
+			return plan.noteUnkept(ctx, k, a.State.Promotion.Tails)
 		}
 		open, err := openTransactions(ctx, c, a.Copies)
 		if err != nil {
 			return err
 		}
-		return plan.simulate(ctx, keep.Keeper{Client: c, Journal: journal.NewReader(c, name)}, a, open)
+		return plan.simulate(ctx, k, a, open)
 	})
 	return plan, err
+}
+
+// noteUnkept adds what a repeat of a promotion would still keep.
+func (plan *Plan) noteUnkept(ctx context.Context, k keep.Keeper, tails []journal.Tail) error {
+	ranges, err := k.Measure(ctx, tails)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil { // the rest of the plan holds without them
+		plan.Notes = append(plan.Notes, err.Error())
+	}
+	for _, r := range ranges {
+		if r.KeptIn != "" {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("would keep %s-%d, %s in topic %s",
+				r.Topic, r.Partition, standby.Range(r.First, r.Last+1), r.KeptIn))
+		}
+	}
+	if len(tails) > 0 {
+		plan.Notes = append(plan.Notes, "the records beyond the cut are not kept yet; to keep them, add --execute")
+	}
+	return nil
 }
 
 // simulate adds what finishing the cut and sealing would do.
@@ -93,7 +119,8 @@ func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit,
 }
 
 func risksOf(a *standby.Audit) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Risks, a.State.Promotion.Accepted))))
+	all := slices.Sorted(slices.Values(slices.Concat(a.Risks, a.State.Promotion.Accepted)))
+	return slices.CompactFunc(all, standby.SameRisk)
 }
 
 // outline returns a plan without its transactions and what it overrides of them.

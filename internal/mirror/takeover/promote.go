@@ -81,7 +81,8 @@ func (p *promotion) judge(ctx context.Context) (err error) {
 
 func (p *promotion) checkRisks() error {
 	for _, risk := range p.audit.Risks {
-		if !p.acceptTorn && !slices.Contains(p.audit.State.Promotion.Accepted, risk) {
+		same := func(accepted string) bool { return standby.SameRisk(accepted, risk) }
+		if !p.acceptTorn && !slices.ContainsFunc(p.audit.State.Promotion.Accepted, same) {
 			return fmt.Errorf("%w: %s", ErrTorn, some(p.audit.Risks))
 		}
 	}

@@ -156,7 +156,7 @@ func (w *watch) poll(ctx context.Context) error {
 	default:
 		return nil
 	}
-	if risks := standby.TopicRisks(s); len(risks) > 0 {
+	if risks := standby.TopicRisks(s, w.c.Flags); len(risks) > 0 {
 		return errors.New(some(risks))
 	}
 	rested := w.copied != nil && time.Since(w.since) >= w.Quiet

@@ -56,6 +56,9 @@ func CheckName(name string) error {
 
 // Client reads the target.
 type Client struct {
+	// Flags name the target in an advised command, each after a space. Set them before the first call.
+	Flags string
+
 	kafka *kgo.Client
 
 	refresh sync.Mutex             // one request for routes at a time
