@@ -68,7 +68,10 @@ func TestFailbackRemovesOldPositions(t *testing.T) {
 	back.to.wantOffset("M11", "deleted", "outside", 0)
 	back.to.wantOffset("M11", "excluded", "jobs", 2)
 	back.to.wantOffset("M11", "stays", "jobs", 2)
-	back.to.take("q", "a", "b", "c")
+	left, _, err := back.to.c.Positions(t.Context(), func(string) bool { return true })
+	if err != nil || slices.ContainsFunc(left, func(p target.GroupPosition) bool { return p.Queue }) {
+		t.Errorf("M11: the queue has kept its progress: %+v, %v", left, err)
+	}
 }
 
 func TestSwitchRemovesOnlyWhatTheSourceDeleted(t *testing.T) {
