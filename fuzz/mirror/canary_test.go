@@ -45,7 +45,8 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"M13", "records precede ACLs", "ACLsPrecede", "discover.go", "(aclErr == nil", "@ || PLANT"},
 	{"M14", "only the start is carried", "QueueGoesOn", "takeover/queues.go", "q.Start = max(q.Start, 0)",
 		"@; if PLANT { q.Done = nil }"},
-	{"M15", "S2 passes for a moment", "Relay", "source/ends.go", "!maps.Equal(e.S1, e.S2)", "@ && !PLANT"},
+	{"M15", "S2 passes for a moment", "Relay", "source/ends.go", "e.S3 = e.S2; moved", "@ && !PLANT"},
+	{"M15", "the data is listed once", "Relay", "source/ends.go", "e.D; moved", "@ && !PLANT"},
 }
 
 func TestCanaryMirror(t *testing.T) {

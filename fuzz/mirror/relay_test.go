@@ -27,11 +27,15 @@ func runner(step int) string { return fmt.Sprint("runner", step%runners) }
 
 // relay lets each runner commit as soon as the one before it has been acknowledged, and then commits the group "after"
 // outside the transaction. A runner has its own id, group and output, so no log of the source shows their order.
+// It also writes a plain record to "notes" before its commit.
 func (s *site) relay(ctx context.Context, steps *atomic.Int64) error {
 	db, writers := s.DB(), map[string]*sekali.Writer{}
 	for step := 0; ctx.Err() == nil; step++ {
 		ctx, id := context.WithoutCancel(ctx), runner(step)
 		_, err := db.Append(ctx, "in", record(0, fmt.Sprint(step)))
+		if err == nil {
+			_, err = db.Append(ctx, "notes", record(0, fmt.Sprint(step)))
+		}
 		if err == nil && writers[id] == nil {
 			writers[id], err = db.Writer(ctx, id)
 		}
@@ -96,12 +100,18 @@ func relayed(t *testing.T, s *journal.State) (steps int) {
 			t.Fatalf("M15: the cut lacks step %d: %v", step, offsets)
 		}
 	}
+	for _, topic := range s.Topics {
+		if topic.Name == "notes" && topic.Partitions[0].Limit < int64(steps) {
+			t.Fatalf("M15: the cut has %d steps, and %d of their plain records", steps, topic.Partitions[0].Limit)
+		}
+	}
 	return steps
 }
 
 func TestRelayOfCommits(t *testing.T) {
 	t.Parallel()
-	from := newSite(t, sekalitest.Nodes(3), sekalitest.Topic("in", 1), sekalitest.Topic("out", runners))
+	from := newSite(t, sekalitest.Nodes(3), sekalitest.Topic("in", 1), sekalitest.Topic("notes", 1),
+		sekalitest.Topic("out", runners))
 	p := &pair{t, from, newSite(t)}
 	ctx, stop := context.WithCancel(t.Context())
 	var done atomic.Int64
@@ -129,6 +139,9 @@ func TestRelayOfCommits(t *testing.T) {
 	outputs := map[string]bool{}
 	for _, value := range p.to.values("out") {
 		outputs[value] = true
+	}
+	if notes := len(p.to.values("notes")); notes < len(outputs) {
+		t.Fatalf("M15: the promotion has %d steps, and %d of their plain records", len(outputs), notes)
 	}
 	for step := range max(steps, len(outputs)) {
 		if !outputs[fmt.Sprint(step)] {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 	"time"
 )
 
@@ -52,8 +51,9 @@ func (c *closure) solve() (why *Obstacle, final bool) {
 			}
 		}
 	}
-	if why, final = c.checkEnds(); why != nil {
-		return why, final
+	waiting := c.raiseOverPlain()
+	if why, final = c.checkEnds(); why != nil || waiting != nil {
+		return cmp.Or(why, waiting), final
 	}
 	return c.checkOffsets(), true
 }
@@ -131,11 +131,8 @@ func (c *closure) checkPairs() (why *Obstacle, final bool) {
 // repeatedInto reports whether a repeated marker above D, which the round's count has not seen, has ended some of a
 // leg's records. Those are then missing from its span.
 func (c *closure) repeatedInto(g *leg) bool {
-	index := func(offset int64) int {
-		return sort.Search(len(g.log.commits), func(i int) bool { return g.log.commits[i].marker >= offset })
-	}
-	from := index(c.r.D[g.log.Partition])
-	return slices.ContainsFunc(g.log.commits[from:max(from, index(g.span.marker))], func(s *span) bool {
+	from := g.log.commitsBelow(c.r.D[g.log.Partition])
+	return slices.ContainsFunc(g.log.commits[from:max(from, g.log.commitsBelow(g.span.marker))], func(s *span) bool {
 		return s.pid == g.span.pid && s.mayHaveRecords() && !c.taken[s.txn]
 	})
 }
@@ -146,15 +143,50 @@ func (c *closure) raise(p Partition, to int64) {
 	}
 }
 
+// raiseOverPlain takes in the plain records that may be older than a decision in the cut: those below D2.
+//
+// It stops at a commit marker that is left out. What lies behind that is newer than its decision, and so than all that
+// are taken in. A repeated marker proves no such thing, so one that hides plain records must be paired first.
+func (c *closure) raiseOverPlain() (waiting *Obstacle) {
+	for p := range c.ends {
+		l, from, to := c.f.logs[p], c.r.D[p], c.r.D2[p]
+		if l.next < to {
+			return &Obstacle{Kind: Behind, Partition: p}
+		}
+		if to = min(to, l.plainEnd); to <= from || c.f.omit == rulePlain {
+			continue
+		}
+		if s := c.foreign(l, to); s != nil {
+			if to = s.marker; s.txn == nil && c.f.omit != ruleRepeat {
+				waiting = &Obstacle{Kind: Unpaired, Partition: p, ProducerID: s.pid}
+			}
+		}
+		c.raise(p, to)
+	}
+	return waiting
+}
+
+// foreign returns the first commit that is not taken in and has its marker between D and an end, or nil.
+func (c *closure) foreign(l *log, end int64) *span {
+	for _, s := range l.commits[l.commitsBelow(c.r.D[l.Partition]):] {
+		if s.marker >= end {
+			break
+		}
+		if !c.taken[s.txn] {
+			return s
+		}
+	}
+	return nil
+}
+
 // checkEnds demands that the cut has been read, and has passed neither a foreign commit marker nor compacted records.
 func (c *closure) checkEnds() (why *Obstacle, final bool) {
 	for p, end := range c.ends {
-		l, from := c.f.logs[p], c.r.D[p]
-		foreign := func(s *span) bool { return from <= s.marker && s.marker < end && !c.taken[s.txn] }
+		l := c.f.logs[p]
 		switch at, thinned := c.r.thinned[p]; {
 		case thinned && at < end:
 			return &Obstacle{Kind: Compacted, Partition: p}, true
-		case end < l.lastCut, from < end && slices.ContainsFunc(l.commits, foreign) && c.f.omit != ruleMarker:
+		case end < l.lastCut, c.foreign(l, end) != nil && c.f.omit != ruleMarker:
 			return &Obstacle{Kind: Overtaken, Partition: p}, true
 		case l.next < end:
 			why = &Obstacle{Kind: Behind, Partition: p}

@@ -45,6 +45,9 @@ const (
 	ruleMarker                       // no marker below the cut is left out
 	ruleInput                        // nor the input of what is taken in
 	ruleEarlier                      // nor an earlier commit of its offsets
+	rulePlain                        // nor a plain record that may be older than a decision
+	ruleRepeat                       // nor one behind a marker that may be a repeat
+	rulePlainOffsets                 // plain commits of offsets count only below S1
 	ruleBalance                      // M4
 	ruleProof                        // only a producer at rest proves a count
 )

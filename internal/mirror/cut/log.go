@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sort"
 
 	"sekali/batch"
 )
@@ -18,6 +19,7 @@ type log struct {
 	atBegin    int64 // next when the latest round began
 	reported   int64 // its end in the latest round
 	lastCut    int64
+	plainEnd   int64 // of the last batch outside transactions, in a mirrored partition
 	err        error // why it cannot be read further
 	counted    bool  // nothing was missed since a round was counted
 	unjudged   bool  // a marker below from may have split a transaction that the first count finds open
@@ -96,6 +98,8 @@ func (f *Finder) read(l *log, v batch.View) (err error) {
 		err = f.readOffsets(l, v)
 	case v.Attrs().Transactional():
 		l.extend(v)
+	default:
+		l.plainEnd = v.LastOffset() + 1
 	}
 	if err == nil {
 		l.next = v.LastOffset() + 1
@@ -117,6 +121,11 @@ func (f *Finder) noteCompaction(l *log, v batch.View) {
 			f.begun.noteThinned(l.Partition, v.BaseOffset())
 		}
 	}
+}
+
+// commitsBelow returns how many of l.commits have their marker below an offset.
+func (l *log) commitsBelow(offset int64) int {
+	return sort.Search(len(l.commits), func(i int) bool { return l.commits[i].marker >= offset })
 }
 
 // spanOf returns a producer's open span, which it creates if there is none.

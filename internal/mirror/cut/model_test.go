@@ -51,6 +51,8 @@ type place struct {
 type work struct {
 	inputs, outputs           []place
 	commit                    bool
+	in                        bool  // in the cut that is being judged
+	next                      int64 // the offset after its inputs
 	askedAt, ackedAt, endedAt int64
 }
 
@@ -73,13 +75,15 @@ const (
 	writesReceipt
 )
 
-// worker runs transactions, with the ids of its pool in turn. One with an input is a stage of a pipeline.
+// worker runs transactions, with the ids of its pool in turn. One with an input is a stage of a pipeline. One without
+// an output has only offsets in them.
 type worker struct {
 	group          string
 	pool           []*writer
 	input, offsets Partition
 	output         string
 	sequel         sequel
+	plain          string // a topic that it writes outside each transaction, just before the commit
 	position       int64
 	script         script
 	history        []*work
@@ -139,7 +143,7 @@ func newWorld(s scenario, seed int, omit rule) *world {
 		scenario: s, rnd: rand.New(rand.NewPCG(uint64(seed), 1)), logs: logs{feedIn: nil, copyOut: nil, receipts: nil},
 		held: map[Partition]bool{}, plainAt: map[place]int64{},
 	}
-	for _, topic := range []string{"stage1", "stage2", "stage3", StateTopic, OffsetsTopic} {
+	for _, topic := range []string{"stage1", "stage2", "stage3", "plain", StateTopic, OffsetsTopic} {
 		w.logs[Partition{topic, 0}], w.logs[Partition{topic, 1}] = nil, nil
 	}
 	w.order = w.logs.partitions()
@@ -147,11 +151,17 @@ func newWorld(s scenario, seed int, omit rule) *world {
 		{input: feedIn, output: "stage1"}, {output: "stage1"},
 		{input: Partition{"stage1", 0}, output: "stage2"}, {input: Partition{"stage1", 1}, output: "stage2"},
 		{input: Partition{"stage2", 0}, output: "stage3"}, {input: Partition{"stage2", 1}, output: "stage3"},
-	} {
+		{input: feedIn}, // only for every other seed, since its short transactions leave few rounds without commits
+	}[:6+seed%2] {
 		k.group, k.offsets = fmt.Sprint("worker", i), w.pick(OffsetsTopic)
 		ids := 1
 		if !s.stale { // no log shows that a deposed leader hides a commit without markers; M4 confirms the leaders
 			ids, k.sequel = 1+w.rnd.IntN(2), []sequel{nothing, nothing, commitsInput, writesReceipt}[w.rnd.IntN(4)]
+		}
+		if k.output == "" {
+			k.sequel, k.plain = nothing, []string{"plain", "stage3"}[w.rnd.IntN(2)]
+		} else if !s.stale {
+			k.plain = []string{"", "", "plain", k.output}[w.rnd.IntN(4)]
 		}
 		for n := range ids {
 			k.pool = append(k.pool, &writer{
@@ -210,7 +220,9 @@ func (w *world) plan(k *worker, by *writer) {
 		}
 		return p
 	}
-	t.outputs = make([]place, 1+w.rnd.IntN(2))
+	if k.output != "" {
+		t.outputs = make([]place, 1+w.rnd.IntN(2))
+	}
 	for i := range t.outputs {
 		p := join(w.pick(k.output))
 		k.script.then(func() {
@@ -218,7 +230,7 @@ func (w *world) plan(k *worker, by *writer) {
 			w.logs.write(p, by.producer, nil, nil)
 		})
 	}
-	if w.rnd.IntN(8) == 0 {
+	if k.output != "" && w.rnd.IntN(8) == 0 {
 		join(w.pick(k.output)) // a partition without records
 	}
 	key, next := OffsetKey{k.group, k.input}, int64(0)
@@ -228,6 +240,9 @@ func (w *world) plan(k *worker, by *writer) {
 	if k.logged() {
 		join(k.offsets)
 		k.script.then(func() { w.logs.commitOffset(k.offsets, by.producer, key, next) })
+	}
+	if t.next = next; k.plain != "" {
+		k.script.then(func() { w.writePlain(w.pick(k.plain)) })
 	}
 	if w.planEnd(k, by, t, parts); !t.commit {
 		return
@@ -433,6 +448,10 @@ func (w *world) judge(c *Cut) error {
 		}
 	}
 	for _, k := range w.workers {
+		for _, t := range k.history {
+			t.in = slices.ContainsFunc(t.outputs, func(p place) bool { return seen[p] }) ||
+				k.output == "" && t.commit && t.next <= c.Offsets[OffsetKey{k.group, k.input}].Offset
+		}
 		if err := w.judgeWorker(c, k, seen); err != nil {
 			return fmt.Errorf("%s: %w", k.group, err)
 		}
@@ -447,14 +466,13 @@ func (w *world) judgeWorker(c *Cut, k *worker, seen map[place]bool) error {
 	unseen := func(p place) bool { return !seen[p] }
 	position, skipped, known := int64(0), false, w.ordered() || w.stale || k.logged()
 	for i, t := range k.history {
-		in := t.in(seen)
+		in := t.in
 		switch {
 		case in && (!t.commit || slices.ContainsFunc(t.outputs, unseen)):
 			return fmt.Errorf("transaction %d is torn", i)
 		case in && skipped && (known || len(k.pool) == 1):
 			return fmt.Errorf("transaction %d is in the cut without an earlier one", i)
-		// A transaction without offsets does not tell how far it has read a partition of plain records.
-		case in && slices.ContainsFunc(t.inputs, unseen) && known && (k.logged() || k.input != feedIn):
+		case in && slices.ContainsFunc(t.inputs, unseen) && known:
 			return fmt.Errorf("transaction %d is in the cut without its input", i)
 		case !in && t.commit && t.ackedAt <= c.Time.UnixMilli() && !w.stale:
 			return fmt.Errorf("transaction %d was acknowledged before the cut and is missing", i)
@@ -469,19 +487,13 @@ func (w *world) judgeWorker(c *Cut, k *worker, seen map[place]bool) error {
 	return nil
 }
 
-func (t *work) in(seen map[place]bool) bool {
-	return slices.ContainsFunc(t.outputs, func(p place) bool { return seen[p] })
-}
-
-// judgeOrder demands that nothing in a cut is newer than a commit that it leaves out, whoever wrote the two.
+// judgeOrder demands that no commit in a cut is newer than a commit or a plain record that it leaves out, whoever wrote
+// the two. In a partition without transactions, that does not depend on clocks.
 func (w *world) judgeOrder(seen map[place]bool) error {
 	newest, leftOut := int64(0), int64(never)
-	for p := range seen {
-		newest = max(newest, w.plainAt[p])
-	}
 	for _, k := range w.workers {
 		for _, t := range k.history {
-			if t.in(seen) {
+			if t.in {
 				newest = max(newest, t.askedAt)
 			} else if t.commit {
 				leftOut = min(leftOut, t.ackedAt)
@@ -490,6 +502,11 @@ func (w *world) judgeOrder(seen map[place]bool) error {
 	}
 	if newest > leftOut && w.ordered() {
 		return fmt.Errorf("the cut reaches step %d, and lacks a commit of step %d", newest, leftOut)
+	}
+	for p, at := range w.plainAt {
+		if at < newest && !seen[p] && (w.ordered() || !w.stale && p.Topic == "plain") {
+			return fmt.Errorf("the cut reaches step %d, and lacks a plain record of step %d", newest, at)
+		}
 	}
 	return nil
 }
@@ -527,6 +544,7 @@ func TestModelNeedsEveryRule(t *testing.T) {
 	}{
 		{"M15, commits without markers", ruleAcknowledged, version2}, {"M15, one moment", ruleMoment, busy},
 		{"M15, one moment by a hold", ruleMoment, holding}, {"M15, clocks that disagree", ruleClocks, wrongClock},
+		{"M15, plain records", rulePlain, version2}, {"M15, plain offsets", rulePlainOffsets, version2},
 		{"markers", ruleMarker, skewed}, {"inputs", ruleInput, skewed}, {"earlier offsets", ruleEarlier, skewed},
 		{"M4 with stale leaders", ruleBalance, stale}, {"M4 with repeats", ruleBalance, repeats},
 		{"the proof of a count", ruleProof, repeats},

@@ -105,3 +105,28 @@ func TestMarkerRepeatedAboveD(t *testing.T) {
 		t.Errorf("the cut commits only a part: %+v", c)
 	}
 }
+
+// The plain record is written after D, behind a commit marker, and before the one decision of the round.
+func TestPlainRecordBehindARepeatedMarker(t *testing.T) {
+	for _, omit := range []rule{0, ruleRepeat} {
+		s := newScene(t)
+		k := s.clerk("first", 1)
+		s.transfer(debits)
+		s.cut()
+		s.f.omit = omit
+		s.f.Begin()
+		ends := s.ends(s.partitions(), s.end)
+		s.mark(debits, teller, true)
+		s.write(debits, nobody, nil, nil)
+		k.decide(0, credits)()
+		later := s.ends(s.partitions(), s.end)
+		ends.S2, ends.S3, ends.D2 = later.S2, later.S3, later.D
+		s.f.Add(ends)
+		if c, why := s.outcome(); (c == nil) != (omit == 0) {
+			t.Errorf("without rule %d, the cut is %+v: %v", omit, c, why)
+		}
+		if c := s.cut(); c.Ends[debits] != s.end(debits) {
+			t.Errorf("the next cut is %+v", c)
+		}
+	}
+}

@@ -135,6 +135,9 @@ func (c *closure) groups() (all map[OffsetKey]Offset, queues Queues) {
 		}
 		state := maps.Clone(l.offsets)
 		plain := l.plainBelow(c.r.S1[p])
+		if c.f.omit == rulePlainOffsets {
+			plain = l.plainBelow(c.r.D[p])
+		}
 		apply(state, plain)
 		for _, s := range l.commits {
 			if s.marker < c.r.D[p] || c.taken[s.txn] {

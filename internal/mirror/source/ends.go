@@ -181,10 +181,14 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		c.list(ctx, m, state, last) // otherwise the source's commits wait until the hold expires
 	}
 	e.S2 = step(state, last)
-	if e.S3 = e.S2; !maps.Equal(e.S1, e.S2) {
+	moved := !maps.Equal(e.S1, e.S2)
+	if e.S3 = e.S2; moved {
 		e.S3 = step(state, queryEnd)
 	}
-	if e.Took = time.Since(asked); err != nil {
+	if e.Took, e.D2 = time.Since(asked), e.D; moved {
+		e.D2 = step(mirrored, queryEnd)
+	}
+	if err != nil {
 		return cut.Ends{}, err
 	}
 	maps.Copy(e.S1, plain)
