@@ -21,30 +21,33 @@ func (r *round) backUp(ctx context.Context) error {
 	return r.Await(ctx, func() error { return r.must(ctx, "backup", r.Cluster.Nodes[0].Dir, "--to-tier") })
 }
 
-// testCopy starts a copy of a node beside the original, with the same settings, and deletes the tiered topic there.
-func (r *round) testCopy(ctx context.Context) error {
+// testCopy starts a copy of a node with the same settings, and deletes the tiered topic there. The original is down
+// until then, which stands for the hours between two renewals of its claim. Afterwards both run.
+func (r *round) testCopy(ctx context.Context) (err error) {
 	original, dir := r.Cluster.Nodes[r.victim], r.newPath("copy")
-	if err := errors.Join(r.backUp(ctx), r.Snapshot(ctx, original, dir)); err != nil {
-		return err
-	}
-	flags := append(r.tierFlags(), "--config", settingsFile(original))
-	if r.nodes > 1 {
-		detach := append([]string{"cluster", "detach", "--accept-data-loss", "--data", dir}, flags...)
-		if err := r.must(ctx, detach...); err != nil {
-			return err
+	flags, backUp := append(r.tierFlags(), "--config", settingsFile(original)), command{"backup", dir, "--to-tier"}
+	var copied *localcluster.Cluster
+	start := func(ctx context.Context) error {
+		err := campaign.CopyTree(dir, original.Dir)
+		if err == nil && r.nodes > 1 {
+			err = r.must(ctx, append([]string{"cluster", "detach", "--accept-data-loss", "--data", dir}, flags...)...)
 		}
-	}
-	copied, err := r.launchSingle(ctx, dir, flags)
-	if err != nil {
+		if err == nil {
+			copied, err = r.launchSingle(ctx, dir, flags)
+		}
 		return err
 	}
-	// Whoever runs a test copy confirms no plan on it. A backup of the copy may be refused.
-	backUp := command{"backup", dir, "--to-tier"}
-	err = r.obey(ctx, copied, []command{{"topic", "delete", tiered}, backUp}, asPrinted)
-	for range 2 {
-		err = errors.Join(err, r.obey(ctx, copied, []command{backUp}, asPrinted), r.lingerAt(ctx, copied, asPrinted))
+	// Whoever runs a test copy confirms no plan on it. Its backups may be refused.
+	use := func(commands ...command) act {
+		return func(ctx context.Context) error { return r.obey(ctx, copied, commands, asPrinted) }
 	}
-	return errors.Join(err, campaign.Close(copied))
+	linger := func(ctx context.Context) error { return r.lingerAt(ctx, copied, asPrinted) }
+	err = inTurn(ctx, r.backUp, r.rebooting(r.chosen(), start, use(backUp, command{"topic", "delete", tiered})),
+		use(backUp), linger, use(backUp), linger)
+	if copied != nil {
+		err = errors.Join(err, campaign.Close(copied))
+	}
+	return err
 }
 
 // launchSingle starts a single node on a directory that exists.
