@@ -5,8 +5,8 @@ var rollbackPlants = []plant{
 		{"internal/cluster/partition.go", "&& !e.proven(e.v, id) {", "&& !e.proven(e.v, id) && !ON {"},
 	}},
 	{"R15 elects the lesser of two copies", "restored snapshots", changed, []edit{
-		{"internal/cluster/compare.go", "top := slices.MaxFunc(ids, order)", `top := slices.MaxFunc(ids, order)
-			if ON { top = slices.MinFunc(ids, order) }`},
+		{"internal/cluster/compare.go", "top := slices.MaxFunc(ids, o.order)", `top := slices.MaxFunc(ids, o.order)
+			if ON { top = slices.MinFunc(ids, o.order) }`},
 	}},
 	{"R21 compares two suspect copies alone", "flushes ignored by two disks", changed, []edit{
 		{"internal/cluster/proof.go", "&& (shortened ||", "&& !ON && (shortened ||"},
