@@ -148,7 +148,7 @@ func (c *groupDeleteCmd) plan(io streams, positions map[string]string) (err erro
 			err = errors.Join(err, fmt.Errorf("delete %s: no such group; see: sekali group list", cell(group)))
 		}
 	}
-	fmt.Fprintln(io.err, "Nothing was changed; to do it, leave out --dry-run.")
+	fmt.Fprintln(io.err, "Nothing was changed; to do it, leave out --dry-run. A group with members is not deleted.")
 	return err
 }
 

@@ -162,6 +162,24 @@ func TestDeletionsAndTheClaimAfterThemSayWhatGoes(t *testing.T) {
 	x.d.stop(t)
 }
 
+func TestAClaimOfAnotherBucketHidesNoLoss(t *testing.T) {
+	s := newTieredSite(t)
+	x := s.ledger()
+	s.backUp("data")
+	x.d.stop(t)
+	s.offline(exitOK, "", "restore", s.url, s.in("drill"))
+	x = &tools{t, startDaemon(t, "--data", s.in("drill"), "--listen", "127.0.0.1:0", "--admin", "none",
+		"--set=remote.log.storage.system.enable=true", "--set=remote.log.manager.task.interval.ms=20")}
+	x.must("topic", "alter", "old", "--set", "remote.storage.enable=false", "--set", "remote.log.delete.on.disable=true")
+	x.comesToShow("claimed", "tier", "claim", "--execute")
+	x.must("topic", "alter", "old", "--set", "remote.storage.enable=true")
+	s.append(x, 2, "old")
+	x.d.stop(t)
+	x = s.serve("drill", -1)
+	s.claimRefused(x, "old-0: offsets 0 to ")
+	x.d.stop(t)
+}
+
 func TestABackupByHandAndATierDoNotOverlap(t *testing.T) {
 	s := newTieredSite(t)
 	x := s.serve("data", -1)

@@ -80,6 +80,9 @@ func wholeTopic(ctx context.Context, flags clientFlags, adm *kadm.Client, topic 
 	if err != nil {
 		return nil, err
 	}
+	if t.IsInternal {
+		return nil, fmt.Errorf("%s is internal and cannot be deleted", t.Topic)
+	}
 	sizes := topicBytes(ctx, flags, adm, topic)
 	starts, _ := adm.ListStartOffsets(ctx, topic) // rangeOf reports what is lacking
 	ends, _ := adm.ListEndOffsets(ctx, topic)

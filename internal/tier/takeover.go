@@ -79,9 +79,8 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 	}
 	switch {
 	case all.holds:
-		return fmt.Errorf("%s has none of the records that this cluster uploaded: check sekali.tier.url. If they "+
-			"are lost for good, turn tiering off for their topics, which keeps what the disks have; then claim, and turn "+
-			"it on again", t.c.Bucket)
+		return fmt.Errorf("%s has none of the records that this cluster uploaded: start the nodes with the "+
+			"sekali.tier.url that it had. For a bucket that is lost for good, see docs/tiering.md", t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:
 		if own, err := t.superseded(ctx, c); err != nil || own && t.c.ClusterID != "" {
 			return err // the metadata is from before the cluster's first claim

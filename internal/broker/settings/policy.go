@@ -271,10 +271,10 @@ func heldFinding(s retention.Setting, inForce string, wishes []retention.Wish) s
 			Help: "give it the same value in the settings of every node, and restart those that you change"}
 	}
 	return status.Finding{Kind: "retention_held",
-		Text: fmt.Sprintf("%s stays at the recorded %s, because %s keeps less and not every node's settings name it",
+		Text: fmt.Sprintf("%s stays at %s, because %s keeps less and not every node's settings name it",
 			s.Name, shownValue(inForce), shownValue(most)),
-		Help: fmt.Sprintf("put %s=%s into the settings and restart; or, to see what the new value would delete, run: "+
-			"sekali config accept %[1]s", s.Name, inForce),
+		Help: "name the value that you want in the settings of every node, and restart; or, to see what the new one would " +
+			"delete, run: sekali config accept " + s.Name,
 		Held: &status.HeldSetting{Name: s.Name, InForce: inForce, New: most}}
 }
 

@@ -35,7 +35,8 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 	for id := range s.partitions() {
 		tp, has := own[id]
 		saved, inBackup := s.newest.logs[id]
-		if _, once := keyIn(s.newest.state, id); !has && !inBackup && once {
+		backed, once := keyIn(s.newest.state, id)
+		if !has && !inBackup && once {
 			continue // its deletion was ordered before the backup
 		}
 		var k tierformat.Key
@@ -44,7 +45,12 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 			k, _ = keyIn(c.State, id)
 			log = c.Log(id)
 		}
-		uploads, err := s.uploads(ctx, id, tier.TakeoverOf(k.Seq))
+		// An earlier takeover has given up what is older than it, but only here: the claimant may have taken another bucket.
+		takeover := tier.TakeoverOf(k.Seq)
+		if once {
+			takeover = min(takeover, tier.TakeoverOf(backed.Seq))
+		}
+		uploads, err := s.uploads(ctx, id, takeover)
 		if err != nil {
 			return nil, false, err
 		}
