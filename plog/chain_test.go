@@ -100,13 +100,21 @@ const uncoveredBits = 17 * 8
 func TestNoReaderGetsAFlippedHeader(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Config.SegmentBytes, o.Config.IndexInterval = 1500, 400 })
 	mixed(r)
-	r.p(2, 0, 0, 2) // the only batch of its epoch
-	r.sync()
+	if _, err := r.p(2, 0, 0, 2); err != nil { // the only batch of its epoch
+		r.t.Fatal(err)
+	}
+	if err := r.sync(); err != nil {
+		r.t.Fatal(err)
+	}
 	r.restart()
 	for seq := range int32(3) { // which this start has written, and never doubted
-		r.p(3, 0, seq, 1)
+		if _, err := r.p(3, 0, seq, 1); err != nil {
+			r.t.Fatal(err)
+		}
 	}
-	r.sync()
+	if err := r.sync(); err != nil {
+		r.t.Fatal(err)
+	}
 	all := storedBatches(r)
 	if _, err := readOn(r.log, readers[0], 0); err != nil {
 		t.Fatal(err)
@@ -135,7 +143,9 @@ func TestCompactedLogKeepsItsOrderUnderAFlippedOffset(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.sync()
+	if err := r.sync(); err != nil {
+		r.t.Fatal(err)
+	}
 	all := storedBatches(r)
 	for victim := 1; victim < len(all)-1; victim++ {
 		for bit := range 64 {
@@ -152,9 +162,13 @@ func TestCompactedLogKeepsItsOrderUnderAFlippedOffset(t *testing.T) {
 func TestLanesPassSoundBatches(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Config.IndexInterval = 300 })
 	for seq := range int32(200) {
-		r.p(1, 0, seq, 1)
+		if _, err := r.p(1, 0, seq, 1); err != nil {
+			r.t.Fatal(err)
+		}
 	}
-	r.sync()
+	if err := r.sync(); err != nil {
+		r.t.Fatal(err)
+	}
 	all, s := storedBatches(r), r.log.active
 	b, err := s.Bytes(all[7].pos, s.Size())
 	c, borders := r.log.chainFrom(7), s.Approach(all[7].pos, s.Size(), make([]int64, 0, lanesMax))
@@ -181,7 +195,9 @@ func TestTimeLookupGivesNoFlippedOffset(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.sync()
+	if err := r.sync(); err != nil {
+		r.t.Fatal(err)
+	}
 	at := storedBatches(r)[10]
 	flip(t, r.fs, at.file, at.pos+7, 2)
 	if offset, _, err := r.log.OffsetForTime(testWall + 10); !damaged(err) {

@@ -21,7 +21,7 @@ const (
 	alertsFile = "alerts.yml"
 )
 
-//go:embed testdata/shift.go
+//go:embed testdata/shift.go.txt
 var shiftSource []byte
 
 // shifted returns the source of the package clock with a real clock that obeys a round's clockFile.
@@ -88,7 +88,7 @@ func writeOverlay(dir, work string) (string, error) {
 	return overlay, errors.Join(err, os.WriteFile(overlay, list, 0o600))
 }
 
-// clockFile sets the clocks of a round's daemons and commands. testdata/shift.go reads it.
+// clockFile sets the clocks of a round's daemons and commands. testdata/shift.go.txt reads it.
 type clockFile struct {
 	path   string
 	shifts [16]time.Duration // the time that has passed, and then each node's error by its id
