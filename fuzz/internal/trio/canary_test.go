@@ -89,7 +89,8 @@ var replicationPlants = []plant{
 			if ON && t.journal.tp.Topic == OffsetsTopic { done(nil); return }
 			t.c.Confirm(t.journal.tp, t.epoch, done)`},
 	}},
-	{"R13 copies across compacted offsets", "long absences", `the newest of key .* is missing`, []edit{
+	// The copy has a hole that no compaction of its own explains, so reads take it for damage.
+	{"R13 copies across compacted offsets", "long absences", `compacted-0: node \d cannot read from`, []edit{
 		{"plog/prefix.go", "func (l *Log) DenseFrom() int64 {", `func (l *Log) DenseFrom() int64 {
 			if ON { return l.lim.start.Load() }
 			`},

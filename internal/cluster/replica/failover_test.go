@@ -169,7 +169,7 @@ func TestFailedFlushEndsTheEpoch(t *testing.T) {
 					w.kill(3)
 					w.awaitISR(1, 2)
 					w.kill(2)
-					w.start(3).inbound.set(true)
+					w.start(3, func(n *node) { n.inbound.set(true) })
 					w.until("node 2 is fenced", 10*time.Second, func() bool { return !w.view().Live(2) })
 					next = 1
 				}

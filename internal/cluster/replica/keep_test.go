@@ -61,7 +61,7 @@ func (w *world) fence(ids ...int32) {
 
 // leaveOnlyThree has node 3 live, without its having caught up.
 func (w *world) leaveOnlyThree() {
-	w.start(3).inbound.set(true)
+	w.start(3, func(n *node) { n.inbound.set(true) })
 	w.sleep(time.Second)
 	w.kill(1)
 	w.kill(2)
@@ -93,7 +93,7 @@ func overrideAndReturn(w *world, by, copies string) {
 		w.sleep(time.Minute) // the marks are filed
 	}
 	w.kill(2)
-	w.start(3).inbound.set(true)
+	w.start(3, func(n *node) { n.inbound.set(true) })
 	w.sleep(time.Second)
 	if copies == "running" {
 		w.isolate(1)
@@ -168,10 +168,7 @@ func TestWholeCopyIsKeptAfterAnElectionThatIsNotListed(t *testing.T) {
 func TestNoImageIsFetchedAgainWhileRecordsCannotBeKept(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.outrunOne()
-		w.nodes[3].inbound.set(true)
-		n := w.start(1)
-		n.fs.Add(vfs.Rule{Op: "rename", Match: "*-stray", Err: syscall.ENOSPC})
-		w.nodes[3].inbound.set(false)
+		n := w.start(1, withoutRoomToKeep)
 		w.sleep(time.Minute)
 		received := n.m.count.seedBytesReceived.Load()
 		w.sleep(3 * time.Minute)
@@ -190,10 +187,7 @@ func TestFullDiskHoldsBackTheLossOfOverriddenRecords(t *testing.T) {
 		ok(t, w.nodes[3].Elect(t.Context(), []TP{w.tp}, true)[0])
 		w.awaitLeader(3)
 		w.forget(2, 3, 4)
-		w.nodes[3].inbound.set(true)
-		n := w.start(1)
-		n.fs.Add(vfs.Rule{Op: "rename", Match: "*-stray", Err: syscall.ENOSPC})
-		w.nodes[3].inbound.set(false)
+		n := w.start(1, withoutRoomToKeep)
 		w.sleep(time.Minute)
 		halts := n.m.Halts()
 		equal(t, "held", len(halts) == 1 && halts[0].Unkept, true)
@@ -275,4 +269,8 @@ func TestNodeThatWasGivenUpKeepsWhatOnlyItHad(t *testing.T) {
 		w.converge()
 		equal(t, "kept", w.keptOn(3), []string{"2 to 3"})
 	}, healing)
+}
+
+func withoutRoomToKeep(n *node) {
+	n.fs.Add(vfs.Rule{Op: "rename", Match: "*-stray", Err: syscall.ENOSPC})
 }

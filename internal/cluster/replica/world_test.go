@@ -231,12 +231,15 @@ func (n *node) storeConfig(shared *plog.Shared) store.Config {
 	}
 }
 
-func (w *world) start(id int32) *node {
+func (w *world) start(id int32, before ...func(*node)) *node {
 	w.t.Helper()
 	w.starts++
 	w.receipts[id] = w.receipts[id].Clone()
 	n := &node{w: w, id: id, fs: vfs.Inject(w.disks[id])}
 	n.fs.SetSleep(time.Sleep)
+	for _, prepare := range before { // a running node may fetch at any moment
+		prepare(n)
+	}
 	shared, err := plog.NewShared(1<<20, 16, buf.New(16<<20))
 	ok(w.t, err)
 	c := n.storeConfig(shared)
