@@ -64,7 +64,9 @@ func TestADefaultThatReturnsDeletesNothing(t *testing.T) {
 	n = with()
 	clk.skipped.Add(int64(30 * 24 * time.Hour))
 	eventually(t, "retention", func() bool { return logStartOn(n.node, "witness") == 30 })
-	n.store.Tick()
+	put(t, n.node.dial(), "witness", 1, 10) // its expiry shows that every log has had a whole turn
+	clk.skipped.Add(int64(30 * 24 * time.Hour))
+	eventually(t, "retention", func() bool { return logStartOn(n.node, "witness") == 31 })
 	if start := logStartOn(n.node, "books"); start != 0 {
 		t.Fatalf("the log starts at %d", start)
 	}
@@ -165,7 +167,8 @@ func TestOneNodesFileDeletesNothing(t *testing.T) {
 	c.leadWith(1)
 	put(t, c.node(c.leader("witness", 0)).dial(), "witness", 30, 10)
 	eventually(t, "retention", func() bool { return logStartOn(c.node(1), "witness") == 30 })
-	c.node(1).store.Tick()
+	put(t, c.node(1).dial(), "witness", 1, 10) // its expiry shows that every log has had a whole turn
+	eventually(t, "retention", func() bool { return logStartOn(c.node(1), "witness") == 31 })
 	if start := logStartOn(c.node(1), "t"); start != 0 {
 		t.Fatalf("the log starts at %d", start)
 	}
