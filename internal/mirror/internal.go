@@ -23,6 +23,25 @@ func stillTransactional(was bool, batches []byte) bool {
 	return was
 }
 
+// noteTransactions must precede the storing of deliveries. The next run does not read stored batches again, so a change
+// of undecided is saved first. An error ends the run.
+func (r *run) noteTransactions(ctx context.Context, deliveries []delivery) error {
+	changed := false
+	r.locked(func() {
+		for _, d := range deliveries {
+			if p := d.part; p != nil {
+				was := r.undecided(p)
+				p.Transactional = stillTransactional(p.Transactional && d.skipTo == 0, d.fetched.Batches)
+				changed = changed || was != r.undecided(p)
+			}
+		}
+	})
+	if !changed {
+		return nil
+	}
+	return r.save(ctx, nil)
+}
+
 // undecided reports whether a partition has transactions whose decisions the source does not show. It needs mu.
 func (r *run) undecided(p *partition) bool {
 	return !r.Loose && p.Transactional && len(r.metadata.Topics[cut.StateTopic].Partitions) == 0

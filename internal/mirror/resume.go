@@ -95,12 +95,6 @@ type feeder struct{ *run }
 func (f feeder) Append(_ context.Context, appends []target.Append) []target.Result {
 	for _, a := range appends {
 		_ = f.finder.Feed(cut.Partition{Topic: a.Topic, Index: a.Partition.Partition}, a.Batches)
-		f.locked(func() { // the state does not know of the batches that were held after it
-			if t := f.topics[a.Topic]; t.followed() {
-				p := t.parts[a.Partition.Partition]
-				p.Transactional = stillTransactional(p.Transactional, a.Batches)
-			}
-		})
 	}
 	return make([]target.Result, len(appends))
 }

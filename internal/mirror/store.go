@@ -18,6 +18,9 @@ type piece struct {
 // store makes deliveries durable on the target, and only then shows them to the Finder, so that all below a cut is
 // stored before the cut is known (M3). What a partition does not take goes to the journal too; its feed then pauses.
 func (r *run) store(ctx context.Context, deliveries []delivery) {
+	if err := r.noteTransactions(ctx, deliveries); err != nil {
+		return
+	}
 	straight, appends, held := r.route(deliveries)
 	var rejected []piece
 	if len(appends) > 0 {
@@ -50,9 +53,6 @@ func (r *run) route(deliveries []delivery) (straight []piece, appends []target.A
 	defer r.mu.Unlock()
 	for _, d := range deliveries {
 		p, chunks := d.part, d.chunks
-		if p != nil { // before a state can count the batches as stored
-			p.Transactional = stillTransactional(p.Transactional && d.skipTo == 0, d.fetched.Batches)
-		}
 		if len(chunks) == 2 && !chunks[0].Gap {
 			all := slices.Concat(chunks[0].Batches, chunks[1].Batches)
 			chunks = []journal.Chunk{{Base: chunks[0].Base, Next: chunks[1].Next, Batches: all}}
