@@ -47,8 +47,8 @@ func (l *Log) arrived(s *segment.Segment, ages retention.Ages) int64 {
 		return date
 	}
 	st, err := l.o.FS.Stat(path.Join(l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix)))
-	if err == nil && st.Changed > 0 && ages.Of(st.Changed) > ages.Of(opened) {
-		return st.Changed
+	if date = ages.Written(st.Changed); err == nil && st.Changed > 0 && ages.Of(date) > ages.Of(opened) {
+		return date
 	}
 	return opened
 }

@@ -222,7 +222,7 @@ func (r *idLoad) fileTime(s *segment.Segment) int64 {
 	if err != nil || st.Changed <= 0 {
 		return r.now
 	}
-	return min(st.Changed, r.now)
+	return min(r.d.l.ages(r.now).Written(st.Changed), r.now)
 }
 
 // windowStart returns the offset from which the log holds one window of ids, or as many as the table takes. After a

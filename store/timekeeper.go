@@ -1,9 +1,14 @@
 package store
 
 import (
+	"os"
 	"path"
+	"slices"
 
+	"sekali/batch"
 	"sekali/internal/retention"
+	"sekali/internal/vfs"
+	"sekali/segment"
 )
 
 // Timekeeper returns what judges the age of everything in the directory.
@@ -13,11 +18,53 @@ func (s *Store) Timekeeper() *retention.Timekeeper { return s.time }
 // others when it was last in use.
 func (s *Store) openTimekeeper() {
 	var err error
-	s.time, err = retention.OpenTimekeeper(s.c.Clock, s.c.FS, s.c.Dir, CleanFile, MarkFile, RecoveryFile)
+	s.time, err = retention.OpenTimekeeper(s.c.Clock, s.c.FS, s.c.Dir,
+		func() int64 { return lastUsed(s.c.FS, s.c.Dir) })
 	if s.calm = s.time.Calm(); err != nil {
 		s.c.notice(Notice{Kind: NoticeFault, Path: path.Join(s.c.Dir, retention.ClockFile), Err: err,
 			Text: "the history of the clock begins anew"})
 	}
+}
+
+// lastUsed returns a date until which a directory was in use, or 0 for a new one. The times of its files tell that,
+// unless they are those of a copy, by whatever the clock showed then. A copy looks younger than all of its records.
+func lastUsed(files vfs.FS, dir string) int64 {
+	changed := func(name string) int64 {
+		info, _ := files.Stat(path.Join(dir, name)) // a missing file has no time
+		return info.Changed
+	}
+	last, newest := max(changed(CleanFile), changed(MarkFile), changed(RecoveryFile)), int64(0)
+	created := changed(PropertiesFile)
+	names, _ := files.ReadDir(dir) // the start fails on that later
+	for _, name := range names {
+		if newest = max(newest, lastSegmentBegan(files, path.Join(dir, name))); newest >= created {
+			return last
+		}
+	}
+	if newest == 0 {
+		return last
+	}
+	return newest
+}
+
+// lastSegmentBegan returns the timestamp of the first batch in the last segment that has one, or 0.
+func lastSegmentBegan(files vfs.FS, dir string) int64 {
+	names, _ := files.ReadDir(dir) // not all are directories
+	header := make(batch.View, batch.HeaderLen)
+	for _, name := range slices.Backward(names) {
+		if _, suffix, ok := segment.ParseName(name); !ok || suffix != segment.LogSuffix {
+			continue
+		}
+		f, err := files.OpenFile(path.Join(dir, name), os.O_RDONLY, 0)
+		if err != nil {
+			continue
+		}
+		_, err = f.ReadAt(header, 0)
+		if _ = f.Close(); err == nil && header.MaxTime() > 0 {
+			return header.MaxTime()
+		}
+	}
+	return 0
 }
 
 // keepTime is of the ticker.

@@ -11,6 +11,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
+	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )
@@ -74,6 +75,53 @@ func TestABackfillStaysForADay(t *testing.T) {
 	wantKept(t, n, "after a restart", 20)
 	n.run(time.Hour)
 	wantKept(t, n, "after a day", 0)
+}
+
+func TestBackdatedFilesKeepTheirDay(t *testing.T) {
+	m := vfs.NewMem()
+	n := startAt(t, m, stampedAt+30*dayMs)
+	putTwenty(t, n)
+	mustClose(t, n)
+	dateSegments(t, m, "t-0", stampedAt)
+	ok(t, m.SetChanged(dataDir+"/"+retention.ClockFile, stampedAt))
+	for _, when := range []string{"at the first start", "at a start with a new clock file"} {
+		n = startAt(t, m, n.clk.Wall())
+		n.run(11 * time.Hour)
+		wantKept(t, n, when, 20)
+		mustClose(t, n)
+	}
+	n = startAt(t, m, n.clk.Wall())
+	defer mustClose(t, n)
+	n.run(2 * time.Hour)
+	wantKept(t, n, "after a day", 0)
+}
+
+// Such is a directory of release 0.3.0, or its restored backup.
+func TestADirectoryWithoutAClockFile(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		created, changed int64 // the times of the files
+		days             time.Duration
+	}{
+		{"in place", stampedAt - dayMs, stampedAt + 5*dayMs, 2},
+		{"copied under the wrong clock", stampedAt + 30*dayMs, stampedAt + 30*dayMs, 7},
+	} {
+		m := vfs.NewMem()
+		n := startAt(t, m, stampedAt)
+		putTwenty(t, n)
+		mustClose(t, n)
+		ok(t, m.Remove(dataDir+"/"+retention.ClockFile))
+		dateSegments(t, m, "t-0", max(c.created, stampedAt))
+		ok(t, m.SetChanged(dataDir+"/"+PropertiesFile, c.created))
+		ok(t, m.SetChanged(dataDir+"/"+CleanFile, c.changed))
+
+		n = startAt(t, m, stampedAt+30*dayMs)
+		n.run((c.days*24 - 1) * time.Hour)
+		wantKept(t, n, c.name, 20)
+		n.run(2 * time.Hour)
+		wantKept(t, n, c.name+", after their week", 0)
+		mustClose(t, n)
+	}
 }
 
 func TestAStartWithAClockFarAheadDeletesNothing(t *testing.T) {

@@ -41,6 +41,7 @@ type History struct {
 	Lines     []Line            `json:"lines"`
 	Witnesses map[int32]Witness `json:"witnesses,omitempty"` // by node
 	Confirmed int64             `json:"-"`                   // what witnesses have added to Passed in this process
+	Files     int64             `json:"files,omitzero"`      // the date of the last start that found files backdated
 }
 
 // SteadyUntil is the history of a clock that is taken to have been right up to a date.
@@ -58,6 +59,7 @@ type Calm struct {
 	Clock
 	base   atomic.Int64 // the passed time at Mono 0
 	offset atomic.Int64 // of the own line
+	files  int64        // History.Files
 
 	mu      sync.Mutex
 	lines   []Line
@@ -76,6 +78,7 @@ type hold struct{ date, window, at int64 }
 func NewCalm(c Clock, h History) *Calm {
 	k := &Calm{Clock: c, lines: slices.Clone(h.Lines), skews: map[int32]skew{}, witnesses: map[int32]Witness{}}
 	maps.Copy(k.witnesses, h.Witnesses)
+	k.files = h.Files
 	k.base.Store(h.Passed - c.Mono().Milliseconds())
 	k.offset.Store(k.lines[len(k.lines)-1].Offset)
 	k.Wall()
@@ -177,6 +180,14 @@ func (k *Calm) age(date, wall, now int64) int64 {
 	return max(now-shown, 0)
 }
 
+// Written returns a date by which a file with that time of its last change had been written.
+func (k *Calm) Written(changed int64) int64 {
+	if k.files != 0 && k.Age(k.files) < k.Age(changed) {
+		return k.files
+	}
+	return changed
+}
+
 // Passed reports whether a window of milliseconds has surely passed since a date.
 func (k *Calm) Passed(date, window int64) bool {
 	k.mu.Lock()
@@ -220,7 +231,7 @@ func (k *Calm) History() (h History, changes int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_, now := k.look()
-	return History{now, slices.Clone(k.lines), maps.Clone(k.witnesses), k.confirmed}, k.changes
+	return History{now, slices.Clone(k.lines), maps.Clone(k.witnesses), k.confirmed, k.files}, k.changes
 }
 
 // Held returns by how much the wall clock overstates the age of something that Passed keeps for that reason. It is 0 if

@@ -32,6 +32,14 @@ func (a Ages) Ago(age int64) int64 {
 	return a.Calm.Ago(age)
 }
 
+// Written is clock.Calm.Written.
+func (a Ages) Written(changed int64) int64 {
+	if a.Calm == nil {
+		return changed
+	}
+	return a.Calm.Written(changed)
+}
+
 // Passed reports whether a whole window has passed since a date.
 func (a Ages) Passed(date, window int64) bool {
 	if a.Calm == nil {

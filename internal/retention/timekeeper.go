@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -48,17 +49,19 @@ type Timekeeper struct {
 	starting  bool
 }
 
-// OpenTimekeeper writes nothing. Without a usable ClockFile the clock is taken to have been right until the last change
-// of the witnesses, which are files in dir, or else until now. An error says why the file was not used; the Timekeeper
-// works all the same.
-func OpenTimekeeper(c clock.Clock, files vfs.FS, dir string, witnesses ...string) (*Timekeeper, error) {
+// OpenTimekeeper writes nothing. Without a usable ClockFile the clock is taken to have been right until the date that
+// lastUsed returns, or until now if that is 0. An error says why the file was not used; the Timekeeper works all the
+// same.
+func OpenTimekeeper(c clock.Clock, files vfs.FS, dir string, lastUsed func() int64) (*Timekeeper, error) {
 	var s stored
 	b, err := vfs.ReadFile(files, path.Join(dir, ClockFile))
 	if err == nil {
 		s, err = decodeClock(b)
 	}
 	if err != nil {
-		s.History = clock.SteadyUntil(lastChange(c, files, dir, witnesses))
+		s.History = clock.SteadyUntil(cmp.Or(lastUsed(), c.Wall()))
+	} else if backdated(files, dir, s) {
+		s.Files = c.Wall()
 	}
 	offset := s.Lines[len(s.Lines)-1].Offset
 	if boot, up := uptime(c); boot != "" && boot == s.Boot {
@@ -72,16 +75,11 @@ func OpenTimekeeper(c clock.Clock, files vfs.FS, dir string, witnesses ...string
 		offset: offset, since: c.Mono(), settled: s.Settled, starting: true}, err
 }
 
-func lastChange(c clock.Clock, files vfs.FS, dir string, names []string) (last int64) {
-	for _, name := range names {
-		if info, err := files.Stat(path.Join(dir, name)); err == nil {
-			last = max(last, info.Changed)
-		}
-	}
-	if last == 0 {
-		return c.Wall()
-	}
-	return last
+// backdated reports whether the time of the ClockFile is earlier than the date in it. Then a tool has set the times of
+// the files back, or their file server has a clock that is behind.
+func backdated(files vfs.FS, dir string, s stored) bool {
+	info, err := files.Stat(path.Join(dir, ClockFile))
+	return err == nil && info.Changed != 0 && info.Changed < s.Lines[len(s.Lines)-1].To-clock.LineMargin
 }
 
 // uptime is in milliseconds. A simulated clock is a machine that never reboots.

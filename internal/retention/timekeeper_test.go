@@ -24,7 +24,7 @@ func bootAt(date int64) machine { return machine{clock.NewSim(date)} }
 // startOn opens a Timekeeper in the root of files, and returns what its first tick logs.
 func startOn(t *testing.T, c clock.Clock, files vfs.FS) (*Timekeeper, string) {
 	t.Helper()
-	k, err := OpenTimekeeper(c, files, "/", "witness")
+	k, err := OpenTimekeeper(c, files, "/", func() int64 { return 0 })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,17 +120,15 @@ func TestTheRealUptimeCarriesARestart(t *testing.T) {
 	}
 }
 
-func TestWithoutAUsableFileTheWitnessesTellTheLastTime(t *testing.T) {
+func TestWithoutAUsableFileTheClockWasRightUntilTheLastUse(t *testing.T) {
 	for content, want := range map[string]error{"": nil, "{}\n00000000\n": ErrClockFile} {
 		files := vfs.NewMem()
-		err := errors.Join(vfs.WriteFileAtomic(files, "/", "witness", nil), files.SetChanged("/witness", firstDate))
 		if content != "" {
-			err = errors.Join(err, vfs.WriteFileAtomic(files, "/", ClockFile, []byte(content)))
+			if err := vfs.WriteFileAtomic(files, "/", ClockFile, []byte(content)); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		k, err := OpenTimekeeper(bootAt(firstDate+30*dayMs), files, "/", "missing", "witness")
+		k, err := OpenTimekeeper(bootAt(firstDate+30*dayMs), files, "/", func() int64 { return firstDate })
 		if step := tick(t, k); !errors.Is(err, want) || step == "" || k.Calm().Age(firstDate-dayMs) != dayMs {
 			t.Errorf("%q: %v, log %q, age %d", content, err, step, k.Calm().Age(firstDate-dayMs))
 		}
