@@ -287,10 +287,12 @@ func TestParkedFetchEnds(t *testing.T) {
 // once, and those that end make room.
 func TestParkedPartitionsBounded(t *testing.T) {
 	n := start(t, nil)
-	n.topic("t", 1, nil)
+	n.topic("t", 2, nil)
 	large := wait(12, "t", 0, 1, 300_000)
+	idle := large.Topics[0].Partitions[0] // reading a batch for each entry would take long under the race detector
+	idle.Partition = 1
 	for range 60_000 - 1 {
-		large.Topics[0].Partitions = append(large.Topics[0].Partitions, large.Topics[0].Partitions[0])
+		large.Topics[0].Partitions = append(large.Topics[0].Partitions, idle)
 	}
 	var cs []*rawclient.Client
 	for i := range parkedPartsMax / 60_000 {
