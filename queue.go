@@ -45,8 +45,8 @@ type TakeOptions struct {
 // the queue is deleted after this DB has used it, the error is [ErrNotFound] until something else creates it.
 //
 // A record that is not accepted within the group's share.delivery.count.limit, 5 by default, goes to the group's dead
-// letters; see [DB.ConfigureQueue]. If the group has no errors.deadletterqueue.topic.name, it is dropped when a worker
-// releases its last delivery or fails on it in a transaction. A lock that expires drops it only if the limit is set.
+// letters; see [DB.ConfigureQueue]. If the group has no errors.deadletterqueue.topic.name, it is dropped only if that
+// limit is set. Otherwise it keeps returning, after pauses of 1 to 16 times the duration of a lock.
 func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]Delivery, error) {
 	taken, err := db.caller.Take(ctx, group, topic,
 		front.TakeOptions{MaxRecords: o.MaxRecords, MaxBytes: o.MaxBytes, Wait: o.Wait})
@@ -81,8 +81,8 @@ func (db *DB) Accept(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Accept, parseReceipts(rs)...)
 }
 
-// Release makes the records available again at once, unless this was their last delivery. It ignores a receipt whose
-// lock has ended.
+// Release makes the records available again at once, unless they have reached the delivery limit; see [DB.Take]. It
+// ignores a receipt whose lock has ended.
 func (db *DB) Release(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Release, parseReceipts(rs)...)
 }

@@ -44,7 +44,7 @@ func TestQueueOldReceiptFinishesNoOtherRecord(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newQueueWorld(t)
-			w.session, w.set.DeliveryLimit = true, 2
+			w.session, w.set.DeliveryLimit, w.set.LimitChosen = true, 2, true
 			w.take(1, "0:1")
 			w.advance(time.Minute)
 			w.take(1, "0:2")
@@ -87,7 +87,7 @@ func TestQueueClaimsPassInANewTopic(t *testing.T) {
 
 func TestQueueRemembersAFullDiskAcrossALoad(t *testing.T) {
 	w := newQueueWorld(t)
-	w.set.DeliveryLimit = 1
+	w.set.DeliveryLimit, w.set.LimitChosen = 1, true
 	w.take(1, "0:1")
 	w.set.DiskFull = true
 	w.take(0, "")

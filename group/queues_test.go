@@ -166,7 +166,7 @@ func TestQueueNewHistoryVoidsReceipts(t *testing.T) {
 
 func TestQueueLeaderChange(t *testing.T) {
 	w := newQueueWorld(t)
-	w.set.DeliveryLimit = 1
+	w.set.DeliveryLimit, w.set.LimitChosen = 1, true
 	w.take(1, "0:1")
 	w.session = true
 	w.take(1, "1:1")
@@ -221,7 +221,7 @@ func TestQueueAfterLostRecords(t *testing.T) {
 
 func TestQueueDeadAndDropped(t *testing.T) {
 	w := newQueueWorld(t)
-	w.set.DeliveryLimit, w.set.DeadTopic, w.set.Window = 1, "dlq.q", 2
+	w.set.DeliveryLimit, w.set.LimitChosen, w.set.DeadTopic, w.set.Window = 1, true, "dlq.q", 2
 	var dropped [3]int64
 	notices, deaths := 0, 0
 	w.m.Queues().Hook(func(h *queues.Hooks) {

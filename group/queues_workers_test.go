@@ -100,6 +100,7 @@ func TestQueueIsNotBegunAgainByItsWorker(t *testing.T) {
 // Each case fails the first record twenty times, and says whether that drops it.
 func TestQueueDropsNothingForItsWorkersFailure(t *testing.T) {
 	expire := func(w *queueWorld, _ string) { w.advance(w.set.Lock + time.Second) }
+	release := func(w *queueWorld, receipt string) { w.ack(share.Release, receipt) }
 	abort := func(w *queueWorld, receipt string, excused bool) {
 		if w.claim(7, receipt).want(w.t, "claim", nil); excused {
 			w.ack(share.Excuse, receipt).want(w.t, "excuse", nil)
@@ -107,14 +108,19 @@ func TestQueueDropsNothingForItsWorkersFailure(t *testing.T) {
 		w.mark(7, false)()
 	}
 	for name, c := range map[string]struct {
-		ownLimit, uncommitted, drops bool
-		fail                         func(w *queueWorld, receipt string)
+		ownLimit, uncommitted, session, drops bool
+		fail                                  func(w *queueWorld, receipt string)
 	}{
-		"it dies":                   {fail: expire},
-		"it dies under a set limit": {ownLimit: true, drops: true, fail: expire},
-		"it releases":               {drops: true, fail: func(w *queueWorld, r string) { w.ack(share.Release, r) }},
-		"it aborts":                 {drops: true, fail: func(w *queueWorld, r string) { abort(w, r, false) }},
-		"its output is down":        {ownLimit: true, fail: func(w *queueWorld, r string) { abort(w, r, true) }},
+		"it dies":                       {fail: expire},
+		"it dies under a set limit":     {ownLimit: true, drops: true, fail: expire},
+		"it releases":                   {fail: release},
+		"it releases under a set limit": {ownLimit: true, drops: true, fail: release},
+		"it aborts":                     {fail: func(w *queueWorld, r string) { abort(w, r, false) }},
+		"it aborts under a set limit": {ownLimit: true, drops: true,
+			fail: func(w *queueWorld, r string) { abort(w, r, false) }},
+		"its session's lock ends": {session: true, fail: expire},
+		"its session releases":    {session: true, fail: release},
+		"its output is down":      {ownLimit: true, fail: func(w *queueWorld, r string) { abort(w, r, true) }},
 		"it closes": {ownLimit: true, fail: func(w *queueWorld, r string) {
 			w.leaveQueue()
 			expire(w, r)
@@ -126,12 +132,14 @@ func TestQueueDropsNothingForItsWorkersFailure(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newQueueWorld(t)
-			w.worker.ID, w.set.OwnLimit, w.set.Committed = "a", c.ownLimit, !c.uncommitted
+			w.worker.ID, w.set.LimitChosen, w.set.Committed = "a", c.ownLimit, !c.uncommitted
+			w.session = c.session
 			rounds := 0
 			for ; rounds < 20 && w.progress().Start == 0; rounds++ {
 				receipt := fmt.Sprint("0:", rounds+1)
 				w.take(1, receipt)
 				c.fail(w, receipt)
+				w.advance(17 * w.set.Lock)
 			}
 			if want := map[bool]int{true: 5, false: 20}[c.drops]; rounds != want {
 				t.Errorf("the record was delivered %d times, want %d", rounds, want)
@@ -152,5 +160,30 @@ func TestQueueLettersAWorkersFailure(t *testing.T) {
 	}
 	if p := w.progress(); p.Dead != 1 {
 		t.Errorf("a record that ends its workers is not dead: %+v", p)
+	}
+}
+
+func TestQueueLetsAKeptRecordRest(t *testing.T) {
+	w := newQueueWorld(t)
+	w.part.High, w.part.Stable = 1, 1
+	for i, locks := range []time.Duration{0, 0, 0, 0, 1, 2, 4, 8, 16, 16} {
+		receipt := fmt.Sprint("0:", i+1)
+		w.take(1, receipt)
+		w.ack(share.Excuse, receipt).want(t, "excuse", nil)
+		if w.ack(share.Release, receipt).want(t, "release", nil); locks > 0 {
+			w.advance(locks * w.set.Lock)
+			w.take(1, "")
+			w.advance(w.set.Lock / 8)
+		}
+	}
+	w.failover()
+	w.m.Queues().Tend(func(share.TP) int64 { return 0 })
+	if kept := w.m.Queues().Kept(); len(kept) != 1 || kept[0].Records != 1 {
+		t.Errorf("after a load: %+v", kept)
+	}
+	w.take(1, "0:11")
+	w.ack(share.Reject, "0:11").want(t, "reject", nil)
+	if w.m.Queues().Tend(func(share.TP) int64 { return 0 }); len(w.m.Queues().Kept()) > 0 || w.progress().Start != 1 {
+		t.Errorf("after a reject: %+v", w.progress())
 	}
 }

@@ -206,7 +206,8 @@ func (c *groupAlterCmd) droppedRecords(ctx context.Context, cl *kgo.Client, set 
 		for _, o := range g.Offsets {
 			if o.Queue != nil && o.Queue.Dead > 0 {
 				lines = append(lines, fmt.Sprintf("%s-%d: the queue drops %d dead records from offset %d on, without letters; "+
-					"the node logs their offsets", cell(o.Topic), o.Partition, o.Queue.Dead, o.Committed))
+					"the node logs their offsets; it keeps those that were not rejected unless a delivery limit is set",
+					cell(o.Topic), o.Partition, o.Queue.Dead, o.Committed))
 			}
 		}
 	}

@@ -107,6 +107,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
 	s.settings.AttachEngine(s.engine)
 	s.core.Watchers.Add(s.settings.Findings)
+	s.core.Watchers.Add(s.core.QueueFindings)
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)
 	s.metrics.WatchKept(metrics.OfTxns, s.engine.Txns().Kept)
 	s.metrics.WatchKept(metrics.OfGroups, s.engine.Groups().Kept)

@@ -1,7 +1,11 @@
 package node
 
 import (
+	"fmt"
+	"strings"
+
 	"sekali/internal/cluster/shareroute"
+	"sekali/internal/cluster/status"
 	"sekali/internal/share"
 	"sekali/plog"
 	"sekali/store"
@@ -26,4 +30,32 @@ func (n *Node) ledLogStart(tp share.TP) int64 {
 		return 0
 	}
 	return plog.Tiered(log).Offsets().Start
+}
+
+// keptFindingsMax bounds the partitions that QueueFindings names.
+const keptFindingsMax = 100
+
+// QueueFindings names the records that queues keep because nobody has said what becomes of them. It waits for nothing.
+func (n *Node) QueueFindings() (all []status.Finding) {
+	kept := n.engine.Groups().Queues().Kept()
+	for _, k := range kept[:min(len(kept), keptFindingsMax)] {
+		text := fmt.Sprintf("queue %.300q keeps %d records between offsets %d and %d that have used up their "+
+			"deliveries, and delivers them again after pauses", k.Group, k.Records, k.First, k.Last)
+		if k.Spent > 0 {
+			text += fmt.Sprintf(", except %d that have had %d deliveries", k.Spent, share.CountMax)
+		}
+		if k.Records >= share.UnfinishedMax {
+			text += "; no new record is delivered until some are done"
+		}
+		read := fmt.Sprintf("--partition %d --from %d --count 1 --exit-at-end", k.Partition, k.First)
+		if strings.HasPrefix(k.Topic, "-") {
+			read += " -- " + k.Topic
+		} else {
+			read = k.Topic + " " + read
+		}
+		all = append(all, status.Finding{Kind: "queue_kept", Partition: fmt.Sprintf("%s-%d", k.Topic, k.Partition),
+			Text: text, Help: "let the workers accept or reject them, or give the queue a dead-letter topic; to read " +
+				"the first, run: sekali consume " + read})
+	}
+	return all
 }

@@ -30,7 +30,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 	}
 	for _, a := range acks {
 		p.runs.edit(a.Span, func(r *run) {
-			if a.Type == Excuse && r.Count == a.Count && set.DeadTopic == "" {
+			if a.Type == Excuse && r.Count == a.Count && set.Drops() {
 				p.excuse(r) // a claimed record too
 			}
 			if !r.current(a.Count) {
@@ -60,7 +60,7 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 // leaveLimit is the delivery limit of Leave. A record may be what makes its clients close, so it is given up if that
 // does not lose it.
 func (s *Settings) leaveLimit() int16 {
-	if s.DeadTopic == "" {
+	if s.Drops() {
 		return CountMax
 	}
 	return s.limit()

@@ -19,10 +19,10 @@ const (
 	Drained                // nothing is available, or the window is full
 )
 
-// available returns the first available offsets from an offset on that have the same count.
+// available returns the first available offsets from an offset on that have the same count, and do not rest.
 func (p *Partition) available(from int64) Span {
 	for _, r := range p.runs[p.runs.search(from):] {
-		if r.is(available) {
+		if r.is(available) && !r.rests() {
 			return Span{max(r.First, from), r.Last, r.Count}
 		}
 	}
@@ -32,7 +32,8 @@ func (p *Partition) available(from int64) Span {
 // Grant acquires the lowest available offsets below readable, and finishes those on its way that hold nothing. The
 // receipts are not current until Deliver.
 func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
-	unfinished, paid := p.unfinished(), int64(-1) // the batches up to this offset are in the response
+	unfinished, window := p.unfinished(set)
+	paid := int64(-1) // the batches up to this offset are in the response
 	for s := p.available(0); s.First < readable; s = p.available(s.Last + 1) {
 		batch, known := p.batchAt(s.First)
 		if known {
@@ -49,7 +50,7 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 		switch {
 		case s.Count > 0 && set.DiskFull:
 			continue
-		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= set.Window && !rounding):
+		case s.Count == 0 && (unfinished >= UnfinishedMax || unfinished >= window && !rounding):
 			p.blocked = true
 			if s.First >= p.end {
 				return grants, Drained
@@ -64,7 +65,7 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 		case alone:
 			s.Last = s.First
 		case b.Exact && s.Count == 0:
-			s.Last = min(s.Last, s.First+min(b.Records, set.Window-unfinished)-1)
+			s.Last = min(s.Last, s.First+min(b.Records, window-unfinished)-1)
 		case b.Exact:
 			s.Last = min(s.Last, s.First+b.Records-1)
 		}

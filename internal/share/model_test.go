@@ -16,7 +16,7 @@ type entry struct {
 	count           int16
 	staged, session bool
 	excused         bool
-	until           time.Duration
+	until, rests    time.Duration
 }
 
 func (e *entry) current(count int16) bool {
@@ -48,7 +48,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), p: fresh(), set: Defaults(true)}
 	m.set.Lock, m.set.Window, m.set.DeliveryLimit = 20, 3+m.Int64N(20), int16(2+m.IntN(4))
 	m.set.DeadTopic = []string{"", "dlq.a"}[m.IntN(2)]
-	m.set.OwnLimit = m.IntN(2) == 0
+	m.set.LimitChosen = m.IntN(2) == 0
 	next := int64(0)
 	for range 40 {
 		n := 1 + m.Int64N(4)
@@ -60,6 +60,9 @@ func newModel(t *testing.T, seed uint64) *model {
 	m.entries = make([]entry, next)
 	return m
 }
+
+func (m *model) keeps() bool { return m.set.DeadTopic == "" && !m.set.LimitChosen }
+func (m *model) drops() bool { return m.set.DeadTopic == "" && m.set.LimitChosen }
 
 func (m *model) of(s Span) []entry { return m.entries[s.First : s.Last+1] }
 
@@ -83,7 +86,11 @@ func (m *model) receipt() Span {
 func (m *model) expect(records int64, session bool) (want []Span) {
 	unfinished := int64(0)
 	m.each(m.all(), func(e *entry) {
-		if e.count > 0 && e.state != done {
+		failures := e.count
+		if e.state == acquired {
+			failures--
+		}
+		if e.count > 0 && e.state != done && (!m.keeps() || failures < m.set.DeliveryLimit) {
 			unfinished++
 		}
 	})
@@ -91,7 +98,7 @@ func (m *model) expect(records int64, session bool) (want []Span) {
 		e, at := &m.entries[i], int64(i)
 		alone := m.set.DeliveryLimit > 2 && e.count+1 >= m.set.DeliveryLimit
 		switch {
-		case e.state != available:
+		case e.state != available || e.rests > m.now:
 		case !slices.ContainsFunc(m.log, func(b Batch) bool { return b.First <= at && at <= b.Last }):
 			e.state = done
 		case records == 0, e.count == 0 && unfinished >= m.set.Window, alone && want != nil:
@@ -136,9 +143,9 @@ func (m *model) acknowledge() {
 	m.each(a.Span, func(e *entry) {
 		switch {
 		case a.Type == Excuse:
-			e.excused = e.excused || e.state == acquired && e.count == a.Count && m.set.DeadTopic == ""
+			e.excused = e.excused || e.state == acquired && e.count == a.Count && m.drops()
 		case stale || !e.current(a.Count):
-		case a.Type == Release, a.Type == Leave && m.set.DeadTopic != "":
+		case a.Type == Release, a.Type == Leave && !m.drops():
 			e.release(m.set.DeliveryLimit)
 		case a.Type == Renew:
 			e.until = m.now + m.set.Lock
@@ -193,8 +200,6 @@ func (m *model) pass() {
 	m.each(m.all(), func(e *entry) {
 		switch {
 		case !e.current(e.count):
-		case e.until <= m.now && !e.session && !m.set.OwnLimit && m.set.DeliveryLimit == 5 && m.set.DeadTopic == "":
-			e.state = available
 		case e.until <= m.now:
 			e.release(m.set.DeliveryLimit)
 		case elected && e.session:
@@ -210,7 +215,7 @@ func (m *model) pass() {
 
 // compare holds the Partition, and what its record says, against the entries.
 func (m *model) compare() {
-	for _, d := range m.p.Settle(&m.set).Dropped {
+	for _, d := range m.p.Settle(m.now, &m.set).Dropped {
 		m.dropped -= d.Len()
 	}
 	_, stored, err := Decode(Key{Type: KeyState}.Encode(), (&State{Partition: m.p}).Encode())
@@ -220,6 +225,10 @@ func (m *model) compare() {
 	lag := int64(0)
 	for i := range m.entries {
 		e := &m.entries[i]
+		if m.keeps() && e.state == exhausted {
+			rest := min(m.set.Lock<<min(e.count-m.set.DeliveryLimit, 9), 16*m.set.Lock)
+			e.state, e.rests = available, (m.now+rest)/2*2+2
+		}
 		if m.set.DeadTopic == "" && (e.state == rejected || e.state == exhausted) {
 			e.state, m.dropped = done, m.dropped+1
 		}

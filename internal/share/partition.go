@@ -100,20 +100,22 @@ func (p *Partition) returnAll(sessionsOnly bool) {
 	}
 }
 
-// Expire releases the records whose lock has ended.
+// Expire releases the records whose lock has ended, and wakes those that have rested.
 func (p *Partition) Expire(now time.Duration, set *Settings) {
 	for i := range p.runs {
 		switch r := &p.runs[i]; {
+		case r.rests() && r.until <= now:
+			p.wake(r)
 		case !r.is(acquired) || r.until > now:
 		case r.loaded:
 			p.release(r, CountMax)
-		case r.session:
-			p.release(r, set.limit())
 		default:
-			p.release(r, set.silenceLimit())
+			p.release(r, set.limit())
 		}
 	}
 }
+
+func (p *Partition) wake(r *run) { r.until, p.effects.Freed = 0, true }
 
 // Relock starts the locks of a loaded state again.
 func (p *Partition) Relock(until time.Duration) {
@@ -176,8 +178,8 @@ func (p *Partition) drop(r *run, why Failed) {
 	p.set(r, done)
 }
 
-// Settle drops the dead records if the group has no topic for them, and returns the effects since the last call.
-func (p *Partition) Settle(set *Settings) Effects {
+// Settle deals with the dead records if the group has no topic for them, and returns the effects since the last call.
+func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	p.runs.compact()
 	expiry := Never
 	for i := range p.runs {
@@ -186,31 +188,68 @@ func (p *Partition) Settle(set *Settings) Effects {
 			p.excuse(r)
 		}
 		switch {
-		case r.is(acquired):
-			expiry = min(expiry, r.until)
-		case r.dead() && r.claims == 0 && set.DeadTopic == "":
+		case r.rests() && !set.keeps():
+			p.wake(r)
+		case !r.dead() || r.claims > 0:
+		case set.DeadTopic != "":
+			p.effects.Died = p.effects.Died || r.spent() // it may have been kept until now
+		case r.spent():
+		case r.state == rejected || set.Drops():
 			p.drop(r, r.failed())
+		default:
+			p.set(r, available)
+			r.until = (now + set.rest(r.Count)).Truncate(set.Lock/8) + set.Lock/8 // rounded, so that runs can join
+		}
+		if r.is(acquired) || r.rests() {
+			expiry = min(expiry, r.until)
 		}
 	}
 	p.runs.compact()
 	p.pruneOutline()
 	e := p.effects
-	if p.blocked && p.unfinished() < min(set.Window, UnfinishedMax) {
-		p.blocked, e.Freed = false, true
+	if p.blocked {
+		unfinished, window := p.unfinished(set)
+		p.blocked = unfinished >= min(window, UnfinishedMax)
+		e.Freed = e.Freed || !p.blocked
 	}
 	e.Expiry, e.Died = expiry, e.Died && set.DeadTopic != ""
 	p.effects = Effects{}
 	return e
 }
 
-// unfinished is what the window counts.
-func (p *Partition) unfinished() (n int64) {
+// unfinished counts the delivered records that are not done, and says how many there may be. Kept records widen the
+// window, so that they hold up no others.
+func (p *Partition) unfinished(set *Settings) (n, window int64) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.Count > 0 && r.state != done {
 			n += r.Len()
 		}
 	}
-	return n
+	return n, set.Window + p.Kept(set).Records
+}
+
+// Kept are the records of a partition that have used up their deliveries, and that nobody has ordered to drop.
+type Kept struct {
+	Records     int64
+	First, Last int64 // offsets
+	Spent       int64 // of them, those that have had CountMax deliveries and get no more
+}
+
+// Kept returns none if the group has a dead-letter topic.
+func (p *Partition) Kept(set *Settings) (k Kept) {
+	for i := 0; set.DeadTopic == "" && i < len(p.runs); i++ {
+		r := &p.runs[i]
+		if !r.spent() && (set.LimitChosen || !r.overdue(set.DeliveryLimit)) {
+			continue
+		}
+		if k.Records == 0 {
+			k.First = r.First
+		}
+		if k.Records, k.Last = k.Records+r.Len(), r.Last; r.spent() {
+			k.Spent += r.Len()
+		}
+	}
+	return k
 }
 
 // Taken reports whether a record is locked without a session.

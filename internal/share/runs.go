@@ -34,12 +34,24 @@ type status struct {
 	excused bool // the broker may be why this delivery fails, as on a full disk, so that does not give the record up
 	// claims counts the open claims, all of one transaction. With any the run is staged, and state is what it was before.
 	claims int32
-	until  time.Duration // the end of the lock; Never until the grant is committed
+	until  time.Duration // the end of the lock, Never until the grant is committed; or the end of a rest
 }
 
 func (r *run) is(s state) bool { return r.state == s && r.claims == 0 }
 func (r *run) dead() bool      { return r.state == rejected || r.state == exhausted }
 func (r *run) become(s state)  { r.status = status{state: s} }
+
+// rests reports whether an available run must wait for its next delivery. That is not stored, so a load ends it.
+func (r *run) rests() bool { return r.is(available) && r.until != 0 }
+
+// spent reports whether the run is dead because no receipt is left for it. No limit that can be set is that high, so
+// it is never dropped for that.
+func (r *run) spent() bool { return r.state == exhausted && r.Count == CountMax }
+
+// overdue reports whether the run is unfinished after as many deliveries as the limit allows.
+func (r *run) overdue(limit int16) bool {
+	return r.state != done && r.state != rejected && (r.Count > limit || r.Count == limit && r.state != acquired)
+}
 
 // current reports whether a receipt with this count holds the run.
 func (r *run) current(count int16) bool {

@@ -82,7 +82,7 @@ type Settings struct {
 	SizeMax       int           // [group.share.max.size]
 	DeadTopic     string        // [errors.deadletterqueue.topic.name]
 	DeadCopy      bool          // [errors.deadletterqueue.copy.record.enable]
-	OwnLimit      bool          // the group sets DeliveryLimit itself
+	LimitChosen   bool          // someone has set DeliveryLimit, for the group or for all nodes
 
 	// DiskFull says that workers may be unable to write their output. No record is delivered again meanwhile, and the
 	// delivery limit does not apply to the deliveries under way.
@@ -97,13 +97,16 @@ func (s *Settings) limit() int16 {
 	return s.DeliveryLimit
 }
 
-// silenceLimit is the delivery limit for a lock without a session that expires. The worker may have died, or never got
-// the record, so that drops the record only under a limit that someone has set.
-func (s *Settings) silenceLimit() int16 {
-	if s.OwnLimit || s.DeliveryLimit != defaultLimit {
-		return s.limit()
-	}
-	return s.leaveLimit()
+// Drops reports whether the delivery limit loses records. That takes a limit that someone has set.
+func (s *Settings) Drops() bool { return s.DeadTopic == "" && s.LimitChosen }
+
+// keeps reports whether a record at the delivery limit is neither dropped nor gets a dead letter. It rests instead, and
+// is then delivered again.
+func (s *Settings) keeps() bool { return s.DeadTopic == "" && !s.LimitChosen }
+
+// rest is how long a record waits after so many deliveries: as long as a lock at first, and in the end 16 times that.
+func (s *Settings) rest(count int16) time.Duration {
+	return s.Lock << min(max(count-s.DeliveryLimit, 0), 4)
 }
 
 // Start is where a group begins in a partition.
@@ -116,12 +119,10 @@ const (
 	ByDuration
 )
 
-const defaultLimit = 5
-
 // Defaults are Kafka's settings, but earliest and read_committed for a group that Take has used, whoever created it.
 func Defaults(byTake bool) Settings {
 	s := Settings{
-		Lock: 30 * time.Second, DeliveryLimit: defaultLimit, Window: 2000, Renew: true,
+		Lock: 30 * time.Second, DeliveryLimit: 5, Window: 2000, Renew: true,
 		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200,
 	}
 	if byTake {

@@ -27,7 +27,7 @@ func take(p *Partition, batch int64, b Budget, set *Settings) []Span {
 	p.Learn(o)
 	grants, _ := p.Grant(&b, OffsetMax, set)
 	p.Deliver(grants, 1)
-	p.Settle(set)
+	p.Settle(0, set)
 	return grants
 }
 
@@ -63,7 +63,7 @@ func TestHeldRecordStopsNothingAndStateStaysSmall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if p.Settle(&set); p.end != 1_000_000 || p.Progress().Start != 0 || p.Weight() > 4096 {
+	if p.Settle(0, &set); p.end != 1_000_000 || p.Progress().Start != 0 || p.Weight() > 4096 {
 		t.Errorf("%+v takes %d bytes", p.Progress(), p.Weight())
 	}
 }
@@ -80,6 +80,32 @@ func TestCountDoesNotWrap(t *testing.T) {
 	if got := p.Dead(); !slices.Equal(got, []Failed{{Span{Count: CountMax}, DeliveryLimit}}) {
 		t.Error(got)
 	}
+	for _, set.LimitChosen = range []bool{false, true} {
+		if e := p.Settle(0, &set); len(e.Dropped) > 0 || p.Kept(&set) != (Kept{Records: 1, Spent: 1}) {
+			t.Errorf("a record without receipts: %+v, %+v", e, p.Kept(&set))
+		}
+	}
+	if set.DeadTopic = "dlq.a"; !p.Settle(0, &set).Died {
+		t.Error("it gets no letter from a topic that is set later")
+	}
+}
+
+func TestKeptRecordsHoldUpNoOthers(t *testing.T) {
+	p, set := fresh(), Defaults(true)
+	set.Window, set.DeliveryLimit = 100, 2
+	for {
+		grants := take(p, 100, Budget{Records: 100, Bytes: 1000, Exact: true}, &set)
+		if len(grants) == 0 {
+			break
+		}
+		if err := p.Acknowledge([]Ack{{grants[0], 1, Release}}, 0, &set); err != nil || grants[0].Count > 2 {
+			t.Fatal(grants, err)
+		}
+		p.Settle(0, &set)
+	}
+	if k := p.Kept(&set); k != (Kept{Records: UnfinishedMax, Last: UnfinishedMax - 1}) || len(p.runs) != 1 {
+		t.Errorf("%+v in %d runs", k, len(p.runs))
+	}
 }
 
 func TestAcknowledgeIsAllOrNothing(t *testing.T) {
@@ -92,7 +118,7 @@ func TestAcknowledgeIsAllOrNothing(t *testing.T) {
 		{Span{3, 2, 1}, 1, Release}: ErrMalformed, {Span{2, 1<<63 - 1, 1}, 1, Release}: ErrMalformed,
 	} {
 		err := p.Acknowledge([]Ack{{Span{0, 1, 1}, 1, Accept}, bad}, 0, &set)
-		if !errors.Is(err, want) || p.Settle(&set).Changed {
+		if !errors.Is(err, want) || p.Settle(0, &set).Changed {
 			t.Errorf("%v: %v, want %v and no change", bad, err, want)
 		}
 	}

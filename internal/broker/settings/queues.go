@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sekali/internal/kafkaconf"
+	"sekali/internal/retention"
 	"sekali/internal/share"
 	"sekali/internal/share/spare"
 )
@@ -30,7 +31,7 @@ const (
 
 var queueDocs = map[string]string{
 	queueLock:      "How long a worker of a share group may hold a record before it is delivered again.",
-	queueLimit:     "How often a share group delivers a record before it gives the record up.",
+	queueLimit:     "How often a share group delivers a record before it gives the record up. The default drops none.",
 	queueWindow:    "How many delivered records of one partition may be unfinished in a share group.",
 	queueSession:   "A member of a share group silent for this long is removed.",
 	queueHeartbeat: "How often members of a share group send a heartbeat.",
@@ -101,7 +102,16 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 		set = parseQueue(own, byTake, st.Current().Get)
 		c.parsed[key] = set
 	}
+	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+queueLimit)
 	return set
+}
+
+// namedByAll reports whether the settings of every node give a setting of the policy a value.
+func (p *policy) namedByAll(name string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.wishes) > 0 &&
+		!slices.ContainsFunc(p.wishes, func(w retention.Wish) bool { return !slices.Contains(w.Named, name) })
 }
 
 func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) share.Settings {
@@ -117,7 +127,7 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 		set.Heartbeat = max(set.Session/3, time.Millisecond)
 	}
 	set.DeliveryLimit, set.Window = int16(number(queueLimit)), number(queueWindow)
-	set.OwnLimit = own[queueLimit] != ""
+	set.LimitChosen = own[queueLimit] != ""
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])

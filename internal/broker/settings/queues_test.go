@@ -21,7 +21,7 @@ func TestParseQueue(t *testing.T) {
 	want := share.Defaults(false)
 	want.Lock, want.DeliveryLimit, want.Window, want.Renew = 15*time.Second, 3, 100, false
 	want.Start, want.StartAge = share.ByDuration, 51*time.Hour+4*time.Minute+5500*time.Millisecond
-	want.DeadTopic, want.DeadCopy, want.OwnLimit = "dlq.A", true, true
+	want.DeadTopic, want.DeadCopy, want.LimitChosen = "dlq.A", true, true
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -108,7 +108,7 @@ func (g *group) current(tp share.TP, incarnation int64) *partition {
 
 // settle acts on the changes of a partition, and reports whether they need a write.
 func (g *group) settle(p *partition, set *share.Settings) bool {
-	e, hooks := p.Settle(set), g.hooks()
+	e, hooks := p.Settle(g.shard.Now(), set), g.hooks()
 	g.shard.Hold(p.Weight() - p.weight)
 	p.weight = p.Weight()
 	for _, records := range e.Dropped {
@@ -149,7 +149,7 @@ func (g *group) dead() (all []DeadRecords) {
 	for _, p := range g.sorted() {
 		switch records := p.Dead(); {
 		case len(records) == 0:
-		case set.DeadTopic == "": // the setting was removed
+		case set.DeadTopic == "": // the setting was removed, or the records are kept
 			g.settle(p, set)
 		default:
 			all = append(all, DeadRecords{g.id, p.TP, p.Incarnation(), records, set.DeadTopic, set.DeadCopy})

@@ -27,6 +27,8 @@ type Service struct {
 	router Router
 	listed atomic.Bool // Config.UseFeature has succeeded
 
+	kept atomic.Pointer[[]KeptRecords] // as of the last Tend
+
 	mu    sync.Mutex // of Hook
 	hooks atomic.Pointer[Hooks]
 }
@@ -40,6 +42,7 @@ func NewService(c Config, r Router) *Service {
 	s := &Service{cfg: c, router: r}
 	s.listed.Store(c.UseFeature == nil)
 	s.hooks.Store(&Hooks{})
+	s.kept.Store(new([]KeptRecords))
 	return s
 }
 

@@ -8,16 +8,23 @@ func (s *Service) Tend(logStart func(share.TP) int64) {
 	if !s.listed.Load() {
 		return
 	}
-	s.router.Each(func(t *Table) {
-		for _, id := range t.IDs() {
-			if g := t.groups[id]; !g.altering {
-				g.tend(logStart)
-			}
-		}
-	}, func() {})
+	collect(s, func(g *group) []KeptRecords { return g.tend(logStart) }, func(all []KeptRecords) { s.kept.Store(&all) })
 }
 
-func (g *group) tend(logStart func(share.TP) int64) {
+// KeptRecords are the share.Kept of a group in one partition.
+type KeptRecords struct {
+	Group string
+	share.TP
+	share.Kept
+}
+
+// Kept lists what the last Tend has found, by group and partition. It waits for nothing.
+func (s *Service) Kept() []KeptRecords { return *s.kept.Load() }
+
+func (g *group) tend(logStart func(share.TP) int64) (kept []KeptRecords) {
+	if g.altering {
+		return nil
+	}
 	set := g.settings()
 	for _, p := range g.sorted() {
 		p.Trim(logStart(p.TP))
@@ -25,5 +32,11 @@ func (g *group) tend(logStart func(share.TP) int64) {
 			g.warn("a share group delivers no record again while the disk of a node is full", "group", g.id)
 		}
 		g.settle(p, set)
+		if k := p.Kept(set); k.Records > 0 {
+			kept = append(kept, KeptRecords{g.id, p.TP, k})
+			g.warn("a share group keeps records that have used up their deliveries", "group", g.id, "topic", p.Topic,
+				"partition", p.TP.Partition, "records", k.Records, "first", k.First, "last", k.Last)
+		}
 	}
+	return kept
 }

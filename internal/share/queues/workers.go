@@ -48,7 +48,7 @@ func (g *group) serveTake(in *share.Call, fetches bool) {
 	if in.Worker.Leaves {
 		g.forgetWorker(w)
 		// Its receipts stay current, since another process may have them. The group does not know which are its own.
-		if set := g.settings(); set.DeadTopic == "" {
+		if set := g.settings(); set.Drops() {
 			g.excuseLocks(set)
 		}
 		return
