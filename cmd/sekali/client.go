@@ -155,10 +155,15 @@ func (f *clientFlags) ping(ctx context.Context, cl *kgo.Client) error {
 
 // admin runs fn with an admin client that has reached the daemon.
 func (f *clientFlags) admin(fn func(ctx context.Context, adm *kadm.Client) error) error {
+	return f.adminAndClient(func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error { return fn(ctx, adm) })
+}
+
+// adminAndClient is admin for a command that needs the client too.
+func (f *clientFlags) adminAndClient(fn func(context.Context, *kadm.Client, *kgo.Client) error) error {
 	return f.withClient(func(ctx context.Context, cl *kgo.Client) error {
 		adm := kadm.NewClient(cl)
 		adm.SetTimeoutMillis(int32(f.Timeout.Milliseconds()))
-		return unwrapShards(fn(ctx, adm))
+		return unwrapShards(fn(ctx, adm, cl))
 	})
 }
 

@@ -117,10 +117,18 @@ type groupDeleteCmd struct {
 	DryRun    bool     `name:"dry-run" help:"Only show the offsets that would go."`
 }
 
+// What becomes of a program that uses a group after its progress has gone.
+const (
+	afterGroupDeletion = "Process that starts afterwards processes every record again, and a Kafka consumer begins where " +
+		"its auto.offset.reset says; to prevent that, set the offsets with reset-offsets first"
+	afterQueueDeletion = "a worker that starts afterwards creates the queue again, and repeats or skips records; to " +
+		"prevent that, set its starts with reset-offsets --queue first"
+)
+
 // positionsOf describes what the deletion of each group takes. One that cannot be read is left out, with an error.
-func positionsOf(ctx context.Context, adm *kadm.Client, groups []string) (map[string]string, error) {
-	listed, err := groupQuery{names: groups}.list(ctx, adm)
-	all := map[string]string{}
+func positionsOf(ctx context.Context, adm *kadm.Client, listed kadm.ListedGroups,
+	groups []string) (all map[string]string, err error) {
+	all = map[string]string{}
 	for _, group := range groups {
 		g, exists := listed[group]
 		if !exists {
@@ -134,33 +142,56 @@ func positionsOf(ctx context.Context, adm *kadm.Client, groups []string) (map[st
 		for _, o := range offsets.Sorted() {
 			fmt.Fprintf(&text, "%s loses its position in %s-%d, offset %d\n", cell(group), cell(o.Topic), o.Partition, o.At)
 		}
+		if text.Len() > 0 && g.GroupType == share.Type {
+			fmt.Fprintf(&text, "%s: %s\n", cell(group), afterQueueDeletion)
+		} else if text.Len() > 0 {
+			fmt.Fprintf(&text, "%s: %s\n", cell(group), afterGroupDeletion)
+		}
 		all[group] = text.String()
 	}
 	return all, err
 }
 
-func (c *groupDeleteCmd) plan(io streams, positions map[string]string) (err error) {
+func (c *groupDeleteCmd) plan(ctx context.Context, io streams, cl *kgo.Client, listed kadm.ListedGroups,
+	positions map[string]string) (err error) {
 	for _, group := range c.Groups {
-		if text, exists := positions[group]; exists {
-			c.report(io, group, "planned", "would delete %s\n", cell(group))
-			fmt.Fprint(io.err, text)
-		} else if !c.IfPresent {
+		text, exists := positions[group]
+		if !exists && !c.IfPresent {
 			err = errors.Join(err, fmt.Errorf("delete %s: no such group; see: sekali group list", cell(group)))
 		}
+		if !exists {
+			continue
+		}
+		switch why, failed := whyInUse(ctx, cl, listed[group]); {
+		case failed != nil:
+			err = errors.Join(err, fmt.Errorf("describe %s: %w", cell(group), failed))
+		case why != "":
+			err = errors.Join(err, notDeleted(group, why))
+		default:
+			c.report(io, group, "planned", "would delete %s\n", cell(group))
+		}
+		fmt.Fprint(io.err, text)
 	}
-	fmt.Fprintln(io.err, "Nothing was changed; to do it, leave out --dry-run. A group with members is not deleted.")
+	if err == nil {
+		fmt.Fprintln(io.err, "Nothing was changed; to do it, leave out --dry-run.")
+	}
 	return err
+}
+
+func notDeleted(group, why string) error {
+	return fmt.Errorf("delete %s: %s; see: sekali group describe %[1]s", cell(group), why)
 }
 
 // Run deletes each group, and says so with the offsets that it had.
 func (c *groupDeleteCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
-		positions, err := positionsOf(ctx, adm, c.Groups) // a deletion does not need the right to read them
-		if c.DryRun && err != nil {
+	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
+		listed, unlisted := groupQuery{names: c.Groups}.list(ctx, adm) // a deletion does not need the right to read them
+		positions, err := positionsOf(ctx, adm, listed, c.Groups)
+		if err = errors.Join(unlisted, err); c.DryRun && err != nil {
 			return err
 		} else if c.DryRun {
-			return c.plan(io, positions)
+			return c.plan(ctx, io, cl, listed, positions)
 		}
 		answers, err := adm.DeleteGroups(ctx, c.Groups...)
 		if err != nil {
@@ -178,11 +209,11 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 			case errors.Is(a.Err, kerr.GroupIDNotFound):
 				errs = append(errs, fmt.Errorf("delete %s: no such group; see: sekali group list", name))
 			case errors.Is(a.Err, kerr.NonEmptyGroup):
-				why := "it has members; stop them first"
+				why := groupBusy
 				if queue, _ := isQueue(ctx, adm, a.Group); queue {
 					why = queueBusy
 				}
-				errs = append(errs, fmt.Errorf("delete %s: %s; see: sekali group describe %s", name, why, name))
+				errs = append(errs, notDeleted(a.Group, why))
 			default:
 				errs = append(errs, fmt.Errorf("delete %s: %w", name, explain(a.Err, a.ErrMessage)))
 			}

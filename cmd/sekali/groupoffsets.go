@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // groupDeleteOffsetsCmd makes a group forget its position in topics.
@@ -25,15 +26,15 @@ type offsetStep struct {
 
 // Run shows the committed offsets, and with --execute deletes them.
 func (c *groupDeleteOffsetsCmd) Run(io streams) error {
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		named, err := addNamedPartitions(ctx, adm, kadm.TopicsSet{}, c.Topics)
 		if err != nil {
 			return err
 		}
-		remove := c.delete
+		remove, follows := c.delete, afterGroupDeletion
 		queue, err := isQueue(ctx, adm, c.Group)
 		if queue {
-			remove, err = c.deleteOfQueue, c.checkWholeTopics()
+			remove, follows, err = c.deleteOfQueue, afterQueueDeletion, c.checkWholeTopics()
 		}
 		if err != nil {
 			return err
@@ -51,11 +52,11 @@ func (c *groupDeleteOffsetsCmd) Run(io streams) error {
 		if len(plan) == 0 {
 			return fmt.Errorf("%s has no offsets there; see: sekali group describe %[1]s", cell(c.Group))
 		}
-		printWarnings(io.err, []string{"without these offsets, consumers and workers can repeat or skip records"})
-		if c.Execute {
-			if err = remove(ctx, adm, plan); deniedWhole(err) {
-				return explain(err, "this needs Delete on the group; nothing was changed")
-			}
+		printWarnings(io.err, []string{"without these offsets, " + follows})
+		if !c.Execute {
+			warnIfInUse(ctx, io, cl, c.Group)
+		} else if err = remove(ctx, adm, plan); deniedWhole(err) {
+			return explain(err, "this needs Delete on the group; nothing was changed")
 		}
 		var rows [][]string
 		for _, s := range plan {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/alecthomas/kong"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // groupResetCmd sets committed offsets.
@@ -69,7 +70,7 @@ func (c *groupResetCmd) Run(io streams) error {
 	if c.ByDuration < 0 {
 		return errors.New("--by-duration is negative: it is how long ago")
 	}
-	return c.admin(func(ctx context.Context, adm *kadm.Client) error {
+	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
 		if err := c.idle(ctx, adm); err != nil {
 			return err
 		}
@@ -99,6 +100,7 @@ func (c *groupResetCmd) Run(io streams) error {
 			return err
 		}
 		if !c.Execute {
+			warnIfInUse(ctx, io, cl, c.Group)
 			fmt.Fprintln(io.err, "Nothing was changed; to do it, add --execute.")
 		}
 		return nil

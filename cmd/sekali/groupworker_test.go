@@ -71,6 +71,7 @@ func TestQueueIsNotTakenFromItsWorker(t *testing.T) {
 			x.shows("biller", "group", "describe", "q")
 			x.refused("workers", "group", "delete", "q")
 			if nodes == 1 {
+				x.refused("workers", "group", "delete", "q", "--dry-run")
 				x.refused("workers", strings.Fields("group reset-offsets q -t t --to-earliest --execute")...)
 				x.refused("workers", strings.Fields("group delete-offsets q -t t --execute")...)
 			}
@@ -78,8 +79,7 @@ func TestQueueIsNotTakenFromItsWorker(t *testing.T) {
 				t.Fatal("the worker has not just waited")
 			}
 
-			_, _, plan := x.run("group", "delete", "q", "--dry-run")
-			wantParts(t, plan, "q loses its position in t-0, offset 1", "Nothing was changed")
+			x.comesToShow("would delete q", "group", "delete", "q", "--dry-run")
 			until(t, func() error { // a worker that was held up counts for a whole session
 				code, _, said := x.run("group", "delete", "q")
 				if code != exitOK {
