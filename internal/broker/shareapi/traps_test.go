@@ -61,7 +61,7 @@ func TestARecordThatCrashesWorkersGoesAlone(t *testing.T) {
 	w := s.worker("a")
 	s.expect(w.fetch(9), "1-1:5")
 	s.expect(w.fetch(9, span(1, 1, accept))+w.ack(span(2, 2, accept)), "2-2:5")
-	s.await("start 3 lag 0", s.progress)
+	s.await("start 0 lag 1", s.progress) // the default limit keeps it
 }
 
 // KAFKA-19227 and KAFKA-19567.
