@@ -141,7 +141,7 @@ func (l *copied) end() (end int64, err error) {
 		return 0, err
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, snapshotSuffix) || name == plog.AbortedFile || name == plog.HolesFile {
+		if strings.HasSuffix(name, snapshotSuffix) || name == plog.AbortedFile || strings.HasPrefix(name, plog.HolesFile) {
 			if err := l.fs.Remove(path.Join(l.dir, name)); err != nil {
 				return 0, err
 			}

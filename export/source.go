@@ -13,6 +13,7 @@ import (
 	"sekali/coord"
 	"sekali/group"
 	"sekali/internal/blob"
+	"sekali/internal/offsetlist"
 	"sekali/internal/quota"
 	"sekali/internal/share"
 	"sekali/internal/tier/stored"
@@ -166,7 +167,16 @@ func (s *source) each(p planned, fn func(batch.View) error) error {
 				end, s.dir)
 		}
 		end = f.base
-		err := s.file(path.Join(s.dir, p.name(), segment.Name(f.base, segment.LogSuffix)), f.size, func(v batch.View) error {
+		list, err := s.list(p, segs, i)
+		if err != nil {
+			return fmt.Errorf("%w: see sekali check %s", err, s.dir)
+		}
+		var pos int64
+		err = s.file(path.Join(s.dir, p.name(), segment.Name(f.base, segment.LogSuffix)), f.size, func(v batch.View) error {
+			if base, moved := list.Moved(pos, v); moved {
+				v.Stamp(base, v.LeaderEpoch())
+			}
+			pos += int64(len(v))
 			if base := v.BaseOffset(); base < end || base > max(end, holes) {
 				return fmt.Errorf("offset %d stands where %d should: see sekali check %s", base, end, s.dir)
 			}
@@ -181,6 +191,19 @@ func (s *source) each(p planned, fn func(batch.View) error) error {
 		return fmt.Errorf("the log ends at offset %d, it was closed at %d: see sekali check %s", end, mark, s.dir)
 	}
 	return nil
+}
+
+// list returns the offsets with which compaction has left a segment, or nil.
+func (s *source) list(p planned, segs []segFile, i int) (*offsetlist.List, error) {
+	if i+1 == len(segs) {
+		return nil, nil
+	}
+	id := offsetlist.ID{Base: segs[i].base, End: segs[i+1].base, Size: segs[i].size}
+	list, err := offsetlist.Read(s.fs, path.Join(s.dir, p.name()), id)
+	if errors.Is(err, offsetlist.ErrDamaged) {
+		return nil, nil // as for the node, which lists the segment anew
+	}
+	return list, err
 }
 
 // holes is the base offset up to which compaction may have left holes in a partition. A segment that is smaller than

@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"sekali/batch"
+	"sekali/internal/offsetlist"
 	"sekali/segment"
 )
 
@@ -30,14 +31,17 @@ func suspicious(err error) bool {
 }
 
 // chain checks the headers of consecutive batches as they are read. No checksum covers base offset, length, leader
-// epoch and magic, so a client would believe them. Where compaction has left holes, it can only require that offsets
-// rise. The zero value accepts everything.
+// epoch and magic, so a client would believe them. Where compaction has left holes, it goes by the segment's list, or
+// without one requires that offsets rise. The zero value accepts everything.
 type chain struct {
 	epochs []epochStart
 	holes  int64 // a batch may follow a hole up to this base offset
 	from   int64 // the offset that was asked for
 	on     bool
 	begun  bool
+
+	listed offsetlist.Cursor
+	moved  bool // a batch contradicts the list
 
 	// A batch with this base offset and epoch needs no second look if it begins below until.
 	next, until int64
@@ -51,14 +55,24 @@ type chain struct {
 
 // chainFrom begins a chain at the first batch that reaches an offset. The segment is pinned: compaction sets its mark
 // before it publishes one.
-func (l *Log) chainFrom(from int64) chain {
-	return chain{epochs: *l.epochs.Load(), holes: l.holes.Load(), from: from, on: true, until: math.MinInt64}
+func (l *Log) chainFrom(s *segment.Segment, from int64) (chain, error) {
+	c := chain{epochs: *l.epochs.Load(), holes: l.holes.Load(), from: from, on: true, until: math.MinInt64}
+	list, err := l.lists.of(s)
+	if list != nil && list.Dense() {
+		c.holes = 0
+	} else if list != nil {
+		c.listed = list.From(from)
+	}
+	return c, err
 }
 
 // step takes the next header, of at least chainHead bytes.
 func (c *chain) step(h batch.View) bool {
 	if !c.on {
 		return true
+	}
+	if c.moved = c.listed.Listed() && !c.listed.Take(h.LastOffset()); c.moved {
+		return false
 	}
 	base := h.BaseOffset()
 	if !c.begun {
@@ -91,14 +105,14 @@ func (c *chain) endsAt(next int64) bool {
 	if !c.begun {
 		c.next = c.from
 	}
-	return !c.on || c.skip == 0 && c.have == 0 && (next < 0 || c.leadsTo(next))
+	return !c.on || c.skip == 0 && c.have == 0 && (next < 0 || c.leadsTo(next) && !c.listed.Owes(next))
 }
 
 // feed takes the next bytes of the batches, in pieces of any size.
 func (c *chain) feed(b []byte) bool {
 	for c.on && len(b) > 0 {
 		n := min(c.skip, int64(len(b)))
-		if c.skip, b = c.skip-n, b[n:]; c.have == 0 {
+		if c.skip, b = c.skip-n, b[n:]; c.have == 0 && !c.listed.Listed() {
 			b = c.run(b)
 		}
 		copied := copy(c.head[c.have:], b)
@@ -189,6 +203,9 @@ func (c *chain) runLanes(b []byte, borders []int64) bool {
 func (at *stretch) feedMapped(b []byte) bool {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() { _ = recover() }() // the verification that follows reads with pread, and reports the error
+	if at.listed.Listed() {
+		return at.feed(b)
+	}
 	var room [lanesMax]int64
 	borders := at.s.Approach(at.pos, at.to, room[:0])
 	return len(borders) > 1 && batchLen(b) >= lanesFrom && at.runLanes(b, borders) || at.feed(b)
@@ -208,7 +225,9 @@ type stretch struct {
 // reconsider has a stretch verified whose chain broke while it was being sent. It returns nil if that is sound.
 func (l *Log) reconsider(at *stretch) error {
 	at.on = false
-	l.doubt(at.s)
+	if err := l.suspect(at.s); err != nil {
+		return err
+	}
 	pos, err := at.s.Find(at.from)
 	if err != nil {
 		return err
@@ -217,6 +236,19 @@ func (l *Log) reconsider(at *stretch) error {
 	if err == nil && sound < at.to {
 		_, err = at.s.Verify(sound, at.to)
 	}
+	if err == nil && at.moved {
+		// The file is right again, but not what was read from it.
+		err = &segment.DamageError{
+			Path: l.pathOf(at.s), Pos: at.start, To: at.to, First: at.from, Next: at.s.NextOffset(), Err: segment.ErrBase,
+		}
+	}
+	return err
+}
+
+// suspect follows a broken chain. It restores the offsets that it can, and has the segment verified anew.
+func (l *Log) suspect(s *segment.Segment) error {
+	err := l.lists.restore(s)
+	l.doubt(s)
 	return err
 }
 
@@ -224,8 +256,9 @@ func (l *Log) reconsider(at *stretch) error {
 func (l *Log) findTime(s *segment.Segment, ms, from int64) (offset, time int64, err error) {
 	offset, time, pos, err := s.FindTime(ms, from)
 	if suspicious(err) || err == nil && offset >= 0 && !l.holds(s, pos, offset) {
-		l.doubt(s)
-		offset, time, _, err = s.FindTime(ms, from)
+		if err = l.suspect(s); err == nil {
+			offset, time, _, err = s.FindTime(ms, from)
+		}
 	}
 	return offset, time, err
 }
@@ -235,7 +268,11 @@ func (l *Log) holds(s *segment.Segment, pos, offset int64) bool {
 	l.mu.Lock()
 	size, follows := s.Size(), s.NextOffset()
 	l.mu.Unlock()
-	w, c := l.walk(s, size), l.chainFrom(offset)
+	c, err := l.chainFrom(s, offset)
+	if err != nil {
+		return false
+	}
+	w := l.walk(s, size)
 	defer w.close()
 	h, next, err := w.header(pos)
 	if found, _ := s.Find(offset); found != pos || err != nil || !c.step(h) {

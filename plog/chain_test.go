@@ -133,7 +133,7 @@ func TestNoReaderGetsAFlippedHeader(t *testing.T) {
 	}
 }
 
-// Within a hole a base offset can move unnoticed. It cannot pass another batch.
+// Without a list of its segment a base offset can move within a hole. It cannot pass another batch.
 func TestCompactedLogKeepsItsOrderUnderAFlippedOffset(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Config.SegmentBytes, o.Config.IndexInterval, o.Config.Compact = 1500, 200, true })
 	for base := int64(2); base < 200; base += 4 {
@@ -171,14 +171,15 @@ func TestLanesPassSoundBatches(t *testing.T) {
 	}
 	all, s := storedBatches(r), r.log.active
 	b, err := s.Bytes(all[7].pos, s.Size())
-	c, borders := r.log.chainFrom(7), s.Approach(all[7].pos, s.Size(), make([]int64, 0, lanesMax))
+	begun, _ := r.log.chainFrom(s, 7)
+	c, borders := begun, s.Approach(all[7].pos, s.Size(), make([]int64, 0, lanesMax))
 	if err != nil || len(borders) != lanesMax || !c.runLanes(b, borders) || !c.endsAt(200) {
 		t.Fatalf("lanes at %v: %v", borders, err)
 	}
 	for victim := 7; victim < len(all); victim++ {
 		for _, bit := range []int{victim % 64, 64 + victim%72} {
 			at := all[victim].pos - all[7].pos + int64(bit/8)
-			flipped, c := slices.Clone(b), r.log.chainFrom(7)
+			flipped, c := slices.Clone(b), begun
 			if flipped[at] ^= 1 << (bit % 8); c.runLanes(flipped, borders) && c.endsAt(200) {
 				t.Fatalf("bit %d of batch %d went unnoticed", bit, victim)
 			}

@@ -8,6 +8,7 @@ import (
 	"sekali/batch"
 	"sekali/clean"
 	"sekali/index"
+	"sekali/internal/offsetlist"
 	"sekali/segment"
 )
 
@@ -137,6 +138,7 @@ type cleaning struct {
 	aborted []index.AbortedTxn
 	filter  *clean.Filter
 	buf     []byte
+	list    offsetlist.Builder // of the segment that is being written
 	paced   int64
 	out     Cleaned
 }
@@ -204,7 +206,7 @@ func (c *cleaning) look() (keys *clean.Keys, end int64, err error) {
 		}
 		for r.Pos < s.Size() && !keys.Full() {
 			pos := r.Pos
-			v, err := nextVerified(s, r)
+			v, err := c.l.lists.next(s, r)
 			if err == nil {
 				err = keys.Look(v)
 			}

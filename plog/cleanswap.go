@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sekali/batch"
+	"sekali/internal/offsetlist"
 	"sekali/segment"
 )
 
@@ -32,7 +33,13 @@ func (c *cleaning) replace(from []*segment.Segment) error {
 	if err != nil {
 		return c.unwritten(err)
 	}
+	c.list = offsetlist.Builder{Base: to.ID().Base}
 	same, err := c.copy(to, from)
+	if err == nil && same {
+		c.l.chore.Lock()
+		err = c.storeList(from[0], from, false)
+		c.l.chore.Unlock()
+	}
 	if err == nil && !same {
 		if err = to.Seal(); err == nil {
 			err = to.Sync()
@@ -50,6 +57,19 @@ func (c *cleaning) replace(from []*segment.Segment) error {
 	return err
 }
 
+// storeList stores the offsets that were copied, as those of s, which has or takes the place of from; chore is held.
+func (c *cleaning) storeList(s *segment.Segment, from []*segment.Segment, replace bool) error {
+	v := c.l.view.Load()
+	i := slices.Index(v.segs, from[len(from)-1])
+	if i < 0 || c.l.down.Load() != nil {
+		return nil
+	}
+	if list := c.list.List(v.next(i, 0)); replace || !c.l.lists.stored(list.ID) {
+		return c.unwritten(c.l.lists.store(s, list))
+	}
+	return nil
+}
+
 // unwritten tells of a failure to write the new segment. The log is as it was.
 func (c *cleaning) unwritten(err error) error {
 	if err != nil && !errors.Is(err, errStopped) {
@@ -65,7 +85,7 @@ func (c *cleaning) copy(to *segment.Segment, from []*segment.Segment) (same bool
 		r := reader(s)
 		for {
 			pos := r.Pos
-			v, err := nextVerified(s, r)
+			v, err := c.l.lists.next(s, r)
 			if errors.Is(err, io.EOF) {
 				break
 			}
@@ -96,6 +116,7 @@ func (c *cleaning) put(to *segment.Segment, v batch.View) error {
 	if _, err := to.Append(v); err != nil {
 		return c.unwritten(err)
 	}
+	c.list.Add(v, int64(len(v)))
 	if t, ok := c.filter.Ended(); ok {
 		to.AddAborted(t)
 	}
@@ -153,6 +174,10 @@ func (c *cleaning) swap(to *segment.Segment, from []*segment.Segment) error {
 		to.Retire(true)
 		return c.unwritten(err)
 	}
+	if err := c.storeList(to, from, true); err != nil {
+		to.Retire(true)
+		return err
+	}
 	if err := l.allowSwap(to, from); err != nil {
 		to.Retire(true)
 		return c.unwritten(err)
@@ -181,6 +206,7 @@ func (c *cleaning) swap(to *segment.Segment, from []*segment.Segment) error {
 		return l.fail("compaction", err)
 	}
 	l.ck.prune = true
+	l.lists.prune()
 	if err := l.vouchAborted(l.view.Load().segs, l.ck.recovery); err != nil {
 		l.fault("index", err) // the next recovery point vouches for it
 	}

@@ -194,13 +194,20 @@ func (m *Image) files(put PutFile) (recovery int64, err error) {
 	return recovery, nil
 }
 
-// segment puts the four files of one segment.
+// segment puts the files of one segment.
 func (m *Image) segment(i int, put PutFile, small func(name string, b []byte) error) error {
 	s, size, end := m.segs[i], m.sizeOf(i), m.End
 	if i+1 < len(m.segs) {
 		end = m.segs[i+1].ID().Base
 	}
 	name := func(suffix string) string { return segment.Name(s.ID().Base, suffix) }
+	list, err := m.l.lists.of(s)
+	if list != nil && list.End == end && i+1 < len(m.segs) {
+		err = small(list.Name(), list.Encode())
+	}
+	if err != nil {
+		return err
+	}
 	if err := put(name(segment.LogSuffix), size, m.read(s, size)); err != nil {
 		return err
 	}
@@ -240,14 +247,14 @@ func (m *Image) read(s *segment.Segment, size int64) io.Reader {
 	}
 	r := segment.NewReader(s, s.ID().Base, size)
 	r.Holes, r.Epoch = math.MaxInt64, math.MinInt32
-	return &batches{s: s, r: r, rep: m.l.rep, path: path.Join(m.l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix))}
+	return &batches{s: s, r: r, l: m.l, path: path.Join(m.l.o.Dir, segment.Name(s.ID().Base, segment.LogSuffix))}
 }
 
 // batches is the bytes of a segment as an io.Reader.
 type batches struct {
 	s    *segment.Segment
 	r    *segment.Reader
-	rep  *replication
+	l    *Log
 	rest []byte
 	path string
 }
@@ -255,9 +262,9 @@ type batches struct {
 // Read implements io.Reader.
 func (b *batches) Read(p []byte) (int, error) {
 	if len(b.rest) == 0 {
-		defer b.rep.enterRead().leaveRead()
+		defer b.l.rep.enterRead().leaveRead()
 		pos := b.r.Pos
-		v, err := nextVerified(b.s, b.r)
+		v, err := b.l.lists.next(b.s, b.r)
 		if errors.Is(err, io.EOF) {
 			return 0, io.EOF
 		}

@@ -197,6 +197,7 @@ type Log struct {
 
 	firstDirty atomic.Int64 // of compaction; above 0 there may be holes. The holder of cleaner stores
 	holes      atomic.Int64 // Holes.Below: from here on offsets are dense. The holder of chore stores
+	lists      offsetLists
 	quit       atomic.Int32 // how many want no compaction: it ends, and none begins
 
 	foreignEnd atomic.Int64                // batches below it were found at open or copied from a leader: any may be empty

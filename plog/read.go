@@ -180,13 +180,16 @@ func (l *Log) readFailed(err error) error {
 	if errors.Is(err, ErrRange) || damaged(err) {
 		return err
 	}
-	for _, scarce := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
-		if errors.Is(err, scarce) {
-			l.fault("read", err)
-			return err
-		}
+	if scarce(err) {
+		l.fault("read", err)
+		return err
 	}
 	return l.fail("read", err)
+}
+
+// scarce reports whether an error is a lack of descriptors or memory, which says nothing about the files.
+func scarce(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
 // collect gathers parts into an empty out until the budget is used up or the limit reached, and returns an exclusive
@@ -216,8 +219,14 @@ func (l *Log) collectOnce(in *ReadIn, from int64, limit spot, out *Fetch) (upto 
 		n, upto, err = l.take(s, from, left, in, limit, out)
 		left -= n
 		if suspicious(err) && s.ID().Base >= out.judged {
-			l.doubt(s)
+			if s.TryPin() { // otherwise it has left the log
+				err = l.suspect(s)
+				if s.Unpin(); err != nil {
+					return 0, err
+				}
+			}
 			out.judged = s.ID().Base + 1
+			return 0, nil
 		}
 		if damaged(err) && out.Size > 0 {
 			out.More = true // the next read is told
@@ -269,7 +278,9 @@ func (l *Log) take(
 	}
 	at := stretch{span: span{s, pos, to}, start: pos, follows: upto}
 	if s.ID().Base >= out.judged {
-		at.chain = l.chainFrom(from)
+		if at.chain, err = l.chainFrom(s, from); err != nil {
+			return 0, upto, err
+		}
 	}
 	if pos >= to {
 		return 0, upto, chained(from >= upto || at.endsAt(upto))

@@ -81,7 +81,9 @@ func newLog(o Options) *Log {
 	if o.Persist == nil {
 		o.Persist = func(MarkKind, int64) error { return nil }
 	}
-	return &Log{o: o, cfg: o.Config, epoch: o.Epoch, drained: make(chan struct{}, 1)}
+	l := &Log{o: o, cfg: o.Config, epoch: o.Epoch, drained: make(chan struct{}, 1)}
+	l.lists.l = l
+	return l
 }
 
 // watchRoom notes in the Load of a log that the disk is full.

@@ -27,6 +27,7 @@ func (l *Log) Tick(now int64) {
 	_ = l.StoreStart() // a failure was reported, and the next Tick tries again
 	if l.down.Load() == nil {
 		l.retain(now)
+		l.lists.tick()
 	}
 }
 

@@ -74,6 +74,7 @@ func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
 		gate := l.rep.enterRead()
 		s.Retry()
 		gate.leaveRead()
+		verified := false
 		for n := int64(1); n > 0; {
 			if l.down.Load() != nil || !s.TryPin() {
 				break
@@ -87,9 +88,13 @@ func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
 				errs = errors.Join(errs, err)
 				break
 			}
-			if n > 0 && !pace(n) {
+			if verified = verified || n > 0; n > 0 && !pace(n) {
 				return errs
 			}
+		}
+		n, err := l.lists.scrub(s, verified)
+		if errs = errors.Join(errs, err); n > 0 && !pace(n) {
+			return errs
 		}
 	}
 	return errs

@@ -137,7 +137,7 @@ func (r *Range) Batches(fn func(batch.View) error) error {
 	reader.Pos, reader.Holes, reader.Epoch = r.pos, math.MaxInt64, math.MinInt32
 	for reader.Pos < r.pos+r.Size {
 		pos, gate := reader.Pos, r.l.rep.enterRead()
-		v, err := nextVerified(r.s, reader)
+		v, err := r.l.lists.next(r.s, reader)
 		gate.leaveRead()
 		if err != nil {
 			return &segment.CorruptError{Path: r.l.pathOf(r.s), Pos: pos, Err: err}

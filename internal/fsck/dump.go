@@ -10,6 +10,7 @@ import (
 
 	"sekali/internal/checkpoint"
 	"sekali/internal/idmap"
+	"sekali/internal/offsetlist"
 	"sekali/internal/render"
 	"sekali/internal/retention"
 	"sekali/internal/vfs"
@@ -125,6 +126,9 @@ func (d *dumper) dump() error {
 	}[strings.TrimSuffix(base, ".tmp")]
 	if _, ids := idmap.ParseName(strings.TrimSuffix(base, ".tmp")); ids {
 		show, ok = d.idFile, true
+	}
+	if id, list := offsetlist.ParseName(strings.TrimSuffix(base, ".tmp")); list {
+		show, ok = func(b []byte) error { return d.offsetList(id, b) }, true
 	}
 	if !ok {
 		return fmt.Errorf("%s is no file of a data directory by its name", d.name)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	iofs "io/fs"
 	"math"
+	"os"
 	"path"
 
+	"sekali/internal/offsetlist"
 	"sekali/internal/vfs"
 	"sekali/plog"
 	"sekali/segment"
@@ -55,6 +57,34 @@ func (p *partCheck) checkSizes() {
 	}
 }
 
+// checkOffsets holds the segments against their lists of offsets. Nothing that it finds needs a repair.
+func (p *partCheck) checkOffsets() error {
+	for i := 0; i+1 < len(p.segs) && p.segs[i].base < p.left.Below; i++ {
+		id := offsetlist.ID{Base: p.segs[i].base, End: p.segs[i+1].base, Size: p.segs[i].size}
+		list, err := offsetlist.Read(p.k.fs, p.dir, id)
+		if err != nil {
+			p.note(id.Name(), ruleFormat, err.Error(), "the node makes it anew")
+		}
+		if list == nil {
+			continue
+		}
+		name := segment.Name(id.Base, segment.LogSuffix)
+		f, err := p.k.fs.OpenFile(path.Join(p.dir, name), os.O_RDONLY, 0)
+		if err != nil {
+			continue // the walk has read it under the name of a swap
+		}
+		moves, _, _ := list.Compare(f) // the walk reports all other damage
+		for _, m := range moves {
+			p.note(name, "I4", fmt.Sprintf("the base offset %d at position %d has turned into %d", m.Base, m.Pos, m.Found),
+				"the node restores it before it serves the batch; check the disk")
+		}
+		if err := f.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // losesIn tells whether the plan already has a loss among the offsets of a segment.
 func (r *repair) losesIn(s plog.SegmentSize) bool {
 	for _, b := range r.breaches {
@@ -71,4 +101,18 @@ func (r *repair) forgetSizes(fs vfs.FS) error {
 		return nil
 	}
 	return vfs.WriteFileAtomic(fs, r.dir, plog.HolesFile, plog.Holes{Below: r.holes}.Encode())
+}
+
+func (d *dumper) offsetList(id offsetlist.ID, b []byte) error {
+	list, err := offsetlist.Decode(id, b)
+	if err != nil {
+		return d.damage(0, err.Error())
+	}
+	err = d.line(field{"base_offset", id.Base}, field{"end_offset", id.End}, field{"bytes", id.Size})
+	for pos, last := range list.All {
+		if err == nil {
+			err = d.line(field{"position", pos}, field{"last_offset", last})
+		}
+	}
+	return err
 }

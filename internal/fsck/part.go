@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/offsetlist"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/plog"
@@ -150,6 +151,9 @@ func (p *partCheck) run() error {
 		return err
 	}
 	p.checkSizes()
+	if err := p.checkOffsets(); err != nil {
+		return err
+	}
 	p.checkIDFiles()
 	if p.fix != nil {
 		if err := p.reindexUnvouched(); err != nil {
@@ -329,7 +333,9 @@ func (p *partCheck) foreign(name string) {
 		tierKeyFile + ".tmp":
 		p.note(name, ruleFiles, "an unfinished file", "")
 	default:
-		p.note(name, ruleFiles, "not a file of the partition, left alone", "")
+		if !strings.HasPrefix(name, offsetlist.Prefix) {
+			p.note(name, ruleFiles, "not a file of the partition, left alone", "")
+		}
 	}
 }
 
