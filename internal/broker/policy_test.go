@@ -114,7 +114,8 @@ func TestEverySettingOfThePolicyOutlivesItsFile(t *testing.T) {
 	for _, s := range retention.Settings {
 		if value, ok := more[s.Name]; ok {
 			wantSettingOn(n.node, brokerKind, "1", s.Name, value)
-		} else if s.Name != "log.retention.bytes" && s.Name != "sekali.producers.max" { // their defaults keep most
+		} else if s.Name != "log.retention.bytes" && s.Name != "sekali.producers.max" &&
+			s.Name != "unclean.leader.election.enable" { // their defaults keep most
 			t.Errorf("%s is not tried", s.Name)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 type settings struct {
 	minISR  int
 	unclean string // "true" or "false"
+	// disputed says that minISR is a default on which the nodes disagree. The floor is then a majority at least.
+	disputed bool
 
 	throttledLeaders, throttledFollowers string // of a topic: "*", or a list of partition:node
 }
@@ -27,12 +29,15 @@ func parseSettings(set map[string]string) settings {
 
 // over fills what is not set from a weaker source.
 func (s settings) over(weaker settings) settings {
-	return settings{minISR: cmp.Or(s.minISR, weaker.minISR), unclean: cmp.Or(s.unclean, weaker.unclean)}
+	if s.minISR == 0 {
+		s.minISR, s.disputed = weaker.minISR, weaker.disputed
+	}
+	return settings{minISR: s.minISR, disputed: s.disputed, unclean: cmp.Or(s.unclean, weaker.unclean)}
 }
 
 // floor is min.insync.replicas, capped at the replica count; where that is not set, a majority of the replicas.
 func (s settings) floor(replicas int) int {
-	if s.minISR == 0 {
+	if s.minISR == 0 || s.disputed && s.minISR <= replicas/2 {
 		return replicas/2 + 1
 	}
 	return min(s.minISR, replicas)
@@ -68,6 +73,14 @@ func (y policy) members(v *View) []int32 { return v.roster(y.nodes).IDs() }
 func (y policy) hosts(v *View) []int32 { return slices.DeleteFunc(y.members(v), v.Vacating) }
 
 // settingsOf resolves a topic's own settings. Those stored for a single node do not count: a partition has one floor.
+// A default that risks records counts only if every node has it, since any node may be the one that decides.
 func (y policy) settingsOf(v *View, own settings) settings {
-	return own.over(v.settings).over(y.defaults)
+	defaults := y.defaults
+	for _, other := range v.stated {
+		if other.unclean != "true" {
+			defaults.unclean = "false"
+		}
+		defaults.disputed = defaults.disputed || other.minISR != defaults.minISR
+	}
+	return own.over(v.settings).over(defaults)
 }

@@ -49,7 +49,7 @@ func (v *View) Next(state *meta.State, c meta.Change) *View {
 			names = append(names, key[len(configPrefix):])
 		case strings.HasPrefix(key, nodePrefix), strings.HasPrefix(key, livePrefix), strings.HasPrefix(key, drainPrefix):
 			nodes = true
-		case key == levelKey, key == serverConfigKey:
+		case key == levelKey, key == serverConfigKey, strings.HasPrefix(key, SettingsPrefix):
 			b.readCluster()
 		}
 	}
@@ -127,6 +127,13 @@ func (b *builder) readCluster() {
 		level = levelRecord{}
 	}
 	b.level, b.settings = level, parseSettings(b.readSet(serverConfigKey))
+	b.stated = nil
+	b.state.Range(SettingsPrefix, func(it meta.Item) bool {
+		var set map[string]string
+		_ = json.Unmarshal(it.Value, &set) // what cannot be read asks for no risk
+		b.stated = append(b.stated, parseSettings(set))
+		return true
+	})
 }
 
 func (b *builder) readSet(key string) (set map[string]string) {

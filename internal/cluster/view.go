@@ -15,7 +15,8 @@ type View struct {
 	state    *meta.State
 	nodes    []*Node // by id
 	level    levelRecord
-	settings settings // stored for all nodes
+	settings settings   // stored for all nodes
+	stated   []settings // the defaults of each node that has shown them
 	names    map[string][16]byte
 	buckets  [bucketCount]*bucket
 	invalid  map[string]error // keys that cannot be decoded and count as absent

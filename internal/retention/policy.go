@@ -41,6 +41,8 @@ var Settings = []Setting{
 	{"log.cleaner.delete.retention.ms", "delete.retention.ms", "compaction drops tombstones and markers sooner", amount},
 	{"log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", "compaction drops newer records", amount},
 	{"log.cleaner.enable", "", "compaction drops all but the newest record of each key", enabler},
+	{"unclean.leader.election.enable", "unclean.leader.election.enable",
+		"a replica may lead that lacks acknowledged records", enabler},
 	{"offsets.retention.minutes", "", "the offsets of groups without members expire sooner", amount},
 	{"transactional.id.expiration.ms", "", "unused transactional ids are forgotten sooner", amount},
 	{"producer.id.expiration.ms", "", "idle producers are forgotten sooner, and their retries stored again", amount},
