@@ -7,6 +7,7 @@ import (
 	"path"
 	"sync/atomic"
 
+	"sekali/internal/kept"
 	"sekali/plog"
 )
 
@@ -63,6 +64,25 @@ func RestartAtTier(s *Store, tp TP) error {
 	})
 }
 
+// KeepUnverified sets aside the records below an offset that a replica has in common with its tier.
+func KeepUnverified(s *Store, tp TP, below int64) (kept.Records, error) {
+	p, err := s.copyOf(tp)
+	if err != nil {
+		return kept.Records{}, err
+	}
+	return s.tiers.keep(p, p.log.Load(), below)
+}
+
+// keep goes by the files, so l may be nil.
+func (t *tiers) keep(p *part, l *plog.Log, below int64) (kept.Records, error) {
+	mark := p.tierMark()
+	from := mark.Start
+	if l != nil {
+		from = max(from, l.Offsets().Start)
+	}
+	return kept.SaveUnverified(t.s.c.FS, p.dir, from, min(below, mark.End), t.s.MayGrow)
+}
+
 // tellRestart comes before the restart, so that a crash cannot hide one.
 func (t *tiers) tellRestart(p *part, end int64) {
 	t.s.c.notice(Notice{Kind: NoticeRestarted, TP: p.tp, Path: p.dir, Text: fmt.Sprintf("the log does not continue the "+
@@ -102,6 +122,9 @@ func (t *tiers) restart(p *part, l *plog.Log) error {
 	t.tellRestart(p, end)
 	if err := errors.Join(s.wal.void(p, l), l.Close()); err != nil {
 		return err
+	}
+	if _, err := t.keep(p, l, end); err != nil { // the bucket cannot be read yet
+		return fmt.Errorf("setting aside the records below the tier end: %w", err)
 	}
 	err := t.putEmpty(end, func(name string, size int64, content io.Reader) error {
 		return s.receive(path.Join(p.dir, name), size, content, buffer)

@@ -14,12 +14,14 @@ import (
 
 type clusterGiveUpCmd struct {
 	clientFlags
-	Node int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
+	Node       int32 `arg:"" name:"id" help:"The node's id, as cluster status shows it."`
+	AcceptLoss bool  `name:"accept-data-loss" help:"Although it ran release 0.3.0, which keeps no overridden records."`
 }
 
 // Run stores the decision, and waits up to --timeout for the elections that it allows.
 func (c *clusterGiveUpCmd) Run(io streams) error {
-	if err := changeNodes(c.clientFlags, status.Change{Action: status.GiveUp, Node: c.Node}, io); err != nil {
+	change := status.Change{Action: status.GiveUp, Node: c.Node, AcceptLoss: c.AcceptLoss}
+	if err := changeNodes(c.clientFlags, change, io); err != nil {
 		return err
 	}
 	fmt.Fprintf(io.out, "no partition waits for node %d until it is back\n", c.Node)
@@ -45,6 +47,7 @@ type clusterElectStaleCmd struct {
 	Topic      string  `arg:"" optional:"" help:"By default all topics."`
 	Partitions []int32 `name:"partition" short:"p" placeholder:"N" help:"Only these partitions of the topic."`
 	Execute    bool    `name:"execute" help:"Hold the elections. Without it nothing changes."`
+	AcceptLoss bool    `name:"accept-data-loss" help:"Although a replica ran release 0.3.0, which keeps nothing."`
 }
 
 // Run prints the plan, and carries it out with --execute. Then it fails if a listed partition stays offline.
@@ -69,7 +72,8 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 		listed++
 		name := fmt.Sprint(p.Topic, "-", p.Partition)
 		if node := printStalePlan(io.out, printable(name), p, s.Nodes); node != 0 {
-			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node})
+			plan = append(plan, status.Change{Action: status.ElectStale, Partition: name, Epoch: p.Epoch, Node: node,
+				AcceptLoss: c.AcceptLoss})
 		}
 	}
 	switch {
@@ -78,8 +82,7 @@ func (c *clusterElectStaleCmd) Run(io streams) error {
 		return nil
 	case !c.Execute && len(plan) > 0:
 		fmt.Fprintln(io.out, "Nothing was changed. With --execute these replicas lead, and new records take the offsets "+
-			"that go. A node that has the old ones keeps them in files, and reports the finding `overridden`; "+
-			"a node of release 0.3.0 keeps nothing.")
+			"that go. A node that has the old ones keeps them in files, and reports the finding `overridden`.")
 		return nil
 	case !c.Execute:
 		return nil
@@ -141,6 +144,10 @@ func printStalePlan(w io.Writer, name string, p status.Partition, nodes []status
 			fmt.Fprintf(w, "  %s: offsets %d to %d go from node %d, which has %s\n", name, best.End, p.Copies[i].End-1, id,
 				holding(p.Copies[i]))
 		}
+	}
+	for _, id := range p.KeepNothing {
+		fmt.Fprintf(w, "  %s: node %d last ran release 0.3.0, which deletes those offsets without keeping them: upgrade it "+
+			"or copy its directory before it starts; this election needs --accept-data-loss\n", name, id)
 	}
 	if len(p.ISR) == 0 {
 		fmt.Fprintf(w, "  %s: offsets %d to the end were on the in-sync copies, which are lost\n", name, best.End)

@@ -3,8 +3,10 @@ package broker
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -136,6 +138,47 @@ func TestTieredUncleanLeaderWithOtherRecordsRestarts(t *testing.T) {
 	p.wantRestarts(1)
 	c.start(2)
 	c.awaitISR("t", 2)
+}
+
+func TestARestartKeepsTheRecordsBelowTheTierEnd(t *testing.T) {
+	t.Parallel()
+	p := tieredAt(startNodeOn(t, shorterThanTier(t), tiersTo(t, nil)).node)
+	if f := awaitFinding(p.node, "tier_unverified"); !strings.Contains(f.Text, "offsets 0 to 2 ") || !f.Resolved {
+		t.Fatalf("%+v", f)
+	}
+}
+
+// Node 1 is stale and restarts at the tier end. Node 2 then has the only copy on a disk of the later tiered records.
+func TestReplicasKeepWhatARestartLeavesToTheBucket(t *testing.T) {
+	t.Parallel()
+	for _, untiered := range []int64{0, 1} { // which decides whether node 2 can follow as it is
+		b := newBucket()
+		c := startTrio(t, tiersTo(t, b))
+		c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2", "min.insync.replicas", "1",
+			"unclean.leader.election.enable", "true"), 2, 1)
+		p := c.tieredLeader(2)
+		p.write(0, 2)
+		c.stop(1)
+		p.write(2, 20)
+		var end int64
+		p.tickUntil("an upload", func(l *plog.Log) bool {
+			end = plog.Tiered(l).Mark().End
+			return end > 2
+		})
+		b.down.Store(true)
+		p.write(20, 20+untiered)
+		c.stop(2)
+		c.start(1)
+		end = plog.Tiered(c.tieredLeader(1).local()).Mark().End
+		c.start(2)
+		c.awaitISR("t", 2)
+		for id, last := range map[int32]int64{1: 1, 2: end - 1} {
+			f := awaitFinding(c.node(id), "tier_unverified")
+			if !strings.Contains(f.Text, fmt.Sprintf("offsets 0 to %d ", last)) {
+				t.Fatalf("node %d, with the tier end %d: %+v", id, end, f)
+			}
+		}
+	}
 }
 
 // No checksum covers a batch's leader epoch, so an upload can put a wrong one into the key.

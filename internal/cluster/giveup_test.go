@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -19,11 +20,15 @@ func TestGivingUpNeedsEveryLiveNodeToHeedIt(t *testing.T) {
 	f.down(1, 2, 3)
 	f.restart(1)
 	startOld(2)
-	if _, err := f.policy.markLost(f.v, 3); err == nil || !strings.Contains(err.Error(), "node 2 runs release 0.3.0") {
+	if _, err := f.policy.markLost(f.v, 3, true); err == nil || !strings.Contains(err.Error(), "node 2 runs release 0.3.0") {
 		t.Fatal(err)
 	}
 	f.restart(2)
-	equal(t, "after the upgrade", f.granted(f.policy.markLost(f.v, 3)), nil)
+	if _, err := f.policy.markLost(f.v, 3, false); !errors.Is(err, ErrUnkept) ||
+		!strings.Contains(err.Error(), "node 3 last ran release 0.3.0") || !strings.Contains(err.Error(), "in t-0, ") {
+		t.Fatal(err)
+	}
+	equal(t, "after the upgrade", f.granted(f.policy.markLost(f.v, 3, true)), nil)
 	equal(t, "awaited", f.v.Awaited(f.p()), nil)
 	startOld(1)
 	f.restart(2)

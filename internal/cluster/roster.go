@@ -19,6 +19,8 @@ const (
 	MovedKey = "moved"
 	// SettingsPrefix, with a node's id, is the key under which it shows the settings that all nodes must share.
 	SettingsPrefix = "settings/"
+	// EndsPrefix, with a node's id, is the key under which it notes how far the logs reach that it alone has in sync.
+	EndsPrefix = "ends/"
 	// MembersMax bounds a Roster: every node keeps connections to every other, and a copy of the metadata.
 	MembersMax = 32
 )
@@ -129,7 +131,9 @@ func (r Roster) others(id int32) []Member {
 func (r Roster) Forget(id int32) []meta.Op {
 	r.Members, r.Removed = r.others(id), including(r.Removed, id)
 	ops := []meta.Op{r.Op()}
-	for _, prefix := range []string{nodePrefix, livePrefix, drainPrefix, lostPrefix, SettingsPrefix, serverConfigKey} {
+	for _, prefix := range []string{
+		nodePrefix, livePrefix, drainPrefix, lostPrefix, SettingsPrefix, EndsPrefix, serverConfigKey,
+	} {
 		ops = append(ops, meta.Op{Key: nodeKey(prefix, id)})
 	}
 	return ops

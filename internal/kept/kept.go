@@ -32,11 +32,22 @@ const (
 	nameMax    = 255
 )
 
+// Kind is why a directory exists.
+type Kind string
+
+// The kinds.
+const (
+	Overridden Kind = ""           // another history has taken the records' offsets
+	Unverified Kind = "unverified" // the bucket should have the records, but nobody has read them back
+	Lost       Kind = "lost"       // there is only the note: the last copy has lost the records
+)
+
 // Records describes what one directory keeps.
 type Records struct {
+	Kind      Kind   `json:"kind,omitzero"`
 	Partition string `json:"partition"` // as topic-number
 	First     int64  `json:"first"`
-	Last      int64  `json:"last"`      // of what can be read
+	Last      int64  `json:"last"`      // of what can be read; of Lost ones below First if it is not known
 	Committed int64  `json:"committed"` // the offsets below it were acknowledged; the others may have been
 	Bytes     int64  `json:"bytes"`
 	Cause     string `json:"cause"` // such as "an unclean election"
@@ -60,15 +71,18 @@ func Read(fs vfs.FS, dir string) (Records, error) {
 	return r, err
 }
 
-// Order says what Save keeps: the batches of a partition, from the first one that Lost accepts to the end.
+// Order says what Save keeps: the batches of a partition, from the first one that Lost accepts to the end, or
+// up to Below.
 type Order struct {
 	FS  vfs.FS
 	Dir string // the partition's; its files hold all that the log does, and nothing is appended meanwhile
 
-	From int64                              // no batch that ends below it is lost
-	Lost func(epoch int32, last int64) bool // by a batch's leader epoch and last offset; nil: every one
-	Sure int64                              // Lost only guesses if it accepts the first batch, below Sure
+	From  int64                              // no batch that ends below it is lost
+	Lost  func(epoch int32, last int64) bool // by a batch's leader epoch and last offset; nil: every one
+	Sure  int64                              // Lost only guesses if it accepts the first batch, below Sure
+	Below int64                              // if positive, no batch that begins here or later is kept
 
+	Kind      Kind
 	Committed int64
 	Cause     string
 	MayGrow   func() error // whether the disk has room
@@ -87,12 +101,33 @@ func Save(o Order) (Records, error) {
 	if err := s.run(); err != nil || len(s.pieces) == 0 {
 		return Records{}, err
 	}
-	r := Records{Partition: path.Base(o.Dir), First: s.pieces[0].first, Committed: o.Committed, Cause: o.Cause}
+	r := Records{Kind: o.Kind, First: s.pieces[0].first, Committed: o.Committed, Cause: o.Cause}
 	r.Last, r.Undecided = max(s.last, r.First), s.guessed || s.whole && r.First < o.Sure
 	for _, p := range s.pieces {
 		r.Bytes += p.end - p.pos
 	}
-	id := sha256.Sum256(fmt.Append(s.head[:], r.Partition, r.First, r.Last, r.Bytes))
+	return s.store(r)
+}
+
+// SaveUnverified is Save for the offsets [from, below) of a tiered log that is about to leave them to the bucket.
+func SaveUnverified(fs vfs.FS, dir string, from, below int64, mayGrow func() error) (Records, error) {
+	if below <= from {
+		return Records{}, nil
+	}
+	return Save(Order{FS: fs, Dir: dir, From: from, Below: below, Kind: Unverified, Committed: below, MayGrow: mayGrow})
+}
+
+// NoteLoss durably notes that the partition in a directory has lost the offsets [first, next), and perhaps later ones.
+func NoteLoss(fs vfs.FS, dir string, first, next int64) (Records, error) {
+	s := search{Order: Order{FS: fs, Dir: dir}}
+	return s.store(Records{Kind: Lost, First: first, Last: next - 1})
+}
+
+// store writes the directory, unless it exists.
+func (s *search) store(r Records) (Records, error) {
+	o := &s.Order
+	r.Partition = path.Base(o.Dir)
+	id := sha256.Sum256(fmt.Append(s.head[:], r.Kind, r.Partition, r.First, r.Last, r.Bytes))
 	r.Dir = sibling(o.Dir, id[:16], "-stray")
 	if done, err := vfs.Exists(o.FS, r.Dir); err != nil {
 		return Records{}, err
@@ -136,7 +171,7 @@ func (s *search) run() error {
 	}
 	slices.Sort(bases)
 	err = vfs.IgnoreMissing(err)
-	for i := 0; i < len(bases) && err == nil; i++ {
+	for i := 0; i < len(bases) && err == nil && !s.beyond(bases[i]); i++ {
 		next := int64(math.MaxInt64)
 		if i+1 < len(bases) {
 			next = bases[i+1]
@@ -148,6 +183,8 @@ func (s *search) run() error {
 	}
 	return err
 }
+
+func (s *search) beyond(base int64) bool { return s.Below > 0 && base >= s.Below }
 
 func (s *search) lost(last int64) bool {
 	return len(s.pieces) > 0 || last >= s.From && (s.Lost == nil || s.Lost(s.epoch, last))
@@ -172,7 +209,7 @@ func (s *search) segment(base, next int64) (err error) {
 	for sound.next = base; p.end < size; {
 		first, last := sound.next, next-1
 		h, bad := r.Skip()
-		if errors.Is(bad, io.EOF) && sound.pos == p.end {
+		if (errors.Is(bad, io.EOF) || bad == nil && s.beyond(h.BaseOffset())) && sound.pos == p.end {
 			break
 		}
 		if errors.Is(bad, segment.ErrChecksum) {

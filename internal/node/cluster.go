@@ -114,6 +114,7 @@ type member struct {
 	outage     outage
 	breaks     breaks
 	pids       pidFloor
+	ends       *soleEnds
 	book       *receipts.Book
 	shared     *vfs.SharedMemory // holds the book; may be nil
 	handedOver atomic.Bool
@@ -199,6 +200,8 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	incarnation := cmp.Or(m.Incarnation, rand.Text())
 	book, boot := n.openReceipts(identity.DirectoryID)
 	m.book = book
+	m.ends = &soleEnds{n: n, directory: identity.DirectoryID}
+	m.ends.compare()
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c), Boot: boot,
@@ -234,6 +237,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	if err := n.recordIncarnation(c, incarnation); err != nil {
 		return err
 	}
+	n.Watchers.Add(n.unkeptFindings)
 	m.agent.Start(cut)
 	m.images = imaging.New(imaging.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
@@ -248,6 +252,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	n.tickers.Go(func() { n.releaseTombstones(c) })
 	n.tickers.Go(n.followViews)
 	n.tickers.Go(n.reservePIDs)
+	n.tickers.Go(m.ends.follow)
 	return nil
 }
 
@@ -324,6 +329,7 @@ func (n *Node) leave(ctx context.Context) {
 	if m.handedOver.Load() {
 		ctx, cancel := clock.WithTimeout(context.WithoutCancel(ctx), n.clk, leaveMax)
 		defer cancel()
+		m.ends.record(ctx)
 		if err := m.agent.Leave(ctx); err != nil {
 			n.log.Info("the node stops without leaving the cluster; the others will fence it", "err", err)
 		}

@@ -93,8 +93,8 @@ func (n *Node) haltFindings() (all []status.Finding) {
 		if h.Unkept {
 			all = append(all, status.Finding{
 				Kind: "overridden", Partition: h.Partition,
-				Text: fmt.Sprintf("this copy does not follow, since the records that an election may have overridden in it "+
-					"cannot be set aside (%v)", h.Cause),
+				Text: fmt.Sprintf("this copy waits, since records that an election may have overridden in it, or that the "+
+					"bucket may lack, cannot be set aside (%v)", h.Cause),
 				Help: "free some space, or move the partition's directory elsewhere while the node is stopped",
 			})
 			continue

@@ -19,7 +19,7 @@ const (
 	straysMax   = 100 // that are reported
 )
 
-// strays reports the directories that were kept for lack of evidence, or for the overridden records in them, for as
+// strays reports the directories that were kept for lack of evidence, or for the records or the note in them, for as
 // long as they are in the data directory.
 type strays struct {
 	listing  sync.Mutex
@@ -27,7 +27,7 @@ type strays struct {
 	stale    atomic.Bool // the directory is to be listed again
 }
 
-// listStrays reads the data directory. A single node reports only overridden records, which it may have from a cluster.
+// listStrays reads the data directory. A single node reports only the directories with a note.
 func (n *Node) listStrays(s *strays) {
 	c := n.cfg.Store
 	s.listing.Lock()
@@ -40,7 +40,7 @@ func (n *Node) listStrays(s *strays) {
 			continue
 		}
 		if r, err := kept.Read(c.FS, path.Join(c.Dir, name)); err == nil {
-			all = append(all, overridden(r))
+			all = append(all, keptFinding(r))
 		} else if n.member != nil {
 			all = append(all, status.Finding{Kind: "stray", Partition: name[:dot],
 				Text: path.Join(c.Dir, name) + " holds records that the cluster does not know of",
@@ -56,6 +56,21 @@ func (n *Node) listStrays(s *strays) {
 }
 
 var plainPath = regexp.MustCompile(`^[\w./][\w./-]*$`)
+
+func keptFinding(r kept.Records) status.Finding {
+	switch r.Kind {
+	case kept.Lost:
+		return lossFinding(r, "once that is done, move "+r.Dir+" elsewhere")
+	case kept.Unverified:
+		// It puts nothing at risk: the tier's own checks report an object that is missing or damaged.
+		return status.Finding{Kind: "tier_unverified", Partition: r.Partition, Resolved: true,
+			Text: fmt.Sprintf("offsets %d to %d (%d bytes) left this copy before the bucket's were verified, and are kept in %s",
+				r.First, r.Last, r.Bytes, r.Dir),
+			Help: "do not send them again; remove that directory once a consumer has read these offsets from the partition"}
+	default:
+		return overridden(r)
+	}
+}
 
 func overridden(r kept.Records) status.Finding {
 	acknowledged := "they may have been acknowledged"

@@ -149,6 +149,20 @@ func (k *Book) Misses(tp peer.TP, log *plog.Log) bool {
 	return start > has.Start || end > has.End || end > log.DenseFrom() && log.EpochAt(end-1) != epoch
 }
 
+// End returns the offset behind the last batch that a copy has acknowledged, or 0.
+func (k *Book) End(tp peer.TP) int64 {
+	if k == nil {
+		return 0
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	at, ok := k.slots[tp]
+	if !ok {
+		return 0
+	}
+	return int64(order.Uint64(k.b[at+endAt:]))
+}
+
 // Forget drops the receipt of a partition that the node has ceased to host.
 func (k *Book) Forget(tp peer.TP) {
 	if k == nil {

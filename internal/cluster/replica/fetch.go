@@ -125,7 +125,7 @@ func (m *Manager) stepFetch(p *partition) {
 			f.running, f.idleSince = true, never
 			m.copies.fetching++
 			diverged := p.copy.diverged
-			keep := func() error { return m.keepOverridden(p.tp, p.place, diverged) }
+			keep := func() error { return m.keepReplaced(p.tp, p.place, diverged, false) }
 			m.running.Go(func() {
 				// After a failure to keep, no image is fetched until that has worked. Otherwise keeping comes last: until
 				// then the key may list another election, or one may call on this copy and make its records current again.

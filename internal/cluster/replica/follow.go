@@ -29,6 +29,7 @@ func (m *Manager) stepFollower(p *partition) {
 			TP: p.tp, Epoch: f.epoch, Session: f.session, NodeEpoch: m.nodeEpoch,
 			End: at.End, LastEpoch: at.LastEpoch, High: at.High, LostTail: p.lostTail(),
 		}))
+	case f.phase == streaming && m.holdsStart(p): // once it is admitted, the key would not show the reason any more
 	case f.phase == streaming:
 		durable, start := p.log.Durable(), p.log.Offsets().Start
 		m.cfg.Receipts.Note(p.tp, p.log, durable, !p.key.InISR(m.cfg.ID) || m.view.Proven(p.key, m.cfg.ID))
@@ -47,7 +48,7 @@ func (m *Manager) stepFollower(p *partition) {
 
 // storeStart follows the leader's log start. After a failure the store's housekeeping tries again.
 func (m *Manager) storeStart(p *partition) {
-	if !p.log.FollowStart(p.follow.epoch, p.follow.leaderStart) || p.storing {
+	if m.holdsStart(p) || !p.log.FollowStart(p.follow.epoch, p.follow.leaderStart) || p.storing {
 		return
 	}
 	p.storing = true

@@ -40,6 +40,9 @@ type follower struct {
 	durable, start int64 // as last acknowledged in the session
 	leaderStart    int64
 
+	unverified bool    // the leader's first log start may be that of a restart at the tier end
+	keep       backoff // after a failure to set the records below it aside
+
 	admits bool // its log is open to consumers
 	offers bool // and the leader may send it some
 

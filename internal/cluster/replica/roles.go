@@ -175,7 +175,7 @@ func (m *Manager) follow(p *partition) {
 		return
 	}
 	m.endRole(p)
-	p.follow = &follower{leader: leader, epoch: epoch}
+	p.follow = &follower{leader: leader, epoch: epoch, unverified: p.key.Recovering}
 	m.count.followers.Add(1)
 	if err := p.log.Follow(epoch); err != nil {
 		m.haltFollower(p, err)

@@ -33,7 +33,7 @@ func (m *Manager) continuesTier(p *partition) bool {
 		m.attach(p, nil)
 		p.busy, p.previous = true, plog.Position{} // the tail that goes voids no proof
 		m.beside(&m.cuts, func() error {
-			if err := m.keepOverridden(p.tp, p.place, diverged); err != nil {
+			if err := m.keepReplaced(p.tp, p.place, diverged, true); err != nil {
 				return err
 			}
 			return store.RestartAtTier(m.cfg.Store, p.place)
@@ -45,6 +45,59 @@ func (m *Manager) continuesTier(p *partition) bool {
 		})
 	}
 	return false
+}
+
+// keepReplaced sets aside what a copy must not lose when it is replaced: the records that an election has overridden,
+// and after a restart at the tier end those below it. An election that went without a copy may have led to one.
+func (m *Manager) keepReplaced(tp TP, place store.TP, diverged int64, restarts bool) error {
+	if key := m.cfg.View().Partition(tp); restarts || key != nil && key.Recovering {
+		if err := m.keepUnverified(tp, place, diverged); err != nil {
+			return err
+		}
+	}
+	return m.keepOverridden(tp, place, diverged)
+}
+
+// keepUnverified sets aside the tiered records that a copy has below an offset. A leader's local start vouches for
+// the bucket's copies below it (B5), except that of a restart at the tier end, and a follower cannot tell the two apart.
+func (m *Manager) keepUnverified(tp TP, place store.TP, below int64) error {
+	r, err := store.KeepUnverified(m.cfg.Store, place, below)
+	if err != nil {
+		m.unkept.Store(tp, Halt{Partition: place.String(), Cause: err, Unkept: true})
+		return err
+	}
+	if m.unkept.Delete(tp); r.Bytes > 0 {
+		m.log.Warn("tiered records leave this copy before the bucket's were verified; they are kept in files",
+			"partition", r.Partition, "first", r.First, "last", r.Last, "bytes", r.Bytes, "path", r.Dir)
+		if m.cfg.Kept != nil {
+			m.cfg.Kept()
+		}
+	}
+	return nil
+}
+
+// holdsStart reports whether a follower has to wait for keepUnverified before it takes its leader's log start.
+func (m *Manager) holdsStart(p *partition) bool {
+	f := p.follow
+	if f.unverified && f.phase == streaming {
+		f.unverified = f.leaderStart > p.log.Offsets().Start && plog.Tiered(p.log).Mark().Holds()
+	}
+	if !f.unverified || p.storing || f.phase != streaming {
+		return f.unverified
+	}
+	if m.now < f.keep.until {
+		m.wakeAt(p, f.keep.until)
+		return true
+	}
+	p.storing = true
+	below := f.leaderStart
+	m.beside(&m.cuts, func() error { return m.keepUnverified(p.tp, p.place, below) }, func(err error) {
+		if p.storing, f.unverified = false, err != nil; err != nil {
+			f.keep.fail(m.now, troubleMin, troubleMax)
+		}
+		m.touch(p)
+	})
+	return true
 }
 
 // putLostKey tells a new replica of a tier that the metadata has forgotten. As leader it would otherwise report its

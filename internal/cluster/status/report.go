@@ -127,6 +127,8 @@ type Partition struct {
 	GivenUp  []int32 `json:"given_up,omitempty"` // replicas that no election waits for
 	Stranded bool    `json:"stranded,omitzero"`  // only a replica outside the ISR can lead it
 	Copies   []Copy  `json:"copies,omitempty"`   // set by Merge
+	// KeepNothing is the replicas whose release discards the records that an election overrides.
+	KeepNothing []int32 `json:"keep_nothing,omitempty"`
 }
 
 // Etcd is the metadata store as one member sees it.
@@ -240,6 +242,7 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 	if condition == Offline {
 		out.Epoch, out.Stranded = p.LeaderEpoch, v.Stranded(p)
 		out.GivenUp = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.GivenUp(id) })
+		out.KeepNothing = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.KeepsNothing(id) })
 	}
 	r.Unhealthy = append(r.Unhealthy, out)
 }

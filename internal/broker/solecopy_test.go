@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/receipts"
+	"sekali/internal/cluster/status"
+	"sekali/internal/testkit/rawclient"
+	"sekali/internal/vfs"
+	"sekali/meta"
+)
+
+func findingsOfKind(n *node, kind string) []status.Finding {
+	return slices.DeleteFunc(n.core.Findings(), func(f status.Finding) bool { return f.Kind != kind })
+}
+
+func awaitFinding(n *node, kind string) status.Finding {
+	n.t.Helper()
+	var found []status.Finding
+	eventually(n.t, "the finding "+kind, func() bool {
+		found = findingsOfKind(n, kind)
+		return len(found) > 0
+	})
+	return found[0]
+}
+
+func TestARolledBackSoleCopyIsReported(t *testing.T) {
+	t.Parallel()
+	for _, witness := range []string{"metadata", "receipts"} {
+		t.Run(witness, func(t *testing.T) {
+			book := (*receipts.Book)(nil).Clone()
+			c := startTrio(t, func(cfg *Config) {
+				if cfg.Cluster.NodeID == 3 && witness == "receipts" {
+					cfg.Cluster.Receipts = book
+				}
+			})
+			write := func(topic string, from, to int64) {
+				conn := c.node(c.leader(topic, 0)).dial()
+				for offset := from; offset < to; offset++ {
+					acknowledged(t, conn, rawclient.Produce(9, topic, 0, rawclient.Batch(0, -1, -1, -1, 1, 8)), offset)
+				}
+			}
+			c.create("t", 1, 3)
+			c.create("idle", 1, 3)
+			write("t", 0, 2)
+			write("idle", 0, 2)
+			disk, _ := c.disks[3].(*vfs.Mem)
+			old := disk.Snapshot()
+			c.create("newer", 1, 3)
+			write("t", 2, 5)
+			write("newer", 0, 1)
+			if witness == "receipts" {
+				c.kill(3)
+			} else {
+				c.stop(3)
+			}
+			c.disks[3] = old
+			want := func(when string) {
+				var got []string
+				for _, f := range findingsOfKind(c.node(3), "rolled_back") {
+					_, lost, _ := strings.Cut(f.Text, "has lost ")
+					got = append(got, f.Partition+" "+f.State()+" "+lost[:strings.Index(lost, ",")])
+				}
+				if slices.Sort(got); !slices.Equal(got, []string{"newer-0 open offsets 0 to 0", "t-0 open offsets 2 to 4"}) {
+					t.Fatalf("%s: %q", when, got)
+				}
+			}
+			c.start(3)
+			want("after the start")
+			write("t", 2, 9)
+			write("newer", 0, 1)
+			c.stop(3)
+			c.start(3)
+			want("after the logs have grown, and a restart")
+			names, _ := old.ReadDir("/data")
+			for _, name := range names {
+				if strings.HasSuffix(name, "-stray") && vfs.RemoveAll(old, path.Join("/data", name)) != nil {
+					t.Fatal(name)
+				}
+			}
+			eventually(t, "the end of the finding", func() bool { return len(findingsOfKind(c.node(3), "rolled_back")) == 0 })
+		})
+	}
+}
+
+// Node 1 is stale. Node 2 last ran release 0.3.0, as its registration tells.
+func TestNoStaleElectionOverAnOldReleaseUnasked(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	c.createWith("t", 1, map[string]string{"min.insync.replicas": "1"}, 2, 1)
+	c.awaitISR("t", 2)
+	c.stop(1)
+	c.awaitISR("t", 1)
+	c.stop(2)
+	c.start(1)
+	it, _ := c.node(1).core.View().State().Get("node/2")
+	var record map[string]any
+	if err := json.Unmarshal(it.Value, &record); err != nil || record["gives_up"] == nil {
+		t.Fatalf("%s: %v", it.Value, err)
+	}
+	delete(record, "gives_up")
+	value, _ := json.Marshal(record)
+	if _, err := c.meta.Txn(t.Context(), nil, []meta.Op{{Key: it.Key, Value: value}}); err != nil {
+		t.Fatal(err)
+	}
+	n := c.node(1).core
+	refused := func(what string, err error) {
+		if err == nil || !strings.Contains(err.Error(), "--accept-data-loss") {
+			t.Fatalf("%s: %v", what, err)
+		}
+	}
+	refused("give-up", n.GiveUp(2, false))
+	if err := n.GiveUp(2, true); err != nil {
+		t.Fatal(err)
+	}
+	epoch := partitionIn(n.View(), "t", 0).LeaderEpoch
+	c.await("node 1", func(v *cluster.View) bool { return v.Live(1) })
+	refused("elect-stale", n.ElectStale("t-0", epoch, 1, false))
+	if err := n.ElectStale("t-0", epoch, 1, true); err != nil {
+		t.Fatal(err)
+	}
+	if f := awaitFinding(c.node(1), "overridden_unkept"); f.Partition != "t-0" || !strings.Contains(f.Text, "node 2") {
+		t.Fatalf("%+v", f)
+	}
+}
+
+func TestOneFileDoesNotAllowUncleanElections(t *testing.T) {
+	t.Parallel()
+	const setting = "unclean.leader.election.enable"
+	c := startTrio(t, func(cfg *Config) {
+		if cfg.Cluster.NodeID == 1 {
+			fileWith(t, cfg, setting+"=true")
+		}
+	})
+	eventually(t, "the disagreement", func() bool { return len(findingsOfKind(c.node(1), "retention_differs")) == 1 })
+	wantSettingOn(c.node(1), brokerKind, "1", setting, "false")
+}

@@ -1,0 +1,133 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"strconv"
+	"sync"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
+	"sekali/internal/kept"
+	"sekali/meta"
+	"sekali/plog"
+	"sekali/store"
+)
+
+const (
+	endsEvery = 10 * time.Second // for each endsStep partitions, which bounds the traffic to etcd
+	endsStep  = 1000
+)
+
+// soleEnds notices what the only in-sync copy of a partition has lost while its node was down, as with a disk that
+// went back to a snapshot. No other replica can show that, so the node leaves the ends of such logs in the metadata.
+type soleEnds struct {
+	n         *Node
+	directory string
+
+	mu       sync.Mutex
+	recorded map[string]int64
+}
+
+// endsRecord is the value under cluster.EndsPrefix.
+type endsRecord struct {
+	Directory string           `json:"directory"`
+	Ends      map[string]int64 `json:"ends"` // high watermarks, by topic id in hex and partition
+}
+
+func (e *soleEnds) key() string { return cluster.EndsPrefix + strconv.Itoa(int(e.n.member.NodeID)) }
+
+func endName(tp cluster.TP) string { return fmt.Sprintf("%x/%d", tp.Topic, tp.Partition) }
+
+// logs yields the open logs of the partitions whose ISR is this node alone.
+func (e *soleEnds) logs(yield func(cluster.TP, *plog.Log) bool) {
+	for p := range e.n.View().Partitions() {
+		if len(p.ISR) != 1 || p.ISR[0] != e.n.member.NodeID {
+			continue
+		}
+		log, err := e.n.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
+		if err == nil && !yield(p.TP, log) {
+			return
+		}
+	}
+}
+
+// compare holds each log against the record, its receipt and its tier. It comes before the logs can grow again.
+func (e *soleEnds) compare() {
+	n, v := e.n, e.n.View()
+	var r endsRecord
+	if it, ok := v.State().Get(e.key()); ok && json.Unmarshal(it.Value, &r) == nil && r.Directory == e.directory {
+		e.recorded = r.Ends
+	}
+	for tp, log := range e.logs {
+		end, tierEnd := log.Offsets().End, plog.Tiered(log).Mark().End
+		if v.Partition(tp).Recovering && end < tierEnd {
+			continue // it was elected as a stale replica
+		}
+		if had := max(e.recorded[endName(tp)], n.member.book.End(tp), tierEnd); had > end {
+			e.report(fmt.Sprint(v.TopicByID(tp.Topic).Name, "-", tp.Partition), max(end, tierEnd), had)
+		}
+	}
+}
+
+func (e *soleEnds) report(partition string, first, next int64) {
+	c := e.n.cfg.Store
+	f := lossFinding(kept.Records{Partition: partition, First: first, Last: next - 1}, "a restart ends this finding")
+	e.n.log.Error("data loss: "+f.Text, "partition", partition)
+	if _, err := kept.NoteLoss(c.FS, path.Join(c.Dir, partition), first, next); err != nil {
+		e.n.Watchers.Add(func() []status.Finding { return []status.Finding{f} })
+	}
+}
+
+func lossFinding(r kept.Records, ending string) status.Finding {
+	lost := fmt.Sprintf("offsets %d to %d, and any later ones", r.First, r.Last)
+	if r.Last < r.First {
+		lost = fmt.Sprintf("whatever it had from offset %d on", r.First)
+	}
+	return status.Finding{Kind: "rolled_back", Partition: r.Partition,
+		Text: "the only in-sync copy is older than it was before a start of its node, and has lost " + lost +
+			"; new records take those offsets",
+		Help: "if the disk was restored, the former one has the records: send them again, and check the offsets of the " +
+			"partition's groups; " + ending}
+}
+
+// follow keeps the record current until Drain.
+func (e *soleEnds) follow() {
+	for wait := endsEvery; clock.SleepUnless(e.n.clk, wait, e.n.draining); {
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() {
+			select {
+			case <-e.n.draining:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+		wait = endsEvery * time.Duration(1+e.record(ctx)/endsStep)
+		cancel()
+	}
+}
+
+// record stores the ends if they have changed, and returns their number. After a failure the next call tries again.
+func (e *soleEnds) record(ctx context.Context) int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := endsRecord{e.directory, map[string]int64{}}
+	for tp, log := range e.logs {
+		if high := log.Offsets().High; high > 0 {
+			r.Ends[endName(tp)] = high
+		}
+	}
+	// The metadata of a cluster of one would go back with the same disk.
+	if len(e.n.View().Nodes()) > 1 && !maps.Equal(r.Ends, e.recorded) {
+		value, _ := json.Marshal(r) // numbers and strings only
+		if _, err := e.n.cfg.Meta.Txn(ctx, nil, []meta.Op{{Key: e.key(), Value: value}}); err == nil {
+			e.recorded = r.Ends
+		}
+	}
+	return len(r.Ends)
+}
