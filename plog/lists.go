@@ -34,10 +34,11 @@ type loadedList struct {
 	idle atomic.Int32
 }
 
-// id is false for a segment that needs no list, may still change, or has left the log.
+// id is false for a segment that needs no list, may still change, or has left the log. A segment whose index a start
+// has rebuilt is not sealed yet, and needs its list most.
 func (o *offsetLists) id(s *segment.Segment) (id offsetlist.ID, ok bool) {
 	base, v := s.ID().Base, o.l.view.Load()
-	if base >= o.l.holes.Load() || !s.Sealed() {
+	if base >= o.l.holes.Load() {
 		return id, false
 	}
 	i := v.floor(base)

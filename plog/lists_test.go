@@ -115,6 +115,30 @@ func TestNoReaderGetsAnOffsetThatMovedWithinAHole(t *testing.T) {
 	}
 }
 
+// A start compares indexes with batches, and may rebuild one from the wrong offset.
+func TestAnOffsetThatMovedBeforeAStartIsRestored(t *testing.T) {
+	r := holedRig(t)
+	all, tried := storedBatches(r), 0
+	for i := 1; i+1 < len(all); i++ {
+		at, base := all[i], all[i].BaseOffset()^1
+		if base <= all[i-1].LastOffset() || base >= all[i+1].BaseOffset() || all[i+1].file != at.file || at.pos == 0 {
+			continue
+		}
+		tried++
+		flip(t, r.fs, at.file, at.pos+7, 0)
+		for range 2 {
+			r.restart()
+			if got, err := readOn(r.log, readers[0], at.BaseOffset()); err != nil || !bytes.Equal(got, joined(all[i:])) {
+				t.Fatalf("offset %d: %d of %d bytes, %v; told %v", at.BaseOffset(), len(got), len(joined(all[i:])), err,
+					r.ev.faulted())
+			}
+		}
+	}
+	if tried < 5 {
+		t.Fatalf("only %d batches can move", tried)
+	}
+}
+
 func TestEveryUseOfABatchRestoresItsOffset(t *testing.T) {
 	for name, use := range map[string]func(*rig, storedBatch){
 		"read after a restart": func(r *rig, at storedBatch) {

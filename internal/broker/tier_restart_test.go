@@ -154,28 +154,24 @@ func TestReplicasKeepWhatARestartLeavesToTheBucket(t *testing.T) {
 	for _, untiered := range []int64{0, 1} { // which decides whether node 2 can follow as it is
 		b := newBucket()
 		c := startTrio(t, tiersTo(t, b))
-		c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2", "min.insync.replicas", "1",
+		c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2", "min.insync.replicas", "1", "segment.ms", "1",
 			"unclean.leader.election.enable", "true"), 2, 1)
 		p := c.tieredLeader(2)
 		p.write(0, 2)
 		c.stop(1)
 		p.write(2, 20)
-		var end int64
-		p.tickUntil("an upload", func(l *plog.Log) bool {
-			end = plog.Tiered(l).Mark().End
-			return end > 2
-		})
+		p.tickUntil("all uploads", func(l *plog.Log) bool { return plog.Tiered(l).Mark().End == 20 })
 		b.down.Store(true)
 		p.write(20, 20+untiered)
 		c.stop(2)
 		c.start(1)
-		end = plog.Tiered(c.tieredLeader(1).local()).Mark().End
+		c.tieredLeader(1)
 		c.start(2)
 		c.awaitISR("t", 2)
-		for id, last := range map[int32]int64{1: 1, 2: end - 1} {
+		for id, last := range map[int32]int64{1: 1, 2: 19} {
 			f := awaitFinding(c.node(id), "tier_unverified")
 			if !strings.Contains(f.Text, fmt.Sprintf("offsets 0 to %d ", last)) {
-				t.Fatalf("node %d, with the tier end %d: %+v", id, end, f)
+				t.Fatalf("node %d: %+v", id, f)
 			}
 		}
 	}
