@@ -169,6 +169,9 @@ func (o *offsetLists) scrub(s *segment.Segment, verified bool) (int64, error) {
 		}
 		return 0, o.restore(s)
 	}
+	if o.l.o.Load.Refuses() {
+		return 0, nil // a later call lists it, when the disk has room
+	}
 	list, err := offsetlist.Build(s, id)
 	if err != nil {
 		defer o.l.rep.enterRead().leaveRead()
@@ -180,7 +183,10 @@ func (o *offsetLists) scrub(s *segment.Segment, verified bool) (int64, error) {
 	if o.l.down.Load() != nil {
 		return id.Size, nil
 	}
-	return id.Size, o.store(s, list)
+	if err := o.store(s, list); !vfs.IsNoSpace(err) {
+		return id.Size, err
+	}
+	return id.Size, nil
 }
 
 // tick frees the memory of idle lists, and removes the files of segments that are gone; chore is held.
