@@ -20,7 +20,8 @@ func TestGivingUpNeedsEveryLiveNodeToHeedIt(t *testing.T) {
 	f.down(1, 2, 3)
 	f.restart(1)
 	startOld(2)
-	if _, err := f.policy.markLost(f.v, 3, true); err == nil || !strings.Contains(err.Error(), "node 2 runs release 0.3.0") {
+	if _, err := f.policy.markLost(f.v, 3, true); err == nil ||
+		!strings.Contains(err.Error(), "node 2 runs release 0.3.0") {
 		t.Fatal(err)
 	}
 	f.restart(2)

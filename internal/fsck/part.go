@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/offsetlist"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/plog"
@@ -323,20 +322,6 @@ func (p *partCheck) file(name string, covered func(int64) bool, swaps map[int64]
 	}
 	p.note(name, ruleFiles, "a leftover of work that was cut short, the next start removes it", "")
 	return nil
-}
-
-// foreign judges a name that is none of a segment's.
-func (p *partCheck) foreign(name string) {
-	switch name {
-	case epochName, store.TopicIDFile, plog.AbortedFile, plog.HolesFile, tierKeyFile:
-	case epochName + ".tmp", store.TopicIDFile + ".tmp", plog.AbortedFile + ".tmp", plog.HolesFile + ".tmp",
-		tierKeyFile + ".tmp":
-		p.note(name, ruleFiles, "an unfinished file", "")
-	default:
-		if !strings.HasPrefix(name, offsetlist.Prefix) {
-			p.note(name, ruleFiles, "not a file of the partition, left alone", "")
-		}
-	}
 }
 
 // segmentName splits a name into base, kind (.log, .index, .timeindex, .txnindex, .snapshot, .cut) and what follows.

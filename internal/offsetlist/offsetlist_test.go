@@ -47,7 +47,8 @@ func TestCompareTellsAMoveFromOtherDamage(t *testing.T) {
 			want = []Move{{batch.HeaderLen, batch.View(bad[batch.HeaderLen:]).BaseOffset(), 20}}
 		}
 		inDelta := bit/8 >= 23 && bit/8 < 27
-		if moves, other, err := l.Compare(bytes.NewReader(bad)); !slices.Equal(moves, want) || other != inDelta || err != nil {
+		moves, other, err := l.Compare(bytes.NewReader(bad))
+		if !slices.Equal(moves, want) || other != inDelta || err != nil {
 			t.Fatalf("bit %d: %v, %t, %v", bit, moves, other, err)
 		}
 	}

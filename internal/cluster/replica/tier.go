@@ -59,7 +59,7 @@ func (m *Manager) keepReplaced(tp TP, place store.TP, diverged int64, restarts b
 }
 
 // keepUnverified sets aside the tiered records that a copy has below an offset. A leader's local start vouches for
-// the bucket's copies below it (B5), except that of a restart at the tier end, and a follower cannot tell the two apart.
+// the bucket's copies below it (B5), except that of a restart at the tier end, and a follower cannot tell which it is.
 func (m *Manager) keepUnverified(tp TP, place store.TP, below int64) error {
 	r, err := store.KeepUnverified(m.cfg.Store, place, below)
 	if err != nil {
