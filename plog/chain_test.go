@@ -146,6 +146,7 @@ func TestCompactedLogKeepsItsOrderUnderAFlippedOffset(t *testing.T) {
 	if err := r.sync(); err != nil {
 		r.t.Fatal(err)
 	}
+	r.log.o.Load.Full.Store(true) // so that the scrub lists nothing
 	all := storedBatches(r)
 	for victim := 1; victim < len(all)-1; victim++ {
 		for bit := range 64 {
