@@ -17,6 +17,7 @@ import (
 	"sekali/internal/testkit"
 	"sekali/sekalitest"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -140,6 +141,25 @@ func TestMirrorOfNoTopic(t *testing.T) {
 	if code != exitFailed || !strings.Contains(said, "no topic") {
 		t.Errorf("a switch of nothing: %d\n%s", code, said)
 	}
+}
+
+func TestMirrorSwitchAsksAboutOldPositions(t *testing.T) {
+	src := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1)))
+	tgt := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("a", 1)))
+	ok(t, kadm.NewClient(tgt.client()).CommitAllOffsets(t.Context(), "old", kadm.Offsets{"a": {0: {Topic: "a", At: 1}}}))
+	src.feeds("a\nb\n", exitOK, "produce a")
+	p := startProcess(t, "mirror run dr --adopt --interval 50ms --from "+src.d.addr+" -b "+tgt.d.addr)
+	tgt.must("mirror", "status", "dr", "--wait", "1m")
+	with := func(flags ...string) []string {
+		return append([]string{"mirror", "switch", "dr", "--quiet", "0", "--from", src.d.addr}, flags...)
+	}
+	const position = "offset 1 of group old in a-0"
+	tgt.refused("run: sekali mirror switch dr --dry-run --from "+src.d.addr+" -b "+tgt.d.addr, with()...)
+	wantParts(t, tgt.must(with("--dry-run")...), "undecided: "+position, "--positions keep")
+	wantParts(t, tgt.must(with("--dry-run", "--positions", "keep")...), "would leave "+position, "Nothing was changed")
+	tgt.feeds("early\n", exitFailed, "produce a", "POLICY_VIOLATION")
+	wantParts(t, tgt.must(with("--positions", "remove")...), "removed "+position, "The topics are writable")
+	p.ends(exitOK)
 }
 
 func TestMirrorPromotionNamesItsWait(t *testing.T) {

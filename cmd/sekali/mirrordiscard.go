@@ -92,6 +92,9 @@ func (r discardReport) print(w io.Writer) {
 	for _, g := range r.Kept {
 		fmt.Fprintf(w, "%s %s in topic %s\n", keep, rangeText(g), g.KeptIn)
 	}
+	if r.Unreadable != "" {
+		fmt.Fprintln(w, "lost with the copy:", printable(r.Unreadable))
+	}
 	printPositions(w, remove, r.Positions)
 	if r.Mirror != "" {
 		fmt.Fprintf(w, "note: if the source has the topic, mirror %s has no cut until it is copied anew\n", r.Mirror)

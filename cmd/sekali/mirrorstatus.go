@@ -51,8 +51,8 @@ func (c *mirrorStatusCmd) Run(io streams) error {
 	}
 	for _, s := range all {
 		accepted := 0
-		if c.Wait > 0 && s.Loose {
-			accepted = 1 // being loose is itself a problem, but --wait asks only whether the copy has caught up
+		if c.Wait > 0 && (s.Loose || s.Unordered) {
+			accepted = 1 // either is itself a problem, but --wait asks only whether the copy has caught up
 		}
 		if err == nil && len(s.Problems) > accepted {
 			return exitError{exitFailed}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"sekali/internal/mirror/source"
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/mirror/target"
 )
@@ -18,7 +19,10 @@ type mirrorSwitchCmd struct {
 
 	Quiet   time.Duration `default:"3s" help:"How long the source's records and group offsets must stay unchanged."`
 	Timeout time.Duration `default:"2m" help:"How long to wait for that; then nothing is changed."`
-	JSON    bool          `name:"json" help:"Print JSON."`
+
+	DryRun    bool   `help:"Only show the plan, with the positions that would be removed; the clients may still run."`
+	Positions string `enum:",remove,keep" default:"" help:"Whether to remove or keep positions that the source lacks."`
+	JSON      bool   `name:"json" help:"Print JSON."`
 }
 
 // Help is the long help of the command.
@@ -48,21 +52,42 @@ func (c *mirrorSwitchCmd) Run(io streams) error {
 		return takeoverError(ctx, err)
 	}
 	defer src.Close()
+	if c.DryRun {
+		return c.preview(ctx, io, src, tgt)
+	}
 	var last string
 	var lastAt time.Time
 	plan, err := takeover.Switch(ctx, src, tgt, c.Name, takeover.SwitchOptions{Quiet: c.Quiet, Timeout: c.Timeout,
-		Removing: func(all []target.GroupPosition) { printPositions(io.err, "sekali: removing", all) },
+		Positions: takeover.Choice(c.Positions),
+		Removing:  func(all []target.GroupPosition) { printPositions(io.err, "sekali: removing", all) },
 		Waiting: func(reason string) {
 			if reason != last && time.Since(lastAt) >= time.Second {
 				last, lastAt = reason, time.Now()
 				said.say("waiting: " + reason)
 			}
 		}})
+	if errors.Is(err, takeover.ErrUndecided) {
+		return fmt.Errorf("%w\nNothing was changed. %s To see them all, run: sekali mirror switch %s --dry-run%s%s",
+			err, choosePositions, c.Name, c.Source.words(), c.Target.words())
+	}
 	if err != nil && !errors.Is(err, takeover.ErrSourceMoved) {
 		return takeoverError(ctx, advisePlan(err, c.Name, c.Target))
 	}
 	report := takeoverReport{Name: c.Name, Promoted: true, SourceMoved: err != nil, Plan: plan}
 	return errors.Join(err, report.check(), report.print(io.out, c.JSON))
+}
+
+const choosePositions = "With --positions keep, these groups skip the records below their offsets; with --positions " +
+	"remove, they start where their clients' reset policy says."
+
+func (c *mirrorSwitchCmd) preview(ctx context.Context, io streams, src *source.Client, tgt *target.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	plan, err := takeover.PreviewSwitch(ctx, src, tgt, c.Name, takeover.Choice(c.Positions))
+	if err != nil {
+		return takeoverError(ctx, err)
+	}
+	return takeoverReport{Name: c.Name, Promoted: plan.AlreadyDone, Plan: plan, ofSwitch: true}.print(io.out, c.JSON)
 }
 
 type mirrorPromoteCmd struct {
@@ -155,6 +180,8 @@ type takeoverReport struct {
 	Promoted    bool   `json:"promoted"`
 	SourceMoved bool   `json:"source_moved,omitempty"`
 	takeover.Plan
+
+	ofSwitch bool // it is the preview of one
 }
 
 // check fails the takeover of nothing, so that no script goes on to start the clients on an empty target.
@@ -229,6 +256,7 @@ func (r takeoverReport) printOverridden(w io.Writer, abort string) {
 	}
 	printPositions(w, remove, r.RemovedPositions)
 	printPositions(w, leave, r.RemainingPositions)
+	printPositions(w, "undecided:", r.UndecidedPositions)
 }
 
 // neverNull makes JSON show an empty list as one.
@@ -245,6 +273,12 @@ func (r takeoverReport) nextStep() string {
 			"Nothing fences the source: keep every client away from it, also if it comes back."
 	case len(r.BusyGroups) > 0:
 		return "Nothing was changed. First stop the members of these groups on the target: " + someNames(r.BusyGroups)
+	case len(r.UndecidedPositions) > 0:
+		return "Nothing was changed. The undecided positions stop a switch. " + choosePositions
+	case r.ofSwitch && len(r.Risks) > 0:
+		return "Nothing was changed. A switch waits until these risks are gone."
+	case r.ofSwitch:
+		return "Nothing was changed; stop the clients, and leave out --dry-run."
 	case len(r.Risks) > 0:
 		return "Nothing was changed; to accept these risks, add --execute --accept-torn."
 	}

@@ -36,6 +36,10 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 		"@; if PLANT { p.Start = b.Start }"},
 	{"M9", "the start stays", "LogStart", "advance.go", "p.Start > p.trimmed", "@ && !PLANT"},
 	{"M10", "missed tombstones pass", "CompactedSource", "feed.go", "if f.missedTombstones(got, now)", "@ && !PLANT"},
+	{"M10", "any replica is the origin", "LeaderChangeDuring", "feed.go", "if f.atOrigin() {",
+		"if f.atOrigin() || PLANT {"},
+	{"M11", "old positions stay", "FailbackRemoves", "takeover/positions.go", "case wanted[key]", "@ || PLANT"},
+	{"M11", "a switch decides alone", "SwitchRemovesOnly", "takeover/positions.go", "if len(all) == 0", "@ || PLANT"},
 	{"M11", "offsets beyond the end", "BackupBehind", "standby/groups.go", "end, ok := ends[at]",
 		"@; if PLANT { end = NoLimit }"},
 	{"M11", "deleted offsets stay", "GroupOffsets", "advance.go", "if !remains", "@ && !PLANT"},
@@ -45,8 +49,12 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"M13", "records precede ACLs", "ACLsPrecede", "discover.go", "(aclErr == nil", "@ || PLANT"},
 	{"M14", "only the start is carried", "QueueGoesOn", "takeover/queues.go", "q.Start = max(q.Start, 0)",
 		"@; if PLANT { q.Done = nil }"},
-	{"M15", "S2 passes for a moment", "Relay", "source/ends.go", "e.S3 = e.S2; moved", "@ && !PLANT"},
-	{"M15", "the data is listed once", "Relay", "source/ends.go", "e.D; moved", "@ && !PLANT"},
+	{"M15", "S2 passes for a moment", "Relay", "source/ends.go", "e.S3 = step(state, queryEnd)", "if !PLANT { @ }"},
+	{"M15", "the data is listed once", "Relay", "source/ends.go", "e.D2 = step(mirrored, queryEnd)", "if !PLANT { @ }"},
+	{"M15", "plain records go straight", "PlainRecordWaits", "plain.go", "return l.logged == covered", "@ || PLANT"},
+	{"M15", "a doubt is no risk", "BusySource", "advance.go", "c.Doubt != nil", "@ && !PLANT"},
+	{"M17", "an unreadable head drops all", "UnreadableHead", "drain.go", "p.Waiting, p.Err = true, nil",
+		"@; if PLANT { p.Stored = p.End }"},
 }
 
 func TestCanaryMirror(t *testing.T) {

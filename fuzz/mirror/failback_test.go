@@ -43,12 +43,14 @@ func oldPositions(t *testing.T, loose bool) *pair {
 	return back
 }
 
+func (s *site) hasNoMembers() bool {
+	busy, err := s.c.BusyGroups(s.t.Context())
+	return err == nil && len(busy) == 0
+}
+
 func TestFailbackRemovesOldPositions(t *testing.T) {
 	back := oldPositions(t, false)
-	testkit.Eventually(t, "the worker is no member", func() bool {
-		busy, err := back.to.c.BusyGroups(t.Context())
-		return err == nil && len(busy) == 0
-	})
+	testkit.Eventually(t, "the worker is no member", back.to.hasNoMembers)
 	preview, err := takeover.Preview(t.Context(), back.to.c, name)
 	must(t, err)
 	plan := back.promote()
@@ -76,9 +78,21 @@ func TestFailbackRemovesOldPositions(t *testing.T) {
 
 func TestSwitchRemovesOnlyWhatTheSourceDeleted(t *testing.T) {
 	back := oldPositions(t, false)
+	src := back.from.asSource(t, nil)
+	preview, err := takeover.PreviewSwitch(t.Context(), src, back.to.c, name, "")
+	undecided := []target.GroupPosition{
+		{Group: "local", Topic: "jobs", Offset: 1}, {Group: "q", Queue: true, Topic: "jobs", Offset: 3},
+	}
+	if err != nil || !slices.Equal(preview.UndecidedPositions, undecided) || len(preview.RemovedPositions) != 1 {
+		t.Fatalf("M11: the preview is %+v, %v", preview, err)
+	}
+	testkit.Eventually(t, "the worker is no member", back.to.hasNoMembers)
+	wantError(t, "M11", back.switchOver(), `offset 1 of "local" in jobs-0`)
+	back.catchUp()
 	var named []target.GroupPosition
-	plan, err := takeover.Switch(t.Context(), back.from.asSource(t, nil), back.to.c, name, takeover.SwitchOptions{
-		Quiet: interval, Timeout: patience, Removing: func(all []target.GroupPosition) {
+	plan, err := takeover.Switch(t.Context(), src, back.to.c, name, takeover.SwitchOptions{
+		Positions: takeover.Keep,
+		Quiet:     interval, Timeout: patience, Removing: func(all []target.GroupPosition) {
 			named = all
 			back.to.wantOffset("M11", "deleted", "jobs", 2)
 		},
@@ -91,6 +105,33 @@ func TestSwitchRemovesOnlyWhatTheSourceDeleted(t *testing.T) {
 	}
 	back.to.wantOffset("M11", "deleted", "jobs", -1)
 	back.to.wantOffset("M11", "local", "jobs", 1)
+}
+
+func TestSwitchRemovesPositionsOnRequest(t *testing.T) {
+	back := oldPositions(t, true)
+	testkit.Eventually(t, "the worker is no member", back.to.hasNoMembers)
+	wantError(t, "M11", back.switchOver(), `offset 2 of "deleted" in jobs-0`)
+	src := back.from.asSource(t, nil)
+	preview, err := takeover.PreviewSwitch(t.Context(), src, back.to.c, name, takeover.Remove)
+	must(t, err)
+	back.to.wantOffset("M11", "local", "jobs", 1)
+	plan, err := takeover.Switch(t.Context(), src, back.to.c, name,
+		takeover.SwitchOptions{Quiet: interval, Timeout: patience, Positions: takeover.Remove})
+	if err != nil || len(plan.RemovedPositions) != 3 || !slices.Equal(plan.RemovedPositions, preview.RemovedPositions) {
+		t.Errorf("M11: it did %+v, %v after a preview of %+v", plan, err, preview)
+	}
+	back.to.wantOffset("M11", "local", "jobs", -1)
+	back.to.wantOffset("M11", "excluded", "jobs", 2)
+}
+
+func TestSwitchLeavesTheReaderOfANewCopy(t *testing.T) {
+	p := newPair(t, "a")
+	p.from.write("a", "1")
+	p.run(mirror.Options{})
+	p.catchUp()
+	p.to.commit("test", "a", 1)
+	must(t, p.switchOver())
+	p.to.wantOffset("M11", "test", "a", 1)
 }
 
 func TestLooseMirrorProvesNoGroupAbsent(t *testing.T) {
@@ -124,10 +165,10 @@ func TestPromotionKeepsCommitsBeyondTheCut(t *testing.T) {
 	must(t, err)
 	must(t, w.Transact(t.Context(), func(tx *sekali.Tx) error {
 		_, err := tx.Append(t.Context(), "a", record(0, "2"))
-		p.from.write("a", "promoted")
+		p.from.write("a", "plain")
 		return err
 	}))
-	p.from.wantValues("the setup", "a", "1", "2", "promoted")
+	p.from.wantValues("the setup", "a", "1", "2", "plain")
 	p.from.write("a", "3")
 	p.awaitStored("a")
 	m.stop()
@@ -138,9 +179,9 @@ func TestPromotionKeepsCommitsBeyondTheCut(t *testing.T) {
 	if len(got) != 1 || got[0].First != 2 || got[0].Last != 5 || !slices.Equal(got, preview.Overridden) {
 		t.Fatalf("M17: the promotion overrides %+v after a preview of %+v", got, preview.Overridden)
 	}
-	p.to.wantValues("M3", "a", "1", "promoted")
+	p.to.wantValues("M3", "a", "1")
 	p.to.delete(journalTopic)
-	p.to.wantValues("M17", plan.Overridden[0].KeptIn, "2", "3")
+	p.to.wantValues("M17", plan.Overridden[0].KeptIn, "2", "plain", "3")
 	p.to.delete(plan.Overridden[0].KeptIn)
 }
 

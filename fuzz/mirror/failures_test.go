@@ -68,11 +68,11 @@ func TestOfflineSourcePartition(t *testing.T) {
 			return err
 		}))
 	}
-	p.from.write("plain", "flows")
+	p.from.write("plain", "waits")
 	p.awaitStored("a", "plain")
 	p.awaitObstacle(cut.StateTopic)
 	p.to.wantValues("M3", "a", "1")
-	p.wantSame("plain")
+	p.to.wantValues("M15", "plain")
 	m.stop()
 
 	p.run(mirror.Options{})
@@ -80,6 +80,7 @@ func TestOfflineSourcePartition(t *testing.T) {
 		t.Fatalf("%d offsets were fetched, want each of 23 once", st.CopiedOffsets)
 	}
 	p.to.wantValues("M3", "a", p.from.values("a")...)
+	p.wantSame("plain")
 	p.await("a short journal", func(s *journal.State) bool { return s.Progress.JournalBytes < 100<<10 })
 	if size := len(p.to.batches(target.JournalTopic(name))); size > 500<<10 {
 		t.Fatalf("the journal still has %d bytes", size)
@@ -137,6 +138,7 @@ func TestLogStart(t *testing.T) {
 	_, err := p.from.DB().Append(t.Context(), "a", record(0, "0"), record(0, "1"), record(0, "2"))
 	must(t, err)
 	p.from.transact("3", "a")
+	p.from.commit("g", "a", 2)
 	p.from.purge("a", 1)
 	for range 2 { // a resumed copy does not take its position for the start
 		p.copyAll(mirror.Options{})
@@ -148,7 +150,7 @@ func TestLogStart(t *testing.T) {
 
 	p.from.purge("a", 5)
 	p.from.write("a", "5")
-	p.run(p.withoutCuts())
+	p.run(p.withoutRounds())
 	p.awaitStored("a")
 	p.promote() // the groups of the cut may need what was purged after it
 	p.to.wantValues("M9", "a", "2", "3", "5")

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,7 +13,9 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/mirror"
+	"sekali/internal/mirror/discard"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/status"
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/mirror/target"
@@ -176,9 +179,10 @@ func TestUnreadableCommitsBeyondTheCutAreKeptLater(t *testing.T) {
 	preview, err := takeover.Preview(t.Context(), p.to.c, name)
 	must(t, err)
 	for _, plan := range []takeover.Plan{preview, p.promote()} {
-		wantError(t, "M17", errors.New(strings.Join(plan.Notes, "\n")), "a-0, offsets 4 to 7")
+		wantError(t, "M17", errors.New(strings.Join(plan.Notes, "\n")), "a-0, offsets 4 to 5")
 	}
 	p.to.wantValues("M17", preview.Overridden[0].KeptIn, "out")
+	p.to.wantValues("M17", preview.Overridden[len(preview.Overridden)-1].KeptIn, last)
 	p.to.c, mended.Flags = mended, " -b standby"
 	st, err := status.Read(t.Context(), p.to.c, name)
 	if err != nil || len(st.Problems) != 1 || !strings.HasSuffix(st.Problems[0], "mirror promote dr -b standby") {
@@ -188,6 +192,56 @@ func TestUnreadableCommitsBeyondTheCutAreKeptLater(t *testing.T) {
 	must(t, err)
 	wantError(t, "M17", errors.New(strings.Join(preview.Notes, "\n")), "would keep a-0, offsets 2 to 6")
 	p.to.wantValues("M17", p.promote().Overridden[0].KeptIn, "out", "damaged", last)
+}
+
+// unreadableHead is a stopped mirror of a topic that the source has deleted. Its journal holds two commits of it, and
+// the entries up to the first, whose marker has the offset 3, are damaged.
+func unreadableHead(t *testing.T) *pair {
+	p, _ := newCopiedPair(t)
+	m := p.run(p.withoutCuts())
+	p.from.transact("damaged", "a")
+	p.from.wantValues("the setup", "a", "1", "damaged")
+	p.awaitStored("a")
+	p.from.transact("readable", "a")
+	p.from.wantValues("the setup", "a", "1", "damaged", "readable")
+	p.awaitStored("a")
+	m.stop()
+	p.from.delete("a")
+	j, s, err := journal.Take(t.Context(), p.to.c, name, false)
+	must(t, err)
+	s.Topics[0].Deleted = true
+	must(t, errors.Join(standby.Claim(t.Context(), p.to.c, j), j.Save(t.Context(), s), j.Save(t.Context(), s)))
+	first := s.Topics[0].Partitions[0].From
+	p.damageJournal("repaired", first, first)
+	return p
+}
+
+func TestUnreadableHeadOfADeletedTopic(t *testing.T) {
+	p := unreadableHead(t)
+	m := p.run(mirror.Options{Target: p.to.c})
+	p.await("the loss", func(s *journal.State) bool { return s.Unkept != "" || s.Topics[0].Partitions[0].Stored == 3 })
+	m.stop()
+	p.wantRisk("M17", "a-0, offsets 3 to 3")
+	var kept []string
+	for _, topic := range p.to.keptTopics() {
+		kept = append(kept, p.to.values(topic)...)
+	}
+	if !slices.Equal(kept, []string{"readable"}) {
+		t.Errorf("M17: %q is kept", kept)
+	}
+	p.promoteTorn("a-0, offsets 3 to 3")
+}
+
+func TestDiscardKeepsHeldCommits(t *testing.T) {
+	p := unreadableHead(t)
+	job := discard.Job{Target: p.to.c}
+	preview, err := job.Preview(t.Context(), "a")
+	must(t, err)
+	plan, err := job.Execute(t.Context(), "a")
+	if err != nil || !strings.HasSuffix(plan.Unreadable, "a-0, offsets 3 to 3") || !reflect.DeepEqual(plan, preview) {
+		t.Fatalf("M17: it did %+v, %v after a preview of %+v", plan, err, preview)
+	}
+	p.to.wantValues("M17", plan.Kept[len(plan.Kept)-1].KeptIn, "readable")
 }
 
 func TestDamageBehindTheLastStateIsNamed(t *testing.T) {

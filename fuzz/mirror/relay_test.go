@@ -63,6 +63,15 @@ func (s *site) relay(ctx context.Context, steps *atomic.Int64) error {
 	return nil
 }
 
+func listRequest(frame []byte) (*kmsg.ListOffsetsRequest, error) {
+	header := kbin.Reader{Src: frame[6:]}
+	req := &kmsg.ListOffsetsRequest{Version: header.Int16()}
+	header.Int32()
+	header.NullableString()
+	kmsg.SkipTags(&header)
+	return req, req.ReadFrom(header.Src)
+}
+
 // lagBehind lets a relay run on before some of the requests for the ends of the transaction log, so that its nodes are
 // seen at different steps. It lets those of a hold pass, since the relay waits for them.
 func lagBehind(ctx context.Context, steps *atomic.Int64) hook {
@@ -70,12 +79,8 @@ func lagBehind(ctx context.Context, steps *atomic.Int64) hook {
 		if key != kmsg.ListOffsets || rand.N(3) > 0 {
 			return true
 		}
-		header := kbin.Reader{Src: frame[6:]}
-		req := kmsg.ListOffsetsRequest{Version: header.Int16()}
-		header.Int32()
-		header.NullableString()
-		kmsg.SkipTags(&header)
-		if req.ReadFrom(header.Src) != nil {
+		req, err := listRequest(frame)
+		if err != nil {
 			return false
 		}
 		if _, held := fronttag.HoldOf(&req.UnknownTags); !held && len(req.Topics) == 1 &&

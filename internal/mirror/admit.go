@@ -87,6 +87,7 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 				err = cmp.Or(err, fmt.Errorf("create topic %s on the target: %w", t.Name, errs[i]))
 			} else if has[t.Name].Owner == d.journal.Owner {
 				d.enter(t.Name, has[t.Name], make([]journal.Partition, t.Partitions))
+				d.topics[t.Name].Created = true
 				delete(d.ownSettings, t.Name)
 				changed = true
 			}

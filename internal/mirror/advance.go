@@ -105,6 +105,9 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 		return false
 	}
 	recorded := &journal.Cut{Time: c.Time.UTC(), After: a.rounds.begun[i].after}
+	if recorded.Logged = c.Logged; c.Doubt != nil {
+		recorded.Doubt = c.Doubt.String()
+	}
 	for id, p := range parts {
 		if start := c.Starts[id]; start > max(p.Start, p.Floor) && !p.topic.New {
 			a.Log.Info("the source has deleted records, and the copy follows", "partition", id.String(),

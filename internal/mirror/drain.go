@@ -48,20 +48,18 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 	defer r.mu.Unlock()
 	for i, p := range parts {
 		c := copies[i]
-		p.busy, p.End, p.From, p.Waiting = false, c.End, c.From, c.Waiting && c.Limit == p.savedLimit
-		if p.PassedLost = c.PassedLost; unread == nil {
+		p.busy, p.End, p.From = false, c.End, c.From
+		p.Waiting = c.Waiting && c.Limit == p.savedLimit && c.Clear == p.Clear
+		if p.Passed = c.Passed; unread == nil {
 			p.Err = c.Err
 		}
 		if errors.Is(c.Err, target.ErrMoved) || errors.Is(c.Err, target.ErrRejected) {
-			r.fail(p.topic, c.Err.Error())
-			p.Stored = p.End
+			r.abandon(p, p.End, c.Err.Error())
 		}
 		if errors.Is(c.Err, journal.ErrDamaged) && p.topic.followed() {
 			r.stop(c.Err)
 		} else if errors.Is(c.Err, journal.ErrDamaged) {
-			r.Log.Error("held batches of a topic that is no longer followed are lost", "partition", p.id().String(),
-				"range", standby.Range(p.End, p.Stored), "reason", c.Err)
-			p.Stored, p.Err = p.End, nil
+			p.Waiting, p.Err = true, nil // for keepHeld, which names what is lost and keeps the rest
 		}
 		if err = cmp.Or(err, p.Err); unread == nil && p.Err == nil {
 			r.held.raise()

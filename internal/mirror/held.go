@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"sekali/internal/mirror/journal"
@@ -17,6 +18,11 @@ const rereadEvery = time.Minute
 // keepHeld moves the held batches of the topics that are no longer followed out of the journal. No cut will cover them,
 // and they would keep it from being shortened. But they have commits, which the source may have lost.
 func (r *run) keepHeld(ctx context.Context) error {
+	r.locked(func() {
+		if r.state.Unkept != "" && !r.holdsUnfollowed() {
+			r.state.Unkept, r.unreadableAt = "", time.Time{}
+		}
+	})
 	if time.Since(r.unreadableAt) < rereadEvery {
 		return r.unreadable
 	}
@@ -43,18 +49,41 @@ func (r *run) keepHeld(ctx context.Context) error {
 			p.Stored = p.End
 		}
 	}
-	if err != nil {
-		err = fmt.Errorf("the journal grows, because the last commits of %s cannot be kept: %w", parts[0].id(), err)
-		if errors.Is(err, keep.ErrUnreadable) {
-			r.unreadable, r.unreadableAt = err, time.Now()
-		}
-		return err
-	}
-	for _, kept := range ranges {
+	unreadable := errors.Is(err, keep.ErrUnreadable)
+	for i := 0; i < len(ranges) && (err == nil || unreadable); i++ {
+		kept := ranges[i]
 		r.Log.Warn("records that no cut covers are kept", "partition", fmt.Sprintf("%s-%d", kept.Topic, kept.Partition),
 			"range", standby.Range(kept.First, kept.Last+1), "bytes", kept.Bytes, "kept_in", kept.KeptIn)
 	}
-	return nil
+	if err == nil {
+		return nil
+	}
+	grows := fmt.Errorf("the journal grows, because the last commits of %s cannot be kept: %w", parts[0].id(), err)
+	if unreadable {
+		r.state.Unkept, r.unreadable, r.unreadableAt = err.Error(), grows, time.Now()
+	}
+	return grows
+}
+
+// holdsUnfollowed reports whether the journal has batches for keepHeld. It needs mu.
+func (r *run) holdsUnfollowed() bool {
+	for _, t := range r.topics {
+		if !t.followed() && slices.ContainsFunc(t.parts, func(p *partition) bool { return p.End < p.Stored }) {
+			return true
+		}
+	}
+	return false
+}
+
+// abandon fails the topic of a partition whose held batches cannot continue it at an end, and names them. It needs mu.
+func (r *run) abandon(p *partition, end int64, why string) {
+	r.fail(p.topic, why)
+	if p.End < p.Stored {
+		gone := fmt.Sprintf("%s cannot take %s, so the target lacks them", p.id(), standby.Range(p.End, p.Stored))
+		p.topic.Failed = gone + "; " + p.topic.Failed // which ends in advice
+		r.Log.Error("held batches were given up", "reason", gone)
+	}
+	p.Stored = end
 }
 
 // forgetHeld makes the lanes fetch again what a damaged journal held.

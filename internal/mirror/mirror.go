@@ -1,9 +1,9 @@
 // Package mirror copies topics, offset for offset, from Apache Kafka or sekali, so that the target can take over with
 // every transaction whole or absent. The rules M1 to M17 are in docs/INVARIANTS.md.
 //
-// The target never truncates, and an open transaction can always be aborted. So only a commit marker is final, and each
-// partition has a limit below which those may enter it. Batches go straight to their partition up to the first commit
-// marker above the limit, and from there to the journal. A cut raises all limits by one append to the journal.
+// The target never truncates, and an open transaction can always be aborted. So only commit markers and plain records
+// are final, and each partition has a limit below which those may enter it. Batches go straight to their partition up
+// to the first of these above the limit, and from there to the journal. A cut raises all limits by one append to it.
 //
 // A run is a few loops around one state. They are separate so that one that waits for a broker stops no other:
 //
@@ -97,6 +97,7 @@ type run struct {
 	stop     context.CancelCauseFunc
 	workers  sync.WaitGroup
 	troubles troubles
+	lull     lull
 
 	// These belong to keepHeld.
 	unreadable   error
@@ -122,6 +123,8 @@ type run struct {
 	lanes    map[laneID]bool
 	slots    map[int32]int // by leader, how many feeds were given one
 	rounds   rounds
+
+	savedLogged int64 // Logged of the cut that the journal has
 }
 
 func (r *run) follow(ctx context.Context) error {

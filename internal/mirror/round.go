@@ -122,7 +122,7 @@ func (r *rounder) awaitOutcome(ctx context.Context) {
 			return
 		case why.Kind == cut.Behind && late:
 			return
-		case late, slices.Contains([]cut.Kind{cut.Unpaired, cut.Unordered, cut.Clocks, cut.Overtaken}, why.Kind):
+		case late, slices.Contains([]cut.Kind{cut.Unpaired, cut.Unordered, cut.Overtaken}, why.Kind):
 			r.locked(func() { r.state.Progress.DroppedRounds++ })
 			if r.unpaired = why.Kind == cut.Unpaired; why.Again() {
 				r.repeats++

@@ -30,17 +30,19 @@ func (r *run) save(ctx context.Context, change func() bool) error {
 		r.stop(err)
 		return err
 	}
-	r.enforce(limits)
+	r.enforce(s.Cut, limits)
 	if r.Report != nil {
 		r.Report(status.Of(r.Name, s, standby.Risks(s, r.Flags)))
 	}
 	return nil
 }
 
-func (r *run) enforce(limits map[*partition]int64) {
+func (r *run) enforce(c *journal.Cut, limits map[*partition]int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.saved = time.Now()
+	if r.saved, r.savedLogged = time.Now(), 0; c != nil {
+		r.savedLogged = c.Logged
+	}
 	for p, limit := range limits {
 		if r.Loose {
 			limit = standby.NoLimit

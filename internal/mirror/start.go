@@ -172,6 +172,8 @@ func (r *run) restore(s *journal.State) error {
 		return !r.filter.Group(string(q.Group))
 	})
 	for _, t := range s.Topics {
+		// The state may have forgotten group offsets that the mirror has committed.
+		t.Created = t.Created && s.Damage == "" && oldScope.ExcludeGroups == r.ExcludeGroups
 		if r.filter.Topic(t.Name) {
 			r.addTopic(t)
 		}

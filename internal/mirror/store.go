@@ -21,6 +21,7 @@ func (r *run) store(ctx context.Context, deliveries []delivery) {
 	if err := r.noteTransactions(ctx, deliveries); err != nil {
 		return
 	}
+	r.clearPlain(ctx, deliveries)
 	straight, appends, held := r.route(deliveries)
 	var rejected []piece
 	if len(appends) > 0 {
@@ -61,7 +62,7 @@ func (r *run) route(deliveries []delivery) (straight []piece, appends []target.A
 			c.Topic, c.Partition = p.Topic, p.At.Partition
 			if p.End == c.Base && !c.Gap && p.topic.followed() {
 				var free journal.Chunk
-				if free, c = standby.Split(c, p.savedLimit); len(free.Batches) > 0 {
+				if free, c = standby.Split(c, p.savedLimit, p.Clear); len(free.Batches) > 0 {
 					straight = append(straight, piece{free, p})
 					appends = append(appends, target.Append{Partition: p.At, End: p.End, Batches: free.Batches, IDFloor: p.IDFloor})
 				}

@@ -4,11 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 )
-
-// stampSlack is how long a decision may take from its timestamp to the high watermark.
-const stampSlack = time.Second
 
 // closure grows a round's ends into a cut.
 type closure struct {
@@ -18,17 +14,20 @@ type closure struct {
 	taken map[*txn]bool
 	order []*txn // the keys of taken
 
-	byStamp bool           // timestamps have chosen among the decisions between S2 and S3
-	near    map[int64]bool // the producers of those decisions
+	before, after []*txn                 // the decisions between S1 and S2, and between S2 and S3
+	latePlain     map[Partition][2]int64 // the cut's plain records above D, as in Doubt
+	beyond        bool                   // some of those may be newer than all its decisions
+	doubt         *Doubt
 }
 
 func newClosure(f *Finder, r *round) *closure {
-	return &closure{f: f, r: r, taken: map[*txn]bool{}, near: map[int64]bool{}}
+	return &closure{f: f, r: r, taken: map[*txn]bool{}, latePlain: map[Partition][2]int64{}}
 }
 
 // solve returns nil if the round has a cut. An obstacle that is not final may give way to more data or rounds.
 func (c *closure) solve() (why *Obstacle, final bool) {
-	if why = c.choose(); why != nil {
+	c.choose()
+	if why = c.checkDoubt(); why != nil { // this much shows before the markers arrive
 		return why, true
 	}
 	if why, final = c.checkPairs(); why != nil {
@@ -55,63 +54,26 @@ func (c *closure) solve() (why *Obstacle, final bool) {
 	if why, final = c.checkEnds(); why != nil || waiting != nil {
 		return cmp.Or(why, waiting), final
 	}
+	if why = c.checkDoubt(); why != nil {
+		return why, true
+	}
 	return c.checkOffsets(), true
 }
 
-// choose takes in the decisions up to one moment.
-//
-// The order of the requests shows that a decision above S2 is newer than those below S1, and one above S3 newer than
-// those below S2. A partition orders its own. That is enough, unless different partitions have decisions between S1 and
-// S2 and between S2 and S3. A hold prevents that. A busy source without holds may never have such a round, and then
-// only its timestamps can order the two groups.
-func (c *closure) choose() *Obstacle {
-	var before, after []*txn
+// choose takes in the decisions below S2.
+func (c *closure) choose() {
 	for _, t := range c.f.txns {
 		switch {
 		case !t.inFlight(c.r) || len(t.legs) == 0:
 		case !t.decidedIn(c.r):
-			after, c.near[t.pid] = append(after, t), true
+			c.after = append(c.after, t)
 		case t.ended < c.r.S3[t.state.Partition] || c.f.omit != ruleAcknowledged:
-			if c.take(t); t.decided >= c.r.S1[t.state.Partition] {
-				before = append(before, t)
+			if c.taken[t], c.order = true, append(c.order, t); t.decided >= c.r.S1[t.state.Partition] {
+				c.before = append(c.before, t)
 			}
 		}
 	}
-	if len(before) == 0 || len(after) == 0 || c.f.omit == ruleMoment {
-		return nil
-	}
-	both := slices.Concat(before, after)
-	if !slices.ContainsFunc(both, func(t *txn) bool { return t.state != both[0].state }) {
-		return nil
-	}
-	if !c.r.Holdless {
-		c.f.needsHold = true
-		return after[0].obstacle(Unordered, after[0].state.Partition)
-	}
-	oldest, newest := slices.MinFunc(both, compareStamps), slices.MaxFunc(both, compareStamps)
-	if newest.decidedMs-oldest.decidedMs > (c.r.Took+stampSlack).Milliseconds() && c.f.omit != ruleClocks {
-		return newest.obstacle(Clocks, newest.state.Partition)
-	}
-	c.takeUntil(slices.MaxFunc(before, compareStamps).decidedMs, after)
-	return nil
 }
-
-func compareStamps(a, b *txn) int { return cmp.Compare(a.decidedMs, b.decidedMs) }
-
-// takeUntil takes in the decisions of each partition up to the first that is stamped after a time. That time lies
-// before the end of S2, so all that was acknowledged by then is below S3.
-func (c *closure) takeUntil(ms int64, decisions []*txn) {
-	c.byStamp = true
-	slices.SortFunc(decisions, func(a, b *txn) int { return cmp.Compare(a.decided, b.decided) })
-	passed := map[*log]bool{}
-	for _, t := range decisions {
-		if passed[t.state] = passed[t.state] || t.decidedMs > ms; !passed[t.state] {
-			c.take(t)
-		}
-	}
-}
-
-func (c *closure) take(t *txn) { c.taken[t], c.order = true, append(c.order, t) }
 
 // checkPairs demands that the markers of all that is taken in are known.
 func (c *closure) checkPairs() (why *Obstacle, final bool) {
@@ -143,11 +105,15 @@ func (c *closure) raise(p Partition, to int64) {
 	}
 }
 
-// raiseOverPlain takes in the plain records that may be older than a decision in the cut: those below D2.
+// raiseOverPlain takes in the plain records that may be older than a decision in the cut: those below D2, unless all
+// its decisions lie below S1.
 //
 // It stops at a commit marker that is left out. What lies behind that is newer than its decision, and so than all that
 // are taken in. A repeated marker proves no such thing, so one that hides plain records must be paired first.
 func (c *closure) raiseOverPlain() (waiting *Obstacle) {
+	if len(c.before) == 0 {
+		return nil
+	}
 	for p := range c.ends {
 		l, from, to := c.f.logs[p], c.r.D[p], c.r.D2[p]
 		if l.next < to {
@@ -161,6 +127,10 @@ func (c *closure) raiseOverPlain() (waiting *Obstacle) {
 				waiting = &Obstacle{Kind: Unpaired, Partition: p, ProducerID: s.pid}
 			}
 		}
+		if from < to {
+			c.latePlain[p] = [2]int64{from, to - 1}
+		}
+		c.beyond = c.beyond || c.ends[p] < to && c.f.omit != ruleLatePlain
 		c.raise(p, to)
 	}
 	return waiting
@@ -196,10 +166,10 @@ func (c *closure) checkEnds() (why *Obstacle, final bool) {
 }
 
 // checkOffsets demands that no offset which is taken in passes a transaction that is left out: neither its records,
-// which are the input, nor its commit of the same offset. A stale leader or a skewed clock can bring that about.
+// which are the input, nor its commit of the same offset. A stale leader or a Doubt can bring that about.
 //
 // It is also the source's true state if a consumer reads uncommitted records, which must not stop all cuts. So it is
-// accepted after some rounds, unless it may be the work of the timestamps.
+// accepted after some rounds, unless the transaction that is left out is one of a Doubt.
 func (c *closure) checkOffsets() *Obstacle {
 	leftOut := map[Partition][]*span{}
 	for p, l := range c.f.logs {
@@ -212,7 +182,8 @@ func (c *closure) checkOffsets() *Obstacle {
 	}
 	for _, t := range c.order {
 		excused := func(s *span) bool {
-			return c.f.undecided > patience && (!c.byStamp || t.decidedIn(c.r) && !c.near[s.pid])
+			return c.f.undecided > patience &&
+				(c.doubt == nil || !slices.ContainsFunc(c.after, func(out *txn) bool { return out.pid == s.pid }))
 		}
 		for _, g := range t.legs {
 			for _, o := range g.span.staged {
@@ -238,7 +209,7 @@ func (s *span) stagesBefore(o offsetRecord) bool {
 func (c *closure) cut() *Cut {
 	cut := &Cut{
 		Time: c.r.Time, Ends: c.ends, Starts: make(map[Partition]int64, len(c.ends)),
-		Outside: c.f.outside(),
+		Outside: c.f.outside(), Logged: Length(c.r.S2), Doubt: c.doubt,
 	}
 	cut.Offsets, cut.Queues = c.groups()
 	for p, end := range c.ends {

@@ -2,16 +2,16 @@
 // the outputs. It does no I/O and reads no clock.
 //
 // A commit is acknowledged once it is decided, by a PrepareCommit record, and its markers follow later. A client may
-// act on the acknowledgement in ways that no log shows. So there is one rule (M15): no decision or group offset in
-// a cut is newer than a decision or a plain record, one outside transactions, that it leaves out.
+// act on the acknowledgement in ways that no log shows. So there is one rule (M15): nothing in a cut is newer than
+// a decision that it leaves out, and no decision or group offset in it is newer than a plain record, one outside
+// transactions, that it leaves out.
 //
 // The partitions of a cluster cannot be read at one moment. A round therefore reads the ends of the transaction log
-// before (S1) and twice after (S2, S3) those of the data (D). A decision that was complete below S1 has all its markers
+// (S1, S2, S3) and those of the data (D, D2) in turn. A decision that was complete below S1 has all its markers
 // below D, and one above S2 is newer than everything below D. The cut starts at D, takes in every decision below S2,
-// and rises over their records and to the offsets that they commit. That leaves one doubt, which closure.choose
-// settles: S2 itself is no moment, so a decision just above it may be older than one just below it.
-// A decision above S1 may also follow plain records above D, so the round reads the ends of the data again (D2), and
-// the cut rises over those too.
+// and rises over their records and to the offsets that they commit. A decision above S1 may follow plain records
+// above D, so if there is one, the cut also rises over those below D2. That leaves one doubt, which closure.checkDoubt
+// settles: a decision just above S2 may be older than one just below it, or than such a plain record.
 //
 // This needs to know which marker belongs to which decision. The comment on tally explains how they are paired.
 package cut
@@ -51,12 +51,12 @@ type Ends struct {
 	S1     map[Partition]int64 // high watermarks of both internal topics
 	D      map[Partition]int64 // high watermarks of the mirrored partitions and of OffsetsTopic
 	S2     map[Partition]int64 // high watermarks of StateTopic
-	S3     map[Partition]int64 // the same again; S2 itself if that equals S1
 	D2     map[Partition]int64 // high watermarks of the mirrored partitions; D itself if S2 equals S1
+	S3     map[Partition]int64 // high watermarks of StateTopic; S2 itself if that equals S1
 	Topics map[string]int32    // the number of partitions of every topic of the source; see Finder.Missing
 
 	Time     time.Time     // when the round began
-	Took     time.Duration // from the first request for S1 to the last response for S3
+	Took     time.Duration // from the first request for S1 to the last response for S2
 	Holdless bool          // the source was asked to hold decisions back from S1 to S2, and has no such feature
 }
 
@@ -70,6 +70,16 @@ type Cut struct {
 	Commit       []Transaction
 	Open         []Transaction // begun on the source, and not in the cut
 	Outside      []string      // see Finder.Outside
+	Logged       int64         // the Length of StateTopic within which every decision is in the cut
+	Doubt        *Doubt        // nil if the round proves that the cut obeys the rule
+}
+
+// Length returns the sum of ends. None of them falls, so it stays the same only if all of them do.
+func Length(ends map[Partition]int64) (sum int64) {
+	for _, end := range ends {
+		sum += end
+	}
+	return sum
 }
 
 // OffsetKey names a committed offset.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Finder finds the cuts of one source. Its methods may be called concurrently, but each partition must be fed in order,
@@ -31,6 +32,9 @@ type Finder struct {
 	undecided int // rounds since the last cut that were dropped by checkOffsets
 	needsHold bool
 
+	unorderedSince time.Time // the first round with a Doubt and without a hold since the last cut that had none
+	doubtPatience  time.Duration
+
 	kept, added int // events in memory at the last trim, and those fed since
 	keptMax     int
 }
@@ -41,7 +45,7 @@ type rule int
 const (
 	ruleAcknowledged rule = iota + 1 // a decision counts before its markers exist
 	ruleMoment                       // decisions are taken in up to one moment
-	ruleClocks                       // timestamps that contradict the round are not used
+	ruleLatePlain                    // and so are plain records
 	ruleMarker                       // no marker below the cut is left out
 	ruleInput                        // nor the input of what is taken in
 	ruleEarlier                      // nor an earlier commit of its offsets
@@ -56,7 +60,7 @@ const (
 func New(matches func(topic string) bool) *Finder {
 	return &Finder{
 		matches: matches, logs: map[Partition]*log{}, failed: map[string]bool{}, deduplicated: map[string]bool{},
-		named: map[string]*txn{}, missing: map[Partition]*txn{}, keptMax: keptMax,
+		named: map[string]*txn{}, missing: map[Partition]*txn{}, keptMax: keptMax, doubtPatience: doubtPatience,
 	}
 }
 

@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -27,19 +28,15 @@ type scenario struct {
 }
 
 var (
-	version1   = scenario{name: "version 1", versions: []int16{0}}
-	version2   = scenario{name: "version 2", versions: []int16{2}}
-	repeats    = scenario{name: "repeated markers", versions: []int16{0, 0, 2}, repeats: true}
-	stale      = scenario{name: "stale leaders", versions: []int16{0, 2}, stale: true}
-	restarts   = scenario{name: "restarts", versions: []int16{0, 2, 2}, restarts: true}
-	busy       = scenario{name: "busy", versions: []int16{2}, busy: true}
-	holding    = scenario{name: "holds", versions: []int16{0, 2}, busy: true, holds: true, skewMs: 500}
-	skewed     = scenario{name: "skewed clocks", versions: []int16{2}, busy: true, skewMs: 500}
-	wrongClock = scenario{name: "a wrong clock", versions: []int16{2}, busy: true, skewMs: 60_000}
+	version1 = scenario{name: "version 1", versions: []int16{0}}
+	version2 = scenario{name: "version 2", versions: []int16{2}}
+	repeats  = scenario{name: "repeated markers", versions: []int16{0, 0, 2}, repeats: true}
+	stale    = scenario{name: "stale leaders", versions: []int16{0, 2}, stale: true}
+	restarts = scenario{name: "restarts", versions: []int16{0, 2, 2}, restarts: true}
+	busy     = scenario{name: "busy", versions: []int16{2}, busy: true}
+	holding  = scenario{name: "holds", versions: []int16{0, 2}, busy: true, holds: true}
+	skewed   = scenario{name: "skewed clocks", versions: []int16{2}, busy: true, skewMs: 500}
 )
-
-// ordered reports whether the mirror can know the order of all commits. If not, only what the logs show must hold.
-func (s scenario) ordered() bool { return !s.stale && s.name != skewed.name }
 
 // place is where a record lies.
 type place struct {
@@ -50,6 +47,7 @@ type place struct {
 // work is the truth about one transaction. Its times are steps, or never.
 type work struct {
 	inputs, outputs           []place
+	by                        string // its transactional id
 	commit                    bool
 	in                        bool  // in the cut that is being judged
 	next                      int64 // the offset after its inputs
@@ -128,6 +126,7 @@ type world struct {
 	finder       *Finder
 	last         *Cut
 	cuts, listed int
+	doubted      int // cuts with a Doubt
 	loaded       int // cuts of rounds during which the workers ran
 }
 
@@ -179,7 +178,7 @@ func (w *world) pick(topic string) Partition { return Partition{topic, w.rnd.Int
 
 func (w *world) start(omit rule) {
 	w.finder = New(func(string) bool { return true })
-	w.finder.omit = omit
+	w.finder.omit, w.finder.doubtPatience = omit, 500*time.Millisecond
 	for _, p := range w.order {
 		from := max(w.logs.end(p)-w.rnd.Int64N(4), 0)
 		if Internal(p.Topic) {
@@ -207,6 +206,7 @@ func (w *world) poll(k *worker) (inputs []place) {
 // plan gives a worker the steps of its next transaction.
 func (w *world) plan(k *worker, by *writer) {
 	t := &work{inputs: w.poll(k), commit: w.rnd.IntN(6) > 0, askedAt: never, ackedAt: never, endedAt: never}
+	t.by = by.id
 	if k.input.Topic != "" && len(t.inputs) == 0 {
 		return
 	}
@@ -385,6 +385,9 @@ func (w *world) round() error {
 		}
 		if c, _ := w.finder.Next(); c != nil {
 			w.last, w.cuts, w.listed = c, w.cuts+1, w.listed+len(c.Commit)
+			if c.Doubt != nil {
+				w.doubted++
+			}
 			if err := w.judge(c); err != nil {
 				return err
 			}
@@ -423,7 +426,8 @@ func (w *world) run() error {
 		}
 	}
 	for _, p := range w.order {
-		if w.last == nil || len(w.last.Open) > 0 || !Internal(p.Topic) && w.last.Ends[p] != w.logs.end(p) {
+		if w.last == nil || len(w.last.Open) > 0 || w.last.Doubt != nil ||
+			!Internal(p.Topic) && w.last.Ends[p] != w.logs.end(p) {
 			return fmt.Errorf("the last cut of a source at rest is %+v", w.last)
 		}
 	}
@@ -459,12 +463,12 @@ func (w *world) judge(c *Cut) error {
 	if got := c.Offsets[copier].Offset; got > c.Ends[copyOut] {
 		return fmt.Errorf("the copier has offset %d, and outputs up to %d", got, c.Ends[copyOut])
 	}
-	return w.judgeOrder(seen)
+	return w.judgeOrder(c, seen)
 }
 
 func (w *world) judgeWorker(c *Cut, k *worker, seen map[place]bool) error {
 	unseen := func(p place) bool { return !seen[p] }
-	position, skipped, known := int64(0), false, w.ordered() || w.stale || k.logged()
+	position, skipped, known := int64(0), false, c.Doubt == nil || k.logged()
 	for i, t := range k.history {
 		in := t.in
 		switch {
@@ -487,24 +491,42 @@ func (w *world) judgeWorker(c *Cut, k *worker, seen map[place]bool) error {
 	return nil
 }
 
-// judgeOrder demands that no commit in a cut is newer than a commit or a plain record that it leaves out, whoever wrote
-// the two. In a partition without transactions, that does not depend on clocks.
-func (w *world) judgeOrder(seen map[place]bool) error {
-	newest, leftOut := int64(0), int64(never)
+// judgeOrder demands that nothing in a cut is newer than a commit that it leaves out, and no commit newer than a plain
+// record that it leaves out, whoever wrote the two. Only what the cut's Doubt names on both sides is excused.
+func (w *world) judgeOrder(c *Cut, seen map[place]bool) error {
+	if w.stale {
+		return nil // only what the logs show holds
+	}
+	doubt := cmp.Or(c.Doubt, new(Doubt))
+	names := func(list []Transaction, t *work) bool {
+		return slices.ContainsFunc(list, func(named Transaction) bool { return named.ID == t.by })
+	}
+	var newest, newestUnnamed int64
+	leftOut, leftOutUnnamed := int64(never), int64(never)
 	for _, k := range w.workers {
 		for _, t := range k.history {
-			if t.in {
-				newest = max(newest, t.askedAt)
-			} else if t.commit {
-				leftOut = min(leftOut, t.ackedAt)
+			switch {
+			case t.in:
+				if newest = max(newest, t.askedAt); !names(doubt.Commits, t) {
+					newestUnnamed = max(newestUnnamed, t.askedAt)
+				}
+			case t.commit:
+				if leftOut = min(leftOut, t.ackedAt); !names(doubt.LeftOut, t) {
+					leftOutUnnamed = min(leftOutUnnamed, t.ackedAt)
+				}
 			}
 		}
 	}
-	if newest > leftOut && w.ordered() {
+	if newest > leftOutUnnamed || newestUnnamed > leftOut {
 		return fmt.Errorf("the cut reaches step %d, and lacks a commit of step %d", newest, leftOut)
 	}
 	for p, at := range w.plainAt {
-		if at < newest && !seen[p] && (w.ordered() || !w.stale && p.Topic == "plain") {
+		late, named := doubt.Plain[p.Partition]
+		if seen[p] && (at > leftOutUnnamed || at > leftOut && (!named || p.offset < late[0] || p.offset > late[1])) {
+			return fmt.Errorf("the cut has a plain record of step %d, and lacks a commit of step %d", at, leftOut)
+		}
+		behind := func(t Transaction) bool { return slices.Contains(t.Partitions, p.Partition) }
+		if !seen[p] && at < newest && (at < newestUnnamed || !slices.ContainsFunc(doubt.LeftOut, behind)) {
 			return fmt.Errorf("the cut reaches step %d, and lacks a plain record of step %d", newest, at)
 		}
 	}
@@ -512,23 +534,27 @@ func (w *world) judgeOrder(seen map[place]bool) error {
 }
 
 func TestModel(t *testing.T) {
-	for _, s := range []scenario{version1, version2, repeats, stale, restarts, busy, holding, skewed, wrongClock} {
+	for _, s := range []scenario{version1, version2, repeats, stale, restarts, busy, holding, skewed} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			cuts, listed := 0, 0
+			cuts, listed, doubted := 0, 0, 0
 			for seed := range *seeds {
 				w := newWorld(s, seed, 0)
 				if err := w.run(); err != nil {
 					t.Fatalf("seed %d: %v", seed, err)
 				}
-				cuts, listed = cuts+w.loaded, listed+w.listed
+				cuts, listed, doubted = cuts+w.loaded, listed+w.listed, doubted+w.doubted
 			}
-			t.Logf("%d cuts under load, with %d transactions to commit", cuts, listed)
+			t.Logf("%d cuts under load, %d of them with a doubt, with %d transactions to commit", cuts, doubted, listed)
+			if s.holds && doubted > 0 || s.busy && !s.holds && doubted == 0 {
+				t.Error("a busy source has cuts with a doubt unless it has holds")
+			}
 			least := 2 // of 30 rounds
-			if s.busy && s.name != wrongClock.name {
+			if s.busy {
 				least = 10
 			}
-			if listed < *seeds/4 || cuts < *seeds*least {
+			// A hold lets the markers of all decisions arrive, so its cut has none to commit.
+			if listed < *seeds/4 && !s.holds || cuts < *seeds*least {
 				t.Error("too few cuts were made under load")
 			}
 		})
@@ -543,7 +569,8 @@ func TestModelNeedsEveryRule(t *testing.T) {
 		in   scenario
 	}{
 		{"M15, commits without markers", ruleAcknowledged, version2}, {"M15, one moment", ruleMoment, busy},
-		{"M15, one moment by a hold", ruleMoment, holding}, {"M15, clocks that disagree", ruleClocks, wrongClock},
+		{"M15, one moment by a hold", ruleMoment, holding},
+		{"M15, plain records after a commit", ruleLatePlain, version2},
 		{"M15, plain records", rulePlain, version2}, {"M15, plain offsets", rulePlainOffsets, version2},
 		{"markers", ruleMarker, skewed}, {"inputs", ruleInput, skewed}, {"earlier offsets", ruleEarlier, skewed},
 		{"M4 with stale leaders", ruleBalance, stale}, {"M4 with repeats", ruleBalance, repeats},

@@ -3,6 +3,7 @@ package cut
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"sekali/coord"
 )
@@ -51,45 +52,68 @@ func TestOffsetCommittedBeforeTheMarkers(t *testing.T) {
 	}
 }
 
-// The first commit falls just above S2, and the second, which it precedes, just below.
+// straddle makes a round in which the first commit falls just above S2, and the second, which it precedes, just below.
+// The clock of the first is a little ahead.
+func (s *scene) straddle(first, second clerk, at time.Duration, holdless bool) (*Cut, *Obstacle) {
+	s.f.Begin()
+	ends := s.ends(s.partitions(), s.end)
+	rest := []func(){first.decide(11, debits), second.decide(10, credits)}
+	later := s.ends(s.partitions(), s.end)
+	ends.S2[second.state], ends.D2, ends.S3 = s.end(second.state), later.D, later.S2
+	ends.Time, ends.Holdless = time.Unix(1, 0).Add(at), holdless
+	s.f.Add(ends)
+	for _, complete := range rest {
+		complete()
+	}
+	return s.outcome()
+}
+
 func TestCommitsOnBothSidesOfS2(t *testing.T) {
-	for name, c := range map[string]struct {
-		holdless  bool
-		firstMs   int64
-		committed int
-		obstacle  string
+	s := newScene(t)
+	first, second := s.clerk("first", 1), s.clerk("second", 2)
+	for i, round := range []struct {
+		at              time.Duration
+		holdless, doubt bool
 	}{
-		"a hold may help":    {false, 9, 0, "hold them back"},
-		"stamped earlier":    {true, 9, 2, ""},
-		"stamped at once":    {true, 10, 2, ""},
-		"stamped later":      {true, 11, 1, ""},
-		"its clock is ahead": {true, 5000, 0, StateTopic + "-1 are over a second ahead"},
-		"its clock is late":  {true, -5000, 0, StateTopic + "-2 are over a second ahead"},
+		{0, false, false}, {2 * doubtPatience, false, false}, {2 * doubtPatience, true, false},
+		{3*doubtPatience - 1, true, false}, {3 * doubtPatience, true, true}, {3*doubtPatience + 1, true, true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			s := newScene(t)
-			first, second := s.clerk("first", 1), s.clerk("second", 2)
-			s.f.Begin()
-			ends := s.ends(s.partitions(), s.end)
-			rest := []func(){first.decide(c.firstMs, debits), second.decide(10, credits)}
-			ends.S2[second.state], ends.S3[second.state] = s.end(second.state), s.end(second.state)
-			ends.S3[first.state], ends.Holdless = s.end(first.state), c.holdless
-			s.f.Add(ends)
-			for _, complete := range rest {
-				complete()
-			}
-			cut, why := s.outcome()
-			if c.obstacle == "" && (cut == nil || len(cut.Commit) != c.committed) ||
-				c.obstacle != "" && (why == nil || !strings.Contains(why.String(), c.obstacle)) {
-				t.Errorf("the cut is %+v: %v", cut, why)
-			}
-			if s.f.NeedsHold() == c.holdless {
-				t.Errorf("NeedsHold is %v", s.f.NeedsHold())
-			}
-			if s.cut(); s.f.NeedsHold() {
-				t.Error("a hold is needed after a cut")
-			}
-		})
+		first.pid, second.pid = first.pid+10, second.pid+10 // a clerk has only one epoch
+		c, why := s.straddle(first, second, round.at, round.holdless)
+		if !s.f.NeedsHold() || (c != nil) != round.doubt || c == nil && why.Kind != Unordered {
+			t.Fatalf("round %d gives %+v: %v", i, c, why)
+		}
+		if c != nil && !strings.HasSuffix(c.Doubt.String(), `"first" in [debits-0], with the records behind their `+
+			`markers, though these may depend on them: the commits of "second" in [credits-0]`) {
+			t.Errorf("the doubt is: %s", c.Doubt)
+		}
+	}
+	if c := s.cut(); c.Doubt != nil || s.f.NeedsHold() {
+		t.Errorf("a quiet round leaves the doubt %v", c.Doubt)
+	}
+	if c, _ := s.straddle(first, second, 9*doubtPatience, true); c != nil {
+		t.Errorf("a cut with a doubt replaces a proven one at once: %v", c.Doubt)
+	}
+}
+
+// One coordinator decides on both sides of S2, and a receipt for the second commit lies below D2.
+func TestPlainRecordAfterACommitAboveS2(t *testing.T) {
+	s := newScene(t)
+	k := s.clerk("first", 1)
+	s.f.doubtPatience = 0
+	s.f.Begin()
+	ends := s.ends(s.partitions(), s.end)
+	k.decide(0, debits)()
+	ends.S2 = s.ends(s.partitions(), s.end).S2
+	clerk{s, "second", 20, k.state}.decide(0, debits)()
+	s.write(credits, nobody, nil, nil)
+	later := s.ends(s.partitions(), s.end)
+	ends.D2, ends.S3, ends.Holdless = later.D, later.S2, true
+	s.f.Add(ends)
+	c, why := s.outcome()
+	if c == nil || c.Doubt == nil || !strings.HasSuffix(c.Doubt.String(), `"second" in [debits-0], with the records `+
+		"behind their markers, though these may depend on them: the plain records in credits-0, offsets 0 to 0") {
+		t.Errorf("the cut is %+v: %v", c, why)
 	}
 }
 

@@ -13,7 +13,6 @@ const (
 	Behind     Kind = "behind"
 	Unpaired   Kind = "unpaired"
 	Unordered  Kind = "unordered"
-	Clocks     Kind = "clocks"
 	Unbalanced Kind = "unbalanced"
 	Unknown    Kind = "unknown"
 	Failed     Kind = "failed"
@@ -34,7 +33,7 @@ type Obstacle struct {
 
 // Again reports whether another round is likely to help at once.
 func (o *Obstacle) Again() bool {
-	return slices.Contains([]Kind{Unpaired, Unordered, Clocks, Overtaken, Compacted, Unknown}, o.Kind)
+	return slices.Contains([]Kind{Unpaired, Unordered, Overtaken, Compacted, Unknown}, o.Kind)
 }
 
 // String explains the obstacle to an operator.
@@ -50,11 +49,8 @@ func (o *Obstacle) String() string {
 		return fmt.Sprintf("a commit of %s is not paired with its marker in %s yet; a producer of transaction "+
 			"version 1 must rest for three round trips between two commits", producer, o.Partition)
 	case Unordered:
-		return "several coordinators decided commits during the round, in an unknown order; a later round asks the " +
-			"source to hold them back"
-	case Clocks:
-		return fmt.Sprintf("the timestamps of commits cannot order them: those in %s are over a second ahead of "+
-			"others; synchronize the clocks of the source's brokers", o.Partition)
+		return "the source decided commits throughout the round, so their order is unknown; a later round asks it to " +
+			"hold them back, or finds a pause"
 	case Unbalanced:
 		return fmt.Sprintf("the commit markers of %s in %s cannot be matched with the transaction log; "+
 			"one may have been repeated, so cuts wait for the end of its open transaction", producer, o.Partition)

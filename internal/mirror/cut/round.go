@@ -1,6 +1,9 @@
 package cut
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // roundsMax is the number of rounds that may wait for data, or for the proof of a count.
 const roundsMax = 32
@@ -117,7 +120,10 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 		obstacle, final := c.solve()
 		if obstacle == nil {
 			cut := c.cut()
-			f.cutSerial, f.undecided, f.needsHold = c.r.serial, 0, false
+			f.cutSerial, f.undecided, f.needsHold = c.r.serial, 0, cut.Doubt != nil
+			if cut.Doubt == nil {
+				f.unorderedSince = time.Time{}
+			}
 			f.rounds = slices.Delete(f.rounds, 0, i+1)
 			f.trim()
 			return cut, nil
@@ -136,7 +142,7 @@ func (f *Finder) Next() (*Cut, *Obstacle) {
 	return nil, nil
 }
 
-// NeedsHold reports whether a round since the last cut was dropped because the source went on deciding during it.
+// NeedsHold reports whether a round has had a Doubt since the last cut without one.
 func (f *Finder) NeedsHold() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

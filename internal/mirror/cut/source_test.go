@@ -81,10 +81,10 @@ func (s logs) ends(order []Partition, end func(Partition) int64) Ends {
 	e.S1 = step(Internal)
 	e.D = step(func(topic string) bool { return topic != StateTopic })
 	e.S2 = step(func(topic string) bool { return topic == StateTopic })
-	e.S3 = step(func(topic string) bool { return topic == StateTopic })
 	moved := func(p Partition) bool { return p.Topic == StateTopic && e.S1[p] != e.S2[p] }
-	if e.D2 = e.D; slices.ContainsFunc(order, moved) {
+	if e.D2, e.S3 = e.D, e.S2; slices.ContainsFunc(order, moved) {
 		e.D2 = step(func(topic string) bool { return !Internal(topic) })
+		e.S3 = step(func(topic string) bool { return topic == StateTopic })
 	}
 	for p := range s {
 		e.Topics[p.Topic]++

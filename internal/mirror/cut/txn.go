@@ -18,7 +18,6 @@ type txn struct {
 	id string
 	producer
 	startedMs  int64
-	decidedMs  int64 // by its coordinator's clock
 	version2   bool
 	prepared   string
 	partitions []Partition
@@ -107,7 +106,6 @@ func (f *Finder) readState(l *log, offset int64, rec *coord.Logged) {
 		}
 	}
 	if rec.State == coord.PrepareCommit {
-		t.decidedMs = rec.UpdatedMs
 		f.decide(t, offset)
 	}
 }

@@ -25,7 +25,9 @@ type Plan struct {
 
 	Expired  []journal.Range `json:"expired"`   // the source has deleted them from the start of its log
 	OnSource []journal.Range `json:"on_source"` // the source has them, unless it has compacted them
-	Kept     []journal.Range `json:"kept"`      // the source does not have them
+	Kept     []journal.Range `json:"kept"`      // the source does not have them, or they wait in the journal
+
+	Unreadable string `json:"unreadable,omitzero"` // names those that a damaged journal cannot give; they are lost
 
 	Positions []target.GroupPosition `json:"positions"`
 }
@@ -45,7 +47,7 @@ func (j Job) Preview(ctx context.Context, topic string) (plan Plan, err error) {
 		}
 		var tails []journal.Tail
 		if plan, tails, err = j.survey(ctx, topic, has, from); err == nil {
-			plan.Kept, err = keep.Keeper{Client: j.Target}.Measure(ctx, tails)
+			err = j.keep(ctx, &plan, has, tails, keep.Keeper.Measure)
 		}
 		return err
 	})
@@ -65,7 +67,7 @@ func (j Job) Execute(ctx context.Context, topic string) (plan Plan, err error) {
 		}
 		var tails []journal.Tail
 		if plan, tails, err = j.survey(ctx, topic, has, from); err == nil {
-			plan.Kept, err = keep.Keeper{Client: j.Target}.Keep(ctx, tails)
+			err = j.keep(ctx, &plan, has, tails, keep.Keeper.Keep)
 		}
 		return err
 	})

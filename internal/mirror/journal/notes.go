@@ -28,6 +28,12 @@ type Origin struct {
 // UnknownNode is the Node of an Origin that release 0.3.0 recorded.
 const UnknownNode = -1
 
+// CutNotes are the notes of a cut.
+type CutNotes struct {
+	Logged int64  `json:"logged,omitzero"` // as in cut.Cut
+	Doubt  string `json:"doubt,omitzero"`  // a cut.Doubt, which is a risk of a promotion
+}
+
 // PromotionNotes are what a takeover overrides.
 type PromotionNotes struct {
 	Removed    []target.GroupPosition `json:"removed,omitempty"`
@@ -37,25 +43,31 @@ type PromotionNotes struct {
 
 type notes struct {
 	Damage string `json:"damage,omitzero"`
+	Unkept string `json:"unkept,omitzero"`
+	CutNotes
 	PromotionNotes
 	Topics map[string]topicNotes `json:"topics,omitempty"`
 }
 
 type topicNotes struct {
 	New        bool                   `json:"new,omitzero"`
+	Created    bool                   `json:"created,omitzero"`
 	Partitions map[int]PartitionNotes `json:"partitions,omitempty"`
 }
 
 func (s *State) encodeNotes() ([]byte, error) {
-	n := notes{s.Damage, s.Promotion.PromotionNotes, map[string]topicNotes{}}
+	n := notes{s.Damage, s.Unkept, CutNotes{}, s.Promotion.PromotionNotes, map[string]topicNotes{}}
+	if s.Cut != nil {
+		n.CutNotes = s.Cut.CutNotes
+	}
 	for _, t := range s.Topics {
-		of := topicNotes{t.New, map[int]PartitionNotes{}}
+		of := topicNotes{t.New, t.Created, map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
 			if p.PartitionNotes != (PartitionNotes{}) {
 				of.Partitions[i] = p.PartitionNotes
 			}
 		}
-		if of.New || len(of.Partitions) > 0 {
+		if of.New || of.Created || len(of.Partitions) > 0 {
 			n.Topics[t.Name] = of
 		}
 	}
@@ -70,10 +82,13 @@ func (s *State) decodeNotes(text []byte) error {
 			return err
 		}
 	}
-	s.Damage, s.Promotion.PromotionNotes = n.Damage, n.PromotionNotes
+	s.Damage, s.Unkept, s.Promotion.PromotionNotes = n.Damage, n.Unkept, n.PromotionNotes
+	if s.Cut != nil {
+		s.Cut.CutNotes = n.CutNotes
+	}
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		t.New = n.Topics[t.Name].New
+		t.New, t.Created = n.Topics[t.Name].New, n.Topics[t.Name].Created
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			p.PartitionNotes = n.Topics[t.Name].Partitions[j]

@@ -44,6 +44,8 @@ type State struct {
 
 	// Damage says why a later state may have been lost. It is a note, and lasts until the next cut.
 	Damage string `json:"-"`
+	// Unkept names the held batches of topics that are no longer followed, if they cannot be read. It is a note.
+	Unkept string `json:"-"`
 }
 
 // Consistent reports whether the limits of the partitions form a cut in which all transactions are whole.
@@ -128,6 +130,8 @@ type Topic struct {
 
 	// New says that the copy began empty, and that no cut has covered it. It is a note.
 	New bool `json:"-"`
+	// Created says that the mirror has created the copy, so that no position in it is older. It is a note.
+	Created bool `json:"-"`
 }
 
 // HasCopy reports whether the mirror owns a topic of this name on the target.
@@ -144,7 +148,7 @@ type Partition struct {
 	Stored int64 `json:"stored,omitzero"`
 	From   int64 `json:"from,omitzero"`
 
-	// Commit markers below Limit may enter the partition (M3). If the state has a cut, this is its offset.
+	// Commit markers and plain records below Limit may enter the partition (M3). With a cut, this is its offset.
 	Limit  int64   `json:"limit,omitzero"`
 	Start  int64   `json:"start,omitzero"`  // the source's log start, read before Limit (M9)
 	Floor  int64   `json:"floor,omitzero"`  // the log start that an adopted partition had
@@ -173,6 +177,8 @@ type Cut struct {
 	// After is the end of the journal when the round began. It orders the cut and a reader's call without a clock.
 	After        int64         `json:"after"`
 	Transactions []Transaction `json:"transactions,omitempty"` // those that have not ended below the cut
+
+	CutNotes `json:"-"`
 }
 
 // Transaction names the transaction of a producer.

@@ -27,8 +27,8 @@ import (
 // nameMax leaves room for a prefix and a suffix in the name of a topic.
 const nameMax = 200
 
-// ErrUnreadable means that tails were read only up to a damaged entry of the journal. What lies below was measured or
-// kept. The journal has the only copy of the rest, so it must not be shortened.
+// ErrUnreadable means that damaged entries of the journal have a part of the tails. All else was measured or kept. The
+// journal has the only copy of that part, so it must not be shortened.
 var ErrUnreadable = errors.New(journal.Damaged + ", so these held records cannot be kept until it is mended")
 
 func unreadable(losses []standby.Loss) error {
@@ -64,8 +64,7 @@ type Keeper struct {
 // Measure returns the records of the tails, and where Keep puts them. A tail that has only the records of open
 // transactions is not kept, since those would be aborted there too.
 func (k Keeper) Measure(ctx context.Context, tails []journal.Tail) ([]journal.Range, error) {
-	ranges, losses, err := k.measure(ctx, tails)
-	return ranges, cmp.Or(err, unreadable(losses))
+	return k.aroundLosses(ctx, tails, Keeper.measure)
 }
 
 func (k Keeper) measure(ctx context.Context, tails []journal.Tail) (all []journal.Range, _ []standby.Loss, _ error) {
@@ -112,23 +111,27 @@ func keptNames(tails []journal.Tail) map[string]string {
 
 // Keep makes one attempt to save the tails, and returns what Measure does. A repeat goes on where it stopped.
 func (k Keeper) Keep(ctx context.Context, tails []journal.Tail) ([]journal.Range, error) {
+	return k.aroundLosses(ctx, tails, Keeper.keep)
+}
+
+func (k Keeper) keep(ctx context.Context, tails []journal.Tail) ([]journal.Range, []standby.Loss, error) {
 	ranges, losses, err := k.measure(ctx, tails)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	w := writer{c: k.Client, w: k.Client.As(owner.OfKept), into: map[target.Partition]*kept{}}
 	if err := w.open(ctx, ranges); err != nil {
-		return ranges, err
+		return ranges, nil, err
 	}
 	tails = slices.DeleteFunc(readable(tails, losses), func(t journal.Tail) bool { return w.into[t.At()] == nil })
 	later, err := k.scan(ctx, tails, func(appends []target.Append) error { return w.write(ctx, appends) })
 	if err != nil {
-		return ranges, err
+		return ranges, nil, err
 	}
 	if len(later) > 0 {
-		return nil, fmt.Errorf("%s could be measured, but not read again", later[0])
+		return nil, nil, fmt.Errorf("%s could be measured, but not read again", later[0])
 	}
-	return ranges, cmp.Or(w.close(ctx), unreadable(losses))
+	return ranges, losses, w.close(ctx)
 }
 
 // writer fills the kept topics.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -144,6 +145,24 @@ func (c *Client) Confirm(ctx context.Context, m *Metadata, parts []cut.Partition
 	return confirm(m, c.survey(ctx, m, nil), parts)
 }
 
+// Logged returns the cut.Length of the transaction log, from confirmed leaders. It is 0 if no broker has that topic.
+func (c *Client) Logged(ctx context.Context, m *Metadata) (int64, error) {
+	state, ends := m.partitions(cut.StateTopic), map[cut.Partition]int64{}
+	for p, got := range c.list(ctx, m, state, queryEnd) {
+		if ends[p] = got.offset; got.err != nil {
+			return 0, got.err
+		}
+	}
+	views := c.survey(ctx, m, []string{cut.StateTopic})
+	for _, node := range m.brokers {
+		if view := views[node]; view == nil && len(state) == 0 ||
+			view != nil && len(view.partitions(cut.StateTopic)) != len(state) {
+			return 0, fmt.Errorf("source broker %d does not confirm the partitions of %s", node, cut.StateTopic)
+		}
+	}
+	return cut.Length(ends), cmp.Or(m.Hidden, confirm(m, views, state))
+}
+
 // Ends reads the ends of one round, and confirms the leaders afterwards. With hold, a sekali source is asked to make no
 // decision meanwhile, which delays commits there by about two round trips. Other sources ignore that.
 func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition, hold bool) (cut.Ends, error) {
@@ -181,12 +200,10 @@ func (c *Client) Ends(ctx context.Context, m *Metadata, mirrored []cut.Partition
 		c.list(ctx, m, state, last) // otherwise the source's commits wait until the hold expires
 	}
 	e.S2 = step(state, last)
-	moved := !maps.Equal(e.S1, e.S2)
-	if e.S3 = e.S2; moved {
-		e.S3 = step(state, queryEnd)
-	}
-	if e.Took, e.D2 = time.Since(asked), e.D; moved {
+	e.Took, e.D2, e.S3 = time.Since(asked), e.D, e.S2
+	if !maps.Equal(e.S1, e.S2) {
 		e.D2 = step(mirrored, queryEnd)
+		e.S3 = step(state, queryEnd)
 	}
 	if err != nil {
 		return cut.Ends{}, err

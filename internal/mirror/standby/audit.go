@@ -63,9 +63,13 @@ func Risks(s *journal.State, flags string) (risks []string) {
 		risks = append(risks, "the mirror has no cut")
 	case s.Scope.Loose && !s.Promotion.Switch:
 		risks = append(risks, "the mirror runs with --loose, so transactions and group offsets may be torn")
+	case s.Cut.Doubt != "":
+		risks = append(risks, s.Cut.Doubt)
 	}
-	if s.Damage != "" {
-		risks = append(risks, s.Damage)
+	for _, damage := range []string{s.Damage, s.Unkept} {
+		if damage != "" {
+			risks = append(risks, damage)
+		}
 	}
 	for _, name := range s.Uncovered {
 		risks = append(risks, fmt.Sprintf("topic %s came into view after the last cut, so it may lack older records "+

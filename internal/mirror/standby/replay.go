@@ -24,10 +24,13 @@ type Copy struct {
 	At    target.Partition
 	Topic journal.ID
 
+	Clear   int64 // plain records below it follow no commit that the cut lacks, so they need no higher Limit
 	Waiting bool  // the next held batch needs a higher Limit
 	Err     error // why Replay could not append
 
-	PassedLost bool // Replay has passed a lost entry since it last found a batch
+	// Passed is where Replay reads on, if it is above From: Replay has passed a lost entry since it last found a batch.
+	// From stays, so that the journal keeps that entry, which may be mended.
+	Passed int64
 }
 
 // Tail returns what would be overridden if the copy ended now, given its open transactions.
@@ -78,12 +81,26 @@ func isCommit(v batch.View) bool {
 	return err == nil && m.Commit
 }
 
-// Split divides a chunk before the first commit marker that a limit does not cover (M3). A gap is not divided.
-func Split(c journal.Chunk, limit int64) (free, held journal.Chunk) {
+// isPlain reports whether a batch has records outside transactions.
+func isPlain(v batch.View) bool {
+	return v.Count() > 0 && !v.Attrs().Transactional() && !v.Attrs().Control()
+}
+
+// HasPlain reports whether batches have records outside transactions.
+func HasPlain(batches []byte) bool {
+	_, rest := splitAt(journal.Chunk{Batches: batches}, isPlain)
+	return len(rest.Batches) > 0
+}
+
+// Split divides a chunk before the first commit marker (M3) or plain record (M15) that a limit does not cover. It
+// passes the plain records below plain. A gap is not divided.
+func Split(c journal.Chunk, limit, plain int64) (free, held journal.Chunk) {
 	if c.Next <= limit {
 		return divide(c, len(c.Batches), c.Next)
 	}
-	return splitAt(c, func(v batch.View) bool { return c.Gap || v.BaseOffset() >= limit && isCommit(v) })
+	return splitAt(c, func(v batch.View) bool {
+		return c.Gap || v.BaseOffset() >= limit && (isCommit(v) || v.BaseOffset() >= plain && isPlain(v))
+	})
 }
 
 func splitAt(c journal.Chunk, found func(batch.View) bool) (head, tail journal.Chunk) {
@@ -112,7 +129,7 @@ type move struct {
 	*Copy
 	pieces       [][]byte
 	next, from   int64 // End and From once the pieces are appended
-	gap          bool
+	gap, passed  bool
 	closed, wait bool
 }
 
@@ -127,17 +144,17 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 	byKey, from := map[key]*move{}, int64(math.MaxInt64)
 	for _, c := range copies {
 		if c.Err = nil; c.Due() {
-			m := &move{Copy: c, next: c.End, from: c.From}
-			moves, byKey[key{c.Topic, c.At.Partition}], from = append(moves, m), m, min(from, c.From)
+			m := &move{Copy: c, next: c.End, from: max(c.From, c.Passed), passed: c.Passed > c.From}
+			moves, byKey[key{c.Topic, c.At.Partition}], from = append(moves, m), m, min(from, m.from)
 		}
 	}
 	if len(moves) == 0 {
 		return nil
 	}
 	entries, err := r.Entries(ctx, from)
-	if errors.Is(err, journal.ErrEnd) && slices.ContainsFunc(moves, func(m *move) bool { return m.PassedLost }) {
+	if errors.Is(err, journal.ErrEnd) && slices.ContainsFunc(moves, func(m *move) bool { return m.passed }) {
 		for _, m := range moves {
-			if m.PassedLost {
+			if m.passed {
 				m.lose()
 			}
 		}
@@ -148,7 +165,7 @@ func Replay(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy)
 	}
 	for _, e := range entries {
 		for i := 0; e.Lost && i < len(moves); i++ {
-			moves[i].PassedLost = moves[i].PassedLost || e.Next > moves[i].From
+			moves[i].passed = moves[i].passed || e.Next > moves[i].From
 		}
 		for _, c := range e.Chunks {
 			if m := byKey[key{c.Topic, c.Partition}]; m != nil && !m.closed && e.Offset >= m.From && c.Next > m.next {
@@ -189,16 +206,11 @@ func (l Loss) String() string { return Name(l.At) + ", " + Range(l.End, l.Next) 
 // ReplayReadable is ReplayAll, but stops a copy where the journal has lost its batches, and goes on with the others.
 // The rest stays held, and so belongs to the copy's Tail, since the journal may be mended.
 func ReplayReadable(ctx context.Context, r *journal.Reader, to Appender, copies []*Copy) (losses []Loss, _ error) {
-	from := make([]int64, len(copies))
-	for i, c := range copies {
-		from[i] = c.From
-	}
 	for {
 		err := ReplayAll(ctx, r, to, copies)
-		for i, c := range copies {
+		for _, c := range copies {
 			if errors.Is(c.Err, journal.ErrDamaged) {
 				losses, c.Err, c.Waiting = append(losses, Loss{c, c.Stored}), nil, true
-				c.From = from[i] // it may have passed the lost entry
 			}
 		}
 		if !errors.Is(err, journal.ErrDamaged) {
@@ -222,13 +234,20 @@ func (m *move) add(c journal.Chunk) {
 		}
 		return
 	}
-	m.PassedLost = false
-	free, held := Split(c, m.Limit)
+	m.passed = false
+	free, held := Split(c, m.Limit, m.Clear)
 	if len(free.Batches) > 0 {
 		m.pieces, m.next, m.gap = append(m.pieces, free.Batches), free.Next, m.gap || c.Gap
 	}
 	m.wait = len(held.Batches) > 0
 	m.closed = m.wait || m.next >= m.Stored
+}
+
+// advance follows the append of the pieces.
+func (m *move) advance() {
+	if m.End, m.Passed, m.Waiting = m.next, m.from, m.wait; !m.passed {
+		m.From = m.from
+	}
 }
 
 func deliver(ctx context.Context, to Appender, moves []*move) {
@@ -242,7 +261,7 @@ func deliver(ctx context.Context, to Appender, moves []*move) {
 		switch {
 		case m.Err != nil:
 		case len(m.pieces) == 0:
-			m.From, m.Waiting = m.from, m.wait
+			m.advance()
 		default:
 			a := target.Append{Partition: m.At, End: m.End, Batches: m.pieces[0], IDFloor: m.IDFloor}
 			if len(m.pieces) > 1 {
@@ -257,7 +276,7 @@ func deliver(ctx context.Context, to Appender, moves []*move) {
 	for i, got := range to.Append(ctx, appends) {
 		switch m := sent[i]; {
 		case got.Err == nil:
-			m.End, m.From, m.Waiting = m.next, m.from, m.wait
+			m.advance()
 		case errors.Is(got.Err, target.ErrMoved) && m.End < got.End && got.End <= m.Stored:
 			m.End = got.End // an earlier attempt arrived
 		default:

@@ -26,6 +26,7 @@ type Status struct {
 	SourceCluster string    `json:"source_cluster"`
 	Generation    int64     `json:"generation"`
 	Loose         bool      `json:"loose"`
+	Unordered     bool      `json:"unordered"` // the cut has a doubt, which is one of the problems
 	Updated       time.Time `json:"updated,omitzero"`
 	CutTime       time.Time `json:"cut_time,omitzero"` // zero without a cut; if Loose, of the last complete copy
 	CutAgeSeconds float64   `json:"cut_age_seconds"`
@@ -80,6 +81,7 @@ func Of(name string, s *journal.State, risks []string) Status {
 	if s.Cut != nil {
 		age = max(time.Since(s.Cut.Time), s.Time.Sub(s.Cut.Time), 0)
 		st.Phase, st.CutTime, st.CutAgeSeconds = Following, s.Cut.Time, age.Seconds()
+		st.Unordered = s.Cut.Doubt != ""
 	}
 	switch {
 	case s.Promotion.Step == journal.Done:

@@ -37,6 +37,8 @@ type Plan struct {
 	// These are the positions in the copies that do not come from the source.
 	RemovedPositions   []target.GroupPosition `json:"removed_positions,omitempty"`
 	RemainingPositions []target.GroupPosition `json:"remaining_positions,omitempty"`
+	// UndecidedPositions may be stale or not. They stop a switch until it is told what to do with them.
+	UndecidedPositions []target.GroupPosition `json:"undecided_positions,omitempty"`
 }
 
 // Transaction is an open transaction that a promotion ends.
@@ -59,7 +61,7 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 		if err != nil {
 			return err
 		}
-		if plan, err = outline(ctx, c, a, nil); err != nil {
+		if plan, err = outline(ctx, c, a, verdicts{}); err != nil {
 			return err
 		}
 		k := keep.Keeper{Client: c, Journal: journal.NewReader(c, name)}
@@ -124,7 +126,7 @@ func risksOf(a *standby.Audit) []string {
 }
 
 // outline returns a plan without its transactions and what it overrides of them.
-func outline(ctx context.Context, c *target.Client, a *standby.Audit, deleted deletions) (Plan, error) {
+func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts) (Plan, error) {
 	s := a.State
 	plan := Plan{
 		AlreadyDone: s.Promotion.Step == journal.Done, Risks: risksOf(a), Topics: a.Owned, Partitions: len(a.Copies),
@@ -153,7 +155,7 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, deleted de
 	}
 	busy, err := c.BusyGroups(ctx)
 	if plan.BusyGroups = standby.Mirrored(s, slices.Clone(busy)); err == nil {
-		err = plan.findPositions(ctx, c, a, busy, deleted)
+		err = plan.findPositions(ctx, c, a, busy, v)
 	}
 	return plan, err
 }

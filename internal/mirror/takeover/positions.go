@@ -8,26 +8,54 @@ import (
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
 )
 
-// deletions reports whether the source is known to have deleted a group offset.
-type deletions func(context.Context, cut.OffsetKey) bool
+// Choice is what a switch does with the positions that may be stale.
+type Choice string
 
-// has is false without a source.
-func (d deletions) has(ctx context.Context, p target.GroupPosition) bool {
+// Without one of these, such positions stop a switch.
+const (
+	Remove Choice = "remove"
+	Keep   Choice = "keep"
+)
+
+// ErrUndecided means that a switch was refused because of Plan.UndecidedPositions.
+var ErrUndecided = retry.Final(errors.New("the adopted topics have positions that the source lacks"))
+
+func undecidedError(all []target.GroupPosition) error {
+	if len(all) == 0 {
+		return nil
+	}
+	names := make([]string, len(all))
+	for i, p := range all {
+		names[i] = fmt.Sprintf("offset %d of %q in %s-%d", p.Offset, p.Group, p.Topic, p.Partition)
+	}
+	return fmt.Errorf("%w: %s", ErrUndecided, some(names))
+}
+
+// verdicts is what a switch knows about the positions that the source lacks.
+type verdicts struct {
+	deleted func(context.Context, cut.OffsetKey) bool // the source is known to have deleted a group offset
+	choice  Choice
+}
+
+// proven is false without a source.
+func (v verdicts) proven(ctx context.Context, p target.GroupPosition) bool {
 	at := cut.Partition{Topic: p.Topic, Index: p.Partition}
-	return d != nil && !p.Queue && d(ctx, cut.OffsetKey{Group: p.Group, Partition: at})
+	return v.deleted != nil && !p.Queue && v.deleted(ctx, cut.OffsetKey{Group: p.Group, Partition: at})
 }
 
 // findPositions adds the positions in the copies that the source does not have to a plan. They are from before an
 // adoption, or from a test, and their groups would skip the records below them (M11). busy are the groups with members.
 //
-// A switch shows no plan, so it removes only what is proven stale: the source has the group without that offset, or has
-// deleted the offset. Any other position may belong to a group that only the target ever had.
+// A switch needs no plan, so by itself it removes only what is proven stale: the source has the group without that
+// offset, or has deleted the offset. In a copy that the mirror has created, any other position was committed by a
+// reader of these very records, and stays. In an adopted one it may be left from before, and only the operator knows.
 func (plan *Plan) findPositions(
-	ctx context.Context, c *target.Client, a *standby.Audit, busy []string, deleted deletions,
+	ctx context.Context, c *target.Client, a *standby.Audit, busy []string, v verdicts,
 ) error {
 	s := a.State
 	filter, err := s.Filter()
@@ -62,16 +90,22 @@ func (plan *Plan) findPositions(
 		// A loose mirror sees only the groups that its user may describe.
 		t := topics[p.Topic]
 		known := t.HasCopy() && t.Followed() && (s.Consistent() && !t.New || mirrored[p.Group])
-		stale := mirrored[p.Group] && !p.Queue || slices.Contains(s.Promotion.Removed, p)
-		switch active := slices.Contains(busy, p.Group); {
+		stale := mirrored[p.Group] && !p.Queue
+		active := slices.Contains(busy, p.Group)
+		switch into := &plan.RemainingPositions; {
 		case wanted[key]:
-		case !filter.Group(p.Group), !known, s.Damage != "", active && !p.Queue && !mirrored[p.Group],
-			s.Promotion.Switch && !stale && !deleted.has(ctx, p):
-			plan.RemainingPositions = append(plan.RemainingPositions, p)
-		default:
+		case !filter.Group(p.Group), s.Damage != "", active && !p.Queue && !mirrored[p.Group]:
+			*into = append(*into, p)
+		case known && (!s.Promotion.Switch || stale || v.proven(ctx, p)), v.choice == Remove,
+			slices.Contains(s.Promotion.Removed, p):
 			if plan.RemovedPositions = append(plan.RemovedPositions, p); active {
 				plan.BusyGroups = append(plan.BusyGroups, p.Group)
 			}
+		default:
+			if s.Promotion.Switch && s.Promotion.Step == journal.NotBegun && !t.Created && v.choice != Keep {
+				into = &plan.UndecidedPositions
+			}
+			*into = append(*into, p)
 		}
 	}
 	slices.Sort(plan.BusyGroups)

@@ -39,7 +39,7 @@ type promotion struct {
 
 	// Only a switch sets these.
 	note     journal.Promotion // what it adds to the first note
-	deleted  deletions
+	verdicts verdicts
 	removing func([]target.GroupPosition)
 
 	journal *journal.Writer
@@ -72,11 +72,11 @@ func (p *promotion) run(ctx context.Context) error {
 // judge sets the plan, and returns what speaks against it.
 func (p *promotion) judge(ctx context.Context) (err error) {
 	ended := p.plan.Transactions
-	if p.plan, err = outline(ctx, p.c, p.audit, p.deleted); err != nil {
+	if p.plan, err = outline(ctx, p.c, p.audit, p.verdicts); err != nil {
 		return err
 	}
 	p.plan.Transactions = ended
-	return cmp.Or(p.checkRisks(), busyError(p.plan.BusyGroups))
+	return cmp.Or(p.checkRisks(), busyError(p.plan.BusyGroups), undecidedError(p.plan.UndecidedPositions))
 }
 
 func (p *promotion) checkRisks() error {

@@ -41,7 +41,35 @@ type SwitchOptions struct {
 	Timeout time.Duration       // of the wait for that; 0 is two minutes
 	Waiting func(reason string) // called when the reason to wait changes
 	// Removing is told of the positions on the target that the switch removes, before it does.
-	Removing func([]target.GroupPosition)
+	Removing  func([]target.GroupPosition)
+	Positions Choice
+}
+
+// PreviewSwitch returns what Switch would do if the source were at rest and copied. It changes and awaits nothing.
+func PreviewSwitch(
+	ctx context.Context, src *source.Client, c *target.Client, name string, positions Choice,
+) (plan Plan, err error) {
+	v := verdicts{deletionsOf(src), positions}
+	err = retry.Briefly(ctx, func() error {
+		a, err := standby.Inspect(ctx, c, name, standby.Inspection{Quiet: true})
+		if err != nil {
+			return err
+		}
+		now, err := observe(ctx, src, a.State)
+		if err != nil {
+			return err
+		}
+		if _, err = now.askCoordinators(ctx, src, a.State.Scope.Loose); err != nil {
+			return err
+		}
+		if cut := a.State.Cut; cut != nil { // a source at rest leaves no doubt
+			a.Risks = slices.DeleteFunc(a.Risks, func(risk string) bool { return risk == cut.Doubt })
+		}
+		plan, err = outline(ctx, c, a, v)
+		plan.Notes = append(plan.Notes, now.notes(ctx, src)...)
+		return err
+	})
+	return plan, err
 }
 
 // Switch waits until the source rests and a running mirror has copied all of it, promotes the target, and checks that
@@ -56,7 +84,7 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 		return Plan{}, err
 	}
 	p := promotion{c: c, name: name, note: journal.Promotion{Switch: true}, removing: o.Removing}
-	p.deleted = deletionsOf(src)
+	p.verdicts = verdicts{deletionsOf(src), o.Positions}
 	if w.base != nil {
 		p.note.OffsetEnds = w.base.offsetEnds
 	}
@@ -86,8 +114,8 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 }
 
 // deletionsOf reads the source's log of group offsets once, on first use. If that fails, or compaction has dropped a
-// tombstone, the deletion is not proven, and the position is only named.
-func deletionsOf(src *source.Client) deletions {
+// tombstone, the deletion is not proven.
+func deletionsOf(src *source.Client) func(context.Context, cut.OffsetKey) bool {
 	var logged map[cut.OffsetKey]cut.Offset
 	tried := false
 	return func(ctx context.Context, key cut.OffsetKey) bool {

@@ -1,0 +1,94 @@
+package mirror
+
+import (
+	"bytes"
+	"encoding/binary"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+	"sekali/internal/mirror"
+	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/status"
+)
+
+// withoutRounds returns a source that does not list the ends of its group offsets, but those of all else.
+func (p *pair) withoutRounds() mirror.Options {
+	return mirror.Options{Source: p.from.asSource(p.t, func(key kmsg.Key, frame []byte) bool {
+		i := bytes.Index(frame, []byte(cut.OffsetsTopic))
+		if key == kmsg.ListOffsets && i >= 0 {
+			frame[i] = 'x'
+		}
+		return true
+	})}
+}
+
+func TestPlainRecordWaitsForTheCommitsBeforeIt(t *testing.T) {
+	t.Parallel()
+	for what, earlier := range map[string][]string{"the first commit": nil, "a later commit": {"1"}} {
+		t.Run(what, func(t *testing.T) {
+			p := newPair(t, "a", "receipts")
+			p.from.commit("g", "a", 0)
+			for _, value := range earlier {
+				p.from.transact(value, "a")
+			}
+			p.copyAll(mirror.Options{})
+			m := p.run(p.withoutRounds())
+			p.from.write("receipts", "in a lull")
+			p.awaitStored("receipts")
+			p.to.wantValues("the lull", "receipts", "in a lull")
+			p.from.transact("2", "a")
+			p.from.write("receipts", "for 2")
+			p.awaitStored("receipts")
+			m.stop()
+			plan := p.promote()
+			p.to.wantValues("M3", "a", earlier...)
+			p.to.wantValues("M15", "receipts", "in a lull")
+			p.to.wantValues("M17", plan.Overridden[len(plan.Overridden)-1].KeptIn, "for 2")
+		})
+	}
+}
+
+// The source has no holds, as Kafka has none, and gets a commit and a receipt before each list of its transaction log.
+func TestBusySourceWithoutHolds(t *testing.T) {
+	p := newPair(t, "a", "receipts")
+	p.from.transact("0", "a")
+	var mu sync.Mutex
+	busy := true
+	m := p.run(mirror.Options{Source: p.from.asSource(t, func(key kmsg.Key, frame []byte) bool {
+		if key != kmsg.ListOffsets || !bytes.Contains(frame, []byte(cut.StateTopic)) {
+			return true
+		}
+		req, err := listRequest(frame)
+		if h, held := fronttag.HoldOf(&req.UnknownTags); held {
+			frame[bytes.Index(frame, binary.BigEndian.AppendUint64(nil, h.Token))-3] ^= 0x20 // in the number of the tag
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if busy {
+			p.from.transact("1", "a")
+			p.from.write("receipts", "1")
+		}
+		return err == nil
+	})})
+	rest := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		busy = false
+	}
+	defer rest()
+	p.await("a cut", func(s *journal.State) bool { return s.Cut != nil })
+	m.stop()
+	rest()
+	st, err := status.Read(t.Context(), p.to.c, name)
+	if err != nil || !st.Unordered || !strings.Contains(st.Problems[0], `leaves out the commits of "writer" in [a-0]`) {
+		t.Fatalf("M15: %+v, %v", st, err)
+	}
+	p.wantRisk("M15", "the plain records in receipts-0, offsets ")
+	p.copyAll(mirror.Options{})
+	p.promote()
+}

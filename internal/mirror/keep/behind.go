@@ -1,0 +1,65 @@
+package keep
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/standby"
+)
+
+// pass reads tails up to their first losses.
+type pass func(Keeper, context.Context, []journal.Tail) ([]journal.Range, []standby.Loss, error)
+
+// aroundLosses repeats a pass for what can be read behind each loss. Each such stretch is a tail of its own, so it
+// gets its own topic: a lost marker may have aborted records that the producer's next marker would commit.
+func (k Keeper) aroundLosses(ctx context.Context, tails []journal.Tail, do pass) (all []journal.Range, _ error) {
+	var lost []standby.Loss
+	for ; len(tails) > 0; k.Unapplied = nil {
+		ranges, losses, err := do(k, ctx, tails)
+		if all = append(all, ranges...); err != nil {
+			return all, err
+		}
+		if tails, err = k.behind(ctx, losses); err != nil {
+			return all, err
+		}
+		lost = append(lost, losses...)
+	}
+	return all, unreadable(lost)
+}
+
+// behind ends each loss at the next batch that the journal has, and returns the tails that begin there.
+func (k Keeper) behind(ctx context.Context, losses []standby.Loss) (tails []journal.Tail, _ error) {
+	type key struct {
+		topic     journal.ID
+		partition int32
+	}
+	open, at := map[key]*standby.Loss{}, int64(math.MaxInt64)
+	for i, l := range losses {
+		open[key{l.Topic, l.At.Partition}], at = &losses[i], min(at, l.From)
+	}
+	for len(open) > 0 {
+		entries, err := k.Journal.Entries(ctx, at)
+		if errors.Is(err, journal.ErrEnd) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			at = e.Next
+			for _, c := range e.Chunks {
+				if l := open[key{c.Topic, c.Partition}]; l != nil && e.Offset >= l.From && l.End < c.Base && c.Base < l.Next {
+					tails = append(tails, journal.Tail{
+						Topic: l.At.Topic, TopicID: l.Topic, Partition: c.Partition,
+						From: c.Base, Next: l.Next, Held: true, Entry: e.Offset,
+					})
+					l.Next = c.Base
+					delete(open, key{c.Topic, c.Partition})
+				}
+			}
+		}
+	}
+	return tails, nil
+}
