@@ -33,9 +33,8 @@ var (
 	repeats  = scenario{name: "repeated markers", versions: []int16{0, 0, 2}, repeats: true}
 	stale    = scenario{name: "stale leaders", versions: []int16{0, 2}, stale: true}
 	restarts = scenario{name: "restarts", versions: []int16{0, 2, 2}, restarts: true}
-	busy     = scenario{name: "busy", versions: []int16{2}, busy: true}
+	busy     = scenario{name: "busy, with skewed clocks", versions: []int16{2}, busy: true, skewMs: 500}
 	holding  = scenario{name: "holds", versions: []int16{0, 2}, busy: true, holds: true}
-	skewed   = scenario{name: "skewed clocks", versions: []int16{2}, busy: true, skewMs: 500}
 )
 
 // place is where a record lies.
@@ -534,7 +533,7 @@ func (w *world) judgeOrder(c *Cut, seen map[place]bool) error {
 }
 
 func TestModel(t *testing.T) {
-	for _, s := range []scenario{version1, version2, repeats, stale, restarts, busy, holding, skewed} {
+	for _, s := range []scenario{version1, version2, repeats, stale, restarts, busy, holding} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			cuts, listed, doubted := 0, 0, 0
@@ -572,7 +571,7 @@ func TestModelNeedsEveryRule(t *testing.T) {
 		{"M15, one moment by a hold", ruleMoment, holding},
 		{"M15, plain records after a commit", ruleLatePlain, version2},
 		{"M15, plain records", rulePlain, version2}, {"M15, plain offsets", rulePlainOffsets, version2},
-		{"markers", ruleMarker, skewed}, {"inputs", ruleInput, skewed}, {"earlier offsets", ruleEarlier, skewed},
+		{"markers", ruleMarker, busy}, {"inputs", ruleInput, busy}, {"earlier offsets", ruleEarlier, busy},
 		{"M4 with stale leaders", ruleBalance, stale}, {"M4 with repeats", ruleBalance, repeats},
 		{"the proof of a count", ruleProof, repeats},
 	} {
