@@ -18,6 +18,8 @@ type partition struct {
 	key    tierformat.Key
 	limit  int64 // the sequence number of the lost manifest
 
+	abandoned map[int64]bool // the eras whose objects are left out, on trial
+
 	sizes   map[string]int64
 	logs    []tierformat.Name
 	indexed map[tierformat.Name]*piece // nil: the object is not whole
@@ -86,17 +88,22 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 	return m.Within(p.key.Start, p.key.End), nil
 }
 
+// counts reports whether an upload may be of the partition's history.
+func (p *partition) counts(seq int64) bool {
+	return seq <= p.limit && !p.abandoned[tierformat.Era(seq)]
+}
+
 // candidates returns the pieces that end last first.
 func (p *partition) candidates(ctx context.Context, known tierformat.Manifest, from int64) (all []*piece, _ error) {
 	described := map[string]bool{}
 	for _, o := range known.Objects {
-		if o.Seq <= p.limit && known.Start <= max(o.From, p.key.Start) { // or it lacks the first epochs
+		if p.counts(o.Seq) && known.Start <= max(o.From, p.key.Start) { // or it lacks the first epochs
 			described[o.Log(p.id)] = true
 			all = append(all, &piece{Object: o, epochs: known.Within(o.From, o.Next).Epochs})
 		}
 	}
 	for _, n := range p.logs {
-		if n.Seq < from || described[n.String()] {
+		if n.Seq < from || !p.counts(n.Seq) || described[n.String()] {
 			continue
 		}
 		c, err := p.index(ctx, n)

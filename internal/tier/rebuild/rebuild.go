@@ -4,6 +4,9 @@
 // A bucket also has the objects of uploads that failed, and of histories that a restore gave up. Of all objects with an
 // offset, the published one has the highest sequence number up to that of the lost manifest: had an earlier one been
 // published, the offset would not have been uploaded again. The sums in the key then confirm the result.
+//
+// That holds among the eras that the partition continues. An era is the time from one takeover to the next, and a
+// restore may go back behind any. If no manifest shows which ones count, exactly one history must fit the key.
 package rebuild
 
 import (
@@ -59,6 +62,8 @@ type base struct {
 	// sure is the sequence number below which it knows better than the listing. A manifest outside a backup may be that
 	// of a failed upload, so it is not sure of its own.
 	sure int64
+	// current means that it is in a backup since the last takeover, and so shows which history the cluster continues.
+	current bool
 }
 
 // New lists the backups.
@@ -69,8 +74,8 @@ func New(ctx context.Context, bucket blob.Store, last Takeover) (*Builder, error
 		stamp, file, inBackup := tierformat.ParseBackup(o.Name)
 		name, _ := strings.CutPrefix(file, store.ManifestsDir+"/")
 		if n, ok := tierformat.ParseName(name); ok && inBackup && n.Suffix == tierformat.ManifestSuffix {
-			c := base{strings.TrimSuffix(o.Name, name), n, n.Seq + 1}
-			if stamp.Generation >= last.Generation { // it shows which of the earlier histories the cluster continues
+			c := base{strings.TrimSuffix(o.Name, name), n, n.Seq + 1, stamp.Generation >= last.Generation}
+			if c.current {
 				c.sure = max(c.sure, last.Seq)
 			}
 			b.copies[n.ID] = append(b.copies[n.ID], c)
@@ -84,7 +89,7 @@ func New(ctx context.Context, bucket blob.Store, last Takeover) (*Builder, error
 func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.Key) (tierformat.Manifest, error) {
 	lost, _ := tierformat.ParseName(k.Manifest)
 	p := &partition{bucket: b.bucket, id: id, key: k, limit: lost.Seq, sizes: map[string]int64{},
-		indexed: map[tierformat.Name]*piece{}}
+		indexed: map[tierformat.Name]*piece{}, abandoned: map[int64]bool{}}
 	bases, err := p.list(ctx)
 	if err != nil {
 		return tierformat.Manifest{}, err
@@ -94,12 +99,38 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 		return cmp.Or(prefer(a.name == lost, b.name == lost), cmp.Compare(b.sure, a.sure),
 			cmp.Compare(b.name.Seq, a.name.Seq))
 	})
+	eras := p.earlierEras()
+	if len(eras) < 2 {
+		return p.buildOnAny(ctx, bases)
+	}
+	own := slices.DeleteFunc(slices.Clone(bases), func(c base) bool {
+		return !c.current && tierformat.Era(c.name.Seq) != tierformat.Era(p.limit)
+	})
+	if m, err := p.buildOn(ctx, own); !misfit(err) {
+		return m, err
+	}
+	return p.onlyHistory(ctx, eras, bases)
+}
+
+// misfit reports whether the objects were read, and do not give what the key holds.
+func misfit(err error) bool { return errors.Is(err, errMismatch) || errors.As(err, new(Hole)) }
+
+// buildOnAny is buildOn, and failing that takes the objects alone.
+func (p *partition) buildOnAny(ctx context.Context, bases []base) (tierformat.Manifest, error) {
+	if m, err := p.buildOn(ctx, bases); !misfit(err) {
+		return m, err
+	}
+	return p.build(ctx, tierformat.Manifest{}, 0)
+}
+
+// buildOn completes the first of some manifests that leads to what the key holds.
+func (p *partition) buildOn(ctx context.Context, bases []base) (tierformat.Manifest, error) {
 	tried := map[tierformat.Name]bool{}
 	for _, c := range bases {
 		if tried[c.name] || len(tried) == basesMax {
 			continue
 		}
-		known, err := tierformat.LoadNamed(ctx, b.bucket, c.prefix, c.name.String())
+		known, err := tierformat.LoadNamed(ctx, p.bucket, c.prefix, c.name.String())
 		if IsLoss(err) {
 			continue
 		}
@@ -107,12 +138,11 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 			return known, err
 		}
 		tried[c.name] = true
-		m, err := p.build(ctx, known, c.sure)
-		if !errors.Is(err, errMismatch) && !errors.As(err, new(Hole)) {
+		if m, err := p.build(ctx, known, c.sure); !misfit(err) {
 			return m, err
 		}
 	}
-	return p.build(ctx, tierformat.Manifest{}, 0)
+	return tierformat.Manifest{}, errMismatch
 }
 
 // prefer sorts the one first for which something holds.

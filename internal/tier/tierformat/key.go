@@ -35,6 +35,12 @@ type Key struct {
 	Oldest  Extent `json:"oldest,omitzero"`
 }
 
+// SeqsPerEra puts the sequence numbers after a takeover above all that a former owner can reach.
+const SeqsPerEra = 100_000_000
+
+// Era returns the generation of the takeover that a sequence number follows, or 0.
+func Era(seq int64) int64 { return seq / SeqsPerEra }
+
 // Extent is an object or a segment as retention sees it.
 type Extent struct {
 	Next    int64 `json:"next"`

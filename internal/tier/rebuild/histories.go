@@ -1,0 +1,103 @@
+package rebuild
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"sekali/internal/tier/tierformat"
+)
+
+// erasMax bounds the eras whose combinations are tried.
+const erasMax = 6
+
+// ErrAmbiguous means that the bucket has several histories that fit the key, so that a choice would be a guess.
+var ErrAmbiguous = errors.New("restores have left objects of several histories that fit the metadata")
+
+// earlierEras returns those with objects, before that of the lost manifest. The partition continues only some of them.
+func (p *partition) earlierEras() (eras []int64) {
+	for _, n := range p.logs {
+		if era := tierformat.Era(n.Seq); era < tierformat.Era(p.limit) {
+			eras = append(eras, era)
+		}
+	}
+	slices.Sort(eras)
+	return slices.Compact(eras)
+}
+
+// onlyHistory builds the manifest from each choice of the eras, and fails unless all that fit have the same records.
+// If none does, the error is that for all eras together.
+func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base) (tierformat.Manifest, error) {
+	var found tierformat.Manifest
+	if len(eras) > erasMax {
+		return found, ErrAmbiguous
+	}
+	var unfit error
+	for without := range 1 << len(eras) {
+		for i, era := range eras {
+			p.abandoned[era] = without>>i&1 == 1
+		}
+		usable := slices.DeleteFunc(slices.Clone(bases), func(c base) bool { return !p.counts(c.name.Seq) })
+		m, err := p.buildOnAny(ctx, usable)
+		if err == nil && p.key.Epoch >= 0 && m.End > m.Start && m.EpochAt(m.End-1) != p.key.Epoch {
+			err = errMismatch
+		}
+		switch {
+		case misfit(err) && without == 0:
+			unfit = err
+		case misfit(err):
+		case err != nil:
+			return m, err
+		case found.Objects == nil:
+			found, unfit = m, nil
+		default:
+			if err := p.agree(ctx, found, m); err != nil {
+				return m, err
+			}
+		}
+	}
+	return found, unfit
+}
+
+// agree fails unless two manifests give the same batches. Their objects may divide them otherwise.
+func (p *partition) agree(ctx context.Context, a, b tierformat.Manifest) error {
+	for _, x := range a.Objects {
+		for _, y := range b.Overlap(max(x.From, a.Start), x.Next) {
+			if x.From == y.From && x.IndexHash == y.IndexHash {
+				continue
+			}
+			from, next := max(x.From, y.From, a.Start), min(x.Next, y.Next)
+			sumX, errX := p.sum(ctx, x, from, next)
+			sumY, errY := p.sum(ctx, y, from, next)
+			if err := cmp.Or(errX, errY); err != nil && !IsLoss(err) {
+				return err
+			} else if err != nil || sumX != sumY {
+				return fmt.Errorf("%w, such as %s and %s", ErrAmbiguous, x.Log(p.id), y.Log(p.id))
+			}
+		}
+	}
+	return nil
+}
+
+// sum hashes the batches of an object that have offsets in [from, next).
+func (p *partition) sum(ctx context.Context, o tierformat.Object, from, next int64) (uint64, error) {
+	x, err := tierformat.LoadIndex(ctx, p.bucket, p.id, o)
+	sum := xxhash.New()
+	for _, c := range x.Chunks {
+		if c.Next <= from || c.From >= next {
+			continue
+		}
+		b, err := tierformat.LoadChunk(ctx, p.bucket, p.id, o, c)
+		if err != nil {
+			return 0, err
+		}
+		for _, v := range tierformat.Batches(b, from, next) {
+			_, _ = sum.Write(v) // it cannot fail
+		}
+	}
+	return sum.Sum64(), err
+}
