@@ -105,7 +105,7 @@ model: ## the explicit-state models of replication and transactions: their deep 
 	$(GO) test -v ./fuzz/internal/replication ./fuzz/internal/transactions -args -deep -walks=$(SEEDS)
 
 .PHONY: tier-model
-tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violations of B1 to B12
+tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violations of the B invariants
 	$(GO) test ./fuzz/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
 
 .PHONY: mirror-model

@@ -35,15 +35,19 @@ func (c *restoreCmd) Run(s streams) error {
 	defer stop()
 	bar := newMeter(s.err, "restoring")
 	o := tierbackup.Options{FS: vfs.OS(), Dir: c.Dir, Now: clock.Real().Wall(), AcceptLoss: c.AcceptLoss,
-		Begin: bar.begin, Count: bar.add}
+		Chosen: c.Name != "", Begin: bar.begin, Count: bar.add}
 	if err := c.locate(ctx, &o); err != nil {
 		return err
 	}
 	done, err := tierbackup.Restore(ctx, o)
 	bar.end()
+	if errors.Is(err, tierbackup.ErrForked) {
+		return c.offerList(err)
+	}
 	if err != nil {
 		return c.offerOlder(ctx, o, err)
 	}
+	printWarnings(s.err, done.Doubts)
 	for _, lost := range done.Lost {
 		fmt.Fprintln(s.err, "lost:", lost)
 	}
@@ -123,8 +127,12 @@ func (c *restoreCmd) locate(ctx context.Context, o *tierbackup.Options) error {
 	o.VerifyFirst = !bucket.IsURL(c.Backup)
 	o.OpenTier = func() (blob.Store, error) { return c.Bucket.open("") }
 	if o.From, err = tierbackup.Find(ctx, from, c.Name); errors.Is(err, tierbackup.ErrAmbiguous) {
-		return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shellQuoted(c.Backup),
-			c.Bucket.words(""))
+		return c.offerList(err)
 	}
 	return err
+}
+
+// offerList adds to an error that leaves the choice of a backup to the user.
+func (c *restoreCmd) offerList(err error) error {
+	return fmt.Errorf("%w. To compare them; run: sekali tier backups %s%s", err, shellQuoted(c.Backup), c.Bucket.words(""))
 }

@@ -263,6 +263,23 @@ func TestLostManifestsAreRebuilt(t *testing.T) {
 	s.offline(exitOK, "checked too", "check", "--tier", s.in("short"), s.setURL())
 }
 
+func TestTheStatusClearsAsSoonAsAManifestIsRebuilt(t *testing.T) {
+	s := newTieredSite(t)
+	s.ledger().d.stop(t)
+	for _, name := range s.glob("bucket/segments/*/0/*.manifest") {
+		ok(t, os.Remove(name))
+	}
+	x := s.serve("data", -1)
+	until(t, func() error {
+		if !strings.Contains(x.d.log.String(), "has been rebuilt") {
+			return errors.New("the manifest is not rebuilt")
+		}
+		return nil
+	})
+	x.must("tier", "status", "--wait", "12s") // the pause after a failed audit or sweep is 15 s
+	x.d.stop(t)
+}
+
 func TestATrimIsAdvisedOnlyForObjectsThatAreGone(t *testing.T) {
 	s := newTieredSite(t)
 	x := s.ledger()

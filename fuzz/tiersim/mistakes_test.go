@@ -63,6 +63,11 @@ func (c *cluster) startSnapshot(other *node) {
 		w.fail("B13", "a snapshot gets %v and then %v, its original %v", early, late, own)
 	}
 	w.must(t.Protest(other.ctx))
+	swept, err := n.tier.Sweep(n.ctx, deleteDelay)
+	if w.must(err); !strings.Contains(swept.Held, "has been started") {
+		w.fail("B13", "after a protest the sweep gives %+v", swept)
+	}
+	c.earlier = nil
 }
 
 // settleIn fails unless a start on another mount gets the claim by waiting.
@@ -87,7 +92,7 @@ func (c *cluster) move(other *node) {
 }
 
 // loseToTwin lets a snapshot start while the original is away, delete the topic and sweep. The original returns within
-// its own delay, and takes the bucket back much later. checkDeletion judges the twin's work.
+// its own delay, may stop again, and takes the bucket back much later. checkDeletion judges the twin's work.
 func (c *cluster) loseToTwin(other *node) {
 	w, n := c.w, c.leader()
 	if !c.key().Holds() {
@@ -97,8 +102,9 @@ func (c *cluster) loseToTwin(other *node) {
 	t := other.tierWith(w.bucket, time.Millisecond)
 	other.settleIn(t)
 	other.c.set(meta.Op{Key: topicKey})
-	for i := range 8 {
-		if i >= 2 {
+	stays := pick(w, true, false)
+	for i := range 16 {
+		if i == 2 || i > 2 && stays {
 			w.must(n.tier.Protest(n.ctx))
 		}
 		_, err := t.Sweep(other.ctx, time.Millisecond)

@@ -279,6 +279,9 @@ func (n *Node) CloseEngine() { n.closeEngine.Do(n.engine.Close) }
 // if ctx is cancelled.
 func (n *Node) Close(ctx context.Context) error {
 	n.Drain()
+	if n.tier != nil {
+		n.tier.Leave(ctx)
+	}
 	n.leave(ctx)
 	close(n.closing)
 	n.tickers.Wait()

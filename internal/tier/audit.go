@@ -129,6 +129,15 @@ type Audited struct {
 	Flaws  []Flaw // remain
 }
 
+// Inspect is Audit for a node without the claim. It only lists, and mends nothing.
+func (t *Tier) Inspect(ctx context.Context, p Partition, _ []Flaw) (out Audited, err error) {
+	_, m, err := t.manifestOf(ctx, p)
+	if err == nil {
+		out.Flaws, err = Absent(ctx, t.c.Bucket, m)
+	}
+	return out, err
+}
+
 // Audit looks for all objects of a partition in a listing, and verifies the suspects in full. It uploads again what is
 // missing or damaged and still on the disk (B14). After an error, only Mended counts.
 func (t *Tier) Audit(ctx context.Context, p Partition, suspects []Flaw) (out Audited, err error) {

@@ -211,7 +211,7 @@ func (c *census) judgeSegments() {
 
 // judgeClaims returns the claims and knocks that may go at once, and the delete delay that counts: the longest that any
 // of the others states (B13). Those are dead like any object, so a longer delay counts once more after it was lowered.
-// As long as a twin's object is there, nothing else is dead. held explains either case.
+// As long as a twin's object is there, nothing else is dead, nor is what a fork spares. held explains these cases.
 func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, delay time.Duration, held string) {
 	knocks := map[string]bool{} // of this cluster's nodes: whether they are over
 	for _, h := range c.claim.Guests {
@@ -220,6 +220,9 @@ func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, d
 	for _, h := range c.claim.Homes {
 		knocks[h.Knock] = true
 	}
+	finished, _ := c.backups()
+	// Until the owner has a backup of its own, a restore needs the protests against the former one.
+	succeeded := len(finished) == 0 || finished[0].Generation >= c.claim.Taken
 	var twins []string
 	delay = own
 	for _, o := range c.listed {
@@ -230,6 +233,8 @@ func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, d
 		over, ours := knocks[o.Name]
 		outdated := !m.twin && m.generation > 0 && m.generation < generationOf(c.claim.Confirmed)
 		switch {
+		case m.protest && m.lineage != lineage && !succeeded:
+			continue
 		case over, m.twin && m.lineage != lineage, outdated && m.delay <= own:
 			old = append(old, o.Name)
 			continue
@@ -246,6 +251,9 @@ func (c *census) judgeClaims(own time.Duration, lineage string) (old []string, d
 	if len(twins) > 0 {
 		c.dead, held = twins, fmt.Sprintf("a snapshot of this cluster, or its original, has been started on the same "+
 			"bucket: nothing is deleted there until it has been stopped for %v", delay)
+	}
+	if f := c.claim.fork(c.listed); f.Generation > 0 {
+		c.dead, held = slices.DeleteFunc(c.dead, f.spares), f.String()
 	}
 	return old, delay, held
 }

@@ -17,9 +17,6 @@ import (
 // ClaimKey is the metadata key of the cluster's claim on its bucket.
 const ClaimKey = "tierclaim"
 
-// seqsPerGeneration puts the sequence numbers after a takeover above all that a former owner can reach.
-const seqsPerGeneration = 100_000_000
-
 // ErrNotOwner means that the bucket was reached and may only be read. It comes wrapped, with the reason.
 var ErrNotOwner = errors.New("the bucket is read-only")
 
@@ -35,6 +32,9 @@ type claim struct {
 	// By node: the directories that may use the claim, and those that ask to.
 	Homes  map[int32]Home `json:"homes,omitempty"`
 	Guests map[int32]Home `json:"guests,omitempty"`
+
+	Moves     []int64 `json:"moves,omitempty"`     // the generations at which it may have left an original behind
+	Inherited int64   `json:"inherited,omitempty"` // that of 0.3.0's last claim, until a claim by command
 }
 
 // readClaim takes a value that it cannot read for a lost claim.
@@ -51,7 +51,7 @@ func (c claim) op() meta.Op {
 }
 
 // floor is the least sequence number of a new upload.
-func (c claim) floor() int64 { return c.Taken * seqsPerGeneration }
+func (c claim) floor() int64 { return c.Taken * tierformat.SeqsPerEra }
 
 // newest is the highest generation that the cluster has used.
 func (c claim) newest() int64 {
@@ -85,13 +85,29 @@ func (t *Tier) Check(ctx context.Context) (generation int64, err error) {
 	_, c, listed, err := t.inspect(ctx)
 	for _, o := range listed {
 		m := parseMark(o.Name)
-		if err == nil && m.twin && m.generation >= generationOf(c.Confirmed) && m.lineage == t.lineage(c.Taken) {
+		if err == nil && m.knocks() && m.generation >= generationOf(c.Confirmed) && m.lineage == t.lineage(c.Taken) {
 			if err = t.renew(ctx, m.generation); err == nil {
 				_, c, err = t.verify(ctx)
 			}
 		}
 	}
 	return generationOf(c.Confirmed), err
+}
+
+// Outdate renews the claim, so that a snapshot of the directory as it was until now cannot get it. A directory that
+// contains its bucket has no need to.
+func (t *Tier) Outdate(ctx context.Context) error {
+	if t.c.Home.Inode == 0 {
+		return nil
+	}
+	if err := t.enter(ctx); err != nil {
+		return err
+	}
+	state, _, err := t.c.Meta.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	return t.renew(ctx, readClaim(state).newest())
 }
 
 // verify compares the claims in the bucket with the current one.

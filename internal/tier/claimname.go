@@ -10,22 +10,35 @@ import (
 	"sekali/internal/tier/tierformat"
 )
 
-// twinsPrefix begins the knocks and protests. They lie among the claims, which every owner keeps listing.
-const twinsPrefix = tierformat.ClaimsPrefix + "twin-"
+// Knocks and protests lie among the claims, which every owner keeps listing.
+const (
+	knocksPrefix   = tierformat.ClaimsPrefix + "twin-"
+	protestsPrefix = tierformat.ClaimsPrefix + "protest-"
+)
 
 // unstatedDelay stands for the delete delay of 0.3.0, whose claims name none. It is that release's default.
 const unstatedDelay = 24 * time.Hour
 
 // mark is what the name of an object below tierformat.ClaimsPrefix says.
 type mark struct {
-	twin       bool  // it is no claim, but a knock or a protest
-	generation int64 // 0 for a protest, and for a name that sekali does not give
+	twin       bool // it is no claim, but a knock or a protest
+	protest    bool
+	generation int64 // 0 for a name that sekali does not give
 	lineage    string
 	delay      time.Duration // the delete delay of its writer
 }
 
+func (m mark) knocks() bool { return m.twin && !m.protest }
+
+func (m mark) name(prefix string, random uint64) string {
+	return fmt.Sprintf("%s%010d-%016x-%s-%d", prefix, m.generation, random, m.lineage,
+		min(m.delay.Milliseconds(), 1<<43-1))
+}
+
 func parseMark(name string) (m mark) {
-	rest, twin := strings.CutPrefix(name, twinsPrefix)
+	rest, knock := strings.CutPrefix(name, knocksPrefix)
+	rest, protest := strings.CutPrefix(rest, protestsPrefix)
+	twin := knock || protest
 	fields := strings.Split(strings.TrimPrefix(rest, tierformat.ClaimsPrefix), "-")
 	generation, err := strconv.ParseUint(fields[0], 10, 35)
 	if err != nil {
@@ -33,7 +46,7 @@ func parseMark(name string) (m mark) {
 	}
 	if len(fields) == 4 {
 		if ms, err := strconv.ParseUint(fields[3], 10, 43); err == nil {
-			return mark{twin, int64(generation), fields[2], time.Duration(ms) * time.Millisecond}
+			return mark{twin, protest, int64(generation), fields[2], time.Duration(ms) * time.Millisecond}
 		}
 	}
 	if twin || generation == 0 {
@@ -55,10 +68,9 @@ func (t *Tier) lineage(taken int64) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Append(nil, t.c.ClusterID, "/", taken)))
 }
 
-// nameOf returns a new name for a claim, or with twinsPrefix for a knock or a protest.
+// nameOf returns a new name for a claim, a knock or a protest.
 func (t *Tier) nameOf(prefix string, generation, taken int64) string {
-	return fmt.Sprintf("%s%010d-%016x-%s-%d", prefix, generation, t.c.Random(), t.lineage(taken),
-		min(t.c.Delay().Milliseconds(), 1<<43-1))
+	return mark{generation: generation, lineage: t.lineage(taken), delay: t.c.Delay()}.name(prefix, t.c.Random())
 }
 
 // claimName returns a new name for the claim of a takeover.

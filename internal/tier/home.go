@@ -7,6 +7,7 @@ import (
 	"maps"
 	"time"
 
+	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -36,6 +37,11 @@ type Home struct {
 	Knock   string `json:"knock,omitempty"` // the object by which it has asked for a living owner
 }
 
+// patience is the time in which a node that runs there responds to a knock.
+func (h Home) patience() time.Duration {
+	return 2*time.Duration(h.WatchMs)*time.Millisecond + time.Second
+}
+
 // Guests returns the revision of the claim, and whether a node waits for a Check by one of the others.
 func Guests(state *meta.State) (meta.Rev, bool) {
 	item, _ := state.Get(ClaimKey)
@@ -59,10 +65,17 @@ func (t *Tier) enter(ctx context.Context) error {
 			return nil
 		}
 		me, known := c.homeOf(t.c.Home.Place)
-		if !t.entered.Load() && len(c.Homes) > 0 && (!known || me.Mount != t.c.Home.Mount) {
+		away := !known || me.Mount != t.c.Home.Mount
+		if len(c.Homes) == 0 {
+			c.inherit()
+		} else if away && !t.entered.Load() {
 			if err := t.ask(ctx, state, c, known); err != nil {
 				return err
 			}
+			t.moved.Store(true)
+		}
+		if away && t.moved.Load() {
+			c.noteMove()
 		}
 		t.entered.Store(true)
 		homes := map[int32]Home{}
@@ -74,7 +87,10 @@ func (t *Tier) enter(ctx context.Context) error {
 			return nil
 		}
 		c.Homes, c.Guests = homes, nil
-		return t.swap(ctx, state, c.op())
+		if err = t.swap(ctx, state, c.op()); err == nil {
+			t.moved.Store(false)
+		}
+		return err
 	})
 }
 
@@ -105,7 +121,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 			if earlier != "" {
 				_ = t.c.Bucket.Delete(ctx, earlier) // a failure only delays the sweep, and must not stop uploads
 			}
-			guest.Knock = t.nameOf(twinsPrefix, c.newest(), c.Taken)
+			guest.Knock = t.nameOf(knocksPrefix, c.newest(), c.Taken)
 		}
 		if c.Guests == nil {
 			c.Guests = map[int32]Home{}
@@ -125,7 +141,7 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 	}
 	patience, allCopied := time.Duration(0), true
 	for id, h := range c.Homes {
-		patience = max(patience, 2*time.Duration(h.WatchMs)*time.Millisecond+time.Second)
+		patience = max(patience, h.patience())
 		g, waits := c.Guests[id]
 		allCopied = allCopied && waits && !g.SameFile(h.Place)
 	}
@@ -139,8 +155,8 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 	return err
 }
 
-// Protest keeps the sweep of a twin that holds the claim from deleting anything for one more delete delay. Neither
-// knows which of the two is the original.
+// Protest keeps the sweep of a twin that holds the claim from deleting anything for one more delete delay, or
+// until a claim by command if this directory may be the original (Fork).
 func (t *Tier) Protest(ctx context.Context) error {
 	if _, err := t.Check(ctx); !errors.Is(err, ErrTwin) {
 		return err
@@ -149,5 +165,37 @@ func (t *Tier) Protest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.putClaim(ctx, t.nameOf(twinsPrefix, 0, readClaim(state).Taken))
+	c := readClaim(state)
+	return t.putClaim(ctx, t.nameOf(protestsPrefix, generationOf(c.Confirmed), c.Taken))
+}
+
+// OwnerRuns knocks, and reports whether the bucket's owner has responded in time. pause waits a little.
+func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) {
+	state, _, err := t.c.Meta.Snapshot(ctx)
+	if err != nil {
+		return false, err
+	}
+	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+	owner := newestClaim(listed)
+	if err != nil || t.c.Home.Inode == 0 || owner.lineage == "" { // 0.3.0 does not respond
+		return false, err
+	}
+	if err := t.putClaim(ctx, owner.name(knocksPrefix, t.c.Random())); err != nil {
+		return false, err
+	}
+	patience := t.c.Home.patience()
+	for _, h := range readClaim(state).Homes {
+		patience = max(patience, h.patience())
+	}
+	for began, over := t.c.Mono(), false; !over; {
+		if err := pause(); err != nil {
+			return false, err
+		}
+		over = t.c.Mono()-began >= patience
+		listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+		if err != nil || newestClaim(listed).generation > owner.generation {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }

@@ -115,13 +115,14 @@ func TestARestartInPlaceDoesNotWait(t *testing.T) {
 // The claim of 0.3.0 has no homes, and its name no delay.
 func TestAReleasedClaimIsKeptAndSoIsItsDefaultDelay(t *testing.T) {
 	s := newSite(t)
-	const name, dead = "claims/0000000007-0123456789abcdef", "backups/1-1/a"
+	const name, dead = "claims/0000000007-0123456789abcdef", "backups/9-1/a"
 	_, err := s.c.Meta.Txn(t.Context(), nil, []meta.Op{{Key: ClaimKey, Value: []byte(`{"confirmed":"` + name + `"}`)}})
 	succeeds(t, err)
-	for _, name := range []string{name, dead, "backups/1-2/a"} {
+	for _, name := range []string{name, dead, "backups/9-2/a"} {
 		succeeds(t, blob.PutBytes(t.Context(), s.c.Bucket, name, []byte("x")))
 	}
 	node := s.start(1, 1, "a")
+	succeeds(t, node.TakeOver(t.Context()))
 	for hour := range 26 {
 		n, err := node.Sweep(t.Context(), 0)
 		if kept := strings.Contains(s.objects(), dead); err != nil || kept != (hour < 24) || (n.Held != "") != (hour < 25) {
@@ -158,7 +159,8 @@ func TestDamagedBackupsPushOutNoSoundOne(t *testing.T) {
 }
 
 func FuzzParseMark(f *testing.F) {
-	for _, name := range []string{"claims/0000000007-01", "claims/twin-0000000007-01-ab-86400000", "claims/-", "a"} {
+	for _, name := range []string{"claims/0000000007-01", "claims/twin-0000000007-01-ab-86400000", "claims/-", "a",
+		"claims/protest-0000000007-01-ab-1"} {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {

@@ -13,7 +13,8 @@ import (
 // Standing is how a cluster's metadata relates to the claims in its bucket.
 type Standing struct {
 	State    *meta.State
-	Owner    bool // TakeOver would change nothing
+	Owner    bool // TakeOver would change nothing, unless there is a Fork
+	Fork     Fork // of an owner
 	Disowned bool // by a restore, detach or repair
 	Restored bool
 	// Superseded means that a copy of this cluster has renewed the claim or taken it over, unknown to this metadata.
@@ -31,7 +32,10 @@ func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
 		s = Standing{State: state, Disowned: c.Disowned, Restored: c.Restored}
 		if c.Confirmed != "" { // or Check would make the first claim
 			if _, err := t.Check(ctx); !errors.Is(err, ErrNotOwner) {
-				s.Owner = err == nil
+				if s.Owner = err == nil; s.Owner {
+					_, c, listed, failed := t.inspect(ctx)
+					s.Fork, err = c.fork(listed), failed
+				}
 				return err
 			}
 		}
@@ -64,6 +68,3 @@ func (t *Tier) superseded(ctx context.Context, c claim) (bool, error) {
 	}
 	return false, err
 }
-
-// TakeoverOf returns the generation of the takeover that a sequence number follows, or 0.
-func TakeoverOf(seq int64) int64 { return seq / seqsPerGeneration }

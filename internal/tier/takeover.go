@@ -11,9 +11,11 @@ import (
 	"sekali/store"
 )
 
-// TakeOver makes this cluster the owner of the bucket, and any other read-only. It may be repeated.
+// TakeOver makes this cluster the owner of the bucket, and any other read-only, or ends a Fork. It may be repeated.
 func (t *Tier) TakeOver(ctx context.Context) error {
-	if _, err := t.Check(ctx); !errors.Is(err, ErrNotOwner) {
+	if _, err := t.Check(ctx); err == nil {
+		return t.endFork(ctx)
+	} else if !errors.Is(err, ErrNotOwner) {
 		return err
 	}
 	if err := retry(func() error { return t.outbid(ctx) }); err != nil {
@@ -48,7 +50,7 @@ func (t *Tier) outbid(ctx context.Context) error {
 		newest = max(newest, generationOf(o.Name))
 	}
 	for _, k := range all.keys {
-		newest = max(newest, k.Seq/seqsPerGeneration)
+		newest = max(newest, tierformat.Era(k.Seq))
 	}
 	c := claim{Taken: newest + takeoverLead, Void: old.Void}
 	if c.Confirmed = t.claimName(c.Taken); old.Restored {

@@ -2,7 +2,7 @@
 //
 // A partition's key in the metadata says what the bucket holds. Objects are written under new names and count only from
 // the swap of the key, and only the sweep deletes any. So every step may fail or be repeated, on any node. The rules
-// are B1 to B14 in docs/INVARIANTS.md.
+// are B1 to B16 in docs/INVARIANTS.md.
 //
 // The package has no goroutines or timers: a node or a simulator makes the calls.
 package tier
@@ -65,6 +65,7 @@ type Tier struct {
 	pending string        // the last claim that this start tried to put; under turn
 
 	entered atomic.Bool                   // the metadata is known to be no copy
+	moved   atomic.Bool                   // only by the silence of others, which the claim has yet to record
 	asked   atomic.Pointer[time.Duration] // since when this start has been a guest
 }
 

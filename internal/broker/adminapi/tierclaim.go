@@ -13,7 +13,7 @@ func (s *Handlers) changeClaim(ctx context.Context, c status.Change) (status.Out
 	if tier == nil {
 		return status.Outcome{}, errors.New("tiering is off on this node")
 	}
-	plan, err := tier.PlanClaim(ctx)
+	plan, err := tier.PlanClaim(ctx, c.Action == status.ClaimTier && !c.AcceptLoss)
 	if err != nil {
 		return status.Outcome{}, err
 	}

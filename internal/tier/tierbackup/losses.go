@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 
-	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 	"sekali/meta"
@@ -17,12 +16,16 @@ import (
 type Log struct {
 	Start, End int64
 	EpochAt    func(offset int64) int32
+	PrintAt    func(offset int64) (Print, error) // of the first batch that ends at or above it; for Claimant.Compare
 }
 
 // Claimant is a cluster that may take the bucket over.
 type Claimant struct {
 	State *meta.State
 	Log   func(tierformat.ID) Log // for the partitions in State
+	// Compare is set if the claimant may have begun the same leader epochs as another copy. The records are then
+	// compared, as long as it returns true.
+	Compare func() bool
 }
 
 // Losses returns the records in the bucket that a claimant lacks, in the order of their partitions. behind says that
@@ -46,15 +49,23 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 			log = c.Log(id)
 		}
 		// An earlier takeover has given up what is older than it, but only here: the claimant may have taken another bucket.
-		takeover := tier.TakeoverOf(k.Seq)
+		takeover := tierformat.Era(k.Seq)
 		if once {
-			takeover = min(takeover, tier.TakeoverOf(backed.Seq))
+			takeover = min(takeover, tierformat.Era(backed.Seq))
 		}
 		uploads, err := s.uploads(ctx, id, takeover)
 		if err != nil {
 			return nil, false, err
 		}
-		lacking := firstLacking(saved, k, log)
+		lacking, notUploaded := firstLacking(saved, k, log), firstLacking(uploads, k, log)
+		if has && c.Compare != nil {
+			with := comparison{Survey: s, id: id, log: log, patient: c.Compare}
+			if with.own, err = tierformat.LoadManifest(ctx, s.bucket, k); err != nil {
+				with.own = tierformat.Manifest{Start: k.Start, End: k.End}
+			}
+			lacking = with.firstOther(ctx, saved, with.saved(ctx, saved), lacking)
+			notUploaded = with.firstOther(ctx, uploads, with.uploaded(ctx, uploads), notUploaded)
+		}
 		behind = behind || inBackup && (!has || lacking < saved.End)
 		l := tierstatus.Loss{Partition: id.Partition, Last: -1,
 			Topic: cmp.Or(tp.Topic, s.newest.names[id].Topic, store.TopicID(id.Topic).String())}
@@ -62,7 +73,7 @@ func (s *Survey) Losses(ctx context.Context, c Claimant) (losses []tierstatus.Lo
 			losses = append(losses, extend(l, uploads, uploads.Start, min(k.Start, uploads.End)))
 			uploads = uploads.Within(k.Start, uploads.End)
 		}
-		l = extend(l, uploads, firstLacking(uploads, k, log), uploads.End)
+		l = extend(l, uploads, max(notUploaded, uploads.Start), uploads.End)
 		if l = extend(l, saved, lacking, saved.End); l.Last >= 0 {
 			losses = append(losses, l)
 		}

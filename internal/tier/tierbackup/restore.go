@@ -21,6 +21,10 @@ import (
 // ErrObjectsMissing rejects the restore of a backup whose old records are not all in the bucket.
 var ErrObjectsMissing = errors.New("objects of the backup are missing")
 
+// ErrForked rejects the newest backup of a tier, since it may be a test copy's.
+var ErrForked = errors.New("two directories have gone on from one snapshot of the cluster, so this backup may be a " +
+	"test copy's")
+
 // Options say what Restore restores, and where.
 type Options struct {
 	From backup.Location
@@ -31,6 +35,7 @@ type Options struct {
 	Dir      string // missing or empty
 	Now      int64  // wall milliseconds
 
+	Chosen      bool // the user has named the backup, so there is no ErrForked
 	AcceptLoss  bool // go on in spite of ErrObjectsMissing
 	VerifyFirst bool // read everything once before anything is written
 
@@ -44,6 +49,7 @@ type Result struct {
 	Tiered bool     // it needs a claim
 	URL    string   // of the bucket, unless that is the default one or was not needed
 	Lost   []string // the offsets whose objects are missing
+	Doubts []string // why the backup may be of another history than the user wants
 
 	Later    []tierstatus.Loss // what the tier's bucket has beyond the backup, and a claim gives up
 	Newer    string            // the tier's newest backup, if that has some of it
@@ -92,14 +98,14 @@ func (r *restore) compare(ctx context.Context) (err error) {
 	if r.bucket == nil {
 		r.bucket = r.o.From.Bucket // a tier may have begun beside a backup by hand
 	}
-	survey, err := newSurvey(ctx, r.bucket, r.o.From.Serial)
+	survey, err := newSurvey(ctx, r.bucket, tier.Fork{}, r.o.From.Serial)
 	if err != nil {
 		return err
 	}
 	var behind bool
 	r.Later, behind, err = survey.Losses(ctx, Claimant{State: r.state, Log: func(id tierformat.ID) Log {
 		log := r.logs[id]
-		return Log{log.Start, log.End, log.EpochAt}
+		return Log{Start: log.Start, End: log.End, EpochAt: log.EpochAt}
 	}})
 	if behind {
 		r.Newer = survey.Backup
@@ -139,6 +145,9 @@ func (r *restore) plan(ctx context.Context) (err error) {
 	}
 	if _, _, own := tierformat.ParseBackup(r.o.From.Prefix); own {
 		r.bucket, r.URL = r.o.From.Bucket, r.o.From.Bucket.String()
+		if err := r.judgeHistory(ctx); err != nil {
+			return err
+		}
 	}
 	tiers, err := stored.Sorted(r.state)
 	if err != nil {
@@ -152,6 +161,39 @@ func (r *restore) plan(ctx context.Context) (err error) {
 		ops = append(ops, p.Op())
 	}
 	r.state, r.rev = r.state.With(meta.Change{Rev: r.rev + 1, Ops: ops}), r.rev+1
+	return nil
+}
+
+// judgeHistory finds out whether a backup of the tier's may be that of a copy of the cluster (B16).
+func (r *restore) judgeHistory(ctx context.Context) error {
+	p, err := tier.PedigreeOf(ctx, r.bucket, r.state)
+	if p.Ousted {
+		r.Doubts = append(r.Doubts, "the bucket was taken over after this backup, so it may be of a history that was "+
+			"given up")
+	}
+	this, _, _ := tierformat.ParseBackup(r.o.From.Prefix)
+	if err != nil || p.Fork.Generation == 0 || this.Generation <= p.Fork.Generation {
+		return err
+	}
+	all, err := list(ctx, r.bucket)
+	if err != nil {
+		return err
+	}
+	other := "The bucket has no backup from before that"
+	for _, b := range finished(all) {
+		if b.Generation <= p.Fork.Generation {
+			other = "The last one from before that is --backup " + b.String()
+		}
+	}
+	switch {
+	case p.Fork.Protest == "":
+		r.Doubts = append(r.Doubts, "no claim has confirmed since the upgrade from 0.3.0 that this backup is not a test "+
+			"copy's. "+other)
+	case r.o.Chosen:
+		r.Doubts = append(r.Doubts, ErrForked.Error()+". "+other)
+	default:
+		return fmt.Errorf("%w. %s, and the newest is --backup %s", ErrForked, other, this)
+	}
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"sekali/backup"
 	"sekali/internal/blob"
 	"sekali/internal/clock"
+	"sekali/internal/tier"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
 )
@@ -32,6 +33,8 @@ type Config struct {
 	Image func(context.Context) (Image, error)
 	// Generation returns that of the claim, or why this node must not write to the bucket.
 	Generation func(context.Context) (int64, error)
+	// Outdate, if set, is tier.Tier.Outdate.
+	Outdate func(context.Context) error
 	// Takeover returns, without I/O, the generation of the last takeover. Backups below it are a former owner's.
 	Takeover func() int64
 	// InCharge reports, without I/O, whether this node takes the periodic backups now.
@@ -180,6 +183,12 @@ func (s *Service) upload(ctx context.Context, name string, progress func(done, t
 		return err
 	}
 	defer image.Close()
+	// No snapshot from before the image must get the claim. But a full disk, which fails the renewal, needs its backups.
+	if s.c.Outdate != nil {
+		if err := s.c.Outdate(ctx); errors.Is(err, tier.ErrNotOwner) {
+			return err
+		}
+	}
 	to := backup.Location{Bucket: s.c.Bucket, Prefix: tierformat.BackupsPrefix + name + "/",
 		Serial: clock.Simulated(s.c.Clock)}
 	taken, began, done := time.UnixMilli(s.c.Clock.Wall()).UTC().Format(time.RFC3339), s.c.Clock.Mono(), int64(0)

@@ -25,6 +25,8 @@ type Survey struct {
 	bucket  blob.Store
 	objects map[tierformat.ID][]object // batches and manifests, by their names
 	newest  *outline
+	source  *backup.Source // of that backup
+	fork    tier.Fork
 }
 
 type object struct {
@@ -32,21 +34,22 @@ type object struct {
 	size int64
 }
 
-// NewSurvey lists the bucket, and downloads the small files of the backup.
-func NewSurvey(ctx context.Context, bucket blob.Store) (*Survey, error) {
-	return newSurvey(ctx, bucket, false)
+// NewSurvey lists the bucket, and downloads the small files of the backup. With a fork it describes what the other
+// directory may need: the backup is the last one before the fork, and the objects include those that have died since.
+func NewSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork) (*Survey, error) {
+	return newSurvey(ctx, bucket, fork, false)
 }
 
 // newSurvey takes backup.Location.Serial.
-func newSurvey(ctx context.Context, bucket blob.Store, serial bool) (*Survey, error) {
-	s := &Survey{bucket: bucket, objects: map[tierformat.ID][]object{}, newest: &outline{state: &meta.State{}}}
+func newSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork, serial bool) (*Survey, error) {
+	s := &Survey{bucket: bucket, objects: map[tierformat.ID][]object{}, newest: &outline{state: &meta.State{}}, fork: fork}
 	listed, err := bucket.List(ctx, tierformat.SegmentsPrefix)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range listed {
 		if n, ok := tierformat.ParseName(o.Name); ok && n.Suffix != tierformat.IndexSuffix {
-			s.objects[n.ID], s.Takeover = append(s.objects[n.ID], object{n, o.Size}), max(s.Takeover, tier.TakeoverOf(n.Seq))
+			s.objects[n.ID], s.Takeover = append(s.objects[n.ID], object{n, o.Size}), max(s.Takeover, tierformat.Era(n.Seq))
 		}
 	}
 	backups, err := list(ctx, bucket)
@@ -54,6 +57,9 @@ func newSurvey(ctx context.Context, bucket blob.Store, serial bool) (*Survey, er
 		return nil, err
 	}
 	for _, b := range slices.Backward(finished(backups)) {
+		if fork.Generation > 0 && b.Generation > fork.Generation {
+			continue
+		}
 		at := backup.Location{Bucket: bucket, Prefix: tierformat.BackupsPrefix + b.String() + "/", Serial: serial}
 		if err := s.readBackup(ctx, at); !IsDamage(err) {
 			s.Backup = b.String()
@@ -98,7 +104,7 @@ func (s *Survey) readBackup(ctx context.Context, at backup.Location) error {
 		}
 		o.logs[id] = log
 	}
-	s.newest, s.Takeover = o, max(s.Takeover, tier.LastTakeover(o.state))
+	s.newest, s.source, s.Takeover = o, source, max(s.Takeover, tier.LastTakeover(o.state))
 	return err
 }
 
@@ -109,7 +115,7 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 	there := map[string]bool{}
 	for _, o := range s.objects[id] {
 		switch there[o.String()] = true; {
-		case tier.TakeoverOf(o.Seq) < takeover:
+		case tierformat.Era(o.Seq) < takeover:
 		case o.Suffix == tierformat.ManifestSuffix:
 			manifests = append(manifests, o)
 		default:
@@ -139,9 +145,27 @@ func (s *Survey) uploads(ctx context.Context, id tierformat.ID, takeover int64) 
 			return m, err
 		}
 	}
+	if s.fork.Generation > 0 {
+		m = withDead(m, logs)
+	}
 	if len(m.Objects) == 0 {
 		return tierformat.Manifest{}, nil
 	}
 	known, _ := keyIn(s.newest.state, id)
 	return m.Within(max(m.Objects[0].From, known.Start), m.End), nil
+}
+
+// withDead puts the objects before m that it has dropped. They are in the order of their offsets.
+func withDead(m tierformat.Manifest, logs []object) tierformat.Manifest {
+	if len(m.Objects) == 0 {
+		return m
+	}
+	slices.Reverse(m.Objects)
+	for _, l := range slices.Backward(logs) {
+		if next := m.Objects[len(m.Objects)-1].From; l.From < next {
+			m.Objects, m.Start = append(m.Objects, tierformat.Object{From: l.From, Next: next, Size: l.size}), l.From
+		}
+	}
+	slices.Reverse(m.Objects)
+	return m
 }

@@ -52,16 +52,17 @@ func (c *copies) lacking(l *plog.Log) []tier.Flaw {
 	return slices.DeleteFunc(slices.Clone(c.flaws), func(f tier.Flaw) bool { return f.Next <= start })
 }
 
-// watchCopies starts the audit and the scrub of a partition if they are due. Both are the owner's task.
+// watchCopies starts the audit and the scrub of a partition if they are due. Both are the owner's task. A
+// node that has lost the claim to a twin still looks for its objects, since the twin's sweep may have deleted them.
 func (s *Service) watchCopies(t *store.Topic, l *plog.Log, w *work, set Settings, auditors, scrubber chan struct{}) {
-	if !s.verified.Load() || !plog.Tiered(l).Mark().Holds() && w.audit.lastError() == nil {
+	if !s.verified.Load() && !s.lostToTwin() || !plog.Tiered(l).Mark().Holds() && w.audit.lastError() == nil {
 		return
 	}
 	every := set.DeleteDelay / sweepsPerDelay
 	s.startFor(t, l, &w.audit, every, "audit", auditors, func(*meta.State, *plog.Log) (bool, error) {
 		return false, s.audit(t, l, w)
 	})
-	if set.ScrubRate > 0 {
+	if set.ScrubRate > 0 && s.verified.Load() {
 		s.startFor(t, l, &w.scrub, s.c.ScrubEvery, "scrub", scrubber, func(*meta.State, *plog.Log) (bool, error) {
 			return s.scrub(l, &w.copies)
 		})
@@ -74,7 +75,11 @@ func (s *Service) audit(t *store.Topic, l *plog.Log, w *work) error {
 	known, taken := w.flaws, len(w.suspects)
 	suspects := slices.Concat(known, w.suspects)
 	w.mu.Unlock()
-	out, err := s.core.Audit(s.ctx, s.partition(l), suspects)
+	audit := s.core.Audit
+	if s.lostToTwin() {
+		audit = s.core.Inspect
+	}
+	out, err := audit(s.ctx, s.partition(l), suspects)
 	log := s.c.Log.With("topic", t.Name, "partition", idOf(l).Partition, "bucket", s.bucket.String())
 	for _, f := range out.Mended {
 		s.reuploads.Add(1)

@@ -33,6 +33,7 @@ func (s *Service) newBackups(objects blob.Store) *tierbackup.Service {
 	return tierbackup.New(tierbackup.Config{
 		Bucket: objects, Inside: set.URL == "", Interval: time.Duration(set.BackupIntervalMs) * time.Millisecond,
 		Clock: s.c.Clock, Log: s.c.Log, Image: s.c.Image, Generation: s.Generation,
+		Outdate:  func(ctx context.Context) error { return s.core.Outdate(ctx) },
 		InCharge: func() bool { return s.Controls() && s.InUse() },
 		Takeover: func() int64 {
 			state, err := s.state()

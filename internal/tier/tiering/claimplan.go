@@ -5,47 +5,62 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"sekali/internal/tier"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/tier/tierstatus"
+	"sekali/plog"
 )
 
-// PlanClaim says what Claim would give up. It changes nothing.
+// compareMax bounds the time for which a plan downloads records to compare them.
+const compareMax = 3 * time.Minute
+
+// PlanClaim says what Claim would give up. It changes nothing, except that with ask it knocks where nothing else speaks
+// against the claim, and waits for a living owner.
 //
 // A restore of the newest backup is the operator's order to give up what came after it. Any other claimant may be a
-// mistake, and needs consent to lose anything. One whose claim a copy has renewed needs it even if the bucket shows no
-// loss, since the disks of that copy have the newer records.
-func (s *Service) PlanClaim(ctx context.Context) (plan tierstatus.ClaimPlan, _ error) {
+// mistake, and needs consent to lose anything. One whose claim a copy has renewed or contests needs it even if the
+// bucket shows no loss, since the disks of that copy may have newer records.
+func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.ClaimPlan, _ error) {
 	standing, err := s.core.Standing(ctx)
-	if err != nil || standing.Owner {
+	if err != nil || standing.Owner && standing.Fork.Generation == 0 {
 		return plan, err
 	}
-	survey, err := tierbackup.NewSurvey(ctx, s.bucket)
+	survey, err := tierbackup.NewSurvey(ctx, s.bucket, standing.Fork)
+	if err != nil {
+		return plan, err
+	}
+	claimant := tierbackup.Claimant{State: standing.State,
+		Log: func(id tierformat.ID) tierbackup.Log { return s.claimantsLog(id, standing) }}
+	if began := s.c.Clock.Mono(); standing.Superseded {
+		claimant.Compare = func() bool { return s.c.Clock.Mono()-began < compareMax }
+	}
+	losses, behind, err := survey.Losses(ctx, claimant)
 	if err != nil {
 		return plan, err
 	}
 	ousted := standing.Superseded && survey.Takeover > tier.LastTakeover(standing.State)
-	rolledBack := standing.Superseded && !ousted
-	losses, behind, err := survey.Losses(ctx, tierbackup.Claimant{State: standing.State,
-		Log: func(id tierformat.ID) tierbackup.Log { return s.claimantsLog(id, standing, rolledBack) }})
-	if err != nil {
-		return plan, err
-	}
 	switch plan.Losses = losses; {
-	case rolledBack:
+	case standing.Fork.Protest != "":
+		plan.Refusal = "another directory has gone on from the same snapshot of this cluster, and may be the original"
+	case standing.Superseded && !ousted:
 		plan.Refusal = "another copy of this cluster has used the bucket since, so this may be an old snapshot"
 	case ousted && (behind || len(losses) > 0):
-		plan.Refusal = "a restored copy of this cluster has taken the bucket over and stored records"
-	case behind:
+		plan.Refusal = "another copy of this cluster has taken the bucket over and stored records"
+	case behind && !standing.Owner:
 		plan.Refusal = "this metadata is older than the backup " + survey.Backup
 	case len(losses) > 0 && !standing.Restored:
 		plan.Refusal = "the bucket has records that this cluster lacks"
-	default:
-		return plan, nil
+	case ask && !standing.Restored && !standing.Owner:
+		runs, err := s.core.OwnerRuns(ctx, func() error { return s.pause(ctx) })
+		if runs {
+			plan.Refusal = "the bucket's owner still runs"
+		}
+		return plan, err
 	}
-	if survey.Backup != "" {
+	if plan.Refusal != "" && survey.Backup != "" && !standing.Owner {
 		plan.Advice = fmt.Sprintf("'sekali restore' makes a directory of the newest backup, %s. To list the backups; run: "+
 			"sekali tier backups %s", survey.Backup, s.wayToBucket())
 	}
@@ -54,7 +69,7 @@ func (s *Service) PlanClaim(ctx context.Context) (plan tierstatus.ClaimPlan, _ e
 
 // claimantsLog describes this node's replica. Without one the cluster is taken to have what its key says and no more,
 // unless its claim is the latest, which each upload renews.
-func (s *Service) claimantsLog(id tierformat.ID, standing tier.Standing, rolledBack bool) tierbackup.Log {
+func (s *Service) claimantsLog(id tierformat.ID, standing tier.Standing) tierbackup.Log {
 	l := s.localLog(id)
 	switch {
 	case l == nil && (standing.Superseded || standing.Disowned):
@@ -63,13 +78,15 @@ func (s *Service) claimantsLog(id tierformat.ID, standing tier.Standing, rolledB
 		return tierbackup.Log{Start: math.MaxInt64}
 	}
 	at := l.Offsets()
-	return tierbackup.Log{Start: at.Start, End: at.End, EpochAt: func(offset int64) int32 {
-		// Two starts of the same directory both begin the next epoch, with different records.
-		if epoch := l.EpochAt(offset); !rolledBack || epoch != l.Epoch() {
-			return epoch
-		}
-		return -1
-	}}
+	return tierbackup.Log{Start: at.Start, End: at.End, EpochAt: l.EpochAt,
+		PrintAt: func(offset int64) (tierbackup.Print, error) {
+			var read plog.Fetch
+			defer read.Release()
+			if err := l.Read(plog.ReadIn{From: offset, AtLeast1: true, Copy: true}, &read); err != nil || read.Size == 0 {
+				return tierbackup.Print{}, err
+			}
+			return tierbackup.PrintOf(read.Parts[0]), nil
+		}}
 }
 
 // wayToBucket returns the arguments by which a command reaches this node's bucket.

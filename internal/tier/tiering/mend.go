@@ -18,10 +18,21 @@ func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
 		if topic == nil {
 			continue
 		}
-		if lost, err := mender.Mend(s.ctx, id); err != nil {
+		lost, err := mender.Mend(s.ctx, id)
+		if err != nil {
 			watcher.Suspect(id)
 			first = cmp.Or(first, s.explainMend(topic.Name, id, err))
-		} else if lost != "" {
+			continue
+		}
+		if w := (*s.work.Load())[s.localLog(id)]; w != nil { // also if another node has rebuilt it
+			w.audit.hasten()
+			w.upload.hasten()
+			w.release.hasten()
+		}
+		if rebuild.IsLoss(s.sweep.lastError()) {
+			s.sweep.hasten()
+		}
+		if lost != "" {
 			s.c.Log.Warn("a manifest in the bucket was missing or damaged, and has been rebuilt", "topic", topic.Name,
 				"partition", id.Partition, "object", lost)
 		}
@@ -32,6 +43,11 @@ func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
 // explainMend advises a trim only where that takes no record that the bucket or this node's disk still has.
 func (s *Service) explainMend(topic string, id tierformat.ID, err error) error {
 	err = fmt.Errorf("the manifest of %s-%d cannot be rebuilt: %w", topic, id.Partition, err)
+	if errors.Is(err, rebuild.ErrAmbiguous) {
+		key, _ := s.meta.Key(id)
+		return fmt.Errorf("%w. Put %s back from the store's versions, or move the objects of the abandoned history out "+
+			"of the bucket", err, key.Manifest)
+	}
 	var hole rebuild.Hole
 	if !errors.As(err, &hole) {
 		return err

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -60,7 +61,7 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 		s.watch.hasten()
 		s.probe.hasten()
 	}
-	if why := s.notOwner.Load(); why != nil && errors.Is(*why, tier.ErrTwin) {
+	if s.lostToTwin() {
 		s.start(&s.protest, set.DeleteDelay/sweepsPerDelay, func() error { return s.core.Protest(s.ctx) }, "protest")
 	}
 	// An idle node keeps asking, or its status would show neither a recovery nor a new owner.
@@ -69,9 +70,17 @@ func (s *Service) tendBucket(set Settings, leads bool) {
 	} else {
 		s.start(&s.watch, watchEvery(set), check, "checking the claim")
 	}
+	if claimed && s.verified.Load() {
+		s.start(&s.renewal, watchEvery(set), s.renewIfChanged, "renewing the claim")
+	}
 	if claimed && s.verified.Load() && s.Controls() {
 		s.start(&s.sweep, set.DeleteDelay/sweepsPerDelay, s.sweepOnce, "sweep")
 	}
+}
+
+func (s *Service) lostToTwin() bool {
+	why := s.notOwner.Load()
+	return why != nil && errors.Is(*why, tier.ErrTwin)
 }
 
 // retryFailed ends the long pauses after failures, which an outage that is over now may have caused.
@@ -105,10 +114,16 @@ func (s *Service) check(ctx context.Context) (int64, error) {
 		if !s.asking.Swap(asking) && asking {
 			s.c.Log.Info("uploads and backups begin later", "reason", err)
 		}
-		if !asking || !clock.SleepUnless(s.c.Clock, min(max(s.Settings().Interval, tickMax/10), tickMax), ctx.Done()) {
+		if !asking || s.pause(ctx) != nil {
 			return generation, err
 		}
 	}
+}
+
+// pause separates two looks for the response to a knock.
+func (s *Service) pause(ctx context.Context) error {
+	clock.SleepUnless(s.c.Clock, min(max(s.Settings().Interval, tickMax/10), tickMax), ctx.Done())
+	return cmp.Or(ctx.Err(), s.ctx.Err())
 }
 
 // Generation verifies that the cluster owns the bucket, and returns the generation of its claim.
@@ -123,6 +138,7 @@ func (s *Service) Generation(ctx context.Context) (int64, error) {
 			for _, w := range *s.work.Load() {
 				w.maintain.hasten()
 				w.upload.hasten()
+				w.audit.hasten()
 			}
 		}
 	}
@@ -151,6 +167,7 @@ func (s *Service) Claim(ctx context.Context) error {
 		return err
 	}
 	_, err := s.Generation(ctx)
+	s.sweep.hasten() // its last report may ask for this claim
 	return err
 }
 

@@ -63,7 +63,8 @@ type Service struct {
 	notOwner                atomic.Pointer[error] // why it is missing
 	readErrors              atomic.Int64
 
-	protest             job
+	protest, renewal    job
+	renewedAt           progress                         // the renewal owns it
 	claimRev            meta.Rev                         // run owns it
 	unreached           atomic.Bool                      // the last check of the claim has failed
 	asking              atomic.Bool                      // tier.ErrAsking

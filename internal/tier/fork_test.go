@@ -1,0 +1,103 @@
+package tier
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"sekali/internal/blob"
+	"sekali/internal/tier/tierformat"
+	"sekali/meta"
+)
+
+// snapshot returns a site with the same bucket and a copy of the metadata.
+func (s site) snapshot() site {
+	state, _, err := s.c.Meta.Snapshot(s.Context())
+	succeeds(s.T, err)
+	s.c.Meta = newCluster(s.T, s.c.Bucket).Meta
+	state.Range("", func(item meta.Item) bool {
+		s.set(item.Key, item.Value)
+		return true
+	})
+	return s
+}
+
+func (s site) set(key string, value []byte) {
+	_, err := s.c.Meta.Txn(s.Context(), nil, []meta.Op{{Key: key, Value: value}})
+	succeeds(s.T, err)
+}
+
+// deleteTopic leaves an object that is dead in this site's metadata alone.
+func (s site) deleteTopic() (name string) {
+	name = tierformat.Object{}.Log(tierformat.ID{})
+	succeeds(s.T, blob.PutBytes(s.Context(), s.c.Bucket, name, []byte("x")))
+	s.set(tierformat.ID{}.Key(), tierformat.Key{}.Encode())
+	return name
+}
+
+// sweepsAway reports whether a week of sweeps deletes an object. If not, they must say why.
+func (s site) sweepsAway(n *Tier, name string) bool {
+	s.Helper()
+	var last Swept
+	for range 7 {
+		var err error
+		last, err = n.Sweep(s.Context(), time.Hour)
+		succeeds(s.T, err)
+		s.clk.Advance(25 * time.Hour)
+	}
+	kept := strings.Contains(s.objects(), name)
+	if kept != (last.Held != "") {
+		s.Errorf("the sweep gives %+v, and leaves %s", last, s.objects())
+	}
+	return !kept
+}
+
+func TestOneProtestOfTheOriginalHoldsUntilAClaim(t *testing.T) {
+	for _, reboots := range []int{1, 3, 100} {
+		s := newSite(t)
+		s.settle(nil, s.start(1, 1, "a"))
+		twin := s.snapshot()
+		var n *Tier
+		for i := range reboots {
+			n = twin.start(1, 1, strings.Repeat("b", i+1))
+			twin.settle(nil, n)
+		}
+		name := twin.deleteTopic()
+		succeeds(t, s.start(1, 1, "a").Protest(t.Context()))
+		if twin.sweepsAway(n, name) {
+			t.Fatalf("after %d reboots the snapshot deletes its original's records", reboots)
+		}
+		if succeeds(t, n.TakeOver(t.Context())); !twin.sweepsAway(n, name) {
+			t.Error("the claim does not end the hold")
+		}
+	}
+}
+
+func TestTheProtestOfASureSnapshotEndsByItself(t *testing.T) {
+	s := newSite(t)
+	s.settle(nil, s.start(1, 1, "a"))
+	s.settle(nil, s.start(1, 1, "after a reboot"))
+	twin, n := s.snapshot(), s.start(1, 1, "after a reboot")
+	s.settle(nil, n)
+	succeeds(t, twin.start(1, 1, "b").Protest(t.Context()))
+	if !s.sweepsAway(n, s.deleteTopic()) {
+		t.Error("the original needs a command")
+	}
+}
+
+func TestACopyFromRelease030DeletesNoRecordsUntilAClaim(t *testing.T) {
+	s := newSite(t)
+	const claim = "claims/0000000007-0123456789abcdef"
+	s.set(ClaimKey, []byte(`{"confirmed":"`+claim+`"}`))
+	for _, name := range []string{claim, "backups/7-1/sekali.backup", "backups/8-1/sekali.backup",
+		"backups/8-2/sekali.backup", "backups/8-3/sekali.backup"} {
+		succeeds(t, blob.PutBytes(t.Context(), s.c.Bucket, name, []byte("x")))
+	}
+	n, name := s.start(1, 2, "a"), s.deleteTopic()
+	if s.sweepsAway(n, name) || !strings.Contains(s.objects(), "7-1/") || strings.Contains(s.objects(), "8-1/") {
+		t.Fatalf("the bucket has %s", s.objects())
+	}
+	if succeeds(t, n.TakeOver(t.Context())); !s.sweepsAway(n, name) {
+		t.Error("the claim does not end the hold")
+	}
+}
