@@ -73,6 +73,20 @@ func TestOneProtestOfTheOriginalHoldsUntilAClaim(t *testing.T) {
 	}
 }
 
+func TestASnapshotOnItsOriginalsDeviceCountsAsMoved(t *testing.T) {
+	s := newSite(t)
+	s.settle(nil, s.start(1, 1, "a"))
+	twin := s.snapshot()
+	n := twin.start(1, 1, "a")
+	n.c.Home.Mounted++
+	_, err := n.Check(t.Context())
+	succeeds(t, err)
+	succeeds(t, s.start(1, 1, "a").Protest(t.Context()))
+	if twin.sweepsAway(n, twin.deleteTopic()) {
+		t.Error("the snapshot deletes its original's records")
+	}
+}
+
 func TestTheProtestOfASureSnapshotEndsByItself(t *testing.T) {
 	s := newSite(t)
 	s.settle(nil, s.start(1, 1, "a"))

@@ -74,7 +74,8 @@ func (t *Tier) enter(ctx context.Context) error {
 			}
 			t.moved.Store(true)
 		}
-		if away && t.moved.Load() {
+		// Two volumes cannot have one device at a time, so a new mount there needs no knock. It may still be a snapshot.
+		if away && t.moved.Load() || !away && me.Mounted != t.c.Home.Mounted {
 			c.noteMove()
 		}
 		t.entered.Store(true)
