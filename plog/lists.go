@@ -106,21 +106,34 @@ func (o *offsetLists) restore(s *segment.Segment) error {
 	}
 	moves, other, _ := list.Compare(s) // what cannot be read is other damage
 	for _, m := range moves {
-		if err := o.write(s, m); err != nil {
-			return fmt.Errorf("restoring the base offset %d in %s: %w", m.Base, o.l.pathOf(s), err)
+		if err := o.write(s, m); err != nil { // the log's other batches can still be served
+			return &segment.DamageError{Path: o.l.pathOf(s), Pos: m.Pos, To: m.Pos + batch.HeaderLen, First: m.Base,
+				Next: s.NextOffset(), Err: fmt.Errorf("restoring the base offset %d: %w", m.Base, err)}
 		}
 	}
-	if other {
-		if repaired, err := offsetlist.Build(s, list.ID); err == nil {
-			return o.store(s, repaired)
-		}
+	if other && len(s.Damage()) == 0 {
+		o.relist(s, list.ID)
 	}
 	return nil
 }
 
+// relist replaces the list of a segment that a repair has changed. Where the disk is full, memory alone has it.
+func (o *offsetLists) relist(s *segment.Segment, id offsetlist.ID) {
+	list, err := offsetlist.Build(s, id)
+	if err != nil || o.l.down.Load() != nil {
+		return
+	}
+	if err := o.store(s, list); err != nil {
+		o.l.fault("index", errors.Join(err, o.remove(id.Name())))
+		o.loaded.Store(s, &loadedList{id: id, list: list})
+	}
+}
+
 func (o *offsetLists) write(s *segment.Segment, m offsetlist.Move) error {
 	f, err := o.l.o.FS.OpenFile(o.l.pathOf(s), os.O_RDWR, 0)
-	_, listed := o.id(s) // after the opening: compaction gives the name to another segment
+	// Only after the opening: compaction gives the name to another segment, and a new replica takes the whole directory.
+	_, listed := o.id(s)
+	listed = listed && o.l.down.Load() == nil
 	if err != nil && listed {
 		return err
 	} else if err != nil {
@@ -155,14 +168,25 @@ func (o *offsetLists) next(s *segment.Segment, r *segment.Reader) (batch.View, e
 	return v, err
 }
 
-// scrub lists a segment that has no list, or else restores its offsets if it was just verified. It returns the bytes
-// that it has read for a new list.
+// scrub lists a segment that has no list, or else restores its offsets if it was just verified or has damage. It
+// returns the bytes that it has read beyond the verification.
 func (o *offsetLists) scrub(s *segment.Segment, verified bool) (int64, error) {
 	id, ok := o.id(s)
-	if !ok || len(s.Damage()) > 0 || o.l.down.Load() != nil || !s.TryPin() {
+	if !ok || o.l.down.Load() != nil || !s.TryPin() {
 		return 0, nil
 	}
 	defer s.Unpin()
+	if damage := s.Damage(); len(damage) > 0 {
+		if !o.stored(id) {
+			return 0, nil
+		}
+		err := o.restore(s) // an offset that has left its hole shows as damage
+		defer o.l.rep.enterRead().leaveRead()
+		for _, e := range damage {
+			err = errors.Join(err, s.Reverify(e))
+		}
+		return id.Size, err
+	}
 	if o.stored(id) {
 		if !verified {
 			return 0, nil

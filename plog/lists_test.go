@@ -139,6 +139,21 @@ func TestAnOffsetThatMovedBeforeAStartIsRestored(t *testing.T) {
 	}
 }
 
+func TestAnOffsetThatLeftItsHoleIsRestoredByTheScrub(t *testing.T) {
+	r := holedRig(t)
+	all := storedBatches(r)
+	at := inAHole(r, all)
+	flip(t, r.fs, at.file, at.pos+5, 3)
+	r.log.VerifyAnew()
+	if _, err := readOn(r.log, readers[0], at.BaseOffset()); !damaged(err) {
+		t.Fatalf("before the scrub: %v", err)
+	}
+	scrub(r)
+	if got, err := readOn(r.log, readers[0], all[0].BaseOffset()); err != nil || !bytes.Equal(got, joined(all)) {
+		t.Fatalf("after the scrub: %d of %d bytes, %v", len(got), len(joined(all)), err)
+	}
+}
+
 func TestEveryUseOfABatchRestoresItsOffset(t *testing.T) {
 	for name, use := range map[string]func(*rig, storedBatch){
 		"read after a restart": func(r *rig, at storedBatch) {
