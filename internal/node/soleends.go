@@ -32,6 +32,7 @@ type soleEnds struct {
 
 	mu       sync.Mutex
 	recorded map[string]int64
+	unopened map[cluster.TP]bool // sole copies that could not be compared yet
 }
 
 // endsRecord is the value under cluster.EndsPrefix.
@@ -44,14 +45,17 @@ func (e *soleEnds) key() string { return cluster.EndsPrefix + strconv.Itoa(int(e
 
 func endName(tp cluster.TP) string { return fmt.Sprintf("%x/%d", tp.Topic, tp.Partition) }
 
-// logs yields the open logs of the partitions whose ISR is this node alone.
+// logs yields the partitions whose ISR is this node alone, each with its log if that is open.
 func (e *soleEnds) logs(yield func(cluster.TP, *plog.Log) bool) {
 	for p := range e.n.View().Partitions() {
 		if len(p.ISR) != 1 || p.ISR[0] != e.n.member.NodeID {
 			continue
 		}
 		log, err := e.n.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
-		if err == nil && !yield(p.TP, log) {
+		if err != nil {
+			log = nil
+		}
+		if !yield(p.TP, log) {
 			return
 		}
 	}
@@ -64,14 +68,24 @@ func (e *soleEnds) compare() {
 	if it, ok := v.State().Get(e.key()); ok && json.Unmarshal(it.Value, &r) == nil && r.Directory == e.directory {
 		e.recorded = r.Ends
 	}
+	e.unopened = map[cluster.TP]bool{}
 	for tp, log := range e.logs {
-		end, tierEnd := log.Offsets().End, plog.Tiered(log).Mark().End
-		if v.Partition(tp).Recovering && end < tierEnd {
-			continue // it was elected as a stale replica
+		if log == nil {
+			e.unopened[tp] = true
+		} else {
+			e.compareLog(tp, log, n.member.book.End(tp))
 		}
-		if had := max(e.recorded[endName(tp)], n.member.book.End(tp), tierEnd); had > end {
-			e.report(fmt.Sprint(v.TopicByID(tp.Topic).Name, "-", tp.Partition), max(end, tierEnd), had)
-		}
+	}
+}
+
+func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, receipt int64) {
+	v, end, tierEnd := e.n.View(), log.Offsets().End, plog.Tiered(log).Mark().End
+	p, topic := v.Partition(tp), v.TopicByID(tp.Topic)
+	if p == nil || topic == nil || p.Recovering && end < tierEnd {
+		return // it was deleted, or elected as a stale replica
+	}
+	if had := max(e.recorded[endName(tp)], receipt, tierEnd); had > end {
+		e.report(fmt.Sprint(topic.Name, "-", tp.Partition), max(end, tierEnd), had)
 	}
 }
 
@@ -118,7 +132,14 @@ func (e *soleEnds) record(ctx context.Context) int {
 	defer e.mu.Unlock()
 	r := endsRecord{e.directory, map[string]int64{}}
 	for tp, log := range e.logs {
-		if high := log.Offsets().High; high > 0 {
+		high := e.recorded[endName(tp)] // a closed log keeps its entry, to be compared when it opens
+		if log != nil {
+			if high = log.Offsets().High; e.unopened[tp] {
+				delete(e.unopened, tp)
+				e.compareLog(tp, log, 0)
+			}
+		}
+		if high > 0 {
 			r.Ends[endName(tp)] = high
 		}
 	}
