@@ -96,7 +96,7 @@ func (plan *Plan) findPositions(
 		case wanted[key]:
 		case !filter.Group(p.Group), s.Damage != "", active && !p.Queue && !mirrored[p.Group]:
 			*into = append(*into, p)
-		case known && (!s.Promotion.Switch || stale || v.proven(ctx, p)), v.choice == Remove,
+		case known && (!s.Promotion.Switch || stale || v.proven(ctx, p)), v.choice == Remove && !t.Created,
 			slices.Contains(s.Promotion.Removed, p):
 			if plan.RemovedPositions = append(plan.RemovedPositions, p); active {
 				plan.BusyGroups = append(plan.BusyGroups, p.Group)
