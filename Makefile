@@ -109,7 +109,7 @@ tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violatio
 	$(GO) test ./fuzz/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
 
 .PHONY: mirror-model
-mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of M1 to M15
+mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of the M invariants
 	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300
 	$(GO) test ./fuzz/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
 	$(GO) test ./internal/mirror/policy -count=1 -run TestCanary -args -plants

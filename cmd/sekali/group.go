@@ -119,8 +119,8 @@ type groupDeleteCmd struct {
 
 // What becomes of a program that uses a group after its progress has gone.
 const (
-	afterGroupDeletion = "Process that starts afterwards processes every record again, and a Kafka consumer begins where " +
-		"its auto.offset.reset says; to prevent that, set the offsets with reset-offsets first"
+	afterGroupDeletion = "Process that starts afterwards processes every record again, and a Kafka consumer begins " +
+		"where its auto.offset.reset says; to prevent that, set the offsets with reset-offsets first"
 	afterQueueDeletion = "a worker that starts afterwards creates the queue again, and repeats or skips records; to " +
 		"prevent that, set its starts with reset-offsets --queue first"
 )

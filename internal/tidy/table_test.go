@@ -79,9 +79,10 @@ var table = map[string]row{
 	"plog": {project: []string{
 		"internal/space", "clean", "segment", "index", "pidmap", "internal/idmap", "batch", "internal/checkpoint",
 		"internal/vfs", "internal/clock", "internal/buf", "internal/check", "internal/retention",
+		"internal/offsetlist",
 	}},
 	"internal/tier/rebuild": {
-		project: []string{"internal/blob", "internal/tier/tierformat", "store"},
+		project: []string{"internal/blob", "internal/tier/tierformat", "store", "batch"},
 		third:   []string{"github.com/cespare/xxhash/v2"},
 	},
 	"internal/kept": {project: []string{"batch", "internal/vfs", "segment"}},
@@ -100,6 +101,7 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
+	"internal/offsetlist": {project: []string{"batch", "internal/vfs", "segment"}},
 	"internal/tier/whole": {project: []string{"plog"}},
 	"internal/tier/tiering": {project: []string{
 		"internal/tier", "internal/tier/tierformat", "internal/tier/tierread", "internal/tier/tierstatus",
@@ -114,14 +116,10 @@ var table = map[string]row{
 	"internal/patch": {project: []string{"plog", "segment", "index", "batch", "internal/vfs"}},
 	"store": {
 		project: []string{
-			"internal/tier/tierformat",
-			"internal/mirror/owner",
-			"internal/space",
-			"internal/patch",
-			"internal/retention", "internal/idmap", "internal/wal",
-			"internal/kraft",
-			"plog", "clean", "meta", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/check",
-			"internal/units",
+			"internal/tier/tierformat", "internal/mirror/owner", "internal/space", "internal/patch",
+			"internal/retention", "internal/idmap", "internal/wal", "internal/kraft", "plog", "clean", "meta", "batch",
+			"internal/checkpoint", "internal/vfs", "internal/clock", "internal/check", "internal/units", "internal/kept",
+			"segment",
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
@@ -148,7 +146,7 @@ var table = map[string]row{
 	"internal/tier/tierbackup": {project: []string{
 		"internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/tier/tierstatus",
 		"internal/blob", "backup", "store", "plog", "meta", "internal/clock", "internal/vfs", "internal/checkpoint",
-		"internal/tier/rebuild", "segment",
+		"internal/tier/rebuild", "segment", "batch",
 	}},
 	"internal/twophase": {
 		project: []string{"internal/clock"},
@@ -292,12 +290,9 @@ var table = map[string]row{
 	},
 	"export": {
 		project: []string{
-			"internal/blob", "internal/tier/stored",
-			"internal/mirror/owner",
-			"internal/kraft", "internal/retention", "internal/quota",
-			"store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch",
-			"internal/vfs", "internal/clock", "internal/buf",
-			"internal/share",
+			"internal/blob", "internal/tier/stored", "internal/mirror/owner", "internal/kraft", "internal/retention",
+			"internal/quota", "store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch", "internal/vfs",
+			"internal/clock", "internal/buf", "internal/share", "internal/offsetlist",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -381,7 +376,7 @@ var table = map[string]row{
 			"internal/rejection", "internal/telemetry", "internal/textfile", "internal/tlsconf", "internal/twophase",
 			"internal/vfs", "internal/web/admin", "internal/web/api", "internal/web/console", "internal/web/gate",
 			"internal/firstbatch", "internal/oauth", "meta", "plog", "store", "wire", "internal/broker/shareapi",
-			"internal/share/kafkastate", "internal/retention",
+			"internal/share/kafkastate", "internal/retention", "internal/cluster/receipts",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -617,7 +612,7 @@ var table = map[string]row{
 			"internal/blob", "internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
-			"internal/twophase", "internal/idmap", "internal/quota", "internal/retention",
+			"internal/twophase", "internal/idmap", "internal/quota", "internal/retention", "internal/offsetlist",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
