@@ -239,7 +239,12 @@ func TestAClaimOfRelease030IsConfirmedByCommand(t *testing.T) {
 	s.append(x, 2, "old")
 	s.backUp("copy")
 	s.offline(exitOK, "--backup "+released, "restore", s.url, s.in("doubted"))
-	x.refused(goes("old-0", 0, 1), "tier", "claim", "--execute")
+	plan := x.must("tier", "claim")
+	if wantParts(t, plan, goes("old-0", 0, 1)); strings.Contains(plan, "--accept-data-loss") {
+		t.Errorf("a log start that has risen needs the flag: %s", plan)
+	}
+	x.must("topic", "delete", "plain")
+	x.refused(goes("plain-0", 0, 5), "tier", "claim", "--execute")
 	x.must("tier", "claim", "--execute", "--accept-data-loss")
 	until(t, func() error {
 		if out := x.must("tier", "status"); strings.Contains(out, "sekali tier claim") {

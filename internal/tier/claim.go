@@ -107,7 +107,13 @@ func (t *Tier) Outdate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.renew(ctx, readClaim(state).newest())
+	// A renewal that has failed is finished first, or each attempt would add a name. It does not do, since a snapshot
+	// may know its name.
+	c := readClaim(state)
+	if err := t.renew(ctx, generationOf(c.Confirmed)); err != nil {
+		return err
+	}
+	return t.renew(ctx, c.newest())
 }
 
 // verify compares the claims in the bucket with the current one.
@@ -240,6 +246,9 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 		i := slices.Index(c.Pending, t.pending)
 		if outdated = t.pending; err != nil || i < 0 { // a later one may have been confirmed
 			return err
+		}
+		if t.c.Home.Inode != 0 {
+			c.inherit() // 0.3.0 may have written since enter, and its names go now
 		}
 		outdated, c.Confirmed, c.Pending = c.Confirmed, t.pending, c.Pending[i+1:]
 		return t.swap(ctx, state, c.op())

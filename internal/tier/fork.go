@@ -42,7 +42,7 @@ func (c *claim) noteMove() {
 // inherit marks a claim without homes if 0.3.0 has written it last.
 func (c *claim) inherit() {
 	released := func(name string) bool { return parseMark(name).lineage == "" }
-	if released(c.Confirmed) || slices.ContainsFunc(c.Pending, released) {
+	if len(c.Homes) == 0 && c.Confirmed != "" && (released(c.Confirmed) || slices.ContainsFunc(c.Pending, released)) {
 		c.Inherited = c.newest()
 		c.noteMove()
 	}

@@ -1,6 +1,9 @@
 package tier
 
 import (
+	"context"
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -96,6 +99,69 @@ func TestTheProtestOfASureSnapshotEndsByItself(t *testing.T) {
 	succeeds(t, twin.start(1, 1, "b").Protest(t.Context()))
 	if !s.sweepsAway(n, s.deleteTopic()) {
 		t.Error("the original needs a command")
+	}
+}
+
+// readOnlyKey is a bucket that denies puts.
+type readOnlyKey struct {
+	blob.Store
+	denies bool
+}
+
+func (b *readOnlyKey) Put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
+	if b.denies {
+		return errors.New("access denied")
+	}
+	return b.Store.Put(ctx, name, body, size)
+}
+
+func (s site) claim() claim {
+	state, _, err := s.c.Meta.Snapshot(s.Context())
+	succeeds(s.T, err)
+	return readClaim(state)
+}
+
+func TestFailingRenewalsDoNotPileUp(t *testing.T) {
+	s := newSite(t)
+	bucket := &readOnlyKey{Store: s.c.Bucket}
+	s.c.Bucket = bucket
+	n := s.start(1, 1, "a")
+	s.settle(nil, n)
+	bucket.denies = true
+	for range 5 {
+		if err := n.Outdate(t.Context()); err == nil || len(s.claim().Pending) != 1 {
+			t.Fatalf("a renewal ends with %v, and leaves %v", err, s.claim().Pending)
+		}
+	}
+	twin := s.snapshot()
+	bucket.denies = false
+	succeeds(t, n.Outdate(t.Context()))
+	twin.settle(ErrTwin, twin.start(1, 1, "b"))
+}
+
+func TestARefusedClaimDoesNotHoldTheOwnersSweep(t *testing.T) {
+	s := newSite(t)
+	owner := s.start(1, 1, "a")
+	s.settle(nil, owner)
+	runs, err := s.snapshot().start(1, 2, "a").OwnerRuns(t.Context(), func() error {
+		_, err := owner.Check(t.Context())
+		return err
+	})
+	if !runs || err != nil || strings.Contains(s.objects(), knocksPrefix) {
+		t.Errorf("the knock gives %t, %v, and leaves %s", runs, err, s.objects())
+	}
+}
+
+// In a rolling upgrade 0.3.0 may rewrite the claim between the check and the renewal of an upload.
+func TestARenewalNotesTheClaimOfRelease030(t *testing.T) {
+	s := newSite(t)
+	n := s.start(1, 1, "a")
+	s.settle(nil, n)
+	const name = "claims/0000000007-0123456789abcdef"
+	s.set(ClaimKey, []byte(`{"confirmed":"`+name+`"}`))
+	succeeds(t, errors.Join(blob.PutBytes(t.Context(), s.c.Bucket, name, []byte("x")), n.renew(t.Context(), 7)))
+	if s.sweepsAway(n, s.deleteTopic()) {
+		t.Error("the sweep deletes records before a claim")
 	}
 }
 

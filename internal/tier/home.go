@@ -181,7 +181,9 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 	if err != nil || t.c.Home.Inode == 0 || owner.lineage == "" { // 0.3.0 does not respond
 		return false, err
 	}
-	if err := t.putClaim(ctx, owner.name(knocksPrefix, t.c.Random())); err != nil {
+	knock := owner.name(knocksPrefix, t.c.Random())
+	defer func() { _ = t.c.Bucket.Delete(ctx, knock) }() // one that stays only delays the owner's sweep
+	if err := t.putClaim(ctx, knock); err != nil {
 		return false, err
 	}
 	patience := t.c.Home.patience()

@@ -49,11 +49,15 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 		plan.Refusal = "another copy of this cluster has used the bucket since, so this may be an old snapshot"
 	case ousted && (behind || len(losses) > 0):
 		plan.Refusal = "another copy of this cluster has taken the bucket over and stored records"
-	case behind && !standing.Owner:
+	case standing.Owner: // since an upgrade. The plan lists what retention has dropped, which is routine.
+		if behind {
+			plan.Refusal = "this cluster has deleted topics that the backup " + survey.Backup + " has"
+		}
+	case behind:
 		plan.Refusal = "this metadata is older than the backup " + survey.Backup
 	case len(losses) > 0 && !standing.Restored:
 		plan.Refusal = "the bucket has records that this cluster lacks"
-	case ask && !standing.Restored && !standing.Owner:
+	case ask && !standing.Restored:
 		runs, err := s.core.OwnerRuns(ctx, func() error { return s.pause(ctx) })
 		if runs {
 			plan.Refusal = "the bucket's owner still runs"
