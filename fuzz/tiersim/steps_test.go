@@ -47,7 +47,7 @@ func (w *world) steps() []step {
 		step{"wait", 3, w.wait}, step{"unclean election", 1, c.electUnclean}, step{"backup", 2, c.backUp},
 		step{"disaster", 1, w.disaster}, step{"rival", 1, c.rival}, step{"wrong bucket", 1, c.wrongBucket},
 		step{"lost metadata", 1, c.rollBack}, step{"slow upload", 1, c.slowUpload},
-		step{"second start", 2, c.secondStart}, step{"rot", 3, c.rot})
+		step{"second start", 2, c.secondStart}, step{"rot", 3, c.rot}, step{"blind sweeps", 1, c.sweepBlindly})
 }
 
 func (w *world) step() {
@@ -148,6 +148,21 @@ func (c *cluster) sweepTwice() {
 	c.w.must(c.leader().sweep())
 	c.w.wait()
 	c.w.must(c.leader().sweep())
+}
+
+// sweepBlindly cannot read the current manifest for a whole delete delay.
+func (c *cluster) sweepBlindly() {
+	w, n := c.w, c.leader()
+	w.deliver()
+	c.earlier = nil
+	w.calmly(func() {
+		t := n.newTier(lacking{n.bucket, func(name string) bool { return name == c.key().Manifest }})
+		for range 2 {
+			_, err := t.Sweep(n.ctx, deleteDelay)
+			w.note(err)
+			w.wait()
+		}
+	})
 }
 
 // slowUpload takes longer than the delete delay.
