@@ -32,10 +32,10 @@ func (p *partition) earlierEras() (eras []int64) {
 // onlyHistory builds the manifest from each choice of the eras, and fails unless all that fit have the same records.
 // If none does, the error is that for all eras together.
 func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base) (tierformat.Manifest, error) {
-	var found tierformat.Manifest
 	if len(eras) > erasMax {
-		return found, ErrAmbiguous
+		return tierformat.Manifest{}, ErrAmbiguous
 	}
+	var exact, loose []tierformat.Manifest
 	var unfit error
 	for without := range 1 << len(eras) {
 		for i, era := range eras {
@@ -47,20 +47,29 @@ func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base)
 			err = errMismatch
 		}
 		switch {
-		case misfit(err) && without == 0:
-			unfit = err
 		case misfit(err):
+			unfit = cmp.Or(unfit, err)
 		case err != nil:
 			return m, err
-		case found.Objects == nil:
-			found, unfit = m, nil
+		case p.exact:
+			exact = append(exact, m)
 		default:
-			if err := p.agree(ctx, found, m); err != nil {
-				return m, err
-			}
+			loose = append(loose, m)
 		}
 	}
-	return found, unfit
+	fit := exact
+	if len(fit) == 0 { // the sums cannot be compared
+		fit = loose
+	}
+	if len(fit) == 0 {
+		return tierformat.Manifest{}, unfit
+	}
+	for _, m := range fit[1:] {
+		if err := p.agree(ctx, fit[0], m); err != nil {
+			return m, err
+		}
+	}
+	return fit[0], nil
 }
 
 // agree fails unless two manifests give the same batches. Their objects may divide them otherwise.

@@ -23,6 +23,7 @@ type partition struct {
 	sizes   map[string]int64
 	logs    []tierformat.Name
 	indexed map[tierformat.Name]*piece // nil: the object is not whole
+	exact   bool                       // the last result has the key's sums
 	tied    bool                       // the chain had a choice between attempts, which may divide the records otherwise
 }
 
@@ -229,19 +230,20 @@ func (p *partition) read(ctx context.Context, c *piece) error {
 // since, and depend on the objects' borders. If they cannot be compared, it is enough that no offset is lacking.
 func (p *partition) confirm(m tierformat.Manifest, holes []Hole) error {
 	k := p.key
-	if m.Start <= min(k.Start, k.Oldest.Next) {
-		rest := tierformat.Key{Start: k.Oldest.Next, End: k.End}.Summing(m)
-		all := k.Summing(m)
-		if rest.Bytes == k.Bytes-k.Oldest.Bytes && (k.Start >= k.Oldest.Next || all.Bytes == k.Bytes &&
-			all.MaxTime == k.MaxTime) {
-			return nil
-		}
-	}
-	switch {
+	switch p.exact = p.sumsUp(m); {
+	case p.exact:
 	case len(holes) == 0 && !p.tied:
 		return errMismatch
 	case len(holes) > 0 && holes[0].Next > k.Start:
 		return Hole{max(holes[0].From, k.Start), holes[0].Next}
 	}
 	return nil
+}
+
+// sumsUp reports whether m has the sums in the key.
+func (p *partition) sumsUp(m tierformat.Manifest) bool {
+	k := p.key
+	rest, all := tierformat.Key{Start: k.Oldest.Next, End: k.End}.Summing(m), k.Summing(m)
+	return m.Start <= min(k.Start, k.Oldest.Next) && rest.Bytes == k.Bytes-k.Oldest.Bytes &&
+		(k.Start >= k.Oldest.Next || all.Bytes == k.Bytes && all.MaxTime == k.MaxTime)
 }
