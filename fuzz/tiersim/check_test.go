@@ -42,11 +42,12 @@ func sizeFrom(batches []batch.View, offset int64) (n int64) {
 	return n
 }
 
-// checkRetained allows a segment more than the limit, and one for each object that a restore has cut.
+// checkRetained allows a segment more than the limit, and one for each object that a restore or a partial replacement
+// has cut: retention does not count those, since it cannot tell how much of them is live.
 func (c *cluster) checkRetained() {
 	const segmentBytesMax = 900
 	p, kept := &c.policy, sizeFrom(c.history, c.key().Start)
-	slack := segmentBytesMax * int64(1+c.w.seen["takeovers"]+c.w.seen["lost keys"])
+	slack := segmentBytesMax * int64(1+c.w.seen["takeovers"]+c.w.seen["lost keys"]+c.w.seen["objects split"])
 	if p.Tier.On && (p.RetainBytes >= 0 && kept > p.RetainBytes+slack ||
 		p.RetainMs >= 0 && p.RetainMs < deleteDelay.Milliseconds() && kept > 0) || !p.Tier.On && c.key().Holds() {
 		c.w.fail("progress", "retention keeps %d bytes", kept)
