@@ -119,10 +119,10 @@ type groupDeleteCmd struct {
 
 // What becomes of a program that uses a group after its progress has gone.
 const (
-	afterGroupDeletion = "Process that starts afterwards processes every record again, and a Kafka consumer begins " +
-		"where its auto.offset.reset says; to prevent that, set the offsets with reset-offsets first"
-	afterQueueDeletion = "a worker that starts afterwards creates the queue again, and repeats or skips records; to " +
-		"prevent that, set its starts with reset-offsets --queue first"
+	afterGroupDeletion = "Process begins again with the first record at its next start, and a Kafka consumer can " +
+		"repeat or skip records, unless reset-offsets sets new offsets before they start"
+	afterQueueDeletion = "a worker that starts afterwards creates the queue again and can repeat or skip records, " +
+		"unless reset-offsets --queue sets new starts before that"
 )
 
 // positionsOf describes what the deletion of each group takes. One that cannot be read is left out, with an error.

@@ -65,7 +65,7 @@ func TestPlansSeeThatAGroupIsInUse(t *testing.T) {
 	wantParts(t, said, "--execute is rejected")
 
 	ok(t, errors.Join(db.Accept(t.Context(), job.Receipt), db.Close(), member.LeaveGroupContext(t.Context())))
-	for group, follows := range map[string]string{"g": "auto.offset.reset", "q": "reset-offsets --queue"} {
+	for group, follows := range map[string]string{"g": "repeat or skip", "q": "reset-offsets --queue"} {
 		code, out, said := x.run("group", "delete", group, "--dry-run")
 		if wantParts(t, out+said, "would delete "+group, follows); code != exitOK {
 			t.Errorf("%s: exit code %d", group, code)
