@@ -354,6 +354,21 @@ func TestTieringOffAndOn(t *testing.T) {
 	p.wantRecords(30, 35)
 }
 
+func TestTieredRetentionIsLogged(t *testing.T) {
+	t.Parallel()
+	var lines logLines
+	n := startNode(t, tiersTo(t, nil), func(c *Config) { c.Log = lines.logger() })
+	n.topic("t", 1, tieredTopic())
+	p := tieredAt(n.node)
+	p.write(0, 20)
+	p.awaitMoved(20)
+	p.alter("retention.bytes", "0")
+	eventually(t, "the line", func() bool {
+		all := lines.with("msg", "records deleted by retention")
+		return len(all) > 0 && all[0]["first_offset"] == 0.0 && all[len(all)-1]["last_offset"] == 19.0
+	})
+}
+
 func TestTieredDirectoryNeedsTiering(t *testing.T) {
 	t.Parallel()
 	p, fs := startTiered(t, nil)

@@ -39,11 +39,11 @@ func (t *Tier) DeleteBefore(ctx context.Context, p Partition, offset int64) erro
 // retain first deletes what the key alone proves to have expired, so that an outage of the bucket stops no more than it
 // must. Then it looks at each object.
 func (t *Tier) retain(ctx context.Context, p Partition) error {
-	err := t.change(ctx, p, func(v *view) (tierformat.Key, error) { return v.retained(v.summary()), nil })
+	err := t.expire(ctx, p, func(v *view) (tierformat.Key, error) { return v.retained(v.summary()), nil })
 	if err != nil {
 		return err
 	}
-	return t.change(ctx, p, func(v *view) (tierformat.Key, error) {
+	return t.expire(ctx, p, func(v *view) (tierformat.Key, error) {
 		if !outdated(v.key) {
 			return v.key, nil
 		}
@@ -57,6 +57,21 @@ func (t *Tier) retain(ctx context.Context, p Partition) error {
 		}
 		return v.retained(objects).Summing(m), nil
 	})
+}
+
+// expire is a change that reports by how much it has raised the start.
+func (t *Tier) expire(ctx context.Context, p Partition, next func(*view) (tierformat.Key, error)) error {
+	var seen *view
+	var after tierformat.Key
+	err := t.change(ctx, p, func(v *view) (_ tierformat.Key, err error) {
+		seen = v
+		after, err = next(v)
+		return after, err
+	})
+	if err == nil && after.Start > seen.key.Start && t.c.Retained != nil {
+		t.c.Retained(seen.id, seen.key.Start, after.Start)
+	}
+	return err
 }
 
 func outdated(k tierformat.Key) bool { return k.Holds() && k.Start >= k.Oldest.Next }

@@ -46,6 +46,8 @@ type Config struct {
 
 	Delay   func() time.Duration // optional: the delete delay, which each claim states
 	Deleted func(blob.Object)    // optional: is told of each dead object or key that the sweep has deleted
+	// Retained, if set, is told of the offsets [from, to) that retention has deleted.
+	Retained func(id tierformat.ID, from, to int64)
 	// ReleaseFrom, if set, is the bucket with a rate limit that Release shares with nothing else.
 	ReleaseFrom blob.Store
 	// ReadBackup, if set, verifies all of the backup below a prefix. A bad one gives tierformat.ErrDamaged.

@@ -54,6 +54,14 @@ func (s *Service) sweepOnce() error {
 	return nil
 }
 
+// noteRetained is tier.Config.Retained.
+func (s *Service) noteRetained(id tierformat.ID, from, to int64) {
+	if t := s.c.Store.Catalog().ByID[id.Topic]; t != nil {
+		s.c.Log.Info("records deleted by retention", "topic", t.Name, "partition", id.Partition, "first_offset", from,
+			"last_offset", to-1, "retention.ms", t.Config.RetainMs, "retention.bytes", t.Config.RetainBytes)
+	}
+}
+
 // noteDeleted is tier.Config.Deleted.
 func (s *Service) noteDeleted(o blob.Object) {
 	n, ofPartition := tierformat.ParseName(o.Name)
