@@ -94,6 +94,17 @@ func until(t *testing.T, try func() error) {
 	}
 }
 
+// says waits for a text in the log. The daemon writes its log in the background, so a line can follow its response.
+func (d *daemon) says(t *testing.T, text string) {
+	t.Helper()
+	until(t, func() error {
+		if log := d.log.String(); !strings.Contains(log, text) {
+			return fmt.Errorf("want %q in:\n%s", text, log)
+		}
+		return nil
+	})
+}
+
 // partition waits until orders-0 has a leader and a replica in sync on every node.
 func (c *sampleCluster) partition() (p kmsg.MetadataResponseTopicPartition) {
 	c.t.Helper()

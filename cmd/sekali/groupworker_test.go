@@ -264,5 +264,6 @@ func TestRemovedOffsetsAreShownAndLogged(t *testing.T) {
 	}
 	x.must(strings.Fields("group delete-offsets g -t u --execute")...)
 	x.must("group", "delete", "g")
-	wantParts(t, x.d.log.String(), "group=g topic=u partition_offsets=0:0", "group=g topic=t partition_offsets=0:4")
+	x.d.says(t, "group=g topic=u partition_offsets=0:0")
+	x.d.says(t, "group=g topic=t partition_offsets=0:4")
 }

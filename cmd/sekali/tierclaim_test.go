@@ -270,12 +270,7 @@ func TestTheStatusClearsAsSoonAsAManifestIsRebuilt(t *testing.T) {
 		ok(t, os.Remove(name))
 	}
 	x := s.serve("data", -1)
-	until(t, func() error {
-		if !strings.Contains(x.d.log.String(), "has been rebuilt") {
-			return errors.New("the manifest is not rebuilt")
-		}
-		return nil
-	})
+	x.d.says(t, "has been rebuilt")
 	x.must("tier", "status", "--wait", "12s") // the pause after a failed audit or sweep is 15 s
 	x.d.stop(t)
 }
