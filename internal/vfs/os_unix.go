@@ -13,7 +13,10 @@ import (
 )
 
 // osFS is the machine's file systems.
-type osFS struct{ wholeSync }
+type osFS struct {
+	wholeSync
+	reclaimer reclaimer
+}
 
 // OS is the machine's file system. Each call returns its own; a process keeps one.
 func OS() FS { return &osFS{} }
@@ -52,7 +55,7 @@ func (*osFS) Rename(from, to string) error {
 	return nil
 }
 
-func (*osFS) Remove(name string) error { return os.Remove(name) }
+func (o *osFS) Remove(name string) error { return o.reclaimer.remove(name) }
 
 func (*osFS) MkdirAll(dir string, perm os.FileMode) error { return os.MkdirAll(dir, perm) }
 

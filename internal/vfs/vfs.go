@@ -16,7 +16,8 @@ type FS interface {
 	// Rename moves a file or directory, atomically replacing a file, or an empty directory, at the target. Durable after
 	// a sync of the target's directory (and of the source's, where it is another one).
 	Rename(from, to string) error
-	// Remove unlinks a file or an empty directory. Open files and mappings stay usable.
+	// Remove unlinks a file or an empty directory. Open files and mappings stay usable. On a disk with much free space,
+	// the blocks of a large file may be freed later.
 	Remove(name string) error
 	// MkdirAll makes a directory and the missing ones above it; no error if it exists. Not durable by itself.
 	MkdirAll(dir string, perm os.FileMode) error

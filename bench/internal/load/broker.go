@@ -59,6 +59,7 @@ func start(ctx context.Context, r row, side string) (b *broker, err error) {
 		switch side {
 		case apache:
 			kafka, err := localcluster.Kafka(ctx, opt.Kafka, slices.Concat(settings, suite.PromptDeletion, []string{
+				"log.retention.check.interval.ms=1000", // as sekali; by default a turn would end before the first check
 				"listeners=" + listeners + ",CONTROLLER://" + n.Peer, "advertised.listeners=" + listeners,
 				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"})...)
 			if err != nil {
@@ -106,8 +107,12 @@ func (b *broker) prepareTLS(keyStore string) (addr string, _ error) {
 
 // newTopic returns when every replica has its directory. Kafka lists a topic well before that.
 func (b *broker) newTopic(ctx context.Context, partitions int32) (string, error) {
+	return b.newTopicWith(ctx, partitions, nil)
+}
+
+func (b *broker) newTopicWith(ctx context.Context, partitions int32, settings map[string]string) (string, error) {
 	topic := loadgen.Name()
-	if err := b.CreateTopic(ctx, topic, partitions, nil); err != nil {
+	if err := b.CreateTopic(ctx, topic, partitions, settings); err != nil {
 		return "", err
 	}
 	b.topics = append(b.topics, topic)
@@ -147,11 +152,13 @@ type usage struct {
 	at            time.Time
 	cpu, compiler float64 // seconds
 	read          uint64  // bytes from the device
+	written       int64   // bytes to the device, by all programs
 	err           error
 }
 
 func (b *broker) usage() usage {
 	u := usage{at: time.Now(), compiler: b.CompilerSeconds()}
+	u.written, u.err = b.WrittenToDevice()
 	for _, n := range b.Nodes {
 		p, err := procfs.NewProc(n.PID())
 		if err != nil {

@@ -9,28 +9,26 @@ import (
 	"syscall"
 	"time"
 
-	"sekali/bench/shape"
 	"sekali/internal/loadgen"
 )
 
 const (
 	coldBytes = 2e9
-	// A virtual machine may stall its disk while it returns freed pages to its host, which is no part of a cold read.
+	// A virtual machine may stall its disk while it returns freed pages to its host, which is no part of any load.
 	afterEviction = 7 * time.Second
 )
 
 // besideColdRead repeats a cold read until the reads add up to the run's length, and pools the latencies beside them.
 func (r run) besideColdRead(ctx context.Context) error {
 	bytes := r.scale() * coldBytes
-	fill := shape.Shape{Clients: 1, Partitions: 4, Total: 1 + int64(bytes/shape.ValueBytes)}
-	cold, err := r.newTopic(ctx, fill.Partitions)
+	cold, err := r.newTopic(ctx, 4)
 	if err != nil {
 		return err
 	}
 	if r.topic, err = r.newTopic(ctx, r.partitions); err != nil {
 		return err
 	}
-	if _, err := fill.Run(ctx, r.Cluster, cold, 0); err != nil {
+	if err := r.fill(ctx, cold, 4, coldBytes); err != nil {
 		return err
 	}
 	var passes []*loadgen.Result
@@ -39,7 +37,6 @@ func (r run) besideColdRead(ctx context.Context) error {
 		if err := r.evict(ctx, cold); err != nil {
 			return err
 		}
-		time.Sleep(r.scaled(afterEviction))
 		before := r.usage()
 		got, err := r.streamWhileReading(ctx, cold)
 		after := r.usage()
@@ -70,6 +67,7 @@ func (r run) evict(ctx context.Context, topic string) error {
 			return err
 		}
 	}
+	time.Sleep(r.scaled(afterEviction))
 	return nil
 }
 
@@ -86,7 +84,12 @@ func (r run) streamWhileReading(ctx context.Context, topic string) (*loadgen.Res
 			readErr = execute(ctx, opt.Sekali, "bench", "consume", "--bootstrap", r.Nodes[0].Addr, "--topic", topic)
 		})
 	}
-	r.length, r.note = time.Hour, func(string, float64) {}
+	note := r.note
+	r.length, r.note = time.Hour, func(unit string, value float64) {
+		if unit == bareFlush {
+			note(unit, value)
+		}
+	}
 	got, err := r.streamAfter(streaming, time.Second/2)
 	reader.Wait()
 	return got, errors.Join(err, readErr)

@@ -143,6 +143,9 @@ func (b *bench) turn(ctx context.Context, r run) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute+6*r.length)
 	defer cancel()
 	syscall.Sync() // no run pays for what the one before has left in the page cache
+	if r.rate > 0 {
+		time.Sleep(r.scaled(afterEviction)) // nor does a latency, for what it has freed
+	}
 	if r.side != apache {
 		if r.broker, err = start(ctx, r.row, r.side); err != nil {
 			return err

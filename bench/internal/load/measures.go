@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ const (
 	p99         = "ms at p99"
 	earlyP99    = "ms at p99 in the lead-in"
 	cores       = "cores"
+	bareFlush   = "ms at most of a bare flush"
+	warmRead    = "records/s consumed from the page cache"
 	idleOwn     = "MiB idle, without files"
 	peak        = "MiB at the peak"
 	startLoaded = "s to start, killed after the load"
@@ -43,7 +46,8 @@ type run struct {
 	topic  string // of the load; "": a new one
 	length time.Duration
 	note   func(unit string, value float64)
-	begin  func() // if not nil, it is called at the end of the lead-in
+	leadIn float64 // the least bytes that precede a heavy load
+	begin  func()  // if not nil, it is called at the end of the lead-in
 }
 
 // scale is the share of a full turn that the run has. Lead-ins and fixed amounts of data shrink with it.
@@ -58,27 +62,38 @@ func (r run) apply(ctx context.Context, load loadgen.Load, o loadgen.Options) (g
 			return nil, err
 		}
 	}
-	o.Duration, o.Spread, o.Size, o.Timeout = r.length, r.partitions, shape.ValueBytes, 2*time.Minute
+	o.Duration, o.Spread, o.Size, o.Timeout = cmp.Or(o.Duration, r.length), r.partitions, shape.ValueBytes, 2*time.Minute
 	reach := []kgo.Opt{kgo.SeedBrokers(r.Addrs()...)}
 	if o.Compression = kgo.NoCompression(); r.secure {
 		reach, o.Compression, o.Repetitive = r.overTLS, kgo.Lz4Compression(), true
 	}
 	o.NewClient = func(opts ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(append(opts, reach...)...) }
 	var before, after usage
+	var probeErr error
 	o.Progress = func(string, int64) (func(int64), func()) {
 		if before = r.usage(); r.begin != nil {
 			r.begin()
 		}
-		return func(int64) {}, func() { after = r.usage() }
+		if r.rate == 0 {
+			return func(int64) {}, func() { after = r.usage() }
+		}
+		endProbe := r.ProbeFlushes()
+		return func(int64) {}, func() {
+			var slowest time.Duration
+			after = r.usage()
+			slowest, probeErr = endProbe()
+			r.note(bareFlush, slowest.Seconds()*1000)
+		}
 	}
 	got, err = loadgen.Run(ctx, load, o)
-	if err := errors.Join(err, before.err, after.err); err != nil {
+	if err := errors.Join(err, before.err, after.err, probeErr); err != nil {
 		return nil, err
 	}
 	seconds := after.at.Sub(before.at).Seconds()
 	r.note(perSecond, got.RecordsPS)
 	r.noteLatency(got.Latency)
 	r.note(cores, (after.cpu-before.cpu)/seconds)
+	r.note("MB/s to the device", float64(after.written-before.written)/1e6/seconds)
 	if r.side == apache {
 		r.note("cores in the JIT compiler", max(0, after.compiler-before.compiler)/seconds)
 	}
@@ -94,9 +109,19 @@ func (r run) noteLatency(l loadgen.Latency) {
 	r.note("ms at most", l.Max)
 }
 
-// heavy keeps 8 MB in flight.
+// heavy keeps 8 MB in flight. It begins when a broker that does not flush would be writing to the disk, too.
 func (r run) heavy(ctx context.Context) error {
-	_, err := r.apply(ctx, loadgen.Produce{Each: 2000, Producer: []kgo.Opt{kgo.ProducerLinger(0)}}, loadgen.Options{
+	unwritten, err := unwrittenBytes()
+	if err == nil && r.topic == "" {
+		r.topic, err = r.newTopic(ctx, r.partitions)
+	}
+	if err == nil {
+		err = r.fill(ctx, r.topic, r.partitions, max(r.leadIn, unwritten/float64(len(r.Nodes))))
+	}
+	if err != nil {
+		return err
+	}
+	_, err = r.apply(ctx, loadgen.Produce{Each: 2000, Producer: []kgo.Opt{kgo.ProducerLinger(0)}}, loadgen.Options{
 		Clients: 4, WarmUp: r.scaled(time.Second), Records: diskBytesMax / int64(shape.ValueBytes*len(r.Nodes))})
 	return err
 }
@@ -172,7 +197,8 @@ var (
 	consumerSummary = regexp.MustCompile(`(?m)^\d{4}-(?:[^,\n]+, ){4}(\d+), (?:[^,\n]+, ){4}([\d.]+)$`)
 )
 
-// javaTools runs ProducerPerformance and then ConsumerPerformance. They take a number of records and no duration.
+// javaTools runs ProducerPerformance, and then ConsumerPerformance with the page cache emptied and filled. They take a
+// number of records and no duration.
 func (r run) javaTools(ctx context.Context) error {
 	const expectedRate = 200_000
 	topic, err := r.newTopic(ctx, r.partitions)
@@ -190,14 +216,27 @@ func (r run) javaTools(ctx context.Context) error {
 			return fmt.Errorf("%s: %w: %s", name, err, out[max(0, len(out)-2000):])
 		}
 		r.note(unit, rate)
-		r.note("s of "+name, float64(records)/rate)
+		if unit != warmRead {
+			r.note("s of "+name, float64(records)/rate)
+		}
 		return nil
 	}
 	if err := tool("ProducerPerformance", perSecond, producerSummary, "batch.size=131072", "linger.ms=1",
 		"--record-size", strconv.Itoa(shape.ValueBytes), "--throughput", "-1"); err != nil {
 		return err
 	}
-	return tool("ConsumerPerformance", consumed, consumerSummary, "--timeout", "60000")
+	if err := r.evict(ctx, topic); err != nil {
+		return err
+	}
+	if err := tool("ConsumerPerformance", consumed, consumerSummary, "--timeout", "60000"); err != nil {
+		return err
+	}
+	for _, segment := range r.Files(topic + "-*/*.log") {
+		if err := execute(ctx, "dd", "if="+segment, "of=/dev/null", "bs=1M"); err != nil {
+			return err
+		}
+	}
+	return tool("ConsumerPerformance", warmRead, consumerSummary, "--timeout", "60000")
 }
 
 // rateIn rejects a summary of fewer records: the tools exit with status 0 even after failed sends or a timeout.

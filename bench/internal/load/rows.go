@@ -20,6 +20,8 @@ const (
 var (
 	allSides = []string{written, ours, apache, release}
 	both     = []string{ours, apache}
+
+	withRelease = []string{ours, apache, release}
 )
 
 // row is one load. Its ratios use only its own figures, so that both parts are of the same commit and minutes.
@@ -37,10 +39,18 @@ type row struct {
 
 // rows are sorted by the number of nodes, so that Kafka starts only twice.
 var rows = []row{
+	{name: "retention", title: "heavy load at the retention limit, 16 partitions", nodes: 1, sides: withRelease,
+		partitions: 16, measure: run.atRetention},
 	{name: "heavy-16", title: "heavy load, 16 partitions", nodes: 1, sides: both, partitions: 16, measure: run.heavy},
 	{name: "heavy-128", title: "heavy load, 128 partitions", nodes: 1, sides: allSides, partitions: 128,
 		measure: run.heavyWithLimits},
+	{name: "consumer", title: "heavy load with a consumer, 64 partitions", nodes: 1, sides: both, partitions: 64,
+		measure: run.withConsumer},
+	{name: "backlog", title: "a backlog of 4 GB that drains beside 50,000 records/s", nodes: 1, sides: both,
+		partitions: 16, rate: 50_000, measure: run.drainBacklog},
 	streamAt(10_000),
+	{name: "deletion", title: "10,000 records/s while 4 GB are deleted", nodes: 1, sides: withRelease, partitions: 100,
+		rate: 10_000, measure: run.besideDeletion},
 	{name: "cold", title: "1,000 records/s beside a cold read", nodes: 1, sides: both, partitions: 100, rate: 1000,
 		measure: run.besideColdRead},
 	{name: "quiet", title: "200 records/s with a consumer", nodes: 1, sides: []string{ours}, measure: run.quiet},
@@ -90,6 +100,10 @@ func (r row) judge(f suite.Figures) []goal.Result {
 	quiet := suite.Ratios(mine(over(cores, manyQuiet)), mine(over(cores, fewQuiet)))
 	least, most, shown := goal.AtLeast, goal.AtMost, goal.Bound{}
 	return slices.DeleteFunc([]goal.Result{
+		least(1.1).Judge("retention", rateWhat, rate),
+		least(1).Judge("consumer", rateWhat, rate),
+		least(1.1).Judge("backlog", "the consumer's rate against Kafka", against(apache, consumed)),
+		most(2).Judge("deletion", tailWhat, tail),
 		least(1).Judge("heavy-16", rateWhat, rate),
 		least(1).Judge("heavy-128", rateWhat, rate),
 		least(0.8).Judge("heavy-128", "rate against `durability=written`", against(written, perSecond)),
@@ -105,6 +119,7 @@ func (r row) judge(f suite.Figures) []goal.Result {
 		shown.Judge("tls", rateWhat, rate),
 		shown.Judge("java", "ProducerPerformance against Kafka", rate),
 		shown.Judge("java", "ConsumerPerformance against Kafka", against(apache, consumed)),
+		shown.Judge("java", "the same from the page cache", against(apache, warmRead)),
 		shown.Judge("three-quiet", quietWhat, quiet),
 		least(1.2).Judge("three-heavy", rateWhat, rate),
 		shown.Judge("three-stream", tailWhat, tail),

@@ -3,15 +3,10 @@ package partitions
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"sekali/bench/internal/suite"
 )
@@ -77,7 +72,7 @@ func flushCalls(ctx context.Context, b *broker, r row) (map[string]float64, erro
 
 // deviceBytes counts the writes of the whole device, so the machine must be otherwise idle.
 func deviceBytes(ctx context.Context, b *broker, r row) (map[string]float64, error) {
-	earlier, err := writtenToDevice(b.Home)
+	earlier, err := b.WrittenToDevice()
 	if err != nil {
 		return nil, err
 	}
@@ -86,25 +81,8 @@ func deviceBytes(ctx context.Context, b *broker, r row) (map[string]float64, err
 		return nil, err
 	}
 	syscall.Sync()
-	later, err := writtenToDevice(b.Home)
+	later, err := b.WrittenToDevice()
 	return map[string]float64{megabytes: got.MBPS, amplification: float64(later-earlier) / float64(got.Bytes)}, err
-}
-
-// writtenToDevice is the bytes that Linux has written to the block device that holds path.
-func writtenToDevice(path string) (int64, error) {
-	const sectorsWritten, sectorBytes = 6, 512
-	var st unix.Stat_t
-	if err := unix.Stat(path, &st); err != nil {
-		return 0, fmt.Errorf("stat %s: %w", path, err)
-	}
-	device := uint64(st.Dev)
-	stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
-	fields := strings.Fields(string(stat))
-	if len(fields) <= sectorsWritten {
-		return 0, errors.Join(fmt.Errorf("%s is on no block device of Linux; choose another -dir", path), err)
-	}
-	sectors, err := strconv.ParseInt(fields[sectorsWritten], 10, 64)
-	return sectors * sectorBytes, err
 }
 
 // restarts kills the daemon when its load has filled the write-ahead log, and again when a start has emptied it.
