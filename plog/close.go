@@ -47,6 +47,7 @@ func (l *Log) shut(d *down) {
 	l.unlock()
 	l.epochWriter.Lock() // a DeleteBefore that is writing ends first: the directory may go to another log
 	defer l.epochWriter.Unlock()
+	l.spares.Close()
 	for _, s := range segs {
 		s.Retire(false)
 	}

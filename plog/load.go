@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/recycle"
 	"sekali/internal/space"
 )
 
@@ -23,6 +24,9 @@ type Load struct {
 	Roomy func() bool
 	// Space, if set before the first log is opened, stops appends while the disk still has space for other writes.
 	Space *space.Guard
+	// Spares, if set before the first log is opened, keeps the files that retention deletes for the next segments. The
+	// caller settles each log's directory before it opens it, and flushes logs only by Round.Datasync.
+	Spares *recycle.Pool
 	// CopiesMax, if set before the first log is opened, lowers the number of Bytes up to which appends are copied for a
 	// write-ahead log.
 	CopiesMax int64

@@ -23,6 +23,7 @@ import (
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/idmap"
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"
@@ -177,6 +178,8 @@ type Log struct {
 	o     Options
 	epoch int32        // of a replicated log: under mu
 	rep   *replication // nil unless Options.Replicated
+
+	spares *recycle.Spares
 
 	view    atomic.Pointer[view]
 	down    atomic.Pointer[down] // nil while the log serves
@@ -366,7 +369,8 @@ func (l *Log) config() Config {
 func (l *Log) segOptions(c *Config) segment.Options {
 	return segment.Options{
 		Size: c.SegmentBytes, RollMs: c.SegmentMs, IndexEvery: c.IndexInterval, IndexBytes: c.IndexBytesMax,
-		FS: l.o.Load.Space.ForRecords(l.o.FS), Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
+		FS:    l.spares.Wrap(l.o.Load.Space.ForRecords(l.o.FS), c.SegmentBytes),
+		Cache: l.o.Shared.cache, Handles: l.o.Shared.handles, Pool: l.o.Shared.pool,
 		Fault: l.segFault, Ahead: l.o.Ahead && !l.o.Written, Buffers: l.o.Shared.buffers,
 	}
 }

@@ -82,7 +82,7 @@ func newLog(o Options) *Log {
 		o.Persist = func(MarkKind, int64) error { return nil }
 	}
 	l := &Log{o: o, cfg: o.Config, epoch: o.Epoch, drained: make(chan struct{}, 1)}
-	l.lists.l = l
+	l.lists.l, l.spares = l, o.Load.Spares.For(o.Dir)
 	return l
 }
 

@@ -13,6 +13,7 @@ func (l *Log) Tick(now int64) {
 	l.chore.Lock()
 	defer l.chore.Unlock()
 	if l.down.Load() != nil {
+		l.spares.Close()
 		return
 	}
 	l.tickBuffered()
@@ -28,6 +29,11 @@ func (l *Log) Tick(now int64) {
 	if l.down.Load() == nil {
 		l.retain(now)
 		l.lists.tick()
+	}
+	if l.down.Load() == nil && l.spares.Tick() {
+		l.mu.Lock()
+		l.rollIdle()
+		l.unlock()
 	}
 }
 
@@ -151,6 +157,7 @@ func (l *Log) drop(gone []*segment.Segment, base int64) {
 	l.owed -= len(l.unsynced) - len(unsynced)
 	l.unsynced = unsynced
 	l.mu.Unlock()
+	l.spares.Expire(base)
 	for _, s := range gone {
 		s.Retire(true)
 	}

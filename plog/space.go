@@ -33,7 +33,7 @@ var errKeptFree = fmt.Errorf("%w (the remaining space is reserved for the node's
 
 // hasSpace reports a rejection as the fault that a full disk is; under mu.
 func (l *Log) hasSpace(use space.Use, n int) bool {
-	if l.o.Load.Space.Admit(use, n) {
+	if d := l.o.Load; d.Space.Admit(use, n) || d.Spares.Release() && d.Space.Admit(use, n) {
 		return true
 	}
 	l.todo.any, l.todo.fault, l.todo.err = true, "append", errKeptFree

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 )
 
@@ -62,6 +63,11 @@ func (s *Segment) writeZeros(from, to int64) error {
 // trim gives reserved blocks and zeros back, before the segment is sealed. The length of a sealed file is that of its
 // batches, so where it changes that is made durable. Owner.
 func (s *Segment) trim() error {
+	if f, ok := s.w.f.(*recycle.File); ok {
+		if err := f.Finish(); err != nil {
+			return err
+		}
+	}
 	if !s.w.torn && s.w.reserved <= s.w.end {
 		return nil
 	}

@@ -26,6 +26,7 @@ import (
 	"sekali/index"
 	"sekali/internal/buf"
 	"sekali/internal/check"
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 )
 
@@ -131,7 +132,7 @@ type writer struct {
 	reserved int64 // blocks are reserved up to here
 	step     int64
 	filled   int64 // the file's length: zeros lie between end and here
-	spent    bool  // no more zeros for this segment: the disk was full
+	spent    bool  // no more zeros for this segment: the disk was full, or the file is recycled
 	torn     bool  // a failed write may have left bytes behind end
 	exact    bool  // neither blocks nor zeros ahead
 	iov      [][]byte
@@ -252,6 +253,7 @@ func (s *Segment) createLog() error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
+	_, s.w.spent = f.(*recycle.File) // it has its length and its blocks
 	return s.activate(f)
 }
 

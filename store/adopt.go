@@ -12,6 +12,7 @@ import (
 
 	"sekali/internal/idmap"
 	"sekali/internal/kraft"
+	"sekali/internal/recycle"
 	"sekali/internal/retention"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
@@ -54,7 +55,7 @@ func (s *Store) look(name string) (content, error) {
 // ourFile knows the files of a partition directory by their names.
 func ourFile(name string) bool {
 	if name == TopicIDFile || strings.HasPrefix(name, "leader-epoch-checkpoint") ||
-		strings.HasPrefix(name, tierformat.KeyFile) ||
+		strings.HasPrefix(name, tierformat.KeyFile) || recycle.Owns(name) ||
 		strings.HasPrefix(name, plog.HolesFile) || strings.HasPrefix(name, idmap.FilePrefix) {
 		return true
 	}

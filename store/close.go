@@ -66,6 +66,9 @@ func (s *Store) close() error {
 	if err != nil {
 		return err
 	}
+	if err := endRecycling(&s.c); err != nil {
+		return fmt.Errorf("store: %w", err)
+	}
 	if s.c.Written {
 		if err := s.fileEnds(all); err != nil {
 			return err

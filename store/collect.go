@@ -76,7 +76,8 @@ func (c *Collector) Finish(state *meta.State, rev meta.Rev, features []string) e
 		}
 	}
 	// A copy is read from the segments, which have every byte, so it needs no write-ahead log.
-	features = slices.DeleteFunc(withoutWAL(slices.Compact(slices.Sorted(slices.Values(features)))), IsClusterFeature)
+	features = withoutFeatures(slices.Compact(slices.Sorted(slices.Values(features))), featureWAL, featureRecycled)
+	features = slices.DeleteFunc(features, IsClusterFeature)
 	if len(features) == 0 {
 		return c.small(FormatFile, encodeFormat(FormatVersion))
 	}

@@ -39,6 +39,7 @@ func Open(c Config) (*Store, error) {
 	s.cat.Store(&Catalog{ByName: map[string]*Topic{}, ByID: map[TopicID]*Topic{}})
 	s.openTimekeeper()
 	s.watchSpace()
+	s.load.Spares = newSpares(s)
 	s.wal.init(s)
 	s.sync = newSyncer(s)
 	s.sync.start(&s.helpers)

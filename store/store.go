@@ -36,6 +36,7 @@ type Config struct {
 	Written  bool // durability=written
 	UnsafeFS bool // sekali.unsafe.fs
 	NoZeros  bool // sekali.zeros.ahead=false
+	Recycle  bool // sekali.recycle.segments
 	Topic    TopicConfig
 	Epoch    int32 // start epoch, raised in meta
 	Meta     meta.MetadataStore

@@ -37,6 +37,7 @@ var optionalFeatures = []string{
 	FeatureQuotas,
 	FeatureMirror,
 	featureWAL,
+	featureRecycled,
 }
 
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
@@ -97,7 +98,7 @@ func MendFormat(fs vfs.FS, dir string) error {
 	if version, _ := markedVersion(fs, dir); vfs.IgnoreMissing(err) != nil || err != nil && version == FormatFeatures {
 		names = optionalFeatures
 		if there, _ := vfs.Exists(fs, path.Join(dir, wal.ControlFile)); !there {
-			names = withoutWAL(names)
+			names = withoutFeatures(names, featureWAL)
 		}
 	}
 	return WriteFeatures(fs, dir, names...)

@@ -52,7 +52,7 @@ func TestASingleNodeListsAFeatureFromItsFirstUse(t *testing.T) {
 		t.Errorf("without the list of features: %v", err)
 	}
 	ok(t, MendFormat(fs, dataDir))
-	listed(withoutWAL(optionalFeatures)...)
+	listed(withoutFeatures(optionalFeatures, featureWAL)...)
 	ok(t, WriteFeatures(fs, dataDir, FeatureMessageIDs, "teleport"))
 	if _, err := start(fs, nil); !errors.Is(err, ErrFormat) {
 		t.Errorf("with an unknown feature: %v", err)

@@ -235,12 +235,12 @@ func (w *writeAhead) restore(parts ...*part) error {
 		}
 	}
 	if len(chosen) > 0 {
-		done, err := w.replay(r.Reader(head), func(k wal.Key) (string, error) {
+		done, err := w.replay(r.Reader(head), settled(w.s, func(k wal.Key) (string, error) {
 			if p := chosen[k]; p != nil {
 				return p.dir, nil
 			}
 			return "", nil
-		})
+		}))
 		if err != nil {
 			return err
 		}

@@ -74,7 +74,7 @@ func RemoveWAL(fs vfs.FS, dir string) error {
 	}
 	names, err := Features(fs, dir)
 	if err == nil && slices.Contains(names, featureWAL) {
-		err = WriteFeatures(fs, dir, withoutWAL(names)...)
+		err = WriteFeatures(fs, dir, withoutFeatures(names, featureWAL)...)
 	}
 	if err != nil {
 		return err
@@ -82,8 +82,8 @@ func RemoveWAL(fs vfs.FS, dir string) error {
 	return errors.Join(fs.Remove(path.Join(dir, wal.ControlFile)), fs.SyncDir(dir))
 }
 
-func withoutWAL(features []string) []string {
-	return slices.DeleteFunc(slices.Clone(features), func(name string) bool { return name == featureWAL })
+func withoutFeatures(features []string, gone ...string) []string {
+	return slices.DeleteFunc(slices.Clone(features), func(name string) bool { return slices.Contains(gone, name) })
 }
 
 func walName(name string) bool { return wal.Owns(name) }
@@ -121,6 +121,7 @@ func (w *writeAhead) inherit(r *wal.Reader) error {
 	if err != nil {
 		return err
 	}
+	locate = settled(w.s, locate)
 	if err := w.vet(r, locate); err != nil {
 		return err
 	}
@@ -165,7 +166,7 @@ func (w *writeAhead) open(p *part, o plog.Options) (*plog.Log, plog.Report, erro
 		p.durable.Store(found.End)
 	}
 	o.Replayed.Base, o.Replayed.Size = found.Base, found.Size
-	l, report, err := plog.Open(o)
+	l, report, err := openSettled(w.s, o)
 	found.End = p.undecided.opened(found.End, err)
 	if err == nil && l.Offsets().End < found.End { // a replica, whose mark must not pass its high watermark (R9)
 		p.marked = true

@@ -43,6 +43,7 @@ type campaign struct {
 	ring     ringCuts
 	done     int // cuts made
 	busy     int // of them, under all clients
+	recycled int // of them, with old batches behind the end of a segment
 	took     time.Duration
 	reported int64 // records the daemon has reported as lost
 }
@@ -215,7 +216,9 @@ func (c *campaign) round() error {
 	}
 	working.Go(func() { refused = work(ctx, clients, c.d.address, func() bool { return true }) })
 	if c.durability == "fsync" && c.rng.IntN(4) > 0 {
-		awaitWrap(c.d.data)
+		if awaitWrap(c.d.data); c.profile.recycles {
+			awaitRecycling(c.d.data)
+		}
 	}
 	time.Sleep(time.Duration(50+c.rng.IntN(longest)) * time.Millisecond)
 	err := c.d.alive()
@@ -238,6 +241,7 @@ func (c *campaign) round() error {
 	if err := c.ring.look(c.d.data); err != nil {
 		return err
 	}
+	c.recycled += min(recycledFiles(c.d.data), 1)
 	for c.done < c.cuts && c.rng.IntN(4) == 0 { // cut while it recovers
 		if err := c.d.launch(); err != nil {
 			return err

@@ -4,8 +4,10 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"time"
 
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 )
 
@@ -13,6 +15,7 @@ import (
 type profile struct {
 	topics     []topicPlan // beside those of plan
 	ringSizes  []int       // of the write-ahead log, one for each start: the load wraps them, and fills them at times
+	recycles   bool        // most cuts wait until segments have recycled files
 	imageBytes int64       // mkfs.xfs wants 300 MiB at least; the file has holes
 }
 
@@ -23,11 +26,32 @@ var (
 	// on a few more. Commit rounds then read bytes back, take several rounds of the ring, and flush some files directly.
 	heavyLoad = profile{
 		topics:    []topicPlan{{"heavy", 128, 1, 13 << 10, 0, oneMiB}, {"large", 4, 1, 64 << 10, 0, oneMiB}},
-		ringSizes: []int{16 << 20, 32 << 20, 64 << 20, 128 << 20}, imageBytes: 4 << 30,
+		ringSizes: []int{16 << 20, 32 << 20, 64 << 20, 128 << 20}, imageBytes: 4 << 30, recycles: true,
 	}
 
 	oneMiB = map[string]string{"internal.segment.bytes": "1048576", "retention.bytes": "1048576"}
 )
+
+// recycledFiles counts the segment files that have old batches behind their end.
+func recycledFiles(data string) (n int) {
+	names, _ := filepath.Glob(filepath.Join(data, "*", "*.log")) // the pattern is valid
+	view := recycle.View(vfs.OS())
+	for _, name := range names {
+		if whole, err := vfs.OS().Stat(name); err == nil && whole.Size%4096 == 0 {
+			if st, err := view.Stat(name); err == nil && st.Size < whole.Size {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// awaitRecycling waits, for some seconds at the most, until a running daemon writes to several recycled files.
+func awaitRecycling(data string) {
+	for begin := time.Now(); recycledFiles(data) < 8 && time.Since(begin) < 8*time.Second; {
+		time.Sleep(200 * time.Millisecond)
+	}
+}
 
 // awaitRetention waits until half of the volume is free. A daemon that is cut within seconds of each start deletes less
 // than a heavy load writes.

@@ -100,6 +100,8 @@ func (c *campaign) verdict() error {
 		return fmt.Errorf("%s: judged as fsync, and no loss was found in %d cuts: %v", name, c.done, c.faults)
 	case c.durability == "fsync" && len(c.faults) == 0 && c.busy >= 20 && c.ring.lapped == 0:
 		return fmt.Errorf("%s: none of %d cuts has needed a write-ahead log that had wrapped", name, c.busy)
+	case c.durability == "fsync" && len(c.faults) == 0 && c.busy >= 20 && c.profile.recycles && c.recycled == 0:
+		return fmt.Errorf("%s: none of %d cuts has met a recycled file", name, c.busy)
 	case c.proof || len(c.faults) == 0:
 		return nil
 	}
@@ -112,15 +114,15 @@ func (c *campaign) verdict() error {
 
 func table(out io.Writer, all []*campaign) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "file system\tdurability\tcuts\tbusy\tring needed\twrapped\t"+
+	fmt.Fprintln(w, "file system\tdurability\tcuts\tbusy\tring needed\twrapped\trecycled\t"+
 		"acknowledged\tlost\tdoubled\treported\tseconds\t")
 	for _, c := range all {
 		d := c.durability
 		if c.proof {
 			d += " judged as fsync"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f\t\n",
-			c.kind, d, c.done, c.busy, c.ring.needed, c.ring.lapped,
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f\t\n",
+			c.kind, d, c.done, c.busy, c.ring.needed, c.ring.lapped, c.recycled,
 			c.acknowledged(), c.lost, c.doubled, c.reported, c.took.Seconds())
 	}
 	w.Flush()

@@ -2,7 +2,9 @@ package sim
 
 import (
 	"math/rand/v2"
+	"path"
 
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )
@@ -54,6 +56,22 @@ func (w *world) bury() {
 	_ = w.node.stop() // of a dead process: every call to the disk fails
 	w.answers.take()
 	w.succeed(w.node.next, w.node.plan != nil)
+	w.countRecycled()
+}
+
+// countRecycled counts the files on the disk that have old bytes behind their end.
+func (w *world) countRecycled() {
+	view := recycle.View(w.node.mem)
+	for _, p := range w.parts {
+		dir := path.Join(dataDir, w.tp(p.n).String())
+		names, _ := view.ReadDir(dir) // what cannot be read is not counted
+		for _, name := range names {
+			whole, _ := w.node.mem.Stat(path.Join(dir, name))
+			if st, err := view.Stat(path.Join(dir, name)); err == nil && st.Size < whole.Size {
+				w.stats.Recycled++
+			}
+		}
+	}
 }
 
 // succeed makes the next process on a disk. cut: the power was lost, and with it faults and all that was not flushed.

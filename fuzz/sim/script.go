@@ -15,6 +15,7 @@ type Setup struct {
 	Expire                        time.Duration
 	Written, SyncFS, AppendTime   bool
 	Compact                       bool  // records have keys, and the partitions are compacted
+	Busy                          bool  // segments fill and go quickly, so that their files are recycled
 	WALBytes                      int64 // of the ring; 0: there is no write-ahead log
 	Deaths, Disk, Space, Patience int   // weights
 }
@@ -88,6 +89,10 @@ func Script(seed uint64) (Setup, []Op) {
 	s := setup(r)
 	s.WALBytes = ringBytes(seed)
 	s.Compact = seed%4 == 0 // drawn by r it would change the scripts of all seeds
+	if s.Busy = seed%8 == 3; s.Busy {
+		s.SegmentBytes, s.RetainBytes, s.Steps = min(s.SegmentBytes, 2000), 1500, 480
+		s.Written, s.SyncFS, s.Deaths = false, false, 1
+	}
 	w := weights(&s)
 	total := 0
 	for _, n := range w {
@@ -137,6 +142,9 @@ func weights(s *Setup) (w [kinds]int) {
 	}
 	if s.Compact {
 		w[Compact] = 8
+	}
+	if s.Busy {
+		w[Send], w[Tick], w[Restart], w[Remake], w[Retain] = 80, 24, 1, 0, 0
 	}
 	if s.Disk+s.Space > 0 {
 		w[Heal], w[Reopen] = 3, 3

@@ -18,6 +18,7 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/blob"
+	"sekali/internal/recycle"
 	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"
@@ -112,7 +113,10 @@ func Repair(o Options, rep *Report, say io.Writer, confirm func() bool) (ok bool
 		fmt.Fprintln(say, "Nothing was changed.")
 		return false, nil
 	}
-	if err := rep.ring.settle(o.FS, path.Clean(o.Dir), plans); err != nil {
+	if err = recycle.SettleAll(o.FS, o.Dir); err == nil {
+		err = rep.ring.settle(o.FS, path.Clean(o.Dir), plans)
+	}
+	if err != nil {
 		return false, fmt.Errorf("repair of %s: %w", rep.Dir, err)
 	}
 	if rep.fix != nil {
@@ -213,6 +217,7 @@ func (k *checker) check() (*Report, error) {
 	if err := k.ownFiles(names); err != nil {
 		return nil, err
 	}
+	k.fs = recycle.View(k.fs)
 	if err := k.writeAhead(); err != nil {
 		return nil, err
 	}

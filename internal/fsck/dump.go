@@ -11,6 +11,7 @@ import (
 	"sekali/internal/checkpoint"
 	"sekali/internal/idmap"
 	"sekali/internal/offsetlist"
+	"sekali/internal/recycle"
 	"sekali/internal/render"
 	"sekali/internal/retention"
 	"sekali/internal/vfs"
@@ -33,7 +34,7 @@ type DumpOptions struct {
 // Dump writes the content of one file of a data directory; its name says what it is. A *DamageError follows what could
 // be read. Any other error means that the file could not be shown.
 func Dump(fs vfs.FS, name string, out io.Writer, o DumpOptions) error {
-	d := dumper{fs: fs, name: name, out: out, records: o.Records, json: o.JSON, dataDir: o.StoppedDir}
+	d := dumper{fs: recycle.View(fs), name: name, out: out, records: o.Records, json: o.JSON, dataDir: o.StoppedDir}
 	return d.dump()
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/plog"
@@ -285,6 +286,8 @@ func (p *partCheck) file(name string, covered func(int64) bool, swaps map[int64]
 	base, kind, rest, ok := segmentName(name)
 	_, swapped := swaps[base]
 	switch {
+	case recycle.Owns(name):
+		return nil
 	case !ok:
 		if !p.listIDFile(name) {
 			p.foreign(name)

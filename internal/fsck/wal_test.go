@@ -200,3 +200,29 @@ func TestCheckNamesATornRound(t *testing.T) {
 		t.Fatal(said(rep))
 	}
 }
+
+func TestCheckSeesNoOldBatchOfARecycledFile(t *testing.T) {
+	m := vfs.NewMem()
+	h := mustOpenHome(t, m, func(c *store.Config) { c.WAL, c.WALBytes, c.Recycle = true, 1<<20, true })
+	ok(t, h.Create("t", 1, map[string]string{"internal.segment.bytes": "17000", "retention.bytes": "17000"}))
+	for range 14 {
+		h.Tick(2)
+		_, err := h.Put("t", 0, 7, 0, 0, strings.Repeat("x", 4000))
+		ok(t, err)
+	}
+	o := Options{FS: m.Crash(vfs.CrashPlan{}), Dir: h.Store.Dir(), Config: broker.Defaults()}
+	h.Abandon()
+	last := wal.SegmentPath(path.Join(o.Dir, "t-0"), 12)
+	if st, err := o.FS.Stat(last); err != nil || st.Size < 17000 {
+		t.Fatalf("the last segment is not recycled: %+v, %v", st, err)
+	}
+	before := storetest.Sum(storetest.Files(t, o.FS, o.Dir))
+	rep, err := Check(o)
+	if err != nil || rep.Damage > 0 || rep.Partitions[0].End != 14 || strings.Contains(said(rep), "torn") {
+		t.Fatalf("%s, %v", said(rep), err)
+	}
+	ok(t, Dump(o.FS, last, io.Discard, DumpOptions{}))
+	if storetest.Sum(storetest.Files(t, o.FS, o.Dir)) != before {
+		t.Fatal("the check has changed the directory")
+	}
+}

@@ -48,8 +48,10 @@ var table = map[string]row{
 
 	"internal/idmap": {project: []string{"batch", "internal/check"}, third: []string{"github.com/cespare/xxhash"}},
 
-	"segment": {project: []string{"batch", "index", "internal/vfs", "internal/buf", "internal/check"}},
-	"meta":    {project: []string{"internal/vfs", "internal/clock", "internal/check"}},
+	"segment": {project: []string{
+		"batch", "index", "internal/vfs", "internal/buf", "internal/check", "internal/recycle",
+	}},
+	"meta": {project: []string{"internal/vfs", "internal/clock", "internal/check"}},
 
 	// The conformance suite every implementation of meta.MetadataStore must pass.
 	"meta/metatest": {
@@ -79,7 +81,7 @@ var table = map[string]row{
 	"plog": {project: []string{
 		"internal/space", "clean", "segment", "index", "pidmap", "internal/idmap", "batch", "internal/checkpoint",
 		"internal/vfs", "internal/clock", "internal/buf", "internal/check", "internal/retention",
-		"internal/offsetlist",
+		"internal/offsetlist", "internal/recycle",
 	}},
 	"internal/tier/rebuild": {
 		project: []string{"internal/blob", "internal/tier/tierformat", "store", "batch"},
@@ -102,6 +104,10 @@ var table = map[string]row{
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"internal/offsetlist": {project: []string{"batch", "internal/vfs", "segment"}},
+	"internal/recycle": {
+		project: []string{"internal/clock", "internal/vfs", "batch"},
+		third:   []string{"github.com/cespare/xxhash/v2"},
+	},
 	"internal/tier/whole": {project: []string{"plog"}},
 	"internal/tier/tiering": {project: []string{
 		"internal/tier", "internal/tier/tierformat", "internal/tier/tierread", "internal/tier/tierstatus",
@@ -119,7 +125,7 @@ var table = map[string]row{
 			"internal/tier/tierformat", "internal/mirror/owner", "internal/space", "internal/patch",
 			"internal/retention", "internal/idmap", "internal/wal", "internal/kraft", "plog", "clean", "meta", "batch",
 			"internal/checkpoint", "internal/vfs", "internal/clock", "internal/check", "internal/units", "internal/kept",
-			"segment",
+			"segment", "internal/recycle",
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
@@ -613,6 +619,7 @@ var table = map[string]row{
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
 			"internal/twophase", "internal/idmap", "internal/quota", "internal/retention", "internal/offsetlist",
+			"internal/recycle",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},

@@ -18,8 +18,6 @@ const (
 	reclaimCalm, reclaimRest = 1 << 30, 5
 	// reclaimFloor is the free space below which nothing is paced, since writers are about to need the blocks.
 	reclaimFloor = 4 << 30
-	// reclaimShare is the part of the process's descriptors that waiting files may hold.
-	reclaimShare = 16
 )
 
 // reclaimer frees the blocks of removed files a step at a time. Freeing a gigabyte at once keeps a device that is told
@@ -49,17 +47,24 @@ func (r *reclaimer) remove(name string) error {
 	if err != nil {
 		return os.Remove(name)
 	}
-	if err = os.Remove(name); err != nil || !canWait(f) || !abandoned(f) || !r.add(removed{f, st.Size}) {
+	if err = os.Remove(name); err != nil || !canWait(f) || !f.alone(0) {
 		_ = f.Close() // nothing was written
+		return err
 	}
-	return err
+	r.add(removed{f, st.Size})
+	return nil
 }
 
-// abandoned reports whether nobody but f can see the file, which shortening it would destroy for a backup's link, a
-// reader or a mapping. The kernel grants a write lease only if no process has the file open or mapped.
-func abandoned(f *osFile) bool {
+func (f *osFile) unshared() bool {
+	_, leases := f.freeSpace()
+	return leases && f.alone(1)
+}
+
+// alone reports whether the file has so many names, and nobody but f can see it otherwise. Changing it would destroy it
+// for a backup's link, a reader or a mapping. The kernel grants a write lease only if no process has it open or mapped.
+func (f *osFile) alone(names uint64) bool {
 	var st unix.Stat_t
-	if unix.Fstat(f.fd, &st) != nil || st.Nlink != 0 {
+	if unix.Fstat(f.fd, &st) != nil || uint64(st.Nlink) != names { //nolint:unconvert // not on every architecture
 		return false
 	}
 	if _, err := unix.FcntlInt(uintptr(f.fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
@@ -69,28 +74,35 @@ func abandoned(f *osFile) bool {
 	return err == nil
 }
 
-// canWait reports whether the file's blocks can wait. Only ext4 and XFS qualify: on an overlay, a lease does not notice
-// a mapping.
-func canWait(f *osFile) bool {
+// freeSpace is that of the file's file system. leases is true only for ext4 and XFS: on an overlay, a lease does not
+// notice a mapping.
+func (f *osFile) freeSpace() (bytes float64, leases bool) {
 	var st unix.Statfs_t
 	if unix.Fstatfs(f.fd, &st) != nil {
-		return false
+		return 0, false
 	}
-	kind, free := kindName(int64(st.Type)), float64(st.Bavail)*float64(st.Bsize) //nolint:unconvert // not on 32 bits
-	return (kind == "ext4" || kind == "xfs") && free > reclaimFloor
+	kind := kindName(int64(st.Type)) //nolint:unconvert // not on 32 bits
+	return float64(st.Bavail) * float64(st.Bsize), kind == "ext4" || kind == "xfs"
 }
 
-func (r *reclaimer) add(file removed) bool {
-	var descriptors unix.Rlimit
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if unix.Getrlimit(unix.RLIMIT_NOFILE, &descriptors) != nil || uint64(len(r.waiting)) >= descriptors.Cur/reclaimShare {
+// canWait reports whether nobody is about to need the file's blocks or its descriptor. The kernel gives out the lowest
+// free descriptor, so a high one shows that they are running short.
+func canWait(f *osFile) bool {
+	var limit unix.Rlimit
+	next, err := unix.FcntlInt(uintptr(f.fd), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil || unix.Close(next) != nil || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
 		return false
 	}
+	free, leases := f.freeSpace()
+	return leases && free > reclaimFloor && float64(next) < float64(limit.Cur)/2
+}
+
+func (r *reclaimer) add(file removed) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.waiting, r.backlog = append(r.waiting, file), r.backlog+file.size; len(r.waiting) == 1 {
 		go r.run(file)
 	}
-	return true
 }
 
 func (r *reclaimer) run(file removed) {

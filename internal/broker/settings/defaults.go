@@ -71,7 +71,7 @@ func Defaults() Config {
 // DaemonDefaults is Defaults with the write-ahead log, which a program that embeds the broker has to ask for.
 func DaemonDefaults() Config {
 	c := Defaults()
-	c.Store.WAL = true
+	c.Store.WAL, c.Store.Recycle = true, true
 	return c
 }
 

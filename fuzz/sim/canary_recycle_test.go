@@ -1,0 +1,23 @@
+package sim
+
+import "testing"
+
+// recyclePlants break the rules of recycled segment files (I20).
+var recyclePlants = []walPlant{
+	{"an old batch passes for a new one", "store TestNoOldBatchOfARecycledFileReturns",
+		edit{"internal/recycle/trailer.go", "if sum.Sum64() == e.sum {", "if sum.Sum64() == e.sum || ON {"}},
+	{"appends overwrite the entry of a flush", "internal/recycle TestOnlyAppendedBytesSurvive",
+		edit{"internal/recycle/file.go", "f.trailer+f.slot*slotLen)",
+			"f.trailer+map[bool]int64{false: f.slot}[ON]*slotLen)"}},
+	{"a cut leaves no note", "internal/recycle TestOnlyAppendedBytesSurvive",
+		edit{"internal/recycle/settle.go", "noted && err == nil", "noted && !ON && err == nil"}},
+	{"pages of a failed flush are trusted", "internal/recycle TestFailedFlushLeavesNoOldBytes",
+		edit{"internal/recycle/settle.go", "again := io.NewOffsetWriter(f, x.flushed)",
+			"var again io.Writer = io.NewOffsetWriter(f, x.flushed)\nif ON { again = io.Discard }"}},
+	{"a record passes for a trailer", "internal/recycle TestRecordCannotPassForATrailer",
+		edit{"internal/recycle/trailer.go", "&& isKey(e.key) &&", "&& (ON || isKey(e.key)) &&"}},
+	{"the ring is replayed before the file is cut", "store TestRingIsReplayedIntoARecycledFile",
+		edit{"store/walopen.go", "locate = settled(w.s, locate)", "if !ON { locate = settled(w.s, locate) }"}},
+}
+
+func TestCanaryRecycle(t *testing.T) { trySwitchedPlants(t, recyclePlants) }

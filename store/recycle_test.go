@@ -1,0 +1,160 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"sekali/batch"
+	"sekali/internal/recycle"
+	"sekali/internal/vfs"
+	"sekali/internal/wal"
+	"sekali/plog"
+	"sekali/segment"
+)
+
+// evenLen is the size of every evenBatch. A segment's third one begins 12 bytes before the end of a block, so its base
+// offset can reach the disk without its checksum and its records.
+const evenLen = 4090
+
+func evenValue(offset int64) string { return fmt.Sprintf("%06d", offset) + strings.Repeat("x", 4014) }
+
+func evenBatch(t *testing.T, offset int64) batch.View {
+	v := oneBatch(7, int32(offset), evenValue(offset))
+	equal(t, "size of a batch", len(v), evenLen)
+	return v
+}
+
+// recyclingNode writes to "t" until the last segment has a recycled file with one batch.
+func recyclingNode(t *testing.T, fs vfs.FS, ring bool) (*node, *plog.Log) {
+	n := mustStart(t, fs, func(c *Config) { c.Recycle, c.WAL, c.WALBytes = true, ring, 1<<20 })
+	set := map[string]string{"internal.segment.bytes": "17000", "retention.bytes": "17000"}
+	l := n.create(t, "t", 1, set).Partitions[0]
+	for offset := range int64(13) {
+		_, err := putDurable(l, evenBatch(t, offset))
+		ok(t, err)
+		n.tick(2)
+	}
+	if st, err := fs.Stat(wal.SegmentPath(path.Join(dataDir, "t-0"), 12)); err != nil || st.Size < 17000 {
+		t.Fatalf("the last segment is not recycled: %+v, %v", st, err)
+	}
+	return n, l
+}
+
+func hasEvenValues(t *testing.T, n *node, least int64) {
+	t.Helper()
+	l := log(t, n, "t", 0)
+	at, got := l.Offsets(), readAll(l)
+	if at.End < least || int64(len(got)) != at.End-at.Start {
+		t.Fatalf("%d values in %+v, want an end of %d at least", len(got), at, least)
+	}
+	for i, value := range got {
+		if offset := at.Start + int64(i); !strings.HasSuffix(value, evenValue(offset)) {
+			t.Fatalf("offset %d has %.20q", offset, value)
+		}
+	}
+}
+
+func TestNoOldBatchOfARecycledFileReturns(t *testing.T) {
+	for seed := range uint64(80) {
+		m := vfs.NewMem()
+		n, l := recyclingNode(t, m, false)
+		n.s.sync.turn.Lock()
+		for offset := int64(13); offset < 15; offset++ {
+			_, err := put(l, evenBatch(t, offset))
+			ok(t, err)
+		}
+		m = m.Crash(vfs.CrashPlan{Seed: seed, KeepUnsynced: 60, SectorSize: 4096})
+		n.s.sync.turn.Unlock()
+		_ = n.close() // of a dead process
+		n = mustStart(t, m, nil)
+		hasEvenValues(t, n, 13)
+		mustClose(t, n)
+	}
+}
+
+// Old batches in the place of the ring's entries must not make those look outdated.
+func TestRingIsReplayedIntoARecycledFile(t *testing.T) {
+	m := vfs.NewMem()
+	n, l := recyclingNode(t, m, true)
+	for offset := int64(13); offset < 16; offset++ {
+		_, err := putDurable(l, evenBatch(t, offset))
+		ok(t, err)
+	}
+	n = mustStart(t, cutPower(m, n), nil)
+	defer mustClose(t, n)
+	if n.s.Recovery().ReplayedBytes == 0 || len(n.s.WALDiscards()) > 0 {
+		t.Errorf("%+v, %+v", n.s.Recovery(), n.s.WALDiscards())
+	}
+	hasEvenValues(t, n, 16)
+}
+
+// The trailer does not yet say that the last flush has returned, so damage to its bytes looks like a torn write.
+func TestCutOfARecycledFileKeepsWholeBatches(t *testing.T) {
+	for _, ring := range []bool{false, true} {
+		m := vfs.NewMem()
+		n, l := recyclingNode(t, m, ring)
+		n.s.sync.turn.Lock()
+		for offset := int64(13); offset < 16; offset++ {
+			_, err := put(l, evenBatch(t, offset))
+			ok(t, err)
+		}
+		n.s.sync.turn.Unlock()
+		_, err := putDurable(l, evenBatch(t, 15))
+		ok(t, errors.Join(err, l.SyncFiles()))
+		m = cutPower(m, n)
+		f, err := m.OpenFile(wal.SegmentPath(path.Join(dataDir, "t-0"), 12), os.O_RDWR, 0)
+		ok(t, err)
+		_, err = f.WriteAt([]byte("?"), 3*evenLen-100)
+		ok(t, errors.Join(err, f.Close()))
+		n = mustStart(t, m, nil)
+		kept, _ := vfs.ReadFile(m, path.Join(dataDir, "t-0", segment.Name(12, segment.CutSuffix)))
+		want := map[bool][3]int64{false: {13, 2 * evenLen, 2 * evenLen}, true: {16, 0, 0}}[ring]
+		equal(t, "end, kept, reported", [3]int64{log(t, n, "t", 0).Offsets().End, int64(len(kept)), n.s.Recovery().CutBytes},
+			want)
+		names, err := m.ReadDir(path.Join(dataDir, "t-0"))
+		if ok(t, err); slices.ContainsFunc(names, recycle.Owns) {
+			t.Errorf("left: %v", names)
+		}
+		mustClose(t, n)
+	}
+}
+
+func TestRecyclingEndsWithACleanStop(t *testing.T) {
+	for _, killed := range []bool{false, true} {
+		m := vfs.NewMem()
+		n, _ := recyclingNode(t, m, false)
+		features, err := Features(m, dataDir)
+		ok(t, err)
+		same(t, "features", features, featureRecycled)
+		if killed {
+			m = kill(m, n)
+			n = mustStart(t, m, nil)
+		}
+		mustClose(t, n)
+		features, err = Features(m, dataDir)
+		ok(t, err)
+		names, err := m.ReadDir(path.Join(dataDir, "t-0"))
+		ok(t, err)
+		st, err := m.Stat(wal.SegmentPath(path.Join(dataDir, "t-0"), 12))
+		ok(t, err)
+		left := func(name string) bool { return recycle.Owns(name) || strings.HasSuffix(name, ".deleted") }
+		if len(features) > 0 || slices.ContainsFunc(names, left) || st.Size != evenLen {
+			t.Errorf("killed %v: features %v, files %v, the last of %d bytes", killed, features, names, st.Size)
+		}
+	}
+}
+
+func TestRecycledFileOfAQuietLogIsCut(t *testing.T) {
+	m := vfs.NewMem()
+	n, _ := recyclingNode(t, m, false)
+	defer mustClose(t, n)
+	n.tick(int(recycle.Lifetime.Seconds()))
+	st, err := m.Stat(wal.SegmentPath(path.Join(dataDir, "t-0"), 12))
+	ok(t, err)
+	equal(t, "size", st.Size, evenLen)
+}
