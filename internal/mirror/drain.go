@@ -50,11 +50,15 @@ func (r *run) replay(ctx context.Context, stalled bool) error {
 		c := copies[i]
 		p.busy, p.End, p.From = false, c.End, c.From
 		p.Waiting = c.Waiting && c.Limit == p.savedLimit && c.Clear == p.Clear
-		if p.Passed = c.Passed; unread == nil {
+		if p.Passed = c.Passed; unread == nil || !c.Due() { // nothing would clear the error of one that is done
 			p.Err = c.Err
 		}
+		if errors.Is(c.Err, target.ErrMoved) {
+			p.Strand()
+		}
 		if errors.Is(c.Err, target.ErrMoved) || errors.Is(c.Err, target.ErrRejected) {
-			r.abandon(p, p.End, c.Err.Error())
+			r.fail(p.topic, c.Err.Error())
+			p.Waiting = true // for keepHeld
 		}
 		if errors.Is(c.Err, journal.ErrDamaged) && p.topic.followed() {
 			r.stop(c.Err)

@@ -75,17 +75,6 @@ func (r *run) holdsUnfollowed() bool {
 	return false
 }
 
-// abandon fails the topic of a partition whose held batches cannot continue it at an end, and names them. It needs mu.
-func (r *run) abandon(p *partition, end int64, why string) {
-	r.fail(p.topic, why)
-	if p.End < p.Stored {
-		gone := fmt.Sprintf("%s cannot take %s, so the target lacks them", p.id(), standby.Range(p.End, p.Stored))
-		p.topic.Failed = gone + "; " + p.topic.Failed // which ends in advice
-		r.Log.Error("held batches were given up", "reason", gone)
-	}
-	p.Stored = end
-}
-
 // forgetHeld makes the lanes fetch again what a damaged journal held.
 func (r *run) forgetHeld() {
 	r.voidCut("the journal has lost held batches")

@@ -127,8 +127,10 @@ func (r *run) resumeAll(ctx context.Context, all []opening, unread error) (err e
 
 func (r *run) resume(p *partition, end int64, last batch.View) {
 	if end < p.End {
-		r.abandon(p, end, fmt.Sprintf("%s ends at offset %d on the target, which had acknowledged %d", p.id(), end, p.End))
-		p.Commit = nil
+		r.fail(p.topic, fmt.Sprintf("%s ends at offset %d on the target, which had acknowledged %d", p.id(), end, p.End))
+		p.Strand() // End stays, so that the state still says where the held batches begin
+		p.open, p.Commit = true, nil
+		return
 	}
 	p.open, p.End, p.Stored = true, end, max(p.Stored, end)
 	if p.topic.followed() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/standby"
@@ -13,7 +14,8 @@ import (
 type pass func(Keeper, context.Context, []journal.Tail) ([]journal.Range, []standby.Loss, error)
 
 // aroundLosses repeats a pass for what can be read behind each loss. Each such stretch is a tail of its own, so it
-// gets its own topic: a lost marker may have aborted records that the producer's next marker would commit.
+// gets its own topic: a lost marker may have aborted records that the producer's next marker would commit. A gap of
+// the source ends a stretch for the same reason, but is no loss of the journal.
 func (k Keeper) aroundLosses(ctx context.Context, tails []journal.Tail, do pass) (all []journal.Range, _ error) {
 	var lost []standby.Loss
 	for ; len(tails) > 0; k.Unapplied = nil {
@@ -24,7 +26,7 @@ func (k Keeper) aroundLosses(ctx context.Context, tails []journal.Tail, do pass)
 		if tails, err = k.behind(ctx, losses); err != nil {
 			return all, err
 		}
-		lost = append(lost, losses...)
+		lost = append(lost, slices.DeleteFunc(losses, func(l standby.Loss) bool { return l.End == l.Next })...)
 	}
 	return all, unreadable(lost)
 }
@@ -50,14 +52,19 @@ func (k Keeper) behind(ctx context.Context, losses []standby.Loss) (tails []jour
 		for _, e := range entries {
 			at = e.Next
 			for _, c := range e.Chunks {
-				if l := open[key{c.Topic, c.Partition}]; l != nil && e.Offset >= l.From && l.End < c.Base && c.Base < l.Next {
-					tails = append(tails, journal.Tail{
-						Topic: l.At.Topic, TopicID: l.Topic, Partition: c.Partition,
-						From: c.Base, Next: l.Next, Held: true, Entry: e.Offset,
-					})
-					l.Next = c.Base
-					delete(open, key{c.Topic, c.Partition})
+				l := open[key{c.Topic, c.Partition}]
+				if l == nil || e.Offset < l.From || c.Base >= l.Next || l.End >= c.Base && (!c.Gap || l.End >= c.Next) {
+					continue
 				}
+				rest := journal.Tail{
+					Topic: l.At.Topic, TopicID: l.Topic, Partition: c.Partition,
+					From: c.Base, Next: l.Next, Held: true, Entry: e.Offset,
+				}
+				if c.Gap {
+					rest.From = c.Next
+				}
+				tails, l.Next = append(tails, rest), max(c.Base, l.End)
+				delete(open, key{c.Topic, c.Partition})
 			}
 		}
 	}

@@ -18,18 +18,35 @@ const (
 	scanBytes      = 1 << 20
 )
 
-// sink takes the batches of tails, for each partition in order. As a standby.Appender it takes the held ones.
+// sink takes the batches of tails, for each partition in order.
 type sink func([]target.Append) error
 
-// Append reports an error for all partitions.
-func (s sink) Append(_ context.Context, appends []target.Append) []target.Result {
-	return slices.Repeat([]target.Result{{Err: s(appends)}}, len(appends))
+// heldSink is a standby.Appender that passes on those held batches which belong to the tails.
+type heldSink struct {
+	tails map[target.Partition]*cursor
+	into  sink
 }
 
-// Trim deletes nothing.
-func (s sink) Trim(_ context.Context, to []target.Position) []error { return make([]error, len(to)) }
+// Append reports an error for all partitions.
+func (s heldSink) Append(_ context.Context, appends []target.Append) []target.Result {
+	for i, a := range appends {
+		appends[i].Batches = s.tails[a.Partition].take(a.Batches)
+	}
+	return slices.Repeat([]target.Result{{Err: s.into(appends)}}, len(appends))
+}
 
-// scan returns where it ended tails because the journal cannot be read.
+// Trim precedes a gap. It deletes nothing, and ends a tail there as damage does.
+func (s heldSink) Trim(_ context.Context, to []target.Position) []error {
+	errs := make([]error, len(to))
+	for i, at := range to {
+		if at.Offset >= s.tails[at.Partition].From {
+			errs[i] = journal.ErrDamaged
+		}
+	}
+	return errs
+}
+
+// scan returns where it ended tails because the journal cannot be read, or has a gap.
 func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) ([]standby.Loss, error) {
 	var held []*standby.Copy
 	var cursors []*cursor
@@ -53,12 +70,7 @@ func (k Keeper) scan(ctx context.Context, tails []journal.Tail, into sink) ([]st
 			return nil, err
 		}
 	}
-	return standby.ReplayReadable(ctx, k.Journal, sink(func(appends []target.Append) error {
-		for i, a := range appends {
-			appends[i].Batches = inJournal[a.Partition].take(a.Batches)
-		}
-		return into(appends)
-	}), held)
+	return standby.ReplayReadable(ctx, k.Journal, heldSink{inJournal, into}, held)
 }
 
 // cursor is the reading of a tail up to an end.

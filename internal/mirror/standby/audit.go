@@ -220,7 +220,8 @@ func compare(ctx context.Context, c *target.Client, name string, s *journal.Stat
 			return a, nil, About(p.At, got.Err)
 		}
 		if got.End < p.End {
-			p.Stored = got.End // the held batches do not continue it
+			p.Strand()
+			p.Stored = got.End
 		}
 		if p.End, p.Stored = got.End, max(p.Stored, got.End); s.Cut != nil && p.Stored < p.Limit {
 			a.Risks = append(a.Risks, Name(p.At)+" lacks records of the cut")

@@ -31,10 +31,19 @@ type Copy struct {
 	// Passed is where Replay reads on, if it is above From: Replay has passed a lost entry since it last found a batch.
 	// From stays, so that the journal keeps that entry, which may be mended.
 	Passed int64
+
+	Stranded journal.Tail // if Held, the batches that Strand has given up
 }
+
+// Strand gives up appending the held batches, because the partition does not end where they begin. They become the
+// Tail without its open transactions, since their markers may belong to later ones.
+func (c *Copy) Strand() { c.Stranded, c.Waiting = c.Tail(nil), true }
 
 // Tail returns what would be overridden if the copy ended now, given its open transactions.
 func (c *Copy) Tail(open []target.Transaction) journal.Tail {
+	if c.Stranded.Held {
+		return c.Stranded
+	}
 	t := journal.Tail{
 		Topic: c.At.Topic, TopicID: c.Topic, Partition: c.At.Partition, Open: map[int64]int64{},
 		From: c.End, Next: c.Stored, Held: c.End < c.Stored, Entry: c.From,

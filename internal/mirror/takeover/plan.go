@@ -103,7 +103,9 @@ func (plan *Plan) simulate(ctx context.Context, k keep.Keeper, a *standby.Audit,
 	tails, ends := a.State.Promotion.Tails, map[target.Partition]journal.Partition{}
 	if a.State.Promotion.Step < journal.Finished {
 		for _, c := range a.Copies {
-			ends[c.At] = c.Partition
+			if !c.Stranded.Held {
+				ends[c.At] = c.Partition
+			}
 		}
 		if err := finishCut(ctx, k.Journal, open, a); err != nil {
 			return err

@@ -200,25 +200,38 @@ func enter(s *journal.State, c *standby.Copy) {
 }
 
 // finishCut appends the held batches that the cut covers, or all of them if there is none. It adds a risk for those
-// that the journal has lost.
+// that the journal has lost, or that their partition rejects. They stay held, and so are kept with the tails.
 func finishCut(ctx context.Context, r *journal.Reader, to standby.Appender, a *standby.Audit) error {
 	if !a.State.Consistent() {
 		for _, c := range a.Copies {
 			c.Limit = standby.NoLimit
 		}
 	}
-	losses, err := standby.ReplayReadable(ctx, r, to, a.Copies)
-	for _, l := range losses {
-		if l.End < l.Limit {
-			l.Commit = nil // what is open there may be another transaction
-			a.Risks = append(a.Risks, fmt.Sprintf("%s, so %s lacks %s", journal.Damaged, standby.Name(l.At),
-				standby.Range(l.End, l.Next)))
+	endEarly := func(c *standby.Copy, why string) {
+		if c.Waiting = true; c.End < c.Limit {
+			c.Commit = nil // what is open there may be another transaction
+			a.Risks = append(a.Risks, fmt.Sprintf("%s, so %s lacks %s", why, standby.Name(c.At),
+				standby.Range(c.End, c.Stored)))
 		}
 	}
-	if err != nil {
-		return err
+	for {
+		losses, err := standby.ReplayReadable(ctx, r, to, a.Copies)
+		for _, l := range losses {
+			endEarly(l.Copy, journal.Damaged)
+		}
+		if err == nil {
+			return standby.Trim(ctx, to, a.Copies)
+		}
+		if !errors.Is(err, target.ErrRejected) {
+			return err
+		}
+		for _, c := range a.Copies {
+			if errors.Is(c.Err, target.ErrRejected) {
+				endEarly(c, c.Err.Error())
+				c.Err = nil
+			}
+		}
 	}
-	return standby.Trim(ctx, to, a.Copies)
 }
 
 // seal ends the open transactions, and makes the partitions forget the source's producers (M7). A repeat finds open
