@@ -183,7 +183,8 @@ func (s *sample030) fillMirror(program string) {
 func (s *sample030) hasMirror() {
 	x := s.tools()
 	x.feeds("early\n", exitFailed, "produce far", "POLICY_VIOLATION")
-	wantParts(s.t, x.must("mirror", "promote", "dr"), "would abort the transaction of open")
+	wantParts(s.t, x.must("mirror", "promote", "dr"), "would abort the transaction of open",
+		"note: release 0.3.0 recorded this cut")
 	x.must("mirror", "promote", "dr", "--execute")
 	x.feeds("d\n", exitOK, "produce far")
 	x.prints("consume far -e", "a b c d")

@@ -23,6 +23,7 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"M3", "the cut is not finished", "PromotionStops", "takeover/promote.go", "if !a.State.Consistent() {",
 		"if PLANT { return nil }; @"},
 	{"M3", "nothing is verified", "BackupAhead", "standby/audit.go", "if span.Found", "@ && !PLANT"},
+	{"M3", "plain records are not verified", "PlainRecordsAhead", "standby/audit.go", "else if span.Plain", "@ && !PLANT"},
 	{"M3", "an old topic passes for new", "OldTopic", "uncovered.go", "if d.state.Cut == nil", "@ || PLANT"},
 	{"M4", "a hidden topic passes for deleted", "TransactionNamesAHidden", "round.go", "unlisted); err != nil",
 		"@ && !PLANT"},

@@ -152,8 +152,9 @@ func TestLogStart(t *testing.T) {
 	p.from.write("a", "5")
 	p.run(p.withoutRounds())
 	p.awaitStored("a")
-	p.promote() // the groups of the cut may need what was purged after it
-	p.to.wantValues("M9", "a", "2", "3", "5")
+	plan := p.promote() // the groups of the cut may need what was purged after it
+	p.to.wantValues("M9", "a", "2", "3")
+	p.to.wantValues("M17", plan.Overridden[0].KeptIn, "5")
 }
 
 func TestOvertakenByTheLogStart(t *testing.T) {

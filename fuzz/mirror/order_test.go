@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/binary"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali"
 	"sekali/internal/fronttag"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/cut"
@@ -40,17 +42,51 @@ func TestPlainRecordWaitsForTheCommitsBeforeIt(t *testing.T) {
 			m := p.run(p.withoutRounds())
 			p.from.write("receipts", "in a lull")
 			p.awaitStored("receipts")
-			p.to.wantValues("the lull", "receipts", "in a lull")
+			passed := []string{"in a lull"}[len(earlier):] // a source with transactions needs a backlog for that
+			p.to.wantValues("the lull", "receipts", passed...)
 			p.from.transact("2", "a")
 			p.from.write("receipts", "for 2")
 			p.awaitStored("receipts")
 			m.stop()
 			plan := p.promote()
 			p.to.wantValues("M3", "a", earlier...)
-			p.to.wantValues("M15", "receipts", "in a lull")
-			p.to.wantValues("M17", plan.Overridden[len(plan.Overridden)-1].KeptIn, "for 2")
+			p.to.wantValues("M15", "receipts", passed...)
+			p.to.wantValues("M17", plan.Overridden[len(plan.Overridden)-1].KeptIn,
+				[]string{"in a lull", "for 2"}[len(passed):]...)
 		})
 	}
+}
+
+// A backlog skips the journal in a lull, but the journal knows of it first, so a crash does not pass for a torn state.
+func TestBacklogInALull(t *testing.T) {
+	p := newPair(t, "receipts")
+	_, err := p.from.DB().Writer(t.Context(), "idle") // the only entry of the transaction log
+	must(t, err)
+	p.from.commit("g", "receipts", 0)
+	p.copyAll(mirror.Options{})
+	noise := make([]byte, 800<<10)
+	_, _ = rand.Read(noise)
+	for range 4 { // more than one response has
+		_, err := p.from.DB().Append(t.Context(), "receipts", sekali.Record{Value: noise})
+		must(t, err)
+	}
+	o := p.withoutRounds()
+	o.Target = p.to.asTarget(t, func(_ kmsg.Key, frame []byte) bool {
+		if len(frame) > len(noise) {
+			s, _, err := journal.NewReader(p.to.c, name).Latest(t.Context())
+			if err != nil || s.Topics[0].Partitions[0].Cleared != 4 {
+				t.Errorf("M3: the backlog is written at the state %+v, %v", s, err)
+			}
+		}
+		return true
+	})
+	m := p.run(o)
+	p.awaitStored("receipts")
+	m.stop()
+	if end := p.to.bounds("receipts").End; end != 4 {
+		t.Errorf("the partition ends at offset %d", end)
+	}
+	p.promote()
 }
 
 // The source has no holds, as Kafka has none, and gets a commit and a receipt before each list of its transaction log.

@@ -11,6 +11,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/mirror/journal"
+	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/takeover"
 	"sekali/internal/mirror/target"
 )
@@ -138,6 +139,53 @@ func TestBackupAheadOfItsJournal(t *testing.T) {
 	_, err := takeover.Promote(t.Context(), p.to.c, name, true)
 	must(t, err)
 	p.to.wantValues("M3", "b", "in")
+}
+
+func TestPlainRecordsAheadOfTheJournal(t *testing.T) {
+	t.Parallel()
+	for what, c := range map[string]struct {
+		logged, cleared int64
+		torn            bool
+	}{"no transactions": {}, "cleared": {9, 3, false}, "not cleared": {9, 2, true}} {
+		t.Run(what, func(t *testing.T) {
+			p, j, s := unfinishedCut(t)
+			b := &s.Topics[1].Partitions[0]
+			s.Cut.Logged, b.Cleared, b.Stored = c.logged, c.cleared, b.End
+			must(t, errors.Join(j.Save(t.Context(), s), appendAs(t.Context(), j, "b", 2, data(2, -1, -1, "receipt"))))
+			if c.torn {
+				p.wantRisk("M3", "b-0 is ahead of the journal: it has plain records")
+			}
+			_, err := takeover.Promote(t.Context(), p.to.c, name, c.torn)
+			must(t, err)
+			p.to.wantValues("M3", "b", "in", "receipt")
+		})
+	}
+}
+
+func TestCutOfRelease030(t *testing.T) {
+	t.Parallel()
+	for what, commitBeyond := range map[string]bool{"a commit beyond it": true, "none": false} {
+		t.Run(what, func(t *testing.T) {
+			p, j, s := unfinishedCut(t)
+			s.Cut.Legacy, s.Topics[0].Partitions[0].Limit, s.Topics[1].Partitions[0].Limit = true, 4, 3
+			s.Topics[1].Partitions[0].Commit = nil
+			must(t, j.Save(t.Context(), s))
+			if commitBeyond {
+				holdCommits(t, j, s, "left out") // behind the last state
+				p.wantRisk("M15", "the commits that it leaves out, as in a-0")
+				must(t, j.Save(t.Context(), s)) // the refusal has not fenced the mirror
+			}
+			preview, err := takeover.Preview(t.Context(), p.to.c, name)
+			must(t, err)
+			plan, err := takeover.Promote(t.Context(), p.to.c, name, commitBeyond)
+			must(t, err)
+			for _, got := range []takeover.Plan{preview, plan, p.promote()} {
+				if !slices.Equal(got.Notes, []string{standby.LegacyNote}) || len(got.Risks) > 0 != commitBeyond {
+					t.Errorf("M15: %+v", got)
+				}
+			}
+		})
+	}
 }
 
 func TestBackupBehindItsJournal(t *testing.T) {

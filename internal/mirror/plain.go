@@ -12,6 +12,9 @@ import (
 // A plain record is final once it is in its partition, and may depend on any commit that was acknowledged before it. So
 // it waits for a cut as a commit marker does (M15). That is not needed during a lull, while the source's transaction
 // log is as long as at the last cut, and so a source without transactions has nothing written twice.
+//
+// If the source has transactions, the journal must note such records before they pass, or a target whose journal went
+// back in time could not be told from an intact one (M3). That costs a state, which is worth it only for a backlog.
 
 const (
 	// lullTimeout bounds the time for which a broker that hangs keeps all batches from being stored.
@@ -32,12 +35,23 @@ func (r *run) clearPlain(ctx context.Context, deliveries []delivery) {
 	ends := map[*partition]int64{}
 	r.locked(func() {
 		for _, d := range deliveries {
-			if p := d.part; p != nil && d.fetched.Next > max(p.savedLimit, p.Clear) && standby.HasPlain(d.fetched.Batches) {
+			p, worth := d.part, r.savedLogged == 0 || d.fetched.Next < d.fetched.End
+			if p != nil && worth && d.fetched.Next > max(p.savedLimit, p.Clear) && standby.HasPlain(d.fetched.Batches) {
 				ends[p] = max(d.fetched.Next, d.fetched.End) // so that a backlog needs only one request
 			}
 		}
 	})
 	if len(ends) == 0 || !r.inLull(ctx) {
+		return
+	}
+	var checked bool // standby.Unvouched checks plain records against the saved cut, or against the next
+	r.locked(func() {
+		for p, end := range ends {
+			p.Cleared = max(p.Cleared, end)
+		}
+		checked = r.savedLogged > 0 || r.state.Cut != nil && r.state.Cut.Logged > 0
+	})
+	if checked && r.save(ctx, nil) != nil {
 		return
 	}
 	r.locked(func() {

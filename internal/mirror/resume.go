@@ -11,6 +11,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/mirror/cut"
+	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
 )
@@ -63,23 +64,23 @@ func (r *run) track(id cut.Partition, end int64) {
 
 // inspect sets End or Err of each copy, and voids the cut if one is ahead of it (M3). An error ends the run.
 func (r *run) inspect(ctx context.Context, copies []*standby.Copy) (lasts []batch.View, _ error) {
-	var consistent bool
-	r.locked(func() { consistent = r.state.Consistent() })
+	var s journal.State
+	r.locked(func() { s = r.state })
 	spans, lasts := make([]standby.Span, len(copies)), make([]batch.View, len(copies))
 	for i, got := range r.journal.Target.Ends(ctx, standby.Partitions(copies)) {
 		c := copies[i]
 		if c.Err = standby.About(c.At, got.Err); c.Err == nil && got.End >= c.Stored && got.End > endOf(c.Last) {
 			lasts[i], c.Err = r.lastBatch(ctx, c.At, got.End)
 		}
-		if c.Err == nil && consistent {
-			spans[i] = standby.Unvouched(c.At, c.Partition, got.End)
+		if c.Err == nil && s.Consistent() {
+			spans[i] = standby.Unvouched(s.Cut, c.At, c.Partition, got.End)
 		}
 		c.End = got.End
 	}
 	standby.FindCommits(ctx, r.Target, spans)
 	return lasts, r.save(ctx, func() (voided bool) {
 		for i, c := range copies {
-			if c.Err = cmp.Or(c.Err, spans[i].Err); spans[i].Found {
+			if c.Err = cmp.Or(c.Err, spans[i].Err); spans[i].Found || spans[i].Plain {
 				r.voidCut(standby.Name(c.At) + " is ahead of the journal")
 				voided = true
 			}

@@ -15,6 +15,8 @@ type PartitionNotes struct {
 	Origin Origin `json:"origin,omitzero"`
 	// Transactional says that a batch of a transaction was copied, and no seal behind it.
 	Transactional bool `json:"transactional,omitzero"`
+	// Cleared is the offset below which plain records follow no commit that the cut lacks, whatever the Limit.
+	Cleared int64 `json:"cleared,omitzero"`
 }
 
 // Origin is the replica of the source at which a first copy began, and when, in Unix milliseconds. It stands in for
@@ -32,6 +34,8 @@ const UnknownNode = -1
 type CutNotes struct {
 	Logged int64  `json:"logged,omitzero"` // as in cut.Cut
 	Doubt  string `json:"doubt,omitzero"`  // a cut.Doubt, which is a risk of a promotion
+	// Legacy says that release 0.3.0 recorded the cut, which counts a commit only from its markers on (M15).
+	Legacy bool `json:"legacy,omitzero"`
 }
 
 // PromotionNotes are what a takeover overrides.
@@ -76,7 +80,7 @@ func (s *State) encodeNotes() ([]byte, error) {
 
 // decodeNotes takes nil for a state of release 0.3.0.
 func (s *State) decodeNotes(text []byte) error {
-	var n notes
+	n := notes{CutNotes: CutNotes{Legacy: text == nil}}
 	if text != nil {
 		if err := json.Unmarshal(text, &n); err != nil {
 			return err

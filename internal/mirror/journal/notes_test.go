@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-const sampleNotes = `{"damage":"d","unkept":"u","logged":5,"doubt":"o",` +
+const sampleNotes = `{"damage":"d","unkept":"u","logged":5,"doubt":"o","legacy":true,` +
 	`"removed":[{"group":"g","queue":true,"topic":"a","partition":1,"offset":2}],` +
 	`"tails":[{"topic":"a","topic_id":"` + sampleID + `","partition":0,"open":{"7":1},"from":3,"next":8,"held":true,` +
 	`"entry":2}],"overridden":[{"topic":"a","partition":0,"first_offset":1,"last_offset":6,"bytes":9,"kept_in":"k"}],` +
 	`"topics":{"a":{"new":true,"created":true,` +
-	`"partitions":{"0":{"origin":{"node":1,"epoch":2,"time":3},"transactional":true}}}}}`
+	`"partitions":{"0":{"origin":{"node":1,"epoch":2,"time":3},"transactional":true,"cleared":4}}}}}`
 
 func withNotes(t *testing.T, notes []byte) (*State, error) {
 	s := new(State)

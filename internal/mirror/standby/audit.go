@@ -139,7 +139,9 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 		read = r.Complete
 	}
 	if missing == nil {
-		s, _, err = read(ctx)
+		if s, _, err = read(ctx); err == nil && !how.Held && isLegacy(s) {
+			s, _, err = r.Complete(ctx) // for doubtLegacy
+		}
 	} else if !slices.Contains(Mirrors(topics), name) {
 		err = missing
 	}
@@ -155,6 +157,9 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 	}
 	a, found, err := compare(ctx, c, name, s, ends)
 	if a.NoJournal = missing != nil; err != nil || a.NoJournal {
+		return a, err
+	}
+	if err := a.doubtLegacy(ctx, r); err != nil {
 		return a, err
 	}
 	// The mirror may have moved on. Only a state that was read after the ends covers all markers below them.
@@ -176,6 +181,9 @@ func Inspect(ctx context.Context, c *target.Client, name string, how Inspection)
 // Verify makes one attempt to audit a mirror whose journal and topics the caller has claimed.
 func Verify(ctx context.Context, c *target.Client, j *journal.Writer, s *journal.State) (*Audit, error) {
 	a, found, err := compare(ctx, c, j.Owner.Name, s, j.Target.Ends)
+	if err == nil {
+		err = a.doubtLegacy(ctx, j.Reader)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -253,7 +261,7 @@ func (a *Audit) findUncovered(
 	known, spans := states(s, topics), make([]Span, len(a.Copies))
 	for i, p := range a.Copies {
 		if state, ok := known[p.At]; ok {
-			spans[i] = Unvouched(p.At, state, p.End)
+			spans[i] = Unvouched(s.Cut, p.At, state, p.End)
 		} else if p.End > 0 {
 			a.Risks = append(a.Risks, Name(p.At)+" has records that the journal does not know")
 		}
@@ -266,26 +274,37 @@ func (a *Audit) findUncovered(
 		if span.Found {
 			a.Risks = append(a.Risks, Name(span.At)+" is ahead of the journal: it has a commit above the cut")
 			a.Copies[i].Commit, a.overtaken = nil, a.overtaken || span.deleted
+		} else if span.Plain {
+			a.Risks = append(a.Risks, Name(span.At)+" is ahead of the journal: it has plain records above the cut, "+
+				"which may follow commits that the cut lacks")
 		}
 	}
 	return nil
 }
 
-// Span is offsets of a partition in which there should be no commit marker.
+// Span is offsets of a partition in which there should be nothing final.
 type Span struct {
 	At       target.Partition
 	From, To int64
-	Found    bool
+	Found    bool // it has a commit marker
+	Plain    bool // it has a plain record that should have waited for a cut
 	Err      error
-	deleted  bool
+
+	plainFrom int64
+	deleted   bool
 }
 
-// Unvouched returns what a partition has above both the cut and the end that its mirror last noted.
-func Unvouched(at target.Partition, p journal.Partition, end int64) Span {
-	return Span{At: at, From: max(p.End, p.Limit), To: end}
+// Unvouched returns what a partition has above both the cut and the end that its mirror last noted. Plain records may
+// be there if the source had no transaction at the cut, or if the journal has cleared them.
+func Unvouched(c *journal.Cut, at target.Partition, p journal.Partition, end int64) Span {
+	s := Span{At: at, From: max(p.End, p.Limit), To: end, plainFrom: NoLimit}
+	if c.Logged > 0 {
+		s.plainFrom = max(s.From, p.Cleared)
+	}
+	return s
 }
 
-// FindCommits reads the spans, and sets Found or Err.
+// FindCommits reads the spans, and sets Found, Plain or Err.
 func FindCommits(ctx context.Context, c *target.Client, spans []Span) {
 	for {
 		var open []*Span
@@ -316,5 +335,6 @@ func (s *Span) scan(batches []byte, err error) {
 	}
 	for v, rest, short := batch.Next(batches); short == nil; v, rest, short = batch.Next(rest) {
 		s.From, s.Found = v.LastOffset()+1, s.Found || v.BaseOffset() < s.To && isCommit(v)
+		s.Plain = s.Plain || s.plainFrom <= v.BaseOffset() && v.BaseOffset() < s.To && isPlain(v)
 	}
 }

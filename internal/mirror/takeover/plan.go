@@ -137,6 +137,9 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 	if s.Cut != nil {
 		plan.CutTime = s.Cut.Time
 	}
+	if s.Consistent() && s.Cut.Legacy && !s.Promotion.Switch {
+		plan.Notes = append(plan.Notes, standby.LegacyNote)
+	}
 	if s.Promotion.Step >= journal.Committed { // some may have been released
 		plan.Topics = nil
 	}
