@@ -96,7 +96,7 @@ func (s *site) write(topic string, values ...string) {
 	}
 }
 
-// transact commits a value to partition 0 of each topic.
+// transact commits a value to partition 0 of each topic, and waits for the markers, which follow the acknowledgement.
 func (s *site) transact(value string, topics ...string) {
 	s.t.Helper()
 	w, err := s.DB().Writer(s.t.Context(), "writer")
@@ -109,6 +109,7 @@ func (s *site) transact(value string, topics ...string) {
 		}
 		return nil
 	}))
+	s.Records(topics[0])
 }
 
 func (s *site) values(topic string) (values []string) {

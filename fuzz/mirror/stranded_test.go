@@ -126,7 +126,6 @@ func TestPromotionKeepsRecordsBehindAGap(t *testing.T) {
 	})
 	wantError(t, "the setup", err, errAbort.Error())
 	p.from.transact("behind", "a")
-	p.from.wantValues("the setup", "a", "behind")
 	p.from.purge("a", 2)
 	m := p.run(p.withoutCuts())
 	p.awaitStored("a")

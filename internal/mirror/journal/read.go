@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,8 +46,6 @@ type Reader struct {
 	c    *target.Client
 	name string
 	at   target.Partition
-
-	gaveUp atomic.Pointer[time.Time] // when damagePatience last ran out
 }
 
 // NewReader returns the reader of a mirror's journal.
@@ -180,7 +177,7 @@ func (r *Reader) Entries(ctx context.Context, offset int64) ([]Entry, error) {
 func (r *Reader) fetch(ctx context.Context, offset int64, size int32) (_ target.Page, lost bool, _ error) {
 	for began := time.Now(); ; size = 1 {
 		page, err := r.c.Read(ctx, r.at, offset, size)
-		switch last := r.gaveUp.Load(); {
+		switch last := r.c.GaveUp.Load(); {
 		case !errors.Is(err, kerr.KafkaStorageError) && !errors.Is(err, kerr.CorruptMessage):
 			return page, false, err
 		case size > 1: // the damage may lie in a later entry
@@ -189,7 +186,7 @@ func (r *Reader) fetch(ctx context.Context, offset int64, size int32) (_ target.
 		case last != nil && time.Since(*last) < damageMemory:
 			return page, true, nil
 		case time.Since(began) > damagePatience:
-			r.gaveUp.Store(new(time.Now()))
+			r.c.GaveUp.Store(new(time.Now()))
 			return page, true, nil
 		case !retry.Sleep(ctx, damagePause):
 			return page, false, ctx.Err()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -58,6 +59,9 @@ func CheckName(name string) error {
 type Client struct {
 	// Flags name the target in an advised command, each after a space. Set them before the first call.
 	Flags string
+	// GaveUp is when a reader of a journal last took an entry for lost after a wait. A command has several readers,
+	// which should not each wait again.
+	GaveUp atomic.Pointer[time.Time]
 
 	kafka *kgo.Client
 
