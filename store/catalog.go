@@ -52,7 +52,7 @@ func (s *Store) newPart(topic string, id TopicID, n int32) *part {
 // makeTopic builds the immutable form of a topic over its parts; under mu.
 func (s *Store) makeTopic(name string, r record, parts []*part) *Topic {
 	t := &Topic{ID: r.id, Name: name, Internal: r.Internal, Config: s.configOf(name), parts: parts,
-		Partitions: make([]*plog.Log, len(parts)), Faults: make([]error, len(parts))}
+		Partitions: make([]*plog.Log, len(parts)), Faults: make([]error, len(parts)), Mirrored: r.Mirrored}
 	for i, p := range parts {
 		if t.Faults[i] = p.shownFault(); t.Faults[i] == nil { // else a log that is there is still being opened
 			t.Partitions[i] = p.log.Load()
@@ -286,7 +286,7 @@ func (s *Store) reconfigure(names iter.Seq[string]) {
 			continue
 		}
 		n := *t
-		n.Config = s.configOf(name)
+		n.Config, n.Mirrored = s.configOf(name), s.records[name].Mirrored
 		for _, p := range t.parts {
 			if l := p.log.Load(); l != nil {
 				l.Configure(n.Config.forLog(p.tp))

@@ -135,6 +135,7 @@ type Topic struct {
 	ID         TopicID
 	Name       string
 	Internal   bool
+	Mirrored   bool // it belongs, or once belonged, to a mirror
 	Config     TopicConfig
 	Partitions []*plog.Log // nil: the partition could not be opened
 	Faults     []error     // why; nil where the log is there

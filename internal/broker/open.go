@@ -92,7 +92,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	s.cfg.Groups.Retention = func() int64 { return s.settings.Current().Groups.RetainMs }
 	s.cfg.Groups.Settings = s.settings.OfGroup
 	s.cfg.Groups.Queues.Settings, s.cfg.Groups.Queues.Logger = s.settings.OfQueue, s.log
-	s.cfg.Groups.Queues.Spares = s.settings.Spares()
+	s.cfg.Groups.Queues.Spares, s.cfg.Groups.Queues.Doubts = s.settings.Spares(), s.settings.DoubtsReceipts
 	core := corenode.Config{
 		Store: *c, Engine: s.engineConfig(), Pool: s.pool, Log: s.log, TuneStore: s.settings.Preload,
 		MetaOpened: s.metaOpened, StoreOpened: s.storeOpened, AfterTick: s.afterTick,

@@ -37,6 +37,8 @@ func (s *Handlers) claim(c *commit, caller api.Caller, req *kmsg.TxnOffsetCommit
 		}
 	}
 	c.in.From = nil // a Lease has its tag
+	// A claim has no static member. Its instance is that of the producer, which only the connection shows.
+	c.in.Instance = caller.Remote()
 	if code != 0 {
 		c.in.TPs, c.codes = nil, slices.Repeat([]int16{code}, len(c.codes))
 	}

@@ -126,6 +126,7 @@ type Config struct {
 	rack           string
 	restoredOpen   bool
 	shareSessions  int
+	trustsReceipts bool
 	acceptRate     int
 	silence, stall time.Duration
 	levelMax       int

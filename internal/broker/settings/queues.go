@@ -44,7 +44,10 @@ var queueDocs = map[string]string{
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.
 func queueRows() []Setting {
-	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group.")}
+	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group."),
+		shared(dynamic(unless("sekali.share.verify.producers",
+			"After a restore or a mirror's takeover, reject a Java worker's claims until it has polled again.",
+			func(c *Config) *bool { return &c.trustsReceipts })))}
 	for _, name := range slices.Sorted(maps.Keys(queueDocs)) {
 		if s, _ := kafkaconf.LookupGroup(name); s.Broker != "" {
 			all = append(append(all, kafkaRow(s.Broker, queueDocs[name])), limitRows(name)...)
@@ -104,6 +107,12 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 	}
 	set.LimitChosen = set.LimitChosen || st.policy.namedByAll("group."+queueLimit)
 	return set
+}
+
+// DoubtsReceipts is queues.Config.Doubts. A restore counts for every topic, since one may have been created again.
+func (st *Live) DoubtsReceipts(topic string) bool {
+	t := st.store.Catalog().ByName[topic]
+	return !st.Current().trustsReceipts && (st.store.RenewedBelow() > 0 || t != nil && t.Mirrored)
 }
 
 // namedByAll reports whether the settings of every node give a setting of the policy a value.

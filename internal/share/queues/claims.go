@@ -16,7 +16,8 @@ type ClaimIn struct {
 	Generation    int32
 	PID           int64
 	Epoch         int16
-	Serial        int64 // that no claim in the journal has
+	Connection    string // tells apart the producers that share an id
+	Serial        int64  // that no claim in the journal has
 	Parts         []ClaimPart
 }
 
@@ -105,6 +106,9 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 			return nil, kerr.IllegalGeneration
 		}
 		claims, seen[p] = append(claims, c), true
+	}
+	if g.unverified(in, claims) {
+		return nil, kerr.IllegalGeneration
 	}
 	return claims, nil
 }

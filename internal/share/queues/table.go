@@ -55,6 +55,8 @@ type Table struct {
 	claims  map[int64][]*claim       // open ones, by producer id
 	warned  map[string]time.Duration // when each warning was last logged
 	unused  *group                   // the latest deleted one that had finished no record, with only its id and Fresh
+
+	verifier verifier
 }
 
 // NewTable returns an empty Table. The shard replays its journal through Logged and Decide, and then calls Restore.

@@ -17,8 +17,10 @@ type Config struct {
 	Settings func(group string, byTake bool) share.Settings
 	// UseFeature is called before the first group is created or served, until it has succeeded. It may block.
 	UseFeature func() error
-	Spares     Spares
-	Logger     *slog.Logger
+	// Doubts reports, without blocking, whether workers may hold receipts from another history of a topic.
+	Doubts func(topic string) bool
+	Spares Spares
+	Logger *slog.Logger
 }
 
 // Hooks connect the groups to the rest of the node. Each may be nil. They run on a shard and must not block.
