@@ -18,5 +18,6 @@ func newDeadLetters(s *Server) *deadletter.Sender {
 		},
 	})
 	service.Hook(func(h *queues.Hooks) { h.Dead = sender.Wake })
+	s.core.Watchers.Add(sender.Findings)
 	return sender
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
 	"sekali/internal/front"
 	"sekali/internal/share/queues"
 )
@@ -57,12 +58,14 @@ type Sender struct {
 	attempts map[front.Queue]*attempt // owned by Run
 	finished chan *attempt
 	running  sync.WaitGroup
+	findings atomic.Pointer[[]status.Finding]
 }
 
 // attempt is the latest one for a partition.
 type attempt struct {
 	running bool
 	err     error
+	failure error // err of the last one that has ended, unless it has only lost its claim
 	pause   time.Duration
 	next    time.Duration // when another may begin
 }
@@ -139,6 +142,7 @@ func (s *Sender) begin(all []queues.DeadRecords) (wait time.Duration) {
 			})
 		}
 	}
+	s.publishFindings(all)
 	return wait
 }
 
@@ -168,6 +172,9 @@ func (s *Sender) await(wait time.Duration) {
 	case a := <-s.finished:
 		if a.pause = min(max(2*a.pause, pauseFirst), pauseLast); a.err == nil {
 			a.pause = 0
+		}
+		if a.failure = a.err; errors.Is(a.err, front.ErrLockLost) {
+			a.failure = nil
 		}
 		a.running, a.next = false, s.c.Clock.Mono()+a.pause
 	case <-s.wake:

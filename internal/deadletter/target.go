@@ -15,6 +15,8 @@ import (
 // enableSetting is a topic's consent. Letters are written with the node's rights, so no ACL protects it.
 const enableSetting = "errors.deadletterqueue.group.enable"
 
+var errMissing = errors.New("the dead-letter topic does not exist")
+
 // target returns the topic for the letters, or why it may not have them.
 func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic, error) {
 	ctx, cancel := s.step(ctx)
@@ -31,7 +33,9 @@ func (s *Sender) target(ctx context.Context, d *queues.DeadRecords) (front.Topic
 			t, err = s.c.Node.Topic(ctx, name)
 		}
 	}
-	if err != nil {
+	if errors.Is(err, front.ErrNotFound) {
+		return t, errMissing
+	} else if err != nil {
 		return t, err
 	}
 	settings, err := s.c.Node.Settings(ctx, name)
