@@ -72,7 +72,8 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 	if err != nil {
 		return err
 	}
-	registered := cluster.NewView(state, rev).Node(m.NodeID)
+	view := cluster.NewView(state, rev)
+	registered := view.Node(m.NodeID)
 	if registered == nil {
 		return nil
 	}
@@ -90,10 +91,32 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 	if id.DirectoryID != registered.Directory || int64(ledger.Rev) >= registered.Epoch {
 		return nil
 	}
-	return fmt.Errorf("%w: node %d has run since %s was copied, so it may lack acknowledged records; put the current "+
-		"directory back. If that is lost, and `sekali cluster status` shows the other nodes up and no partition offline, "+
-		"move %[3]s aside and start the node again to copy everything from them", errOldCopy, m.NodeID, c.Dir)
+	return oldCopyError(view, m.NodeID, c.Dir)
 }
+
+// oldCopyError advises to keep the copy, which may be all that is left of a partition. Without its list of incarnations
+// it starts like any restored directory: its logs are unproven, and soleEnds reports what they have lost.
+func oldCopyError(v *cluster.View, node int32, dir string) error {
+	const namedMax = 10
+	var sole []string
+	for p := range v.Partitions() {
+		if len(p.ISR) == 1 && p.ISR[0] == node {
+			sole = append(sole, fmt.Sprint(v.TopicByID(p.TP.Topic).Name, "-", p.TP.Partition))
+		}
+	}
+	effect := "Its partitions then catch up from the other nodes"
+	if slices.Sort(sole); len(sole) > 0 {
+		effect += fmt.Sprintf(", except %d of which it has the only in-sync copy, such as %s. Those keep the records "+
+			"of this copy and lose the later ones, which the status then names", len(sole),
+			strings.Join(sole[:min(len(sole), namedMax)], ", "))
+	}
+	file := path.Join(dir, store.IncarnationsFile)
+	return fmt.Errorf("%w: node %d has run since %s was copied, so it may lack acknowledged records; put the current "+
+		"directory back. Only if that is lost, move %s aside and start the node again. %s; for that, run: mv -- %s %s",
+		errOldCopy, node, dir, file, effect, shellWord(file), shellWord(file+".old"))
+}
+
+func shellWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // recordIncarnation makes this start's incarnation durable before it is registered. A directory without a list cannot
 // know which earlier registration is still under way, so it begins one only after its own.

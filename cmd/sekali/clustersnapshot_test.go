@@ -1,0 +1,65 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestTheAdviceForAColdSnapshotKeepsItsRecords(t *testing.T) {
+	t.Parallel()
+	a, _, c := smallCluster(t)
+	a.run("", "topic", "create", "sole", "--partitions", "1", "--replicas", "1")
+	a.run("", "topic", "move", "sole", "--to", "3", "--execute")
+	until(t, func() error { _, err := os.Stat(filepath.Join(c.dir, "sole-0")); return err })
+	a.run("", "cluster", "status", "--wait", "1m")
+	a.run("one\ntwo\n", "produce", "sole")
+	c.signal(syscall.SIGTERM)
+	snapshot := filepath.Join(t.TempDir(), "snapshot")
+	ok(t, exec.Command("cp", "-a", c.dir, snapshot).Run())
+	startReady(c)
+	a.run("three\n", "produce", "sole")
+	a.run("two\n", "produce", "orders")
+	c.signal(syscall.SIGTERM)
+	ok(t, os.RemoveAll(c.dir))
+	ok(t, os.Rename(snapshot, c.dir))
+
+	// The etcd member may first ask for another start, to be replaced.
+	start := func() (log string) {
+		for c.start(); ; c.start() {
+			until(t, func() error {
+				select {
+				case <-c.exited:
+				default:
+					if !strings.Contains(c.log.String(), " of 3)") {
+						return os.ErrDeadlineExceeded
+					}
+				}
+				return nil
+			})
+			if log = c.log.String(); !strings.Contains(log, "start this node again") {
+				return log
+			}
+			<-c.exited
+		}
+	}
+	refusal, advice, found := strings.Cut(start(), "run: mv")
+	if !found || !strings.Contains(refusal, "such as sole-0.") {
+		t.Fatalf("the node says:\n%s", c.log)
+	}
+	advice, _, _ = strings.Cut(advice, "\n")
+	ok(t, exec.Command("sh", "-c", "mv"+advice).Run())
+	start()
+	c.serves("sole", "one\ntwo\n")
+	c.serves("orders", "one\ntwo\n")
+	until(t, func() error {
+		if _, out, _ := command("", "cluster", "status", "-b", c.addr); !strings.Contains(out, "offsets 2 to 2") {
+			return fmt.Errorf("the status is:\n%s", out)
+		}
+		return nil
+	})
+}
