@@ -2,9 +2,11 @@ package broker
 
 import (
 	"encoding/json"
+	"errors"
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"sekali/internal/cluster"
@@ -13,6 +15,7 @@ import (
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"
+	"sekali/store"
 )
 
 func findingsOfKind(n *node, kind string) []status.Finding {
@@ -85,6 +88,49 @@ func TestARolledBackSoleCopyIsReported(t *testing.T) {
 			}
 			eventually(t, "the end of the finding", func() bool { return len(findingsOfKind(c.node(3), "rolled_back")) == 0 })
 		})
+	}
+}
+
+func TestASoleCopyThatOpensLateIsComparedBeforeItGrows(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	write := func(from, to int64) {
+		conn := c.node(c.leader("t", 0)).dial()
+		for offset := from; offset < to; offset++ {
+			acknowledged(t, conn, rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 8)), offset)
+		}
+	}
+	c.create("t", 1, 3)
+	write(0, 2)
+	c.stop(3)
+	disk, _ := c.disks[3].(*vfs.Mem)
+	old := vfs.Inject(disk.Snapshot())
+	c.start(3)
+	write(2, 5)
+	c.stop(3)
+	c.disks[3] = old
+	if err := old.Remove("/data/" + store.IncarnationsFile); err != nil { // as the refusal advises
+		t.Fatal(err)
+	}
+	full := old.Add(vfs.Rule{Op: "openfile", Match: "/data/t-0/*.log", Err: syscall.ENOSPC})
+	c.start(3)
+	c.await("node 3", func(v *cluster.View) bool { return v.Live(3) })
+	// A stop stores the ends, and must keep that of the closed log.
+	if err := errors.Join(c.node(3).Shutdown(t.Context()), <-c.node(3).ended); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	c.net.Kill(3)
+	c.start(3)
+	if found := findingsOfKind(c.node(3), "rolled_back"); full.Hits() == 0 || len(found) > 0 {
+		t.Fatalf("%d openings have failed: %+v", full.Hits(), found)
+	}
+	full.Remove()
+	if err := c.node(3).store.Reopen(store.TP{ID: partitionIn(c.node(3).core.View(), "t", 0).TP.Topic}); err != nil {
+		t.Fatal(err)
+	}
+	write(2, 6)
+	if f := awaitFinding(c.node(3), "rolled_back"); f.Partition != "t-0" || !strings.Contains(f.Text, "offsets 2 to 4") {
+		t.Fatalf("%+v", f)
 	}
 }
 

@@ -30,9 +30,10 @@ type soleEnds struct {
 	n         *Node
 	directory string
 
+	unopened sync.Map // by cluster.TP, the ends that sole copies had, until their logs open
+
 	mu       sync.Mutex
 	recorded map[string]int64
-	unopened map[cluster.TP]bool // sole copies that could not be compared yet
 }
 
 // endsRecord is the value under cluster.EndsPrefix.
@@ -45,10 +46,14 @@ func (e *soleEnds) key() string { return cluster.EndsPrefix + strconv.Itoa(int(e
 
 func endName(tp cluster.TP) string { return fmt.Sprintf("%x/%d", tp.Topic, tp.Partition) }
 
+func (e *soleEnds) sole(p *cluster.Partition) bool {
+	return len(p.ISR) == 1 && p.ISR[0] == e.n.member.NodeID
+}
+
 // logs yields the partitions whose ISR is this node alone, each with its log if that is open.
 func (e *soleEnds) logs(yield func(cluster.TP, *plog.Log) bool) {
 	for p := range e.n.View().Partitions() {
-		if len(p.ISR) != 1 || p.ISR[0] != e.n.member.NodeID {
+		if !e.sole(p) {
 			continue
 		}
 		log, err := e.n.store.Partition(store.TP{ID: p.TP.Topic, Partition: p.TP.Partition})
@@ -68,23 +73,35 @@ func (e *soleEnds) compare() {
 	if it, ok := v.State().Get(e.key()); ok && json.Unmarshal(it.Value, &r) == nil && r.Directory == e.directory {
 		e.recorded = r.Ends
 	}
-	e.unopened = map[cluster.TP]bool{}
 	for tp, log := range e.logs {
-		if log == nil {
-			e.unopened[tp] = true
+		if had := max(e.recorded[endName(tp)], n.member.book.End(tp)); log == nil {
+			e.unopened.Store(tp, had)
 		} else {
-			e.compareLog(tp, log, n.member.book.End(tp))
+			e.compareLog(tp, log, had)
 		}
 	}
 }
 
-func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, receipt int64) {
+// compareLate is compare for a log that was not open at the start. It too must come before the log can grow.
+func (e *soleEnds) compareLate(tp cluster.TP) {
+	log, err := e.n.store.Partition(store.TP{ID: tp.Topic, Partition: tp.Partition})
+	if err != nil {
+		return
+	}
+	value, _ := e.unopened.LoadAndDelete(tp)
+	if had, ok := value.(int64); ok {
+		e.compareLog(tp, log, had)
+		e.n.listStrays(&e.n.member.strays) // the note of a loss is a finding only once it is listed
+	}
+}
+
+func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, had int64) {
 	v, end, tierEnd := e.n.View(), log.Offsets().End, plog.Tiered(log).Mark().End
 	p, topic := v.Partition(tp), v.TopicByID(tp.Topic)
-	if p == nil || topic == nil || p.Recovering && end < tierEnd {
-		return // it was deleted, or elected as a stale replica
+	if p == nil || topic == nil || !e.sole(p) || p.Recovering && end < tierEnd {
+		return // it was deleted, follows another copy, or was elected as a stale replica
 	}
-	if had := max(e.recorded[endName(tp)], receipt, tierEnd); had > end {
+	if had = max(had, tierEnd); had > end {
 		e.report(fmt.Sprint(topic.Name, "-", tp.Partition), max(end, tierEnd), had)
 	}
 }
@@ -134,10 +151,8 @@ func (e *soleEnds) record(ctx context.Context) int {
 	for tp, log := range e.logs {
 		high := e.recorded[endName(tp)] // a closed log keeps its entry, to be compared when it opens
 		if log != nil {
-			if high = log.Offsets().High; e.unopened[tp] {
-				delete(e.unopened, tp)
-				e.compareLog(tp, log, 0)
-			}
+			e.compareLate(tp) // it may have opened while the node joined
+			high = log.Offsets().High
 		}
 		if high > 0 {
 			r.Ends[endName(tp)] = high

@@ -43,6 +43,9 @@ func (m *member) publish() {
 
 func (m *member) logsChanged(tps []store.TP) {
 	if m.joined.Load() {
+		for _, tp := range tps {
+			m.ends.compareLate(keyOf(tp))
+		}
 		m.replicas.Changed(tps)
 	}
 	m.changed.send()
