@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -54,10 +55,13 @@ func TestGivingUpANodeAndElectingAStaleReplica(t *testing.T) {
 	a.run("", strings.Fields(advice)...)
 	advice = a.shows(`1 of \d+ partitions are offline because every .* given up.*run: sekali (.*)`)
 	a.serves("orders", "whole\n")
-	if plan := a.run("", strings.Fields(advice)...); !strings.Contains(plan, "pair-0: node 2 would lead with") ||
-		!strings.Contains(plan, "pair-0: offsets 1 to the end go") {
-		t.Fatal(plan)
-	}
+	until(t, func() error { // node 2 may not have reported its copy yet
+		if plan := a.run("", strings.Fields(advice)...); !strings.Contains(plan, "pair-0: node 2 would lead with") ||
+			!strings.Contains(plan, "pair-0: offsets 1 to the end go") {
+			return errors.New(plan)
+		}
+		return nil
+	})
 	if log := a.log.String() + b.log.String(); strings.Contains(log, "unclean") {
 		t.Fatal(log)
 	}
