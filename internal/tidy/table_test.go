@@ -557,8 +557,8 @@ var table = map[string]row{
 	},
 
 	"internal/deadletter": {project: []string{
-		"batch", "internal/clock", "internal/front", "internal/mirror/owner", "internal/share", "internal/share/queues",
-		"store",
+		"batch", "internal/clock", "internal/front", "internal/mirror/owner", "internal/share",
+		"internal/share/queues", "store", "internal/cluster/status",
 	}},
 	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
 
