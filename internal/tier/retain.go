@@ -74,7 +74,8 @@ func (t *Tier) expire(ctx context.Context, p Partition, next func(*view) (tierfo
 	return err
 }
 
-func outdated(k tierformat.Key) bool { return k.Holds() && k.Start >= k.Oldest.Next }
+// outdated reports whether a key has to sum its manifest up anew. One from 0.3.0 lacks the hashes that a rebuild needs.
+func outdated(k tierformat.Key) bool { return k.Holds() && (k.Start >= k.Oldest.Next || k.Hash == 0) }
 
 func (v *view) retentionDue() bool { return outdated(v.key) || v.retained(v.summary()) != v.key }
 

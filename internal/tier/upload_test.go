@@ -96,6 +96,21 @@ func TestUploadStopsBeforeLocalDamage(t *testing.T) {
 	}
 }
 
+func TestAKeyOfRelease030GetsItsHashes(t *testing.T) {
+	s := newSingle(t, 0, 1, 2)
+	s.uploads(t, 2, false)
+	var want tierformat.Key
+	succeeds(t, s.change(t.Context(), s.Partition, func(v *view) (tierformat.Key, error) {
+		k := v.key
+		want, k.Hash, k.OldestHash = k, 0, 0
+		return k, nil
+	}))
+	succeeds(t, s.Maintain(t.Context(), nil, s.Partition))
+	if v, err := s.look(t.Context(), nil, s.Partition); err != nil || v.key != want || want.Hash == 0 {
+		t.Errorf("the key is not %+v: %v", want, err)
+	}
+}
+
 func TestFullBucketPublishesNothing(t *testing.T) {
 	s := newSingle(t, 0, 1, 2)
 	succeeds(t, s.TakeOver(t.Context()))

@@ -16,7 +16,7 @@ import (
 const erasMax = 6
 
 // ErrAmbiguous means that the bucket has several histories that fit the key, so that a choice would be a guess.
-var ErrAmbiguous = errors.New("restores have left objects of several histories that fit the metadata")
+var ErrAmbiguous = errors.New("the bucket has objects of several histories that fit the metadata")
 
 // earlierEras returns those with objects, before that of the lost manifest. The partition continues only some of them.
 func (p *partition) earlierEras() (eras []int64) {
@@ -29,15 +29,12 @@ func (p *partition) earlierEras() (eras []int64) {
 	return slices.Compact(eras)
 }
 
-// onlyHistory builds the manifest from each choice of the eras, and fails unless all that fit have the same records.
-// If none does, the error is that for all eras together.
+// onlyHistory builds the manifest from each choice of the eras. Unless the key's hashes prove one, all that fit must
+// have the same records. If none does, the error is that for all eras together.
 func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base) (tierformat.Manifest, error) {
-	if len(eras) > erasMax {
-		return tierformat.Manifest{}, ErrAmbiguous
-	}
-	var exact, loose []tierformat.Manifest
+	var fit []tierformat.Manifest
 	var unfit error
-	for without := range 1 << len(eras) {
+	for without := range 1 << min(len(eras), erasMax) {
 		for i, era := range eras {
 			p.abandoned[era] = without>>i&1 == 1
 		}
@@ -49,37 +46,34 @@ func (p *partition) onlyHistory(ctx context.Context, eras []int64, bases []base)
 		switch {
 		case misfit(err):
 			unfit = cmp.Or(unfit, err)
-		case err != nil:
+		case err != nil, p.proven:
 			return m, err
-		case p.exact:
-			exact = append(exact, m)
 		default:
-			loose = append(loose, m)
+			fit = append(fit, m)
 		}
 	}
-	fit := exact
-	if len(fit) == 0 { // the sums cannot be compared
-		fit = loose
+	if p.proven = false; len(eras) > erasMax {
+		return tierformat.Manifest{}, ErrAmbiguous
 	}
 	if len(fit) == 0 {
 		return tierformat.Manifest{}, unfit
 	}
 	for _, m := range fit[1:] {
-		if err := p.agree(ctx, fit[0], m); err != nil {
+		if err := p.agree(ctx, fit[0].Objects, m.Objects); err != nil {
 			return m, err
 		}
 	}
 	return fit[0], nil
 }
 
-// agree fails unless two manifests give the same batches. Their objects may divide them otherwise.
-func (p *partition) agree(ctx context.Context, a, b tierformat.Manifest) error {
-	for _, x := range a.Objects {
-		for _, y := range b.Overlap(max(x.From, a.Start), x.Next) {
+// agree fails unless two rows of objects give the same batches. They may divide them otherwise.
+func (p *partition) agree(ctx context.Context, a, b []tierformat.Object) error {
+	for _, x := range a {
+		for _, y := range (tierformat.Manifest{Objects: b}).Overlap(max(x.From, p.key.Start), min(x.Next, p.key.End)) {
 			if x.From == y.From && x.IndexHash == y.IndexHash {
 				continue
 			}
-			from, next := max(x.From, y.From, a.Start), min(x.Next, y.Next)
+			from, next := max(x.From, y.From, p.key.Start), min(x.Next, y.Next, p.key.End)
 			sumX, errX := p.sum(ctx, x, from, next)
 			sumY, errY := p.sum(ctx, y, from, next)
 			if err := cmp.Or(errX, errY); err != nil && !IsLoss(err) {

@@ -23,8 +23,8 @@ type partition struct {
 	sizes   map[string]int64
 	logs    []tierformat.Name
 	indexed map[tierformat.Name]*piece // nil: the object is not whole
-	exact   bool                       // the last result has the key's sums
-	tied    bool                       // the chain had a choice between attempts, which may divide the records otherwise
+	proven  bool                       // the last result has the key's hashes, so it is what was published
+	ties    [][2]tierformat.Object     // the attempts between which the chain chose; they may divide records otherwise
 }
 
 // piece is an object that the manifest may have listed. If only its index describes it, Next is the end of its batches.
@@ -68,7 +68,7 @@ func (p *partition) build(ctx context.Context, known tierformat.Manifest, from i
 	}
 	m.Start = next
 	slices.Reverse(m.Objects)
-	if err := p.confirm(m, holes); err != nil {
+	if err := p.confirm(ctx, m, holes); err != nil {
 		return m, err
 	}
 	for i, o := range m.Objects {
@@ -156,7 +156,7 @@ func Describe(ctx context.Context, bucket blob.Store, n tierformat.Name, size in
 // that none has: either compaction removed them before the upload, or an object is missing.
 func (p *partition) chain(ctx context.Context, pieces []*piece) (chain []*piece, holes []Hole, _ error) {
 	var rivals []*piece
-	p.tied = false
+	p.ties = nil
 	for next, low := p.key.End, min(p.key.Start, p.key.Oldest.Next); next > low; {
 		rivals = slices.DeleteFunc(rivals, func(c *piece) bool { return c.From >= next })
 		reach := next
@@ -190,7 +190,7 @@ func (p *partition) pick(ctx context.Context, rivals []*piece, next int64) (*pie
 		if order(best, c) != 0 || c.IndexHash == best.IndexHash {
 			continue
 		}
-		p.tied = true
+		p.ties = append(p.ties, [2]tierformat.Object{best.Object, c.Object})
 		if err := cmp.Or(p.read(ctx, best), p.read(ctx, c)); err != nil {
 			return nil, err
 		}
@@ -228,14 +228,21 @@ func (p *partition) read(ctx context.Context, c *piece) error {
 
 // confirm holds m against the sums in the key. These begin at the key's oldest object, which may have been deleted
 // since, and depend on the objects' borders. If they cannot be compared, it is enough that no offset is lacking.
-func (p *partition) confirm(m tierformat.Manifest, holes []Hole) error {
-	k := p.key
-	switch p.exact = p.sumsUp(m); {
-	case p.exact:
-	case len(holes) == 0 && !p.tied:
+func (p *partition) confirm(ctx context.Context, m tierformat.Manifest, holes []Hole) error {
+	k, exact := p.key, p.sumsUp(m)
+	switch p.proven = exact && k.Hash != 0; {
+	case p.proven:
+		return nil
+	case exact:
+	case len(holes) == 0 && len(p.ties) == 0:
 		return errMismatch
 	case len(holes) > 0 && holes[0].Next > k.Start:
 		return Hole{max(holes[0].From, k.Start), holes[0].Next}
+	}
+	for _, tie := range p.ties { // epochs cannot tell the upload of a twin that lost the claim from the published one
+		if err := p.agree(ctx, tie[:1], tie[1:]); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -244,6 +251,10 @@ func (p *partition) confirm(m tierformat.Manifest, holes []Hole) error {
 func (p *partition) sumsUp(m tierformat.Manifest) bool {
 	k := p.key
 	rest, all := tierformat.Key{Start: k.Oldest.Next, End: k.End}.Summing(m), k.Summing(m)
-	return m.Start <= min(k.Start, k.Oldest.Next) && rest.Bytes == k.Bytes-k.Oldest.Bytes &&
-		(k.Start >= k.Oldest.Next || all.Bytes == k.Bytes && all.MaxTime == k.MaxTime)
+	if k.Hash == 0 {
+		rest.Hash, all.Hash = 0, 0
+	}
+	return m.Start <= min(k.Start, k.Oldest.Next) &&
+		rest.Bytes == k.Bytes-k.Oldest.Bytes && rest.Hash == k.Hash-k.OldestHash &&
+		(k.Start >= k.Oldest.Next || all.Bytes == k.Bytes && all.MaxTime == k.MaxTime && all.Hash == k.Hash)
 }

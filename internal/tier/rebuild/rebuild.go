@@ -6,7 +6,8 @@
 // published, the offset would not have been uploaded again. The sums in the key then confirm the result.
 //
 // That holds among the eras that the partition continues. An era is the time from one takeover to the next, and a
-// restore may go back behind any. If no manifest shows which ones count, exactly one history must fit the key.
+// restore may go back behind any. The hashes in the key show which ones count, or else a manifest of the present
+// history does. Without either, exactly one history must fit the key.
 package rebuild
 
 import (
@@ -28,6 +29,9 @@ const basesMax = 8
 
 // errMismatch means that the objects cover all offsets but are not those that the key sums up.
 var errMismatch = errors.New("the objects in the bucket are not those that the metadata describes")
+
+// errNoBase means that none of some manifests can be read.
+var errNoBase = fmt.Errorf("%w", errMismatch)
 
 // Hole is the error for offsets [From, Next) of which neither a manifest nor a whole object is left.
 type Hole struct{ From, Next int64 }
@@ -100,16 +104,21 @@ func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.K
 			cmp.Compare(b.name.Seq, a.name.Seq))
 	})
 	eras := p.earlierEras()
-	if len(eras) < 2 {
+	if len(eras) == 0 {
 		return p.buildOnAny(ctx, bases)
 	}
 	own := slices.DeleteFunc(slices.Clone(bases), func(c base) bool {
 		return !c.current && tierformat.Era(c.name.Seq) != tierformat.Era(p.limit)
 	})
-	if m, err := p.buildOn(ctx, own); !misfit(err) {
-		return m, err
+	m, ownErr := p.buildOn(ctx, own)
+	if !misfit(ownErr) {
+		return m, ownErr
 	}
-	return p.onlyHistory(ctx, eras, bases)
+	m, err = p.onlyHistory(ctx, eras, bases)
+	if !errors.Is(ownErr, errNoBase) && !p.proven && (err == nil || misfit(err)) {
+		return tierformat.Manifest{}, ownErr // an abandoned history must not fill what the present one has lost
+	}
+	return m, err
 }
 
 // misfit reports whether the objects were read, and do not give what the key holds.
@@ -123,9 +132,10 @@ func (p *partition) buildOnAny(ctx context.Context, bases []base) (tierformat.Ma
 	return p.build(ctx, tierformat.Manifest{}, 0)
 }
 
-// buildOn completes the first of some manifests that leads to what the key holds.
+// buildOn completes the first of some manifests that leads to what the key holds, or fails as the first.
 func (p *partition) buildOn(ctx context.Context, bases []base) (tierformat.Manifest, error) {
 	tried := map[tierformat.Name]bool{}
+	var unfit error
 	for _, c := range bases {
 		if tried[c.name] || len(tried) == basesMax {
 			continue
@@ -138,11 +148,13 @@ func (p *partition) buildOn(ctx context.Context, bases []base) (tierformat.Manif
 			return known, err
 		}
 		tried[c.name] = true
-		if m, err := p.build(ctx, known, c.sure); !misfit(err) {
+		m, err := p.build(ctx, known, c.sure)
+		if !misfit(err) {
 			return m, err
 		}
+		unfit = cmp.Or(unfit, err)
 	}
-	return tierformat.Manifest{}, errMismatch
+	return tierformat.Manifest{}, cmp.Or(unfit, errNoBase)
 }
 
 // prefer sorts the one first for which something holds.

@@ -30,7 +30,8 @@ func TestFormatsStay(t *testing.T) {
 	k, b := Key{Seq: 2}.Publish(sample)
 	const want = `{"start":4,"end":20,"epoch":3,"seq":3,` +
 		`"manifest":"segments/-_8AAAAAAAAAAAAAAAAAAA/2/2-3f526268130d15b4.manifest",` +
-		`"bytes":300,"max_time":900,"written":901,"oldest":{"next":10,"bytes":100,"written":901}}`
+		`"bytes":300,"max_time":900,"written":901,"oldest":{"next":10,"bytes":100,"written":901},` +
+		`"hash":5416794614194319548,"oldest_hash":5416794614194319525}`
 	if got := string(k.Encode()); got != want {
 		t.Errorf("the key is %s", got)
 	}

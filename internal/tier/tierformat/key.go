@@ -33,6 +33,10 @@ type Key struct {
 	MaxTime int64  `json:"max_time"`
 	Written int64  `json:"written"` // the latest of all objects
 	Oldest  Extent `json:"oldest,omitzero"`
+	// The sum of the objects' IndexHash, and the oldest one's share. They tell histories of the same size apart. 0.3.0
+	// drops them.
+	Hash       uint64 `json:"hash,omitempty"`
+	OldestHash uint64 `json:"oldest_hash,omitempty"`
 }
 
 // SeqsPerEra puts the sequence numbers after a takeover above all that a former owner can reach.
@@ -94,11 +98,12 @@ func KeyOf(name string, m Manifest) Key {
 
 // Summing returns the key with an up-to-date summary of its manifest.
 func (k Key) Summing(m Manifest) Key {
-	k.Bytes, k.MaxTime, k.Written, k.Oldest = 0, -1, 0, Extent{}
+	k.Bytes, k.MaxTime, k.Written, k.Oldest, k.Hash, k.OldestHash = 0, -1, 0, Extent{}, 0, 0
 	for i, o := range m.Within(k.Start, k.End).Objects {
 		if i == 0 {
-			k.Oldest = o.Extent()
+			k.Oldest, k.OldestHash = o.Extent(), o.IndexHash
 		}
+		k.Hash += o.IndexHash
 		k.Bytes, k.MaxTime, k.Written = k.Bytes+o.Extent().Bytes, max(k.MaxTime, o.MaxTime), max(k.Written, o.Written)
 	}
 	return k
