@@ -41,6 +41,28 @@ func (s *tieredSite) ledger() *tools {
 	return s.serve("data", -1)
 }
 
+// backedUp leaves the ledger stopped, and returns the name of its backup.
+func (s *tieredSite) backedUp() string {
+	x := s.ledger()
+	name := s.backUp("data")
+	x.d.stop(s.T)
+	return name
+}
+
+// restored makes a directory of that backup, and returns its name.
+func (s *tieredSite) restored(dir string) string {
+	s.backedUp()
+	s.offline(exitOK, "", "restore", s.url, s.in(dir))
+	return dir
+}
+
+// loseManifests removes those of a partition of each topic.
+func (s *tieredSite) loseManifests(partition string) {
+	for _, name := range s.glob("bucket/segments/*/" + partition + "/*.manifest") {
+		ok(s.T, os.Remove(name))
+	}
+}
+
 // backUp returns the name of a new backup in the tier's bucket.
 func (s *tieredSite) backUp(dir string) string {
 	words := strings.Fields(s.offline(exitOK, "holds the backup", "backup", s.in(dir), "--to-tier"))
@@ -145,11 +167,7 @@ func TestAClaimIsUndoneFreelyUnlessItStoredRecords(t *testing.T) {
 
 func TestDeletionsAndTheClaimAfterThemSayWhatGoes(t *testing.T) {
 	s := newTieredSite(t)
-	x := s.ledger()
-	s.backUp("data")
-	x.d.stop(t)
-	s.offline(exitOK, "", "restore", s.url, s.in("drill"))
-	x = s.serve("drill", -1)
+	x := s.serve(s.restored("drill"), -1)
 	x.refused(strings.TrimSpace(goes("old-0", 0, 4)), "topic", "alter", "old", "--unset", "remote.storage.enable")
 	_, _, errs := x.run("topic", "trim", "old", "--before", "3", "--execute")
 	wantParts(t, errs, "old-0: offsets 0 to 2, about 2010 bytes")
@@ -164,11 +182,8 @@ func TestDeletionsAndTheClaimAfterThemSayWhatGoes(t *testing.T) {
 
 func TestAClaimOfAnotherBucketHidesNoLoss(t *testing.T) {
 	s := newTieredSite(t)
-	x := s.ledger()
-	s.backUp("data")
-	x.d.stop(t)
-	s.offline(exitOK, "", "restore", s.url, s.in("drill"))
-	x = &tools{t, startDaemon(t, "--data", s.in("drill"), "--listen", "127.0.0.1:0", "--admin", "none",
+	s.restored("drill")
+	x := &tools{t, startDaemon(t, "--data", s.in("drill"), "--listen", "127.0.0.1:0", "--admin", "none",
 		"--set=remote.log.storage.system.enable=true", "--set=remote.log.manager.task.interval.ms=20")}
 	x.must("topic", "alter", "old", "--set", "remote.storage.enable=false", "--set", "remote.log.delete.on.disable=true")
 	x.comesToShow("claimed", "tier", "claim", "--execute")
@@ -192,9 +207,7 @@ func TestABackupByHandAndATierDoNotOverlap(t *testing.T) {
 	x.d.stop(t)
 
 	ok(t, os.Rename(s.in("bucket"), s.in("stray"))) // release 0.3.0 allows the overlap
-	x = s.ledger()
-	name := s.backUp("data")
-	x.d.stop(t)
+	name := s.backedUp()
 	ok(t, os.CopyFS(s.in("bucket"), os.DirFS(s.in("stray"))))
 	code, _, errs := command("", "restore", s.url, s.in("new"))
 	if wantParts(t, errs, "--backup "+name, "--backup . "); code != exitFailed {
@@ -243,9 +256,7 @@ func TestLostManifestsAreRebuilt(t *testing.T) {
 	for _, name := range s.glob("bucket/segments/*/0/*.manifest") {
 		ok(t, os.WriteFile(name, []byte("damage"), 0o600))
 	}
-	for _, name := range s.glob("bucket/segments/*/1/*.manifest") {
-		ok(t, os.Remove(name))
-	}
+	s.loseManifests("1")
 	out := s.offline(exitFailed, "rebuilds", "check", "--tier", s.in("short"), s.setURL())
 	if strings.Contains(out, "trim") {
 		t.Errorf("harmful advice: %s", out)
@@ -266,9 +277,7 @@ func TestLostManifestsAreRebuilt(t *testing.T) {
 func TestTheStatusClearsAsSoonAsAManifestIsRebuilt(t *testing.T) {
 	s := newTieredSite(t)
 	s.ledger().d.stop(t)
-	for _, name := range s.glob("bucket/segments/*/0/*.manifest") {
-		ok(t, os.Remove(name))
-	}
+	s.loseManifests("0")
 	x := s.serve("data", -1)
 	x.d.says(t, "has been rebuilt")
 	x.must("tier", "status", "--wait", "12s") // the pause after a failed audit or sweep is 15 s
@@ -277,11 +286,7 @@ func TestTheStatusClearsAsSoonAsAManifestIsRebuilt(t *testing.T) {
 
 func TestATrimIsAdvisedOnlyForObjectsThatAreGone(t *testing.T) {
 	s := newTieredSite(t)
-	x := s.ledger()
-	s.backUp("data")
-	x.d.stop(t)
-	s.offline(exitOK, "", "restore", s.url, s.in("new"))
-	x = s.serve("new", -1)
+	x := s.serve(s.restored("new"), -1)
 	x.must("tier", "claim", "--execute")
 	s.append(x, 2, "old")
 	ok(t, os.Remove(s.glob("bucket/segments/*/0/*.log")[0]))
@@ -291,9 +296,7 @@ func TestATrimIsAdvisedOnlyForObjectsThatAreGone(t *testing.T) {
 	x.d.stop(t)
 
 	ok(t, os.RemoveAll(s.in("bucket/backups")))
-	for _, name := range s.glob("bucket/segments/*/0/*.manifest") {
-		ok(t, os.Remove(name))
-	}
+	s.loseManifests("0")
 	x = s.serve("new", -1)
 	s.offline(exitFailed, "", "backup", s.in("new"), "--to-tier")
 	s.awaitStatus(x, exitFailed, "run: sekali topic trim old --partition 0 --before 1")

@@ -103,9 +103,7 @@ func TestASnapshotLearnsThatItsOriginalRanOn(t *testing.T) {
 
 // twins lets a snapshot get the claim while its original is stopped. It returns the original's backup.
 func (s *tieredSite) twins() (snapshot *tools, backup string) {
-	x := s.ledger()
-	backup = s.backUp("data")
-	x.d.stop(s.T)
+	backup = s.backedUp()
 	s.snapshot("data", "snapshot")
 	snapshot = s.serve("snapshot", -1)
 	s.backUp("snapshot")
@@ -122,6 +120,14 @@ func (s *tieredSite) protest() *tools {
 		return nil
 	})
 	return x
+}
+
+// needsACommand fails unless the sweep's finding is open.
+func (s *tieredSite) needsACommand(x *tools) {
+	s.Helper()
+	if code, out, _ := x.run("cluster", "status"); code != exitFailed || !strings.Contains(out, "tier_sweep") {
+		s.Errorf("the status is %d: %s", code, out)
+	}
 }
 
 func TestRestoreDoesNotChooseBetweenASnapshotAndItsOriginal(t *testing.T) {
@@ -146,6 +152,7 @@ func TestRestoreDoesNotChooseBetweenASnapshotAndItsOriginal(t *testing.T) {
 
 	x = s.serve("snapshot", -1)
 	s.awaitStatus(x, exitOK, "either may be the original")
+	s.needsACommand(x)
 	x.refused(goes("old-0", 0, 5), "tier", "claim", "--execute")
 	x.d.stop(t)
 
@@ -169,6 +176,8 @@ func TestAnOriginalThatReturnsLateReportsWhatIsGone(t *testing.T) {
 	ok(t, os.Remove(s.glob("bucket/segments/*/0/*.log")[0])) // as the snapshot's sweep would after a trim
 	x = s.serve("data", -1)
 	s.awaitStatus(x, exitFailed, "missing or damaged in the bucket, the first with offsets 0 to 0")
+	ok(t, os.RemoveAll(s.in("bucket/segments")))
+	x.refused("another copy of this cluster has claimed", "tier", "claim", "--execute")
 	x.d.stop(t)
 }
 
@@ -222,9 +231,7 @@ func TestAPlanTellsRecordsApartThatShareOffsetsAndEpochs(t *testing.T) {
 
 func TestAClaimOfRelease030IsConfirmedByCommand(t *testing.T) {
 	s := newTieredSite(t)
-	x := s.ledger()
-	released := s.backUp("data")
-	x.d.stop(t)
+	released := s.backedUp()
 	s.editClaim("data", func(claim map[string]any) {
 		name, _ := claim["confirmed"].(string)
 		short := strings.Join(strings.Split(name, "-")[:2], "-")
@@ -233,16 +240,17 @@ func TestAClaimOfRelease030IsConfirmedByCommand(t *testing.T) {
 		claim["confirmed"] = short
 	})
 	ok(t, os.CopyFS(s.in("copy"), os.DirFS(s.in("data"))))
-	x = s.serve("copy", -1)
+	x := s.serve("copy", -1)
 	s.awaitStatus(x, exitOK, "run: sekali tier claim")
+	s.needsACommand(x)
+	const risk = "If it is a copy, the original loses every record"
+	wantParts(t, x.must("tier", "claim"), risk, "--accept-data-loss")
+	x.refused(risk, "tier", "claim", "--execute")
 	x.must("topic", "trim", "old", "--before", "2", "--execute")
 	s.append(x, 2, "old")
 	s.backUp("copy")
 	s.offline(exitOK, "--backup "+released, "restore", s.url, s.in("doubted"))
-	plan := x.must("tier", "claim")
-	if wantParts(t, plan, goes("old-0", 0, 1)); strings.Contains(plan, "--accept-data-loss") {
-		t.Errorf("a log start that has risen needs the flag: %s", plan)
-	}
+	wantParts(t, x.must("tier", "claim"), goes("old-0", 0, 1))
 	x.must("topic", "delete", "plain")
 	x.refused(goes("plain-0", 0, 5), "tier", "claim", "--execute")
 	x.must("tier", "claim", "--execute", "--accept-data-loss")
@@ -252,5 +260,6 @@ func TestAClaimOfRelease030IsConfirmedByCommand(t *testing.T) {
 		}
 		return nil
 	})
+	x.must("cluster", "status")
 	x.d.stop(t)
 }

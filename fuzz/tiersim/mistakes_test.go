@@ -63,9 +63,12 @@ func (c *cluster) startSnapshot(other *node) {
 		w.fail("B13", "a snapshot gets %v and then %v, its original %v", early, late, own)
 	}
 	w.must(t.Protest(other.ctx))
-	swept, err := n.tier.Sweep(n.ctx, deleteDelay)
-	if w.must(err); !strings.Contains(swept.Held, "has been started") {
-		w.fail("B13", "after a protest the sweep gives %+v", swept)
+	for _, held := range []string{"either may be the original", "has been started"} {
+		swept, err := n.tier.Sweep(n.ctx, deleteDelay)
+		if w.must(err); !strings.Contains(swept.Held, held) {
+			w.fail("B13", "after a protest the sweep gives %+v", swept)
+		}
+		w.must(n.tier.TakeOver(n.ctx))
 	}
 	c.earlier = nil
 }

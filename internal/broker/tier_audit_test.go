@@ -168,7 +168,7 @@ func TestTieredSnapshotThatWinsDeletesNothing(t *testing.T) {
 	eventually(t, "the original's delay", func() bool { return strings.Contains(p.Status().Sweep.Held, "delay is 24h") })
 	twin.must(twin.store.DeleteTopic(twin.store.Catalog().ByName["t"].ID, func(store.Topic) error { return nil }))
 	original = tieredAt(startNodeOn(t, fs, tiersTo(t, b)).node)
-	eventually(t, "the protest", func() bool { return strings.Contains(p.Status().Sweep.Held, "stopped for 24h") })
+	eventually(t, "the protest", func() bool { return strings.Contains(p.Status().Sweep.Held, "may be the original") })
 	if !original.reports("tier_read_only", "snapshot") {
 		t.Errorf("the original reports %+v", original.core.Findings())
 	}

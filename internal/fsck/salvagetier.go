@@ -83,7 +83,7 @@ func (k *checker) salvageTiers(state *meta.State, names []string) (ops []meta.Op
 			return errors.Join(vfs.IgnoreMissing(fs.Remove(path.Join(dir, tierformat.KeyFile))), fs.SyncDir(dir))
 		})
 	}
-	return append(ops, tier.Disown(false)), append(notes, tierWarning), nil
+	return append(ops, tier.Disown(state, false)), append(notes, tierWarning), nil
 }
 
 // tierGaps collects the logs that begin above offset 0 for no known reason. Plain retention leaves such logs too.

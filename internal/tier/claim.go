@@ -33,8 +33,8 @@ type claim struct {
 	Homes  map[int32]Home `json:"homes,omitempty"`
 	Guests map[int32]Home `json:"guests,omitempty"`
 
-	Moves     []int64 `json:"moves,omitempty"`     // the generations at which it may have left an original behind
-	Inherited int64   `json:"inherited,omitempty"` // that of 0.3.0's last claim, until a claim by command
+	Inherited int64 `json:"inherited,omitempty"` // the generation of 0.3.0's last claim, until a claim by command
+	Overruled int64 `json:"overruled,omitempty"` // that of the last protest against which such a claim was made
 }
 
 // readClaim takes a value that it cannot read for a lost claim.
@@ -63,7 +63,9 @@ func (c claim) newest() int64 {
 
 // Disown returns the change after which only TakeOver allows writes. restored says that the metadata went back on
 // purpose, so that later uploads are to be deleted. Otherwise they may be the only copy of their records.
-func Disown(restored bool) meta.Op { return claim{Disowned: true, Restored: restored}.op() }
+func Disown(state *meta.State, restored bool) meta.Op {
+	return claim{Disowned: true, Restored: restored, Inherited: readClaim(state).Inherited}.op()
+}
 
 // Claimed reports whether the metadata has a claim, which another cluster may have outdated, or has given it up.
 func Claimed(state *meta.State) (claimed, disowned bool) {

@@ -95,7 +95,7 @@ func TestOnlyARestoreOfTheSameClusterTakesOver(t *testing.T) {
 		restored := func(id string) error {
 			c := newCluster(t, bucket)
 			c.ClusterID = id
-			_, err := c.Meta.Txn(t.Context(), nil, []meta.Op{Disown(true)})
+			_, err := c.Meta.Txn(t.Context(), nil, []meta.Op{Disown(&meta.State{}, true)})
 			succeeds(t, err)
 			return New(c).TakeOver(t.Context())
 		}

@@ -10,9 +10,6 @@ import (
 	"sekali/meta"
 )
 
-// movesKept bounds claim.Moves.
-const movesKept = 32
-
 // Fork is a point from which another directory may have as good a right to the bucket as this cluster (B16). Only an
 // operator can say which is the original, so what both need stays until a claim by command.
 type Fork struct {
@@ -30,37 +27,30 @@ func (f Fork) String() string {
 	return "two directories have gone on from one snapshot of this cluster, and either may be the original. " + rest
 }
 
-// noteMove records that the directory goes on only because nobody has said that it is a copy. An original that is
-// stopped has one of these generations, since it may have confirmed a pending claim.
-func (c *claim) noteMove() {
-	for _, name := range append([]string{c.Confirmed}, c.Pending...) {
-		c.Moves = append(c.Moves, generationOf(name))
-	}
-	c.Moves = c.Moves[max(len(c.Moves)-movesKept, 0):]
-}
-
 // inherit marks a claim without homes if 0.3.0 has written it last.
 func (c *claim) inherit() {
 	released := func(name string) bool { return parseMark(name).lineage == "" }
 	if len(c.Homes) == 0 && c.Confirmed != "" && (released(c.Confirmed) || slices.ContainsFunc(c.Pending, released)) {
 		c.Inherited = c.newest()
-		c.noteMove()
 	}
 }
 
-// fork looks among the claims for a protest from where this cluster has moved. A protest from any other generation is
-// a snapshot's for sure, since the directory that it was taken of has gone on in its own place.
+// Upgraded reports whether the claim is from 0.3.0 and none of the nodes runs that release, so that it is time for a
+// claim by command. 0.3.0 records no home.
+func Upgraded(state *meta.State, nodes []int32) bool {
+	c := readClaim(state)
+	return c.Inherited > 0 && !slices.ContainsFunc(nodes, func(id int32) bool { return c.Homes[id].Inode == 0 })
+}
+
+// fork looks among the claims for a protest that no operator has overruled. None is a snapshot's for sure: a clone of
+// a machine's memory has seen no move, and neither has a snapshot that gets the device of its original.
 func (c claim) fork(claims []blob.Object) Fork {
-	f, lineage := Fork{Generation: c.Inherited}, parseMark(c.Confirmed).lineage
-	for _, o := range claims {
-		m := parseMark(o.Name)
-		forgotten := len(c.Moves) == movesKept && m.generation < c.Moves[0]
-		if m.protest && m.lineage == lineage && (forgotten || slices.Contains(c.Moves, m.generation)) {
-			f = Fork{m.generation, o.Name}
-			break // the names are in the order of their generations
+	for _, o := range claims { // the names are in the order of their generations
+		if m := parseMark(o.Name); m.protest && m.lineage == parseMark(c.Confirmed).lineage && m.generation > c.Overruled {
+			return Fork{m.generation, o.Name}
 		}
 	}
-	return f
+	return Fork{Generation: c.Inherited}
 }
 
 // spares reports whether a fork keeps something that is dead in this cluster's eyes. Later backups are its own, and
@@ -72,8 +62,7 @@ func (f Fork) spares(name string) bool {
 	return name == f.Protest || !strings.HasPrefix(name, tierformat.ClaimsPrefix)
 }
 
-// endFork ends a fork in favour of this cluster. The protests then hold the sweep as any snapshot's do. Without a
-// protest the moves stay, in case the original turns up after all.
+// endFork ends a fork in favour of this cluster. The protests then hold the sweep only as long as they are repeated.
 func (t *Tier) endFork(ctx context.Context) error {
 	return retry(func() error {
 		state, c, listed, err := t.inspect(ctx)
@@ -81,8 +70,8 @@ func (t *Tier) endFork(ctx context.Context) error {
 		if err != nil || f.Generation == 0 {
 			return err
 		}
-		if c.Inherited = 0; f.Protest != "" {
-			c.Moves = nil
+		for c.Inherited = 0; f.Protest != ""; f = c.fork(listed) {
+			c.Overruled = f.Generation
 		}
 		return t.swap(ctx, state, c.op())
 	})

@@ -15,8 +15,7 @@ import (
 
 // snapshot returns a site with the same bucket and a copy of the metadata.
 func (s site) snapshot() site {
-	state, _, err := s.c.Meta.Snapshot(s.Context())
-	succeeds(s.T, err)
+	state := s.state()
 	s.c.Meta = newCluster(s.T, s.c.Bucket).Meta
 	state.Range("", func(item meta.Item) bool {
 		s.set(item.Key, item.Value)
@@ -76,29 +75,37 @@ func TestOneProtestOfTheOriginalHoldsUntilAClaim(t *testing.T) {
 	}
 }
 
-func TestASnapshotOnItsOriginalsDeviceCountsAsMoved(t *testing.T) {
-	s := newSite(t)
-	s.settle(nil, s.start(1, 1, "a"))
-	twin := s.snapshot()
-	n := twin.start(1, 1, "a")
-	n.c.Home.Mounted++
-	_, err := n.Check(t.Context())
-	succeeds(t, err)
-	succeeds(t, s.start(1, 1, "a").Protest(t.Context()))
-	if twin.sweepsAway(n, twin.deleteTopic()) {
-		t.Error("the snapshot deletes its original's records")
+// The clone has the place and the state of the running process, so it goes on as that would.
+func TestACloneOfTheMemoryDeletesNothingOfItsOriginal(t *testing.T) {
+	for _, mount := range []string{"a", "after a reboot"} {
+		s := newSite(t)
+		clone := s.start(1, 1, "a")
+		s.settle(nil, clone)
+		original := s.snapshot()
+		succeeds(t, clone.Outdate(t.Context()))
+		succeeds(t, original.start(1, 1, mount).Protest(t.Context()))
+		if s.sweepsAway(clone, s.deleteTopic()) {
+			t.Errorf("the clone deletes the records of its original on the mount %q", mount)
+		}
 	}
 }
 
-func TestTheProtestOfASureSnapshotEndsByItself(t *testing.T) {
+func TestAClaimOverrulesOnlyTheProtestsThatItHasSeen(t *testing.T) {
 	s := newSite(t)
-	s.settle(nil, s.start(1, 1, "a"))
-	s.settle(nil, s.start(1, 1, "after a reboot"))
-	twin, n := s.snapshot(), s.start(1, 1, "after a reboot")
+	n := s.start(1, 1, "a")
 	s.settle(nil, n)
-	succeeds(t, twin.start(1, 1, "b").Protest(t.Context()))
+	var twins []*Tier
+	for range 3 {
+		twins = append(twins, s.snapshot().start(1, 1, "b"))
+		succeeds(t, n.Outdate(t.Context()))
+	}
+	ctx := t.Context()
+	succeeds(t, errors.Join(twins[0].Protest(ctx), twins[1].Protest(ctx), n.TakeOver(ctx), twins[1].Protest(ctx)))
 	if !s.sweepsAway(n, s.deleteTopic()) {
-		t.Error("the original needs a command")
+		t.Error("a protest that was overruled needs another claim")
+	}
+	if succeeds(t, twins[2].Protest(ctx)); s.sweepsAway(n, s.deleteTopic()) {
+		t.Error("a later twin loses its records")
 	}
 }
 
@@ -115,11 +122,7 @@ func (b *readOnlyKey) Put(ctx context.Context, name string, body io.ReaderAt, si
 	return b.Store.Put(ctx, name, body, size)
 }
 
-func (s site) claim() claim {
-	state, _, err := s.c.Meta.Snapshot(s.Context())
-	succeeds(s.T, err)
-	return readClaim(state)
-}
+func (s site) claim() claim { return readClaim(s.state()) }
 
 func TestFailingRenewalsDoNotPileUp(t *testing.T) {
 	s := newSite(t)
@@ -152,14 +155,55 @@ func TestARefusedClaimDoesNotHoldTheOwnersSweep(t *testing.T) {
 	}
 }
 
+// released gives the site the claim of release 0.3.0.
+func (s site) released() {
+	const name = "claims/0000000007-0123456789abcdef"
+	s.set(ClaimKey, []byte(`{"confirmed":"`+name+`"}`))
+	succeeds(s.T, blob.PutBytes(s.Context(), s.c.Bucket, name, []byte("x")))
+}
+
+func (s site) state() *meta.State {
+	state, _, err := s.c.Meta.Snapshot(s.Context())
+	succeeds(s.T, err)
+	return state
+}
+
+func TestAnUpgradeIsOverWhenEachNodeHasAHome(t *testing.T) {
+	s := newSite(t)
+	s.released()
+	nodes := s.trio(0, "a")
+	for i := range nodes {
+		if s.settle(nil, nodes[:i+1]...); Upgraded(s.state(), []int32{1, 2, 3}) != (i == 2) {
+			t.Errorf("wrong with %d upgraded nodes", i+1)
+		}
+	}
+}
+
+func TestNoDetourEndsTheDoubtAboutRelease030(t *testing.T) {
+	for _, ranSince := range []bool{false, true} {
+		s := newSite(t)
+		if s.released(); ranSince {
+			s.settle(nil, s.start(1, 1, "a"))
+		}
+		s.set(ClaimKey, Disown(s.state(), false).Value)
+		if got, err := s.start(1, 2, "a").Standing(t.Context()); err != nil || !got.Unproven {
+			t.Errorf("a detached directory gets %+v, %v", got, err)
+		}
+		s.set(ClaimKey, Disown(s.state(), true).Value)
+		n := s.start(1, 3, "a")
+		if succeeds(t, n.TakeOver(t.Context())); s.sweepsAway(n, s.deleteTopic()) == ranSince {
+			t.Errorf("wrong after a restore; the backup is from after the upgrade: %t", ranSince)
+		}
+	}
+}
+
 // In a rolling upgrade 0.3.0 may rewrite the claim between the check and the renewal of an upload.
 func TestARenewalNotesTheClaimOfRelease030(t *testing.T) {
 	s := newSite(t)
 	n := s.start(1, 1, "a")
 	s.settle(nil, n)
-	const name = "claims/0000000007-0123456789abcdef"
-	s.set(ClaimKey, []byte(`{"confirmed":"`+name+`"}`))
-	succeeds(t, errors.Join(blob.PutBytes(t.Context(), s.c.Bucket, name, []byte("x")), n.renew(t.Context(), 7)))
+	s.released()
+	succeeds(t, n.renew(t.Context(), 7))
 	if s.sweepsAway(n, s.deleteTopic()) {
 		t.Error("the sweep deletes records before a claim")
 	}
@@ -167,10 +211,9 @@ func TestARenewalNotesTheClaimOfRelease030(t *testing.T) {
 
 func TestACopyFromRelease030DeletesNoRecordsUntilAClaim(t *testing.T) {
 	s := newSite(t)
-	const claim = "claims/0000000007-0123456789abcdef"
-	s.set(ClaimKey, []byte(`{"confirmed":"`+claim+`"}`))
-	for _, name := range []string{claim, "backups/7-1/sekali.backup", "backups/8-1/sekali.backup",
-		"backups/8-2/sekali.backup", "backups/8-3/sekali.backup"} {
+	s.released()
+	for _, name := range []string{"backups/7-1/sekali.backup", "backups/8-1/sekali.backup", "backups/8-2/sekali.backup",
+		"backups/8-3/sekali.backup"} {
 		succeeds(t, blob.PutBytes(t.Context(), s.c.Bucket, name, []byte("x")))
 	}
 	n, name := s.start(1, 2, "a"), s.deleteTopic()

@@ -65,18 +65,12 @@ func (t *Tier) enter(ctx context.Context) error {
 			return nil
 		}
 		me, known := c.homeOf(t.c.Home.Place)
-		away := !known || me.Mount != t.c.Home.Mount
 		if len(c.Homes) == 0 {
 			c.inherit()
-		} else if away && !t.entered.Load() {
+		} else if (!known || me.Mount != t.c.Home.Mount) && !t.entered.Load() {
 			if err := t.ask(ctx, state, c, known); err != nil {
 				return err
 			}
-			t.moved.Store(true)
-		}
-		// Two volumes cannot have one device at a time, so a new mount there needs no knock. It may still be a snapshot.
-		if away && t.moved.Load() || !away && me.Mounted != t.c.Home.Mounted {
-			c.noteMove()
 		}
 		t.entered.Store(true)
 		homes := map[int32]Home{}
@@ -88,10 +82,7 @@ func (t *Tier) enter(ctx context.Context) error {
 			return nil
 		}
 		c.Homes, c.Guests = homes, nil
-		if err = t.swap(ctx, state, c.op()); err == nil {
-			t.moved.Store(false)
-		}
-		return err
+		return t.swap(ctx, state, c.op())
 	})
 }
 
@@ -156,8 +147,8 @@ func (t *Tier) ask(ctx context.Context, state *meta.State, c claim, known bool) 
 	return err
 }
 
-// Protest keeps the sweep of a twin that holds the claim from deleting anything for one more delete delay, or
-// until a claim by command if this directory may be the original (Fork).
+// Protest keeps the sweep of a twin that holds the claim from deleting records until a claim by command (Fork), and
+// after that from deleting anything for one more delete delay.
 func (t *Tier) Protest(ctx context.Context) error {
 	if _, err := t.Check(ctx); !errors.Is(err, ErrTwin) {
 		return err
@@ -178,7 +169,7 @@ func (t *Tier) OwnerRuns(ctx context.Context, pause func() error) (bool, error) 
 	}
 	listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
 	owner := newestClaim(listed)
-	if err != nil || t.c.Home.Inode == 0 || owner.lineage == "" { // 0.3.0 does not respond
+	if err != nil || t.c.Home.Inode == 0 || owner.lineage == "" { // 0.3.0 does not respond; see Standing.Unproven
 		return false, err
 	}
 	knock := owner.name(knocksPrefix, t.c.Random())

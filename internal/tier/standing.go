@@ -19,6 +19,9 @@ type Standing struct {
 	Restored bool
 	// Superseded means that a copy of this cluster has renewed the claim or taken it over, unknown to this metadata.
 	Superseded bool
+	// Unproven means that a directory of release 0.3.0 may need the bucket. That release neither responds to a knock nor
+	// protests, and its directories look like their copies, so its silence proves nothing.
+	Unproven bool
 }
 
 // Standing fails where TakeOver would, because the bucket is not this cluster's.
@@ -29,12 +32,12 @@ func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
 			return err
 		}
 		c := readClaim(state)
-		s = Standing{State: state, Disowned: c.Disowned, Restored: c.Restored}
+		s = Standing{State: state, Disowned: c.Disowned, Restored: c.Restored, Unproven: c.Inherited > 0}
 		if c.Confirmed != "" { // or Check would make the first claim
 			if _, err := t.Check(ctx); !errors.Is(err, ErrNotOwner) {
 				if s.Owner = err == nil; s.Owner {
 					_, c, listed, failed := t.inspect(ctx)
-					s.Fork, err = c.fork(listed), failed
+					s.Fork, s.Unproven, err = c.fork(listed), c.Inherited > 0, failed
 				}
 				return err
 			}
@@ -46,6 +49,12 @@ func (t *Tier) Standing(ctx context.Context) (s Standing, err error) {
 		if err == nil && !c.Disowned {
 			s.Superseded, err = t.superseded(ctx, c)
 		}
+		if err != nil || t.c.Home.Inode == 0 {
+			return err
+		}
+		listed, err := t.c.Bucket.List(ctx, tierformat.ClaimsPrefix)
+		owner := newestClaim(listed)
+		s.Unproven = s.Unproven || owner.generation > 0 && owner.lineage == ""
 		return err
 	})
 	return s, err

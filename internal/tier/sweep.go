@@ -22,6 +22,7 @@ type Swept struct {
 	Unknown int    // kept, since the metadata knows nothing of their partitions
 	Missing int    // needed, and not in the bucket. The dead objects of their partitions stay, and so do old backups.
 	Held    string // why else dead objects stay beyond the delay
+	Forked  bool   // a protest keeps them until a claim by command
 }
 
 // Sweep notes what is dead, and deletes what a sweep noted at least the delay ago and is still dead (B7). Any error
@@ -46,6 +47,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 	}
 	old, delay, held := c.judgeClaims(delay, t.lineage(c.claim.Taken))
 	n.Missing, n.Held = c.missing, cmp.Or(held, c.damageText())
+	n.Forked = c.claim.fork(c.listed).Protest != ""
 	ripe, spent, err := t.readNotes(ctx, c, delay.Milliseconds())
 	if err != nil {
 		return n, err

@@ -54,7 +54,7 @@ func (t *Tier) outbid(ctx context.Context) error {
 	}
 	c := claim{Taken: newest + takeoverLead, Void: old.Void}
 	if c.Confirmed = t.claimName(c.Taken); old.Restored {
-		c.Void = c.floor()
+		c.Void, c.Inherited = c.floor(), old.Inherited // the backup may be a copy's, and this claim has needed no consent
 	}
 	if err := t.putClaim(ctx, c.Confirmed); err != nil {
 		return err
@@ -81,6 +81,13 @@ func (t *Tier) recognise(ctx context.Context, all catalog, c claim) error {
 	}
 	switch {
 	case all.holds:
+		if ousted, err := t.superseded(ctx, c); err != nil {
+			return err
+		} else if ousted && c.Confirmed != "" && t.c.ClusterID != "" {
+			return fmt.Errorf("another copy of this cluster has claimed %s, and the records that this one uploaded are "+
+				"gone there: put them back from the store's versions. If they are lost for good, see docs/tiering.md",
+				t.c.Bucket)
+		}
 		return fmt.Errorf("%s has none of the records that this cluster uploaded: start the nodes with the "+
 			"sekali.tier.url that it had. For a bucket that is lost for good, see docs/tiering.md", t.c.Bucket)
 	case len(listed) > 0 && c.Confirmed == "" && !c.Disowned:

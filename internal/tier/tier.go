@@ -11,9 +11,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -67,14 +68,13 @@ type Tier struct {
 	pending string        // the last claim that this start tried to put; under turn
 
 	entered atomic.Bool                   // the metadata is known to be no copy
-	moved   atomic.Bool                   // only by the silence of others, which the claim has yet to record
 	asked   atomic.Pointer[time.Duration] // since when this start has been a guest
 }
 
 // New makes no request.
 func New(c Config) *Tier {
 	if c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes); c.Random == nil {
-		c.Random = rand.Uint64
+		c.Random = c.unique
 	}
 	if c.ReleaseFrom == nil {
 		c.ReleaseFrom = c.Bucket
@@ -86,6 +86,17 @@ func New(c Config) *Tier {
 		c.Deleted = func(blob.Object) {}
 	}
 	return &Tier{c: c, turn: make(chan struct{}, 1)}
+}
+
+// unique returns a number that a clone of this machine's memory does not draw too, as it would from a generator in the
+// process. The time helps where the kernel is not told of the cloning.
+func (c Config) unique() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // it cannot fail
+	if c.Mono != nil {
+		return binary.BigEndian.Uint64(b[:]) ^ uint64(c.Mono())
+	}
+	return binary.BigEndian.Uint64(b[:])
 }
 
 // swap sets a key that is still as in state, if conds hold too. An unknown outcome is read back.

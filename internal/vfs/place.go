@@ -10,9 +10,6 @@ type Place struct {
 	Born  int64  `json:"born,omitempty"` // nanoseconds; 0: not known
 	// Mount names the running kernel and its device. A snapshot has another, and so has the original after a reboot.
 	Mount string `json:"mount,omitempty"`
-	// Mounted changes when the file system is mounted anew, as a snapshot is that takes its original's device number.
-	// Linux reuses the numbers before 6.8, and other systems have none.
-	Mounted uint64 `json:"mounted,omitempty"`
 }
 
 // SameFile reports whether two places show one file, or a snapshot of it.

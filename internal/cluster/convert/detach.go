@@ -99,7 +99,7 @@ func separate(ctx context.Context, c store.Config, o Options) (f Findings, err e
 	}
 	ops := append(cluster.DropThrottles(state), view.RaiseEpoch(epoch))
 	if f.Tiered {
-		ops = append(ops, tier.Disown(false))
+		ops = append(ops, tier.Disown(state, false))
 	}
 	log, snapshot := meta.Image(state.With(meta.Change{Rev: rev + 1, Ops: ops}), rev+1)
 	if err := vfs.WriteFileAtomic(c.FS, c.Dir, meta.SnapshotName, snapshot); err != nil {

@@ -153,7 +153,7 @@ func (r *restore) plan(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	ops := []meta.Op{tier.Disown(true)}
+	ops := []meta.Op{tier.Disown(r.state, true)}
 	for _, p := range tiers {
 		if p, err = r.fit(ctx, p, r.logs[p.ID()].Start, r.logs[p.ID()].End); err != nil {
 			return fmt.Errorf("%s: %w", p.TP, err)

@@ -17,12 +17,18 @@ import (
 // compareMax bounds the time for which a plan downloads records to compare them.
 const compareMax = 3 * time.Minute
 
+// unproven is the refusal for tier.Standing.Unproven.
+const unproven = "release 0.3.0 has used the bucket, and nothing can show whether this is the directory that it ran " +
+	"on or a copy. If it is that directory, upgraded, a claim costs no other one anything. If it is a copy, the " +
+	"original loses every record in the bucket that this one lacks, or deletes from now on by a trim, by retention or " +
+	"with its topic"
+
 // PlanClaim says what Claim would give up. It changes nothing, except that with ask it knocks where nothing else speaks
 // against the claim, and waits for a living owner.
 //
 // A restore of the newest backup is the operator's order to give up what came after it. Any other claimant may be a
 // mistake, and needs consent to lose anything. One whose claim a copy has renewed or contests needs it even if the
-// bucket shows no loss, since the disks of that copy may have newer records.
+// bucket shows no loss, since the disks of that copy may have newer records. So does one that follows 0.3.0.
 func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.ClaimPlan, _ error) {
 	standing, err := s.core.Standing(ctx)
 	if err != nil || standing.Owner && standing.Fork.Generation == 0 {
@@ -49,10 +55,8 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 		plan.Refusal = "another copy of this cluster has used the bucket since, so this may be an old snapshot"
 	case ousted && (behind || len(losses) > 0):
 		plan.Refusal = "another copy of this cluster has taken the bucket over and stored records"
-	case standing.Owner: // since an upgrade. The plan lists what retention has dropped, which is routine.
-		if behind {
-			plan.Refusal = "this cluster has deleted topics that the backup " + survey.Backup + " has"
-		}
+	case standing.Unproven && !standing.Restored:
+		plan.Refusal = unproven
 	case behind:
 		plan.Refusal = "this metadata is older than the backup " + survey.Backup
 	case len(losses) > 0 && !standing.Restored:

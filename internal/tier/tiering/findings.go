@@ -37,7 +37,7 @@ func (s *Service) Findings() (all []status.Finding) {
 	if sweep := s.sweepStatus(); sweep.Error != "" {
 		all = append(all, status.Finding{Kind: kindSweep, Text: "the last sweep of the bucket failed: " + sweep.Error})
 	} else if sweep.Held != "" {
-		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: true})
+		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: !sweep.Forked && !s.upgraded()})
 	}
 	if err := s.mend.lastError(); err != nil {
 		all = append(all, status.Finding{Kind: kindObjects, Text: err.Error()})
@@ -54,6 +54,18 @@ func (s *Service) Findings() (all []status.Finding) {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all
+}
+
+// upgraded is tier.Upgraded. Before that a claim would not last, and a rolling upgrade waits for a healthy cluster.
+func (s *Service) upgraded() bool {
+	var nodes []int32
+	if v := s.c.View(); v != nil {
+		for _, n := range v.Nodes() {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	state, err := s.state()
+	return err == nil && tier.Upgraded(state, nodes)
 }
 
 func (w *work) finding(l *plog.Log) status.Finding {

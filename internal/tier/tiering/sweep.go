@@ -50,7 +50,7 @@ func (s *Service) sweepOnce() error {
 	if last := s.swept.Load(); swept.Held != "" && (last == nil || last.Held != swept.Held) {
 		s.c.Log.Warn("the sweep keeps dead objects", "reason", swept.Held)
 	}
-	s.swept.Store(&tierstatus.Sweep{TimeMs: s.c.Clock.Wall(), Held: swept.Held})
+	s.swept.Store(&tierstatus.Sweep{TimeMs: s.c.Clock.Wall(), Held: swept.Held, Forked: swept.Forked})
 	return nil
 }
 

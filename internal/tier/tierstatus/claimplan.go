@@ -41,7 +41,7 @@ func (p ClaimPlan) Goes() string {
 
 // Refused is the whole text of a refusal.
 func (p ClaimPlan) Refused() string {
-	text := "the claim is refused: " + p.Refusal + ".\n" + p.Goes() + "A test copy needs no claim. Only if the other " +
+	text := "the claim is refused: " + p.Refusal + ".\n" + p.Goes() + "A test copy needs no claim. Only if any other " +
 		"copy is stopped for good, and its records are not needed, claim with --accept-data-loss."
 	return strings.TrimSpace(text + "\n" + p.Advice)
 }

@@ -33,6 +33,7 @@ type Node struct {
 type Sweep struct {
 	TimeMs int64  `json:"time_ms,omitempty"` // of the last one that succeeded since the node's start
 	Held   string `json:"held,omitempty"`    // why it kept dead objects beyond the delay
+	Forked bool   `json:"forked,omitempty"`  // a twin's protest keeps them until a claim by command
 	Error  string `json:"error,omitempty"`   // of the last attempt
 }
 
