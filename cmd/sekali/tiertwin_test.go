@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,7 +26,9 @@ func (s *tieredSite) editClaim(dir string, edit func(claim map[string]any)) {
 	ok(s.T, err)
 	item, _ := state.Get("tierclaim")
 	var claim map[string]any
-	ok(s.T, json.Unmarshal(item.Value, &claim))
+	decoder := json.NewDecoder(bytes.NewReader(item.Value))
+	decoder.UseNumber() // a float would round a birth time
+	ok(s.T, decoder.Decode(&claim))
 	edit(claim)
 	value, err := json.Marshal(claim)
 	ok(s.T, err)
@@ -241,6 +244,11 @@ func TestAClaimOfRelease030IsConfirmedByCommand(t *testing.T) {
 	})
 	ok(t, os.CopyFS(s.in("copy"), os.DirFS(s.in("data"))))
 	x := s.serve("copy", -1)
+	s.awaitStatus(x, exitOK, "run: sekali tier claim")
+	x.must("cluster", "status")
+	x.d.stop(t)
+	s.editClaim("copy", func(claim map[string]any) { claim["inherited_ms"] = 1 })
+	x = s.serve("copy", -1)
 	s.awaitStatus(x, exitOK, "run: sekali tier claim")
 	s.needsACommand(x)
 	const risk = "If it is a copy, the original loses every record"

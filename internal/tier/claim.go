@@ -33,8 +33,9 @@ type claim struct {
 	Homes  map[int32]Home `json:"homes,omitempty"`
 	Guests map[int32]Home `json:"guests,omitempty"`
 
-	Inherited int64 `json:"inherited,omitempty"` // the generation of 0.3.0's last claim, until a claim by command
-	Overruled int64 `json:"overruled,omitempty"` // that of the last protest against which such a claim was made
+	Inherited   int64 `json:"inherited,omitempty"`    // the generation of 0.3.0's last claim, until a claim by command
+	InheritedMs int64 `json:"inherited_ms,omitempty"` // when it was found
+	Overruled   int64 `json:"overruled,omitempty"`    // the generation of the last protest before a claim by command
 }
 
 // readClaim takes a value that it cannot read for a lost claim.
@@ -64,7 +65,8 @@ func (c claim) newest() int64 {
 // Disown returns the change after which only TakeOver allows writes. restored says that the metadata went back on
 // purpose, so that later uploads are to be deleted. Otherwise they may be the only copy of their records.
 func Disown(state *meta.State, restored bool) meta.Op {
-	return claim{Disowned: true, Restored: restored, Inherited: readClaim(state).Inherited}.op()
+	old := readClaim(state)
+	return claim{Disowned: true, Restored: restored, Inherited: old.Inherited, InheritedMs: old.InheritedMs}.op()
 }
 
 // Claimed reports whether the metadata has a claim, which another cluster may have outdated, or has given it up.
@@ -250,7 +252,7 @@ func (t *Tier) renew(ctx context.Context, above int64) error {
 			return err
 		}
 		if t.c.Home.Inode != 0 {
-			c.inherit() // 0.3.0 may have written since enter, and its names go now
+			c.inherit(t.c.Now()) // 0.3.0 may have written since enter, and its names go now
 		}
 		outdated, c.Confirmed, c.Pending = c.Confirmed, t.pending, c.Pending[i+1:]
 		return t.swap(ctx, state, c.op())

@@ -28,18 +28,19 @@ func (f Fork) String() string {
 }
 
 // inherit marks a claim without homes if 0.3.0 has written it last.
-func (c *claim) inherit() {
+func (c *claim) inherit(now int64) {
 	released := func(name string) bool { return parseMark(name).lineage == "" }
 	if len(c.Homes) == 0 && c.Confirmed != "" && (released(c.Confirmed) || slices.ContainsFunc(c.Pending, released)) {
-		c.Inherited = c.newest()
+		c.Inherited, c.InheritedMs = c.newest(), now
 	}
 }
 
-// Upgraded reports whether the claim is from 0.3.0 and none of the nodes runs that release, so that it is time for a
-// claim by command. 0.3.0 records no home.
-func Upgraded(state *meta.State, nodes []int32) bool {
+// Overdue reports whether the claim from 0.3.0 keeps what could otherwise go: the delete delay of that release has
+// passed, and none of the nodes runs it any more. 0.3.0 records no home.
+func Overdue(state *meta.State, nodes []int32, now int64) bool {
 	c := readClaim(state)
-	return c.Inherited > 0 && !slices.ContainsFunc(nodes, func(id int32) bool { return c.Homes[id].Inode == 0 })
+	return c.Inherited > 0 && now-c.InheritedMs >= unstatedDelay.Milliseconds() &&
+		!slices.ContainsFunc(nodes, func(id int32) bool { return c.Homes[id].Inode == 0 })
 }
 
 // fork looks among the claims for a protest that no operator has overruled. None is a snapshot's for sure: a clone of
@@ -70,7 +71,7 @@ func (t *Tier) endFork(ctx context.Context) error {
 		if err != nil || f.Generation == 0 {
 			return err
 		}
-		for c.Inherited = 0; f.Protest != ""; f = c.fork(listed) {
+		for c.Inherited, c.InheritedMs = 0, 0; f.Protest != ""; f = c.fork(listed) {
 			c.Overruled = f.Generation
 		}
 		return t.swap(ctx, state, c.op())

@@ -168,12 +168,16 @@ func (s site) state() *meta.State {
 	return state
 }
 
-func TestAnUpgradeIsOverWhenEachNodeHasAHome(t *testing.T) {
+func TestTheClaimIsOverdueADayAfterTheUpgradeOfAllNodes(t *testing.T) {
 	s := newSite(t)
 	s.released()
 	nodes := s.trio(0, "a")
 	for i := range nodes {
-		if s.settle(nil, nodes[:i+1]...); Upgraded(s.state(), []int32{1, 2, 3}) != (i == 2) {
+		s.settle(nil, nodes[:i+1]...)
+		overdue := func(after time.Duration) bool {
+			return Overdue(s.state(), []int32{1, 2, 3}, s.clk.Wall()+after.Milliseconds())
+		}
+		if overdue(23*time.Hour) || overdue(24*time.Hour) != (i == 2) {
 			t.Errorf("wrong with %d upgraded nodes", i+1)
 		}
 	}

@@ -66,7 +66,7 @@ func (t *Tier) enter(ctx context.Context) error {
 		}
 		me, known := c.homeOf(t.c.Home.Place)
 		if len(c.Homes) == 0 {
-			c.inherit()
+			c.inherit(t.c.Now())
 		} else if (!known || me.Mount != t.c.Home.Mount) && !t.entered.Load() {
 			if err := t.ask(ctx, state, c, known); err != nil {
 				return err

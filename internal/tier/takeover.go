@@ -54,7 +54,8 @@ func (t *Tier) outbid(ctx context.Context) error {
 	}
 	c := claim{Taken: newest + takeoverLead, Void: old.Void}
 	if c.Confirmed = t.claimName(c.Taken); old.Restored {
-		c.Void, c.Inherited = c.floor(), old.Inherited // the backup may be a copy's, and this claim has needed no consent
+		c.Void = c.floor()
+		c.Inherited, c.InheritedMs = old.Inherited, old.InheritedMs // the backup may be a copy's, and nobody was asked
 	}
 	if err := t.putClaim(ctx, c.Confirmed); err != nil {
 		return err

@@ -37,7 +37,7 @@ func (s *Service) Findings() (all []status.Finding) {
 	if sweep := s.sweepStatus(); sweep.Error != "" {
 		all = append(all, status.Finding{Kind: kindSweep, Text: "the last sweep of the bucket failed: " + sweep.Error})
 	} else if sweep.Held != "" {
-		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: !sweep.Forked && !s.upgraded()})
+		all = append(all, status.Finding{Kind: kindSweep, Text: sweep.Held, Resolved: !sweep.Forked && !s.overdue()})
 	}
 	if err := s.mend.lastError(); err != nil {
 		all = append(all, status.Finding{Kind: kindObjects, Text: err.Error()})
@@ -56,8 +56,8 @@ func (s *Service) Findings() (all []status.Finding) {
 	return all
 }
 
-// upgraded is tier.Upgraded. Before that a claim would not last, and a rolling upgrade waits for a healthy cluster.
-func (s *Service) upgraded() bool {
+// overdue is tier.Overdue. Until then the cluster is healthy, since each step of a rolling upgrade waits for that.
+func (s *Service) overdue() bool {
 	var nodes []int32
 	if v := s.c.View(); v != nil {
 		for _, n := range v.Nodes() {
@@ -65,7 +65,7 @@ func (s *Service) upgraded() bool {
 		}
 	}
 	state, err := s.state()
-	return err == nil && tier.Upgraded(state, nodes)
+	return err == nil && tier.Overdue(state, nodes, s.meta.Now())
 }
 
 func (w *work) finding(l *plog.Log) status.Finding {
