@@ -134,9 +134,9 @@ func (c *tierClaimCmd) send(view *status.Report, action status.Action) (status.O
 // claimPlanText also serves where there is no plan, as from an older node or without the right to alter the cluster.
 func claimPlanText(plan *tierstatus.ClaimPlan, err error) string {
 	const effect = "Nothing was changed. With --execute this cluster owns the prefix, and any other that uses it stops " +
-		"uploading, and loses from the bucket whatever this one deletes from then on. Claim only if that one is gone for " +
-		"good: a drill or a test copy needs no claim. Unless this directory was restored, the claim may first wait a " +
-		"minute for an owner that still runs."
+		"uploading, and loses from the bucket whatever this one deletes from then on. Claim only if that one is gone " +
+		"for good: a drill or a test copy needs no claim. Unless this directory was restored, the claim may first " +
+		"wait a minute for an owner that still runs."
 	switch {
 	case plan == nil:
 		return fmt.Sprintf("There is no plan: %v\nAfter a claim and sekali.tier.delete.delay.ms, every segment in the "+

@@ -46,8 +46,9 @@ func Overdue(state *meta.State, nodes []int32, now int64) bool {
 // fork looks among the claims for a protest that no operator has overruled. None is a snapshot's for sure: a clone of
 // a machine's memory has seen no move, and neither has a snapshot that gets the device of its original.
 func (c claim) fork(claims []blob.Object) Fork {
+	lineage := parseMark(c.Confirmed).lineage
 	for _, o := range claims { // the names are in the order of their generations
-		if m := parseMark(o.Name); m.protest && m.lineage == parseMark(c.Confirmed).lineage && m.generation > c.Overruled {
+		if m := parseMark(o.Name); m.protest && m.lineage == lineage && m.generation > c.Overruled {
 			return Fork{m.generation, o.Name}
 		}
 	}
