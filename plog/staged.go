@@ -135,13 +135,16 @@ func (r *Round) Staged() (base, pos int64, data []byte) {
 func (r *Round) Logged(took time.Duration) { r.logged, r.took = true, took }
 
 // chooseWrites expects the next round to go the way of this one; under mu. Zeros ahead pay where rounds flush the log's
-// own file, and buffered appends where they do not. Followers read each append of a replicated log at once.
+// own file, and buffered appends where they do not or the load is heavy. Followers read each append of a replicated log
+// at once.
 func (l *Log) chooseWrites(r *Round) {
 	if r.from < r.size {
 		l.staging.zeros = r.light && !r.logged
 		buffer := r.logged && l.rep == nil
 		if l.active.Buffer(buffer); buffer && !r.light {
 			l.active.BufferBulk()
+		} else if r.heavy && !r.logged {
+			l.active.BufferDirect()
 		}
 	}
 	l.active.ExpectFlush(l.staging.zeros)

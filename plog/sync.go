@@ -24,6 +24,7 @@ type Round struct {
 	first   int64  // their first offset
 	staged  *stage // a copy of them
 	light   bool   // the appends made that copy, and few bytes of all logs waited for a flush
+	heavy   bool   // many bytes of all logs waited for a flush
 	logged  bool   // the write-ahead log has taken them
 }
 
@@ -55,7 +56,7 @@ func (l *Log) BeginSync(r *Round) {
 	}
 	r.seg, r.from, r.size = l.active, l.from, l.active.Size()
 	r.dir, l.dirDirty = l.dirDirty, false
-	r.top, r.bytes = l.tail, l.unflushed
+	r.top, r.bytes, r.heavy = l.tail, l.unflushed, l.o.Load.Bytes.Load() > lightLoadMax
 	pinned(r.seg)
 	for _, s := range l.unsynced {
 		pinned(s)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"sekali/internal/recycle"
 )
 
 // A write call costs several times as much as copying a small batch. Where something else makes appends durable, an
@@ -21,9 +23,8 @@ const (
 
 // Buffers is the memory that active segments share for appends that are not written yet.
 type Buffers struct {
-	size   int
-	factor int      // of bufferedBatchMax and bufferedMax
-	bulk   *Buffers // for heavy loads; nil in that one itself
+	size int
+	bulk *Buffers // for heavy loads; nil in that one itself
 
 	mu   sync.Mutex
 	made bool     // the first use allocates the memory
@@ -31,10 +32,10 @@ type Buffers struct {
 	idle [][]byte // the last is used first, so that few pages are touched
 }
 
-// NewBuffers returns Buffers that hold at most size bytes, and eight times as many more for Segment.BufferBulk.
+// NewBuffers returns Buffers that hold at most size bytes, and eight times as many more for heavy loads.
 func NewBuffers(size int) *Buffers {
 	size -= size % blockLen
-	return &Buffers{size: size, factor: 1, bulk: &Buffers{size: size * bulkPoolFactor, factor: bulkFactor}}
+	return &Buffers{size: size, bulk: &Buffers{size: size * bulkPoolFactor}}
 }
 
 // take appends n empty blocks to dst, or none if there are fewer.
@@ -67,17 +68,27 @@ func (p *Buffers) put(blocks [][]byte) {
 type buffered struct {
 	from atomic.Int64 // its position, which is above 0; 0 if there is none. Stored under mu
 
-	bulk   bool         // of the owner: the next blocks come from Buffers.bulk
+	factor int          // of the owner: of the limits for the next appends. Above 1 they take blocks of Buffers.bulk
 	readTo atomic.Int64 // about the furthest that a reader has come
+	direct atomic.Bool  // the last append was buffered for a direct write
 
-	mu     sync.Mutex
+	writing sync.Mutex // held over a write, during which appends go on; before mu
+	out     run        // that is being written, or whose write has failed
+
+	mu   sync.Mutex
+	next run // follows out
+}
+
+// run is consecutive buffered bytes.
+type run struct {
+	from   int64
 	blocks [][]byte // all but the last are full
 	len    int
 	pool   *Buffers // of the blocks
 }
 
 // Buffer says whether the next appends may stay in memory. Owner.
-func (s *Segment) Buffer(on bool) { s.w.buffer, s.tail.bulk = on && s.o.Buffers != nil, false }
+func (s *Segment) Buffer(on bool) { s.w.buffer, s.tail.factor = on && s.o.Buffers != nil, 1 }
 
 // mayBuffer reports whether an append of n bytes at the end may stay in memory. Owner.
 func (s *Segment) mayBuffer(n int) bool {
@@ -88,89 +99,109 @@ func (s *Segment) mayBuffer(n int) bool {
 // keepInMemory adds v to the buffered bytes, which it writes first if there is no room. Without kept, none are left.
 // Owner.
 func (s *Segment) keepInMemory(v []byte) (kept bool, err error) {
-	s.tail.mu.Lock()
-	defer s.tail.mu.Unlock()
 	if s.tail.add(s.o.Buffers, s.w.end, v) {
 		return true, nil
 	}
-	if err := s.writeTail(); err != nil {
+	if err := s.WriteBuffered(); err != nil {
 		return false, err
 	}
 	return s.tail.add(s.o.Buffers, s.w.end, v), nil
 }
 
-// add copies v, which belongs at pos, if there is room for it; under mu.
+// add copies v, which belongs at pos, if there is room for it.
 func (t *buffered) add(pool *Buffers, pos int64, v []byte) (ok bool) {
-	if t.len > 0 {
-		pool = t.pool
-	} else if t.bulk {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := &t.next
+	if r.len > 0 {
+		pool = r.pool
+	} else if t.factor > 1 {
 		pool = pool.bulk
 	}
-	size := t.len + len(v)
-	if len(v) > pool.factor*bufferedBatchMax || size > pool.factor*bufferedMax {
+	size := r.len + len(v)
+	if len(v) > t.factor*bufferedBatchMax || size > t.factor*bufferedMax {
 		return false
 	}
-	if more := (size+blockLen-1)/blockLen - len(t.blocks); more > 0 {
-		if t.blocks, ok = pool.take(t.blocks, more); !ok {
+	if more := (size+blockLen-1)/blockLen - len(r.blocks); more > 0 {
+		if r.blocks, ok = pool.take(r.blocks, more); !ok {
 			return false
 		}
 	}
-	if t.len == 0 {
-		t.pool = pool
-		t.from.Store(pos)
+	if r.len == 0 {
+		r.from, r.pool = pos, pool
+		t.from.CompareAndSwap(0, pos)
 	}
-	for i := t.len / blockLen; len(v) > 0; i++ {
-		n := min(len(v), blockLen-len(t.blocks[i]))
-		t.blocks[i], v = append(t.blocks[i], v[:n]...), v[n:]
+	for i := r.len / blockLen; len(v) > 0; i++ {
+		n := min(len(v), blockLen-len(r.blocks[i]))
+		r.blocks[i], v = append(r.blocks[i], v[:n]...), v[n:]
 	}
-	t.len = size
+	r.len = size
+	t.direct.Store(t.factor == directFactor)
 	return true
 }
 
-// release gives the memory back; under mu, or after the last pin.
-func (t *buffered) release() {
-	if t.len > 0 {
-		t.pool.put(t.blocks)
-		t.blocks, t.len = t.blocks[:0], 0
-		t.from.Store(0)
+// release gives the memory back.
+func (r *run) release() {
+	if r.len > 0 {
+		r.pool.put(r.blocks)
+		r.blocks, r.len = r.blocks[:0], 0
 	}
 }
 
 // WriteBuffered writes what was published before the call and is still in memory. Owner, or while pinned. After an
 // error the bytes stay in memory, and the call may be repeated.
-func (s *Segment) WriteBuffered() error { return s.writeBelow(s.size.Load()) }
+func (s *Segment) WriteBuffered() error { return s.writeBelow(s.size.Load(), false) }
 
-// writeBelow makes the file hold the published bytes below end.
-func (s *Segment) writeBelow(end int64) error {
-	if from := s.tail.from.Load(); from == 0 || from >= end {
+// writeBelow makes the file hold the published bytes below end. What a failed write leaves in the file is a part of
+// them, so nothing has to be cut.
+func (s *Segment) writeBelow(end int64, direct bool) error {
+	t := &s.tail
+	if !t.lacks(end) {
 		return nil
 	}
-	s.tail.mu.Lock()
-	defer s.tail.mu.Unlock()
-	return s.writeTail()
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	for f := s.handle.Load().f; t.lacks(end); t.written() {
+		if t.out.len == 0 {
+			t.mu.Lock()
+			t.out, t.next = t.next, t.out
+			t.mu.Unlock()
+		}
+		if f, ok := f.(*recycle.File); ok && direct && f.AppendDirect(t.out.blocks, t.out.from) {
+			continue
+		}
+		n, err := f.WritevAt(t.out.blocks, t.out.from)
+		if err == nil && n != t.out.len {
+			err = io.ErrShortWrite
+		}
+		if err != nil {
+			return fmt.Errorf("segment: write %s at %d: %w", Name(s.id.Base, LogSuffix), t.out.from, err)
+		}
+	}
+	return nil
 }
 
-// writeTail writes the buffered bytes; under their lock. What a failed write leaves in the file is a part of them, so
-// nothing has to be cut.
-func (s *Segment) writeTail() error {
-	t := &s.tail
-	if t.len == 0 {
-		return nil
+// lacks reports whether some bytes below end are buffered.
+func (t *buffered) lacks(end int64) bool {
+	from := t.from.Load()
+	return from != 0 && from < end
+}
+
+// written follows the write of out; under writing.
+func (t *buffered) written() {
+	t.out.release()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.next.len > 0 {
+		t.from.Store(t.next.from)
+	} else {
+		t.from.Store(0)
 	}
-	n, err := s.handle.Load().f.WritevAt(t.blocks, t.from.Load())
-	if err == nil && n != t.len {
-		err = io.ErrShortWrite
-	}
-	if err != nil {
-		return fmt.Errorf("segment: write %s at %d: %w", Name(s.id.Base, LogSuffix), t.from.Load(), err)
-	}
-	t.release()
-	return nil
 }
 
 // openBelow is open for a caller that uses the file's bytes below end, a size that was published before the call.
 func (s *Segment) openBelow(end int64, mapped bool) (*handle, error) {
-	if err := s.writeBelow(end); err != nil {
+	if err := s.writeBelow(end, false); err != nil {
 		return nil, err
 	}
 	return s.open(mapped)

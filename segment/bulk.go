@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"sekali/internal/check"
+	"sekali/internal/recycle"
 	"sekali/internal/vfs"
 )
 
@@ -12,8 +13,9 @@ import (
 // and the device. Under a heavy load a segment therefore buffers more, in memory that exists only during that load.
 
 const (
-	bulkFactor     = 4 // of the limits for one batch and for one segment
-	bulkPoolFactor = 8 // of the memory for all segments
+	bulkFactor     = 4  // of the limits for one batch and for one segment
+	directFactor   = 64 // the same for BufferDirect
+	bulkPoolFactor = 8  // of the memory for all segments
 
 	// A segment counts as followed while its last read ended within followedBytes of its end, and followedShare of its
 	// size limit.
@@ -49,7 +51,16 @@ func (p *Buffers) Trim() {
 func (s *Segment) BufferBulk() {
 	read := s.tail.readTo.Load()
 	if s.o.Buffers != nil && (read == 0 || s.w.end-read > min(followedBytes, s.w.limit/followedShare)) {
-		s.w.buffer, s.tail.bulk = true, true
+		s.w.buffer, s.tail.factor = true, bulkFactor
+	}
+}
+
+// BufferDirect lets the next appends to a recycled file wait in memory for a Sync that is about to come, and that writes
+// them past the page cache. It changes nothing once the segment has had a reader, who would have to get them from the
+// disk. Owner.
+func (s *Segment) BufferDirect() {
+	if _, recycled := s.w.f.(*recycle.File); recycled && s.o.Buffers != nil && s.tail.readTo.Load() == 0 {
+		s.w.buffer, s.tail.factor = true, directFactor
 	}
 }
 
@@ -79,17 +90,24 @@ func (s *Segment) Peek(p []byte, pos int64) error {
 
 // copyTo fills the buffered part of p, which stands for the bytes from pos on, and returns the part that the file has.
 func (t *buffered) copyTo(p []byte, pos int64) (filed []byte) {
+	t.writing.Lock()
+	defer t.writing.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	before := t.from.Load() - pos
-	if t.len == 0 || before >= int64(len(p)) {
+	return t.out.copyTo(t.next.copyTo(p, pos), pos)
+}
+
+// copyTo fills the part of p from the run's beginning on, and returns the part before.
+func (r *run) copyTo(p []byte, pos int64) (earlier []byte) {
+	before := r.from - pos
+	if r.len == 0 || before >= int64(len(p)) {
 		return p
 	}
-	filed = p[:max(before, 0)]
-	for rest, at := p[len(filed):], int(max(-before, 0)); len(rest) > 0; {
-		n := copy(rest, t.blocks[at/blockLen][at%blockLen:])
+	earlier = p[:max(before, 0)]
+	for rest, at := p[len(earlier):], int(max(-before, 0)); len(rest) > 0; {
+		n := copy(rest, r.blocks[at/blockLen][at%blockLen:])
 		check.That(n > 0, "segment: published bytes are neither written nor buffered")
 		rest, at = rest[n:], at+n
 	}
-	return filed
+	return earlier
 }

@@ -72,7 +72,8 @@ func (s *Segment) renameDeleted() error {
 
 // drain runs once, when the last pin is gone.
 func (s *Segment) drain() {
-	s.tail.release()
+	s.tail.out.release()
+	s.tail.next.release()
 	h := s.handle.Swap(nil)
 	if h != nil {
 		s.fault("close", h.close())

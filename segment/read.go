@@ -98,7 +98,7 @@ func (s *Segment) Aborted(dst []index.AbortedTxn, from, to int64) (out []index.A
 
 // StartWrite begins to write the pages of [from, to) back and does not wait; it promises nothing. Any goroutine.
 func (s *Segment) StartWrite(from, to int64) error {
-	if from >= to || !s.TryPin() { // nothing, or retired and gone
+	if from >= to || s.tail.direct.Load() && s.tail.lacks(to) || !s.TryPin() { // nothing, left to Sync, or gone
 		return nil
 	}
 	defer s.Unpin()
@@ -125,7 +125,10 @@ func (s *Segment) Sync() error {
 	if s.synced.Load() >= size {
 		return nil
 	}
-	h, err := s.openBelow(size, false)
+	if err := s.writeBelow(size, s.tail.direct.Load()); err != nil {
+		return err
+	}
+	h, err := s.open(false)
 	if err != nil {
 		return err
 	}

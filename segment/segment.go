@@ -253,8 +253,11 @@ func (s *Segment) createLog() error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	_, s.w.spent = f.(*recycle.File) // it has its length and its blocks
-	return s.activate(f)
+	err = s.activate(f)
+	if _, ok := f.(*recycle.File); ok { // it has its length and its blocks
+		s.w.spent, s.w.firm, s.w.reserved = true, true, s.o.Size
+	}
+	return err
 }
 
 // activate makes f, which is size bytes long, the file this segment is appended to: the mapping spans everything it

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"sekali/batch"
@@ -157,4 +158,54 @@ func TestRecycledFileOfAQuietLogIsCut(t *testing.T) {
 	st, err := m.Stat(wal.SegmentPath(path.Join(dataDir, "t-0"), 12))
 	ok(t, err)
 	equal(t, "size", st.Size, evenLen)
+}
+
+// Under a heavy load a round writes its appends at once. A failed direct write is repeated, and acks=1 still survives.
+func TestHeavyLoadOnARecycledFile(t *testing.T) {
+	m := vfs.NewMem()
+	in := vfs.Inject(m)
+	n := mustStart(t, in, func(c *Config) { c.Recycle, c.WAL, c.WALBytes = true, true, 1<<20 })
+	l := n.create(t, "t", 1, map[string]string{"segment.bytes": "6000000", "retention.bytes": "1"}).Partitions[0]
+	var want []string
+	add := func(leaderOnly bool) plog.AppendOut {
+		want = append(want, fmt.Sprint(len(want), strings.Repeat("x", 400_000)))
+		v := oneBatch(-1, 0, want[len(want)-1])
+		checked, err := v.Validate(batch.Limits{})
+		ok(t, err)
+		out, err := l.Append(plog.AppendIn{Batch: v, Checked: checked, Version: 9, LeaderOnly: leaderOnly})
+		ok(t, err)
+		return out
+	}
+	round := func() (early int) {
+		writes := in.Add(vfs.Rule{Op: "writevat", Match: "*.log"})
+		defer writes.Remove()
+		n.s.sync.turn.Lock()
+		add(false)
+		add(false)
+		out, done := add(false), make(chan error, 1)
+		early = writes.Hits()
+		l.AfterDurable(out.Until, &plog.Waiter{Fn: func(err error) { done <- err }})
+		n.s.sync.turn.Unlock()
+		ok(t, <-done)
+		return early
+	}
+	for range 10 { // the third segment has two batches then
+		round()
+		n.tick(2)
+	}
+	equal(t, "writes before the round", round(), 0)
+	fault := in.Add(vfs.Rule{Op: "writeat", Match: "*.log", Err: syscall.EIO, Short: 5000, Nth: 1})
+	round()
+	equal(t, "failed writes", fault.Hits(), 1)
+	n.s.sync.turn.Lock()
+	add(false)
+	add(true)
+	m = m.Kill()
+	n.s.sync.turn.Unlock()
+	_ = n.close() // of a dead process
+	n = mustStart(t, m, nil)
+	defer mustClose(t, n)
+	if l = log(t, n, "t", 0); !slices.Equal(readAll(l), want[l.Offsets().Start:]) {
+		t.Errorf("%+v, want %d records", l.Offsets(), len(want))
+	}
 }

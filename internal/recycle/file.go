@@ -27,7 +27,8 @@ type File struct {
 	vfs.File
 	fs      vfs.FS
 	name    string
-	trailer int64  // its position
+	trailer int64 // its position
+	memory  *directMemory
 	release func() // is called when the file holds no old bytes any more, or is closed
 
 	flushing sync.Mutex // held over a flush or a cut; before mu
@@ -41,6 +42,9 @@ type File struct {
 	zeroed int64 // zeros lie between the length and here
 	pieces [][]byte
 	sector [slotLen]byte
+
+	last    []byte // of the block that a direct write has ended in, which the page cache lacks
+	lastEnd int64  // the end of that write
 }
 
 type stage uint8
@@ -65,38 +69,54 @@ func (f *File) WritevAt(bufs [][]byte, off int64) (int, error) {
 	if f.stage == ordinary {
 		return f.File.WritevAt(f.pieces, off)
 	}
+	if end := off + int64(length(bufs)); end+zerosMin > f.zeroed {
+		f.pieces = append(f.pieces, zeros[:padded(end)-end])
+	}
+	err := f.append(bufs, off, func() error {
+		if n, err := f.File.WritevAt(f.pieces, off); n < length(f.pieces) || err != nil {
+			return cmp.Or(err, io.ErrShortWrite)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return length(bufs), nil
+}
+
+func length(bufs [][]byte) (n int) {
+	for _, b := range bufs {
+		n += len(b)
+	}
+	return n
+}
+
+// padded is where the zeros end that follow an append up to end.
+func padded(end int64) int64 { return (end + zerosMin + blockLen - 1) &^ (blockLen - 1) }
+
+// append records the append that write makes; under mu.
+func (f *File) append(bufs [][]byte, off int64, write func() error) error {
 	next, sum := f.open, f.sum
 	for _, b := range bufs {
 		n, _ := sum.Write(b) // it never fails
 		next.to += int64(n)
 	}
-	next.sum = sum.Sum64()
-	end := next.to
-	if end+zerosMin > f.zeroed {
-		end = wholeBlocks(end + zerosMin)
-		f.pieces = append(f.pieces, zeros[:end-next.to])
+	if next.sum = sum.Sum64(); f.stage != recycled || off != f.open.to || padded(next.to) > f.trailer {
+		return &os.PathError{Op: "write", Path: f.name, Err: errNotAppend}
 	}
-	if f.stage != recycled || off != f.open.to || end > f.trailer {
-		return 0, &os.PathError{Op: "write", Path: f.name, Err: errNotAppend}
-	}
-	n, err := f.File.WritevAt(f.pieces, off)
-	if err == nil && int64(n) < end-off {
-		err = io.ErrShortWrite
-	}
+	err := write()
 	if err == nil {
 		if err = f.record(&next); err != nil {
 			_ = f.record(&f.open) // what is left of the entry may not vouch for the earlier appends
 		}
 	}
 	if err != nil {
-		f.zeroed = 0
-		return 0, err
+		f.zeroed, f.lastEnd = 0, -1
+		return err
 	}
-	f.open, f.sum, f.zeroed = next, sum, max(f.zeroed, end)
-	return int(next.to - off), nil
+	f.open, f.sum, f.zeroed = next, sum, padded(next.to)
+	return nil
 }
-
-func wholeBlocks(n int64) int64 { return (n + blockLen - 1) &^ (blockLen - 1) }
 
 // record writes the open entry; under mu.
 func (f *File) record(e *entry) error {
@@ -116,9 +136,9 @@ func (f *File) Datasync() error {
 	f.flushing.Lock()
 	defer f.flushing.Unlock()
 	f.mu.Lock()
-	length := f.open.to
-	if f.stage == recycled && f.failed == nil && f.open.from < length {
-		f.open.from, f.slot = length, (f.slot+1)%slots
+	size := f.open.to
+	if f.stage == recycled && f.failed == nil && f.open.from < size {
+		f.open.from, f.slot = size, (f.slot+1)%slots
 		f.sum.ResetWithSeed(f.open.key)
 		f.open.sum = f.sum.Sum64()
 	}
@@ -128,9 +148,9 @@ func (f *File) Datasync() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.stage == recycled && f.open.flushed < length {
+	if f.stage == recycled && f.open.flushed < size {
 		// From now on, damage to these bytes cannot pass for a torn write.
-		f.open.flushed = length
+		f.open.flushed = size
 		f.failed = f.record(&f.open)
 	}
 	return f.failed
@@ -167,9 +187,9 @@ func (f *File) Allocate(size int64) error {
 // Truncate implements vfs.File. Any length but the present one makes the file an ordinary one.
 func (f *File) Truncate(size int64) error {
 	f.mu.Lock()
-	plain, length := f.stage == ordinary, f.open.to
+	plain, end := f.stage == ordinary, f.open.to
 	f.mu.Unlock()
-	if !plain && size == length {
+	if !plain && size == end {
 		return nil // what a failed write has left behind the length is as invisible as the old bytes
 	}
 	if err := f.Finish(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -29,13 +30,16 @@ type rig struct {
 	spares *Spares
 	fs     vfs.FS // as segments see it
 	base   int64
+	size   int // of a segment
 }
 
-func newRig(t *testing.T, fs vfs.FS, dir string) *rig {
-	r := &rig{t: t, dir: dir, clock: clock.NewSim(0), base: 100}
+func newRig(t *testing.T, fs vfs.FS, dir string) *rig { return newRigOf(t, fs, dir, segmentBytes) }
+
+func newRigOf(t *testing.T, fs vfs.FS, dir string, size int) *rig {
+	r := &rig{t: t, dir: dir, clock: clock.NewSim(0), base: 100, size: size}
 	r.pool = &Pool{FS: fs, Clock: r.clock, Rand: rand.NewChaCha8([32]byte{}), Begin: func() error { return nil }}
 	r.spares = r.pool.For(dir)
-	r.fs = r.spares.Wrap(fs, segmentBytes)
+	r.fs = r.spares.Wrap(fs, int64(size))
 	r.ok(fs.MkdirAll(dir, 0o755), fs.SyncDir(path.Dir(dir)))
 	r.spares.Expire(r.base)
 	for range 2 {
@@ -64,7 +68,7 @@ func (r *rig) roll() (vfs.File, string) {
 // full writes a segment that is about to be removed.
 func (r *rig) full(base int) string {
 	name := fmt.Sprintf("%020d.log.1.deleted", base)
-	r.ok(vfs.WriteFileAtomic(r.pool.FS, r.dir, name, oldBytes))
+	r.ok(vfs.WriteFileAtomic(r.pool.FS, r.dir, name, bytes.Repeat(oldBytes, r.size/segmentBytes)))
 	return path.Join(r.dir, name)
 }
 
@@ -130,7 +134,7 @@ func TestOnlyAppendedBytesSurvive(t *testing.T) {
 		if seed%3 == 0 {
 			plan = nil
 		}
-		r := newRig(t, m, "/t-0")
+		r := newRigOf(t, m, "/t-0", segmentBytes<<map[bool]int{true: 7}[seed%50 < 3])
 		f, name := r.recycled()
 		in := dieAt(m, 1+dice.IntN(70), plan, &next)
 		raw, err := in.OpenFile(name, os.O_RDWR, 0)
@@ -162,8 +166,11 @@ func TestOnlyAppendedBytesSurvive(t *testing.T) {
 func work(f *File, in *vfs.Injector, dice *rand.Rand) (appended []byte, returned, flushed int) {
 	add := func() {
 		b := bytes.Repeat([]byte{byte(1 + dice.IntN(50))}, 1+dice.IntN(700))
+		if f.trailer > directLen && dice.IntN(2) == 0 {
+			b = append(b, bytes.Repeat(b[:1], directMin)...)
+		}
 		appended = append(appended[:returned], b...)
-		if _, err := f.WriteAt(b, int64(returned)); err == nil {
+		if f.AppendDirect([][]byte{b}, int64(returned)) || write(f, b, int64(returned)) == nil {
 			returned = len(appended)
 		}
 	}
@@ -184,6 +191,50 @@ func work(f *File, in *vfs.Injector, dice *rand.Rand) (appended []byte, returned
 		flushed = returned
 	}
 	return appended, returned, flushed
+}
+
+// A reader of the mapping follows direct and ordinary appends of all sizes, on the machine's file system if it recycles.
+func TestDirectAppendsReachAMapping(t *testing.T) {
+	const size = 16 << 20
+	fs, dir := vfs.OS(), t.TempDir()
+	if kind, _ := fs.Kind(dir); runtime.GOOS != "linux" || kind != "ext4" && kind != "xfs" {
+		fs, dir = vfs.NewMem(), ""
+	}
+	r := newRigOf(t, fs, dir+"/t-0", size)
+	f, name := r.recycled()
+	mapping, err := f.Map(size)
+	r.ok(err)
+	want, dice := make([]byte, size), rand.New(rand.NewPCG(1, 2))
+	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
+	ends, wrong := make(chan int), make(chan bool, 1)
+	go func() {
+		from, differs := 0, false
+		for end := range ends {
+			from, differs = end, differs || !bytes.Equal(mapping.Bytes()[from:end], want[from:end])
+		}
+		wrong <- differs
+	}()
+	end := 0
+	for _, n := range slices.Repeat([]int{directLen - blockLen, 2 * directLen, directMin, 100, directMin, directMin}, 4) {
+		b := want[end:][:n+dice.IntN(2)*dice.IntN(blockLen)]
+		if len(b) < directMin {
+			r.ok(write(f, b, int64(end)))
+		} else if !f.AppendDirect(slices.Collect(slices.Chunk(b, 5000)), int64(end)) {
+			t.Errorf("no direct write at %d", end)
+		}
+		end += len(b)
+		ends <- end
+	}
+	close(ends)
+	differs := <-wrong
+	r.ok(mapping.Unmap(), f.Datasync(), f.Close())
+	if got := r.settled(fs, name); differs || !bytes.Equal(got, want[:end]) {
+		t.Errorf("the mapping differs: %v; the file has %d of %d bytes", differs, len(got), end)
+	}
+	r.pool.Trim()
+	if r.pool.Trim(); r.pool.memory.free != nil {
+		t.Error("the memory stays")
+	}
 }
 
 func TestFailedFlushLeavesNoOldBytes(t *testing.T) {

@@ -30,7 +30,9 @@ func isKeyName(name string) bool { return strings.HasPrefix(name, keyPrefix) }
 func isNote(name string) bool { return strings.Contains(name, logSuffix+cutInfix) }
 
 // Owns reports whether a file of a partition's directory is one of this package.
-func Owns(name string) bool { return isKeyName(name) || isNote(name) || strings.Contains(name, tornInfix) }
+func Owns(name string) bool {
+	return isKeyName(name) || isNote(name) || strings.Contains(name, tornInfix)
+}
 
 // cut makes a recycled file an ordinary one of a length. A crash may leave a shortened file at any length in between,
 // with old bytes and without its trailer, so a name holds the length meanwhile.

@@ -40,7 +40,8 @@ type Pool struct {
 	// Begin is called before a log's first file is recycled. If it fails, the file is removed.
 	Begin func() error
 
-	held atomic.Int64 // bytes of the files that wait, or that are not finished
+	memory directMemory
+	held   atomic.Int64 // bytes of the files that wait, or that are not finished
 
 	mu   sync.Mutex
 	logs map[*Spares]struct{} // that have kept a file
@@ -126,8 +127,6 @@ func (f *spare) empty() bool {
 	return size == 0 && err == nil
 }
 
-func trailerAt(segmentBytes int64) int64 { return wholeBlocks(segmentBytes + zerosMin) }
-
 func (p *Pool) uncount(f *spare) {
 	if f.counted.Swap(false) {
 		p.held.Add(-f.trailer)
@@ -184,7 +183,7 @@ func (s *Spares) keep(name string, segmentBytes int64) bool {
 	if !isLog || err != nil {
 		return false
 	}
-	p, f := s.pool, &spare{name: name, trailer: trailerAt(segmentBytes), deleted: s.pool.Clock.Mono()}
+	p, f := s.pool, &spare{name: name, trailer: padded(segmentBytes), deleted: s.pool.Clock.Mono()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || base >= s.below || len(s.waiting) >= sparesMax || f.deleted-s.began[1] >= Lifetime/2 {
@@ -218,7 +217,7 @@ func (s *Spares) take(name string, segmentBytes int64) (vfs.File, error) {
 		}
 	}
 	s.active, s.began = nil, [2]time.Duration{p.Clock.Mono(), s.began[0]}
-	i := slices.IndexFunc(s.waiting, func(f *spare) bool { return f.ready && f.trailer == trailerAt(segmentBytes) })
+	i := slices.IndexFunc(s.waiting, func(f *spare) bool { return f.ready && f.trailer == padded(segmentBytes) })
 	if i < 0 {
 		return nil, nil
 	}
@@ -232,12 +231,13 @@ func (s *Spares) take(name string, segmentBytes int64) (vfs.File, error) {
 		p.uncount(f)
 		return nil, err
 	}
-	f.file = &File{File: raw, fs: p.FS, name: name, trailer: f.trailer, open: entry{key: s.key}, release: func() {
+	f.file = &File{File: raw, fs: p.FS, name: name, trailer: f.trailer, memory: &p.memory, open: entry{key: s.key}}
+	f.file.release = func() {
 		p.uncount(f)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(p.open, f.file)
-	}}
+	}
 	f.file.sum.ResetWithSeed(s.key)
 	p.mu.Lock()
 	defer p.mu.Unlock()

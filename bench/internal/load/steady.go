@@ -53,7 +53,8 @@ func (r run) atRetention(ctx context.Context) (err error) {
 	}); err != nil {
 		return err
 	}
-	r.leadIn = float64(r.partitions) * (retainedBytes + retainedSegmentBytes)
+	// Each partition passes its limit by two segments, so that deletions are under way. A short run needs as much.
+	r.leadIn = float64(r.partitions) * (retainedBytes + 2*retainedSegmentBytes) / r.scale()
 	return r.heavy(ctx)
 }
 
