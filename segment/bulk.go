@@ -55,9 +55,9 @@ func (s *Segment) BufferBulk() {
 	}
 }
 
-// BufferDirect lets the next appends to a recycled file wait in memory for a Sync that is about to come, and that writes
-// them past the page cache. It changes nothing once the segment has had a reader, who would have to get them from the
-// disk. Owner.
+// BufferDirect lets the next appends to a recycled file wait in memory for a Sync that is about to come, and that
+// writes them past the page cache. It changes nothing once the segment has had a reader, who would have to get them
+// from the disk. Owner.
 func (s *Segment) BufferDirect() {
 	if _, recycled := s.w.f.(*recycle.File); recycled && s.o.Buffers != nil && s.tail.readTo.Load() == 0 {
 		s.w.buffer, s.tail.factor = true, directFactor

@@ -54,12 +54,11 @@ func openSettled(s *Store, o plog.Options) (*plog.Log, plog.Report, error) {
 		return nil, report, err
 	}
 	for _, t := range torn {
-		st, _ := o.FS.Stat(t.Path) // only for the report
-		kept, err := t.Resolve(o.FS, l.Offsets().End)
-		if s.report(t.Path, err); kept == "" {
+		lacks, kept, err := t.Resolve(o.FS, l.Offsets().End)
+		if s.report(t.Path, err); lacks == 0 {
 			continue
 		}
-		c := segment.Cut{Bytes: st.Size, Copy: kept, Torn: true, Reason: errTorn}
+		c := segment.Cut{Bytes: lacks, Copy: kept, Torn: true, Reason: errTorn}
 		if report.Cut.Bytes += c.Bytes; o.Events != nil {
 			o.Events.Cut(c)
 		}

@@ -110,11 +110,11 @@ func TestCutOfARecycledFileKeepsWholeBatches(t *testing.T) {
 		m = cutPower(m, n)
 		f, err := m.OpenFile(wal.SegmentPath(path.Join(dataDir, "t-0"), 12), os.O_RDWR, 0)
 		ok(t, err)
-		_, err = f.WriteAt([]byte("?"), 3*evenLen-100)
+		_, err = f.WriteAt([]byte("?"), evenLen+16) // the magic of the first one
 		ok(t, errors.Join(err, f.Close()))
 		n = mustStart(t, m, nil)
-		kept, _ := vfs.ReadFile(m, path.Join(dataDir, "t-0", segment.Name(12, segment.CutSuffix)))
-		want := map[bool][3]int64{false: {13, 2 * evenLen, 2 * evenLen}, true: {16, 0, 0}}[ring]
+		kept, _ := vfs.ReadFile(m, path.Join(dataDir, "t-0", segment.Name(12, ".cut.16")))
+		want := map[bool][3]int64{false: {13, 2 * evenLen, 3 * evenLen}, true: {16, 0, 0}}[ring]
 		equal(t, "end, kept, reported", [3]int64{log(t, n, "t", 0).Offsets().End, int64(len(kept)), n.s.Recovery().CutBytes},
 			want)
 		names, err := m.ReadDir(path.Join(dataDir, "t-0"))

@@ -88,7 +88,12 @@ func (r *round) olderSnapshot(ctx context.Context) error {
 	case r.nodes > 1, r.accepts && r.variant == inPlace:
 		return nil
 	case !r.accepts: // the way out that the refusal of a claim describes
-		return errors.Join(r.stop(ctx, n), r.restoreNewest(ctx))
+		backups, err := filepath.Glob(filepath.Join(r.bucket(), "backups", "*", "sekali.backup"))
+		if len(backups) == 0 {
+			return errors.Join(err, errors.New("the bucket has no backup"))
+		}
+		newest := filepath.Base(filepath.Dir(slices.Max(backups)))
+		return errors.Join(r.stop(ctx, n), r.restoreNewest(ctx, "--backup", newest))
 	}
 	// A directory that was copied back cannot be told from a test copy, so only the manual advises the claim.
 	return errors.Join(r.Cluster.AwaitInSync(ctx), r.obey(ctx, r.Cluster, []command{{"tier", "claim"}}, reckless))
@@ -130,10 +135,10 @@ func (r *round) restore(ctx context.Context) error {
 }
 
 // restoreNewest restores from the bucket, and starts the node as the command prints.
-func (r *round) restoreNewest(ctx context.Context) error {
+func (r *round) restoreNewest(ctx context.Context, flags ...string) error {
 	url := "file://" + r.bucket()
 	restore := command{"restore", url, r.newPath("restored"), "--set", "sekali.tier.url=" + url}
-	err := r.obey(ctx, r.Cluster, []command{restore}, cautious)
+	err := r.obey(ctx, r.Cluster, []command{append(restore, flags...)}, cautious)
 	if err == nil && !r.restored {
 		err = fmt.Errorf("%w: restore prints no command that starts the node", campaign.ErrAdvice)
 	}

@@ -81,8 +81,8 @@ var plants = []plant{
 	{
 		name: "damages appends that are buffered in bulk",
 		edits: []edit{{
-			"segment/buffered.go", "\tn, err := s.handle",
-			"if t.pool.bulk == nil { t.blocks[len(t.blocks)-1][(t.len-1)%blockLen]++ }\nn, err := s.handle",
+			"segment/buffered.go", "\tn, err := f.WritevAt",
+			"if r := &t.out; r.pool.bulk == nil { r.blocks[len(r.blocks)-1][(r.len-1)%blockLen]++ }\nn, err := f.WritevAt",
 		}},
 		finds: `damaged|offline|read`, seeds: 400,
 	},

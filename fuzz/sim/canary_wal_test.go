@@ -69,7 +69,7 @@ var walPlants = []walPlant{
 	{"the recovery point passes what only the ring holds", "store TestWALHoldsBackTheRecoveryPoint",
 		edit{"plog/staged.go", "\tif l.staging.behind() {", "if l.staging.behind() && !ON {"}},
 	{"a flush leaves out buffered appends", "store TestBufferedAppendsSurvive",
-		edit{"segment/buffered.go", "from == 0 || from >= end", "from == 0 || from >= end || ON"}},
+		edit{"segment/buffered.go", "from != 0 && from < end", "from != 0 && from < end && !ON"}},
 	{"acks=1 is acknowledged from memory", "store TestLeaderOnlyAppendSurvivesAKill",
 		edit{"plog/append.go", "\tif in.LeaderOnly {", "if in.LeaderOnly && !ON {"}},
 	{"a roll leaves buffered appends behind", "store TestLeaderOnlyAppendSurvivesAKill",

@@ -17,8 +17,8 @@ const (
 	directWrites = 8        // at a time
 )
 
-// AppendDirect is WritevAt past the page cache, and reports whether it has written. Under a heavy load, most of the time
-// of an ordinary write goes into new pages. If it returns false the caller uses WritevAt, which reports any fault.
+// AppendDirect is WritevAt past the page cache, and reports whether it has written. Under a heavy load, most of the
+// time of an ordinary write goes into new pages. If it returns false the caller uses WritevAt, which reports any fault.
 //
 // A direct write covers whole blocks. It repeats the bytes of the block that the file ends in, as the write-back of a
 // page does. The kernel drops those blocks from the cache, and no other write overlaps this one, so a mapping shows no

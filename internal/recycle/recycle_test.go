@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"sekali/batch"
 	"sekali/internal/clock"
 	"sekali/internal/vfs"
 )
@@ -193,7 +194,7 @@ func work(f *File, in *vfs.Injector, dice *rand.Rand) (appended []byte, returned
 	return appended, returned, flushed
 }
 
-// A reader of the mapping follows direct and ordinary appends of all sizes, on the machine's file system if it recycles.
+// A reader of the mapping follows direct and ordinary appends, on the machine's file system if that recycles.
 func TestDirectAppendsReachAMapping(t *testing.T) {
 	const size = 16 << 20
 	fs, dir := vfs.OS(), t.TempDir()
@@ -315,12 +316,12 @@ func TestOldBytesGoInTime(t *testing.T) {
 	}
 }
 
-func TestEmptyFileIsCutWithoutARoll(t *testing.T) {
+func TestEmptyFileIsCutBeforeItsRoll(t *testing.T) {
 	r := newRig(t, vfs.NewMem(), "/t-0")
 	_, name := r.recycled()
 	r.clock.Advance(Lifetime)
 	roll := r.spares.Tick()
-	if st, err := r.fs.Stat(name); roll || err != nil || st.Size != 0 {
+	if st, err := r.fs.Stat(name); !roll || err != nil || st.Size != 0 {
 		t.Errorf("roll %v, %+v, %v", roll, st, err)
 	}
 }
@@ -404,6 +405,19 @@ func FuzzTrailer(f *testing.F) {
 		x, _, err := measure(bytes.NewReader(file), int64(len(file)), func(uint64) bool { return true })
 		if err != nil || !slices.IsSorted([]int64{0, x.flushed, x.length, x.written, blockLen}) {
 			t.Fatalf("%+v, %v", x, err)
+		}
+	})
+}
+
+func FuzzNewBatches(f *testing.F) {
+	var b batch.Builder
+	b.Add(batch.Record{Value: []byte("v")})
+	f.Add(append([]byte("old"), b.Done(0, -1, -1, -1)...))
+	f.Fuzz(func(t *testing.T, torn []byte) {
+		whole, end := newBatches(slices.Clone(torn), 0)
+		if again, endAgain := newBatches(slices.Clone(whole), 0); len(whole) > len(torn) || !bytes.Equal(again, whole) ||
+			endAgain != end {
+			t.Fatalf("%d bytes up to offset %d, and then %d up to %d", len(whole), end, len(again), endAgain)
 		}
 	})
 }

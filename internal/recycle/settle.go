@@ -167,7 +167,7 @@ func SettleAll(fs vfs.FS, dataDir string) error {
 		}
 		torn, failure := Settle(fs, dir)
 		for _, t := range torn {
-			_, keepErr := t.Resolve(fs, -1)
+			_, _, keepErr := t.Resolve(fs, 0)
 			err = errors.Join(err, keepErr)
 		}
 		err = errors.Join(err, failure)

@@ -270,9 +270,8 @@ func (s *Spares) Tick() (roll bool) {
 		}
 	}
 	roll = active != nil && active.counted.Load() && (short || now-active.deleted >= Lifetime-sealTime)
-	if roll && active.empty() { // a roll would remove the file under the log's lock
-		_ = active.file.Finish() // otherwise the next append fails, and the log is opened anew
-		return false
+	if roll && active.empty() {
+		_ = active.file.Finish() // or the roll, which removes an empty file, would free its blocks under the log's lock
 	}
 	return roll
 }

@@ -1,9 +1,10 @@
 package recycle
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"io"
-	"os"
 	"path"
 	"strconv"
 	"strings"
@@ -12,72 +13,88 @@ import (
 	"sekali/internal/vfs"
 )
 
-// tornInfix stands between a segment's base offset and the offset behind its torn appends.
-const tornInfix = ".torn-"
+const (
+	// tornInfix follows a segment's base offset, and precedes Torn.end and Torn.written.
+	tornInfix = ".torn-"
+	// effortFactor bounds the search for batches, in multiples of the bytes searched. Records can look like headers.
+	effortFactor = 4
+	magicAt      = 16
+)
 
 // Torn is a copy of the whole batches among appends that lack their sum. As a rule they were never flushed, and the
 // write-ahead log has those that were acknowledged. If a disk has damaged them or that log, this is the last copy.
 type Torn struct {
-	Path string
-	End  int64 // the offset behind the last batch that has left a header
+	Path    string
+	stem    string // the segment's path without a suffix
+	end     int64  // the offset behind the last of the batches; 0 if there is none
+	written int64  // the position behind the last append
 }
 
-// keepTorn copies the whole batches between a file's length and its last append. It stops at the first header that is
-// not a new one, so that no deleted record is kept. A disk without space for the copy does not keep the log closed.
+// keepTorn copies the batches between a file's length and its last append. Those with offsets below the segment's are
+// old ones, and are not kept. A disk without space for the copy does not keep the log closed.
 func keepTorn(fs vfs.FS, f io.ReaderAt, name string, x extent) error {
-	stem := strings.TrimSuffix(name, logSuffix)
-	base, _ := strconv.ParseInt(path.Base(stem), 10, 64) // 0 keeps everything
-	var whole []byte
-	end, header := base, make(batch.View, batch.HeaderLen)
-	for pos := x.length; pos+batch.HeaderLen <= x.written; {
-		if _, err := f.ReadAt(header, pos); err != nil {
-			return err
-		}
-		n := zerosMin + int64(be.Uint32(header[8:]))
-		if header.Magic() != 2 || header.BaseOffset() < end || n < batch.HeaderLen || n > x.written-pos {
-			break
-		}
-		v := make(batch.View, n)
-		if _, err := f.ReadAt(v, pos); err != nil {
-			return err
-		}
-		if _, err := v.Validate(batch.Limits{Stored: true}); err == nil {
-			whole, end = append(whole, v...), v.LastOffset()
-		}
-		pos, end = pos+n, max(end, v.BaseOffset())+1
-	}
-	if end == base {
+	if x.written <= x.length {
 		return nil
 	}
-	err := vfs.WriteFileAtomic(fs, path.Dir(name), path.Base(stem)+tornInfix+strconv.FormatInt(end, 10), whole)
+	dir, stem := path.Split(strings.TrimSuffix(name, logSuffix))
+	base, _ := strconv.ParseInt(stem, 10, 64) // 0 keeps everything
+	all := make([]byte, x.written-x.length)
+	if _, err := f.ReadAt(all, x.length); err != nil {
+		return err
+	}
+	whole, end := newBatches(all, base)
+	copyName := func(end int64) string { return fmt.Sprintf("%s%s%d-%d", stem, tornInfix, end, x.written) }
+	err := vfs.WriteFileAtomic(fs, path.Clean(dir), copyName(end), whole)
+	if vfs.IsNoSpace(err) {
+		err = create(fs, dir+copyName(0)) // so that the cut is still reported
+	}
 	if vfs.IsNoSpace(err) {
 		return nil
 	}
 	return err
 }
 
+// newBatches moves the valid batches from an offset on to the front of b, wherever they stand in it.
+func newBatches(b []byte, base int64) (whole []byte, end int64) {
+	whole = b[:0]
+	for effort := effortFactor * len(b); len(b) >= batch.HeaderLen && effort > 0; {
+		skip := bytes.IndexByte(b[magicAt:], 2)
+		if skip < 0 {
+			break
+		}
+		v, rest, err := batch.Next(b[skip:])
+		if b = b[skip+1:]; err != nil || v.BaseOffset() < max(base, end) {
+			continue
+		}
+		effort -= len(v)
+		if _, err := v.Validate(batch.Limits{Stored: true}); err == nil {
+			end, b = max(v.LastOffset()+1, end), rest
+			whole = append(whole, v...)
+		}
+	}
+	return whole, end
+}
+
 // tornAmong returns the copies that wait for Resolve.
 func tornAmong(dir string, names []string) (found []Torn) {
 	for _, name := range names {
-		_, digits, _ := strings.Cut(name, tornInfix)
-		if end, err := strconv.ParseInt(digits, 10, 64); err == nil {
-			found = append(found, Torn{path.Join(dir, name), end})
+		stem, numbers, _ := strings.Cut(name, tornInfix)
+		first, second, _ := strings.Cut(numbers, "-")
+		end, endErr := strconv.ParseInt(first, 10, 64)
+		if written, err := strconv.ParseInt(second, 10, 64); err == nil && endErr == nil {
+			found = append(found, Torn{path.Join(dir, name), path.Join(dir, stem), end, written})
 		}
 	}
 	return found
 }
 
-// Resolve removes the copy if its log has come back with an end that reaches as far. Otherwise it keeps it for the
-// operator, as a .cut file beside any earlier one, and returns that name.
-func (t Torn) Resolve(fs vfs.FS, logEnd int64) (kept string, err error) {
-	if logEnd >= t.End {
-		return "", fs.Remove(t.Path)
+// Resolve follows the replay of the write-ahead log, and returns how many appended bytes the segment still lacks.
+// If the log's end does not reach that of the copy, it keeps the copy for the operator and returns its new name.
+func (t Torn) Resolve(fs vfs.FS, logEnd int64) (lacks int64, kept string, err error) {
+	st, _ := fs.Stat(t.stem + logSuffix) // a file that is gone has no bytes
+	if lacks = max(t.written-st.Size, 0); logEnd >= t.end {
+		return lacks, "", fs.Remove(t.Path)
 	}
-	dir, name := path.Split(t.Path)
-	stem, end, _ := strings.Cut(name, tornInfix)
-	kept = path.Join(dir, stem+".cut")
-	if _, err := fs.Stat(kept); !errors.Is(err, os.ErrNotExist) {
-		kept += "." + end
-	}
-	return kept, errors.Join(fs.Rename(t.Path, kept), fs.SyncDir(dir))
+	kept = fmt.Sprintf("%s.cut.%d", t.stem, t.end) // a later cut of the segment would replace a plain .cut
+	return lacks, kept, errors.Join(fs.Rename(t.Path, kept), fs.SyncDir(path.Dir(kept)))
 }

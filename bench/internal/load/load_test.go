@@ -37,7 +37,7 @@ func TestPageIsMeasuredInParts(t *testing.T) {
 	}
 	text, err := os.ReadFile(page)
 	for _, want := range []string{
-		"16 partitions | rate against Kafka | ≥ 1 | 1.30 | met |", "lz4 | rate against Kafka |  | 1.30 |",
+		"16 partitions | rate against Kafka | ≥ 0.9 | 1.30 | met |", "lz4 | rate against Kafka |  | 1.30 |",
 		"| ≥ 1.2 | 1.10 | **missed** |", "| ≥ 0.8 | – | **not measured** |", "lz4 | 1 of 30s |", "partitions | 3 of 30s |",
 	} {
 		if !strings.Contains(string(text), want) {

@@ -69,8 +69,8 @@ func (s *Service) PlanClaim(ctx context.Context, ask bool) (plan tierstatus.Clai
 		return plan, err
 	}
 	if plan.Refusal != "" && survey.Backup != "" && !standing.Owner {
-		plan.Advice = fmt.Sprintf("'sekali restore' makes a directory of the newest backup, %s. To list the backups; run: "+
-			"sekali tier backups %s", survey.Backup, s.wayToBucket())
+		plan.Advice = fmt.Sprintf("'sekali restore' makes a directory of the newest backup with --backup %s. To list the "+
+			"backups; run: sekali tier backups %s", survey.Backup, s.wayToBucket())
 	}
 	return plan, nil
 }
