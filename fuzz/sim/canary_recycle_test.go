@@ -1,8 +1,6 @@
 package sim
 
-import "testing"
-
-// recyclePlants break the rules of recycled segment files (I20).
+// recyclePlants break the rules of recycled segment files (I20). TestCanaryWAL tries them, in the same build.
 var recyclePlants = []walPlant{
 	{"an old batch passes for a new one", "store TestNoOldBatchOfARecycledFileReturns",
 		edit{"internal/recycle/trailer.go", "if sum.Sum64() == e.sum {", "if sum.Sum64() == e.sum || ON {"}},
@@ -19,5 +17,3 @@ var recyclePlants = []walPlant{
 	{"the ring is replayed before the file is cut", "store TestRingIsReplayedIntoARecycledFile",
 		edit{"store/walopen.go", "locate = settled(w.s, locate)", "if !ON { locate = settled(w.s, locate) }"}},
 }
-
-func TestCanaryRecycle(t *testing.T) { trySwitchedPlants(t, recyclePlants) }

@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -89,7 +90,7 @@ var walPlants = []walPlant{
 			"n := size\nif ON { n = 1 }\nif err = f.Allocate(n);"}},
 }
 
-func TestCanaryWAL(t *testing.T) { trySwitchedPlants(t, walPlants) }
+func TestCanaryWAL(t *testing.T) { trySwitchedPlants(t, slices.Concat(walPlants, recyclePlants)) }
 
 // trySwitchedPlants checks that every plant still fits the source. With -plants above 1 it builds the tests over a copy
 // of the product that holds them all, and requires each test to pass without its plant and to fail with it.

@@ -157,7 +157,10 @@ func (r run) coldTopic(ctx context.Context, partitions int32, bytes float64) (st
 }
 
 // besideDeletion is the stream while a large topic is deleted.
-func (r run) besideDeletion(ctx context.Context) error {
+func (r run) besideDeletion(ctx context.Context) (err error) {
+	if r.topic, err = r.newTopic(ctx, r.partitions); err != nil { // before the restart that empties the page cache
+		return err
+	}
 	old, err := r.coldTopic(ctx, 4, deletedBytes)
 	if err != nil {
 		return err
@@ -175,6 +178,6 @@ func (r run) besideDeletion(ctx context.Context) error {
 	if left := r.Files(old + "-*"); deleteErr == nil && len(left) > 0 {
 		deleteErr = fmt.Errorf("%s is still there after the turn", left[0])
 	}
-	r.broker.topics = r.broker.topics[len(r.broker.topics)-1:]
+	r.broker.topics = []string{r.topic}
 	return errors.Join(err, deleteErr)
 }
