@@ -50,7 +50,7 @@ func (f *File) writeBlocks(to io.WriterAt, memory []byte, bufs [][]byte, off int
 	n := int(off - pos)
 	if f.lastEnd == off {
 		copy(memory, f.last)
-	} else if _, err := f.File.ReadAt(memory[:n], pos); err != nil {
+	} else if _, err := f.ReadAt(memory[:n], pos); err != nil {
 		return err
 	}
 	room := len(memory) - blockLen // the rest is for zeros

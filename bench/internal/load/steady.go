@@ -178,6 +178,6 @@ func (r run) besideDeletion(ctx context.Context) (err error) {
 	if left := r.Files(old + "-*"); deleteErr == nil && len(left) > 0 {
 		deleteErr = fmt.Errorf("%s is still there after the turn", left[0])
 	}
-	r.broker.topics = []string{r.topic}
+	r.topics = []string{r.topic}
 	return errors.Join(err, deleteErr)
 }
