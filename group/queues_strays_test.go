@@ -79,10 +79,6 @@ func TestQueueClaimsPassInANewTopic(t *testing.T) {
 	w.recreateTopic()
 	w.take(2, "0-1:1")
 	w.claim(1, "1:1").want(t, "with an incarnation", nil)
-	w.mark(1, true)()
-	w.m.Queues().DeleteOffsets("q", []string{"orders"}, func([]*kerr.Error, *kerr.Error) {})
-	w.take(2, "0-1:1")
-	w.claim(1, "1:1", byName).want(t, "after the topic was forgotten", nil)
 }
 
 func TestQueueRemembersAFullDiskAcrossALoad(t *testing.T) {

@@ -168,7 +168,7 @@ func (s *Server) storeOpened(st *store.Store) error {
 	}
 	s.storeSettings()
 	s.settings.FollowGroups() // before groups are loaded, which starts the sessions of their members
-	return s.settings.Spares().Attach(s.meta, st, s.clk, s.clustered)
+	return s.settings.Spares().Attach(s.meta, st, s.clk, s.clustered, s.settings.TrustsReceipts)
 }
 
 func (s *Server) afterTick() {

@@ -167,7 +167,7 @@ func TestStraysAreBounded(t *testing.T) {
 	var s Strays
 	for i := range int64(strayTopicsMax + 9) {
 		topic, receipt := fmt.Sprint(i), Span{i, i, 1}
-		if s = s.With(topic, receipt); !s.Include(topic, []Span{receipt}) || s.Include(topic, []Span{{i, i, 2}}) {
+		if s = s.With(topic, receipt); !MayBe(s.Of(topic), []Span{receipt}) || MayBe(s.Of(topic), []Span{{i, i, 2}}) {
 			t.Fatalf("topic %s has %v", topic, s.Of(topic))
 		}
 	}

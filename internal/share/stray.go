@@ -11,10 +11,10 @@ import (
 //
 // One Span covers many strays: their offsets lie in it, and no count is above its own. A count of 0 covers none.
 
-// strayTopicsMax bounds the names in Strays. Those of further topics count for every topic, under anyTopic.
+// strayTopicsMax bounds the names in Strays. Those of further topics count for every topic, under AnyTopic.
 const (
 	strayTopicsMax = 1024
-	anyTopic       = ""
+	AnyTopic       = ""
 )
 
 // Strays are the stray receipts for records that no longer exist, by the name of their topic. It is a value.
@@ -23,7 +23,7 @@ type Strays map[string]Span
 // With returns the strays and more.
 func (s Strays) With(topic string, more Span) Strays {
 	if _, known := s[topic]; !known && len(s) >= strayTopicsMax {
-		topic = anyTopic
+		topic = AnyTopic
 	}
 	out := Strays{}
 	maps.Copy(out, s)
@@ -39,11 +39,30 @@ func (s Strays) Without(chosen func(topic string) bool) Strays {
 }
 
 // Of covers the strays of a topic.
-func (s Strays) Of(topic string) Span { return cover(s[topic], s[anyTopic]) }
+func (s Strays) Of(topic string) Span { return cover(s[topic], s[AnyTopic]) }
 
-// Include reports whether one of the receipts may be a stray.
-func (s Strays) Include(topic string, receipts []Span) bool {
-	strays := s.Of(topic)
+// Forgotten are stray receipts that have outlived a group's progress in a topic.
+type Forgotten struct {
+	// ID is the topic in which all of them still mean their own records, and so do no harm. It is zero if there is none.
+	ID [16]byte
+	Span
+}
+
+// With returns the receipts and more.
+func (f Forgotten) With(more Forgotten) Forgotten {
+	switch {
+	case f.Count == 0:
+		return more
+	case more.Count == 0:
+		return f
+	case f.ID != more.ID:
+		f.ID = [16]byte{}
+	}
+	return Forgotten{f.ID, cover(f.Span, more.Span)}
+}
+
+// MayBe reports whether one of the receipts may be among the strays that the span covers.
+func MayBe(strays Span, receipts []Span) bool {
 	return slices.ContainsFunc(receipts, func(r Span) bool {
 		return r.Count <= strays.Count && r.First <= strays.Last && strays.First <= r.Last
 	})

@@ -46,7 +46,7 @@ var queueDocs = map[string]string{
 func queueRows() []Setting {
 	all := []Setting{kafkaRow(queueSizeMax, "The most members of a share group."),
 		shared(dynamic(unless("sekali.share.verify.producers",
-			"After a restore or a mirror's takeover, reject a Java worker's claims until it has polled again.",
+			"Reject a Java worker's claims that may be from before a restore, a takeover or the queue's deletion.",
 			func(c *Config) *bool { return &c.trustsReceipts })))}
 	for _, name := range slices.Sorted(maps.Keys(queueDocs)) {
 		if s, _ := kafkaconf.LookupGroup(name); s.Broker != "" {
@@ -109,10 +109,13 @@ func (st *Live) OfQueue(id string, byTake bool) share.Settings {
 	return set
 }
 
+// TrustsReceipts reports whether the operator has turned off the checks for receipts of workers from before.
+func (st *Live) TrustsReceipts() bool { return st.Current().trustsReceipts }
+
 // DoubtsReceipts is queues.Config.Doubts. A restore counts for every topic, since one may have been created again.
 func (st *Live) DoubtsReceipts(topic string) bool {
 	t := st.store.Catalog().ByName[topic]
-	return !st.Current().trustsReceipts && (st.store.RenewedBelow() > 0 || t != nil && t.Mirrored)
+	return !st.TrustsReceipts() && (st.store.RenewedBelow() > 0 || t != nil && t.Mirrored)
 }
 
 // namedByAll reports whether the settings of every node give a setting of the policy a value.

@@ -1,6 +1,8 @@
 package shareapi_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -129,3 +131,57 @@ func TestAReceiptOfAnotherHistoryFinishesNoRecord(t *testing.T) {
 		})
 	}
 }
+
+func TestAReceiptOutlivesTheDeletionOfItsQueue(t *testing.T) {
+	steps := map[string]func(*site){
+		"group": func(s *site) {
+			s.await("<nil>", func() string { return fmt.Sprint(second(s.admin().DeleteGroup(s.t.Context(), "g"))) })
+		},
+		"offsets": func(s *site) {
+			s.await("<nil>", func() string {
+				return fmt.Sprint(second(s.admin().DeleteShareGroupOffsets(s.t.Context(), "g", "t")))
+			})
+		},
+		"topic": func(s *site) {
+			s.must(second(s.admin().DeleteTopic(s.t.Context(), "t")))
+			s.id = attach(s.t, s.addrs).id
+			s.put(0, 1)
+		},
+		"trust": func(s *site) {
+			s.must(second(s.admin().AlterBrokerConfigs(s.t.Context(),
+				[]kadm.AlterConfig{{Name: "sekali.share.verify.producers", Value: new("false")}})))
+		},
+	}
+	for order, want := range map[string]string{
+		"group topic": "ILLEGAL_GENERATION", "topic group": "ILLEGAL_GENERATION", "offsets topic": "ILLEGAL_GENERATION",
+		"group": "", "offsets": "", // the receipt still means its own record
+		"group topic trust": "",
+	} {
+		t.Run(order, func(t *testing.T) {
+			t.Parallel()
+			disk := vfs.NewMem()
+			addrs, stop := serve(t, disk)
+			s := attach(t, addrs)
+			s.put(0, 1)
+			paused := s.worker("paused")
+			s.expect(paused.fetch(1)+paused.ack(span(0, 0, release)), "0-0:1")
+			for step := range strings.FieldsSeq(order) {
+				steps[step](s)
+			}
+			stop()
+			s.addrs, _ = serve(t, disk)
+			s.configure("share.auto.offset.reset", "earliest")
+			s.configure("share.isolation.level", "read_committed")
+			w, producer := s.worker("new"), s.claimer()
+			s.expect(w.fetch(1), "0-0:1")
+			s.expect(producer.transact("0:1"), want)
+			if want != "" {
+				s.expect(w.fetch(1, span(0, 0, release)), "0-0:2")
+				s.expect(producer.transact("0:2"), "")
+			}
+			s.await("start 1 lag 0", s.progress)
+		})
+	}
+}
+
+func second[T any](_ T, err error) error { return err }

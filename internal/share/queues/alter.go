@@ -51,10 +51,7 @@ func (s *Service) DeleteOffsets(id string, topics []string, done func(codes []*k
 			}
 		}
 		chosen := func(name string) bool { return named[name] }
-		r.alter(g, func() {
-			g.forget(chosen)
-			g.record.Strays = g.record.Strays.Without(chosen)
-		}, func() { done(codes, nil) })
+		r.alter(g, func() { g.deleteProgress(chosen) }, func() { done(codes, nil) })
 	})
 }
 
@@ -62,7 +59,7 @@ func (s *Service) DeleteOffsets(id string, topics []string, done func(codes []*k
 func (s *Service) Delete(id string, done func(*kerr.Error)) {
 	s.on(id, false, done, func(r *request, g *group) {
 		r.alter(g, func() {
-			g.forget(func(string) bool { return true })
+			g.deleteProgress(func(string) bool { return true })
 			g.deleted = true
 		}, func() { done(nil) })
 	})

@@ -18,6 +18,9 @@ type Spares interface {
 	Get(group string) *share.Group
 	// Put stores an encoded share.Group durably, or with nil removes the copy.
 	Put(group string, record []byte) error
+	// KeepStrays stores receipts durably that the group is about to forget. Strays returns them, and does not block.
+	KeepStrays(group, topic string, strays share.Forgotten) error
+	Strays(group, topic string) share.Forgotten
 }
 
 // spared lists the groups of this shard that have a spare record.
@@ -76,8 +79,16 @@ func (g *group) store(c *changes, done func(*kerr.Error)) {
 		record = g.record.Encode()
 	}
 	first := func(then func(*kerr.Error)) { g.shard.Write(recs, then) }
+	put := func() error {
+		for _, topic := range sortedKeys(c.forgotten) {
+			if err := spares.KeepStrays(g.id, topic, c.forgotten[topic]); err != nil {
+				return err
+			}
+		}
+		return spares.Put(g.id, record)
+	}
 	second := func(then func(*kerr.Error)) {
-		g.shard.Aside(func() error { return spares.Put(g.id, record) }, func(err error) {
+		g.shard.Aside(put, func(err error) {
 			if err != nil {
 				g.warn("cannot store the start of a share group in the metadata", "group", g.id, "err", err)
 				then(kerr.CoordinatorNotAvailable)

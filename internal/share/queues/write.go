@@ -30,6 +30,9 @@ type changes struct {
 	spent   []share.Key // committed claims, which need no record once the states are stored
 	drops   []drop
 	waiting []func(*kerr.Error)
+
+	// forgotten goes to the Spares, by topic. It is not retried, since the deletion that it belongs to is taken back.
+	forgotten map[string]share.Forgotten
 }
 
 type drop struct {

@@ -1,5 +1,6 @@
 // Package spare keeps a second copy of each share group's own record in the metadata. The copy tells where a group has
 // started even after a repair or an unclean election has taken its records out of the journal, and every node has it.
+// The stray receipts of deleted groups are kept there too.
 package spare
 
 import (
@@ -29,14 +30,18 @@ type Records struct {
 	meta      store.TierMeta // for its Txn, which works on a full disk and waits until this node shows the change
 	clk       clock.Clock
 	clustered bool
+	trusts    func() bool
 
 	mu    sync.Mutex                 // held while local is renewed
 	local atomic.Pointer[meta.State] // of a single node; a cluster's store has the state
 }
 
-// Attach is called once, before the coordinators load.
-func (r *Records) Attach(m meta.MetadataStore, s *store.Store, clk clock.Clock, clustered bool) error {
-	r.meta, r.clk, r.clustered = store.TierMeta{MetadataStore: m, Store: s}, clk, clustered
+// Attach is called once, before the coordinators load. trusts reports whether the operator has said that no worker
+// holds a receipt from before a deletion.
+func (r *Records) Attach(m meta.MetadataStore, s *store.Store, clk clock.Clock, clustered bool,
+	trusts func() bool,
+) error {
+	r.meta, r.clk, r.clustered, r.trusts = store.TierMeta{MetadataStore: m, Store: s}, clk, clustered, trusts
 	return r.renew()
 }
 
@@ -54,17 +59,24 @@ func (r *Records) renew() error {
 }
 
 // keyOf hashes the id, which may be longer than a key.
-func keyOf(group string) string {
-	sum := sha256.Sum256([]byte(group))
-	return keyPrefix + hex.EncodeToString(sum[:16])
+func keyOf(group string) string { return keyPrefix + digest(group) }
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:16])
+}
+
+func (r *Records) state() *meta.State {
+	if !r.clustered {
+		return r.local.Load()
+	}
+	state, _ := r.meta.Store.State()
+	return state
 }
 
 // each calls fn for the copies whose keys have a prefix. A value is the length of the id, the id and the record.
 func (r *Records) each(prefix string, fn func(group string, record []byte)) {
-	state := r.local.Load()
-	if r.clustered {
-		state, _ = r.meta.Store.State()
-	}
+	state := r.state()
 	if state == nil {
 		return
 	}

@@ -1,0 +1,66 @@
+package spare
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"sekali/internal/clock"
+	"sekali/internal/share"
+	"sekali/meta"
+)
+
+// strayPrefix differs from keyPrefix, since a copy under that makes its group exist.
+const strayPrefix = "receipts/"
+
+// strayKey is one of 65,536 keys, which bounds what deleted groups leave behind. Pairs that share a key share their
+// strays, which costs them deliveries and nothing else.
+func strayKey(group, topic string) string { return strayPrefix + digest(topic + "/" + group)[:4] }
+
+// Strays returns what deletions have left of a group's stray receipts in a topic. It does not block.
+func (r *Records) Strays(group, topic string) share.Forgotten {
+	if r.trusts() {
+		return share.Forgotten{}
+	}
+	return decodeStrays(r.item(strayKey(group, topic)).Value)
+}
+
+// KeepStrays adds to them durably.
+func (r *Records) KeepStrays(group, topic string, more share.Forgotten) error {
+	ctx, cancel := clock.WithTimeout(context.Background(), r.clk, putWait)
+	defer cancel()
+	key := strayKey(group, topic)
+	for was := r.item(key); ; {
+		value := encodeStrays(decodeStrays(was.Value).With(more))
+		if bytes.Equal(value, was.Value) {
+			return r.renew()
+		}
+		out, err := r.meta.Txn(ctx, []meta.Cond{{Key: key, Rev: was.Rev}}, []meta.Op{{Key: key, Value: value}})
+		if err != nil {
+			return err
+		}
+		if out.Applied {
+			return r.renew()
+		}
+		if was = (meta.Item{}); len(out.Now) > 0 {
+			was = out.Now[0]
+		}
+	}
+}
+
+func (r *Records) item(key string) (it meta.Item) {
+	if state := r.state(); state != nil {
+		it, _ = state.Get(key)
+	}
+	return it
+}
+
+func encodeStrays(f share.Forgotten) []byte {
+	return kbin.AppendInt16(kbin.AppendInt64(kbin.AppendInt64(f.ID[:], f.First), f.Last), f.Count)
+}
+
+func decodeStrays(value []byte) share.Forgotten {
+	r := kbin.Reader{Src: value}
+	return share.Forgotten{ID: r.Uuid(), Span: share.Span{First: r.Int64(), Last: r.Int64(), Count: r.Int16()}}
+}
