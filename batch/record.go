@@ -109,9 +109,20 @@ func (r *Record) fill(p []byte, f *fields) {
 	i := f.hdrAt
 	for range f.headers {
 		key, val, vn, end := splitHeader(p, i)
-		r.Headers = append(r.Headers, Header{string(key), span{val, vn}.cut(p)})
+		r.Headers = append(r.Headers, Header{r.headerKey(key), span{val, vn}.cut(p)})
 		i = end
 	}
+}
+
+// headerKey returns key as a string: that of a header of an earlier record, if one of the next few has the same.
+func (r *Record) headerKey(key []byte) string {
+	all := r.Headers[:cap(r.Headers)]
+	for _, h := range all[len(r.Headers):min(len(all), len(r.Headers)+8)] {
+		if h.Key == string(key) {
+			return h.Key
+		}
+	}
+	return string(key)
 }
 
 // append encodes the record with its length in front.

@@ -182,6 +182,9 @@ func FuzzValidate(f *testing.F) {
 		}
 		v := batchFrame(packed, codec, count, delta, base)
 		checkRecords(t, v, records, codec, pack)
+		if codec == batch.None || pack {
+			checkCursor(t, v)
+		}
 	})
 }
 

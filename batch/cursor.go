@@ -1,0 +1,54 @@
+package batch
+
+// Cursor reads the records of one batch after another. Unlike Records it keeps its memory from batch to batch, so it
+// allocates nothing once it has seen the names of the headers. Its zero value is ready.
+type Cursor struct {
+	// Record is the one that Next has moved to. Its slices are valid until the next call of Next, Open or Close.
+	Record
+
+	rest        []byte
+	stream      *stream
+	read, count int32
+	fields      fields
+}
+
+// Open moves before the first record of a batch, which it decompresses as Records does.
+func (c *Cursor) Open(v View) (err error) {
+	c.Close()
+	if c.rest, c.stream, err = v.plain(); err != nil {
+		c.rest = nil
+		return err
+	}
+	c.count = v.Count()
+	return nil
+}
+
+// Next moves to the next record, and returns false behind the last. Its errors are those of Records.
+func (c *Cursor) Next() (bool, error) {
+	p := c.rest
+	if c.read >= c.count {
+		if len(p) > 0 {
+			return false, ErrTrailing
+		}
+		return false, nil
+	}
+	if len(p) == 0 {
+		return false, &RecordError{c.read, codeInvalid, textMissing}
+	}
+	n, at := vint(p, 0)
+	if at < 0 || n < 0 || int(n) > len(p)-at || !split(p[at:at+int(n)], &c.fields) {
+		return false, &RecordError{c.read, codeInvalid, textStructure}
+	}
+	c.fill(p[at:], &c.fields)
+	c.rest = p[at+int(n):]
+	c.read++
+	return true, nil
+}
+
+// Close gives back the memory of a decompressed batch.
+func (c *Cursor) Close() {
+	if c.stream != nil {
+		c.stream.close()
+	}
+	c.rest, c.stream, c.read, c.count = nil, nil, 0, 0
+}
