@@ -50,6 +50,13 @@ type flow struct {
 	buf            []byte
 	read           int // bytes of buf
 	reader, writer side
+	posted         *post // of a Read that waits
+}
+
+// post is the memory of a Read, which a Write fills itself. That saves a copy of large messages.
+type post struct {
+	into []byte
+	n    int
 }
 
 func newFlow() *flow {
@@ -108,8 +115,16 @@ func (c *conn) Read(p []byte) (int, error) {
 	f := c.in
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	var mine *post
+	defer func() {
+		if f.posted == mine {
+			f.posted = nil
+		}
+	}()
 	for {
 		switch {
+		case mine != nil && mine.n > 0:
+			return mine.n, nil
 		case f.reader.closed:
 			return 0, net.ErrClosed
 		case f.reader.late:
@@ -125,6 +140,10 @@ func (c *conn) Read(p []byte) (int, error) {
 			return n, nil
 		case f.writer.closed:
 			return 0, io.EOF
+		case f.posted == nil:
+			mine = &post{into: p}
+			f.posted = mine
+			f.changed.Broadcast()
 		}
 		f.changed.Wait()
 	}
@@ -136,7 +155,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 	defer f.writing.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for {
+	for direct := false; ; {
 		switch {
 		case f.writer.closed:
 			return n, net.ErrClosed
@@ -145,12 +164,18 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		case f.writer.late:
 			return n, os.ErrDeadlineExceeded
 		}
-		fits := min(len(p)-n, bufferMax-len(f.buf))
-		if fits > 0 {
-			f.buf = append(f.buf, p[n:n+fits]...)
+		if to := f.posted; to != nil && len(f.buf) == 0 && n < len(p) {
+			to.n, f.posted, direct = copy(to.into, p[n:]), nil, true
+			n += to.n
 			f.changed.Broadcast()
 		}
-		if n += fits; n == len(p) {
+		// A reader that has begun a large message comes back for the rest.
+		if rest := len(p) - n; rest > 0 && (!direct || rest <= keptMax) && len(f.buf) < bufferMax {
+			fits := min(rest, bufferMax-len(f.buf))
+			f.buf, n = append(f.buf, p[n:n+fits]...), n+fits
+			f.changed.Broadcast()
+		}
+		if n == len(p) {
 			return n, nil
 		}
 		f.changed.Wait()
