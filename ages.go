@@ -24,9 +24,12 @@ type ageWarner struct {
 
 // check looks at the records of an append that has stored any.
 func (w *ageWarner) check(ctx context.Context, topic string, records []front.Record, results []front.Result) {
-	if !slices.ContainsFunc(results, func(r front.Result) bool { return r.Err == nil }) {
-		return
+	if slices.ContainsFunc(results, func(r front.Result) bool { return r.Err == nil }) {
+		w.warn(ctx, topic, records)
 	}
+}
+
+func (w *ageWarner) warn(ctx context.Context, topic string, records []front.Record) {
 	if warning := w.caller.PastRetention(ctx, topic, records); warning != "" && w.due(topic) {
 		w.log.WarnContext(ctx, "sekali: a record is already past the retention", "topic", topic, "what", warning)
 	}

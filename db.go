@@ -17,6 +17,7 @@ import (
 type DB struct {
 	client *front.Client
 	caller front.Caller
+	shared *front.Combiner
 	close  func() error
 	log    *slog.Logger
 	ages   *ageWarner
@@ -28,7 +29,8 @@ func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {
 		return stop()
 	})
 	return &DB{client: c, caller: c.As(front.Owner), close: leave, log: log,
-		ages: &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
+		shared: &front.Combiner{Caller: c.As(front.Owner)},
+		ages:   &ageWarner{caller: c.As(front.Owner), log: log, clk: clock.Real()}}
 }
 
 // ConnectOptions are the options of [Connect]. The zero value suits a PLAINTEXT listener.
@@ -103,9 +105,11 @@ func (db *DB) EnsureTopic(ctx context.Context, name string, partitions int32, se
 // The records for one partition are stored in order, all or none, and must fit the topic's max.message.bytes together.
 // Partitions succeed or fail each by itself: there is one result for each record, and the error is the first of theirs.
 // A record whose ID is in another writer's open transaction waits for the end of that.
+//
+// Small concurrent calls for a partition share a batch. Each still has its own results and errors, and its own context.
 func (db *DB) Append(ctx context.Context, topic string, rs ...Record) ([]Result, error) {
 	records := toFront(rs)
-	got, err := db.caller.Append(ctx, topic, records, front.AppendOptions{})
+	got, err := db.shared.Append(ctx, topic, records)
 	db.ages.check(ctx, topic, records, got)
 	return resultsOf(topic, len(rs), got, err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"sekali/internal/front"
@@ -36,25 +37,31 @@ type Page struct {
 // stands for the oldest record that is kept. The page is empty only at the end of the partition, or where an open
 // transaction begins. If ctx ends the wait, the error is that of ctx.
 func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, error) {
-	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted})
+	var lent Lent
+	records := []Stored{}
+	keep := func(r *front.Lent) bool {
+		if len(records) == cap(records) {
+			records = slices.Grow(records, r.More)
+		}
+		records = append(records, lent.fill(&from, r).Copy())
+		return true
+	}
+	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted},
+		front.Borrower{Take: keep})
 	if err != nil {
 		return Page{Next: from}, err
 	}
-	page := Page{Records: make([]Stored, len(got.Records)), Next: Position(got.Next)}
-	for i := range got.Records {
-		page.Records[i] = storedOf(&got.Records[i])
-	}
-	return page, nil
+	return Page{Records: records, Next: Position(got.Next)}, nil
 }
 
-func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions) (front.Page, error) {
+func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions, to front.Borrower) (front.Page, error) {
 	switch {
 	case from.Offset < -1:
 		return front.Page{}, fmt.Errorf("%w: %d; use -1 for the oldest record", ErrOutOfRange, from.Offset)
 	case from.Offset == -1:
 		from.Offset = front.Earliest
 	}
-	page, err := db.caller.Read(ctx, front.Position(from), o)
+	page, err := db.caller.Lend(ctx, front.Position(from), o, to)
 	if e, ok := errors.AsType[*front.Error](err); ok && e.OnlyContext() {
 		return page, e.Cause
 	}
@@ -69,19 +76,9 @@ func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions) (fro
 // deleted before they were read.
 func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
-		at, o := from, front.ReadOptions{Wait: time.Minute}
-		for {
-			page, err := db.read(ctx, at, o)
-			if err != nil {
-				yield(Stored{}, err)
-				return
-			}
-			for i := range page.Records {
-				if !yield(storedOf(&page.Records[i]), nil) {
-					return
-				}
-			}
-			at, o.TopicID = Position(page.Next), page.TopicID
+		s := scan{at: from, until: endless}
+		if err := s.run(ctx, db, func(l *Lent) bool { return yield(l.Copy(), nil) }); err != nil {
+			yield(Stored{}, err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package sekali
 import (
 	"context"
 	"iter"
-	"time"
 
 	"sekali/internal/front"
 )
@@ -75,21 +74,18 @@ func (db *DB) readTopic(ctx context.Context, topic string, yield func(Stored, er
 	if err != nil {
 		return err
 	}
+	going := true
 	for _, b := range bounds {
-		at, o := Position{topic, b.Start.Partition, -1}, front.ReadOptions{TopicID: t.ID}
-		for max(at.Offset, b.Start.Offset) < b.Stable.Offset {
-			page, err := db.read(ctx, at, o)
-			if err != nil {
-				return err
-			}
-			for i := range page.Records {
-				if r := &page.Records[i]; r.At.Offset < b.Stable.Offset && !yield(storedOf(r), nil) {
-					return nil
-				}
-			}
-			if at = Position(page.Next); len(page.Records) == 0 {
-				o.Wait = 100 * time.Millisecond // a new leader may not serve up to the bound yet
-			}
+		if b.Start.Offset >= b.Stable.Offset {
+			continue
+		}
+		s := scan{at: Position{topic, b.Start.Partition, -1}, until: b.Stable.Offset, o: front.ReadOptions{TopicID: t.ID}}
+		err := s.run(ctx, db, func(l *Lent) bool {
+			going = yield(l.Copy(), nil)
+			return going
+		})
+		if err != nil || !going {
+			return err
 		}
 	}
 	return nil

@@ -70,6 +70,12 @@ type appending struct {
 	skipping bool    // SkipLarge is in effect
 	parts    []*part // that of record 0 first
 	results  []Result
+	batchMax int
+
+	// stumbled, if set, is called after a failed attempt while nothing may be stored. With true the call gives up.
+	stumbled    func() bool
+	merged      int             // where its records begin in its bundle
+	byPartition map[int32]*part // of a bundle
 }
 
 // Append stores records and returns when they are durable. Those of one partition are stored all or not at all, unless
@@ -80,11 +86,28 @@ func (c Caller) Append(ctx context.Context, topic string, records []Record, o Ap
 	if err != nil || len(records) == 0 {
 		return nil, err.orNil()
 	}
-	lent, err := c.c.producers.borrow(ctx, c.c)
-	if err != nil {
-		return nil, err.about(records)
+	return a.complete(ctx)
+}
+
+// complete sends what is still to be sent, and returns the outcome of the call.
+func (a *appending) complete(ctx context.Context) ([]Result, error) {
+	if err := a.store(ctx); err != nil {
+		return nil, err.about(a.records)
 	}
-	defer c.c.producers.giveBack(lent)
+	results, err := a.finish()
+	return results, err.orNil()
+}
+
+// store delivers the parts that are not done. It fails only if it has sent nothing; other errors are in the parts.
+func (a *appending) store(ctx context.Context) *Error {
+	if a.results != nil && !slices.ContainsFunc(a.parts, func(p *part) bool { return !p.done }) {
+		return nil
+	}
+	lent, err := a.c.producers.borrow(ctx, a.c)
+	if err != nil {
+		return err
+	}
+	defer a.c.producers.giveBack(lent)
 	a.run(func(parts []*part) { a.deliverAs(ctx, lent, parts) })
 	for _, p := range a.parts {
 		// A batch that may yet be stored must not share its sequence numbers with another.
@@ -92,8 +115,19 @@ func (c Caller) Append(ctx context.Context, topic string, records []Record, o Ap
 			lent.item = nil
 		}
 	}
-	results, err := a.finish()
-	return results, err.orNil()
+	return nil
+}
+
+// retry is Client.retry, which a.stumbled may end.
+func (a *appending) retry(ctx context.Context, attempt func() *Error) *Error {
+	return a.c.retry(ctx, func() *Error {
+		err := attempt()
+		if err != nil && a.stumbled != nil && !slices.ContainsFunc(a.parts, func(p *part) bool { return p.uncertain }) &&
+			a.stumbled() {
+			return &Error{Kind: ErrUnavailable}
+		}
+		return err
+	})
 }
 
 // deliverAs delivers parts with an idempotent producer. One that a log no longer follows, as after its topic was
@@ -102,7 +136,7 @@ func (a *appending) deliverAs(ctx context.Context, lent *loan[producer], parts [
 	for replaced := false; ; replaced = true {
 		if lent.item == nil {
 			p := &producer{pid: -1, epoch: -1}
-			if err := a.c.retry(ctx, func() *Error { return a.initProducer(ctx, p, 0) }); err != nil {
+			if err := a.retry(ctx, func() *Error { return a.initProducer(ctx, p, 0) }); err != nil {
 				for _, part := range parts {
 					part.err = err
 				}

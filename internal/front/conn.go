@@ -70,7 +70,7 @@ func (k *conn) exchange(ctx context.Context, req kmsg.Request, wait time.Duratio
 	}
 	resp := req.ResponseKind()
 	if err == nil {
-		err = k.read(resp)
+		err = k.read(req, resp)
 	}
 	switch {
 	case err == nil:
@@ -85,7 +85,7 @@ func (k *conn) exchange(ctx context.Context, req kmsg.Request, wait time.Duratio
 
 var errProtocol = errors.New("not a response of the Kafka protocol; check the port, and whether it wants TLS")
 
-func (k *conn) read(resp kmsg.Response) error {
+func (k *conn) read(req kmsg.Request, resp kmsg.Response) error {
 	head, err := k.in.Peek(8)
 	if err != nil {
 		return err
@@ -97,7 +97,12 @@ func (k *conn) read(resp kmsg.Response) error {
 	if size < 5 || size > most || int32(binary.BigEndian.Uint32(head[4:])) != k.serial {
 		return errProtocol
 	}
-	frame := make([]byte, 4+size)
+	var frame []byte
+	if f, ok := req.(*bufferedFetch); ok {
+		frame = f.buffer(int(4 + size))
+	} else {
+		frame = make([]byte, 4+size)
+	}
 	if _, err := io.ReadFull(k.in, frame); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 func (a *appending) divide(to *route) *Error {
 	a.parts, a.idHeader, a.now = nil, to.Dedup.Header, a.c.clk.Wall()
 	place, most := a.placer(to), int(to.BatchBytesMax)
+	a.batchMax = most
 	open := map[int32]*part{} // the last of each partition
 	for i := range a.records {
 		r := &a.records[i]
@@ -125,7 +126,9 @@ func fieldLen(n int) int { return varintLen(int64(n)) + n }
 // run delivers the parts in rounds. A partition's next batch is sent only when the one before is stored, so that a
 // failure leaves no gap in its records.
 func (a *appending) run(deliver func([]*part)) {
-	a.results = make([]Result, len(a.records))
+	if a.results == nil {
+		a.results = make([]Result, len(a.records))
+	}
 	var round []*part
 	for _, p := range a.parts {
 		if !p.follows && !p.done {

@@ -110,10 +110,12 @@ func (f *Feed) Collect() (pieces []Piece) {
 func (f *Feed) fetch(to *route, leader string, from []Position) (pieces []Piece) {
 	reads := make([]reading, len(from))
 	for i, at := range from {
-		reads[i] = reading{Caller: f.caller, earliest: at.Offset == Earliest, room: feedBytes,
-			o: ReadOptions{MemoryMax: feedMemory}, page: Page{Next: at, TopicID: to.ID}}
+		reads[i] = reading{Caller: f.caller, earliest: at.Offset == Earliest, decoder: decoder{room: feedBytes,
+			o: ReadOptions{MemoryMax: feedMemory}, page: Page{Next: at, TopicID: to.ID}}}
 	}
-	got, failed := f.exchange(to, leader, reads)
+	req := &bufferedFetch{FetchRequest: reads[0].request(to, feedWait)}
+	defer req.release()
+	got, failed := f.exchange(to, leader, req, reads)
 	for i, memory := 0, 0; i < len(reads) && memory < feedMemory; i++ {
 		r, err := &reads[i], failed
 		if p := got[from[i].Partition]; p != nil {
@@ -128,10 +130,9 @@ func (f *Feed) fetch(to *route, leader string, from []Position) (pieces []Piece)
 }
 
 // exchange resolves Earliest and sends the Fetch. The response of a throttled one has no partitions.
-func (f *Feed) exchange(to *route, leader string,
+func (f *Feed) exchange(to *route, leader string, req *bufferedFetch,
 	reads []reading) (map[int32]*kmsg.FetchResponseTopicPartition, *Error) {
-	req, got := reads[0].request(to, feedWait), map[int32]*kmsg.FetchResponseTopicPartition{}
-	t := &req.Topics[0]
+	got, t := map[int32]*kmsg.FetchResponseTopicPartition{}, &req.Topics[0]
 	t.Partitions = nil
 	for i := range reads {
 		next := &reads[i].page.Next

@@ -37,7 +37,7 @@ func (a *appending) deliver(ctx context.Context, by *producer, parts []*part) {
 	}
 	open := slices.Clone(parts)
 	mono, wall := a.c.clk.Mono(), a.c.clk.Wall() // only the second counts the time that a machine sleeps
-	err := a.c.retry(ctx, func() *Error {
+	err := a.retry(ctx, func() *Error {
 		to, _, err := a.route(ctx, a.topic)
 		if err != nil {
 			return err

@@ -99,7 +99,7 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 		t.c.decoding <- struct{}{}
 		defer func() { <-t.c.decoding }()
 	}
-	r := reading{o: ReadOptions{MemoryMax: memoryMax}, room: math.MaxInt}
+	r := decoder{o: ReadOptions{MemoryMax: memoryMax}, room: math.MaxInt, left: len(t.Receipts) - from}
 	for i := from; i < len(t.Receipts); {
 		v, first, before := t.batches[i], &t.Receipts[i], i
 		r.page.Next = Position{first.Topic, first.Partition, first.Offset}
@@ -112,7 +112,7 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 				return nil
 			}
 			i++
-			return r.keep(v, &rec, &t.dedup)
+			return r.offer(v, &rec, &t.dedup)
 		})
 		switch {
 		case errors.Is(err, errPageFull):

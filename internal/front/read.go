@@ -1,20 +1,15 @@
 package front
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/batch"
 	"sekali/internal/fronttag"
 )
 
@@ -26,14 +21,8 @@ const (
 
 const (
 	pageBytesDefault = 1 << 20
-	// recordCost is what a record counts beyond its bytes, so that a page of empty records is bounded too.
-	recordCost = 8
-	// recordMemory and headerMemory are what a Stored and a Header take beyond that.
-	recordMemory, headerMemory = 176, 40
 	// fetchWaitMax bounds one Fetch, so that a leader that is cut off is noticed.
 	fetchWaitMax = 5 * time.Second
-	// checksumFrom is where the bytes begin that a batch's checksum covers.
-	checksumFrom = 21
 )
 
 // ReadOptions are the options of Read.
@@ -45,6 +34,7 @@ type ReadOptions struct {
 	TopicID     [16]byte // if set, a topic with another id is ErrRecreated
 	Probe       bool     // only the position of the first record is wanted, so a node charges no quota
 	MemoryMax   int      // if above 0, the page ends before its Memory passes this; the first record may be larger
+	Whole       bool     // MaxBytes bounds only the response, and the page has all its records, whatever they take
 }
 
 // Page is records in order, and where to go on.
@@ -62,20 +52,23 @@ type Page struct {
 // reading is one Read.
 type reading struct {
 	Caller
-	o        ReadOptions
+	decoder
 	earliest bool
-	page     Page
-	room     int
 }
 
 // Read returns copies of the records from a position on: at least one, unless there is none within o.Wait.
 func (c Caller) Read(ctx context.Context, from Position, o ReadOptions) (Page, error) {
+	return c.Lend(ctx, from, o, Borrower{})
+}
+
+// Lend is Read, but the records go to a borrower and not into the page.
+func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borrower) (Page, error) {
 	if from.Offset < Earliest || o.MaxBytes < 0 || o.Wait < 0 {
 		return Page{Next: from}, errorf(ErrInvalid, "offset %d, MaxBytes %d or Wait %v is negative", from.Offset,
 			o.MaxBytes, o.Wait)
 	}
-	r := reading{Caller: c, o: o, earliest: from.Offset == Earliest, page: Page{Next: from},
-		room: min(cmp.Or(o.MaxBytes, pageBytesDefault), math.MaxInt32)}
+	r := reading{Caller: c, earliest: from.Offset == Earliest, decoder: decoder{o: o, to: to, page: Page{Next: from},
+		room: min(cmp.Or(o.MaxBytes, pageBytesDefault), math.MaxInt32)}}
 	began := c.c.clk.Mono()
 	left := func() time.Duration { return o.Wait - (c.c.clk.Mono() - began) }
 	for {
@@ -91,7 +84,7 @@ func (c Caller) Read(ctx context.Context, from Position, o ReadOptions) (Page, e
 			return Page{Next: from}, err
 		}
 		passing := r.page.Next.Offset > before && r.page.Next.Offset < r.page.End
-		if len(r.page.Records) > 0 || !passing && left() < time.Millisecond {
+		if r.offered > 0 || !passing && left() < time.Millisecond {
 			return r.page, nil
 		}
 	}
@@ -115,7 +108,9 @@ func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Err
 		next.Offset = found[0]
 	}
 	wait = min(max(wait, 0), fetchWaitMax)
-	got, err := r.send(ctx, addr, r.request(to, wait), wait)
+	req := &bufferedFetch{FetchRequest: r.request(to, wait), own: r.to.Buffer}
+	defer req.release()
+	got, err := r.send(ctx, addr, req, wait)
 	if err != nil {
 		return err
 	}
@@ -144,7 +139,7 @@ func (r *reading) accept(ctx context.Context, to *route, addr string, p *kmsg.Fe
 		r.c.decoding <- struct{}{}
 		defer func() { <-r.c.decoding }()
 	}
-	if err := r.take(p, &to.Dedup); err != nil && len(r.page.Records) == 0 {
+	if err := r.take(p, &to.Dedup); err != nil && r.offered == 0 {
 		return unreadable(to.Name, err)
 	}
 	return nil
@@ -193,82 +188,4 @@ func (r *reading) outOfRange(ctx context.Context, addr string) *Error {
 		r.page.Next.Offset, err.retriable = Earliest, true
 	}
 	return err
-}
-
-var (
-	errPageFull = errors.New("the page is full")
-	errChecksum = errors.New("wrong checksum")
-	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
-)
-
-// take moves the page over the batches of a response.
-func (r *reading) take(p *kmsg.FetchResponseTopicPartition, dedup *Dedup) error {
-	coming, aborting := p.AbortedTransactions, map[int64]bool{}
-	slices.SortFunc(coming, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	for rest, first := p.RecordBatches, true; len(rest) > 0; first = false {
-		var v batch.View
-		var err error
-		if v, rest, err = batch.Next(rest); err != nil && first {
-			return err
-		} else if err != nil {
-			return nil // the last batch may be cut
-		}
-		if crc32.Checksum(v[checksumFrom:], castagnoli) != v.CRC() {
-			return errChecksum
-		}
-		for ; len(coming) > 0 && coming[0].FirstOffset <= v.LastOffset(); coming = coming[1:] {
-			aborting[coming[0].ProducerID] = true
-		}
-		switch pid, _ := v.Producer(); {
-		case v.GivenUp():
-			r.page.Discarded += max(v.LastOffset()+1-max(v.BaseOffset(), r.page.Next.Offset), 0)
-		case v.Attrs().Control():
-			if m, err := batch.ParseMarker(v); err == nil && !m.Commit {
-				delete(aborting, pid)
-			}
-		case v.Count() > 0 && (!v.Attrs().Transactional() || !aborting[pid]):
-			if err := v.Records(func(rec batch.Record) error { return r.keep(v, &rec, dedup) }); err != nil {
-				return err // also errPageFull, which the caller ignores as it has records
-			}
-		}
-		r.page.Next.Offset = max(r.page.Next.Offset, v.LastOffset()+1)
-	}
-	return nil
-}
-
-// keep copies a record into the page.
-func (r *reading) keep(v batch.View, rec *batch.Record, dedup *Dedup) error {
-	at := r.page.Next
-	if at.Offset = v.BaseOffset() + int64(rec.OffsetDelta); at.Offset < r.page.Next.Offset {
-		return nil
-	}
-	if r.o.MaxRecords > 0 && len(r.page.Records) == r.o.MaxRecords {
-		return errPageFull
-	}
-	size := recordCost + len(rec.Key) + len(rec.Value)
-	for _, h := range rec.Headers {
-		size += recordCost + len(h.Key) + len(h.Value)
-	}
-	memory := r.page.Memory + size + recordMemory + headerMemory*len(rec.Headers)
-	if (size > r.room || r.o.MemoryMax > 0 && memory > r.o.MemoryMax) && len(r.page.Records) > 0 {
-		return errPageFull
-	}
-	if r.page.Bytes, r.page.Memory = r.page.Bytes+size, memory; r.o.Probe {
-		rec = &batch.Record{}
-	}
-	s := Stored{At: at, Bytes: size, Record: Record{Key: bytes.Clone(rec.Key), Value: bytes.Clone(rec.Value)}}
-	if ms := v.Time(*rec); ms >= 0 {
-		s.Time = time.UnixMilli(ms)
-	}
-	for _, h := range rec.Headers {
-		if dedup.WindowMs > 0 && h.Key == dedup.Header && s.ID == "" && len(h.Value) > 0 {
-			s.ID = string(h.Value)
-		} else {
-			s.Headers = append(slices.Grow(s.Headers, len(rec.Headers)-len(s.Headers)), Header{h.Key, bytes.Clone(h.Value)})
-		}
-	}
-	r.page.Records, r.page.Next.Offset, r.room = append(r.page.Records, s), at.Offset+1, r.room-size
-	return nil
 }

@@ -1,0 +1,5 @@
+//go:build !race
+
+package sekali
+
+func lend(l *Lent, fn func(*Lent) error) error { return fn(l) }

@@ -1,0 +1,119 @@
+package sekali
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"sekali/internal/front"
+)
+
+// ScanOptions are the options of [DB.Scan].
+type ScanOptions struct {
+	// Uncommitted also lends the records of open and of aborted transactions.
+	Uncommitted bool
+
+	// Follow waits for new records at the end, until ctx ends.
+	Follow bool
+}
+
+// Lent is a record that [DB.Scan] lends. Its fields are those of [Stored].
+//
+// It and its bytes are valid only until the function that received it returns; keep a [Lent.Copy] instead. Afterwards
+// they show other records of the same scan, but their use cannot crash the process or change what is stored. Under
+// the race detector they are overwritten at once, and a later use is reported as a race.
+type Lent struct {
+	ID         []byte
+	Key, Value []byte
+	Headers    []Header
+	Time       time.Time
+	At         Position
+}
+
+// Copy returns the record as one that belongs to the caller.
+func (l *Lent) Copy() Stored {
+	s := Stored{Record{ID: string(l.ID), Key: front.Clone(l.Key), Value: front.Clone(l.Value), Time: l.Time}, l.At}
+	if len(l.Headers) > 0 {
+		s.Headers = make([]Header, len(l.Headers))
+		for i, h := range l.Headers {
+			s.Headers[i] = Header{h.Name, front.Clone(h.Value)}
+		}
+	}
+	return s
+}
+
+// fill makes l a record of the partition at from.
+func (l *Lent) fill(from *Position, r *front.Lent) *Lent {
+	l.ID, l.Key, l.Value, l.Time, l.Headers = r.ID, r.Key, r.Value, r.Time, l.Headers[:0]
+	l.At = Position{from.Topic, from.Partition, r.Offset}
+	for _, h := range r.Headers {
+		l.Headers = append(l.Headers, Header{h.Key, h.Value})
+	}
+	return l
+}
+
+// Scan lends fn the committed records of a partition, from a position to the end that the partition had when the scan
+// began. The offset -1 stands for the oldest record. It allocates nothing for a record, and needs about 1 MiB, or the
+// size of the largest batch. fn may take its time and call the DB: the scan holds up neither retention nor Close.
+//
+// Scan returns where to go on, also with an error. If fn returns one, Scan returns that, and the position of its record.
+// Other errors are those of [DB.Follow].
+func (db *DB) Scan(ctx context.Context, from Position, o ScanOptions, fn func(*Lent) error) (next Position, err error) {
+	if fn == nil {
+		return from, fmt.Errorf("%w: Scan needs a function", ErrInvalid)
+	}
+	s := scan{at: from, until: endAtStart, o: front.ReadOptions{Uncommitted: o.Uncommitted}, buffer: new([]byte)}
+	if o.Follow {
+		s.until = endless
+	}
+	var failed error
+	err = s.run(ctx, db, func(l *Lent) bool {
+		failed = lend(l, fn)
+		return failed == nil
+	})
+	if failed != nil {
+		return s.at, failed
+	}
+	return s.at, err
+}
+
+// Values of scan.until that are no offset.
+const (
+	endAtStart = -1
+	endless    = math.MaxInt64
+)
+
+// scan is one pass over a partition.
+type scan struct {
+	at     Position
+	until  int64
+	o      front.ReadOptions
+	buffer *[]byte // see front.Borrower
+}
+
+// run passes on the records below s.until, until take returns false.
+func (s *scan) run(ctx context.Context, db *DB, take func(*Lent) bool) error {
+	var lent Lent
+	from, going := s.at, true
+	to := front.Borrower{Buffer: s.buffer, Take: func(r *front.Lent) bool {
+		going = (r.Offset < s.until || s.until == endAtStart) && take(lent.fill(&from, r))
+		return going
+	}}
+	if s.o.Whole = true; s.until == endless {
+		s.o.Wait = time.Minute
+	}
+	for {
+		page, err := db.read(ctx, s.at, s.o, to)
+		if err != nil {
+			return err
+		}
+		if s.at, s.o.TopicID = Position(page.Next), page.TopicID; s.until == endAtStart {
+			s.until = page.End
+		}
+		if !going || s.at.Offset >= s.until {
+			return nil
+		}
+		s.o.Wait = max(s.o.Wait, 100*time.Millisecond) // a new leader may not serve up to the bound yet
+	}
+}
