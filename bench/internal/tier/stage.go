@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,7 +44,11 @@ func (b *bench) staged(ctx context.Context, measure func(*stage) error) (err err
 	if s.home, err = os.MkdirTemp(b.Dir, "sekali-bench-"); err != nil {
 		return err
 	}
-	if s.s3, err = locals3.Start(b.server, s.home); err == nil {
+	bucket, err := os.MkdirTemp(cmp.Or(b.bucket, s.home), "sekali-bench-")
+	if err == nil {
+		s.s3, err = locals3.Start(b.server, bucket)
+	}
+	if err == nil {
 		err = measure(s)
 		for _, c := range s.clusters {
 			c.admin.Close()
@@ -51,7 +56,7 @@ func (b *bench) staged(ctx context.Context, measure func(*stage) error) (err err
 		}
 		s.s3.Close()
 	}
-	return errors.Join(err, os.RemoveAll(s.home))
+	return errors.Join(err, os.RemoveAll(bucket), os.RemoveAll(s.home))
 }
 
 func (s *stage) command(words ...string) ([]byte, error) {

@@ -23,6 +23,7 @@ const rowLimit = 15 * time.Minute
 type bench struct {
 	suite.Options
 	server  string // the path of rclone or minio
+	bucket  string // where that keeps its files; empty: beside the nodes
 	bytes   int64  // of a topic
 	figures suite.Figures
 	results []goal.Result
@@ -32,6 +33,7 @@ type bench struct {
 func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 5 * time.Second, Page: "bench/results/tier.md"}}
 	b.Flags.StringVar(&b.server, "s3", "rclone", "the path of rclone or minio")
+	b.Flags.StringVar(&b.bucket, "bucket", "", "where the S3 server keeps its files; default: in -dir")
 	mib := b.Flags.Int64("mib", 1024, "of a topic, at least 64; cold reads take half")
 	names := []string{"directory", "s3", "acks", "copies", "scale"}
 	rows := []func(context.Context) error{b.directory, b.s3, b.acks, b.copies, b.scale}
