@@ -45,7 +45,7 @@ var (
 	// ErrOutOfRange means that an offset lies beyond the end of its partition, or that its records were deleted.
 	ErrOutOfRange = front.ErrOutOfRange
 
-	// ErrFull means that there is no room, on the disk or in the partition's table of ids.
+	// ErrFull means that there is no room, on the disk, in the partition's table of ids or in an [Appender].
 	ErrFull = front.ErrFull
 
 	// ErrClosed means that the [DB] is closed, or that a [Tx] is used after its function has returned.
