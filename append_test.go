@@ -303,16 +303,22 @@ func TestAnAppenderStopsAtItsFirstFailure(t *testing.T) {
 
 func TestAFullAppenderWaitsAndDropsNothing(t *testing.T) {
 	s := sekalitest.Start(t, sekalitest.Topic("t", 1))
-	b := &bed{DB: s.DB(), t: t, ctx: t.Context()}
+	b := reach(t, s)
 	b.put("t", value("a"))
 	s.Kill()
 	a := b.Appender(b.ctx, "t", sekali.AppenderOptions{MaxBytes: 1})
 	p, err := a.Append(b.ctx, value("b"))
 	b.is("the first call", err, nil)
-	over, cancel := context.WithTimeout(b.ctx, 20*time.Millisecond)
-	defer cancel()
-	_, err = a.Append(over, value("never"))
-	b.is("a call without room", err, context.DeadlineExceeded)
+	over, cancel := context.WithCancel(b.ctx)
+	cancel()
+	for full := 0; full < 3; b.is("the test's deadline", b.ctx.Err(), nil) { // the first failed attempt ends the route
+		brief, cancel := context.WithTimeout(b.ctx, 10*time.Millisecond)
+		if _, err = a.Append(brief, value("never")); errors.Is(err, sekali.ErrFull) {
+			full++
+		}
+		cancel()
+		b.is("a call without room", err, context.DeadlineExceeded)
+	}
 	_, err = p.Wait(over)
 	b.is("wait", err, sekali.ErrUnknownOutcome)
 	b.is("flush", a.Flush(over), sekali.ErrUnknownOutcome)
@@ -320,4 +326,60 @@ func TestAFullAppenderWaitsAndDropsNothing(t *testing.T) {
 	_, err = a.Append(b.ctx, value("c"))
 	b.is("with room", errors.Join(err, a.Flush(b.ctx)), nil)
 	b.has("t", "a b c")
+}
+
+func reach(t *testing.T, s *sekalitest.Broker) *bed {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return &bed{DB: s.DB(), t: t, ctx: ctx}
+}
+
+func TestARepeatThatWaitsForAnIDHoldsUpNoOtherCall(t *testing.T) {
+	s := sekalitest.Start(t, sekalitest.Topic("t", 1, "sekali.dedup.window.ms=3600000"))
+	b := reach(t, s)
+	w, err := b.Writer(b.ctx, "w")
+	b.is("writer", err, nil)
+	repeated := make(chan error, 1)
+	b.is("transact", w.Transact(b.ctx, func(tx *sekali.Tx) error {
+		_, err := tx.Append(b.ctx, "t", named("held"))
+		lost := s.Inject(sekalitest.Rule{Do: sekalitest.LoseRequest})
+		go func() {
+			_, err := b.Append(b.ctx, "t", named("held"))
+			repeated <- err
+		}()
+		lost.Wait()
+		b.put("t", named("free"))
+		return err
+	}), nil)
+	b.is("the repeat", <-repeated, nil)
+	b.has("t", "held free")
+}
+
+func TestTheResultsOfAFailedAppenderSayWhatIsStored(t *testing.T) {
+	s := sekalitest.Start(t, sekalitest.Topic("t", 2, "cleanup.policy=compact"))
+	b := reach(t, s)
+	s.Inject(sekalitest.Rule{Do: sekalitest.Delay(100 * time.Millisecond)}) // so that the later calls wait together
+	a := b.Appender(b.ctx, "t", sekali.AppenderOptions{})
+	var pending []*sekali.Pending
+	for n := range int32(8) {
+		r := sekali.Record{Key: []byte{byte(n)}, Partition: new(n % 2)}
+		if n == 4 {
+			r.Key = nil
+		}
+		p, err := a.Append(b.ctx, r)
+		if n > 4 && errors.Is(err, sekali.ErrRejected) { // the failure has come first
+			break
+		}
+		b.is("append", err, nil)
+		pending = append(pending, p)
+	}
+	b.is("flush", a.Flush(b.ctx), sekali.ErrRejected)
+	stored := s.Records("t")
+	for n, p := range pending {
+		got, err := p.Wait(b.ctx)
+		found := slices.ContainsFunc(stored, func(r sekali.Stored) bool { return r.Key[0] == byte(n) })
+		if found != (err == nil) || n < 4 && !found || n >= 4 && n%2 == 0 && found {
+			t.Errorf("call %d: %+v, %v; stored: %t", n, got, err, found)
+		}
+	}
 }

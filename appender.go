@@ -17,10 +17,12 @@ type AppenderOptions struct {
 
 // Appender appends to a topic without waiting for the flush. Each partition gets the records in the order of the calls,
 // exactly once. After the first call that fails it sends nothing more, so no partition has a record behind a missing
-// one. Calls that were not sent, and later ones, fail with [ErrRejected]. Take a new Appender to go on.
+// one. Calls that were not sent, and later ones, fail with [ErrRejected]. Those sent with the failed one
+// may be stored in other partitions. To go on, take a new Appender, and repeat only the records whose
+// [Result] has an error.
 //
-// Nothing is durable until [Pending.Wait] or [Appender.Flush] says so. Call Flush before [DB.Close], which fails what is
-// still queued. An Appender holds nothing else that must be closed, and any number of goroutines may use it.
+// Nothing is durable until [Pending.Wait] or [Appender.Flush] says so. Call Flush before [DB.Close], which fails what
+// is still queued. An Appender holds nothing else that must be closed, and any number of goroutines may use it.
 type Appender struct {
 	queue *front.Appender
 	topic string
@@ -44,9 +46,9 @@ func (db *DB) Appender(ctx context.Context, topic string, o AppenderOptions) *Ap
 	return a
 }
 
-// Append copies records into the queue. They are placed and stored as by [DB.Append]. If the queue is full, it waits for
-// room until ctx ends, and then fails with [ErrFull]. After an error these records are not queued, and the
-// other calls go on.
+// Append copies records into the queue. They are placed and stored as by [DB.Append]. If the queue is full, it waits
+// for room until ctx ends, and then fails with [ErrFull]. After an error these records are not queued, and the other
+// calls go on.
 func (a *Appender) Append(ctx context.Context, rs ...Record) (*Pending, error) {
 	if a.err != nil {
 		return nil, a.err
@@ -61,7 +63,9 @@ func (a *Appender) Append(ctx context.Context, rs ...Record) (*Pending, error) {
 }
 
 // Flush waits until all earlier calls have their outcome. It returns nil if every call is stored, and else the error of
-// the first that failed. If ctx ends first, the error is [ErrUnknownOutcome] and the calls go on.
+// the first that failed, or [ErrUnknownOutcome] if any call has that.
+//
+// If ctx ends first, the error is [ErrUnknownOutcome] and the calls go on.
 func (a *Appender) Flush(ctx context.Context) error { return cmp.Or(a.err, a.queue.Flush(ctx)) }
 
 // Done is closed when the call has its outcome. Calls get theirs in the order in which they were queued.

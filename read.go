@@ -62,13 +62,17 @@ func (db *DB) read(ctx context.Context, from Position, o front.ReadOptions, to f
 		from.Offset = front.Earliest
 	}
 	page, err := db.caller.Lend(ctx, front.Position(from), o, to)
+	return page, readError(err)
+}
+
+func readError(err error) error {
 	if e, ok := errors.AsType[*front.Error](err); ok && e.OnlyContext() {
-		return page, e.Cause
+		return e.Cause
 	}
 	if errors.Is(err, front.ErrRecreated) {
-		err = fmt.Errorf("%w: %w", ErrOutOfRange, err)
+		return fmt.Errorf("%w: %w", ErrOutOfRange, err)
 	}
-	return page, err
+	return err
 }
 
 // Follow yields the committed records of a partition from a position on, as [DB.Read] does, and waits for new ones. Its

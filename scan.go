@@ -57,15 +57,17 @@ func (l *Lent) fill(from *Position, r *front.Lent) *Lent {
 // began. The offset -1 stands for the oldest record. It allocates nothing for a record, and needs about 1 MiB, or the
 // size of the largest batch. fn may take its time and call the DB: the scan holds up neither retention nor Close.
 //
-// Scan returns where to go on, also with an error. If fn returns one, Scan returns that, and the position of its record.
-// Other errors are those of [DB.Follow].
+// Scan returns where to go on, also with an error. If fn returns one, Scan returns that, and the position of its
+// record. Other errors are those of [DB.Follow].
 func (db *DB) Scan(ctx context.Context, from Position, o ScanOptions, fn func(*Lent) error) (next Position, err error) {
 	if fn == nil {
 		return from, fmt.Errorf("%w: Scan needs a function", ErrInvalid)
 	}
-	s := scan{at: from, until: endAtStart, o: front.ReadOptions{Uncommitted: o.Uncommitted}, buffer: new([]byte)}
-	if o.Follow {
-		s.until = endless
+	s := scan{at: from, until: endless, o: front.ReadOptions{Uncommitted: o.Uncommitted}, buffer: new([]byte)}
+	if !o.Follow {
+		if s.until, s.o.TopicID, err = db.caller.End(ctx, front.Position(from), o.Uncommitted); err != nil {
+			return from, readError(err)
+		}
 	}
 	var failed error
 	err = s.run(ctx, db, func(l *Lent) bool {
@@ -78,11 +80,7 @@ func (db *DB) Scan(ctx context.Context, from Position, o ScanOptions, fn func(*L
 	return s.at, err
 }
 
-// Values of scan.until that are no offset.
-const (
-	endAtStart = -1
-	endless    = math.MaxInt64
-)
+const endless = math.MaxInt64
 
 // scan is one pass over a partition.
 type scan struct {
@@ -97,7 +95,7 @@ func (s *scan) run(ctx context.Context, db *DB, take func(*Lent) bool) error {
 	var lent Lent
 	from, going := s.at, true
 	to := front.Borrower{Buffer: s.buffer, Take: func(r *front.Lent) bool {
-		going = (r.Offset < s.until || s.until == endAtStart) && take(lent.fill(&from, r))
+		going = r.Offset < s.until && take(lent.fill(&from, r))
 		return going
 	}}
 	if s.o.Whole = true; s.until == endless {
@@ -108,10 +106,7 @@ func (s *scan) run(ctx context.Context, db *DB, take func(*Lent) bool) error {
 		if err != nil {
 			return err
 		}
-		if s.at, s.o.TopicID = Position(page.Next), page.TopicID; s.until == endAtStart {
-			s.until = page.End
-		}
-		if !going || s.at.Offset >= s.until {
+		if s.at, s.o.TopicID = Position(page.Next), page.TopicID; !going || s.at.Offset >= s.until {
 			return nil
 		}
 		s.o.Wait = max(s.o.Wait, 100*time.Millisecond) // a new leader may not serve up to the bound yet

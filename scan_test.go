@@ -27,7 +27,8 @@ func (b *bed) scan(from sekali.Position, o sekali.ScanOptions) (all []sekali.Sto
 func TestAScanLendsWhatReadReturns(t *testing.T) {
 	b := open(t)
 	b.topic("t", 1, window)
-	b.put("t", sekali.Record{ID: "a", Key: []byte{}, Headers: []sekali.Header{{Name: "h", Value: []byte("1")}, {Name: "i"}}},
+	b.put("t", sekali.Record{ID: "a", Key: []byte{},
+		Headers: []sekali.Header{{Name: "h", Value: []byte("1")}, {Name: "i"}}},
 		sekali.Record{Headers: []sekali.Header{{Name: "i", Value: []byte{}}}}, value("c"))
 	w, err := b.Writer(b.ctx, "w")
 	b.is("writer", err, nil)
@@ -38,7 +39,8 @@ func TestAScanLendsWhatReadReturns(t *testing.T) {
 		}), outcome)
 	}
 	zipped := &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("z"), 500)}
-	b.is("produce", b.client(kgo.ProducerBatchCompression(kgo.Lz4Compression())).ProduceSync(b.ctx, zipped).FirstErr(), nil)
+	client := b.client(kgo.ProducerBatchCompression(kgo.Lz4Compression()))
+	b.is("produce", client.ProduceSync(b.ctx, zipped).FirstErr(), nil)
 	b.has("t", "  c <nil> "+string(zipped.Value))
 	for _, uncommitted := range []bool{false, true} {
 		for from := int64(-1); from <= 8; from++ {

@@ -70,10 +70,10 @@ type appending struct {
 	skipping bool    // SkipLarge is in effect
 	parts    []*part // that of record 0 first
 	results  []Result
-	batchMax int
+	to       *route // by which it was divided
 
-	// stumbled, if set, is called after a failed attempt while nothing may be stored. With true the call gives up.
-	stumbled    func() bool
+	// stumbled, if set, is called after each failed attempt. With true the call gives up.
+	stumbled    func(err *Error, uncertain bool) bool
 	merged      int             // where its records begin in its bundle
 	byPartition map[int32]*part // of a bundle
 }
@@ -122,8 +122,10 @@ func (a *appending) store(ctx context.Context) *Error {
 func (a *appending) retry(ctx context.Context, attempt func() *Error) *Error {
 	return a.c.retry(ctx, func() *Error {
 		err := attempt()
-		if err != nil && a.stumbled != nil && !slices.ContainsFunc(a.parts, func(p *part) bool { return p.uncertain }) &&
-			a.stumbled() {
+		if err == nil || a.stumbled == nil {
+			return err
+		}
+		if uncertain := slices.ContainsFunc(a.parts, func(p *part) bool { return p.uncertain }); a.stumbled(err, uncertain) {
 			return &Error{Kind: ErrUnavailable}
 		}
 		return err

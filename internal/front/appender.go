@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,7 +22,8 @@ type Appender struct {
 	mu     sync.Mutex
 	queue  []*Pending // those under way first
 	bytes  int
-	failed *Error        // of the first call that failed
+	route  *route        // of the last call; nil while none is queued
+	failed *Error        // of the first call that failed; ErrUnknownOutcome if any is
 	freed  chan struct{} // closed when calls have left the queue; nil while nobody waits for that
 }
 
@@ -43,7 +45,7 @@ func (c Caller) Appender(ctx context.Context, topic string, bytesMax int) *Appen
 // Append queues records, and waits only for room. It takes the slice and the headers, and copies their bytes. After an
 // error nothing is queued.
 func (q *Appender) Append(ctx context.Context, records []Record) (*Pending, error) {
-	a, err := q.caller.plan(ctx, q.topic, records, AppendOptions{})
+	a, err := q.plan(ctx, records)
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +69,20 @@ func (q *Appender) Append(ctx context.Context, records []Record) (*Pending, erro
 	}
 }
 
+// plan is Caller.plan. An outage takes the topic's route away, and the queue then goes on filling by the last one.
+func (q *Appender) plan(ctx context.Context, records []Record) (*appending, *Error) {
+	if q.caller.c.cachedRoute(q.topic) == nil {
+		q.mu.Lock()
+		to := q.route
+		q.mu.Unlock()
+		a := &appending{Caller: q.caller, topic: q.topic, records: records}
+		if to != nil && q.caller.c.ended(ctx) == nil && checkRecords(q.topic, records, &a.o) == nil && a.divide(to) == nil {
+			return a, nil
+		}
+	}
+	return q.caller.plan(ctx, q.topic, records, AppendOptions{})
+}
+
 // push queues a call, or returns what to wait for.
 func (q *Appender) push(p *Pending) (<-chan struct{}, *Error) {
 	q.mu.Lock()
@@ -82,7 +98,7 @@ func (q *Appender) push(p *Pending) (<-chan struct{}, *Error) {
 		}
 		return q.freed, nil
 	}
-	q.queue, q.bytes = append(q.queue, p), q.bytes+p.memory
+	q.queue, q.bytes, q.route = append(q.queue, p), q.bytes+p.memory, p.call.to
 	return nil, nil
 }
 
@@ -110,7 +126,7 @@ func (q *Appender) drain() {
 		var all *appending
 		if failed == nil && len(b.calls) > 1 {
 			all = b.merge()
-			all.store(q.ctx)
+			_ = all.store(q.ctx) // its calls find that nothing was sent
 		}
 		for _, p := range queued[:len(b.calls)] {
 			if all != nil {
@@ -122,8 +138,9 @@ func (q *Appender) drain() {
 				p.call.abandon(err)
 			}
 			results, err := p.call.finish()
-			if p.Results, p.Err, p.call = results, err.orNil(), nil; failed == nil {
-				failed = err
+			p.Results, p.Err, p.call = results, err.orNil(), nil
+			if failed = cmp.Or(failed, err); p.unknown() && !failed.is(ErrUnknownOutcome) {
+				failed = failed.unknown("the results of the calls tell which records may be stored")
 			}
 		}
 		queued = q.pop(len(b.calls), failed)
@@ -142,6 +159,9 @@ func (q *Appender) pop(n int, failed *Error) []*Pending {
 		close(q.freed)
 		q.freed = nil
 	}
+	if len(q.queue) == 0 {
+		q.route = nil
+	}
 	return q.queue
 }
 
@@ -155,6 +175,10 @@ func (a *appending) abandon(err *Error) {
 			p.err = err
 		}
 	}
+}
+
+func (p *Pending) unknown() bool {
+	return slices.ContainsFunc(p.Results, func(r Result) bool { return errors.Is(r.Err, ErrUnknownOutcome) })
 }
 
 // Wait returns when the call has its outcome. If ctx ends first, the call goes on.

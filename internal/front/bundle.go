@@ -2,6 +2,7 @@ package front
 
 import (
 	"slices"
+	"time"
 
 	"sekali/batch"
 )
@@ -28,7 +29,7 @@ func (a *appending) mergedBytes() (n int) {
 // add takes a call, unless a batch might then be too large. The first always fits.
 func (b *bundle) add(a *appending) bool {
 	bytes := b.bytes + a.mergedBytes()
-	if len(b.calls) > 0 && batch.HeaderLen+bytes > min(a.batchMax, splitBytes) {
+	if len(b.calls) > 0 && batch.HeaderLen+bytes > min(int(a.to.BatchBytesMax), splitBytes) {
 		return false
 	}
 	b.calls, b.bytes, b.records = append(b.calls, a), bytes, b.records+len(a.records)
@@ -43,11 +44,16 @@ func (b *bundle) remove(a *appending) {
 // merge returns the one call that has the records of all, in their order.
 func (b *bundle) merge() *appending {
 	last := b.calls[len(b.calls)-1]
-	all := &appending{Caller: last.Caller, topic: last.topic, idHeader: last.idHeader, now: last.now,
+	all := &appending{Caller: last.Caller, topic: last.topic, idHeader: last.idHeader,
 		records: make([]Record, 0, b.records), byPartition: map[int32]*part{}}
 	for _, a := range b.calls {
 		a.merged = len(all.records)
-		all.records = append(all.records, a.records...)
+		for _, r := range a.records {
+			if r.Time.IsZero() {
+				r.Time = time.UnixMilli(a.now)
+			}
+			all.records = append(all.records, r)
+		}
 		for _, p := range a.parts {
 			into := all.byPartition[p.partition]
 			if into == nil {
@@ -75,6 +81,10 @@ func (a *appending) absorb(all *appending) {
 			p.done = true
 		case sent.uncertain:
 			p.err, p.uncertain, p.done = sent.err, true, true
+			if sent.done { // the rejection may speak of another call's record
+				p.err = errorf(ErrRejected, "a batch with other calls' records got no response, and its repeat failed (%v)",
+					sent.err.Kind)
+			}
 		}
 	}
 }

@@ -18,7 +18,14 @@ type Combiner struct {
 	Caller Caller
 
 	mu    sync.Mutex
-	lanes map[topicPartition][]*flight // has a key while a batch is under way; the flights wait behind that
+	lanes map[lane][]*flight // has a key while a batch is under way; the flights wait behind that
+}
+
+// lane keeps calls with ids apart, since an id can hold up or fail its batch.
+type lane struct {
+	topic     string
+	partition int32
+	ids       bool
 }
 
 // flight is the calls that share a batch.
@@ -39,12 +46,12 @@ func (c *Combiner) Append(ctx context.Context, topic string, records []Record) (
 	if len(a.parts) > 1 || a.parts[0].bytes > combinedBytesMax {
 		return a.complete(ctx)
 	}
-	key := topicPartition{topic, a.parts[0].partition}
+	key := lane{topic, a.parts[0].partition, a.parts[0].ids}
 	f := c.join(key, a)
 	if f == nil {
-		release := sync.OnceFunc(func() { c.release(key) })
-		defer release()
-		a.stumbled = func() bool { release(); return false }
+		t := turn{c: c, key: key}
+		defer t.end()
+		a.stumbled = t.stumbled
 		return a.complete(ctx)
 	}
 	select {
@@ -70,13 +77,13 @@ func (c *Combiner) Append(ctx context.Context, topic string, records []Record) (
 }
 
 // join adds a call to the last flight of its lane. If the lane is free, the call takes it, and there is no flight.
-func (c *Combiner) join(key topicPartition, a *appending) *flight {
+func (c *Combiner) join(key lane, a *appending) *flight {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	flights, busy := c.lanes[key]
 	if !busy {
 		if c.lanes == nil {
-			c.lanes = map[topicPartition][]*flight{}
+			c.lanes = map[lane][]*flight{}
 		}
 		c.lanes[key] = nil
 		return nil
@@ -104,19 +111,39 @@ func (c *Combiner) leave(f *flight, a *appending) (sent bool) {
 	return f.cancel != nil
 }
 
-// release ends the turn of a call that had the lane alone.
-func (c *Combiner) release(key topicPartition) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.lanes[key]) == 0 {
-		delete(c.lanes, key)
+// turn is the time for which a call or a flight has its lane.
+type turn struct {
+	c            *Combiner
+	key          lane
+	shared, over bool
+}
+
+// stumbled frees the lane after a failed attempt. A batch that may be stored keeps it, so that later calls do not
+// overtake it, unless it waits for an id: the transaction that has the id may itself wait for the lane.
+func (t *turn) stumbled(err *Error, uncertain bool) (giveUp bool) {
+	if !uncertain || err.is(ErrPending) {
+		t.end()
+	}
+	return t.shared && !uncertain
+}
+
+func (t *turn) end() {
+	if t.over {
+		return
+	}
+	t.over = true
+	t.c.mu.Lock()
+	defer t.c.mu.Unlock()
+	if len(t.c.lanes[t.key]) == 0 {
+		delete(t.c.lanes, t.key)
 	} else {
-		go c.drain(key)
+		go t.c.drain(t.key)
 	}
 }
 
-func (c *Combiner) drain(key topicPartition) {
-	for {
+func (c *Combiner) drain(key lane) {
+	t := &turn{c: c, key: key, shared: true}
+	for !t.over {
 		// The calls that have just returned are likely to come again. If they are let in first, all share one flush, and
 		// do not take turns in two halves.
 		runtime.Gosched()
@@ -127,15 +154,15 @@ func (c *Combiner) drain(key topicPartition) {
 			return
 		}
 		f.sent = f.merge()
-		f.sent.stumbled = func() bool { return true }
-		f.sent.store(ctx)
+		f.sent.stumbled = t.stumbled
+		_ = f.sent.store(ctx) // its calls find that nothing was sent
 		cancel()
 		close(f.done)
 	}
 }
 
 // next takes the first flight that still has calls, or frees the lane.
-func (c *Combiner) next(key topicPartition, cancel context.CancelFunc) *flight {
+func (c *Combiner) next(key lane, cancel context.CancelFunc) *flight {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	flights := c.lanes[key]

@@ -26,9 +26,8 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 }
 
 func (a *appending) divide(to *route) *Error {
-	a.parts, a.idHeader, a.now = nil, to.Dedup.Header, a.c.clk.Wall()
+	a.to, a.parts, a.idHeader, a.now = to, nil, to.Dedup.Header, a.c.clk.Wall()
 	place, most := a.placer(to), int(to.BatchBytesMax)
-	a.batchMax = most
 	open := map[int32]*part{} // the last of each partition
 	for i := range a.records {
 		r := &a.records[i]

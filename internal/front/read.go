@@ -90,6 +90,27 @@ func (c Caller) Lend(ctx context.Context, from Position, o ReadOptions, to Borro
 	}
 }
 
+// End returns where a read of a partition ends now, with the id of its topic. Unlike the End of a page it is behind
+// every acknowledged record, also just after an election.
+func (c Caller) End(ctx context.Context, at Position, uncommitted bool) (end int64, id [16]byte, _ error) {
+	err := c.c.retry(ctx, func() *Error {
+		to, err := c.freshRoute(ctx, at.Topic) // a cached id may be that of an earlier topic
+		if err != nil {
+			return err
+		}
+		addr, err := to.leader(at.Partition)
+		if err != nil {
+			return err
+		}
+		found, err := c.listOffsets(ctx, addr, to.Name, []int32{at.Partition}, Latest, uncommitted)
+		if err == nil {
+			end, id = found[0], to.ID
+		}
+		return err
+	})
+	return end, id, err.orNil()
+}
+
 // fetch makes one attempt.
 func (r *reading) fetch(ctx context.Context, to *route, wait time.Duration) *Error {
 	next := &r.page.Next

@@ -86,14 +86,21 @@ func (c Caller) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic
 
 // route returns the cached route of a topic, or makes one attempt at a fresh one.
 func (c Caller) route(ctx context.Context, topic string) (r *route, fresh bool, err *Error) {
-	c.c.mu.Lock()
-	r = c.c.topics[topic]
-	c.c.mu.Unlock()
-	if r != nil && c.c.clk.Mono()-r.read < routeAgeMax {
+	if r = c.c.cachedRoute(topic); r != nil {
 		return r, false, nil
 	}
 	r, err = c.freshRoute(ctx, topic)
 	return r, true, err
+}
+
+func (c *Client) cachedRoute(topic string) *route {
+	c.mu.Lock()
+	r := c.topics[topic]
+	c.mu.Unlock()
+	if r == nil || c.clk.Mono()-r.read >= routeAgeMax {
+		return nil
+	}
+	return r
 }
 
 func (c Caller) freshRoute(ctx context.Context, topic string) (*route, *Error) {

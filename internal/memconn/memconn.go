@@ -1,5 +1,6 @@
 // Package memconn is a connection in memory. Unlike net.Pipe it buffers, as a socket does, so that both ends may write
-// before either reads.
+// before either reads. A large message that a Read has begun to take is not buffered, and its Write waits for
+// the reader.
 package memconn
 
 import (
