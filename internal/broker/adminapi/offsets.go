@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
 )
@@ -180,7 +181,7 @@ func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 		for i, p := range t.Partitions {
 			outs[i].Partition, outs[i].LowWatermark = p.Partition, -1
 			run(func() {
-				low, code := s.deleteRecords(r.Mirror, t.Topic, p.Partition, p.Offset)
+				low, code := s.deleteRecords(r.Mirror, &t, p.Partition, p.Offset)
 				if outs[i].ErrorCode = code; code == 0 {
 					outs[i].LowWatermark = low
 				}
@@ -195,10 +196,15 @@ func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	return resp
 }
 
-func (s *Handlers) deleteRecords(mirror, topic string, partition int32, offset int64) (low int64, code int16) {
+func (s *Handlers) deleteRecords(mirror string, asked *kmsg.DeleteRecordsRequestTopic, partition int32,
+	offset int64) (low int64, code int16) {
+	topic := asked.Topic
 	l, code := s.topology.Log(topic, partition, -1)
 	if code != 0 {
 		return 0, code
+	}
+	if id, _ := plog.Tiered(l).Partition(); !fronttag.AllowsTopicID(&asked.UnknownTags, id) {
+		return 0, kerr.UnknownTopicID.Code
 	}
 	t := s.store.Catalog().ByName[topic]
 	switch {
