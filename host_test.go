@@ -1,6 +1,7 @@
 package sekali_test
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,6 +36,24 @@ func TestWhatIsLinked(t *testing.T) {
 		`expvar|net/http/pprof|os/signal|testing)$`)
 	if found := unwanted.FindAllString(deps, -1); found != nil {
 		t.Errorf("the package links %q", found)
+	}
+}
+
+// The linker keeps whatever the initializer of a variable mentions, so one table of handlers would undo this.
+func TestAClientLinksNoServer(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "client")
+	goCommand(t, ".", "build", "-ldflags=-s -w", "-o", program, "./testdata/client")
+	code, err := os.ReadFile(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for function, want := range map[string]bool{
+		"sekali/internal/front.Connect": true, "sekali/internal/broker.(*Server).": false, "html/template.(*Template).": false,
+		"sekali/internal/web/api.(*call).": false, "sekali/internal/web/console.(*visit).": false,
+	} {
+		if got := bytes.Contains(code, []byte(function)); got != want {
+			t.Errorf("%s is linked: %v", function, got)
+		}
 	}
 }
 

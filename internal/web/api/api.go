@@ -93,55 +93,59 @@ type operation struct {
 	keyed bool              // it takes an Idempotency-Key
 }
 
-var routes = map[string]map[string]operation{
-	"/v1/topics": {"GET": {run: (*call).listTopics}},
-	"/v1/topics/{topic}": {
-		"GET": {run: (*call).describeTopic}, "PUT": {run: (*call).createTopic, guard: mayCreate},
-	},
-	"/v1/topics/{topic}/records": {"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce, keyed: true}},
-	"/v1/topics/{topic}/search":  {"GET": searchGet},
-	"/v1/topics/{topic}/events":  {"GET": {run: (*call).events, query: []string{"partitions", "from", "values"}}},
-	"/v1/topics/{topic}/partitions/{partition}/records": {
-		"GET": {run: (*call).read, class: front.Reads,
-			query: []string{"offset", "since", "last", "limit", "wait_ms", "max_bytes", "isolation", "values"}},
-	},
-	"/v1/topics/{topic}/record": {
-		"POST": {run: (*call).produceOne, class: front.Writes, guard: mayProduce, keyed: true,
-			query: []string{"key", "id", "partition"}},
-	},
-	"/v1/groups": {"GET": {run: (*call).listGroups}},
-	"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes, guard: mayWriteSomewhere, keyed: true}},
-	"/v1/groups/{group}/offsets": {
-		"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
-	},
-	"/v1/queues/{group}/take": {
-		"POST": {run: (*call).take, class: front.Reads, guard: mayCommit, query: []string{"values"}},
-	},
-	"/v1/queues/{group}/accept":      {"POST": acknowledgePost(front.Accept)},
-	"/v1/queues/{group}/release":     {"POST": acknowledgePost(front.Release)},
-	"/v1/queues/{group}/reject":      {"POST": acknowledgePost(front.Reject)},
-	"/v1/queues/{group}/renew":       {"POST": acknowledgePost(front.Renew)},
-	"/v1/transactions/{id}/recover":  {"POST": {run: (*call).recoverTxn, guard: mayPrepare}},
-	"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn, class: front.Writes, guard: mayPrepare}},
-	"/v1/transactions/{id}/complete": {"POST": {run: (*call).completeTxn, guard: mayPrepare}},
-	"/v1/openapi.json":               {"GET": {run: func(c *call) error { return c.send(openAPI) }}},
+// routes is no variable, whose initializer would link all handlers into programs that only connect to a daemon.
+func routes() map[string]map[string]operation {
+	proxyPost := operation{run: (*call).proxyProduce, class: front.Writes, guard: mayProduce, proxy: true, keyed: true}
+	return map[string]map[string]operation{
+		"/v1/topics": {"GET": {run: (*call).listTopics}},
+		"/v1/topics/{topic}": {
+			"GET": {run: (*call).describeTopic}, "PUT": {run: (*call).createTopic, guard: mayCreate},
+		},
+		"/v1/topics/{topic}/records": {
+			"POST": {run: (*call).produce, class: front.Writes, guard: mayProduce, keyed: true},
+		},
+		"/v1/topics/{topic}/search": {"GET": searchGet},
+		"/v1/topics/{topic}/events": {"GET": {run: (*call).events, query: []string{"partitions", "from", "values"}}},
+		"/v1/topics/{topic}/partitions/{partition}/records": {
+			"GET": {run: (*call).read, class: front.Reads,
+				query: []string{"offset", "since", "last", "limit", "wait_ms", "max_bytes", "isolation", "values"}},
+		},
+		"/v1/topics/{topic}/record": {
+			"POST": {run: (*call).produceOne, class: front.Writes, guard: mayProduce, keyed: true,
+				query: []string{"key", "id", "partition"}},
+		},
+		"/v1/groups": {"GET": {run: (*call).listGroups}},
+		"/v1/writes": {"POST": {run: (*call).writes, class: front.Writes, guard: mayWriteSomewhere, keyed: true}},
+		"/v1/groups/{group}/offsets": {
+			"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
+		},
+		"/v1/queues/{group}/take": {
+			"POST": {run: (*call).take, class: front.Reads, guard: mayCommit, query: []string{"values"}},
+		},
+		"/v1/queues/{group}/accept":      {"POST": acknowledgePost(front.Accept)},
+		"/v1/queues/{group}/release":     {"POST": acknowledgePost(front.Release)},
+		"/v1/queues/{group}/reject":      {"POST": acknowledgePost(front.Reject)},
+		"/v1/queues/{group}/renew":       {"POST": acknowledgePost(front.Renew)},
+		"/v1/transactions/{id}/recover":  {"POST": {run: (*call).recoverTxn, guard: mayPrepare}},
+		"/v1/transactions/{id}/prepare":  {"POST": {run: (*call).prepareTxn, class: front.Writes, guard: mayPrepare}},
+		"/v1/transactions/{id}/complete": {"POST": {run: (*call).completeTxn, guard: mayPrepare}},
+		"/v1/openapi.json":               {"GET": {run: func(c *call) error { return c.send(openAPI) }}},
 
-	"/":               {"GET": {run: (*call).root, proxy: true}},
-	"/brokers":        {"GET": proxyGet((*call).proxyBrokers)},
-	"/topics":         {"GET": proxyGet((*call).proxyTopics)},
-	"/topics/{topic}": {"GET": proxyGet((*call).proxyTopic), "POST": proxyPost},
+		"/":               {"GET": {run: (*call).root, proxy: true}},
+		"/brokers":        {"GET": proxyGet((*call).proxyBrokers)},
+		"/topics":         {"GET": proxyGet((*call).proxyTopics)},
+		"/topics/{topic}": {"GET": proxyGet((*call).proxyTopic), "POST": proxyPost},
 
-	"/topics/{topic}/partitions":                     {"GET": proxyGet((*call).proxyPartitions)},
-	"/topics/{topic}/partitions/{partition}":         {"GET": proxyGet((*call).proxyPartition), "POST": proxyPost},
-	"/topics/{topic}/partitions/{partition}/offsets": {"GET": proxyGet((*call).proxyOffsets)},
+		"/topics/{topic}/partitions":                     {"GET": proxyGet((*call).proxyPartitions)},
+		"/topics/{topic}/partitions/{partition}":         {"GET": proxyGet((*call).proxyPartition), "POST": proxyPost},
+		"/topics/{topic}/partitions/{partition}/offsets": {"GET": proxyGet((*call).proxyOffsets)},
+	}
 }
-
-var proxyPost = operation{run: (*call).proxyProduce, class: front.Writes, guard: mayProduce, proxy: true, keyed: true}
 
 // Routes returns the handlers by the patterns of http.ServeMux. They must run behind a gate.
 func (a *API) Routes() map[string]http.Handler {
 	all := map[string]http.Handler{}
-	for pattern, methods := range routes {
+	for pattern, methods := range routes() {
 		h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := a.serve(methods, w, r); err != nil && !postponeReconnect(w, r, err) {
 				problemOf(err).Write(w)

@@ -30,7 +30,7 @@ func TestRoutesAreThoseOfTheOpenAPIFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	served, described := map[string]bool{}, map[string]bool{}
-	for path, methods := range routes {
+	for path, methods := range routes() {
 		for method, op := range methods {
 			served[fmt.Sprint(method, path, op.query)] = true
 		}

@@ -41,9 +41,11 @@ var (
 		"console.css": "text/css; charset=utf-8", "console.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml",
 	}
 
-	templates = sync.OnceValues(func() (*template.Template, error) {
-		return template.New("").Funcs(helpers).ParseFS(pageFiles, "pages/*.html")
-	})
+	parsed struct {
+		once  sync.Once
+		pages *template.Template
+		err   error
+	}
 )
 
 // route is one page: its template, the entry of the menu that it belongs to, and what gathers its data.
@@ -52,21 +54,32 @@ type route struct {
 	build          func(*visit) (any, *failure)
 }
 
-var routes = map[string]route{
-	"":             {"overview", "Overview", (*visit).overview},
-	"producers":    {"producers", "Producers", (*visit).producers},
-	"producer":     {"producer", "Producers", (*visit).producer},
-	"transactions": {"transactions", "Transactions", (*visit).transactions},
-	"topics":       {"topics", "Topics", (*visit).topics},
-	"topic":        {"topic", "Topics", (*visit).topic},
-	"records":      {"records", "Topics", (*visit).records},
-	"search":       {"find", "Topics", (*visit).find},
-	"groups":       {"groups", "Groups", (*visit).groups},
-	"group":        {"group", "Groups", (*visit).group},
-	"quotas":       {"quotas", "Quotas", (*visit).quotas},
-	"mirrors":      {"mirrors", "Mirrors", (*visit).mirrors},
-	"tiering":      {"tiering", "Tiering", (*visit).tiering},
-	"nodes":        {"nodes", "Nodes", (*visit).nodes},
+// routes and templates are no variables, whose initializers would link the pages and html/template into programs that
+// only connect to a daemon.
+func routes() map[string]route {
+	return map[string]route{
+		"":             {"overview", "Overview", (*visit).overview},
+		"producers":    {"producers", "Producers", (*visit).producers},
+		"producer":     {"producer", "Producers", (*visit).producer},
+		"transactions": {"transactions", "Transactions", (*visit).transactions},
+		"topics":       {"topics", "Topics", (*visit).topics},
+		"topic":        {"topic", "Topics", (*visit).topic},
+		"records":      {"records", "Topics", (*visit).records},
+		"search":       {"find", "Topics", (*visit).find},
+		"groups":       {"groups", "Groups", (*visit).groups},
+		"group":        {"group", "Groups", (*visit).group},
+		"quotas":       {"quotas", "Quotas", (*visit).quotas},
+		"mirrors":      {"mirrors", "Mirrors", (*visit).mirrors},
+		"tiering":      {"tiering", "Tiering", (*visit).tiering},
+		"nodes":        {"nodes", "Nodes", (*visit).nodes},
+	}
+}
+
+func templates() (*template.Template, error) {
+	parsed.once.Do(func() {
+		parsed.pages, parsed.err = template.New("").Funcs(helpers()).ParseFS(pageFiles, "pages/*.html")
+	})
+	return parsed.pages, parsed.err
 }
 
 // Config is what the console needs of its node.
@@ -134,7 +147,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, v *visit, admitt
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Referrer-Policy", "no-referrer")
 	name := strings.Trim(strings.TrimPrefix(r.URL.Path, Path), "/")
-	to, known := routes[name]
+	to, known := routes()[name]
 	switch {
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")

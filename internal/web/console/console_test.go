@@ -128,7 +128,7 @@ func hostileReport(*Query) *Report {
 
 func TestNamesStayText(t *testing.T) {
 	c, name := over(hostileReport), url.QueryEscape(hostile)
-	for page := range routes {
+	for page := range routes() {
 		for _, search := range []string{"", name} {
 			target := page + "?key=k&name=" + name + "&id=" + name + "&topic=" + name + "&q=" + search
 			w := respond(c.Listener(), request(http.MethodGet, target))

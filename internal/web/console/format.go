@@ -18,16 +18,18 @@ import (
 const shownMax = 256
 
 // helpers are the functions of the templates. All return plain strings, which html/template escapes.
-var helpers = template.FuncMap{
-	"text": text, "content": content, "binary": binary, "rate": rate, "span": span, "moment": moment, "ids": ids,
-	"indented": indented, "term": term,
-	"count":  count,
-	"plural": plural,
-	"total":  func(n float64) string { return humanize.Commaf(math.Round(n)) },
-	"bytes":  func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
-	"ticks":  func(s string) []string { return strings.Split(s, "`") },
-	"odd":    func(n int) bool { return n%2 == 1 },
-	"pair":   func(a, b any) []any { return []any{a, b} },
+func helpers() template.FuncMap {
+	return template.FuncMap{
+		"text": text, "content": content, "binary": binary, "rate": rate, "span": span, "moment": moment, "ids": ids,
+		"indented": indented, "term": term,
+		"count":  count,
+		"plural": plural,
+		"total":  func(n float64) string { return humanize.Commaf(math.Round(n)) },
+		"bytes":  func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
+		"ticks":  func(s string) []string { return strings.Split(s, "`") },
+		"odd":    func(n int) bool { return n%2 == 1 },
+		"pair":   func(a, b any) []any { return []any{a, b} },
+	}
 }
 
 // invisible reports whether r is a control, direction or other character without a glyph of its own. The zero-width
