@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -88,26 +87,6 @@ func lacking(resp *http.Response) error {
 		return errors.New(why)
 	}
 	return nil
-}
-
-// notLocal matches what other tools take for a stream or another machine: -, SCHEME://..., HOST:/... and USER@HOST:...
-var notLocal = regexp.MustCompile(`^(-$|[^/]+:/|[^/@]+@[^/:]+:)`)
-
-// requireLocal rejects a target that would become a directory on this machine although it names something else.
-func requireLocal(target string) error {
-	if !notLocal.MatchString(target) {
-		return nil
-	}
-	return errors.New("the target must be a local directory, not a URL, another host or standard output: write to a " +
-		"directory and copy that. For a directory that really has such a name, put ./ before it")
-}
-
-// within tells whether a path lies in a directory or is it.
-func within(name, dir string) bool {
-	a, errA := filepath.Abs(name)
-	b, errB := filepath.Abs(dir)
-	rel, err := filepath.Rel(b, a)
-	return errors.Join(errA, errB, err) == nil && rel != ".." && !strings.HasPrefix(rel, "../")
 }
 
 // ask sends the request; the copy is the body of the answer.

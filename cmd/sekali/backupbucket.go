@@ -78,15 +78,12 @@ func (c *backupCmd) receiver(ctx context.Context) (receiver, error) {
 			return to.Receive(ctx, r, count)
 		}, to.Vacant(ctx)
 	}
-	if err := requireLocal(c.Target); err != nil {
+	if err := bucket.RequireLocal(c.Target); err != nil {
 		return nil, fmt.Errorf("%w. A bucket is named as s3://BUCKET/PREFIX", err)
-	}
-	if within(c.Target, c.Dir) {
-		return nil, fmt.Errorf("%s lies in the data directory: a backup belongs elsewhere, best on another disk", c.Target)
 	}
 	return func(r io.Reader, size int64, count func(int64)) (*backup.Manifest, error) {
 		return backup.Receive(r, vfs.OS(), c.Target, size, count)
-	}, backup.Vacant(vfs.OS(), c.Target)
+	}, tierbackup.CheckDirectory(vfs.OS(), c.Target, c.Dir)
 }
 
 // place tells the daemon where the backup goes, so that it can refuse its own bucket.

@@ -28,7 +28,7 @@ type restoreCmd struct {
 
 // Run verifies the backup and writes the directory.
 func (c *restoreCmd) Run(s streams) error {
-	if err := requireLocal(c.Dir); err != nil {
+	if err := bucket.RequireLocal(c.Dir); err != nil {
 		return err
 	}
 	ctx, stop := interruptible()

@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -28,13 +27,14 @@ const (
 // read the files anyhow: the file system says who may, whatever the listeners ask of clients. Owner: the Server.
 type copyServer struct {
 	s   *Server
-	ln  net.Listener
-	srv *http.Server
+	srv *http.Server   // nil without a socket
 	wg  sync.WaitGroup // Serve, and copies under way
 }
 
 // startCopies listens on the socket file of the configuration. A file system without sockets costs backups alone.
 func (s *Server) startCopies() {
+	c := &copyServer{s: s}
+	s.copies = c
 	if s.cfg.Socket == "" {
 		return
 	}
@@ -43,7 +43,6 @@ func (s *Server) startCopies() {
 		s.log.Warn("no backups can be taken from this daemon", "socket", s.cfg.Socket, "err", err)
 		return
 	}
-	c := &copyServer{s: s, ln: ln}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /backup", c.audited(c.backup))
 	mux.HandleFunc("POST /backup", c.audited(c.toTier))
@@ -51,40 +50,47 @@ func (s *Server) startCopies() {
 	bounded := connlimit.New(ln, connlimit.Backup)
 	c.srv.ConnState = bounded.Track
 	c.wg.Go(func() { _ = c.srv.Serve(bounded) }) // returns at close
-	s.copies = c
 }
 
 // stopCopies ends copies that are under way, and returns when none is.
-func (s *Server) stopCopies() error {
+func (s *Server) stopCopies() (err error) {
 	if s.copies == nil {
 		return nil
 	}
-	err := s.copies.srv.Close()
+	if s.copies.srv != nil {
+		err = s.copies.srv.Close()
+	}
 	s.copies.wg.Wait()
 	return err
 }
 
-// audited runs a backup unless the daemon stops, and records whether it succeeded.
 func (c *copyServer) audited(take func(http.ResponseWriter, *http.Request) bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s := c.s
-		s.mu.Lock()
-		if s.stopping {
-			s.mu.Unlock()
+		if !c.audit(audit.ViaSocket, func() bool { return take(w, r) }) {
 			http.Error(w, "the daemon stops", http.StatusServiceUnavailable)
-			return
-		}
-		c.wg.Add(1)
-		s.mu.Unlock()
-		defer c.wg.Done()
-		event := audit.Event{Kind: audit.Backup, Actor: audit.Actor{Via: audit.ViaSocket}, Outcome: audit.Started}
-		s.audit.Record(event)
-		event.Outcome = audit.Failure
-		defer func() { s.audit.Record(event) }()
-		if take(w, r) {
-			event.Outcome = audit.Success
 		}
 	}
+}
+
+// audit runs a backup unless the node stops, and records whether it succeeded.
+func (c *copyServer) audit(via audit.Via, take func() bool) (ran bool) {
+	s := c.s
+	s.mu.Lock()
+	if s.stopping {
+		s.mu.Unlock()
+		return false
+	}
+	c.wg.Add(1)
+	s.mu.Unlock()
+	defer c.wg.Done()
+	event := audit.Event{Kind: audit.Backup, Actor: audit.Actor{Via: via}, Outcome: audit.Started}
+	s.audit.Record(event)
+	event.Outcome = audit.Failure
+	defer func() { s.audit.Record(event) }()
+	if take() {
+		event.Outcome = audit.Success
+	}
+	return true
 }
 
 func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
@@ -99,22 +105,32 @@ func (c *copyServer) backup(w http.ResponseWriter, r *http.Request) (ok bool) {
 		return false
 	}
 	defer image.Close()
-	began := s.clk.Mono()
-	s.log.Info("a copy of the data directory begins", "bytes", image.Size())
 	w.Header().Set(CopyBytesHeader, strconv.FormatInt(image.Size(), 10))
 	w.Header().Set("Trailer", CopyErrorTrailer)
-	err = backup.Send(c.patient(w), image, time.UnixMilli(s.clk.Wall()).UTC().Format(time.RFC3339))
-	if err != nil {
-		s.log.Error("a copy of the data directory failed", "err", err)
+	if err := c.send(c.patient(w), image); err != nil {
 		w.Header().Set(CopyErrorTrailer, strings.Join(strings.Fields(err.Error()), " "))
 		return false
 	}
 	if err := tierbackup.Lacks(image); err != nil {
-		s.log.Error("a copy of the data directory refers to missing objects", "err", err)
 		w.Header().Set(CopyErrorTrailer, err.Error())
 	}
-	s.log.Info("a copy of the data directory was taken", "took", s.clk.Mono()-began)
 	return true
+}
+
+// send writes the archive of an image, and logs the outcome.
+func (c *copyServer) send(w io.Writer, image tierbackup.Image) error {
+	s := c.s
+	began := s.clk.Mono()
+	s.log.Info("a copy of the data directory begins", "bytes", image.Size())
+	if err := backup.Send(w, image, time.UnixMilli(s.clk.Wall()).UTC().Format(time.RFC3339)); err != nil {
+		s.log.Error("a copy of the data directory failed", "err", err)
+		return err
+	}
+	if err := tierbackup.Lacks(image); err != nil {
+		s.log.Error("a copy of the data directory refers to missing objects", "err", err)
+	}
+	s.log.Info("a copy of the data directory was taken", "took", s.clk.Mono()-began)
+	return nil
 }
 
 func (c *copyServer) patient(w http.ResponseWriter) *patient {

@@ -62,6 +62,18 @@ const prefixMax = 512
 // IsURL tells a URL from a path. It accepts any scheme, so that a mistyped one does not become a directory.
 func IsURL(s string) bool { return scheme.MatchString(s) }
 
+// notLocal matches what other tools take for a stream or another machine: -, SCHEME://..., HOST:/... and USER@HOST:...
+var notLocal = regexp.MustCompile(`^(-$|[^/]+:/|[^/@]+@[^/:]+:)`)
+
+// RequireLocal rejects a target that would become a directory on this machine although it names something else.
+func RequireLocal(target string) error {
+	if !notLocal.MatchString(target) {
+		return nil
+	}
+	return errors.New("the target must be a local directory, not a URL, another host or standard output: write to a " +
+		"directory and copy that. For a directory that really has such a name, put ./ before it")
+}
+
 // Parse reads the URL of a store. Its errors do not quote the whole URL, which may hold a password by mistake.
 func Parse(text string) (Location, error) {
 	u, err := url.Parse(text)
