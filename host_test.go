@@ -48,8 +48,11 @@ func TestAClientLinksNoServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for function, want := range map[string]bool{
-		"sekali/internal/front.Connect": true, "sekali/internal/broker.(*Server).": false, "html/template.(*Template).": false,
-		"sekali/internal/web/api.(*call).": false, "sekali/internal/web/console.(*visit).": false,
+		"sekali/internal/front.Connect":         true,
+		"sekali/internal/broker.(*Server).":     false,
+		"sekali/internal/web/api.(*call).":      false,
+		"sekali/internal/web/console.(*visit).": false,
+		"html/template.(*Template).":            false,
 	} {
 		if got := bytes.Contains(code, []byte(function)); got != want {
 			t.Errorf("%s is linked: %v", function, got)
