@@ -21,6 +21,7 @@ type DB struct {
 	close  func() error
 	log    *slog.Logger
 	ages   *ageWarner
+	backup func(context.Context, string) error // nil after Connect
 }
 
 func newDB(c *front.Client, log *slog.Logger, stop func() error) *DB {

@@ -44,14 +44,16 @@ func Open(ctx context.Context, dir string, o Options) (*DB, error) {
 		}
 		served <- err
 	}()
-	return newDB(server.Front(), config.Log, func() error {
+	db := newDB(server.Front(), config.Log, func() error {
 		select {
 		case err := <-served: // the directory is lost, and Shutdown would write to what has its name now
 			return fmt.Errorf("sekali: %w", err)
 		default:
 		}
 		return errors.Join(server.Shutdown(context.Background()), <-served)
-	}), nil
+	})
+	db.backup = server.Backup
+	return db, nil
 }
 
 func (o Options) config(dir string) (broker.Config, error) {

@@ -1,0 +1,25 @@
+package sekali
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Backup copies the data directory of [Open] into dir, while other calls go on. It returns nil when the whole backup is
+// durable. The backup has every record that was acknowledged before the call, and each transaction whole or not at all.
+// It cannot be opened as it is: sekali restore makes a data directory of it.
+//
+// dir must be a local directory outside the data directory, and missing or empty; else the error is [ErrInvalid]. What
+// an unfinished backup leaves there is never taken for a whole one, and may be removed. While another backup runs or a
+// partition is offline, the error is [ErrRejected].
+//
+// After [Connect] the error matches ErrRejected and [errors.ErrUnsupported], since a daemon gives its files to no
+// network client. Run sekali backup on its machine.
+func (db *DB) Backup(ctx context.Context, dir string) error {
+	if db.backup == nil {
+		return fmt.Errorf("%w: %w: a daemon gives backups only on its own machine; run sekali backup there",
+			ErrRejected, errors.ErrUnsupported)
+	}
+	return db.backup(ctx, dir)
+}
