@@ -382,7 +382,8 @@ var table = map[string]row{
 			"internal/rejection", "internal/telemetry", "internal/textfile", "internal/tlsconf", "internal/twophase",
 			"internal/vfs", "internal/web/admin", "internal/web/api", "internal/web/console", "internal/web/gate",
 			"internal/firstbatch", "internal/oauth", "meta", "plog", "store", "wire", "internal/broker/shareapi",
-			"internal/share/kafkastate", "internal/retention", "internal/cluster/receipts",
+			"internal/share/kafkastate", "internal/retention", "internal/cluster/receipts", "internal/blob",
+			"internal/blob/bucket",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -563,8 +564,8 @@ var table = map[string]row{
 	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
 
 	".": {project: []string{
-		"internal/oauth", "internal/oauth/oauthclient",
-		"internal/broker", "internal/worker", "internal/front", "internal/twophase", "internal/proc", "internal/clock",
+		"internal/oauth", "internal/oauth/oauthclient", "internal/broker", "internal/worker", "internal/front",
+		"internal/twophase", "internal/proc", "internal/clock", "backup",
 	}},
 
 	"sekalitest": {
