@@ -255,6 +255,10 @@ bench-ids: ## message ids beside NATS JetStream and beside no ids: rates, and me
 bench-sekalitest: ## from sekalitest.Start to the first acknowledged record, beside franz-go's kfake
 	$(GO) test -C bench/peers -run '^$$' -bench . -benchtime 100x ./start
 
+.PHONY: bench-embedded
+bench-embedded: ## sekali.Open beside Pebble, tidwall/wal, Badger and NATS in one process; or ARGS='-bench Write -sides sekali'
+	$(GO) test -C bench/peers -run '^$$' -bench . ./embedded $(ARGS)
+
 bench-partitions: build ## many partitions, a slow disk and three nodes beside Apache Kafka 4.4.0; or ARGS='-rows p128'
 	$(GO) run ./bench/run partitions $(ARGS)
 

@@ -1,0 +1,173 @@
+// Package embedded_test compares sekali.Open with other stores that a Go program can embed, each used as one log.
+//
+//	go test -C bench/peers -run '^$' -bench . ./embedded
+//	go test -C bench/peers -run '^$' -bench Write/512x ./embedded -sides sekali -benchtime 10s -cpuprofile cpu.out
+//
+// A row's name is goroutines x records a call x bytes a record. Its metrics are each side's median in thousand records
+// a second, and ratio, which is sekali's median over that of the best peer. The data lies in TMPDIR, which must be on a
+// disk for the flushes to mean anything.
+//
+// The build tag sekali_nopeers leaves the peers out, and with them the minutes that they take to compile.
+package embedded_test
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var (
+	bulk = load{goroutines: 1, perCall: 1000, size: 100}
+
+	rows = []struct {
+		load
+		readBack int64 // how many records BenchmarkRead stores
+	}{
+		{load{goroutines: 1, perCall: 1, size: 100}, 8_000},
+		{load{goroutines: 64, perCall: 1, size: 100}, 30_000},
+		{load{goroutines: 512, perCall: 1, size: 100}, 30_000},
+		{bulk, bulkRecords},
+		{load{goroutines: 4, perCall: 500, size: 1024}, 100_000},
+	}
+)
+
+const bulkRecords = 100_000
+
+// BenchmarkWrite makes calls that return when their records are flushed.
+func BenchmarkWrite(b *testing.B) {
+	for _, row := range rows {
+		b.Run(row.String(), func(b *testing.B) {
+			logs := openLogs(b, chosen(b), flushEach, row.size)
+			inTurns(b, logs, func(l *log) (figures, error) {
+				return timed(func() (int64, error) { return l.write(row.load, l.oneTurn()) })
+			})
+			verify(b, logs)
+		})
+	}
+}
+
+// BenchmarkUnwaited hands over one record at a time, and waits only at the end of a turn until all are flushed.
+func BenchmarkUnwaited(b *testing.B) {
+	row := load{goroutines: 1, perCall: 1, size: 100}
+	b.Run(row.String(), func(b *testing.B) {
+		logs := openLogs(b, chosen(b), flushLast, row.size)
+		inTurns(b, logs, func(l *log) (figures, error) {
+			return timed(func() (int64, error) { return l.writeUnwaited(l.oneTurn()) })
+		})
+		verify(b, logs)
+	})
+}
+
+// BenchmarkBeside has two readers scan the log's first records again and again while a writer appends.
+func BenchmarkBeside(b *testing.B) {
+	const readers, backlog = 2, 30_000
+	row := load{goroutines: 1, perCall: 100, size: 100}
+	b.Run(row.String(), func(b *testing.B) {
+		logs := openLogs(b, chosen(b), flushEach, row.size)
+		fill(b, logs, bulk, backlog)
+		want := expected(backlog, row.size)
+		inTurns(b, logs, func(l *log) (figures, error) {
+			var (
+				written, read atomic.Int64
+				over          atomic.Bool
+				wrote         time.Duration
+			)
+			began := time.Now()
+			err := together(1+readers, func(i int) (err error) {
+				if i > 0 {
+					return l.reread(want, &over, &read)
+				}
+				defer over.Store(true)
+				n, err := l.write(row, l.oneTurn())
+				written.Store(n)
+				wrote = time.Since(began)
+				return err
+			})
+			return figures{
+				"write-" + rate: thousands(written.Load(), wrote),
+				"read-" + rate:  thousands(read.Load(), time.Since(began)),
+			}, err
+		})
+		verify(b, logs)
+	})
+}
+
+// reread scans the first records until over is set, and adds their number to read. It completes and checks each pass.
+func (l *log) reread(want tally, over *atomic.Bool, read *atomic.Int64) error {
+	for !over.Load() {
+		var got tally
+		err := l.scan(false, func(value []byte) bool {
+			// Readers that never block would leave the writer to wait for Go's preemption, and the row would measure that.
+			if got.add(value); got.records%1024 == 0 {
+				runtime.Gosched()
+			}
+			return got.records < want.records
+		})
+		if err := errors.Join(err, got.check(want)); err != nil {
+			return err
+		}
+		read.Add(got.records)
+	}
+	return nil
+}
+
+// BenchmarkRead reads back what the loads of BenchmarkWrite store, from memory. A lent value is valid until the next
+// one, and an owned one is the reader's.
+func BenchmarkRead(b *testing.B) {
+	for _, row := range rows {
+		b.Run(row.String(), func(b *testing.B) {
+			logs := openLogs(b, chosen(b), forReading, row.size)
+			fill(b, logs, row.load, row.readBack)
+			if lending := slices.DeleteFunc(slices.Clone(logs), (*log).onlyOwns); len(lending) > 0 {
+				b.Run("lent", func(b *testing.B) { readBack(b, lending, false) })
+			}
+			b.Run("owned", func(b *testing.B) { readBack(b, logs, true) })
+		})
+	}
+}
+
+// BenchmarkTenfold scans ten times the records of BenchmarkRead's row of the same name, so that their B/scan can be
+// compared.
+func BenchmarkTenfold(b *testing.B) {
+	b.Run(fmt.Sprint(bulk, "/lent"), func(b *testing.B) {
+		logs := openLogs(b, slices.DeleteFunc(chosen(b), side.onlyOwns), forReading, bulk.size)
+		fill(b, logs, bulk, 10*bulkRecords)
+		readBack(b, logs, false)
+	})
+}
+
+// onlyOwns reports whether the side has no read that lends.
+func (s side) onlyOwns() bool { return s.name == "nats" }
+
+// readBack measures whole passes over each log. The allocations are those of the Go heap, in the whole process.
+func readBack(b *testing.B, logs []*log, owned bool) {
+	want := expected(logs[0].records.Load(), logs[0].size)
+	inTurns(b, logs, func(l *log) (figures, error) {
+		var passes int64
+		before := allocated()
+		f, err := timed(func() (int64, error) {
+			for end := time.Now().Add(*turn / 4); passes == 0 || time.Now().Before(end); passes++ {
+				if err := l.readAll(owned, want); err != nil {
+					return 0, err
+				}
+			}
+			return passes * want.records, nil
+		})
+		perScan := float64(allocated()-before) / float64(passes)
+		f["B/rec"] = perScan / float64(want.records)
+		if l.name == ours && !owned {
+			f["B/scan"] = perScan
+		}
+		return f, err
+	})
+}
+
+func allocated() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.TotalAlloc
+}
