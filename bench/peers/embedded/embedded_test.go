@@ -101,7 +101,7 @@ func (l *log) reread(want tally, over *atomic.Bool, read *atomic.Int64) error {
 	for !over.Load() {
 		var got tally
 		err := l.scan(false, func(value []byte) bool {
-			// Readers that never block would leave the writer to wait for Go's preemption, and the row would measure that.
+			// Without this the row would measure how long the writer waits for Go to preempt a reader.
 			if got.add(value); got.records%1024 == 0 {
 				runtime.Gosched()
 			}

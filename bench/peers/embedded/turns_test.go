@@ -16,7 +16,7 @@ import (
 var (
 	only   = flag.String("sides", "", "measure only these, such as sekali,pebble")
 	rounds = flag.Int("rounds", 5, "turns of each side in a row; repeated until -benchtime has passed")
-	turn   = flag.Duration("turn", 150*time.Millisecond, "time of a turn that writes; one that only reads has a quarter")
+	turn   = flag.Duration("turn", 150*time.Millisecond, "time of a turn; one that only reads has a quarter")
 )
 
 const (
