@@ -1,6 +1,5 @@
-// Package memconn is a connection in memory. Unlike net.Pipe it buffers, as a socket does, so that both ends may write
-// before either reads. A large message that a Read has begun to take is not buffered, and its Write waits for
-// the reader.
+// Package memconn is a connection in memory. Unlike net.Pipe it buffers small messages, as a socket does, so that both
+// ends may write before either reads. A large one waits for the reader, and is copied only once.
 package memconn
 
 import (
@@ -13,12 +12,8 @@ import (
 	"sekali/internal/clock"
 )
 
-const (
-	// bufferMax is how many bytes may wait in one direction.
-	bufferMax = 256 << 10
-	// keptMax is the largest buffer that an empty direction keeps.
-	keptMax = 64 << 10
-)
+// bufferMax is how many bytes may wait in one direction.
+const bufferMax = 64 << 10
 
 // Addr names one end as HOST:PORT.
 type Addr string
@@ -54,7 +49,7 @@ type flow struct {
 	posted         *post // of a Read that waits
 }
 
-// post is the memory of a Read, which a Write fills itself. That saves a copy of large messages.
+// post is the memory of a Read, which a Write fills itself.
 type post struct {
 	into []byte
 	n    int
@@ -133,9 +128,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		case f.read < len(f.buf) || len(p) == 0:
 			n := copy(p, f.buf[f.read:])
 			if f.read += n; f.read == len(f.buf) {
-				if f.buf, f.read = f.buf[:0], 0; cap(f.buf) > keptMax {
-					f.buf = nil
-				}
+				f.buf, f.read = f.buf[:0], 0
 				f.changed.Broadcast()
 			}
 			return n, nil
@@ -156,7 +149,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 	defer f.writing.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for direct := false; ; {
+	for {
 		switch {
 		case f.writer.closed:
 			return n, net.ErrClosed
@@ -166,14 +159,12 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			return n, os.ErrDeadlineExceeded
 		}
 		if to := f.posted; to != nil && len(f.buf) == 0 && n < len(p) {
-			to.n, f.posted, direct = copy(to.into, p[n:]), nil, true
+			to.n, f.posted = copy(to.into, p[n:]), nil
 			n += to.n
 			f.changed.Broadcast()
 		}
-		// A reader that has begun a large message comes back for the rest.
-		if rest := len(p) - n; rest > 0 && (!direct || rest <= keptMax) && len(f.buf) < bufferMax {
-			fits := min(rest, bufferMax-len(f.buf))
-			f.buf, n = append(f.buf, p[n:n+fits]...), n+fits
+		if rest := p[n:]; len(rest) > 0 && len(f.buf)+len(rest) <= bufferMax {
+			f.buf, n = append(f.buf, rest...), len(p)
 			f.changed.Broadcast()
 		}
 		if n == len(p) {

@@ -35,7 +35,10 @@ func TestDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := Pipe("a:1", "b:2")
 		_ = a.SetDeadline(time.Now().Add(time.Second))
-		if n, err := a.Write(make([]byte, bufferMax+1)); n != bufferMax || !errors.Is(err, os.ErrDeadlineExceeded) {
+		if _, err := a.Write(make([]byte, bufferMax)); err != nil {
+			t.Errorf("write into the buffer: %v", err)
+		}
+		if n, err := a.Write([]byte{1}); n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("write past the buffer: %d, %v", n, err)
 		}
 		if _, err := a.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
