@@ -123,24 +123,26 @@ func TestAppendsStayOnceAndInOrderThroughFaults(t *testing.T) {
 	}
 }
 
-func TestAppendsInProcessSurviveAPowerCut(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
-	serve := func(disk vfs.FS) *bed {
-		config := broker.DaemonDefaults()
-		config.Listeners, config.Admin, config.Log, config.Store.FS, config.Store.Dir = nil, "", log, disk, "/data"
-		server, err := broker.Open(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		served := make(chan error, 1)
-		go func() { served <- server.Serve() }()
-		return &bed{t: t, ctx: t.Context(), DB: sekali.NewDB(server.Front(), log, func() error {
-			return errors.Join(server.Shutdown(context.Background()), <-served)
-		})}
+// simulated runs a node in this process on a disk in memory.
+func simulated(t *testing.T, disk vfs.FS) *bed {
+	config := broker.DaemonDefaults()
+	config.Listeners, config.Admin, config.Log = nil, "", slog.New(slog.DiscardHandler)
+	config.Store.FS, config.Store.Dir = disk, "/data"
+	server, err := broker.Open(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
 	}
+	served := make(chan error, 1)
+	go func() { served <- server.Serve() }()
+	return &bed{t: t, ctx: t.Context(), DB: sekali.Serve(server, config.Log, func() error {
+		return errors.Join(server.Shutdown(context.Background()), <-served)
+	})}
+}
+
+func TestAppendsInProcessSurviveAPowerCut(t *testing.T) {
 	for range 5 {
 		disk := vfs.NewMem()
-		b := serve(disk)
+		b := simulated(t, disk)
 		b.topic("t", 2, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		c := startCrowd(ctx, b.DB)
@@ -149,7 +151,7 @@ func TestAppendsInProcessSurviveAPowerCut(t *testing.T) {
 		cancel()
 		c.wg.Wait()
 		_ = b.Close() // its disk is gone
-		b = serve(disk)
+		b = simulated(t, disk)
 		c.check(t, b.all("t"), true)
 		b.is("close", b.Close(), nil)
 	}

@@ -48,7 +48,7 @@ func (db *DB) Appender(ctx context.Context, topic string, o AppenderOptions) *Ap
 
 // Append copies records into the queue. They are placed and stored as by [DB.Append]. If the queue is full, it waits
 // for room until ctx ends, and then fails with [ErrFull]. After an error these records are not queued, and the other
-// calls go on.
+// calls go on: Flush does not report it.
 func (a *Appender) Append(ctx context.Context, rs ...Record) (*Pending, error) {
 	if a.err != nil {
 		return nil, a.err

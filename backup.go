@@ -12,7 +12,7 @@ import (
 //
 // dir must be a local directory outside the data directory, and missing or empty; else the error is [ErrInvalid]. What
 // an unfinished backup leaves there is never taken for a whole one, and may be removed. While another backup runs or a
-// partition is offline, the error is [ErrRejected].
+// partition is offline, the error is [ErrRejected]. Without space for it, the error is [ErrFull].
 //
 // After [Connect] the error matches ErrRejected and [errors.ErrUnsupported], since a daemon gives its files to no
 // network client. Run sekali backup on its machine.

@@ -86,3 +86,14 @@ func TestABackupThatIsInterruptedIsNone(t *testing.T) {
 		}
 	})
 }
+
+func TestABackupWithoutSpaceIsErrFull(t *testing.T) {
+	disk := vfs.NewMem()
+	b := simulated(t, disk)
+	b.topic("t", 1, nil)
+	b.put("t", sekali.Record{Value: make([]byte, 500_000)})
+	disk.SetCapacity(disk.Used() + 100_000)
+	b.is("backup", b.Backup(b.ctx, "/backup"), sekali.ErrFull)
+	disk.SetCapacity(1 << 40)
+	b.is("close", b.Close(), nil)
+}

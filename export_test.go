@@ -1,4 +1,14 @@
 package sekali
 
-// NewDB lets tests run a DB on a node with a simulated disk.
-var NewDB = newDB
+import (
+	"log/slog"
+
+	"sekali/internal/broker"
+)
+
+// Serve lets tests run a DB on a node with a simulated disk.
+func Serve(server *broker.Server, log *slog.Logger, stop func() error) *DB {
+	db := newDB(server.Front(), log, stop)
+	db.backup = server.Backup
+	return db
+}

@@ -55,7 +55,8 @@ func (l *Lent) fill(from *Position, r *front.Lent) *Lent {
 
 // Scan lends fn the committed records of a partition, from a position to the end that the partition had when the scan
 // began. The offset -1 stands for the oldest record. It allocates nothing for a record, and needs about 1 MiB, or the
-// size of the largest batch. fn may take its time and call the DB: the scan holds up neither retention nor Close.
+// size of the largest batch. fn may take its time and call the DB: the scan holds up neither retention nor Close. It
+// looks at ctx about once for each MiB.
 //
 // Scan returns where to go on, also with an error. If fn returns one, Scan returns that, and the position of its
 // record. Other errors are those of [DB.Follow].

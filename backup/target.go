@@ -8,6 +8,7 @@ import (
 	iofs "io/fs"
 	"os"
 	"path"
+	"syscall"
 
 	"sekali/internal/vfs"
 	"sekali/store"
@@ -57,7 +58,8 @@ func newTarget(fs vfs.FS, dir string, need int64, count func(int64)) (*target, e
 		return nil, fmt.Errorf("backup: %w", err)
 	}
 	if _, usable, err := fs.Free(dir); err == nil && usable < need {
-		return nil, fmt.Errorf("backup: %d bytes are to be written to %s, where %d are free", need, dir, usable)
+		return nil, fmt.Errorf("backup: %d bytes are to be written to %s, where %d are free: %w", need, dir, usable,
+			syscall.ENOSPC)
 	}
 	if err := vfs.WriteFileAtomic(fs, dir, store.ManifestFile, []byte(unfinished)); err != nil {
 		return nil, fmt.Errorf("backup: %w", err)

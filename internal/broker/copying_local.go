@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
+	"syscall"
 
 	"sekali/backup"
 	"sekali/internal/audit"
@@ -65,7 +66,9 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 		received <- err
 	}()
 	w.CloseWithError(c.send(w, image))
-	if err := cmp.Or(<-received, tierbackup.Lacks(image)); err != nil {
+	if err := cmp.Or(<-received, tierbackup.Lacks(image)); errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("%w: %w", front.ErrFull, err)
+	} else if err != nil {
 		return fmt.Errorf("sekali: %w", err)
 	}
 	return nil

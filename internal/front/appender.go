@@ -105,7 +105,7 @@ func (q *Appender) push(p *Pending) (<-chan struct{}, *Error) {
 // behind is the error of a call that is not sent because an earlier one has failed with e. It does not match e's kind,
 // which speaks of other records.
 func (e *Error) behind() *Error {
-	later := errorf(ErrRejected, "not sent, because an earlier append has failed: %v", e)
+	later := errorf(ErrRejected, "not sent, because an earlier append has failed; Flush returns its error")
 	for _, cause := range []error{ErrClosed, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(e, cause) {
 			later.Cause = cause
