@@ -37,17 +37,17 @@ type Page struct {
 // stands for the oldest record that is kept. The page is empty only at the end of the partition, or where an open
 // transaction begins. If ctx ends the wait, the error is that of ctx.
 func (db *DB) Read(ctx context.Context, from Position, o ReadOptions) (Page, error) {
-	var lent Lent
 	records := []Stored{}
 	keep := func(r *front.Lent) bool {
 		if len(records) == cap(records) {
 			records = slices.Grow(records, r.More)
 		}
-		records = append(records, lent.fill(&from, r).Copy())
+		records = records[:len(records)+1]
+		records[len(records)-1].fill(&from, r)
 		return true
 	}
 	got, err := db.read(ctx, from, front.ReadOptions{MaxBytes: o.MaxBytes, Wait: o.Wait, Uncommitted: o.Uncommitted},
-		front.Borrower{Take: keep})
+		front.Borrower{Take: keep, Until: endless})
 	if err != nil {
 		return Page{Next: from}, err
 	}
@@ -81,7 +81,7 @@ func readError(err error) error {
 func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
 		s := scan{at: from, until: endless}
-		if err := s.run(ctx, db, func(l *Lent) bool { return yield(l.Copy(), nil) }); err != nil {
+		if _, err := s.copies(ctx, db, yield); err != nil {
 			yield(Stored{}, err)
 		}
 	}

@@ -65,9 +65,10 @@ func toFront(rs []Record) []front.Record {
 	out := make([]front.Record, len(rs))
 	for i := range rs {
 		r := &rs[i]
-		out[i] = front.Record{ID: r.ID, Key: r.Key, Value: r.Value, Time: r.Time, Partition: r.Partition}
+		to := &out[i]
+		to.ID, to.Key, to.Value, to.Time, to.Partition = r.ID, r.Key, r.Value, r.Time, r.Partition
 		for _, h := range r.Headers {
-			out[i].Headers = append(out[i].Headers, front.Header(h))
+			to.Headers = append(to.Headers, front.Header(h))
 		}
 	}
 	return out
@@ -88,7 +89,8 @@ func resultsOf(topic string, records int, got []front.Result, err error) ([]Resu
 		if got == nil {
 			out[i] = Result{Position: Position{topic, -1, -1}, Err: err}
 		} else {
-			out[i] = Result{Position(got[i].Position), got[i].Duplicate, got[i].Err}
+			to, r := &out[i], &got[i]
+			to.Position, to.Duplicate, to.Err = Position(r.Position), r.Duplicate, r.Err
 		}
 	}
 	return out, err

@@ -43,14 +43,28 @@ func (l *Lent) Copy() Stored {
 	return s
 }
 
-// fill makes l a record of the partition at from.
-func (l *Lent) fill(from *Position, r *front.Lent) *Lent {
+// fill makes l the record r of a partition.
+func (l *Lent) fill(of *Position, r *front.Lent) {
 	l.ID, l.Key, l.Value, l.Time, l.Headers = r.ID, r.Key, r.Value, r.Time, l.Headers[:0]
-	l.At = Position{from.Topic, from.Partition, r.Offset}
+	l.At.Topic, l.At.Partition, l.At.Offset = of.Topic, of.Partition, r.Offset
 	for _, h := range r.Headers {
 		l.Headers = append(l.Headers, Header{h.Key, h.Value})
 	}
-	return l
+}
+
+// fill makes s a copy of the record r of a partition. It leaves the Partition of its Record alone.
+func (s *Stored) fill(of *Position, r *front.Lent) {
+	s.ID, s.Key, s.Value, s.Time, s.Headers = "", front.Clone(r.Key), front.Clone(r.Value), r.Time, nil
+	s.At.Topic, s.At.Partition, s.At.Offset = of.Topic, of.Partition, r.Offset
+	if r.ID != nil {
+		s.ID = string(r.ID)
+	}
+	if len(r.Headers) > 0 {
+		s.Headers = make([]Header, len(r.Headers))
+		for i, h := range r.Headers {
+			s.Headers[i] = Header{h.Key, front.Clone(h.Value)}
+		}
+	}
 }
 
 // Scan lends fn the committed records of a partition, from a position to the end that the partition had when the scan
@@ -70,9 +84,11 @@ func (db *DB) Scan(ctx context.Context, from Position, o ScanOptions, fn func(*L
 			return from, readError(err)
 		}
 	}
+	var lent Lent
 	var failed error
-	err = s.run(ctx, db, func(l *Lent) bool {
-		failed = lend(l, fn)
+	err = s.run(ctx, db, func(r *front.Lent) bool {
+		lent.fill(&from, r)
+		failed = lend(&lent, fn)
 		return failed == nil
 	})
 	if failed != nil {
@@ -91,14 +107,21 @@ type scan struct {
 	buffer *[]byte // see front.Borrower
 }
 
+// copies is run for an iterator, and reports whether that wants more.
+func (s *scan) copies(ctx context.Context, db *DB, yield func(Stored, error) bool) (more bool, err error) {
+	var record Stored
+	of, more := s.at, true
+	err = s.run(ctx, db, func(r *front.Lent) bool {
+		record.fill(&of, r)
+		more = yield(record, nil)
+		return more
+	})
+	return more, err
+}
+
 // run passes on the records below s.until, until take returns false.
-func (s *scan) run(ctx context.Context, db *DB, take func(*Lent) bool) error {
-	var lent Lent
-	from, going := s.at, true
-	to := front.Borrower{Buffer: s.buffer, Take: func(r *front.Lent) bool {
-		going = r.Offset < s.until && take(lent.fill(&from, r))
-		return going
-	}}
+func (s *scan) run(ctx context.Context, db *DB, take func(*front.Lent) bool) error {
+	to := front.Borrower{Buffer: s.buffer, Take: take, Until: s.until}
 	if s.o.Whole = true; s.until == endless {
 		s.o.Wait = time.Minute
 	}
@@ -107,7 +130,7 @@ func (s *scan) run(ctx context.Context, db *DB, take func(*Lent) bool) error {
 		if err != nil {
 			return err
 		}
-		if s.at, s.o.TopicID = Position(page.Next), page.TopicID; !going || s.at.Offset >= s.until {
+		if s.at, s.o.TopicID = Position(page.Next), page.TopicID; page.Stopped || s.at.Offset >= s.until {
 			return nil
 		}
 		s.o.Wait = max(s.o.Wait, 100*time.Millisecond) // a new leader may not serve up to the bound yet

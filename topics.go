@@ -74,17 +74,12 @@ func (db *DB) readTopic(ctx context.Context, topic string, yield func(Stored, er
 	if err != nil {
 		return err
 	}
-	going := true
 	for _, b := range bounds {
 		if b.Start.Offset >= b.Stable.Offset {
 			continue
 		}
 		s := scan{at: Position{topic, b.Start.Partition, -1}, until: b.Stable.Offset, o: front.ReadOptions{TopicID: t.ID}}
-		err := s.run(ctx, db, func(l *Lent) bool {
-			going = yield(l.Copy(), nil)
-			return going
-		})
-		if err != nil || !going {
+		if more, err := s.copies(ctx, db, yield); err != nil || !more {
 			return err
 		}
 	}

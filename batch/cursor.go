@@ -32,6 +32,9 @@ func (c *Cursor) Next() (bool, error) {
 		}
 		return false, nil
 	}
+	if c.plain(p) {
+		return true, nil
+	}
 	if len(p) == 0 {
 		return false, &RecordError{c.read, codeInvalid, textMissing}
 	}
@@ -43,6 +46,33 @@ func (c *Cursor) Next() (bool, error) {
 	c.rest = p[at+int(n):]
 	c.read++
 	return true, nil
+}
+
+// plain moves to a record that has a value, no headers and only numbers of up to two bytes, as most have. Unlike split
+// it keeps everything in registers. With false it has changed nothing.
+func (c *Cursor) plain(p []byte) bool {
+	if len(p) < skimHead {
+		return false
+	}
+	size, body := short(p, 0)
+	time, at := short(p, body+1)
+	offset, at := short(p, at)
+	key, keyAt := short(p, at)
+	end := body + size>>1
+	if (size|time|offset)&1 != 0 || key&1 != 0 && key != 1 || end > len(p) || keyAt+key>>1+2 > end {
+		return false
+	}
+	value, at := short(p, keyAt+key>>1)
+	if value&1 != 0 || at+value>>1+1 != end || p[end-1] != 0 {
+		return false
+	}
+	c.Attrs, c.OffsetDelta, c.TimeDelta, c.Headers = int8(p[body]), int32(offset>>1), int64(time>>1), c.Headers[:0]
+	c.Key, c.Value, c.rest = nil, p[at:end-1:end-1], p[end:]
+	if key != 1 {
+		c.Key = span{keyAt, key >> 1}.cut(p)
+	}
+	c.read++
+	return true
 }
 
 // Close gives back the memory of a decompressed batch.

@@ -76,6 +76,13 @@ type appending struct {
 	stumbled    func(err *Error, uncertain bool) bool
 	merged      int             // where its records begin in its bundle
 	byPartition map[int32]*part // of a bundle
+
+	only struct { // saves a call of one record four allocations
+		part    part
+		parts   [1]*part
+		indexes [1]int
+		results [1]Result
+	}
 }
 
 // Append stores records and returns when they are durable. Those of one partition are stored all or not at all, unless

@@ -138,6 +138,7 @@ func (q *Appender) drain() {
 				p.call.abandon(err)
 			}
 			results, err := p.call.finish()
+			p.call.records = nil // the results may lie in the call
 			p.Results, p.Err, p.call = results, err.orNil(), nil
 			if failed = cmp.Or(failed, err); p.unknown() && !failed.is(ErrUnknownOutcome) {
 				failed = failed.unknown("the results of the calls tell which records may be stored")
@@ -167,9 +168,7 @@ func (q *Appender) pop(n int, failed *Error) []*Pending {
 
 // abandon fails the parts that are still to be sent.
 func (a *appending) abandon(err *Error) {
-	if a.results == nil {
-		a.results = make([]Result, len(a.records))
-	}
+	a.makeResults()
 	for _, p := range a.parts {
 		if !p.done {
 			p.err = err

@@ -57,7 +57,8 @@ func (b *bundle) merge() *appending {
 		for _, p := range a.parts {
 			into := all.byPartition[p.partition]
 			if into == nil {
-				into = &part{partition: p.partition, bytes: batch.HeaderLen}
+				into = &part{partition: p.partition, bytes: batch.HeaderLen,
+					indexes: make([]int, 0, b.records/len(last.to.leaders))}
 				all.byPartition[p.partition], all.parts = into, append(all.parts, into)
 			}
 			for _, i := range p.indexes {
@@ -71,7 +72,7 @@ func (b *bundle) merge() *appending {
 
 // absorb takes the call's share of what became of its bundle. A part that is surely not stored stays to be sent.
 func (a *appending) absorb(all *appending) {
-	a.results = make([]Result, len(a.records))
+	a.makeResults()
 	for _, p := range a.parts {
 		switch sent := all.byPartition[p.partition]; {
 		case sent.done && sent.err == nil:

@@ -27,12 +27,15 @@ func (c Caller) plan(ctx context.Context, topic string, records []Record, o Appe
 
 func (a *appending) divide(to *route) *Error {
 	a.to, a.parts, a.idHeader, a.now = to, nil, to.Dedup.Header, a.c.clk.Wall()
-	place, most := a.placer(to), int(to.BatchBytesMax)
+	own, most := a.ownPartition(to), int(to.BatchBytesMax)
 	open := map[int32]*part{} // the last of each partition
+	var p *part
 	for i := range a.records {
 		r := &a.records[i]
-		n := place(r)
-		p := open[n]
+		n := a.place(r, to, own)
+		if p == nil || p.partition != n {
+			p = open[n]
+		}
 		if p == nil {
 			if _, err := to.leader(n); err.is(ErrNotFound) {
 				return err
@@ -52,7 +55,7 @@ func (a *appending) divide(to *route) *Error {
 		case size > most:
 			return a.tooLarge(p, most)
 		case p == nil:
-			p = &part{partition: n, indexes: make([]int, 0, min(len(a.records), 32))}
+			p = a.newPart(n, len(to.leaders))
 			if before := open[n]; before != nil {
 				before.next, p.follows = p, true
 			}
@@ -66,6 +69,27 @@ func (a *appending) divide(to *route) *Error {
 	return nil
 }
 
+// newPart returns an empty part, of a topic with so many partitions.
+func (a *appending) newPart(partition int32, partitions int) *part {
+	if len(a.records) > 1 {
+		return &part{partition: partition, indexes: make([]int, 0, min(len(a.records)/partitions+1, 4096))}
+	}
+	a.only.part = part{partition: partition, indexes: a.only.indexes[:0]}
+	a.parts = a.only.parts[:0]
+	return &a.only.part
+}
+
+// makeResults gives the call its results, unless it has them.
+func (a *appending) makeResults() {
+	switch {
+	case a.results != nil:
+	case len(a.records) == 1:
+		a.results = a.only.results[:]
+	default:
+		a.results = make([]Result, len(a.records))
+	}
+}
+
 // tooLarge is the error of a record that does not fit into p, or with nil into any batch.
 func (a *appending) tooLarge(p *part, most int) *Error {
 	if p == nil {
@@ -76,21 +100,23 @@ func (a *appending) tooLarge(p *part, most int) *Error {
 		"append fewer at once, use a transaction, or raise that setting", p.partition, a.topic, most)
 }
 
-// placer returns the function that gives each record of the call its partition.
-func (a *appending) placer(to *route) func(*Record) int32 {
-	partitions, own := int32(len(to.leaders)), to.nextInTurn()
+// ownPartition is where the records of the call go that name none.
+func (a *appending) ownPartition(to *route) int32 {
+	own := to.nextInTurn()
 	if a.o.Together != "" {
-		own = partitionOf(&Record{ID: a.o.Together}, partitions, own)
+		own = partitionOf(&Record{ID: a.o.Together}, int32(len(to.leaders)), own)
 	}
-	return func(r *Record) int32 {
-		switch {
-		case a.o.Expect != nil:
-			return a.o.Expect.Partition
-		case a.o.Together != "" && r.Partition == nil && r.Key == nil:
-			return own
-		}
-		return partitionOf(r, partitions, own)
+	return own
+}
+
+func (a *appending) place(r *Record, to *route, own int32) int32 {
+	switch {
+	case a.o.Expect != nil:
+		return a.o.Expect.Partition
+	case a.o.Together != "" && r.Partition == nil && r.Key == nil:
+		return own
 	}
+	return partitionOf(r, int32(len(to.leaders)), own)
 }
 
 func (a *appending) timestamp(r *Record) int64 {
@@ -125,9 +151,7 @@ func fieldLen(n int) int { return varintLen(int64(n)) + n }
 // run delivers the parts in rounds. A partition's next batch is sent only when the one before is stored, so that a
 // failure leaves no gap in its records.
 func (a *appending) run(deliver func([]*part)) {
-	if a.results == nil {
-		a.results = make([]Result, len(a.records))
-	}
+	a.makeResults()
 	var round []*part
 	for _, p := range a.parts {
 		if !p.follows && !p.done {

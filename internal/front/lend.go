@@ -26,17 +26,20 @@ const (
 
 // Lent is a record that still lies in its response. It is valid only while it is passed to a Borrower.
 type Lent struct {
-	Key, Value, ID []byte
-	Headers        []batch.Header // without that of the ID
-	Offset         int64
-	Time           time.Time
-	More           int // an estimate of the records that the page still gets, this one included; 0 with Whole
+	*batch.Record // for its key and value
+	ID            []byte
+	Headers       []batch.Header // without that of the ID
+	Offset        int64
+	Time          time.Time
+	More          int // an estimate of the records that the page still gets, this one included; 0 with Whole
 }
 
 // Borrower takes the records of a page.
 type Borrower struct {
 	// Take returns false to end the page before its record.
 	Take func(*Lent) bool
+	// Until, with Take, ends the page before that offset.
+	Until int64
 	// Buffer, if set, holds the responses. Code that may keep a record too long needs its own, since a pooled one
 	// would show it other callers' records.
 	Buffer *[]byte
@@ -97,6 +100,9 @@ type decoder struct {
 	cursor  batch.Cursor
 	lent    Lent
 	ms      int64 // of lent.Time, unless that is zero
+
+	base, baseTime int64 // of the batch
+	appendTime     bool
 }
 
 // take moves the page over the batches of a response.
@@ -149,20 +155,33 @@ func countRecords(batches []byte) (n int) {
 }
 
 func (d *decoder) takeBatch(v batch.View, dedup *Dedup) error {
+	d.enter(v)
 	err := d.cursor.Open(v)
 	for found := true; err == nil; {
 		if found, err = d.cursor.Next(); !found {
 			break
 		}
-		err = d.offer(v, &d.cursor.Record, dedup)
+		err = d.offer(&d.cursor.Record, dedup)
 	}
 	return err
 }
 
-// offer passes a record on, unless it lies before the page or the page is full.
-func (d *decoder) offer(v batch.View, rec *batch.Record, dedup *Dedup) error {
+// enter notes what the records of a batch count from.
+func (d *decoder) enter(v batch.View) {
+	d.base, d.baseTime, d.appendTime = v.BaseOffset(), v.Time(batch.Record{}), v.Attrs().AppendTime()
+}
+
+func (d *decoder) timeOf(rec *batch.Record) int64 {
+	if d.appendTime {
+		return d.baseTime
+	}
+	return d.baseTime + rec.TimeDelta
+}
+
+// offer passes a record of the batch on, unless it lies before the page or the page is full.
+func (d *decoder) offer(rec *batch.Record, dedup *Dedup) error {
 	l := &d.lent
-	if l.Offset = v.BaseOffset() + int64(rec.OffsetDelta); l.Offset < d.page.Next.Offset {
+	if l.Offset = d.base + int64(rec.OffsetDelta); l.Offset < d.page.Next.Offset {
 		d.left--
 		return nil
 	}
@@ -172,7 +191,7 @@ func (d *decoder) offer(v batch.View, rec *batch.Record, dedup *Dedup) error {
 			return errPageFull
 		}
 	}
-	l.Key, l.Value, l.ID, l.Headers = rec.Key, rec.Value, nil, l.Headers[:0]
+	l.Record, l.ID, l.Headers = rec, nil, l.Headers[:0]
 	for _, h := range rec.Headers {
 		if dedup.WindowMs > 0 && h.Key == dedup.Header && l.ID == nil && len(h.Value) > 0 {
 			l.ID = h.Value
@@ -180,7 +199,7 @@ func (d *decoder) offer(v batch.View, rec *batch.Record, dedup *Dedup) error {
 			l.Headers = append(l.Headers, h)
 		}
 	}
-	if ms := v.Time(*rec); ms < 0 {
+	if ms := d.timeOf(rec); ms < 0 {
 		l.Time, d.ms = time.Time{}, 0
 	} else if ms != d.ms || ms == 0 {
 		l.Time, d.ms = time.UnixMilli(ms), ms
@@ -188,7 +207,8 @@ func (d *decoder) offer(v batch.View, rec *batch.Record, dedup *Dedup) error {
 	d.offered++
 	if d.to.Take == nil {
 		d.keep(l, size)
-	} else if !d.to.Take(l) {
+	} else if l.Offset >= d.to.Until || !d.to.Take(l) {
+		d.page.Stopped = true
 		return errPageFull
 	}
 	d.page.Next.Offset = l.Offset + 1

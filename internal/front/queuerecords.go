@@ -103,6 +103,7 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 	for i := from; i < len(t.Receipts); {
 		v, first, before := t.batches[i], &t.Receipts[i], i
 		r.page.Next = Position{first.Topic, first.Partition, first.Offset}
+		r.enter(v)
 		err := v.Records(func(rec batch.Record) error {
 			if i == len(t.Receipts) {
 				return errPageFull
@@ -112,7 +113,7 @@ func (t *Taken) Page(from, memoryMax int) (Page, error) {
 				return nil
 			}
 			i++
-			return r.offer(v, &rec, &t.dedup)
+			return r.offer(&rec, &t.dedup)
 		})
 		switch {
 		case errors.Is(err, errPageFull):

@@ -47,6 +47,7 @@ type Page struct {
 	Memory  int // an estimate of what the records take
 
 	Discarded int64 // how many of the passed offsets have lost their records to a repair
+	Stopped   bool  // a Borrower has ended it
 }
 
 // reading is one Read.
