@@ -51,6 +51,8 @@ type Config struct {
 	Retained func(id tierformat.ID, from, to int64)
 	// ReleaseFrom, if set, is the bucket with a rate limit that Release shares with nothing else.
 	ReleaseFrom blob.Store
+	// Rest, if set, sleeps for a moment. An upload calls it between pieces of work, unless further segments wait.
+	Rest func()
 	// ReadBackup, if set, verifies all of the backup below a prefix. A bad one gives tierformat.ErrDamaged.
 	ReadBackup func(ctx context.Context, bucket blob.Store, prefix string) error
 

@@ -100,7 +100,7 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 		if i == swapSegments || size >= swapBytes || s.Next > v.local.Ready {
 			break
 		}
-		if err = t.putSegment(ctx, v, s, &m); err != nil {
+		if err = t.putSegment(ctx, v, s, &m, len(due) == 1); err != nil {
 			break
 		}
 		size += m.Objects[len(m.Objects)-1].Size
@@ -118,13 +118,16 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 }
 
 // putSegment uploads the batches from the end of m to that of a segment, and adds them to m.
-func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *tierformat.Manifest) error {
+func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *tierformat.Manifest, calm bool) error {
 	r, err := plog.Tiered(v.log).Pin(m.End)
 	if err != nil {
 		return err
 	}
 	body := &checkedBody{from: span{r}}
 	defer body.close()
+	if calm {
+		body.pace.rest = t.c.Rest
+	}
 	if r.Next != s.Next { // a last compaction has merged it with others
 		return plog.ErrRange
 	}
@@ -148,7 +151,10 @@ func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *t
 func (t *Tier) describe(ctx context.Context, id tierformat.ID, o *tierformat.Object, body *checkedBody,
 ) ([]byte, error) {
 	x, encoded, err := o.Describe(func(add func(batch.View) error) error {
-		return body.from.batches(o.Next, func(b batch.View) error { return errors.Join(ctx.Err(), add(b)) })
+		return body.from.batches(o.Next, func(b batch.View) error {
+			body.pace.worked(len(b))
+			return errors.Join(ctx.Err(), add(b))
+		})
 	}, body.from.aborted(o.Next), t.c.ChunkBytes)
 	if err != nil {
 		return nil, err
@@ -206,12 +212,30 @@ type checkedBody struct {
 	from   span // nil after close: an HTTP client may read on after its request has failed
 	held   *tierformat.Chunk
 	buffer []byte // the content of held
+	pace   pacer
+}
+
+// restBytes is how much an upload hashes or sends before it rests. Without rests it keeps a core busy for tens of
+// milliseconds, and on a small machine acknowledgements wait behind that.
+const restBytes = 256 << 10
+
+type pacer struct {
+	rest  func() // nil: never
+	bytes int
+}
+
+func (p *pacer) worked(bytes int) {
+	if p.bytes += bytes; p.rest != nil && p.bytes >= restBytes {
+		p.bytes = 0
+		p.rest()
+	}
 }
 
 // ReadAt implements io.ReaderAt.
 func (b *checkedBody) ReadAt(p []byte, pos int64) (n int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.pace.worked(len(p))
 	i := sort.Search(len(b.chunks), func(i int) bool { return b.chunks[i].Pos+b.chunks[i].Size > pos })
 	for ; n < len(p); i++ {
 		if i == len(b.chunks) {

@@ -25,21 +25,23 @@ type single struct {
 	batches      []batch.View
 }
 
-func newSingle(t *testing.T, offsets ...int64) *single {
+func newSingle(t *testing.T, offsets ...int64) *single { return newSized(t, 100, offsets...) }
+
+func newSized(t *testing.T, valueBytes int, offsets ...int64) *single {
 	t.Helper()
 	s := &single{disk: vfs.NewMem(), remote: vfs.NewMem()}
 	s.Tier = New(newCluster(t, blob.NewDir(s.remote, "/bucket")))
 	shared, err := plog.NewShared(1<<20, 16, buf.New(1<<24))
 	succeeds(t, errors.Join(err, s.disk.MkdirAll("/log", 0o700)))
 	t.Cleanup(shared.Close)
-	c := plog.Config{SegmentBytes: 400, RetainMs: -1, RetainBytes: -1, IndexInterval: 1, IndexBytesMax: 4096,
-		Compact: true}
+	c := plog.Config{SegmentBytes: int64(2*valueBytes + 200), RetainMs: -1, RetainBytes: -1, IndexInterval: 1,
+		IndexBytesMax: 4096, Compact: true}
 	s.Log, _, err = plog.Open(plog.Options{Dir: "/log", Config: c, FS: s.disk, Clock: clock.NewSim(1), Shared: shared,
 		Persist: func(plog.MarkKind, int64) error { return nil }})
 	succeeds(t, err)
 	for _, offset := range offsets {
 		var b batch.Builder
-		b.Add(batch.Record{Value: make([]byte, 100)})
+		b.Add(batch.Record{Value: make([]byte, valueBytes)})
 		v := b.Done(0, -1, -1, -1)
 		v.Stamp(offset, 0)
 		succeeds(t, s.Log.AppendAsFollower(v))
@@ -77,6 +79,16 @@ func (s *single) uploads(t *testing.T, n int, fails bool) {
 }
 
 func TestHolesAreUploadedAsTheyAre(t *testing.T) { newSingle(t, 2, 5, 9, 10, 30).uploads(t, 4, false) }
+
+func TestAnUploadRestsUnlessFurtherSegmentsWait(t *testing.T) {
+	for _, offsets := range [][]int64{{0, 1, 2}, {0, 1, 2, 3, 4}} {
+		s, rests := newSized(t, restBytes, offsets...), 0
+		s.c.Rest = func() { rests++ }
+		if s.uploads(t, len(offsets)-1, false); (rests > 0) != (len(offsets) == 3) {
+			t.Errorf("%d rests in the upload of %d segments", rests, len(offsets)/2)
+		}
+	}
+}
 
 func TestUploadStopsBeforeLocalDamage(t *testing.T) {
 	for _, pos := range []int64{7, 100} { // a base offset and a record

@@ -180,6 +180,13 @@ func (s *Service) releaseFor(t *store.Topic, w *work) step {
 	}
 }
 
+// rest is tier.Config.Rest. Nobody might advance a simulated clock.
+func (s *Service) rest() {
+	if !clock.Simulated(s.c.Clock) {
+		clock.SleepUnless(s.c.Clock, 500*time.Microsecond, s.ctx.Done())
+	}
+}
+
 func (s *Service) upload(state *meta.State, l *plog.Log) (more bool, err error) {
 	p := s.partition(l)
 	if !s.core.Due(state, p).Ready {
