@@ -19,7 +19,7 @@ type AppenderOptions struct {
 // exactly once. After the first call that fails it sends nothing more, so no partition has a record behind a missing
 // one. Calls that were not sent, and later ones, fail with [ErrRejected]. Those sent with the failed one
 // may be stored in other partitions. To go on, take a new Appender, and repeat only the records whose
-// [Result] has an error.
+// [Result] has an error; after [ErrUnknownOutcome], only those that have an ID.
 //
 // Nothing is durable until [Pending.Wait] or [Appender.Flush] says so. Call Flush before [DB.Close], which fails what
 // is still queued. An Appender holds nothing else that must be closed, and any number of goroutines may use it.

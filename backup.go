@@ -10,6 +10,9 @@ import (
 // durable. The backup has every record that was acknowledged before the call, and each transaction whole or not at all.
 // It cannot be opened as it is: sekali restore makes a data directory of it.
 //
+// For the old records of a tiered topic it refers to the bucket. If that lacks some, the error is [ErrNotFound]; the
+// backup is finished all the same, and worth keeping.
+//
 // dir must be a local directory outside the data directory, and missing or empty; else the error is [ErrInvalid]. What
 // an unfinished backup leaves there is never taken for a whole one, and may be removed. While another backup runs or a
 // partition is offline, the error is [ErrRejected]. Without space for it, the error is [ErrFull].

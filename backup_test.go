@@ -60,7 +60,7 @@ func TestABackupThatIsInterruptedIsNone(t *testing.T) {
 	b.topic("t", 1, nil)
 	b.put("t", value("a"))
 
-	interrupt := func(ctx context.Context, want error, do func()) {
+	interrupt := func(ctx context.Context, want error, do func()) (failed bool) {
 		t.Helper()
 		dir := filepath.Join(t.TempDir(), "backup")
 		begins = do
@@ -71,11 +71,17 @@ func TestABackupThatIsInterruptedIsNone(t *testing.T) {
 		if err != nil { // the copy may be faster than the interruption
 			b.is("backup", err, want)
 		}
+		return err != nil
 	}
 	interrupt(b.ctx, nil, func() { b.is("a second backup", b.Backup(b.ctx, t.TempDir()), sekali.ErrRejected) })
-	ctx, cancel := context.WithCancel(b.ctx)
-	defer cancel()
-	interrupt(ctx, context.Canceled, cancel)
+	for tries, failed := 0, false; !failed; tries++ {
+		if tries == 100 {
+			t.Fatal("no backup ends with its context")
+		}
+		ctx, cancel := context.WithCancel(b.ctx)
+		failed = interrupt(ctx, context.Canceled, cancel)
+		cancel()
+	}
 	interrupt(b.ctx, nil, func() {})
 	var closing sync.WaitGroup
 	defer closing.Wait()

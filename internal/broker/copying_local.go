@@ -68,6 +68,8 @@ func (c *copyServer) toDirectory(ctx context.Context, dir string) error {
 	w.CloseWithError(c.send(w, image))
 	if err := cmp.Or(<-received, tierbackup.Lacks(image)); errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%w: %w", front.ErrFull, err)
+	} else if errors.Is(err, tierbackup.ErrLacking) {
+		return fmt.Errorf("%w: %w", front.ErrNotFound, err)
 	} else if err != nil {
 		return fmt.Errorf("sekali: %w", err)
 	}

@@ -180,9 +180,9 @@ func (s *Service) releaseFor(t *store.Topic, w *work) step {
 	}
 }
 
-// rest is tier.Config.Rest. Nobody might advance a simulated clock.
+// rest is tier.Config.Rest. Several uploads at once are a backlog, and nobody might advance a simulated clock.
 func (s *Service) rest() {
-	if !clock.Simulated(s.c.Clock) {
+	if s.uploads.Load() == 1 && !clock.Simulated(s.c.Clock) {
 		clock.SleepUnless(s.c.Clock, 500*time.Microsecond, s.ctx.Done())
 	}
 }
@@ -192,6 +192,8 @@ func (s *Service) upload(state *meta.State, l *plog.Log) (more bool, err error) 
 	if !s.core.Due(state, p).Ready {
 		return false, nil
 	}
+	s.uploads.Add(1)
+	defer s.uploads.Add(-1)
 	before := plog.Tiered(l).Mark().End
 	_, err = s.core.Upload(s.ctx, p)
 	return plog.Tiered(l).Mark().End > before, err

@@ -52,6 +52,8 @@ type Service struct {
 	core   *tier.Tier
 	reader *tierread.Reader
 
+	uploads atomic.Int32 // under way
+
 	backups   *tierbackup.Service
 	manifests *rebuild.Watcher
 	mend      job
