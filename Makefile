@@ -74,6 +74,7 @@ race-part: ## that for the packages whose goroutines share the daemon's state, w
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,actor audit oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
 		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
+	$(GO) test -race -tags sekali_check -vet=off -run 'Append|Call|Scan|Lent' .
 
 check: ## the rules of the house and the module file
 	$(GO) test ./internal/tidy
