@@ -156,14 +156,17 @@ func countRecords(batches []byte) (n int) {
 
 func (d *decoder) takeBatch(v batch.View, dedup *Dedup) error {
 	d.enter(v)
-	err := d.cursor.Open(v)
-	for found := true; err == nil; {
-		if found, err = d.cursor.Next(); !found {
-			break
-		}
-		err = d.offer(&d.cursor.Record, dedup)
+	if err := d.cursor.Open(v); err != nil {
+		return err
 	}
-	return err
+	for {
+		if found, err := d.cursor.Next(); !found {
+			return err
+		}
+		if err := d.offer(&d.cursor.Record, dedup); err != nil {
+			return err
+		}
+	}
 }
 
 // enter notes what the records of a batch count from.
