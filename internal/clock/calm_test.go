@@ -183,3 +183,23 @@ func TestAPeerThatBootsBehindHoldsNothingOnceItIsCorrected(t *testing.T) {
 	wantAge(t, k, "afterwards, a week's date", s.Wall()-7*dayMs, 7*24*time.Hour)
 	wantAge(t, k, "what it has dated", slow, time.Minute)
 }
+
+func TestAReadingThatArrivesLateHoldsNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		line  int64         // of the reading that is behind
+		lasts time.Duration // until the clocks agree again
+		want  time.Duration
+	}{
+		"it waited for a frozen process": {calmStart, time.Second, 96*time.Hour + time.Second},
+		"the clock was set back":         {calmStart + 1, time.Second, time.Second + time.Millisecond},
+		"the clock was behind for long":  {calmStart, time.Minute, time.Minute + time.Millisecond},
+	} {
+		s, k, _ := calmSim()
+		k.Heard(2, Reading{calmStart, calmStart})
+		s.Advance(96 * time.Hour)
+		k.Heard(2, Reading{calmStart + 1, c.line})
+		s.Advance(c.lasts)
+		k.Heard(2, Reading{s.Wall(), calmStart})
+		wantAge(t, k, name, calmStart, c.want)
+	}
+}

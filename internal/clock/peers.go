@@ -53,8 +53,23 @@ func (k *Calm) Heard(node int32, r Reading) {
 	} else if gap > 2*peerSlack { // a smaller one may be a step within the agreement
 		k.confirm(w, gap)
 		now += gap
+	} else if gap == 0 {
+		k.dropLate(r.Seen, now)
 	}
 	k.witnesses[node] = Witness{r.Seen, k.offset.Load(), now}
+}
+
+// dropLate removes what recent readings have made of a line that agreed with the own one before them, and agrees again;
+// under mu. A clock does not fall behind and catch up without a step, so those readings had only waited on their way,
+// as for a frozen process. Their line would keep every date since that node's start younger for good.
+func (k *Calm) dropLate(seen, now int64) {
+	k.lines = slices.DeleteFunc(k.lines, func(l Line) bool {
+		late := l.From == seen && l.Offset < k.offset.Load()-peerSlack && now-(l.Seen-l.Offset) <= peerHeardFor
+		if late {
+			k.changes++
+		}
+		return late
+	})
 }
 
 // confirm counts a gap that came after a witness's time; under mu. What was noted since then keeps its age, and the own
