@@ -43,7 +43,7 @@ func (c *cluster) checkRebuild() {
 	} {
 		b, err := rebuild.New(ctx, lacking{w.bucket, lost}, rebuild.Takeover{Generation: taken, Seq: taken * 1e8})
 		w.must(err)
-		got, err := b.Manifest(ctx, partition, k)
+		got, _, err := b.Manifest(ctx, partition, k)
 		if err != nil {
 			w.fail("rebuild", "in case %d, %+v among %v: %v", i, want, w.bucket.names(partition.Prefix()), err)
 		}

@@ -18,40 +18,46 @@ type Mender struct {
 // Mender makes no request.
 func (t *Tier) Mender() *Mender { return &Mender{t: t} }
 
-// Mend gives a partition a new manifest if the one that its key names is missing or damaged, and returns the name of
-// that one. Any node may call it, since the key keeps its offsets. Its sequence number stays too: a key
-// that has gone back must still find the later uploads (B5).
-func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (lost string, err error) {
+// Mended tells of a manifest that was replaced.
+type Mended struct {
+	Lost   string // its name; empty if it was whole
+	Proven bool   // the key's hashes confirm that the new one lists the same objects
+}
+
+// Mend gives a partition a new manifest if the one that its key names is missing or damaged. Any node may call it,
+// since the key keeps its offsets. Its sequence number stays too: a key that has gone back must still find the later
+// uploads (B5).
+func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (Mended, error) {
 	t := m.t
 	state, _, err := t.c.Meta.Snapshot(ctx)
 	if err != nil {
-		return "", err
+		return Mended{}, err
 	}
 	k, _, err := keyOf(state, id)
 	if err != nil || k.Manifest == "" {
-		return "", err
+		return Mended{}, err
 	}
 	if _, err = tierformat.LoadManifest(ctx, t.c.Bucket, k); !rebuild.IsLoss(err) {
-		return "", err
+		return Mended{}, err
 	}
 	if topics, err := t.c.Topics(state); err != nil || !topics[id.Topic] {
-		return "", err
+		return Mended{}, err
 	}
 	if _, err := t.Check(ctx); err != nil {
-		return "", err
+		return Mended{}, err
 	}
 	if c := readClaim(state); m.builder == nil {
 		builder, err := rebuild.New(ctx, t.c.Bucket, rebuild.Takeover{Generation: c.Taken, Seq: c.floor()})
 		if err != nil {
-			return "", err
+			return Mended{}, err
 		}
 		m.builder = builder
 	}
-	manifest, err := m.builder.Manifest(ctx, id, k)
+	manifest, proven, err := m.builder.Manifest(ctx, id, k)
 	if err != nil {
-		return "", err
+		return Mended{}, err
 	}
-	return k.Manifest, t.replaceManifest(ctx, k.Manifest, manifest)
+	return Mended{k.Manifest, proven}, t.replaceManifest(ctx, k.Manifest, manifest)
 }
 
 func (t *Tier) replaceManifest(ctx context.Context, lost string, m tierformat.Manifest) error {

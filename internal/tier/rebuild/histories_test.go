@@ -55,9 +55,12 @@ func (s shelf) rebuilds(k tierformat.Key, takeover int64, want tierformat.Object
 	s.Helper()
 	b, err := New(s.Context(), s.Store, Takeover{takeover, takeover * tierformat.SeqsPerEra})
 	s.must(err)
-	m, err := b.Manifest(s.Context(), tierformat.ID{}, k)
+	m, proven, err := b.Manifest(s.Context(), tierformat.ID{}, k)
 	if !errors.Is(err, refusal) || err == nil && m.Overlap(1, 2)[0].IndexHash != want.IndexHash {
 		s.Errorf("got %+v, %v; want the error %v", m.Objects, err, refusal)
+	}
+	if err == nil && proven != (k.Hash != 0) {
+		s.Errorf("proven is %v for a key with the hash %x", proven, k.Hash)
 	}
 }
 

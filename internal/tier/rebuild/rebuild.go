@@ -89,16 +89,24 @@ func New(ctx context.Context, bucket blob.Store, last Takeover) (*Builder, error
 }
 
 // Manifest returns what a key holds. It downloads the objects that no other manifest lists, for their leader epochs,
-// and dates them as the newest in the key, so that none expires early.
-func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.Key) (tierformat.Manifest, error) {
+// and dates them as the newest in the key, so that none expires early. proven reports that the key's hashes confirm the
+// result. Otherwise only offsets, sizes and epochs do, which cannot tell a lost object from an abandoned one like it.
+func (b *Builder) Manifest(ctx context.Context, id tierformat.ID, k tierformat.Key,
+) (m tierformat.Manifest, proven bool, err error) {
 	lost, _ := tierformat.ParseName(k.Manifest)
 	p := &partition{bucket: b.bucket, id: id, key: k, limit: lost.Seq, sizes: map[string]int64{},
 		indexed: map[tierformat.Name]*piece{}, abandoned: map[int64]bool{}}
+	m, err = p.search(ctx, lost, b.copies[id])
+	return m, p.proven, err
+}
+
+// search tries the manifests of the present history as bases, and then each history that the bucket has.
+func (p *partition) search(ctx context.Context, lost tierformat.Name, copies []base) (tierformat.Manifest, error) {
 	bases, err := p.list(ctx)
 	if err != nil {
 		return tierformat.Manifest{}, err
 	}
-	bases = append(bases, b.copies[id]...)
+	bases = append(bases, copies...)
 	slices.SortStableFunc(bases, func(a, b base) int {
 		return cmp.Or(prefer(a.name == lost, b.name == lost), cmp.Compare(b.sure, a.sure),
 			cmp.Compare(b.name.Seq, a.name.Seq))

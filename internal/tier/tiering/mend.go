@@ -18,7 +18,7 @@ func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
 		if topic == nil {
 			continue
 		}
-		lost, err := mender.Mend(s.ctx, id)
+		mended, err := mender.Mend(s.ctx, id)
 		if err != nil {
 			watcher.Suspect(id)
 			first = cmp.Or(first, s.explainMend(topic.Name, id, err))
@@ -32,10 +32,15 @@ func (s *Service) mendManifests(watcher *rebuild.Watcher) (first error) {
 		if rebuild.IsLoss(s.sweep.lastError()) {
 			s.sweep.hasten()
 		}
-		if lost != "" {
-			s.c.Log.Warn("a manifest in the bucket was missing or damaged, and has been rebuilt", "topic", topic.Name,
-				"partition", id.Partition, "object", lost)
+		if mended.Lost == "" {
+			continue
 		}
+		log := s.c.Log.With("topic", topic.Name, "partition", id.Partition, "object", mended.Lost)
+		if !mended.Proven {
+			log = log.With("unverified", "no hashes confirm it; if objects of the partition were deleted too, it may "+
+				"list those of a history that a restore gave up")
+		}
+		log.Warn("a manifest in the bucket was missing or damaged, and has been rebuilt")
 	}
 	return first
 }
