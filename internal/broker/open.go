@@ -106,6 +106,7 @@ func (s *Server) assemble(ctx context.Context) (err error) {
 	}
 	s.engine, s.epoch = s.core.Engine(), s.core.Epoch()
 	s.settings.AttachEngine(s.engine)
+	s.settings.Spares().Coordinates = s.core.Shares().Coordinates
 	s.core.Watchers.Add(s.settings.Findings)
 	s.core.Watchers.Add(s.core.QueueFindings)
 	s.metrics.WatchTxns(s.engine.Txns(), s.clk)

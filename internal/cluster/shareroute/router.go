@@ -70,9 +70,12 @@ func (r *Router) coordinator(id string) int32 {
 	return cluster.NoNode
 }
 
+// Coordinates reports whether the view names this node for a group. The roles follow the view a moment later.
+func (r *Router) Coordinates(id string) bool { return r.c.Net == nil || r.coordinator(id) == r.c.ID }
+
 // Call takes a call to its coordinator. done runs at most once and must not block.
 func (r *Router) Call(call share.Call, done func(share.Reply)) {
-	if r.c.Net == nil || r.coordinator(call.Group) == r.c.ID {
+	if r.Coordinates(call.Group) {
 		r.c.Local(call, done)
 		return
 	}

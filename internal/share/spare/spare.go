@@ -27,6 +27,10 @@ const putWait = 2 * time.Second
 
 // Records implements queues.Spares once it is attached.
 type Records struct {
+	// Coordinates reports whether this node's metadata names it as a group's coordinator. It is set before the first
+	// request to delete a group.
+	Coordinates func(group string) bool
+
 	meta      store.TierMeta // for its Txn, which works on a full disk and waits until this node shows the change
 	clk       clock.Clock
 	clustered bool

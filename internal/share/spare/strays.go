@@ -3,6 +3,7 @@ package spare
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -26,8 +27,21 @@ func (r *Records) Strays(group, topic string) share.Forgotten {
 	return decodeStrays(r.item(strayKey(group, topic)).Value)
 }
 
-// KeepStrays adds to them durably.
+// errDeposed means that the next coordinator may serve the group before it has read the strays.
+var errDeposed = errors.New("this node has stopped being the group's coordinator")
+
+// KeepStrays adds to them durably. It succeeds only if every later coordinator knows them from its first request on.
+// Nodes apply the metadata in order, so it is enough that no other was elected before the write.
 func (r *Records) KeepStrays(group, topic string, more share.Forgotten) error {
+	err := r.addStrays(group, topic, more)
+	if err == nil && !r.Coordinates(group) {
+		return errDeposed
+	}
+	return err
+}
+
+// addStrays returns when this node's metadata shows them.
+func (r *Records) addStrays(group, topic string, more share.Forgotten) error {
 	ctx, cancel := clock.WithTimeout(context.Background(), r.clk, putWait)
 	defer cancel()
 	key := strayKey(group, topic)
