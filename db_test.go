@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"sekali"
+	"sekali/internal/vfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -456,4 +457,13 @@ func TestRecoverFollowsTheStoredToken(t *testing.T) {
 		return prepare(b, &rolledBack, nil)(tx)
 	})), sekali.ErrFenced)
 	b.has("t", "a c")
+}
+
+func TestANewTopicOnAFullDiskIsErrFull(t *testing.T) {
+	disk := vfs.NewMem()
+	b := simulated(t, disk)
+	disk.SetCapacity(disk.Used())
+	b.is("create", b.EnsureTopic(b.ctx, "t", 1, nil), sekali.ErrFull)
+	disk.SetCapacity(1 << 40)
+	b.is("close", b.Close(), nil)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/fronttag"
+	"sekali/internal/space"
 )
 
 // createWait is how long the broker may take to create a topic.
@@ -142,7 +143,9 @@ func admin[R kmsg.Response](ctx context.Context, c Caller, req kmsg.Request, wai
 			err = judge(resp.(R))
 		}
 		if err.is(ErrStorage) {
-			err.retriable = false
+			if err.retriable = false; space.DiskFull(err) { // only the message tells
+				err.Cause = diskFull{}
+			}
 		}
 		return err
 	})

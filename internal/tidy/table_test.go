@@ -552,7 +552,7 @@ var table = map[string]row{
 	"internal/front": {
 		project: []string{
 			"internal/share",
-			"internal/fronttag", "internal/twophase", "batch", "internal/clock", "internal/oauth/oauthclient",
+			"internal/fronttag", "internal/twophase", "batch", "internal/clock", "internal/oauth/oauthclient", "internal/space",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
