@@ -84,8 +84,8 @@ lint: check ## the same, and golangci-lint on the files added after the release
 	$(GO) vet ./...
 	./.ci/lint
 
-fuzz-smoke: ## every fuzz target for FUZZTIME, one after the other
-	./fuzz/smoke.sh $(FUZZTIME)
+fuzz-smoke: ## every fuzz target for FUZZTIME, one after the other; or those whose file or name matches ONLY
+	./fuzz/smoke.sh $(FUZZTIME) '$(ONLY)'
 
 fuzz: ## every fuzz target for ten minutes
 	./fuzz/smoke.sh 10m

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs every fuzz target of the module for a given time each, one after the other: fuzz/smoke.sh 10s [NAME-REGEX]
+# Runs every fuzz target of the module for a given time each, one after the other: fuzz/smoke.sh 10s [FILE-OR-NAME-REGEX]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 time=${1:-10s} only=${2:-.}
