@@ -20,6 +20,7 @@ import (
 
 	"github.com/prometheus/procfs"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"sekali/bench/internal/suite"
@@ -136,7 +137,8 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 	}
 	defer admin.Close()
 	for _, topic := range b.topics {
-		if _, err := admin.DeleteTopic(ctx, topic); err != nil {
+		// A busy broker responds late, and the client's repeated request then finds the topic gone.
+		if _, err := admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return fmt.Errorf("delete %s: %w", topic, err)
 		}
 		if err := b.awaitDirectories(ctx, topic, 0); err != nil {
