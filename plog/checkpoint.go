@@ -29,6 +29,7 @@ type checkpoint struct {
 	turn     time.Duration // monotonic: when the next one, due by age, may begin; 0: not asked for. Under Log.mu
 	size     int64         // bytes of the last snapshot
 	wanted   bool          // retention waits for one, or a roll found one running
+	spoiled  bool          // one of files cannot be read, so the next is written even if it has that offset
 	prune    bool          // the recovery point has moved past snapshots since they were last pruned
 	held     int           // images that need the snapshots there are
 	aborted  []abortedSum  // as AbortedFile has them
@@ -116,7 +117,7 @@ func (l *Log) writeSnapshot() error {
 	l.pids.Finish()
 	l.ck.begun = false
 	l.mu.Unlock()
-	if n := len(l.ck.files); n > 0 && l.ck.files[n-1] == at {
+	if n := len(l.ck.files); n > 0 && l.ck.files[n-1] == at && !l.ck.spoiled {
 		l.ck.written = at
 		return nil
 	}
@@ -127,7 +128,7 @@ func (l *Log) writeSnapshot() error {
 		l.mu.Unlock()
 		return err
 	}
-	l.ck.files, l.ck.written, l.ck.size = append(l.ck.files, at), at, size
+	l.ck.files, l.ck.written, l.ck.size, l.ck.spoiled = slices.Compact(append(l.ck.files, at)), at, size, false
 	return nil
 }
 

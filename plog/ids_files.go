@@ -240,7 +240,8 @@ func restoreFrom(t *idmap.Table, file *idmap.File, oldest int64) {
 	t.Restore(runs, file.Txns)
 }
 
-// idFiles puts the id files of an image. They were written before it was taken, and stay while it is held.
+// idFiles puts the id files of an image. They were written before it was taken, and stay while it is held. One that is
+// damaged is left out, so the copy rebuilds its table from the log.
 func (m *Image) idFiles(put func(name string, b []byte) error) error {
 	if m.l.ids.state.Load() == nil {
 		return nil
@@ -252,7 +253,13 @@ func (m *Image) idFiles(put func(name string, b []byte) error) error {
 	for _, at := range offsets {
 		b, err := vfs.ReadFile(m.l.o.FS, m.l.idPath(at))
 		if err == nil {
+			_, err = idmap.Decode(b)
+		}
+		if err == nil {
 			err = put(idmap.Name(at), b)
+		} else if !scarce(err) {
+			m.l.fault(opIDs, fmt.Errorf("%s is left out of a copy: %w", m.l.idPath(at), err))
+			continue
 		}
 		if err != nil {
 			return err

@@ -3,11 +3,13 @@ package plog
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"path"
 
 	"sekali/internal/vfs"
+	"sekali/pidmap"
 	"sekali/segment"
 )
 
@@ -165,7 +167,9 @@ func (m *Image) files(put PutFile) (recovery int64, err error) {
 		return 0, err
 	}
 	snapshots := m.snapshots()
-	if n := len(snapshots); n > 0 {
+	if snapshots, err = m.upToSound(snapshots); err != nil {
+		return 0, err
+	} else if n := len(snapshots); n > 0 {
 		recovery = snapshots[n-1]
 	}
 	first := 0 // segments below the log start that only wait to be removed are left out, as a start does
@@ -176,10 +180,11 @@ func (m *Image) files(put PutFile) (recovery int64, err error) {
 		if at < m.segs[first].ID().Base {
 			continue
 		}
-		name := segment.Name(at, snapshotSuffix)
-		b, err := vfs.ReadFile(m.l.o.FS, path.Join(m.l.o.Dir, name))
+		b, err := m.l.readSnapshot(at)
 		if err == nil {
-			err = small(name, b)
+			err = small(segment.Name(at, snapshotSuffix), b)
+		} else if at != recovery && !scarce(err) {
+			continue // as a start would
 		}
 		if err != nil {
 			return 0, err
@@ -214,7 +219,9 @@ func (m *Image) segment(i int, put PutFile, small func(name string, b []byte) er
 	gate := m.l.rep.enterRead()
 	offsets, times, txns, err := s.IndexImage(size, end) // the headers are in the page cache now
 	gate.leaveRead()
-	if err != nil {
+	if indexFault(err) {
+		return m.l.readFailed(err)
+	} else if err != nil {
 		return err
 	}
 	if err := small(name(segment.IndexSuffix), offsets); err != nil {
@@ -225,6 +232,9 @@ func (m *Image) segment(i int, put PutFile, small func(name string, b []byte) er
 	}
 	return small(name(segment.TxnSuffix), txns)
 }
+
+// indexFault reports whether an error is about an index that only opening the log again rebuilds. No batch is damaged.
+func indexFault(err error) bool { return errors.As(err, new(*segment.IndexError)) }
 
 // snapshots lists those of the producer state that say nothing of what came after the image, ascending. They stay while
 // it is held.
@@ -237,6 +247,40 @@ func (m *Image) snapshots() (list []int64) {
 		}
 	}
 	return list
+}
+
+// upToSound cuts a list of snapshots behind the newest that can be read. The copy replays the log from there, which
+// tells as much. It can do without any only if the log still has every batch.
+func (m *Image) upToSound(list []int64) (_ []int64, err error) {
+	for ; len(list) > 0; list = list[:len(list)-1] {
+		if _, err = m.l.readSnapshot(list[len(list)-1]); err == nil || scarce(err) {
+			return list, err
+		}
+	}
+	if m.segs[0].ID().Base == 0 && m.FirstDirty == 0 {
+		return nil, nil
+	}
+	return nil, err
+}
+
+// readSnapshot returns a verified producer snapshot. If it is missing or damaged, the next Tick writes a new one from
+// memory.
+func (l *Log) readSnapshot(at int64) ([]byte, error) {
+	b, err := vfs.ReadFile(l.o.FS, l.snapshotPath(at))
+	if err == nil {
+		_, err = pidmap.Decode(b, func(*pidmap.Producer) error { return nil })
+	}
+	if err == nil || scarce(err) || l.down.Load() != nil {
+		return b, err
+	}
+	err = fmt.Errorf("%s: %w; a new snapshot is written within seconds", l.snapshotPath(at), err)
+	l.fault("producer snapshot", err)
+	l.chore.Lock()
+	defer l.chore.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ck.spoiled, l.ck.wanted = true, true
+	return nil, err
 }
 
 // read gives the first size bytes of a segment, each batch checked, again if it was: a copy may be all that is left.
@@ -267,6 +311,9 @@ func (b *batches) Read(p []byte) (int, error) {
 		v, err := b.l.lists.next(b.s, b.r)
 		if errors.Is(err, io.EOF) {
 			return 0, io.EOF
+		}
+		if indexFault(err) || scarce(err) {
+			return 0, b.l.readFailed(err)
 		}
 		if err != nil {
 			return 0, &segment.CorruptError{Path: b.path, Pos: pos, Err: err}
