@@ -66,6 +66,8 @@ type Calm struct {
 	changes int
 	skews   map[int32]skew
 	held    hold
+	looked  int64 // the passed time of the last look
+	woke    int64 // and of the last one that ended a stall of this process
 
 	witnesses map[int32]Witness
 	confirmed int64
@@ -81,6 +83,7 @@ func NewCalm(c Clock, h History) *Calm {
 	k.files = h.Files
 	k.base.Store(h.Passed - c.Mono().Milliseconds())
 	k.offset.Store(k.lines[len(k.lines)-1].Offset)
+	k.looked, k.woke = h.Passed, Always
 	k.Wall()
 	k.dropWitnesses(k.offset.Load()) // a clock without a battery resumes its line, however long it was off
 	return k
@@ -103,6 +106,10 @@ func (k *Calm) Wall() int64 {
 func (k *Calm) look() (wall, now int64) {
 	before := k.passed() // the goroutine may be put to sleep between two readings
 	wall, now = k.Clock.Wall(), k.passed()
+	if now-k.looked > peerSlack { // a cluster node looks for each heartbeat
+		k.woke = now
+	}
+	k.looked = now
 	own := &k.lines[len(k.lines)-1]
 	own.To = max(own.To, now+own.Offset)
 	if own.Offset >= wall-now-ownSlack && own.Offset <= wall-before+ownSlack {

@@ -203,3 +203,16 @@ func TestAReadingThatArrivesLateHoldsNothing(t *testing.T) {
 		wantAge(t, k, name, calmStart, c.want)
 	}
 }
+
+func TestWhatAPausedPeerHasDatedStaysYoungOnceItIsCorrected(t *testing.T) {
+	s, k, _ := calmSim()
+	k.Heard(2, Reading{calmStart, calmStart})
+	for range 3600 {
+		s.Advance(time.Second)
+		k.Reading()
+	}
+	k.Heard(2, Reading{calmStart, calmStart})
+	s.Advance(time.Second)
+	k.Heard(2, Reading{s.Wall(), calmStart})
+	wantAge(t, k, "what it has dated", calmStart, time.Second)
+}

@@ -59,12 +59,15 @@ func (k *Calm) Heard(node int32, r Reading) {
 	k.witnesses[node] = Witness{r.Seen, k.offset.Load(), now}
 }
 
-// dropLate removes what recent readings have made of a line that agreed with the own one before them, and agrees again;
-// under mu. A clock does not fall behind and catch up without a step, so those readings had only waited on their way,
-// as for a frozen process. Their line would keep every date since that node's start younger for good.
+// dropLate removes the line of readings that had waited for this process to wake; under mu. It would keep every date
+// since their node's start younger for good. That node has agreed with the own clock before them, and agrees again on
+// the same line. Without a stall of this process, that proves nothing: its machine may have been paused and corrected.
 func (k *Calm) dropLate(seen, now int64) {
+	if now-k.woke > peerHeardFor {
+		return
+	}
 	k.lines = slices.DeleteFunc(k.lines, func(l Line) bool {
-		late := l.From == seen && l.Offset < k.offset.Load()-peerSlack && now-(l.Seen-l.Offset) <= peerHeardFor
+		late := l.From == seen && l.Offset < k.offset.Load()-peerSlack && l.Seen-l.Offset >= k.woke
 		if late {
 			k.changes++
 		}
@@ -97,6 +100,7 @@ func (k *Calm) confirm(w Witness, gap int64) {
 		k.skews[node] = skew{s.by, s.at + gap}
 	}
 	k.base.Add(gap)
+	k.looked += gap
 	k.offset.Store(w.Offset)
 	k.confirmed += gap
 	k.changes++
