@@ -100,7 +100,7 @@ func (l *Log) finishSnapshot(end int64) error {
 	if err := l.writeSnapshot(); err != nil {
 		return err
 	}
-	if n := len(l.ck.files); n > 0 && l.ck.files[n-1] == end || end == 0 {
+	if n := len(l.ck.files); n > 0 && l.ck.files[n-1] == end && !l.ck.spoiled || end == 0 {
 		return nil
 	}
 	now := l.o.Clock.Mono()

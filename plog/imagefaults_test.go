@@ -42,6 +42,13 @@ func (r *rig) spoil(names ...string) {
 }
 
 func TestImageTakesNoDamagedSnapshot(t *testing.T) {
+	t.Run("a tick replaces it", func(t *testing.T) {
+		damageSnapshots(t, func(r *rig) { r.log.Tick(r.clk.Wall()) })
+	})
+	t.Run("a stop replaces it", func(t *testing.T) { damageSnapshots(t, func(r *rig) { r.restart() }) })
+}
+
+func damageSnapshots(t *testing.T, then func(*rig)) {
 	r := newRig(t)
 	step := func(err error) {
 		t.Helper()
@@ -74,10 +81,10 @@ func TestImageTakesNoDamagedSnapshot(t *testing.T) {
 	if _, _, err := imageNames(t, r.log, snapshotSuffix); err == nil || Corrupt(err) {
 		t.Fatalf("without the state of the deleted batch: %v", err)
 	}
-	r.log.Tick(r.clk.Wall())
+	then(r)
 	if got, recovery, err := imageNames(t, r.log, snapshotSuffix); err != nil || recovery != 4 ||
 		!slices.Equal(got, all[3:]) {
-		t.Fatalf("after a tick: snapshots %v, recovery point %d, %v", got, recovery, err)
+		t.Fatalf("afterwards: snapshots %v, recovery point %d, %v", got, recovery, err)
 	}
 }
 
