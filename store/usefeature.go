@@ -21,9 +21,15 @@ const FeatureQuotas = "quotas"
 // FeatureClusterLevel3 is the feature of a node whose cluster has reached feature level 3.
 const FeatureClusterLevel3 = "cluster-level-3"
 
+// FeatureClusterLevel5 is the feature of a node whose cluster has reached feature level 5.
+const FeatureClusterLevel5 = "cluster-level-5"
+
+// FeatureQueueDelays is the feature of a directory whose queues may have delayed or redriven records, or reasons.
+const FeatureQueueDelays = "queue-delays"
+
 // IsClusterFeature reports whether a feature is one that only a cluster node's directory has.
 func IsClusterFeature(name string) bool {
-	return name == featureCluster || name == FeatureClusterLevel3
+	return name == featureCluster || name == FeatureClusterLevel3 || name == FeatureClusterLevel5
 }
 
 // optionalFeatures are the features that this program knows, besides those of a cluster node.
@@ -33,6 +39,7 @@ var optionalFeatures = []string{
 	FeatureGroupSettings,
 	FeatureMixedGroups,
 	FeatureShareGroups,
+	FeatureQueueDelays,
 	FeatureTiering,
 	FeatureQuotas,
 	FeatureMirror,
@@ -43,7 +50,7 @@ var optionalFeatures = []string{
 // UseFeature makes the directory one of format 2 that lists a feature, durably, so that no older program opens it. Call
 // it before the first data of that feature is written. Every call reads two small files.
 func (s *Store) UseFeature(name string) error {
-	if !slices.Contains(optionalFeatures, name) && name != FeatureClusterLevel3 {
+	if !slices.Contains(optionalFeatures, name) && name != FeatureClusterLevel3 && name != FeatureClusterLevel5 {
 		return fmt.Errorf("store: unknown feature %q", name)
 	}
 	s.marks.Lock()

@@ -17,10 +17,16 @@ func (n *Node) checkLevel(ctx context.Context) error {
 	return cluster.NewView(state, rev).CheckLevel()
 }
 
-// markLevel waits for cluster.LevelVerified and then lists it among the directory's features. A program without that
-// level thus rejects the directory before it starts etcd or opens a log.
+// markLevel lists the levels that the cluster reaches among the directory's features. A program without such a level
+// thus rejects the directory before it starts etcd or opens a log.
 func (n *Node) markLevel() {
-	for changed := n.member.changed.next(); n.View().Level() < cluster.LevelVerified; changed = n.member.changed.next() {
+	n.markAt(cluster.LevelVerified, store.FeatureClusterLevel3)
+	n.markAt(cluster.Level5, store.FeatureClusterLevel5)
+}
+
+// markAt waits for a level and lists its feature, unless the node stops first.
+func (n *Node) markAt(level int, feature string) {
+	for changed := n.member.changed.next(); n.View().Level() < level; changed = n.member.changed.next() {
 		select {
 		case <-changed:
 		case <-n.draining:
@@ -28,7 +34,7 @@ func (n *Node) markLevel() {
 		}
 	}
 	for pause := reloadFirst; ; pause = min(2*pause, reloadMax) {
-		err := n.store.UseFeature(store.FeatureClusterLevel3)
+		err := n.store.UseFeature(feature)
 		if err == nil {
 			return
 		}
