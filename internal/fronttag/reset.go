@@ -26,3 +26,34 @@ func DoneOf(tags *kmsg.Tags) (d Done, ok bool) {
 	}
 	return d, len(b) == 0
 }
+
+// Records lists records that wait, in a partition of AlterShareGroupOffsets or of its response.
+type Records struct {
+	Purpose Purpose
+	List    []byte // of share.EncodeWaiting
+}
+
+// Purpose is what a request does with its Records.
+type Purpose byte
+
+// The purposes. All but Begin go with the start offset -1.
+const (
+	Begin       Purpose = iota // they belong to the progress that the request sets
+	Continue                   // they and the Done are added to the progress that the request before has set
+	Redrive                    // they are delivered again
+	PlanRedrive                // the response lists what Redrive would deliver
+)
+
+// Attach sets the tag.
+func (r Records) Attach(tags *kmsg.Tags) {
+	tags.Set(queueTag, append([]byte{byte(r.Purpose)}, r.List...))
+}
+
+// RecordsOf reads the tag.
+func RecordsOf(tags *kmsg.Tags) (Records, bool) {
+	b, _ := findNumber(tags, queueTag)
+	if len(b) == 0 {
+		return Records{}, false
+	}
+	return Records{Purpose(b[0]), b[1:]}, true
+}

@@ -1,6 +1,10 @@
 package fronttag
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // A marked ShareFetch or ShareAcknowledge has no session: its member id and epoch are those of a share.Worker, and
 // 0.3.0 ignores them. A marked ShareFetch for no records waits until some could be granted, and its response is then
@@ -43,4 +47,60 @@ func BacklogOf(tags *kmsg.Tags) (Backlog, bool) {
 		return Backlog{}, false
 	}
 	return Backlog{int64(be.Uint64(b)), int64(be.Uint64(b[8:])), int64(be.Uint64(b[16:]))}, true
+}
+
+// queueTag is the number of the tags that go beside a Lease, a Backlog, a Done or a mark.
+const queueTag = 1001
+
+// Remark is what a worker adds to a release or a rejection. It travels beside a Lease in a ShareAcknowledge.
+type Remark struct {
+	DelayMs  int64
+	HasDelay bool // DelayMs replaces the queue's backoff
+	Reason   string
+}
+
+// Attach sets the tag, unless the remark says nothing.
+func (v Remark) Attach(tags *kmsg.Tags) {
+	if v != (Remark{}) {
+		tags.Set(queueTag, append(be.AppendUint64([]byte{flag(v.HasDelay)}, uint64(v.DelayMs)), v.Reason...))
+	}
+}
+
+// RemarkOf reads the tag, which may be missing; false: it is malformed.
+func RemarkOf(tags *kmsg.Tags) (Remark, bool) {
+	b, found := findNumber(tags, queueTag)
+	if len(b) < 9 {
+		return Remark{}, !found
+	}
+	return Remark{int64(be.Uint64(b[1:])), b[0] != 0, string(b[9:])}, true
+}
+
+// Figures travel beside a Backlog. The fields are those of share.Progress.
+type Figures struct{ Delayed, Parked, Lettered, Dropped, OldestMs int64 }
+
+// Attach sets the tag.
+func (f Figures) Attach(tags *kmsg.Tags) {
+	b, _ := binary.Append(nil, be, f) // the size is fixed
+	tags.Set(queueTag, b)
+}
+
+// FiguresOf reads the tag, which 0.3.0 does not send.
+func FiguresOf(tags *kmsg.Tags) (f Figures, ok bool) {
+	b, _ := findNumber(tags, queueTag)
+	_, err := binary.Decode(b, be, &f)
+	return f, err == nil
+}
+
+// AttachIdle tells, in a group of a DescribeShareGroupOffsets response, how many members wait for records.
+func AttachIdle(tags *kmsg.Tags, members int) {
+	tags.Set(queueTag, be.AppendUint32(nil, uint32(members)))
+}
+
+// IdleOf reads that tag.
+func IdleOf(tags *kmsg.Tags) (members int, ok bool) {
+	b, _ := findNumber(tags, queueTag)
+	if len(b) < 4 {
+		return 0, false
+	}
+	return int(be.Uint32(b)), true
 }

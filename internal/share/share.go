@@ -139,11 +139,27 @@ type Progress struct {
 
 	// The records that were delivered and are not done, by state.
 	Available, Acquired, Staged, Dead int64
+
+	Delayed, Parked int64 // records that wait for their time, and for a redrive
+	Lettered        int64 // records with a dead letter that a redrive can deliver again
+	Dropped         int64 // records given up without a letter, since the last reset
+	OldestMs        int64 // the timestamp of the first record from Start on; 0: none, or not known
+
+	Unlisted int64 // offsets above Start that are done, if they are too scattered to be listed in Done
+}
+
+// DoneCount is the number of offsets above Start that are done.
+func (p *Progress) DoneCount() int64 {
+	n := p.Unlisted
+	for _, s := range p.Done {
+		n += s.Len()
+	}
+	return n
 }
 
 // Lag is the number of offsets below the high watermark that are not done.
 func (p *Progress) Lag(high int64) int64 {
-	lag := max(high-p.Start, 0)
+	lag := max(high-p.Start-p.Unlisted, 0)
 	for _, s := range p.Done {
 		lag -= max(min(s.Last+1, high)-s.First, 0)
 	}
@@ -155,4 +171,5 @@ type Queue struct {
 	Group      string
 	ByTake     bool // see Defaults
 	Partitions []Progress
+	Idle       int // members that wait for records
 }

@@ -3,6 +3,7 @@
 package queues
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -32,6 +33,8 @@ type Hooks struct {
 	Dead func()
 	// DiskFull returns share.Settings.DiskFull.
 	DiskFull func() bool
+	// Date is Service.Date. It alone runs on its caller's goroutine, and may block.
+	Date func(context.Context, []share.Queue)
 
 	Redelivered  func(records int64)
 	ClaimRefused func(group string, code *kerr.Error)

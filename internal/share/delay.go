@@ -1,0 +1,86 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// The settings of a group that Kafka lacks.
+const (
+	SettingPrefix     = "sekali.share."
+	BackoffSetting    = SettingPrefix + "backoff.ms"
+	BackoffMaxSetting = SettingPrefix + "backoff.max.ms"
+	ParkSetting       = SettingPrefix + "park.enable"
+)
+
+// NotBeforeHeader is the header with the time before which no queue delivers its record.
+const NotBeforeHeader = "sekali-not-before"
+
+// Limits of delays, reasons and redrives.
+const (
+	DelayMax   = 10 * 365 * 24 * time.Hour
+	ReasonMax  = 512  // bytes
+	RedriveMax = 8192 // spans of one request or response
+)
+
+// The times of records that only a redrive makes available. They are later than any other.
+const (
+	Parked   int64 = 1 << 48    // it has used up its deliveries in a queue without a dead-letter topic
+	Lettered       = Parked + 1 // it has its dead letter, and counts as done
+)
+
+// Waiting are records that are not delivered before a time.
+type Waiting struct {
+	Span
+	Due  int64 // milliseconds since 1970, Parked or Lettered
+	Base int16 // the deliveries before the last redrive
+}
+
+// ParseNotBefore reads the value of a NotBeforeHeader, and returns milliseconds since 1970.
+func ParseNotBefore(value []byte) (int64, error) {
+	if text := string(value[:min(len(value), 64)]); len(text) == len(value) {
+		if ms, err := strconv.ParseUint(text, 10, 48); err == nil {
+			return int64(ms), nil
+		}
+		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Unix() >= 0 {
+			return t.Add(time.Millisecond - 1).UnixMilli(), nil
+		}
+	}
+	return 0, fmt.Errorf("the header %s is %.64q, which is neither milliseconds since 1970 nor a time such as "+
+		"2030-01-31T09:00:00Z", NotBeforeHeader, value)
+}
+
+// CheckDelay returns why a record may not wait so long in a topic with this retention.ms, which is negative for none.
+func CheckDelay(ms, retentionMs int64) error {
+	switch {
+	case ms < 0:
+		return errors.New("the delay is negative")
+	case ms > DelayMax.Milliseconds():
+		return errors.New("the delay is longer than 10 years")
+	case retentionMs >= 0 && ms > retentionMs:
+		return fmt.Errorf("the delay of %v is longer than the topic's retention.ms of %v, so the record would be "+
+			"deleted first", time.Duration(ms)*time.Millisecond, time.Duration(retentionMs)*time.Millisecond)
+	}
+	return nil
+}
+
+// EncodeWaiting returns the bytes of a list that is disjoint and ascending.
+func EncodeWaiting(all []Waiting) (b []byte) {
+	next := int64(0)
+	for _, w := range all {
+		b, next = appendNumbers(appendSpanAfter(b, w.Span, next), w.Due, int64(w.Base)), w.Last+1
+	}
+	return b
+}
+
+// DecodeWaiting is the inverse of EncodeWaiting; false: the bytes are malformed.
+func DecodeWaiting(b []byte) (all []Waiting, ok bool) {
+	r := reader{b: b}
+	for next := int64(0); r.more(); {
+		s := r.span(&next)
+		all = append(all, Waiting{s, r.number(Lettered), int16(r.number(int64(s.Count)))})
+	}
+	return all, r.finished()
+}
