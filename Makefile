@@ -157,6 +157,10 @@ cluster-damage: ROUNDS = $(if $(SEED),1,300)
 cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node's files harmed, with the table; or SEED=7
 	$(GO) run ./fuzz/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
 
+.PHONY: single-faults
+single-faults: build ## each single fault on each node and link, without a command (as root); or ONLY='^slow disk', SEED=7
+	$(GO) run ./fuzz/singlefaults -sekali ./sekali -only '$(ONLY)' $(if $(SEED),-rounds 1 -seed $(SEED)) $(ARGS)
+
 .PHONY: mistakes
 mistakes: ROUNDS = $(if $(SEED),1,300)
 mistakes: REF =

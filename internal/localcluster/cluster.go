@@ -83,6 +83,9 @@ func Sekali(binary string, settings ...string) Program {
 			command = append(command,
 				"--cluster", strings.Join(peers, ","), "--node", strconv.Itoa(int(n.ID)), "--cluster-secret-file", secret)
 		}
+		if n.linked { // the daemon would otherwise reject a loopback listener beside peers that are not on loopback
+			command = append(command, "--advertise", n.Addr)
+		}
 		return command, os.WriteFile(secret, []byte(loopbackSecret), 0o600)
 	}
 }

@@ -3,6 +3,7 @@ package localcluster
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,9 +55,15 @@ func (k KafkaBroker) format(ctx context.Context, n *Node, all []*Node) error {
 	file, lines := n.Dir+".properties", []string{
 		"process.roles=broker,controller", fmt.Sprint("node.id=", n.ID), "log.dirs=" + n.Dir,
 		"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://" + n.Addr + ",CONTROLLER://" + n.Peer, "advertised.listeners=PLAINTEXT://" + n.Addr,
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 	}
+	listeners, protocols := "PLAINTEXT://"+n.Addr, "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+	if n.linked { // the brokers cannot reach each other's client ports
+		at := netip.MustParseAddrPort(n.Peer)
+		listeners += ",PEERS://" + netip.AddrPortFrom(at.Addr(), at.Port()+1).String()
+		protocols, lines = protocols+",PEERS:PLAINTEXT", append(lines, "inter.broker.listener.name=PEERS")
+	}
+	lines = append(lines, "listeners="+listeners+",CONTROLLER://"+n.Peer, "advertised.listeners="+listeners,
+		"listener.security.protocol.map="+protocols)
 	if len(voters) == 1 {
 		lines = append(lines, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
 			"transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1",

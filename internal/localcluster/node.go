@@ -23,6 +23,7 @@ type Node struct {
 	process *Process // of the latest life
 	up      bool     // it is meant to run
 	paused  bool
+	linked  bool // it is in a Network
 }
 
 // Start begins a life and does not wait for it to serve.

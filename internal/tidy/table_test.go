@@ -218,7 +218,7 @@ var table = map[string]row{
 	"internal/testkit/porttest": {},
 	"internal/localcluster": {
 		project: []string{"internal/testkit/porttest", "internal/cluster/status"},
-		third:   []string{"github.com/twmb/franz-go"},
+		third:   []string{"github.com/twmb/franz-go", "golang.org/x/sys/unix"},
 	},
 	"internal/localcluster/locals3": {project: []string{
 		"internal/blob", "internal/blob/bucket", "internal/blob/s3", "internal/clock", "internal/localcluster",

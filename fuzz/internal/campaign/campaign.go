@@ -27,6 +27,7 @@ type Campaign[P fmt.Stringer] struct {
 	Header   string   // of the table's two first columns, as "a | b"
 	Rows     []string // all that a Result may name, in the table's order
 	Parallel int      // how many rounds run side by side unless a flag says otherwise
+	LastSeed uint64   // if set, the seeds from 1 to this one are all the plans that there are
 
 	Plan    func(seed uint64) P
 	Prepare func(ctx context.Context, home string) (daemon string, _ error) // home is for files of all rounds
@@ -113,6 +114,12 @@ func (c Campaign[P]) chooseSeeds(o options) (seeds []uint64, _ error) {
 		return nil, fmt.Errorf("-only: %w", err)
 	}
 	for seed, skipped := o.seed, 0; len(seeds) < o.rounds; seed++ {
+		if c.LastSeed > 0 && (seed == 0 || seed > c.LastSeed) {
+			if len(seeds) > 0 {
+				break
+			}
+			return nil, fmt.Errorf("no plan matches; the seeds are 1 to %d, and the first reads %q", c.LastSeed, c.Plan(1))
+		}
 		if p := c.Plan(seed); pattern.MatchString(p.String()) {
 			seeds, skipped = append(seeds, seed), 0
 		} else if skipped++; skipped == skippedMax {

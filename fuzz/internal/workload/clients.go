@@ -65,7 +65,7 @@ func newRecord(to partition, n, i, size int) *kgo.Record {
 // send writes records outside a transaction. The client retries for ever, so any error is a fatal one.
 func (w *Workload) send(ctx context.Context, client *kgo.Client, records ...*kgo.Record) error {
 	w.history.send(records)
-	results := client.ProduceSync(ctx, records...)
+	results := w.produce(ctx, client, records)
 	for _, r := range results {
 		if r.Err == nil {
 			w.history.acknowledge(r.Record)
@@ -74,6 +74,24 @@ func (w *Workload) send(ctx context.Context, client *kgo.Client, records ...*kgo
 		}
 	}
 	return results.FirstErr()
+}
+
+// produce is ProduceSync, timed for LongestWrite.
+func (w *Workload) produce(ctx context.Context, client *kgo.Client, records []*kgo.Record) kgo.ProduceResults {
+	began := time.Now()
+	results := client.ProduceSync(ctx, records...)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.longest = max(w.longest, time.Since(began))
+	return results
+}
+
+// LongestWrite is the longest wait of the writes outside transactions that have ended since the last call.
+func (w *Workload) LongestWrite() (longest time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	longest, w.longest = w.longest, 0
+	return longest
 }
 
 func (w *Workload) book(client *kgo.Client, p int32, n int) error {
@@ -141,7 +159,7 @@ func (w *Workload) order(client *kgo.Client, n int) error {
 	}
 	recent := message(max(0, n-2))
 	recent.Partition = (recent.Partition + 1) % otherPartitions
-	return client.ProduceSync(w.alive, w.history.owed(recent, message(n/2))...).FirstErr()
+	return w.produce(w.alive, client, w.history.owed(recent, message(n/2))).FirstErr()
 }
 
 // RepeatIDs sends every acknowledged message again. The clients must run.

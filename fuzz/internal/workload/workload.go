@@ -80,6 +80,8 @@ type Workload struct {
 	next  map[string]int   // the number of each client's next step
 	steps map[string]int   // that succeeded, by client
 	errs  map[string]error // of the latest step, by client
+
+	longest time.Duration // see LongestWrite; under mu
 }
 
 // Start creates the topics and starts the clients, which run until Finish or Close. ctx bounds only the start.
