@@ -1,5 +1,5 @@
 // Package s3 provides blob.Store on S3 and compatible servers. It uses plain PUT, ranged GET, DELETE and LIST, follows
-// no redirect and leaves retries to its caller.
+// no redirect and repeats a request that fails for a passing reason.
 package s3
 
 import (
@@ -31,6 +31,7 @@ const objectMax = 5 << 30
 type store struct {
 	bucket.Location
 	client *minio.Core
+	clk    clock.Clock
 }
 
 // Open returns the store at an s3 URL. It checks the files that c names, and sends no request.
@@ -52,9 +53,9 @@ func Open(c bucket.Config, fs vfs.FS, clk clock.Clock, getenv func(string) strin
 		return nil, err
 	}
 	options := &minio.Options{
-		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: transport,
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Transport: pageRetrier{transport},
 		Region:     cmp.Or(c.Region, "us-east-1"),
-		MaxRetries: 1, // one attempt: a repeated PUT would overwrite (B3)
+		MaxRetries: 1, // one attempt: the client would also repeat a PUT that may still be running
 	}
 	if c.Endpoint != "" {
 		options.BucketLookup = minio.BucketLookupPath
@@ -64,7 +65,7 @@ func Open(c bucket.Config, fs vfs.FS, clk clock.Clock, getenv func(string) strin
 		return nil, fmt.Errorf("sekali.tier.endpoint: %w", err)
 	}
 	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
-	return &store{at, client}, nil
+	return &store{at, client, clk}, nil
 }
 
 func (s *store) String() string { return strings.TrimSuffix("s3://"+s.Bucket+"/"+s.Prefix, "/") }
@@ -73,7 +74,13 @@ func (s *store) Put(ctx context.Context, name string, body io.ReaderAt, size int
 	if err := blob.CheckName(name); err != nil {
 		return err
 	}
-	return s.explain("put", name, s.put(ctx, name, body, size))
+	// After any other failure the attempt may still be writing, and could tear what the next has stored (B3).
+	var err error
+	retry(ctx, s.clk, func() bool {
+		err = s.put(ctx, name, body, size)
+		return busy(minio.ToErrorResponse(err).StatusCode)
+	})
+	return s.explain("put", name, err)
 }
 
 func (s *store) put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
@@ -136,7 +143,15 @@ func (s *store) Get(ctx context.Context, name string, off, n int64) ([]byte, err
 	return b[1:], nil
 }
 
-func (s *store) get(ctx context.Context, name string, off, n int64) ([]byte, error) {
+func (s *store) get(ctx context.Context, name string, off, n int64) (b []byte, err error) {
+	retry(ctx, s.clk, func() bool {
+		b, err = s.getOnce(ctx, name, off, n)
+		return transient(err)
+	})
+	return b, err
+}
+
+func (s *store) getOnce(ctx context.Context, name string, off, n int64) ([]byte, error) {
 	var options minio.GetObjectOptions
 	switch {
 	case off < 0:
@@ -164,8 +179,7 @@ func (s *store) get(ctx context.Context, name string, off, n int64) ([]byte, err
 	}
 	b := make([]byte, n)
 	if got, err := io.ReadFull(body, b); err != nil {
-		// Not wrapped: to the caller, io.ErrUnexpectedEOF means that the object itself is too short.
-		return nil, cmp.Or(ctx.Err(), fmt.Errorf("the response ended after %d of %d bytes: %s", got, n, err.Error()))
+		return nil, cmp.Or(ctx.Err(), cutShort(got, n, err))
 	}
 	return b, nil
 }
@@ -194,7 +208,11 @@ func (s *store) Delete(ctx context.Context, name string) error {
 	if err := blob.CheckName(name); err != nil {
 		return err
 	}
-	err := s.client.RemoveObject(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{})
+	var err error
+	retry(ctx, s.clk, func() bool {
+		err = s.client.RemoveObject(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{})
+		return transient(err)
+	})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return nil
 	}
@@ -223,6 +241,9 @@ func (s *store) explain(verb, name string, err error) error {
 		err = blob.ErrNotFound
 	case r.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		err = io.ErrUnexpectedEOF
+	case r.Code == minio.AccessDenied: // only the text names the right, which may be that to an encryption key
+		err = fmt.Errorf("%s responded with %s: %.500q; unless that names another cause, %s", s.client.EndpointURL(),
+			r.Code, r.Message, advice[r.Code])
 	case advice[r.Code] != "":
 		err = fmt.Errorf("%s responded with %s; %s", s.client.EndpointURL(), r.Code, advice[r.Code])
 	case r.StatusCode != 0:

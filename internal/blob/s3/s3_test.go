@@ -41,7 +41,17 @@ func open(t *testing.T, c bucket.Config, clk clock.Clock) blob.Store {
 }
 
 func against(t *testing.T, h http.HandlerFunc) blob.Store {
-	return open(t, bucket.Config{Endpoint: serve(t, h)}, clock.Real())
+	return open(t, bucket.Config{Endpoint: serve(t, h)}, hasty{clock.Real()})
+}
+
+// hasty skips the pauses between attempts.
+type hasty struct{ clock.Clock }
+
+func (c hasty) AfterFunc(d time.Duration, f func()) clock.Timer {
+	if d < stallMax {
+		d = 0
+	}
+	return c.Clock.AfterFunc(d, f)
 }
 
 func write(t *testing.T, dir, text string) string {
@@ -60,7 +70,7 @@ func wantError(t *testing.T, err error, text string) {
 	}
 }
 
-func TestPutIsSentOnceWithItsHash(t *testing.T) {
+func TestPutThatMayStillRunIsSentOnce(t *testing.T) {
 	var requests atomic.Int32
 	s := against(t, func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
@@ -69,7 +79,7 @@ func TestPutIsSentOnceWithItsHash(t *testing.T) {
 			r.Header.Get("Content-MD5") != "kAFQmDzST7DWlj99KOF/cg==" {
 			t.Errorf("%v %q %v", r.URL, body, r.Header)
 		}
-		w.WriteHeader(http.StatusServiceUnavailable)
+		w.WriteHeader(http.StatusGatewayTimeout)
 	})
 	wantError(t, blob.PutBytes(t.Context(), s, "a", []byte("abc")), "put s3://ledger/prod/a")
 	if requests.Load() != 1 {
@@ -142,4 +152,60 @@ func TestPrivateCA(t *testing.T) {
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	c.CAFile = write(t, t.TempDir(), string(ca))
 	wantKey(t, open(t, c, clock.Real()), "env env")
+}
+
+func TestPassingFailuresAreRetried(t *testing.T) {
+	const dropped, cut = 0, 200
+	for _, fault := range []int{429, 500, 502, 503, 504, dropped, cut} {
+		var requests atomic.Int32
+		s := against(t, func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			w.Header().Set("Last-Modified", time.Unix(1, 0).UTC().Format(http.TimeFormat))
+			switch fails := requests.Add(1)%attemptsMax != 0; {
+			case fails && fault == cut && r.Method == http.MethodGet:
+				w.Header().Set("Content-Length", "3")
+				fmt.Fprint(w, "a")
+			case fails && fault <= cut:
+				panic(http.ErrAbortHandler)
+			case fails:
+				w.WriteHeader(fault)
+			case r.Method == http.MethodDelete:
+				w.WriteHeader(http.StatusNoContent)
+			case string(body) == "abc":
+				w.Header().Set("ETag", "1")
+			case r.FormValue("list-type") != "":
+				key := r.FormValue("continuation-token") + "a"
+				fmt.Fprintf(w, "<ListBucketResult><Contents><Key>prod/%s</Key></Contents><IsTruncated>%t</IsTruncated>"+
+					"<NextContinuationToken>%[1]s</NextContinuationToken></ListBucketResult>", key, len(key) < 3)
+			default:
+				fmt.Fprint(w, "abc")
+			}
+		})
+		b, getErr := blob.GetAll(t.Context(), s, "a")
+		all, listErr := s.List(t.Context(), "")
+		if err := errors.Join(getErr, listErr, s.Delete(t.Context(), "a")); err != nil || string(b) != "abc" ||
+			len(all) != 3 {
+			t.Errorf("fault %d: %q, %v, %v", fault, b, all, err)
+		}
+		if err := blob.PutBytes(t.Context(), s, "a", b); (err == nil) != (fault == 429 || fault == 500 || fault == 503) {
+			t.Errorf("fault %d: the put ends with %v", fault, err)
+		}
+	}
+}
+
+func TestLastingFailuresKeepTheServersText(t *testing.T) {
+	for code, c := range map[string]struct{ status, attempts int }{"AccessDenied": {403, 1}, "SlowDown": {503, 6}} {
+		var requests atomic.Int64
+		s := against(t, func(w http.ResponseWriter, _ *http.Request) {
+			requests.Add(1)
+			w.WriteHeader(c.status)
+			fmt.Fprintf(w, "<Error><Code>%s</Code><Message>kms:GenerateDataKey</Message></Error>", code)
+		})
+		_, err := s.List(t.Context(), "")
+		wantError(t, err, "kms:GenerateDataKey")
+		wantError(t, blob.PutBytes(t.Context(), s, "a", nil), "kms:GenerateDataKey")
+		if n := int(requests.Load()); n != 2*c.attempts {
+			t.Errorf("%s: %d requests", code, n)
+		}
+	}
 }
