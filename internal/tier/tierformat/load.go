@@ -1,6 +1,7 @@
 package tierformat
 
 import (
+	"bytes"
 	"context"
 	"errors"
 )
@@ -48,9 +49,21 @@ func LoadIndex(ctx context.Context, bucket Getter, id ID, o Object) (Index, erro
 
 // LoadChunk returns the verified batches of a chunk.
 func LoadChunk(ctx context.Context, bucket Getter, id ID, o Object, c Chunk) ([]byte, error) {
-	b, err := bucket.Get(ctx, o.Log(id), c.Pos, c.Size)
-	if err == nil && !c.Intact(b) {
-		return nil, damaged(o.Log(id))
+	return LoadPieces(ctx, bucket, id, o, 0, []Chunk{c})
+}
+
+// LoadPieces returns the verified batches of adjacent chunks, whose positions count from base, by one request.
+func LoadPieces(ctx context.Context, bucket Getter, id ID, o Object, base int64, pieces []Chunk) ([]byte, error) {
+	first, last := pieces[0], pieces[len(pieces)-1]
+	all, err := bucket.Get(ctx, o.Log(id), base+first.Pos, last.Pos+last.Size-first.Pos)
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	rest := bytes.NewBuffer(all)
+	for _, c := range pieces {
+		if b := rest.Next(int(c.Size)); !c.Intact(b) {
+			return nil, damaged(o.Log(id))
+		}
+	}
+	return all, nil
 }

@@ -4,13 +4,14 @@ import (
 	"container/list"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"sekali/internal/tier/whole"
 )
 
 const (
-	// chunkLease is how long a chunk that was not read to its end keeps its room from other readers' chunks.
+	// chunkLease is how long a chunk that was not read to its end keeps its room from a reader that waits.
 	chunkLease = time.Second
 	// idleLease is how long it keeps its room from read-ahead. A manifest or an index stays as long after each use.
 	idleLease = 10 * time.Second
@@ -25,11 +26,15 @@ type item struct {
 	name  string
 	chunk int64 // the size of a chunk; 0 for a manifest or an index
 	load  func(context.Context) (value any, size int64, err error)
+
+	partial bool   // it is some pieces of a split chunk
+	ends    string // the name of the chunk whose end it has, if any
 }
 
 // entry is an item from its request on. Once done has ended, value and err are fixed. The rest is under Reader.mu.
 type entry struct {
 	item
+	r      *Reader
 	done   context.Context
 	finish context.CancelFunc
 	value  any
@@ -38,6 +43,11 @@ type entry struct {
 	cost    int64
 	since   time.Duration // when it entered its queue
 	reached bool          // it was read ahead, or has been read from
+	drained bool          // it has been read to its end
+	born    time.Duration // when it was first requested
+	asked   time.Duration // when a read last wanted it
+	round   time.Duration // like asked, but it moves only in steps of chunkLease or more
+	waiters int
 	in      *queue
 	at      *list.Element
 }
@@ -47,7 +57,17 @@ func (e *entry) ready() bool { return e.done.Err() != nil }
 // notify is a whole.Download.
 func (e *entry) notify(wake func()) (cancel func()) {
 	stop := context.AfterFunc(e.done, wake)
-	return func() { stop() }
+	e.countWaiter(1)
+	return sync.OnceFunc(func() {
+		stop()
+		e.countWaiter(-1)
+	})
+}
+
+func (e *entry) countWaiter(n int) {
+	e.r.mu.Lock()
+	defer e.r.unlock()
+	e.waiters, e.r.waiters = e.waiters+n, e.r.waiters+n
 }
 
 // queue is the entries in one state, oldest first.
@@ -62,6 +82,16 @@ func (q *queue) oldest() *entry {
 	}
 	e, _ := q.Front().Value.(*entry)
 	return e
+}
+
+// all yields the entries, each of which may be moved to another queue meanwhile.
+func (q *queue) all(yield func(*entry) bool) {
+	for at := q.Front(); at != nil; {
+		e, _ := at.Value.(*entry)
+		if at = at.Next(); !yield(e) {
+			return
+		}
+	}
 }
 
 // move puts an entry at the end of a queue, or forgets it if that is nil.
@@ -87,64 +117,127 @@ func (r *Reader) evict(q *queue, lease time.Duration) bool {
 	}
 	if r.move(e, nil); e.err == nil {
 		r.popular.Set(e.name, e, e.cost)
+		if e.chunk > 0 && !e.partial && !e.drained {
+			r.keepSplit(e)
+		}
 	}
 	return true
 }
 
-// request returns the entry of an item, and has it downloaded if need be. Ahead of a reader it uses only spare memory,
-// and returns nil if there is none.
-func (r *Reader) request(it item, ahead bool) *entry {
+// keepTable adds a manifest, an index or a split.
+func (r *Reader) keepTable(e *entry) {
+	for r.tables.bytes+e.cost > r.tableBytes && r.evict(&r.tables, idleLease) {
+		continue
+	}
+	r.move(e, &r.tables)
+}
+
+// find returns the entry of that name, or nil.
+func (r *Reader) find(name string) *entry {
+	if e := r.entries[name]; e != nil {
+		return e
+	}
+	if e, ok := r.popular.Get(name); ok && e.name == name {
+		return e
+	}
+	return nil
+}
+
+// request returns the entry of an item, and has it downloaded if need be.
+func (r *Reader) request(it item) *entry {
 	r.mu.Lock()
 	defer r.unlock()
 	for r.evict(&r.failed, failureLease) {
 		continue
 	}
-	e := r.entries[it.name]
+	e := r.find(it.name)
 	if e == nil {
-		if e, ok := r.popular.Get(it.name); ok && e.name == it.name {
-			return e
-		}
-		e = &entry{item: it, cost: it.chunk + entryBytes, reached: ahead}
-		if ahead && it.chunk > 0 && !r.spare(e.cost) {
-			return nil
-		}
-		if e.done, e.finish = context.WithCancel(context.Background()); it.chunk > 0 {
-			r.move(e, &r.queuedChunks)
-		} else {
-			r.move(e, &r.queuedTables)
-		}
+		return r.enqueue(it)
 	}
 	if e.in == &r.tables {
 		r.move(e, &r.tables)
 	}
+	if e.asked = r.c.Clock.Mono(); e.asked-e.round >= chunkLease {
+		if e.in == &r.queuedChunks {
+			r.abandon(e.round - chunkLease)
+		}
+		e.round = e.asked
+	}
 	return e
 }
 
-// spare reports whether read-ahead leaves a quarter of the chunks' memory to readers that wait.
-func (r *Reader) spare(cost int64) bool {
-	for r.queuedChunks.bytes+r.loading.bytes+r.unread.bytes+cost > r.chunkBytes/4*3 {
-		if !r.evict(&r.unread, idleLease) {
-			return false
-		}
+// requestAhead has a chunk downloaded for the reader of another, if that leaves a quarter of the chunks' memory to
+// readers that wait. A chunk that has lost its room once is not risked again.
+func (r *Reader) requestAhead(it item, current *entry) bool {
+	r.mu.Lock()
+	defer r.unlock()
+	if e := r.find(it.name); e != nil {
+		e.asked = r.c.Clock.Mono()
+		return true
 	}
+	spare := func() bool {
+		return r.queuedChunks.bytes+r.loading.bytes+r.unread.bytes+it.chunk+entryBytes <= r.chunkBytes/4*3
+	}
+	if !spare() {
+		r.abandon(current.born - idleLease)
+	}
+	if !spare() || r.entries[it.name+splitSuffix] != nil {
+		return false
+	}
+	r.enqueue(it).reached = true
 	return true
 }
 
-// makeRoom reports whether a chunk may be downloaded now. One that is larger than all memory goes alone.
-func (r *Reader) makeRoom(cost int64) bool {
-	lease := chunkLease
+func (r *Reader) enqueue(it item) *entry {
+	now := r.c.Clock.Mono()
+	e := &entry{item: it, r: r, cost: it.chunk + entryBytes, born: now, asked: now, round: now}
+	if e.done, e.finish = context.WithCancel(context.Background()); it.chunk > 0 {
+		r.move(e, &r.queuedChunks)
+	} else {
+		r.move(e, &r.queuedTables)
+	}
+	return e
+}
+
+// abandon frees the room of the chunks that no read has wanted since a time. Callers count back from an earlier read
+// of theirs and not from now: a Fetch asks for all its partitions, so its own chunks stay however long it pauses.
+func (r *Reader) abandon(since time.Duration) {
+	for e := range r.unread.all {
+		if e.asked < since {
+			r.move(e, &r.spent)
+		}
+	}
+}
+
+// makeRoom reports whether a chunk may be downloaded now. One that is larger than all memory goes alone. Only a reader
+// that waits displaces unread chunks. One that does not has other records to go on with, most likely those very chunks.
+func (r *Reader) makeRoom(e *entry) bool {
+	lease, waits := chunkLease, e.waiters > 0
 	if r.c.Go == nil {
-		lease = 0
+		lease, waits = 0, true
 	}
-	for r.loading.bytes+r.unread.bytes+r.spent.bytes > max(r.chunkBytes-cost, 0) {
-		if !r.evict(&r.spent, 0) && !r.evict(&r.unread, lease) {
+	for r.loading.bytes+r.unread.bytes+r.spent.bytes > max(r.chunkBytes-e.cost, 0) {
+		if !r.evict(&r.spent, 0) && (!waits || !r.evict(&r.unread, lease)) {
 			return false
 		}
 	}
 	return true
 }
 
-// next returns the entry whose download may start. Chunks take turns, so that no partition starves.
+// awaited returns the oldest queued chunk for which a reader waits, or nil.
+func (r *Reader) awaited() *entry {
+	if r.waiters == 0 {
+		return nil
+	}
+	for e := range r.queuedChunks.all {
+		if e.waiters > 0 {
+			return e
+		}
+	}
+	return nil
+}
+
+// next returns the entry whose download may start. Chunks take turns for free room, so that no partition starves.
 func (r *Reader) next() *entry {
 	if r.loading.Len() >= r.c.Readers {
 		return nil
@@ -152,7 +245,10 @@ func (r *Reader) next() *entry {
 	if e := r.queuedTables.oldest(); e != nil {
 		return e
 	}
-	if e := r.queuedChunks.oldest(); e == nil || r.c.Context.Err() != nil || r.makeRoom(e.cost) {
+	if e := r.queuedChunks.oldest(); e == nil || r.c.Context.Err() != nil || r.makeRoom(e) {
+		return e
+	}
+	if e := r.awaited(); e == nil || r.makeRoom(e) {
 		return e
 	}
 	if e := r.unread.oldest(); e != nil && !r.alarmed {
@@ -208,10 +304,7 @@ func (r *Reader) download(e *entry) {
 	case e.chunk > 0:
 		r.move(e, &r.unread)
 	default:
-		for r.tables.bytes+e.cost > r.tableBytes && r.evict(&r.tables, idleLease) {
-			continue
-		}
-		r.move(e, &r.tables)
+		r.keepTable(e)
 	}
 	e.finish()
 }
@@ -222,6 +315,11 @@ func (r *Reader) used(e *entry, toEnd bool) (sequential bool) {
 	defer r.unlock()
 	if e.in == &r.spent || e.in == &r.unread && toEnd {
 		r.move(e, &r.spent)
+	}
+	if e.drained = e.drained || toEnd; toEnd {
+		if s := r.entries[e.ends+splitSuffix]; s != nil { // the next reader may be a fast one
+			r.move(s, nil)
+		}
 	}
 	sequential, e.reached = e.reached || toEnd, true
 	return sequential

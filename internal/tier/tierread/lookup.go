@@ -31,7 +31,7 @@ func (p *Partition) walk(ctx context.Context, o tierformat.Object, from int64, n
 		if !need(c) {
 			continue
 		}
-		e := p.chunk(o, c, false)
+		e := p.r.request(p.chunk(o, c))
 		b, err := await[[]byte](ctx, e)
 		if err != nil {
 			return err

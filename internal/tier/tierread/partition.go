@@ -40,22 +40,26 @@ func (p *Partition) manifest() *entry {
 	return p.r.request(item{name: p.manifestName(), load: func(ctx context.Context) (any, int64, error) {
 		m, err := tierformat.LoadManifest(ctx, p.r.c.Bucket, p.key)
 		return m, int64(len(m.Objects)+len(m.Epochs)) * objectBytes, err
-	}}, false)
+	}})
 }
 
 func (p *Partition) index(o tierformat.Object) *entry {
 	return p.r.request(item{name: o.Index(p.id), load: func(ctx context.Context) (any, int64, error) {
 		x, err := tierformat.LoadIndex(ctx, p.r.c.Bucket, p.id, o)
 		return x, o.IndexSize, err
-	}}, false)
+	}})
 }
 
-func (p *Partition) chunk(o tierformat.Object, c tierformat.Chunk, ahead bool) *entry {
-	name := o.Log(p.id) + "@" + strconv.FormatInt(c.Pos, 10)
-	return p.r.request(item{name: name, chunk: c.Size, load: func(ctx context.Context) (any, int64, error) {
+func (p *Partition) chunkName(o tierformat.Object, c tierformat.Chunk) string {
+	return o.Log(p.id) + "@" + strconv.FormatInt(c.Pos, 10)
+}
+
+func (p *Partition) chunk(o tierformat.Object, c tierformat.Chunk) item {
+	name := p.chunkName(o, c)
+	return item{name: name, ends: name, chunk: c.Size, load: func(ctx context.Context) (any, int64, error) {
 		b, err := tierformat.LoadChunk(ctx, p.r.c.Bucket, p.id, o, c)
 		return b, c.Size, err
-	}}, ahead)
+	}}
 }
 
 // miss is the result of a read that needs an entry which had no value.
@@ -91,7 +95,7 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 			if in.SkipEmpty && c.LastRecord < in.From {
 				continue
 			}
-			e := p.chunk(o, c, false)
+			e := p.partOf(o, c, in)
 			b, ok := try[[]byte](e)
 			if !ok {
 				return miss(e)
@@ -105,8 +109,8 @@ func (p *Partition) TryRead(in plog.ReadIn, out *plog.Fetch) (whole.Download, er
 					out.Aborted = append(out.Aborted, t)
 				}
 			}
-			if out.More = upto < limit; out.Size > 0 && p.r.used(e, !full) {
-				p.readAhead(m, min(c.Next, o.Next))
+			if out.More = upto < limit; out.Size > 0 && p.r.used(e, !full) && !e.partial {
+				p.readAhead(m, min(c.Next, o.Next), e)
 			}
 			return nil, nil
 		}
@@ -137,7 +141,7 @@ func take(chunk []byte, in plog.ReadIn, to int64, out *plog.Fetch) (upto int64, 
 }
 
 // readAhead requests the chunks from an offset on, and the index for the one after them.
-func (p *Partition) readAhead(m tierformat.Manifest, from int64) {
+func (p *Partition) readAhead(m tierformat.Manifest, from int64, current *entry) {
 	left := p.r.depth()
 	for _, o := range m.Overlap(from, m.End) {
 		x, ok := try[tierformat.Index](p.index(o))
@@ -148,7 +152,7 @@ func (p *Partition) readAhead(m tierformat.Manifest, from int64) {
 			left--
 		}
 		for _, c := range overlap(x, from, o.Next) {
-			if left == 0 || p.chunk(o, c, true) == nil {
+			if left == 0 || !p.r.requestAhead(p.chunk(o, c), current) {
 				return
 			}
 			left--

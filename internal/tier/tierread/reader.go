@@ -36,8 +36,9 @@ type Reader struct {
 	entries                    map[string]*entry // those of all queues
 	queuedTables, queuedChunks queue
 	loading, failed            queue
-	tables                     queue // manifests and indexes
-	unread, spent              queue // chunks, before and after a read to their end
+	tables                     queue // manifests, indexes and splits
+	unread, spent              queue // chunks, before and after they are read to their end or abandoned
+	waiters                    int   // of all entries
 	alarmed                    bool  // a timer waits for the end of a lease
 
 	popular *ristretto.Cache[string, *entry] // under mu; nil, which keeps nothing, without Go and after Close
@@ -87,11 +88,8 @@ func (r *Reader) depth() int {
 func (r *Reader) peek(name string) any {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := r.entries[name]
-	if e == nil {
-		e, _ = r.popular.Get(name)
-	}
-	if e == nil || e.name != name || !e.ready() {
+	e := r.find(name)
+	if e == nil || !e.ready() {
 		return nil
 	}
 	return e.value
@@ -99,6 +97,10 @@ func (r *Reader) peek(name string) any {
 
 // await returns the value of an entry.
 func await[T any](ctx context.Context, e *entry) (value T, err error) {
+	if !e.ready() {
+		e.countWaiter(1)
+		defer e.countWaiter(-1)
+	}
 	select {
 	case <-e.done.Done():
 	case <-ctx.Done():

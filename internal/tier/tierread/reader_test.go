@@ -28,16 +28,17 @@ const (
 // rig is a reader of a slow bucket, in simulated time.
 type rig struct {
 	*Reader
-	t       *testing.T
-	objects map[string][]byte
-	fetched atomic.Int64 // bytes of batches
-	parts   int32
+	t         *testing.T
+	objects   map[string][]byte
+	fetched   atomic.Int64 // bytes of batches
+	parts     int32
+	perObject int64 // offsets
 }
 
 func withRig(t *testing.T, cacheBytes int64, test func(*rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, objects: map[string][]byte{}}
+		r := &rig{t: t, objects: map[string][]byte{}, perObject: 16}
 		var downloads sync.WaitGroup
 		var err error
 		r.Reader, err = New(Config{
@@ -66,23 +67,25 @@ func (r *rig) Get(_ context.Context, name string, off, n int64) ([]byte, error) 
 	return bytes.Clone(b[off : off+n]), nil
 }
 
-func record(offset int64) batch.View {
+func record(offset int64) batch.View { return sized(offset, chunkBytes/4) }
+
+func sized(offset int64, bytesMax int) batch.View {
 	b := batch.Builder{BaseTime: offset}
-	b.Add(batch.Record{Value: make([]byte, chunkBytes/4-100)})
+	b.Add(batch.Record{Value: make([]byte, bytesMax-100)})
 	v := b.Done(0, -1, -1, -1)
 	v.Stamp(offset, 0)
 	return v
 }
 
-// upload stores a partition with an object for every 16 offsets.
+// upload stores a partition.
 func (r *rig) upload(end int64, batches ...batch.View) (*Partition, tierformat.Manifest) {
 	r.parts++
 	m := tierformat.Manifest{ID: tierformat.ID{Partition: r.parts}, End: end}
-	for from := int64(0); from < end; from += 16 {
-		o := tierformat.Object{From: from, Next: from + 16}
+	for from := int64(0); from < end; from += r.perObject {
+		o := tierformat.Object{From: from, Next: from + r.perObject}
 		_, r.objects[o.Index(m.ID)], _ = o.Describe(func(add func(batch.View) error) (err error) {
 			for _, v := range batches {
-				if v.BaseOffset()/16 == from/16 {
+				if v.BaseOffset()/r.perObject == from/r.perObject {
 					r.objects[o.Log(m.ID)], err = append(r.objects[o.Log(m.ID)], v...), add(v)
 				}
 			}
@@ -110,8 +113,9 @@ func read(p *Partition, in plog.ReadIn) (plog.Fetch, error) {
 			return out, err
 		}
 		woken := make(chan struct{})
-		download(func() { close(woken) })
+		cancel := download(func() { close(woken) })
 		<-woken
+		cancel()
 	}
 }
 
@@ -233,6 +237,110 @@ func TestHolesAndEmptyBatches(t *testing.T) {
 		for from, want := range map[int64]int64{0: 35, 36: 36, 52: 64} {
 			if got := p.IntactUntil(r.t.Context(), from); got != want {
 				r.t.Errorf("intact from %d until %d, want %d", from, got, want)
+			}
+		}
+	})
+}
+
+// consume reads partitions to their ends as a Fetch session does: it asks for all, takes so many quarters of a chunk,
+// waits only if it gets nothing, and moves what was served to the back.
+func (r *rig) consume(parts []*Partition, batches []batch.View, perFetch int, pause time.Duration) {
+	size, next := len(batches[0]), map[*Partition]int{}
+	for len(parts) > 0 {
+		var downloads []whole.Download
+		var unserved, served []*Partition
+		left := perFetch * chunkBytes / 4
+		got := false
+		for _, p := range parts {
+			out := plog.Fetch{High: 1000}
+			in := plog.ReadIn{From: int64(next[p]), BytesMax: min(left, chunkBytes/4), AtLeast1: !got}
+			download, err := p.TryRead(in, &out)
+			if err != nil || out.Size > 0 && !bytes.Equal(out.Parts[0], slices.Concat(batches[next[p]:][:out.Size/size]...)) {
+				r.t.Errorf("offset %d: %v", next[p], err)
+				return
+			}
+			if download != nil {
+				downloads = append(downloads, download)
+			}
+			if out.Size == 0 {
+				unserved = append(unserved, p)
+			} else if got, left, next[p] = true, left-out.Size, next[p]+out.Size/size; next[p] < len(batches) {
+				served = append(served, p)
+			}
+		}
+		if parts = slices.Concat(unserved, served); got {
+			time.Sleep(pause)
+		} else {
+			awaitAny(downloads)
+		}
+	}
+}
+
+func awaitAny(downloads []whole.Download) {
+	woken, wake := context.WithCancel(context.Background())
+	defer wake()
+	for _, download := range downloads {
+		defer download(wake)()
+	}
+	<-woken.Done()
+}
+
+func TestSlowConsumersCostAtMostTwiceTheirBytes(t *testing.T) {
+	var batches []batch.View
+	for offset := range int64(128) {
+		batches = append(batches, sized(offset, chunkBytes/piecesPerChunk))
+	}
+	for _, c := range []struct{ sessions, partitions, perFetch, cacheChunks int }{
+		{1, 20, 1, 4}, {1, 20, 1, 64}, {1, 1, 1, 8}, {20, 1, 1, 4}, {4, 20, 50, 64}, {4, 10, 1, 4},
+	} {
+		for _, pause := range []time.Duration{500 * time.Millisecond, time.Minute} {
+			withRig(t, int64(c.cacheChunks)*chunkBytes, func(r *rig) {
+				r.perObject = 128
+				r.tableBytes *= 64 // real chunks are that much larger, and their tables are not
+				parts := make([]*Partition, c.sessions*c.partitions)
+				for i := range parts {
+					parts[i], _ = r.upload(128, batches...)
+				}
+				var sessions sync.WaitGroup
+				for own := range slices.Chunk(parts, c.partitions) {
+					sessions.Go(func() { r.consume(own, batches, c.perFetch, pause) })
+					time.Sleep(pause / time.Duration(c.sessions))
+				}
+				sessions.Wait()
+				ratio := float64(r.fetched.Load()) / float64(len(parts)*len(batches)*len(batches[0]))
+				if ratio > 2 {
+					r.t.Errorf("%+v, pauses of %v: each byte is fetched %.2f times", c, pause, ratio)
+				}
+			})
+		}
+	}
+}
+
+// A Fetch that always finds records in another partition never waits for a download.
+func TestAbandonedChunkGivesWayToAReaderThatNeverWaits(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		p, _ := r.upload(16, dense(16)...)
+		_, err := read(p, plog.ReadIn{})
+		out := plog.Fetch{High: 1000}
+		for i := 0; i < 10 && out.Size == 0 && err == nil; i++ {
+			time.Sleep(chunkLease / 2)
+			_, err = p.TryRead(plog.ReadIn{From: 8, AtLeast1: true}, &out)
+		}
+		if out.Size == 0 {
+			r.t.Errorf("the reader starves: %v", err)
+		}
+	})
+}
+
+func TestPiecesAreVerified(t *testing.T) {
+	withRig(t, 0, func(r *rig) {
+		p, m := r.upload(16, dense(16)...)
+		for _, offset := range []int64{0, 8, 1, 2} {
+			if offset == 1 {
+				r.objects[m.Objects[0].Log(m.ID)][2*len(record(0))+7]++
+			}
+			if _, err := read(p, plog.ReadIn{From: offset}); (err != nil) != (offset == 2) {
+				r.t.Errorf("offset %d: %v", offset, err)
 			}
 		}
 	})
