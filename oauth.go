@@ -25,10 +25,14 @@ type OAuth struct {
 	// Token returns a token that has not expired. It is called for each new connection, from several goroutines at
 	// once. An error fails Connect; later it is retried like a broker that is down.
 	Token func(context.Context) (string, error)
+
+	// Audience, if set, is sent to TokenURL as the parameter audience, which Auth0 needs.
+	Audience string
 }
 
 func (o *OAuth) source() (oauthclient.Source, error) {
-	from := oauthclient.Credentials{URL: o.TokenURL, ID: o.ClientID, Secret: o.ClientSecret, Scope: o.Scope, TLS: o.TLS}
+	from := oauthclient.Credentials{URL: o.TokenURL, ID: o.ClientID, Secret: o.ClientSecret, Scope: o.Scope, TLS: o.TLS,
+		Audience: o.Audience}
 	if o.Token != nil && from == (oauthclient.Credentials{}) {
 		return o.Token, nil
 	}

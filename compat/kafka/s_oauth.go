@@ -178,6 +178,8 @@ func oauthExpectations() []expectation {
 	return []expectation{
 		{script: "oauth-tokens", steps: []string{"20 kB"}, kafka: "*; served",
 			sekali: "*invalid_token*; closed", count: 1, reason: "An OAuth token of more than 16 KiB is rejected."},
+		{script: "oauth-tokens", steps: []string{"empty scope"}, kafka: "*; closed", sekali: "*; served", count: 1,
+			reason: "An OAuth token with an empty scope is accepted."},
 		{script: "oauth-messages", steps: []string{"*auth=Basic*"}, kafka: "*]; closed", sekali: "*]; code 58*", count: 1,
 			reason: "An OAUTHBEARER message with a scheme other than Bearer gets SASL_AUTHENTICATION_FAILED. Kafka closes " +
 				"the connection without a response."},

@@ -49,6 +49,7 @@ type Actor struct {
 	Host      string `json:"host,omitempty"`
 	Via       Via    `json:"via,omitempty"`
 	Listener  string `json:"listener,omitempty"`
+	Mechanism string `json:"mechanism,omitempty"` // of the login, since a token and a password can give one principal
 }
 
 // Details are further facts about an event. Values are strings, numbers, booleans, lists of numbers, nil or Details.

@@ -30,7 +30,9 @@ type facts struct {
 
 func factsOf(e *Event) facts {
 	by := e.Actor
-	by.Principal = text(by.Principal)
+	if by.Principal = text(by.Principal); e.Kind == Login {
+		by.Mechanism = "" // the action has it
+	}
 	return facts{e.Kind, by, text(e.ClientID), text(e.Action), e.Resource, text(e.Name), e.Outcome, text(e.Error),
 		encode(bounded(e.Details))}
 }

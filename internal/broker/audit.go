@@ -32,7 +32,7 @@ var processActor = audit.Actor{Principal: api.OwnerPrincipal, Via: audit.ViaProc
 func (c *conn) Actor() audit.Actor {
 	by := audit.Actor{Host: c.ip, Via: audit.ViaKafka, Listener: settings.ListenerName(c.lis.cfg.Name)}
 	if id := c.ident.Load(); id != nil {
-		by.Principal = id.Name
+		by.Principal, by.Mechanism = id.Name, id.mechanism
 	}
 	if c.lis.inProcess {
 		if by.Principal == api.OwnerPrincipal {

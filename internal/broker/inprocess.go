@@ -37,7 +37,8 @@ func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 	}
 	var node int32
 	if _, err := fmt.Sscanf(addr, api.InProcessHost, &node); err == nil && node != s.nodeID && s.clustered {
-		caller, err := json.Marshal(tunneledCaller{[]byte(as.Principal), as.Host, as.Listener, as.Owner, as.Reserved})
+		caller, err := json.Marshal(tunneledCaller{[]byte(as.Principal), as.Host, as.Listener, as.Mechanism,
+			as.Owner, as.Reserved})
 		if err != nil {
 			return nil, err
 		}
@@ -52,9 +53,9 @@ func (s *Server) dialAs(addr string, as front.Identity) (net.Conn, error) {
 
 // tunneledCaller is a front.Identity between nodes. The principal travels as bytes: it need not be UTF-8.
 type tunneledCaller struct {
-	Principal       []byte
-	Host, Listener  string
-	Owner, Reserved bool
+	Principal                 []byte
+	Host, Listener, Mechanism string
+	Owner, Reserved           bool
 }
 
 // tunneled serves a connection that another node makes on a caller's behalf.
@@ -63,7 +64,7 @@ func (s *Server) tunneled(nc net.Conn, caller string) {
 	err := json.Unmarshal([]byte(caller), &c)
 	if err == nil {
 		err = s.admitInProcess(nc, front.Identity{Principal: string(c.Principal), Host: c.Host, Listener: c.Listener,
-			Owner: c.Owner, Reserved: c.Reserved})
+			Mechanism: c.Mechanism, Owner: c.Owner, Reserved: c.Reserved})
 	}
 	if err != nil {
 		s.hangUp(nc)
@@ -87,7 +88,7 @@ func (s *Server) admitInProcess(nc net.Conn, as front.Identity) error {
 	}
 	c := newConn(s, s.inProcess, nc, who.Host)
 	c.remote, c.reserved, c.httpListener = net.JoinHostPort(who.Host, "0"), as.Reserved, as.Listener
-	c.ident.Store(&identity{Principal: who})
+	c.ident.Store(&identity{Principal: who, mechanism: as.Mechanism})
 	s.conns[c] = struct{}{}
 	s.metrics.ConnOpened()
 	s.goroutines.Go(c.read)

@@ -19,7 +19,7 @@ import (
 // identity is who a connection belongs to. Immutable.
 type identity struct {
 	auth.Principal
-	mechanism string        // "" without SASL
+	mechanism string        // of SASL or HTTP, or TLS; "" without a login
 	expires   time.Duration // monotonic; 0: never (KIP-368)
 }
 
@@ -81,7 +81,7 @@ func (c *conn) identify() error {
 				c.s.audit.LoginFailed(c.Actor(), "TLS", "no principal for the certificate")
 				return errNobody
 			}
-			id.Name = name
+			id.Name, id.mechanism = name, "TLS"
 			by := c.Actor()
 			by.Principal = name
 			c.s.audit.LoggedIn(by, "TLS")

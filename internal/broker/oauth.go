@@ -1,12 +1,15 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"sekali/internal/broker/settings"
@@ -28,34 +31,83 @@ func openTokenLogins(c *Config, listener string, mechanisms []string) (tokenLogi
 	if !slices.Contains(mechanisms, oauth.Mechanism) {
 		return tokenLogins{}, nil
 	}
-	keys, err := oauth.ParseEndpoint(c.Security.OfOAuth(listener, settings.OAuthKeysSetting))
-	if err != nil {
-		return tokenLogins{}, fmt.Errorf("OAUTHBEARER needs %s: %w", settings.OAuthKeysSetting, err)
-	}
-	o, renew, err := c.Security.OAuth(listener)
+	renew, err := c.Security.OAuthRenewal(listener)
 	if err != nil {
 		return tokenLogins{}, err
 	}
-	fs, trustStore := c.Store.FS, c.Security.OfOAuth(listener, settings.OAuthTrustSetting)
-	if _, err := providerTLS(fs, trustStore); err != nil {
-		return tokenLogins{}, err
+	var all []oauth.Config
+	for _, p := range c.Security.OAuthProviders(listener) {
+		o, err := openProvider(c, listener, p)
+		overlaps := func(other oauth.Config) bool { return other.Issuer == o.Issuer || other.Issuer == "" || o.Issuer == "" }
+		if err == nil && slices.ContainsFunc(all, overlaps) {
+			err = errors.New("each provider of a listener needs a sasl.oauthbearer.expected.issuer of its own")
+		}
+		if err != nil && p.Name != "" {
+			err = fmt.Errorf("provider %s, which inherits no setting: %w", p.Name, err)
+		}
+		if err != nil {
+			return tokenLogins{}, err
+		}
+		all = append(all, o)
 	}
-	o.Clock, o.Log = c.Clock, c.Log.With("listener", listener)
+	return tokenLogins{verifier: oauth.NewVerifier(all...), listener: listener, renew: renew}, nil
+}
+
+// openProvider checks the files that a provider's settings name. Each load reads them again, so they can be replaced.
+func openProvider(c *Config, listener string, p settings.OAuthProvider) (o oauth.Config, _ error) {
+	keys, err := oauth.ParseEndpoint(p.Get(settings.OAuthKeysSetting))
+	if err != nil {
+		return o, fmt.Errorf("OAUTHBEARER needs %s: %w", settings.OAuthKeysSetting, err)
+	}
+	if o, err = p.Config(); err != nil {
+		return o, err
+	}
+	fs, trustStore, tokenFile := c.Store.FS, p.Get(settings.OAuthTrustSetting), p.Get(settings.OAuthTokenSetting)
+	readFiles := func() (string, *tls.Config, error) {
+		bearer, bearerErr := providerBearer(fs, tokenFile)
+		secure, err := providerTLS(fs, trustStore)
+		return bearer, secure, cmp.Or(bearerErr, err)
+	}
+	if _, _, err := readFiles(); err != nil {
+		return o, err
+	}
+	if o.Clock, o.Log = c.Clock, c.Log.With("listener", listener); p.Name != "" {
+		o.Log = o.Log.With("provider", p.Name)
+	}
 	o.Load = func(ctx context.Context) ([]byte, error) {
 		if keys.File != "" {
 			return readPEM(fs, keys.File)
 		}
-		secure, err := providerTLS(fs, trustStore) // read each time, so that the file can be replaced
+		bearer, secure, err := readFiles()
 		if err != nil {
 			return nil, err
 		}
-		return oauth.Get(ctx, keys.URL.String(), secure)
+		return oauth.Get(ctx, keys.URL.String(), bearer, secure)
 	}
 	if u := keys.URL; u != nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
+		if tokenFile != "" {
+			return o, fmt.Errorf("%s needs https in %s", settings.OAuthTokenSetting, settings.OAuthKeysSetting)
+		}
 		o.Log.Warn("OAuth keys are loaded without TLS: whoever can change them on the way can log in as anyone",
 			"help", "use https in "+settings.OAuthKeysSetting)
 	}
-	return tokenLogins{verifier: oauth.NewVerifier(o), listener: listener, renew: renew}, nil
+	return o, nil
+}
+
+// providerBearer returns the token in a file, or "" without one.
+func providerBearer(fs vfs.FS, file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	text, err := readPEM(fs, file)
+	token := strings.TrimSpace(string(text))
+	if err == nil && (token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })) {
+		err = errors.New("the file must hold one token on one line, and nothing else")
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", settings.OAuthTokenSetting, err)
+	}
+	return token, nil
 }
 
 // providerTLS trusts the CAs of a file, or without one those of the system.

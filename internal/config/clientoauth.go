@@ -20,6 +20,7 @@ import (
 const (
 	oauthPrefix = "sasl.oauthbearer."
 	tokenURL    = oauthPrefix + "token.endpoint.url"
+	audience    = "sekali.oauthbearer.audience"
 	providerCA  = "https.ca." // before location or pem
 )
 
@@ -47,6 +48,7 @@ func withOAuth(settings map[string]bool) map[string]bool {
 	for _, name := range oauthValues {
 		settings[oauthPrefix+name] = true
 	}
+	settings[audience] = true
 	return settings
 }
 
@@ -88,7 +90,7 @@ func (c *Client) readOAuth(l *Layer) error {
 	}
 	from := oauthclient.Credentials{
 		URL: set[tokenURL], ID: cmp.Or(set[id], options["clientId"]), Secret: cmp.Or(set[secret], options["clientSecret"]),
-		Scope: cmp.Or(set[oauthPrefix+"scope"], options["scope"]), TLS: secure,
+		Scope: cmp.Or(set[oauthPrefix+"scope"], options["scope"]), Audience: set[audience], TLS: secure,
 		Verbatim: !strings.EqualFold(set[oauthPrefix+"header.urlencode"], "true"),
 	}
 	if from.ID == "" || from.Secret == "" {

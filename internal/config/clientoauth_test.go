@@ -2,6 +2,9 @@ package config
 
 import (
 	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -39,5 +42,20 @@ func TestClientOAuth(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), oauthtest.Secret) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
+	}
+}
+
+func TestClientSendsItsAudience(t *testing.T) {
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"access_token":%q}`, r.PostFormValue("audience"))
+	}))
+	defer echo.Close()
+	c, err := ClientFile(saved(t, "security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\n"+tokenURL+"="+echo.URL+
+		"\nsasl.oauthbearer.client.id=a\nsasl.oauthbearer.client.secret=b\nsekali.oauthbearer.audience=urn:a&b"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.Tokens(t.Context()); got != "urn:a&b" {
+		t.Errorf("the provider got %q: %v", got, err)
 	}
 }

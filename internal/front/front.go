@@ -23,6 +23,7 @@ const ReservedIDs = "__sekali.front."
 type Identity struct {
 	Principal, Host string // as in ACLs
 	Listener        string // the HTTP listener that took the call, for the audit log
+	Mechanism       string // of its login, likewise
 	Owner           bool   // the process itself, to which no ACL applies
 	Reserved        bool   // it may use ReservedIDs
 }

@@ -58,11 +58,14 @@ func Call(req *http.Request, secure *tls.Config) (status int, body []byte, err e
 	return resp.StatusCode, body, errors.Join(err, resp.Body.Close())
 }
 
-// Get returns the document at a URL of a provider.
-func Get(ctx context.Context, address string, secure *tls.Config) ([]byte, error) {
+// Get returns the document at a URL of a provider. It sends the bearer token unless that is empty.
+func Get(ctx context.Context, address, bearer string, secure *tls.Config) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
+	}
+	if bearer != "" {
+		req.Header.Set("Authorization", "Bearer "+bearer)
 	}
 	status, body, err := Call(req, secure)
 	if err == nil && status != http.StatusOK {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/go-jose/go-jose/v4"
@@ -23,7 +24,8 @@ type digest = [sha256.Size]byte
 // keySet is one load of the provider's keys. It remembers the tokens that they have verified, since an HTTP client
 // sends its token with every request. The next load starts with none, so a token does not outlive its key.
 type keySet struct {
-	keys []jose.JSONWebKey
+	keys    []jose.JSONWebKey
+	skipped []string // each key that cannot be used, with the cause
 
 	mu       sync.Mutex
 	verified map[digest]Grant
@@ -45,20 +47,50 @@ func parseKeys(text []byte) (*keySet, error) {
 		return nil, fmt.Errorf("the key set has more than %d keys", keysMax)
 	}
 	set := &keySet{verified: map[digest]Grant{}}
-	for _, raw := range document.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
-		}
-		key = key.Public()
-		if r, isRSA := key.Key.(*rsa.PublicKey); key.Valid() && (!isRSA || r.N.BitLen() >= rsaBitsMin) {
+	for i, raw := range document.Keys {
+		var fields map[string]any
+		_ = json.Unmarshal(raw, &fields) // what is no object then lacks a type
+		if key, err := parseKey(fields); err == nil {
 			set.keys = append(set.keys, key)
+		} else {
+			id, _ := fields["kid"].(string)
+			set.skipped = append(set.skipped, fmt.Sprintf("key %d with the id %.64q: %.200s", i+1, id, err))
 		}
 	}
 	if len(set.keys) == 0 {
-		return nil, errors.New("the key set has no key for signatures: RSA of at least 2048 bits, ECDSA or Ed25519")
+		const none = "the key set has no key for signatures: RSA of at least 2048 bits, ECDSA or Ed25519"
+		return nil, errors.New(strings.Join(append([]string{none}, set.skipped...), "; "))
 	}
 	return set, nil
+}
+
+// base64URL turns the other spellings of base64 that providers publish into that of RFC 7515.
+var base64URL = strings.NewReplacer("=", "", "+", "-", "/", "_")
+
+// parseKey decodes only the fields that verify a signature, so that a flaw in another, such as x5t, costs no key.
+func parseKey(fields map[string]any) (key jose.JSONWebKey, _ error) {
+	used := map[string]any{}
+	for name, value := range fields {
+		switch text, _ := value.(string); name {
+		case "kty", "crv", "kid", "alg", "use":
+			used[name] = value
+		case "n", "e", "x", "y":
+			used[name] = base64URL.Replace(text)
+		}
+	}
+	text, _ := json.Marshal(used) // it was JSON before
+	if err := key.UnmarshalJSON(text); err != nil {
+		return key, err
+	}
+	switch r, isRSA := key.Key.(*rsa.PublicKey); {
+	case key.Use != "" && key.Use != "sig":
+		return key, fmt.Errorf("its use is %q, not signatures", key.Use)
+	case !key.IsPublic() || !key.Valid():
+		return key, errors.New("it is no valid public key")
+	case isRSA && r.N.BitLen() < rsaBitsMin:
+		return key, fmt.Errorf("it has %d bits, and RSA needs %d", r.N.BitLen(), rsaBitsMin)
+	}
+	return key, nil
 }
 
 // verify checks a signature. A key that the token brings or points to (jwk, jku, x5c, x5u) is never used.

@@ -1,6 +1,9 @@
 package oauth
 
 import (
+	"bytes"
+	"crypto/rsa"
+	"encoding/base64"
 	"strings"
 	"testing"
 )
@@ -14,5 +17,20 @@ func TestAMistypedKeySetIsToldFromAWrongAddress(t *testing.T) {
 		if _, err := parseKeys([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
+	}
+}
+
+func TestKeysAreReadLenientlyOrSkippedWithACause(t *testing.T) {
+	modulus := bytes.Repeat([]byte{0xfb}, 256)
+	set, err := parseKeys([]byte(`{"keys":[{"kid":"short","kty":"RSA","n":"AQAB","e":"AQAB"},7,{"kty":"RSA","e":"AQAB",` +
+		`"x5t":"AA==","x5c":["?"],"n":"` + base64.StdEncoding.EncodeToString(modulus) + `"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if key, ok := set.keys[0].Key.(*rsa.PublicKey); !ok || !bytes.Equal(key.N.Bytes(), modulus) {
+		t.Errorf("the key is %v", set.keys[0].Key)
+	}
+	if len(set.skipped) != 2 || !strings.Contains(set.skipped[0], `"short": it has 17 bits`) {
+		t.Errorf("skipped: %q", set.skipped)
 	}
 }

@@ -95,7 +95,13 @@ func (l *loader) load(ctx context.Context) bool {
 		}
 		return false
 	}
-	if old := l.current.Swap(set); l.failing.Swap(false) || !slices.Equal(old.ids(), set.ids()) {
+	old := l.current.Swap(set)
+	for _, cause := range set.skipped {
+		if !slices.Contains(old.skipped, cause) {
+			l.cfg.Log.Info("OAuth key skipped", "cause", cause) // no warning: Keycloak always has one for encryption
+		}
+	}
+	if l.failing.Swap(false) || !slices.Equal(old.ids(), set.ids()) {
 		l.cfg.Log.Info("OAuth keys loaded", "ids", set.ids())
 	}
 	return true

@@ -60,7 +60,7 @@ func (l *Login) Step(in []byte) (out []byte, done bool, err error) {
 }
 
 // Principal implements auth.Login.
-func (l *Login) Principal() string { return auth.UserPrefix + l.Grant.Subject }
+func (l *Login) Principal() string { return auth.UserPrefix + l.Grant.Name }
 
 // parseMessage returns the authorization id, if any, and the token of a client's first message. It skips extensions.
 func parseMessage(in []byte) (name, token string, err error) {

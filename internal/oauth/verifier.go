@@ -7,13 +7,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"log/slog"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/json"
-	"github.com/go-jose/go-jose/v4/jwt"
 
 	"sekali/internal/clock"
 )
@@ -46,15 +42,20 @@ var (
 	errIssuer     = errors.New("the token's issuer is not sasl.oauthbearer.expected.issuer")
 	errAudience   = errors.New("the token's audience is not in sasl.oauthbearer.expected.audience")
 	errSubject    = errors.New("the token has no usable name in the claim of sasl.oauthbearer.sub.claim.name")
-	errScope      = errors.New("the token has an empty scope")
+	errClaimType  = errors.New("a claim of the token has the wrong JSON type")
+	errType       = errors.New("the token's typ header is not sekali.oauthbearer.required.type")
+	errRequired   = errors.New("a claim of the token does not meet sekali.oauthbearer.required.claims")
 )
 
-// Config says which tokens a Verifier accepts.
+// Config says which tokens of one provider a Verifier accepts.
 type Config struct {
 	Issuer                   string   // empty: any
 	Audiences                []string // empty: any
 	Skew                     time.Duration
 	SubjectClaim, ScopeClaim string
+	Type                     string // of the typ header; empty: any
+	Required                 []Requirement
+	Prefix                   string // goes before the subject in a user's name
 
 	Load                         func(context.Context) ([]byte, error) // returns the provider's JWKS
 	Refresh, Backoff, BackoffMax time.Duration
@@ -66,6 +67,7 @@ type Config struct {
 // Grant is what an accepted token proves.
 type Grant struct {
 	Subject string
+	Name    string // of the user: the subject behind its provider's prefix
 	Expiry  time.Time
 }
 
@@ -75,20 +77,32 @@ func (g Grant) Left(c clock.Clock) time.Duration {
 }
 
 // Verifier checks tokens. Any goroutine may use it.
-type Verifier struct {
-	cfg  Config
-	keys *loader
+type Verifier struct{ providers []*loader }
+
+// NewVerifier takes providers with different issuers. It returns at once, and loads their keys in the background until
+// Close.
+func NewVerifier(providers ...Config) *Verifier {
+	v := &Verifier{}
+	for _, c := range providers {
+		v.providers = append(v.providers, startLoader(c))
+	}
+	return v
 }
 
-// NewVerifier returns at once, and loads the keys in the background until Close.
-func NewVerifier(c Config) *Verifier { return &Verifier{cfg: c, keys: startLoader(c)} }
-
 // Close stops the loading of keys, and releases the calls that wait for it.
-func (v *Verifier) Close() { v.keys.close() }
+func (v *Verifier) Close() {
+	for _, p := range v.providers {
+		p.close()
+	}
+}
 
-// Keys returns the number of keys in force, and whether the last attempt to load them failed.
+// Keys returns the least number of keys that a provider has in force, and whether the last load of any has failed.
 func (v *Verifier) Keys() (n int, failing bool) {
-	return len(v.keys.current.Load().keys), v.keys.failing.Load()
+	n = keysMax
+	for _, p := range v.providers {
+		n, failing = min(n, len(p.current.Load().keys)), failing || p.failing.Load()
+	}
+	return n, failing
 }
 
 // Verify checks a token. If only its key is unknown, it waits briefly for the keys to be loaded again: clients take a
@@ -97,25 +111,29 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	if len(token) > TokenBytesMax {
 		return Grant{}, errTooLarge
 	}
-	set, sum := v.keys.current.Load(), sha256.Sum256([]byte(token))
-	if g, ok := set.recall(sum); ok {
-		return v.unexpired(g)
+	sum := sha256.Sum256([]byte(token))
+	for _, p := range v.providers {
+		if g, ok := p.current.Load().recall(sum); ok {
+			return p.cfg.unexpired(g)
+		}
 	}
 	signed, err := jose.ParseSignedCompact(token, algorithms)
 	if err != nil {
 		return Grant{}, errForm
 	}
 	// The claims come first, so that a foreign or expired token costs neither a signature check nor a load.
-	g, err := v.checkClaims(signed.UnsafePayloadWithoutVerification())
+	typ, _ := signed.Signatures[0].Header.ExtraHeaders[jose.HeaderType].(string)
+	p, g, err := v.checkClaims(signed.UnsafePayloadWithoutVerification(), typ)
 	if err != nil {
 		return Grant{}, err
 	}
+	set := p.current.Load()
 	switch err = set.verify(signed); {
 	case errors.Is(err, errSignature):
-		v.keys.request() // the provider may have given an old id to a new key
+		p.request() // the provider may have given an old id to a new key
 	case errors.Is(err, errUnknownKey):
-		fresh := v.keys.reload(ctx)
-		set = v.keys.current.Load()
+		fresh := p.reload(ctx)
+		set = p.current.Load()
 		if err = set.verify(signed); errors.Is(err, errUnknownKey) && !fresh {
 			err = ErrUnavailable
 		}
@@ -124,45 +142,21 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 		return Grant{}, err
 	}
 	set.remember(sum, g)
-	return v.unexpired(g)
+	return p.cfg.unexpired(g)
 }
 
-// unexpired allows no skew, as in Kafka: a session ends at exp.
-func (v *Verifier) unexpired(g Grant) (Grant, error) {
-	if g.Left(v.cfg.Clock) <= 0 {
-		return Grant{}, errExpired
+// checkClaims returns the provider that a token names as its issuer. Only that one's keys may verify it, or one
+// provider could sign for the users of another.
+func (v *Verifier) checkClaims(payload []byte, typ string) (*loader, Grant, error) {
+	token, err := parseClaims(payload)
+	if err != nil {
+		return nil, Grant{}, err
 	}
-	return g, nil
-}
-
-// checkClaims does not use jwt.Claims.Validate, which accepts a token without exp and rejects an iat in the future.
-func (v *Verifier) checkClaims(payload []byte) (Grant, error) {
-	var claims jwt.Claims
-	var byName map[string]any
-	if json.Unmarshal(payload, &claims) != nil || json.Unmarshal(payload, &byName) != nil {
-		return Grant{}, errForm
+	for _, p := range v.providers {
+		if p.cfg.Issuer == "" || p.cfg.Issuer == token.Issuer {
+			g, err := p.cfg.grant(token, typ)
+			return p, g, err
+		}
 	}
-	c := &v.cfg
-	subject, _ := byName[c.SubjectClaim].(string)
-	scopes, _ := byName[c.ScopeClaim].([]any)
-	switch {
-	case c.Issuer != "" && claims.Issuer != c.Issuer:
-		return Grant{}, errIssuer
-	case len(c.Audiences) > 0 && !slices.ContainsFunc(c.Audiences, claims.Audience.Contains):
-		return Grant{}, errAudience
-	case claims.Expiry == nil || claims.IssuedAt == nil:
-		return Grant{}, errTimes
-	case claims.NotBefore.Time().After(time.UnixMilli(c.Clock.Wall()).Add(c.Skew)):
-		return Grant{}, errEarly
-	case isBlank(subject) || len(subject) > subjectBytesMax:
-		return Grant{}, errSubject
-	case isBlank(byName[c.ScopeClaim]) || slices.ContainsFunc(scopes, isBlank):
-		return Grant{}, errScope
-	}
-	return v.unexpired(Grant{Subject: subject, Expiry: claims.Expiry.Time()})
-}
-
-func isBlank(claim any) bool {
-	text, ok := claim.(string)
-	return ok && strings.TrimSpace(text) == ""
+	return nil, Grant{}, errIssuer
 }

@@ -71,16 +71,16 @@ func TestWhichTokensPass(t *testing.T) {
 	for want, tokens := range map[error][]string{
 		nil: {tokenWith("", nil), tokenWith("aud", []string{"a", "x"}), tokenWith("nbf", now+30), tokenWith("iat", now+100),
 			tokenWith("scope", "a b"), tokenWith("scope", []string{"a"}), tokenWith("exp", int64(1)<<61),
-			oauthtest.Sign(jose.EdDSA, keyOf(1, ""), claims)},
-		errTimes:    {tokenWith("exp", nil), tokenWith("iat", nil)},
-		errExpired:  {tokenWith("exp", now), tokenWith("exp", int64(-1)<<61)},
-		errEarly:    {tokenWith("nbf", now+31)},
-		errIssuer:   {tokenWith("iss", nil), tokenWith("iss", oauthtest.Issuer+"/")},
-		errAudience: {tokenWith("aud", nil), tokenWith("aud", "other")},
-		errSubject:  {tokenWith("sub", nil), tokenWith("sub", " "), tokenWith("sub", strings.Repeat("a", 1025))},
-		errScope:    {tokenWith("scope", ""), tokenWith("scope", []string{""})},
-		errTooLarge: {tokenWith("pad", strings.Repeat("a", TokenBytesMax))},
-		errForm: {"", "opaque", tokenWith("sub", 1), oauthtest.Sign(jose.HS256, make([]byte, 32), claims),
+			oauthtest.Sign(jose.EdDSA, keyOf(1, ""), claims), tokenWith("scope", ""), tokenWith("scope", []string{""})},
+		errTimes:     {tokenWith("exp", nil), tokenWith("iat", nil)},
+		errExpired:   {tokenWith("exp", now), tokenWith("exp", int64(-1)<<61)},
+		errEarly:     {tokenWith("nbf", now+31)},
+		errIssuer:    {tokenWith("iss", nil), tokenWith("iss", oauthtest.Issuer+"/")},
+		errAudience:  {tokenWith("aud", nil), tokenWith("aud", "other")},
+		errSubject:   {tokenWith("sub", nil), tokenWith("sub", " "), tokenWith("sub", strings.Repeat("a", 1025))},
+		errClaimType: {tokenWith("sub", 1), tokenWith("jti", 1)},
+		errTooLarge:  {tokenWith("pad", strings.Repeat("a", TokenBytesMax))},
+		errForm: {"", "opaque", oauthtest.Sign(jose.HS256, make([]byte, 32), claims),
 			base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + good[1] + "."},
 		errSignature: {good[0] + "." + other[1] + "." + good[2], good[0] + "." + good[1] + ".",
 			oauthtest.Sign(jose.EdDSA, keyOf(3, "k"), claims)},
@@ -100,7 +100,7 @@ func TestRotationAndOutage(t *testing.T) {
 	p := oauthtest.New(clk)
 	p.Start()
 	defer p.Close()
-	v := verifierOf(t, clk, func(ctx context.Context) ([]byte, error) { return Get(ctx, p.URL+"/keys", nil) })
+	v := verifierOf(t, clk, func(ctx context.Context) ([]byte, error) { return Get(ctx, p.URL+"/keys", "", nil) })
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
 	check := func(ctx context.Context, what, token string, want error) {
@@ -129,11 +129,11 @@ func TestRotationAndOutage(t *testing.T) {
 		t.Errorf("%d loads at one instant", n)
 	}
 	p.Down.Store(true)
-	advanceUntil("a failed load", v.keys.failing.Load)
+	advanceUntil("a failed load", v.providers[0].failing.Load)
 	check(t.Context(), "a known key in an outage", p.Token("b", lifetimeMax), nil)
 	check(t.Context(), "an unknown key in an outage", old, ErrUnavailable)
 	p.Down.Store(false)
-	advanceUntil("a good load", func() bool { return !v.keys.failing.Load() })
+	advanceUntil("a good load", func() bool { return !v.providers[0].failing.Load() })
 	loads := p.Loads.Load()
 	advanceUntil("periodic loads", func() bool { return p.Loads.Load() > loads+1 })
 }
@@ -148,7 +148,7 @@ func TestAProviderCannotRedirectOrFlood(t *testing.T) {
 	}))
 	defer s.Close()
 	for path, want := range map[string]string{"/moved": "302", "/large": "1 MiB"} {
-		if _, err := Get(t.Context(), s.URL+path, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Get(t.Context(), s.URL+path, "", nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
@@ -184,11 +184,60 @@ func FuzzInput(f *testing.F) {
 		if set, err := parseKeys(in); err == nil && !set.keys[0].IsPublic() {
 			t.Error("a key is not public")
 		}
-		if g, err := v.checkClaims(in); err == nil && (g.Subject == "" || !g.Expiry.After(epoch)) {
+		if all, err := ParseRequirements([]string{string(in)}); err == nil && all[0].metBy(nil, true) != all[0].absent {
+			t.Errorf("%+v", all)
+		}
+		if _, g, err := v.checkClaims(in, ""); err == nil && (g.Subject == "" || !g.Expiry.After(epoch)) {
 			t.Errorf("%+v", g)
 		}
 		if e, err := ParseEndpoint(string(in)); err == nil && (e.URL == nil) == (e.File == "") {
 			t.Errorf("%+v", e)
 		}
 	})
+}
+
+func TestAMistypedClaimIsNamed(t *testing.T) {
+	for _, name := range []string{"iss", "sub", "aud", "exp", "nbf", "iat", "jti"} {
+		_, err := fixedVerifier(t).Verify(t.Context(), tokenWith(name, true))
+		if !errors.Is(err, errClaimType) || !strings.HasSuffix(err.Error(), ": "+name) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRequiredTypeAndClaims(t *testing.T) {
+	all := oauthtest.Claims("alice", epoch, time.Hour)
+	maps.Copy(all, map[string]any{"scope": "a b", "name": "a b", "roles": []string{"r"}, "ver": 1, "ok": true})
+	verify := func(typ jose.ContentType, required string) (err error) {
+		c := fixedVerifier(t).providers[0].cfg
+		c.Type = "at+jwt"
+		if c.Required, err = ParseRequirements(strings.Split(required, ",")); err != nil {
+			t.Fatal(err)
+		}
+		v := NewVerifier(c)
+		defer v.Close()
+		signer, _ := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: keyOf(1, "k")},
+			new(jose.SignerOptions).WithType(typ))
+		token, _ := jwt.Signed(signer).Claims(all).Serialize()
+		_, err = v.Verify(t.Context(), token)
+		return err
+	}
+	if err := verify("application/AT+JWT", "scope=b,name=a b,roles=r,ver=1,ok=true,sub,!cnf"); err != nil {
+		t.Error(err)
+	}
+	for _, typ := range []jose.ContentType{"", "JWT", "logout+jwt"} {
+		if err := verify(typ, "sub"); !errors.Is(err, errType) {
+			t.Errorf("typ %q: %v", typ, err)
+		}
+	}
+	for _, unmet := range []string{"scope=c", "name=a", "roles=s", "ver=2", "ok=false", "sub,azp", "azp=a", "!roles"} {
+		if err := verify("at+jwt", unmet); !errors.Is(err, errRequired) {
+			t.Errorf("%s: %v", unmet, err)
+		}
+	}
+	for _, bad := range []string{"!", "=a", "a=", "!a=b", "a!=b", "!a !b"} {
+		if _, err := ParseRequirements([]string{bad}); err == nil {
+			t.Errorf("%q is accepted", bad)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 const (
 	OAuthKeysSetting  = oauthPrefix + "jwks.endpoint.url"
 	OAuthTrustSetting = "sekali.oauthbearer.truststore.location"
+	OAuthTokenSetting = "sekali.oauthbearer.jwks.token.file"
 )
 
 const (
@@ -28,7 +30,14 @@ const (
 	oauthJAAS       = mechanismPrefix + "sasl.jaas.config"
 	oauthPackage    = "org.apache.kafka.common.security.oauthbearer."
 	oauthModule     = oauthPackage + "OAuthBearerLoginModule"
+
+	requiredTypeSetting    = "sekali.oauthbearer.required.type"
+	requiredClaimsSetting  = "sekali.oauthbearer.required.claims"
+	principalPrefixSetting = "sekali.oauthbearer.principal.prefix"
 )
+
+// providerSetting matches what follows listener.name.NAME. in a setting of a named provider.
+var providerSetting = regexp.MustCompile(`^provider\.([a-z0-9-]{1,64})\.(.+)$`)
 
 // oauthSettings are the listener settings of OAUTHBEARER. An empty value stands for the default.
 var oauthSettings = map[string]listenerSetting{
@@ -36,6 +45,13 @@ var oauthSettings = map[string]listenerSetting{
 		kmsg.ConfigTypeString, nil},
 	OAuthTrustSetting: {"PEM file with the CAs of the OAuth provider's certificate; empty: the system's.", "",
 		kmsg.ConfigTypeString, nil},
+	OAuthTokenSetting: {"File with a bearer token that is sent for the provider's keys, as Kubernetes requires.", "",
+		kmsg.ConfigTypeString, nil},
+	requiredTypeSetting: {"The typ header that a token must have, such as at+jwt; empty: any.", "",
+		kmsg.ConfigTypeString, nil},
+	requiredClaimsSetting: {"Conditions that a token must all meet: CLAIM, CLAIM=VALUE or !CLAIM.", "",
+		kmsg.ConfigTypeList, checkRequirements},
+	principalPrefixSetting: {"What goes before a token's subject in its principal.", "", kmsg.ConfigTypeString, nil},
 	oauthPrefix + "jwks.endpoint.refresh.ms": {"How often the provider's keys are loaded.", "3600000",
 		kmsg.ConfigTypeLong, checkUpTo(math.MaxInt64)},
 	oauthPrefix + "jwks.endpoint.retry.backoff.ms": {"The first pause after a failed load of the keys; it doubles.",
@@ -51,7 +67,7 @@ var oauthSettings = map[string]listenerSetting{
 	oauthPrefix + "clock.skew.seconds": {"How far a token's nbf claim may lie in the future.", "30",
 		kmsg.ConfigTypeInt, checkUpTo(math.MaxInt32)},
 	oauthPrefix + "sub.claim.name": {"The claim that holds the user's name.", "sub", kmsg.ConfigTypeString, nil},
-	oauthPrefix + "scope.claim.name": {"The claim that holds the scope, which may be absent but not empty.", "scope",
+	oauthPrefix + "scope.claim.name": {"The claim that holds the scope, whose words can be required one by one.", "scope",
 		kmsg.ConfigTypeString, nil},
 }
 
@@ -71,6 +87,10 @@ func withOAuth(rows map[string]listenerSetting) map[string]listenerSetting {
 
 // listenerRow finds a setting by what follows listener.name.NAME. in its name.
 func listenerRow(name string) (listenerSetting, bool) {
+	if m := providerSetting.FindStringSubmatch(name); m != nil {
+		row, ok := oauthSettings[m[2]]
+		return row, ok
+	}
 	name, ofMechanism := strings.CutPrefix(name, mechanismPrefix)
 	rows := listenerSettings
 	if _, ok := oauthSettings[name]; ofMechanism && !ok && name != "connections.max.reauth.ms" {
@@ -85,6 +105,11 @@ func checkUpTo(most int64) func(string) error {
 		_, err := ParseBetween(v, 0, most)
 		return err
 	}
+}
+
+func checkRequirements(v string) error {
+	_, err := oauth.ParseRequirements(SplitList(v))
+	return err
 }
 
 func checkBool(v string) error {
@@ -129,6 +154,7 @@ func checkOAuthModule(v string) error {
 // orOAuthDefault replaces an empty value of one of oauthSettings, under any prefix, by the default.
 func orOAuthDefault(name, value string) string {
 	_, base := kafkaconf.SplitListener(name)
+	base = providerSetting.ReplaceAllString(base, "$2")
 	if row, ok := oauthSettings[strings.TrimPrefix(base, mechanismPrefix)]; ok && strings.TrimSpace(value) == "" {
 		return row.value
 	}
@@ -149,25 +175,77 @@ func (c *Security) OfOAuth(listener, name string) string {
 	return c.Of(listener, name)
 }
 
-// OAuth returns which tokens a listener accepts, without Load, Clock and Log, and how long a login holds at most.
-func (c *Security) OAuth(listener string) (o oauth.Config, renew time.Duration, err error) {
-	get := func(name string) string { return c.OfOAuth(listener, oauthPrefix+name) }
-	span := func(name string, unit time.Duration) time.Duration {
-		n, bad := ParseBetween(c.OfOAuth(listener, name), 0, math.MaxInt64)
-		if bad != nil {
-			err = fmt.Errorf("%s: %w", name, bad)
+// OAuthRenewal returns how long a login by token holds at most on a listener, or 0.
+func (c *Security) OAuthRenewal(listener string) (time.Duration, error) {
+	return OAuthProvider{security: c, listener: listener}.span("connections.max.reauth.ms", time.Millisecond)
+}
+
+// OAuthProvider is the settings of one provider on one listener.
+type OAuthProvider struct {
+	Name string // empty for the one that Kafka's settings describe
+
+	security *Security
+	listener string
+}
+
+// OAuthProviders returns at least one provider. Beside named ones, the unnamed one counts only if it has keys.
+func (c *Security) OAuthProviders(listener string) (all []OAuthProvider) {
+	names := map[string]bool{}
+	for setting := range c.ByListener[strings.ToLower(listener)] {
+		if m := providerSetting.FindStringSubmatch(setting); m != nil {
+			names[m[1]] = true
 		}
-		return time.Duration(min(n, LongestMs/unit.Milliseconds())) * unit
+	}
+	if len(names) == 0 || c.OfOAuth(listener, OAuthKeysSetting) != "" {
+		names[""] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		all = append(all, OAuthProvider{name, c, listener})
+	}
+	return all
+}
+
+// Get returns a setting. A named provider inherits none, or it could be sent the bearer token of another. Its users
+// have its name as their prefix by default, so that adding it gives away no existing user's rights.
+func (p OAuthProvider) Get(name string) string {
+	if p.Name == "" {
+		return p.security.OfOAuth(p.listener, name)
+	}
+	if v, ok := p.security.ByListener[strings.ToLower(p.listener)]["provider."+p.Name+"."+name]; ok {
+		return v
+	}
+	if name == principalPrefixSetting {
+		return p.Name + ":"
+	}
+	return oauthSettings[name].value
+}
+
+func (p OAuthProvider) span(name string, unit time.Duration) (time.Duration, error) {
+	n, err := ParseBetween(p.Get(name), 0, math.MaxInt64)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", name, err)
+	}
+	return time.Duration(min(n, LongestMs/unit.Milliseconds())) * unit, nil
+}
+
+// Config returns which of the provider's tokens are accepted, without Load, Clock and Log.
+func (p OAuthProvider) Config() (o oauth.Config, _ error) {
+	required, err := oauth.ParseRequirements(SplitList(p.Get(requiredClaimsSetting)))
+	get := func(name string) string { return p.Get(oauthPrefix + name) }
+	span := func(name string, unit time.Duration) time.Duration {
+		d, bad := p.span(name, unit)
+		err = cmp.Or(err, bad)
+		return d
 	}
 	o = oauth.Config{
 		Issuer: get("expected.issuer"), Audiences: SplitList(get("expected.audience")),
 		SubjectClaim: get("sub.claim.name"), ScopeClaim: get("scope.claim.name"),
+		Type: p.Get(requiredTypeSetting), Required: required, Prefix: p.Get(principalPrefixSetting),
 		Skew:       span(oauthPrefix+"clock.skew.seconds", time.Second),
 		Refresh:    span(oauthPrefix+"jwks.endpoint.refresh.ms", time.Millisecond),
 		Backoff:    span(oauthPrefix+"jwks.endpoint.retry.backoff.ms", time.Millisecond),
 		BackoffMax: span(oauthPrefix+"jwks.endpoint.retry.backoff.max.ms", time.Millisecond),
 	}
-	renew = span("connections.max.reauth.ms", time.Millisecond)
 	require := func(claim string, given bool) error {
 		if given || strings.EqualFold(get("allow.unverified."+claim), "true") {
 			return nil
@@ -175,5 +253,5 @@ func (c *Security) OAuth(listener string) (o oauth.Config, renew time.Duration, 
 		return fmt.Errorf("OAUTHBEARER needs %[1]sexpected.%[2]s; to accept any %[2]s, set "+
 			"%[1]sallow.unverified.%[2]s=true", oauthPrefix, claim)
 	}
-	return o, renew, cmp.Or(err, require("issuer", o.Issuer != ""), require("audience", len(o.Audiences) > 0))
+	return o, cmp.Or(err, require("issuer", o.Issuer != ""), require("audience", len(o.Audiences) > 0))
 }

@@ -25,6 +25,7 @@ const (
 // Credentials are those of the client credentials grant (RFC 6749, 4.4).
 type Credentials struct {
 	URL, ID, Secret, Scope string
+	Audience               string      // optional; Auth0 needs it
 	TLS                    *tls.Config // nil: trust the system's CAs
 	// Verbatim sends ID and Secret without the URL encoding that the RFC asks for, as Kafka's clients do by default.
 	Verbatim bool
@@ -79,6 +80,9 @@ func (c Credentials) request(ctx context.Context) (token string, lifetime time.D
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if c.Scope != "" {
 		form.Set("scope", c.Scope)
+	}
+	if c.Audience != "" {
+		form.Set("audience", c.Audience)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL, strings.NewReader(form.Encode()))
 	if err != nil {

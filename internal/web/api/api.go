@@ -192,7 +192,8 @@ func (a *API) serve(methods map[string]operation, w http.ResponseWriter, r *http
 	}
 	c := &call{API: a, w: w, r: r, ctx: r.Context(), who: auth.Principal{Name: caller.Principal, Host: caller.Host},
 		actor: caller.Actor(audit.ViaHTTP),
-		as:    a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host, Listener: caller.Listener})}
+		as: a.Front.As(front.Identity{Principal: caller.Principal, Host: caller.Host, Listener: caller.Listener,
+			Mechanism: caller.Mechanism})}
 	if !op.proxy {
 		if c.query, err = parseQuery(r.URL.RawQuery, op.query); err != nil {
 			return err

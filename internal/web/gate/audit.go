@@ -11,13 +11,7 @@ import (
 
 // Actor is the caller as the audit log names it.
 func (c Caller) Actor(via audit.Via) audit.Actor {
-	return audit.Actor{Principal: c.Principal, Host: c.Host, Via: via, Listener: c.Listener}
-}
-
-// attempt is a login as the audit log shows it. The zero value means that the request had no credentials.
-type attempt struct {
-	mechanism string
-	fault     string // why it failed; it holds no secret
+	return audit.Actor{Principal: c.Principal, Host: c.Host, Via: via, Listener: c.Listener, Mechanism: c.Mechanism}
 }
 
 // auditAdmission records the login of a request and its denial, as far as there was one. s is nil if the request was
@@ -33,15 +27,15 @@ func (g *Gate) auditAdmission(l *Listener, r *http.Request, s *session, rejected
 	}
 	switch {
 	case s != nil && s.proven:
-		by.Principal = s.Principal
-		log.LoggedIn(by, s.attempt.mechanism)
-	case s != nil && s.attempt.mechanism != "":
+		by.Principal, by.Mechanism = s.Principal, s.Mechanism
+		log.LoggedIn(by, s.Mechanism)
+	case s != nil && s.Mechanism != "":
 		// The name of no user may be a password in the wrong field.
 		name, _, _ := r.BasicAuth()
 		if _, exists := g.cfg.Users.User(name); exists && l.Passwords {
 			by.Principal = auth.UserPrefix + name
 		}
-		log.LoginFailed(by, s.attempt.mechanism, s.attempt.fault)
+		log.LoginFailed(by, s.Mechanism, s.fault)
 	case rejected != nil && (rejected.Status == http.StatusUnauthorized || rejected.Status == http.StatusForbidden):
 		log.DeniedAccess(by, rejected.Code)
 	}

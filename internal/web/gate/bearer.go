@@ -24,14 +24,14 @@ func (g *Gate) loginByToken(l *Listener, s *session, out http.Header, r *http.Re
 		}
 		return p
 	}
-	s.attempt.mechanism = "Bearer"
+	s.Mechanism = "Bearer"
 	grant, err := l.Tokens.Verify(r.Context(), token)
 	if err == nil {
-		s.Principal, s.proven = auth.UserPrefix+grant.Subject, true
+		s.Principal, s.proven = auth.UserPrefix+grant.Name, true
 		s.valid = func() bool { return grant.Left(g.cfg.Clock) > 0 }
 		return nil
 	}
-	s.attempt.fault = err.Error()
+	s.fault = err.Error()
 	g.cfg.TokenFailed()
 	g.cfg.Warn("login failed, connection closed", "remote", r.RemoteAddr, "listener", s.Listener,
 		"mechanism", "Bearer", "err", err)

@@ -110,7 +110,7 @@ func (b *bench) want(status int, text, method, user string, headers ...string) {
 func TestForeignHost(t *testing.T) {
 	b := start(t, func(*Config) {})
 	for _, host := range []string{"localhost", "LOCALHOST:80", "127.0.0.1", "[::1]:80", "[::1]", "pay.example.:8080"} {
-		b.want(200, "{User:ANONYMOUS 127.0.0.1 L}", "GET", "", "Host: "+host)
+		b.want(200, "{User:ANONYMOUS 127.0.0.1 L }", "GET", "", "Host: "+host)
 	}
 	for _, host := range []string{"other.example", "localhost.example", "127.0.0.1.example:80", "x.pay.example"} {
 		b.want(403, `"code":"foreign-host"`, "GET", "", "Host: "+host)

@@ -22,6 +22,7 @@ type Caller struct {
 	Principal string // "User:alice"
 	Host      string // an IP address
 	Listener  string
+	Mechanism string // of the login; empty if the request had no credentials
 }
 
 type session struct {
@@ -29,7 +30,7 @@ type session struct {
 	proven bool        // by a password, a token or a certificate
 	valid  func() bool // nil: for ever
 
-	attempt attempt
+	fault string // why the login failed; it holds no secret
 }
 
 type sessionKey struct{}
@@ -62,9 +63,9 @@ func (g *Gate) login(l *Listener, out http.Header, r *http.Request) (*session, *
 	case l.Passwords:
 		return s, g.loginByPassword(s, out, r)
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:
-		s.attempt.mechanism = "TLS"
+		s.Mechanism = "TLS"
 		if s.Principal, s.proven = l.Names.Principal(r.TLS.PeerCertificates[0].RawSubject); !s.proven {
-			s.attempt.fault = "no principal for the certificate"
+			s.fault = "no principal for the certificate"
 			g.cfg.Warn("client certificate without a principal", "remote", r.RemoteAddr, "listener", l.Name)
 			return s, problem.New(http.StatusForbidden, "denied",
 				"no rule of ssl.principal.mapping.rules matches the client's certificate")
@@ -76,13 +77,13 @@ func (g *Gate) login(l *Listener, out http.Header, r *http.Request) (*session, *
 func (g *Gate) loginByPassword(s *session, out http.Header, r *http.Request) *problem.Problem {
 	detail := "send a user and a password by Basic authentication"
 	if name, password, given := r.BasicAuth(); given {
-		s.attempt.mechanism = "Basic"
+		s.Mechanism = "Basic"
 		if stored, ok := g.passwords.check(name, password); ok {
 			s.Principal, s.proven = auth.UserPrefix+name, true
 			s.valid = func() bool { return g.passwords.fingerprint(name) == stored }
 			return nil
 		}
-		s.attempt.fault = "invalid credentials"
+		s.fault = "invalid credentials"
 		g.cfg.LoginFailed(false)
 		g.cfg.Warn("login failed, connection closed", "remote", r.RemoteAddr, "listener", s.Listener,
 			"mechanism", "Basic")

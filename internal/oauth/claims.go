@@ -1,0 +1,110 @@
+package oauth
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4/json"
+	"github.com/go-jose/go-jose/v4/jwt"
+)
+
+// claims are those of a token whose signature may not be verified yet.
+type claims struct {
+	jwt.Claims
+	byName map[string]any
+}
+
+func parseClaims(payload []byte) (c claims, _ error) {
+	if json.Unmarshal(payload, &c.byName) != nil {
+		return c, errForm
+	}
+	if json.Unmarshal(payload, &c.Claims) == nil {
+		return c, nil
+	}
+	// The decoder's error does not name the claim, and may quote its value.
+	for _, name := range []string{"iss", "sub", "aud", "exp", "nbf", "iat", "jti"} {
+		alone, _ := json.Marshal(map[string]any{name: c.byName[name]}) // it was JSON before
+		if c.byName[name] != nil && json.Unmarshal(alone, new(jwt.Claims)) != nil {
+			return c, fmt.Errorf("%w: %s", errClaimType, name)
+		}
+	}
+	return c, errForm
+}
+
+// grant does not use jwt.Claims.Validate, which accepts a token without exp and rejects an iat in the future. typ is
+// from the token's header.
+func (c *Config) grant(token claims, typ string) (Grant, error) {
+	subject, _ := token.byName[c.SubjectClaim].(string)
+	switch {
+	case len(c.Audiences) > 0 && !slices.ContainsFunc(c.Audiences, token.Audience.Contains):
+		return Grant{}, errAudience
+	case token.Expiry == nil || token.IssuedAt == nil:
+		return Grant{}, errTimes
+	case token.NotBefore.Time().After(time.UnixMilli(c.Clock.Wall()).Add(c.Skew)):
+		return Grant{}, errEarly
+	case strings.TrimSpace(subject) == "" || len(subject) > subjectBytesMax:
+		return Grant{}, errSubject
+	case c.Type != "" && mediaType(typ) != mediaType(c.Type):
+		return Grant{}, errType
+	}
+	for _, r := range c.Required {
+		if !r.metBy(token.byName[r.claim], r.claim == c.ScopeClaim) {
+			return Grant{}, fmt.Errorf("%w: %s", errRequired, r.claim)
+		}
+	}
+	return c.unexpired(Grant{Subject: subject, Name: c.Prefix + subject, Expiry: token.Expiry.Time()})
+}
+
+// unexpired allows no skew, as in Kafka: a session ends at exp.
+func (c *Config) unexpired(g Grant) (Grant, error) {
+	if g.Left(c.Clock) <= 0 {
+		return Grant{}, errExpired
+	}
+	return g, nil
+}
+
+// mediaType folds the spellings of a typ header (RFC 7515, 4.1.9).
+func mediaType(typ string) string { return strings.TrimPrefix(strings.ToLower(typ), "application/") }
+
+// Requirement is a condition on one claim.
+type Requirement struct {
+	claim  string
+	value  string // empty: any
+	absent bool
+}
+
+// ParseRequirements reads conditions of the forms CLAIM, CLAIM=VALUE and !CLAIM.
+func ParseRequirements(list []string) (all []Requirement, _ error) {
+	for _, text := range list {
+		text, absent := strings.CutPrefix(text, "!")
+		claim, value, compares := strings.Cut(text, "=")
+		r := Requirement{strings.TrimSpace(claim), strings.TrimSpace(value), absent}
+		if r.claim == "" || strings.ContainsAny(r.claim, "! ;\"") || compares && (absent || r.value == "") {
+			return nil, errors.New("give a list of CLAIM, CLAIM=VALUE and !CLAIM, with commas between them")
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// metBy also finds the value in a list, and among the words of a scope.
+func (r Requirement) metBy(claim any, isScope bool) bool {
+	if r.value == "" {
+		return (claim == nil) == r.absent
+	}
+	switch v := claim.(type) {
+	case string:
+		return v == r.value || isScope && slices.Contains(strings.Fields(v), r.value)
+	case []any:
+		return slices.ContainsFunc(v, func(item any) bool { return r.metBy(item, false) })
+	case bool:
+		return strconv.FormatBool(v) == r.value
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64) == r.value
+	}
+	return false
+}
