@@ -166,7 +166,10 @@ func (e *Engine) Close() {
 // BeforeDelete tells coordinator and groups that a topic goes and returns when what they wrote about it is durable
 // (store.DeleteTopic): no marker and no offset of it will reach a topic that is made under its name later. An error
 // leaves the deletion to be tried again.
-func (e *Engine) BeforeDelete(t store.Topic) error {
+func (e *Engine) BeforeDelete(t store.Topic) error { return e.BeforeDeleteAll([]store.Topic{t}) }
+
+// BeforeDeleteAll is BeforeDelete for topics that go together.
+func (e *Engine) BeforeDeleteAll(topics []store.Topic) error {
 	if e.cluster != nil {
 		return nil // each group shard writes its tombstones (Cluster.Gone), and markers go by the topic's id
 	}
@@ -176,9 +179,13 @@ func (e *Engine) BeforeDelete(t store.Topic) error {
 	if !e.loaded.Load() {
 		return ErrLoading
 	}
+	ids, tps := make([][16]byte, len(topics)), make([]group.TP, len(topics))
+	for i, t := range topics {
+		ids[i], tps[i] = t.ID, group.TP{Topic: t.Name, ID: t.ID}
+	}
 	answers := make(chan error, 2)
-	e.txns.TopicsDeleted([][16]byte{t.ID}, func(err error) { answers <- err })
-	e.groups.TopicsDeleted([]group.TP{{Topic: t.Name, ID: t.ID}}, func(err error) { answers <- err })
+	e.txns.TopicsDeleted(ids, func(err error) { answers <- err })
+	e.groups.TopicsDeleted(tps, func(err error) { answers <- err })
 	if err := errors.Join(<-answers, <-answers); err != nil {
 		return err
 	}

@@ -117,6 +117,14 @@ func (l *Log) finishSnapshot(end int64) error {
 // removes it. Mappings that are still held keep their bytes. The caller has taken the log out of commit rounds first.
 // It may follow Close, and be repeated after an error.
 func (l *Log) Delete(ctx context.Context) error {
+	if err := DeleteUnflushed(ctx, l); err != nil {
+		return err
+	}
+	return l.o.FS.SyncDir(path.Dir(path.Clean(l.o.Dir)))
+}
+
+// DeleteUnflushed is Log.Delete for a caller that flushes the parent directory itself, once for many logs.
+func DeleteUnflushed(ctx context.Context, l *Log) error {
 	defer l.endCleaning()()
 	l.chore.Lock()
 	defer l.chore.Unlock()
@@ -128,11 +136,7 @@ func (l *Log) Delete(ctx context.Context) error {
 		}
 	}
 	dir, name := path.Split(strings.TrimSuffix(l.o.Dir, "/"))
-	dir = path.Clean(dir)
-	if err := l.o.FS.Rename(l.o.Dir, path.Join(dir, deletedName(name, l.o.TopicID))); err != nil {
-		return err
-	}
-	return l.o.FS.SyncDir(dir)
+	return l.o.FS.Rename(l.o.Dir, path.Join(dir, deletedName(name, l.o.TopicID)))
 }
 
 // deletedName is the name of a directory on its way out; the topic is cut where the whole would be too long for a file

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,7 @@ import (
 	"slices"
 
 	"sekali/internal/vfs"
-	"sekali/meta"
+	"sekali/plog"
 )
 
 // DeleteTopic deletes a topic, step by step: a durable record that it goes (from here on the catalog does not show
@@ -26,15 +27,50 @@ func (s *Store) DeleteTopic(id TopicID, before func(Topic) error) error {
 	if s.cl != nil {
 		return s.deleteShared(id)
 	}
-	l, err := s.beginDelete(id)
-	if err != nil {
-		return err
+	return s.DeleteTopics(context.Background(), []TopicID{id}, nil, func(topics []Topic) error {
+		if before == nil {
+			return nil
+		}
+		return before(topics[0])
+	})[0]
+}
+
+// DeleteTopics is DeleteTopic for topics that share each step, and returns the error of each. check, unless it is nil,
+// can reject a topic. When ctx ends, those whose logs are still in service stay in Interrupted.
+//
+// In a cluster it is BeginDelete for each; before is not called.
+func (s *Store) DeleteTopics(ctx context.Context, ids []TopicID, check func(*Topic) error,
+	before func([]Topic) error) []error {
+	edits := make([]Edit, len(ids))
+	for i, id := range ids {
+		edits[i] = markDeleting(id, check)
 	}
-	err = s.finishDelete(l.topic, before)
+	if s.cl != nil {
+		return s.Apply(ctx, false, edits...)
+	}
+	errs, own := s.beginDeletes(ctx, ids, edits)
+	var topics []Topic
+	var results []*error
+	for i, l := range own {
+		switch {
+		case l == nil:
+		case slices.ContainsFunc(l.topic.parts, func(p *part) bool { return p.imaged.Load() }):
+			errs[i] = &TopicError{l.topic.Name, ErrImaged}
+		default:
+			topics, results = append(topics, *l.topic), append(results, &errs[i])
+		}
+	}
+	for i, err := range s.finishDeletes(ctx, topics, before) {
+		*results[i] = err
+	}
 	s.mu.Lock()
-	l.busy = false
-	s.mu.Unlock()
-	return err
+	defer s.mu.Unlock()
+	for _, l := range own {
+		if l != nil {
+			l.busy = false
+		}
+	}
+	return errs
 }
 
 // Interrupted lists topics whose deletion has begun and not ended, and that no call works on.
@@ -49,84 +85,84 @@ func (s *Store) Interrupted() (out []Topic) {
 	return out
 }
 
-// beginDelete makes the deletion durable, or takes one up that was begun.
-func (s *Store) beginDelete(id TopicID) (*leaving, error) {
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	if t, ok := s.cat.Load().ByID[id]; ok {
-		_, rec, cond, err := s.activeTopic(t.Name)
-		if err != nil {
-			return nil, ErrUnknownTopicID
-		}
-		rec.State = stateDeleting
-		err = s.commit([]meta.Cond{cond}, []meta.Op{{Key: topicPrefix + t.Name, Value: encodeRecord(rec)}})
-		if errors.Is(err, errConflict) {
-			return nil, ErrUnknownTopicID
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
+// beginDeletes makes deletions durable, or takes up those that were begun. Each gets an error or is marked busy.
+func (s *Store) beginDeletes(ctx context.Context, ids []TopicID, marks []Edit) ([]error, []*leaving) {
+	s.deleting.Lock()
+	defer s.deleting.Unlock()
+	errs, own := s.Apply(ctx, false, marks...), make([]*leaving, len(ids))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, ok := s.leaving[id]
-	if !ok || l.busy {
-		return nil, ErrUnknownTopicID
+	for i, id := range ids {
+		if errs[i] != nil && !errors.Is(errs[i], ErrUnknownTopicID) {
+			continue
+		}
+		if l := s.leaving[id]; l == nil || l.busy {
+			errs[i] = ErrUnknownTopicID
+		} else {
+			errs[i], own[i], l.busy = nil, l, true
+		}
 	}
-	l.busy = true
-	return l, nil
+	return errs, own
 }
 
-func (s *Store) finishDelete(t *Topic, before func(Topic) error) error {
-	if slices.ContainsFunc(t.parts, func(p *part) bool { return p.imaged.Load() }) {
-		return &TopicError{t.Name, ErrImaged}
+func (s *Store) finishDeletes(ctx context.Context, topics []Topic, before func([]Topic) error) []error {
+	if len(topics) == 0 {
+		return nil
 	}
-	if before != nil {
-		if err := before(*t); err != nil {
-			return err
-		}
+	if err := before(topics); err != nil {
+		return slices.Repeat([]error{err}, len(topics))
 	}
-	s.sync.keepOut(t.parts...)
-	s.wal.disown(t.parts)
+	var parts []*part
+	for _, t := range topics {
+		parts = append(parts, t.parts...)
+	}
+	s.sync.keepOut(parts...)
+	s.wal.disown(parts)
 	// Answers on their way to clients hold mappings, which outlive the files: a client that takes none of its answer
 	// does not keep the name of the topic.
-	ctx, enough := context.WithCancel(context.Background())
+	fetches, enough := context.WithCancel(ctx)
 	defer enough()
 	defer s.c.Clock.AfterFunc(deleteWait, enough).Stop()
-	for _, p := range t.parts {
-		if err := s.putAway(ctx, p); err != nil {
-			return &TopicError{t.Name, err}
+	errs := make([]error, len(topics))
+	for i, t := range topics {
+		errs[i] = ctx.Err()
+		for n := 0; n < len(t.parts) && errs[i] == nil; n++ {
+			errs[i] = s.putAway(fetches, t.parts[n])
 		}
 	}
+	var unflushed error
+	if slices.Contains(errs, nil) {
+		unflushed = s.flushDeletes(len(parts))
+	}
+	var frees []Edit
+	var results []*error
+	for i, t := range topics {
+		if err := cmp.Or(errs[i], unflushed); err != nil {
+			errs[i] = &TopicError{t.Name, err}
+		} else {
+			frees, results = append(frees, freeName(t.Name)), append(results, &errs[i])
+		}
+	}
+	for i, err := range s.Apply(context.Background(), false, frees...) {
+		*results[i] = err
+	}
+	return errs
+}
+
+// flushDeletes makes the renames of n directories durable, and takes them out of the offset files.
+func (s *Store) flushDeletes(n int) error {
 	if err := s.c.FS.SyncDir(s.c.Dir); err != nil {
-		return &TopicError{t.Name, fmt.Errorf("store: %w", err)}
+		return fmt.Errorf("store: %w", err)
 	}
 	s.mu.Lock()
 	s.sched.purge = true
 	s.mu.Unlock()
 	err := s.forget()
 	if vfs.IsNoSpace(err) { // deleting is how a full disk gets room again
-		s.report("deleted directories", s.purgeSome(len(t.parts)))
+		s.report("deleted directories", s.purgeSome(n))
 		err = s.forget()
 	}
-	if err != nil {
-		return &TopicError{t.Name, err}
-	}
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	state, _, err := s.c.Meta.Snapshot(context.Background())
-	if err != nil {
-		return fmt.Errorf("store: metadata: %w", err)
-	}
-	it, ok := state.Get(topicPrefix + t.Name)
-	if !ok {
-		return nil
-	}
-	ops := []meta.Op{{Key: topicPrefix + t.Name}}
-	if _, ok := state.Get(configPrefix + t.Name); ok {
-		ops = append(ops, meta.Op{Key: configPrefix + t.Name})
-	}
-	return s.commit([]meta.Cond{{Key: it.Key, Rev: it.Rev}}, ops)
+	return err
 }
 
 // forget files the offsets of what is in the catalog, and nothing else.
@@ -147,7 +183,7 @@ func (s *Store) putAway(ctx context.Context, p *part) error {
 	p.gone = true
 	l := p.log.Load()
 	if l != nil {
-		if err := l.Delete(ctx); err != nil {
+		if err := plog.DeleteUnflushed(ctx, l); err != nil {
 			return err
 		}
 		p.log.Store(nil)

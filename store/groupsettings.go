@@ -97,42 +97,32 @@ func (s *Store) GroupConfig(id string) map[string]string {
 // UpdateGroup lets edit change the stored settings of a group in place; it may be called several times. UpdateGroup
 // returns when they are durable and GroupConfig shows them. With dry nothing is stored.
 func (s *Store) UpdateGroup(id string, dry bool, edit func(set map[string]string) error) error {
-	plan := func() ([]meta.Op, error) {
+	return s.Apply(context.Background(), dry, EditGroup(id, edit))[0]
+}
+
+// EditGroup is the Edit that Store.UpdateGroup makes.
+func EditGroup(id string, edit func(set map[string]string) error) Edit {
+	return Edit{func(d *draft) (p planned, _ error) {
+		s, key := d.s, groupPrefix+id
 		was, set := s.GroupConfig(id), s.GroupConfig(id)
 		if err := edit(set); err != nil || maps.Equal(was, set) {
-			return nil, err
+			return p, err
 		}
 		s.mu.Lock()
-		count := len(s.groups.byID)
+		count := len(s.groups.byID) + d.newGroups
 		s.mu.Unlock()
 		switch {
 		case len(id) > groupIDMax:
-			return nil, fmt.Errorf("%w: its id is longer than %d bytes", ErrGroupSettings, groupIDMax)
+			return p, fmt.Errorf("%w: its id is longer than %d bytes", ErrGroupSettings, groupIDMax)
 		case len(was) == 0 && count >= groupCountMax:
-			return nil, fmt.Errorf("%w: %d groups have some already; delete those of unused groups", ErrGroupSettings, count)
-		case dry:
-			return nil, nil
+			return p, fmt.Errorf("%w: %d groups have some already; delete those of unused groups", ErrGroupSettings, count)
 		}
-		return []meta.Op{setOp(groupPrefix+id, set)}, s.UseFeature(FeatureGroupSettings)
-	}
-	if s.cl != nil {
-		ctx, done := s.deadline(context.Background())
-		defer done()
-		return s.decide(ctx, func(state *meta.State) (txn, error) {
-			ops, err := plan()
-			if len(ops) == 0 {
-				return txn{}, err
-			}
-			return txn{[]meta.Cond{asRead(state, ops[0].Key)}, ops}, err
-		})
-	}
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	ops, err := plan()
-	if err != nil || len(ops) == 0 {
-		return err
-	}
-	return s.commit(nil, ops)
+		p.txn, p.newGroup = txn{[]meta.Cond{asRead(d.state, key)}, []meta.Op{setOp(key, set)}}, len(was) == 0
+		if d.dry {
+			return p, nil
+		}
+		return p, s.UseFeature(FeatureGroupSettings)
+	}}
 }
 
 // groups returns the operations that store the settings of Kafka's groups.

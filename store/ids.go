@@ -233,5 +233,5 @@ func (s *Store) shareIDs(state *meta.State, topic *Topic, set map[string]string,
 		}
 	}
 	mark, err := rewrite(state, topic, "ids", true)
-	return txn{t.conds, append(t.ops, mark.ops...)}.reserving(state), err
+	return txn{t.conds, append(t.ops, mark.ops...)}, err
 }

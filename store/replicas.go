@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sekali/internal/vfs"
+	"sekali/plog"
 )
 
 // keepReplicas removes deleted and evicted replicas and creates new ones, beside the watch, until the store closes.
@@ -209,7 +210,7 @@ func (s *Store) retire(parts []*part) error {
 			return err
 		}
 		if l := p.log.Swap(nil); l != nil {
-			_ = l.Delete(over) // it has ended the service; where its rename or flush failed, those below decide
+			_ = plog.DeleteUnflushed(over, l) // it has ended the service; where its rename failed, the one below decides
 			p.noteRole(l)
 		}
 		if err := s.moveAside(p.tp, p.dir, dirDelete); err != nil {

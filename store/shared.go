@@ -193,66 +193,7 @@ func rewrite(state *meta.State, t *Topic, field string, value any) (txn, error) 
 // AddPartitionsTo is AddPartitions, or with dry ValidatePartitions, with the replicas of each new partition; nil leaves
 // them to Cluster.Place. A single node ignores them.
 func (s *Store) AddPartitionsTo(name string, total int32, assignment [][]int32, dry bool) error {
-	switch {
-	case s.cl == nil && dry:
-		return s.ValidatePartitions(name, total)
-	case s.cl == nil:
-		return s.AddPartitions(name, total)
-	}
-	ctx, done := s.deadline(context.Background())
-	defer done()
-	var t *Topic
-	err := s.decide(ctx, func(state *meta.State) (txn, error) {
-		if t = s.cat.Load().ByName[name]; t == nil {
-			return txn{}, ErrUnknownTopic
-		}
-		have := int32(len(t.parts))
-		if total <= have || total > PartitionsMax {
-			return txn{}, fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, have, total)
-		}
-		if err := s.room(int(total-have), mappedBy(total-have, &t.Config)); err != nil {
-			return txn{}, err
-		}
-		if err := s.admitIDPartitions(t, total); err != nil {
-			return txn{}, err
-		}
-		grow, err := rewrite(state, t, "partitions", total)
-		if err != nil {
-			return txn{}, err
-		}
-		if t.Config.IDs.On() { // a change that sets a window rewrites the record, so this one has seen it
-			grow = grow.reserving(state)
-		}
-		return s.place(ctx, []Placement{{Topic: name, ID: t.ID, Internal: t.Internal, First: have, Count: total - have,
-			Assignment: assignment, Settings: t.Config.Set, MinISR: t.Config.StatedMinISR()}}, grow, dry)
-	})
-	if err == nil && !dry {
-		s.awaitReplicas(ctx, t.ID)
-	}
-	return err
-}
-
-// updateShared is Update in a cluster, or with dry ValidateUpdate.
-func (s *Store) updateShared(id TopicID, fn func(map[string]string) (map[string]string, error), dry bool) error {
-	ctx, done := s.deadline(context.Background())
-	defer done()
-	var t *Topic
-	var set map[string]string
-	err := s.decide(ctx, func(state *meta.State) (_ txn, err error) {
-		if t, set, err = s.resolveUpdate(id, fn); err != nil {
-			return txn{}, err
-		}
-		key := configPrefix + t.Name
-		update := txn{[]meta.Cond{asRead(state, topicPrefix+t.Name), asRead(state, key)}, []meta.Op{setOp(key, set)}}
-		if update, err = s.shareIDs(state, t, set, update); dry {
-			return txn{}, err
-		}
-		return update, err
-	})
-	if err == nil && !dry {
-		s.warnNoEffect(t.Name, t.Config.Set, set)
-	}
-	return err
+	return s.Apply(context.Background(), dry, EditPartitions(name, total, assignment))[0]
 }
 
 // updateBrokerShared is UpdateBroker in a cluster.
@@ -272,24 +213,7 @@ func (s *Store) BeginDelete(id TopicID) error {
 	if s.cl == nil {
 		return errSingleNode
 	}
-	ctx, done := s.deadline(context.Background())
-	defer done()
-	return s.markDeleting(ctx, id)
-}
-
-func (s *Store) markDeleting(ctx context.Context, id TopicID) error {
-	sent := false
-	return s.decide(ctx, func(state *meta.State) (txn, error) {
-		t := s.cat.Load().ByID[id]
-		switch {
-		case t != nil:
-			sent = true
-			return rewrite(state, t, "state", stateDeleting)
-		case sent: // by this call after all, or by another at the same time
-			return txn{}, nil
-		}
-		return txn{}, ErrUnknownTopicID
-	})
+	return s.Apply(context.Background(), false, markDeleting(id, nil))[0]
 }
 
 // deleteShared is DeleteTopic in a cluster. It waits for the name to be free, so that the topic can be created again at
@@ -297,7 +221,7 @@ func (s *Store) markDeleting(ctx context.Context, id TopicID) error {
 func (s *Store) deleteShared(id TopicID) error {
 	ctx, done := s.deadline(context.Background())
 	defer done()
-	if err := s.markDeleting(ctx, id); err != nil {
+	if err := s.Apply(ctx, false, markDeleting(id, nil))[0]; err != nil {
 		return err
 	}
 	for _, t := range s.Deleting() {

@@ -188,6 +188,8 @@ type Store struct {
 
 	recoveryFile, startFile, cleanerFile *offsetFile
 
+	deleting sync.Mutex // keeps a deletion for the call that began it; taken before admin
+
 	admin sync.Mutex // one administrative transaction at a time
 	marks sync.Mutex // the durable marks and HighFile: one writer
 	highs Offsets    // what HighFile holds, nil: unknown; under marks

@@ -278,84 +278,12 @@ func (s *Store) nameFree(name string, others map[string]bool) error {
 // AddPartitions raises the number of partitions of a topic to total. Errors: ErrUnknownTopic, ErrPartitions,
 // ErrTooMany.
 func (s *Store) AddPartitions(name string, total int32) error {
-	if s.cl != nil {
-		return s.AddPartitionsTo(name, total, nil, false)
-	}
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	t, rec, cond, err := s.activeTopic(name)
-	if err != nil {
-		return err
-	}
-	if total <= rec.Partitions || total > PartitionsMax {
-		return fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, rec.Partitions, total)
-	}
-	if err := s.admitIDPartitions(t, total); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	err = s.room(int(total-rec.Partitions), mappedBy(total-rec.Partitions, &t.Config))
-	s.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	var all []*part
-	for n := rec.Partitions; n < total; n++ {
-		all = append(all, s.newPart(name, t.ID, n))
-	}
-	rec.Partitions = total
-	err = s.introduce(all, map[string]TopicConfig{name: t.Config}, []meta.Cond{cond},
-		[]meta.Op{{Key: topicPrefix + name, Value: encodeRecord(rec)}})
-	if errors.Is(err, errConflict) {
-		return ErrUnknownTopic
-	}
-	return err
+	return s.AddPartitionsTo(name, total, nil, false)
 }
 
 // ValidatePartitions makes every check of AddPartitions and nothing else.
 func (s *Store) ValidatePartitions(name string, total int32) error {
-	if s.cl != nil {
-		return s.AddPartitionsTo(name, total, nil, true)
-	}
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	t, rec, _, err := s.activeTopic(name)
-	if err != nil {
-		return err
-	}
-	if total <= rec.Partitions || total > PartitionsMax {
-		return fmt.Errorf("%w: the topic has %d, %d were asked for", ErrPartitions, rec.Partitions, total)
-	}
-	if err := s.admitIDPartitions(t, total); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.room(int(total-rec.Partitions), mappedBy(total-rec.Partitions, &t.Config))
-}
-
-// activeTopic finds a topic with its record and the condition that the record has not changed; under admin.
-func (s *Store) activeTopic(name string) (*Topic, record, meta.Cond, error) {
-	t, ok := s.cat.Load().ByName[name]
-	if !ok {
-		return nil, record{}, meta.Cond{}, ErrUnknownTopic
-	}
-	state, _, err := s.c.Meta.Snapshot(context.Background())
-	if err != nil {
-		return nil, record{}, meta.Cond{}, fmt.Errorf("store: metadata: %w", err)
-	}
-	it, ok := state.Get(topicPrefix + name)
-	if !ok {
-		return nil, record{}, meta.Cond{}, ErrUnknownTopic
-	}
-	rec, err := decodeRecord(it)
-	if err != nil {
-		return nil, rec, meta.Cond{}, err
-	}
-	if rec.id != t.ID || rec.State != stateActive {
-		return nil, rec, meta.Cond{}, ErrUnknownTopic
-	}
-	return t, rec, meta.Cond{Key: it.Key, Rev: it.Rev}, nil
+	return s.AddPartitionsTo(name, total, nil, true)
 }
 
 // Alter replaces what is set for a topic. When it returns the running logs have it. Errors: ErrUnknownTopicID,
@@ -367,50 +295,12 @@ func (s *Store) Alter(id TopicID, set map[string]string) error {
 // Update is Alter with what fn makes of the present settings, one call at a time. fn may change the map it is
 // given; an error of fn is returned as it is.
 func (s *Store) Update(id TopicID, fn func(old map[string]string) (map[string]string, error)) error {
-	if s.cl != nil {
-		return s.updateShared(id, fn, false)
-	}
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	t, set, err := s.resolveUpdate(id, fn)
-	if err != nil {
-		return err
-	}
-	_, rec, cond, err := s.activeTopic(t.Name)
-	if err != nil {
-		return ErrUnknownTopicID
-	}
-	op := meta.Op{Key: configPrefix + t.Name}
-	if len(set) > 0 {
-		op.Value = encodeSet(set)
-	}
-	ops := []meta.Op{op}
-	noted, err := s.noteFeatures(rec, TopicConfig{Set: set})
-	if err != nil {
-		return err
-	}
-	if noted != rec {
-		ops = append(ops, meta.Op{Key: cond.Key, Value: encodeRecord(noted)})
-	}
-	err = s.commit([]meta.Cond{cond}, ops)
-	if errors.Is(err, errConflict) {
-		return ErrUnknownTopicID
-	}
-	if err == nil {
-		s.warnNoEffect(t.Name, t.Config.Set, set)
-	}
-	return err
+	return s.Apply(context.Background(), false, EditSettings(id, fn))[0]
 }
 
 // ValidateUpdate makes every check of Update and nothing else.
 func (s *Store) ValidateUpdate(id TopicID, fn func(old map[string]string) (map[string]string, error)) error {
-	if s.cl != nil {
-		return s.updateShared(id, fn, true)
-	}
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	_, _, err := s.resolveUpdate(id, fn)
-	return err
+	return s.Apply(context.Background(), true, EditSettings(id, fn))[0]
 }
 
 func (s *Store) resolveUpdate(id TopicID, fn func(map[string]string) (map[string]string, error)) (

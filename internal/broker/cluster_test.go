@@ -205,11 +205,7 @@ func TestUpdateFeatures(t *testing.T) {
 			r.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{
 				Feature: tc.feature, MaxVersionLevel: tc.level, UpgradeType: tc.how}}
 			resp := ask[*kmsg.UpdateFeaturesResponse](c, at(r, version))
-			got := resp.ErrorCode
-			if version == 1 {
-				got = resp.Results[0].ErrorCode
-			}
-			if got != tc.want {
+			if resp.ErrorCode != tc.want {
 				t.Errorf("%+v version %d: %+v", tc, version, resp)
 			}
 		}
@@ -223,7 +219,7 @@ func TestUpdateFeatures(t *testing.T) {
 	}
 	r.FeatureUpdates = r.FeatureUpdates[:1]
 	r.FeatureUpdates[0].MaxVersionLevel, r.FeatureUpdates[0].AllowDowngrade = 30, true
-	if resp := ask[*kmsg.UpdateFeaturesResponse](c, at(r, 0)); resp.Results[0].ErrorCode != 95 {
-		t.Errorf("version 0, a downgrade: %+v", resp.Results)
+	if resp := ask[*kmsg.UpdateFeaturesResponse](c, at(r, 0)); resp.ErrorCode != 95 {
+		t.Errorf("version 0, a downgrade: %+v", resp)
 	}
 }

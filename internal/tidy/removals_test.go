@@ -14,7 +14,7 @@ import (
 // so the list also has calls that only change memory.
 var removers = []string{
 	"Remove", "RemoveAll", "RemoveObject", "RemoveObjects", "Unlink", "Unlinkat", "Rmdir", "Truncate", "Ftruncate",
-	"Delete", "DeleteBefore", "DeleteTopic", "BeginDelete", "Retire",
+	"Delete", "DeleteBefore", "DeleteTopic", "DeleteTopics", "DeleteUnflushed", "BeginDelete", "Retire",
 }
 
 // notProduct are the folders whose code never runs on a user's data.

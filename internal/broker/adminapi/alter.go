@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -29,23 +30,27 @@ func (s *Handlers) AlterConfigs(r *api.Request) kmsg.Response {
 	for _, res := range req.Resources {
 		count[resource{res.ResourceType, res.ResourceName}]++
 	}
+	b := &batch{validateOnly: req.ValidateOnly}
 	for _, res := range req.Resources {
 		at := resource{res.ResourceType, res.ResourceName}
 		out := kmsg.AlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
 		if no == nil {
-			no = r.Change(func() *api.Refused { return s.replaceConfigs(at, res.Configs, req.ValidateOnly) })
+			no = r.Change(func() *api.Refused { return s.replaceConfigs(at, res.Configs, b) })
 		}
-		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
-		}
+		b.endItem(no)
 		resp.Resources = append(resp.Resources, out)
+	}
+	for i, no := range b.commit(context.Background(), r, s.store) {
+		if no != nil {
+			resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = no.Code, new(no.Why)
+		}
 	}
 	return resp
 }
 
 func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsRequestResourceConfig,
-	validateOnly bool) *api.Refused {
+	b *batch) *api.Refused {
 	set := map[string]string{}
 	for _, c := range configs {
 		if _, dup := set[c.Name]; dup {
@@ -62,7 +67,7 @@ func (s *Handlers) replaceConfigs(at resource, configs []kmsg.AlterConfigsReques
 	if no := s.guardDeadRecords(at, set); no != nil {
 		return no
 	}
-	return s.alterResource(at, author{}, validateOnly, func(own map[string]string, _ func(string) (string, bool)) error {
+	return s.alterResource(at, author{}, b, func(own map[string]string, _ func(string) (string, bool)) error {
 		maps.DeleteFunc(own, func(name, _ string) bool { return !strings.HasPrefix(name, "sekali.") })
 		for name, value := range set {
 			own[name] = value
@@ -80,21 +85,25 @@ func (s *Handlers) IncrementalAlterConfigs(r *api.Request) kmsg.Response {
 	for _, res := range req.Resources {
 		count[resource{res.ResourceType, res.ResourceName}]++
 	}
+	b := &batch{validateOnly: req.ValidateOnly}
 	for _, res := range req.Resources {
 		at := resource{res.ResourceType, res.ResourceName}
 		out := kmsg.IncrementalAlterConfigsResponseResource{ResourceType: at.kind, ResourceName: at.name}
 		no := twice(count[at])
 		by := authorOf(r, &res.UnknownTags)
-		change := func() *api.Refused { return s.changeConfigs(at, by, res.Configs, req.ValidateOnly) }
+		change := func() *api.Refused { return s.changeConfigs(at, by, res.Configs, b) }
 		if no == nil && at.kind == kmsg.ConfigResourceTypeBrokerLogger { // not stored, so it needs no quorum
 			no = change()
 		} else if no == nil {
 			no = r.Change(change)
 		}
-		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
-		}
+		b.endItem(no)
 		resp.Resources = append(resp.Resources, out)
+	}
+	for i, no := range b.commit(context.Background(), r, s.store) {
+		if no != nil {
+			resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = no.Code, new(no.Why)
+		}
 	}
 	return resp
 }
@@ -102,7 +111,7 @@ func (s *Handlers) IncrementalAlterConfigs(r *api.Request) kmsg.Response {
 func twice(n int) *api.Refused { return api.Again(n > 1) }
 
 func (s *Handlers) changeConfigs(at resource, by author, ops []kmsg.IncrementalAlterConfigsRequestResourceConfig,
-	validateOnly bool) *api.Refused {
+	b *batch) *api.Refused {
 	seen := map[string]bool{}
 	for _, op := range ops {
 		switch {
@@ -119,13 +128,13 @@ func (s *Handlers) changeConfigs(at resource, by author, ops []kmsg.IncrementalA
 		if no := s.nodeResource(at.name); no != nil {
 			return no
 		}
-		return s.setLogger(ops, validateOnly)
+		return s.setLogger(ops, b.validateOnly)
 	}
 	if at == (resource{kind: kmsg.ConfigResourceTypeBroker}) && len(ops) > 0 &&
 		strings.HasPrefix(ops[0].Name, settings.AcceptPrefix) {
-		return s.acceptSettings(ops, validateOnly)
+		return s.acceptSettings(ops, b.validateOnly)
 	}
-	return s.alterResource(at, by, validateOnly, func(own map[string]string, list func(string) (string, bool)) error {
+	return s.alterResource(at, by, b, func(own map[string]string, list func(string) (string, bool)) error {
 		for _, op := range ops {
 			if no := applyOp(own, op, list); no != nil {
 				return no
@@ -171,9 +180,8 @@ func applyOp(own map[string]string, op kmsg.IncrementalAlterConfigsRequestResour
 // false if the setting is no list.
 type alterFunc func(own map[string]string, list func(string) (string, bool)) error
 
-// alterResource changes the own settings of a topic, a group, this node or all nodes; they are durable and hold when it
-// returns. With validateOnly every check is made and nothing else.
-func (s *Handlers) alterResource(at resource, by author, validateOnly bool, fn alterFunc) *api.Refused {
+// alterResource changes the own settings of this node or all nodes, or adds the change of a topic or a group to b.
+func (s *Handlers) alterResource(at resource, by author, b *batch, fn alterFunc) *api.Refused {
 	switch at.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if at.name == "" {
@@ -183,14 +191,15 @@ func (s *Handlers) alterResource(at resource, by author, validateOnly bool, fn a
 		if no != nil {
 			return no
 		}
-		return s.alterTopic(t, by, validateOnly, fn)
+		s.alterTopic(t, by, b, fn)
+		return nil
 	case kmsg.ConfigResourceTypeBroker:
 		if at.name != "" {
 			if no := s.nodeResource(at.name); no != nil {
 				return no
 			}
 		}
-		err := s.settings.Change(at.name == "", validateOnly, func(own map[string]string) error {
+		err := s.settings.Change(at.name == "", b.validateOnly, func(own map[string]string) error {
 			return fn(own, s.settings.ListValue)
 		})
 		if err != nil {
@@ -198,12 +207,12 @@ func (s *Handlers) alterResource(at resource, by author, validateOnly bool, fn a
 		}
 		return nil
 	case kmsg.ConfigResourceTypeGroupConfig:
-		return s.alterGroupSettings(at.name, validateOnly, fn)
+		return s.alterGroupSettings(at.name, b, fn)
 	}
 	return unknownResource(at.kind)
 }
 
-func (s *Handlers) alterTopic(t *store.Topic, by author, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterTopic(t *store.Topic, by author, b *batch, fn alterFunc) {
 	defaults := s.store.Defaults()
 	list := func(name string) (string, bool) { return defaults.Value(name), topicList(name) }
 	var old, set map[string]string
@@ -217,17 +226,15 @@ func (s *Handlers) alterTopic(t *store.Topic, by author, validateOnly bool, fn a
 		}
 		return own, nil
 	}
-	update := s.store.Update
-	if validateOnly {
-		update = s.store.ValidateUpdate
-	}
-	if err := update(t.ID, change); err != nil {
-		return api.RefuseErr(err)
-	}
-	if !validateOnly {
-		logShortened(s.log, t.Name, old, set, defaults)
-	}
-	return nil
+	b.add(store.EditSettings(t.ID, change), func(err error) *api.Refused {
+		if err != nil {
+			return api.RefuseErr(err)
+		}
+		if !b.validateOnly {
+			logShortened(s.log, t.Name, old, set, defaults)
+		}
+		return nil
+	})
 }
 
 // topicList reports whether a topic setting is a list.

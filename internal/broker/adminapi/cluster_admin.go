@@ -30,24 +30,6 @@ func (s *Handlers) planReplicas(spec *store.NewTopic, t *kmsg.CreateTopicsReques
 	spec.Factor = int16(min(len(spec.Assignment[0]), cluster.MembersMax))
 }
 
-func (s *Handlers) addPartitionsOnCluster(t *kmsg.CreatePartitionsRequestTopic, validateOnly bool) error {
-	var assignment [][]int32
-	for _, a := range t.Assignment {
-		assignment = append(assignment, a.Replicas)
-	}
-	return s.store.AddPartitionsTo(t.Topic, t.Count, assignment, validateOnly)
-}
-
-// awaitFreed lets the names of deleted topics become free, so that they can be used again at once. The deletions hold
-// and go on if that takes longer.
-func (s *Handlers) awaitFreed(resp *kmsg.DeleteTopicsResponse) {
-	s.core.Await(s.core.Timeout(), func(v *cluster.View) bool {
-		return !slices.ContainsFunc(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) bool {
-			return t.ErrorCode == 0 && v.TopicByID(t.TopicID) != nil
-		})
-	})
-}
-
 // electOnCluster elects leaders. Without topics it covers all partitions, and leaves out those that need no election.
 func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse,
 	unclean bool) {

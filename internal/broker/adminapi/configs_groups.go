@@ -22,13 +22,13 @@ func groupResource(id string) *api.Refused {
 	return nil
 }
 
-func (s *Handlers) alterGroupSettings(id string, validateOnly bool, fn alterFunc) *api.Refused {
+func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Refused {
 	if no := groupResource(id); no != nil {
 		return no
 	}
 	conf, old := s.settings.Current(), s.store.GroupConfig(id)
 	noList := func(string) (string, bool) { return "", false } // Kafka appends to no setting of a group
-	err := s.store.UpdateGroup(id, validateOnly, func(set map[string]string) error {
+	edit := store.EditGroup(id, func(set map[string]string) error {
 		if err := fn(set, noList); err != nil {
 			return err
 		}
@@ -37,6 +37,12 @@ func (s *Handlers) alterGroupSettings(id string, validateOnly bool, fn alterFunc
 		}
 		return nil
 	})
+	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })
+	return nil
+}
+
+// groupAltered puts a group's new settings into effect, unless storing them has failed with err.
+func (s *Handlers) groupAltered(id string, old map[string]string, err error) *api.Refused {
 	switch {
 	case errors.Is(err, store.ErrGroupSettings):
 		return api.Refuse(kerr.PolicyViolation, api.ClientText(err))

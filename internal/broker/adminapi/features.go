@@ -51,7 +51,7 @@ const (
 )
 
 // UpdateFeatures checks changes of feature levels as Kafka does and refuses those that would change something:
-// each feature has one level here. Versions 0 and 1 answer for each feature, later ones for all together.
+// each feature has one level here. One error fails the whole request, and no feature then has a result of its own.
 func (s *Handlers) UpdateFeatures(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.UpdateFeaturesRequest)
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
@@ -61,15 +61,11 @@ func (s *Handlers) UpdateFeatures(r *api.Request) kmsg.Response {
 		if seen[u.Feature] = true; no == nil {
 			no = checkFeature(&u, req.Version)
 		}
-		out := kmsg.UpdateFeaturesResponseResult{Feature: u.Feature}
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
+			resp.ErrorCode, resp.ErrorMessage, resp.Results = no.Code, new("The update failed for all features: "+no.Why), nil
+			break
 		}
-		if no != nil && req.Version >= 2 && resp.ErrorCode == 0 {
-			resp.ErrorCode = no.Code
-			resp.ErrorMessage = new("The update failed for all features: " + no.Why)
-		}
-		resp.Results = append(resp.Results, out)
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature})
 	}
 	return resp
 }

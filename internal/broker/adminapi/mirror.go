@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,12 +36,8 @@ func checkNewOwner(set map[string]string, sender string) *api.Refused {
 }
 
 // checkDeletion lets a mirror delete only its own topics (M2), and nobody a journal whose copies depend on it.
-func checkDeletion(c *store.Catalog, id store.TopicID, sender string) *api.Refused {
-	t := c.ByID[id]
-	switch {
-	case t == nil:
-		return nil
-	case sender != "" && t.Config.Mirror != sender:
+func checkDeletion(c *store.Catalog, t *store.Topic, sender string) *api.Refused {
+	if sender != "" && t.Config.Mirror != sender {
 		return api.RefuseErr(plog.ErrMirrorFenced)
 	}
 	mirror, _ := owner.Parse(t.Config.Mirror)
@@ -51,7 +46,7 @@ func checkDeletion(c *store.Catalog, id store.TopicID, sender string) *api.Refus
 	}
 	var copies []string
 	for name, other := range c.ByName {
-		if by, _ := owner.Parse(other.Config.Mirror); by.Name == mirror.Name && other.ID != id {
+		if by, _ := owner.Parse(other.Config.Mirror); by.Name == mirror.Name && other.ID != t.ID {
 			copies = append(copies, name)
 		}
 	}
@@ -61,19 +56,6 @@ func checkDeletion(c *store.Catalog, id store.TopicID, sender string) *api.Refus
 	return api.Refuse(kerr.PolicyViolation, fmt.Sprintf("Without this journal, %s and any other copy of the mirror "+
 		"(%d in all) would lose their cut and stay read-only. It can go after a takeover, or with the copies. "+
 		"To see them, run: sekali mirror status %s", slices.Min(copies), len(copies), mirror.Name))
-}
-
-// journalsLast lets one request delete a journal and its copies.
-func journalsLast(c *store.Catalog, asked []kmsg.DeleteTopicsRequestTopic) []kmsg.DeleteTopicsRequestTopic {
-	var others, journals []kmsg.DeleteTopicsRequestTopic
-	for _, t := range asked {
-		if found := findTopic(c, t); found != nil && owner.IsJournal(found.Name, found.Config.Mirror) {
-			journals = append(journals, t)
-		} else {
-			others = append(others, t)
-		}
-	}
-	return append(others, journals...)
 }
 
 // author is who changes a topic's settings. The zero value is an ordinary client.
@@ -121,23 +103,6 @@ func followed(set map[string]string) map[string]string {
 		return name == "min.insync.replicas" || name == store.IDSettingPrefix+"max.ids"
 	})
 	return set
-}
-
-// deletionsAtOnce is how many log starts of a mirror's request can share one write of their file.
-const deletionsAtOnce = 64
-
-// deleter returns how the partitions of a DeleteRecords request are run, and how to wait for them. A client's go in
-// order. A mirror's go at once, since a takeover may wait for thousands.
-func deleter(r *api.Request) (run func(func()), wait func()) {
-	if r.Mirror == "" {
-		return func(do func()) { do() }, func() {}
-	}
-	var all sync.WaitGroup
-	slots := make(chan struct{}, deletionsAtOnce)
-	return func(do func()) {
-		slots <- struct{}{}
-		all.Go(func() { do(); <-slots })
-	}, all.Wait
 }
 
 // attachIDFloor tells a mirror below which offset the partition remembers no message id.

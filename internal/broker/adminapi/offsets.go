@@ -10,6 +10,7 @@ import (
 	"sekali/internal/fronttag"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
+	"sekali/store"
 )
 
 // Timestamps of ListOffsets that are questions of their own, each from the version that knows it on.
@@ -175,12 +176,12 @@ const deleteToHigh = -1
 func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
-	run, wait := deleter(r)
+	var all api.Fanout[store.TP]
 	for _, t := range req.Topics {
 		outs := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			outs[i].Partition, outs[i].LowWatermark = p.Partition, -1
-			run(func() {
+			all.Go(store.TP{Topic: t.Topic, Partition: p.Partition}, func() {
 				low, code := s.deleteRecords(r.Mirror, &t, p.Partition, p.Offset)
 				if outs[i].ErrorCode = code; code == 0 {
 					outs[i].LowWatermark = low
@@ -189,7 +190,7 @@ func (s *Handlers) DeleteRecords(r *api.Request) kmsg.Response {
 		}
 		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: outs})
 	}
-	wait()
+	all.Wait()
 	if s.clustered {
 		s.awaitStarts(resp, req.TimeoutMillis)
 	}

@@ -129,6 +129,7 @@ func planQuotas(req *kmsg.AlterClientQuotasRequest, resolve quota.Resolver) (all
 				ops = append(ops, quota.Op{Key: op.Key, Value: op.Value, Remove: op.Remove})
 			}
 			seen[entity], c.parts = len(all), entity.Parts()
+			slices.Reverse(c.parts) // Kafka responds with the client id before the user
 			c.Change, err = quota.NewChange(entity, ops, resolve)
 		}
 		if err != nil {

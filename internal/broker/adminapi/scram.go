@@ -3,6 +3,7 @@ package adminapi
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,11 +102,13 @@ func (s *Handlers) AlterUserScram(r *api.Request) kmsg.Response {
 		}
 		take(u.Name, m, no, &c)
 	}
+	maps.DeleteFunc(changes, func(user string, _ []auth.Change) bool { return refusals[user] != nil })
+	failed := s.storeUsers(r, changes)
 	for _, user := range order {
 		out := kmsg.AlterUserSCRAMCredentialsResponseResult{User: user}
 		if no := cmp.Or(noQuorum, refusals[user]); no != nil {
 			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
-		} else if err := r.ChangeErr(func() error { return s.applyTo(changes[user]) }); err != nil {
+		} else if err := failed[user]; err != nil {
 			s.log.Error("credentials were not stored", "user", api.Clip(user), "err", err)
 			out.ErrorCode, out.ErrorMessage = authCode(err)
 		} else {
@@ -116,7 +119,20 @@ func (s *Handlers) AlterUserScram(r *api.Request) kmsg.Response {
 	return resp
 }
 
-// applyTo stores changes of a user. To take credentials back has to be possible on a full disk, too.
+// storeUsers stores the changes of all users in one commit. If that fails, each is tried alone for an error of its own.
+func (s *Handlers) storeUsers(r *api.Request, changes map[string][]auth.Change) map[string]error {
+	store := func(some []auth.Change) error { return r.ChangeErr(func() error { return s.applyTo(some) }) }
+	if len(changes) > 1 && store(slices.Concat(slices.Collect(maps.Values(changes))...)) == nil {
+		return nil
+	}
+	failed := map[string]error{}
+	for user, own := range changes {
+		failed[user] = store(own)
+	}
+	return failed
+}
+
+// applyTo stores changes of users. To take credentials back has to be possible on a full disk, too.
 func (s *Handlers) applyTo(changes []auth.Change) error {
 	apply := func() error { return s.auth.Apply(context.Background(), changes) }
 	if slices.ContainsFunc(changes, func(c auth.Change) bool { return c.Credential != nil }) {

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +21,7 @@ type plannedTopic struct {
 }
 
 // CreateTopics creates topics in one durable step; a Metadata request after the answer sees them. With
-// validateOnly every check is made and nothing else. timeoutMs is not looked at: the work is done before the answer.
+// validateOnly every check is made and nothing else. Topics that were not checked within the timeout are left out.
 func (s *Handlers) CreateTopics(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.CreateTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
@@ -51,7 +50,7 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 		count[t.Topic]++
 	}
 	var plans []plannedTopic
-	total := int64(0)
+	total, ends := int64(0), s.clk.Mono()+timeoutOf(req.TimeoutMillis)
 	for _, t := range req.Topics {
 		if count[t.Topic] == 0 {
 			continue
@@ -60,6 +59,8 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 		if count[t.Topic] > 1 {
 			count[t.Topic] = 0
 			plan.no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
+		} else if s.clk.Mono() > ends {
+			plan.no = api.Refuse(kerr.RequestTimedOut, "The request's timeout has passed, and the topic was not created.")
 		} else {
 			plan.no = r.Change(func() (no *api.Refused) {
 				if plan.spec, no = s.planTopic(&t); no == nil {
@@ -233,117 +234,6 @@ func (s *Handlers) createdTopic(p *plannedTopic) kmsg.CreateTopicsResponseTopic 
 	return t
 }
 
-// DeleteTopics deletes topics by name or, from version 6 on, by id. A topic is gone from Metadata when the answer
-// leaves. Each topic may be named once.
-func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
-	req := r.Msg.(*kmsg.DeleteTopicsRequest)
-	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	asked := req.Topics
-	if req.Version < 6 {
-		asked = nil
-		for _, name := range req.TopicNames {
-			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: new(name)})
-		}
-	}
-	_ = r.Change(func() *api.Refused { return nil }) // brings a cluster node's catalog up to date
-	catalog := s.store.Catalog()
-	names, ids, targets := map[string]int{}, map[store.TopicID]int{}, map[store.TopicID]int{}
-	for _, t := range asked {
-		if t.Topic != nil {
-			names[*t.Topic]++
-		} else {
-			ids[t.TopicID]++
-		}
-		if found := findTopic(catalog, t); found != nil {
-			targets[found.ID]++
-		}
-	}
-	for _, t := range journalsLast(catalog, asked) {
-		out := kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		var no *api.Refused
-		switch {
-		case t.Topic != nil && names[*t.Topic] == 0 || t.Topic == nil && ids[t.TopicID] == 0:
-			continue // told already
-		case t.Topic != nil && names[*t.Topic] > 1:
-			names[*t.Topic] = 0
-			no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
-		case t.Topic == nil && t.TopicID != [16]byte{} && ids[t.TopicID] > 1:
-			ids[t.TopicID] = 0
-			no = api.Refuse(kerr.InvalidRequest, "Duplicate topic id.")
-		default:
-			var gone *store.Topic
-			no = r.Change(func() (no *api.Refused) {
-				gone, no = s.deleteTopic(r, catalog, t, targets)
-				return no
-			})
-			if gone != nil {
-				out.Topic, out.TopicID = new(gone.Name), gone.ID
-			}
-		}
-		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
-			if no.Code == kerr.TopicDeletionDisabled.Code && req.Version < 3 {
-				out.ErrorCode = kerr.InvalidRequest.Code
-			}
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
-	if s.clustered {
-		s.awaitFreed(resp)
-	}
-	return resp
-}
-
-func findTopic(c *store.Catalog, t kmsg.DeleteTopicsRequestTopic) *store.Topic {
-	if t.Topic != nil {
-		return c.ByName[*t.Topic]
-	}
-	return c.ByID[t.TopicID]
-}
-
-// deleteTopic deletes one topic; it returns the topic it was about, if there is one.
-func (s *Handlers) deleteTopic(r *api.Request, c *store.Catalog, t kmsg.DeleteTopicsRequestTopic,
-	targets map[store.TopicID]int) (*store.Topic, *api.Refused) {
-	byID := t.TopicID != [16]byte{}
-	switch {
-	case t.Topic == nil && !byID:
-		return nil, api.Refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
-	case t.Topic != nil && byID:
-		return nil, api.Refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-	case s.settings.Current().KeepTopics:
-		return nil, api.Refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled.")
-	}
-	found := findTopic(c, t)
-	switch {
-	case found == nil && byID:
-		return nil, api.Refuse(kerr.UnknownTopicID, kerr.UnknownTopicID.Description)
-	case found == nil:
-		return nil, api.Refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
-	case targets[found.ID] > 1:
-		return found, api.Refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
-	case found.Internal:
-		return found, api.Refuse(kerr.InvalidRequest, "Topic "+found.Name+" is internal and cannot be deleted.")
-	}
-	if no := checkDeletion(s.store.Catalog(), found.ID, r.Mirror); no != nil {
-		return found, no
-	}
-	if no := r.Mutate(len(found.Partitions)); no != nil {
-		return found, no
-	}
-	var err error
-	if s.clustered {
-		err = s.store.BeginDelete(found.ID)
-	} else {
-		err = s.store.DeleteTopic(found.ID, s.engine.BeforeDelete)
-	}
-	if err != nil {
-		s.complaints.Warn("topic was not deleted", "topic", found.Name, "err", err)
-		return found, api.RefuseErr(err)
-	}
-	s.log.Info("topic deleted", "topic", found.Name, "id", found.ID, "partitions", len(found.Partitions))
-	return found, nil
-}
-
 // CreatePartitions raises the number of partitions of topics. With validateOnly every check is made and nothing
 // else.
 func (s *Handlers) CreatePartitions(r *api.Request) kmsg.Response {
@@ -353,28 +243,30 @@ func (s *Handlers) CreatePartitions(r *api.Request) kmsg.Response {
 	for _, t := range req.Topics {
 		count[t.Topic]++
 	}
+	ctx, cancel := s.withTimeout(req.TimeoutMillis)
+	defer cancel()
+	b := &batch{validateOnly: req.ValidateOnly}
 	for _, t := range req.Topics {
-		out := kmsg.CreatePartitionsResponseTopic{Topic: t.Topic}
-		var no *api.Refused
 		switch count[t.Topic] {
 		case 0:
 			continue // told already
 		case 1:
-			no = r.Change(func() *api.Refused { return s.createPartitions(r, &t, req.ValidateOnly) })
+			b.endItem(r.Change(func() *api.Refused { return s.createPartitions(r, &t, b) }))
 		default:
 			count[t.Topic] = 0
-			no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
+			b.endItem(api.Refuse(kerr.InvalidRequest, "Duplicate topic name."))
 		}
+		resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic})
+	}
+	for i, no := range b.commit(ctx, r, s.store) {
 		if no != nil {
-			out.ErrorCode, out.ErrorMessage = no.Code, new(no.Why)
+			resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = no.Code, new(no.Why)
 		}
-		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
 }
 
-func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequestTopic,
-	validateOnly bool) *api.Refused {
+func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequestTopic, b *batch) *api.Refused {
 	topic := s.store.Catalog().ByName[t.Topic]
 	if topic == nil {
 		return api.Refuse(kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition.Description)
@@ -397,23 +289,24 @@ func (s *Handlers) createPartitions(r *api.Request, t *kmsg.CreatePartitionsRequ
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			t.Count-have, len(t.Assignment)))
 	}
-	if i := slices.IndexFunc(t.Assignment, func(a kmsg.CreatePartitionsRequestTopicAssignment) bool {
-		return s.checkReplicas(a.Replicas) != nil
-	}); i >= 0 {
-		return s.checkReplicas(t.Assignment[i].Replicas)
+	var assignment [][]int32
+	for _, a := range t.Assignment {
+		if no := s.checkReplicas(a.Replicas); no != nil {
+			return no
+		}
+		assignment = append(assignment, a.Replicas)
 	}
-	add := s.store.AddPartitions
-	if validateOnly {
-		add = s.store.ValidatePartitions
-	} else if no := r.Mutate(int(t.Count - have)); no != nil {
-		return no
+	if !b.validateOnly {
+		if no := r.Mutate(int(t.Count - have)); no != nil {
+			return no
+		}
 	}
-	if s.clustered {
-		add = func(string, int32) error { return s.addPartitionsOnCluster(t, validateOnly) }
-	}
-	if err := add(t.Topic, t.Count); err != nil {
+	b.add(store.EditPartitions(t.Topic, t.Count, assignment), func(err error) *api.Refused {
+		if err == nil {
+			return nil
+		}
 		s.complaints.Warn("partitions were not added", "topic", t.Topic, "total", t.Count, "err", err)
 		return api.RefuseErr(err)
-	}
+	})
 	return nil
 }

@@ -96,22 +96,25 @@ func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteGroupsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	patience := queues.NewPatience(s.clk, r.Caller.Context().Done())
-	for _, id := range req.Groups {
-		out := kmsg.DeleteGroupsResponseGroup{Group: id}
-		code := kerr.GroupIDNotFound
-		if !s.engine.Idle() {
-			code = patience.Try(func() *kerr.Error {
-				_, code := api.Await(func(done func(struct{}, *kerr.Error)) {
-					s.engine.Groups().Delete(id, func(code *kerr.Error) { done(struct{}{}, code) })
+	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
+	var all api.Fanout[string]
+	for i, id := range req.Groups {
+		all.Go(id, func() {
+			out, code := &resp.Groups[i], kerr.GroupIDNotFound
+			if !s.engine.Idle() {
+				code = patience.Try(func() *kerr.Error {
+					_, code := api.Await(func(done func(struct{}, *kerr.Error)) {
+						s.engine.Groups().Delete(id, func(code *kerr.Error) { done(struct{}{}, code) })
+					})
+					return code
 				})
-				return code
-			})
-		}
-		if out.ErrorCode = api.CodeNumber(code); code != nil && req.Version >= 3 {
-			out.ErrorMessage = new(code.Description)
-		}
-		resp.Groups = append(resp.Groups, out)
+			}
+			if out.Group, out.ErrorCode = id, api.CodeNumber(code); code != nil && req.Version >= 3 {
+				out.ErrorMessage = new(code.Description)
+			}
+		})
 	}
+	all.Wait()
 	return resp
 }
 

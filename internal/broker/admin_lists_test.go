@@ -1,0 +1,156 @@
+package broker
+
+import (
+	"fmt"
+	"path"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/vfs"
+)
+
+func numberedNames(n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprint("t", i))
+	}
+	return names
+}
+
+// listRequests has a request of each kind about all names. The entry of the first name is wrong.
+func listRequests(names []string) []kmsg.Request {
+	replace, topics := &kmsg.AlterConfigsRequest{}, &kmsg.IncrementalAlterConfigsRequest{}
+	groups, grow := &kmsg.IncrementalAlterConfigsRequest{}, &kmsg.CreatePartitionsRequest{}
+	users := &kmsg.AlterUserSCRAMCredentialsRequest{}
+	for i, name := range names {
+		value, count := new("50000"), int32(2)
+		if i == 0 {
+			value, count = new("soon"), 0
+		}
+		replace.Resources = append(replace.Resources, kmsg.AlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "segment.ms", Value: value}}})
+		topics.Resources = append(topics.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: value}}})
+		groups.Resources = append(groups.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consumer.session.timeout.ms", Value: value}}})
+		grow.Topics = append(grow.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: count})
+		users.Upsertions = append(users.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name: name, Mechanism: 1, Iterations: 2048 * count, Salt: []byte("s"), SaltedPassword: []byte("p")})
+	}
+	return []kmsg.Request{replace, topics, groups, users, grow,
+		&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: append([]string{"absent"}, names[1:]...)}}
+}
+
+// entryCodes returns the error codes in the list of a response.
+func entryCodes(resp kmsg.Response) (codes []int64) {
+	for _, name := range []string{"Resources", "Topics", "Results"} {
+		list := reflect.ValueOf(resp).Elem().FieldByName(name)
+		for i := 0; list.IsValid() && i < list.Len(); i++ {
+			codes = append(codes, list.Index(i).FieldByName("ErrorCode").Int())
+		}
+	}
+	return codes
+}
+
+func TestListsShareTheirCommits(t *testing.T) {
+	t.Parallel()
+	names := numberedNames(40)
+	for kind, n := range map[string]*node{"one node": startNode(t).node, "cluster": startTrio(t, nil).node(1)} {
+		create, c := &kmsg.CreateTopicsRequest{Version: 7}, n.dial()
+		for _, name := range names {
+			create.Topics = append(create.Topics,
+				kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1})
+		}
+		call[kmsg.Response](t, c, create)
+		for _, req := range listRequests(names) {
+			before, _ := n.meta.Barrier(t.Context())
+			codes := entryCodes(call[kmsg.Response](t, c, req))
+			after, _ := n.meta.Barrier(t.Context())
+			if codes[0] == 0 || !slices.Equal(codes[1:], make([]int64, len(names)-1)) || after == before || after-before > 20 {
+				t.Errorf("%s: %T took %d commits, with the codes %v", kind, req, after-before, codes)
+			}
+		}
+	}
+}
+
+// Each entry fits by itself, but not both.
+func TestListKeepsTheLimitOfMessageIDs(t *testing.T) {
+	t.Parallel()
+	limit := func(c *Config) {
+		if err := c.Set("sekali.dedup.memory.bytes", "6000000"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster, single := startTrio(t, limit), startNode(t, limit)
+	req := &kmsg.IncrementalAlterConfigsRequest{}
+	for _, name := range numberedNames(2) {
+		cluster.create(name, 1, 1, 2, 3)
+		single.topic(name, 1, nil)
+		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: "sekali.dedup.window.ms", Value: new("60000")}, {Name: "sekali.dedup.max.ids", Value: new("100000")}}})
+	}
+	for _, n := range []*node{single.node, cluster.node(1)} {
+		if codes := entryCodes(call[kmsg.Response](t, n.dial(), req)); codes[0] != 0 || codes[1] == 0 {
+			t.Errorf("the codes are %v", codes)
+		}
+	}
+}
+
+func TestWrongAssignmentHoldsUpNoOtherTopic(t *testing.T) {
+	t.Parallel()
+	c, req := startTrio(t, nil), &kmsg.CreatePartitionsRequest{}
+	for i, name := range numberedNames(3) {
+		c.create(name, 1, 1)
+		req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: 2,
+			Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{int32(1 + i%2*8)}}}})
+	}
+	want := []int64{0, int64(kerr.InvalidReplicaAssignment.Code), 0}
+	if codes := entryCodes(call[kmsg.Response](t, c.node(1).dial(), req)); !slices.Equal(codes, want) {
+		t.Errorf("the codes are %v, want %v", codes, want)
+	}
+}
+
+// slowRename is a disk on which moving a partition of topic t0 takes longer than the shortest timeout.
+type slowRename struct{ vfs.FS }
+
+func (fs slowRename) Rename(from, to string) error {
+	if path.Base(from) == "t0-0" {
+		time.Sleep(time.Second)
+	}
+	return fs.FS.Rename(from, to)
+}
+
+func TestDeletionOutlastsItsTimeout(t *testing.T) {
+	t.Parallel()
+	n, names := startNode(t, func(c *Config) { c.Store.FS = slowRename{c.Store.FS} }), numberedNames(2)
+	for _, name := range names {
+		n.topic(name, 1, nil)
+	}
+	c, req := n.dialClient(), &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: names, TimeoutMillis: 1}
+	if codes := entryCodes(call[kmsg.Response](t, c, req)); codes[1] != int64(kerr.RequestTimedOut.Code) {
+		t.Errorf("the codes are %v", codes)
+	}
+	eventually(t, "the name is free", func() bool {
+		_, err := c.CreateTopic("t1", 1, nil)
+		return err == nil
+	})
+}
+
+func TestAlteredQuotaNamesTheClientFirst(t *testing.T) {
+	t.Parallel()
+	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}, {Type: "client-id"}}}}}
+	got := call[*kmsg.AlterClientQuotasResponse](t, startNode(t).dialClient(), req).Entries[0]
+	if got.ErrorCode != 0 || got.Entity[0].Type != "client-id" {
+		t.Errorf("%+v", got)
+	}
+}
