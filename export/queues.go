@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"sekali/batch"
 	"sekali/internal/share"
@@ -22,6 +23,8 @@ type Queue struct {
 	File  string `json:"file"` // lines of TOPIC,PARTITION,START for kafka-share-groups.sh --reset-offsets --from-file
 	// Repeated is the number of finished offsets above those starts, which Kafka delivers again.
 	Repeated int64 `json:"repeated_offsets"`
+	// Early is the number of delayed and parked records, which Kafka delivers at once.
+	Early int64 `json:"early_records"`
 }
 
 // readQueues returns the share groups. Open claims do not count, since the copy aborts their transactions.
@@ -66,8 +69,12 @@ func (s *source) readQueues() ([]*share.Stored, error) {
 	return replay.Groups(), err
 }
 
-// spellOutDefaults adds to the settings of groups those defaults of queues that Kafka does not share.
+// spellOutDefaults adds to the settings of groups those defaults of queues that Kafka does not share. It removes
+// the settings that Kafka would reject.
 func (s *source) spellOutDefaults() {
+	for _, set := range s.groups {
+		maps.DeleteFunc(set, func(name, _ string) bool { return strings.HasPrefix(name, share.SettingPrefix) })
+	}
 	for _, g := range s.queues {
 		if g.ByTake {
 			set := share.TakeSettings()
@@ -90,6 +97,7 @@ func (x *exporter) queues() error {
 			for _, p := range g.Positions(t.Name, t.Partitions) {
 				start := max(p.Start, x.src.start(planned{topic: t.Name, n: p.Partition}))
 				lines = fmt.Appendf(lines, "%s,%d,%d\n", t.Name, p.Partition, start)
+				q.Early += p.Delayed + p.Parked
 				for _, done := range p.Done {
 					q.Repeated += max(done.Last+1-max(done.First, start), 0)
 				}

@@ -94,6 +94,9 @@ func warnOfQueues(w io.Writer, queues []export.Queue) {
 	}
 	for _, q := range queues {
 		fmt.Fprintf(w, "  %s: %s (finished offsets that Kafka will deliver again: %d)\n", cell(q.Group), q.File, q.Repeated)
+		if q.Early > 0 {
+			fmt.Fprintf(w, "    Kafka has no delays, and will deliver %d delayed or parked records at once\n", q.Early)
+		}
 	}
 }
 

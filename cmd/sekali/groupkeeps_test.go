@@ -32,7 +32,8 @@ func TestQueueKeepsARecordUnderTheDefaultLimit(t *testing.T) {
 			})
 			x.prints(advice, "poison")
 
-			x.must("group", "alter", "q", "--set", "share.delivery.count.limit=5") // an order to drop it
+			x.must("group", "alter", "q", "--set", "share.delivery.count.limit=5",
+				"--set", "sekali.share.park.enable=false") // an order to drop it
 			job := takeOne(t, db)
 			if ok(t, db.Release(t.Context(), job.Receipt)); job.Count != 6 {
 				t.Errorf("the record returns as %+v", job)

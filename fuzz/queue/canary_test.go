@@ -29,6 +29,10 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"Q7", "damage passes for a hole", "Damage", "serve/outline.go", "return in.From, 0, err",
 		"if PLANT { return in.From + 1, 0, nil }; @"},
 	{"Q8", "a reset ignores claims", "Reset", "queues/workers.go", "g.open > 0", "@ && !PLANT"},
+	{"Q9", "pages are not written", "OneNode", "queues/group.go", "g.touchPages(p.TP, e.Pages)", "if !PLANT { @ }"},
+	{"Q9", "a load forgets times", "OneNode", "state.go", "s.runs = append(s.runs, run{span, st})",
+		"if PLANT && st.due < Parked { st.due = 0 }; @"},
+	{"Q10", "a redrive ignores counts", "OneNode", "waiting.go", "s.Count != r.Count", "@ && !PLANT"},
 }
 
 func TestCanaryQueue(t *testing.T) {

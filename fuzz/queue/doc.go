@@ -6,6 +6,9 @@
 // fills their disks. At the end, each input must be in the output or in the dead letters exactly once. The same must
 // hold on a node that is restored from a backup which was taken meanwhile.
 //
+// Queues back off, workers name delays, and records their times; no delivery may be early. An operator redrives dead
+// letters and repeats these orders, and each such letter must be followed by exactly one more result.
+//
 // The runtime schedules the goroutines, so a seed fixes the faults but not every interleaving. A violation therefore
 // comes with the trace of its own run.
 package queue

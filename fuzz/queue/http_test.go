@@ -67,7 +67,7 @@ func (k httpWorker) take(ctx context.Context, most int) (jobs []job, _ error) {
 	err := k.post(ctx, "/v1/queues/"+queueName+"/take", "",
 		object{"topic": input, "max_records": most, "wait_ms": takeWait.Milliseconds()}, &got)
 	for _, r := range got.Records {
-		jobs = append(jobs, job{r.Value, r.Partition, r.Offset, r.Count, r.Receipt})
+		jobs = append(jobs, job{r.Value, r.Partition, r.Offset, r.Count, r.Receipt, 0})
 	}
 	return jobs, err
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 const (
 	payment  = "pay"     // it gets an output
 	poison   = "poison"  // its work always fails
+	outage   = "outage"  // its work fails until it is redriven
 	invalid  = "invalid" // it is rejected
 	noOutput = "skip"    // it is accepted without a transaction
 	aborted  = "aborted" // its own transaction aborts
@@ -24,6 +26,8 @@ const (
 	redeliveries  = "redeliveries"
 	refusedClaims = "refused claims"
 	letters       = "dead letters"
+	redrives      = "redrives"
+	scheduled     = "scheduled deliveries"
 	restores      = "restored backups"
 	commitsBy     = "commits by "
 )
@@ -34,7 +38,8 @@ type job struct {
 	partition int32
 	offset    int64
 	count     int
-	receipt   string // none in a session
+	receipt   string        // none in a session
+	delay     time.Duration // that its worker names if it releases it
 }
 
 func (j job) String() string {
@@ -48,32 +53,37 @@ func kindOf(value string) string {
 
 // history is what the clients have seen of one input.
 type history struct {
-	produced  bool
-	delivered map[int]time.Time // by delivery count
-	doneAt    time.Time         // when a worker learned that it is finished
-	committed string            // the output whose commit was acknowledged
-	refused   map[string]bool   // outputs whose claim failed
+	produced   bool
+	delivered  map[int]time.Time // by delivery count
+	earliest   map[int]time.Time // when a delivery may be, by its count
+	rejected   int               // the last delivery that a worker has rejected
+	rejectedAt time.Time
+	doneAt     time.Time       // when a worker learned that it is finished
+	committed  string          // the output whose commit was acknowledged
+	refused    map[string]bool // outputs whose claim failed
 }
 
 // ledger is the oracle.
 type ledger struct {
 	run     *run
 	limit   int
+	backoff time.Duration
 	partial bool // it has not seen the deliveries before a backup
 
 	mu     sync.Mutex
 	inputs map[string]*history
 }
 
-func newLedger(r *run, limit int) *ledger {
-	return &ledger{run: r, limit: limit, inputs: map[string]*history{}}
+func newLedger(r *run, s settings) *ledger {
+	return &ledger{run: r, limit: s.limit, backoff: s.backoff, inputs: map[string]*history{}}
 }
 
 func (l *ledger) with(value string, fn func(*history)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.inputs[value] == nil {
-		l.inputs[value] = &history{delivered: map[int]time.Time{}, refused: map[string]bool{}}
+		l.inputs[value] = &history{delivered: map[int]time.Time{}, earliest: map[int]time.Time{},
+			refused: map[string]bool{}}
 	}
 	fn(l.inputs[value])
 }
@@ -93,6 +103,10 @@ func (l *ledger) delivered(j job, asked time.Time) {
 		l.run.failf("%v is delivered, and was never committed", j)
 	}
 	l.with(j.value, func(h *history) {
+		l.checkTime(j, h, asked)
+		if h.rejected > 0 && h.rejectedAt.Before(asked) && !l.run.orders.redrives(letter{j.partition, j.offset, h.rejected}) {
+			l.run.failf("%v is delivered after its rejection, without a redrive", j)
+		}
 		for count, at := range h.delivered {
 			if count == j.count || count > j.count && at.Before(asked) {
 				l.run.failf("%v is delivered after delivery %d", j, count)
@@ -105,6 +119,10 @@ func (l *ledger) delivered(j job, asked time.Time) {
 }
 
 func (l *ledger) finished(j job) { l.with(j.value, func(h *history) { h.doneAt = time.Now() }) }
+
+func (l *ledger) rejected(j job) {
+	l.with(j.value, func(h *history) { h.rejected, h.rejectedAt = j.count, time.Now() })
+}
 
 // committed notes a transaction that has committed, or that its database has decided to commit.
 func (l *ledger) committed(jobs []job, by string) {
@@ -141,9 +159,15 @@ func (l *ledger) balance(in, out, dead []front.Stored) {
 		value, _, _ := strings.Cut(string(r.Value), " ")
 		results[value] = append(results[value], string(r.Value))
 	}
-	for _, r := range dead {
-		results[string(r.Value)] = append(results[string(r.Value)], "a dead letter")
-		l.checkLetter(r, stored[string(r.Value)])
+	seen := map[letter]bool{}
+	for _, r := range slices.Backward(dead) {
+		value := string(r.Value)
+		id := l.checkLetter(r, stored[value])
+		// A letter that was redriven is no result. A backup may be from before that redrive.
+		if seen[id] || !l.run.orders.redrives(id) || l.partial && len(results[value]) == 0 {
+			results[value] = append(results[value], "a dead letter")
+		}
+		seen[id] = true
 	}
 	for value, got := range results {
 		if _, ok := stored[value]; !ok {
@@ -172,7 +196,7 @@ func (l *ledger) balance(in, out, dead []front.Stored) {
 	}
 }
 
-func (l *ledger) checkLetter(r front.Stored, source front.Position) {
+func (l *ledger) checkLetter(r front.Stored, source front.Position) letter {
 	l.run.count(letters)
 	n := map[string]int{}
 	for _, h := range r.Headers {
@@ -184,4 +208,5 @@ func (l *ledger) checkLetter(r front.Stored, source front.Position) {
 	if n["delivery.count"] < l.limit && kindOf(string(r.Value)) != invalid {
 		l.run.failf("%s is a dead letter after %d of %d deliveries", r.Value, n["delivery.count"], l.limit)
 	}
+	return letter{source.Partition, source.Offset, n["delivery.count"]}
 }

@@ -127,7 +127,7 @@ func (k *sessionWorker) take(ctx context.Context, most int) (jobs []job, _ error
 		}
 		for _, a := range p.AcquiredRecords {
 			for at := a.FirstOffset; at <= a.LastOffset; at++ {
-				jobs = append(jobs, job{values[at], k.partition, at, int(a.DeliveryCount), ""})
+				jobs = append(jobs, job{values[at], k.partition, at, int(a.DeliveryCount), "", 0})
 			}
 		}
 		return p.ErrorCode

@@ -91,8 +91,10 @@ func (w *world) employ(name string, c client, hire func(context.Context, client)
 func (w *world) work(name string, p *process, k worker, jobs []job) error {
 	acknowledge := func(j job, v verdict) {
 		err := p.call(func(ctx context.Context) error { return k.acknowledge(ctx, j, v) })
-		if w.tracef("%s: %v %v: %v", name, v, j, err); err == nil && (v == accept || v == reject) {
+		if w.tracef("%s: %v %v: %v", name, v, j, err); err == nil && v == accept {
 			w.ledger.finished(j)
+		} else if err == nil && v == reject {
+			w.ledger.rejected(j)
 		}
 	}
 	w.stall()
@@ -100,6 +102,8 @@ func (w *world) work(name string, p *process, k worker, jobs []job) error {
 	for _, j := range jobs {
 		if v := map[string]verdict{poison: release, invalid: reject, noOutput: accept}[kindOf(j.value)]; v != 0 {
 			acknowledge(j, v)
+		} else if kindOf(j.value) == outage && j.count <= w.limit {
+			acknowledge(j, release)
 		} else if payments = append(payments, j); w.oneIn(10) {
 			acknowledge(j, renew)
 		}
@@ -160,7 +164,7 @@ func (k *goWorker) take(ctx context.Context, most int) (jobs []job, _ error) {
 	page, err := got.Page(0, 0)
 	for i, r := range page.Records {
 		receipt := got.Receipts[i]
-		jobs = append(jobs, job{string(r.Value), r.At.Partition, r.At.Offset, int(receipt.Count), receipt.String()})
+		jobs = append(jobs, job{string(r.Value), r.At.Partition, r.At.Offset, int(receipt.Count), receipt.String(), 0})
 	}
 	return jobs, err
 }

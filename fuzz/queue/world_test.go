@@ -19,6 +19,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer/peertest"
 	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -37,7 +38,8 @@ const (
 
 // run is one seed: what it met, and its first violation.
 type run struct {
-	began time.Time
+	began  time.Time
+	orders orders
 
 	mu        sync.Mutex
 	rand      *rand.Rand
@@ -98,10 +100,11 @@ type settings struct {
 	config   broker.Config
 	limit    int // of deliveries
 	downtime time.Duration
+	backoff  time.Duration
 }
 
 func (r *run) drawSettings() settings {
-	s := settings{broker.Defaults(), 2 + r.intN(4), []time.Duration{100 * ms, 2500 * ms}[r.intN(2)]}
+	s := settings{broker.Defaults(), 2 + r.intN(4), []time.Duration{100 * ms, 2500 * ms}[r.intN(2)], 0}
 	c := &s.config
 	c.Admin, c.OffsetsPartitions, c.TxnPartitions = "", 1, 1
 	c.Store.WAL, c.Store.WALBytes = !r.oneIn(3), 64<<10
@@ -135,6 +138,7 @@ func newWorld(seed uint64, nodes int) *world {
 func play(seed uint64, nodes int) *run {
 	w := newWorld(seed, nodes)
 	r, script := w.run, w.drawScript(seed, nodes)
+	w.backoff = time.Duration(w.intN(3)) * 200 * ms
 	disks := make([]*vfs.Mem, nodes)
 	for i := range disks {
 		disks[i] = vfs.NewMem()
@@ -143,6 +147,7 @@ func play(seed uint64, nodes int) *run {
 		w.insist("set up the queue", w.setUp)
 		w.startWorkers()
 		w.faults.Go(func() { w.produce("a", 24) })
+		w.faults.Go(func() { w.redrive(4) })
 		for _, s := range script {
 			time.Sleep(s.wait)
 			w.inject(s)
@@ -177,7 +182,7 @@ func (w *world) live(disks []*vfs.Mem, act func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer w.running.Wait()
 	defer cancel()
-	w.ctx, w.ledger = ctx, newLedger(w.run, w.limit)
+	w.ctx, w.ledger = ctx, newLedger(w.run, w.settings)
 	for i, disk := range disks {
 		w.machines = append(w.machines, &machine{w: w, id: int32(i + 1), disk: disk})
 		w.running.Go(w.machines[i].supervise)
@@ -221,6 +226,7 @@ func (w *world) setUp(ctx context.Context, c client) error {
 			"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed",
 			"share.delivery.count.limit": strconv.Itoa(w.limit), "errors.deadletterqueue.topic.name": deadLetters,
 			"errors.deadletterqueue.copy.record.enable": "true",
+			share.BackoffSetting:                        fmt.Sprint(w.backoff.Milliseconds()), share.BackoffMaxSetting: "1000",
 		}))
 }
 
@@ -233,13 +239,19 @@ func (w *world) produce(prefix string, batches int) {
 			continue
 		}
 		way, records := w.intN(8), make([]front.Record, 1+w.intN(3))
+		if i == 7 && w.oneIn(3) {
+			records = make([]front.Record, burst)
+		}
 		for j := range records {
-			kind := []string{poison, invalid, noOutput, payment}[min(w.intN(16), 3)]
+			kind := []string{poison, invalid, outage, noOutput, payment}[min(w.intN(16), 4)]
 			if way == 0 {
 				kind = aborted
 			}
 			records[j].Value = fmt.Appendf(nil, "%s-%s%d.%d", kind, prefix, i, j)
 			records[j].Partition = new(int32(i % inputPartitions))
+			if len(records) == burst || w.oneIn(12) {
+				w.schedule(&records[j])
+			}
 		}
 		err := c.p.call(func(ctx context.Context) error {
 			if way > 1 {

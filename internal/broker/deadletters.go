@@ -4,6 +4,7 @@ import (
 	"sekali/internal/deadletter"
 	"sekali/internal/front"
 	"sekali/internal/share/queues"
+	"sekali/internal/share/watch"
 )
 
 // newDeadLetters returns the sender for the queues that this node coordinates. It needs the node's own client.
@@ -20,4 +21,15 @@ func newDeadLetters(s *Server) *deadletter.Sender {
 	service.Hook(func(h *queues.Hooks) { h.Dead = sender.Wake })
 	s.core.Watchers.Add(sender.Findings)
 	return sender
+}
+
+// watchQueues dates the queues that this node coordinates, and returns what keeps their findings current.
+func watchQueues(s *Server) (run func()) {
+	service := s.engine.Groups().Queues()
+	w := watch.New(watch.Config{
+		All: service.All, Node: s.front.As(front.Owner), Clock: s.clk, Retention: s.core.QueueRetention,
+	})
+	service.Hook(func(h *queues.Hooks) { h.Date = w.Date })
+	s.core.Watchers.Add(w.Findings)
+	return func() { w.Run(s.stopped) }
 }

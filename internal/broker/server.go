@@ -162,6 +162,7 @@ func (s *Server) Serve() error {
 	}
 	s.serveWeb()
 	s.goroutines.Go(s.letters.Run)
+	s.goroutines.Go(watchQueues(s))
 	if s.importing != nil {
 		s.goroutines.Go(s.importing.run)
 	}

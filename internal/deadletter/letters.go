@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"sekali/batch"
@@ -68,8 +69,9 @@ type mail struct {
 	letters  []front.Record
 	receipts []front.Receipt
 
-	page front.Page // of the source, read last
-	read int        // bytes
+	page     front.Page // of the source, read last
+	read     int        // bytes
+	idHeader string     // of the source
 }
 
 // compose returns why a record has got no letter.
@@ -77,7 +79,7 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 	for _, f := range m.dead.Records {
 		for offset := f.First; offset <= f.Last && len(m.letters) < lettersMax && m.read < readMax; offset++ {
 			r := front.Receipt{Queue: queueOf(m.dead), Offset: offset, Count: f.Count}
-			switch letter, err := m.letter(ctx, r, f.Cause); {
+			switch letter, err := m.letter(ctx, r, f); {
 			case err == nil:
 				m.letters, m.receipts = append(m.letters, letter), append(m.receipts, r)
 			case errors.Is(err, front.ErrStorage):
@@ -90,28 +92,64 @@ func (m *mail) compose(ctx context.Context) (failed error) {
 	return failed
 }
 
-func (m *mail) letter(ctx context.Context, r front.Receipt, cause share.Cause) (front.Record, error) {
+func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (front.Record, error) {
 	message := "The record reached the delivery limit."
-	if cause == share.Rejected {
+	if f.Cause == share.Rejected {
 		message = "A worker rejected the record."
 	}
-	letter := front.Record{Partition: new(r.Partition % int32(len(m.to.Partitions))), Headers: headers(r, message)}
+	bare := func(note string) front.Record {
+		return front.Record{Partition: new(r.Partition % int32(len(m.to.Partitions))),
+			Headers: headers(r, message+note, f.Reason)}
+	}
+	letter := bare("")
 	if !m.dead.DeadCopy {
 		return letter, nil
 	}
 	original, err := m.original(ctx, r.Offset)
 	if original == nil {
-		letter.Headers = headers(r, message+" It no longer exists, and was not copied.")
-		return letter, err
+		return bare(" It no longer exists, and was not copied."), err
 	}
-	if letter.Key, letter.Value = original.Key, original.Value; batchBytes(&letter) > int(m.to.BatchBytesMax) {
-		letter.Key, letter.Value, letter.Headers = nil, nil, headers(r, message+" It was too large to be copied.")
+	if original.ID != "" { // the read has taken it out of the headers
+		if err := m.findIDHeader(ctx); err != nil {
+			return letter, err
+		}
+		original.Headers = append(slices.Clip(original.Headers), front.Header{Name: m.idHeader, Value: []byte(original.ID)})
+	}
+	letter.Key, letter.Value, letter.Headers = original.Key, original.Value, append(m.copied(original), letter.Headers...)
+	if batchBytes(&letter) > int(m.to.BatchBytesMax) {
+		return bare(" It was too large to be copied."), nil
 	}
 	return letter, nil
 }
 
-func headers(r front.Receipt, message string) []front.Header {
-	return []front.Header{
+func (m *mail) findIDHeader(ctx context.Context) error {
+	if m.idHeader != "" {
+		return nil
+	}
+	ctx, cancel := m.step(ctx)
+	defer cancel()
+	source, err := m.c.Node.Topic(ctx, m.dead.Topic)
+	m.idHeader = source.Dedup.Header
+	return err
+}
+
+// copied returns the headers that a letter takes from its original. It renames those that would act on the letter: a
+// message id would make the second letter of a record a duplicate. It leaves out those that could pass for its own.
+func (m *mail) copied(original *front.Stored) (all []front.Header) {
+	for _, h := range original.Headers {
+		if strings.HasPrefix(h.Name, headerPrefix) {
+			continue
+		}
+		if h.Name == share.NotBeforeHeader || m.to.Dedup.WindowMs > 0 && h.Name == m.to.Dedup.Header {
+			h.Name = headerPrefix + "original." + h.Name
+		}
+		all = append(all, h)
+	}
+	return all
+}
+
+func headers(r front.Receipt, message, reason string) []front.Header {
+	all := []front.Header{
 		{Name: headerPrefix + "topic", Value: []byte(r.Topic)},
 		{Name: headerPrefix + "partition", Value: strconv.AppendInt(nil, int64(r.Partition), 10)},
 		{Name: headerPrefix + "offset", Value: strconv.AppendInt(nil, r.Offset, 10)},
@@ -119,6 +157,10 @@ func headers(r front.Receipt, message string) []front.Header {
 		{Name: headerPrefix + "delivery.count", Value: strconv.AppendInt(nil, int64(r.Count), 10)},
 		{Name: headerPrefix + "message", Value: []byte(message)},
 	}
+	if reason != "" {
+		all = append(all, front.Header{Name: headerPrefix + "reason", Value: []byte(reason)})
+	}
+	return all
 }
 
 // batchBytes is the size of a batch that has only this record.

@@ -20,7 +20,7 @@ const (
 	GroupAssignInterval = "consumer.assignment.interval.ms"
 )
 
-// GroupSetting is one setting that a group can have in Kafka 4.4.
+// GroupSetting is one setting that a group can have in Kafka 4.4, or one of sekali's queues.
 type GroupSetting struct {
 	Setting
 	Broker string // the broker setting that is its default; empty: Default is
@@ -43,6 +43,14 @@ var groupSettings = func() []GroupSetting {
 		own("share.isolation.level", kmsg.ConfigTypeString, "read_uncommitted", "read_committed", "read_uncommitted"),
 		own("share.renew.acknowledge.enable", kmsg.ConfigTypeBoolean, "true"),
 		{Setting{Name: "streams.assignor.name", Type: kmsg.ConfigTypeString}, "group.streams.assignors"},
+	}
+	for _, s := range []GroupSetting{
+		own("sekali.share.backoff.ms", kmsg.ConfigTypeLong, "0"),
+		own("sekali.share.backoff.max.ms", kmsg.ConfigTypeLong, "900000"),
+		own("sekali.share.park.enable", kmsg.ConfigTypeBoolean, "false"),
+	} {
+		s.Internal, s.Min, s.Max = true, "0", "315360000000" // 10 years
+		all = append(all, s)
 	}
 	for _, name := range strings.Fields(`consumer.assignment.interval.ms consumer.assignor.offload.enable
 		consumer.heartbeat.interval.ms consumer.session.timeout.ms share.assignment.interval.ms

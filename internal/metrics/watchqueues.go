@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/clock"
@@ -15,13 +17,46 @@ type queueCollector struct {
 	queues *queues.Service
 	store  *store.Store
 
+	clk clock.Clock
+
 	count, lag, records *series.Desc
+	figures             []*series.Desc // as queueFigures
+}
+
+// queueFigures are shown for the same queues as the lag.
+var queueFigures = []struct {
+	name, help string
+	of         func(*queueSums) float64
+}{
+	{"sekali_queue_delayed_records", "Records that wait for their time.",
+		func(q *queueSums) float64 { return float64(q.Delayed) }},
+	{"sekali_queue_parked_records", "Records without a dead letter that wait for a redrive.",
+		func(q *queueSums) float64 { return float64(q.Parked) }},
+	{"sekali_queue_dead_records", "Records that have or await a dead letter, and were not redriven.",
+		func(q *queueSums) float64 { return float64(q.Dead + q.Lettered) }},
+	{"sekali_queue_lost_records", "Records that were dropped since the last reset.",
+		func(q *queueSums) float64 { return float64(q.Dropped) }},
+	{"sekali_queue_waiting_workers", "Members that wait for records.",
+		func(q *queueSums) float64 { return float64(q.idle) }},
+	{"sekali_queue_oldest_age_seconds", "The age of the oldest record that is not done, by its timestamp.",
+		func(q *queueSums) float64 { return float64(q.ageMs) / 1000 }},
+}
+
+// queueSums has the sums over a queue's partitions.
+type queueSums struct {
+	share.Progress
+	idle  int
+	ageMs int64
 }
 
 // WatchQueues shows the queues from now on. It is called once.
 func (m *Metrics) WatchQueues(q *queues.Service, s *store.Store, clk clock.Clock) {
+	var figures []*series.Desc
+	for _, f := range queueFigures {
+		figures = append(figures, series.NewDesc(f.name, f.help, "group"))
+	}
 	m.registerDeadlined("queues", &queueCollector{
-		queues: q, store: s,
+		queues: q, store: s, clk: clk, figures: figures,
 		count: series.NewDesc("sekali_queues", "Queues, which are share groups."),
 		lag: series.NewDesc("sekali_queue_lag",
 			"Offsets below the high watermark that are not done, for the 500 queues with the most.", "group"),
@@ -56,7 +91,7 @@ func (c *queueCollector) Collect(out series.Sink) {
 	c.queues.All(func(all []share.Queue) { listed <- all })
 	var lags []groupLag
 	var available, acquired, staged, dead int64
-	catalog := c.store.Catalog()
+	catalog, byID := c.store.Catalog(), map[string]share.Queue{}
 	for _, q := range <-listed {
 		g := groupLag{id: q.Group}
 		for _, p := range q.Partitions {
@@ -67,7 +102,7 @@ func (c *queueCollector) Collect(out series.Sink) {
 				}
 			}
 		}
-		lags = append(lags, g)
+		lags, byID[q.Group] = append(lags, g), q
 	}
 	out.Gauge(c.count, float64(len(lags)))
 	out.Gauge(c.records, float64(available), "available")
@@ -76,4 +111,28 @@ func (c *queueCollector) Collect(out series.Sink) {
 	out.Gauge(c.records, float64(dead), "dead")
 	sortLags(lags)
 	showLags(out, c.lag, lags)
+	var shown []share.Queue
+	seen := map[string]bool{}
+	for _, g := range lags[:min(len(lags), groupSeriesMax)] {
+		if name := labelText(g.id); !seen[name] {
+			shown, seen[name] = append(shown, byID[g.id]), true
+		}
+	}
+	c.queues.Date(context.Background(), shown...)
+	for _, q := range shown {
+		c.showFigures(out, q)
+	}
+}
+
+func (c *queueCollector) showFigures(out series.Sink, q share.Queue) {
+	s := queueSums{idle: q.Idle}
+	for _, p := range q.Partitions {
+		s.Delayed, s.Parked, s.Dead = s.Delayed+p.Delayed, s.Parked+p.Parked, s.Dead+p.Dead
+		if s.Lettered, s.Dropped = s.Lettered+p.Lettered, s.Dropped+p.Dropped; p.OldestMs > 0 {
+			s.ageMs = max(s.ageMs, c.clk.Wall()-p.OldestMs)
+		}
+	}
+	for i, f := range queueFigures {
+		out.Gauge(c.figures[i], f.of(&s), labelText(q.Group))
+	}
 }

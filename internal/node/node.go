@@ -214,8 +214,11 @@ func (n *Node) share(c *store.Config) (err error) {
 func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e := n.cfg.Engine
 	e.Store, e.Meta, e.FS, e.Clock = n.store, n.cfg.Meta, c.FS, n.clk
+	e.Groups.Queues.UseDelays = func() error { return n.store.UseFeature(store.FeatureQueueDelays) }
 	n.engine = engine.New(e)
-	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) { h.Notice, h.DiskFull = n.shares.Notify, n.anyDiskFull })
+	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) {
+		h.Notice, h.DiskFull, h.Delays = n.shares.Notify, n.anyDiskFull, n.queuesDelay
+	})
 	return n.engine.Load(ctx)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"sekali/internal/cluster"
 	"sekali/internal/cluster/shareroute"
 	"sekali/internal/cluster/status"
 	"sekali/internal/share"
@@ -20,6 +21,28 @@ func (n *Node) openShares(c shareroute.Config) *shareroute.Router {
 	c.Full = n.noteFullDisk
 	n.shares = shareroute.New(c)
 	return n.shares
+}
+
+func (n *Node) queuesDelay() bool {
+	v := n.View()
+	return n.cfg.Cluster == nil || v != nil && v.Level() >= cluster.Level5
+}
+
+// CheckQueueDelays returns why queues cannot store delays and redrives yet.
+func (n *Node) CheckQueueDelays() error {
+	if n.queuesDelay() {
+		return nil
+	}
+	return fmt.Errorf("the delays and redrives of queues need feature level %d; upgrade every node, and see "+
+		"sekali cluster status", cluster.Level5)
+}
+
+// QueueRetention returns the limits by which a topic deletes records, each negative if there is none.
+func (n *Node) QueueRetention(topic [16]byte) (ms, bytes int64) {
+	if t := n.store.Catalog().ByID[topic]; t != nil && t.Config.Delete {
+		return t.Config.RetainMs, t.Config.RetainBytes
+	}
+	return -1, -1
 }
 
 // ledLogStart returns the log start of a partition that this node leads, or 0. A follower may lack records that its

@@ -33,16 +33,21 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 			if a.Type == Excuse && r.Count == a.Count && set.Drops() {
 				p.excuse(r) // a claimed record too
 			}
+			if r.claimed(a.Count) {
+				p.remark(r, &a, set)
+			}
 			if !r.current(a.Count) {
 				return
 			}
+			p.remark(r, &a, set)
 			switch a.Type {
 			case Gap, Accept:
 				p.set(r, done)
 			case Release:
-				p.release(r, set.limit())
+				p.fail(r, set)
 			case Reject:
 				p.set(r, rejected)
+				r.reason = a.Reason
 			case Renew:
 				r.until = now + set.Lock
 			case Return:
@@ -55,6 +60,21 @@ func (p *Partition) Acknowledge(acks []Ack, now time.Duration, set *Settings) er
 		})
 	}
 	return nil
+}
+
+// remark notes what a worker says of a delivery that it gives back. For a claimed record that takes effect only if the
+// transaction aborts (Q4).
+func (p *Partition) remark(r *run, a *Ack, set *Settings) {
+	was := r.status
+	switch a.Type {
+	case Reject:
+		r.state, r.reason = rejected, a.Reason
+	case Release, Return:
+		if r.reason = cmp.Or(a.Reason, r.reason); a.HasDelay {
+			r.due = set.after(time.Duration(a.DelayMs) * time.Millisecond)
+		}
+	}
+	p.effects.Changed = p.effects.Changed || r.status != was
 }
 
 // leaveLimit is the delivery limit of Leave. A record may be what makes its clients close, so it is given up if that
@@ -75,14 +95,15 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	out := acks[:0]
 	for _, a := range acks {
 		switch n := len(out) - 1; {
-		case !a.valid() || a.Type < Gap || a.Type > Excuse:
+		case !a.valid() || a.Type < Gap || a.Type > Excuse || len(a.Reason) > ReasonMax,
+			CheckDelay(a.DelayMs, -1) != nil:
 			return nil, ErrMalformed
 		case a.Incarnation != p.incarnation && !a.Type.Releases():
 			return nil, ErrStale
 		case a.Incarnation != p.incarnation:
 		case n < 0 || out[n].Count != a.Count || out[n].Last < a.First:
 			out = append(out, a)
-		case out[n].Type != a.Type:
+		case out[n].Type != a.Type || out[n].Remark != a.Remark:
 			return nil, ErrMalformed
 		default:
 			out[n].Last = max(out[n].Last, a.Last)
@@ -91,11 +112,13 @@ func (p *Partition) distinct(acks []Ack) ([]Ack, error) {
 	return out, nil
 }
 
-// holds reports whether every receipt is current, or accepts a record that is done.
+// holds reports whether every receipt is current, accepts a record that is done, or renews or rejects one that
+// is claimed.
 func (p *Partition) holds(a Ack) bool {
 	found, offsets := p.runs.overlapping(a.Span)
-	if slices.ContainsFunc(found, func(r run) bool { return !r.current(a.Count) }) {
+	stale := func(r run) bool { return !r.current(a.Count) && (a.Type <= Accept || !r.claimed(a.Count)) }
+	if slices.ContainsFunc(found, stale) {
 		return false
 	}
-	return offsets == a.Len() || a.Type <= Accept && a.Last < p.end
+	return offsets == a.Len() || a.Type <= Accept && a.Last < p.end && !p.shelf.has(Span{a.First, a.Last, CountMax})
 }

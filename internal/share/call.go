@@ -11,7 +11,7 @@ type Call struct {
 	Exact      bool  // MaxRecords is not rounded up to the end of a batch
 	Dry        bool  // acquire nothing, whatever the limits say, and report Ready
 	Parts      []Part
-	Worker     Worker // of a call without a session
+	Worker     Worker // with a session, only the ID of its member
 }
 
 // Worker is who takes records without a session. The zero value is unknown: a leader of 0.3.0 does not tell.
@@ -44,6 +44,14 @@ type Ack struct {
 	Span
 	Incarnation int64 // of the reply that granted them
 	Type        AckType
+	Remark
+}
+
+// Remark is what a worker adds to a release or a rejection.
+type Remark struct {
+	DelayMs  int64
+	HasDelay bool // DelayMs replaces the backoff
+	Reason   string
 }
 
 // AckType is what becomes of acknowledged records. The values up to Renew are those of the protocol.
@@ -66,8 +74,9 @@ const (
 // none of the batches hold nothing to deliver, and become done. The zero value describes nothing.
 type Outline struct {
 	From, To  int64
-	Committed bool    // read under read_committed; an outline of the wrong isolation level is ignored
-	Batches   []Batch // ascending; the first may begin before From
+	Committed bool      // read under read_committed; an outline of the wrong isolation level is ignored
+	Batches   []Batch   // ascending; the first may begin before From
+	Times     []Waiting // ascending; the records with a NotBeforeHeader, and Parked if it is malformed
 }
 
 // Batch is a batch with records to deliver.

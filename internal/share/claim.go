@@ -100,7 +100,7 @@ func (p *Partition) Claimable(receipts []Span, dead bool) (ok, staged bool) {
 // the claim.
 func (p *Partition) Stage(receipts []Span) {
 	for _, s := range receipts {
-		p.extend(s.Last + 1)
+		p.reach(s)
 		p.runs.edit(s, func(r *run) {
 			if r.claims++; r.Count < s.Count && r.state != done {
 				r.Count, r.state = s.Count, acquired
@@ -120,7 +120,7 @@ func (p *Partition) Decide(receipts []Span, commit bool, set *Settings) {
 	}
 	p.unstage(receipts, func(r *run) {
 		if r.state == acquired {
-			p.release(r, set.limit())
+			p.fail(r, set)
 		}
 		p.effects.Died = p.effects.Died || r.dead()
 	})
@@ -143,8 +143,34 @@ func (p *Partition) unstage(receipts []Span, freed func(*run)) {
 // Finish makes the records of a committed claim done, whatever their state (Q5).
 func (p *Partition) Finish(receipts []Span) {
 	for _, s := range receipts {
-		p.extend(s.Last + 1)
+		p.reach(s)
 		p.runs.edit(s, func(r *run) { p.set(r, done) })
 	}
 	p.runs.compact()
+}
+
+// Letter is Finish for a claim with LetterBit: the records are remembered for a redrive. At a load, the state may have
+// that redrive already.
+func (p *Partition) Letter(receipts []Span) {
+	p.extensible = true
+	for _, s := range receipts {
+		p.reach(s)
+		p.runs.edit(s, func(r *run) {
+			if s.Count == CountMax {
+				p.set(r, done)
+			} else if r.base < s.Count {
+				p.set(r, available)
+				r.Count, r.due = s.Count, Lettered
+			}
+		})
+	}
+	p.runs.compact()
+}
+
+// reach gives runs to claimed records that a state from before their delivery has elsewhere.
+func (p *Partition) reach(s Span) {
+	p.extend(s.Last + 1)
+	if _, offsets := p.runs.overlapping(s); offsets < s.Len() && p.shelf.has(Span{s.First, s.Last, s.Count - 1}) {
+		p.unshelve()
+	}
 }

@@ -1,9 +1,11 @@
 package share
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -36,6 +38,17 @@ type Waiting struct {
 	Span
 	Due  int64 // milliseconds since 1970, Parked or Lettered
 	Base int16 // the deliveries before the last redrive
+}
+
+func (w Waiting) valid() bool { return w.Span.valid() && w.Due > 0 && w.Count < CountMax }
+
+// formatWaiting writes RECEIPT@TIME with commas, for print.
+func formatWaiting(all []Waiting) string {
+	items, names := make([]string, len(all)), map[int64]string{Parked: "parked", Lettered: "lettered"}
+	for i, w := range all {
+		items[i] = FormatReceipts([]Span{w.Span}) + "@" + cmp.Or(names[w.Due], strconv.FormatInt(w.Due, 10))
+	}
+	return strings.Join(items, ",")
 }
 
 // ParseNotBefore reads the value of a NotBeforeHeader, and returns milliseconds since 1970.

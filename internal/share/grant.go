@@ -19,19 +19,21 @@ const (
 	Drained                // nothing is available, or the window is full
 )
 
-// available returns the first available offsets from an offset on that have the same count, and do not rest.
-func (p *Partition) available(from int64) Span {
-	for _, r := range p.runs[p.runs.search(from):] {
-		if r.is(available) && !r.rests() {
-			return Span{max(r.First, from), r.Last, r.Count}
+// available returns the first available offsets from an offset on that have the same count, and neither rest
+// nor wait.
+func (p *Partition) available(from int64) run {
+	for i := p.runs.search(from); i < len(p.runs); i++ {
+		if r := &p.runs[i]; r.is(available) && !r.rests() && !r.waits() {
+			return run{Span{max(r.First, from), r.Last, r.Count}, r.status}
 		}
 	}
-	return Span{First: max(p.end, from), Last: OffsetMax}
+	return run{Span: Span{First: max(p.end, from), Last: OffsetMax}}
 }
 
 // Grant acquires the lowest available offsets below readable, and finishes those on its way that hold nothing. The
 // receipts are not current until Deliver.
 func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
+	p.ripen(b.Records, set)
 	unfinished, window := p.unfinished(set)
 	paid := int64(-1) // the batches up to this offset are in the response
 	for s := p.available(0); s.First < readable; s = p.available(s.Last + 1) {
@@ -41,12 +43,21 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 		}
 		if known && batch.Bytes == 0 {
 			p.extend(s.Last + 1)
-			p.runs.edit(s, func(r *run) { p.set(r, done) })
+			p.runs.edit(s.Span, func(r *run) { p.set(r, done) })
 			continue
+		}
+		if s.First >= p.end && p.crowded(set) {
+			return grants, Drained
+		}
+		if known && s.Count == 0 {
+			var waits bool
+			if s.Span, waits = p.postpone(s.Span, set); waits {
+				continue
+			}
 		}
 		begun := s.First <= paid
 		rounding := begun && !b.Exact
-		alone := set.DeliveryLimit > 2 && s.Count >= set.DeliveryLimit-1
+		alone := set.DeliveryLimit > 2 && s.tries() >= set.DeliveryLimit-1 // a bad record takes no others with it
 		switch {
 		case s.Count > 0 && set.DiskFull:
 			continue
@@ -80,9 +91,14 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 		if alone {
 			b.Records, paid = 0, -1
 		}
-		grants = appendSpan(grants, p.acquire(s, b.Session))
+		grants = appendSpan(grants, p.acquire(s.Span, b.Session))
 	}
 	return grants, Drained
+}
+
+// crowded reports whether there is no place for more waiting records.
+func (p *Partition) crowded(set *Settings) bool {
+	return set.Crowded && p.Paged() || !p.extensible && len(p.runs) > 3*UnfinishedMax
 }
 
 func (p *Partition) acquire(s Span, session bool) Span {

@@ -90,7 +90,7 @@ func (m *model) expect(records int64, session bool) (want []Span) {
 		if e.state == acquired {
 			failures--
 		}
-		if e.count > 0 && e.state != done && (!m.keeps() || failures < m.set.DeliveryLimit) {
+		if e.count > 0 && e.state != done && (!m.keeps() || e.state == rejected || failures < m.set.DeliveryLimit) {
 			unfinished++
 		}
 	})
@@ -133,9 +133,10 @@ func (m *model) fetch() {
 }
 
 func (m *model) acknowledge() {
-	a := Ack{m.receipt(), 1, []AckType{Gap, Accept, Release, Reject, Renew, Return, Leave, Excuse}[m.IntN(8)]}
+	a := Ack{m.receipt(), 1, []AckType{Gap, Accept, Release, Reject, Renew, Return, Leave, Excuse}[m.IntN(8)], Remark{}}
+	claimed := func(e entry) bool { return e.staged && e.state == acquired && e.count == a.Count }
 	stale := !a.Type.Releases() && slices.ContainsFunc(m.of(a.Span), func(e entry) bool {
-		return !e.current(a.Count) && (e.state != done || a.Type > Accept)
+		return !e.current(a.Count) && (e.state != done || a.Type > Accept) && (!claimed(e) || a.Type <= Accept)
 	})
 	if err := m.p.Acknowledge([]Ack{a}, m.now, &m.set); (err != nil) != stale {
 		m.Fatalf("%v of %v: %v", a, m.of(a.Span), err)
@@ -144,6 +145,8 @@ func (m *model) acknowledge() {
 		switch {
 		case a.Type == Excuse:
 			e.excused = e.excused || e.state == acquired && e.count == a.Count && m.drops()
+		case !stale && a.Type == Reject && claimed(*e):
+			e.state = rejected
 		case stale || !e.current(a.Count):
 		case a.Type == Release, a.Type == Leave && !m.drops():
 			e.release(m.set.DeliveryLimit)
@@ -229,7 +232,7 @@ func (m *model) compare() {
 			rest := min(m.set.Lock<<min(e.count-m.set.DeliveryLimit, 9), 16*m.set.Lock)
 			e.state, e.rests = available, (m.now+rest)/2*2+2
 		}
-		if m.set.DeadTopic == "" && (e.state == rejected || e.state == exhausted) {
+		if m.set.DeadTopic == "" && !e.staged && (e.state == rejected || e.state == exhausted) {
 			e.state, m.dropped = done, m.dropped+1
 		}
 		if e.state != done {

@@ -1,11 +1,16 @@
 package share
 
-// Below returns the Start and Done of a log that ends at end.
+// Below returns the Start, Done and Waiting of a log that ends at end.
 func (p Progress) Below(end int64) Progress {
 	out := Progress{TP: p.TP, Start: min(p.Start, end)}
 	for _, s := range p.Done {
 		if s.Last = min(s.Last, end-1); s.First <= s.Last {
 			out.Done = append(out.Done, s)
+		}
+	}
+	for _, w := range p.Waiting {
+		if w.Last = min(w.Last, end-1); w.First <= w.Last {
+			out.Waiting = append(out.Waiting, w)
 		}
 	}
 	return out
@@ -18,7 +23,7 @@ func (g *Stored) Positions(topic string, partitions int32) (all []Progress) {
 	for n := range partitions {
 		tp := TP{topic, fresh.ID, n}
 		if p := g.Partitions[tp]; p != nil {
-			all = append(all, p.Progress())
+			all = append(all, p.Whole())
 		} else if known && !fresh.Has(n) {
 			all = append(all, Progress{TP: tp})
 		}

@@ -41,6 +41,7 @@ func (p *Partition) Learn(o Outline) {
 		p.outline[to].First = max(p.outline[to].First, o.To)
 	}
 	p.outline = slices.Replace(p.outline, from, to, fresh...)
+	p.learnTimes(&o)
 }
 
 // outlined returns the index of the first batch that ends at or after an offset.

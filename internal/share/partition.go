@@ -7,15 +7,37 @@ import (
 
 // Partition is the state of one group in one partition. It keeps only the unfinished records below the highest offset
 // that it has dealt with, so its size does not depend on the backlog. Every series of changes ends with Settle.
+//
+// A record goes through these states:
+//
+//	available  Grant makes it acquired, and raises its count.
+//	acquired   An accept makes it done, and a reject dead. A release or the end of its lock makes it available again,
+//	           or dead if that was its last delivery.
+//	dead       It waits for its dead letter. Without a topic for that, Settle drops it, parks it or lets it rest.
+//	done       It has no run, and never returns.
+//
+// An acquired or dead record is staged while a transaction claims it, and only the marker ends that. Grant passes over
+// an available record in four cases:
+//
+//	delayed    until a time that its header, its worker or the backoff has set
+//	parked     until a redrive
+//	lettered   until a redrive; it has its dead letter, and counts as done meanwhile
+//	resting    for a pause after the delivery limit, if nobody has chosen what becomes of it; a load ends that
+//
+// In the first three it waits. That is stored, takes no room in the window, and may move it to the shelf.
 type Partition struct {
 	TP
 	incarnation int64
 	epoch       int32 // of the leader whose log the offsets belong to; -1: not known
 	committed   bool  // the acquired records were granted under read_committed
 	end         int64 // offsets from here on are available, and were never delivered
-	runs        runs  // offsets below end that are in no run are done
-	strays      Span  // covers the receipts of sessions whose lock has ended in a release
+	runs        runs  // offsets below end that are neither in a run nor on the shelf are done
+	shelf       shelf
+	strays      Span // covers the receipts of sessions whose lock has ended in a release
 	outline     []Batch
+	times       []Waiting // the Times of the outlines
+	dropped     int64     // Progress.Dropped
+	extensible  bool      // Settings.Delays has held; until then, times and reasons are not stored
 
 	blocked bool // a full window has stopped a grant
 	effects Effects
@@ -27,21 +49,40 @@ type Effects struct {
 	Freed   bool // a fetch that found nothing may find something now
 	Died    bool // Dead has something new
 	Dropped []Failed
+	Pages   []int64       // the serials of pages that are new or gone
 	Expiry  time.Duration // when Expire is due, or Never
 }
 
-// NewPartition returns a state with the Start and Done of from, which must be Valid.
+// NewPartition returns a state with the Start, Done and Waiting of from, which must be Valid.
 func NewPartition(from Progress, incarnation int64) *Partition {
 	p := &Partition{TP: from.TP, incarnation: incarnation, epoch: -1, end: from.Start}
-	for _, s := range from.Done {
-		p.extend(s.First)
-		p.end = s.Last + 1
-	}
-	p.effects = Effects{Changed: true, Freed: true}
+	p.Continue(from)
 	return p
 }
 
-// Valid reports whether a partition can begin with this Start and Done.
+// Continue adds the next Done and Waiting of a progress that is too large for one request. A repetition changes
+// nothing. It reports false if the state has no room.
+func (p *Partition) Continue(from Progress) bool {
+	if len(p.runs) > 2*UnfinishedMax {
+		return false
+	}
+	for _, s := range from.Done {
+		p.extend(s.First)
+		p.end = max(p.end, s.Last+1)
+	}
+	if n := len(from.Waiting); n > 0 && !p.shelf.has(Span{from.Waiting[0].First, from.Waiting[n-1].Last, CountMax}) {
+		top := make(runs, n)
+		for i, w := range from.Waiting {
+			top[i] = runOf(w)
+		}
+		p.extend(top[n-1].Last + 1)
+		p.overlay(top)
+	}
+	p.effects.Changed, p.effects.Freed = true, true
+	return true
+}
+
+// Valid reports whether a partition can begin with this Start, Done and Waiting.
 func (p *Progress) Valid() bool {
 	next := p.Start
 	for _, s := range p.Done {
@@ -49,6 +90,13 @@ func (p *Progress) Valid() bool {
 			return false
 		}
 		next = s.Last + 1
+	}
+	next = 0
+	for _, w := range p.Waiting {
+		if !w.valid() || w.First < next {
+			return false
+		}
+		next = w.Last + 1
 	}
 	return 0 <= p.Start && p.Start < OffsetMax && len(p.Done) <= 2*UnfinishedMax
 }
@@ -60,7 +108,9 @@ func (p *Partition) Incarnation() int64 { return p.incarnation }
 func (p *Partition) Epoch() int32 { return p.epoch }
 
 // Weight is about how many bytes the state takes.
-func (p *Partition) Weight() int { return 256 + 40*cap(p.runs) + 24*cap(p.outline) }
+func (p *Partition) Weight() int {
+	return 512 + 72*cap(p.runs) + 24*cap(p.outline) + 40*cap(p.times) + p.shelf.bytes
+}
 
 // extend gives a run to the undelivered offsets below end.
 func (p *Partition) extend(end int64) {
@@ -84,10 +134,27 @@ func (p *Partition) release(r *run, limit int16) {
 	if r.excused {
 		limit = CountMax
 	}
-	if r.Count >= limit {
+	switch was := r.status; {
+	case r.tries() >= limit || r.Count == CountMax:
 		p.set(r, exhausted)
-	} else {
+		r.reason = was.reason
+	case was.due > atOnce:
+		r.become(available) // not set, since nothing is freed yet
+		r.due, p.effects.Changed = was.due, true
+	default:
 		p.set(r, available)
+	}
+}
+
+// fail is release for a delivery that has failed. The backoff applies unless the worker has named a delay.
+func (p *Partition) fail(r *run, set *Settings) {
+	if r.due == 0 && set.Backoff > 0 {
+		r.due = set.after(set.backoff(r.tries()))
+	}
+	if r.due > atOnce && set.keeps() { // the delay takes the place of a rest
+		p.release(r, CountMax)
+	} else {
+		p.release(r, set.limit())
 	}
 }
 
@@ -100,19 +167,22 @@ func (p *Partition) returnAll(sessionsOnly bool) {
 	}
 }
 
-// Expire releases the records whose lock has ended, and wakes those that have rested.
+// Expire releases the records whose lock has ended, and wakes those that have rested or are due.
 func (p *Partition) Expire(now time.Duration, set *Settings) {
 	for i := range p.runs {
 		switch r := &p.runs[i]; {
 		case r.rests() && r.until <= now:
 			p.wake(r)
+		case r.waits():
+			p.effects.Freed = p.effects.Freed || r.due <= set.Wall
 		case !r.is(acquired) || r.until > now:
-		case r.loaded:
+		case r.loaded: // its session may have ended with a node, which is no failure of the worker
 			p.release(r, CountMax)
 		default:
-			p.release(r, set.limit())
+			p.fail(r, set)
 		}
 	}
+	p.effects.Freed = p.effects.Freed || p.shelf.due() <= set.Wall
 }
 
 func (p *Partition) wake(r *run) { r.until, p.effects.Freed = 0, true }
@@ -131,7 +201,7 @@ func (p *Partition) Relock(until time.Duration) {
 // Lead adopts a newer leader epoch, whose log agrees with the state: the sessions of the old leader are gone. After a
 // reset, only a leader that has all offsets of the state can vouch for them.
 func (p *Partition) Lead(epoch int32, high int64) {
-	if epoch <= p.epoch || p.epoch < 0 && high < p.end {
+	if unproven := p.epoch < 0 && high < p.end; epoch <= p.epoch || unproven {
 		return
 	}
 	if p.epoch >= 0 {
@@ -146,6 +216,7 @@ func (p *Partition) Beyond(end int64) bool { return p.end > end }
 // Forget makes the offsets from end on undelivered, because other records have them now (Q6). The new incarnation
 // voids all receipts. Nothing may be staged.
 func (p *Partition) Forget(end, incarnation int64) {
+	p.unshelve()
 	keep := p.runs.split(end)
 	p.runs, p.end, p.outline = p.runs[:keep], end, nil
 	p.incarnation, p.effects.Changed = incarnation, true
@@ -168,45 +239,63 @@ func (p *Partition) Trim(logStart int64) {
 	p.extend(logStart)
 	p.runs.edit(Span{Last: logStart - 1}, func(r *run) {
 		if r.is(available) {
-			p.drop(r, Failed{r.Span, Retention})
+			p.outlive(r)
 		}
 	})
+	for _, w := range p.shelf.trim(logStart) {
+		p.outlive(new(runOf(w)))
+	}
+}
+
+// outlive ends a record that retention has deleted. One that has its letter is no loss.
+func (p *Partition) outlive(r *run) {
+	if r.due == Lettered {
+		p.set(r, done)
+	} else {
+		p.drop(r, Failed{Span: r.Span, Cause: Retention})
+	}
 }
 
 func (p *Partition) drop(r *run, why Failed) {
-	p.effects.Dropped = append(p.effects.Dropped, why)
+	p.effects.Dropped, p.dropped = append(p.effects.Dropped, why), p.dropped+why.Len()
 	p.set(r, done)
 }
 
 // Settle deals with the dead records if the group has no topic for them, and returns the effects since the last call.
 func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
+	p.extensible = p.extensible || set.Delays
 	p.runs.compact()
-	expiry := Never
+	expiry, due := Never, Parked
 	for i := range p.runs {
 		r := &p.runs[i]
 		if set.DiskFull {
 			p.excuse(r)
 		}
-		switch {
-		case r.rests() && !set.keeps():
+		if r.rests() && !set.keeps() { // the settings have changed, and apply at its next failure
 			p.wake(r)
-		case !r.dead() || r.claims > 0:
-		case set.DeadTopic != "":
-			p.effects.Died = p.effects.Died || r.spent() // it may have been kept until now
-		case r.spent():
-		case r.state == rejected || set.Drops():
-			p.drop(r, r.failed())
-		default:
-			p.set(r, available)
-			r.until = (now + set.rest(r.Count)).Truncate(set.Lock/8) + set.Lock/8 // rounded, so that runs can join
+		} else if r.dead() && r.claims == 0 {
+			p.dispose(r, now, set)
 		}
 		if r.is(acquired) || r.rests() {
 			expiry = min(expiry, r.until)
+		} else if r.waits() && r.due > set.Wall {
+			due = min(due, r.due)
 		}
 	}
 	p.runs.compact()
+	if p.extensible {
+		p.shelve(set)
+	}
+	if next := p.shelf.due(); next > set.Wall { // what is due already needs a fetch, not a timer
+		due = min(due, next)
+	}
+	if due < Parked {
+		expiry = min(expiry, now+time.Duration(min(due-set.Wall, DelayMax.Milliseconds()))*time.Millisecond)
+	}
 	p.pruneOutline()
+	p.pruneTimes()
 	e := p.effects
+	e.Pages, p.shelf.touched = p.shelf.touched, nil
 	if p.blocked {
 		unfinished, window := p.unfinished(set)
 		p.blocked = unfinished >= min(window, UnfinishedMax)
@@ -217,11 +306,28 @@ func (p *Partition) Settle(now time.Duration, set *Settings) Effects {
 	return e
 }
 
-// unfinished counts the delivered records that are not done, and says how many there may be. Kept records widen the
-// window, so that they hold up no others.
+// dispose decides what becomes of a dead record that no transaction claims.
+func (p *Partition) dispose(r *run, now time.Duration, set *Settings) {
+	switch {
+	case set.DeadTopic != "": // it waits for its letter
+		p.effects.Died = p.effects.Died || r.spent() // it may have been kept until now
+	case r.spent(): // it can have no further delivery, and nobody has ordered to drop it
+	case r.state == exhausted && set.keeps():
+		p.set(r, available)
+		r.until = (now + set.rest(r.tries())).Truncate(set.Lock/8) + set.Lock/8 // rounded, so that runs can join
+	case r.state == exhausted && set.Parks && p.extensible:
+		p.set(r, available)
+		r.due = Parked
+	default:
+		p.drop(r, r.failed())
+	}
+}
+
+// unfinished counts the delivered records that are not done and do not wait, and says how many there may be. Kept
+// records widen the window, so that they hold up no others.
 func (p *Partition) unfinished(set *Settings) (n, window int64) {
 	for i := range p.runs {
-		if r := &p.runs[i]; r.Count > 0 && r.state != done {
+		if r := &p.runs[i]; r.Count > 0 && r.state != done && !r.waits() {
 			n += r.Len()
 		}
 	}
@@ -239,7 +345,7 @@ type Kept struct {
 func (p *Partition) Kept(set *Settings) (k Kept) {
 	for i := 0; set.DeadTopic == "" && i < len(p.runs); i++ {
 		r := &p.runs[i]
-		if !r.spent() && (set.LimitChosen || !r.overdue(set.DeliveryLimit)) {
+		if kept := r.spent() || set.keeps() && r.overdue(set.DeliveryLimit); !kept {
 			continue
 		}
 		if k.Records == 0 {
@@ -265,30 +371,4 @@ func (p *Partition) Dead() (dead []Failed) {
 		}
 	}
 	return dead
-}
-
-// Progress summarises a settled state.
-func (p *Partition) Progress() Progress {
-	out := Progress{TP: p.TP, Start: p.end}
-	for i, r := range p.runs {
-		out.Start = min(out.Start, r.First)
-		next := p.end
-		if i+1 < len(p.runs) {
-			next = p.runs[i+1].First
-		}
-		if next > r.Last+1 {
-			out.Done = append(out.Done, Span{First: r.Last + 1, Last: next - 1})
-		}
-		switch {
-		case r.claims > 0:
-			out.Staged += r.Len()
-		case r.state == acquired:
-			out.Acquired += r.Len()
-		case r.dead():
-			out.Dead += r.Len()
-		case r.Count > 0:
-			out.Available += r.Len()
-		}
-	}
-	return out
 }

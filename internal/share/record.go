@@ -13,7 +13,11 @@ const (
 	KeyGroup int16 = 1000
 	KeyState int16 = 1001
 	KeyClaim int16 = 1002
+	KeyPage  int16 = 1003
 )
+
+// LetterBit is set in the serial of a claim for dead letters, if its records are to be remembered for a redrive.
+const LetterBit = 1 << 62
 
 // ErrRecord is wrapped by the error for a record that cannot be read.
 var ErrRecord = errors.New("share: unreadable record")
@@ -22,12 +26,12 @@ var ErrRecord = errors.New("share: unreadable record")
 type Key struct {
 	Type   int16
 	Group  string
-	TP           // of a state or claim
-	Serial int64 // of a claim
+	TP           // of all but a group
+	Serial int64 // of a claim or page
 }
 
 // IsType reports whether keys of this type belong to share groups.
-func IsType(keyType int16) bool { return KeyGroup <= keyType && keyType <= KeyClaim }
+func IsType(keyType int16) bool { return KeyGroup <= keyType && keyType <= KeyPage }
 
 // IsKey reports whether a key of __consumer_offsets belongs to a share group.
 func IsKey(key []byte) bool { return len(key) >= 2 && IsType(int16(be.Uint16(key))) }
@@ -38,20 +42,20 @@ func (k Key) Encode() []byte {
 	if k.Type != KeyGroup {
 		b = be.AppendUint32(append(appendText(b, k.Topic), k.ID[:]...), uint32(k.Partition))
 	}
-	if k.Type == KeyClaim {
+	if k.Type >= KeyClaim {
 		b = be.AppendUint64(b, uint64(k.Serial))
 	}
 	return b
 }
 
-// Decode reads a record for which IsKey holds. The value is a *Group, *State or *Claim, or nil for a tombstone.
+// Decode reads a record for which IsKey holds. The value is a *Group, *State, *Claim or Page, or nil for a tombstone.
 func Decode(key, value []byte) (k Key, v Value, err error) {
 	r := reader{b: key}
 	k.Type, k.Group = int16(r.fixed(2)), r.text()
 	if k.Type != KeyGroup {
 		k.Topic, k.ID, k.Partition = r.text(), r.id(), int32(r.fixed(4))
 	}
-	if k.Type == KeyClaim {
+	if k.Type >= KeyClaim {
 		k.Serial = int64(r.fixed(8))
 	}
 	if !r.finished() || !IsType(k.Type) || k.Partition < 0 {
@@ -61,14 +65,17 @@ func Decode(key, value []byte) (k Key, v Value, err error) {
 		return k, nil, nil
 	}
 	r = reader{b: value}
-	if version := r.fixed(2); version != 0 {
-		return k, nil, fmt.Errorf("%w: value of version %d, the newest known is 0", ErrRecord, version)
+	version, newest := int64(r.fixed(2)), bitIf(k.Type == KeyState, 1)
+	if version > newest {
+		return k, nil, fmt.Errorf("%w: value of version %d, the newest known is %d", ErrRecord, version, newest)
 	}
 	switch k.Type {
 	case KeyGroup:
 		v = readGroup(&r)
 	case KeyState:
-		v = readState(&r, k.TP)
+		v = readState(&r, k.TP, version == 1)
+	case KeyPage:
+		v = readPage(&r)
 	default:
 		v = readClaim(&r)
 	}
@@ -165,68 +172,6 @@ func (g *Group) Fields(add func(string, any)) {
 	add("topics", slices.Sorted(maps.Keys(g.Fresh)))
 	if len(g.Strays) > 0 {
 		add("topics_with_stray_receipts", slices.Sorted(maps.Keys(g.Strays)))
-	}
-}
-
-// State is the record of a settled Partition. Staged records are stored as what they were before.
-type State struct {
-	*Partition
-	ByTake bool // as in Group, in case that record is lost
-}
-
-// Bits that are stored with the state of a run.
-const (
-	sessionBit = 4
-	excusedBit = 8
-)
-
-// Encode implements Value.
-func (s *State) Encode() []byte {
-	b := append(make([]byte, 0, 32+6*len(s.runs)), 0, 0, flags(s.ByTake, s.committed))
-	b = be.AppendUint32(be.AppendUint64(b, uint64(s.incarnation)), uint32(s.epoch))
-	b = appendSpanAfter(appendNumbers(b, s.end), s.strays, 0)
-	next := int64(0)
-	for _, r := range s.runs {
-		kind := int64(r.state)
-		if r.session {
-			kind |= sessionBit
-		}
-		if r.excused {
-			kind |= excusedBit
-		}
-		b, next = appendNumbers(appendSpanAfter(b, r.Span, next), kind), r.Last+1
-	}
-	return b
-}
-
-func readState(r *reader, tp TP) *State {
-	s := &State{Partition: &Partition{TP: tp}}
-	s.ByTake, s.committed = r.flags()
-	s.incarnation, s.epoch, s.end = int64(r.fixed(8)), int32(r.fixed(4)), r.number(OffsetMax)
-	s.strays = r.span(new(int64))
-	for next := int64(0); r.more(); {
-		span, kind := r.span(&next), r.number(2*excusedBit-1)
-		st := status{state: state(kind % sessionBit), session: kind&sessionBit != 0, excused: kind&excusedBit != 0}
-		if next > s.end || st.state == available && span.Count == CountMax || st.state != available && span.Count == 0 {
-			r.fail()
-		}
-		s.runs = append(s.runs, run{span, st})
-	}
-	return s
-}
-
-// Fields implements Value.
-func (s *State) Fields(add func(string, any)) {
-	add("incarnation", s.incarnation)
-	add("leader_epoch", s.epoch)
-	add("start_offset", s.Progress().Start)
-	add("end_offset", s.end)
-	var spans [done][]Span
-	for _, r := range s.runs {
-		spans[r.state] = appendSpan(spans[r.state], r.Span)
-	}
-	for i, name := range []string{"available", "acquired", "rejected", "over_limit"} {
-		add(name, FormatReceipts(spans[i]))
 	}
 }
 

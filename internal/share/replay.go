@@ -16,6 +16,8 @@ type Stored struct {
 	Partitions map[TP]*Partition
 	Spent      []Key // committed claims, which the partitions reflect
 	Incomplete bool  // its own record is missing
+	Pages      []Key // all that the journal has, whether in use or not
+	Lost       []TP  // left out of Partitions for the lack of a page, whose records would pass for done (Q9)
 }
 
 // Add takes the next record that is plain or committed. It ignores those of other kinds of groups, and keeps no slice.
@@ -39,7 +41,14 @@ func (r *Replay) Add(key, value []byte) error {
 // Groups returns the groups by id. Claims apply after the states, whatever their order in the journal (Q5).
 func (r *Replay) Groups() (all []*Stored) {
 	var g *Stored
-	for _, k := range slices.SortedFunc(maps.Keys(r.last), compareKeys) {
+	pages := map[Key][]Key{} // by the key of their state
+	keys := slices.SortedFunc(maps.Keys(r.last), Key.Compare)
+	for _, k := range keys {
+		if of := (Key{Type: KeyState, Group: k.Group, TP: k.TP}); k.Type == KeyPage {
+			pages[of] = append(pages[of], k)
+		}
+	}
+	for _, k := range keys {
 		if g == nil || g.ID != k.Group {
 			g = &Stored{ID: k.Group, Partitions: map[TP]*Partition{}, Incomplete: true}
 			g.Fresh, g.Joined = map[string]Bits{}, true
@@ -51,9 +60,21 @@ func (r *Replay) Groups() (all []*Stored) {
 			g.Fresh = maps.Clone(v.Fresh)
 			continue
 		case *State:
-			g.Partitions[k.TP], g.ByTake = v.Partition, g.ByTake || v.ByTake
+			if p := r.load(v, pages[k]); p != nil {
+				g.Partitions[k.TP] = p
+			} else {
+				g.Lost = append(g.Lost, k.TP)
+			}
+			g.ByTake = g.ByTake || v.ByTake
+		case Page:
+			g.Pages = append(g.Pages, k)
+			continue
 		case *Claim:
-			if p := g.Partitions[k.TP]; p != nil && p.incarnation == v.Incarnation {
+			switch p := g.Partitions[k.TP]; {
+			case p == nil || p.incarnation != v.Incarnation:
+			case k.Serial&LetterBit != 0:
+				p.Letter(v.Receipts)
+			default:
 				p.Finish(v.Receipts)
 			}
 			g.Spent = append(g.Spent, k)
@@ -69,9 +90,23 @@ func (r *Replay) Groups() (all []*Stored) {
 	return all
 }
 
-func compareKeys(a, b Key) int {
-	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Type, b.Type), a.Compare(b.TP),
-		cmp.Compare(a.Serial, b.Serial))
+// load returns a copy of a state with its pages, or nil if one is missing.
+func (r *Replay) load(s *State, pages []Key) *Partition {
+	p, records := *s.Partition, int64(0)
+	p.runs = slices.Clone(p.runs)
+	for _, k := range pages {
+		records += p.shelf.open(k.Serial, r.last[k].(Page))
+	}
+	if records != p.shelf.records {
+		return nil
+	}
+	return &p
+}
+
+// Compare orders keys by group, type, partition and serial.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(cmp.Compare(k.Group, o.Group), cmp.Compare(k.Type, o.Type), k.TP.Compare(o.TP),
+		cmp.Compare(k.Serial, o.Serial))
 }
 
 // Queues returns the progress of the groups, by id.
@@ -79,7 +114,7 @@ func (r *Replay) Queues() (all []Queue) {
 	for _, g := range r.Groups() {
 		q := Queue{Group: g.ID, ByTake: g.ByTake}
 		for _, tp := range slices.SortedFunc(maps.Keys(g.Partitions), TP.Compare) {
-			q.Partitions = append(q.Partitions, g.Partitions[tp].Progress())
+			q.Partitions = append(q.Partitions, g.Partitions[tp].Whole())
 		}
 		all = append(all, q)
 	}

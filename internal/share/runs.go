@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -11,11 +12,11 @@ import (
 type state uint8
 
 const (
-	available state = iota
-	acquired
-	rejected  // dead
-	exhausted // dead
-	done
+	available state = iota // for a delivery, unless it waits or rests
+	acquired               // locked by one delivery
+	rejected               // dead: a worker has given it up
+	exhausted              // dead: its last delivery has failed
+	done                   // never stored: Settle removes the run
 )
 
 // Never is later than any time.
@@ -35,11 +36,24 @@ type status struct {
 	// claims counts the open claims, all of one transaction. With any the run is staged, and state is what it was before.
 	claims int32
 	until  time.Duration // the end of the lock, Never until the grant is committed; or the end of a rest
+	// due is Waiting.Due, or 0. An acquired run has the time that its worker has named, in case its claim aborts.
+	due    int64
+	base   int16  // Waiting.Base
+	reason string // why the worker has rejected or released the present delivery
 }
 
 func (r *run) is(s state) bool { return r.state == s && r.claims == 0 }
 func (r *run) dead() bool      { return r.state == rejected || r.state == exhausted }
-func (r *run) become(s state)  { r.status = status{state: s} }
+func (r *run) become(s state)  { r.status = status{state: s, base: r.base} }
+
+// tries is the number of deliveries that count towards the limit and the backoff.
+func (r *run) tries() int16 { return r.Count - r.base }
+
+// waits reports whether the run is delayed, parked or lettered. It then takes no room in the window.
+func (r *run) waits() bool { return r.due != 0 && r.is(available) }
+
+func (r *run) waiting() Waiting { return Waiting{r.Span, r.due, r.base} }
+func runOf(w Waiting) run       { return run{w.Span, status{due: w.Due, base: w.Base}} }
 
 // rests reports whether an available run must wait for its next delivery. That is not stored, so a load ends it.
 func (r *run) rests() bool { return r.is(available) && r.until != 0 }
@@ -50,7 +64,11 @@ func (r *run) spent() bool { return r.state == exhausted && r.Count == CountMax 
 
 // overdue reports whether the run is unfinished after as many deliveries as the limit allows.
 func (r *run) overdue(limit int16) bool {
-	return r.state != done && r.state != rejected && (r.Count > limit || r.Count == limit && r.state != acquired)
+	failures := r.tries()
+	if r.state == acquired {
+		failures--
+	}
+	return failures >= limit && r.state != done && r.state != rejected && !r.waits()
 }
 
 // current reports whether a receipt with this count holds the run.
@@ -58,11 +76,16 @@ func (r *run) current(count int16) bool {
 	return r.is(acquired) && r.Count == count && r.until != Never
 }
 
+// claimed reports whether a transaction has claimed the delivery with this count.
+func (r *run) claimed(count int16) bool {
+	return r.state == acquired && r.claims > 0 && r.Count == count
+}
+
 func (r *run) failed() Failed {
 	if r.state == rejected {
-		return Failed{r.Span, Rejected}
+		return Failed{r.Span, Rejected, r.reason}
 	}
-	return Failed{r.Span, DeliveryLimit}
+	return Failed{r.Span, DeliveryLimit, r.reason}
 }
 
 // runs are disjoint and ascending.
@@ -114,4 +137,27 @@ func (rs *runs) compact() {
 		}
 	}
 	*rs = out
+}
+
+func (rs runs) sorted() runs {
+	slices.SortFunc(rs, func(a, b run) int { return cmp.Compare(a.First, b.First) })
+	return rs
+}
+
+// overlaid returns new runs: those of top, and what these leave of rs.
+func (rs runs) overlaid(top runs) runs {
+	out, next := make(runs, 0, len(rs)+len(top)), int64(0)
+	add := func(r run, last int64) {
+		if r.First, r.Last = max(r.First, next), last; r.First <= r.Last {
+			out, next = append(out, r), last+1
+		}
+	}
+	for _, r := range rs {
+		for ; len(top) > 0 && top[0].First <= r.Last; top = top[1:] {
+			add(r, top[0].First-1)
+			add(top[0], top[0].Last)
+		}
+		add(r, r.Last)
+	}
+	return append(out, top...)
 }

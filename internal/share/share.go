@@ -1,6 +1,3 @@
-// Package share is the state of a share group, or queue, in one partition: which records are available, locked,
-// claimed by a transaction, dead or done. It has no clock, files or goroutines. It also has the records that store this
-// state, and the call with which a partition's leader acknowledges and acquires records at the group's coordinator.
 package share
 
 import (
@@ -65,7 +62,8 @@ func (c Cause) String() string { return [...]string{"rejected", "delivery_limit"
 // Failed are records that no worker has accepted, and that are not delivered again.
 type Failed struct {
 	Span
-	Cause Cause
+	Cause  Cause
+	Reason string // that a worker gave
 }
 
 // Settings are the values in force for one group.
@@ -83,6 +81,15 @@ type Settings struct {
 	DeadTopic     string        // [errors.deadletterqueue.topic.name]
 	DeadCopy      bool          // [errors.deadletterqueue.copy.record.enable]
 	LimitChosen   bool          // someone has set DeliveryLimit, for the group or for all nodes
+	Backoff       time.Duration // [sekali.share.backoff.ms]
+	BackoffMax    time.Duration // [sekali.share.backoff.max.ms]
+	Parks         bool          // [sekali.share.park.enable] a record that the limit would drop is parked
+
+	// The coordinator fills in the rest for each use.
+
+	Wall    int64 // the time, in milliseconds since 1970
+	Delays  bool  // every node can read what 0.3.0 cannot: times, reasons and pages
+	Crowded bool  // the node has no memory for more pages, so a partition that has some takes in no new record
 
 	// DiskFull says that workers may be unable to write their output. No record is delivered again meanwhile, and the
 	// delivery limit does not apply to the deliveries under way.
@@ -97,7 +104,7 @@ func (s *Settings) limit() int16 {
 	return s.DeliveryLimit
 }
 
-// Drops reports whether the delivery limit loses records. That takes a limit that someone has set.
+// Drops reports whether the delivery limit loses records, or parks them. That takes a limit that someone has set.
 func (s *Settings) Drops() bool { return s.DeadTopic == "" && s.LimitChosen }
 
 // keeps reports whether a record at the delivery limit is neither dropped nor gets a dead letter. It rests instead, and
@@ -119,14 +126,15 @@ const (
 	ByDuration
 )
 
-// Defaults are Kafka's settings, but earliest and read_committed for a group that Take has used, whoever created it.
+// Defaults are Kafka's settings, but a group that Take has used, whoever created it, starts at earliest, reads
+// committed records, and parks what Kafka would drop at the delivery limit.
 func Defaults(byTake bool) Settings {
 	s := Settings{
 		Lock: 30 * time.Second, DeliveryLimit: 5, Window: 2000, Renew: true,
-		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200,
+		Session: 45 * time.Second, Heartbeat: 5 * time.Second, SizeMax: 200, BackoffMax: 15 * time.Minute,
 	}
 	if byTake {
-		s.Start, s.Committed = Earliest, true
+		s.Start, s.Committed, s.Parks = Earliest, true, true
 	}
 	return s
 }
@@ -145,7 +153,12 @@ type Progress struct {
 	Dropped         int64 // records given up without a letter, since the last reset
 	OldestMs        int64 // the timestamp of the first record from Start on; 0: none, or not known
 
-	Unlisted int64 // offsets above Start that are done, if they are too scattered to be listed in Done
+	Unlisted int64   // offsets above Start that are done, if they are too scattered to be listed in Done
+	Exposed  [2]Wait // the oldest delayed record and the one that is due last, which retention threatens most
+
+	// For a move of the queue.
+	Waiting   []Waiting // ascending; the lettered ones are also below Start or in Done
+	Continues bool      // Done and Waiting add to an earlier Progress, and Start does not count
 }
 
 // DoneCount is the number of offsets above Start that are done.

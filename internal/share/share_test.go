@@ -59,7 +59,7 @@ func TestHeldRecordStopsNothingAndStateStaysSmall(t *testing.T) {
 	take(p, 100, Budget{Records: 1, Exact: true}, &set)
 	for range 1000 {
 		grants := take(p, 100, Budget{Records: 1000, Bytes: 1000}, &set)
-		if err := p.Acknowledge([]Ack{{grants[0], 1, Accept}}, 0, &set); err != nil {
+		if err := p.Acknowledge([]Ack{{grants[0], 1, Accept, Remark{}}}, 0, &set); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -73,11 +73,11 @@ func TestCountDoesNotWrap(t *testing.T) {
 	p.runs, p.end = runs{{Span: Span{Count: CountMax - 1}}}, 1
 	for _, how := range []AckType{Unsent, Return} {
 		grants := take(p, 1, Budget{Records: 1}, &set)
-		if err := p.Acknowledge([]Ack{{grants[0], 1, how}}, 0, &set); err != nil || grants[0].Count != CountMax {
+		if err := p.Acknowledge([]Ack{{grants[0], 1, how, Remark{}}}, 0, &set); err != nil || grants[0].Count != CountMax {
 			t.Fatal(grants, err)
 		}
 	}
-	if got := p.Dead(); !slices.Equal(got, []Failed{{Span{Count: CountMax}, DeliveryLimit}}) {
+	if got := p.Dead(); !slices.Equal(got, []Failed{{Span{Count: CountMax}, DeliveryLimit, ""}}) {
 		t.Error(got)
 	}
 	for _, set.LimitChosen = range []bool{false, true} {
@@ -98,7 +98,7 @@ func TestKeptRecordsHoldUpNoOthers(t *testing.T) {
 		if len(grants) == 0 {
 			break
 		}
-		if err := p.Acknowledge([]Ack{{grants[0], 1, Release}}, 0, &set); err != nil || grants[0].Count > 2 {
+		if err := p.Acknowledge([]Ack{{grants[0], 1, Release, Remark{}}}, 0, &set); err != nil || grants[0].Count > 2 {
 			t.Fatal(grants, err)
 		}
 		p.Settle(0, &set)
@@ -112,12 +112,15 @@ func TestAcknowledgeIsAllOrNothing(t *testing.T) {
 	p, set := fresh(), Defaults(true)
 	set.Renew = false
 	take(p, 5, Budget{Records: 1}, &set)
+	var none Remark
 	for bad, want := range map[Ack]error{
-		{Span{2, 5, 1}, 1, Accept}: ErrStale, {Span{2, 2, 2}, 1, Reject}: ErrStale, {Span{2, 2, 1}, 2, Accept}: ErrStale,
-		{Span{2, 2, 1}, 1, Renew}: ErrStale, {Span{1, 2, 1}, 1, Reject}: ErrMalformed, {Span{2, 2, 1}, 1, 9}: ErrMalformed,
-		{Span{3, 2, 1}, 1, Release}: ErrMalformed, {Span{2, 1<<63 - 1, 1}, 1, Release}: ErrMalformed,
+		{Span{2, 5, 1}, 1, Accept, none}: ErrStale, {Span{2, 2, 2}, 1, Reject, none}: ErrStale,
+		{Span{2, 2, 1}, 2, Accept, none}: ErrStale, {Span{2, 2, 1}, 1, Renew, none}: ErrStale,
+		{Span{1, 2, 1}, 1, Reject, none}: ErrMalformed, {Span{2, 2, 1}, 1, 9, none}: ErrMalformed,
+		{Span{3, 2, 1}, 1, Release, none}: ErrMalformed, {Span{2, 1<<63 - 1, 1}, 1, Release, none}: ErrMalformed,
+		{Span{2, 2, 1}, 1, Release, Remark{DelayMs: -1, HasDelay: true}}: ErrMalformed,
 	} {
-		err := p.Acknowledge([]Ack{{Span{0, 1, 1}, 1, Accept}, bad}, 0, &set)
+		err := p.Acknowledge([]Ack{{Span{0, 1, 1}, 1, Accept, Remark{}}, bad}, 0, &set)
 		if !errors.Is(err, want) || p.Settle(0, &set).Changed {
 			t.Errorf("%v: %v, want %v and no change", bad, err, want)
 		}
@@ -147,6 +150,10 @@ func FuzzParse(f *testing.F) {
 	f.Add(Key{Type: KeyState, Group: "g"}.Encode(), (&State{p, true}).Encode())
 	f.Add(Key{KeyClaim, "g", TP{Topic: "t"}, 7}.Encode(), (&Claim{1, []Span{{3, 4, 1}}}).Encode())
 	f.Add(Key{Type: KeyGroup}.Encode(), (&Group{Strays: Strays{"t": {3, 4, 1}}}).Encode())
+	p, _ = scheduled(1000)
+	p.runs = runs{{Span{3, 4, 2}, status{state: acquired, due: 5, base: 1, reason: "why"}}}
+	f.Add(Key{Type: KeyState}.Encode(), (&State{p, true}).Encode())
+	f.Add(Key{Type: KeyPage}.Encode(), encodePage([]shelved{{Waiting{Span{3, 4, 2}, 5, 1}, 9}}).Encode())
 	f.Add([]byte{}, []byte("40-44:1,47:2"))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if spans, err := ParseReceipts(string(value)); err == nil {

@@ -254,6 +254,9 @@ var table = map[string]row{
 		project: []string{"internal/clock", "internal/share", "meta", "store"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kbin"},
 	},
+	"internal/share/watch": {
+		project: []string{"internal/clock", "internal/cluster/status", "internal/front", "internal/share"},
+	},
 	"internal/share/reset": {
 		project: []string{"internal/fronttag", "internal/share"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
@@ -382,6 +385,7 @@ var table = map[string]row{
 			"internal/rejection", "internal/telemetry", "internal/textfile", "internal/tlsconf", "internal/twophase",
 			"internal/vfs", "internal/web/admin", "internal/web/api", "internal/web/console", "internal/web/gate",
 			"internal/firstbatch", "internal/oauth", "meta", "plog", "store", "wire", "internal/broker/shareapi",
+			"internal/share/watch",
 			"internal/share/kafkastate", "internal/retention", "internal/cluster/receipts", "internal/blob",
 			"internal/blob/bucket",
 		},
@@ -411,7 +415,7 @@ var table = map[string]row{
 	"internal/broker/changes": {
 		project: []string{
 			"auth", "internal/audit", "internal/broker/api", "internal/broker/settings", "internal/cluster/status",
-			"internal/fronttag", "internal/quota", "internal/twophase", "store", "wire",
+			"internal/fronttag", "internal/quota", "internal/twophase", "store", "wire", "internal/share/reset",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},

@@ -1,5 +1,5 @@
 // Package queue measures queues: Java's share consumers beside Apache Kafka, transactions that claim records beside
-// those that advance an offset, and the daemon's memory against the backlog.
+// those that advance an offset, the daemon's memory against the backlog, and the cost of delayed records.
 package queue
 
 import (
@@ -27,6 +27,7 @@ const (
 type bench struct {
 	suite.Options
 	backlog int
+	delayed int
 	results []goal.Result
 }
 
@@ -34,7 +35,8 @@ type bench struct {
 func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := bench{Options: suite.Options{Rounds: 5, Turn: 2 * time.Second, Warm: time.Minute, Page: "bench/results/queue.md"}}
 	b.Flags.IntVar(&b.backlog, "backlog", 4_000_000, "records that wait for the consumers")
-	names := []string{"consumers", "claims", "memory"}
+	b.Flags.IntVar(&b.delayed, "delayed", 1_000_000, "records that wait for their time")
+	names := []string{"consumers", "claims", "memory", "delays"}
 	if err := b.Parse("queue", args, names...); err != nil {
 		return false, err
 	}
@@ -42,7 +44,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for i, measure := range []func(context.Context, *suite.Brokers) error{b.consumers, b.claims, b.memory} {
+	for i, measure := range []func(context.Context, *suite.Brokers) error{b.consumers, b.claims, b.memory, b.delays} {
 		if !chosen.MatchString(names[i]) {
 			continue
 		}
@@ -64,6 +66,8 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 			"not.\nJava's share consumers read %d records of %d partitions in batches of 16 KiB, for %d turns of at most "+
 			"%v, after Kafka has had %v of these loads.\nMemory is that of a restarted daemon whose queue has delivered "+
 			"%d records.\n", valueBytes, b.backlog, partitions, b.Rounds, b.Turn, b.Warm, workedRecords)
+		fmt.Fprintf(w, "Delayed records lie in one partition, each with its own time. Lateness is that of %d records a "+
+			"second, with one worker.\n", timedPerSec)
 	})
 }
 

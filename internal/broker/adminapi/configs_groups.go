@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,7 +36,7 @@ func (s *Handlers) alterGroupSettings(id string, b *batch, fn alterFunc) *api.Re
 		if err := kafkaconf.CheckGroup(set, conf.Get); err != nil {
 			return api.Refuse(kerr.InvalidConfig, "Setting "+err.Error())
 		}
-		return nil
+		return s.checkDelays(id, old, set)
 	})
 	b.add(edit, func(err error) *api.Refused { return s.groupAltered(id, old, err) })
 	return nil
@@ -56,6 +57,31 @@ func (s *Handlers) groupAltered(id string, old map[string]string, err error) *ap
 		if _, kept := now[setting]; !kept {
 			s.log.Info("a request has removed a setting of a group", "group", name, "setting", setting,
 				"was", api.Clip(old[setting]))
+		}
+	}
+	return nil
+}
+
+// checkDelays rejects new values of a queue's own settings below their feature level, and a backoff that outlasts the
+// records of a topic which the queue reads.
+func (s *Handlers) checkDelays(id string, old, set map[string]string) error {
+	var topics map[string]share.Bits
+	if g := s.settings.Spares().Get(id); g != nil {
+		topics = g.Fresh
+	}
+	for _, name := range []string{share.BackoffSetting, share.BackoffMaxSetting, share.ParkSetting} {
+		if set[name] == "" || set[name] == old[name] {
+			continue
+		}
+		if err := s.core.CheckQueueDelays(); err != nil {
+			return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("Setting %s: %v", name, err))
+		}
+		delay, _ := strconv.ParseInt(set[name], 10, 64) // 0 for a boolean
+		for _, topic := range slices.Sorted(maps.Keys(topics)) {
+			retention, _ := s.core.QueueRetention(topics[topic].ID)
+			if err := share.CheckDelay(delay, retention); err != nil {
+				return api.Refuse(kerr.InvalidConfig, fmt.Sprintf("Setting %s, for topic %s: %v", name, topic, err))
+			}
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/audit"
 	"sekali/internal/broker/api"
+	"sekali/internal/share/reset"
 )
 
 func deleteGroups(c *change, req *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse) {
@@ -77,6 +78,13 @@ func alterShareOffsets(c *change, req *kmsg.AlterShareGroupOffsetsRequest, resp 
 		for _, p := range t.Partitions {
 			c.note(partition{t.Topic, p.Partition}, p.ErrorCode)
 		}
+	}
+	if r, _ := reset.RedriveOf(req); r != nil {
+		if n := len(r.Spans); !r.Dry && n > 0 {
+			c.record(groupResource, r.Group, c.take(partition{r.Topic, r.Partition}), audit.Details{"topic": r.Topic,
+				"partition": r.Partition, "redrive_first": r.Spans[0].First, "redrive_last": r.Spans[n-1].Last})
+		}
+		return
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {

@@ -39,7 +39,11 @@ var queueDocs = map[string]string{
 	queueIsolation: "Which records a share group gets. The default is read_committed for a group that Take has used.",
 	queueRenew:     "Whether workers may renew their locks.",
 	queueDeadTopic: "The topic for dead letters. Without one, records that are given up are dropped.",
-	queueDeadCopy:  "Whether a dead letter has the key and value of its record.",
+	queueDeadCopy:  "Whether a dead letter has the key, value and headers of its record.",
+
+	share.BackoffSetting:    "How long a record waits after its first failed delivery. Each further failure doubles that.",
+	share.BackoffMaxSetting: "The longest wait that the doubling of the backoff leads to.",
+	share.ParkSetting:       "Whether a record at the delivery limit waits for a redrive if it gets no dead letter.",
 }
 
 // queueRows are the rows of serverSettings for the defaults and limits of share groups.
@@ -139,7 +143,14 @@ func parseQueue(own map[string]string, byTake bool, broker kafkaconf.Broker) sha
 		set.Heartbeat = max(set.Session/3, time.Millisecond)
 	}
 	set.DeliveryLimit, set.Window = int16(number(queueLimit)), number(queueWindow)
-	set.LimitChosen = own[queueLimit] != ""
+	park := word(share.ParkSetting)
+	set.LimitChosen, set.Parks = own[queueLimit] != "" || park == "true", park == "true" || park == "" && set.Parks
+	if ms, err := strconv.ParseInt(own[share.BackoffSetting], 10, 64); err == nil {
+		set.Backoff = time.Duration(ms) * time.Millisecond
+	}
+	if ms, err := strconv.ParseInt(own[share.BackoffMaxSetting], 10, 64); err == nil {
+		set.BackoffMax = time.Duration(ms) * time.Millisecond
+	}
 	set.SizeMax, _ = strconv.Atoi(broker(queueSizeMax)) // checked when it was set
 	set.Renew, set.DeadCopy = word(queueRenew) != "false", word(queueDeadCopy) == "true"
 	set.DeadTopic = strings.TrimSpace(own[queueDeadTopic])

@@ -17,11 +17,13 @@ func TestParseQueue(t *testing.T) {
 	got := parseQueue(map[string]string{
 		queueLock: "1", queueLimit: "3", queueWindow: "100", queueStart: "by_duration:P2DT3H4M5.5S", queueRenew: "false",
 		queueIsolation: "read_uncommitted", queueDeadTopic: "dlq.A", queueDeadCopy: "true",
+		share.BackoffSetting: "1000", share.BackoffMaxSetting: "3600000000", share.ParkSetting: "false",
 	}, true, c.Get)
 	want := share.Defaults(false)
 	want.Lock, want.DeliveryLimit, want.Window, want.Renew = 15*time.Second, 3, 100, false
 	want.Start, want.StartAge = share.ByDuration, 51*time.Hour+4*time.Minute+5500*time.Millisecond
 	want.DeadTopic, want.DeadCopy, want.LimitChosen = "dlq.A", true, true
+	want.Backoff, want.BackoffMax = time.Second, 1000*time.Hour
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}

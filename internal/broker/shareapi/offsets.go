@@ -37,6 +37,10 @@ func (s *Handlers) DescribeShareGroupOffsets(r *api.Request) kmsg.Response {
 		} else if q, err := ask(s, g.GroupID, s.queues.Progress); err != nil && err != kerr.GroupIDNotFound {
 			out.ErrorCode, out.ErrorMessage = groupError(err, g.GroupID)
 		} else {
+			if fronttag.Marked(&req.UnknownTags) {
+				s.queues.Date(ctx, q)
+				fronttag.AttachIdle(&out.UnknownTags, q.Idle)
+			}
 			out.Topics = s.describeOffsets(ctx, r, g.Topics, q.Partitions)
 			if q.ByTake {
 				fronttag.Mark(&out.UnknownTags)
@@ -80,6 +84,8 @@ func (s *Handlers) describeOffsets(ctx context.Context, r *api.Request, topics [
 				}
 				if marked {
 					fronttag.Backlog{Acquired: p.Acquired, Staged: p.Staged, Dead: p.Dead}.Attach(&part.UnknownTags)
+					fronttag.Figures{Delayed: p.Delayed, Parked: p.Parked, Lettered: p.Lettered, Dropped: p.Dropped,
+						OldestMs: p.OldestMs}.Attach(&part.UnknownTags)
 				}
 			}
 			out.Partitions = append(out.Partitions, part)
@@ -103,6 +109,10 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 	resp := &kmsg.AlterShareGroupOffsetsResponse{Version: req.Version}
 	if no := s.checkLevel(); no != nil {
 		resp.ErrorCode, resp.ErrorMessage = no.Code, &no.Why
+		return resp
+	}
+	if in, sound := reset.RedriveOf(req); in != nil {
+		s.redrive(in, sound, resp)
 		return resp
 	}
 	q, apply := share.Queue{Group: req.GroupID}, s.queues.Reset

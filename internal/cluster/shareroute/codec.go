@@ -94,7 +94,24 @@ func (c *codec) call(v *share.Call) {
 		c.text(&w.ClientID)
 		c.text(&w.Host)
 		c.flags(&w.Resumes, &w.Leaves)
+		for i := range v.Parts {
+			c.delays(&v.Parts[i])
+		}
 	}
+}
+
+// delays are the fields of a part that 0.3.0 lacks.
+func (c *codec) delays(v *share.Part) {
+	for i := range v.Acks {
+		numbers(c, &v.Acks[i].DelayMs)
+		c.flags(&v.Acks[i].HasDelay)
+		c.text(&v.Acks[i].Reason)
+	}
+	list(c, &v.Outline.Times, func(c *codec, w *share.Waiting) {
+		c.span(&w.Span)
+		numbers(c, &w.Due)
+		numbers(c, &w.Base)
+	})
 }
 
 func (c *codec) part(v *share.Part) {

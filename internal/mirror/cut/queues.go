@@ -74,13 +74,23 @@ func (q *Queues) add(state map[OffsetKey]offsetRecord, later []offsetRecord) {
 			_ = replay.Add([]byte(o.key.Group), o.queue.value) // it was decoded before
 		}
 	}
+	pages := map[Partition][]offsetRecord{} // they come before their state, which is void without them
 	for _, o := range later {
+		if o.queue != nil && !o.deleted && o.queue.key.Type == share.KeyPage {
+			pages[o.key.Partition] = append(pages[o.key.Partition], o)
+		}
 		if o.queue == nil || o.deleted || o.queue.key.Type != share.KeyState || !claimed[o.queue.incarnation] {
 			continue
 		}
 		if old := state[o.key].queue; old == nil || old.incarnation != o.queue.incarnation {
 			state[o.key] = o
 			_ = replay.Add([]byte(o.key.Group), o.queue.value)
+			for _, page := range pages[o.key.Partition] {
+				if page.queue.key.Group == o.queue.key.Group {
+					state[page.key] = page
+					_ = replay.Add([]byte(page.key.Group), page.queue.value)
+				}
+			}
 		}
 	}
 	for _, g := range replay.Groups() {

@@ -15,17 +15,20 @@ type QueuePosition struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
 	Start     int64      `json:"start"`
-	Done      [][2]int64 `json:"done,omitempty"` // first and last offsets of what is finished above Start
+	Done      [][2]int64 `json:"done,omitempty"`    // first and last offsets of what is finished above Start
+	Waiting   []byte     `json:"waiting,omitempty"` // of share.EncodeWaiting
 }
 
 // PositionOf returns a group's progress in the form of the journal.
 func PositionOf(group string, p share.Progress) QueuePosition {
-	return QueuePosition{[]byte(group), p.Topic, p.Partition, p.Start, reset.Pairs(p.Done)}
+	return QueuePosition{[]byte(group), p.Topic, p.Partition, p.Start, reset.Pairs(p.Done), share.EncodeWaiting(p.Waiting)}
 }
 
 // Progress is the inverse of PositionOf.
 func (q QueuePosition) Progress() share.Progress {
-	return share.Progress{TP: share.TP{Topic: q.Topic, Partition: q.Partition}, Start: q.Start, Done: reset.Spans(q.Done)}
+	waiting, _ := share.DecodeWaiting(q.Waiting) // PositionOf has written it, under the checksum of a batch
+	return share.Progress{TP: share.TP{Topic: q.Topic, Partition: q.Partition}, Start: q.Start, Done: reset.Spans(q.Done),
+		Waiting: waiting}
 }
 
 // QueueNames returns the groups of Queues.

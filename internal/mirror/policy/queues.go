@@ -27,6 +27,11 @@ func ReadQueue(ctx context.Context, src kmsg.Requestor, group string, byTake boo
 func QueueChanges(ctx context.Context, tgt kmsg.Requestor, group string, want Settings) (map[string]*string, error) {
 	d, err := describeQueue(ctx, tgt, onTarget, group)
 	todo := map[string]*string{}
+	for name := range want {
+		if strings.HasPrefix(name, share.SettingPrefix) { // described only once it is set
+			d.effective[name] = d.own[name]
+		}
+	}
 	for name := range d.effective {
 		if value, wanted := want[name]; wanted && value != d.own[name] {
 			todo[name] = &value
@@ -60,7 +65,8 @@ func describeQueue(ctx context.Context, r kmsg.Requestor, s side, group string) 
 	}
 	res := resp.Resources[0]
 	for _, c := range res.Configs {
-		if !strings.HasPrefix(c.Name, "share.") && !strings.HasPrefix(c.Name, "errors.deadletterqueue.") {
+		if !strings.HasPrefix(strings.TrimPrefix(c.Name, "sekali."), "share.") &&
+			!strings.HasPrefix(c.Name, "errors.deadletterqueue.") {
 			continue
 		}
 		if d.effective[c.Name] = ""; c.Value != nil {

@@ -30,13 +30,21 @@ func (g *group) reset(from share.Progress) *kerr.Error {
 	if !ok || from.ID != [16]byte{} && from.ID != id || from.Partition < 0 || from.Partition >= partitions {
 		return kerr.UnknownTopicOrPartition
 	}
-	switch from.ID = id; {
+	from.ID = id
+	p, spans := g.parts[from.TP], len(from.Done)+len(from.Waiting)
+	switch {
+	case len(from.Waiting) > 0 && !g.settings().Delays:
+		return kerr.UnsupportedVersion
 	case !from.Valid():
 		return kerr.InvalidRequest
-	case (g.parts[from.TP] == nil || len(from.Done) > 0) && !g.shard.Admit(groupCost+len(g.id)+40*len(from.Done)):
+	case (p == nil || spans > 0) && !g.shard.Admit(groupCost+len(g.id)+72*spans):
 		return kerr.CoordinatorNotAvailable
+	case !from.Continues:
+		p = g.begin(from, partitions)
+	case p == nil || !p.Continue(from):
+		return kerr.InvalidRequest
 	}
-	g.settle(g.begin(from, partitions), g.settings())
+	g.settle(p, g.settings())
 	return nil
 }
 
@@ -128,7 +136,7 @@ func (r *request) alter(g *group, change, send func()) {
 
 func (p *partition) advanced() bool {
 	at := p.Progress()
-	return at.Start > 0 || len(at.Done) > 0
+	return at.Start > 0 || at.DoneCount() > 0
 }
 
 // logReplaced logs the states that an order has ended. A reset to their starts is the way back.
@@ -142,6 +150,9 @@ func (g *group) logReplaced(before []*partition) {
 		args := []any{"group", g.id, "topic", p.Topic, "partition", p.TP.Partition, "start", was.Start}
 		if n := len(was.Done); n > 0 {
 			args = append(args, "last_done", was.Done[n-1].Last)
+		}
+		if was.Delayed+was.Parked > 0 {
+			args = append(args, "delayed", was.Delayed, "parked", was.Parked)
 		}
 		if now != nil {
 			message, args = "a request has reset a share group", append(args, "new_start", now.Progress().Start)

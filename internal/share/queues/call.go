@@ -32,6 +32,9 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 		}
 		c := &call{Call: in, g: g, set: g.settings()}
 		c.run()
+		if fetches {
+			g.noteFetch(&in, &c.reply)
+		}
 		if !c.binding {
 			r.respond(false, func() { done(c.reply) })
 			return
@@ -137,6 +140,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	p.Isolate(c.set.Committed)
 	p.Trim(in.LogStart)
 	p.Learn(in.Outline)
+	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
 	grants, outcome := p.Grant(&c.budget, readable, c.set)
 	out.Grants, out.Starved, out.Ready = grants, outcome == share.Starved, c.Dry && outcome == share.More
 	out.Next, out.Ahead = p.Wanted()

@@ -99,6 +99,9 @@ func (t *Table) check(g *group, in *ClaimIn) (claims []*claim, _ *kerr.Error) {
 			Claim: share.Claim{Incarnation: p.Incarnation(), Receipts: receipts}, at: unplaced, epoch: in.Epoch,
 			key: share.Key{Type: share.KeyClaim, Group: g.id, TP: part.TP, Serial: in.Serial},
 		}
+		if dead && g.settings().Delays {
+			c.key.Serial |= share.LetterBit
+		}
 		if ok, staged := p.Claimable(receipts, dead); !ok || staged && t.contested(in.PID, c) {
 			return nil, kerr.IllegalGeneration
 		}
@@ -196,7 +199,13 @@ func (t *Table) Decide(pid, offset int64, commit bool, keep func(at int64, r Rec
 		return
 	}
 	decided := t.end(pid, func(c *claim) bool { return c.at <= offset },
-		func(c *claim, p *partition, set *share.Settings) { p.Decide(c.Receipts, commit, set) })
+		func(c *claim, p *partition, set *share.Settings) {
+			if commit && c.key.Serial&share.LetterBit != 0 {
+				p.Letter(c.Receipts)
+			} else {
+				p.Decide(c.Receipts, commit, set)
+			}
+		})
 	if !commit {
 		return
 	}

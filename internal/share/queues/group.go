@@ -59,6 +59,10 @@ func (g *group) settings() *share.Settings {
 	if full := g.hooks().DiskFull; full != nil {
 		set.DiskFull = full()
 	}
+	if delays := g.hooks().Delays; delays != nil {
+		set.Delays = delays()
+	}
+	set.Wall = g.shard.Wall()
 	return &set
 }
 
@@ -94,6 +98,7 @@ func (g *group) remove(tp share.TP) {
 		g.shard.Hold(-p.weight)
 		p.weight = 0
 		delete(g.parts, tp)
+		g.touchPages(tp, p.Pages())
 		g.pending.touch(tp)
 	}
 }
@@ -114,6 +119,7 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 	for _, records := range e.Dropped {
 		g.pending.drops = append(g.pending.drops, drop{p.TP, records})
 	}
+	g.touchPages(p.TP, e.Pages)
 	if e.Changed {
 		g.pending.touch(p.TP)
 		g.writeSoon()
@@ -137,9 +143,9 @@ func (g *group) settle(p *partition, set *share.Settings) bool {
 }
 
 func (g *group) progress() share.Queue {
-	q := share.Queue{Group: g.id, ByTake: g.record.ByTake}
+	q := share.Queue{Group: g.id, ByTake: g.record.ByTake, Idle: g.idle()}
 	for _, p := range g.sorted() {
-		q.Partitions = append(q.Partitions, p.Progress())
+		q.Partitions = append(q.Partitions, p.ProgressAt(g.shard.Wall()))
 	}
 	return q
 }

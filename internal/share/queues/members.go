@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,8 +20,9 @@ const (
 // member lives in memory only. After a load it hears UNKNOWN_MEMBER_ID, and joins again.
 type member struct {
 	Member
-	previous int32 // its epoch before the present one, in case it has missed a response
-	session  *actor.Timer
+	previous  int32 // its epoch before the present one, in case it has missed a response
+	session   *actor.Timer
+	idleUntil time.Duration // see noteFetch
 }
 
 func (m *Member) weight() int {

@@ -26,6 +26,7 @@ type Service struct {
 	cfg    Config
 	router Router
 	listed atomic.Bool // Config.UseFeature has succeeded
+	delays atomic.Bool // and Config.UseDelays
 
 	kept atomic.Pointer[[]KeptRecords] // as of the last Tend
 
@@ -41,6 +42,7 @@ func NewService(c Config, r Router) *Service {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	s := &Service{cfg: c, router: r}
 	s.listed.Store(c.UseFeature == nil)
+	s.delays.Store(c.UseDelays == nil)
 	s.hooks.Store(&Hooks{})
 	s.kept.Store(new([]KeptRecords))
 	return s
@@ -55,13 +57,16 @@ func (s *Service) Hook(edit func(*Hooks)) {
 	s.hooks.Store(&hooks)
 }
 
-func (s *Service) useFeature() error {
-	if s.listed.Load() {
+func (s *Service) useFeature() error { return untilSuccess(&s.listed, s.cfg.UseFeature) }
+func (s *Service) useDelays() error  { return untilSuccess(&s.delays, s.cfg.UseDelays) }
+
+func untilSuccess(succeeded *atomic.Bool, fn func() error) error {
+	if succeeded.Load() {
 		return nil
 	}
-	err := s.cfg.UseFeature()
+	err := fn()
 	if err == nil {
-		s.listed.Store(true)
+		succeeded.Store(true)
 	}
 	return err
 }

@@ -69,16 +69,15 @@ func (g *group) recall() {
 // store writes changes to the journal and to the spare record. A start goes to the journal first, and a deletion goes
 // there last, so that a crash between the two does not look like a loss.
 func (g *group) store(c *changes, done func(*kerr.Error)) {
-	recs, spares := g.records(c), g.service.cfg.Spares
+	first, spares := g.journal(c), g.service.cfg.Spares
 	if !c.spare || spares == nil {
-		g.shard.Write(recs, done)
+		first(done)
 		return
 	}
 	var record []byte
 	if !g.deleted {
 		record = g.record.Encode()
 	}
-	first := func(then func(*kerr.Error)) { g.shard.Write(recs, then) }
 	put := func() error {
 		for _, topic := range sortedKeys(c.forgotten) {
 			if err := spares.KeepStrays(g.id, topic, c.forgotten[topic]); err != nil {

@@ -82,6 +82,22 @@ func (t *Table) Restore(live *share.Replay) error {
 		for tp, p := range s.Partitions {
 			g.parts[tp] = &partition{Partition: p}
 		}
+		if g.extended() {
+			if err := t.service.useDelays(); err != nil {
+				return err
+			}
+		}
+		for _, key := range s.Pages {
+			if g.page(key) == nil { // a write has ended half way
+				g.touchPages(key.TP, []int64{key.Serial})
+			}
+		}
+		for _, tp := range s.Lost {
+			g.pending.touch(tp)
+			g.pending.record = true
+			t.service.cfg.Logger.Warn("a share group has lost a list of delayed records, and delivers their partition "+
+				"from the beginning", "group", g.id, "topic", tp.Topic, "partition", tp.Partition)
+		}
 	}
 	for _, id := range spared {
 		if !t.Has(id) {

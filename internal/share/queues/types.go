@@ -18,6 +18,8 @@ type Config struct {
 	Settings func(group string, byTake bool) share.Settings
 	// UseFeature is called before the first group is created or served, until it has succeeded. It may block.
 	UseFeature func() error
+	// UseDelays is the same before the first state that 0.3.0 cannot read is written or served.
+	UseDelays func() error
 	// Doubts reports, without blocking, whether workers may hold receipts from another history of a topic.
 	Doubts func(topic string) bool
 	Spares Spares
@@ -33,6 +35,8 @@ type Hooks struct {
 	Dead func()
 	// DiskFull returns share.Settings.DiskFull.
 	DiskFull func() bool
+	// Delays returns share.Settings.Delays.
+	Delays func() bool
 	// Date is Service.Date. It alone runs on its caller's goroutine, and may block.
 	Date func(context.Context, []share.Queue)
 

@@ -29,9 +29,10 @@ var errWorkerWasHere = new(*kerr.NonEmptyGroup)
 // lives in memory only, and is forgotten a session timeout after its last call.
 type worker struct {
 	Member
-	seen   time.Duration
-	stay   time.Duration
-	forget *actor.Timer
+	seen      time.Duration
+	stay      time.Duration
+	forget    *actor.Timer
+	idleUntil time.Duration // see noteFetch
 }
 
 // serveTake notes a call without a session.
@@ -132,6 +133,34 @@ func (g *group) presentWorkers() (all []Member) {
 		}
 	}
 	return all
+}
+
+// noteFetch lets a member count as idle for a while if its fetch has found nothing. One that waits calls every second.
+func (g *group) noteFetch(in *share.Call, out *share.Reply) {
+	until := g.shard.Now() + workerStay
+	if slices.ContainsFunc(out.Parts, func(p share.PartReply) bool { return len(p.Grants) > 0 }) {
+		until = 0
+	}
+	if m := g.members[in.Worker.ID]; m != nil {
+		m.idleUntil = until
+	} else if w := g.workers[in.Worker.ID]; w != nil {
+		w.idleUntil = until
+	}
+}
+
+func (g *group) idle() (n int) {
+	now := g.shard.Now()
+	for _, m := range g.members {
+		if now < m.idleUntil {
+			n++
+		}
+	}
+	for _, w := range g.workers {
+		if now < w.idleUntil {
+			n++
+		}
+	}
+	return n
 }
 
 // working reports whether a record is claimed, or locked without a session.

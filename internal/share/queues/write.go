@@ -27,7 +27,8 @@ type changes struct {
 	spare   bool // the record goes to the Spares too
 	strays  bool // the record has taken over stray receipts from states
 	parts   map[share.TP]bool
-	spent   []share.Key // committed claims, which need no record once the states are stored
+	pages   map[share.Key]bool // that are new or gone
+	spent   []share.Key        // committed claims, which need no record once the states are stored
 	drops   []drop
 	waiting []func(*kerr.Error)
 
@@ -45,6 +46,60 @@ func (c *changes) touch(tp share.TP) {
 		c.parts = map[share.TP]bool{}
 	}
 	c.parts[tp] = true
+}
+
+// touchPages also stores the partition's state, which alone says whether a page is in use.
+func (g *group) touchPages(tp share.TP, serials []int64) {
+	for _, serial := range serials {
+		g.pending.touchPage(share.Key{Type: share.KeyPage, Group: g.id, TP: tp, Serial: serial})
+	}
+}
+
+func (c *changes) touchPage(key share.Key) {
+	if c.pages == nil {
+		c.pages = map[share.Key]bool{}
+	}
+	c.pages[key] = true
+	c.touch(key.TP)
+}
+
+// page returns the value of a page that is in use, or nil.
+func (g *group) page(key share.Key) []byte {
+	if p := g.parts[key.TP]; p != nil {
+		return p.Page(key.Serial)
+	}
+	return nil
+}
+
+// extended reports whether the group has a state that the directory's features do not announce yet.
+func (g *group) extended() bool {
+	if g.service.delays.Load() {
+		return false
+	}
+	for _, p := range g.parts {
+		if p.Extended() {
+			return true
+		}
+	}
+	return false
+}
+
+// journal returns the step that appends the group's present records.
+func (g *group) journal(c *changes) func(done func(*kerr.Error)) {
+	recs := g.records(c)
+	if !g.extended() {
+		return func(done func(*kerr.Error)) { g.shard.Write(recs, done) }
+	}
+	return func(done func(*kerr.Error)) {
+		g.shard.Aside(g.service.useDelays, func(err error) {
+			if err != nil {
+				g.warn("cannot list the delays of queues among the directory's features", "err", err)
+				done(kerr.CoordinatorNotAvailable)
+				return
+			}
+			g.shard.Write(recs, done)
+		})
+	}
 }
 
 func (c *changes) empty() bool { return !c.record && len(c.parts)+len(c.spent) == 0 }
@@ -108,16 +163,28 @@ func (g *group) write() {
 func (c *changes) retry(failed *changes) {
 	c.record, c.spare, c.strays = c.record || failed.record, c.spare || failed.spare, c.strays || failed.strays
 	c.spent, c.drops = append(failed.spent, c.spent...), append(failed.drops, c.drops...)
+	for key := range failed.pages {
+		c.touchPage(key)
+	}
 	for tp := range failed.parts {
 		c.touch(tp)
 	}
 }
 
 // records has an order in which no prefix loses a record: a state may go only after the group's record has its stray
-// receipts, and a claim only after the state that has its records done.
+// receipts, and a claim only after the state that has its records done. A page comes before the state that uses it, and
+// goes after the one that does not (Q9).
 func (g *group) records(c *changes) (recs []Record) {
 	if c.strays {
 		recs = append(recs, Record{share.Key{Type: share.KeyGroup, Group: g.id}.Encode(), g.record.Encode()})
+	}
+	var unused []Record
+	for _, key := range slices.SortedFunc(maps.Keys(c.pages), share.Key.Compare) {
+		if value := g.page(key); value != nil {
+			recs = append(recs, Record{key.Encode(), value})
+		} else {
+			unused = append(unused, Record{Key: key.Encode()})
+		}
 	}
 	for _, tp := range slices.SortedFunc(maps.Keys(c.parts), share.TP.Compare) {
 		r := Record{Key: share.Key{Type: share.KeyState, Group: g.id, TP: tp}.Encode()}
@@ -126,6 +193,7 @@ func (g *group) records(c *changes) (recs []Record) {
 		}
 		recs = append(recs, r)
 	}
+	recs = append(recs, unused...)
 	for _, key := range c.spent {
 		recs = append(recs, Record{Key: key.Encode()})
 	}
@@ -147,7 +215,8 @@ func (g *group) report(drops []drop) {
 			dropped(g.id, d.tp, d.records)
 		}
 		spans = append(spans, d.records.Span)
-		if i+1 < len(drops) && drops[i+1].tp == d.tp && drops[i+1].records.Cause == d.records.Cause {
+		if i+1 < len(drops) && drops[i+1].tp == d.tp && drops[i+1].records.Cause == d.records.Cause &&
+			len(spans) < share.UnfinishedMax {
 			continue
 		}
 		g.service.cfg.Logger.Warn("a share group has dropped records that no worker accepted", "group", g.id,

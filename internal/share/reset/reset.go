@@ -15,28 +15,61 @@ import (
 // bytesMax keeps a request well within the size that a broker accepts.
 const bytesMax = 256 << 10
 
-// Requests returns the requests that give a group the Start and Done of q, each for one topic.
+// spansMax is how many of a partition's Done and Waiting go into one request, if it has any Waiting.
+const spansMax = 8192
+
+// Requests returns the requests that give a group the progress of q, each for one topic. They must be sent in order.
 func Requests(q share.Queue) (all []*kmsg.AlterShareGroupOffsetsRequest) {
 	size := 0
-	for i, p := range q.Partitions {
-		if i == 0 || p.Topic != q.Partitions[i-1].Topic || size > bytesMax {
-			all, size = append(all, &kmsg.AlterShareGroupOffsetsRequest{
-				GroupID: q.Group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: p.Topic}},
-			}), 0
+	for _, whole := range q.Partitions {
+		for _, p := range pieces(whole) {
+			if len(all) == 0 || p.Topic != all[len(all)-1].Topics[0].Topic || size > bytesMax || p.Continues {
+				all, size = append(all, &kmsg.AlterShareGroupOffsetsRequest{
+					GroupID: q.Group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: p.Topic}},
+				}), 0
+			}
+			part := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.Partition, StartOffset: p.Start}
+			list := fronttag.Records{List: share.EncodeWaiting(p.Waiting)}
+			if p.Continues {
+				list.Purpose, part.StartOffset = fronttag.Continue, -1
+			}
+			Pairs(p.Done).Attach(&part.UnknownTags)
+			list.Attach(&part.UnknownTags)
+			t := &all[len(all)-1].Topics[0]
+			t.Partitions, size = append(t.Partitions, part), size+32+16*len(p.Done)+len(list.List)
 		}
-		part := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.Partition, StartOffset: p.Start}
-		Pairs(p.Done).Attach(&part.UnknownTags)
-		t := &all[len(all)-1].Topics[0]
-		t.Partitions, size = append(t.Partitions, part), size+32+16*len(p.Done)
 	}
 	return all
 }
 
-// ProgressOf reads a partition of a request. The result is not Valid if its tag is malformed.
+// pieces cuts a progress in the order of offsets. A lettered record follows the span of Done that it lies in.
+func pieces(p share.Progress) (all []share.Progress) {
+	for len(p.Waiting) > 0 && len(p.Done)+len(p.Waiting) > spansMax {
+		done, waiting := 0, 0
+		for done+waiting < spansMax {
+			if waiting == len(p.Waiting) || done < len(p.Done) && p.Done[done].First <= p.Waiting[waiting].First {
+				done++
+			} else {
+				waiting++
+			}
+		}
+		piece := p
+		piece.Done, piece.Waiting = p.Done[:done], p.Waiting[:waiting]
+		all, p.Done, p.Waiting, p.Continues = append(all, piece), p.Done[done:], p.Waiting[waiting:], true
+	}
+	return append(all, p)
+}
+
+// ProgressOf reads a partition of a request. The result is not Valid if a tag is malformed.
 func ProgressOf(topic string, part *kmsg.AlterShareGroupOffsetsRequestTopicPartition) share.Progress {
 	p := share.Progress{TP: share.TP{Topic: topic, Partition: part.Partition}, Start: -1}
-	if done, ok := fronttag.DoneOf(&part.UnknownTags); ok {
-		p.Start, p.Done = part.StartOffset, Spans(done)
+	list, _ := fronttag.RecordsOf(&part.UnknownTags)
+	waiting, sound := share.DecodeWaiting(list.List)
+	if done, ok := fronttag.DoneOf(&part.UnknownTags); ok && sound && list.Purpose <= fronttag.Continue {
+		p.Start, p.Done, p.Waiting = part.StartOffset, Spans(done), waiting
+		if list.Purpose == fronttag.Continue {
+			p.Start, p.Continues = 0, true
+		}
 	}
 	return p
 }
@@ -60,6 +93,9 @@ func Spans(pairs fronttag.Done) (spans []share.Span) {
 // Err returns the first error in the response to one of the Requests.
 func Err(resp kmsg.Response) error {
 	r := resp.(*kmsg.AlterShareGroupOffsetsResponse)
+	if r.ErrorCode != 0 && r.ErrorMessage != nil {
+		return fmt.Errorf("%.300s (%w)", *r.ErrorMessage, kerr.ErrorForCode(r.ErrorCode))
+	}
 	if r.ErrorCode != 0 {
 		return kerr.ErrorForCode(r.ErrorCode)
 	}

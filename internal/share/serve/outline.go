@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -91,22 +92,35 @@ func (p *part) outline(ctx context.Context, call *share.Call, out *share.Part, b
 	}
 	from, bytes := max(p.hint.next, p.offsets.Start), int64(max(call.MaxBytes, 1))
 	o := share.Outline{From: from, To: from, Committed: p.hint.committed}
+	t := times{from: from, now: p.of.c.Clock.Wall(), end: share.OffsetMax}
+	var damage error
 	add := func(v batch.View) bool {
+		var later int64
+		if later, damage = t.add(v); damage != nil {
+			t.end = max(v.BaseOffset(), from)
+			return false
+		}
 		o.Batches = append(o.Batches, share.Batch{First: v.BaseOffset(), Last: v.LastOffset(), Bytes: int32(len(v))})
-		records, bytes = records-int64(v.Count()), bytes-int64(len(v))
-		return len(o.Batches) < outlineBatches
+		if later < int64(v.Count()) { // otherwise the fetch gets nothing of it
+			records, bytes = records-int64(v.Count())+later, bytes-int64(len(v))
+		}
+		return len(o.Batches) < outlineBatches && t.end == share.OffsetMax
 	}
-	for size := 1; size > 0 && err == nil && o.To < p.limit(); *budget -= size {
+	for size := 1; size > 0 && err == nil && o.To < min(p.limit(), t.end); *budget -= size {
 		if records <= 0 || bytes <= 0 || *budget <= 0 || len(o.Batches) >= outlineBatches {
 			break
 		}
 		o.To, size, err = scan(ctx, p.led.Log, plog.ReadIn{From: o.To, BytesMax: outlineBytes, Committed: o.Committed}, add)
 	}
-	if o.To == from {
+	if t.malformed != nil {
+		p.of.c.Warn("a queue parks a record until a redrive", "group", call.Group, "topic", p.led.Topic,
+			"partition", p.Partition, "reason", t.malformed)
+	}
+	if o.To, o.Times = min(o.To, t.end), t.list; o.To == from {
 		if errors.Is(err, context.Canceled) {
 			return errDownloading
 		}
-		return err
+		return cmp.Or(err, damage)
 	}
 	p.offsets = p.led.Log.Offsets() // the read may have seen more
 	out.Outline = o

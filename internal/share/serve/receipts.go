@@ -126,7 +126,7 @@ func (r *Request) wellFormed(batches []Acks) bool {
 	unknown := func(number int8) bool {
 		t := share.AckType(number)
 		return (t < share.Gap || t > share.Reject) && (t != share.Renew || !r.Renews) &&
-			(t != share.Unsent && t != share.Excuse || r.Session)
+			(t != share.Return && t != share.Unsent && t != share.Excuse || r.Session)
 	}
 	from := int64(0)
 	for _, b := range batches {
@@ -151,7 +151,8 @@ func (x *exchange) receiptsFor(p *part) (acks []share.Ack, code int16) {
 	}
 	if x.session == nil {
 		for _, b := range p.acks {
-			acks = append(acks, share.Ack{Span: b.Span, Incarnation: b.Incarnation, Type: share.AckType(b.Types[0])})
+			acks = append(acks, share.Ack{Span: b.Span, Incarnation: b.Incarnation, Type: share.AckType(b.Types[0]),
+				Remark: b.Remark})
 		}
 		return acks, 0
 	}

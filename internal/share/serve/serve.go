@@ -107,8 +107,9 @@ type Asked struct {
 // Acks acknowledges adjacent offsets. In a session, Count and Incarnation do not count.
 type Acks struct {
 	share.Span
-	Incarnation int64
-	Types       []int8 // one for all offsets, or in a session one for each
+	Incarnation  int64
+	Types        []int8 // one for all offsets, or in a session one for each
+	share.Remark        // without a session
 }
 
 // Response is the outcome of a Request.

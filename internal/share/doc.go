@@ -1,0 +1,32 @@
+// Package share is the state of a share group, or queue, in one partition: which records are available, delayed,
+// locked, claimed by a transaction, dead or done. It also has the journal records that store this state, and the Call
+// with which a partition's leader reaches the group's coordinator. The rules Q1 to Q10 are in docs/INVARIANTS.md.
+//
+// The leader has the records and the coordinator has their state, so a queue is made of these parts:
+//
+//	share             Partition, a state machine without clock, files, goroutines or locks
+//	share/queues      the coordinator: members, timers, claims, and writes to __consumer_offsets
+//	share/serve       the leader: sessions, reads of the log, and fetches that wait
+//	share/watch       reads timestamps, for the age of a queue and for warnings about retention
+//	share/reset       requests that set a queue's progress, or redrive its records
+//	share/spare       a second copy of where each group has started, in the metadata
+//	share/kafkastate  converts the share groups of an imported Kafka
+//	deadletter        writes the letters of dead records, as a client of its own node
+//
+// A Partition belongs to the goroutine of its group's shard. Each request runs package serve on a goroutine of its own,
+// under one mutex that is never held during a read or a Call. Package broker/shareapi calls both, package group passes
+// on claims and markers, and cluster/shareroute carries a Call between nodes. The mirror and the export use Replay.
+//
+// A delivery takes these steps:
+//
+//  1. The leader outlines the next batches of its log, and the Partition learns them (Learn).
+//  2. Grant locks the lowest available offsets. The coordinator commits the State, starts the locks (Deliver), and
+//     only then replies.
+//  3. The leader reads the records and sends them.
+//  4. The worker acknowledges them (Acknowledge), or claims them in a transaction (Stage) that a marker ends (Decide).
+//     Otherwise their locks end (Expire).
+//
+// Settle follows each step, and tells the coordinator what to write, whom to wake and when to call Expire.
+//
+// To test it, run: go test ./internal/share/... ./internal/broker/shareapi ./fuzz/queue
+package share

@@ -1,0 +1,69 @@
+package share
+
+import (
+	"math"
+	"slices"
+)
+
+// Page is the record of some waiting records of a partition, in the order of their times. It must not be modified.
+type Page []byte
+
+func encodePage(all []shelved) Page {
+	b, due := []byte{0, 0}, int64(0)
+	for _, e := range all {
+		b, due = appendNumbers(appendSpanAfter(b, e.Span, 0), e.Due-due, int64(e.Base), int64(e.bytes)), e.Due
+	}
+	return slices.Clone(b) // without spare capacity
+}
+
+// shelved reads the entry that follows one with this time.
+func (r *reader) shelved(due int64) shelved {
+	s := r.span(new(int64))
+	return shelved{Waiting{s, due + r.number(Lettered-due), int16(r.number(int64(s.Count)))},
+		int32(r.number(math.MaxInt32))}
+}
+
+func readPage(r *reader) Page {
+	stored := append(Page{0, 0}, r.b...)
+	for before := (shelved{}); r.more(); {
+		e := r.shelved(before.Due)
+		if !e.valid() || e.Due == before.Due && e.First <= before.Last {
+			r.fail()
+		}
+		before = e
+	}
+	return stored
+}
+
+// start is a cursor before the first entry.
+func (p Page) start() (c cursor) {
+	c.head.Last, c.rest.b = -1, p[2:]
+	return c
+}
+
+// Encode implements Value.
+func (p Page) Encode() []byte { return p }
+
+// Fields implements Value.
+func (p Page) Fields(add func(string, any)) {
+	add("waiting", formatWaiting(slices.Collect(p.start().entries(&bounds{}))))
+}
+
+// Page returns the record of a page that is in use, or nil.
+func (p *Partition) Page(serial int64) Page {
+	if page := p.shelf.bySerial[serial]; page != nil {
+		return page.Page
+	}
+	return nil
+}
+
+// Pages lists the serials of the pages in use.
+func (p *Partition) Pages() (serials []int64) {
+	for _, page := range p.shelf.pages {
+		serials = append(serials, page.serial)
+	}
+	return serials
+}
+
+// Paged reports whether there are any.
+func (p *Partition) Paged() bool { return len(p.shelf.pages) > 0 }

@@ -1,0 +1,116 @@
+package share
+
+// Wait is the time of one delayed record. The zero value is none.
+type Wait struct{ Offset, Due int64 }
+
+// tally sums up waiting records.
+type tally struct {
+	delayed, parked, lettered int64
+	lowest, highest           int64 // offsets
+	start                     int64 // the lowest offset that is not lettered
+	oldest, latest            Wait  // the delayed records with the lowest offset and with the latest time
+}
+
+var noTally = tally{lowest: OffsetMax, highest: -1, start: OffsetMax}
+
+func (t *tally) count(w Waiting) {
+	one := tally{lowest: w.First, highest: w.Last, start: w.First}
+	switch w.Due {
+	case Lettered:
+		one.lettered, one.start = w.Len(), OffsetMax
+	case Parked:
+		one.parked = w.Len()
+	default:
+		one.delayed, one.oldest, one.latest = w.Len(), Wait{w.First, w.Due}, Wait{w.First, w.Due}
+	}
+	t.add(&one)
+}
+
+func (t *tally) add(o *tally) {
+	if o.delayed > 0 && (t.delayed == 0 || o.oldest.Offset < t.oldest.Offset) {
+		t.oldest = o.oldest
+	}
+	if o.latest.Due > t.latest.Due {
+		t.latest = o.latest
+	}
+	t.delayed, t.parked, t.lettered = t.delayed+o.delayed, t.parked+o.parked, t.lettered+o.lettered
+	t.lowest, t.highest, t.start = min(t.lowest, o.lowest), max(t.highest, o.highest), min(t.start, o.start)
+}
+
+// Progress summarises a settled state. It reads no page that is unchanged, so it leaves out Waiting, and Done too if
+// the shelf has unfinished records.
+func (p *Partition) Progress() Progress {
+	t := noTally
+	for _, page := range p.shelf.pages {
+		t.add(p.shelf.tallyOf(page))
+	}
+	out, shelved := Progress{TP: p.TP, Start: p.end, Dropped: p.dropped}, t.delayed+t.parked
+	next, unfinished := p.end, shelved
+	for i := range p.runs {
+		r := &p.runs[i]
+		switch {
+		case r.claims > 0:
+			out.Staged += r.Len()
+		case r.state == acquired:
+			out.Acquired += r.Len()
+		case r.dead():
+			out.Dead += r.Len()
+		case r.waits():
+			t.count(r.waiting())
+		case r.Count > 0:
+			out.Available += r.Len()
+		}
+		if r.due == Lettered {
+			continue
+		}
+		if next < r.First {
+			out.Done = append(out.Done, Span{First: next, Last: r.First - 1})
+		}
+		out.Start, next, unfinished = min(out.Start, r.First), r.Last+1, unfinished+r.Len()
+	}
+	if next < p.end {
+		out.Done = append(out.Done, Span{First: next, Last: p.end - 1})
+	}
+	if shelved > 0 {
+		out.Start = min(out.Start, t.start)
+		out.Done, out.Unlisted = nil, p.end-out.Start-unfinished
+	}
+	out.Delayed, out.Parked, out.Lettered, out.Exposed = t.delayed, t.parked, t.lettered, [2]Wait{t.oldest, t.latest}
+	return out
+}
+
+// ProgressAt is Progress, but records whose time has come count as Available, although no fetch has noticed them yet.
+func (p *Partition) ProgressAt(wall int64) Progress {
+	out, ripe := p.Progress(), int64(0)
+	for i := range p.runs {
+		if r := &p.runs[i]; r.waits() && r.due <= wall {
+			ripe += r.Len()
+		}
+	}
+	for _, page := range p.shelf.pages {
+		if t := p.shelf.tallyOf(page); t.latest.Due <= wall {
+			ripe += t.delayed
+			continue
+		}
+		for w := range page.entries(&p.shelf.bounds) {
+			if w.Due > wall {
+				break
+			}
+			ripe += w.Len()
+		}
+	}
+	out.Delayed, out.Available = out.Delayed-ripe, out.Available+ripe
+	return out
+}
+
+// Whole is Progress with all of Done and Waiting, from which NewPartition can go on.
+func (p *Partition) Whole() Progress {
+	flat := Partition{TP: p.TP, end: p.end, dropped: p.dropped, runs: p.runs.overlaid(p.shelf.runs(everything))}
+	out := flat.Progress()
+	for _, r := range flat.runs {
+		if r.waits() {
+			out.Waiting = append(out.Waiting, r.waiting())
+		}
+	}
+	return out
+}

@@ -1,0 +1,34 @@
+package reset
+
+import (
+	"reflect"
+	"testing"
+
+	"sekali/internal/share"
+)
+
+// Each request is applied twice, as after a lost response.
+func TestRequestsCarryManyWaitingRecords(t *testing.T) {
+	var want share.Progress
+	for at := int64(0); at < 200_000; at += 4 {
+		want.Done = append(want.Done, share.Span{First: at + 1, Last: at + 3})
+		want.Waiting = append(want.Waiting, share.Waiting{Span: share.Span{First: at, Last: at}, Due: 1e12 + at},
+			share.Waiting{Span: share.Span{First: at + 2, Last: at + 2, Count: 3}, Due: share.Lettered, Base: 1})
+	}
+	var p *share.Partition
+	for _, req := range Requests(share.Queue{Partitions: []share.Progress{want}}) {
+		for range 2 {
+			piece := ProgressOf("", &req.Topics[0].Partitions[0])
+			if !piece.Valid() || len(req.AppendTo(nil)) > bytesMax || piece.Continues && !p.Continue(piece) {
+				t.Fatalf("a request of %d bytes is rejected", len(req.AppendTo(nil)))
+			}
+			if !piece.Continues {
+				p = share.NewPartition(piece, 1)
+			}
+			p.Settle(0, &share.Settings{Delays: true})
+		}
+	}
+	if got := p.Whole(); !reflect.DeepEqual(got.Done, want.Done) || !reflect.DeepEqual(got.Waiting, want.Waiting) {
+		t.Errorf("%d spans are done and %d wait", len(got.Done), len(got.Waiting))
+	}
+}

@@ -1,0 +1,166 @@
+// Package watch reads the timestamps of records that queues have not finished, which their coordinator does not know.
+// They tell the age of a queue, and whether retention will delete a delayed record before it is due. It runs on the
+// coordinator's node, as a client.
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster/status"
+	"sekali/internal/front"
+	"sekali/internal/share"
+)
+
+const (
+	lookEvery   = 5 * time.Second // for findings
+	readWait    = time.Second     // for the timestamps of one call
+	readsAtOnce = 16
+	knownMax    = 1 << 14 // timestamps that are remembered
+	findingsMax = 100
+)
+
+// Config is what a Watcher needs.
+type Config struct {
+	All   func(done func([]share.Queue)) // lists the queues that this node coordinates
+	Node  front.Caller                   // with the node's own rights
+	Clock clock.Clock
+	// Retention returns a topic's retention.ms and retention.bytes, each negative if it deletes nothing.
+	Retention func(topic [16]byte) (ms, bytes int64)
+}
+
+// Watcher serves the queues of one node. Any goroutine may call it.
+type Watcher struct {
+	c        Config
+	findings atomic.Pointer[[]status.Finding]
+
+	mu    sync.Mutex
+	known map[place]int64
+}
+
+type place struct {
+	share.TP
+	offset int64
+}
+
+// New returns a Watcher that has no findings before Run.
+func New(c Config) *Watcher {
+	w := &Watcher{c: c, known: map[place]int64{}}
+	w.findings.Store(new([]status.Finding))
+	return w
+}
+
+// Date is queues.Hooks.Date.
+func (w *Watcher) Date(ctx context.Context, all []share.Queue) {
+	ctx, cancel := clock.WithTimeout(ctx, w.c.Clock, readWait)
+	defer cancel()
+	var reads sync.WaitGroup
+	turns := make(chan struct{}, readsAtOnce)
+	for _, q := range all {
+		for i := range q.Partitions {
+			p := &q.Partitions[i]
+			turns <- struct{}{}
+			reads.Go(func() {
+				p.OldestMs = w.timeOf(ctx, place{p.TP, p.Start})
+				<-turns
+			})
+		}
+	}
+	reads.Wait()
+}
+
+// timeOf returns the timestamp of the first committed record from a place on, or 0.
+func (w *Watcher) timeOf(ctx context.Context, at place) int64 {
+	w.mu.Lock()
+	ms, known := w.known[at]
+	w.mu.Unlock()
+	if known || ctx.Err() != nil {
+		return ms
+	}
+	page, err := w.c.Node.Read(ctx, front.Position{Topic: at.Topic, Partition: at.Partition, Offset: at.offset},
+		front.ReadOptions{MaxRecords: 1, MaxBytes: 4 << 10, TopicID: at.ID})
+	switch e, _ := errors.AsType[*front.Error](err); {
+	case errors.Is(err, front.ErrOutOfRange) && at.offset < e.Start:
+		return w.timeOf(ctx, place{at.TP, e.Start})
+	case err != nil || len(page.Records) == 0:
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.known) == knownMax {
+		clear(w.known)
+	}
+	w.known[at] = max(page.Records[0].Time.UnixMilli(), 0)
+	return w.known[at]
+}
+
+// Findings names parked records, and delayed ones that retention threatens. It waits for nothing.
+func (w *Watcher) Findings() []status.Finding { return *w.findings.Load() }
+
+// Run renews the findings until stop is closed.
+func (w *Watcher) Run(stop <-chan struct{}) {
+	for clock.SleepUnless(w.c.Clock, lookEvery, stop) {
+		listed := make(chan []share.Queue, 1)
+		w.c.All(func(all []share.Queue) { listed <- all })
+		select {
+		case all := <-listed:
+			w.findings.Store(new(w.look(all, stop)))
+		case <-stop:
+		}
+	}
+}
+
+func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.Finding) {
+	for _, q := range all {
+		for _, p := range q.Partitions {
+			select {
+			case <-stop:
+				return nil
+			default:
+			}
+			add := func(kind, text, help string) {
+				found = append(found, status.Finding{Kind: kind, Partition: fmt.Sprintf("%s-%d", p.Topic, p.Partition),
+					Text: fmt.Sprintf("queue %.300q %s", q.Group, text), Help: help})
+			}
+			if p.Parked > 0 {
+				add("queue_parked", fmt.Sprintf("has parked %d records that have used up their deliveries or have a "+
+					"malformed %s header", p.Parked, share.NotBeforeHeader),
+					"remove the cause, and use sekali queue redrive before retention deletes them")
+			}
+			if text, help := w.threat(&p); text != "" {
+				add("queue_retention", text, help)
+			}
+		}
+	}
+	return found[:min(len(found), findingsMax)]
+}
+
+// threat says how retention may delete a delayed record. It looks at only two, but retention deletes the oldest first,
+// and each becomes the oldest before it is deleted.
+func (w *Watcher) threat(p *share.Progress) (text, help string) {
+	if p.Delayed == 0 {
+		return "", ""
+	}
+	ctx, cancel := clock.WithTimeout(context.Background(), w.c.Clock, readWait)
+	defer cancel()
+	ms, bytes := w.c.Retention(p.ID)
+	date := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	for i := 0; ms >= 0 && i < len(p.Exposed); i++ {
+		e := p.Exposed[i]
+		if written := w.timeOf(ctx, place{p.TP, e.Offset}); written > 0 && e.Due-written > ms {
+			return fmt.Sprintf("delays offset %d until %s, but retention may delete it from %s on", e.Offset, date(e.Due),
+				date(written+ms)), fmt.Sprintf("raise the topic's retention.ms well above %d", e.Due-written)
+		}
+	}
+	// When a size is reached cannot be foreseen. A short delay is no more at risk than any backlog.
+	if last := p.Exposed[1]; bytes >= 0 && last.Due-w.c.Clock.Wall() > time.Hour.Milliseconds() {
+		return fmt.Sprintf("delays offset %d until %s, but retention deletes it once %d bytes follow it", last.Offset,
+			date(last.Due), bytes), "set the topic's retention.bytes to -1"
+	}
+	return "", ""
+}
