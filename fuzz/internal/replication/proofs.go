@@ -11,15 +11,39 @@ type snapshot struct {
 	taken, restored bool
 	node, end       int8
 	log             [records]record
+
+	// The receipt of that node, which does not go back with its disk. A good disk always meets its own.
+	receiptEpoch, receiptEnd int8
+}
+
+// noteReceipt precedes an acknowledgement or a commit. Only a copy that owes no committed record lowers its receipt.
+func (s *State) noteReceipt(m Mutant, n int8) {
+	me, bad := &s.nodes[n], &s.snapshot
+	mayLower := me.view.proven.has(n) || !me.view.isr.has(n) || m == ReceiptLowered
+	if bad.taken && bad.node == n && (mayLower || me.durable >= bad.receiptEnd) {
+		if bad.receiptEpoch, bad.receiptEnd = 0, me.durable; me.durable > 0 {
+			bad.receiptEpoch = me.log[me.durable-1].epoch
+		}
+	}
+}
+
+// winByReceipt elects a member that meets its receipt, without any other copy.
+func (s *State) winByReceipt(m Mutant, n int8) bool {
+	me, bad := &s.nodes[n], &s.snapshot
+	misses := bad.taken && bad.node == n && bad.receiptEnd > 0 &&
+		(me.end < bad.receiptEnd || me.log[bad.receiptEnd-1].epoch != bad.receiptEpoch)
+	_, agreed := me.agreed(s.key.history)
+	return s.forgot == 0 && (!misses || m == ReceiptIgnored) && agreed == me.end && s.prevail(m, n, n)
 }
 
 func (s *snapshot) restoredOn(n int8) bool { return s.restored && s.node == n }
 
-func (s *State) takeSnapshot(_ Mutant, n int8) bool {
+func (s *State) takeSnapshot(m Mutant, n int8) bool {
 	me := s.nodes[n]
 	me.cut(me.durable)
 	first := !s.snapshot.taken
 	s.snapshot = snapshot{taken: true, node: n, end: me.end, log: me.log}
+	s.noteReceipt(m, n)
 	return first && s.left.Rollbacks > 0
 }
 
@@ -110,7 +134,8 @@ func (s *State) proposeProofs(m Mutant, n int8) bool {
 	return proves != 0 || awaited
 }
 
-// win elects a member that prevails against another, and after a blackout against the third as well.
+// win elects a member that prevails against another, and after a blackout against the third as well. Without one, any
+// two members decide whatever power they have lost, which shows that the wait for the third may end if one disk is bad.
 func (s *State) win(m Mutant, n, other int8) bool {
 	third := 0 + 1 + 2 - n - other
 	if trial := *s; s.forgot != 0 && m != SuspectsDecide && s.key.isr.has(third) && !trial.prevail(m, n, third) {

@@ -38,11 +38,15 @@ func TestRestoredDisk(t *testing.T) {
 		acked  = "B sends an acknowledgement, B has its acknowledgement delivered,"
 		commit = tested + "B copies, B flushes," + acked + "A commits,"
 		crash  = "B returns with the snapshot, A loses power, A is fenced," + learn + "B wins against A"
+		lost   = two + "B has a snapshot taken, A appends, A flushes," + commit + "B returns with the snapshot," + learn
+		alone  = "A is fenced," + learn + "B wins by its receipt"
 		// B writes in epoch 2, and A, elected again, commits its own record of epoch 1 in that place.
 		deadTail = two + "A appends, A flushes, B is elected," + learn +
 			"B appends, B flushes, B has a snapshot taken, A is elected," + learn + commit + crash
 	)
 	for m, story := range map[Mutant]string{
+		ReceiptIgnored:   lost + alone,
+		ReceiptLowered:   lost + tested + acked + alone,
 		HistoryIgnored:   deadTail,
 		CutBeforeHistory: deadTail,
 		HistoryKept: two + "B has a snapshot taken, A appends, A flushes, B is elected," + learn +

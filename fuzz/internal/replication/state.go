@@ -36,6 +36,8 @@ const (
 	ProofOutlivesRun  Mutant = "R15: a proof outlives a restart"
 	ProofOfOldRun     Mutant = "R15: an acknowledgement from before a restart proves a copy"
 	OneCopyDecides    Mutant = "R15: an unproven copy is elected without a comparison"
+	ReceiptIgnored    Mutant = "R15: a copy that misses its receipt is elected alone"
+	ReceiptLowered    Mutant = "R15: an unproven copy lowers its receipt"
 	CutBeforeHistory  Mutant = "R16: a member truncates before the leader's history is stored"
 	HistoryIgnored    Mutant = "R16: copies are compared by their last epoch and end alone"
 	HistoryKept       Mutant = "R16: a leader serves a log that the stored history contradicts"

@@ -31,6 +31,7 @@ func Steps() []Step {
 		add("is fenced", (*State).fence)
 		add("has a snapshot taken", (*State).takeSnapshot)
 		add("returns with the snapshot", (*State).restore)
+		add("wins by its receipt", (*State).winByReceipt)
 		add("is spared in a blackout", (*State).blackout)
 		add("proposes its history and proofs", (*State).proposeProofs)
 		for other := range int8(replicas) {
@@ -155,6 +156,7 @@ func (s *State) acknowledge(m Mutant, n int8) bool {
 		return false
 	}
 	s.acks[n] = a
+	s.noteReceipt(m, n)
 	return true
 }
 
@@ -196,6 +198,7 @@ func (s *State) commit(m Mutant, n int8) bool {
 		return false
 	}
 	me.high = high
+	s.noteReceipt(m, n)
 	if high > s.committed {
 		copy(s.history[s.committed:high], me.log[s.committed:high])
 		s.committed, s.commitEpoch = high, max(s.commitEpoch, me.view.epoch)
