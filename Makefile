@@ -96,7 +96,8 @@ ifeq ($(SEED),)
 		-skip TestCanaryMirrorTarget -args -seeds=$(SEEDS) -txnseeds=$(SEEDS) -recipeseeds=$(SEEDS) -ways=5 -plants=$(PLANTS)
 	$(GO) test -v -tags sekali_smallseq ./fuzz/sim -count=1 -timeout 120m -run '^TestSimulation$$' \
 		-args -seeds=$$(( ($(SEEDS) + 9) / 10 ))
-	$(GO) test -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) -plants
+	$(GO) test -v ./fuzz/internal/trio -count=1 -timeout 120m -args -seeds=$$(( ($(SEEDS) + 1) / 2 )) \
+		-lasting=$$(( ($(SEEDS) + 1) / 2 )) -plants
 else
 	$(GO) test -v ./fuzz/sim -count=1 -run '^TestSimulation$$' -args -seed=$(SEED)
 	$(GO) test -v ./fuzz/internal/trio -count=1 -run '^TestCluster$$' -args -seed=$(SEED)
@@ -149,7 +150,7 @@ cluster-upgrade: build ## from the latest release and back under load, with kill
 		-args -http-released "$$released"
 
 cluster-cases: build ## the longer cases of a cluster: a stalled, full or old etcd, a new disk, a lost marker; needs strace
-	SEKALI_SIZE=full $(GO) test -count=1 -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali'
+	SEKALI_SIZE=full $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestCase' -args -sekali '$(CURDIR)/sekali' $(ARGS)
 	SEKALI_SIZE=full $(GO) test -count=1 -v ./internal/broker -run 'CutOffCoordinator$$'
 
 .PHONY: cluster-damage bench-cluster-release

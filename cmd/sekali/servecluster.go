@@ -169,7 +169,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 	conf.Cluster = &broker.Cluster{
 		NodeID: member.NodeID, Roster: member.Roster, Meta: etcd, Net: member.Net, Lock: member.Lock,
 		MetaLeader: etcd.Leader, MoveLeadership: etcd.MoveLeadership, Voters: member.Voters,
-		CheckWithout: member.CheckWithout,
+		CheckWithout: member.CheckWithout, MoveLeadershipTo: etcd.MoveLeadershipTo,
 		Findings:     member.Findings,
 		SharedMemory: true,
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },

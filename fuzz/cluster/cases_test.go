@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,15 +20,19 @@ import (
 // runCase runs one of the longer cases on three nodes under traffic. Afterwards every ISR must fill by itself, and
 // every replica must hold each acknowledged record once.
 func runCase(t *testing.T, run func(growing), settings ...string) {
+	runCaseWith(t, time.Second, run, settings...)
+}
+
+func runCaseWith(t *testing.T, clientTimeout time.Duration, run func(growing), settings ...string) {
 	if *binary == "" || os.Getenv("SEKALI_SIZE") != "full" {
 		t.Skip("needs the built daemon and up to a minute: run make cluster-cases")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience+*busyFor)
 	defer cancel()
 	dir := t.TempDir()
 	c := startCluster(ctx, t, dir, settings...)
 	g := growing{&trial{T: t, Cluster: c, ctx: ctx}, dir, filepath.Join(dir, "secret")}
-	g.traffic, g.admin = startTraffic(t, c.Addrs()), g.adminAt(c.Nodes...)
+	g.traffic, g.admin = startTrafficWith(t, c.Addrs(), clientTimeout), g.adminAt(c.Nodes...)
 	g.flows()
 	g.commitIdleGroups()
 	run(g)

@@ -35,16 +35,21 @@ type traffic struct {
 
 func newClient(t *testing.T, addrs []string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addrs...), kgo.MetadataMinAge(50*time.Millisecond),
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addrs...), kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
-		kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(200*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))...)
+		kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(200 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, opts...)...)
 	ok(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
 
 func startTraffic(t *testing.T, addrs []string) *traffic {
+	return startTrafficWith(t, addrs, time.Second)
+}
+
+// startTrafficWith has clients that give a request so long.
+func startTrafficWith(t *testing.T, addrs []string, timeout time.Duration) *traffic {
 	tr := &traffic{}
 	for p := range tr.acked {
 		tr.acked[p] = map[int64]string{}
@@ -54,7 +59,7 @@ func startTraffic(t *testing.T, addrs []string) *traffic {
 	tr.stopWriting, tr.stopReading = stopWriting, stopReading
 	for id := range producers {
 		client := newClient(t, addrs, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.ProducerLinger(0), kgo.MaxBufferedRecords(window), kgo.ProduceRequestTimeout(time.Second),
+			kgo.ProducerLinger(0), kgo.MaxBufferedRecords(window), kgo.ProduceRequestTimeout(timeout),
 			kgo.UnknownTopicRetries(0), kgo.StopProducerOnDataLossDetected())
 		tr.writers.Go(func() {
 			for n := 0; writing.Err() == nil; n++ {
@@ -64,7 +69,7 @@ func startTraffic(t *testing.T, addrs []string) *traffic {
 	}
 	client := newClient(t, addrs, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.HeartbeatInterval(200*time.Millisecond), kgo.SessionTimeout(6*time.Second),
-		kgo.RebalanceTimeout(6*time.Second), kgo.WithContext(reading))
+		kgo.RebalanceTimeout(6*time.Second), kgo.WithContext(reading), kgo.RequestTimeoutOverhead(timeout))
 	tr.reader.Go(func() {
 		for reading.Err() == nil {
 			tr.poll(reading, client)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // The clients start at the moment of the cut, when node 3 still trusts its view.
@@ -94,4 +95,36 @@ func TestConsumerLeavesALeaderThatWasReplacedUnknowingly(t *testing.T) {
 		t.Errorf("a partition without other replicas: code %d; the hint is %+v", only.ErrorCode, got.CurrentLeader)
 	}
 	c.converge()
+}
+
+func TestCutOffNodeSendsEveryClientAway(t *testing.T) {
+	t.Parallel()
+	for name, ids := range map[string][]int32{"it is replaced": {1}, "all are cut off": {1, 2, 3}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startTxnTrio(t, nil)
+			c.create("t", 1, 1, 2, 3)
+			group, conn := c.idOn(engine.OffsetsTopic, 1, "g"), c.node(1).dial()
+			acknowledged(t, conn, idempotent(7, 0, 1), 0)
+			c.awaitISR("t", 3)
+			for _, id := range ids {
+				c.isolate(id)
+			}
+			waiting, hasty := idempotent(7, 1, 1), idempotent(8, 0, 1)
+			waiting.TimeoutMillis, hasty.Acks = 3_600_000, acksLeader
+			wantError(t, "a waiting write", produced(t, conn, waiting).ErrorCode, kerr.RequestTimedOut)
+			wantError(t, "its retry", produced(t, conn, waiting).ErrorCode, kerr.NotLeaderForPartition)
+			wantError(t, "acks=1", produced(t, conn, hasty).ErrorCode, kerr.NotLeaderForPartition)
+			eventually(t, "the end of the coordinator", func() bool { return !c.node(1).engine.ServesGroup(group) })
+			beat := call[*kmsg.HeartbeatResponse](t, conn, &kmsg.HeartbeatRequest{Group: group, MemberID: "m"})
+			wantError(t, "a heartbeat", beat.ErrorCode, kerr.NotCoordinator)
+
+			c.heal()
+			eventually(t, "the retry", func() bool {
+				got := produced(t, c.node(c.leader("t", 0)).dial(), waiting)
+				return got.ErrorCode == 0 && got.BaseOffset == 1
+			})
+			c.converge()
+		})
+	}
 }

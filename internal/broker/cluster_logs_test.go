@@ -187,7 +187,10 @@ func TestNoAcknowledgementWithoutFollowers(t *testing.T) {
 
 func TestDeposedLeaderFailsItsWaitersAndLosesItsTail(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, quickSuspicion)
+	c := startTrio(t, func(c *Config) {
+		quickSuspicion(c)
+		c.Cluster.Timers.MetaSilence = time.Minute // so that only its view tells node 1
+	})
 	c.create("t", 1, 1, 2, 3)
 	waiting, hasty, reading := c.node(1).dial(), c.node(1).dial(), c.node(1).dial()
 	acknowledged(t, waiting, idempotent(7, 0, 1), 0)

@@ -27,13 +27,21 @@ var (
 // Timers are the intervals of an Agent; zero values mean the defaults.
 type Timers struct {
 	Heartbeat   time.Duration // between heartbeats; 100 ms
-	Silence     time.Duration // without heartbeats both ways until a node is suspected; 3 s
+	Silence     time.Duration // without heartbeats both ways until a node is suspected; 1.5 s
 	MetaSilence time.Duration // without the metadata store until a node is suspected; 6 s
 	Rebalance   time.Duration // between rounds that restore preferred leaders; 5 min; below 0: never
+	Stall       time.Duration // that a flush may take; 250 ms
 }
 
+// Defaults of Timers.
+const (
+	DefaultSilence = 1500 * time.Millisecond
+	DefaultStall   = 250 * time.Millisecond
+)
+
 func (t Timers) withDefaults() Timers {
-	t.Silence = cmp.Or(t.Silence, 3*time.Second)
+	t.Silence = cmp.Or(t.Silence, DefaultSilence)
+	t.Stall = cmp.Or(t.Stall, DefaultStall)
 	t.Heartbeat = cmp.Or(t.Heartbeat, min(100*time.Millisecond, t.Silence/10))
 	t.MetaSilence = cmp.Or(t.MetaSilence, max(6*time.Second, 2*t.Silence))
 	t.Rebalance = cmp.Or(t.Rebalance, 5*time.Minute)
@@ -55,6 +63,8 @@ type Config struct {
 	// Boot changes whenever the node loses its receipts, as in a reboot.
 	// Empty: the disk is trusted to keep what was flushed.
 	Boot string
+	// ResumeAfter is the value of ResumeSetting; 0: never.
+	ResumeAfter time.Duration
 
 	Meta  meta.MetadataStore
 	Net   peer.Net
@@ -66,6 +76,12 @@ type Config struct {
 	MetaLeader func() int32
 	// Voters returns the nodes that vote in the metadata store. If it is nil, all do.
 	Voters func() []int32
+	// MoveMetaLeader hands the leadership of the store to a node. It may be nil, and needs MetaLeader and Voters.
+	MoveMetaLeader func(ctx context.Context, to int32) error
+	// Flush writes a few bytes to the node's disk and flushes them. It may be nil.
+	Flush func()
+	// OutdatedChanged gets each new result of Agent.Outdated. It may be nil, and must neither block nor call the Agent.
+	OutdatedChanged func(bool)
 	// Usage measures the node's disk and replicas. It may block, and may be nil.
 	Usage func() peer.Usage
 	// HealAfter returns the present value of HealSetting; 0: never. It may be nil.
@@ -97,15 +113,16 @@ type Agent struct {
 	cancel context.CancelCauseFunc
 	group  sync.WaitGroup
 
-	epoch   atomic.Int64
-	current atomic.Bool
-	ready   chan struct{}
+	epoch             atomic.Int64
+	current, outdated atomic.Bool
+	ready             chan struct{}
 
 	wakeMember, wakeController, wakeRequests, wakeBeat, wakeRebuilder signal
 
 	mu        sync.Mutex
 	published chan struct{} // closed and replaced by Wake
 	detector  *detector
+	doubts    int // heartbeats in a row at which the view seemed outdated
 	stopping  stage
 	requests  []*request
 	proposals map[TP]*Proposal
@@ -158,6 +175,12 @@ func (a *Agent) Start(cut []TP) {
 		a.run(a.wakeController, func(v *View) []*change { return c.plan(v, a.Epoch(), a.now()) })
 	})
 	a.group.Go(func() { a.survey.respond(a.ctx) })
+	if a.cfg.Flush != nil {
+		a.group.Go(a.probeFlushes)
+	}
+	if a.cfg.MoveMetaLeader != nil {
+		a.group.Go(a.steerMetaLeader)
+	}
 	if a.cfg.HealAfter != nil {
 		b := &rebuilder{Agent: a, absent: map[int32]absence{}}
 		a.group.Go(func() { a.run(a.wakeRebuilder, b.plan) })
@@ -169,6 +192,7 @@ func (a *Agent) Close() {
 	a.cancel(ErrClosed)
 	a.group.Wait()
 	a.current.Store(false)
+	a.outdated.Store(true)
 	a.mu.Lock()
 	pending := a.requests
 	a.requests = nil
@@ -280,6 +304,10 @@ func (a *Agent) applied(c *change) {
 		a.cfg.Log.Warn("fenced a node; its partitions get other leaders",
 			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
 	}
+	if c.events&demoted != 0 {
+		a.cfg.Log.Warn("demoted a node for a slow disk or a broken link; its partitions get other leaders",
+			"node", strings.TrimPrefix(c.ops[0].Key, livePrefix))
+	}
 	if c.events&(electedUnclean|electedRest|gaveUp|rebuilding) == 0 {
 		return
 	}
@@ -291,7 +319,7 @@ func (a *Agent) applied(c *change) {
 			"records in files and reports them",
 			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
 	case c.events&electedRest != 0:
-		a.cfg.Log.Info("elected the best in-sync copy without waiting for the nodes that were given up",
+		a.cfg.Log.Info("elected the best in-sync copy without waiting for the nodes that were given up or stay down",
 			"topic", r.Topic, "partition", tp.Partition, "leader", r.Leader, "leader_epoch", r.LeaderEpoch)
 	case c.events&rebuilding != 0:
 		a.cfg.Log.Info("rebuilding a replica of a node that is gone", "topic", r.Topic, "partition", tp.Partition,
@@ -306,6 +334,7 @@ func (a *Agent) applied(c *change) {
 func (a *Agent) fail(err error) {
 	a.cancel(err)
 	a.current.Store(false)
+	a.outdated.Store(true)
 	if a.cfg.Fatal != nil {
 		a.cfg.Fatal(err)
 	}

@@ -328,7 +328,7 @@ func TestWronglyFencedNodeReturnsEverLater(t *testing.T) {
 // A process that was stopped hears nobody when it wakes, which says nothing about the others.
 func TestOwnPauseIsNoSilence(t *testing.T) {
 	f := newFixture(t)
-	d := newDetector(1, 3, Timers{}.withDefaults(), time.Second)
+	d := newDetector(1, 3, Timers{Silence: 3 * time.Second}.withDefaults(), time.Second)
 	// At each of these seconds node 2 responds, and node 3 is silent.
 	suspects := func(second time.Duration) []int32 {
 		now := second * time.Second

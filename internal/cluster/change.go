@@ -20,9 +20,10 @@ type event uint
 const (
 	elected event = 1 << iota
 	electedUnclean
-	electedRest // without nodes that were given up
+	electedRest // without nodes that were given up or are overdue
 	electedPreferred
 	fenced
+	demoted
 	shrunk
 	expanded
 	resigned

@@ -18,6 +18,7 @@ const stragglerWait = time.Second
 type positions struct {
 	mu    sync.Mutex
 	polls map[TP]*poll
+	down  downSince
 }
 
 // poll is the reports for one revision of a partition's key.
@@ -53,10 +54,11 @@ func (ps *positions) add(now time.Duration, from int32, reports []peer.Position)
 	}
 }
 
-// expire forgets the reports that a view has outdated.
-func (ps *positions) expire(v *View) {
+// observe notes who is down, and forgets the reports that a view has outdated.
+func (ps *positions) observe(v *View, now time.Duration) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+	ps.down = ps.down.next(v, now)
 	maps.DeleteFunc(ps.polls, func(tp TP, o *poll) bool {
 		p := v.Partition(tp)
 		return o.rev <= int64(v.rev) && (p == nil || int64(p.Rev) > o.rev)
@@ -81,7 +83,7 @@ func (ps *positions) elections(v *View, y policy, now, patience time.Duration) (
 		}
 		t := v.TopicByID(tp.Topic)
 		unclean := y.settingsOf(v, t.settings).unclean == "true" && !t.Internal && now-o.latest >= patience
-		changes = append(changes, o.conclude(v, p, unclean))
+		changes = append(changes, o.conclude(v, p, ps.down.overdue(v, p, now), unclean))
 	}
 	return slices.DeleteFunc(changes, func(c *change) bool { return c == nil })
 }
@@ -91,7 +93,7 @@ func (ps *positions) force(v *View, p *Partition) (*change, error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if o := ps.polls[p.TP]; o != nil && v.Compares(p) {
-		if c := o.conclude(v, p, true); c != nil {
+		if c := o.conclude(v, p, nil, true); c != nil {
 			return c, nil
 		}
 	}
@@ -115,12 +117,12 @@ func (o *poll) open(v *View, p *Partition, ids []int32) []int32 {
 }
 
 // conclude decides without waiting for anybody. If the best copy's node is gone again, the others are compared.
-func (o *poll) conclude(v *View, p *Partition, unclean bool) *change {
+func (o *poll) conclude(v *View, p *Partition, overdue []int32, unclean bool) *change {
 	ids := o.reporters(v, p)
 	if c := o.elect(v, p, ids, false); c != nil {
 		return c
 	}
-	if c := o.electRest(v, p); c != nil {
+	if c := o.electRest(v, p, overdue); c != nil {
 		return c
 	}
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return !v.eligible(id) })
@@ -151,10 +153,10 @@ func (o *poll) dropAbsent(v *View, p *Partition, open int) *change {
 }
 
 // conclusive reports whether the best of some copies has the committed records. Every member had them all, so two
-// copies make up for one bad disk (R15), unless both are suspect (R21).
+// copies make up for one bad disk (R15), unless both are suspect (R21). One is enough if its receipt vouches for it.
 func (o *poll) conclusive(v *View, p *Partition, ids []int32) bool {
 	if o.credible(v, p, ids) {
-		return len(ids) >= min(2, len(p.ISR))
+		return len(ids) >= min(2, len(p.ISR)) || o.receipted(v, ids[0])
 	}
 	outsiders := p.outsiders()
 	return len(ids) == len(p.ISR) && len(o.open(v, p, outsiders)) == len(outsiders)
@@ -162,7 +164,17 @@ func (o *poll) conclusive(v *View, p *Partition, ids []int32) bool {
 
 // credible reports whether any of these copies is not suspect.
 func (o *poll) credible(v *View, p *Partition, ids []int32) bool {
-	return slices.ContainsFunc(ids, func(id int32) bool { return !v.Suspect(p, id, o.members[id].Shortened) })
+	return slices.ContainsFunc(ids, func(id int32) bool {
+		return !v.Suspect(p, id, o.members[id].Shortened) || o.receipted(v, id)
+	})
+}
+
+// receipted reports whether a copy has all that it has acknowledged, by receipts that its node has kept since the copy
+// was last proven. They do not depend on the disk, so whatever a recovery has cut was not committed. They say nothing
+// about damage, or about a truncated tail that has come back.
+func (o *poll) receipted(v *View, id int32) bool {
+	at, n := o.members[id], v.Node(id).record
+	return at.MeetsReceipt && n.Boot != "" && !n.Rebooted && !at.Faulty && !at.Surplus
 }
 
 // elect proves the copies that hold the most, and elects one of them; or returns nil. Reports that are not conclusive

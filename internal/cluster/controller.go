@@ -57,11 +57,11 @@ func newController(self int32, y policy, timers Timers, log *slog.Logger) *contr
 // plan returns nothing unless this process, of that node epoch, is the controller.
 func (c *controller) plan(v *View, epoch int64, now time.Duration) []*change {
 	c.observe(v, now)
-	c.positions.expire(v)
+	c.positions.observe(v, now)
 	if v.Controller() != c.self || v.Node(c.self).Epoch != epoch {
 		return nil
 	}
-	if changes := c.positions.elections(v, c.policy, now, c.timers.Silence); len(changes) > 0 {
+	if changes := c.positions.elections(v, c.policy, now, 2*c.timers.Silence); len(changes) > 0 {
 		return changes
 	}
 	if v != c.clean {

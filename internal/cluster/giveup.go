@@ -109,13 +109,18 @@ func unmarkLost(v *View) (changes []*change) {
 	return changes
 }
 
-// electRest decides a comparison that lacks only nodes that were given up; or returns nil. It elects an ISR member or
-// nobody. The partition is Recovering afterwards, since those nodes may return with more.
-func (o *poll) electRest(v *View, p *Partition) *change {
+// electRest decides a comparison that lacks only nodes that were given up or are overdue; or returns nil. It elects an
+// ISR member or nobody. The partition is Recovering afterwards, since those nodes may return with more.
+func (o *poll) electRest(v *View, p *Partition, overdue []int32) *change {
 	gone := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !v.GivenUp(id) })
+	gone = append(gone, overdue...)
 	members, outsiders := without(p.ISR, gone), without(p.outsiders(), gone)
 	absent := func(id int32) bool { return !o.current(v, p, id) || o.members[id].Closed || !v.eligible(id) }
 	if len(gone) == 0 || len(members) == 0 || slices.ContainsFunc(members, absent) {
+		return nil
+	}
+	// If every member misses its receipt, a loss is not merely possible but likely, and only an operator accepts that.
+	if overdue != nil && !slices.ContainsFunc(members, func(id int32) bool { return o.members[id].MeetsReceipt }) {
 		return nil
 	}
 	e, top := v.edit(p), o.top(members)

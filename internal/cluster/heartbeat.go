@@ -40,7 +40,7 @@ func (a *Agent) beat() {
 		now, v, d := a.now(), a.view(), a.detector
 		d.observe(now, v)
 		beats, peers := d.heartbeats(now, a.Epoch(), v), d.peers
-		a.updateCurrent(now)
+		a.updateCurrent(now, v)
 		a.mu.Unlock()
 		for i := range beats {
 			a.cfg.Net.Send(peers[i].id, &beats[i])
@@ -61,10 +61,17 @@ func (a *Agent) beat() {
 }
 
 // updateCurrent needs a.mu.
-func (a *Agent) updateCurrent(now time.Duration) {
+func (a *Agent) updateCurrent(now time.Duration, v *View) {
 	select {
 	case <-a.ready:
 		a.current.Store(a.ctx.Err() == nil && now-a.detector.reached < 2*a.cfg.Timers.MetaSilence)
+		if a.doubts++; !a.detector.outdated(now, v) {
+			a.doubts = 0
+		}
+		if is := a.doubts >= outdatedBeats; a.ctx.Err() == nil && a.outdated.Swap(is) != is &&
+			a.cfg.OutdatedChanged != nil {
+			a.cfg.OutdatedChanged(is)
+		}
 	default:
 	}
 }
@@ -83,6 +90,7 @@ func (a *Agent) probe() {
 		if err == nil {
 			a.mu.Lock()
 			a.detector.reach(a.now())
+			a.updateCurrent(a.now(), a.view())
 			a.mu.Unlock()
 			a.wakeMember.send()
 			pause = lag / 4

@@ -51,11 +51,11 @@ func (t *Topic) placed() unit {
 }
 
 // home returns the node of ids but skip that should lead the whole unit, or NoNode: it is in every ISR with a whole
-// copy. One whose start cut batches comes last; otherwise one that leads more of the unit comes first.
+// copy, and not demoted. One whose start cut batches comes last; otherwise one that leads more of it comes first.
 func (u unit) home(v *View, ids []int32, skip int32) int32 {
 	best, bestRank := NoNode, 0
 	for _, id := range among(u[0].Replicas, ids) {
-		rank, fit := 0, id != skip && v.eligible(id)
+		rank, fit := 0, id != skip && v.eligible(id) && !v.demoted(id)
 		for _, p := range u {
 			if fit = fit && v.Proven(p, id) && !slices.Contains(p.Damaged, id); fit {
 				rank += 2*len(u)*one(v.Node(id).cut[p.TP] && p.Leader != id) - one(p.Leader == id)

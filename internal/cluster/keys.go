@@ -92,6 +92,8 @@ type nodeRecord struct {
 	// GivesUp equals Incarnation if this start holds elections without the nodes that were given up. A flag would not
 	// do, since release 0.3.0 carries the members that it does not know over to its own start.
 	GivesUp string `json:"gives_up,omitempty"`
+	// ResumeMs is Config.ResumeAfter.
+	ResumeMs int64 `json:"resume_ms,omitzero"`
 	// continues is Config.Continues.
 	continues string
 	// Cut lists, as <topic id>/<partition>, the copies that this start found shortened.
@@ -100,7 +102,8 @@ type nodeRecord struct {
 }
 
 type epochRecord struct {
-	NodeEpoch int64 `json:"node_epoch"`
+	NodeEpoch int64    `json:"node_epoch"`
+	Demoted   Demotion `json:"demoted,omitempty"` // only in a live key
 }
 
 type levelRecord struct {

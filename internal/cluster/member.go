@@ -17,7 +17,7 @@ const (
 	cutMax = 10_000
 )
 
-// member keeps its node registered and live, and fences others.
+// member keeps its node registered and live, and fences or demotes others.
 type member struct {
 	*Agent
 	record     nodeRecord
@@ -28,13 +28,14 @@ type member struct {
 	wasLive   bool
 	pause     time.Duration
 	returnAt  time.Duration
+	probation probation
 }
 
 func newMember(a *Agent, cut []TP) *member {
 	c := &a.cfg
 	m := &member{Agent: a, record: nodeRecord{Directory: c.Directory, Incarnation: c.Incarnation,
 		Listeners: c.Listeners, Peer: c.Peer, Rack: c.Rack, LevelMin: levelMin, LevelMax: AllowedLevel(c.LevelMax),
-		IDBytes: c.IDBytes, Boot: c.Boot, GivesUp: c.Incarnation}}
+		IDBytes: c.IDBytes, Boot: c.Boot, GivesUp: c.Incarnation, ResumeMs: c.ResumeAfter.Milliseconds()}}
 	m.record.continues = c.Continues
 	for _, tp := range cut[:min(len(cut), cutMax)] {
 		m.record.Cut = append(m.record.Cut, formatTP(tp))
@@ -73,13 +74,20 @@ func (m *member) plan(v *View) []*change {
 }
 
 func (m *member) planLiveness(v *View, n *Node) []*change {
+	var metaLeader int32
+	if m.cfg.MetaLeader != nil {
+		metaLeader = m.cfg.MetaLeader()
+	}
 	m.mu.Lock()
 	now, d, stopping := m.now(), m.detector, m.stopping
 	d.observe(now, v)
 	suspect := d.accused(now, v)
 	fit := d.hearsMajority(now) && d.reachesMeta(now) && (m.wasLive || m.givingUp == 0)
+	demotion := d.demotion(now, v, metaLeader)
+	sound := d.unheard(now, v) == nil && d.flush.latest(now) <= d.timers.Stall
 	m.mu.Unlock()
 	m.track(now, n, stopping)
+	recovered := m.probation.passed(now, n.Demoted != "", sound)
 	switch {
 	case !n.Live && stopping == running && fit && now >= m.returnAt:
 		return []*change{unfence(v, n)}
@@ -91,8 +99,10 @@ func (m *member) planLiveness(v *View, n *Node) []*change {
 		return fence(v, n.ID, suspect)
 	case stopping == draining && !n.Draining:
 		return []*change{drain(v, n)}
+	case recovered && stopping == running:
+		return []*change{unfence(v, n)}
 	}
-	return nil
+	return demotion
 }
 
 // track follows the node's own liveness.
@@ -104,7 +114,11 @@ func (m *member) track(now time.Duration, n *Node, stopping stage) {
 	switch {
 	case n.Live:
 		m.liveSince = now
-		m.cfg.Log.Info("this node is live in the cluster", "node", n.ID, "node_epoch", n.Epoch)
+		if n.Demoted != "" {
+			m.cfg.Log.Warn("this node is demoted; it leads only what no other node can", "reason", string(n.Demoted))
+		} else {
+			m.cfg.Log.Info("this node is live in the cluster", "node", n.ID, "node_epoch", n.Epoch)
+		}
 		if !m.wasLive {
 			m.wasLive = true
 			m.current.Store(true)

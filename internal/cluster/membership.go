@@ -37,23 +37,35 @@ func abandon(v *View, id int32) []*change {
 	return changes
 }
 
-// unfence makes a node live under its present epoch (T3).
+// unfence makes a node live under its present epoch (T3), or ends its demotion.
 func unfence(v *View, n *Node) *change {
-	return v.put(nodeKey(livePrefix, n.ID), encode(epochRecord{n.Epoch}), nodeKey(nodePrefix, n.ID))
+	return v.put(nodeKey(livePrefix, n.ID), encode(epochRecord{NodeEpoch: n.Epoch}), nodeKey(nodePrefix, n.ID))
 }
 
 // drain says that a node is about to stop.
 func drain(v *View, n *Node) *change {
-	return v.put(nodeKey(drainPrefix, n.ID), encode(epochRecord{n.Epoch}), nodeKey(nodePrefix, n.ID))
+	return v.put(nodeKey(drainPrefix, n.ID), encode(epochRecord{NodeEpoch: n.Epoch}), nodeKey(nodePrefix, n.ID))
 }
 
-// fence ends a node's liveness (T9). The elections that fit into the same transaction come with it, which saves a
-// failover one round trip and the wait for a new controller. They share its conditions, so none happens without it.
+// fence ends a node's liveness (T9).
 func fence(v *View, accuser, suspect int32) []*change {
 	c := v.put(nodeKey(livePrefix, suspect), nil, nodeKey(livePrefix, accuser))
 	if accuser != suspect {
 		c.events = fenced
 	}
+	return withElections(v, c, suspect)
+}
+
+// demote marks a live node (T10), provided that the live key of another one is unchanged.
+func demote(v *View, other int32, n *Node, why Demotion) []*change {
+	c := v.put(nodeKey(livePrefix, n.ID), encode(epochRecord{n.Epoch, why}), nodeKey(livePrefix, other))
+	c.events = demoted
+	return withElections(v, c, n.ID)
+}
+
+// withElections adds to a change that ends a node's terms the elections that fit into its transaction, which saves a
+// failover one round trip and the wait for a new controller. They share its conditions, so none happens without it.
+func withElections(v *View, c *change, suspect int32) []*change {
 	after := *v
 	after.nodes = slices.Clone(v.nodes)
 	for i, n := range after.nodes {

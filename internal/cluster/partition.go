@@ -73,16 +73,19 @@ func (e *edit) change() *change {
 
 func (e *edit) damaged(id int32) bool { return slices.Contains(e.Damaged, id) }
 
+// handicap is above 0 for a node that gives a partition up to any ISR member with a lower one.
+func (e *edit) handicap(id int32) int { return 2*one(e.damaged(id)) + one(e.v.demoted(id)) }
+
 // candidate returns the first eligible node of ids but skip, or NoNode; never an unproven ISR member. One whose start
-// has shortened it comes after the others, and a damaged one last. Among equals, the one that can lead the whole unit
-// comes first.
+// has shortened it comes after the others, then a demoted one, and a damaged one last. Among equals, the one that can
+// lead the whole unit comes first.
 func (e *edit) candidate(ids []int32, skip int32) int32 {
 	best, bestRank, home := NoNode, 0, e.home(ids, skip)
 	for _, id := range ids {
 		if id == skip || !e.v.eligible(id) || slices.Contains(e.ISR, id) && !e.proven(e.v, id) {
 			continue
 		}
-		rank := 4*one(e.damaged(id)) + 2*one(e.v.Node(id).cut[e.p.TP]) + one(id != home)
+		rank := 4*e.handicap(id) + 2*one(e.v.Node(id).cut[e.p.TP]) + one(id != home)
 		if best == NoNode || rank < bestRank {
 			best, bestRank = id, rank
 		}
@@ -127,10 +130,10 @@ func reconcile(v *View, p *Partition, floor int, unclean bool) *change {
 	e := v.edit(p)
 	e.Floor = floor
 	leader := v.leaderOf(&p.record)
-	if leader == NoNode || !v.eligible(leader) || e.damaged(leader) {
+	if leader == NoNode || !v.eligible(leader) || e.handicap(leader) > 0 {
 		next := e.candidate(e.ISR, leader)
 		switch {
-		case next != NoNode && (leader == NoNode || !v.eligible(leader) || !e.damaged(next)):
+		case next != NoNode && (leader == NoNode || !v.eligible(leader) || e.handicap(next) < e.handicap(leader)):
 			e.elect(next)
 		case leader == NoNode && unclean:
 			e.electUnclean()
@@ -151,7 +154,7 @@ func prefer(v *View, p *Partition) (*change, error) {
 	switch {
 	case p.Leader == id:
 		return nil, ErrNotNeeded
-	case !v.Proven(p, id) || !v.eligible(id) || e.damaged(id):
+	case !v.Proven(p, id) || !v.eligible(id) || e.handicap(id) > 0:
 		return nil, ErrNoCandidate
 	}
 	e.events |= electedPreferred
@@ -217,12 +220,14 @@ const (
 	Damaged
 	// Renew is for a sound leader, which stays in the ISR, and leads the next epoch too if no other member can.
 	Renew
+	// Resume is for a leader that has given up its role while its view was outdated. It leads the next epoch.
+	Resume
 )
 
 // resign returns the next step that ends a node's term (T8), or nil when there is none.
 func resign(v *View, p *Partition, self, leaderEpoch int32, why Reason) (*change, error) {
-	if why == Renew {
-		return renewEpoch(v, p, self, leaderEpoch), nil
+	if why == Renew || why == Resume {
+		return renewEpoch(v, p, self, leaderEpoch, why == Renew), nil
 	}
 	e := v.edit(p)
 	mark := why == Damaged && p.HasReplica(self) && !e.damaged(self)

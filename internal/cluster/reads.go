@@ -8,13 +8,13 @@ func (v *View) MayServeReads(p *Partition, id int32) bool {
 	return p.Leader != NoNode && v.eligible(id) && v.Proven(p, id) && !slices.Contains(p.Damaged, id)
 }
 
-// renewEpoch begins the next epoch, under another sound ISR member if there is one; nil: leaderEpoch is over.
-func renewEpoch(v *View, p *Partition, self, leaderEpoch int32) *change {
+// renewEpoch begins the next epoch, with move under another sound ISR member if there is one; nil: leaderEpoch is over.
+func renewEpoch(v *View, p *Partition, self, leaderEpoch int32, move bool) *change {
 	if p.Leader != self || p.LeaderEpoch != leaderEpoch {
 		return nil
 	}
 	e := v.edit(p)
-	if next := e.candidate(e.ISR, self); next != NoNode && v.MayServeReads(p, next) {
+	if next := e.candidate(e.ISR, self); move && next != NoNode && v.MayServeReads(p, next) && !v.demoted(next) {
 		e.elect(next)
 		return e.takeAlong(e.change())
 	}

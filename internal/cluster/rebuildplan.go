@@ -11,7 +11,7 @@ import (
 // Why a replica is not rebuilt.
 const (
 	blockedOffline = "it has no leader, so the missing copy may be the last or the longest"
-	blockedUnclean = "after an unclean election, the missing copy may have records that the others lack"
+	blockedUnclean = "an election went without the missing copy, which may have records that the others lack"
 	blockedDamage  = "it is damaged, and the missing copy may be intact"
 	blockedNodes   = "every running node has a replica already"
 	blockedSpace   = "the other nodes are cordoned or leaving, or lack disk space or memory for message ids"

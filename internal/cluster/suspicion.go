@@ -27,6 +27,9 @@ type detector struct {
 
 	reached      time.Duration // when the view was last known to be current; 0: never
 	reachedSince time.Duration // the first such moment of the present run
+
+	seen  *View // the latest that was observed
+	flush flushProbe
 }
 
 // contact is what is known of one other node.
@@ -42,6 +45,9 @@ type contact struct {
 
 	liveRev   meta.Rev
 	liveSince time.Duration // when its present live key was first seen
+
+	deposed   meta.Rev      // see peer.Heartbeat
+	slowSince time.Duration // since when its disk is slower than a majority's; 0: it is not
 }
 
 func newDetector(self int32, nodes int, timers Timers, now time.Duration) *detector {
@@ -120,9 +126,13 @@ func (d *detector) observe(now time.Duration, v *View) {
 	if !d.hearsMajority(now + d.timers.Silence/2) {
 		d.connected = now
 	}
+	d.noteDeposed(v)
+	d.compareDisks(now)
 	for _, c := range d.peers {
-		if n := v.Node(c.id); n != nil && n.Live && n.liveRev != c.liveRev {
-			c.liveRev, c.liveSince = n.liveRev, now
+		if n := d.seen.Node(c.id); n != nil && (n.liveRev != c.liveRev || c.deposed == 0) {
+			if c.liveRev, c.deposed = n.liveRev, d.seen.rev; n.Live {
+				c.liveSince = now
+			}
 		}
 	}
 }
@@ -134,17 +144,22 @@ func (d *detector) hears(now time.Duration, c *contact) bool {
 // hearsMajority counts the voters of the metadata store, this node too. One that is cut off may neither fence others
 // nor return.
 func (d *detector) hearsMajority(now time.Duration) bool {
+	return d.majority(func(c *contact) bool { return d.hears(now, c) })
+}
+
+// majority reports whether this node and the others that count are a majority of the voters.
+func (d *detector) majority(counts func(*contact) bool) bool {
 	if d.voters == nil {
 		heard := 1
 		for _, c := range d.peers {
-			heard += one(d.hears(now, c))
+			heard += one(counts(c))
 		}
 		return 2*heard > len(d.peers)+1
 	}
 	heard, voters := 0, d.voters()
 	for _, id := range voters {
 		c := d.contact(id)
-		heard += one(id == d.self || c != nil && d.hears(now, c))
+		heard += one(id == d.self || c != nil && counts(c))
 	}
 	return 2*heard > len(voters)
 }
@@ -179,7 +194,8 @@ func (d *detector) accused(now time.Duration, v *View) int32 {
 
 // heartbeats returns one for each of d.peers.
 func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.Heartbeat {
-	h := peer.Heartbeat{NodeEpoch: epoch, Revision: int64(v.rev), NoEtcd: !d.reachesMeta(now), Sent: now}
+	h := peer.Heartbeat{NodeEpoch: epoch, Revision: int64(v.rev), NoEtcd: !d.reachesMeta(now), Sent: now,
+		Probe: now < d.flush.until, Flush: d.flush.latest(now)}
 	for _, c := range d.peers {
 		if !d.hears(now, c) {
 			h.Unheard = append(h.Unheard, c.id)
@@ -191,7 +207,7 @@ func (d *detector) heartbeats(now time.Duration, epoch int64, v *View) []peer.He
 	all := make([]peer.Heartbeat, len(d.peers))
 	for i, c := range d.peers {
 		all[i] = h
-		all[i].Echo, all[i].EchoEpoch = c.last.Sent, c.last.NodeEpoch
+		all[i].Echo, all[i].EchoEpoch, all[i].Deposed = c.last.Sent, c.last.NodeEpoch, int64(c.deposed)
 	}
 	return all
 }

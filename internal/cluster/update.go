@@ -170,7 +170,7 @@ func (b *builder) readNode(id int32) {
 	}
 	var live epochRecord
 	if rev, ok := b.read(nodeKey(livePrefix, id), &live); ok && live.NodeEpoch == n.Epoch {
-		n.Live, n.liveRev = true, rev
+		n.Live, n.liveRev, n.Demoted = true, rev, live.Demoted
 	}
 	_, n.Draining = b.state.Get(nodeKey(drainPrefix, id))
 	b.nodes = append(b.nodes, n)

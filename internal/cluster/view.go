@@ -42,6 +42,7 @@ type Node struct {
 	Epoch          int64 // the revision of its registration
 	Lineage        int64 // Epoch, or that of an earlier start since which the node has only had orderly stops
 	Live, Draining bool
+	Demoted        Demotion
 
 	Directory, Incarnation string
 	Peer, Rack             string

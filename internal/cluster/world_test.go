@@ -33,6 +33,8 @@ type world struct {
 	nodes  map[int32]*process
 	starts int
 	timers Timers
+
+	metaLeader, metaMoves atomic.Int32
 }
 
 // process is one start of a node, with its own way to the metadata store.
@@ -43,8 +45,9 @@ type process struct {
 	fatal  chan error
 	end    func()
 
-	cutOff atomic.Bool // calls hang and the view stands still
-	hidden atomic.Bool // transactions happen, but their outcome is unknown
+	cutOff atomic.Bool  // calls hang and the view stands still
+	hidden atomic.Bool  // transactions happen, but their outcome is unknown
+	flush  atomic.Int64 // how long one takes
 }
 
 const storeLatency = 5 * time.Millisecond
@@ -99,7 +102,14 @@ func (w *world) start(id int32, directory string, before ...func(*process)) *pro
 	p := &process{MetadataStore: w.store, fatal: make(chan error, 1)}
 	net := w.net.Start(id)
 	p.Agent = NewAgent(Config{ID: id, Nodes: 3, Directory: directory, Incarnation: fmt.Sprint(w.starts), Meta: p,
-		Net: net, Clock: clock.Real(), View: p.latest.Load, Timers: w.timers, Fatal: func(err error) { p.fatal <- err }})
+		Net: net, Clock: clock.Real(), View: p.latest.Load, Timers: w.timers, Fatal: func(err error) { p.fatal <- err },
+		Flush: func() { time.Sleep(time.Duration(p.flush.Load())) }, Voters: func() []int32 { return []int32{1, 2, 3} },
+		MetaLeader: func() int32 { return max(w.metaLeader.Load(), 1) },
+		MoveMetaLeader: func(_ context.Context, to int32) error {
+			w.metaMoves.Add(1)
+			w.metaLeader.Store(to)
+			return nil
+		}})
 	ctx, cancel := context.WithCancel(context.Background())
 	v := w.view()
 	p.latest.Store(v)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,14 +54,17 @@ type Cluster struct {
 	Voters         func() []int32
 	CheckWithout   func(ctx context.Context, node int32) error // whether it can go on without that node's member
 
+	MoveLeadershipTo func(ctx context.Context, node int32) error // see cluster.Config.MoveMetaLeader
+
 	// Zero durations mean the defaults.
 	Timers           cluster.Timers
 	Stall, Lag, Hold time.Duration // see replica.Timers
 	Timeout          time.Duration // of each call that needs the metadata store
 	MoveRate         func() int64  // see replica.Config; may be nil
 
-	LevelMax  int                  // see cluster.Config
-	HealAfter func() time.Duration // likewise
+	LevelMax    int                  // see cluster.Config
+	HealAfter   func() time.Duration // likewise
+	ResumeAfter time.Duration        // likewise
 
 	RackReads bool // followers serve the consumers of their racks
 
@@ -111,7 +115,7 @@ type member struct {
 
 	changed    broadcast // a view was published, or a log took or lost a role
 	strays     strays
-	outage     outage
+	progress   sync.Map // of Progress, by node id
 	breaks     breaks
 	pids       pidFloor
 	ends       *soleEnds
@@ -125,7 +129,6 @@ func newMember(c *Cluster) (*member, error) {
 		return nil, fmt.Errorf("a cluster node needs one of the ids %v, a metadata store and a network", c.Members().IDs())
 	}
 	m := &member{Cluster: c, timeout: cmp.Or(c.Timeout, timeoutDefault)}
-	m.outage.reported, m.outage.progress = map[int32]time.Duration{}, map[int32]Progress{}
 	m.breaks.down = map[int32]int64{}
 	return m, nil
 }
@@ -202,6 +205,8 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 	m.book = book
 	m.ends = &soleEnds{n: n, directory: identity.DirectoryID}
 	m.ends.compare()
+	timers := m.Timers
+	timers.Stall = m.Stall
 	m.agent = cluster.NewAgent(cluster.Config{
 		ID: m.NodeID, Nodes: len(m.Nodes), Directory: identity.DirectoryID, Incarnation: incarnation,
 		Continues: n.continued(c), Boot: boot,
@@ -209,7 +214,9 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		Net:  tellingFull{tellingTime{m.Net, n.store.Timekeeper().Calm()}, n.store.Disks().Data},
 		Meta: m.Meta, Clock: n.clk, Log: n.log, View: m.view.Load, MetaLeader: m.MetaLeader,
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
-		IDBytes: c.IDBytes(), Timers: m.Timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
+		IDBytes: c.IDBytes(), Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
+		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
+		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) },
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
@@ -238,6 +245,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		return err
 	}
 	n.Watchers.Add(n.unkeptFindings)
+	n.Watchers.Add(n.demotionFindings)
 	m.agent.Start(cut)
 	m.images = imaging.New(imaging.Config{
 		ID: m.NodeID, Incarnation: incarnation, Net: m.Net, Clock: n.clk, View: m.view.Load,
@@ -262,7 +270,7 @@ func (n *Node) receive(from int32, msg peer.Message) {
 	switch m := n.member; msg := msg.(type) {
 	case *peer.Heartbeat:
 		n.hearTime(from, msg)
-		m.outage.note(from, msg, m.view.Load().Rev(), n.clk.Mono())
+		m.progress.Store(from, Progress{Rev: meta.Rev(msg.Revision), At: n.clk.Mono()})
 		m.replicas.DiskFull(from, msg.Full)
 		if msg.Full {
 			n.noteFullDisk()

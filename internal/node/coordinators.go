@@ -25,7 +25,7 @@ func (n *Node) AwaitGroupCoordinator(id string) {
 }
 
 func (n *Node) awaitShard(topic, id string, partition func(string, int32) int32, serves func(string) bool) {
-	if serves(id) {
+	if serves(id) || n.Outdated() {
 		return
 	}
 	shard := func(v *cluster.View) *cluster.Partition {

@@ -57,16 +57,18 @@ func (n *Node) AwaitFailover() {
 	left := b.until - n.clk.Mono()
 	b.mu.Unlock()
 	if left > 0 {
-		n.Await(left, func(v *cluster.View) bool { return !b.unfenced(v) && !electing(v) })
+		n.Await(left, func(v *cluster.View) bool {
+			return n.Outdated() || (v.Demotion(n.member.NodeID) == cluster.BrokenLink || !b.unfenced(v)) && !electing(v)
+		})
 	}
 }
 
-// unfenced reports whether a process whose link is down still counts as live.
+// unfenced reports whether a process whose link is down still counts as live, and is not demoted.
 func (b *breaks) unfenced(v *cluster.View) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id, epoch := range b.down {
-		if n := v.Node(id); n != nil && n.Live && n.Epoch == epoch {
+		if n := v.Node(id); n != nil && n.Live && n.Demoted == "" && n.Epoch == epoch {
 			return true
 		}
 	}

@@ -36,9 +36,6 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 	log, own := t.Partitions[tp.Partition], n.epoch
 	if n.member != nil {
 		l, code := n.Led(t, tp.Partition)
-		if code == nil && n.mayBeDeposed(t, tp.Partition) {
-			code = kerr.NotLeaderForPartition
-		}
 		if code != nil {
 			return log, -1, code
 		}
@@ -55,8 +52,8 @@ func (n *Node) Leader(tp store.TP, epoch int32) (*plog.Log, int32, *kerr.Error) 
 	return log, own, kerr.UnknownLeaderEpoch
 }
 
-// mayBeDeposed reports whether another replica may lead by now, unknown to this node. A consumer that kept getting
-// empty responses here would have no reason to look for it.
+// mayBeDeposed reports whether another replica may lead by now, unknown to this node. The role ends then too, unless a
+// disk that hangs holds that up.
 func (n *Node) mayBeDeposed(t *store.Topic, partition int32) bool {
 	if !n.Outdated() {
 		return false
@@ -69,7 +66,7 @@ func (n *Node) mayBeDeposed(t *store.Topic, partition int32) bool {
 // node ought to lead and its log is offline, and NotLeaderForPartition otherwise.
 func (n *Node) Led(t *store.Topic, partition int32) (*replica.Leader, *kerr.Error) {
 	m, tp := n.member, cluster.TP{Topic: t.ID, Partition: partition}
-	if l := m.leader(tp); l != nil {
+	if l := m.leader(tp); l != nil && !n.mayBeDeposed(t, partition) {
 		return l, nil
 	}
 	if p := m.view.Load().Partition(tp); p != nil && p.Leader == m.NodeID && offline(t, partition) {
@@ -105,7 +102,7 @@ func (n *Node) Leads(t *store.Topic, partition int32) bool {
 // them. A rejection afterwards can name the true leader.
 func (n *Node) AwaitRoles(tps []store.TP) {
 	m := n.member
-	if len(tps) == 0 {
+	if len(tps) == 0 || n.Outdated() {
 		return
 	}
 	if m.MetaLeader == nil || m.MetaLeader() != 0 {

@@ -8,7 +8,6 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
-	"sekali/internal/cluster/peer"
 	"sekali/meta"
 	"sekali/store"
 )
@@ -117,32 +116,18 @@ func (n *Node) Await(limit time.Duration, ok func(*cluster.View) bool) bool {
 	}
 }
 
-// Current reports whether the view is fit to be shown to clients. One that has not been confirmed for long still is
-// while a majority of the nodes lacks the metadata store, since nothing can change then.
+// Current reports whether the view is fit to be shown to clients.
 func (n *Node) Current() bool {
 	select {
 	case <-n.Ready():
-		return n.member.agent.Current() || n.member.outage.general(n.clk.Mono(), n.member.Cluster)
+		return !n.Outdated()
 	default:
 		return false
 	}
 }
 
 // Outdated reports whether the view has been current and no longer is.
-func (n *Node) Outdated() bool {
-	if n.member.agent.Current() {
-		return false
-	}
-	select {
-	case <-n.Ready():
-		return !n.Current()
-	default:
-		return false
-	}
-}
-
-// outageFresh is how long another node's report of an outage counts.
-const outageFresh = 3 * time.Second
+func (n *Node) Outdated() bool { return n.member.agent.Outdated() }
 
 // Progress is how far another node has applied the metadata.
 type Progress struct {
@@ -152,40 +137,9 @@ type Progress struct {
 
 // Progress returns another node's latest report; false: it has sent none.
 func (n *Node) Progress(id int32) (Progress, bool) {
-	o := &n.member.outage
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	p, ok := o.progress[id]
+	report, _ := n.member.progress.Load(id)
+	p, ok := report.(Progress)
 	return p, ok
-}
-
-// outage collects the other nodes' reports on the metadata store: how far they are, and that they do not reach it.
-type outage struct {
-	mu       sync.Mutex
-	reported map[int32]time.Duration // when it last lacked it, with a view no newer than this one; 0: it has it
-	progress map[int32]Progress
-}
-
-func (o *outage) note(from int32, h *peer.Heartbeat, own meta.Rev, now time.Duration) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.reported[from], o.progress[from] = 0, Progress{Rev: meta.Rev(h.Revision), At: now}
-	if h.NoEtcd && h.Revision <= int64(own) {
-		o.reported[from] = max(now, 1)
-	}
-}
-
-// general reports whether this node and those that share its outage are a majority of the voters.
-func (o *outage) general(now time.Duration, c *Cluster) bool {
-	voters, affected := c.voters(), 0
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, id := range voters {
-		if at := o.reported[id]; id == c.NodeID || at > 0 && now-at < outageFresh {
-			affected++
-		}
-	}
-	return 2*affected > len(voters)
 }
 
 // broadcast wakes everybody who waits. The zero value is ready for use.

@@ -11,10 +11,12 @@ import (
 	"sekali/store"
 )
 
+const twoBadDisks = "flushes ignored by two disks"
+
 var rollbackFaults = []fault{
 	{"restored snapshots", (*scene).rollBack},
 	{"restored tails", (*scene).restoreTail},
-	{"flushes ignored by two disks", (*scene).ignoreFlushes},
+	{twoBadDisks, (*scene).ignoreFlushes},
 }
 
 // rollBack has a node return with an earlier state of its disk, from a snapshot or for ignored flushes (R15).

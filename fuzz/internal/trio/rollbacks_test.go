@@ -12,7 +12,7 @@ var rollbackPlants = []plant{
 		{"internal/cluster/proof.go", "&& (shortened ||", "&& !ON && (shortened ||"},
 	}},
 	{"R21 ignores the receipts", "flushes ignored by two disks", changed, []edit{
-		{replicaDir + "proof.go", "|| m.cfg.Receipts.Misses", "|| !ON && m.cfg.Receipts.Misses"},
+		{replicaDir + "proof.go", ":= m.cfg.Receipts.Misses", ":= !ON && m.cfg.Receipts.Misses"},
 	}},
 	{"R16 has a member truncate before the history is stored", "restored tails", `before its history`, []edit{
 		{replicaDir + "proof.go", "waits := l.verifies &&", "waits := !ON && l.verifies &&"},

@@ -20,6 +20,7 @@ type script struct {
 	txnPace      time.Duration // and between two transactions
 	tv           int8          // transaction.version
 	hold         time.Duration // how long compaction waits for an absent replica
+	resumeAfter  time.Duration // how long two copies wait for the third after a power cut; 0: without an end
 	steps        []step
 	places       []place
 	ids          bool // there is a topic with message ids
@@ -82,6 +83,13 @@ func newScript(seed uint64, from []fault) script {
 		})
 	}
 	s.steps[0].fault = kinds[0]
+	if slices.ContainsFunc(lastingFaults, func(f fault) bool { return f.name == kinds[0].name }) {
+		s.steps = s.steps[:1]
+	}
+	// The end of that wait is safe with one bad disk, and not with two.
+	if !slices.ContainsFunc(kinds, func(kind *fault) bool { return kind.name == twoBadDisks }) {
+		s.resumeAfter = time.Second
+	}
 	s.drawIDs()
 	return s
 }

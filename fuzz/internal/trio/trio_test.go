@@ -26,6 +26,8 @@ var (
 	matchFlag = flag.String("match", "", "only violations that match this regular expression count for -find")
 	forFlag   = flag.Duration("for", 24*time.Hour, "after how long to begin no further seed")
 	showFlag  = flag.Bool("show", false, "print the trace of every run, not only of one that fails")
+
+	lastingFlag = flag.Uint64("lasting", uint64(len(lastingFaults)), "how many seeds TestOneFaultNeedsNoCommand plays")
 )
 
 // stuckAfter is far more real time than a run takes on a busy machine.
@@ -57,8 +59,15 @@ func play(t *testing.T, s script) (out outcome) {
 	return out
 }
 
-// TestCluster plays seeds on all processors until it has found a violation.
-func TestCluster(t *testing.T) {
+func TestCluster(t *testing.T) { playSeeds(t, faults, *seedsFlag, stats.missing) }
+
+func TestOneFaultNeedsNoCommand(t *testing.T) {
+	playSeeds(t, lastingFaults, *lastingFlag, func(stats) []string { return nil })
+}
+
+// playSeeds plays seeds on all processors until it has found a violation.
+func playSeeds(t *testing.T, faults []fault, seeds uint64, unmet func(stats) []string) {
+	name := t.Name()
 	var mu sync.Mutex
 	var begun atomic.Uint64
 	var found atomic.Int64
@@ -76,7 +85,7 @@ func TestCluster(t *testing.T) {
 		if *seedFlag > 0 || *faultFlag != "" {
 			return nil
 		}
-		return total.missing()
+		return unmet(total)
 	}
 	t.Run("seeds", func(group *testing.T) {
 		for worker := range runtime.GOMAXPROCS(0) {
@@ -84,7 +93,7 @@ func TestCluster(t *testing.T) {
 				t.Parallel()
 				for found.Load() < *findFlag && time.Since(began) < *forFlag {
 					n := begun.Add(1)
-					if n > *seedsFlag && (n > *seedsFlag+extraSeedsMax || len(missing()) == 0) {
+					if n > seeds && (n > seeds+extraSeedsMax || len(missing()) == 0) {
 						return
 					}
 					seed := *firstFlag + n - 1
@@ -100,8 +109,8 @@ func TestCluster(t *testing.T) {
 						t.Errorf("seed %d: %v", seed, out.violation)
 					} else if out.violation != nil {
 						found.Add(1)
-						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run TestCluster -args -seed=%d\n%v",
-							seed, out.violation, seed, out.trace)
+						t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/internal/trio -run %s -args -seed=%d\n%v",
+							seed, out.violation, name, seed, out.trace)
 					} else if *showFlag {
 						fmt.Print(out.trace)
 					}

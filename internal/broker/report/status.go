@@ -152,7 +152,7 @@ func (s *Reporter) NotReady(inSync bool) string {
 		return "joining the cluster"
 	}
 	switch self := view.Node(s.nodeID); {
-	case !agent.Current():
+	case !agent.Current(), agent.Outdated():
 		return "no contact with a majority of etcd's members"
 	case self == nil || !self.Live:
 		return "fenced"

@@ -34,8 +34,9 @@ const (
 
 const (
 	factorDefault  = 3
-	silenceDefault = 3 * time.Second
-	stallDefault   = 250 * time.Millisecond
+	silenceDefault = cluster.DefaultSilence
+	stallDefault   = cluster.DefaultStall
+	resumeDefault  = time.Minute
 	lagDefault     = 10 * time.Second
 
 	moveRateSetting = cluster.MoveRateSetting
@@ -53,7 +54,7 @@ func memberSettings() []Setting {
 			"On a cluster: a node that is silent for this long loses its leaderships.",
 			func(c *Config) *time.Duration { return &c.silence }), silenceDefault)),
 		withDefault(millis("sekali.replica.stall.ms",
-			"On a cluster: a follower that holds acknowledgements back for this long leaves the in-sync replicas.",
+			"On a cluster: a follower that is late by this much leaves the in-sync replicas; a disk this slow is demoted.",
 			func(c *Config) *time.Duration { return &c.stall }), stallDefault),
 		integer("sekali.cluster.level.max",
 			"On a cluster: the feature level does not rise above this, so that a downgrade stays possible; 0: no limit.",
@@ -68,6 +69,16 @@ func memberSettings() []Setting {
 				}
 				return err
 			}},
+		shared(Setting{Name: cluster.ResumeSetting, Type: kmsg.ConfigTypeLong,
+			Doc: "On a cluster: after a power cut, two in-sync replicas go on without the others after this long; 0: never.",
+			get: func(c *Config) string { return strconv.FormatInt(c.resumeAfter().Milliseconds(), 10) },
+			set: func(c *Config, v string) error {
+				ms, err := ParseBetween(v, 0, LongestMs)
+				if err == nil {
+					c.resumeAfterMs = &ms
+				}
+				return err
+			}}),
 		dynamic(shared(withDefault(integer(moveRateSetting,
 			"On a cluster: how fast each node sends, and receives, partitions that move.",
 			1, math.MaxInt64, func(c *Config) *int64 { return &c.moveRate }), moveRateDefault))),
@@ -93,6 +104,13 @@ func (c *Config) lag() time.Duration {
 		return time.Duration(min(ms, LongestMs)) * time.Millisecond
 	}
 	return lagDefault
+}
+
+func (c *Config) resumeAfter() time.Duration {
+	if c.resumeAfterMs == nil {
+		return resumeDefault
+	}
+	return time.Duration(*c.resumeAfterMs) * time.Millisecond
 }
 
 // rebalance is cluster.Timers.Rebalance as the settings give it.
@@ -131,11 +149,12 @@ func (c *Config) joinCluster() {
 	own.Timers.Rebalance = cmp.Or(own.Timers.Rebalance, c.rebalance())
 	own.LevelMax = cmp.Or(own.LevelMax, c.levelMax)
 	own.RackReads = c.idle[selectorSetting] == rackSelector
+	own.ResumeAfter = cmp.Or(own.ResumeAfter, c.resumeAfter())
 	switch c.trustFlushes {
 	case "always":
 		own.Trust = corenode.TrustAlways
 	case "never":
-		own.Trust = corenode.TrustNever
+		own.Trust, own.ResumeAfter = corenode.TrustNever, 0
 	}
 	c.Cluster, c.NodeID = &own, own.NodeID
 }

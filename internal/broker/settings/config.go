@@ -132,6 +132,7 @@ type Config struct {
 	levelMax       int
 	trustFlushes   string
 	healAfterMs    int64
+	resumeAfterMs  *int64 // nil: the default
 	moveRate       int64
 	clientMetrics  ClientMetrics
 	quotas         Quotas

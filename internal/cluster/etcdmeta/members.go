@@ -101,3 +101,15 @@ func (s *Store) MoveLeadership(ctx context.Context) error {
 	}
 	return nil
 }
+
+// MoveLeadershipTo hands etcd's leadership to the member of a node, if this one has it.
+func (s *Store) MoveLeadershipTo(ctx context.Context, node int32) error {
+	return s.attempt(ctx, func(ctx context.Context) error {
+		for _, m := range s.Members() {
+			if m.Node == node && s.Leader() == s.cfg.NodeID {
+				return s.srv.MoveLeader(ctx, uint64(s.srv.MemberID()), m.ID)
+			}
+		}
+		return nil
+	})
+}

@@ -68,7 +68,7 @@ func (a *attempt) fillRecent() error {
 
 // judgeRecent decides about a gap for which no replica has offered a batch. Every member had all that was acknowledged,
 // so one that is not damaged there either has those records or shows that there are none. Suspect copies show that
-// only when all replicas have responded.
+// only when all replicas have responded, or when the others are overdue and no receipt covers the gap.
 func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 	if !a.registered(a.cfg.ID, a.cfg.Agent.Epoch()) {
 		a.waits = true
@@ -78,8 +78,9 @@ func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 		unreadable := a.cfg.View().Live(id) && slices.Contains(a.key.Damaged, id) // until a leader seeds it
 		return a.key.InISR(id) || !o.credible && !a.key.Recovering && !unreadable
 	})
+	overdue := a.cfg.Agent.Overdue(a.key, a.silent) && a.cfg.Receipts.End(a.tp) <= g.First
 	switch {
-	case (o.settled || o.witnessed && g.Torn) && (o.credible || !absent):
+	case (o.settled || o.witnessed && g.Torn) && (o.credible || !absent || overdue):
 		// Only a power cut is expected to tear the same write everywhere.
 		return a.cutFrom(g.First, !o.credible && !a.cfg.View().Suspect(a.key, a.cfg.ID, false))
 	case absent, len(a.silent) > 0 && !g.Torn:

@@ -29,6 +29,12 @@ type Heartbeat struct {
 	EchoEpoch  int64
 
 	WallMs, SeenMs int64 // the sender's clock.Reading; 0: it does not tell
+
+	// Deposed is a revision since which the receiver has lost no leadership in the sender's view; 0: it does not tell.
+	Deposed int64
+	// Probe asks the receiver to time its disk. Flush is how long the sender's latest probe took; 0: it makes none.
+	Probe bool
+	Flush time.Duration
 }
 
 func (*Heartbeat) kind() kind { return kindHeartbeat }
@@ -45,6 +51,9 @@ func (h *Heartbeat) fields(c *codec) {
 	c.flag(9, &h.Full)
 	integer(c, 10, &h.WallMs)
 	integer(c, 11, &h.SeenMs)
+	integer(c, 12, &h.Deposed)
+	c.flag(13, &h.Probe)
+	integer(c, 14, &h.Flush)
 }
 
 // Replication carries entries for any number of partitions, in both roles. Each list keeps its order; entries whose

@@ -22,6 +22,8 @@ type Position struct {
 	High, LastBase int64
 	// Faulty says that the copy is damaged, or is to be replaced.
 	Faulty bool
+	// MeetsReceipt says that the node has no receipt which the copy misses. Release 0.3.0 never says so.
+	MeetsReceipt bool
 }
 
 func (e *Position) fields(c *codec) {
@@ -37,6 +39,7 @@ func (e *Position) fields(c *codec) {
 	integer(c, 12, &e.High)
 	integer(c, 13, &e.LastBase)
 	c.flag(14, &e.Faulty)
+	c.flag(15, &e.MeetsReceipt)
 }
 
 // EpochEnd is the offset at which the batches of a leader epoch end.

@@ -51,6 +51,7 @@ type Agent interface {
 	Positions(from int32, reports []peer.Position)
 	Disprove(tp TP, done func(error))
 	Depose(tp TP, leaderEpoch int32)
+	SuspectDisks()
 }
 
 // Config is what a Manager needs.
@@ -82,7 +83,7 @@ type Config struct {
 // Timers are the limits of patience. None of them bears on safety. Zero means the default.
 type Timers struct {
 	// Stall is how long an ISR member may lack what floor replicas have; half as long again while its node
-	// acknowledges anything at all. Default: 250 ms.
+	// acknowledges anything at all, and longer while the leader's own flushes are slow. Default: 250 ms.
 	Stall     time.Duration
 	Lag       time.Duration // how long it may lack what the leader has; default: 10 s
 	SlowFlush time.Duration // a leader resigns if its flush takes longer while a follower's does not; default: 2 s
@@ -91,7 +92,7 @@ type Timers struct {
 
 func (t Timers) withDefaults() Timers {
 	return Timers{
-		Stall: cmp.Or(t.Stall, 250*time.Millisecond), Lag: cmp.Or(t.Lag, 10*time.Second),
+		Stall: cmp.Or(t.Stall, cluster.DefaultStall), Lag: cmp.Or(t.Lag, 10*time.Second),
 		SlowFlush: cmp.Or(t.SlowFlush, 2*time.Second), Hold: cmp.Or(t.Hold, time.Hour),
 	}
 }

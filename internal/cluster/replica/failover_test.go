@@ -113,6 +113,7 @@ func TestRestartedLeaderDoesNotResumeItsEpoch(t *testing.T) {
 		equal(t, "the follower's durable end", w.log(2, w.tp).Durable(), 2)
 		w.kill(2)
 		w.kill(1, vfs.CrashPlan{})
+		w.receipts[1] = nil
 		w.start(1)
 		w.start(3)
 		w.until("node 2 is awaited", 10*time.Second, func() bool { return w.view().Awaited(w.key()) != nil })

@@ -93,6 +93,8 @@ func (l *leader) admissions(a *alarm, at plog.Position, needed bool) (out []*pro
 		}
 		switch {
 		case f.start < at.Start: // elected, it would bring deleted records back
+		case !needed && f.node.slow: // it keeps up only while nothing is written
+			f.joining = false
 		case !needed && !a.elapsed(f.steadySince, f.probation):
 		case l.caughtUp(f, at.High):
 			out = append(out, f)

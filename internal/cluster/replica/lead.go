@@ -29,7 +29,9 @@ func (m *Manager) stepLeader(p *partition) {
 		t.awaited, t.appended = at.End, false
 	}
 	joining := t.joiners()
+	t.timers.Stall = m.pace.stall(m.now, m.cfg.Timers)
 	v := t.step(m.now, at)
+	m.pace.note(m.now, v.flush)
 	if t.joiners() < joining {
 		m.touch(p) // the high watermark may have waited for one that has given up
 	}
@@ -71,6 +73,9 @@ func (m *Manager) obey(p *partition, v *verdict) {
 		if m.count.shrinks[r.cause].Add(1); r.cause != unreachable {
 			m.warn("follower leaves the ISR", p, "node", r.follower.node.id, "reason", r.cause.String())
 		}
+	}
+	if v.flush > m.cfg.Timers.Stall || slices.ContainsFunc(v.removed, func(r removal) bool { return r.cause == stalled }) {
+		m.cfg.Agent.SuspectDisks()
 	}
 	switch {
 	case v.slow:

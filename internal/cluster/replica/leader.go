@@ -19,6 +19,7 @@ type peerState struct {
 	epoch          int64 // its node epoch in the view
 	lineage        int64 // which its proofs bear
 	live, draining bool
+	slow           bool          // it is demoted for its disk
 	broken         bool          // the link broke and is not up again
 	heard          time.Duration // when it last acknowledged anything; never: not yet
 }
@@ -40,9 +41,8 @@ type leader struct {
 	round, passed    int64    // the latest confirm round, and the latest that was completed
 	flushed, settled timeline // the offset and the confirm round that floor members have reached
 
-	awaited    int64         // the end of the appends that somebody waits for
-	flushing   int64         // awaited, as it was at flushSince
-	flushSince time.Duration // never: the leader has flushed all that is awaited
+	awaited int64 // the end of the appends that somebody waits for
+	flush   ownFlush
 }
 
 // progress is what a leader knows of one follower.
@@ -74,7 +74,7 @@ type progress struct {
 }
 
 func newLeader(self int32, start int64, timers Timers) *leader {
-	return &leader{self: self, start: start, timers: timers, flushSince: never}
+	return &leader{self: self, start: start, timers: timers, flush: ownFlush{since: never}}
 }
 
 // update takes the partition's key as a view shows it under this leader's epoch, and returns the followers that are no
@@ -202,6 +202,7 @@ type verdict struct {
 	added    int               // by the proposal
 	removed  []removal         // by the proposal
 	writable bool              // floor members are live and caught up
+	flush    time.Duration     // how long the leader's latest flush has taken
 	slow     bool              // the leader's flush holds commits back
 	hold     int64             // compaction stays below it
 	due      time.Duration     // when to step again if nothing happens, or never
@@ -235,7 +236,7 @@ func (l *leader) step(now time.Duration, at plog.Position) verdict {
 		}
 	}
 	v.writable = healthy >= l.key.Floor
-	v.slow = l.flushSlow(&a, at.Durable)
+	v.flush, v.slow = l.timeFlush(&a, at.Durable)
 	added := l.admissions(&a, at, prompt < l.key.Floor)
 	if l.proposed == nil {
 		v.removed = l.removals(&a, at)
@@ -270,18 +271,4 @@ func (f *progress) track(now time.Duration, at plog.Position) {
 	if f.acked < at.End || f.start < at.Start {
 		f.behindSince = now
 	}
-}
-
-// flushSlow reports whether the leader's flush is overdue while an ISR member is ahead of it. Where all disks are
-// slow, another leader would be no better.
-func (l *leader) flushSlow(a *alarm, durable int64) bool {
-	if l.flushSince == never || durable >= l.flushing {
-		l.flushing, l.flushSince = l.awaited, never
-		if durable < l.awaited {
-			l.flushSince = a.now
-		}
-	}
-	return a.elapsed(l.flushSince, l.timers.SlowFlush) && slices.ContainsFunc(l.followers, func(f *progress) bool {
-		return l.key.InISR(f.node.id) && f.acked > durable
-	})
 }

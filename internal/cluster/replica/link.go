@@ -53,6 +53,7 @@ func (s *peerState) observe(v *cluster.View) bool {
 	} else {
 		s.epoch, s.lineage, s.live, s.draining = 0, 0, false, false
 	}
+	s.slow = v.Demotion(s.id) == cluster.SlowDisk
 	return *s != before
 }
 

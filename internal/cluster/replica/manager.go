@@ -58,6 +58,8 @@ type Manager struct {
 	ends       map[TP]plog.Position
 	reshuffled bool // the published leaders are out of date
 	recheck    bool // a parked request may be decided now
+	outdated   bool // see SetOutdated
+	pace       pace
 	copies     copies
 	warnings   map[string]warning
 	spare      struct {

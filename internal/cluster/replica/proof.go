@@ -57,12 +57,13 @@ func (m *Manager) reportPosition(p *partition) {
 	}
 	agreed := agreedEnd(p.log, at, p.key.History())
 	own, err := m.cfg.Store.Copy(p.place)
+	misses := m.cfg.Receipts.Misses(p.tp, p.log)
 	vouched, lastBase := lastBatchOf(p.log, agreed)
 	m.broadcast(peer.Position{
 		TP: p.tp, Rev: int64(p.key.Rev), NodeEpoch: m.nodeEpoch, High: at.High, Vouched: vouched, LastBase: lastBase,
 		Start: at.Start, End: agreed.End, LastEpoch: agreed.Epoch, Surplus: agreed.End < at.End, Epochs: epochsOf(p.log, at),
-		Shortened: err != nil || own.Shortened() || m.cfg.Receipts.Misses(p.tp, p.log),
-		Faulty:    p.fetch != nil || p.diagnose(nil) != whole,
+		Shortened: err != nil || own.Shortened() || misses, MeetsReceipt: !misses,
+		Faulty: p.fetch != nil || p.diagnose(nil) != whole,
 	})
 }
 

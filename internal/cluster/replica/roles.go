@@ -36,6 +36,7 @@ type partition struct {
 	busy      bool // a truncation, a giving up or a replacement is under way: nothing may change
 	storing   bool // a new log start
 	resigning bool
+	suspended bool // it has stopped leading the key's epoch because the view was outdated
 	followed  bool // its log has passed a prefix test since the start
 	undecided bool // its log is closed with plog.ErrUndecided
 	troubled  bool // something is to be tried again at the deadline
@@ -103,7 +104,7 @@ func (m *Manager) assign(tp TP) {
 		m.partitions[tp] = p
 	}
 	if p.key != nil && p.key.LeaderEpoch != key.LeaderEpoch {
-		p.resign = backoff{}
+		p.resign, p.suspended = backoff{}, false
 	}
 	p.key, p.troubled, m.recheck = key, false, true
 	log, err := m.cfg.Store.Partition(p.place)
@@ -125,6 +126,8 @@ func (m *Manager) assign(tp TP) {
 		if key.Leader == m.cfg.ID && (errors.Is(err, plog.ErrOffline) || errors.As(err, new(*store.OfflineError))) {
 			m.resignFrom(p, cluster.Unable, err.Error())
 		}
+	case key.Leader == m.cfg.ID && m.outdated && len(key.Replicas) > 1:
+		m.suspend(p)
 	case key.Leader == m.cfg.ID:
 		m.lead(p)
 	default:
@@ -143,7 +146,7 @@ func (m *Manager) lead(p *partition) {
 	if p.lead == nil || p.lead.shown.Epoch != epoch {
 		m.endRole(p)
 		if !p.mayLead(m.nodeEpoch) {
-			m.resignFrom(p, cluster.Reopened, "its log was opened anew")
+			m.askForEpoch(p)
 			return
 		}
 		if !m.continuesTier(p) {
@@ -262,13 +265,13 @@ func (m *Manager) notice(p *partition) {
 // resignFrom asks for another leader (T8), or marks a follower as damaged, unless that was tried a moment ago. The
 // partition keeps its role until the view changes.
 func (m *Manager) resignFrom(p *partition, why cluster.Reason, because string) {
-	if why == cluster.Reopened && p.lastWhy != why { // it needs no other candidate, and nothing is served meanwhile
-		p.resign.until = 0
+	if (why == cluster.Reopened || why == cluster.Resume) && p.lastWhy != why {
+		p.resign.until = 0 // it needs no other candidate, and nothing is served meanwhile
 	}
 	if p.resigning || !m.mayRetry(p, &p.resign) || why == cluster.Unable && m.circling(p) {
 		return
 	}
-	epoch, leads := p.key.LeaderEpoch, p.key.Leader == m.cfg.ID
+	epoch, leads := p.key.LeaderEpoch, p.key.Leader == m.cfg.ID && why != cluster.Resume
 	if leads && p.resign.pause == 0 {
 		m.log.Warn("leader resigns", "partition", p.place.String(), "epoch", epoch, "reason", because)
 	}

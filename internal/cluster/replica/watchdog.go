@@ -64,6 +64,7 @@ func (m *Manager) look() {
 	}
 	m.log.Error("replication is held up by the disk; the node resigns from the partitions that it leads",
 		"for", m.cfg.Timers.SlowFlush)
+	m.cfg.Agent.SuspectDisks()
 	for key := range m.cfg.View().Partitions() {
 		if key.Leader == m.cfg.ID {
 			m.cfg.Agent.Resign(key.TP, key.LeaderEpoch, cluster.Unable, nil)

@@ -59,6 +59,8 @@ type world struct {
 	heals bool // tune gives the nodes a heal.Service
 	tp    TP
 
+	resumeAfter [4]time.Duration // by id, for the next starts
+
 	starts    int
 	receipts  [4]*receipts.Book
 	proposals gate
@@ -251,7 +253,7 @@ func (w *world) start(id int32, before ...func(*node)) *node {
 	n.Agent = cluster.NewAgent(cluster.Config{
 		ID: id, Nodes: 3, Directory: n.store.DirectoryID(), Incarnation: fmt.Sprint(w.starts), Meta: c.Meta, Net: net,
 		Clock: c.Clock, Log: log, View: n.view.Load, Fatal: func(err error) { w.t.Error(err) },
-		Boot: w.receipts[id].ID(),
+		Boot: w.receipts[id].ID(), ResumeAfter: w.resumeAfter[id],
 	})
 	cfg := Config{ID: id, Store: n.store, Agent: n, Net: net, Clock: c.Clock, Log: log, View: n.view.Load}
 	cfg.Receipts = w.receipts[id]

@@ -5,17 +5,21 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // judgeProofs names the nodes that elections wait for, and returns how many offline partitions that explains.
 func (s *Status) judgeProofs() (waiting int) {
 	counts, comparing, total := map[string]int{}, 0, s.Partitions.Total
-	ahead := map[int32]int{}
+	ahead, resuming, resumeMs := map[int32]int{}, 0, int64(0)
 	for _, p := range s.Unhealthy {
 		switch {
 		case len(p.Awaited) > 0:
 			ids := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(p.Awaited))), "[]")
 			counts[strings.ReplaceAll(ids, " ", " or ")]++
+			if p.ResumeAfterMs > 0 {
+				resuming, resumeMs = resuming+1, max(resumeMs, p.ResumeAfterMs)
+			}
 			waiting++
 		case p.Ahead != 0 && len(p.ISR) > 0:
 			ahead[p.Ahead]++
@@ -32,6 +36,10 @@ func (s *Status) judgeProofs() (waiting int) {
 		}
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
 			"own: %s", counts[nodes], total, nodes, next)
+	}
+	if resuming > 0 {
+		s.problem(Unavailable, "%d of those partitions go on without a command after a wait of %v, unless all their "+
+			"running copies have lost acknowledged records", resuming, time.Duration(resumeMs)*time.Millisecond)
 	}
 	for _, node := range slices.Sorted(maps.Keys(ahead)) {
 		s.problem(Unavailable, "%d of %d partitions are offline because node %d, which is not in sync, has records that "+

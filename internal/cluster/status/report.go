@@ -122,6 +122,9 @@ type Partition struct {
 	Awaited   []int32   `json:"awaited,omitempty"` // one or all of them have to start before an election
 	Ahead     int32     `json:"ahead,omitzero"`    // this replica outside the ISR has more than its members
 
+	// ResumeAfterMs is for how long the Awaited nodes are awaited; 0: until they are given up.
+	ResumeAfterMs int64 `json:"resume_after_ms,omitzero"`
+
 	// These are set only for a partition that is offline.
 	Epoch    int32   `json:"leader_epoch,omitzero"`
 	GivenUp  []int32 `json:"given_up,omitempty"` // replicas that no election waits for
@@ -238,6 +241,9 @@ func (r *Report) addPartition(v *cluster.View, topic string, p *cluster.Partitio
 		Topic: topic, Partition: p.TP.Partition, Condition: condition, Leader: p.Leader,
 		Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...), MinISR: p.Floor,
 		Unproven: v.Unproven(p), Awaited: v.Awaited(p), Ahead: p.Ahead(),
+	}
+	if out.Awaited != nil {
+		out.ResumeAfterMs = v.ResumeAfter(p).Milliseconds()
 	}
 	if condition == Offline {
 		out.Epoch, out.Stranded = p.LeaderEpoch, v.Stranded(p)

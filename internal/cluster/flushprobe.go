@@ -1,0 +1,58 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"sekali/internal/clock"
+)
+
+const (
+	flushProbeEvery = 500 * time.Millisecond
+	// flushProbeSpell is how long the probes go on after a sign of a slow disk.
+	flushProbeSpell = 10 * time.Second
+)
+
+// flushProbe times one small flush after another. The flushes of records cannot be compared between nodes, since their
+// sizes differ, and a demoted node may have none. No node probes until one has seen a sign of a slow disk.
+type flushProbe struct {
+	until time.Duration // the end of the spell in which this node asks all to probe
+	began time.Duration // of the flush that is under way; 0: none
+	took  time.Duration // the latest; 0: the node does not probe
+}
+
+// latest counts a flush that hangs too.
+func (p *flushProbe) latest(now time.Duration) time.Duration {
+	if p.began > 0 {
+		return max(p.took, now-p.began)
+	}
+	return p.took
+}
+
+// SuspectDisks says that a flush, here or on a follower, has taken longer than Timers.Stall.
+func (a *Agent) SuspectDisks() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.detector.flush.until = a.now() + flushProbeSpell
+}
+
+func (a *Agent) probeFlushes() {
+	d, p := a.detector, &a.detector.flush
+	for clock.SleepUnless(a.cfg.Clock, flushProbeEvery, a.ctx.Done()) {
+		a.mu.Lock()
+		now := a.now()
+		if p.took > d.timers.Stall || a.view().Demotion(a.cfg.ID) == SlowDisk {
+			p.until = now + flushProbeSpell
+		}
+		if now < p.until || slices.ContainsFunc(d.peers, func(c *contact) bool { return d.hears(now, c) && c.last.Probe }) {
+			p.began = now
+			a.mu.Unlock()
+			a.cfg.Flush()
+			a.mu.Lock()
+			p.began, p.took = 0, max(a.now()-now, 1)
+		} else {
+			p.took = 0
+		}
+		a.mu.Unlock()
+	}
+}

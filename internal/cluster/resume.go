@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+)
+
+// Suspect copies wait for all other replicas, in case several disks have ignored the same flushes (R21). That helps
+// only if the others return, and against one bad disk two ISR members are enough (R15). So the wait has an end. A
+// replica that returns later with more keeps those records and reports them (R24).
+
+// ResumeSetting limits that wait.
+const ResumeSetting = "sekali.cluster.resume.after.ms"
+
+// ResumeAfter is how long two ISR members of a partition wait for a replica that is down; 0: until it is given up. The
+// most careful setting of the replicas' nodes applies. Release 0.3.0 would not keep what is overridden, and is awaited.
+func (v *View) ResumeAfter(p *Partition) (wait time.Duration) {
+	if len(slices.DeleteFunc(slices.Clone(p.ISR), v.down)) < 2 {
+		return 0
+	}
+	for _, id := range p.Replicas {
+		n := v.Node(id)
+		if n == nil || v.GivenUp(id) {
+			continue
+		}
+		if n.ranOldRelease() || n.record.ResumeMs <= 0 {
+			return 0
+		}
+		wait = max(wait, time.Duration(n.record.ResumeMs)*time.Millisecond)
+	}
+	return wait
+}
+
+// downSince is since when this process has seen each node down.
+type downSince map[int32]time.Duration
+
+func (d downSince) next(v *View, now time.Duration) downSince {
+	next := downSince{}
+	for _, n := range v.nodes {
+		if since, seen := d[n.ID]; seen && !n.Live {
+			next[n.ID] = since
+		} else if !n.Live {
+			next[n.ID] = now
+		}
+	}
+	return next
+}
+
+// overdue returns the replicas of a partition that are down, not given up, and have been awaited for long enough.
+func (d downSince) overdue(v *View, p *Partition, now time.Duration) (ids []int32) {
+	wait := v.ResumeAfter(p)
+	for _, id := range p.Replicas {
+		if since, seen := d[id]; seen && wait > 0 && now-since >= wait && !v.Live(id) && !v.GivenUp(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// Overdue reports whether two ISR members of a partition may go on without all of these nodes.
+func (a *Agent) Overdue(p *Partition, ids []int32) bool {
+	a.positions.mu.Lock()
+	defer a.positions.mu.Unlock()
+	return without(ids, a.positions.down.overdue(a.view(), p, a.now())) == nil
+}

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"path"
+
+	"sekali/internal/clock"
+	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
+	"sekali/store"
+)
+
+// probeFile loses its name at once. If a crash leaves it, every release takes it for one of the cluster's files.
+const probeFile = store.ClusterFile + ".probe"
+
+// probeFlush is cluster.Config.Flush. It ignores errors: a full or failing disk is not slow, and has its own rules.
+func probeFlush(c store.Config, clk clock.Clock) {
+	clock.BeforeRound(clk)
+	name := path.Join(c.Dir, probeFile)
+	f, err := c.FS.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return
+	}
+	_ = c.FS.Remove(name)
+	if _, err := f.WriteAt([]byte{1}, 0); err == nil {
+		_ = f.Datasync()
+	}
+	_ = f.Close()
+}
+
+// demotionFindings says why this node is demoted.
+func (n *Node) demotionFindings() []status.Finding {
+	why := n.View().Demotion(n.member.NodeID)
+	f := status.Finding{Kind: string(why)}
+	switch why {
+	case cluster.SlowDisk:
+		f.Text = "the disk of " + n.cfg.Store.Dir + " has been much slower to flush than those of the other nodes"
+		f.Help = "check or replace the disk; the node leads again once its flushes stay below sekali.replica.stall.ms"
+	case cluster.BrokenLink:
+		f.Text, f.Help = "a link of this node was broken", "it leads again once its links have stayed up for a while"
+		if ids := n.member.agent.Unheard(); ids != nil {
+			f.Text = fmt.Sprintf("this node does not reach the nodes %v", ids)
+			f.Help = "check the network and the firewall between them, in both directions; " + f.Help
+		}
+	default:
+		return nil
+	}
+	f.Text += ", so it leads only what no other node can"
+	return []status.Finding{f}
+}
