@@ -175,7 +175,7 @@ func TestCaseMarkerIsLostInAnUncleanElection(t *testing.T) {
 		}
 		g.ask("cluster", "elect", "--unclean", "thin")
 		ok(t, g.AwaitInSync(g.ctx))
-		const warning = "acknowledged records that the new leader lacks are lost"
+		const warning = "unclean leader election"
 		if g.logged(a, warning)+g.logged(b, warning)+g.logged(c, warning) == 0 {
 			t.Error("the election is not logged")
 		}
