@@ -239,13 +239,16 @@ func (l *Log) write(p *pending) error {
 	if !p.must && !l.mayAppend(p.v) {
 		return ErrFull
 	}
-	if !l.active.Fits(p.v) {
+	if !l.active.Fits(p.v) || l.outgrown() {
 		if err := l.roll(); err != nil {
 			return err
 		}
 	}
 	l.active.Exact(l.o.Load.tight())
 	pos, err := l.active.Append(p.v)
+	if l.madeSpace(err) {
+		pos, err = l.active.Append(p.v)
+	}
 	if err != nil {
 		return l.writeFailed("append", err)
 	}

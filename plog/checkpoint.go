@@ -15,6 +15,9 @@ import (
 // snapshotSuffix ends the name of a producer snapshot: 20 digits of the first offset it does not reflect, and this.
 const snapshotSuffix = ".snapshot"
 
+// renewAge is how much of their idle time the producers of an idle log can lose at a restart.
+const renewAge = time.Hour
+
 // checkpoint is the state of the housekeeper's main work: a producer snapshot on disk, complete indexes, and the
 // recovery point that vouches for both. begun and at are under Log.mu, everything else belongs to the holder of
 // Log.chore.
@@ -29,11 +32,12 @@ type checkpoint struct {
 	turn     time.Duration // monotonic: when the next one, due by age, may begin; 0: not asked for. Under Log.mu
 	size     int64         // bytes of the last snapshot
 	wanted   bool          // retention waits for one, or a roll found one running
-	spoiled  bool          // one of files cannot be read, so the next is written even if it has that offset
+	spoiled  bool          // one of files is unreadable or outdated, so the next is written even if it has that offset
 	prune    bool          // the recovery point has moved past snapshots since they were last pruned
 	held     int           // images that need the snapshots there are
 	aborted  []abortedSum  // as AbortedFile has them
 
+	aging     bool // the log has had producers since the last snapshot began. Under Log.mu
 	unvouched bool // AbortedFile is damaged
 }
 
@@ -61,7 +65,9 @@ func (l *Log) beginSnapshot() {
 	now := l.o.Clock.Mono()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ck.begun || l.grown == 0 && !l.ck.wanted {
+	// A snapshot holds how long each producer has been idle. Unless an idle log renews it, every start sets them back.
+	renew := l.grown == 0 && l.ck.aging && l.ck.held == 0 && now-l.ck.when >= renewAge
+	if l.ck.begun || l.grown == 0 && !l.ck.wanted && !renew {
 		return
 	}
 	if !l.ck.wanted && !l.snapshotDue(now) {
@@ -69,6 +75,7 @@ func (l *Log) beginSnapshot() {
 	}
 	if l.pids.Begin(l.end.Load(), now.Milliseconds()) {
 		l.began(l.end.Load(), now)
+		l.ck.spoiled = l.ck.spoiled || renew
 	}
 }
 
@@ -95,7 +102,7 @@ func (l *Log) snapshotDue(now time.Duration) bool {
 // began notes a snapshot begun at an offset; under mu.
 func (l *Log) began(at int64, now time.Duration) {
 	l.ck.begun, l.ck.at, l.ck.when, l.ck.wanted = true, at, now, false
-	l.grown, l.ck.turn = 0, 0
+	l.grown, l.ck.turn, l.ck.aging = 0, 0, false
 }
 
 // writeSnapshot copies the producer state that was begun, a piece at a time under mu, and writes it outside. A failed

@@ -32,6 +32,7 @@ type Cleaned struct {
 type Dirt struct {
 	Clean, Dirty int64
 	Late         bool // a record has been dirty for max.compaction.lag.ms
+	Due          bool // a tombstone is to go, or a record that may be one has been dirty for delete.retention.ms
 }
 
 // errStopped: compaction was told to end, or its segments are no longer those of the log.
@@ -52,6 +53,7 @@ func (l *Log) Dirt(now int64) (d Dirt) {
 		}
 		d.Dirty += s.Size()
 	}
+	d.Due = l.passDue(segs, &cfg, now, d.Clean+d.Dirty)
 	return d
 }
 
@@ -111,10 +113,11 @@ func (l *Log) tooYoung(s *segment.Segment, cfg *Config, now int64) bool {
 func (l *Log) Clean(in CleanIn) (Cleaned, error) {
 	l.cleaner.Lock()
 	defer l.cleaner.Unlock()
-	c := cleaning{l: l, in: in}
+	c := cleaning{l: l, in: in, horizon: noHorizon}
 	c.out.FirstDirty = l.firstDirty.Load()
 	c.segs, c.cfg = l.cleanable(in.Now)
-	if n := len(c.segs); n == 0 || c.segs[n-1].NextOffset() <= c.out.FirstDirty || l.quit.Load() > 0 || !c.pin() {
+	dirty := len(c.segs) > 0 && c.segs[len(c.segs)-1].NextOffset() > c.out.FirstDirty
+	if !dirty && !l.horizonPassed(c.segs, &c.cfg, in.Now, 0) || l.quit.Load() > 0 || !c.pin() {
 		return c.out, l.Err()
 	}
 	defer c.unpin()
@@ -140,6 +143,7 @@ type cleaning struct {
 	buf     []byte
 	list    offsetlist.Builder // of the segment that is being written
 	paced   int64
+	horizon int64 // the earliest of the tombstones that stay
 	out     Cleaned
 }
 
@@ -188,6 +192,7 @@ func (c *cleaning) run() error {
 		return c.unwritten(err)
 	}
 	c.l.firstDirty.Store(end)
+	c.l.horizon.Store(c.horizon)
 	c.out.FirstDirty = end
 	return c.l.persist(MarkClean, end)
 }

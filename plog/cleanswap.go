@@ -117,6 +117,7 @@ func (c *cleaning) put(to *segment.Segment, v batch.View) error {
 		return c.unwritten(err)
 	}
 	c.list.Add(v, int64(len(v)))
+	c.horizon = min(c.horizon, horizonOf(v))
 	if t, ok := c.filter.Ended(); ok {
 		to.AddAborted(t)
 	}

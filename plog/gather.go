@@ -131,13 +131,17 @@ func (l *Log) writeSome(vs []batch.View, ps []pending) (n int, err error) {
 	if !l.mayAppend(vs...) {
 		return 0, ErrFull
 	}
-	if n = l.active.FitsAll(vs); n == 0 {
+	if n = l.active.FitsAll(vs); n == 0 || l.outgrown() {
 		if err := l.roll(); err != nil {
 			return 0, err
 		}
 		n = max(l.active.FitsAll(vs), 1)
 	}
+	l.active.Exact(l.o.Load.tight())
 	l.gather.pos, err = l.active.AppendAll(l.gather.pos[:0], vs[:n])
+	if l.madeSpace(err) {
+		l.gather.pos, err = l.active.AppendAll(l.gather.pos[:0], vs[:n])
+	}
 	if err != nil {
 		return 0, l.writeFailed("append", err)
 	}

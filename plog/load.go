@@ -2,6 +2,8 @@ package plog
 
 import (
 	"cmp"
+	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +32,12 @@ type Load struct {
 	// CopiesMax, if set before the first log is opened, lowers the number of Bytes up to which appends are copied for a
 	// write-ahead log.
 	CopiesMax int64
+
+	// Logs, if set before the first log is opened, lists the open logs for ReleaseAhead. It must take no lock.
+	Logs iter.Seq[*Log]
+
+	ahead     atomic.Bool // a log may hold blocks ahead of its end
+	releasing sync.Mutex  // after Log.mu
 
 	turns atomic.Int64 // monotonic: the last one that turn gave out
 	early atomic.Int64 // the same of earlyTurn

@@ -199,6 +199,7 @@ type Log struct {
 	ids  idSlot
 
 	firstDirty atomic.Int64 // of compaction; above 0 there may be holes. The holder of cleaner stores
+	horizon    atomic.Int64 // the earliest of the tombstones below firstDirty. The holder of cleaner stores
 	holes      atomic.Int64 // Holes.Below: from here on offsets are dense. The holder of chore stores
 	lists      offsetLists
 	quit       atomic.Int32 // how many want no compaction: it ends, and none begins
@@ -235,6 +236,8 @@ type Log struct {
 	unsealed []*segment.Segment // rolled, indexes not complete on disk
 	dirDirty bool               // a file was created since the last flush of the directory
 	born     time.Duration      // monotonic: since when active is
+
+	inherited *segment.Segment // active as Open found it, until born has its age
 
 	inRound   bool  // between BeginSync and EndSync
 	owed      int   // rolled segments not flushed

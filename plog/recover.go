@@ -448,6 +448,9 @@ func (l *Log) beginTail(r *recovery, high spot) {
 		l.top.time = l.peakBelow(high.offset)
 	}
 	l.born = l.o.Clock.Mono()
+	if l.active.Size() > 0 {
+		l.inherited = l.active
+	}
 }
 
 // beginMarks sets epochs and checkpoints. A recovered state deserves a snapshot soon, so that the next start is short.

@@ -103,7 +103,7 @@ func (l *Log) replicateRun(raw []byte, needed bool, touch int64) error {
 	}
 	for vs := g.views; len(vs) > 0; {
 		n := l.active.FitsAll(vs)
-		if n == 0 {
+		if n == 0 || l.outgrown() {
 			if err := l.rollFor(vs[0]); err != nil {
 				return err
 			}

@@ -21,6 +21,7 @@ func (l *Log) Tick(now int64) {
 		return
 	}
 	l.expire()
+	l.inheritAge(now)
 	l.rollByAge(now)
 	Tiered(l).tick(now)
 	l.checkpoint()
@@ -40,6 +41,7 @@ func (l *Log) Tick(now int64) {
 // expire forgets idle producers, a piece at a time, and tells of those the cap has pushed out.
 func (l *Log) expire() {
 	l.mu.Lock()
+	l.ck.aging = l.ck.aging || l.pids.Len() > 0
 	l.pids.Expire(l.touch(), expireBudget)
 	n, early := l.pids.Evicted()
 	l.mu.Unlock()
@@ -251,4 +253,12 @@ func (l *Log) flushBelow(offset int64) error {
 		return l.fail("flush", err)
 	}
 	return nil
+}
+
+// StartsBefore reports whether the log starts in a rolled segment whose timestamps all lie before a date.
+func StartsBefore(l *Log, date int64) bool {
+	v := l.view.Load()
+	i := max(v.floor(l.lim.start.Load()), 0)
+	newest, _ := v.segs[i].MaxTime()
+	return i+1 < len(v.segs) && newest < date
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sekali/internal/clock"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )
@@ -52,4 +53,37 @@ func (l *Log) roll() error {
 	l.todo.any = true
 	l.todo.rolled = append(l.todo.rolled, base)
 	return nil
+}
+
+// outgrownMin is the smallest segment.bytes of a topic. It keeps a tiny retention.bytes from making a file per batch.
+const outgrownMin = 1 << 20
+
+// outgrown reports whether the active segment alone holds retention.bytes; under mu. Only whole segments are deleted,
+// so the log would otherwise grow to segment.bytes. A tiered log is rolled by Tier.tick.
+func (l *Log) outgrown() bool {
+	c := &l.cfg
+	return c.RetainBytes >= 0 && c.Delete && !c.Tier.On && l.active.Size() >= max(c.RetainBytes, outgrownMin)
+}
+
+// inheritAge makes the active segment as old as it was at the start, or a node that restarts more often than
+// segment.ms would never roll an idle log; chore is held. No file says when the segment began, so its age is taken to
+// be the time since its last write plus the span of its timestamps.
+func (l *Log) inheritAge(now int64) {
+	l.mu.Lock()
+	s := l.inherited
+	l.inherited = nil
+	l.mu.Unlock()
+	if s == nil {
+		return
+	}
+	ages := l.ages(now)
+	age := clock.Millis(ages.Of(l.arrived(s, ages)))
+	if newest, _ := s.MaxTime(); s.FirstTime() >= 0 {
+		age = clock.Millis(age.Milliseconds() + min(newest-s.FirstTime(), now))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.active == s {
+		l.born = min(l.born, l.o.Clock.Mono()-age)
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/space"
+	"sekali/internal/vfs"
 )
 
 // mayAppend reports whether the disk has space for batches that do not come from a leader.
@@ -33,12 +34,67 @@ var errKeptFree = fmt.Errorf("%w (the remaining space is reserved for the node's
 
 // hasSpace reports a rejection as the fault that a full disk is; under mu.
 func (l *Log) hasSpace(use space.Use, n int) bool {
-	if d := l.o.Load; d.Space.Admit(use, n) || d.Spares.Release() && d.Space.Admit(use, n) {
+	d := l.o.Load
+	admitted := d.Space.Admit(use, n)
+	if !admitted || d.Space.Low() { // early, since a cluster node whose disk counts as full gives its partitions away
+		d.releaseAhead(l)
+	}
+	if !admitted {
+		d.Spares.Release()
+	}
+	if admitted || d.Space.Admit(use, n) {
 		return true
 	}
 	l.todo.any, l.todo.fault, l.todo.err = true, "append", errKeptFree
 	return false
 }
 
-// tight reports whether writes are to take no blocks ahead.
-func (d *Load) tight() bool { return d.Full.Load() || d.Space.Full() }
+// tight reports whether the next write is to take no blocks ahead, and otherwise notes that it may.
+func (d *Load) tight() bool {
+	if d.Full.Load() || d.Space.Low() {
+		return true
+	}
+	if !d.ahead.Load() {
+		d.ahead.Store(true)
+	}
+	return false
+}
+
+// ReleaseAhead frees the blocks that logs have reserved for appends to come.
+func (d *Load) ReleaseAhead() { d.releaseAhead(nil) }
+
+// releaseAhead is for a caller that holds the lock of own, if that is not nil. It therefore waits for no other log: one
+// that is locked is left to the next call.
+func (d *Load) releaseAhead(own *Log) {
+	d.releasing.Lock()
+	defer d.releasing.Unlock()
+	if d.Logs == nil || !d.ahead.Swap(false) {
+		return
+	}
+	for l := range d.Logs {
+		if l != own && !l.mu.TryLock() {
+			d.ahead.Store(true)
+			continue
+		}
+		if l.down.Load() == nil && !l.stopped && (l.rep == nil || !l.rep.cutting) {
+			if err := l.active.ReleaseAhead(); err != nil {
+				l.late.put("append", err)
+			}
+		}
+		if l != own {
+			l.mu.Unlock()
+		}
+	}
+}
+
+// madeSpace reports whether a write that has failed is worth repeating at once; under mu. Without Load.Space, as in a
+// program that embeds the store, only a write finds out that the disk is full.
+func (l *Log) madeSpace(err error) bool {
+	if err == nil || !vfs.IsNoSpace(err) {
+		return false
+	}
+	_, before, _ := l.o.FS.Free(l.o.Dir) // 0 if it is not known
+	l.o.Load.releaseAhead(l)
+	_, after, _ := l.o.FS.Free(l.o.Dir)
+	return after > before
+}

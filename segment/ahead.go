@@ -90,3 +90,20 @@ func (s *Segment) trim() error {
 	s.w.torn = err != nil
 	return err
 }
+
+// ReleaseAhead frees the blocks and zeros behind the end of an active segment. It takes no new blocks ahead until it
+// has grown by the smallest step, so only busy segments get theirs back. Owner.
+func (s *Segment) ReleaseAhead() error {
+	if _, recycled := s.w.f.(*recycle.File); recycled || s.w.reserved <= s.w.end {
+		return nil // a recycled file keeps its length until it is sealed
+	}
+	if err := s.WriteBuffered(); err != nil {
+		return err
+	}
+	longer := s.w.torn || s.w.filled > s.w.end
+	if err := s.Unwrite(); err != nil {
+		return err
+	}
+	s.w.torn, s.w.unreserved = longer, s.w.end+reserveMin // torn makes trim flush the new length
+	return nil
+}

@@ -54,7 +54,27 @@ func (s *Store) cleanRound(busy bool) bool {
 	if !busy {
 		s.checkpointCompacted()
 	}
-	return s.CleanDirtiest()
+	if s.CleanDirtiest() {
+		return true
+	}
+	s.findTombstones()
+	return false
+}
+
+// findTombstones reads the compacted logs that no pass has read since the start. It begins no further one after the
+// time of a backoff, because another log may be dirty by then.
+func (s *Store) findTombstones() {
+	c := s.tuning.Load().clean
+	pace := pacer{s: s, rate: c.Rate, began: s.c.Clock.Mono()}
+	s.parts(func(p *part) {
+		l, now := p.log.Load(), s.c.Clock.Mono()
+		if l == nil || now < p.cleanAfter || now-pace.began > c.Every || s.closing.Load() || IsInternalName(p.tp.Topic) {
+			return
+		}
+		if plog.FindTombstones(l, plog.CleanIn{Now: s.calm.Wall(), Pace: pace.wait}) != nil { // told by the log
+			p.cleanAfter = now + cleanAgain
+		}
+	})
 }
 
 func (s *Store) checkpointCompacted() {
@@ -85,8 +105,8 @@ func (s *Store) idle(d time.Duration) bool {
 }
 
 // CleanDirtiest compacts the log that has the largest share of bytes never looked at, if one has a larger share than
-// its topic allows (min.cleanable.dirty.ratio) or is late (max.compaction.lag.ms). It returns whether it got on. One
-// call at a time; where the clock is not simulated the store makes them.
+// its topic allows (min.cleanable.dirty.ratio), is late (max.compaction.lag.ms) or is due for its tombstones. It
+// returns whether it got on. One call at a time; where the clock is not simulated the store makes them.
 func (s *Store) CleanDirtiest() bool {
 	p, l := s.dirtiest()
 	if l == nil {
@@ -102,7 +122,8 @@ func (s *Store) CleanDirtiest() bool {
 		p.cleanAfter = s.c.Clock.Mono() + cleanAgain
 		return false
 	}
-	return out.FirstDirty > 0 && l.Dirt(s.calm.Wall()).Dirty < before.Dirty
+	after := l.Dirt(s.calm.Wall())
+	return out.FirstDirty > 0 && (after.Dirty < before.Dirty || before.Due && !after.Due)
 }
 
 // dirtiest is the log that deserves compaction most, nil: none does.
@@ -119,7 +140,8 @@ func (s *Store) dirtiest() (p *part, l *plog.Log) {
 			}
 			d := log.Dirt(wall)
 			share := float64(d.Dirty) / float64(max(d.Clean+d.Dirty, 1))
-			if d.Dirty > 0 && (share > t.Config.CleanRatio || d.Late) && share > most {
+			due := d.Due && (d.Dirty == 0 || t.Config.CleanRatio < 1) // a ratio of 1 holds compaction off
+			if (due || d.Dirty > 0 && (share > t.Config.CleanRatio || d.Late)) && share > most {
 				p, l, most = q, log, share
 			}
 		}

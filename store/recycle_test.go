@@ -165,7 +165,7 @@ func TestHeavyLoadOnARecycledFile(t *testing.T) {
 	m := vfs.NewMem()
 	in := vfs.Inject(m)
 	n := mustStart(t, in, func(c *Config) { c.Recycle, c.WAL, c.WALBytes = true, true, 1<<20 })
-	l := n.create(t, "t", 1, map[string]string{"segment.bytes": "6000000", "retention.bytes": "1"}).Partitions[0]
+	l := n.create(t, "t", 1, map[string]string{"segment.bytes": "6000000"}).Partitions[0]
 	var want []string
 	add := func(leaderOnly bool) plog.AppendOut {
 		want = append(want, fmt.Sprint(len(want), strings.Repeat("x", 400_000)))
@@ -191,6 +191,7 @@ func TestHeavyLoadOnARecycledFile(t *testing.T) {
 	}
 	for range 10 { // the third segment has two batches then
 		round()
+		ok(t, l.DeleteBefore(l.Offsets().High-1))
 		n.tick(2)
 	}
 	equal(t, "writes before the round", round(), 0)

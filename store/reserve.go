@@ -9,6 +9,7 @@ import (
 
 	"sekali/internal/space"
 	"sekali/internal/vfs"
+	"sekali/plog"
 )
 
 // ReserveFile holds blocks for the day the disk is full: what gives room again (retention, a raised log start) first
@@ -89,6 +90,14 @@ func (s *Store) replenish() error {
 func (s *Store) watchSpace() {
 	s.disks = newDisks(s.c)
 	s.load.Space = s.disks.Data
+	s.load.Logs = func(yield func(*plog.Log) bool) {
+		more := true
+		s.parts(func(p *part) {
+			if l := p.log.Load(); l != nil && more {
+				more = yield(l)
+			}
+		})
+	}
 	s.load.Roomy = func() bool {
 		roomy, _ := s.roomy() // an error leaves the refusal standing; replenish tells it
 		return roomy

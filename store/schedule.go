@@ -33,6 +33,9 @@ func (s *Store) Tick() {
 	if s.closing.Load() {
 		return
 	}
+	if s.load.Short.Load() || s.disks.Data.Low() {
+		s.load.ReleaseAhead()
+	}
 	if s.load.Short.Swap(false) && s.lend() {
 		defer s.takeBack()
 	} else {

@@ -132,6 +132,18 @@ func (g *Guard) Fits(use Use) bool {
 // Full reports whether Records have stopped. It does no I/O.
 func (g *Guard) Full() bool { return g != nil && g.usage.Load().Full }
 
+// Low reports whether Records have stopped or are about to. It does no I/O.
+func (g *Guard) Low() bool {
+	if g == nil {
+		return false
+	}
+	u := g.usage.Load()
+	return u.Free-u.Needed < min(lowBytes, u.Total/32)
+}
+
+// lowBytes is below the space that segments need to reserve blocks, so reserving and releasing do not alternate.
+const lowBytes = 8 << 20
+
 // Usage does no I/O. g must not be nil.
 func (g *Guard) Usage() Usage { return *g.usage.Load() }
 
