@@ -123,6 +123,9 @@ func (s *shard) rewriteStep(now time.Duration) {
 	}
 	if now-rw.rounded >= rewriteAge {
 		every = min(every, rewriteBytes)
+		if j, ok := s.journal.(interface{ Aged() bool }); ok && j.Aged() { // it holds old files
+			every = 1
+		}
 	}
 	if rw.goal == 0 {
 		if rw.drop.set || rw.written-rw.start-rw.live <= max(every, rw.live) {

@@ -153,7 +153,8 @@ func (s *shard) armRemaining(e *entry, remainingMs int64) {
 }
 
 // since takes off what has passed since a record was written. The wall clock may have been set: an open transaction
-// loses no more by it than it could have lost without a record. An id keeps at least the last eighth of its time.
+// loses no more by it than it could have lost without a record. An id keeps at least the last eighth of its time,
+// unless the clock vouches for its age: each load would give it that anew, and frequent ones would keep it for ever.
 func (s *shard) since(t *txn, remainingMs int64) int64 {
 	d, ends := s.full(t)
 	if !ends {
@@ -172,6 +173,8 @@ func (s *shard) since(t *txn, remainingMs int64) int64 {
 	passed := clock.Age(s.c.clk, t.updateMs)
 	if t.state == Ongoing { // it holds readers up, and to abort it early loses nothing that was acknowledged
 		passed = max(s.c.clk.Wall()-t.updateMs, 0)
+	} else if _, sure := s.c.clk.(*clock.Calm); sure {
+		return max(min(remainingMs, d.Milliseconds()-passed), 0) // a rewritten record has a part of its age taken off
 	}
 	return max(remainingMs-min(passed, most.Milliseconds()), 0)
 }

@@ -224,6 +224,14 @@ func (p *partition) offsets() plog.Offsets {
 	return l.Offsets()
 }
 
+// Aged reports whether the journal still begins in a rolled segment that is a day old. One with little traffic would
+// take years to be worth a rewrite by its size, and collect a file for each segment.ms meanwhile.
+func (p *partition) Aged() bool {
+	const dayMs = 24 * 3600 * 1000
+	l, err := p.log()
+	return err == nil && plog.StartsBefore(l, p.clk.Wall()-dayMs)
+}
+
 // drop raises the log start, durably. What stands for the records below it lies above, with durability=written perhaps
 // not on the disk yet: a power cut must not take both.
 func (p *partition) drop(offset int64) error {

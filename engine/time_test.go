@@ -48,3 +48,32 @@ func TestOffsetsAndTransactionalIDsOutlastAStartWithAWrongClock(t *testing.T) {
 	}
 	t.Error("the offset never expires")
 }
+
+func TestOffsetsAndTransactionalIDsExpireAcrossRestarts(t *testing.T) {
+	const day = 24 * time.Hour
+	m, week := vfs.NewMem(), func(c *Config) {
+		c.Txns.IDExpireMs, c.Txns.Inline, c.Groups.Inline = 7*day.Milliseconds(), true, true
+		c.Groups.RetainCheckMs = day.Milliseconds()
+	}
+	w := start(t, m, week)
+	w.ensure()
+	tp := w.topic("a", 1)[0]
+	first := w.init("x")
+	if code, _ := w.commit(group.CommitIn{Member: group.Member{Group: "g"}, Version: 9, PID: -1, Epoch: -1, RetainMs: -1,
+		TPs: []group.TP{group.TP(tp)}, Offsets: []group.Offset{{LeaderEpoch: -1}}}); code != nil {
+		t.Fatal(code)
+	}
+	for range 16 {
+		w.clk.Advance(day / 2)
+		w.e.Tick()
+		w.stop()
+		passed := w.clk.Mono()
+		w = start(t, m, week, func(c *store.Config) { c.Clock.(*clock.Sim).Advance(passed) })
+	}
+	if at, _ := w.committed("g", tp); at != -1 {
+		t.Errorf("after eight days the offset is %d", at)
+	}
+	if again := w.init("x"); again.PID == first.PID {
+		t.Errorf("after eight days the producer is still %+v", again)
+	}
+}

@@ -64,6 +64,27 @@ func (s *shard) tellFull() {
 	}
 }
 
+// The settings of Events.Limited.
+const (
+	classicSizeSetting  = "group.max.size"
+	consumerSizeSetting = "group.consumer.max.size"
+	recordSizeSetting   = "max.message.bytes of the topic __consumer_offsets"
+)
+
+// tellLimit reports the setting behind a rejection, if the code comes from one.
+func (g *group) tellLimit(code *kerr.Error) *kerr.Error {
+	switch f := g.s.m.cfg.Events.Limited; {
+	case f == nil:
+	case code == kerr.MessageTooLarge:
+		f(g.id, recordSizeSetting)
+	case code == kerr.GroupMaxSizeReached && g.consumer != nil:
+		f(g.id, consumerSizeSetting)
+	case code == kerr.GroupMaxSizeReached:
+		f(g.id, classicSizeSetting)
+	}
+	return code
+}
+
 // weigh counts the group and its members anew, so that no error outlasts its next change; one that is gone has no
 // weight.
 func (g *group) weigh() {

@@ -146,7 +146,7 @@ func (c *classic) write(assigned func(*member) []byte, written func(base int64, 
 	c.storing++
 	done := func(base int64, code *kerr.Error) {
 		c.storing--
-		written(base, code)
+		written(base, c.g.tellLimit(code))
 	}
 	s, size := c.g.s, 0
 	for _, m := range c.members {

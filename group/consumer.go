@@ -167,7 +167,7 @@ func (c *consumerGroup) write(d *draft, ops []consumerOp, answers []codeDone) {
 		} else {
 			c.stale = true // what the draft found out about topics is lost with it
 		}
-		answerAll(answers, code)
+		answerAll(answers, c.g.tellLimit(code))
 		c.proceed()
 		if code != nil {
 			c.abandon()

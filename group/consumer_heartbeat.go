@@ -128,7 +128,7 @@ func (d *draft) heartbeat(in *ConsumerIn) (ConsumerOut, *kerr.Error) {
 		id = d.c.g.s.m.uuid()
 	}
 	if d.full(id, in.Instance) {
-		return ConsumerOut{}, kerr.GroupMaxSizeReached
+		return ConsumerOut{}, d.c.g.tellLimit(kerr.GroupMaxSizeReached)
 	}
 	old, code := d.find(in, id)
 	if code != nil {

@@ -10,7 +10,7 @@ import (
 // Delete is a DeleteGroups of one group: NON_EMPTY_GROUP with members, GROUP_ID_NOT_FOUND if there is none. Its
 // offsets, also those staged by transactions, go with it; done runs when that is durable.
 func (m *Manager) Delete(id string, done func(*kerr.Error)) {
-	m.on(id, done, func(s *shard) {
+	m.inspect(id, done, func(s *shard) {
 		if s.queues.Has(id) {
 			m.queues.Delete(id, done)
 			return

@@ -12,7 +12,7 @@ import (
 // Describe tells what a group is; GROUP_ID_NOT_FOUND if there is none.
 func (m *Manager) Describe(id string, done func(Info, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(Info{Group: id, State: stateDead.String()}, code) }
-	m.on(id, refuse, func(s *shard) {
+	m.inspect(id, refuse, func(s *shard) {
 		g, done := s.groups[id], vouch(s, confirmSuccess, refuse, done)
 		if s.queues.Has(id) {
 			done(s.queueInfo(id, true), nil)
@@ -58,6 +58,7 @@ func (m *Manager) List(states, types []string, done func([]Info, *kerr.Error)) {
 				g.one(nil)
 				return
 			}
+			s.fire() // as in inspect
 			found[i] = s.list(states, types)
 			s.confirmList(g)
 		})
@@ -71,7 +72,9 @@ func (m *Manager) List(states, types []string, done func([]Info, *kerr.Error)) {
 func (s *shard) list(states, types []string) []Info {
 	var out []Info
 	for _, g := range s.groups {
-		out = append(out, g.info(false))
+		in := g.info(false)
+		in.IdleMs = g.idleMs()
+		out = append(out, in)
 	}
 	for _, id := range s.queues.IDs() {
 		out = append(out, s.queueInfo(id, false))

@@ -23,6 +23,15 @@ type expiry struct {
 
 func (s *shard) beginExpiry() {
 	s.after(time.Duration(s.m.cfg.RetainCheckMs)*time.Millisecond, s.beginExpiry)
+	s.expireAll()
+}
+
+// firstExpiry is when a shard that was loaded makes an extra pass, since it may not live for a whole interval.
+// Consumers that waited for it have committed by then.
+const firstExpiry = time.Minute
+
+func (s *shard) expireAll() {
+	s.rewriteAged()
 	if len(s.expiry.todo) > 0 {
 		return // the pass before goes on
 	}
@@ -130,6 +139,22 @@ func (g *group) expiresSince(topic string, c *committed) (since int64, may bool)
 		return c.timeMs, !g.classic.subscribed(topic)
 	}
 	return 0, false
+}
+
+// idleMs is Info.IdleMs.
+func (g *group) idleMs() int64 {
+	if !g.empty() || len(g.offsets.live) == 0 || len(g.offsets.staged) > 0 {
+		return 0
+	}
+	idle := int64(math.MaxInt64)
+	for k, c := range g.offsets.live {
+		since, may := g.expiresSince(k.topic, &c)
+		if !may || c.isPermanent() {
+			return 0
+		}
+		idle = min(idle, clock.Age(g.s.m.clk, since), clock.Age(g.s.m.clk, c.timeMs))
+	}
+	return idle
 }
 
 func sinceOr(ms, otherwise int64) int64 {

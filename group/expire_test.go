@@ -328,3 +328,25 @@ func TestDeleteOfALargeGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestListTellsHowLongAGroupHasBeenIdle(t *testing.T) {
+	w := expiryWorld(t)
+	commit := func(in CommitIn) { w.m.Commit(in, func([]*kerr.Error, uint64) {}) }
+	worker := plain("worker", 0, 5)
+	worker.Mirrored, worker.RetainMs = true, neverExpires
+	for _, in := range []CommitIn{w.memberCommit("orders"), plain("once", 0, 5), plain("twice", 0, 5), worker} {
+		commit(in)
+	}
+	w.pass(3 * time.Second)
+	commit(plain("twice", 1, 5))
+	w.pass(time.Second)
+	got := ""
+	w.m.List(nil, nil, func(all []Info, _ *kerr.Error) {
+		for _, g := range all {
+			got += fmt.Sprintf("%s=%d ", g.Group, g.IdleMs)
+		}
+	})
+	if got != "g=0 once=4000 twice=1000 worker=0 " {
+		t.Error(got)
+	}
+}

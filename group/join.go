@@ -112,7 +112,7 @@ func (c *classic) join(in *JoinIn, done joinDone) {
 		if m != nil {
 			c.removeMember(m)
 		}
-		done(JoinOut{Generation: -1}, kerr.GroupMaxSizeReached)
+		done(JoinOut{Generation: -1}, c.g.tellLimit(kerr.GroupMaxSizeReached))
 		return
 	}
 	if !fits(c.state, c.protocolType, in.ProtocolType, len(in.Protocols), c.common(in.Protocols)) {

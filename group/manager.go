@@ -188,6 +188,15 @@ func (m *Manager) on(id string, refuse codeDone, fn func(s *shard)) {
 	}
 }
 
+// inspect is on for a request whose result depends on who is a member. Sessions that have run out end first, without
+// waiting for the next Tick. The requests of members do not do that: a heartbeat that is just late may still count.
+func (m *Manager) inspect(id string, refuse codeDone, fn func(s *shard)) {
+	m.on(id, refuse, func(s *shard) {
+		s.fire()
+		s.enter(id, refuse, fn)
+	})
+}
+
 // Join is a JoinGroup. done may run minutes later: when the rebalance ends.
 func (m *Manager) Join(in JoinIn, done func(JoinOut, *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(JoinOut{Member: in.Member.Member, Generation: -1}, code) }
@@ -259,7 +268,7 @@ func (m *Manager) Fetch(in FetchIn, done func(map[TP]Fetched, *kerr.Error)) {
 // OffsetDelete removes committed offsets; codes are in the order of tps.
 func (m *Manager) OffsetDelete(group string, tps []TP, done func(codes []*kerr.Error, code *kerr.Error)) {
 	refuse := func(code *kerr.Error) { done(nil, code) }
-	m.on(group, refuse, func(s *shard) { s.offsetDelete(group, tps, vouch(s, bounded|confirmSuccess, refuse, done)) })
+	m.inspect(group, refuse, func(s *shard) { s.offsetDelete(group, tps, vouch(s, bounded|confirmSuccess, refuse, done)) })
 }
 
 // OnMarker tells that a marker of a transaction was appended to a partition of __consumer_offsets at offset and is

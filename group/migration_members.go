@@ -102,7 +102,7 @@ func (d *draft) joinClassic(in *JoinIn, beat *ConsumerIn) (JoinOut, *kerr.Error)
 	old := d.state.members[id]
 	switch holder, held := d.state.instances[in.Instance]; {
 	case d.full(id, in.Instance):
-		return rejected, kerr.GroupMaxSizeReached
+		return rejected, d.c.g.tellLimit(kerr.GroupMaxSizeReached)
 	case !d.state.supports(in.Protocols):
 		return rejected, kerr.InconsistentGroupProtocol
 	case in.Member.Member == "" && in.Instance == "" && in.Version >= 4:

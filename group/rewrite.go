@@ -49,6 +49,16 @@ func (s *shard) maintain() {
 	}
 }
 
+// rewriteAged begins a rewrite of a mostly dead journal of any size, if the journal says that it holds old files.
+func (s *shard) rewriteAged() {
+	j, ok := s.journal.(interface{ Aged() bool })
+	live := int64(s.count + len(s.others))
+	if ok && s.m.cfg.RewriteEvery > 0 && !s.rewrite.active && s.applied-s.rewrite.floor > 2*live && j.Aged() {
+		s.rewrite.active = true
+		s.after(0, s.beginRewrite)
+	}
+}
+
 // beginMaintenance starts expiry, and rewrite and snapshot where they are due. stale: there was a snapshot that did not
 // fit; it is replaced at once, since it might seem to fit later.
 func (s *shard) beginMaintenance(stale bool) error {
@@ -62,6 +72,9 @@ func (s *shard) beginMaintenance(stale bool) error {
 	}
 	if s.m.cfg.RetainCheckMs > 0 {
 		s.after(time.Duration(s.m.cfg.RetainCheckMs)*time.Millisecond, s.beginExpiry)
+	}
+	if s.m.cfg.RetainCheckMs > firstExpiry.Milliseconds() {
+		s.after(firstExpiry, s.expireAll)
 	}
 	s.maintain()
 	return nil

@@ -179,6 +179,8 @@ type Events struct {
 
 	// PlaceLost follows Expired if one of the offsets was not at the start of its log.
 	PlaceLost func(group string, offsets int)
+	// Limited reports that a request for a group was rejected because of the setting with that name.
+	Limited func(group, setting string)
 }
 
 // Offset is a committed position. LeaderEpoch is -1 where the client gave none.
@@ -314,6 +316,10 @@ type Info struct {
 	Assignor                                   string
 	Size                                       int // members
 	Members                                    []MemberInfo
+
+	// IdleMs, of List, is how long the group has had neither a member nor a commit. It is 0 for a queue, and for a group
+	// with an offset that never expires.
+	IdleMs int64
 }
 
 // MemberInfo is one member of an Info. Metadata and Assignment are empty unless the group is Stable.

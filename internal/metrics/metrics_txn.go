@@ -140,6 +140,10 @@ func (m *Metrics) GroupEvents(warn func(msg string, args ...any)) group.Events {
 			}
 		},
 		Expired: func(offsets int) { t.offsetsExpired.Add(float64(offsets)) },
+		Limited: func(id, setting string) {
+			warn("a group is too large, and its request was rejected", "group", id[:min(len(id), labelTextMax)],
+				"limit", setting)
+		},
 		PlaceLost: func(id string, offsets int) {
 			warn("offsets expired (offsets.retention.minutes); a consumer that returns may repeat or skip records",
 				"group", id[:min(len(id), labelTextMax)], "offsets", offsets)
