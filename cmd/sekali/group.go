@@ -20,6 +20,7 @@ type groupCmd struct {
 	Settings     groupSettingsCmd `cmd:"" help:"Show the settings of groups."`
 	Alter        groupAlterCmd    `cmd:"" help:"Change the settings of a group."`
 	Delete       groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete groups without members, with their offsets."`
+	Prune        groupPruneCmd    `cmd:"" help:"Delete groups that are long unused; only lists them without --execute."`
 	ResetOffsets groupResetCmd    `cmd:"" help:"Set committed offsets; only shows them without --execute."`
 
 	DeleteOffsets groupDeleteOffsetsCmd `cmd:"" help:"Delete the offsets of a topic; only shows them without --execute."`

@@ -8,6 +8,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/broker/api"
+	"sekali/internal/fronttag"
 	"sekali/internal/share/queues"
 )
 
@@ -87,6 +88,9 @@ func (s *Handlers) ListGroups(r *api.Request) kmsg.Response {
 	for _, g := range all {
 		resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
 			Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
+		if fronttag.Marked(&req.UnknownTags) {
+			fronttag.AttachUnused(&resp.Groups[len(resp.Groups)-1].UnknownTags, g.IdleMs)
+		}
 	}
 	return resp
 }
