@@ -21,14 +21,14 @@ type door struct {
 func (d *door) enter(ip string, total, perIP, files int) (metrics.Refusal, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.perIP[ip] >= perIP { // first, so that nobody makes way for it
+		return metrics.RefusedPerIP, false
+	}
 	if d.total >= total {
 		return metrics.RefusedTotal, false
 	}
 	if files > 0 && d.total >= files {
 		return metrics.RefusedFiles, false
-	}
-	if d.perIP[ip] >= perIP {
-		return metrics.RefusedPerIP, false
 	}
 	if d.perIP == nil {
 		d.perIP = map[string]int{}

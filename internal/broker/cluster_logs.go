@@ -142,7 +142,7 @@ func (p *fetchPart) resolveLed(w *fetchsession.Want, f *fetch) {
 		return
 	}
 	p.log, p.epoch, p.code, w.Name = log, led, 0, p.topic.Name
-	if w.LastEpoch < 0 {
+	if w.LastEpoch < 0 || p.from(w, f) > w.Offset {
 		return
 	}
 	switch epoch, end, download, err := f.c.s.core.Whole(log).TryEpochEnd(w.LastEpoch); {

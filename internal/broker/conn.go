@@ -64,6 +64,7 @@ type conn struct {
 	readDone atomic.Bool
 	closed   atomic.Bool
 	draining atomic.Bool
+	left     sync.Once // the door
 
 	mu      sync.Mutex
 	queue   queue
@@ -84,6 +85,7 @@ type conn struct {
 	reserved bool             // it may use the transactional ids of nodes
 	meter    *telemetry.Meter // of the last Produce; of the execution turn
 	owned    ownership        // of the execution turn
+	software string           // the name in its ApiVersions request; of the execution turn
 	firsts   firstbatch.Set
 
 	httpListener string // of the caller that a connection in memory serves
@@ -383,6 +385,10 @@ func (c *conn) complain(err error) {
 	if u, ok := errors.AsType[*unservedError](err); ok {
 		about = u.logAttrs()
 	}
+	if errors.Is(err, wire.ErrFrameSize) || errors.Is(err, wire.ErrTooLarge) {
+		about = append(about, "limit", choice(c.ident.Load() == nil, "sasl.server.max.receive.size",
+			"socket.request.max.bytes for Produce, otherwise sekali.request.other.max.bytes"))
+	}
 	c.s.complaints.Warn("bad request, connection closed",
 		slices.Concat([]any{"remote", c.remote, "listener", c.lis.cfg.Name}, about, []any{"err", err})...)
 }
@@ -457,23 +463,6 @@ func (c *conn) send(fs []*wire.Frame) error {
 	c.writeEnds.Store(0)
 	c.active.Store(int64(c.s.clk.Mono()))
 	return err
-}
-
-// sweep closes the connection if it is idle, or if its peer is too slow to send a frame or to take an answer. hurry:
-// others wait for the memory of answers.
-func (c *conn) sweep(now time.Duration, hurry bool) {
-	late := func(at *atomic.Int64) bool {
-		t := at.Load()
-		return t != 0 && int64(now) > t
-	}
-	switch {
-	case late(&c.writeEnds) && vfs.BackedUp(c.raw), late(&c.frameEnds), hurry && late(&c.listing.ends):
-		c.s.complaints.Warn("peer too slow, connection closed", "remote", c.remote, "listener", c.lis.cfg.Name)
-		c.close(errStall)
-	case now-time.Duration(c.active.Load()) > c.s.cfg.IdleMax && c.slots.idle() && c.frameEnds.Load() == 0 &&
-		!c.throttledLately(now):
-		c.close(errIdle)
-	}
 }
 
 // catch turns a panic into the end of this connection. A broken invariant is not caught: the process stops and

@@ -90,16 +90,17 @@ func (c *conn) execute(p *pending) {
 		onConn := newConnRequest(c, p)
 		r, route := &onConn.Request, c.s.routes[key]
 		if c.s.clustered && route.needs != nil {
+			p.quota.Pause()
 			route.needs(r)
-			if p.quota != nil {
-				p.slot.beginTiming(c.s.routes) // these waits are not the client's
-			}
+			p.quota.Resume()
 		}
 		onConn.change = changes.Begin(c.s.audit, c.s.store, r)
 		resp := c.s.guard.Check(r, route.guard)
 		if resp == nil {
 			if route.is(coordinated) {
+				p.quota.Pause()
 				c.s.topology.StartCoordinators()
+				p.quota.Resume()
 			}
 			if resp = route.handle(r); r.Deferred {
 				return

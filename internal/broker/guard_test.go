@@ -141,7 +141,7 @@ func guardCases(id [16]byte) []guardCase {
 			[]need{onQueue(auth.Read), onTopic(auth.Describe)}, []int16{30, 29}},
 		{v(&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"q"}}, 1),
 			[]need{onQueue(auth.Describe), onTopic(auth.Describe)}, []int16{30, 29}},
-		{v(&kmsg.ShareFetchRequest{GroupID: new("q"), MemberID: new("m"), MaxRecords: 1,
+		{v(&kmsg.ShareFetchRequest{GroupID: new("q"), MemberID: new("m"), MaxRecords: 1, MaxBytes: 1,
 			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}}, 2),
 			[]need{onQueue(auth.Read), onTopic(auth.Read)}, []int16{30, 29}},
 		{v(&kmsg.ShareAcknowledgeRequest{GroupID: new("q"), MemberID: new("m"), ShareSessionEpoch: 1,

@@ -141,7 +141,9 @@ func (f *fetch) attempt() {
 		return
 	}
 	if f.c.s.clustered {
+		f.slot.quota.Pause()
 		f.awaitRoles()
+		f.slot.quota.Resume()
 	}
 	total, more, failed := f.read()
 	if failed && f.c.s.clustered {
@@ -229,21 +231,29 @@ func old(code, version int16) int16 {
 // read whole, whatever its size.
 func (p *fetchPart) read1(w *fetchsession.Want, f *fetch, total int) {
 	in := plog.ReadIn{
-		From:      w.Offset,
+		From:      p.from(w, f),
 		BytesMax:  max(0, min(int(w.BytesMax), f.maxBytes-total)),
 		Committed: f.committed,
 		AtLeast1:  total == 0,
 		Later:     f.c.nc != f.c.raw, // TLS would read cold pages of the mapping in Go code
-		SkipEmpty: f.version < emptyBatchVersion,
+		SkipEmpty: f.version < emptyBatchVersion || p.marksHoles(f),
 		Verify:    f.c.s.clustered && f.c.front.Load(), // it does not fetch a bad batch again, so nothing would heal it
 	}
 	var err error
-	if p.download, err = f.c.s.core.Whole(p.log).TryRead(in, &p.read); err != nil {
+	log := f.c.s.core.Whole(p.log)
+	if p.download, err = log.TryRead(in, &p.read); err != nil && p.from(w, f) > in.From { // the start has just risen
+		in.From = p.from(w, f)
+		p.download, err = log.TryRead(in, &p.read)
+	}
+	if err != nil {
 		p.code = f.readCode(p.log, err)
 		if p.followed { // the leader may have what this copy lacks
 			p.code = kerr.NotLeaderForPartition.Code
 		}
 		return
+	}
+	if p.read.OnlyEmpty && p.marksHoles(f) {
+		p.markHole(w, f)
 	}
 	p.bytes = p.read.Size
 	if f.committed {

@@ -19,6 +19,8 @@ func (f *fetch) confirmRanges() {
 	if doubted == nil {
 		return
 	}
+	f.slot.quota.Pause()
+	defer f.slot.quota.Resume()
 	type result struct {
 		part *fetchPart
 		err  error

@@ -21,13 +21,6 @@ import (
 	"sekali/store"
 )
 
-// acks of a Produce request.
-const (
-	acksAll    = -1
-	acksNone   = 0
-	acksLeader = 1
-)
-
 // zstdVersion is the first version of Produce whose batches may be compressed with zstd (KIP-110).
 const zstdVersion = 7
 
@@ -70,6 +63,7 @@ type part struct {
 	verdict   fronttag.Verdict // of a rejection
 	protected bool             // by sequence numbers or message ids
 	behind    bool             // it follows first, and is not that batch itself
+	early     bool             // the response does not wait until the batch is committed
 	code      int16
 	records   int32 // as the batch claims
 	end       int64 // of the log, with the verdict Moved
@@ -90,6 +84,7 @@ func (s *Server) produce(c *conn, r *pending) {
 		s.appendParts(p, req)
 	}
 	if p.txn != nil {
+		p.slot.quota.Pause() // it waits for the coordinator; validating the batches was the work
 		s.produceTxn(p, req)
 		p.txn.executed()
 		p.txn = nil
@@ -115,9 +110,11 @@ func (s *Server) appendParts(p *produce, req *kmsg.ProduceRequest) {
 	if transactional && !s.guard.May(p.c, auth.Write, auth.TransactionalID, *req.TransactionID) {
 		code = kerr.TransactionalIDAuthorizationFailed.Code
 	}
+	p.slot.quota.Pause()
 	if s.clustered && code == 0 && s.awaitProduceRoles(req) {
 		p.catchUp() // a takeover through another node may have released the topic
 	}
+	p.slot.quota.Resume()
 	if len(p.parts) > 1 {
 		s.store.Expect()
 		defer s.store.Arrived()
@@ -253,11 +250,10 @@ func (q *part) append(s *Server, limits *batch.Limits, t *store.Topic, named *km
 		q.invalid(err, log)
 		return
 	}
-	q.protected = protected(v, ids)
+	q.protected, q.early = protected(v, ids), q.respondsEarly(t)
 	// A single node does not check min.insync.replicas: as in Kafka it counts for no more than the replicas there are.
-	ai := plog.AppendIn{
-		Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids, LeaderOnly: q.p.acks != acksAll,
-	}
+	ai := plog.AppendIn{Batch: v, Checked: checked, Origin: plog.Client, Version: q.p.version, IDs: ids,
+		LeaderOnly: q.early}
 	if q.tagged && !q.condition(t, &in.UnknownTags, &ai) || q.leader != nil && !q.replicable(&ai) {
 		return
 	}
@@ -307,7 +303,7 @@ func (s *Server) limitsOf(version int16, c *store.TopicConfig) batch.Limits {
 // connection asks next that is no Produce waits for the flush instead: nothing is visible before it is durable (D2),
 // and a client that looks for what it has written finds it.
 func (q *part) settle(log *plog.Log) {
-	if q.p.acks == acksAll {
+	if !q.early {
 		q.waiter.To = q
 		log.AfterCommitted(q.out.Epoch, q.out.Until, &q.waiter)
 		return

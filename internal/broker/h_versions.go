@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/adminapi"
+	"sekali/internal/broker/api"
 	"sekali/internal/fronttag"
 	"sekali/internal/telemetry"
 	"sekali/wire"
@@ -37,6 +40,7 @@ func (s *Server) handleApiVersions(r *connRequest) kmsg.Response {
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
 	r.conn.librdkafka.Store(telemetry.IsLibrdkafka(req.ClientSoftwareName))
+	r.conn.software = strings.Clone(api.Clip(req.ClientSoftwareName))
 	adminapi.TellFeatures(req.Version, resp)
 	if fronttag.Marked(&req.UnknownTags) {
 		fronttag.Mark(&resp.UnknownTags)

@@ -380,7 +380,7 @@ func testProduceTimeout(t *testing.T, way flushWay) {
 	}
 }
 
-// TestAcks: acks=1 does not wait for the flush, acks=0 has no answer, and one that fails closes the connection after
+// TestAcks: acks=1 waits for the flush, acks=0 has no answer, and one that fails closes the connection after
 // the answers before it.
 func TestAcks(t *testing.T) { bothWays(t, testAcks) }
 
@@ -392,13 +392,16 @@ func testAcks(t *testing.T, way flushWay) {
 	g.mu.Lock()
 	one := rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 10))
 	one.Acks = 1
-	if p := produced(t, c, one); p.ErrorCode != 0 || p.BaseOffset != 0 {
-		t.Fatalf("acks=1: code %d at %d", p.ErrorCode, p.BaseOffset)
+	g.flushes.Store(0)
+	if err := c.Send(one); err != nil {
+		t.Fatal(err)
 	}
-	g.mu.Unlock() // acks=1 was answered while no flush could end
-	if h := high(t, c, "t"); h != 1 {
-		t.Errorf("the same connection looks and sees %d: what it has written must be there", h)
+	eventually(t, "a flush", func() bool { return g.flushes.Load() > 0 })
+	early := !silent(c, 20*time.Millisecond)
+	if g.mu.Unlock(); early {
+		t.Fatal("acks=1 was acknowledged while no other connection could see the record")
 	}
+	storedAt(t, receive[*kmsg.ProduceResponse](t, c, one).Topics[0].Partitions[0], 0)
 	none := rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 10))
 	none.Acks = 0
 	all := rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 10))

@@ -30,7 +30,7 @@ const (
 	// largeResponse: the size of the response does not follow from the request, so its memory is reserved first. The
 	// handler must not wait for another client.
 	largeResponse traits = 1 << iota
-	// mostlyWaits: the handler waits for a flush or for other nodes, which request quotas do not charge in full.
+	// mostlyWaits: the handler waits for a flush, other nodes or the bucket. Request quotas do not charge it in full.
 	mostlyWaits
 	// coordinated: only a loaded coordinator can serve it. Requests that list, describe or delete are not among them:
 	// without the internal topics there is nothing to find.
@@ -67,20 +67,23 @@ func (s *Server) coordRoutes() []route {
 	h, needs := s.coordAPI, s.needs
 	return []route{
 		{kmsg.OffsetCommit, guard.OffsetCommit, h.OffsetCommit, needs.OffsetCommit, coordinated},
-		{kmsg.OffsetFetch, guard.OffsetFetch, h.OffsetFetch, needs.OffsetFetch, largeResponse | coordinated},
+		{kmsg.OffsetFetch, guard.OffsetFetch, h.OffsetFetch, needs.OffsetFetch,
+			largeResponse | coordinated | mostlyWaits},
 		{kmsg.JoinGroup, guard.JoinGroup, h.JoinGroup, nil, coordinated},
 		{kmsg.Heartbeat, guard.Heartbeat, h.Heartbeat, nil, coordinated},
 		{kmsg.LeaveGroup, guard.LeaveGroup, h.LeaveGroup, nil, coordinated},
 		{kmsg.SyncGroup, guard.SyncGroup, h.SyncGroup, nil, coordinated},
-		{kmsg.DescribeGroups, guard.DescribeGroups, h.DescribeGroups, nil, largeResponse},
-		{kmsg.ListGroups, guard.ListGroups, h.ListGroups, nil, largeResponse},
-		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, h.TxnOffsetCommit, needs.TxnOffsetCommit, coordinated},
+		{kmsg.DescribeGroups, guard.DescribeGroups, h.DescribeGroups, nil, largeResponse | mostlyWaits},
+		{kmsg.ListGroups, guard.ListGroups, h.ListGroups, nil, largeResponse | mostlyWaits},
+		{kmsg.TxnOffsetCommit, guard.TxnOffsetCommit, h.TxnOffsetCommit, needs.TxnOffsetCommit,
+			coordinated | mostlyWaits},
 		{kmsg.DeleteGroups, guard.DeleteGroups, h.DeleteGroups, nil, mostlyWaits},
 		{kmsg.OffsetDelete, guard.OffsetDelete, h.OffsetDelete, nil, mostlyWaits},
 		{kmsg.ConsumerGroupHeartbeat, guard.ConsumerGroupHeartbeat, h.ConsumerGroupHeartbeat, nil, coordinated},
-		{kmsg.ConsumerGroupDescribe, guard.ConsumerGroupDescribe, h.ConsumerGroupDescribe, nil, largeResponse},
+		{kmsg.ConsumerGroupDescribe, guard.ConsumerGroupDescribe, h.ConsumerGroupDescribe, nil,
+			largeResponse | mostlyWaits},
 
-		{kmsg.FindCoordinator, guard.FindCoordinator, h.FindCoordinator, needs.FindCoordinator, 0},
+		{kmsg.FindCoordinator, guard.FindCoordinator, h.FindCoordinator, needs.FindCoordinator, mostlyWaits},
 		{kmsg.InitProducerID, guard.InitProducerID, h.InitProducerID, needs.InitProducerID, mostlyWaits},
 		{kmsg.AddPartitionsToTxn, guard.AddPartitionsToTxn, h.AddPartitionsToTxn, needs.AddPartitionsToTxn,
 			mostlyWaits | coordinated},
@@ -88,8 +91,8 @@ func (s *Server) coordRoutes() []route {
 		{kmsg.EndTxn, guard.EndTxn, h.EndTxn, needs.EndTxn, mostlyWaits | coordinated},
 		{kmsg.WriteTxnMarkers, guard.WriteTxnMarkers, h.WriteTxnMarkers, needs.WriteTxnMarkers, mostlyWaits},
 		{kmsg.DescribeTransactions, guard.DescribeTransactions, h.DescribeTransactions, needs.DescribeTransactions,
-			largeResponse},
-		{kmsg.ListTransactions, guard.ListTransactions, h.ListTransactions, nil, largeResponse},
+			largeResponse | mostlyWaits},
+		{kmsg.ListTransactions, guard.ListTransactions, h.ListTransactions, nil, largeResponse | mostlyWaits},
 	}
 }
 
@@ -97,7 +100,7 @@ func (s *Server) shareRoutes() []route {
 	h, needs := s.shareAPI, s.needs
 	return []route{
 		{kmsg.ShareGroupHeartbeat, guard.ShareGroupHeartbeat, h.ShareGroupHeartbeat, needs.Queues, coordinated},
-		{kmsg.ShareGroupDescribe, guard.ShareGroupDescribe, h.ShareGroupDescribe, nil, largeResponse},
+		{kmsg.ShareGroupDescribe, guard.ShareGroupDescribe, h.ShareGroupDescribe, nil, largeResponse | mostlyWaits},
 		{kmsg.ShareFetch, guard.ShareFetch, h.ShareFetch, needs.Queues, coordinated},
 		{kmsg.ShareAcknowledge, guard.ShareAcknowledge, h.ShareAcknowledge, needs.Queues, coordinated},
 		{kmsg.DescribeShareGroupOffsets, guard.DescribeShareGroupOffsets, h.DescribeShareGroupOffsets, nil,
@@ -111,12 +114,13 @@ func (s *Server) shareRoutes() []route {
 func (s *Server) adminRoutes() []route {
 	h, needs := s.adminAPI, s.needs
 	return []route{
-		{kmsg.ListOffsets, guard.ListOffsets, h.ListOffsets, needs.ListOffsets, 0},
+		{kmsg.ListOffsets, guard.ListOffsets, h.ListOffsets, needs.ListOffsets, mostlyWaits},
 		{kmsg.Metadata, guard.Metadata, h.Metadata, needs.Metadata, largeResponse},
 		{kmsg.CreateTopics, guard.CreateTopics, h.CreateTopics, needs.CurrentView, mostlyWaits},
 		{kmsg.DeleteTopics, guard.DeleteTopics, h.DeleteTopics, needs.CurrentView, mostlyWaits},
 		{kmsg.DeleteRecords, guard.DeleteRecords, h.DeleteRecords, needs.DeleteRecords, mostlyWaits},
-		{kmsg.OffsetForLeaderEpoch, guard.OffsetForLeaderEpoch, h.OffsetForLeaderEpoch, needs.OffsetForLeaderEpoch, 0},
+		{kmsg.OffsetForLeaderEpoch, guard.OffsetForLeaderEpoch, h.OffsetForLeaderEpoch, needs.OffsetForLeaderEpoch,
+			mostlyWaits},
 		{kmsg.DescribeACLs, guard.DescribeACLs, h.DescribeACLs, needs.CurrentView, largeResponse},
 		{kmsg.CreateACLs, guard.CreateACLs, h.CreateACLs, needs.CurrentView, mostlyWaits},
 		{kmsg.DeleteACLs, guard.DeleteACLs, h.DeleteACLs, needs.CurrentView, mostlyWaits},
@@ -136,8 +140,8 @@ func (s *Server) adminRoutes() []route {
 		{kmsg.AlterClientQuotas, guard.AlterClientQuotas, h.AlterClientQuotas, needs.CurrentView, mostlyWaits},
 		{kmsg.DescribeUserSCRAMCredentials, guard.DescribeUserScram, h.DescribeUserScram, needs.CurrentView, largeResponse},
 		{kmsg.AlterUserSCRAMCredentials, guard.AlterUserScram, h.AlterUserScram, needs.CurrentView, mostlyWaits},
-		{kmsg.DescribeQuorum, guard.DescribeQuorum, s.reporter.DescribeQuorum, nil, 0},
-		{kmsg.UpdateFeatures, guard.UpdateFeatures, h.UpdateFeatures, nil, 0},
+		{kmsg.DescribeQuorum, guard.DescribeQuorum, s.reporter.DescribeQuorum, nil, mostlyWaits},
+		{kmsg.UpdateFeatures, guard.UpdateFeatures, h.UpdateFeatures, nil, mostlyWaits},
 		{kmsg.DescribeCluster, guard.DescribeCluster, h.DescribeCluster, needs.Ready, 0},
 		{kmsg.DescribeProducers, guard.DescribeProducers, h.DescribeProducers, needs.DescribeProducers, largeResponse},
 		{kmsg.ListConfigResources, guard.ListConfigResources, h.ListConfigResources, needs.CurrentView, largeResponse},

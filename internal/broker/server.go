@@ -106,6 +106,7 @@ type Server struct {
 	web        web
 
 	door          door
+	idlers        idlers
 	acceptRate    acceptRate
 	complaints    api.Complaints
 	foreign       foreignFiles
@@ -213,11 +214,7 @@ func (s *Server) sleep(d time.Duration) bool { return clock.SleepUnless(s.clk, d
 // admit starts a connection, or refuses it.
 func (s *Server) admit(l *listener, nc net.Conn) {
 	ip := hostOf(nc.RemoteAddr())
-	conf := s.settings.Current()
-	why, ok := s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax())
-	if !ok {
-		s.metrics.ConnRefused(why)
-		s.complaints.Warn("connection refused", "remote", ip, "listener", l.cfg.Name, "limit", string(why))
+	if !s.enter(l.cfg.Name, ip) {
 		s.hangUp(nc)
 		return
 	}
@@ -247,9 +244,7 @@ func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.mu.Unlock()
-	if !c.lis.inProcess {
-		s.door.leave(c.ip)
-	}
+	c.leave()
 	s.clients.Close(c.meter)
 	s.metrics.ConnClosed()
 }
@@ -271,6 +266,7 @@ func (s *Server) sweep() {
 	for _, c := range s.open() {
 		c.sweep(now, hurry)
 	}
+	s.idlers.expire(now)
 	s.clients.Gather()
 	s.limiter.Sweep()
 	s.sessions.Sweep()

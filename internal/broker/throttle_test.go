@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -377,5 +378,31 @@ func TestQuotaOfTheLongestClientID(t *testing.T) {
 		if throttled := resp.ThrottleMillis > 0; throttled != (last == "a") || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			t.Errorf("...%s: %+v", last, resp)
 		}
+	}
+}
+
+func TestWaitingForTheDiskIsNoRequestTime(t *testing.T) {
+	var slow atomic.Bool
+	clk := newFastClock()
+	n, c := grouped(t, func(c *Config) {
+		c.Clock = clk
+		c.Store.FS = onFlushes(c.Store.FS, vfs.Rule{Do: func() {
+			if slow.Load() {
+				clk.skip(time.Second)
+			}
+		}})
+	})
+	n.topic("t", 1, nil)
+	id := call[*kmsg.InitProducerIDResponse](t, c, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: new("x"),
+		TransactionTimeoutMillis: 600_000})
+	n.setQuota("user", quota.Request, 5)
+	slow.Store(true)
+	defer slow.Store(false)
+	got := call[*kmsg.TxnOffsetCommitResponse](t, c, &kmsg.TxnOffsetCommitRequest{Version: 5, TransactionalID: "x",
+		Group: "g", ProducerID: id.ProducerID, ProducerEpoch: id.ProducerEpoch, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}}})
+	if code := got.Topics[0].Partitions[0].ErrorCode; code != 0 || got.ThrottleMillis != 0 {
+		t.Errorf("code %d, throttled for %d ms", code, got.ThrottleMillis)
 	}
 }

@@ -273,6 +273,14 @@ func (c *trio) awaitISR(topic string, size int) {
 // client is a franz-go client that starts from the running nodes.
 func (c *trio) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
+	cl := c.newClient(opts...)
+	c.t.Cleanup(cl.Close)
+	return cl
+}
+
+// newClient is client for a caller that closes it.
+func (c *trio) newClient(opts ...kgo.Opt) *kgo.Client {
+	c.t.Helper()
 	var seeds []string
 	for _, n := range c.connected() {
 		seeds = append(seeds, advertised(n.nodeID))
@@ -291,7 +299,6 @@ func (c *trio) client(opts ...kgo.Opt) *kgo.Client {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.t.Cleanup(cl.Close)
 	return cl
 }
 

@@ -99,13 +99,7 @@ func (s *Server) warnOpenWeb() {
 // admitWeb counts an HTTP connection against the limits of all connections.
 func (s *Server) admitWeb(listener, ip string) (leave func(), ok bool) {
 	s.paceAccept()
-	if !s.withinConnectionQuota(listener, ip) {
-		return nil, false
-	}
-	conf := s.settings.Current()
-	if why, ok := s.door.enter(ip, conf.ConnsMax, conf.ConnsMaxFrom(ip), s.store.ConnsMax()); !ok {
-		s.metrics.ConnRefused(why)
-		s.complaints.Warn("connection refused", "remote", ip, "listener", listener, "limit", string(why))
+	if !s.withinConnectionQuota(listener, ip) || !s.enter(listener, ip) {
 		return nil, false
 	}
 	s.metrics.ConnOpened()

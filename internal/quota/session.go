@@ -24,6 +24,7 @@ type Session struct {
 	reservedIn *account
 
 	began, allowance time.Duration // of the request that is being timed; allowance 0: none
+	paused           time.Duration // the allowance between Pause and Resume
 }
 
 // NewSession returns the session of a connection. An advisory one never waits.
@@ -131,6 +132,25 @@ func (s *Session) End() {
 	if s.allowance > 0 {
 		s.lap(s.l.cfg.Clock.Mono())
 		s.allowance = 0
+	}
+}
+
+// Pause stops charging the time of a request until Resume, while the node waits. A nil Session does nothing.
+func (s *Session) Pause() {
+	if s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.lap(s.l.cfg.Clock.Mono())
+		s.allowance, s.paused = 0, s.allowance
+	}
+}
+
+// Resume follows Pause.
+func (s *Session) Resume() {
+	if s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.began, s.allowance = s.l.cfg.Clock.Mono(), s.paused
 	}
 }
 

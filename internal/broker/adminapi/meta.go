@@ -124,6 +124,8 @@ func (s *Handlers) topicByName(r *api.Request, name string, create bool) kmsg.Me
 	if topicNameValid(name) && r.Mutate(int(s.settings.Current().NumPartitions)) != nil {
 		return api.TopicError(&name, kerr.UnknownTopicOrPartition.Code)
 	}
+	r.Quota.Pause()
+	defer r.Quota.Resume()
 	if err := s.autoCreate(r, name); errors.Is(err, store.ErrNoQuorum) {
 		r.Stale = true
 		return api.TopicError(&name, kerr.LeaderNotAvailable.Code)

@@ -41,6 +41,9 @@ func (s *Handlers) ShareFetch(r *api.Request) kmsg.Response {
 		MaxRecords: req.MaxRecords, MaxBytes: max(0, min(req.MaxBytes, cfg.FetchBytesMax)),
 		Wait: s.host.LimitWait(r.Caller, time.Duration(min(req.MaxWaitMillis, cfg.FetchWaitMaxMs))*time.Millisecond),
 	}
+	if in.Session && req.MaxBytes == 0 { // as in Kafka; any other limit lets the first batch pass
+		in.MaxRecords = 0
+	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			in.Parts = append(in.Parts, asked(t.TopicID, p.Partition, p.AcknowledgementBatches))

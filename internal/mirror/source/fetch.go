@@ -130,6 +130,9 @@ func (f *Fetcher) fetch(ctx context.Context, m *Metadata, node int32, wants []Wa
 		got.Partition, got.Next, got.Err = w.Partition, w.Offset, errOmitted
 		if p := parts[w.Partition]; p != nil {
 			got.Start, got.End = p.LogStartOffset, p.HighWatermark
+			if p.ErrorCode == 0 && w.Offset < got.Start { // sekali lets readers of its internal topics skip to the start
+				p.ErrorCode = kerr.OffsetOutOfRange.Code
+			}
 			if got.Err = topicError(w.Topic, p.ErrorCode); got.Err == nil {
 				got.Err = got.take(p.RecordBatches)
 			}

@@ -62,6 +62,7 @@ type Config struct {
 
 // Gate serves the listeners of a Config. Owner: the caller of New, who calls Close once.
 type Gate struct {
+	idle      idleConns
 	cfg       Config
 	mux       *http.ServeMux
 	origins   *http.CrossOriginProtection
@@ -106,7 +107,8 @@ func (g *Gate) Serve() {
 	}
 }
 
-func (g *Gate) countConn(_ net.Conn, state http.ConnState) {
+func (g *Gate) countConn(nc net.Conn, state http.ConnState) {
+	g.idle.track(nc, state, g.cfg.Clock.Mono())
 	switch state {
 	case http.StateNew:
 		g.running.Add(1)
