@@ -91,7 +91,7 @@ func asked[B fetchBatch | acknowledgeBatch](topic [16]byte, partition int32, bat
 		b := fetchBatch(batches[i])
 		lease, _ := fronttag.LeaseOf(&b.UnknownTags)
 		a.Acks = append(a.Acks, serve.Acks{Span: share.Span{First: b.FirstOffset, Last: b.LastOffset, Count: lease.Count},
-			Incarnation: lease.Incarnation, Types: b.AcknowledgeTypes})
+			Incarnation: lease.Incarnation, Types: b.AcknowledgeTypes, Remark: remarkOf(&b.UnknownTags)})
 	}
 	return a
 }
@@ -101,11 +101,14 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 	if no := s.checkLevel(); no != nil {
 		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
 	}
-	if !in.Session {
+	if in.Worker.ID = in.Member; !in.Session {
 		in.Worker = workerOf(r, in)
 	}
 	in.MayRead = func(id [16]byte) bool {
 		return s.guard.MayTopic(r.Caller, auth.Read, s.node.Store.Catalog().ByID[id], "")
+	}
+	if no := s.checkDelays(in); no != nil {
+		return encode(&serve.Response{Err: kerr.TypedErrorForCode(no.Code), Reason: no.Why})
 	}
 	respond := r.Later()
 	s.host.Go(r.Caller, func() {
@@ -192,6 +195,9 @@ func (s *Handlers) fetchResponse(r *api.Request, out *serve.Response) kmsg.Respo
 
 func (s *Handlers) acknowledgeResponse(r *api.Request, out *serve.Response) kmsg.Response {
 	resp := &kmsg.ShareAcknowledgeResponse{Version: r.Header.Version, AcquisitionLockTimeoutMillis: out.LockMs}
+	if fronttag.Marked(&r.Msg.(*kmsg.ShareAcknowledgeRequest).UnknownTags) {
+		fronttag.Mark(&resp.UnknownTags) // 0.3.0, which ignores a Remark, does not
+	}
 	resp.ErrorCode, resp.ErrorMessage = errorFields(out.Err, out.Reason)
 	var nodes []wire.Endpoint
 	for i, p := range out.Parts {
