@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -178,11 +179,15 @@ func TestReplicasKeepWhatARestartLeavesToTheBucket(t *testing.T) {
 }
 
 // No checksum covers a batch's leader epoch, so an upload can put a wrong one into the key.
-func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
-	t.Parallel()
+// withWrongTierEpoch has five records, of which the last is not uploaded, and a damaged epoch in the tier's key.
+func withWrongTierEpoch(t *testing.T, replicas ...int32) *trio {
 	b := newBucket()
-	c := startTrio(t, tiersTo(t, b))
-	c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2"), 1, 2)
+	c := startTrio(t, func(c *Config) {
+		tiersTo(t, b)(c)
+		c.Cluster.Receipts, c.Cluster.ResumeAfter = c.Cluster.Receipts.Clone(), time.Second // each start is a reboot
+		c.Cluster.Stall = time.Minute
+	})
+	c.createWith("t", 1, tieredTopic("local.retention.bytes", "-2"), replicas...)
 	p := c.tieredLeader(1)
 	p.write(0, 4)
 	p.tickUntil("an upload", func(l *plog.Log) bool { return plog.Tiered(l).Mark().Holds() })
@@ -195,9 +200,37 @@ func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
 	if _, err := keys.Txn(t.Context(), nil, wrong); err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+func TestTieredWrongEpochCostsNoRecordsWhenTwoResume(t *testing.T) {
+	t.Parallel()
+	c := withWrongTierEpoch(t, 1, 2, 3)
+	for id := int32(1); id <= 3; id++ {
+		log := c.node(id).store.Catalog().ByName["t"].Partitions[0]
+		eventually(t, "the commit", func() bool { return log.Offsets().High == 5 })
+		c.gate(id).shut()
+	}
+	for id := int32(1); id <= 3; id++ {
+		c.kill(id)
+		if err := vfs.IgnoreMissing(c.disks[id].Remove("/data/" + store.StopFile)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.start(1)
+	c.start(2)
+	eventually(t, "the end of the wait", func() bool { return partitionIn(c.node(1).core.View(), "t", 0).Recovering })
+	p := c.tieredLeader(1)
+	eventually(t, "the last record", func() bool { return len(p.fetchAt(4).RecordBatches) > 0 })
+	p.wantRestarts(0)
+}
+
+func TestTieredWrongEpochCostsNoRecords(t *testing.T) {
+	t.Parallel()
+	c := withWrongTierEpoch(t, 1, 2)
 	for _, id := range []int32{2, 1} {
 		c.leadWith(id)
-		p = c.tieredLeader(id)
+		p := c.tieredLeader(id)
 		eventually(t, "the last record", func() bool { return len(p.fetchAt(4).RecordBatches) > 0 })
 		acknowledged(t, p.c, idempotent(7, 0, 1), 4)
 		p.wantRestarts(0)

@@ -43,3 +43,22 @@ func TestISRDoesNotShrinkToANodeThatOnlySeemsLive(t *testing.T) {
 	f.converge()
 	equal(t, "ISR", f.p().ISR, []int32{1, 2, 3})
 }
+
+func TestWaitDoesNotEndAgainstEvidence(t *testing.T) {
+	for high, elections := range map[int64]int{7: 1, 8: 0} {
+		f, ps := crashed(t), new(positions)
+		for id := int32(1); id <= 3; id++ {
+			r := f.record("old")
+			r.Boot, r.ResumeMs = "another", 1000
+			f.must(register(f.v, id, r, false))
+			f.up(id)
+		}
+		for id, at := range map[int32]peer.Position{1: {End: 7}, 2: {End: 7}, 3: {End: 9, High: high}} {
+			at.TP, at.Rev, at.NodeEpoch, at.MeetsReceipt = first, int64(f.p().Rev), f.v.Node(id).Epoch, true
+			ps.add(0, id, []peer.Position{at})
+		}
+		f.down(3)
+		ps.observe(f.v, 0)
+		equal(t, "elections", len(ps.elections(f.v, f.policy, 2*stragglerWait, 0)), elections)
+	}
+}

@@ -124,3 +124,13 @@ func TestViewIsOutdatedOnlyIfALeadershipMayBeLost(t *testing.T) {
 		equal(w.t, "outdated with the store", w.nodes[3].Outdated(), false)
 	})
 }
+
+func TestResignationInFavourOfASlowNodeStands(t *testing.T) {
+	f := crashed(t)
+	f.down(3)
+	f.converge()
+	f.must(demote(f.v, 1, f.v.Node(2), SlowDisk)...)
+	wantErr(t, "resignation", f.resign(1, Unable), nil)
+	f.converge()
+	equal(t, "leader", f.p().Leader, 2)
+}

@@ -119,11 +119,10 @@ func (o *poll) electRest(v *View, p *Partition, overdue []int32) *change {
 	if len(gone) == 0 || len(members) == 0 || slices.ContainsFunc(members, absent) {
 		return nil
 	}
-	// If every member misses its receipt, a loss is not merely possible but likely, and only an operator accepts that.
-	if overdue != nil && !slices.ContainsFunc(members, func(id int32) bool { return o.members[id].MeetsReceipt }) {
+	e, top := v.edit(p), o.top(members)
+	if overdue != nil && o.showsLoss(v, p, members, overdue) {
 		return nil
 	}
-	e, top := v.edit(p), o.top(members)
 	if !o.credible(v, p, members) {
 		if len(o.open(v, p, outsiders)) < len(outsiders) {
 			return nil
@@ -135,7 +134,7 @@ func (o *poll) electRest(v *View, p *Partition, overdue []int32) *change {
 	for _, id := range gone {
 		e.guards = append(e.guards, nodeKey(livePrefix, id))
 	}
-	e.ISR, e.Recovering = members, true
+	e.ISR, e.Recovering, e.Compared = members, true, len(members) > 1 && !p.Unclean()
 	e.events |= electedRest
 	return o.electEquals(&e, members, top)
 }

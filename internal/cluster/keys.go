@@ -123,6 +123,8 @@ type partRecord struct {
 	LeaderLive int64   `json:"leader_live"`
 	Recovering bool    `json:"recovering,omitzero"`
 	Damaged    []int32 `json:"damaged,omitempty"`
+	// Compared says that only comparisons of several ISR members have made the partition Recovering.
+	Compared bool `json:"compared,omitzero"`
 	// Proofs has the Lineage of each proven ISR member.
 	Proofs    []int64    `json:"proofs,omitempty"`
 	History   History    `json:"history,omitzero"`

@@ -17,6 +17,12 @@ type override struct {
 	Log   *History `json:"log,omitempty"` // with which the partition went on; nil until a leader has stored it
 }
 
+// Unclean reports whether the partition is Recovering from an election that one bad disk can have made lose records.
+// Otherwise the ISR is held to every rule, and only the replicas that were left out may differ from it.
+func (p *Partition) Unclean() bool { return p.record.unclean() }
+
+func (r *partRecord) unclean() bool { return r.Recovering && !r.Compared }
+
 // overrides returns the list for the edited key.
 func (e *edit) overrides() []override {
 	if !e.Recovering {

@@ -60,6 +60,7 @@ func (e *edit) change() *change {
 	record := e.partRecord
 	record.prove(e.v)
 	record.Overrides = e.overrides()
+	record.Compared = e.Compared && e.Recovering && e.events&electedUnclean == 0
 	c := e.v.put(partKey(e.p.TP), encode(&record), e.guards...)
 	c.events = e.events
 	if len(among(e.p.ISR, e.ISR)) < len(e.p.ISR) {
@@ -130,7 +131,9 @@ func reconcile(v *View, p *Partition, floor int, unclean bool) *change {
 	e := v.edit(p)
 	e.Floor = floor
 	leader := v.leaderOf(&p.record)
-	if leader == NoNode || !v.eligible(leader) || e.handicap(leader) > 0 {
+	// At the floor every write waits for a slow member anyway, and the other one may just have resigned in its favour.
+	needed := v.Demotion(leader) == SlowDisk && len(e.ISR) <= floor && !e.damaged(leader)
+	if leader == NoNode || !v.eligible(leader) || e.handicap(leader) > 0 && !needed {
 		next := e.candidate(e.ISR, leader)
 		switch {
 		case next != NoNode && (leader == NoNode || !v.eligible(leader) || e.handicap(next) < e.handicap(leader)):

@@ -98,7 +98,7 @@ func (v *View) down(id int32) bool { return !v.Live(id) }
 
 // alone reports whether the user has chosen to rely on the one ISR member, by the floor or by an unclean election.
 func (r *partRecord) alone() bool {
-	return len(r.ISR) == 1 && (r.Floor == 1 || r.Recovering || len(r.Replicas) == 1)
+	return len(r.ISR) == 1 && (r.Floor == 1 || r.unclean() || len(r.Replicas) == 1)
 }
 
 // proven needs no stored proof of a member that is alone, nor of a leader that was elected below the feature level.

@@ -57,6 +57,16 @@ func (d downSince) overdue(v *View, p *Partition, now time.Duration) (ids []int3
 	return ids
 }
 
+// showsLoss reports whether there is evidence that the members lack committed records: all miss their receipts, or an
+// overdue node has shown more before it went down. Only an operator accepts such a loss.
+func (o *poll) showsLoss(v *View, p *Partition, members, overdue []int32) bool {
+	end := o.members[o.top(members)].End
+	return !slices.ContainsFunc(members, func(id int32) bool { return o.members[id].MeetsReceipt }) ||
+		slices.ContainsFunc(overdue, func(id int32) bool {
+			return id == p.Ahead() || o.current(v, p, id) && o.members[id].High > end
+		})
+}
+
 // Overdue reports whether two ISR members of a partition may go on without all of these nodes.
 func (a *Agent) Overdue(p *Partition, ids []int32) bool {
 	a.positions.mu.Lock()

@@ -95,7 +95,7 @@ type Partition struct {
 	LeaderEpoch     int32
 	LeaderNodeEpoch int64
 	Floor           int     // the high watermark moves only while the ISR has so many members (R8)
-	Recovering      bool    // from an unclean election until the ISR is full again
+	Recovering      bool    // from an election that went without a copy until the ISR is full again
 	Damaged         []int32 // replicas that reported damage or lost their copy, until they are admitted again
 	// During a reassignment Replicas is the target followed by Removing, and Origin is what a cancel returns to.
 	Origin, Adding, Removing []int32

@@ -98,7 +98,7 @@ func (e *soleEnds) compareLate(tp cluster.TP) {
 func (e *soleEnds) compareLog(tp cluster.TP, log *plog.Log, had int64) {
 	v, end, tierEnd := e.n.View(), log.Offsets().End, plog.Tiered(log).Mark().End
 	p, topic := v.Partition(tp), v.TopicByID(tp.Topic)
-	if p == nil || topic == nil || !e.sole(p) || p.Recovering && end < tierEnd {
+	if p == nil || topic == nil || !e.sole(p) || p.Unclean() && end < tierEnd {
 		return // it was deleted, follows another copy, or was elected as a stale replica
 	}
 	if had = max(had, tierEnd); had > end {

@@ -26,7 +26,7 @@ type tail struct {
 // lags behind what was acknowledged. So a copy that may lead next first takes the best tail of the other replicas.
 func (a *attempt) restoreTail(g *patch.Gap) (bool, error) {
 	key, self := a.key, a.cfg.ID
-	if !key.InISR(self) || key.Recovering || key.Leader != self && key.Leader != cluster.NoNode {
+	if !key.InISR(self) || key.Unclean() || key.Leader != self && key.Leader != cluster.NoNode {
 		return true, nil
 	}
 	if err := a.copy.MarkShortened(); err != nil { // the replicas that respond may have lost their tails too

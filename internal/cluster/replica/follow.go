@@ -178,7 +178,8 @@ func (m *Manager) truncated(p *partition, offset, end int64, err error) {
 	case !errors.Is(err, plog.ErrCommitted):
 		m.warn("follower cannot truncate its log", p, "error", err)
 		p.follow.fail(m.now, retryMax)
-	case p.key.Recovering || p.key.Adds(m.cfg.ID) && !p.key.InISR(m.cfg.ID): // the copy of an earlier stay may be older
+	case p.key.Unclean(), p.key.MayHoldOverridden(m.cfg.ID),
+		p.key.Adds(m.cfg.ID) && !p.key.InISR(m.cfg.ID): // the copy of an earlier stay may be older
 		p.copy.diverged = offset
 		m.outrun(p)
 	default:

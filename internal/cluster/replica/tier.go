@@ -16,7 +16,7 @@ import (
 // then a damaged number, which no checksum covers, and no reason to give up records.
 func (m *Manager) continuesTier(p *partition) bool {
 	switch t := plog.Tiered(p.log); {
-	case !t.Diverged(), !p.key.Recovering && p.log.Offsets().High >= t.Mark().End:
+	case !t.Diverged(), !p.key.Unclean() && p.log.Offsets().High >= t.Mark().End:
 		p.leftToISR = nil
 		return true
 	case p.resigning:
