@@ -71,6 +71,7 @@ func scripts() []script {
 		table("group-settings", false, groupSettingRows),
 		table("group-mixed", false, mixedRows),
 		table("share", false, shareRows),
+		{"every-version", everyVersion},
 	}
 }
 

@@ -213,6 +213,7 @@ func servedExpectations() []expectation {
 			"Client metrics (KIP-714) are accepted and shown in the console. Kafka accepts them only with a plugin."},
 		{"api-versions", []string{"key 8 *"}, "2-10", "1-10", 1, whyOldCommit},
 		{"group-offsets", []string{"no group, every version: *. commit v1"}, "closed", "0 code 0", 1, whyOldCommit},
+		{"every-version", []string{"OffsetCommit v1*"}, "closed", "*", 2, whyOldCommit},
 	}
 	return append(all, expectation{"api-versions", []string{"finalized *"}, "*-*", "", 2,
 		"ApiVersions lists only supported features, because clients choose by them. Those for streams groups " +
