@@ -10,10 +10,25 @@ import (
 // markGone returns nil if the mark exists or is not needed.
 func markGone(v *View, topic [16]byte, shard int32) *change {
 	t := v.TopicByID(topic)
-	if t == nil || !t.Deleting || v.Gone(topic, shard) {
+	if t == nil || !t.Deleting || hasForgotten(v, t, shard) {
 		return nil
 	}
+	if v.Level() >= Level5 {
+		return v.put(goneUpToKey(shard), strconv.AppendInt(nil, int64(t.rev), 10), topicPrefix+t.Name)
+	}
 	return v.put(goneKey(topic, shard), []byte("{}"), topicPrefix+t.Name)
+}
+
+// goneUpToKey holds the revision up to which a shard has committed the tombstones of all deletions. A shard sees
+// deletions in order, and handles all that it has seen together, so its report of one vouches for the earlier ones.
+// That saves a key for each topic and shard.
+func goneUpToKey(shard int32) string { return gonePrefix + "all/" + strconv.Itoa(int(shard)) }
+
+func hasForgotten(v *View, t *Topic, shard int32) bool {
+	it, _ := v.state.Get(goneUpToKey(shard))
+	upTo, err := strconv.ParseInt(string(it.Value), 10, 64)
+	valid := err == nil && meta.Rev(upTo) < it.Rev // otherwise the store's revisions have begun anew
+	return valid && t.rev <= meta.Rev(upTo) || v.Gone(t.ID, shard)
 }
 
 // free removes those topics in deletion that every group shard has forgotten, and raises the epoch key over their
@@ -55,7 +70,7 @@ func free(v *View, topics []*Topic) *change {
 
 func allGone(v *View, t *Topic, shards int32) bool {
 	for shard := range shards {
-		if !v.Gone(t.ID, shard) {
+		if !hasForgotten(v, t, shard) {
 			return false
 		}
 	}
