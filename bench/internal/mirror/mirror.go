@@ -39,7 +39,7 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	b := &bench{Options: suite.Options{Rounds: 3, Turn: 10 * time.Second, Page: "bench/results/mirror.md"}}
 	b.Flags.IntVar(&b.mib, "mib", 1536, "size of the backlog before compression")
 	b.Flags.IntVar(&b.wide, "partitions", 1000, "how many partitions are promoted")
-	rows := []string{"catch-up", "transactions", "age", "promotion"}
+	rows := []string{"catch-up", "transactions", "age", "promotion", "topics", "deletion"}
 	if err := b.Parse("mirror [flags]", args, rows...); err != nil {
 		return false, err
 	}
@@ -55,7 +55,9 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, b.source.Close()) }()
-	for i, measure := range []func(context.Context) error{b.firstCopy, b.afterOutage, b.cutAge, b.promotion} {
+	for i, measure := range []func(context.Context) error{
+		b.firstCopy, b.afterOutage, b.cutAge, b.promotion, b.promotionOfTopics, b.deletion,
+	} {
 		if !chosen.MatchString(rows[i]) {
 			continue
 		}
@@ -71,6 +73,9 @@ func (b *bench) publish() (met bool, _ error) {
 	against := func(what, unit, side string) []float64 {
 		return suite.Ratios(of(what, unit, ours), of(what, unit, side))
 	}
+	deletion := func(nodes int) []float64 {
+		return suite.Ratios(of(deletionOn(nodes), "s", ours), of(creationOn(nodes), "s", ours))
+	}
 	wide := goal.Short(float64(b.wide))
 	results := []goal.Result{
 		goal.AtLeast(3).Judge("catch-up", "rate against MirrorMaker 2", against(large, rate, theirs)),
@@ -81,8 +86,12 @@ func (b *bench) publish() (met bool, _ error) {
 		goal.AtLeast(0.25).Judge("catch-up", "the same with transactions", against(journaled, rate, floor)),
 		goal.Bound{}.Judge("catch-up", "rate against a flushed write", against(large, rate, disk)),
 		goal.AtMost(2).Judge("steady load", age+", s", of(age, "s", ours)),
-		goal.AtMost(5).Judge("promotion", wide+" partitions on one node, s", of(promotionOn(1), "s", ours)),
-		goal.AtMost(5).Judge("promotion", "on three nodes, s", of(promotionOn(localcluster.Size), "s", ours)),
+		goal.AtMost(5).Judge("promotion", wide+" partitions on one node, s", of(promotionOn(oneTopic, 1), "s", ours)),
+		goal.AtMost(5).Judge("promotion", "on three nodes, s", of(promotionOn(oneTopic, localcluster.Size), "s", ours)),
+		goal.AtMost(5).Judge("promotion", "promotion of "+wide+" topics on three nodes, s",
+			of(promotionOn(manyTopics, localcluster.Size), "s", ours)),
+		goal.AtMost(2).Judge("topics", fmt.Sprint("deleting ", listedTopics, " topics against creating them"), deletion(1)),
+		goal.AtMost(2).Judge("topics", "the same on three nodes", deletion(localcluster.Size)),
 	}
 	met = !slices.ContainsFunc(results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
 	return met, b.Publish("The mirror beside MirrorMaker 2", func(w io.Writer) {
@@ -110,5 +119,7 @@ All processes share the machine's cores and its disk.
   from %d producers of transaction version 2, for %v in each round.
 - **A promotion** is timed from the start of the command to its exit. Every partition has a committed record, an
   open transaction and a group's offset.
+- **Topics** of one partition, with a replica on each node, are created by one request and deleted by another. The
+  coordinators of groups are running, and the deletion lasts until the names are free.
 
 %s`
