@@ -29,11 +29,16 @@ func TestMirroredTopicIsExportedAfterItsRelease(t *testing.T) {
 	}
 
 	h = mustOpenHome(t, m)
-	ok(t, h.Store.Alter(h.Store.Catalog().ByName["t"].ID, nil))
+	ok(t, h.Store.Alter(h.Store.Catalog().ByName["t"].ID, map[string]string{
+		"cleanup.policy": "delete", "max.decompressed.message.bytes": "2147483639", "retention.ms": "-1",
+	}))
 	want := held(t, h, "t", 0)
 	h.MustClose(t)
-	_, err = exportAll(m, false)
+	report, err := exportAll(m, false)
 	ok(t, err)
+	if missing := report.MissingSettings["t"]; len(missing) != 1 || missing["retention.ms"] != "-1" {
+		t.Errorf("Kafka is said to lack %v", missing)
+	}
 	kafka, _ := inKafka(t, m)
 	defer kafka.Abandon()
 	if got := held(t, kafka, "t", 0); !slices.Equal(got, want) {

@@ -88,6 +88,9 @@ func missingSettings(src *source, dst *target, plan []planned) map[string]map[st
 		set := src.settingsOf(t)
 		maps.DeleteFunc(set, func(name, value string) bool {
 			v, ok := has[name]
+			if !ok && t.Mirrored { // a mirror has spelled out its source's defaults
+				v, ok = kafkaDefault(name), true
+			}
 			return ok && strings.TrimSpace(v) == strings.TrimSpace(value)
 		})
 		if len(set) > 0 {
@@ -95,6 +98,14 @@ func missingSettings(src *source, dst *target, plan []planned) map[string]map[st
 		}
 	}
 	return missing
+}
+
+// kafkaDefault returns Kafka's built-in value of a topic setting.
+func kafkaDefault(name string) string {
+	if name == "max.decompressed.message.bytes" { // the only one that sekali does not share
+		return "2147483639"
+	}
+	return store.TopicConfig{}.Value(name)
 }
 
 // missingGroupSettings lists, by group, the settings that the source has and Kafka has not.

@@ -137,6 +137,6 @@ func printSettingsToAdd(w io.Writer, missing map[string]map[string]string) {
 			}
 			pairs = append(pairs, name+"="+value)
 		}
-		fmt.Fprintf(w, "  %s: %s\n", cell(owner), cell(strings.Join(pairs, ",")))
+		fmt.Fprintf(w, "  %s: %s\n", cell(owner), printable(strings.Join(pairs, ",")))
 	}
 }
