@@ -58,6 +58,9 @@ func (s *shard) commit(in CommitIn, done func([]*kerr.Error, uint64)) {
 		if codes[i] == nil {
 			codes[i] = s.checkOffset(tp, &in.Offsets[i])
 		}
+		if in.Mirrored && codes[i] == kerr.OffsetMetadataTooLarge {
+			codes[i] = nil // the mirror's source has accepted it, and a takeover needs it
+		}
 		if from, ok := in.From[i]; ok && codes[i] == nil {
 			codes[i] = s.checkFrom(&in, tp, from)
 		}

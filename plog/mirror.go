@@ -25,6 +25,9 @@ type MirroredIn struct {
 	End     int64  // where the log must end
 	Batches []byte // stamped in place; not kept after return
 	IDFloor int64  // the other cluster remembers no message id below this offset
+
+	// Takeover lets the batches fill a disk as far as a follower would, and so further than any other append.
+	Takeover bool
 }
 
 // AppendMirrored stores batches unchanged but for their leader epoch (M5), and judges them no more than a follower
@@ -120,11 +123,18 @@ func (a *mirroredAppend) admit() error {
 		return &MovedError{End: l.end.Load()}
 	case a.sealed && a.sealsOpenTxn():
 		return fmt.Errorf("%w: %w", ErrFollow, errSealOpen)
-	case !a.markers && !l.mayAppend(a.Batches):
+	case !a.markers && !a.fits():
 		return ErrFull
 	}
 	a.sealed = false
 	return nil
+}
+
+func (a *mirroredAppend) fits() bool {
+	if a.Takeover {
+		return a.l.mayCopy(len(a.Batches))
+	}
+	return a.l.mayAppend(a.Batches)
 }
 
 // sealsOpenTxn reports whether a seal would show the records of an undecided transaction as committed; under mu.

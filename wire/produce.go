@@ -18,7 +18,7 @@ type produceDecoded struct {
 }
 
 // produce slices a Produce body of version 3 on. Null records stay nil: the answer tells them from empty ones in no
-// way, but the caller must not take either for a batch. Tagged fields are skipped, but for conditionsTag.
+// way, but the caller must not take either for a batch. Tagged fields are skipped, but for two private ones.
 func (c *cursor) produce() (kmsg.Request, error) {
 	d := &produceDecoded{}
 	r := &d.req
@@ -85,7 +85,10 @@ func (c *cursor) produceTopic(d *produceDecoded, t *kmsg.ProduceRequestTopic) {
 // conditionsTag is the private tag in which a partition of a Produce request states conditions.
 const conditionsTag = 1000
 
-// partitionTags skips a section of tagged fields, and keeps conditionsTag. Its value aliases the body.
+// takeoverTag is the private tag that marks an append of a mirror's takeover.
+const takeoverTag = 1005
+
+// partitionTags skips a section of tagged fields, and keeps those two. Their values alias the body.
 func (c *cursor) partitionTags(kept *kmsg.Tags) {
 	again := *c
 	if c.tags(); c.bad || len(again.b)-len(c.b) == 1 {
@@ -93,7 +96,7 @@ func (c *cursor) partitionTags(kept *kmsg.Tags) {
 	}
 	for n := again.uvarint(); n > 0; n-- {
 		key := again.uvarint()
-		if value := again.span(int(again.uvarint())); key == conditionsTag {
+		if value := again.span(int(again.uvarint())); key == conditionsTag || key == takeoverTag {
 			kept.Set(key, value)
 		}
 	}

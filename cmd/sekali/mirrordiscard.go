@@ -97,7 +97,7 @@ func (r discardReport) print(w io.Writer) {
 	}
 	printPositions(w, remove, r.Positions)
 	if r.Mirror != "" {
-		fmt.Fprintf(w, "note: if the source has the topic, mirror %s has no cut until it is copied anew\n", r.Mirror)
+		fmt.Fprintf(w, "note: if the source has the topic, mirror %s has no new cut until it is copied anew\n", r.Mirror)
 	}
 }
 

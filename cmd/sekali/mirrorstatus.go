@@ -108,6 +108,8 @@ func printMirror(io streams, s status.Status) error {
 			state = "failed"
 		} else if t.Deleted {
 			state = "deleted on the source"
+		} else if t.Stalled != "" {
+			state = "stalled: " + t.Stalled
 		}
 		rows = append(rows, []string{t.Name, strconv.Itoa(t.Partitions), strconv.FormatInt(t.Lag, 10), state})
 	}
@@ -137,6 +139,7 @@ func printMirrorSummary(w io.Writer, s status.Status) {
 	line(!s.Loose, "last cut", cutText(s.CutTime))
 	line(s.Loose, "last cut", "none, because of --loose")
 	if s.Phase == status.Promoted {
+		line(true, "standby", "none: this mirror has ended, and copies nothing")
 		return
 	}
 	line(len(s.Topics) == 0, "topics", "none so far; check --topics and the rights on the source")

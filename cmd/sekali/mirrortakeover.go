@@ -238,6 +238,9 @@ func (r takeoverReport) print(w io.Writer, asJSON bool) error {
 	for _, risk := range r.Risks {
 		fmt.Fprintln(w, "risk:", printable(risk))
 	}
+	for _, problem := range r.Problems {
+		fmt.Fprintln(w, "problem:", printable(problem))
+	}
 	_, err := fmt.Fprintln(w, r.nextStep())
 	return err
 }
@@ -256,6 +259,7 @@ func (r takeoverReport) printOverridden(w io.Writer, abort string) {
 	}
 	printPositions(w, remove, r.RemovedPositions)
 	printPositions(w, leave, r.RemainingPositions)
+	printPositions(w, "could not set", r.UnsetPositions)
 	printPositions(w, "undecided:", r.UndecidedPositions)
 }
 
@@ -273,6 +277,8 @@ func (r takeoverReport) nextStep() string {
 			"Nothing fences the source: keep every client away from it, also if it comes back."
 	case len(r.BusyGroups) > 0:
 		return "Nothing was changed. First stop the members of these groups on the target: " + someNames(r.BusyGroups)
+	case len(r.Problems) > 0:
+		return "Nothing was changed. These problems can hold a takeover up, so solve them first."
 	case len(r.UndecidedPositions) > 0:
 		return "Nothing was changed. The undecided positions stop a switch. " + choosePositions
 	case r.ofSwitch && len(r.Risks) > 0:

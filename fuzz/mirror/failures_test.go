@@ -217,6 +217,7 @@ func TestGroupOffsets(t *testing.T) {
 	}
 	p.to.wantOffset("M11", "back", "a", 1)
 	p.to.wantOffset("M11", "deleted", "a", -1)
+	p.wantBlocker(p.to.c, `group "busy" has members`)
 	if _, err := takeover.Promote(t.Context(), p.to.c, name, true); !errors.Is(err, target.ErrGroupBusy) {
 		t.Fatal("M11: a promotion beside a running group:", err)
 	}

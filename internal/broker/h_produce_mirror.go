@@ -60,6 +60,7 @@ func (p *produce) catchUp() bool {
 func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceRequestTopicPartition,
 	m fronttag.Mirrored) {
 	s, records := q.p.c.s, recordsIn(in.Records)
+	_, takeover := fronttag.TakeoverOf(&in.UnknownTags)
 	t := s.produceTopic(q.p.version, named)
 	log, code := api.LogOf(t, in.Partition, q.ids)
 	if s.clustered {
@@ -73,7 +74,7 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 		code, q.answer.ErrorMessage = kerr.RequestTimedOut.Code, new("the journal waits for a backup")
 	case q.leader != nil && !q.leader.Writable():
 		code = kerr.NotEnoughReplicas.Code
-	case q.leader != nil && q.leader.FollowersFull() && records > 0:
+	case q.leader != nil && q.leader.FollowersFull() && records > 0 && !takeover:
 		code, q.verdict = kerr.NotEnoughReplicas.Code, fronttag.DiskFull
 	case s.store.Written() && owner.IsJournal(t.Name, m.Owner):
 		code = api.CodeOf(flushGroups(s.store))
@@ -82,7 +83,7 @@ func (q *part) appendMirrored(named *kmsg.ProduceRequestTopic, in *kmsg.ProduceR
 		q.refuse(code, -1)
 		return
 	}
-	run := plog.MirroredIn{Owner: m.Owner, End: m.End, IDFloor: m.IDFloor, Batches: in.Records}
+	run := plog.MirroredIn{Owner: m.Owner, End: m.End, IDFloor: m.IDFloor, Batches: in.Records, Takeover: takeover}
 	if q.leader != nil {
 		run.Epoch = q.leader.Epoch
 	}

@@ -3,9 +3,10 @@ package fronttag
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 const (
-	mirrorTag  = 1002
-	holdTag    = 1003
-	idFloorTag = 1004
+	mirrorTag   = 1002
+	holdTag     = 1003
+	idFloorTag  = 1004
+	takeoverTag = 1005
 
 	// mirroredKind is the first byte of Mirrored. Conditions begin with 0 or 1, so an older broker rejects the batches.
 	mirroredKind = 2
@@ -164,4 +165,34 @@ func IDFloorOf(tags *kmsg.Tags) int64 {
 		return int64(be.Uint64(b))
 	}
 	return 0
+}
+
+// AttachTakeover asks, in Metadata, for the Obstruction of a mirror. In a partition of Produce it needs no name, and
+// lets the append use the space that is reserved for a takeover.
+func AttachTakeover(tags *kmsg.Tags, mirror string) { tags.Set(takeoverTag, []byte(mirror)) }
+
+// TakeoverOf reads that tag.
+func TakeoverOf(tags *kmsg.Tags) (mirror string, ok bool) {
+	b, ok := findNumber(tags, takeoverTag)
+	return string(b), ok
+}
+
+// Obstruction is what would hold up the writes of a takeover.
+type Obstruction struct {
+	DiskFull   bool
+	Unwritable string // one of the partitions that have too few live replicas, if any
+}
+
+// Attach sets the tag.
+func (o Obstruction) Attach(tags *kmsg.Tags) {
+	tags.Set(takeoverTag, append([]byte{flag(o.DiskFull)}, o.Unwritable...))
+}
+
+// ObstructionOf reads the tag, which a node of release 0.3.0 does not send.
+func ObstructionOf(tags *kmsg.Tags) (Obstruction, bool) {
+	b, _ := findNumber(tags, takeoverTag)
+	if len(b) == 0 {
+		return Obstruction{}, false
+	}
+	return Obstruction{b[0] != 0, string(b[1:])}, true
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
@@ -83,6 +85,9 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 	has, unlisted := d.Target.Topics(ctx)
 	unsaved := d.save(ctx, func() (changed bool) {
 		for i, t := range topics {
+			if unacceptable(errs[i]) { // cuts go on without it, and admit keeps trying
+				d.addTopic(journal.Topic{Name: t.Name, Failed: "the target cannot create it: " + errs[i].Error()})
+			}
 			if errs[i] != nil {
 				err = cmp.Or(err, fmt.Errorf("create topic %s on the target: %w", t.Name, errs[i]))
 			} else if has[t.Name].Owner == d.journal.Owner {
@@ -97,11 +102,20 @@ func (d *discovery) create(ctx context.Context, names []string) (err error) {
 	return cmp.Or(unsaved, err, unlisted)
 }
 
+// unacceptable reports whether a creation fails until somebody changes the topic or a limit of the target.
+func unacceptable(err error) bool {
+	return errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidTopicException) ||
+		errors.Is(err, kerr.InvalidPartitions) || errors.Is(err, kerr.PolicyViolation)
+}
+
 // enter adds a topic to the state. An empty copy of a new one leaves the cut intact for the others.
 func (d *discovery) enter(name string, has target.Topic, parts []journal.Partition) {
 	empty := !slices.ContainsFunc(parts, func(p journal.Partition) bool { return p.End > 0 })
-	if d.topics[name] != nil || !empty {
+	if !empty {
 		d.voidCut("it does not cover topic " + name)
+	} else if d.topics[name] != nil { // it had been rejected, and cuts have left it out
+		d.rounds.begun = nil
+		d.uncover(name)
 	}
 	d.addTopic(journal.Topic{
 		Name: name, SourceID: d.metadata.Topics[name].ID, TargetID: has.ID, Partitions: parts, New: empty,

@@ -6,7 +6,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"sekali/internal/mirror/cut"
@@ -15,64 +14,65 @@ import (
 	"sekali/internal/mirror/target"
 )
 
-const (
-	// settleTimeout keeps an unavailable coordinator of the target from delaying the next cut for long.
-	settleTimeout = 10 * time.Second
-	// recommitEvery restores group offsets that have expired on the target, or were changed there.
-	recommitEvery = 5 * time.Minute
-)
-
-// advancer records cuts and applies them, one after the other.
+// advancer takes one cut after the other through these states:
+//
+//	found     The Finder has proven it, and all batches below it are in their partitions or in the journal.
+//	recorded  The journal has it, and its offsets are the limits of the partitions. A promotion would use it.
+//	arrived   drain has moved its batches into the partitions. Only now may the next cut be recorded.
+//	settled   The target has its log starts and group offsets too. A switch and status --wait wait for this.
+//
+// The next cut does not wait for the last state, so a group that the target rejects holds up no records.
 type advancer struct {
 	*run
-	committed   map[string]standby.Offsets // what the target is known to have
-	committedAt time.Time
-	settled     *journal.Cut
-	notedAt     time.Time
-	settledAt   time.Time
-	unsettled   error
-
-	copiedQueues map[string]copiedQueue
-	unprepared   error // why the queues have kept the latest cut from being recorded
+	settlement     settlement
+	offsetsNotedAt time.Time // while there is no cut
+	copiedQueues   map[string]copiedQueue
+	prepareErr     error // why the groups or queues have kept the latest cut from being recorded
 }
 
 func (a *advancer) advance(ctx context.Context) error {
 	var s journal.State
-	arrived, noted := true, false
+	var arrived, noteDue bool
 	a.locked(func() {
-		if s = a.state; s.Cut == nil && time.Since(a.notedAt) > a.tick {
+		s, arrived = a.state, a.cutArrived()
+		if noteDue = s.Cut == nil && time.Since(a.offsetsNotedAt) > a.tick; noteDue {
 			a.noteOffsets()
-			noted = true
-		}
-		for p := range a.followed() {
-			arrived = arrived && p.open && p.Err == nil && (s.Cut == nil || p.End >= p.Limit)
 		}
 	})
-	if noted {
-		a.unprepared = cmp.Or(a.noteQueues(ctx), a.checkGroups(ctx))
+	if noteDue {
+		a.prepareErr = cmp.Or(a.noteQueues(ctx), a.checkGroups(ctx))
 	}
 	if !arrived {
 		return nil // a newer cut would replace one that a promotion can complete by one that it perhaps cannot
 	}
-	if s.Cut == nil {
-		a.committed, a.unsettled = nil, nil
-	} else if s.Cut != a.settled && (a.unsettled == nil || time.Since(a.settledAt) > a.tick) {
-		a.unsettled, a.settledAt = a.settle(ctx, &s), time.Now()
-	}
-	if c := a.next(); c != nil {
+	a.settleIfDue(ctx, &s)
+	if c := a.findCut(); c != nil {
 		defer a.fed.raise()
-		if a.unprepared = a.checkGroups(ctx); a.unprepared != nil {
-			return a.unprepared
+		if a.prepareErr = a.checkGroups(ctx); a.prepareErr != nil {
+			return a.prepareErr
 		}
-		queues, whole, err := a.prepareQueues(ctx, c)
-		if a.unprepared = err; whole {
-			return cmp.Or(a.save(ctx, func() bool { return a.record(c, queues) }), a.unsettled)
+		queues, allAsked, err := a.prepareQueues(ctx, c)
+		if a.prepareErr = err; allAsked {
+			return cmp.Or(a.save(ctx, func() bool { return a.record(c, queues) }), a.settlement.err)
 		}
 	}
-	return cmp.Or(a.unprepared, a.unsettled)
+	return cmp.Or(a.prepareErr, a.settlement.err)
 }
 
-func (a *advancer) next() (c *cut.Cut) {
+// cutArrived reports whether every partition takes appends and has its batches of the cut, if any. It needs mu.
+func (a *advancer) cutArrived() bool {
+	for p := range a.followed() {
+		takesAppends := p.open && p.Err == nil
+		belowCut := a.state.Cut != nil && p.End < p.Limit
+		if !takesAppends || belowCut {
+			return false
+		}
+	}
+	return true
+}
+
+// findCut returns a new cut, or nil. With Loose, the ends of a round stand in for one once they are stored.
+func (a *advancer) findCut() (c *cut.Cut) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.Loose {
@@ -80,9 +80,11 @@ func (a *advancer) next() (c *cut.Cut) {
 		a.rounds.judged = true
 		return c
 	}
-	c = a.rounds.loose
+	if c = a.rounds.loose; c == nil {
+		return nil
+	}
 	for p := range a.followed() {
-		if c == nil || p.Stored < c.Ends[p.id()] {
+		if p.Stored < c.Ends[p.id()] {
 			return nil
 		}
 	}
@@ -90,28 +92,39 @@ func (a *advancer) next() (c *cut.Cut) {
 	return c
 }
 
-// record makes a cut that of the state, unless the topics or their limits have changed since its round began.
-func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
-	i := slices.IndexFunc(a.rounds.begun, func(b begun) bool { return b.at.Equal(c.Time) })
-	parts := map[cut.Partition]*partition{}
+// partitionsOf returns the partitions of a cut, or false if it no longer fits them. It needs mu.
+func (a *advancer) partitionsOf(c *cut.Cut) (parts map[cut.Partition]*partition, fits bool) {
+	parts = map[cut.Partition]*partition{}
 	for p := range a.followed() {
-		end, ok := c.Ends[p.id()]
-		if !ok || end < p.Limit || end > p.Stored || !p.topic.fed() || a.undecided(p) {
-			return false
+		switch end, covered := c.Ends[p.id()]; {
+		case !covered, // the partition is newer than the round
+			end < p.Limit,  // commits above the cut may be in the partition already
+			end > p.Stored, // a promotion would lack batches of the cut
+			!p.topic.fed(), // the copy is about to be made anew
+			a.undecided(p): // the source hides the decisions that the Finder needed
+			return nil, false
 		}
 		parts[p.id()] = p
 	}
-	if i < 0 || len(parts) != len(c.Ends) {
+	return parts, len(parts) == len(c.Ends) // or a topic has failed or gone since the round
+}
+
+// record makes a cut that of the state, unless the topics or their limits have changed since its round began.
+func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
+	round := slices.IndexFunc(a.rounds.begun, func(b begun) bool { return b.at.Equal(c.Time) })
+	parts, fits := a.partitionsOf(c)
+	if givenUp := round < 0; givenUp || !fits {
 		return false
 	}
-	recorded := &journal.Cut{Time: c.Time.UTC(), After: a.rounds.begun[i].after}
+	recorded := &journal.Cut{Time: c.Time.UTC(), After: a.rounds.begun[round].after}
 	if recorded.Logged = c.Logged; c.Doubt != nil {
 		recorded.Doubt = c.Doubt.String()
 	}
 	for id, p := range parts {
-		if start := c.Starts[id]; start > max(p.Start, p.Floor) && !p.topic.New {
+		// A new copy never had the records below its first log start.
+		if was, start := max(p.Start, p.Floor), c.Starts[id]; start > was && !p.topic.New {
 			a.Log.Info("the source has deleted records, and the copy follows", "partition", id.String(),
-				"range", standby.Range(max(p.Start, p.Floor), start))
+				"range", standby.Range(was, start))
 		}
 		p.Limit, p.Start, p.Commit = c.Ends[id], c.Starts[id], nil
 	}
@@ -131,7 +144,7 @@ func (a *advancer) record(c *cut.Cut, queues []journal.QueuePosition) bool {
 	if a.state.Cut == nil && !a.Loose {
 		a.Log.Info("the mirror has a cut, so the target can take over")
 	}
-	a.state.Cut, a.state.Offsets, a.rounds.begun = recorded, a.offsetsOf(c), a.rounds.begun[i+1:]
+	a.state.Cut, a.state.Offsets, a.rounds.begun = recorded, a.offsetsOf(c), a.rounds.begun[round+1:]
 	a.setQueues(queues, func(id cut.Partition) bool { return parts[id] == nil })
 	a.state.Uncovered, a.state.Damage = nil, ""
 	a.state.Progress.Cuts++
@@ -152,7 +165,7 @@ func (a *advancer) noteOffsets() {
 	for p := range a.followed() {
 		c.Ends[p.id()] = standby.NoLimit
 	}
-	a.state.Offsets, a.notedAt = a.offsetsOf(c), time.Now()
+	a.state.Offsets, a.offsetsNotedAt = a.offsetsOf(c), time.Now()
 }
 
 func keyOf(o journal.Offset) cut.OffsetKey {
@@ -163,7 +176,7 @@ func keyOf(o journal.Offset) cut.OffsetKey {
 // target may not have seen.
 func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 	for key, o := range c.Offsets {
-		if end, ok := c.Ends[key.Partition]; ok && a.filter.Group(key.Group) {
+		if end, covered := c.Ends[key.Partition]; covered && a.filter.Group(key.Group) {
 			all = append(all, journal.Offset{
 				Group: []byte(key.Group), Topic: key.Topic, Partition: key.Index,
 				Offset: max(min(o.Offset, end), journal.Deleted), Metadata: []byte(o.Metadata), Permanent: o.Permanent,
@@ -173,11 +186,12 @@ func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 	for _, o := range a.state.Offsets {
 		key := keyOf(o)
 		_, covered := c.Ends[key.Partition]
-		_, remains := c.Offsets[key]
-		has := a.committed[key.Group][target.Partition{Topic: o.Topic, Partition: o.Partition}]
+		_, onSource := c.Offsets[key]
+		onTarget := a.settlement.committed[key.Group][target.Partition{Topic: o.Topic, Partition: o.Partition}]
+		deletedOnTarget := onTarget.Offset == journal.Deleted
 		if !covered {
 			all = append(all, o)
-		} else if !remains && has.Offset != journal.Deleted {
+		} else if !onSource && !deletedOnTarget {
 			all = append(all, journal.Offset{Group: o.Group, Topic: o.Topic, Partition: o.Partition, Offset: journal.Deleted})
 		}
 	}
@@ -185,60 +199,4 @@ func (a *advancer) offsetsOf(c *cut.Cut) (all []journal.Offset) {
 		return cmp.Or(bytes.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	return all
-}
-
-// settle applies the group offsets and log starts of a cut whose batches are in their partitions (M9, M11).
-func (a *advancer) settle(ctx context.Context, s *journal.State) error {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	var copies, moved []*standby.Copy
-	starts := map[*partition]int64{}
-	a.locked(func() {
-		for p := range a.followed() {
-			c := p.Copy
-			if copies = append(copies, &c); p.Start > p.trimmed {
-				moved, starts[p] = append(moved, &c), p.Start
-			}
-		}
-	})
-	untrimmed := standby.Trim(ctx, a.journal.Target, moved)
-	busy, err := a.commit(ctx, standby.Groups(s.Offsets, copies))
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.state.Progress.BusyGroups = busy; untrimmed != nil {
-		return untrimmed
-	}
-	for p, start := range starts {
-		p.trimmed = start
-	}
-	if err == nil && a.state.Cut == s.Cut {
-		a.state.Applied, a.settled = s.Cut.After, s.Cut
-	}
-	return err
-}
-
-// commit writes the offsets that have changed.
-func (a *advancer) commit(ctx context.Context, groups map[string]standby.Offsets) (busy []string, err error) {
-	old := a.committed
-	if time.Since(a.committedAt) > recommitEvery {
-		old, a.committedAt = nil, time.Now()
-	}
-	var mu sync.Mutex
-	a.committed = map[string]standby.Offsets{}
-	return standby.EachGroup(groups, func(group string, want standby.Offsets) error {
-		changed := maps.Clone(want)
-		maps.DeleteFunc(changed, func(at target.Partition, o target.Offset) bool {
-			has, ok := old[group][at]
-			return ok && has == o
-		})
-		if len(changed) > 0 {
-			if err := a.journal.Target.CommitOffsets(ctx, group, changed); err != nil {
-				return err
-			}
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		a.committed[group] = want
-		return nil
-	})
 }

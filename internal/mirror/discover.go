@@ -200,6 +200,15 @@ func (d *discovery) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var unmeasured error // a partition's lane reports its errors only once it has been measured
+	d.locked(func() {
+		for _, p := range parts {
+			if !p.measured {
+				p.measureErr = bounds[p.id()].Err
+				unmeasured = cmp.Or(unmeasured, p.measureErr)
+			}
+		}
+	})
 	parts = slices.DeleteFunc(parts, func(p *partition) bool {
 		return bounds[p.id()].Err != nil || after.Topics[p.At.Topic].ID != p.topic.SourceID
 	})
@@ -211,7 +220,7 @@ func (d *discovery) measure(ctx context.Context) error {
 			}
 		}
 	})
-	return err
+	return cmp.Or(err, unmeasured)
 }
 
 // firstCopyPatience is how long a round of a mirror without a cut may wait for its data.

@@ -23,7 +23,8 @@ const (
 
 var (
 	errCompacted = errors.New("was compacted while the mirror was more than delete.retention.ms behind, " +
-		"so a tombstone or a marker may be missing")
+		"so a tombstone or a marker may be missing; a new copy fails too unless it takes less time than that, " +
+		"so first raise the setting on the source, or leave the topic out of --topics")
 	errMixed = errors.New("may have another leader than when its copy began, and that replica may have compacted " +
 		"away a tombstone or a marker that the copied records need")
 )

@@ -23,9 +23,18 @@ func stillTransactional(was bool, batches []byte) bool {
 	return was
 }
 
-// noteTransactions must precede the storing of deliveries. The next run does not read stored batches again, so a change
-// of undecided is saved first. An error ends the run.
-func (r *run) noteTransactions(ctx context.Context, deliveries []delivery) error {
+func hasProducerID(batches []byte) bool {
+	for v, rest, err := batch.Next(batches); err == nil; v, rest, err = batch.Next(rest) {
+		if id, _ := v.Producer(); id >= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// noteProducers must precede the storing of deliveries. The next run does not read stored batches again, so a change
+// of undecided or NoProducers is saved first. An error ends the run.
+func (r *run) noteProducers(ctx context.Context, deliveries []delivery) error {
 	changed := false
 	r.locked(func() {
 		for _, d := range deliveries {
@@ -33,6 +42,9 @@ func (r *run) noteTransactions(ctx context.Context, deliveries []delivery) error
 				was := r.undecided(p)
 				p.Transactional = stillTransactional(p.Transactional && d.skipTo == 0, d.fetched.Batches)
 				changed = changed || was != r.undecided(p)
+				if p.NoProducers && hasProducerID(d.fetched.Batches) {
+					p.NoProducers, changed = false, true
+				}
 			}
 		}
 	})

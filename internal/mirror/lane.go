@@ -109,9 +109,21 @@ func (l *lane) turn(ctx context.Context) (needed bool) {
 		l.storing.Go(func() { l.store(ctx, deliveries) })
 	}
 	if !backlog(deliveries) {
-		retry.Sleep(ctx, max(l.tick/40, 2*time.Millisecond)) // so that a steady trickle is stored in fewer appends
+		retry.Sleep(ctx, pause(l.tick, deliveries))
 	}
 	return true
+}
+
+// pause is how long a lane without a backlog rests, so that a steady trickle is stored in fewer appends. It grows with
+// the topics that had batches: each costs the source a read of its settings, which Kafka 3 may pass on to ZooKeeper.
+func pause(tick time.Duration, deliveries []delivery) time.Duration {
+	busy := map[string]bool{}
+	for _, d := range deliveries {
+		if d.part != nil && d.fetched.Last != nil {
+			busy[d.id.Topic] = true
+		}
+	}
+	return max(time.Duration(min(max(len(busy), 1), 10))*tick/40, 2*time.Millisecond)
 }
 
 // backlog reports whether the source has delivered batches, and has more.

@@ -134,6 +134,7 @@ func (r *run) resume(p *partition, end int64, last batch.View) {
 		return
 	}
 	p.open, p.End, p.Stored = true, end, max(p.Stored, end)
+	p.NoProducers = p.Stored == 0 || p.NoProducers && r.state.Damage == ""
 	if p.topic.followed() {
 		r.feeds[p.id()] = &feed{
 			id: p.id(), part: p, slot: r.nextSlot(p.id()), next: p.Stored, last: p.Last, unsaved: last,

@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -61,6 +63,7 @@ func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
 		t := r.topics[name]
 		saved := t.Topic
+		saved.Stalled = r.stalled(t)
 		for _, p := range t.parts {
 			if p.Lag = 0; t.followed() {
 				p.Lag = max(p.sourceEnd-max(p.Stored, p.sourceStart), 0)
@@ -77,6 +80,20 @@ func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 		s.Progress.Obstacle = r.rounds.obstacle.String()
 	}
 	return &s, limits
+}
+
+// stalled returns an error that keeps a partition of a followed topic from being copied, or nothing. It needs mu.
+func (r *run) stalled(t *topic) string {
+	for _, p := range t.parts {
+		err := cmp.Or(p.measureErr, p.Err)
+		if f := r.feeds[p.id()]; f != nil && !errors.Is(f.err, errUnverified) {
+			err = cmp.Or(err, f.err)
+		}
+		if err != nil && t.followed() {
+			return err.Error()
+		}
+	}
+	return ""
 }
 
 func (r *run) heartbeat(ctx context.Context) error {

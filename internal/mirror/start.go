@@ -68,6 +68,9 @@ func (r *run) start(ctx context.Context) (err error) {
 	if err := r.persist(ctx, func() error { return standby.Claim(ctx, r.Target, r.journal) }); err != nil {
 		return err
 	}
+	if err := r.persist(ctx, func() error { return r.dropDiscarded(ctx, s) }); err != nil {
+		return err
+	}
 	if err := r.restore(s); err != nil {
 		return err
 	}
@@ -151,6 +154,19 @@ func (r *run) checkDistinct(ctx context.Context) error {
 			seen[key] = true
 		}
 	}
+	return nil
+}
+
+// dropDiscarded takes the topics out of a state that do not match --topics and have no copy any more.
+func (r *run) dropDiscarded(ctx context.Context, s *journal.State) error {
+	has, err := r.Target.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	dropped := func(topic string) bool { return !r.filter.Topic(topic) && has[topic].Owner.Name != r.Name }
+	s.Topics = slices.DeleteFunc(s.Topics, func(t journal.Topic) bool { return dropped(t.Name) })
+	s.Offsets = slices.DeleteFunc(s.Offsets, func(o journal.Offset) bool { return dropped(o.Topic) })
+	s.Queues = slices.DeleteFunc(s.Queues, func(q journal.QueuePosition) bool { return dropped(q.Topic) })
 	return nil
 }
 

@@ -18,7 +18,7 @@ type piece struct {
 // store makes deliveries durable on the target, and only then shows them to the Finder, so that all below a cut is
 // stored before the cut is known (M3). What a partition does not take goes to the journal too; its feed then pauses.
 func (r *run) store(ctx context.Context, deliveries []delivery) {
-	if err := r.noteTransactions(ctx, deliveries); err != nil {
+	if err := r.noteProducers(ctx, deliveries); err != nil {
 		return
 	}
 	r.clearPlain(ctx, deliveries)

@@ -40,6 +40,7 @@ type partition struct {
 	open       bool  // its true end has been read
 	busy       bool  // drain or mend is working on it
 	measured   bool  // the bounds and the floor of message ids have been read on the source
+	measureErr error // why they have not
 
 	sourceStart, sourceEnd int64
 	firstEnd               int64 // sourceEnd when this run first measured it
@@ -114,17 +115,19 @@ func (r *run) voidCut(why string) {
 	}
 }
 
+// uncover makes a topic a risk until the next cut. The last one still holds for the others.
+func (r *run) uncover(topic string) {
+	if r.state.Cut != nil && !slices.Contains(r.state.Uncovered, topic) {
+		r.state.Uncovered = append(slices.Clip(r.state.Uncovered), topic)
+	}
+}
+
 // remove forgets a topic that the target no longer has. That takes several calls if appends are under way, since they
 // must not reach a new topic of the same name.
 func (r *run) remove(t *topic) {
-	switch {
-	case t.Deleted:
-	case !t.New:
-		r.voidCut("topic " + t.Name + " was deleted on the target")
-	case r.state.Cut != nil && !slices.Contains(r.state.Uncovered, t.Name): // the cut holds for the others
-		r.state.Uncovered = append(slices.Clip(r.state.Uncovered), t.Name)
+	if r.rounds.begun = nil; !t.Deleted { // the cuts of those rounds may lack the topic
+		r.uncover(t.Name)
 	}
-	r.rounds.begun = nil // their cuts may lack the topic
 	t.removed = true
 	r.finder.Forget(t.Name)
 	for _, p := range t.parts {

@@ -77,8 +77,8 @@ func (n *Node) RejectedForSpace() {
 	}
 }
 
-// anyDiskFull reports whether this node or another has no space for records, or had none a moment ago.
-func (n *Node) anyDiskFull() bool {
+// AnyDiskFull reports whether this node or another has no space for records, or had none a moment ago.
+func (n *Node) AnyDiskFull() bool {
 	return n.store.Disks().Data.Full() || int64(n.clk.Mono()) < n.fullUntil.Load()
 }
 

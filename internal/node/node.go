@@ -217,7 +217,7 @@ func (n *Node) loadEngine(ctx context.Context, c store.Config) error {
 	e.Groups.Queues.UseDelays = func() error { return n.store.UseFeature(store.FeatureQueueDelays) }
 	n.engine = engine.New(e)
 	n.engine.Groups().Queues().Hook(func(h *queues.Hooks) {
-		h.Notice, h.DiskFull, h.Delays = n.shares.Notify, n.anyDiskFull, n.queuesDelay
+		h.Notice, h.DiskFull, h.Delays = n.shares.Notify, n.AnyDiskFull, n.queuesDelay
 	})
 	return n.engine.Load(ctx)
 }

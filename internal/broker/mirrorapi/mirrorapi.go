@@ -98,6 +98,10 @@ func (s *Handlers) metadata(r *api.Request, next api.Handler) kmsg.Response {
 			fronttag.AttachOwner(&resp.Topics[i].UnknownTags, t.Config.Mirror)
 		}
 	}
+	if mirror, asked := fronttag.TakeoverOf(fronttag.OwnerTags(r.Msg)); asked &&
+		s.guard.May(r.Caller, auth.ClusterAction, auth.Cluster, auth.ClusterName) {
+		s.obstruction(mirror).Attach(&resp.UnknownTags)
+	}
 	markAdmitted(resp)
 	return resp
 }

@@ -17,9 +17,10 @@ type Finder struct {
 	logs         map[Partition]*log
 	failed       map[string]bool
 	deduplicated map[string]bool
+	unmirrored   map[string]bool // see Outside
 
 	txns    []*txn             // those that a round may still need, oldest first
-	named   map[string]*txn    // the latest decision that names each topic
+	named   map[string]*txn    // the latest decision that names each topic beside another one that cuts need
 	missing map[Partition]*txn // the latest decision that names a partition which should be tracked and is not
 
 	suspects []int64 // producers whose open transactions the next count takes for split
@@ -61,6 +62,7 @@ func New(matches func(topic string) bool) *Finder {
 	return &Finder{
 		matches: matches, logs: map[Partition]*log{}, failed: map[string]bool{}, deduplicated: map[string]bool{},
 		named: map[string]*txn{}, missing: map[Partition]*txn{}, keptMax: keptMax, doubtPatience: doubtPatience,
+		unmirrored: map[string]bool{},
 	}
 }
 
@@ -101,7 +103,8 @@ func (f *Finder) untrack(p Partition) {
 	f.recount(l, Overtaken)
 }
 
-// Fail leaves a topic out of the cuts, until it is tracked again. A decision that names it prevents them.
+// Fail leaves a topic out of the cuts, until it is tracked again. A decision that names it and also another mirrored
+// topic or group offsets prevents them, since they would have only a part of it.
 func (f *Finder) Fail(topic string) { f.remove(topic, true) }
 
 // Forget leaves out a topic that the source no longer has.
@@ -130,7 +133,7 @@ func (f *Finder) SetDeduplicated(topic string, on bool) {
 	f.deduplicated[topic] = on
 }
 
-// Outside returns the topics that committed transactions name and that are not mirrored, sorted.
+// Outside returns the topics that are not mirrored, but share a commit with mirrored records or offsets, sorted.
 func (f *Finder) Outside() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -138,7 +141,7 @@ func (f *Finder) Outside() []string {
 }
 
 func (f *Finder) outside() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.named)), f.needs)
+	return slices.Sorted(maps.Keys(f.unmirrored))
 }
 
 // Missing returns the matching topics of which a decision names a partition that is not tracked. Each prevents cuts

@@ -234,6 +234,17 @@ func TestInputWithoutADecision(t *testing.T) {
 	s.cut() // so the consumer does read uncommitted records
 }
 
+func TestOutsideOutputOfMirroredInput(t *testing.T) {
+	s := newScene(t)
+	s.cut()
+	s.commitOffset(offsets, producer{8, 0}, reader, 0)
+	s.state(states, "reader", producer{8, 1}, 2, coord.PrepareCommit, offsets, Partition{"audit", 0})
+	s.mark(offsets, producer{8, 1}, true)
+	if got := s.cut().Outside; !slices.Equal(got, []string{"audit"}) {
+		t.Errorf("outside: %v", got)
+	}
+}
+
 func TestTopics(t *testing.T) {
 	s := newScene(t)
 	s.transfer(debits, Partition{"audit", 0})

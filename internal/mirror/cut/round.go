@@ -230,13 +230,14 @@ func (f *Finder) checkNames(r *round) (why *Obstacle) {
 		switch {
 		case f.failed[topic] && t.endSerial >= f.cutSerial:
 			why = t.obstacle(Failed, Partition{Topic: topic})
-		case r.Topics[topic] == 0 && t.endSerial < f.cutSerial && f.needs(topic):
+		case r.Topics[topic] == 0 && t.endSerial < f.cutSerial:
 			delete(f.named, topic)
 		}
 	}
 	for _, t := range f.txns {
+		f.noteOutside(t)
 		for _, p := range t.partitions {
-			if f.failed[p.Topic] && t.inFlight(r) {
+			if f.failed[p.Topic] && t.inFlight(r) && f.reachesBeyond(t, p.Topic) {
 				why = t.obstacle(Failed, p)
 			}
 		}

@@ -2,6 +2,7 @@ package cut
 
 import (
 	"errors"
+	"slices"
 
 	"sekali/batch"
 	"sekali/coord"
@@ -128,7 +129,33 @@ func (f *Finder) noteTopics(t *txn) {
 	if t.decided == never {
 		return
 	}
+	f.noteOutside(t)
+	// The partitions of a topic are listed together.
+	for i, p := range t.partitions {
+		if first := i == 0 || t.partitions[i-1].Topic != p.Topic; first && f.needs(p.Topic) && f.reachesBeyond(t, p.Topic) {
+			f.named[p.Topic] = t
+		}
+	}
+}
+
+// reachesBeyond reports whether a cut without a topic would still have a part of a transaction.
+func (f *Finder) reachesBeyond(t *txn, topic string) bool {
+	return slices.ContainsFunc(t.partitions, func(p Partition) bool {
+		return p.Topic != topic && !f.failed[p.Topic] && f.needs(p.Topic)
+	})
+}
+
+// noteOutside remembers the topics that the target lacks of a decision, if it gets any part. Whether the decision has
+// mirrored group offsets shows only once it is paired with its marker.
+func (f *Finder) noteOutside(t *txn) {
+	records := func(p Partition) bool { return !Internal(p.Topic) && f.matches(p.Topic) }
+	offsets := func(g *leg) bool { return g.span != nil && len(g.span.staged) > 0 }
+	if t.decided == never || !slices.ContainsFunc(t.partitions, records) && !slices.ContainsFunc(t.legs, offsets) {
+		return
+	}
 	for _, p := range t.partitions {
-		f.named[p.Topic] = t
+		if f.logs[p] == nil && !f.needs(p.Topic) {
+			f.unmirrored[p.Topic] = true
+		}
 	}
 }

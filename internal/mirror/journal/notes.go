@@ -15,6 +15,8 @@ type PartitionNotes struct {
 	Origin Origin `json:"origin,omitzero"`
 	// Transactional says that a batch of a transaction was copied, and no seal behind it.
 	Transactional bool `json:"transactional,omitzero"`
+	// NoProducers says that no batch with a producer id was ever copied, so that a takeover needs no seal.
+	NoProducers bool `json:"no_producers,omitzero"`
 	// Cleared is the offset below which plain records follow no commit that the cut lacks, whatever the Limit.
 	Cleared int64 `json:"cleared,omitzero"`
 }
@@ -41,13 +43,15 @@ type CutNotes struct {
 // PromotionNotes are what a takeover overrides.
 type PromotionNotes struct {
 	Removed    []target.GroupPosition `json:"removed,omitempty"`
+	Unset      []target.GroupPosition `json:"unset,omitempty"`      // of the cut, which the target rejected
 	Tails      []Tail                 `json:"tails,omitempty"`      // until they are kept
 	Overridden []Range                `json:"overridden,omitempty"` // from then on
 }
 
 type notes struct {
-	Damage string `json:"damage,omitzero"`
-	Unkept string `json:"unkept,omitzero"`
+	Damage     string   `json:"damage,omitzero"`
+	Unkept     string   `json:"unkept,omitzero"`
+	Rejections []string `json:"rejections,omitempty"`
 	CutNotes
 	PromotionNotes
 	Topics map[string]topicNotes `json:"topics,omitempty"`
@@ -56,22 +60,23 @@ type notes struct {
 type topicNotes struct {
 	New        bool                   `json:"new,omitzero"`
 	Created    bool                   `json:"created,omitzero"`
+	Stalled    string                 `json:"stalled,omitzero"`
 	Partitions map[int]PartitionNotes `json:"partitions,omitempty"`
 }
 
 func (s *State) encodeNotes() ([]byte, error) {
-	n := notes{s.Damage, s.Unkept, CutNotes{}, s.Promotion.PromotionNotes, map[string]topicNotes{}}
+	n := notes{s.Damage, s.Unkept, s.Rejections, CutNotes{}, s.Promotion.PromotionNotes, map[string]topicNotes{}}
 	if s.Cut != nil {
 		n.CutNotes = s.Cut.CutNotes
 	}
 	for _, t := range s.Topics {
-		of := topicNotes{t.New, t.Created, map[int]PartitionNotes{}}
+		of := topicNotes{t.New, t.Created, t.Stalled, map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
 			if p.PartitionNotes != (PartitionNotes{}) {
 				of.Partitions[i] = p.PartitionNotes
 			}
 		}
-		if of.New || of.Created || len(of.Partitions) > 0 {
+		if of.New || of.Created || of.Stalled != "" || len(of.Partitions) > 0 {
 			n.Topics[t.Name] = of
 		}
 	}
@@ -86,13 +91,13 @@ func (s *State) decodeNotes(text []byte) error {
 			return err
 		}
 	}
-	s.Damage, s.Unkept, s.Promotion.PromotionNotes = n.Damage, n.Unkept, n.PromotionNotes
+	s.Damage, s.Unkept, s.Rejections, s.Promotion.PromotionNotes = n.Damage, n.Unkept, n.Rejections, n.PromotionNotes
 	if s.Cut != nil {
 		s.Cut.CutNotes = n.CutNotes
 	}
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		t.New, t.Created = n.Topics[t.Name].New, n.Topics[t.Name].Created
+		t.New, t.Created, t.Stalled = n.Topics[t.Name].New, n.Topics[t.Name].Created, n.Topics[t.Name].Stalled
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			p.PartitionNotes = n.Topics[t.Name].Partitions[j]

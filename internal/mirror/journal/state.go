@@ -46,6 +46,8 @@ type State struct {
 	Damage string `json:"-"`
 	// Unkept names the held batches of topics that are no longer followed, if they cannot be read. It is a note.
 	Unkept string `json:"-"`
+	// Rejections has a risk for each group whose offsets the target does not take. It is a note.
+	Rejections []string `json:"-"`
 }
 
 // Consistent reports whether the limits of the partitions form a cut in which all transactions are whole.
@@ -132,6 +134,8 @@ type Topic struct {
 	New bool `json:"-"`
 	// Created says that the mirror has created the copy, so that no position in it is older. It is a note.
 	Created bool `json:"-"`
+	// Stalled is an error that keeps one of its partitions from being copied for now. It is a note.
+	Stalled string `json:"-"`
 }
 
 // HasCopy reports whether the mirror owns a topic of this name on the target.

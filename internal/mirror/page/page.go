@@ -47,7 +47,9 @@ func shown(s status.Status) console.Mirror {
 		Problems: s.Problems, OutsideTopics: s.OutsideTopics, BusyGroups: s.BusyGroups, Silent: s.Phase == monitor.Silent,
 	}
 	for _, t := range s.Topics {
-		m.Topics = append(m.Topics, console.MirrorTopic(t))
+		m.Topics = append(m.Topics, console.MirrorTopic{
+			Name: t.Name, Partitions: t.Partitions, Lag: t.Lag, Failed: t.Failed, Deleted: t.Deleted,
+		})
 	}
 	return m
 }

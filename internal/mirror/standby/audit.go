@@ -72,10 +72,10 @@ func Risks(s *journal.State, flags string) (risks []string) {
 		}
 	}
 	for _, name := range s.Uncovered {
-		risks = append(risks, fmt.Sprintf("topic %s came into view after the last cut, so it may lack older records "+
-			"and group offsets", name))
+		risks = append(risks, fmt.Sprintf("topic %s came into view after the last cut, or is copied anew, so it may "+
+			"lack older records and group offsets", name))
 	}
-	return append(risks, TopicRisks(s, flags)...)
+	return slices.Concat(risks, s.Rejections, TopicRisks(s, flags))
 }
 
 // TopicRisks names the topics whose copies are out of date for good, or begin too late for a group, and the queues

@@ -1,12 +1,13 @@
 package standby
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/target"
@@ -38,9 +39,33 @@ func Groups(offsets []journal.Offset, copies []*Copy) map[string]Offsets {
 	return groups
 }
 
-// EachGroup calls commit for several groups at a time. It returns the groups that have members, and the first of the
-// other errors.
-func EachGroup(groups map[string]Offsets, commit func(string, Offsets) error) (busy []string, err error) {
+// GroupError is why a group or a queue did not get its positions on the target.
+type GroupError struct {
+	Group string
+	Err   error
+}
+
+// Error names the group.
+func (e GroupError) Error() string {
+	return fmt.Sprintf("offsets of group %q on the target: %v", e.Group, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e GroupError) Unwrap() error { return e.Err }
+
+// Lasting reports whether the target would respond to a repeat in the same way.
+func (e GroupError) Lasting() bool {
+	code, ok := errors.AsType[*kerr.Error](e.Err)
+	return ok && !code.Retriable
+}
+
+// Risk describes a promotion that goes on without those positions.
+func (e GroupError) Risk() string {
+	return fmt.Sprintf("group %q may repeat or skip work, because the target rejects its offsets: %v", e.Group, e.Err)
+}
+
+// EachGroup calls commit for several groups at a time. It returns the groups that have members, and the other errors.
+func EachGroup[T any](groups map[string]T, commit func(string, T) error) (busy []string, failed []GroupError) {
 	names := slices.Sorted(maps.Keys(groups))
 	errs, slots := make([]error, len(names)), make(chan struct{}, groupsAtOnce)
 	var wg sync.WaitGroup
@@ -56,14 +81,19 @@ func EachGroup(groups map[string]Offsets, commit func(string, Offsets) error) (b
 		if errors.Is(errs[i], target.ErrGroupBusy) {
 			busy = append(busy, name)
 		} else if errs[i] != nil {
-			err = cmp.Or(err, fmt.Errorf("offsets of group %q on the target: %w", name, errs[i]))
+			failed = append(failed, GroupError{name, errs[i]})
 		}
 	}
-	return busy, err
+	return busy, failed
 }
 
 // Mirrored returns those of the named groups that have offsets in the state, or are its queues.
 func Mirrored(s *journal.State, names []string) []string {
+	mirrored := mirroredGroups(s)
+	return slices.DeleteFunc(names, func(name string) bool { return !mirrored[name] })
+}
+
+func mirroredGroups(s *journal.State) map[string]bool {
 	mirrored := map[string]bool{}
 	for _, o := range s.Offsets {
 		mirrored[string(o.Group)] = true
@@ -71,5 +101,5 @@ func Mirrored(s *journal.State, names []string) []string {
 	for _, name := range s.QueueNames() {
 		mirrored[name] = true
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !mirrored[name] })
+	return mirrored
 }

@@ -25,9 +25,9 @@ func Names(ctx context.Context, c *target.Client) ([]string, error) {
 
 // Read returns the status, after the checks that a promotion makes. A check that cannot be completed is a problem.
 func Read(ctx context.Context, c *target.Client, name string) (Status, error) {
-	st, err := read(ctx, c, name)
+	st, err := read(ctx, c, name, true)
 	if retry.Temporary(err) && retry.Sleep(ctx, pollInterval) {
-		st, err = read(ctx, c, name) // the client now knows the current leaders
+		st, err = read(ctx, c, name, true) // the client now knows the current leaders
 	}
 	if err != nil && st.Name != "" {
 		st.Problems, err = append(st.Problems, "the target could not be checked: "+err.Error()), nil
@@ -35,7 +35,7 @@ func Read(ctx context.Context, c *target.Client, name string) (Status, error) {
 	return st, err
 }
 
-func read(ctx context.Context, c *target.Client, name string) (Status, error) {
+func read(ctx context.Context, c *target.Client, name string, withBlockers bool) (Status, error) {
 	a, err := standby.Inspect(ctx, c, name, standby.Inspection{})
 	if a == nil {
 		return Status{}, err
@@ -46,6 +46,10 @@ func read(ctx context.Context, c *target.Client, name string) (Status, error) {
 	}
 	if a.State.Promotion.Step == journal.Done && len(a.State.Promotion.Tails) > 0 {
 		st.Problems = append(st.Problems, standby.Unkept(name, c.Flags))
+	}
+	if withBlockers {
+		blockers, unchecked := standby.Blockers(ctx, c, name, a.State)
+		st.Problems, err = append(st.Problems, blockers...), cmp.Or(err, unchecked)
 	}
 	return st, err
 }
@@ -120,7 +124,7 @@ func (w *waiter) poll(ctx context.Context) error {
 			return retry.Final(fmt.Errorf("topic %s has failed: %s", t.Name, t.Failed))
 		}
 	}
-	st, err := read(ctx, w.c, w.name)
+	st, err := read(ctx, w.c, w.name, false) // the question is only whether the copy has caught up
 	if err == nil {
 		w.status = st
 	}

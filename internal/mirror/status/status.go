@@ -46,7 +46,7 @@ type Status struct {
 	Topics        []Topic  `json:"topics"`
 	OutsideTopics []string `json:"outside_topics"`
 	BusyGroups    []string `json:"busy_groups"`
-	// Problems is empty only if the cut is recent and a promotion needs no --accept-torn, or the mirror is promoted.
+	// Problems is empty only if the cut is recent and nothing speaks against a promotion, or the mirror is promoted.
 	Problems []string `json:"problems"`
 }
 
@@ -57,6 +57,7 @@ type Topic struct {
 	Lag        int64  `json:"lag"`
 	Failed     string `json:"failed,omitzero"`
 	Deleted    bool   `json:"deleted,omitzero"` // on the source
+	Stalled    string `json:"stalled,omitzero"` // an error that may pass
 }
 
 // Of describes a state, given the risks that a promotion would have.
@@ -71,7 +72,7 @@ func Of(name string, s *journal.State, risks []string) Status {
 		Problems: append([]string{}, risks...),
 	}
 	for _, t := range s.Topics {
-		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted}
+		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted, Stalled: t.Stalled}
 		for _, part := range t.Partitions {
 			topic.Lag += part.Lag
 		}

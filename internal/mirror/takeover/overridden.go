@@ -10,6 +10,7 @@ import (
 	"sekali/internal/mirror/keep"
 	"sekali/internal/mirror/retry"
 	"sekali/internal/mirror/standby"
+	"sekali/internal/mirror/target"
 )
 
 // tails returns what a finished cut leaves out: the transactions that will be aborted, and the batches still held. The
@@ -34,6 +35,11 @@ func (p *promotion) keep(ctx context.Context) {
 			if errors.Is(err, keep.ErrUnreadable) {
 				p.plan.Overridden = ranges
 				return retry.Final(err)
+			}
+			if err != nil {
+				if o, _ := p.c.Obstruction(ctx, p.name); o.DiskFull {
+					return retry.Final(target.ErrDiskFull) // the operator waits to hear that the topics are writable
+				}
 			}
 			return err
 		})

@@ -29,7 +29,8 @@ type Plan struct {
 	Risks        []string      `json:"risks"`        // each needs --accept-torn
 	BusyGroups   []string      `json:"busy_groups"`  // their members on the target stop a promotion
 	AlreadyDone  bool          `json:"already_done"`
-	Notes        []string      `json:"notes,omitempty"` // what the operator must know, and stops nothing
+	Notes        []string      `json:"notes,omitempty"`    // what the operator must know, and stops nothing
+	Problems     []string      `json:"problems,omitempty"` // in a preview: what on the target would hold it up
 
 	// Overridden are the records that the mirror has fetched and the cut leaves out. Without KeptIn they stay in their
 	// partition as aborted records, and the mirror has seen no commit of them there.
@@ -37,6 +38,8 @@ type Plan struct {
 	// These are the positions in the copies that do not come from the source.
 	RemovedPositions   []target.GroupPosition `json:"removed_positions,omitempty"`
 	RemainingPositions []target.GroupPosition `json:"remaining_positions,omitempty"`
+	// UnsetPositions are those of the cut in the groups that the target has rejected.
+	UnsetPositions []target.GroupPosition `json:"unset_positions,omitempty"`
 	// UndecidedPositions may be stale or not. They stop a switch until it is told what to do with them.
 	UndecidedPositions []target.GroupPosition `json:"undecided_positions,omitempty"`
 }
@@ -62,6 +65,9 @@ func Preview(ctx context.Context, c *target.Client, name string) (plan Plan, err
 			return err
 		}
 		if plan, err = outline(ctx, c, a, verdicts{}); err != nil {
+			return err
+		}
+		if plan.Problems, err = standby.Blockers(ctx, c, name, a.State); err != nil {
 			return err
 		}
 		k := keep.Keeper{Client: c, Journal: journal.NewReader(c, name)}
@@ -133,12 +139,17 @@ func outline(ctx context.Context, c *target.Client, a *standby.Audit, v verdicts
 	plan := Plan{
 		AlreadyDone: s.Promotion.Step == journal.Done, Risks: risksOf(a), Topics: a.Owned, Partitions: len(a.Copies),
 		Overridden: s.Promotion.Overridden, RemovedPositions: slices.Clone(s.Promotion.Removed),
+		UnsetPositions: s.Promotion.Unset,
 	}
 	if s.Cut != nil {
 		plan.CutTime = s.Cut.Time
 	}
 	if s.Consistent() && s.Cut.Legacy && !s.Promotion.Switch {
 		plan.Notes = append(plan.Notes, standby.LegacyNote)
+	}
+	if outside := s.Progress.Outside; len(outside) > 0 {
+		plan.Notes = append(plan.Notes, "the target has only a part of the transactions that also wrote to these topics, "+
+			"which are not mirrored: "+some(outside))
 	}
 	if s.Promotion.Step >= journal.Committed { // some may have been released
 		plan.Topics = nil

@@ -130,21 +130,52 @@ func (p *promotion) commitOffsets(ctx context.Context) error {
 			groups[old.Group][at] = target.Offset{Offset: journal.Deleted}
 		}
 	}
-	busy, err := standby.EachGroup(groups, func(group string, want standby.Offsets) error {
+	busy, failed := standby.EachGroup(groups, func(group string, want standby.Offsets) error {
 		return p.journal.Target.CommitOffsets(ctx, group, want)
 	})
-	for name, topics := range queues {
-		if failed := p.journal.Target.ForgetQueue(ctx, name, topics); errors.Is(failed, target.ErrGroupBusy) {
-			busy = append(busy, name)
-		} else if failed != nil {
-			err = fmt.Errorf("queue %q on the target: %w", name, failed)
+	busyQueues, failedQueues := p.resetQueues(ctx, queues)
+	if p.plan.BusyGroups = append(busy, busyQueues...); len(p.plan.BusyGroups) > 0 {
+		return busyError(p.plan.BusyGroups)
+	}
+	return p.passOver(append(failed, failedQueues...))
+}
+
+// passOver makes risks of the groups that the target rejects, so that they need not keep all topics read-only. An error
+// that may pass is returned for a repeat, unless the mirror has already waited for it in vain.
+func (p *promotion) passOver(failed []standby.GroupError) error {
+	s := p.audit.State
+	for _, e := range failed {
+		if !e.Lasting() && !slices.Contains(s.Rejections, e.Risk()) {
+			return e
 		}
 	}
-	if p.plan.BusyGroups = busy; len(busy) > 0 {
-		return busyError(busy)
+	for _, e := range failed {
+		p.audit.Risks = append(p.audit.Risks, e.Risk())
+		p.plan.RemovedPositions = slices.DeleteFunc(slices.Clone(p.plan.RemovedPositions),
+			func(at target.GroupPosition) bool { return at.Group == e.Group })
 	}
-	if err != nil {
+	if err := p.checkRisks(); err != nil {
 		return err
 	}
-	return p.resetQueues(ctx)
+	p.plan.Risks, p.plan.UnsetPositions = risksOf(p.audit), positionsOf(s, failed)
+	s.Promotion.Accepted, s.Promotion.Unset = p.plan.Risks, p.plan.UnsetPositions
+	s.Promotion.Removed = p.plan.RemovedPositions
+	return nil
+}
+
+// positionsOf returns what the cut has for some groups and queues.
+func positionsOf(s *journal.State, failed []standby.GroupError) (all []target.GroupPosition) {
+	add := func(group []byte, at target.GroupPosition) {
+		at.Group = string(group)
+		if at.Offset >= 0 && slices.ContainsFunc(failed, func(e standby.GroupError) bool { return e.Group == at.Group }) {
+			all = append(all, at)
+		}
+	}
+	for _, o := range s.Offsets {
+		add(o.Group, target.GroupPosition{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset})
+	}
+	for _, q := range s.Queues {
+		add(q.Group, target.GroupPosition{Queue: true, Topic: q.Topic, Partition: q.Partition, Offset: q.Start})
+	}
+	return all
 }

@@ -111,6 +111,7 @@ func (p *promotion) fence(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	j.Target.Takeover = true
 	if p.audit.NoJournal && s.Generation == 0 {
 		s.Damage = p.audit.State.Damage
 	}
@@ -246,14 +247,17 @@ func (p *promotion) seal(ctx context.Context) error {
 	if p.plan.Transactions == nil {
 		p.plan.Transactions = open.describe(p.audit)
 	}
+	remembers, errs := p.c.HaveProducers(ctx, standby.Partitions(copies))
 	var appends []target.Append
 	now := time.Now().UnixMilli()
 	for i, c := range copies {
-		if ends[i].Err != nil {
-			return standby.About(c.At, ends[i].Err)
+		if err := cmp.Or(ends[i].Err, errs[i]); err != nil {
+			return standby.About(c.At, err)
 		}
-		if ends[i].End == 0 {
-			continue // it never had a producer
+		// Some clients hand a seal to the application as a record. The partition is asked as well as the journal,
+		// which is behind it after damage or a restore.
+		if ends[i].End == 0 || c.NoProducers && !remembers[i] {
+			continue
 		}
 		a, offset := target.Append{Partition: c.At, End: ends[i].End, IDFloor: c.IDFloor}, ends[i].End
 		for _, t := range open[c.At] {

@@ -10,13 +10,14 @@ import (
 	"sekali/internal/mirror/journal"
 	"sekali/internal/mirror/policy"
 	"sekali/internal/mirror/source"
+	"sekali/internal/mirror/standby"
 	"sekali/internal/mirror/target"
 	"sekali/internal/share"
 )
 
 // resetQueues gives each mirrored queue the progress of the cut. None lies beyond the end of its copy (M11). A queue
-// whose position is not known begins at the earliest record.
-func (p *promotion) resetQueues(ctx context.Context) error {
+// whose position is not known begins at the earliest record. stale has, by queue, the topics to forget first.
+func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) ([]string, []standby.GroupError) {
 	ends, queues := map[target.Partition]int64{}, map[string][]share.Progress{}
 	for _, c := range p.audit.Copies {
 		ends[c.At] = c.End
@@ -27,15 +28,22 @@ func (p *promotion) resetQueues(ctx context.Context) error {
 			queues[string(q.Group)] = append(queues[string(q.Group)], q.Progress().Below(end))
 		}
 	}
-	for _, name := range p.audit.State.QueueNames() {
-		err := p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, Partitions: queues[name]})
-		if errors.Is(err, target.ErrGroupBusy) {
-			p.plan.BusyGroups = append(p.plan.BusyGroups, name)
-		} else if err != nil {
-			return fmt.Errorf("queue %q on the target: %w", name, err)
-		}
+	mirrored := map[string]bool{}
+	for name := range stale {
+		mirrored[name] = false
 	}
-	return busyError(p.plan.BusyGroups)
+	for _, name := range p.audit.State.QueueNames() {
+		mirrored[name] = true
+	}
+	return standby.EachGroup(mirrored, func(name string, isMirrored bool) (err error) {
+		if len(stale[name]) > 0 {
+			err = p.journal.Target.ForgetQueue(ctx, name, stale[name])
+		}
+		if err == nil && isMirrored {
+			err = p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, Partitions: queues[name]})
+		}
+		return err
+	})
 }
 
 // movedQueues names the queues whose progress or settings on the source are not those that a takeover would give them.

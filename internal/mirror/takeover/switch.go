@@ -65,7 +65,9 @@ func PreviewSwitch(
 		if cut := a.State.Cut; cut != nil { // a source at rest leaves no doubt
 			a.Risks = slices.DeleteFunc(a.Risks, func(risk string) bool { return risk == cut.Doubt })
 		}
-		plan, err = outline(ctx, c, a, v)
+		if plan, err = outline(ctx, c, a, v); err == nil {
+			plan.Problems, err = standby.Blockers(ctx, c, name, a.State)
+		}
 		plan.Notes = append(plan.Notes, now.notes(ctx, src)...)
 		return err
 	})
@@ -211,6 +213,8 @@ func (w *watch) poll(ctx context.Context) error {
 		return cmp.Or(w.src.CheckNamed(ctx, s.Scope.Topics), w.checkPolicy(ctx, now, s))
 	case len(w.movers) > 0 && (w.copied != nil || time.Since(w.since) < copyPatience):
 		return errors.New(some(w.movers))
+	case w.copied == nil && time.Since(w.since) < min(copyPatience, cmp.Or(w.Timeout, defaultTimeout)/2):
+		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror's next cut is due"))
 	case w.copied == nil:
 		return errors.New(cmp.Or(s.Progress.Obstacle, "the mirror has not caught up, or is not running"))
 	}

@@ -58,6 +58,9 @@ func (w *Writer) produce(ctx context.Context, s *share, items []int, in []Append
 		a := &in[i]
 		p := kmsg.ProduceRequestTopicPartition{Partition: a.Partition.Partition, Records: a.Batches}
 		fronttag.Mirrored{End: a.End, IDFloor: a.IDFloor, Owner: w.owner}.Attach(&p.UnknownTags)
+		if w.Takeover {
+			fronttag.AttachTakeover(&p.UnknownTags, "")
+		}
 		req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: a.Topic, TopicID: s.ids[a.Topic],
 			Partitions: []kmsg.ProduceRequestTopicPartition{p}})
 	}

@@ -23,18 +23,34 @@ type Offset struct {
 	Permanent bool // it never expires; GroupOffsets cannot tell
 }
 
-// BusyGroups returns the groups that have members, sorted.
-func (c *Client) BusyGroups(ctx context.Context) (busy []string, err error) {
+// Group is a consumer group or a queue of the target.
+type Group struct {
+	Name  string
+	Queue bool
+	Busy  bool // it has members
+}
+
+// Groups returns all that the caller may describe, sorted.
+func (c *Client) Groups(ctx context.Context) (all []Group, err error) {
 	groups, err := kadm.NewClient(c.kafka).ListGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, g := range groups.Sorted() {
-		if g.State != "Empty" && g.State != "Dead" {
-			busy = append(busy, g.Group)
+		all = append(all, Group{g.Group, g.ProtocolType == "share", g.State != "Empty" && g.State != "Dead"})
+	}
+	return all, nil
+}
+
+// BusyGroups returns the groups that have members, sorted.
+func (c *Client) BusyGroups(ctx context.Context) (busy []string, err error) {
+	groups, err := c.Groups(ctx)
+	for _, g := range groups {
+		if g.Busy {
+			busy = append(busy, g.Name)
 		}
 	}
-	return busy, nil
+	return busy, err
 }
 
 // GroupOffsets returns the committed offsets of a group.

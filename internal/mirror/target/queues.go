@@ -23,7 +23,7 @@ func (w *Writer) ResetQueue(ctx context.Context, q queue.Queue) error {
 		case errors.Is(err, kerr.NonEmptyGroup):
 			return ErrGroupBusy
 		case errors.Is(err, kerr.GroupIDNotFound):
-			return fmt.Errorf("a consumer group has its name; delete that, and repeat the command: %w", err)
+			return fmt.Errorf("a consumer group has the name of this queue: %w", err)
 		case err != nil:
 			return needs("Read on the group and its topics", err)
 		}

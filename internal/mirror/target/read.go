@@ -135,7 +135,19 @@ type Transaction struct {
 // OpenTransactions returns what is open at the end of each log, by first offset. It is final after Writer.Ends.
 func (c *Client) OpenTransactions(ctx context.Context, ps []Partition) ([][]Transaction, []error) {
 	open := make([][]Transaction, len(ps))
-	return open, c.toLeaders(ctx, ps, func(s *share) error {
+	return open, c.describeProducers(ctx, ps, func(i int, all []producer) { open[i] = openOf(all) })
+}
+
+// HaveProducers reports for each log whether it remembers a producer id.
+func (c *Client) HaveProducers(ctx context.Context, ps []Partition) ([]bool, []error) {
+	have := make([]bool, len(ps))
+	return have, c.describeProducers(ctx, ps, func(i int, all []producer) { have[i] = len(all) > 0 })
+}
+
+type producer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+
+func (c *Client) describeProducers(ctx context.Context, ps []Partition, found func(i int, all []producer)) []error {
+	return c.toLeaders(ctx, ps, func(s *share) error {
 		req, place := kmsg.NewPtrDescribeProducersRequest(), map[string]int{}
 		for _, i := range s.items {
 			if _, ok := place[ps[i].Topic]; !ok {
@@ -152,7 +164,7 @@ func (c *Client) OpenTransactions(ctx context.Context, ps []Partition) ([][]Tran
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				s.settle(t.Topic, p.Partition, func(i int) error {
-					open[i] = openOf(p.ActiveProducers)
+					found(i, p.ActiveProducers)
 					return needs("Read on the topic", errorOf(p.ErrorCode, p.ErrorMessage))
 				})
 			}
@@ -161,7 +173,7 @@ func (c *Client) OpenTransactions(ctx context.Context, ps []Partition) ([][]Tran
 	})
 }
 
-func openOf(producers []kmsg.DescribeProducersResponseTopicPartitionActiveProducer) (open []Transaction) {
+func openOf(producers []producer) (open []Transaction) {
 	for _, p := range producers {
 		if p.CurrentTxnStartOffset >= 0 {
 			open = append(open, Transaction{p.ProducerID, int16(p.ProducerEpoch), p.CoordinatorEpoch, p.CurrentTxnStartOffset})

@@ -134,3 +134,20 @@ func (c *Client) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopi
 	}
 	return resp, errorOf(a.Code, &a.Message)
 }
+
+// Obstruction returns what would hold up the writes of a mirror's takeover. A node of release 0.3.0 reports nothing.
+func (c *Client) Obstruction(ctx context.Context, mirror string) (fronttag.Obstruction, error) {
+	o, _, err := askObstruction(ctx, c.kafka, mirror)
+	return o, err
+}
+
+func askObstruction(ctx context.Context, of kmsg.Requestor, mirror string) (o fronttag.Obstruction, ok bool, _ error) {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	fronttag.AttachOwner(&req.UnknownTags, "")
+	fronttag.AttachTakeover(&req.UnknownTags, mirror)
+	resp, err := req.RequestWith(ctx, of)
+	if err == nil {
+		o, ok = fronttag.ObstructionOf(&resp.UnknownTags)
+	}
+	return o, ok, err
+}

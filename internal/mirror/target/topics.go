@@ -16,9 +16,12 @@ import (
 // topicsPerRequest keeps a request within the target's limits on its size and its time.
 const topicsPerRequest = 100
 
+// ownersPerRequest is the same for changes of owners, at a node that commits them together.
+const ownersPerRequest = 1000
+
 // journalSettings keep the target's defaults from compacting a journal, and let a shortened one free its space soon.
 var journalSettings = map[string]string{
-	"cleanup.policy": "delete", "segment.bytes": "67108864", "unclean.leader.election.enable": "false",
+	"cleanup.policy": "delete", "segment.bytes": "16777216", "unclean.leader.election.enable": "false",
 }
 
 // NewTopic is a topic to create, with the target's default number of replicas.
@@ -125,7 +128,7 @@ func changeOf(topic string, set map[string]*string) change {
 }
 
 func (w *Writer) alter(ctx context.Context, changes []change) (errs []error) {
-	for some := range slices.Chunk(changes, topicsPerRequest) {
+	for some := range slices.Chunk(changes, w.changesPerRequest(ctx, len(changes))) {
 		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: some}).RequestWith(ctx, w)
 		results := map[string]error{}
 		if err == nil {
@@ -138,6 +141,19 @@ func (w *Writer) alter(ctx context.Context, changes []change) (errs []error) {
 		}
 	}
 	return errs
+}
+
+// changesPerRequest spares a node of release 0.3.0 a long request, since it commits each topic by itself.
+func (w *Writer) changesPerRequest(ctx context.Context, total int) int {
+	if total <= topicsPerRequest {
+		return topicsPerRequest
+	}
+	if to, err := w.controller(ctx); err == nil {
+		if _, newer, _ := askObstruction(ctx, to, ""); newer {
+			return ownersPerRequest
+		}
+	}
+	return topicsPerRequest
 }
 
 // Grow raises the number of a topic's partitions to total.

@@ -12,12 +12,15 @@ import (
 // Writer changes the target as one generation of a mirror. Its appends get ErrFenced once their topic has another
 // owner, and its other calls also once the journal has a newer one.
 type Writer struct {
+	// Takeover gives its appends the space that a full disk has in reserve. Set it before the first call.
+	Takeover bool
+
 	c     *Client
 	owner string
 }
 
 // As returns the writer of a generation.
-func (c *Client) As(o Owner) *Writer { return &Writer{c, o.String()} }
+func (c *Client) As(o Owner) *Writer { return &Writer{c: c, owner: o.String()} }
 
 // Request sends a change of topics, settings or ACLs in the name of the generation, and a read as it is.
 func (w *Writer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
