@@ -29,9 +29,7 @@ func tierSettings() []Setting {
 		withDefault(duration("sekali.tier.delete.delay.ms",
 			"How long objects stay in the bucket once nothing needs them. A sweep runs every quarter of it.",
 			1, func(c *Config) *time.Duration { return &c.tier.DeleteDelay }), 24*time.Hour),
-		withDefault(integer("sekali.tier.scrub.bytes.per.second",
-			"The node's limit for the downloads that verify the bucket, once per sekali.scrub.interval.ms; 0: none.",
-			0, math.MaxInt64, func(c *Config) *int64 { return &c.tier.ScrubRate }), 1<<20),
+		scrubRateSetting(),
 		withDefault(duration("remote.log.manager.task.interval.ms",
 			"How often a leader looks for segments to upload and to expire.",
 			1, func(c *Config) *time.Duration { return &c.tier.Interval }), 30*time.Second),
@@ -47,6 +45,23 @@ func tierSettings() []Setting {
 			"How long ListOffsets waits for the bucket, unless the request has its own timeout.",
 			1, func(c *Config) *time.Duration { return &c.tier.ListTimeout }), 30*time.Second)),
 	)
+}
+
+// scrubRateSetting stores 0 as -1, since a zero in the field stands for the default.
+func scrubRateSetting() Setting {
+	s := integer("sekali.tier.scrub.bytes.per.second",
+		"The node's limit for the downloads that verify the bucket, once per sekali.scrub.interval.ms; 0: none.",
+		0, math.MaxInt64, func(c *Config) *int64 { return &c.tier.ScrubRate })
+	set := s.set
+	s.get = func(c *Config) string { return strconv.FormatInt(max(c.tier.ScrubRate, 0), 10) }
+	s.set = func(c *Config, v string) error {
+		err := set(c, v)
+		if err == nil && c.tier.ScrubRate == 0 {
+			c.tier.ScrubRate = -1
+		}
+		return err
+	}
+	return withDefault(s, 1<<20)
 }
 
 // copiersSetting takes -1 for the default, since that is the value in the files of Kafka 3.9.

@@ -16,6 +16,6 @@ type Settings struct {
 	Interval            time.Duration // between two looks at a partition
 	Copiers, Readers    int
 	CopyRate, FetchRate int64 // bytes a second
-	ScrubRate           int64 // bytes a second; 0: no scrub
+	ScrubRate           int64 // bytes a second; negative: no scrub
 	ListTimeout         time.Duration
 }
