@@ -15,6 +15,7 @@ import (
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
 	"sekali/internal/oauth"
+	"sekali/internal/textfile"
 	"sekali/internal/tlsconf"
 	"sekali/internal/vfs"
 )
@@ -99,8 +100,9 @@ func providerBearer(fs vfs.FS, file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
-	text, err := readPEM(fs, file)
-	token := strings.TrimSpace(string(text))
+	b, readErr := readPEM(fs, file)
+	text, err := textfile.Decode(b)
+	token, err := strings.TrimSpace(text), cmp.Or(readErr, err)
 	if err == nil && (token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })) {
 		err = errors.New("the file must hold one token on one line, and nothing else")
 	}

@@ -71,7 +71,7 @@ func TestOAuthRecipesShareAListener(t *testing.T) {
 		lines = append(lines, recipe(t, p.heading, p.name, mock.URL)...)
 	}
 	s := startOAuth(t, first, func(c *Config) {
-		putFile(t, c.Store.FS, "/tls/token", []byte("of-the-node\n"))
+		putFile(t, c.Store.FS, "/tls/token", []byte("\ufeffof-the-node\r\n"))
 		putFile(t, c.Store.FS, "/tls/mock.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
 			Bytes: mock.Certificate().Raw}))
 	}, lines...)

@@ -19,7 +19,7 @@ func (s *Server) warnSecurity() {
 		has := map[string]bool{"ssl": l.security.tls != nil, "sasl": len(l.security.mechanisms) > 0}
 		used["ssl"], used["sasl"] = used["ssl"] || has["ssl"], used["sasl"] || has["sasl"]
 		used["oauth"] = used["oauth"] || l.security.takesTokens()
-		namesProvider = namesProvider || c.OfOAuth(name, settings.OAuthKeysSetting) != ""
+		namesProvider = namesProvider || c.OAuthProviders(name)[0].Get(settings.OAuthKeysSetting) != ""
 		s.warnUnused(settings.ListenerPrefix+name+".", own, has)
 		_, overridden := own["ssl.client.auth"]
 		if v := c.Of(name, "ssl.client.auth"); has["ssl"] && has["sasl"] && !overridden && v != "none" {
