@@ -41,12 +41,12 @@ type entry struct {
 	err    error
 
 	cost    int64
-	since   time.Duration // when it entered its queue
-	reached bool          // it was read ahead, or has been read from
-	drained bool          // it has been read to its end
-	born    time.Duration // when it was first requested
-	asked   time.Duration // when a read last wanted it
-	round   time.Duration // like asked, but it moves only in steps of chunkLease or more
+	since   time.Duration    // when it entered its queue
+	reached bool             // it was read ahead, or has been read from
+	drained bool             // it has been read to its end
+	born    time.Duration    // when it was first requested
+	asked   time.Duration    // when a read last wanted it
+	rounds  [3]time.Duration // the last such times that are chunkLease apart, oldest first
 	waiters int
 	in      *queue
 	at      *list.Element
@@ -157,11 +157,11 @@ func (r *Reader) request(it item) *entry {
 	if e.in == &r.tables {
 		r.move(e, &r.tables)
 	}
-	if e.asked = r.c.Clock.Mono(); e.asked-e.round >= chunkLease {
+	if e.asked = r.c.Clock.Mono(); e.asked-e.rounds[2] >= chunkLease {
 		if e.in == &r.queuedChunks {
-			r.abandon(e.round - chunkLease)
+			r.abandon(e.rounds[0] - chunkLease)
 		}
-		e.round = e.asked
+		e.rounds = [...]time.Duration{e.rounds[1], e.rounds[2], e.asked}
 	}
 	return e
 }
@@ -190,7 +190,7 @@ func (r *Reader) requestAhead(it item, current *entry) bool {
 
 func (r *Reader) enqueue(it item) *entry {
 	now := r.c.Clock.Mono()
-	e := &entry{item: it, r: r, cost: it.chunk + entryBytes, born: now, asked: now, round: now}
+	e := &entry{item: it, r: r, cost: it.chunk + entryBytes, born: now, asked: now}
 	if e.done, e.finish = context.WithCancel(context.Background()); it.chunk > 0 {
 		r.move(e, &r.queuedChunks)
 	} else {
@@ -200,7 +200,8 @@ func (r *Reader) enqueue(it item) *entry {
 }
 
 // abandon frees the room of the chunks that no read has wanted since a time. Callers count back from an earlier read
-// of theirs and not from now: a Fetch asks for all its partitions, so its own chunks stay however long it pauses.
+// of theirs and not from now: a consumer asks for each of its partitions within a few fetches, so its own chunks stay
+// however long it pauses.
 func (r *Reader) abandon(since time.Duration) {
 	for e := range r.unread.all {
 		if e.asked < since {
@@ -212,14 +213,20 @@ func (r *Reader) abandon(since time.Duration) {
 // makeRoom reports whether a chunk may be downloaded now. One that is larger than all memory goes alone. Only a reader
 // that waits displaces unread chunks. One that does not has other records to go on with, most likely those very chunks.
 func (r *Reader) makeRoom(e *entry) bool {
-	lease, waits := chunkLease, e.waiters > 0
+	now := r.c.Clock.Mono()
+	lease, displaces := chunkLease, e.waiters > 0 && now >= r.displaceFrom
 	if r.c.Go == nil {
-		lease, waits = 0, true
+		lease, displaces = 0, true
 	}
 	for r.loading.bytes+r.unread.bytes+r.spent.bytes > max(r.chunkBytes-e.cost, 0) {
-		if !r.evict(&r.spent, 0) && (!waits || !r.evict(&r.unread, lease)) {
+		if r.evict(&r.spent, 0) {
+			continue
+		}
+		if !displaces || !r.evict(&r.unread, lease) {
 			return false
 		}
+		// A Fetch waits for all its partitions and returns with the first, so it must not empty the cache at once.
+		r.displaceFrom = now + chunkLease/time.Duration(r.unread.Len()+1)
 	}
 	return true
 }
@@ -253,7 +260,7 @@ func (r *Reader) next() *entry {
 	}
 	if e := r.unread.oldest(); e != nil && !r.alarmed {
 		r.alarmed = true
-		r.c.Clock.AfterFunc(e.since+chunkLease-r.c.Clock.Mono(), func() {
+		r.c.Clock.AfterFunc(max(e.since+chunkLease, r.displaceFrom)-r.c.Clock.Mono(), func() {
 			r.mu.Lock()
 			defer r.unlock()
 			r.alarmed = false

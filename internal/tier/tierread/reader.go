@@ -4,6 +4,7 @@ package tierread
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/dgraph-io/ristretto/v2"
 
@@ -36,10 +37,11 @@ type Reader struct {
 	entries                    map[string]*entry // those of all queues
 	queuedTables, queuedChunks queue
 	loading, failed            queue
-	tables                     queue // manifests, indexes and splits
-	unread, spent              queue // chunks, before and after they are read to their end or abandoned
-	waiters                    int   // of all entries
-	alarmed                    bool  // a timer waits for the end of a lease
+	tables                     queue         // manifests, indexes and splits
+	unread, spent              queue         // chunks, before and after they are read to their end or abandoned
+	displaceFrom               time.Duration // when the next unread chunk may be displaced
+	waiters                    int           // of all entries
+	alarmed                    bool          // a timer waits for the end of a lease
 
 	popular *ristretto.Cache[string, *entry] // under mu; nil, which keeps nothing, without Go and after Close
 }

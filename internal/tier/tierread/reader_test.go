@@ -322,7 +322,7 @@ func TestAbandonedChunkGivesWayToAReaderThatNeverWaits(t *testing.T) {
 		p, _ := r.upload(16, dense(16)...)
 		_, err := read(p, plog.ReadIn{})
 		out := plog.Fetch{High: 1000}
-		for i := 0; i < 10 && out.Size == 0 && err == nil; i++ {
+		for i := 0; i < 20 && out.Size == 0 && err == nil; i++ {
 			time.Sleep(chunkLease / 2)
 			_, err = p.TryRead(plog.ReadIn{From: 8, AtLeast1: true}, &out)
 		}
