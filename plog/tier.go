@@ -100,13 +100,24 @@ func (t Tier) tick(now int64) {
 	if !c.Tier.On || active.Size() == 0 || active.ID().Base > m.End {
 		return
 	}
-	if c.RetainMs >= 0 && age > c.RetainMs || l.expired(&c, active, active.NextOffset(), 0, active.Size(), now) {
+	overdue := c.RetainMs >= 0 && age > rollAge(c.RetainMs, active.Size())
+	if overdue || l.expired(&c, active, active.NextOffset(), 0, active.Size(), now) {
 		l.mu.Lock()
 		if l.active == active {
 			l.rollIdle()
 		}
 		l.unlock()
 	}
+}
+
+// rollAge returns after how many milliseconds an active segment that is still written to is rolled. A small one waits
+// longer: it costs the disk little, and the bucket two objects for as long as its records are kept.
+func rollAge(retainMs, size int64) int64 {
+	const smallBytes, hourMs = 1 << 20, 3_600_000
+	if size >= smallBytes {
+		return retainMs
+	}
+	return max(retainMs, 24*min(retainMs, hourMs))
 }
 
 // Diverged reports whether the log does not continue the tier: it ends below the tier end, or another leader wrote its

@@ -95,3 +95,14 @@ func TestDivergedFromTier(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallTieredSegmentIsRolledDailyAndNotHourly(t *testing.T) {
+	const hour = 3_600_000
+	for _, c := range [][3]int64{
+		{hour, 100, 24 * hour}, {hour, 1 << 20, hour}, {6 * hour, 100, 24 * hour}, {1000, 100, 24_000}, {1 << 62, 1, 1 << 62},
+	} {
+		if got := rollAge(c[0], c[1]); got != c[2] {
+			t.Errorf("with a retention of %d ms, %d bytes are rolled after %d ms", c[0], c[1], got)
+		}
+	}
+}

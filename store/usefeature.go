@@ -27,6 +27,9 @@ const FeatureClusterLevel5 = "cluster-level-5"
 // FeatureQueueDelays is the feature of a directory whose queues may have delayed or redriven records, or reasons.
 const FeatureQueueDelays = "queue-delays"
 
+// FeatureTierPages is the feature of a directory whose tiers may have manifests with pages.
+const FeatureTierPages = "tier-pages"
+
 // IsClusterFeature reports whether a feature is one that only a cluster node's directory has.
 func IsClusterFeature(name string) bool {
 	return name == featureCluster || name == FeatureClusterLevel3 || name == FeatureClusterLevel5
@@ -41,6 +44,7 @@ var optionalFeatures = []string{
 	FeatureShareGroups,
 	FeatureQueueDelays,
 	FeatureTiering,
+	FeatureTierPages,
 	FeatureQuotas,
 	FeatureMirror,
 	featureWAL,

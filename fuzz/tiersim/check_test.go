@@ -2,6 +2,7 @@ package tiersim
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -69,6 +70,12 @@ func (c *cluster) checkSwap(by *node, before tierformat.Key) {
 	case k.Holds() && k.End > by.log.Offsets().Stable:
 		w.fail("B1", "the tier ends at %d, above the stable offset", k.End)
 	}
+	if k.Holds() && k.Manifest != before.Manifest && k.Start < k.Oldest.Next {
+		m, err := tierformat.LoadManifest(context.Background(), contents(w.bucket.objects), k)
+		if err == nil && k != k.Summing(m) {
+			w.fail("B15", "the key %+v does not sum up %+v", k, m)
+		}
+	}
 	c.earlier = append(c.earlier, k)
 	w.use(c.named())
 }
@@ -77,6 +84,12 @@ func (c *cluster) checkSwap(by *node, before tierformat.Key) {
 func (c *cluster) named() (names []string) {
 	if k := c.key(); k.Holds() {
 		names = append(c.w.listed(k.Manifest, k.Start, k.End), k.Manifest)
+		root, err := tierformat.DecodeRoot(k.Manifest, c.w.bucket.objects[k.Manifest])
+		c.w.must(err)
+		for _, page := range root.Pages {
+			c.w.saw("pages")
+			names = append(names, page.Name(partition))
+		}
 	}
 	for _, name := range names {
 		if c.w.bucket.objects[name] == nil && name != c.w.spoiled {
@@ -89,7 +102,8 @@ func (c *cluster) named() (names []string) {
 // listed returns the objects of a manifest that have offsets in [start, end).
 func (w *world) listed(manifest string, start, end int64) (names []string) {
 	own := manifest[strings.Index(manifest, tierformat.SegmentsPrefix):]
-	m, err := tierformat.DecodeManifest(own, w.bucket.objects[manifest])
+	m, err := tierformat.LoadNamed(context.Background(), contents(w.bucket.objects),
+		strings.TrimSuffix(manifest, own), own)
 	w.must(err)
 	for _, o := range m.Objects {
 		if o.Next > start && o.From < end {
@@ -116,7 +130,7 @@ func (w *world) checkDeletion(name string) {
 
 func (w *world) checkOrphans() {
 	needed := w.owner.named()
-	if k := w.owner.key(); k.Holds() && len(w.listed(k.Manifest, 0, 1<<62)) >= len(needed) {
+	if k := w.owner.key(); k.Holds() && len(w.listed(k.Manifest, 0, 1<<62)) > len(w.listed(k.Manifest, k.Start, k.End)) {
 		w.fail("orphan", "the manifest lists dead objects, which every backup would keep")
 	}
 	backups := map[tierformat.Stamp]bool{}

@@ -117,6 +117,21 @@ func (b *bucket) List(ctx context.Context, prefix string) (list []blob.Object, e
 	return list, nil
 }
 
+func (b *bucket) Walk(ctx context.Context, prefix string, visit func(blob.Object) error) error {
+	list, err := b.List(ctx, prefix)
+	for i := 0; i < len(list) && err == nil; i++ {
+		err = visit(list[i])
+	}
+	return err
+}
+
+// contents reads a bucket without faults.
+type contents map[string][]byte
+
+func (c contents) Get(_ context.Context, name string, _, _ int64) ([]byte, error) {
+	return c[name], nil
+}
+
 func (b *bucket) names(prefix string) []string {
 	names := slices.DeleteFunc(slices.Collect(maps.Keys(b.objects)), func(name string) bool {
 		return !strings.HasPrefix(name, prefix)

@@ -113,6 +113,7 @@ func (n *node) tierWith(b blob.Store, delay time.Duration) *tier.Tier {
 	return tier.New(tier.Config{
 		Bucket: b, Meta: metadata{n: n}, Now: w.clock.Wall, Random: w.rng.Uint64,
 		ChunkBytes: pick(w, 200, 1+w.rng.Int64N(500)), Delay: func() time.Duration { return delay },
+		PageObjects: pick(w, 1, 3, 64, 0), AllowPages: func() bool { return true },
 		Home: tier.Home{Place: n.c.place, WatchMs: watchEvery.Milliseconds()}, Mono: w.clock.Mono,
 		Topics: func(state *meta.State) (map[[16]byte]bool, error) {
 			return map[[16]byte]bool{partition.Topic: asIn(state, topicKey).Rev != 0}, nil

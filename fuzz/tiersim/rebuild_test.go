@@ -3,6 +3,7 @@ package tiersim
 import (
 	"bytes"
 	"context"
+	"path"
 	"strings"
 
 	"sekali/internal/blob"
@@ -18,7 +19,7 @@ type lacking struct {
 }
 
 func (b lacking) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
-	if strings.HasSuffix(name, tierformat.ManifestSuffix) && b.lost(name) {
+	if ext := path.Ext(name); (ext == tierformat.ManifestSuffix || ext == tierformat.PageSuffix) && b.lost(name) {
 		return nil, blob.ErrNotFound
 	}
 	return b.Store.Get(ctx, name, off, n)
@@ -40,6 +41,7 @@ func (c *cluster) checkRebuild() {
 		func(name string) bool { return name == k.Manifest },
 		func(name string) bool { return strings.HasSuffix(name, k.Manifest) },
 		func(string) bool { return true },
+		func(name string) bool { return strings.HasSuffix(name, tierformat.PageSuffix) },
 	} {
 		b, err := rebuild.New(ctx, lacking{w.bucket, lost}, rebuild.Takeover{Generation: taken, Seq: taken * 1e8})
 		w.must(err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 )
 
@@ -25,6 +26,8 @@ type Store interface {
 	// List returns all objects whose names begin with prefix, sorted by name. It sees every Put and Delete that has
 	// succeeded.
 	List(ctx context.Context, prefix string) ([]Object, error)
+	// Walk is List for a listing that is too long to hold. Its order is the store's, and an error of visit ends it.
+	Walk(ctx context.Context, prefix string, visit func(Object) error) error
 	// Delete removes an object. A missing one is no error.
 	Delete(ctx context.Context, name string) error
 	// String returns the URL of the store, without secrets.
@@ -35,6 +38,19 @@ type Store interface {
 type Object struct {
 	Name string
 	Size int64
+}
+
+// Collect implements List by Walk.
+func Collect(ctx context.Context, s Store, prefix string) (all []Object, _ error) {
+	err := s.Walk(ctx, prefix, func(o Object) error {
+		all = append(all, o)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(all, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
+	return all, nil
 }
 
 // PutBytes stores b.

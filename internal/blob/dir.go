@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -187,25 +186,25 @@ func readRange(f vfs.File, off, n int64) ([]byte, error) {
 
 // List implements Store. A missing directory is an empty store.
 func (d *Dir) List(ctx context.Context, prefix string) ([]Object, error) {
+	return Collect(ctx, d, prefix)
+}
+
+// Walk implements Store.
+func (d *Dir) Walk(ctx context.Context, prefix string, visit func(Object) error) error {
 	dir, _ := path.Split(prefix)
 	if dir != "" {
 		if err := CheckName(dir[:len(dir)-1]); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	found, err := d.walk(ctx, nil, dir, prefix)
-	if err != nil {
-		return nil, err
-	}
-	slices.SortFunc(found, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
-	return found, nil
+	return d.walk(ctx, dir, prefix, visit)
 }
 
-// walk appends the objects below dir, which is empty or ends with a slash. What vanishes meanwhile is left out.
-func (d *Dir) walk(ctx context.Context, found []Object, dir, prefix string) ([]Object, error) {
+// walk visits the objects below dir, which is empty or ends with a slash. What vanishes meanwhile is left out.
+func (d *Dir) walk(ctx context.Context, dir, prefix string, visit func(Object) error) error {
 	names, err := d.fs.ReadDir(path.Join(d.root, dir))
 	if err := cmp.Or(ctx.Err(), vfs.IgnoreMissing(err)); err != nil {
-		return nil, err
+		return err
 	}
 	for _, name := range names {
 		if name = dir + name; !strings.HasPrefix(name, prefix) || name == partialDir || name == "lost+found" {
@@ -216,15 +215,15 @@ func (d *Dir) walk(ctx context.Context, found []Object, dir, prefix string) ([]O
 		case err != nil:
 			err = vfs.IgnoreMissing(err)
 		case info.IsDir:
-			found, err = d.walk(ctx, found, name+"/", prefix)
+			err = d.walk(ctx, name+"/", prefix, visit)
 		default:
-			found = append(found, Object{name, info.Size})
+			err = visit(Object{name, info.Size})
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return found, nil
+	return nil
 }
 
 // Delete implements Store. It also removes the directories that become empty, except for those at the top, which an

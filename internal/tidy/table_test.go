@@ -138,7 +138,9 @@ var table = map[string]row{
 		"index", "internal/vfs",
 	}},
 
-	"internal/tier/tierformat": {project: []string{"batch", "index"}, third: []string{"github.com/cespare/xxhash"}},
+	"internal/tier/tierformat": {
+		project: []string{"batch", "index", "internal/blob"}, third: []string{"github.com/cespare/xxhash"},
+	},
 
 	"internal/tier/tierread": {
 		project: []string{"batch", "plog", "internal/clock", "internal/tier/tierformat", "internal/tier/whole"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,91 +17,57 @@ import (
 
 const backupsKept = 2
 
+// objectsPerReading is how many listed objects the sweep collects before it reads the metadata and judges them. With
+// more keys than that it collects as many as there are keys, so that the readings cost no more than the listing.
+const objectsPerReading = 2000
+
 // census finds what is dead. It takes nothing for dead without proof: an object of a partition that has no key stays,
 // since the key may have been lost, and so does any name that sekali does not give.
 type census struct {
 	catalog
 	bucket blob.Store
-	listed []blob.Object
+	listed []blob.Object // all but the objects of partitions
 	state  *meta.State
 	claim  claim
 
-	live    map[string]bool // what a key or a kept backup names
-	dead    []string        // objects and keys, each before those that it vouches for
-	unknown int
+	dead      []string // objects and keys, each before those that it vouches for
+	deadSizes map[string]int64
+	unknown   int
 
-	missing int                    // objects that a key names and the bucket lacks
-	lacking map[tierformat.ID]bool // partitions whose dead objects stay, since they may replace what is missing
-	damaged []tierformat.Stamp     // backups
+	copies  map[tierformat.ID][]string // the manifests in kept backups
+	missing map[tierformat.ID]int      // objects that a key names and the bucket lacks
+	damaged []tierformat.Stamp         // backups
 }
 
-// takeCensus lists before it reads the metadata, so that it knows the key from which each listed upload began.
-func (t *Tier) takeCensus(ctx context.Context) (c *census, err error) {
-	c = &census{bucket: t.c.Bucket, live: map[string]bool{}, lacking: map[tierformat.ID]bool{}}
-	for _, prefix := range []string{
-		tierformat.ClaimsPrefix, tierformat.DeadPrefix, tierformat.SegmentsPrefix, tierformat.BackupsPrefix,
-	} {
+// takeCensus lists an object before it reads the metadata by which it judges that, so that it knows the key from which
+// each listed upload began.
+func (t *Tier) takeCensus(ctx context.Context) (*census, error) {
+	c := &census{bucket: t.c.Bucket, deadSizes: map[string]int64{}, missing: map[tierformat.ID]int{}}
+	for _, prefix := range []string{tierformat.ClaimsPrefix, tierformat.DeadPrefix, tierformat.BackupsPrefix} {
 		listed, err := t.c.Bucket.List(ctx, prefix)
 		if err != nil {
 			return nil, err
 		}
 		c.listed = append(c.listed, listed...)
 	}
-	slices.SortFunc(c.listed, func(a, b blob.Object) int { return strings.Compare(a.Name, b.Name) })
-	if c.state, c.claim, err = t.verify(ctx); err != nil {
-		return nil, err
-	}
-	if c.catalog, err = t.readCatalog(c.state); err != nil {
-		return nil, err
-	}
-	for _, id := range c.ids {
-		if k := c.keys[id]; c.topics[id.Topic] {
-			m, err := tierformat.LoadManifest(ctx, c.bucket, k)
-			if err != nil {
-				return nil, err
-			}
-			c.live[k.Manifest] = k.Holds()
-			c.keep(m)
-			if err := c.lookFor(ctx, m); err != nil {
-				return nil, err
-			}
-		}
-	}
 	if err := t.findDamagedBackups(ctx, c); err != nil {
 		return nil, err
 	}
-	if err := c.judgeBackups(ctx); err != nil {
+	old := c.judgeBackups()
+	if err := t.judgePartitions(ctx, c); err != nil {
 		return nil, err
 	}
-	c.judgeSegments()
+	if c.missingObjects() == 0 { // otherwise an old backup may have the missing records as a segment
+		c.dead = append(old, c.dead...)
+	}
 	return c, nil
 }
 
-// sizeOf is -1 for an object that was not listed.
-func (c *census) sizeOf(name string) int64 {
-	byName := func(o blob.Object, name string) int { return strings.Compare(o.Name, name) }
-	if i, ok := slices.BinarySearchFunc(c.listed, name, byName); ok {
-		return c.listed[i].Size
+func (c *census) missingObjects() (n int) {
+	for _, count := range c.missing {
+		n += count
 	}
-	return -1
-}
-
-// lookFor counts the missing objects of a manifest. It lists again for them, since they may be newer than c.listed.
-func (c *census) lookFor(ctx context.Context, m tierformat.Manifest) error {
-	if !slices.ContainsFunc(m.Objects, func(o tierformat.Object) bool {
-		return c.sizeOf(o.Log(m.ID)) < o.Size || c.sizeOf(o.Index(m.ID)) < o.IndexSize
-	}) {
-		return nil
-	}
-	flaws, err := Absent(ctx, c.bucket, m)
-	c.missing, c.lacking[m.ID] = c.missing+len(flaws), len(flaws) > 0
-	return err
-}
-
-func (c *census) keep(m tierformat.Manifest) {
-	for _, o := range m.Objects {
-		c.live[o.Log(m.ID)], c.live[o.Index(m.ID)] = true, true
-	}
+	return n
 }
 
 // backups returns the finished backups, newest first, and the very newest, which may be under way.
@@ -152,61 +119,160 @@ func (c *census) keptBackups() []tierformat.Stamp {
 	return append(kept, newest)
 }
 
-func (c *census) judgeBackups(ctx context.Context) error {
+// judgeBackups notes the manifests of the kept backups, and returns the objects of the others.
+func (c *census) judgeBackups() []string {
 	kept := c.keptBackups()
-	var files []string
+	c.copies = map[tierformat.ID][]string{}
+	var marks, files []string
 	for _, o := range c.listed {
 		b, file, ok := tierformat.ParseBackup(o.Name)
 		manifest, isManifest := strings.CutPrefix(file, store.ManifestsDir+"/")
 		switch keep := slices.Contains(kept, b); {
-		case !ok, !keep && c.missing > 0: // an old backup may have the missing records as a segment
+		case !ok:
 		case !keep && file == store.ManifestFile:
-			c.dead = append(c.dead, o.Name)
+			marks, c.deadSizes[o.Name] = append(marks, o.Name), o.Size
 		case !keep:
-			files = append(files, o.Name)
+			files, c.deadSizes[o.Name] = append(files, o.Name), o.Size
 		case isManifest && strings.HasSuffix(manifest, tierformat.ManifestSuffix):
-			m, err := twice(func() (tierformat.Manifest, error) {
-				return tierformat.LoadNamed(ctx, c.bucket, strings.TrimSuffix(o.Name, manifest), manifest)
-			})
-			if n, _ := tierformat.ParseName(manifest); errors.Is(err, tierformat.ErrDamaged) {
-				c.lacking[n.ID], c.damaged = true, append(c.damaged, b)
-			} else if err != nil {
-				return err
-			}
-			c.keep(m)
+			n, _ := tierformat.ParseName(manifest)
+			c.copies[n.ID] = append(c.copies[n.ID], o.Name)
 		}
 	}
-	c.dead = append(c.dead, files...)
-	return nil
+	return append(marks, files...)
 }
 
-func (c *census) judgeSegments() {
-	var rest []string
-	used := map[tierformat.ID]bool{}
-	for _, o := range c.listed {
+// listing is the objects of one partition, with their sizes.
+type listing struct {
+	id    tierformat.ID
+	sizes map[string]int64
+}
+
+// judgePartitions walks through the partitions' objects, and holds only a few partitions at a time. A store that does
+// not list a partition's objects together costs more requests, since each object is judged by itself.
+func (t *Tier) judgePartitions(ctx context.Context, c *census) error {
+	var held []listing
+	count, seen := 0, map[tierformat.ID]bool{}
+	err := c.bucket.Walk(ctx, tierformat.SegmentsPrefix, func(o blob.Object) (err error) {
 		n, ok := tierformat.ParseName(o.Name)
 		if !ok {
-			continue
+			return nil
 		}
-		used[n.ID] = true
-		k, known := c.keys[n.ID]
-		past := n.Seq < max(k.Seq, c.claim.Void) || known && !c.topics[n.ID.Topic]
+		if len(held) == 0 || held[len(held)-1].id != n.ID {
+			if count >= max(objectsPerReading, len(c.ids)) {
+				held, count, err = nil, 0, t.judgeListings(ctx, c, held)
+			}
+			held, seen[n.ID] = append(held, listing{n.ID, map[string]int64{}}), true
+		}
+		held[len(held)-1].sizes[o.Name], count = o.Size, count+1
+		return err
+	})
+	if err == nil {
+		err = t.judgeListings(ctx, c, held)
+	}
+	for _, id := range c.ids {
 		switch {
-		case c.live[o.Name], c.lacking[n.ID]:
+		case seen[id] || err != nil:
+		case c.topics[id.Topic]:
+			err = c.judgeListing(ctx, listing{id: id}) // all its objects may be missing
+		default: // the key of a deleted topic waits for the delay too, for the sake of late uploads
+			c.dead = append(c.dead, id.Key())
+		}
+	}
+	return err
+}
+
+// judgeListings reads the metadata anew.
+func (t *Tier) judgeListings(ctx context.Context, c *census, held []listing) (err error) {
+	if c.state, c.claim, err = t.verify(ctx); err == nil {
+		c.catalog, err = t.readCatalog(c.state)
+	}
+	for i := 0; i < len(held) && err == nil; i++ {
+		err = c.judgeListing(ctx, held[i])
+	}
+	return err
+}
+
+func (c *census) judgeListing(ctx context.Context, l listing) error {
+	k, known := c.keys[l.id]
+	if known && c.topics[l.id.Topic] {
+		if err := c.dropNamedByKey(ctx, l, k); err != nil {
+			return err
+		}
+	}
+	if c.missing[l.id] > 0 { // the dead objects stay, since they may replace what is missing
+		return nil
+	}
+	if err := c.dropNamedByBackups(ctx, l); err != nil {
+		return err
+	}
+	var rest []string
+	for _, name := range slices.Sorted(maps.Keys(l.sizes)) {
+		n, _ := tierformat.ParseName(name)
+		switch past := n.Seq < max(k.Seq, c.claim.Void) || known && !c.topics[n.ID.Topic]; {
 		case past && n.Suffix == tierformat.ManifestSuffix:
-			c.dead = append(c.dead, o.Name)
+			c.dead, c.deadSizes[name] = append(c.dead, name), l.sizes[name]
 		case past:
-			rest = append(rest, o.Name)
+			rest, c.deadSizes[name] = append(rest, name), l.sizes[name]
 		case !known:
 			c.unknown++
 		}
 	}
-	for _, id := range c.ids {
-		if !c.topics[id.Topic] && !used[id] { // it waits for the delay too, for the sake of late uploads
-			rest = append(rest, id.Key())
+	c.dead = append(c.dead, rest...)
+	return nil
+}
+
+// drop takes a manifest's objects out of the listing, and reports whether it had them all in full.
+func (l listing) drop(m tierformat.Manifest) (complete bool) {
+	complete = true
+	for _, o := range m.Objects {
+		for _, want := range []blob.Object{{Name: o.Log(m.ID), Size: o.Size}, {Name: o.Index(m.ID), Size: o.IndexSize}} {
+			size, found := l.sizes[want.Name]
+			complete = complete && found && size >= want.Size
+			delete(l.sizes, want.Name)
 		}
 	}
-	c.dead = append(c.dead, rest...)
+	return complete
+}
+
+// dropNamedByKey also counts the missing objects. It lists again for them, since they may be newer than the listing.
+func (c *census) dropNamedByKey(ctx context.Context, l listing, k tierformat.Key) error {
+	root, err := tierformat.LoadRoot(ctx, c.bucket, k)
+	if err != nil || !k.Holds() {
+		return err
+	}
+	delete(l.sizes, k.Manifest)
+	for _, page := range root.Pages {
+		delete(l.sizes, page.Name(l.id))
+	}
+	// Pages outside the key's offsets are read too: a backup copies them, so their loss must show.
+	m, err := root.Load(ctx, c.bucket, root.Start, root.Tail.End)
+	if m = m.Within(k.Start, k.End); err != nil || l.drop(m) {
+		return err
+	}
+	flaws, err := Absent(ctx, c.bucket, m)
+	c.missing[l.id] = len(flaws)
+	return err
+}
+
+// dropNamedByBackups empties the listing if a backup's manifest is damaged, since that may name anything.
+func (c *census) dropNamedByBackups(ctx context.Context, l listing) error {
+	for _, name := range c.copies[l.id] {
+		b, file, _ := tierformat.ParseBackup(name)
+		manifest := strings.TrimPrefix(file, store.ManifestsDir+"/")
+		m, err := twice(func() (tierformat.Manifest, error) {
+			return tierformat.LoadNamed(ctx, c.bucket, strings.TrimSuffix(name, manifest), manifest)
+		})
+		if errors.Is(err, tierformat.ErrDamaged) {
+			clear(l.sizes)
+			if finished, _ := c.backups(); slices.Contains(finished, b) { // otherwise its pages may be on their way
+				c.damaged = append(c.damaged, b)
+			}
+		} else if err != nil {
+			return err
+		}
+		l.drop(m)
+	}
+	return nil
 }
 
 // judgeClaims returns the claims and knocks that may go at once, and the delete delay that counts: the longest that any

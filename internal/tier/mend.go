@@ -37,7 +37,10 @@ func (m *Mender) Mend(ctx context.Context, id tierformat.ID) (Mended, error) {
 	if err != nil || k.Manifest == "" {
 		return Mended{}, err
 	}
-	if _, err = tierformat.LoadManifest(ctx, t.c.Bucket, k); !rebuild.IsLoss(err) {
+	if _, err = tierformat.LoadRoot(ctx, t.c.Bucket, k); err == nil && k.Holds() {
+		_, err = tierformat.LoadNamed(ctx, t.c.Bucket, "", k.Manifest) // also the pages outside the key's offsets
+	}
+	if !rebuild.IsLoss(err) {
 		return Mended{}, err
 	}
 	if topics, err := t.c.Topics(state); err != nil || !topics[id.Topic] {

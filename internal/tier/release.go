@@ -38,11 +38,11 @@ func (t *Tier) release(ctx context.Context, l *plog.Log, below int64) error {
 	if err != nil {
 		return err
 	}
-	m, err := tierformat.LoadManifest(ctx, t.c.Bucket, k)
+	from := min(l.Offsets().Start, below)
+	m, err := tierformat.LoadFrom(ctx, t.c.Bucket, k, from)
 	if err != nil {
 		return err
 	}
-	from := min(l.Offsets().Start, below)
 	for _, o := range m.Overlap(from, below) {
 		if err := readBack(ctx, t.c.ReleaseFrom, m, o, from, below, nil); err != nil {
 			return err

@@ -52,7 +52,7 @@ func (t *Tier) reupload(ctx context.Context, p Partition, old tierformat.Object)
 		old.Next, old.Cut = from, true
 		m.Objects = slices.Insert(m.Objects, i, old)
 	}
-	if done, err := t.publish(ctx, p, v, m); err != nil || done {
+	if done, err := t.publish(ctx, p, v, m.Root()); err != nil || done {
 		return m, err
 	}
 	return m, errChanged

@@ -46,7 +46,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 		return n, err
 	}
 	old, delay, held := c.judgeClaims(delay, t.lineage(c.claim.Taken))
-	n.Missing, n.Held = c.missing, cmp.Or(held, c.damageText())
+	n.Missing, n.Held = c.missingObjects(), cmp.Or(held, c.damageText())
 	n.Forked = c.claim.fork(c.listed).Protest != ""
 	ripe, spent, err := t.readNotes(ctx, c, delay.Milliseconds())
 	if err != nil {
@@ -72,7 +72,7 @@ func (t *Tier) Sweep(ctx context.Context, delay time.Duration) (n Swept, err err
 		}
 		if i < len(doomed) {
 			n.Deleted++
-			t.c.Deleted(blob.Object{Name: name, Size: max(c.sizeOf(name), 0)})
+			t.c.Deleted(blob.Object{Name: name, Size: c.deadSizes[name]})
 		}
 	}
 	if len(fresh) > 0 {

@@ -1,10 +1,3 @@
-// Package tier moves the old records of partitions into a bucket, and deletes them there.
-//
-// A partition's key in the metadata says what the bucket holds. Objects are written under new names and count only from
-// the swap of the key, and only the sweep deletes any. So every step may fail or be repeated, on any node. The rules
-// are B1 to B16 in docs/INVARIANTS.md.
-//
-// The package has no goroutines or timers: a node or a simulator makes the calls.
 package tier
 
 import (
@@ -24,7 +17,8 @@ import (
 )
 
 const (
-	defaultChunkBytes = 4 << 20
+	defaultChunkBytes  = 4 << 20
+	defaultPageObjects = 1024
 	// attemptsMax bounds how often a step begins again because the metadata has changed under it.
 	attemptsMax = 16
 )
@@ -44,6 +38,10 @@ type Config struct {
 	ClusterID  string        // optional: goes into each claim, so that no other cluster takes the bucket over
 	Random     func() uint64 // optional
 	ChunkBytes int64         // optional
+
+	// AllowPages, if set, reports whether manifests may have pages, which 0.3.0 cannot read.
+	AllowPages  func() bool
+	PageObjects int // optional
 
 	Delay   func() time.Duration // optional: the delete delay, which each claim states
 	Deleted func(blob.Object)    // optional: is told of each dead object or key that the sweep has deleted
@@ -77,6 +75,9 @@ type Tier struct {
 func New(c Config) *Tier {
 	if c.ChunkBytes = cmp.Or(c.ChunkBytes, defaultChunkBytes); c.Random == nil {
 		c.Random = c.unique
+	}
+	if c.PageObjects = cmp.Or(c.PageObjects, defaultPageObjects); c.AllowPages == nil {
+		c.AllowPages = func() bool { return false }
 	}
 	if c.ReleaseFrom == nil {
 		c.ReleaseFrom = c.Bucket

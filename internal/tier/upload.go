@@ -22,6 +22,10 @@ const (
 	swapSegments = 64
 )
 
+// foldsPerPage is in how many steps a page is filled. Each upload rewrites the root and each step the last page, and at
+// the square root of a page's objects the two cost least together.
+const foldsPerPage = 32
+
 var errDiverged = errors.New("the local log does not continue the records in the bucket")
 
 // Backlog is what should be in the bucket by now and is not.
@@ -46,11 +50,15 @@ func (t *Tier) Due(state *meta.State, p Partition) (b Backlog) {
 	return b
 }
 
+// hasWork reports whether Upload would change the key. A key that is not settled waits for Maintain. One with a surplus
+// needs a manifest without its expired objects, even if no segment is due.
 func (v *view) hasWork(due []plog.SegmentInfo) bool {
-	return v.settled() && (v.key.Surplus || len(due) > 0 && due[0].Next <= v.local.Ready)
+	firstIsReady := len(due) > 0 && due[0].Next <= v.local.Ready // stable and durable (B1)
+	return v.settled() && (v.key.Surplus || firstIsReady)
 }
 
-// due returns the sealed segments above the tier end whose lag has passed.
+// due returns the sealed segments above the tier end whose lag has passed. Uploads go in order, so the newest such
+// segment makes all before it due.
 func (v *view) due() []plog.SegmentInfo {
 	if v.policy.paused() {
 		return nil
@@ -62,11 +70,13 @@ func (v *view) due() []plog.SegmentInfo {
 	if lagBytes < 0 {
 		lagBytes = v.policy.Tier.LocalBytes
 	}
+	noLag := lagMs < 0 && lagBytes < 0
 	list, newer := v.above(), int64(0)
 	for ; len(list) > 0; list = list[:len(list)-1] {
 		s := list[len(list)-1]
-		old := lagMs >= 0 && max(v.now-s.Written, 0) >= lagMs
-		if s.Sealed && (old || lagBytes >= 0 && newer >= lagBytes || max(lagMs, lagBytes) < 0) {
+		oldEnough := lagMs >= 0 && max(v.now-s.Written, 0) >= lagMs
+		farEnoughBehind := lagBytes >= 0 && newer >= lagBytes
+		if s.Sealed && (oldEnough || farEnoughBehind || noLag) {
 			break
 		}
 		newer += s.Size
@@ -76,6 +86,9 @@ func (v *view) due() []plog.SegmentInfo {
 
 // Upload moves some due segments into the tier, under one swap, and returns their bytes. If one fails, those before it
 // are still published. It may run beside any other call.
+//
+// A segment is first due, then put, and then published by the swap of the key. Until then nothing names its objects, so
+// after a failure the next upload puts it again under other names, and the sweep deletes these.
 func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) {
 	v, err := t.look(ctx, nil, p)
 	if err != nil {
@@ -91,16 +104,20 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if _, err := t.Check(ctx); err != nil {
 		return 0, err
 	}
-	m, err := tierformat.LoadManifest(ctx, t.c.Bucket, v.key)
+	root, err := tierformat.LoadRoot(ctx, t.c.Bucket, v.key)
+	if err == nil {
+		root, err = root.Within(ctx, t.c.Bucket, v.key.Start, v.key.End)
+	}
 	if err != nil {
 		return 0, err
 	}
+	m, unhurried := &root.Tail, len(due) == 1
 	m.ID, m.Nonce = v.id, t.c.Random()
 	for i, s := range due {
-		if i == swapSegments || size >= swapBytes || s.Next > v.local.Ready {
+		if swapIsFull := i == swapSegments || size >= swapBytes; swapIsFull || s.Next > v.local.Ready {
 			break
 		}
-		if err = t.putSegment(ctx, v, s, &m, len(due) == 1); err != nil {
+		if err = t.putSegment(ctx, v, s, m, unhurried); err != nil {
 			break
 		}
 		size += m.Objects[len(m.Objects)-1].Size
@@ -108,24 +125,25 @@ func (t *Tier) Upload(ctx context.Context, p Partition) (size int64, err error) 
 	if errors.Is(err, plog.ErrRange) { // its records were deleted meanwhile
 		err = nil
 	}
-	if m.End == v.key.End && !v.key.Surplus {
+	if nothingPut := m.End == v.key.End; nothingPut && !v.key.Surplus {
 		return 0, err
 	}
-	if published, err := t.publish(ctx, p, v, m); !published || err != nil {
+	if published, err := t.publish(ctx, p, v, root); !published || err != nil {
 		return 0, err
 	}
 	return size, err
 }
 
 // putSegment uploads the batches from the end of m to that of a segment, and adds them to m.
-func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *tierformat.Manifest, calm bool) error {
+func (t *Tier) putSegment(ctx context.Context, v *view, s plog.SegmentInfo, m *tierformat.Manifest, unhurried bool,
+) error {
 	r, err := plog.Tiered(v.log).Pin(m.End)
 	if err != nil {
 		return err
 	}
 	body := &checkedBody{from: span{r}}
 	defer body.close()
-	if calm {
+	if unhurried {
 		body.pace.rest = t.c.Rest
 	}
 	if r.Next != s.Next { // a last compaction has merged it with others
@@ -183,11 +201,38 @@ func (t *Tier) put(ctx context.Context, name string, body io.ReaderAt, size int6
 	return err
 }
 
-// publish puts the manifest and swaps the key, unless the partition has changed in more than its log start.
-func (t *Tier) publish(ctx context.Context, p Partition, began *view, m tierformat.Manifest) (done bool, err error) {
-	k, encoded := began.key.Publish(m)
+// putManifest stores a root, after the pages into which it folds a long tail, and returns its name.
+func (t *Tier) putManifest(ctx context.Context, seq int64, root tierformat.Root) (name string, err error) {
+	put := func(name string, b []byte) error { return t.put(ctx, name, bytes.NewReader(b), int64(len(b))) }
+	if len(root.Tail.Objects) > max(t.c.PageObjects/foldsPerPage, 1) && t.c.AllowPages() {
+		if root, err = root.Fold(ctx, t.c.Bucket, seq, t.c.PageObjects, put); err != nil {
+			return "", err
+		}
+	}
+	name, encoded := root.Encode(seq)
+	return name, put(name, encoded)
+}
+
+// nextKey returns the key that names a new root, from a log start on. A root with pages only appends to what began has,
+// so the key's summary is continued without them, unless objects have been deleted since it was made.
+func (t *Tier) nextKey(ctx context.Context, began *view, name string, root tierformat.Root, start int64,
+) (tierformat.Key, error) {
+	k, end := began.key, root.Tail.End
+	k.Manifest, k.Seq, k.End, k.Epoch, k.Surplus = name, k.Seq+1, end, root.Tail.EpochAt(end-1), false
+	k = k.Adding(root.Tail.Overlap(began.key.End, end)).From(start)
+	if len(root.Pages) > 0 && !outdated(began.key) && !outdated(k) {
+		return k, nil
+	}
+	m, err := root.Load(ctx, t.c.Bucket, root.Start, end)
+	k = tierformat.KeyOf(name, m)
 	k.Paused = began.key.Paused
-	if err := t.put(ctx, k.Manifest, bytes.NewReader(encoded), int64(len(encoded))); err != nil {
+	return k.From(start).Summing(m), err
+}
+
+// publish puts the manifest and swaps the key, unless the partition has changed in more than its log start.
+func (t *Tier) publish(ctx context.Context, p Partition, began *view, root tierformat.Root) (done bool, err error) {
+	name, err := t.putManifest(ctx, began.key.Seq, root)
+	if err != nil {
 		return false, err
 	}
 	// The bucket may have been emptied or taken over meanwhile. And an older copy of the metadata must lose the claim,
@@ -196,10 +241,12 @@ func (t *Tier) publish(ctx context.Context, p Partition, began *view, m tierform
 		return false, err
 	}
 	err = t.change(ctx, p, func(v *view) (tierformat.Key, error) {
-		if done = v.key.Seq == began.key.Seq && v.epoch == began.epoch && v.settled(); !done {
+		// A higher sequence number has handed these objects to the sweep, and a rebuilt manifest the old pages.
+		sameKey := v.key.Seq == began.key.Seq && v.key.Manifest == began.key.Manifest
+		if done = sameKey && v.epoch == began.epoch && v.settled(); !done {
 			return v.key, nil
 		}
-		return k.From(v.key.Start).Summing(m), nil
+		return t.nextKey(ctx, began, name, root, v.key.Start)
 	})
 	return done, err
 }

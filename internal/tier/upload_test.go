@@ -2,9 +2,12 @@ package tier
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"sekali/batch"
@@ -130,4 +133,50 @@ func TestFullBucketPublishesNothing(t *testing.T) {
 	s.uploads(t, 0, true)
 	s.remote.SetCapacity(1 << 30)
 	s.uploads(t, 2, false)
+}
+
+// weighed counts the bytes of manifests that are put and read.
+type weighed struct {
+	blob.Store
+	bytes, pages int64
+}
+
+func (w *weighed) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
+	b, err := w.Store.Get(ctx, name, off, n)
+	if parsed, _ := tierformat.ParseName(name); parsed.OfManifest() {
+		w.bytes += int64(len(b))
+	}
+	return b, err
+}
+
+func (w *weighed) Put(ctx context.Context, name string, body io.ReaderAt, size int64) error {
+	if parsed, _ := tierformat.ParseName(name); parsed.OfManifest() {
+		w.bytes += size
+	}
+	if strings.HasSuffix(name, tierformat.PageSuffix) {
+		w.pages++
+	}
+	return w.Store.Put(ctx, name, body, size)
+}
+
+func TestPagesKeepTheCostOfAnUploadOnceTheyAreAllowed(t *testing.T) {
+	const uploads, firstPaged = 10, 2
+	offsets := make([]int64, 2*uploads*swapSegments+1)
+	for i := range offsets {
+		offsets[i] = int64(i)
+	}
+	s := newSingle(t, offsets...)
+	var costs []int64
+	s.c.PageObjects, s.c.AllowPages = swapSegments, func() bool { return len(costs) >= firstPaged }
+	for bucket := s.c.Bucket; len(costs) < uploads; {
+		w := &weighed{Store: bucket}
+		s.c.Bucket = w
+		if _, err := s.Upload(t.Context(), s.Partition); err != nil || (w.pages > 0) != s.c.AllowPages() {
+			t.Fatalf("upload %d puts %d pages: %v", len(costs), w.pages, err)
+		}
+		costs = append(costs, w.bytes)
+	}
+	if s.uploads(t, len(offsets)-1, false); costs[uploads-1] > costs[firstPaged+1]*21/20 {
+		t.Errorf("the uploads move %v bytes of manifests", costs)
+	}
 }

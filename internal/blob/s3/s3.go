@@ -12,7 +12,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync"
 
@@ -185,23 +184,24 @@ func (s *store) getOnce(ctx context.Context, name string, off, n int64) ([]byte,
 }
 
 func (s *store) List(ctx context.Context, prefix string) ([]blob.Object, error) {
-	var all []blob.Object
+	return blob.Collect(ctx, s, prefix)
+}
+
+func (s *store) Walk(ctx context.Context, prefix string, visit func(blob.Object) error) error {
 	options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: true, FetchOwner: new(false)}
 	for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
 		if o.Err != nil {
-			return nil, s.explain("list", prefix, o.Err)
+			return s.explain("list", prefix, o.Err)
 		}
 		// The check of the name drops the markers that some tools store for folders.
 		if name := strings.TrimPrefix(o.Key, s.Prefix); strings.HasPrefix(o.Key, options.Prefix) &&
 			blob.CheckName(name) == nil {
-			all = append(all, blob.Object{Name: name, Size: o.Size})
+			if err := visit(blob.Object{Name: name, Size: o.Size}); err != nil {
+				return err
+			}
 		}
 	}
-	if err := ctx.Err(); err != nil { // the iterator then ends early without an error
-		return nil, s.explain("list", prefix, err)
-	}
-	slices.SortFunc(all, func(a, b blob.Object) int { return strings.Compare(a.Name, b.Name) })
-	return all, nil
+	return s.explain("list", prefix, ctx.Err()) // the iterator ends early without an error when ctx does
 }
 
 func (s *store) Delete(ctx context.Context, name string) error {

@@ -3,7 +3,6 @@ package stored
 import (
 	"context"
 	"path"
-	"strings"
 
 	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
@@ -30,9 +29,9 @@ type overlay struct {
 }
 
 func (o overlay) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
-	if off == 0 && n < 0 && strings.HasSuffix(name, tierformat.ManifestSuffix) {
-		if m, err := tierformat.LoadNamed(ctx, o.local, "", name); err == nil {
-			return m.Encode(), nil
+	if parsed, _ := tierformat.ParseName(name); off == 0 && n < 0 && parsed.OfManifest() {
+		if b, err := tierformat.LoadEncoded(ctx, o.local, name); err == nil {
+			return b, nil
 		}
 	}
 	return o.Store.Get(ctx, name, off, n)
@@ -47,9 +46,9 @@ func Republish(ctx context.Context, fs vfs.FS, dir string, bucket blob.Store, cl
 		return err
 	}
 	for _, o := range objects {
-		m, err := tierformat.LoadNamed(ctx, overlay{bucket, local}, "", o.Name)
+		b, err := tierformat.LoadEncoded(ctx, overlay{bucket, local}, o.Name)
 		if err == nil {
-			err = blob.PutBytes(ctx, bucket, o.Name, m.Encode())
+			err = blob.PutBytes(ctx, bucket, o.Name, b)
 		}
 		if err != nil {
 			return err

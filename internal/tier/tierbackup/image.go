@@ -80,13 +80,7 @@ func (w *wrapped) Size() int64 { return w.size }
 func (w *wrapped) Files(put plog.PutFile) error {
 	var copied []tierformat.Manifest
 	for _, p := range w.tiers {
-		m, err := tierformat.Manifest{}, tierformat.ErrNoManifest
-		if p.Manifest != "" {
-			m, err = tierformat.LoadNamed(w.ctx, w.bucket, "", p.Manifest)
-		}
-		if err == nil {
-			err = putBytes(put, path.Join(store.ManifestsDir, p.Manifest), m.Encode())
-		}
+		m, err := w.copyManifest(put, p.Manifest)
 		if err == nil && !w.withObjects {
 			err = w.noteAbsent(p, m)
 		}
@@ -108,6 +102,32 @@ func (w *wrapped) Files(put plog.PutFile) error {
 		}
 	}
 	return nil
+}
+
+// copyManifest puts the pages before their root, so that a backup which ends early has no root without them.
+func (w *wrapped) copyManifest(put plog.PutFile, name string) (tierformat.Manifest, error) {
+	if name == "" {
+		return tierformat.Manifest{}, tierformat.ErrNoManifest
+	}
+	read := &recorder{from: w.bucket}
+	m, err := tierformat.LoadNamed(w.ctx, read, "", name)
+	for i := len(read.names) - 1; i >= 0 && err == nil; i-- {
+		err = putBytes(put, path.Join(store.ManifestsDir, read.names[i]), read.contents[i])
+	}
+	return m, err
+}
+
+// recorder keeps what is downloaded through it.
+type recorder struct {
+	from     tierformat.Getter
+	names    []string
+	contents [][]byte
+}
+
+func (r *recorder) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
+	b, err := r.from.Get(ctx, name, off, n)
+	r.names, r.contents = append(r.names, name), append(r.contents, b)
+	return b, err
 }
 
 func putBytes(put plog.PutFile, name string, b []byte) error {

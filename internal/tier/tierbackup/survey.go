@@ -43,14 +43,15 @@ func NewSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork) (*Survey,
 // newSurvey takes backup.Location.Serial.
 func newSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork, serial bool) (*Survey, error) {
 	s := &Survey{bucket: bucket, objects: map[tierformat.ID][]object{}, newest: &outline{state: &meta.State{}}, fork: fork}
-	listed, err := bucket.List(ctx, tierformat.SegmentsPrefix)
-	if err != nil {
-		return nil, err
-	}
-	for _, o := range listed {
-		if n, ok := tierformat.ParseName(o.Name); ok && n.Suffix != tierformat.IndexSuffix {
+	err := bucket.Walk(ctx, tierformat.SegmentsPrefix, func(o blob.Object) error {
+		n, ok := tierformat.ParseName(o.Name)
+		if ok && (n.Suffix == tierformat.LogSuffix || n.Suffix == tierformat.ManifestSuffix) {
 			s.objects[n.ID], s.Takeover = append(s.objects[n.ID], object{n, o.Size}), max(s.Takeover, tierformat.Era(n.Seq))
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	backups, err := list(ctx, bucket)
 	if err != nil {

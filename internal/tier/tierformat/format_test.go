@@ -2,6 +2,7 @@ package tierformat
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"reflect"
 	"testing"
@@ -78,6 +79,8 @@ func FuzzDecode(f *testing.F) {
 	for _, b := range [][]byte{manifest, sampleIndex.Encode(), k.Encode(), []byte(k.Manifest), []byte("backups/1-2/x")} {
 		f.Add(b, int64(5), int64(100))
 	}
+	_, paged := Root{Start: 1, Pages: []Page{{Next: sample.Start}}, Tail: sample}.Encode(0)
+	f.Add(paged, int64(0), int64(0))
 	f.Fuzz(func(t *testing.T, b []byte, from, to int64) {
 		hash := xxhash.Sum64(b)
 		if m, err := DecodeManifest(Name{ID: sample.ID, Suffix: ManifestSuffix, Tag: hash}.String(), b); err == nil {
@@ -85,6 +88,11 @@ func FuzzDecode(f *testing.F) {
 			k, encoded := Key{}.Publish(cut)
 			if again, err := DecodeManifest(k.Manifest, encoded); err != nil || !bytes.Equal(again.Encode(), encoded) {
 				t.Errorf("%+v comes back as %+v, %v", cut, again, err)
+			}
+		}
+		if r, err := DecodeRoot(Name{ID: sample.ID, Suffix: ManifestSuffix, Tag: hash}.String(), b); err == nil {
+			if again, err := DecodeRoot(r.Encode(0)); err != nil || !reflect.DeepEqual(again, r) {
+				t.Errorf("%+v comes back as %+v, %v", r, again, err)
 			}
 		}
 		if x, err := DecodeIndex(sample.ID, Object{Size: to, IndexHash: hash}, b); err == nil && !bytes.Equal(x.Encode(), b) {
@@ -102,4 +110,13 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%q is taken for a file of %s", b, at)
 		}
 	})
+}
+
+func TestARootHasTheDocumentedForm(t *testing.T) {
+	pages, _ := hex.DecodeString("0000000000000001" + "00000001" +
+		"0000000000000004" + "0000000000000005" + "0000000000000006" + "00000007")
+	_, got := Root{1, []Page{{Next: 4, Seq: 5, Hash: 6, Objects: 7}}, sample}.Encode(0)
+	if string(got) != "SKTIERM2"+string(pages)+string(sample.Encode()) {
+		t.Errorf("%x", got)
+	}
 }

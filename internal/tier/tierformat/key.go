@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-
-	"github.com/cespare/xxhash/v2"
 )
 
 // KeyFile is a recent copy of the key in a partition's directory. It exists while the tier holds records.
@@ -86,8 +84,8 @@ func (k Key) From(start int64) Key {
 
 // Publish returns the next key, which holds m, and the content of the manifest that it names.
 func (k Key) Publish(m Manifest) (Key, []byte) {
-	b := m.Encode()
-	return KeyOf(Name{ID: m.ID, Suffix: ManifestSuffix, Seq: k.Seq, Tag: xxhash.Sum64(b)}.String(), m), b
+	name, b := m.Root().Encode(k.Seq)
+	return KeyOf(name, m), b
 }
 
 // KeyOf returns the key that holds m, which is the manifest of that name or a part of it.
@@ -99,10 +97,16 @@ func KeyOf(name string, m Manifest) Key {
 // Summing returns the key with an up-to-date summary of its manifest.
 func (k Key) Summing(m Manifest) Key {
 	k.Bytes, k.MaxTime, k.Written, k.Oldest, k.Hash, k.OldestHash = 0, -1, 0, Extent{}, 0, 0
-	for i, o := range m.Within(k.Start, k.End).Objects {
-		if i == 0 {
-			k.Oldest, k.OldestHash = o.Extent(), o.IndexHash
-		}
+	objects := m.Within(k.Start, k.End).Objects
+	if len(objects) > 0 {
+		k.Oldest, k.OldestHash = objects[0].Extent(), objects[0].IndexHash
+	}
+	return k.Adding(objects)
+}
+
+// Adding returns the key with further objects in its summary.
+func (k Key) Adding(objects []Object) Key {
+	for _, o := range objects {
 		k.Hash += o.IndexHash
 		k.Bytes, k.MaxTime, k.Written = k.Bytes+o.Extent().Bytes, max(k.MaxTime, o.MaxTime), max(k.Written, o.Written)
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // ErrNoManifest is the error for a key that stands in for a lost one, so that its offsets do not look deleted.
@@ -16,26 +18,67 @@ type Getter interface {
 
 // LoadManifest returns what a key holds. If that is nothing it makes no request, and the result has no ID.
 func LoadManifest(ctx context.Context, bucket Getter, k Key) (Manifest, error) {
+	return LoadFrom(ctx, bucket, k, k.Start)
+}
+
+// LoadFrom is LoadManifest for the offsets from one on.
+func LoadFrom(ctx context.Context, bucket Getter, k Key, start int64) (Manifest, error) {
+	r, err := LoadRoot(ctx, bucket, k)
+	if err != nil {
+		return Manifest{}, err
+	}
+	return r.Load(ctx, bucket, max(start, k.Start), k.End)
+}
+
+// LoadRoot returns the root that a key names, which may have more offsets than the key, or an empty one.
+func LoadRoot(ctx context.Context, bucket Getter, k Key) (Root, error) {
 	if !k.Holds() {
-		return Manifest{Start: k.Start, End: k.End}, nil
+		return Manifest{Start: k.Start, End: k.End}.Root(), nil
 	}
 	if k.Manifest == "" {
-		return Manifest{}, ErrNoManifest
+		return Root{}, ErrNoManifest
 	}
-	m, err := LoadNamed(ctx, bucket, "", k.Manifest)
-	if err == nil && (m.Start > k.Start || m.End < k.End) {
+	r, err := loadRoot(ctx, bucket, k.Manifest)
+	if err == nil && (r.Start > k.Start || r.Tail.End < k.End) {
 		err = damaged(k.Manifest)
 	}
-	return m.Within(k.Start, k.End), err
+	return r, err
+}
+
+func loadRoot(ctx context.Context, bucket Getter, name string) (Root, error) {
+	b, err := bucket.Get(ctx, name, 0, -1)
+	if err != nil {
+		return Root{}, err
+	}
+	return DecodeRoot(name, b)
 }
 
 // LoadNamed returns a whole manifest. The prefix is empty, except for the copy in a backup.
 func LoadNamed(ctx context.Context, bucket Getter, prefix, name string) (Manifest, error) {
-	b, err := bucket.Get(ctx, prefix+name, 0, -1)
+	bucket = below{bucket, prefix}
+	r, err := loadRoot(ctx, bucket, name)
 	if err != nil {
 		return Manifest{}, err
 	}
-	return DecodeManifest(name, b)
+	return r.Load(ctx, bucket, r.Start, r.Tail.End)
+}
+
+type below struct {
+	bucket Getter
+	prefix string
+}
+
+func (b below) Get(ctx context.Context, name string, off, n int64) ([]byte, error) {
+	return b.bucket.Get(ctx, b.prefix+name, off, n)
+}
+
+// LoadEncoded returns the content of a root or a page, verified against the hash in its name.
+func LoadEncoded(ctx context.Context, bucket Getter, name string) ([]byte, error) {
+	b, err := bucket.Get(ctx, name, 0, -1)
+	if n, ok := ParseName(name); err == nil && (!ok || xxhash.Sum64(b) != n.Tag) {
+		return nil, damaged(name)
+	}
+	return b, err
 }
 
 // LoadIndex returns the verified index of an object.

@@ -102,16 +102,20 @@ func (m Manifest) Encode() []byte {
 		uint32(len(m.Objects)), m.Objects, uint32(len(m.Epochs)), m.Epochs)
 }
 
-// DecodeManifest verifies b against the name that it has in the bucket.
+// DecodeManifest verifies a page, or a root without pages, against the name that it has in the bucket.
 func DecodeManifest(name string, b []byte) (m Manifest, err error) {
 	n, ok := ParseName(name)
-	d := newDecoder(b, manifestMagic, n.Tag)
-	d.read(&m.ID, &m.Start, &m.End, &m.Nonce)
-	m.Objects, m.Epochs = readList[Object](d), readList[Epoch](d)
-	if !ok || !d.done() || m.ID != n.ID || !m.valid() {
+	if !ok || !m.decode(newDecoder(b, manifestMagic, n.Tag), n.ID) {
 		return Manifest{}, damaged(name)
 	}
 	return m, nil
+}
+
+// decode reads all that follows the magic.
+func (m *Manifest) decode(d *decoder, id ID) (ok bool) {
+	d.read(&m.ID, &m.Start, &m.End, &m.Nonce)
+	m.Objects, m.Epochs = readList[Object](d), readList[Epoch](d)
+	return d.done() && m.ID == id && m.valid()
 }
 
 func (m Manifest) valid() bool {

@@ -27,6 +27,7 @@ const (
 	LogSuffix      = ".log"
 	IndexSuffix    = ".index"
 	ManifestSuffix = ".manifest"
+	PageSuffix     = ".page"
 )
 
 // ID names a partition.
@@ -70,14 +71,17 @@ func parseNumber(s string) int64 {
 type Name struct {
 	ID     ID
 	Suffix string
-	From   int64  // the first offset; not of a manifest
+	From   int64  // the first offset; not of a manifest or page
 	Seq    int64  // that of the key from which its upload began
-	Tag    uint64 // random, or the hash of a manifest
+	Tag    uint64 // random, or the hash of a manifest or page
 }
+
+// OfManifest reports whether the object is the root or a page of a manifest.
+func (n Name) OfManifest() bool { return n.Suffix == ManifestSuffix || n.Suffix == PageSuffix }
 
 // String returns the full name.
 func (n Name) String() string {
-	if n.Suffix == ManifestSuffix {
+	if n.OfManifest() {
 		return fmt.Sprintf("%s%d-%016x%s", n.ID.Prefix(), n.Seq, n.Tag, n.Suffix)
 	}
 	return fmt.Sprintf("%s%020d-%d-%016x%s", n.ID.Prefix(), n.From, n.Seq, n.Tag, n.Suffix)
@@ -91,7 +95,7 @@ func ParseName(name string) (n Name, ok bool) {
 	switch {
 	case len(fields) == 3 && (n.Suffix == LogSuffix || n.Suffix == IndexSuffix):
 		n.From, fields = parseNumber(fields[0]), fields[1:]
-	case len(fields) != 2 || n.Suffix != ManifestSuffix:
+	case len(fields) != 2 || !n.OfManifest():
 		return n, false
 	}
 	n.Seq = parseNumber(fields[0])

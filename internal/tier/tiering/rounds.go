@@ -116,6 +116,9 @@ func (s *Service) run() {
 			}
 			s.watchCopies(t, l, w, set, auditors, scrubber)
 		}
+		if s.c.View() != nil && !s.paged.Load() && s.InUse() {
+			s.allowPages() // any node may write pages, which this one's backup or detached directory then needs
+		}
 		s.work.Store(&now)
 		s.start(&s.mend, wait, func() error { return s.mendManifests(s.manifests) }, "rebuilding a manifest")
 		s.tendBucket(set, len(now) > 0)

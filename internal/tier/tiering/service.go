@@ -53,6 +53,7 @@ type Service struct {
 	reader *tierread.Reader
 
 	uploads atomic.Int32 // under way
+	paged   atomic.Bool  // the directory lists store.FeatureTierPages
 
 	backups   *tierbackup.Service
 	manifests *rebuild.Watcher
@@ -113,7 +114,7 @@ func Open(c Config) (_ *Service, err error) {
 	s.backups = s.newBackups(objects)
 	s.core = tier.New(tier.Config{Bucket: pace(copyRate), ReleaseFrom: pace(copyRate),
 		Meta: s.meta, Topics: topicsIn, Now: s.meta.Now,
-		Passed: c.Store.Timekeeper().Calm().Passed, Retained: s.noteRetained,
+		Passed: c.Store.Timekeeper().Calm().Passed, Retained: s.noteRetained, AllowPages: s.allowPages,
 		ClusterID: c.Store.ClusterID(), Node: c.Store.NodeID(), Home: home, Mono: c.Clock.Mono, Rest: s.rest,
 		Delay: func() time.Duration { return c.Settings().DeleteDelay }, Deleted: s.noteDeleted, ReadBackup: s.readBackup})
 	s.reader, err = tierread.New(tierread.Config{Context: s.ctx, Bucket: objects, Clock: c.Clock, Failed: s.readFailed,
@@ -127,6 +128,14 @@ func Open(c Config) (_ *Service, err error) {
 	s.work.Store(new(map[*plog.Log]*work))
 	s.tasks.Go(s.run)
 	return s, nil
+}
+
+// allowPages is tier.Config.AllowPages. While the feature cannot be listed, manifests merely stay in one piece.
+func (s *Service) allowPages() bool {
+	if v := s.c.View(); !s.paged.Load() && (v == nil || v.Level() >= cluster.Level5) {
+		s.paged.Store(s.c.Store.UseFeature(store.FeatureTierPages) == nil)
+	}
+	return s.paged.Load()
 }
 
 // Bucket returns the object store.

@@ -74,6 +74,18 @@ func (m *Meter) List(ctx context.Context, prefix string) ([]blob.Object, error) 
 	return all, m.count(ctx, &m.traffic.List, 0, err)
 }
 
+// Walk implements blob.Store. An error of visit is not the bucket's.
+func (m *Meter) Walk(ctx context.Context, prefix string, visit func(blob.Object) error) (ended error) {
+	err := m.Store.Walk(ctx, prefix, func(o blob.Object) error {
+		ended = visit(o)
+		return ended
+	})
+	if ended != nil {
+		return ended
+	}
+	return m.count(ctx, &m.traffic.List, 0, err)
+}
+
 // Delete implements blob.Store.
 func (m *Meter) Delete(ctx context.Context, name string) error {
 	return m.count(ctx, &m.traffic.Delete, 0, m.Store.Delete(ctx, name))

@@ -1,0 +1,34 @@
+// Package tier moves the old records of partitions into a bucket, and deletes them there. The rules B1 to B16 are in
+// docs/INVARIANTS.md, and the objects in docs/format/tier.md.
+//
+// A partition's key in the metadata names a manifest, which lists its objects. Objects are written under new names and
+// count only from the swap of the key, and only the sweep deletes any. So every step may fail or be repeated, on any
+// node. A segment goes through these steps, which the leader takes, except for the controller's sweep:
+//
+//	Maintain  gives the partition a key that fits its settings, and applies the total retention
+//	Upload    puts segments and their indexes, then a manifest, renews the claim, and swaps the key
+//	Release   reads the objects back, and then lets the disk's segments go
+//	Audit     looks for the objects, as Scrub reads them, and uploads a bad one again
+//	Sweep     notes what neither a key nor a backup names, and deletes it after the delay
+//
+// The claim, which is in both the bucket and the metadata, keeps two clusters or two copies of one from both writing.
+// Check verifies it, and TakeOver moves it. A Mender replaces lost manifests.
+//
+// The package has no goroutines or timers, and any calls may run side by side. The conditions of the swaps order them.
+// The only lock between calls is Tier.turn, under which a start renews its claim.
+//
+// The packages below this one are:
+//
+//	tiering     makes these calls in a node, from its goroutines and timers
+//	tierformat  encodes names, keys, manifests and indexes
+//	tierread    reads objects through a cache
+//	whole       joins a tier and its local log into one partition
+//	tierbackup  takes and restores backups in a bucket
+//	rebuild     works out a lost manifest
+//	stored      reads the tiers of a directory that no node serves
+//	tierstatus  describes tiering to the operator
+//
+// The simulator makes the same calls with a failing bucket. `make tier-model` runs it at length, and this is quick:
+//
+//	go test ./internal/tier/... ./fuzz/tiersim
+package tier
