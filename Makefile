@@ -292,6 +292,10 @@ bench-mirror: build ## the mirror's catch-up beside MirrorMaker 2, the age of it
 bench-tier: build ## tiering: cold reads, acknowledgements, a new replica, a restore and a start; or ARGS='-rows s3'
 	s3=$$(./compat/tier/server.sh $(S3)) && $(GO) run ./bench/run tier -s3 "$$s3" $(ARGS)
 
+.PHONY: bench-bucket
+bench-bucket: build ## tiering: a bucket that answers 503, a long history and a slow consumer; or ARGS='-rows slow'
+	s3=$$(./compat/tier/server.sh $(S3)) && $(GO) run ./bench/run bucket -s3 "$$s3" $(ARGS)
+
 .PHONY: bench-load
 bench-load: build ## heavy load, consumers and stalls beside Apache Kafka 4.4.0, with a plot; or ARGS='-rows cold'
 	$(GO) run ./bench/run load $(ARGS)

@@ -24,6 +24,7 @@ import (
 )
 
 var suites = map[string]suite.Run{
+	"bucket":     tier.RunCounts,
 	"cluster":    cluster.Run,
 	"commits":    commits.Run,
 	"compare":    compare.Run,

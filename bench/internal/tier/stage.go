@@ -129,6 +129,10 @@ func (c *cluster) fill(t topic) error {
 	if err != nil || t.local == untiered {
 		return err
 	}
+	return c.awaitMoved(t)
+}
+
+func (c *cluster) awaitMoved(t topic) error {
 	return c.Await(c.ctx, func() error {
 		starts, err := c.admin.ListLocalLogStartOffsets(c.ctx, t.name)
 		left := t.records()
@@ -141,9 +145,9 @@ func (c *cluster) fill(t topic) error {
 }
 
 // read consumes a whole topic, calls polled after each poll, and returns MB/s.
-func (c *cluster) read(t topic, polled func()) (float64, error) {
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.ConsumeTopics(t.name),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableClientMetrics())
+func (c *cluster) read(t topic, polled func(), more ...kgo.Opt) (float64, error) {
+	consumer, err := kgo.NewClient(append(more, kgo.SeedBrokers(c.Addrs()...), kgo.ConsumeTopics(t.name),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableClientMetrics())...)
 	if err != nil {
 		return 0, err
 	}

@@ -43,9 +43,17 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 	if b.bytes = *mib << 20; *mib < 64 {
 		return false, errors.New("-mib must be at least 64")
 	}
+	if err := b.measure(ctx, names, rows...); err != nil {
+		return false, err
+	}
+	return b.publish("Tiering", "make bench-tier", fmt.Sprintf(method, filepath.Base(b.server), *mib, b.Turn))
+}
+
+// measure runs the chosen ones of the rows with these names.
+func (b *bench) measure(ctx context.Context, names []string, rows ...func(context.Context) error) error {
 	chosen, err := suite.Matcher(b.Rows)
 	if err != nil {
-		return false, err
+		return err
 	}
 	for i, name := range names {
 		if !chosen.MatchString(name) {
@@ -54,16 +62,20 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 		ctx, cancel := context.WithTimeout(ctx, rowLimit)
 		err := rows[i](ctx)
 		if cancel(); err != nil {
-			return false, fmt.Errorf("%s: %w", name, err)
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	if len(b.results) == 0 {
-		return false, suite.ErrNoRow
+		return suite.ErrNoRow
 	}
+	return nil
+}
+
+func (b *bench) publish(title, command, method string) (met bool, _ error) {
 	met = !slices.ContainsFunc(b.results, func(r goal.Result) bool { return r.Verdict == goal.Missed })
-	return met, b.Publish("Tiering", func(w io.Writer) {
-		goal.NewRun("make bench-tier", b.Sekali, b.results).Table(w)
-		fmt.Fprintf(w, method, filepath.Base(b.server), *mib, b.Turn, b.figures.Table([]string{tiered, baseline}))
+	return met, b.Publish(title, func(w io.Writer) {
+		goal.NewRun(command, b.Sekali, b.results).Table(w)
+		fmt.Fprint(w, method, b.figures.Table([]string{tiered, baseline}))
 	})
 }
 
@@ -77,4 +89,4 @@ const method = `
 The S3 server is %s. Topics have %d MiB, or half of that for cold reads, and a producer's turn lasts %v.
 [The method](../../docs/performance.md#tiering) names each baseline, and what limits the figures.
 
-%s`
+`

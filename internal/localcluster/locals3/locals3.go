@@ -1,11 +1,13 @@
-// Package locals3 runs a real S3 server on loopback, behind a relay that injects outages and delay.
+// Package locals3 runs a real S3 server on loopback, behind a relay that injects outages, errors and delay.
 package locals3
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -39,6 +41,8 @@ type Server struct {
 	Direct, Relayed string       // the endpoints
 	Down            atomic.Bool  // the relay drops the connection of each request
 	Delay           atomic.Int64 // nanoseconds for which it holds each request
+	BusyPercent     atomic.Int64 // of requests that it answers with 503
+	Rejected        atomic.Int64 // how many those were
 
 	keyFile string
 	process *localcluster.Process
@@ -95,6 +99,12 @@ func (s *Server) startRelay(addr string) {
 	s.relay = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if time.Sleep(time.Duration(s.Delay.Load())); s.Down.Load() {
 			panic(http.ErrAbortHandler)
+		}
+		if rand.Int64N(100) < s.BusyPercent.Load() {
+			s.Rejected.Add(1)
+			_, _ = io.Copy(io.Discard, r.Body) // or the client may see a reset in place of the response
+			http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
+			return
 		}
 		proxy.ServeHTTP(w, r)
 	}))
