@@ -11,6 +11,7 @@ func (n *Node) Findings() (all []status.Finding) {
 	all = append(all, n.fullDisks()...)
 	all = append(all, n.discardFindings()...)
 	all = append(all, n.haltFindings()...)
+	all = append(all, n.setbackFindings()...)
 	all = append(all, n.metadataFindings()...)
 	if h := n.Healer(); h != nil {
 		all = append(all, h.Findings()...)

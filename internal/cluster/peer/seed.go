@@ -88,3 +88,7 @@ func (e *SeedEnd) fields(c *codec) {
 	integer(c, 6, &e.Recovery)
 	integer(c, 7, &e.FirstDirty)
 }
+
+// Invalid is the Reason of a follower whose checks reject the batches or the image that its leader has sent. It lies
+// apart from the leader's reasons.
+const Invalid Reason = 100

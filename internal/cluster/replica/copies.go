@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"slices"
+	"sync"
 
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/heal"
@@ -44,6 +45,7 @@ type copies struct {
 	discarding bool
 	queued     []*partition // whose fetch has not begun
 	fetching   int
+	attempts   sync.Map // of attempts, by followerKey; any goroutine may read it
 }
 
 // diagnose returns the fault of a copy, given why its log does not serve.
@@ -70,7 +72,7 @@ func (p *partition) diagnose(err error) fault {
 // acknowledged in between (R6).
 func (m *Manager) tendCopy(p *partition, err error) (usable bool) {
 	c, self := &p.copy, m.cfg.ID
-	if p.key.InISR(self) {
+	if m.forgetAttempts(p, false); p.key.InISR(self) {
 		c.released = false // an unclean election has called on it
 	}
 	if p.key.Leader == self {
@@ -226,6 +228,9 @@ func (m *Manager) replaceCopies() {
 func (m *Manager) seeded(p *partition, err error) {
 	m.copies.fetching--
 	sample := p.fetch.sample
+	if f := p.fetch; plog.Corrupt(err) || errors.Is(err, errImage) {
+		m.blameLeader(p, f.from, f.epoch, f.session)
+	}
 	m.endFetch(p)
 	switch {
 	case p.dropped:

@@ -195,6 +195,7 @@ func (m *Manager) readFailed(p *partition, f *progress, err error) {
 	} else {
 		k.reject(p.tp, epoch, f.session, peer.Unavailable)
 		m.warn("cannot read for a follower", p, "node", k.id, "error", err)
+		m.copyFailed(p, k.id, err)
 	}
 	m.closeSession(f)
 	m.touch(p)

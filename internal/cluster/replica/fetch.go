@@ -175,6 +175,7 @@ func (k *link) cancelRemote(tp TP, epoch int32, session int64) {
 
 // receiveImages handles the entries of a message that belong to seeding.
 func (m *Manager) receiveImages(k *link, r *peer.Replication) {
+	m.onBlame(k, r.Refused)
 	for _, req := range r.SeedRequests {
 		m.onSeedRequest(k, req)
 	}

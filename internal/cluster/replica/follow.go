@@ -92,7 +92,11 @@ func (m *Manager) storeBatches(p *partition, b *peer.Batches) (err error) {
 func (m *Manager) storeFailed(p *partition, err error) {
 	m.warn("follower cannot store batches", p, "error", err)
 	m.storeStart(p) // on a full disk this is what makes room
-	m.withdraw(p)
+	if f := p.follow; errors.Is(err, plog.ErrFollow) && f.session != 0 {
+		m.blameLeader(p, f.leader, f.epoch, f.session)
+	} else {
+		m.withdraw(p)
+	}
 	p.follow.fail(m.now, retryMax)
 }
 

@@ -36,6 +36,10 @@ type image struct {
 
 	have map[string]peer.SeedFile // its worker owns the rest
 	sent int64
+	end  int64 // the offset behind the image
+
+	log          *plog.Log
+	size, credit int64 // of the log at the last look; its growth that has not been set off against the throttle
 }
 
 // worthAnImage reports whether a log is large, and an image of it would not be empty.
@@ -54,21 +58,23 @@ func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
 	m.touch(p)
 	s := &image{
 		m: m, to: k.id, request: req, revision: int64(m.view.Rev()), cancel: make(chan struct{}), acked: newSignal(),
-		have: map[string]peer.SeedFile{},
+		have: map[string]peer.SeedFile{}, log: p.log, size: p.log.Size(),
 	}
+	m.updateAttempts(p, k.id, func(a *attempts) {
+		a.overtaken = a.overtaken || a.imageEnd > 0 && a.imageEnd < p.log.Offsets().Start
+	})
 	for _, file := range req.Have {
 		s.have[file.Name] = file
 	}
 	k.images[req.TP] = s
-	log := p.log
 	m.running.Go(func() {
-		err := s.send(log)
-		m.call(func() { m.imageSent(k, p, log, s, err) })
+		err := s.send()
+		m.call(func() { m.imageSent(k, p, s, err) })
 	})
 }
 
-func (m *Manager) imageSent(k *link, p *partition, log *plog.Log, s *image, err error) {
-	if plog.Corrupt(err) && p.log == log && !errors.As(err, new(*segment.DamageError)) { // which the log knows of
+func (m *Manager) imageSent(k *link, p *partition, s *image, err error) {
+	if plog.Corrupt(err) && p.log == s.log && !errors.As(err, new(*segment.DamageError)) { // which the log knows of
 		p.copy.corrupt = true
 		m.assign(p.tp)
 	}
@@ -79,6 +85,9 @@ func (m *Manager) imageSent(k *link, p *partition, log *plog.Log, s *image, err 
 	if err != nil {
 		m.warn("cannot send an image", p, "node", k.id, "error", err)
 		k.reject(p.tp, s.request.Epoch, s.request.Session, peer.Unavailable)
+		m.copyFailed(p, k.id, err)
+	} else {
+		m.updateAttempts(p, k.id, func(a *attempts) { a.imageEnd = s.end })
 	}
 	if p.lead != nil && p.lead.follower(k.id) != nil {
 		p.lead.follower(k.id).present = m.now
@@ -106,6 +115,7 @@ func (k *link) cancelImage(tp TP) {
 
 // cancelImages ends the transfers of a partition, in both directions.
 func (m *Manager) cancelImages(p *partition) {
+	m.forgetAttempts(p, true)
 	for _, k := range m.links {
 		if s := k.images[p.tp]; s != nil {
 			k.reject(p.tp, s.request.Epoch, s.request.Session, peer.Unavailable)
@@ -117,15 +127,16 @@ func (m *Manager) cancelImages(p *partition) {
 	}
 }
 
-func (s *image) send(log *plog.Log) error {
-	img, err := log.Image()
+func (s *image) send() error {
+	img, err := s.log.Image()
 	if err != nil {
 		return err
 	}
 	defer img.Release()
+	s.end = img.End
 	recovery, err := img.Files(s.put)
 	if err == nil {
-		err = putLostKey(log, img.Start, s.put)
+		err = putLostKey(s.log, img.Start, s.put)
 	}
 	if err != nil {
 		return err
@@ -199,7 +210,7 @@ func (s *image) admit(n int64) error {
 			s.m.throttle.charge(s.request.TP, s.to, true, n, clk.Mono())
 			break
 		}
-		if !clock.SleepUnless(clk, wait, s.cancel) {
+		if s.spendCredit(n) || !clock.SleepUnless(clk, wait, s.cancel) {
 			break
 		}
 	}
@@ -209,4 +220,16 @@ func (s *image) admit(n int64) error {
 	default:
 		return nil
 	}
+}
+
+// spendCredit reports whether n bytes are free, because the log has grown by as much during the transfer. As with
+// chargeRead, the throttle limits only how fast the backlog shrinks. Under writes above its rate, retention would
+// otherwise delete what follows the image before that has arrived, every time.
+func (s *image) spendCredit(n int64) bool {
+	size := s.log.Size()
+	if s.size, s.credit = size, s.credit+max(size-s.size, 0); s.credit < n {
+		return false
+	}
+	s.credit -= n
+	return true
 }
