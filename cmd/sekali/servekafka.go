@@ -88,7 +88,7 @@ func foundAsVoter(conf *config.Resolved, t config.Topology) (k kafkaStart) {
 func restartAsVoter(conf *config.Resolved, t config.Topology, served bool) (k kafkaStart) {
 	place, err := bootstrap.ReadPlace(vfs.OS(), conf.Store.Dir)
 	switch {
-	case err != nil || t.Doubt != nil:
+	case err != nil && !errors.Is(err, bootstrap.ErrDamaged) || t.Doubt != nil:
 	case !served || place.Peer == "":
 		k = foundAsVoter(conf, t)
 		k.stop = nil // the directory may remember what is missing, and the start says so if it does not

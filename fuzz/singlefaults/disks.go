@@ -61,7 +61,7 @@ func (r *round) bootWithoutVolume(ctx context.Context) error {
 // restoreOldCopy puts back a snapshot from before the victim's last restart.
 func (r *round) restoreOldCopy(ctx context.Context) error {
 	n, snapshot := r.victim, filepath.Join(r.Dir, "snapshot")
-	return errors.Join(r.Snapshot(ctx, n, snapshot), n.Stop(ctx), n.Start(), r.Settle(ctx), r.Load.AddTopic(ctx, "late"),
+	return errors.Join(r.Snapshot(ctx, n, snapshot), r.Load.AddTopic(ctx, "late"), n.Stop(ctx), n.Start(), r.Settle(ctx),
 		r.rebootWith(ctx, snapshot))
 }
 

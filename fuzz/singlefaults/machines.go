@@ -39,7 +39,7 @@ func replaceDisk(n *localcluster.Node) error {
 }
 
 func (r *round) cutPower(ctx context.Context) error {
-	r.mend = r.victim.Start
+	r.mend, r.leftOut = r.victim.Start, true
 	return errors.Join(r.midWrite(ctx), r.Cluster.PowerOffAll(), r.partner.Start(), r.third.Start())
 }
 

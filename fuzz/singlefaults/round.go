@@ -16,7 +16,7 @@ import (
 
 const (
 	pace = 500 * time.Millisecond // of the clients; most of a round's CPU time goes by it
-	// hold is how long a lasting fault stays at least. A node that is cut off reacts last, after 12 s.
+	// hold is how long a lasting fault stays at least. It is well above the timers by which nodes react.
 	hold = 15 * time.Second
 )
 
@@ -27,6 +27,7 @@ type round struct {
 	network                localcluster.Network
 	victim, partner, third *localcluster.Node
 	mend                   func() error // ends a lasting fault; nil if the fault is over by itself
+	leftOut                bool         // the others go on without comparing their copies with the victim's
 }
 
 func steps(played *campaign.Round, p plan) []campaign.Step {
@@ -104,11 +105,25 @@ func (r *round) recover(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(r.AwaitHealthy(ctx), r.progress(ctx)); err != nil {
+	if err := errors.Join(r.Await(ctx, func() error { return r.healthy(ctx) }), r.progress(ctx)); err != nil {
 		return err
 	}
 	r.Did += fmt.Sprintf(", and %.2f s in the recovery", r.Load.LongestWrite().Seconds())
 	return nil
+}
+
+// healthy allows for one problem. A node that was left out reports the write that a power cut interrupted, since it
+// cannot know that nobody was promised it. The workload does know, and looks for every acknowledged record.
+func (r *round) healthy(ctx context.Context) error {
+	if s, err := r.Cluster.Status(ctx); err == nil && r.leftOut && len(s.Problems) == 1 {
+		for _, f := range s.Findings {
+			if f.Kind == "overridden" && f.Node == r.victim.ID {
+				r.Did += " (it reports an interrupted write)"
+				return nil
+			}
+		}
+	}
+	return r.Cluster.Healthy(ctx)
 }
 
 func (r *round) compareReplicas(ctx context.Context) error {

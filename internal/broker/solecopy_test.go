@@ -186,3 +186,34 @@ func TestOneFileDoesNotAllowUncleanElections(t *testing.T) {
 	eventually(t, "the disagreement", func() bool { return len(findingsOfKind(c.node(1), "retention_differs")) == 1 })
 	wantSettingOn(c.node(1), brokerKind, "1", setting, "false")
 }
+
+func TestAnOldCopyCatchesUpFromTheOthers(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, nil)
+	write := func(offset int64) {
+		conn := c.node(c.leader("t", 0)).dial()
+		acknowledged(t, conn, rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 8)), offset)
+	}
+	rejoin := func() {
+		c.start(3)
+		<-c.node(3).core.Ready()
+		epoch := c.node(3).core.Agent().Epoch()
+		c.await("node 3", func(v *cluster.View) bool {
+			return v.Node(3).Epoch == epoch && v.Proven(partitionIn(v, "t", 0), 3)
+		})
+	}
+	c.create("t", 1, 1, 2, 3)
+	write(0)
+	c.stop(3)
+	disk, _ := c.disks[3].(*vfs.Mem)
+	old := disk.Snapshot()
+	rejoin()
+	write(1)
+	c.kill(3)
+	c.disks[3] = old
+	rejoin()
+	log, err := c.node(3).store.Partition(store.TP{ID: partitionIn(c.node(3).core.View(), "t", 0).TP.Topic})
+	if f := awaitFinding(c.node(3), "old_copy"); err != nil || !f.Resolved || log.Offsets().End != 2 {
+		t.Fatal(err, f, log.Offsets())
+	}
+}

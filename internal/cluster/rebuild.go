@@ -62,10 +62,28 @@ func (b *rebuilder) plan(v *View) []*change {
 	b.next = now + rebuildPause
 	r := b.assess(v, now)
 	b.rebuild.Store(r)
+	changes := b.markHealed(v, now)
 	if r == nil || r.Wait > 0 {
+		return changes
+	}
+	return append(changes, b.policy.beginRebuild(v, r.Steps)...)
+}
+
+// markHealed has the controller keep Member.Healed current. Below Level5, a node that has lost its vote might not start
+// again by itself.
+func (b *rebuilder) markHealed(v *View, now time.Duration) []*change {
+	if v.Controller() != b.cfg.ID || v.Level() < Level5 {
 		return nil
 	}
-	return b.policy.beginRebuild(v, r.Steps)
+	after, roster := b.cfg.HealAfter(), v.roster(b.cfg.Nodes)
+	for _, m := range roster.Members {
+		gone, down := b.absent[m.ID]
+		if healed := down && after > 0 && now-gone.since >= after && v.Hosted(m.ID) == 0; healed != m.Healed {
+			m.Healed = healed
+			return []*change{v.put(RosterKey, roster.With(m).Op().Value, nodeKey(livePrefix, m.ID))}
+		}
+	}
+	return nil
 }
 
 func (b *rebuilder) observe(v *View, now time.Duration) {

@@ -251,3 +251,26 @@ func TestSpreadByBytes(t *testing.T) {
 	_, err = a.survey.await(ctx, f.v)
 	equal(t, "a silent node is an error", errors.Is(err, ErrNodeDown), true)
 }
+
+func TestOnlyAnEmptyNodeThatStaysAwayIsMarkedAsHealed(t *testing.T) {
+	f := fiveNodes(t)
+	b := f.rebuilder(1)
+	healed := func(now time.Duration) (ids []int32) {
+		b.look(f, now)
+		for c := b.markHealed(f.v, now); c != nil; c = b.markHealed(f.v, now) {
+			f.must(c...)
+		}
+		roster := f.v.roster(f.policy.nodes)
+		return slices.DeleteFunc(roster.IDs(), func(id int32) bool { return !roster.Member(id).Healed })
+	}
+	f.down(3)
+	f.down(5)
+	equal(t, "at once", healed(0), []int32{})
+	equal(t, "later", healed(healAfter), []int32{5})
+	f.up(5)
+	equal(t, "after the return", healed(2*healAfter), []int32{})
+	f.down(5)
+	healed(3 * healAfter)
+	b.cfg.HealAfter = func() time.Duration { return 0 }
+	equal(t, "without healing", healed(5*healAfter), []int32{})
+}

@@ -91,7 +91,7 @@ func (y policy) checkAbandon(v *View, id int32, acceptLoss bool) error {
 		return fmt.Errorf("%w: only a node that is down is replaced; stop node %d first, or move its partitions "+
 			"away with `sekali cluster remove %[2]d`", ErrLive, id)
 	}
-	if last := v.lastCopies(id); len(last) > 0 && !acceptLoss {
+	if last := v.LastCopies(id); len(last) > 0 && !acceptLoss {
 		return fmt.Errorf("%w: node %d is the only in-sync replica of %s; start it on its old directory, or give "+
 			"those records up with --accept-data-loss", ErrLastCopy, id, Listed(last))
 	}
@@ -130,8 +130,8 @@ func (y policy) markVacant(v *View, id int32, acceptLoss bool) (*change, error) 
 	return v.put(RosterKey, r.With(m).Op().Value, nodeKey(livePrefix, id)), nil
 }
 
-// lastCopies names the partitions whose ISR has no copy but the node's that is known to be whole or can be compared.
-func (v *View) lastCopies(id int32) (names []string) {
+// LastCopies names the partitions whose ISR has no copy but the node's that is known to be whole or can be compared.
+func (v *View) LastCopies(id int32) (names []string) {
 	for p := range v.Partitions() {
 		rest := except(p.ISR, id)
 		if p.InISR(id) && (len(among(rest, p.Damaged)) == len(rest) || len(rest) == 1 && !v.Proven(p, rest[0])) {

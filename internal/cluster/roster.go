@@ -33,6 +33,8 @@ type Member struct {
 	Moves int64 `json:"moves,omitzero"`
 	// Vacant is set from the moment its data is declared lost until another directory takes its place.
 	Vacant bool `json:"vacant,omitzero"`
+	// Healed is set while it is gone for longer than HealSetting and has no replica left. A learner may take its vote.
+	Healed bool `json:"healed,omitzero"`
 	// Leaving is final: the node holds nothing, and only its member of the metadata store is left to remove.
 	Leaving bool           `json:"leaving,omitzero"`
 	Unknown jsontext.Value `json:",embed"` //nolint:staticcheck // an option of this JSON library that it does not know

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"sekali/internal/cluster"
+	"sekali/internal/cluster/status"
 	"sekali/internal/vfs"
 	"sekali/store"
 )
@@ -61,8 +62,9 @@ func (n *Node) readIncarnations(c store.Config) (incarnations, error) {
 	return f.List, nil
 }
 
-// checkIncarnations rejects an old copy of the directory, and changes no file. It keeps the registered incarnation and
-// all later ones, whose registrations may still be applied; an earlier one would fail its comparison.
+// checkIncarnations rejects an old copy of the directory unless it can catch up, and changes no file. It keeps the
+// registered incarnation and all later ones, whose registrations may still be applied; an earlier one would fail its
+// comparison.
 func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error) {
 	m := n.member
 	if m.known, err = n.readIncarnations(c); m.known == nil {
@@ -86,32 +88,37 @@ func (n *Node) checkIncarnations(ctx context.Context, c store.Config) (err error
 	if err != nil {
 		id = ledger.Identity
 	}
-	// Another directory than the registered one leaves every ISR or is rejected by the store. One that has seen the
-	// registration's revision is not older than it.
-	if id.DirectoryID != registered.Directory || int64(ledger.Rev) >= registered.Epoch {
+	// A directory that has seen the registration's revision is not older than it, and the store rejects another node's.
+	if int64(ledger.Rev) >= registered.Epoch || id.NodeID != m.NodeID {
 		return nil
 	}
-	return oldCopyError(view, m.NodeID, c.Dir)
+	// The same directory's logs are unproven, and another one leaves every ISR. Neither can do harm while other nodes
+	// have the records. But a last copy would be lost by this start, although its directory may only be unmounted.
+	same := id.DirectoryID == registered.Directory
+	if last := view.LastCopies(m.NodeID); len(last) > 0 || same && !view.Verifies() {
+		return oldCopyError(m.NodeID, c.Dir, last, same)
+	}
+	f := status.Finding{Kind: "old_copy", Resolved: true,
+		Text: c.Dir + " is older than the directory that this node last ran on, and catches up from the other nodes",
+		Help: "if that was not intended, check the node's volume"}
+	n.log.Warn(f.Text)
+	n.Watchers.Add(func() []status.Finding { return []status.Finding{f} })
+	return nil
 }
 
 // oldCopyError advises to keep the copy, which may be all that is left of a partition. Without its list of incarnations
 // it starts like any restored directory: its logs are unproven, and soleEnds reports what they have lost.
-func oldCopyError(v *cluster.View, node int32, dir string) error {
-	const namedMax = 10
-	var sole []string
-	for p := range v.Partitions() {
-		if len(p.ISR) == 1 && p.ISR[0] == node {
-			sole = append(sole, fmt.Sprint(v.TopicByID(p.TP.Topic).Name, "-", p.TP.Partition))
-		}
+func oldCopyError(node int32, dir string, last []string, sameID bool) error {
+	effect, fate := "Its partitions then catch up from the other nodes", "can stay offline until an election by command"
+	if sameID {
+		fate = "keep the records of this copy and can lose the later ones, which the status then names"
 	}
-	effect := "Its partitions then catch up from the other nodes"
-	if slices.Sort(sole); len(sole) > 0 {
-		effect += fmt.Sprintf(", except %d of which it has the only in-sync copy, such as %s. Those keep the records "+
-			"of this copy and lose the later ones, which the status then names", len(sole),
-			strings.Join(sole[:min(len(sole), namedMax)], ", "))
+	if len(last) > 0 {
+		effect += fmt.Sprintf(", except %d of which it has the only in-sync copy that is known to be whole: %s. Those %s",
+			len(last), cluster.Listed(last), fate)
 	}
 	file := path.Join(dir, store.IncarnationsFile)
-	return fmt.Errorf("%w: node %d has run since %s was copied, so it may lack acknowledged records; put the current "+
+	return fmt.Errorf("%w: node %d has run on a newer one than %s, which may lack acknowledged records; put the current "+
 		"directory back. Only if that is lost, move %s aside and start the node again. %s; for that, run: mv -- %s %s",
 		errOldCopy, node, dir, file, effect, shellWord(file), shellWord(file+".old"))
 }

@@ -60,11 +60,27 @@ func (l *lone) open(m meta.MetadataStore) (*Node, error) {
 	return Open(l.t.Context(), c)
 }
 
-func (l *lone) run() {
+// openCurrent requires that the directory does not pass for an old copy.
+func (l *lone) openCurrent(m meta.MetadataStore) *Node {
 	l.t.Helper()
-	n, err := l.open(l.meta)
+	n, err := l.open(m)
 	must(l.t, err)
-	<-n.Ready()
+	for _, f := range n.Findings() {
+		if f.Kind == "old_copy" {
+			l.t.Error(f)
+		}
+	}
+	return n
+}
+
+// run starts and stops the node. With a topic it has a last copy, and so rejects an old directory.
+func (l *lone) run(topic ...string) {
+	l.t.Helper()
+	n := l.openCurrent(l.meta)
+	if <-n.Ready(); topic != nil {
+		_, err := n.store.CreateTopics(store.NewTopic{Name: topic[0], Partitions: 1, Config: n.store.Defaults()})
+		must(l.t, err)
+	}
 	synctest.Wait()
 	must(l.t, n.Close(l.t.Context()))
 }
@@ -73,8 +89,7 @@ func (l *lone) run() {
 func (l *lone) runUnregistered() func() {
 	l.t.Helper()
 	held := heldMeta{l.meta, make(chan func(), 1)}
-	n, err := l.open(held)
-	must(l.t, err)
+	n := l.openCurrent(held)
 	late := <-held.late
 	must(l.t, n.Close(l.t.Context()))
 	return late
@@ -105,8 +120,8 @@ func TestOldCopyIsRejectedUnchanged(t *testing.T) {
 	withLone(t, func(l *lone) {
 		l.run()
 		old := l.files()
-		l.run()
-		current := l.files()
+		l.run("pay")
+		current := l.fs
 		for _, lost := range []string{"", store.PropertiesFile} {
 			delete(old, lost)
 			l.restore(old)
@@ -114,10 +129,15 @@ func TestOldCopyIsRejectedUnchanged(t *testing.T) {
 				l.t.Fatalf("without %q: %v; files %q, were %q", lost, err, l.files(), old)
 			}
 		}
-		l.restore(current)
+		l.fs = current
 		l.run()
 		l.restore(nil)
-		l.run()
+		l.run("new")
+		l.fs = current
+		old = l.files()
+		if _, err := l.open(l.meta); !errors.Is(err, errOldCopy) || !maps.Equal(old, l.files()) {
+			l.t.Fatalf("after a topic was created on another directory: %v", err)
+		}
 	})
 }
 
@@ -155,7 +175,7 @@ func TestCurrentDirectoryIsNoOldCopy(t *testing.T) {
 				late()
 				l.run()
 				old := l.files()
-				l.run()
+				l.run("pay")
 				l.restore(old)
 				if _, err := l.open(l.meta); !errors.Is(err, errOldCopy) {
 					l.t.Errorf("an old copy afterwards: %v", err)

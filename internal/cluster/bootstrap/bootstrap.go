@@ -26,6 +26,7 @@ import (
 	"sekali/internal/cluster/metacheck"
 	"sekali/internal/cluster/names"
 	"sekali/internal/cluster/peer"
+	report "sekali/internal/cluster/status"
 	"sekali/store"
 )
 
@@ -66,6 +67,10 @@ type Member struct {
 	aside   string            // where its files went
 	cleared bool              // any member in the directory is this process's own attempt to join
 
+	dismissed     bool             // the others have removed the directory's etcd member
+	recordDamaged bool             // that file is to be set aside before it is written
+	rewritten     []report.Finding // about the files that were
+
 	stop  context.CancelFunc // ends loops
 	loops sync.WaitGroup
 
@@ -83,17 +88,37 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Member{cfg: cfg, log: cfg.Log, clock: clock.Real(), names: names.New(clock.Real()), instance: rand.Text()}
-	cfg.Store.Cluster = &store.Cluster{}
-	if m.Lock, err = store.Lock(cfg.Store); err != nil {
-		return nil, err
+	// A member learns only by running that it was removed, as after a start on another directory or after healing. The
+	// node then starts over, and asks for a new one.
+	for dismissed := false; ; dismissed = true {
+		m := &Member{cfg: cfg, log: cfg.Log, clock: clock.Real(), names: names.New(clock.Real()), instance: rand.Text(),
+			dismissed: dismissed}
+		locking := cfg.Store
+		locking.Cluster = &store.Cluster{}
+		if m.Lock, err = store.Lock(locking); err != nil {
+			return nil, err
+		}
+		if err = m.start(ctx, keys); err == nil {
+			return m, nil
+		}
+		if closeErr := m.Close(); closeErr != nil || dismissed || !errors.Is(err, etcdmeta.ErrReplaced) || m.Meta() == nil {
+			return nil, errors.Join(err, closeErr)
+		}
+		select {
+		case <-m.Meta().Stopped(): // or it could touch the files of its successor
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
+}
+
+func (m *Member) start(ctx context.Context, keys *peer.Keys) (err error) {
 	here := thisMachine(net.InterfaceAddrs)
 	if here.blind != nil {
 		m.log.Warn("this node tries each address to learn whether it is its own", "err", here.blind)
 	}
 	if err = m.identify(ctx, here); err == nil && !m.record.Load().roster().Has(m.NodeID) {
-		err = m.enroll(ctx, here.bindAddr(ctx, cfg.Peer), keys)
+		err = m.enroll(ctx, here.bindAddr(ctx, m.cfg.Peer), keys)
 	}
 	if err == nil {
 		err = m.inspect()
@@ -108,12 +133,12 @@ func Start(ctx context.Context, cfg Config) (*Member, error) {
 		err = m.join(ctx)
 	}
 	if err == nil {
+		err = m.settleProperties()
+	}
+	if err == nil {
 		err = m.followRoster(ctx)
 	}
-	if err != nil {
-		return nil, errors.Join(err, m.Close())
-	}
-	return m, nil
+	return err
 }
 
 // check rejects what is wrong whatever the directory holds, before it is touched.
@@ -146,7 +171,10 @@ func CheckSecret(secret []byte, addrs ...string) error {
 func (m *Member) identify(ctx context.Context, here machine) error {
 	dir, nodes := m.cfg.Store.Dir, m.cfg.Nodes
 	r, err := readRecord(m.cfg.Store.FS, dir)
-	if err != nil {
+	if errors.Is(err, ErrDamaged) && (len(nodes) > 1 || len(m.cfg.Join) > 0) {
+		m.log.Error("a damaged file is rebuilt once a majority is up without this node", "file", store.ClusterFile)
+		r, m.recordDamaged = record{Phase: joining}, true
+	} else if err != nil {
 		return err
 	}
 	if err := r.planned().checkFlags(dir, m.cfg); err != nil {

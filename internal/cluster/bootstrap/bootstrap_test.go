@@ -167,7 +167,7 @@ func TestNodeOutOfPlaceChangesNothing(t *testing.T) {
 		{"several of the nodes", func(c *Config) { c.NodeID, c.Store.Dir = 0, t.TempDir() }},
 		{"different clusters", func(c *Config) { c.Store.Dir = foreign[2].Store.Dir }},
 		{"single node", func(c *Config) { c.Store.Dir = single }},
-		{"is damaged", func(c *Config) { c.Store.Dir = damaged }},
+		{"is damaged", func(c *Config) { c.Store.Dir, c.Nodes = damaged, nil }},
 		{"durability=written", func(c *Config) { c.Store.Written = true }},
 		{"five times", func(c *Config) { c.Election = c.Heartbeat }},
 	} {
@@ -224,4 +224,19 @@ func TestQuorumDirectoryMayBeALink(t *testing.T) {
 		_, err := os.Stat(filepath.Join(device, name))
 		must(t, err)
 	}
+}
+
+func TestNodeReturnsAfterAStartWithoutItsVolume(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	launchAll(t, all)[2].stop()
+	unmounted := all[2]
+	unmounted.Store.Dir = t.TempDir()
+	p := launch(t, unmounted).joins()
+	p.set("1")
+	p.stop()
+	p = launch(t, all[2]).joins()
+	p.has("1")
+	p.keptAside(store.QuorumDir + "/member")
+	p.sees([]int32{1, 2, 3}, nil)
 }

@@ -112,6 +112,7 @@ func TestPlacesAreReplacedAndRemoved(t *testing.T) {
 	launch(t, stranger).fails("wrong cluster secret")
 	ps[0].mark(3, func(m *cluster.Member) { m.Vacant = true })
 	ps[0].sees([]int32{1, 2}, nil, 3)
+	launch(t, all[2]).fails("its place is kept for a successor")
 	ps[2] = launch(t, successor).joins()
 	ps[2].has("1")
 	ps[0].sees([]int32{1, 2, 3}, nil)
@@ -186,10 +187,14 @@ func TestNextMemberChange(t *testing.T) {
 		{"VVVL", 0, idle, 0}, {"VVVLL", 0, promote, 4}, {"VVVVVLL", 0, idle, 0},
 		{"VL", 1, promote, 2}, {"Vl", 1, idle, 0}, {"VV", 1, dismiss, 1}, {"Vl", 2, dismiss, 2},
 		{"VVVL", 1, promote, 4}, {"vVVL", 1, dismiss, 1}, {"VVv", 1, idle, 0}, {"VVV-", 4, forget, 4},
+		// H is a voter that is marked as healed.
+		{"hVVL", 0, dismiss, 1}, {"HVVL", 0, idle, 0}, {"hVVl", 0, idle, 0}, {"hVVVV", 0, idle, 0}, {"vVVL", 0, idle, 0},
+		{"hvVVVL", 0, dismiss, 1}, {"hvVL", 0, idle, 0}, {"-VVL", 0, promote, 4},
 	} {
 		roster := cluster.Founders(make([]string, len(c.nodes)))
 		var members []etcdmeta.Member
 		for i, letter := range strings.ToLower(c.nodes) {
+			roster.Members[i].Healed = letter == 'h'
 			if roster.Members[i].Leaving = int32(i+1) == c.leaving; letter != '-' {
 				members = append(members, etcdmeta.Member{Node: int32(i + 1), Learner: letter == 'l'})
 			}
@@ -199,4 +204,20 @@ func TestNextMemberChange(t *testing.T) {
 			t.Errorf("%+v: %+v", c, got)
 		}
 	}
+}
+
+func TestHealedVoterReturnsAsALearner(t *testing.T) {
+	t.Parallel()
+	all := configs(t)
+	ps := launchAll(t, all)
+	learner := launch(t, joiner(t, all[0], all[0].Nodes[0])).joins()
+	ps[2].stop()
+	learner.mark(3, func(m *cluster.Member) { m.Healed = true })
+	learner.sees([]int32{1, 2, 4}, nil, 3)
+	ps[1].sees([]int32{1, 2, 4}, nil, 3)
+	ps[0].stop()
+	learner.set("1")
+	back := launch(t, all[2]).joins()
+	back.has("1")
+	back.sees([]int32{1, 2, 4}, []int32{3})
 }

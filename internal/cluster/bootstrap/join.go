@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"slices"
 	"time"
 
 	"sekali/internal/clock"
 	"sekali/internal/cluster/etcdmeta"
+	"sekali/store"
 )
 
 const (
@@ -102,6 +104,10 @@ func (m *Member) take(ctx context.Context, own record, s step, id uint64) error 
 
 // rejoin asks the peers to replace this node's etcd member by id, and starts that. If none can, it changes nothing.
 func (m *Member) rejoin(ctx context.Context, own record, peers []reply, id uint64) error {
+	if m.dismissed && slices.ContainsFunc(peers, func(p reply) bool { return p.roster().Member(m.NodeID).Vacant }) {
+		return fmt.Errorf("this node %w by `sekali cluster replace`, and its place is kept for a successor. If it is to "+
+			"return instead, move %s aside and start it again", etcdmeta.ErrReplaced, etcdmeta.MemberDir(m.etcdCfg.Dir))
+	}
 	for _, p := range peers {
 		ask := request{Instance: m.instance, Member: id, Cluster: p.Cluster, ClusterID: own.clusterID}
 		if p = m.call(ctx, p.node, ask, 2*replaceTimeout+callTimeout); !p.Replaced {
@@ -192,6 +198,12 @@ func (m *Member) awaitQuorum(ctx context.Context) error {
 }
 
 func (m *Member) save(r record) error {
+	if m.recordDamaged {
+		if err := m.setAside(store.ClusterFile, "was damaged"); err != nil {
+			return err
+		}
+		m.recordDamaged = false
+	}
 	if err := r.write(m.cfg.Store.FS, m.cfg.Store.Dir); err != nil {
 		return err
 	}

@@ -94,7 +94,7 @@ const (
 
 // nextMemberChange removes the members of nodes that are leaving or vacant, and promotes learners that are up. A voter
 // that is up goes after the promotions and one that is down before them, which keeps the most failures survivable
-// meanwhile.
+// meanwhile. A healed voter that is down goes only if a learner is up to take its vote.
 func nextMemberChange(roster cluster.Roster, members []etcdmeta.Member, up func(node int32) bool) memberChange {
 	var out, learners []etcdmeta.Member
 	voters := 0
@@ -119,6 +119,12 @@ func nextMemberChange(roster cluster.Roster, members []etcdmeta.Member, up func(
 	}
 	if len(out) > 0 {
 		return memberChange{dismiss, out[0]}
+	}
+	for _, e := range members {
+		if roster.Member(e.Node).Healed && !e.Learner && !up(e.Node) && len(learners) > 0 &&
+			checkMajority(etcdmeta.Voters(members), e.Node, up) == nil {
+			return memberChange{dismiss, e}
+		}
 	}
 	for _, node := range roster.Members {
 		if node.Leaving && !slices.ContainsFunc(members, func(e etcdmeta.Member) bool { return e.Node == node.ID }) {
@@ -177,8 +183,9 @@ func (m *Member) CheckWithout(ctx context.Context, node int32) error {
 // reconcileMembers makes the next change if this node leads etcd. There is thus one at a time, and any leader finishes
 // what another has begun.
 func (m *Member) reconcileMembers(ctx context.Context) {
-	etcd, all := m.Meta(), func(int32) bool { return true }
-	if etcd.Leader() != m.NodeID || nextMemberChange(m.Roster(), etcd.Members(), all).do == idle {
+	etcd, roster := m.Meta(), m.Roster()
+	mayBeUp := func(id int32) bool { return !roster.Member(id).Healed } // asking costs a call to every node
+	if etcd.Leader() != m.NodeID || nextMemberChange(roster, etcd.Members(), mayBeUp).do == idle {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout+replaceTimeout)

@@ -20,6 +20,9 @@ import (
 	"sekali/store"
 )
 
+// ErrDamaged is a sekali.cluster that cannot be decoded. Start rebuilds it if the Config names other nodes.
+var ErrDamaged = errors.New("is damaged")
+
 // phase is how far a directory has come. Each is durable before the node reports it or acts on it.
 type phase string
 
@@ -102,8 +105,8 @@ func readRecord(files vfs.FS, dir string) (record, error) {
 	}
 	r, ok := decodeRecord(raw)
 	if !ok {
-		return record{}, fmt.Errorf("%s is damaged; if the other nodes are up, move %[1]s aside and start this node "+
-			"with its --cluster list, or with --join and --peer; it keeps its logs", name)
+		return record{}, fmt.Errorf("%s %w; start this node with its --cluster list, or with --join and --peer. It "+
+			"keeps its logs, and writes the file anew once the other nodes are up", name, ErrDamaged)
 	}
 	// The file of a node that has served was put back if it shows an early phase, in which a start would found again.
 	if r.Phase != member && r.Phase != joining && hasServed(files, dir) {

@@ -21,6 +21,9 @@ import (
 // that are ahead of it.
 const waitForMissing, waitForAhead = 2, 20
 
+const dismissal = "the cluster had removed this directory's etcd member, as it does after a start on another " +
+	"directory and after healing"
+
 // inspect verifies the files of the directory's etcd member, before it can vote with them (R17).
 func (m *Member) inspect() (err error) {
 	own, dir := m.record.Load(), quorumDir(m.cfg.Store.Dir)
@@ -30,6 +33,13 @@ func (m *Member) inspect() (err error) {
 			"partition, and `sekali cluster init`", etcdmeta.MemberDir(dir), m.cfg.Store.Dir)
 	}
 	if own.Phase != member {
+		return nil
+	}
+	if m.dismissed {
+		m.log.Warn(dismissal + "; the node keeps its logs, and asks for a new member")
+		own = new(*own)
+		own.Phase = joining
+		m.record.Store(own)
 		return nil
 	}
 	m.files, err = metacheck.Inspect(dir)
@@ -131,7 +141,7 @@ func (m *Member) clearMember(own record) error {
 	if err := etcdmeta.FreeReserved(files, m.etcdCfg.Dir); err != nil {
 		m.log.Warn("cannot free space for the new etcd member", "err", err)
 	}
-	m.aside = fmt.Sprintf("%s.%d-aside", dir, m.clock.Wall())
+	m.aside = m.asideName(dir)
 	if err := files.Rename(dir, m.aside); err != nil {
 		return err
 	}
@@ -141,10 +151,12 @@ func (m *Member) clearMember(own record) error {
 
 // Findings is what the operator should know about the node's metadata.
 func (m *Member) Findings() (all []report.Finding) {
-	if m.aside != "" {
-		cause := "raft's log or " + store.ClusterFile + " was missing, or a join was interrupted"
+	if all = slices.Clone(m.rewritten); m.aside != "" {
+		cause := "raft's log or " + store.ClusterFile + " was missing or damaged, or a join was interrupted"
 		if m.damage != nil {
 			cause = m.damage.Error()
+		} else if m.dismissed {
+			cause = dismissal
 		}
 		all = append(all, report.Finding{Kind: "metadata_rebuilt", Resolved: true,
 			Text: cause + "; the metadata was copied from the other nodes",

@@ -10,11 +10,10 @@ import (
 	"sekali/internal/cluster/metacheck"
 )
 
-// replaced is the error of a member whose place another directory has taken. The logs beside it may be whole: the next
-// start finds out by the node's registration.
+// replaced is the error of a member that the others have removed. The next start finds out whether the node may return.
 func (s *Store) replaced() error {
-	return fmt.Errorf("the etcd member of node %d %w, by `sekali cluster replace` or a start on another directory; "+
-		"if the other nodes are up, move %s aside and start the node again, which keeps its logs if they are current",
+	return fmt.Errorf("the etcd member of node %d %w, after healing, `sekali cluster replace` or a start on another "+
+		"directory; start this node again: if its place is still its own, it keeps its logs, sets %s aside and rejoins",
 		s.cfg.NodeID, ErrReplaced, MemberDir(s.cfg.Dir))
 }
 

@@ -251,6 +251,9 @@ func (s *Store) fail(err error) {
 // Failed is closed when the member can no longer work. The process must then stop.
 func (s *Store) Failed() <-chan struct{} { return s.failed }
 
+// Stopped is closed when etcd has closed its files, which can be after Close has returned.
+func (s *Store) Stopped() <-chan struct{} { return s.srv.StopNotify() }
+
 // Err is the reason of Failed, or nil.
 func (s *Store) Err() error {
 	select {
