@@ -96,7 +96,7 @@ func (w *Network) ip(node int32, format string, args ...any) error {
 	return nil
 }
 
-// Close frees the relays' ports and the namespaces.
+// Close frees the relays' ports and the namespaces. The network can then take another cluster.
 func (w *Network) Close() {
 	for _, ln := range w.relays {
 		_ = ln.Close()
@@ -104,6 +104,7 @@ func (w *Network) Close() {
 	for _, space := range w.spaces {
 		space.close()
 	}
+	*w = Network{}
 }
 
 // relay passes each connection on to the same address in a namespace.

@@ -75,7 +75,8 @@ func Run(ctx context.Context, args []string) (met bool, err error) {
 
 // measure runs one row on a new cluster.
 func measure(ctx context.Context, side string, r row) (got *result, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(opt.Rounds+1)*(3*time.Minute+opt.Turn)+opt.Warm+*steady)
+	rounds := time.Duration(opt.Rounds*max(r.repeat, 1) + 1)
+	ctx, cancel := context.WithTimeout(ctx, rounds*(3*time.Minute+opt.Turn)+opt.Warm+*steady)
 	defer cancel()
 	program := localcluster.Sekali(opt.Sekali, r.settings...)
 	switch side {
@@ -88,6 +89,10 @@ func measure(ctx context.Context, side string, r row) (got *result, err error) {
 	}
 	if r.metrics {
 		program = program.WithAdmin("127.0.0.1:0")
+	}
+	if r.network != nil {
+		defer r.network.Close()
+		program = r.network.Connect(program)
 	}
 	c, err := opt.Start(ctx, localcluster.Size, program)
 	if err != nil {

@@ -16,17 +16,17 @@ const probeEvery = 5 * time.Millisecond
 
 // newProducer has short timeouts and backoff, so that it shows the brokers' pause and not its own.
 func newProducer(c *localcluster.Cluster, opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addrs()...), kgo.DefaultProduceTopic(topic),
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Addrs()...), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond), kgo.ProduceRequestTimeout(time.Second),
-		kgo.UnknownTopicRetries(-1), kgo.RequestTimeoutOverhead(500*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))...)
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(50 * time.Millisecond), kgo.ProduceRequestTimeout(time.Second),
+		kgo.UnknownTopicRetries(-1), kgo.RequestTimeoutOverhead(500 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })}, opts...)...)
 }
 
 // probe is an idempotent producer that writes to one partition after the other, and keeps the longest time that a
 // record waited for its acknowledgement.
 type probe struct {
-	client     *kgo.Client
+	client     producer
 	partitions int32
 
 	mu      sync.Mutex

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"sekali/bench/goal"
 	"sekali/bench/shape"
@@ -24,6 +25,9 @@ type row struct {
 	met                 func(ours, theirs *result) bool
 	relative            bool // met needs theirs
 	metrics             bool // measure reads those of sekali
+	repeat              int  // times -rounds, if more than once
+
+	network *localcluster.Network // in which the nodes run; nil: on loopback
 }
 
 // result is a value for each round, in the unit of the target, and their summary.
@@ -63,8 +67,17 @@ var rows = []row{
 		partitions: 3, measure: pauses(killLeader), met: failsOver},
 	{name: "kill-1000", title: "the same with 1,000 partitions", target: "median ≤ 1 s, worst ≤ 2 s",
 		partitions: 1000, measure: pauses(killLeader), met: failsOver},
-	{name: "pause", title: "pause after SIGSTOP of a leader", target: "≤ 5 s",
-		partitions: 3, measure: pauses(pauseLeader), met: atMost(5)},
+	outage{inject: killLeader}.row("kill-clients", "the same with 3 partitions, for the slowest of three clients",
+		"median ≤ 1 s, worst ≤ 2 s", failsOver),
+	outage{inject: pauseLeader, repeat: 7, silent: true}.row("pause",
+		"pause after SIGSTOP of a leader, for the quickest of three clients with timeouts of 0.3 s",
+		"median ≤ 2 s, worst ≤ 5 s", func(r, _ *result) bool { return r.median() <= 2 && r.worst() <= 5 }),
+	linkRow(),
+	outage{inject: slowDisk, hold: time.Minute, recovery: true}.row("slow-disk",
+		"time of the last write above 0.35 s, in a minute with flushes of 0.7 s on one node (Kafka's writes await no flush)",
+		"≤ 30 s", atMost(30)),
+	outage{inject: powerCut}.row("power-cut", "pause after a power cut of all, from which two return", "≤ 90 s",
+		atMost(90)),
 	{name: "follower", title: "pause after SIGSTOP of a follower that does not lead the quorum", target: "≤ 0.5 s",
 		partitions: 1, measure: pauses(pauseFollower), met: atMost(0.5)},
 	{name: "rolling", title: "pause in a rolling restart", target: "≤ 0.5 s",
