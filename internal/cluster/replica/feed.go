@@ -34,6 +34,7 @@ type feed struct {
 	link        *link
 	next        int64 // the offset to send next
 	credited    int64 // the appends below it have been set off against the throttle
+	stride      int64 // the offsets in the latest read that was charged to it
 	high, start int64
 	idFloor     int64
 	asked       int64    // the latest confirm round
@@ -236,7 +237,7 @@ func (m *Manager) catchUp(k *link) {
 	for ; len(k.behind) > 0 && len(reads) < readsMax; k.behind = k.behind[1:] {
 		switch b := k.behind[0]; {
 		case b.void():
-		case m.pause(k, b.p):
+		case m.pause(k, b.p, &b.f.feed):
 			k.paused = append(k.paused, b)
 		default:
 			b.leader, b.from = b.p.lead.shown, b.f.feed.next

@@ -40,6 +40,7 @@ type image struct {
 
 	log          *plog.Log
 	size, credit int64 // of the log at the last look; its growth that has not been set off against the throttle
+	overtaken    bool  // retention has overtaken an earlier image
 }
 
 // worthAnImage reports whether a log is large, and an image of it would not be empty.
@@ -62,6 +63,7 @@ func (m *Manager) onSeedRequest(k *link, req peer.SeedRequest) {
 	}
 	m.updateAttempts(p, k.id, func(a *attempts) {
 		a.overtaken = a.overtaken || a.imageEnd > 0 && a.imageEnd < p.log.Offsets().Start
+		s.overtaken = a.overtaken
 	})
 	for _, file := range req.Have {
 		s.have[file.Name] = file
@@ -224,10 +226,15 @@ func (s *image) admit(n int64) error {
 
 // spendCredit reports whether n bytes are free, because the log has grown by as much during the transfer. As with
 // chargeRead, the throttle limits only how fast the backlog shrinks. Under writes above its rate, retention would
-// otherwise delete what follows the image before that has arrived, every time.
+// otherwise delete what follows the image before that has arrived, every time. Under writes far above the rate that
+// is still a close race, so after a lost one the growth counts twice.
 func (s *image) spendCredit(n int64) bool {
 	size := s.log.Size()
-	if s.size, s.credit = size, s.credit+max(size-s.size, 0); s.credit < n {
+	growth := max(size-s.size, 0)
+	if s.overtaken {
+		growth *= 2
+	}
+	if s.size, s.credit = size, s.credit+growth; s.credit < n {
 		return false
 	}
 	s.credit -= n

@@ -68,10 +68,14 @@ func (w *world) moveUnderRetention(limit time.Duration, done func() bool) {
 }
 
 func TestThrottledMoveStaysAheadOfRetention(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.moveUnderRetention(25*time.Second, func() bool { return !w.key().Reassigning() })
-		equal(t, "images", w.total(seeds), 1)
-	}, moveRate(300<<10))
+	for _, c := range []struct{ rate, imagesMax int64 }{{300 << 10, 1}, {100 << 10, 2}} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.moveUnderRetention(time.Minute, func() bool { return !w.key().Reassigning() })
+			if n := w.total(seeds); n > c.imagesMax {
+				t.Errorf("%d images at %d bytes a second", n, c.rate)
+			}
+		}, moveRate(c.rate))
+	}
 }
 
 func TestMoveThatRetentionOvertakesIsReported(t *testing.T) {

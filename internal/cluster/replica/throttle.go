@@ -143,7 +143,11 @@ func (p *pacer) charge(n, rate int64, now time.Duration) time.Duration {
 }
 
 // pause reports whether the throttle holds a follower that is behind back, and notes when the link is to ask again.
-func (m *Manager) pause(k *link, p *partition) bool {
+// A read that will be free does not wait for the debt of earlier ones, since retention does not wait either.
+func (m *Manager) pause(k *link, p *partition, d *feed) bool {
+	if d.stride > 0 && p.log.Offsets().End-d.credited >= d.stride {
+		return false
+	}
 	wait := m.throttle.charge(p.tp, k.id, false, 0, m.cfg.Clock.Mono())
 	if until := m.now + wait; wait > 0 && (len(k.paused) == 0 || until < k.pausedUntil) {
 		k.pausedUntil = until
@@ -156,6 +160,7 @@ func (m *Manager) pause(k *link, p *partition) bool {
 func (m *Manager) chargeRead(k *link, b *backlog) {
 	d, t := &b.f.feed, b.tail
 	offsets := t.next - t.from
+	d.stride = offsets
 	free := min(offsets, b.leader.Log.Offsets().End-d.credited)
 	if d.credited += free; free < offsets {
 		n := float64(t.fetch.Size) * float64(offsets-free) / float64(offsets)
