@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"sekali/internal/clock"
@@ -47,8 +46,9 @@ func (db *DB) Process(ctx context.Context, group, topic string, o ProcessOptions
 		return fmt.Errorf("%w: Process needs a group and a function", ErrInvalid)
 	case o.MaxRecords < 0:
 		return fmt.Errorf("%w: MaxRecords is negative", ErrInvalid)
-	case o.Timeout < time.Millisecond || o.Timeout.Milliseconds() > math.MaxInt32:
-		return fmt.Errorf("%w: the Timeout %v is not between 1ms and transaction.max.timeout.ms", ErrInvalid, o.Timeout)
+	}
+	if err := checkTxnTimeout(o.Timeout); err != nil {
+		return err
 	}
 	return worker.Run(ctx, worker.Config{
 		Caller: db.caller, Group: group, Topic: topic, Log: db.log.With("group", group, "topic", topic), Clock: clock.Real(),

@@ -44,9 +44,8 @@ type TakeOptions struct {
 // The first Take creates the queue, which by default begins at the oldest record and delivers only committed ones. If
 // the queue is deleted after this DB has used it, the error is [ErrNotFound] until something else creates it.
 //
-// A record that is not accepted within the group's share.delivery.count.limit, 5 by default, goes to the group's dead
-// letters; see [DB.ConfigureQueue]. If the group has no errors.deadletterqueue.topic.name, it is dropped only if that
-// limit is set. Otherwise it keeps returning, after pauses of 1 to 16 times the duration of a lock.
+// Such a queue drops only what a worker rejects, but has no backoff and no dead letters; [DB.EnsureQueue] creates one
+// with both. [DB.Work] is a whole worker.
 func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]Delivery, error) {
 	taken, err := db.caller.Take(ctx, group, topic,
 		front.TakeOptions{MaxRecords: o.MaxRecords, MaxBytes: o.MaxBytes, Wait: o.Wait})
@@ -67,11 +66,9 @@ func (db *DB) Take(ctx context.Context, group, topic string, o TakeOptions) ([]D
 	return out, nil
 }
 
-// ConfigureQueue gives a queue these settings, such as errors.deadletterqueue.topic.name, and keeps its others. The
-// queue need not exist yet.
-func (db *DB) ConfigureQueue(ctx context.Context, group string, settings map[string]string) error {
-	return db.caller.ConfigureGroup(ctx, group, settings)
-}
+// NotBefore returns the header that keeps queues from delivering a record before t, by the broker's clock. Other
+// readers get the record at once. If the topic's retention would delete it first, its append is [ErrInvalid].
+func NotBefore(t time.Time) Header { return Header(front.NotBefore(t)) }
 
 // Accept marks the records as done, for work that may happen more than once; [Tx.Accept] is exactly-once. It also
 // succeeds for a record that is done already. Any other stale receipt is [ErrLockLost].
@@ -81,15 +78,26 @@ func (db *DB) Accept(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Accept, parseReceipts(rs)...)
 }
 
-// Release makes the records available again at once, unless they have reached the delivery limit; see [DB.Take]. It
+// Release makes the records available again after the queue's backoff, unless they have reached its delivery limit. It
 // ignores a receipt whose lock has ended.
 func (db *DB) Release(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Release, parseReceipts(rs)...)
 }
 
+// ReleaseAfter is [DB.Release] with a delay in place of the backoff. One that is negative or longer than the topic's
+// retention is [ErrInvalid].
+func (db *DB) ReleaseAfter(ctx context.Context, delay time.Duration, rs ...Receipt) error {
+	return db.caller.Settle(ctx, front.Verdict{Ack: front.Release, Delay: &delay}, parseReceipts(rs)...)
+}
+
 // Reject gives the records up without another delivery. They go to the queue's dead letters, or else are dropped.
 func (db *DB) Reject(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Reject, parseReceipts(rs)...)
+}
+
+// RejectBecause is [DB.Reject] with a reason, of which the dead letters keep the first 512 bytes.
+func (db *DB) RejectBecause(ctx context.Context, reason string, rs ...Receipt) error {
+	return db.caller.Settle(ctx, front.Verdict{Ack: front.Reject, Reason: reason}, parseReceipts(rs)...)
 }
 
 // Renew starts the locks again. The receipts stay the same.
@@ -100,7 +108,9 @@ func (db *DB) Renew(ctx context.Context, rs ...Receipt) error {
 // Accept marks the records as done if the transaction commits, and releases them if it aborts. Of all transactions
 // that accept a record, at most one commits. With a stale receipt the error is [ErrLockLost].
 //
-// From this call on the locks do not expire, so call it before the work and the appends.
+// From this call on, the transaction's timeout takes the place of the locks. So do long work before the transaction,
+// with [DB.Renew], or raise [WriterOptions.Timeout]. To reject a record after this call, or to name its delay, call
+// [DB.Reject] or [DB.ReleaseAfter] and then return an error: they take effect when the transaction aborts.
 func (tx *Tx) Accept(ctx context.Context, rs ...Receipt) error {
 	return tx.tx.Accept(ctx, parseReceipts(rs)...)
 }

@@ -1,15 +1,17 @@
 package sekali
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"sekali/internal/front"
 	"sekali/internal/twophase"
 )
 
-// txnTimeout is how long a transaction may stay open without being prepared.
+// txnTimeout is the default of WriterOptions.Timeout.
 const txnTimeout = time.Minute
 
 // Writer runs the transactions of one transactional id, one after another. It holds nothing that must be closed.
@@ -33,11 +35,40 @@ type Token string
 //
 // If the id has a prepared transaction, Writer waits until that is decided: use [DB.Recover] for such ids.
 func (db *DB) Writer(ctx context.Context, id string) (*Writer, error) {
-	w, err := db.caller.Writer(ctx, id, txnTimeout)
+	return db.NewWriter(ctx, id, WriterOptions{})
+}
+
+// WriterOptions are the options of [DB.NewWriter].
+type WriterOptions struct {
+	// Timeout is how long a transaction may stay open without being prepared; 0 stands for a minute. The broker's
+	// transaction.max.timeout.ms limits it. A writer that dies holds back the readers of its output for this long.
+	Timeout time.Duration
+
+	// Stored, if set, makes the call a [DB.Recover] with this function.
+	Stored func(context.Context) (Token, error)
+}
+
+// NewWriter is [DB.Writer] with options.
+func (db *DB) NewWriter(ctx context.Context, id string, o WriterOptions) (*Writer, error) {
+	o.Timeout = cmp.Or(o.Timeout, txnTimeout)
+	if err := checkTxnTimeout(o.Timeout); err != nil {
+		return nil, err
+	}
+	if o.Stored != nil {
+		return db.recoverWriter(ctx, id, o)
+	}
+	w, err := db.caller.Writer(ctx, id, o.Timeout)
 	if err != nil {
 		return nil, err
 	}
 	return &Writer{w, db.ages}, nil
+}
+
+func checkTxnTimeout(d time.Duration) error {
+	if d < time.Millisecond || d.Milliseconds() > math.MaxInt32 {
+		return fmt.Errorf("%w: the Timeout %v is not between 1ms and transaction.max.timeout.ms", ErrInvalid, d)
+	}
+	return nil
 }
 
 // Recover is [DB.Writer] for transactions that commit together with a database. It needs the setting
@@ -57,8 +88,12 @@ func (db *DB) Recover(ctx context.Context, id string, stored func(context.Contex
 	if stored == nil {
 		return nil, fmt.Errorf("%w: Recover needs a function that returns the stored token", front.ErrInvalid)
 	}
-	w, err := db.caller.Recover(ctx, id, txnTimeout, func(ctx context.Context) (twophase.Token, error) {
-		text, err := stored(ctx)
+	return db.NewWriter(ctx, id, WriterOptions{Stored: stored})
+}
+
+func (db *DB) recoverWriter(ctx context.Context, id string, o WriterOptions) (*Writer, error) {
+	w, err := db.caller.Recover(ctx, id, o.Timeout, func(ctx context.Context) (twophase.Token, error) {
+		text, err := o.Stored(ctx)
 		if err != nil || text == "" {
 			return twophase.Token{}, err
 		}
@@ -76,7 +111,7 @@ func (db *DB) Recover(ctx context.Context, id string, stored func(context.Contex
 
 // Transact runs fn in a transaction, exactly once. It commits if fn returns nil. If fn returns an error, Transact
 // aborts and returns that error; if fn panics, it aborts and the panic goes on. A transaction that stays open for a
-// minute is aborted, and fails with [ErrFenced].
+// minute, or its [WriterOptions.Timeout], is aborted, and fails with [ErrFenced].
 //
 // If the commit gets no response before ctx ends, the error is [ErrUnknownOutcome]; the Writer's next transaction first
 // completes that commit if it can. If an abort is not confirmed, the error matches both its cause and

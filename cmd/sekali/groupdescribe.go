@@ -34,6 +34,10 @@ type describedGroup struct {
 	Members     []describedMember `json:"members"`
 	Offsets     []describedOffset `json:"offsets"`
 	Lag         int64             `json:"lag"` // of all partitions whose lag is known
+
+	Dropped int64 `json:"dropped,omitempty"` // of a queue
+	Parked  int64 `json:"parked,omitempty"`
+	dead    int64
 }
 
 // describedMember is a member as group describe shows it. Epoch is -1 in groups of the classic protocol.

@@ -126,6 +126,8 @@ func (g *describedGroup) addProgress(ctx context.Context, adm *kadm.Client,
 		o := describedOffset{Topic: t.Topic, Partition: p.Partition, Committed: p.StartOffset, End: -1, Lag: p.Lag}
 		if n, ok := fronttag.BacklogOf(&p.UnknownTags); ok {
 			o.Queue = &queueBacklog{n.Acquired, n.Staged, n.Dead}
+			f, _ := fronttag.FiguresOf(&p.UnknownTags)
+			g.Dropped, g.Parked, g.dead = g.Dropped+f.Dropped, g.Parked+f.Parked, g.dead+n.Dead
 		}
 		switch end, ok := ends.Lookup(t.Topic, p.Partition); {
 		case p.ErrorCode != 0:
@@ -148,5 +150,10 @@ func (g *describedGroup) printProgress(io streams) error {
 			known(o.Lag), known(n.Locked), known(n.Claimed), known(n.Dead), o.Error})
 	}
 	head := []string{"TOPIC", "PARTITION", "START", "END", "LAG", "LOCKED", "CLAIMED", "DEAD", "ERROR"}
-	return printTable(io.out, head, rows)
+	err := printTable(io.out, head, rows)
+	if g.Dropped+g.Parked+g.dead > 0 {
+		fmt.Fprintf(io.out, "\nRecords were given up: dropped %d, parked %d, dead %d; see: sekali queue describe\n",
+			g.Dropped, g.Parked, g.dead)
+	}
+	return err
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/front"
+	"sekali/internal/queueadmin"
 	"sekali/internal/share"
 )
 
@@ -105,7 +107,8 @@ func describeGroupSettings(ctx context.Context, cl *kgo.Client, groups []string)
 
 // queueSetting reports whether a group's setting is one of a queue.
 func queueSetting(name string) bool {
-	return strings.HasPrefix(name, "share.") || strings.HasPrefix(name, "errors.")
+	return strings.HasPrefix(name, share.SettingPrefix) ||
+		strings.HasPrefix(name, "share.") || strings.HasPrefix(name, "errors.")
 }
 
 // isConfiguredQueue reports whether a group that need not exist has settings of a queue.
@@ -184,15 +187,18 @@ func (c *groupAlterCmd) Run(io streams) (err error) {
 		c.report(io, c.Group, "changed", "changed %d settings of %s\n", len(r.Configs), cell(c.Group))
 		printWarnings(io.err, dropped)
 		if topic := strings.TrimSpace(settings[deadTopicSetting]); topic != "" {
-			if err := checkDeadLetterTopic(ctx, kadm.NewClient(cl), topic); err != nil {
-				printWarnings(io.err, []string{fmt.Sprintf("dead letters cannot be written to %s: %v", cell(topic), err)})
-			}
+			_ = asCaller(ctx, cl, func(as front.Caller) error { // another kind of broker has rules of its own
+				if err := queueadmin.CheckLetterTopic(ctx, as, topic); err != nil {
+					printWarnings(io.err, []string{fmt.Sprintf("dead letters cannot be written to %s: %v", cell(topic), err)})
+				}
+				return nil
+			})
 		}
 		return nil
 	})
 }
 
-const deadTopicSetting = "errors.deadletterqueue.topic.name"
+const deadTopicSetting = queueadmin.LetterTopicSetting
 
 // droppedRecords names the dead records that go if the change removes the dead-letter topic, as far as the user may
 // see them.

@@ -65,6 +65,8 @@ var helpTexts = kong.Vars{
 		"--exit-at-end then stops when no record is available.",
 	"consume_group": "Read as a member of this consumer group, and commit what was written out. " +
 		"--from then counts only where the group has committed nothing.",
+	"produce_not_before": "Queues deliver the records only from this time on: 2030-01-31T09:00:00Z, or +10m from the " +
+		"start of the command.",
 	"produce_line": "The longest line that is read, such as 64MiB. By default it follows from the topic's " +
 		"max.message.bytes, or is 8MiB (JSON: 16MiB) where that is unknown or batches are compressed.",
 	"produce_separator":   `What is before this in a line is the record's key; '\t' is a tab.`,

@@ -36,6 +36,7 @@ type cli struct {
 	Produce produceCmd `cmd:"" help:"Write lines of standard input as records, each exactly once."`
 	Consume consumeCmd `cmd:"" help:"Write records to standard output."`
 	Group   groupCmd   `cmd:"" help:"List, describe and delete consumer groups, and set their offsets."`
+	Queue   queueCmd   `cmd:"" help:"Create, list, describe and delete queues, and redrive their dead letters."`
 	Txn     txnCmd     `cmd:"" help:"List, describe, prepare and end transactions."`
 	Cluster clusterCmd `cmd:"" help:"Show the health of a cluster, and change its nodes."`
 	Config  configCmd  `cmd:"" help:"Show the settings in force, and change them without a restart."`
@@ -115,7 +116,7 @@ func run(args []string, io streams) int {
 	}
 	for _, a := range args {
 		// Clients can give groups and transactional ids any bytes as a name. Elsewhere such a word is a mistake.
-		if !utf8.ValidString(a) && args[0] != "group" && args[0] != "txn" {
+		if !utf8.ValidString(a) && args[0] != "group" && args[0] != "queue" && args[0] != "txn" {
 			fmt.Fprintf(io.err, "sekali: %.200q is not UTF-8\n", broker.ShownName(a))
 			return exitUsage
 		}

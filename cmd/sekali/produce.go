@@ -10,7 +10,9 @@ import (
 	"sekali/batch"
 	"sekali/internal/cli/produce"
 	"sekali/internal/cli/recordio"
+	"sekali/internal/front"
 	"sekali/internal/proc"
+	"sekali/internal/units"
 )
 
 // produceCmd writes standard input to a topic.
@@ -22,6 +24,7 @@ type produceCmd struct {
 	KeySep      string   `name:"key-separator" short:"K" help:"${produce_separator}"`
 	IDFromKey   bool     `name:"id-from-key" help:"${produce_id_from_key}"`
 	Header      []string `name:"header" short:"H" sep:"none" placeholder:"NAME=VALUE" help:"${produce_header}"`
+	NotBefore   *string  `name:"not-before" placeholder:"TIME" help:"${produce_not_before}"`
 	Partition   int32    `name:"partition" short:"p" default:"-1" help:"Partition to write to; -1: by key, else spread."`
 	Acks        string   `name:"acks" enum:"all,-1,1,0" default:"all" help:"${produce_acks}"`
 	Compression string   `name:"compression" short:"z" enum:"${codecs}" default:"none" help:"${produce_compression}"`
@@ -88,7 +91,28 @@ func (c *produceCmd) config(n *notices) (produce.Config, error) {
 	if conf.Input.Headers, err = recordio.ParseHeaders(c.Header); err != nil {
 		return conf, fmt.Errorf("--header: %w", err)
 	}
+	if c.NotBefore != nil {
+		h, err := notBeforeHeader(*c.NotBefore)
+		if err != nil {
+			return conf, fmt.Errorf("--not-before: %w", err)
+		}
+		conf.Input.Headers = append(conf.Input.Headers, batch.Header{Key: h.Name, Value: h.Value})
+	}
 	return conf, nil
+}
+
+// notBeforeHeader takes no bare number: seconds, or a delay without its sign, would pass for a time long ago.
+func notBeforeHeader(text string) (front.Header, error) {
+	at, err := time.Parse(time.RFC3339, text)
+	if rest, ok := strings.CutPrefix(text, "+"); ok && !strings.HasPrefix(rest, "-") {
+		var delay time.Duration
+		delay, err = units.Duration(rest)
+		at = time.Now().Add(delay)
+	}
+	if err != nil {
+		err = fmt.Errorf("%.64q is neither a delay such as +10m nor a time such as 2030-01-31T09:00:00Z", text)
+	}
+	return front.NotBefore(at), err
 }
 
 // Run writes every line and waits for all acknowledgements. If it fails, it says which lines are stored.

@@ -29,7 +29,7 @@ type topicCmd struct {
 type topicListCmd struct {
 	clientFlags
 	Internal bool `name:"internal" help:"Internal topics too."`
-	Wide     bool `name:"wide" short:"w" help:"Also the number of replicas, and the bytes of one copy."`
+	Wide     bool `name:"wide" short:"w" help:"Also the number of replicas, and the bytes of one copy and in a bucket."`
 	JSON     bool `name:"json" help:"JSON instead of a table."`
 }
 
@@ -41,6 +41,8 @@ type listedTopic struct {
 	Internal   bool   `json:"internal"`
 	Replicas   int    `json:"replicas"`
 	Bytes      *int64 `json:"bytes,omitempty"` // with --wide; -1: unknown
+
+	RemoteBytes *int64 `json:"remote_bytes,omitempty"` // likewise, if the daemon has a bucket
 }
 
 // Run prints name, number of partitions and id of every topic.
@@ -51,20 +53,28 @@ func (c *topicListCmd) Run(io streams) error {
 			return err
 		}
 		head, sizes := []string{"TOPIC", "PARTITIONS", "ID"}, kadm.DescribedAllLogDirs{}
+		var remote func(topic string) int64
 		if c.Wide {
 			head = append(head, "REPLICAS", "BYTES")
 			sizes, err = adm.DescribeAllLogDirs(ctx, nil)
+			if remote = remoteBytes(c.clientFlags); remote != nil {
+				head = append(head, "REMOTE-BYTES")
+			}
 		}
 		all, rows := []listedTopic{}, [][]string{}
 		for _, t := range details.Sorted() {
 			if t.IsInternal && !c.Internal {
 				continue
 			}
-			line := listedTopic{t.Topic, topicID(t.ID), len(t.Partitions), t.IsInternal, fewestReplicas(t), nil}
+			line := listedTopic{t.Topic, topicID(t.ID), len(t.Partitions), t.IsInternal, fewestReplicas(t), nil, nil}
 			row := []string{t.Topic, strconv.Itoa(len(t.Partitions)), topicID(t.ID)}
 			if c.Wide {
 				line.Bytes = new(leaderBytes(t, sizes))
 				row = append(row, strconv.Itoa(line.Replicas), known(*line.Bytes))
+			}
+			if remote != nil {
+				line.RemoteBytes = new(remote(t.Topic))
+				row = append(row, known(*line.RemoteBytes))
 			}
 			all, rows = append(all, line), append(rows, row)
 		}
@@ -73,6 +83,21 @@ func (c *topicListCmd) Run(io streams) error {
 		}
 		return errors.Join(printTable(io.out, head, rows), err)
 	})
+}
+
+// remoteBytes returns the size of each topic in the bucket, -1 if a node is silent. It is nil without a known bucket.
+func remoteBytes(flags clientFlags) func(topic string) int64 {
+	s, first, err := surveyTier(flags, 0)
+	if err != nil || !s.Enabled {
+		return nil
+	}
+	sizes := map[string]int64{}
+	for _, t := range s.Topics {
+		if sizes[t.Name] = t.RemoteBytes; len(s.Nodes) < len(first.Members) {
+			sizes[t.Name] = -1
+		}
+	}
+	return func(topic string) int64 { return sizes[topic] }
 }
 
 func fewestReplicas(t kadm.TopicDetail) int {

@@ -19,12 +19,13 @@ func TestQueueShowsDelayedAndParkedRecords(t *testing.T) {
 	const day = 24 * time.Hour
 	n, ctx := startNode(t), t.Context()
 	c := n.Front().As(front.Owner)
-	err := errors.Join(c.EnsureTopic(ctx, "t", 1, nil),
+	err := errors.Join(c.EnsureTopic(ctx, "t", 1, map[string]string{"retention.ms": "-1"}),
 		c.ConfigureGroup(ctx, "q", map[string]string{"share.delivery.count.limit": "2"}))
 	due := front.Header{Name: share.NotBeforeHeader, Value: fmt.Append(nil, time.Now().Add(2*day).UnixMilli())}
 	_, failed := c.Append(ctx, "t", []front.Record{{Time: time.Now().Add(-6 * day), Headers: []front.Header{due}}, {}, {}},
 		front.AppendOptions{})
-	if err = errors.Join(err, failed); err != nil {
+	week := map[string]string{"retention.ms": "604800000"} // with which the append would have been rejected
+	if err = errors.Join(err, failed, c.EnsureTopic(ctx, "t", 1, week)); err != nil {
 		t.Fatal(err)
 	}
 	for _, how := range []front.Ack{front.Reject, front.Release, front.Release} {

@@ -79,8 +79,8 @@ func TestHTTPQueue(t *testing.T) {
 		}
 	}
 	n.wantValues("dlq.unwilling", true)
-	n.page("groups").has("q Stable share 1 1 1")
-	n.page("group?id=q").has("Start Lag Locked Claimed Dead t 0 1 1 0 0 1")
+	n.page("groups").has("q Stable 1 dropped record share 1 1 1")
+	n.page("group?id=q").has("Start Depth Locked Claimed Dead Delayed Parked Letters Dropped t 0 1 1 0 0 1 0 0 0 1")
 }
 
 func TestHTTPTakeSendsAllThatItLocks(t *testing.T) {
@@ -155,4 +155,34 @@ func TestDeadLetterWaitsForFreeSpace(t *testing.T) {
 	fs.SetCapacity(1 << 40)
 	eventually(t, "the second letter", func() bool { return metric("dead_letters_total") == 2 })
 	n.wantValues("dlq.q", false, "a", large)
+}
+
+func TestHTTPQueueDelaysAndRedrives(t *testing.T) {
+	const queue = " /v1/queues/q"
+	_, w := startWebQueue(t)
+	with := func(receipt, more string) string { return fmt.Sprintf(`{"receipts": [%q], %s}`, receipt, more) }
+	w.want(404, "no queue", "GET"+queue, "")
+	w.want(400, "negative", "PUT"+queue, `{"topic": "t", "settings": {"sekali.share.backoff.ms": "-1"}}`)
+	w.want(200, `"created":true`, "PUT"+queue, `{"topic": "t"}`)
+	w.want(200, `"created":false`, "PUT"+queue, `{"topic": "t", "settings": {"sekali.share.backoff.ms": "0"}}`)
+	w.want(400, "neither", produceT, `{"records": [{"headers": [{"key": "sekali-not-before", "value": "soon"}]}]}`)
+
+	a := w.take("a", 1)
+	w.want(400, "delay_ms", postQueue+"release", with(a, `"delay_ms": -1`))
+	w.want(400, "delay_ms", postQueue+"accept", with(a, `"delay_ms": 1`))
+	w.want(400, "retention", postQueue+"release", with(a, `"delay_ms": 9999999999`))
+	w.want(200, "{}", postQueue+"release", with(a, `"delay_ms": 3600000`))
+	for _, value := range []string{"b", "c"} {
+		w.want(200, "{}", postQueue+"reject", with(w.take(value, 1), `"reason": "closed"`))
+	}
+	const letters = `{"letters":[{"topic":"t","partition":0,"offset":1,"count":1,"parked":false,"reason":"closed"}]`
+	eventually(t, "two letters", func() bool {
+		return strings.Contains(w.want(200, "", "GET"+queue+"/letters?reason=clos&limit=1", "").body, letters+`,"more":true`)
+	})
+	w.want(200, `"depth":1,"locked":0,"claimed":0,"delayed":1,"parked":0,"dead":0,"letters":2`, "GET"+queue, "")
+	w.want(400, "limit", "GET"+queue+"/letters?limit=0", "")
+	w.want(200, "{}", postQueue+"redrive", letters+"}")
+	w.want(200, "{}", postQueue+"accept", receiptsBody(w.take("b", 2)))
+	w.want(200, "{}", postQueue+"redrive", letters+"}")
+	w.want(200, `"records":[]`, postQueue+"take", `{"topic": "t"}`)
 }

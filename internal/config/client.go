@@ -61,6 +61,9 @@ func ClientFile(path string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, refs.Hide(err))
 	}
+	if path != "" && len(file.Values) == 0 { // as a secret that was not mounted
+		layers[0].warnf("it has no settings, so it gives no address, TLS or login")
+	}
 	c.Warnings, c.Former = layers[0].Warnings, former
 	return c, nil
 }

@@ -2,6 +2,7 @@ package front
 
 import (
 	"context"
+	"fmt"
 	"math/bits"
 
 	"sekali/batch"
@@ -43,6 +44,9 @@ func (a *appending) divide(to *route) *Error {
 		}
 		if r.ID != "" && to.Dedup.WindowMs == 0 {
 			return errorf(ErrDedupOff, "record %d has an id; set sekali.dedup.window.ms of topic %q", i, a.topic)
+		}
+		if err := a.checkNotBefore(r); err != nil {
+			return &Error{Kind: ErrInvalid, Message: fmt.Sprint("record ", i), Cause: err}
 		}
 		size := a.sizeWith(p, r)
 		if p != nil && a.o.Split && size > min(most, splitBytes) {

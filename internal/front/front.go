@@ -1,7 +1,3 @@
-// Package front is the client of the Kafka protocol behind the Go API and HTTP. It reaches its own node in memory, so
-// validation, access control, durability and routing exist once, in the broker.
-//
-// Every call repeats what is retriable until its context ends. Topics are never created on first use.
 package front
 
 import (

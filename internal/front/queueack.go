@@ -24,6 +24,7 @@ const (
 	Release
 	Reject
 	Renew
+	Return // a Release through no fault of the record, to which neither the delivery limit nor the backoff applies
 )
 
 // acksAtOnce is how many requests of one call are in flight, so that they share a flush.
@@ -31,21 +32,29 @@ const acksAtOnce = 16
 
 // Acknowledge applies ack to the receipts, and returns once that is durable. Each partition may fail by itself.
 func (c Caller) Acknowledge(ctx context.Context, ack Ack, receipts ...Receipt) error {
+	return c.Settle(ctx, Verdict{Ack: ack}, receipts...)
+}
+
+// Settle is Acknowledge with a delay or a reason.
+func (c Caller) Settle(ctx context.Context, v Verdict, receipts ...Receipt) error {
+	if v.Delay != nil && *v.Delay < 0 {
+		return errorf(ErrInvalid, "the delay %v is negative", *v.Delay)
+	}
 	all, failed := gather(receipts)
 	for some := range slices.Chunk(all, acksAtOnce) {
 		errs := make([]*Error, len(some))
 		var wg sync.WaitGroup
 		for i := 1; i < len(some); i++ {
-			wg.Go(func() { errs[i] = c.acknowledge(ctx, ack, &some[i]) })
+			wg.Go(func() { errs[i] = c.acknowledge(ctx, v, &some[i]) })
 		}
-		errs[0] = c.acknowledge(ctx, ack, &some[0])
+		errs[0] = c.acknowledge(ctx, v, &some[0])
 		wg.Wait()
 		failed = cmp.Or(failed, cmp.Or(errs...))
 	}
 	return failed.orNil()
 }
 
-func (c Caller) acknowledge(ctx context.Context, ack Ack, h *held) *Error {
+func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 	uncertain := false
 	err := c.c.retry(ctx, func() *Error {
 		return c.withRoute(ctx, h.Topic, func(to *route) *Error {
@@ -56,9 +65,9 @@ func (c Caller) acknowledge(ctx context.Context, ack Ack, h *held) *Error {
 			if err != nil {
 				return err
 			}
-			got, err := c.send(ctx, addr, h.request(ack, c.workerID()), 0)
+			got, err := c.send(ctx, addr, h.request(v, c.workerID()), 0)
 			if err == nil {
-				err = h.outcome(got.(*kmsg.ShareAcknowledgeResponse))
+				err = h.outcome(v, got.(*kmsg.ShareAcknowledgeResponse))
 			}
 			uncertain = uncertain || mayHaveHappened(err) || err.hasCode(kerr.NotLeaderForPartition)
 			return err
@@ -68,28 +77,29 @@ func (c Caller) acknowledge(ctx context.Context, ack Ack, h *held) *Error {
 		return topicGone(h.Topic)
 	}
 	// Only a rejection fails because of its own earlier attempt.
-	if err != nil && uncertain && (ack == Reject || !err.is(ErrLockLost)) {
+	if err != nil && uncertain && (v.Ack == Reject || !err.is(ErrLockLost)) {
 		return err.unknown("an earlier attempt may have been applied")
 	}
 	return err
 }
 
-func (h *held) request(ack Ack, worker *string) *kmsg.ShareAcknowledgeRequest {
+func (h *held) request(v Verdict, worker *string) *kmsg.ShareAcknowledgeRequest {
 	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: h.Partition}
 	for _, s := range h.spans {
 		b := kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-			FirstOffset: s.First, LastOffset: s.Last, AcknowledgeTypes: []int8{int8(ack)}}
+			FirstOffset: s.First, LastOffset: s.Last, AcknowledgeTypes: []int8{int8(v.Ack)}}
 		fronttag.Lease{Incarnation: h.Incarnation, Count: s.Count}.Attach(&b.UnknownTags)
+		v.remark().Attach(&b.UnknownTags)
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches, b)
 	}
-	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, MemberID: worker, IsRenewAck: ack == Renew,
+	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &h.Group, MemberID: worker, IsRenewAck: v.Ack == Renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: h.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}}
 	fronttag.Mark(&req.UnknownTags)
 	return req
 }
 
-func (h *held) outcome(resp *kmsg.ShareAcknowledgeResponse) *Error {
+func (h *held) outcome(v Verdict, resp *kmsg.ShareAcknowledgeResponse) *Error {
 	err := queueError(resp.ErrorCode, resp.ErrorMessage, h.Group)
 	if err == nil {
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
@@ -100,6 +110,10 @@ func (h *held) outcome(resp *kmsg.ShareAcknowledgeResponse) *Error {
 	}
 	if err.hasCode(kerr.InvalidRecordState, kerr.GroupIDNotFound) {
 		return lockLost(h.Group)
+	}
+	if err == nil && v.Delay != nil && !fronttag.Marked(&resp.UnknownTags) {
+		return &Error{Kind: ErrRejected, Cause: errors.ErrUnsupported,
+			Message: "the broker is too old for delays, and has released the records at once"}
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package front
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,10 @@ import (
 	"sekali/internal/share"
 	"sekali/internal/twophase"
 )
+
+// ErrUncommitted is why a queue rejects every claim.
+var ErrUncommitted = errors.New("it may deliver records of aborted transactions; set its share.isolation.level to " +
+	"read_committed")
 
 // Accept claims deliveries for the transaction: their records are done if it commits, and return if it aborts. Like
 // any step that fails, a claim that is rejected or gets no response keeps the transaction from committing.
@@ -93,8 +98,8 @@ func (c Caller) claimTogether(ctx context.Context, by *producer, member string, 
 	case err.hasCode(kerr.IllegalGeneration, kerr.GroupIDNotFound, kerr.UnknownMemberID), err.is(ErrNotFound):
 		return lockLost(key.name)
 	case err.hasCode(kerr.InvalidRequest):
-		err.Message = fmt.Sprintf("queue %.300q may deliver records of aborted transactions; set its "+
-			"share.isolation.level to read_committed", key.name)
+		err.Message = fmt.Sprintf("queue %.300q", key.name)
+		err.Cause = ErrUncommitted
 	}
 	return err
 }

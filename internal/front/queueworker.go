@@ -116,7 +116,7 @@ func (c Caller) tell(ack Ack, receipts []Receipt) {
 			wg.Go(func() {
 				if to, _, err := c.route(ctx, h.Topic); err == nil {
 					if addr, err := to.leader(h.Partition); err == nil {
-						_, _ = c.send(ctx, addr, h.request(ack, c.workerID()), 0)
+						_, _ = c.send(ctx, addr, h.request(Verdict{Ack: ack}, c.workerID()), 0)
 					}
 				}
 			})

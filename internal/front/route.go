@@ -190,7 +190,13 @@ func txnKey(id string) coordinatorKey      { return coordinatorKey{1, id} }
 func (k coordinatorKey) resource() string { return [...]string{"group", "transactional id"}[k.kind] }
 
 // error is codeError about the group or id.
-func (k coordinatorKey) error(code int16) *Error { return codeError(code, nil, k.resource(), k.name) }
+func (k coordinatorKey) error(code int16) *Error {
+	var message *string
+	if code == kerr.GroupIDNotFound.Code { // a commit creates a missing group, unless a queue has the name
+		message = new("it is a queue, not a consumer group, and has no committed offsets; see: sekali queue describe")
+	}
+	return codeError(code, message, k.resource(), k.name)
+}
 
 func (c Caller) coordinator(ctx context.Context, key coordinatorKey) (string, *Error) {
 	c.c.mu.Lock()

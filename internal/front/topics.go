@@ -3,6 +3,7 @@ package front
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ type Topic struct {
 	Dedup         Dedup
 	BatchBytesMax int32
 	RetentionMs   int64 // -1: the timestamp that a writer gives deletes no record, or the node does not tell
+	Delays        bool  // queues obey share.NotBeforeHeader
 }
 
 // Partition says where a partition is. Leader is -1 if it has none.
@@ -52,7 +54,7 @@ func describe(t *kmsg.MetadataResponseTopic) (Topic, bool) {
 	}
 	out := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, BatchBytesMax: set.BatchBytesMax,
 		Dedup: Dedup{set.WindowMs, set.IDHeader, set.PerPartition}, Partitions: make([]Partition, len(t.Partitions))}
-	out.RetentionMs = fronttag.RetentionOf(&t.UnknownTags)
+	out.RetentionMs, out.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
 	for i, p := range t.Partitions { // a sekali broker lists them in order
 		out.Partitions[i] = Partition{p.Leader, p.Replicas, p.ISR}
 	}
@@ -102,7 +104,18 @@ func (c Caller) Settings(ctx context.Context, topic string) (map[string]string, 
 	return c.settings(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", topic})
 }
 
-// resource is a topic or a group, as the owner of settings.
+// NodeSettings returns the settings of a node, for those on which all nodes agree.
+func (c Caller) NodeSettings(ctx context.Context) (settings map[string]string, _ error) {
+	nodes, err := c.Nodes(ctx)
+	for _, id := range nodes { // the node that gets the request describes only itself
+		if settings, err = c.settings(ctx, resource{kmsg.ConfigResourceTypeBroker, "node", fmt.Sprint(id)}); err == nil {
+			break
+		}
+	}
+	return settings, err
+}
+
+// resource is a topic, a group or a node, as the owner of settings.
 type resource struct {
 	kind       kmsg.ConfigResourceType
 	noun, name string
@@ -122,7 +135,7 @@ func (c Caller) settings(ctx context.Context, of resource) (map[string]string, e
 		}
 		r := &resp.Resources[0]
 		for _, s := range r.Configs {
-			if s.Value != nil && (of.kind == kmsg.ConfigResourceTypeTopic || s.Source == kmsg.ConfigSourceGroupConfig) {
+			if s.Value != nil && (of.kind != kmsg.ConfigResourceTypeGroupConfig || s.Source == kmsg.ConfigSourceGroupConfig) {
 				settings[s.Name] = *s.Value
 			}
 		}

@@ -312,8 +312,10 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg", "google.golang.org/protobuf/encoding/protowire"},
 	},
 	"internal/holes": {project: []string{"batch", "plog"}},
+	"internal/web":   {},
 	"internal/web/console": {
 		project: []string{
+			"internal/javahash",
 			"internal/tier/tierstatus",
 			"internal/audit",
 			"internal/search",
@@ -357,7 +359,7 @@ var table = map[string]row{
 			"internal/audit",
 			"internal/search",
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
-			"internal/clock", "internal/buf", "internal/web/respell",
+			"internal/clock", "internal/buf", "internal/web/respell", "internal/queueadmin", "internal/share",
 		},
 		third: []string{"github.com/go-json-experiment/json", "github.com/twmb/franz-go/pkg"},
 	},
@@ -567,11 +569,19 @@ var table = map[string]row{
 		"batch", "internal/clock", "internal/front", "internal/mirror/owner", "internal/share",
 		"internal/share/queues", "store", "internal/cluster/status",
 	}},
+	"internal/queueadmin": {
+		project: []string{
+			"internal/deadletter", "internal/front", "internal/fronttag", "internal/share", "internal/share/reset",
+		},
+		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
+	},
+	"internal/jobs":   {project: []string{"internal/front", "internal/clock", "internal/share"}},
 	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
 
 	".": {project: []string{
 		"internal/oauth", "internal/oauth/oauthclient", "internal/broker", "internal/worker", "internal/front",
-		"internal/twophase", "internal/proc", "internal/clock", "backup",
+		"internal/twophase", "internal/proc", "internal/clock", "backup", "internal/jobs", "internal/queueadmin",
+		"internal/check",
 	}},
 
 	"sekalitest": {
@@ -581,7 +591,8 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
-	"cmd/demo": {project: []string{"sekalitest"}, third: []string{"github.com/twmb/franz-go/pkg/kgo"}},
+	"cmd/payouts": {project: []string{"sekalitest"}},
+	"cmd/demo":    {project: []string{"sekalitest"}, third: []string{"github.com/twmb/franz-go/pkg/kgo"}},
 
 	"internal/mirror/monitor": {
 		project: []string{"internal/mirror/status", "internal/metrics/series", "internal/clock"},
@@ -643,7 +654,8 @@ var table = map[string]row{
 		third:   []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/go-json-experiment/json/jsontext"},
 	},
 	"internal/cli/produce": {
-		project: []string{"internal/fronttag", "internal/idmap",
+		project: []string{"internal/front", "internal/fronttag", "internal/share",
+			"internal/fronttag", "internal/idmap",
 			"batch", "internal/cli/lines", "internal/cli/recordio", "internal/clock"},
 		third: []string{"github.com/twmb/franz-go"},
 	},
@@ -657,7 +669,7 @@ var table = map[string]row{
 
 	"cmd/sekali": {
 		project: []string{
-			"internal/tier/tierbackup", "internal/front", "internal/share", "internal/deadletter", "internal/mirror",
+			"internal/tier/tierbackup", "internal/front", "internal/share", "internal/queueadmin", "internal/mirror",
 			"internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status", "internal/mirror/takeover",
 			"internal/mirror/target", "internal/metrics/prom", "internal/web/admin", "internal/search",
 			"internal/fronttag", "internal/oauth", "internal/oauth/oauthclient", "internal/space", "internal/blob",

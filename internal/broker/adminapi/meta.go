@@ -173,6 +173,9 @@ func (s *Handlers) tagTopics(topics []kmsg.MetadataResponseTopic) {
 			ids := &t.Config.IDs
 			fronttag.Topic{WindowMs: ids.WindowMs, PerPartition: ids.PerPartition, IDHeader: ids.Header,
 				BatchBytesMax: int32(t.Config.BatchBytesMax)}.Attach(&topics[i].UnknownTags)
+			if s.core.CheckQueueDelays() == nil {
+				fronttag.AttachDelays(&topics[i].UnknownTags)
+			}
 			if t.Config.Delete && !t.Config.AppendTime {
 				fronttag.AttachRetention(&topics[i].UnknownTags, t.Config.RetainMs)
 			}

@@ -46,6 +46,8 @@ func (s *Reporter) consoleReport(q *console.Query) *console.Report {
 	}
 	if q.Groups && !s.engine.Idle() {
 		s.reportGroups(r, q)
+	}
+	if (q.Groups || q.Queues) && !s.engine.Idle() {
 		s.reportQueues(r, q)
 	}
 	if q.Producers {

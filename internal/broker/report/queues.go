@@ -1,11 +1,13 @@
 package report
 
 import (
+	"context"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/clock"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
 	"sekali/internal/web/console"
@@ -25,10 +27,15 @@ func (s *Reporter) reportQueues(r *console.Report, q *console.Query) {
 			continue
 		}
 		out := console.Group{ID: queue.Group, Type: share.Type, State: info.State, Size: len(info.Members)}
+		out.Idle, out.LetterTopic, out.HasSettings = queue.Idle, s.settings.OfQueue(queue.Group, queue.ByTake).DeadTopic, true
+		if q.Members {
+			service.Date(context.Background(), queue)
+		}
 		for _, p := range queue.Partitions {
-			backlog := &console.Backlog{Locked: p.Acquired, Claimed: p.Staged, Dead: p.Dead}
-			for _, span := range p.Done {
-				backlog.Done += span.Len()
+			backlog := &console.Backlog{Done: p.DoneCount(), Locked: p.Acquired, Claimed: p.Staged, Dead: p.Dead,
+				Delayed: p.Delayed, Parked: p.Parked, Letters: p.Lettered, Dropped: p.Dropped}
+			if p.OldestMs > 0 {
+				backlog.Oldest = clock.Millis(max(s.clk.Wall()-p.OldestMs, 1))
 			}
 			out.Offsets = append(out.Offsets,
 				console.Committed{TP: console.TP{Topic: p.Topic, Partition: p.Partition}, Offset: p.Start, Queue: backlog})

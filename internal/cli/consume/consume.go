@@ -241,6 +241,9 @@ func (s *session) watch(ctx context.Context, now func() time.Duration, active bo
 		}
 		ping, cancel := context.WithTimeout(ctx, min(s.Timeout, pingWait))
 		err := s.cl.Ping(ping)
+		if err == nil && s.member {
+			err = s.pingCoordinator(ping)
+		}
 		cancel()
 		switch {
 		case ctx.Err() != nil:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // sessionTimeout is how long a member that was killed keeps its partitions from the next one.
@@ -46,6 +47,21 @@ func (s *session) readGroup(ctx context.Context, cl *kgo.Client, starts, from Of
 	end()
 	s.cl.Close()
 	return err
+}
+
+// pingCoordinator returns why the group cannot be served for now. The client would try to join it in silence.
+func (s *session) pingCoordinator(ctx context.Context) error {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group, req.Topics = s.Group, []kmsg.OffsetFetchRequestTopic{{Topic: s.Topics[0], Partitions: []int32{0}}}
+	resp, err := req.RequestWith(ctx, s.cl)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !code.Retriable { // a poll reports those
+		return nil
+	}
+	return fmt.Errorf("group %.300q has no coordinator, so __consumer_offsets may be offline; see sekali cluster "+
+		"status: %w", s.Group, err)
 }
 
 type assignment = map[string]map[int32]kgo.Offset

@@ -27,13 +27,17 @@ const (
 // RunQueue is Run for a worker of the queue c.Group, in one topic. It accepts records once they are flushed. With
 // c.AtEnd it stops when none is available. It connects as cl does.
 func RunQueue(ctx context.Context, cl *kgo.Client, c Config, out Sink) error {
-	if err := c.runQueue(ctx, cl, out); err != nil {
+	return Unnamed(c.runQueue(ctx, cl, out))
+}
+
+// Unnamed returns an error of package front without the program's name, which the command prints before it.
+func Unnamed(err error) error {
+	if err != nil {
 		return unnamed{err}
 	}
 	return nil
 }
 
-// unnamed is an error without the program's name, which the command prints before it.
 type unnamed struct{ error }
 
 func (e unnamed) Error() string { return strings.TrimPrefix(e.error.Error(), "sekali: ") }
@@ -42,13 +46,16 @@ func (e unnamed) Unwrap() error { return e.error }
 func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 	connecting, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	client, err := front.Connect(connecting, remoteOf(cl))
+	client, err := front.Connect(connecting, RemoteOf(cl))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	w := queueWorker{Config: c, node: client.As(front.Identity{}), out: out}
 	defer w.node.Leave()
+	if _, err := w.node.QueueMembers(connecting, c.Group); errors.Is(err, front.ErrNotFound) { // as after a typo
+		c.Notice(fmt.Sprintf("there is no queue %.300q yet; creating it", c.Group))
+	}
 	for left := c.Count; ctx.Err() == nil && (c.Count <= 0 || left > 0); {
 		switch taken, err := w.take(ctx, left); {
 		case err != nil && ctx.Err() != nil:
@@ -66,7 +73,8 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 	return nil
 }
 
-func remoteOf(cl *kgo.Client) (r front.Remote) {
+// RemoteOf returns the addresses and the login of a client.
+func RemoteOf(cl *kgo.Client) (r front.Remote) {
 	r.Addrs, _ = cl.OptValue(kgo.SeedBrokers).([]string)
 	r.Addrs = slices.Clone(r.Addrs)
 	for i, addr := range r.Addrs {

@@ -182,7 +182,7 @@ func (p *producer) plan(records []recordio.Record) int {
 	for i := range min(len(records), roundRecords) {
 		r := &records[i]
 		safe := p.limits.safe(r, now)
-		if i > 0 && (!safe || int(r.Partition) >= len(sizes)) {
+		if i > 0 && (!safe || int(r.Partition) >= len(sizes) || p.checkNotBefore(r, now) != nil) {
 			return i
 		}
 		to, free := r.Partition, r.Partition < 0 && r.Key == nil

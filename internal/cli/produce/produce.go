@@ -19,6 +19,7 @@ import (
 	"sekali/internal/cli/lines"
 	"sekali/internal/cli/recordio"
 	"sekali/internal/clock"
+	"sekali/internal/front"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -68,6 +69,7 @@ type producer struct {
 	leaders   []int32 // by partition; nil while the topic does not exist
 	refreshed time.Duration
 	limits    limits
+	delays    front.Topic   // only what CheckNotBefore needs
 	throttle  time.Duration // of the last Metadata response
 
 	id       int64 // -1: none
@@ -183,7 +185,7 @@ func (p *producer) prepare(ctx context.Context, first *recordio.Record) error {
 		}
 		return &recordio.LineError{Line: first.Line, Err: err}
 	}
-	return nil
+	return p.checkNotBefore(first, p.clock.Wall())
 }
 
 // explain names the line and adds the next step to a failure.

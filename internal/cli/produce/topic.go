@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
 )
 
 // Added partitions are noticed after metadataAge. Apache Kafka reports a topic as unknown while it creates it, so that
@@ -90,6 +92,7 @@ func (p *producer) creationFailure(ctx context.Context, cause error) error {
 func (p *producer) refresh(ctx context.Context, create bool) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}, create
+	fronttag.Mark(&req.UnknownTags)
 	p.refreshed = p.clock.Mono()
 	resp, err := req.RequestWith(ctx, p.cl)
 	if err != nil {
@@ -100,6 +103,7 @@ func (p *producer) refresh(ctx context.Context, create bool) error {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return err
 		}
+		p.delays.RetentionMs, p.delays.Delays = fronttag.RetentionOf(&t.UnknownTags), fronttag.Delays(&t.UnknownTags)
 		for _, part := range t.Partitions {
 			for len(p.leaders) < len(t.Partitions) {
 				p.leaders = append(p.leaders, -1)

@@ -119,6 +119,13 @@ func routes() map[string]map[string]operation {
 		"/v1/groups/{group}/offsets": {
 			"GET": {run: (*call).getOffsets, query: []string{"topic"}}, "PUT": {run: (*call).putOffsets, guard: mayCommit},
 		},
+		"/v1/queues/{group}": {
+			"GET": {run: ofQueue((*call).describeQueue)}, "PUT": {run: ofQueue((*call).ensureQueue), guard: mayCommit},
+		},
+		"/v1/queues/{group}/letters": {
+			"GET": {run: ofQueue((*call).listLetters), class: front.Reads, query: []string{"reason", "limit"}},
+		},
+		"/v1/queues/{group}/redrive": {"POST": {run: ofQueue((*call).redrive), guard: mayCommit}},
 		"/v1/queues/{group}/take": {
 			"POST": {run: (*call).take, class: front.Reads, guard: mayCommit, query: []string{"values"}},
 		},

@@ -146,7 +146,7 @@ func FuzzBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		var errs [12]error
+		var errs [14]error
 		var records []front.Record
 		records, _, errs[0] = parseProduce(body, testLimits)
 		_, errs[1] = parseWrites(body, testLimits)
@@ -155,7 +155,9 @@ func FuzzBodies(f *testing.F) {
 		_, errs[4] = parseProxy(body, true, testLimits)
 		_, _, errs[5] = parsePrepare(body, testLimits)
 		_, _, errs[10] = parseTake(body, testLimits)
-		_, errs[11] = parseReceipts(body, testLimits)
+		_, errs[11] = parseReceipts(body, testLimits, &front.Verdict{Ack: front.Release})
+		_, _, errs[12] = parseQueue(body)
+		_, errs[13] = parseLetters(body, testLimits)
 		_, _, errs[6] = parseComplete(body)
 		_, errs[7] = parseProxy(body, true, nil)
 		_, errs[9] = parseCreate(body)

@@ -9,7 +9,7 @@ import (
 	"sekali/internal/web/problem"
 )
 
-// settingsMax is more than a topic has.
+// settingsMax is more than a topic or a queue has.
 const settingsMax = 200
 
 func parseCreate(body []byte) (front.NewTopic, error) {
@@ -21,18 +21,24 @@ func parseCreate(body []byte) (front.NewTopic, error) {
 		case "replicas":
 			t.Replicas = int16(d.integer(1, math.MaxInt16))
 		case "settings":
-			d.object(func(setting string) bool {
-				if t.Settings[setting] = string(d.text()); len(t.Settings) > settingsMax {
-					d.fail("is past the limit of %d settings", settingsMax)
-				}
-				return true
-			})
+			t.Settings = d.settings()
 		default:
 			return false
 		}
 		return true
 	})
 	return t, err
+}
+
+func (d *decoder) settings() map[string]string {
+	all := map[string]string{}
+	d.object(func(setting string) bool {
+		if all[setting] = string(d.text()); len(all) > settingsMax {
+			d.fail("is past the limit of %d settings", settingsMax)
+		}
+		return true
+	})
+	return all
 }
 
 func (c *call) createTopic() error {

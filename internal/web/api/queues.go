@@ -7,6 +7,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/front"
+	"sekali/internal/share"
 	"sekali/internal/web/gate"
 )
 
@@ -136,12 +137,20 @@ func (d *decoder) receipts(most int) (all []front.Receipt) {
 	return all
 }
 
-func parseReceipts(body []byte, l *Limits) (receipts []front.Receipt, err error) {
+// parseReceipts also fills in what the body adds to v.Ack.
+func parseReceipts(body []byte, l *Limits, v *front.Verdict) (receipts []front.Receipt, err error) {
 	err = decode(body, func(d *decoder, name string) bool {
-		if name == "receipts" {
+		switch {
+		case name == "receipts":
 			receipts = d.receipts(l.Records)
+		case name == "delay_ms" && v.Ack == front.Release:
+			v.Delay = new(time.Duration(d.integer(0, share.DelayMax.Milliseconds())) * time.Millisecond)
+		case name == "reason" && (v.Ack == front.Release || v.Ack == front.Reject):
+			v.Reason = string(d.text())
+		default:
+			return false
 		}
-		return name == "receipts"
+		return true
 	}, "receipts")
 	return receipts, err
 }
@@ -157,11 +166,11 @@ func receiptNeeds(receipts []front.Receipt) (all []need) {
 }
 
 func acknowledgePost(ack front.Ack) operation {
-	return operation{run: func(c *call) error { return c.acknowledge(ack) }, guard: mayCommit}
+	return operation{run: func(c *call) error { return c.acknowledge(front.Verdict{Ack: ack}) }, guard: mayCommit}
 }
 
-func (c *call) acknowledge(ack front.Ack) error {
-	receipts, err := parseReceipts(c.body, &c.Limits)
+func (c *call) acknowledge(v front.Verdict) error {
+	receipts, err := parseReceipts(c.body, &c.Limits, &v)
 	if err != nil {
 		return err
 	}
@@ -173,7 +182,7 @@ func (c *call) acknowledge(ack front.Ack) error {
 	if err := c.authorize(receiptNeeds(receipts)); err != nil {
 		return err
 	}
-	if err := c.as.Acknowledge(c.ctx, ack, receipts...); err != nil {
+	if err := c.as.Settle(c.ctx, v, receipts...); err != nil {
 		return err
 	}
 	return c.send([]byte("{}\n"))

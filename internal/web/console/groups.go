@@ -13,8 +13,9 @@ type groupRow struct {
 	Group
 	Topics  int
 	Lag     int64
-	Partial bool // some leader has not reported, so Lag is a lower bound
-	Listed  bool // the viewer may list it, but not describe it
+	Sum     Backlog // of a queue
+	Partial bool    // some leader has not reported, so Lag is a lower bound
+	Listed  bool    // the viewer may list it, but not describe it
 }
 
 // Badge is the state of the group.
@@ -54,7 +55,9 @@ func newGroupRow(g Group, logs map[TP]*Log, counts func(topic string) bool) grou
 		if !counts(c.TP.Topic) {
 			continue
 		}
-		topics[c.TP.Topic] = true
+		if topics[c.TP.Topic] = true; c.Queue != nil {
+			r.Sum.add(c.Queue)
+		}
 		if l := logs[c.TP]; l != nil {
 			r.Lag += c.lag(l)
 		} else {
@@ -97,6 +100,7 @@ type groupPage struct {
 	Row     groupRow
 	Offsets *list[offsetRow]
 	Members *list[Member]
+	Queue   queuePanel
 }
 
 func (v *visit) group() (any, *failure) {
@@ -134,8 +138,9 @@ func (v *visit) group() (any, *failure) {
 		}
 	}
 	rows := slices.SortedFunc(maps.Values(byTP), func(a, b offsetRow) int { return compareTPs(a.TP, b.TP) })
+	row := newGroupRow(g, logs, sees)
 	return groupPage{
-		Row: newGroupRow(g, logs, sees), Members: paged(v, "members", g.Members),
+		Row: row, Queue: v.queuePanel(&row), Members: paged(v, "members", g.Members),
 		Offsets: searched(v, rows, func(r *offsetRow) []string { return []string{r.TP.Topic} }),
 	}, nil
 }

@@ -13,7 +13,7 @@ import (
 const diskWarning = 90
 
 // problem is one line of what is wrong, with the page that has more.
-type problem struct{ Tone, Text, Page string }
+type problem struct{ Tone, Text, Page, Link string }
 
 type overviewPage struct {
 	Problems []problem
@@ -35,7 +35,7 @@ type overviewPage struct {
 }
 
 func (p *overviewPage) problem(tone, page, format string, args ...any) {
-	p.Problems = append(p.Problems, problem{tone, fmt.Sprintf(format, args...), page})
+	p.Problems = append(p.Problems, problem{tone, fmt.Sprintf(format, args...), page, "/console/" + page})
 	if p.Tone != "bad" {
 		p.Tone = tone
 	}
@@ -43,7 +43,7 @@ func (p *overviewPage) problem(tone, page, format string, args ...any) {
 
 func (v *visit) overview() (any, *failure) {
 	p := &overviewPage{Tone: "good", Cluster: v.seesCluster(), Bootstrap: shellWord(v.cfg.Bootstrap)}
-	q := Query{Layout: true, Held: true}
+	q := Query{Layout: true, Held: true, Queues: true}
 	if p.Cluster {
 		q.Health, q.Producers, q.Histories = true, true, []telemetry.Key{telemetry.Everybody}
 	}
@@ -67,6 +67,7 @@ func (v *visit) overview() (any, *failure) {
 	} else if c.UnderReplicated > 0 {
 		p.problem("warn", "topics", "%d of %d partitions are under-replicated", c.UnderReplicated, c.Total)
 	}
+	p.addQueues(v, groupsIn(reports))
 	p.addHeld(v.heldRows(heldIn(reports)))
 	return p, nil
 }

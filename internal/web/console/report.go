@@ -31,6 +31,7 @@ type Query struct {
 	Held      bool
 	Txns      bool
 	Groups    bool
+	Queues    bool // Groups, but only the queues
 	Members   bool // Groups covers only Group, and has its members
 	Group     string
 	Producers bool
@@ -131,6 +132,10 @@ type Group struct {
 	Size            int
 	Offsets         []Committed
 	Members         []Member
+
+	Idle        int    // members of a queue that wait for records
+	LetterTopic string // of a queue
+	HasSettings bool   // false from a node that does not tell LetterTopic
 }
 
 // Committed is a group's offset in a partition.
@@ -141,7 +146,11 @@ type Committed struct {
 }
 
 // Backlog counts a queue's records from its start offset on, by state.
-type Backlog struct{ Done, Locked, Claimed, Dead int64 }
+type Backlog struct {
+	Done, Locked, Claimed, Dead, Delayed, Parked int64
+	Letters, Dropped                             int64         // also below the start
+	Oldest                                       time.Duration // of the record at the start; needs Query.Members
+}
 
 // Member is a member of a group.
 type Member struct {

@@ -17,7 +17,8 @@ type topicRow struct {
 	Factor                   int
 	Offline, UnderReplicated int
 	Offsets, Bytes           int64
-	Partial                  bool // some leader has not reported
+	Remote                   int64 // bytes in the bucket
+	Partial                  bool  // some leader has not reported
 	IDFill                   int64
 	IDAge                    time.Duration
 }
@@ -55,10 +56,16 @@ func newTopicRow(t Topic, logs map[TP]*Log) topicRow {
 
 // topicRows are the topics that the viewer may see, by name, the internal ones last.
 func (v *visit) topicRows(reports []*Report) (rows []topicRow) {
-	logs := logsOf(reports)
+	logs, remote := logsOf(reports), map[string]int64{}
+	if len(reports) > 0 && !slices.ContainsFunc(reports, func(r *Report) bool { return r.Status == nil }) {
+		for _, t := range tierOf(reports).Topics {
+			remote[t.Name] = t.RemoteBytes
+		}
+	}
 	for _, t := range collect(reports, func(r *Report) []Topic { return r.Layout }) {
 		if v.seesTopic(t.Name) {
 			rows = append(rows, newTopicRow(t, logs))
+			rows[len(rows)-1].Remote = remote[t.Name]
 		}
 	}
 	slices.SortFunc(rows, func(a, b topicRow) int {
@@ -80,7 +87,7 @@ type topicsPage struct {
 }
 
 func (v *visit) topics() (any, *failure) {
-	rows := v.topicRows(v.survey(Query{Layout: true, Logs: true}))
+	rows := v.topicRows(v.survey(Query{Layout: true, Logs: true, Health: v.seesCluster()}))
 	l := searched(v, rows, func(r *topicRow) []string { return []string{r.Name} })
 	return topicsPage{l, v.seesCluster(), shellWord(v.cfg.Bootstrap)}, nil
 }
@@ -127,7 +134,7 @@ func unavailable(why string) *failure {
 }
 
 func (v *visit) topic() (any, *failure) {
-	t, reports, failed := v.oneTopic(v.query.Get("name"), Query{Logs: true, Groups: true})
+	t, reports, failed := v.oneTopic(v.query.Get("name"), Query{Logs: true, Groups: true, Health: v.seesCluster()})
 	if failed != nil {
 		return nil, failed
 	}

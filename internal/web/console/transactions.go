@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/javahash"
 )
 
 const (
@@ -15,6 +16,7 @@ const (
 	longOpen = time.Minute
 
 	waitingShown = 8
+	offsetsTopic = "__consumer_offsets"
 )
 
 // holdKind is why a transaction holds a partition. Worse is larger.
@@ -42,6 +44,7 @@ type heldRow struct {
 	Commands []command
 	Waiting  []string // groups
 	Others   int      // further ones
+	Queues   []string // whose open claims are in this partition of the offsets topic
 }
 
 type command struct{ Label, Line string }
@@ -185,7 +188,14 @@ func (v *visit) transactions() (any, *failure) {
 		l.Rows[i].explain(v.cfg.Bootstrap)
 		byTP[l.Rows[i].TP] = &l.Rows[i]
 	}
-	for _, g := range groupsIn(v.survey(Query{Groups: true})) {
+	reports := v.survey(Query{Groups: true, Layout: true, Topic: offsetsTopic})
+	journal := collect(reports, func(r *Report) []Topic { return r.Layout })
+	for _, g := range groupsIn(reports) {
+		if len(journal) > 0 && g.hasClaims() && v.seesGroup(g.ID) {
+			if r := byTP[TP{offsetsTopic, javahash.Partition(g.ID, int32(len(journal[0].Partitions)))}]; r != nil {
+				r.Queues = append(r.Queues, g.ID)
+			}
+		}
 		for _, c := range g.Offsets {
 			switch r := byTP[c.TP]; {
 			case r == nil, c.Offset > r.First, !v.seesGroup(g.ID): // one that is past it reads uncommitted records
@@ -197,4 +207,8 @@ func (v *visit) transactions() (any, *failure) {
 		}
 	}
 	return l, nil
+}
+
+func (g *Group) hasClaims() bool {
+	return slices.ContainsFunc(g.Offsets, func(c Committed) bool { return c.Queue != nil && c.Queue.Claimed > 0 })
 }

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sekali/internal/front"
+	"sekali/internal/queueadmin"
+	"sekali/internal/share"
+)
+
+type queueCmd struct {
+	Create   queueCreateCmd   `cmd:"" help:"Create a queue that reads committed records, backs off and has dead letters."`
+	List     queueListCmd     `cmd:"" aliases:"ls" help:"List the queues with their depth, workers and losses."`
+	Describe queueDescribeCmd `cmd:"" help:"Show the settings of queues, and their records in each partition."`
+	Redrive  queueRedriveCmd  `cmd:"" help:"Deliver dead or parked records again; only shows them without --execute."`
+	Delete   queueDeleteCmd   `cmd:"" aliases:"rm" help:"Delete queues without workers; their topics and settings stay."`
+}
+
+type queueCreateCmd struct {
+	clientFlags
+	changeReport
+	Name  string `arg:"" name:"queue"`
+	Topic string `name:"topic" short:"t" required:"" help:"The topic whose records it delivers."`
+
+	Backoff    *time.Duration `name:"backoff" help:"The delay after a first failure, which then doubles; 5s by default."`
+	BackoffMax *time.Duration `name:"max-backoff" help:"The longest such delay; 15m by default."`
+	Deliveries *int           `name:"deliveries" placeholder:"N" help:"Give a record up after so many; 10 by default."`
+
+	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default, '' for none."`
+	FromEnd   bool     `name:"from-end" help:"Leave out the records that the topic has now."`
+	Set       []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"Any setting; may be repeated."`
+	IfMissing bool     `name:"if-not-exists" help:"A queue that exists already is no error, and is left as it is."`
+}
+
+func (c *queueCreateCmd) settings() (map[string]string, error) {
+	words := c.Set
+	set := func(name string, value any) { words = append(words, fmt.Sprintf("%s=%v", name, value)) }
+	if c.Backoff != nil {
+		set(share.BackoffSetting, c.Backoff.Milliseconds())
+	}
+	if c.BackoffMax != nil {
+		set(share.BackoffMaxSetting, c.BackoffMax.Milliseconds())
+	}
+	if c.Deliveries != nil {
+		set(queueadmin.LimitSetting, *c.Deliveries)
+	}
+	if c.Letters != nil {
+		set(queueadmin.LetterTopicSetting, *c.Letters)
+	}
+	if c.FromEnd {
+		set(queueadmin.StartSetting, "latest")
+	}
+	return pairs(words)
+}
+
+// Run creates the queue, and shows its settings, among which may be those of an earlier queue of that name.
+func (c *queueCreateCmd) Run(io streams) (err error) {
+	defer c.finish(io, &err)
+	settings, err := c.settings()
+	if err != nil {
+		return fmt.Errorf("--set: %w", err)
+	}
+	return c.withCaller(func(ctx context.Context, as front.Caller) error {
+		switch exists, err := queueadmin.Exists(ctx, as, c.Name); {
+		case err != nil:
+			return err
+		case exists && c.IfMissing:
+			c.report(io, c.Name, "exists", "%s exists already\n", cell(c.Name))
+			return nil
+		case exists:
+			return fmt.Errorf("queue %s exists already; sekali group alter changes its settings", cell(c.Name))
+		}
+		if _, err := queueadmin.Ensure(ctx, as, c.Name, c.Topic, settings); err != nil {
+			return err
+		}
+		c.report(io, c.Name, "created", "created queue %s for topic %s\n", cell(c.Name), cell(c.Topic))
+		if settings, err = as.GroupSettings(ctx, c.Name); err != nil || c.JSON {
+			return err
+		}
+		return printQueueSettings(io, settings)
+	})
+}
+
+type queueDeleteCmd struct {
+	clientFlags
+	changeReport
+	Names     []string `arg:"" name:"queue"`
+	IfPresent bool     `name:"if-exists" help:"A queue that does not exist is no error."`
+	DryRun    bool     `name:"dry-run" help:"Only show the progress that would go."`
+	Force     bool     `name:"force" help:"Although records are unfinished, or could be redriven."`
+}
+
+// Run is group delete for queues that have nothing left to do.
+func (c *queueDeleteCmd) Run(io streams) error {
+	err := c.withCaller(func(ctx context.Context, as front.Caller) (err error) {
+		for _, name := range c.Names {
+			err = errors.Join(err, c.check(ctx, as, name))
+		}
+		return err
+	})
+	if err != nil {
+		c.finish(io, &err)
+		return err
+	}
+	return (&groupDeleteCmd{c.clientFlags, c.changeReport, c.Names, c.IfPresent, c.DryRun}).Run(io)
+}
+
+func (c *queueDeleteCmd) check(ctx context.Context, as front.Caller, name string) error {
+	if exists, err := queueadmin.Exists(ctx, as, name); err != nil || !exists && c.IfPresent {
+		return err
+	}
+	q, err := queueadmin.Describe(ctx, as, name, 0)
+	if err == nil && !c.Force && (q.Depth != 0 || q.Letters > 0) {
+		return fmt.Errorf("delete %s: its depth is %s, and %s be redriven; a new queue cannot tell those records from "+
+			"finished ones; to delete it all the same, add --force", cell(name), known(q.Depth),
+			counted(int(q.Letters), "letter can", "letters can"))
+	}
+	return err
+}

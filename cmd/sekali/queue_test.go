@@ -1,0 +1,94 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"sekali/internal/queueadmin"
+	"sekali/sekalitest"
+)
+
+func TestQueueFromCreateToDelete(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			b := sekalitest.Start(t, sekalitest.Nodes(nodes), sekalitest.Topic("t", 1, "sekali.dedup.window.ms=3600000"))
+			x, words := toolsOf(t, b), strings.Fields
+			x.feeds("1:a\n2:b\n", exitOK, "produce t -K : --id-from-key")
+			x.feeds("later\n", exitOK, "produce t --not-before +1h")
+			x.shows("errors.deadletterqueue.topic.name dlq.q", words("queue create q --topic t")...)
+			x.shows("q 0 0 3 0 0", "queue", "list")
+			x.refused("exists already", words("queue create q --topic t")...)
+			x.must(words("queue create q --topic t --if-not-exists")...)
+			x.prints("consume t --queue other -e", "a b")
+
+			db := x.connect()
+			for _, reason := range []string{"closed", "\x1b[2Jfrozen"} {
+				ok(t, db.RejectBecause(t.Context(), reason, takeOne(t, db).Receipt))
+			}
+			ok(t, db.Close())
+			x.prints("consume t --queue q -e", "")
+			x.comesToShow(`REASON t 0 0 1 closed t 0 1 1 "\x1b[2Jfrozen"`, "queue", "redrive", "q")
+			q := read[[]queueadmin.Queue](x, "queue", "describe", "q")[0]
+			if q.OldestMs <= 0 || q.Figures != (queueadmin.Figures{Depth: 1, Delayed: 1, Letters: 2, OldestMs: q.OldestMs}) {
+				t.Errorf("described %+v", q)
+			}
+			webShows(t, b, "queue .*q.* has 2 dead letters", "GET /console/", "")
+			webShows(t, b, `1 delayed Oldest record .*Dead letters 2 in dlq.q .* redrive`, "GET /console/group?id=q", "")
+
+			x.feeds("", exitOK, "queue redrive q --reason frozen --execute", "delivers 1 record again")
+			x.feeds("", exitOK, "queue redrive q -p 0 --offset 1 --execute", "nothing to redrive")
+			x.prints("consume t --queue q -e", "b")
+			x.prints("consume t --queue other -e", "")
+			x.refused("--force", "queue", "delete", "q")
+			x.shows("deleted q", words("queue delete q --force")...)
+			x.refused("no queue", "queue", "describe", "q")
+			x.must(words("queue delete q --if-exists")...)
+		})
+	}
+}
+
+func TestQueueCommandsRejectBadInput(t *testing.T) {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("t", 1), sekalitest.Topic("dlq.plain", 1)))
+	x.must(strings.Fields("group reset-offsets g -t t --to-earliest --execute")...)
+	for line, want := range map[string]string{
+		"create q -t none": "none", "create g -t t": "consumer group", "delete g": "consumer group",
+		"create q -t t --backoff=-1s": "negative", "create q -t t --backoff 8d": "retention",
+		"create q -t t --deliveries 1": "limit", "create plain -t t": "needs the setting", "create a/b -t t": "dlq.a/b",
+		"create q -t t --dead-letter-topic failed": "must begin", "redrive q": "no queue", "redrive q --reason=": "empty",
+		"redrive q --offset 1": "--partition", "redrive q -p 0 --offset=": "empty",
+	} {
+		x.refused(want, strings.Fields("queue "+line)...)
+	}
+	x.prints("queue list --json", "[]")
+	for value, want := range map[string]string{"+8d": "retention", "soon": "neither", "+-1s": "", "": "neither"} {
+		x.feeds("a\n", exitFailed, "produce t --not-before="+value, want)
+	}
+	x.feeds(`{"value":"a"}`+"\n"+`{"headers":[{"key":"sekali-not-before","value":"x"}]}`, exitFailed,
+		"produce t --json", "line 2")
+	x.prints("consume t -e", "a")
+	x.must(strings.Fields("queue create q -t t --from-end")...)
+	x.prints("consume t --queue q -e", "")
+}
+
+func TestQueueShowsItsLosses(t *testing.T) {
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
+	x, ctx := toolsOf(t, b), t.Context()
+	x.feeds("a\nb\nc\n", exitOK, "produce t")
+	x.must("group", "alter", "q", "--set", "share.delivery.count.limit=2")
+	db := x.connect()
+	ok(t, db.Reject(ctx, takeOne(t, db).Receipt))
+	for range 2 {
+		ok(t, db.Release(ctx, takeOne(t, db).Receipt))
+	}
+	x.shows("none, so a rejected record is dropped problem records dropped without a dead letter: 1",
+		"queue", "describe", "q")
+	x.shows("dropped 1, parked 1", "group", "describe", "q")
+	webShows(t, b, "has 1 dropped record and 1 parked record", "GET /console/", "")
+	webShows(t, b, "no dead-letter topic", "GET /console/group?id=q", "")
+	x.shows("t 0 1 2 (parked)", "queue", "redrive", "q", "--execute")
+	x.prints("consume t --queue q -n 1", "b")
+	x.must("group", "alter", "q", "--set", deadTopicSetting+"=dlq.none")
+	ok(t, db.Reject(ctx, takeOne(t, db).Receipt))
+	x.shows(`"dlq.none": the topic does not exist`, "queue", "describe", "q")
+}

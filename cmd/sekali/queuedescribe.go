@@ -1,0 +1,118 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"sekali/internal/cli/consume"
+	"sekali/internal/clock"
+	"sekali/internal/front"
+	"sekali/internal/queueadmin"
+	"sekali/internal/share"
+)
+
+type queueListCmd struct {
+	clientFlags
+	JSON bool `name:"json" help:"JSON instead of a table."`
+}
+
+// Run prints a line for each queue.
+func (c *queueListCmd) Run(io streams) error {
+	return c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
+		listed, err := groupQuery{types: []string{share.Type}}.list(ctx, adm)
+		if err != nil {
+			return err
+		}
+		all, err := describeQueues(ctx, cl, listed.Groups())
+		if c.JSON {
+			return errors.Join(printJSON(io.out, all), err)
+		}
+		var rows [][]string
+		for _, q := range all {
+			rows = append(rows, figureCells(q.Figures, q.Name, fmt.Sprint(q.Workers), fmt.Sprint(q.Waiting)))
+		}
+		return errors.Join(printTable(io.out, figureHeads("QUEUE", "WORKERS", "WAITING"), rows), err)
+	})
+}
+
+type queueDescribeCmd struct {
+	clientFlags
+	Names []string `arg:"" name:"queue"`
+	JSON  bool     `name:"json" help:"JSON instead of tables."`
+}
+
+// Run prints each queue.
+func (c *queueDescribeCmd) Run(io streams) error {
+	return c.withClient(func(ctx context.Context, cl *kgo.Client) error {
+		all, err := describeQueues(ctx, cl, c.Names)
+		return printDescribed(io, c.JSON, all, err, printQueue)
+	})
+}
+
+// describeQueues returns the queues that can be described, and the errors of the others.
+func describeQueues(ctx context.Context, cl *kgo.Client, names []string) ([]*queueadmin.Queue, error) {
+	all := []*queueadmin.Queue{}
+	err := asCaller(ctx, cl, func(as front.Caller) (failed error) {
+		for _, name := range names {
+			q, err := queueadmin.Describe(ctx, as, name, time.Now().UnixMilli())
+			if failed = errors.Join(failed, consume.Unnamed(err)); err == nil {
+				all = append(all, q)
+			}
+		}
+		return failed
+	})
+	return all, err
+}
+
+func printQueue(io streams, q *queueadmin.Queue) error {
+	letters := cmp.Or(q.LetterTopic(), "none, so a rejected record is dropped")
+	if q.Settings == nil {
+		letters = "unknown without DescribeConfigs on the group"
+	}
+	fmt.Fprintf(io.out, "queue         %s\nworkers       %d, %d waiting\ndepth         %s\ndead letters  %s\n",
+		cell(q.Name), q.Workers, q.Waiting, known(q.Depth), cell(letters))
+	for _, text := range q.Problems {
+		fmt.Fprintln(io.out, "problem      ", printable(text))
+	}
+	var rows [][]string
+	for _, p := range q.Partitions {
+		rows = append(rows, figureCells(p.Figures, p.Topic, fmt.Sprint(p.Partition), known(p.Start)))
+	}
+	fmt.Fprintln(io.out)
+	return errors.Join(printTable(io.out, figureHeads("TOPIC", "PARTITION", "START"), rows),
+		printQueueSettings(io, q.Settings))
+}
+
+func printQueueSettings(io streams, settings map[string]string) error {
+	if len(settings) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		rows = append(rows, []string{name, orDash(settings[name])})
+	}
+	fmt.Fprintln(io.out)
+	return printTable(io.out, []string{"SETTING", "VALUE"}, rows)
+}
+
+func figureHeads(first ...string) []string {
+	return append(first, "DEPTH", "LOCKED", "CLAIMED", "DELAYED", "PARKED", "DEAD", "LETTERS", "DROPPED", "OLDEST")
+}
+
+func figureCells(f queueadmin.Figures, cells ...string) []string {
+	for _, n := range []int64{f.Depth, f.Locked, f.Claimed, f.Delayed, f.Parked, f.Dead, f.Letters, f.Dropped} {
+		cells = append(cells, known(n))
+	}
+	if f.OldestMs == 0 {
+		return append(cells, "-")
+	}
+	return append(cells, clock.Millis(f.OldestMs).Round(time.Second).String())
+}

@@ -1,0 +1,83 @@
+package front
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/fronttag"
+)
+
+// QueueMembers describes a queue and its members. If the name is not a queue's, the error is ErrNotFound.
+func (c Caller) QueueMembers(ctx context.Context, queue string) (g kmsg.ShareGroupDescribeResponseGroup, _ error) {
+	req := &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{queue}}
+	err := c.c.retry(ctx, func() *Error {
+		return coordinate(ctx, c, groupKey(queue), req, func(resp *kmsg.ShareGroupDescribeResponse) *Error {
+			if len(resp.Groups) != 1 {
+				return malformed("the queue")
+			}
+			g = resp.Groups[0]
+			return queueError(g.ErrorCode, g.ErrorMessage, queue)
+		})
+	})
+	if err.hasCode(kerr.GroupIDNotFound) {
+		return g, errorf(ErrNotFound, "there is no queue %.300q", queue)
+	}
+	return g, err.orNil()
+}
+
+// checkNoQueue rejects the name of a queue, which as a consumer group would seem to have no offsets. It tries once: a
+// node from before queues closes the connection.
+func (c Caller) checkNoQueue(ctx context.Context, group string) (found *Error) {
+	req := &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{group}}
+	_ = coordinate(ctx, c, groupKey(group), req, func(resp *kmsg.ShareGroupDescribeResponse) *Error {
+		if len(resp.Groups) == 1 && resp.Groups[0].ErrorCode == 0 {
+			found = groupKey(group).error(kerr.GroupIDNotFound.Code)
+		}
+		return nil
+	})
+	return found
+}
+
+// QueueProgress returns a queue's start, lag and tagged figures in each partition that it has begun.
+func (c Caller) QueueProgress(ctx context.Context,
+	queue string) (g kmsg.DescribeShareGroupOffsetsResponseGroup, _ error) {
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1,
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: queue}}}
+	fronttag.Mark(&req.UnknownTags)
+	err := c.c.retry(ctx, func() *Error {
+		return coordinate(ctx, c, groupKey(queue), req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) *Error {
+			if len(resp.Groups) != 1 {
+				return malformed("the queue")
+			}
+			g = resp.Groups[0]
+			return queueError(g.ErrorCode, g.ErrorMessage, queue)
+		})
+	})
+	return g, err.orNil()
+}
+
+// AlterQueue sends a request that is safe to repeat. The first error of a partition is that of the call.
+func (c Caller) AlterQueue(ctx context.Context,
+	req *kmsg.AlterShareGroupOffsetsRequest) (resp *kmsg.AlterShareGroupOffsetsResponse, _ error) {
+	err := c.c.retry(ctx, func() *Error {
+		return coordinate(ctx, c, groupKey(req.GroupID), req, func(r *kmsg.AlterShareGroupOffsetsResponse) *Error {
+			resp = r
+			err := queueError(r.ErrorCode, r.ErrorMessage, req.GroupID)
+			for _, t := range r.Topics {
+				for _, p := range t.Partitions {
+					err = cmp.Or(err, codeError(p.ErrorCode, p.ErrorMessage, "topic", t.Topic))
+				}
+			}
+			return err
+		})
+	})
+	return resp, err.orNil()
+}
+
+// GroupSettings returns the settings that a group or a queue has been given.
+func (c Caller) GroupSettings(ctx context.Context, group string) (map[string]string, error) {
+	return c.settings(ctx, resource{kmsg.ConfigResourceTypeGroupConfig, "group", group})
+}

@@ -1,0 +1,133 @@
+package queueadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"sekali/internal/front"
+	"sekali/internal/fronttag"
+	"sekali/internal/share"
+)
+
+// letterRoom is what a letter's own headers may add to the original.
+const letterRoom = 4096
+
+// Ensure creates a queue with safe defaults and its dead-letter topic, and reports whether it was missing. One that
+// exists only gets the given settings, and keeps its progress. The queue itself is created last, so that it never
+// exists without its settings, and a call that has failed can be repeated.
+func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[string]string) (created bool, _ error) {
+	source, err := c.Topic(ctx, topic)
+	if err != nil {
+		return false, err
+	}
+	exists, err := Exists(ctx, c, queue)
+	if err != nil {
+		return false, err
+	}
+	own, err := c.GroupSettings(ctx, queue)
+	if err != nil {
+		return false, err
+	}
+	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
+	prefix, settings := node[prefixSetting], map[string]string{}
+	if !exists {
+		settings = defaults(cmp.Or(prefix, "dlq.") + queue)
+	}
+	maps.Copy(settings, own)
+	maps.Copy(settings, given)
+	if err := checkBackoff(settings, &source); err != nil {
+		return false, err
+	}
+	if name := strings.TrimSpace(settings[LetterTopicSetting]); name != "" {
+		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
+			return false, err
+		}
+	}
+	if err := c.ConfigureGroup(ctx, queue, settings); err != nil {
+		return false, err
+	}
+	return !exists, begin(ctx, c, queue, topic, settings[StartSetting])
+}
+
+// defaults retry a record for about 36 minutes.
+func defaults(letterTopic string) map[string]string {
+	return map[string]string{
+		StartSetting: "earliest", "share.isolation.level": "read_committed",
+		LimitSetting: "10", share.BackoffSetting: "5000", share.ParkSetting: "true",
+		LetterTopicSetting: letterTopic, "errors.deadletterqueue.copy.record.enable": "true",
+	}
+}
+
+// Exists reports whether there is such a queue. The name of a consumer group is an error.
+func Exists(ctx context.Context, c front.Caller, queue string) (bool, error) {
+	groups, err := c.Groups(ctx)
+	if err != nil {
+		return false, err
+	}
+	switch _, err := c.QueueMembers(ctx, queue); {
+	case !errors.Is(err, front.ErrNotFound):
+		return err == nil, err
+	case slices.ContainsFunc(groups, func(g front.Group) bool { return g.Name == queue }):
+		return false, invalid("%.300q is a consumer group, not a queue", queue)
+	}
+	return false, nil
+}
+
+// checkBackoff is needed because the broker knows a queue's topic only once the queue has begun it.
+func checkBackoff(settings map[string]string, source *front.Topic) error {
+	for _, name := range []string{share.BackoffSetting, share.BackoffMaxSetting} {
+		ms, _ := strconv.ParseInt(strings.TrimSpace(settings[name]), 10, 64) // the broker rejects what is no number
+		if err := share.CheckDelay(ms, source.RetentionMs); err != nil {
+			return invalid("%s: %v", name, err)
+		}
+	}
+	return nil
+}
+
+// ensureLetterTopic changes no topic that exists. A new one keeps its letters for good, as they may be the only copies.
+func ensureLetterTopic(ctx context.Context, c front.Caller, prefix, name string, source *front.Topic) error {
+	why := checkLetterTopic(ctx, c, prefix, name, source.Name)
+	switch _, unread := errors.AsType[*front.Error](why); {
+	case why == nil, unread:
+		return why
+	case !errors.Is(why, errNoLetterTopic):
+		return invalid("dead letters cannot be written to %.300q: %v", name, why)
+	}
+	err := c.CreateTopic(ctx, front.NewTopic{Name: name, Partitions: 1, Replicas: -1, Settings: map[string]string{
+		enableSetting: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
+		"max.message.bytes": fmt.Sprint(min(int64(source.BatchBytesMax)+letterRoom, math.MaxInt32)),
+	}})
+	if errors.Is(err, front.ErrExists) {
+		return nil
+	}
+	return err
+}
+
+// begin gives the queue a start in each partition that has none, so that it shows its depth before a worker comes. Any
+// start but these two is left to the first fetch.
+func begin(ctx context.Context, c front.Caller, queue, topic, start string) error {
+	bounds, err := c.Bounds(ctx, topic)
+	if err != nil {
+		return err
+	}
+	t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
+	fronttag.Mark(&t.UnknownTags) // so that partitions with progress stay as they are
+	for p, b := range bounds {
+		if at, known := map[string]int64{"earliest": b.Start, "latest": b.Stable}[start]; known {
+			t.Partitions = append(t.Partitions,
+				kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(p), StartOffset: at})
+		}
+	}
+	_, err = c.AlterQueue(ctx,
+		&kmsg.AlterShareGroupOffsetsRequest{GroupID: queue, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{t}})
+	return err
+}

@@ -1,0 +1,110 @@
+package queueadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"sekali/internal/front"
+	"sekali/internal/fronttag"
+)
+
+// Figures count the records of a queue or of one of its partitions. docs/queues.md defines them.
+type Figures struct {
+	Depth    int64 `json:"depth"` // -1: a leader has not responded
+	Locked   int64 `json:"locked"`
+	Claimed  int64 `json:"claimed"`
+	Delayed  int64 `json:"delayed"`
+	Parked   int64 `json:"parked"`
+	Dead     int64 `json:"dead"`
+	Letters  int64 `json:"letters"`
+	Dropped  int64 `json:"dropped"`
+	OldestMs int64 `json:"oldest_age_ms"` // 0: none, or not known
+}
+
+func (f *Figures) add(p Figures) {
+	depth := f.Depth + p.Depth
+	if f.Depth < 0 || p.Depth < 0 {
+		depth = -1
+	}
+	*f = Figures{depth, f.Locked + p.Locked, f.Claimed + p.Claimed, f.Delayed + p.Delayed, f.Parked + p.Parked,
+		f.Dead + p.Dead, f.Letters + p.Letters, f.Dropped + p.Dropped, max(f.OldestMs, p.OldestMs)}
+}
+
+// Partition is a queue's state in one partition.
+type Partition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Start     int64  `json:"start"`
+	Figures
+}
+
+// Queue describes a queue.
+type Queue struct {
+	Name    string `json:"name"`
+	Workers int    `json:"workers"`
+	Waiting int    `json:"waiting_workers"`
+	Figures
+	Partitions []Partition       `json:"partitions"`
+	Settings   map[string]string `json:"settings,omitzero"` // its own; nil if the caller may not read them
+	Problems   []string          `json:"problems"`
+}
+
+// LetterTopic is the name of the dead-letter topic, or empty.
+func (q *Queue) LetterTopic() string { return strings.TrimSpace(q.Settings[LetterTopicSetting]) }
+
+// Describe returns the figures of a queue, with ages as of nowMs. It creates none.
+func Describe(ctx context.Context, c front.Caller, queue string, nowMs int64) (*Queue, error) {
+	group, err := c.QueueMembers(ctx, queue)
+	if err != nil {
+		return nil, err
+	}
+	progress, err := c.QueueProgress(ctx, queue)
+	if err != nil {
+		return nil, err
+	}
+	q := &Queue{Name: queue, Workers: len(group.Members), Partitions: []Partition{}, Problems: []string{}}
+	q.Waiting, _ = fronttag.IdleOf(&progress.UnknownTags)
+	for _, t := range progress.Topics {
+		for _, p := range t.Partitions {
+			if p.StartOffset < 0 { // of a deleted topic
+				continue
+			}
+			backlog, _ := fronttag.BacklogOf(&p.UnknownTags)
+			more, _ := fronttag.FiguresOf(&p.UnknownTags)
+			f := Figures{Depth: p.Lag, Locked: backlog.Acquired, Claimed: backlog.Staged, Dead: backlog.Dead,
+				Delayed: more.Delayed, Parked: more.Parked, Letters: more.Lettered, Dropped: more.Dropped}
+			if more.OldestMs > 0 {
+				f.OldestMs = max(nowMs-more.OldestMs, 1)
+			}
+			q.add(f)
+			q.Partitions = append(q.Partitions, Partition{t.Topic, p.Partition, p.StartOffset, f})
+		}
+	}
+	if q.Settings, err = c.GroupSettings(ctx, queue); err != nil && !errors.Is(err, front.ErrDenied) {
+		return nil, err
+	}
+	q.findProblems(ctx, c)
+	return q, nil
+}
+
+func (q *Queue) findProblems(ctx context.Context, c front.Caller) {
+	problem := func(format string, args ...any) { q.Problems = append(q.Problems, fmt.Sprintf(format, args...)) }
+	if q.Dropped > 0 {
+		problem("records dropped without a dead letter: %d; the node's log has their offsets and the cause", q.Dropped)
+	}
+	if q.Parked > 0 {
+		problem("records parked until a redrive: %d", q.Parked)
+	}
+	if q.Dead == 0 {
+		return
+	}
+	why := errors.New("if they stay, sekali cluster status has the cause")
+	if topic := q.LetterTopic(); topic != "" {
+		if err := CheckLetterTopic(ctx, c, topic); err != nil {
+			why = fmt.Errorf("%.300q: %w", topic, err)
+		}
+	}
+	problem("records that wait for their dead letters: %d; %v", q.Dead, why)
+}

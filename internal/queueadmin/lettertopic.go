@@ -1,0 +1,36 @@
+package queueadmin
+
+import (
+	"context"
+	"errors"
+
+	"sekali/internal/deadletter"
+	"sekali/internal/front"
+)
+
+var errNoLetterTopic = errors.New("the topic does not exist; create it with " + enableSetting + "=true")
+
+// CheckLetterTopic returns why a topic cannot have dead letters now. What the caller may not read is not checked.
+func CheckLetterTopic(ctx context.Context, c front.Caller, topic string) error {
+	node, _ := c.NodeSettings(ctx)
+	err := checkLetterTopic(ctx, c, node[prefixSetting], topic, "")
+	if errors.Is(err, errNoLetterTopic) && node["errors.deadletterqueue.auto.create.topics.enable"] == "true" ||
+		errors.Is(err, front.ErrDenied) {
+		return nil
+	}
+	return err
+}
+
+func checkLetterTopic(ctx context.Context, c front.Caller, prefix, topic, source string) error {
+	if err := (deadletter.Policy{Prefix: prefix}).CheckName(topic, source); err != nil {
+		return err
+	}
+	switch settings, err := c.Settings(ctx, topic); {
+	case err == nil:
+		return deadletter.CheckSettings(settings)
+	case errors.Is(err, front.ErrNotFound):
+		return errNoLetterTopic
+	default:
+		return err
+	}
+}

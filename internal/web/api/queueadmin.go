@@ -1,0 +1,126 @@
+package api
+
+import (
+	"errors"
+	"strconv"
+
+	"sekali/internal/front"
+	"sekali/internal/queueadmin"
+	"sekali/internal/share"
+)
+
+// ofQueue gives a handler the queue that the path names, and responds with its result.
+func ofQueue(run func(c *call, queue string) (any, error)) func(*call) error {
+	return func(c *call) error {
+		queue, err := c.name("group")
+		if err != nil {
+			return err
+		}
+		result, err := run(c, queue)
+		if err != nil {
+			return err
+		}
+		return c.respond(result)
+	}
+}
+
+func (c *call) describeQueue(queue string) (any, error) {
+	return queueadmin.Describe(c.ctx, c.as, queue, c.Clock.Wall())
+}
+
+func parseQueue(body []byte) (topic string, settings map[string]string, err error) {
+	err = decode(body, func(d *decoder, name string) bool {
+		switch name {
+		case "topic":
+			topic = string(d.text())
+		case "settings":
+			settings = d.settings()
+		default:
+			return false
+		}
+		return true
+	}, "topic")
+	return topic, settings, err
+}
+
+func (c *call) ensureQueue(queue string) (any, error) {
+	topic, settings, err := parseQueue(c.body)
+	if err == nil {
+		err = c.authorizeRead(topic)
+	}
+	if err != nil {
+		return nil, err
+	}
+	created, err := queueadmin.Ensure(c.ctx, c.as, queue, topic, settings)
+	if errors.Is(err, front.ErrUnavailable) || errors.Is(err, front.ErrClosed) {
+		err = mayBeDone(err)
+	}
+	return map[string]bool{"created": created}, err
+}
+
+func (c *call) listLetters(queue string) (_ any, err error) {
+	f := queueadmin.Filter{Reason: c.query.Get("reason"), Limit: min(100, c.Records)}
+	if c.query.Has("limit") {
+		if f.Limit, err = strconv.Atoi(c.query.Get("limit")); err != nil || f.Limit < 1 || f.Limit > c.Records {
+			return nil, invalid("limit must be from 1 to sekali.http.records.max, %d", c.Records)
+		}
+	}
+	memory := lease{pool: c.pages}
+	defer memory.release()
+	if err := memory.acquire(c.ctx, 2*(readBytesDefault+f.Limit*share.ReasonMax), readPatience); err != nil {
+		return nil, err
+	}
+	return queueadmin.List(c.ctx, c.as, queue, f)
+}
+
+func parseLetters(body []byte, l *Limits) (letters []queueadmin.Letter, err error) {
+	err = decode(body, func(d *decoder, name string) bool {
+		if name != "letters" {
+			return false
+		}
+		d.array(func() {
+			if letters = append(letters, d.letter()); len(letters) > l.Records {
+				d.fail("is past sekali.http.records.max, %d", l.Records)
+			}
+		})
+		return true
+	}, "letters")
+	return letters, err
+}
+
+func (d *decoder) letter() (l queueadmin.Letter) {
+	d.object(func(name string) bool {
+		switch name {
+		case "topic":
+			l.Topic = string(d.text())
+		case "partition":
+			l.Partition = d.partition()
+		case "offset":
+			l.Offset = d.offset()
+		case "count":
+			l.Count = int(d.integer(0, share.CountMax))
+		case "parked":
+			d.boolean()
+		case "reason":
+			d.text()
+		default:
+			return false
+		}
+		return true
+	}, "topic", "partition", "offset", "count")
+	return l
+}
+
+func (c *call) redrive(queue string) (any, error) {
+	letters, err := parseLetters(c.body, &c.Limits)
+	for i := 0; err == nil && i < len(letters); i++ {
+		err = c.authorizeRead(letters[i].Topic)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if _, err := queueadmin.Redrive(c.ctx, c.as, queue, letters); err != nil {
+		return nil, mayBeDone(err)
+	}
+	return struct{}{}, nil
+}

@@ -1,0 +1,111 @@
+package sekali
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"sekali/internal/clock"
+	"sekali/internal/queueadmin"
+)
+
+// EnsureQueue creates a queue for a topic, with the dead-letter topic dlq.QUEUE. Unless settings say otherwise, it
+// begins at the oldest record, and delivers each committed one up to 10 times, with a backoff that doubles from 5
+// seconds to 15 minutes. A queue that exists gets the given settings, and keeps its others and its progress.
+func (db *DB) EnsureQueue(ctx context.Context, queue, topic string, settings map[string]string) error {
+	_, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings)
+	return err
+}
+
+// ConfigureQueue gives a queue these settings, such as errors.deadletterqueue.topic.name, and keeps its others. The
+// queue need not exist yet. It logs a warning if dead letters cannot be written to the topic that it names.
+func (db *DB) ConfigureQueue(ctx context.Context, group string, settings map[string]string) error {
+	err := db.caller.ConfigureGroup(ctx, group, settings)
+	if topic := strings.TrimSpace(settings[queueadmin.LetterTopicSetting]); err == nil && topic != "" {
+		if err := queueadmin.CheckLetterTopic(ctx, db.caller, topic); err != nil {
+			db.log.Warn("sekali: dead letters cannot be written", "queue", group, "topic", topic, "err", err)
+		}
+	}
+	return err
+}
+
+// QueueInfo is the state of a queue, in all its partitions together.
+type QueueInfo struct {
+	// Depth counts the offsets that are not done, including transaction markers that the queue has not reached. It is -1
+	// while a partition has no leader.
+	Depth int64
+
+	// Oldest is the age of the oldest record that is not done, or 0 if that is unknown.
+	Oldest time.Duration
+
+	// These records are part of the Depth.
+	Locked  int64 // with a worker
+	Claimed int64 // accepted in an open transaction
+	Delayed int64 // waiting for their time
+	Parked  int64 // waiting for a redrive, without a dead letter
+	Dead    int64 // given up, and waiting for their dead letters to be written
+
+	// These are not.
+	Letters int64 // with a dead letter that can be redriven
+	Dropped int64 // given up without one, since the last reset
+
+	// Workers counts the members, of which one DB is one. Waiting are those that wait for records.
+	Workers, Waiting int
+
+	// Settings are those that the queue has been given, or nil if the caller may not read them.
+	Settings map[string]string
+}
+
+// DescribeQueue returns the state of a queue, or [ErrNotFound].
+func (db *DB) DescribeQueue(ctx context.Context, queue string) (QueueInfo, error) {
+	q, err := queueadmin.Describe(ctx, db.caller, queue, clock.Real().Wall())
+	if err != nil {
+		return QueueInfo{}, err
+	}
+	return QueueInfo{Depth: q.Depth, Oldest: clock.Millis(q.OldestMs), Locked: q.Locked, Claimed: q.Claimed,
+		Delayed: q.Delayed, Parked: q.Parked, Dead: q.Dead, Letters: q.Letters, Dropped: q.Dropped,
+		Workers: q.Workers, Waiting: q.Waiting, Settings: q.Settings}, nil
+}
+
+// Letter is a record that a queue has given up, and that [DB.Redrive] can deliver again.
+type Letter struct {
+	At    Position // of the original
+	Count int      // of its last delivery
+
+	// Reason is empty for a parked record, and if the caller may not read the dead-letter topic.
+	Reason string
+}
+
+// LetterOptions are the options of [DB.Letters]. The zero value chooses all.
+type LetterOptions struct {
+	// Reason chooses the letters whose reason contains this text.
+	Reason string
+
+	// Limit, if above 0, bounds their number.
+	Limit int
+}
+
+// Letters lists the records that are parked or have a dead letter, as far as they still exist and have not been
+// redriven. It reads the whole dead-letter topic.
+func (db *DB) Letters(ctx context.Context, queue string, o LetterOptions) ([]Letter, error) {
+	plan, err := queueadmin.List(ctx, db.caller, queue, queueadmin.Filter(o))
+	if err != nil {
+		return nil, err
+	}
+	out := make([]Letter, len(plan.Letters))
+	for i, l := range plan.Letters {
+		out[i] = Letter{Position{l.Topic, l.Partition, l.Offset}, l.Count, l.Reason}
+	}
+	return out, nil
+}
+
+// Redrive delivers the records of these letters again, to this queue alone, each with a new allowance of deliveries. A
+// letter is redriven at most once, so the call is safe to repeat after any error. After nil, none of the letters waits.
+func (db *DB) Redrive(ctx context.Context, queue string, letters ...Letter) error {
+	chosen := make([]queueadmin.Letter, len(letters))
+	for i, l := range letters {
+		chosen[i] = queueadmin.Letter{Topic: l.At.Topic, Partition: l.At.Partition, Offset: l.At.Offset, Count: l.Count}
+	}
+	_, err := queueadmin.Redrive(ctx, db.caller, queue, chosen)
+	return err
+}
