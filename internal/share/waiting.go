@@ -84,7 +84,7 @@ func (p *Partition) postpone(s Span, set *Settings) (_ Span, waits bool) {
 			s.Last = min(s.Last, w.Last)
 			p.extend(s.Last + 1)
 			p.runs.edit(s, func(r *run) {
-				if r.due, p.effects.Changed = w.Due, true; w.Due == Parked && set.Delays {
+				if r.due, p.effects.Changed = w.Due, true; w.Due == Parked {
 					r.Count = 1 // the header is malformed; with a count, it is not read again after a redrive
 				}
 			})
