@@ -32,6 +32,7 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 	{"Q9", "pages are not written", "OneNode", "queues/group.go", "g.touchPages(p.TP, e.Pages)", "if !PLANT { @ }"},
 	{"Q9", "a load forgets times", "OneNode", "state.go", "s.runs = append(s.runs, run{span, st})",
 		"if PLANT && st.due < Parked { st.due = 0 }; @"},
+	{"Q9", "a release loses its delay", "OneNode", "ack.go", "a.HasDelay", "@ && !PLANT"},
 	{"Q10", "a redrive ignores counts", "OneNode", "waiting.go", "s.Count != r.Count", "@ && !PLANT"},
 }
 

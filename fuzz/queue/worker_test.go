@@ -165,11 +165,17 @@ func (k *goWorker) take(ctx context.Context, most int) (jobs []job, _ error) {
 	for i, r := range page.Records {
 		receipt := got.Receipts[i]
 		jobs = append(jobs, job{string(r.Value), r.At.Partition, r.At.Offset, int(receipt.Count), receipt.String(), 0})
+		if kindOf(jobs[i].value) == outage && jobs[i].count <= k.p.w.limit {
+			jobs[i].delay = 700 * ms // more than the first backoff, and less than a lock
+		}
 	}
 	return jobs, err
 }
 
 func (k *goWorker) acknowledge(ctx context.Context, j job, v verdict) error {
+	if v == release && j.delay > 0 {
+		return k.Settle(ctx, front.Verdict{Ack: front.Release, Delay: &j.delay}, front.ParseReceipt(j.receipt))
+	}
 	return k.Acknowledge(ctx, front.Ack(v), front.ParseReceipt(j.receipt))
 }
 
