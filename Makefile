@@ -119,7 +119,7 @@ mirror-model: ## the mirror: its models, a promotion after each of its writes, a
 
 .PHONY: queue-model
 queue-model: SEEDS = 10000
-queue-model: ## queues: planted violations of Q1 to Q8, and SEEDS seeds of the models, of one node and of three
+queue-model: ## queues: planted violations of Q1 to Q10, and SEEDS seeds of the models, of one node and of three
 	$(GO) test ./internal/share -count=1 -run TestModel -args -seeds=$(SEEDS)
 	$(GO) test ./group -count=1 -timeout 60m -run TestQueueModel -args -queue-seeds=$(SEEDS)
 	$(GO) test -v ./fuzz/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
