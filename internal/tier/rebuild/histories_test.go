@@ -27,10 +27,14 @@ func (s shelf) must(err error) {
 }
 
 func (s shelf) upload(era, offset int64, value string) tierformat.Object {
+	return s.uploadAt(era, 0, offset, value)
+}
+
+func (s shelf) uploadAt(era int64, epoch int32, offset int64, value string) tierformat.Object {
 	var b batch.Builder
 	b.Add(batch.Record{Value: []byte(value)})
 	v := b.Done(0, -1, -1, -1)
-	v.Stamp(offset, 0)
+	v.Stamp(offset, epoch)
 	o := tierformat.Object{From: offset, Next: offset + 1, Seq: era*tierformat.SeqsPerEra + offset,
 		Tag: xxhash.Sum64String(value)}
 	_, x, err := o.Describe(func(add func(batch.View) error) error { return add(v) }, nil, 1<<20)
@@ -143,4 +147,13 @@ func TestTheUploadOfATwinIsNotTakenByChance(t *testing.T) {
 		s.lose(rivals[1-own])
 		s.rebuilds(k, 0, rivals[own], nil)
 	}
+}
+
+func TestTheKeysEpochRulesOutTheUploadOfADeposedLeader(t *testing.T) {
+	s := newShelf(t)
+	s.uploadAt(0, 0, 1, "cut short")
+	want := s.uploadAt(0, 1, 1, "a payment")
+	k := s.publish("lost", s.upload(0, 0, "first"), want)
+	k.Epoch = 1
+	s.rebuilds(released(k), 0, want, nil)
 }

@@ -30,8 +30,9 @@ type partition struct {
 // piece is an object that the manifest may have listed. If only its index describes it, Next is the end of its batches.
 type piece struct {
 	tierformat.Object
-	epochs []tierformat.Epoch
-	unread []tierformat.Chunk // they have the epochs and GivenUp
+	epochs  []tierformat.Epoch
+	unread  []tierformat.Chunk // they have the epochs and GivenUp
+	damaged bool               // a chunk could not be read, so epochs may be missing
 }
 
 // list notes the partition's objects and returns its manifests.
@@ -190,12 +191,16 @@ func (p *partition) pick(ctx context.Context, rivals []*piece, next int64) (*pie
 		if order(best, c) != 0 || c.IndexHash == best.IndexHash {
 			continue
 		}
-		p.ties = append(p.ties, [2]tierformat.Object{best.Object, c.Object})
 		if err := cmp.Or(p.read(ctx, best), p.read(ctx, c)); err != nil {
 			return nil, err
 		}
 		epoch := func(c *piece) int32 { return tierformat.Manifest{Epochs: c.epochs}.EpochAt(next - 1) }
 		last := func(c *piece) bool { return next == p.key.End && epoch(c) == p.key.Epoch }
+		// The key has the epoch of its last offset, which rules out what a deposed leader uploaded for that offset.
+		readsOtherEpoch := func(c *piece) bool { return !last(c) && !c.damaged && c.Next >= next }
+		if decided := last(best) && readsOtherEpoch(c) || last(c) && readsOtherEpoch(best); !decided {
+			p.ties = append(p.ties, [2]tierformat.Object{best.Object, c.Object})
+		}
 		if cmp.Or(prefer(last(c), last(best)), cmp.Compare(epoch(best), epoch(c)),
 			prefer(c.Next == next, best.Next == next)) < 0 {
 			best = c
@@ -212,6 +217,7 @@ func (p *partition) read(ctx context.Context, c *piece) error {
 		if err != nil && !IsLoss(err) {
 			return err
 		}
+		c.damaged = c.damaged || err != nil
 		m := tierformat.Manifest{Epochs: c.epochs}
 		for _, v := range tierformat.Batches(b, c.From, c.Next) {
 			c.GivenUp = c.GivenUp || v.GivenUp()
