@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,7 +37,7 @@ func RunCounts(ctx context.Context, args []string) (met bool, err error) {
 const countsMethod = `
 - **errors**: One node has 200 tiered partitions in %s, behind a relay that answers a random 1 %% of all requests with
   503.
-- **history**: A bucket in a directory has 100 partitions of 1,000 segments each, and one of 10,240 into which 32 more
+- **history**: A bucket in a directory has 50 partitions of 1,000 segments each, and one of 10,240 into which 32 more
   are uploaded one by one. The baseline has a tenth of each. Memory is the peak of the daemon's anonymous pages during
   the job. An upload's GETs and PUTs include its segment of 700 bytes and the reading back. The manifest's last page
   is nearly empty on both sides; a full one adds about 5 kB.
@@ -139,11 +140,18 @@ func (b *bench) serverErrors(ctx context.Context) error {
 }
 
 func (b *bench) history(ctx context.Context) error {
+	var mu sync.Mutex
+	side := func(name string, scale int) func() error {
+		add := func(what, unit string, value float64) {
+			mu.Lock()
+			defer mu.Unlock()
+			b.figures.Add(what, unit, name, value)
+		}
+		return func() error { return b.staged(ctx, func(s *stage) error { return s.measureHistory(scale, add) }) }
+	}
 	for range b.Rounds {
-		for side, scale := range map[string]int{tiered: 10, baseline: 1} {
-			if err := b.staged(ctx, func(s *stage) error { return s.measureHistory(side, scale) }); err != nil {
-				return err
-			}
+		if err := together(side(tiered, 10), side(baseline, 1)); err != nil {
+			return err
 		}
 	}
 	const against = "a tenth of the objects"
@@ -155,20 +163,27 @@ func (b *bench) history(ctx context.Context) error {
 	return nil
 }
 
-func (s *stage) measureHistory(side string, scale int) error {
+// together runs two jobs side by side, since they mostly wait for a node's housekeeping.
+func together(a, b func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- a() }()
+	return errors.Join(b(), <-done)
+}
+
+func (s *stage) measureHistory(scale int, add func(what, unit string, value float64)) error {
 	const uploads = 32
 	c, err := s.start(1, s.sekali(enable, noScrub))
 	if err != nil {
 		return err
 	}
-	err = errors.Join(c.fillSegments("wide", 100, 100*scale), c.fillSegments(ledger, 1, 1024*scale),
-		c.restart(enable, noScrub))
-	if err != nil {
+	err = together(func() error { return c.fillSegments("wide", 50, 100*scale) },
+		func() error { return c.fillSegments(ledger, 1, 1024*scale) })
+	if err := errors.Join(err, c.restart(enable, noScrub)); err != nil {
 		return err
 	}
 	memory := func(what string, job func() error) error {
 		peak, err := c.peakMiB(job)
-		s.figures.Add("memory of "+what, "MiB", side, peak)
+		add("memory of "+what, "MiB", peak)
 		return err
 	}
 	if err := errors.Join(memory("a sweep", c.awaitSweep), memory("a backup", c.backUp)); err != nil {
@@ -182,8 +197,8 @@ func (s *stage) measureHistory(side string, scale int) error {
 		return err
 	})
 	requests, bytes, errAfter := c.traffic()
-	s.figures.Add("requests of an upload", "requests", side, (requests-requestsBefore)/uploads)
-	s.figures.Add("bytes of an upload", "bytes", side, (bytes-bytesBefore)/uploads)
+	add("requests of an upload", "requests", (requests-requestsBefore)/uploads)
+	add("bytes of an upload", "bytes", (bytes-bytesBefore)/uploads)
 	return errors.Join(errBefore, err, errAfter)
 }
 
