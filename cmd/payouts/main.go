@@ -60,7 +60,9 @@ func run(t testing.TB, out io.Writer, outage time.Duration) {
 	d.db = d.connect()
 	defer func() { d.must(d.db.Close()) }()
 	d.must(d.db.EnsureQueue(ctx, "payouts", "orders", map[string]string{ // the defaults would only take longer
-		"sekali.share.backoff.ms": fmt.Sprint(max(outage.Milliseconds()/50, 100)), "share.record.lock.duration.ms": "3000",
+		"sekali.share.backoff.ms":       fmt.Sprint(outage.Milliseconds() / 8),
+		"sekali.share.backoff.max.ms":   fmt.Sprint(outage.Milliseconds() / 4),
+		"share.record.lock.duration.ms": "3000",
 	}))
 	fmt.Fprintf(out, "The queue is at %s/console/group?id=payouts\n", d.cluster.URL())
 	for i := range d.kill {
@@ -140,7 +142,7 @@ func (d *drill) describe() sekali.QueueInfo {
 
 func (d *drill) say(event string) {
 	q := d.describe()
-	fmt.Fprintf(d.out, "%s: %d locked, %d delayed, %d dead letters.\n", event, q.Locked, q.Delayed, q.Letters)
+	fmt.Fprintf(d.out, "%s: locked %d, delayed %d, dead letters %d.\n", event, q.Locked, q.Delayed, q.Letters)
 }
 
 // drain waits until the queue is empty, and no transaction of a killed worker hides the output.

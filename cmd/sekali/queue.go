@@ -25,11 +25,11 @@ type queueCreateCmd struct {
 	Name  string `arg:"" name:"queue"`
 	Topic string `name:"topic" short:"t" required:"" help:"The topic whose records it delivers."`
 
-	Backoff    *time.Duration `name:"backoff" help:"The delay after a first failure, which then doubles; 5s by default."`
-	BackoffMax *time.Duration `name:"max-backoff" help:"The longest such delay; 15m by default."`
+	Backoff    *time.Duration `name:"backoff" placeholder:"5s" help:"The delay after a first failure; it then doubles."`
+	BackoffMax *time.Duration `name:"max-backoff" placeholder:"15m" help:"The longest such delay."`
 	Deliveries *int           `name:"deliveries" placeholder:"N" help:"Give a record up after so many; 10 by default."`
 
-	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default, '' for none."`
+	Letters   *string  `name:"dead-letter-topic" placeholder:"TOPIC" help:"dlq.QUEUE by default; empty for none."`
 	FromEnd   bool     `name:"from-end" help:"Leave out the records that the topic has now."`
 	Set       []string `name:"set" short:"c" sep:"none" placeholder:"NAME=VALUE" help:"Any setting; may be repeated."`
 	IfMissing bool     `name:"if-not-exists" help:"A queue that exists already is no error, and is left as it is."`

@@ -67,8 +67,26 @@ func TestQueueCommandsRejectBadInput(t *testing.T) {
 	x.feeds(`{"value":"a"}`+"\n"+`{"headers":[{"key":"sekali-not-before","value":"x"}]}`, exitFailed,
 		"produce t --json", "line 2")
 	x.prints("consume t -e", "a")
-	x.must(strings.Fields("queue create q -t t --from-end")...)
-	x.prints("consume t --queue q -e", "")
+}
+
+func TestQueueBeginsWhenItIsCreated(t *testing.T) {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Nodes(3), sekalitest.Topic("t", 6)))
+	fill := func() {
+		for p := range 6 {
+			x.feeds("a\n", exitOK, fmt.Sprint("produce t -p ", p))
+		}
+	}
+	fill()
+	depths := map[string]int64{"all": 12, "new --from-end": 6, "young -c share.auto.offset.reset=by_duration:PT1H": 12}
+	for words := range depths {
+		x.must(strings.Fields("queue create -t t " + words)...)
+	}
+	fill()
+	for words, want := range depths {
+		if q := read[[]queueadmin.Queue](x, "queue", "describe", strings.Fields(words)[0])[0]; q.Depth != want {
+			t.Errorf("%s: %+v, want the depth %d", words, q, want)
+		}
+	}
 }
 
 func TestQueueShowsItsLosses(t *testing.T) {
@@ -91,4 +109,6 @@ func TestQueueShowsItsLosses(t *testing.T) {
 	x.must("group", "alter", "q", "--set", deadTopicSetting+"=dlq.none")
 	ok(t, db.Reject(ctx, takeOne(t, db).Receipt))
 	x.shows(`"dlq.none": the topic does not exist`, "queue", "describe", "q")
+	x.comesToShow("queue_dead", "cluster", "status")
+	webShows(t, b, "cannot write dead letters", "GET /console/", "")
 }

@@ -59,6 +59,40 @@ func (c Caller) QueueProgress(ctx context.Context,
 	return g, err.orNil()
 }
 
+// BeginQueue creates a missing queue, and its start in each partition that has none. It fetches no records, as a worker
+// that leaves at once, so that the coordinator chooses the starts as for any first worker.
+func (c Caller) BeginQueue(ctx context.Context, queue, topic string) error {
+	return c.c.retry(ctx, func() *Error {
+		return c.withRoute(ctx, topic, func(to *route) (failed *Error) {
+			for _, l := range to.byLeader(0) {
+				failed = cmp.Or(failed, c.beginAt(ctx, l, queue, to))
+			}
+			return failed
+		})
+	}).orNil()
+}
+
+func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Error {
+	if _, err := to.leader(l.partitions[0]); err != nil {
+		return err
+	}
+	req := c.shareFetch(l, queue, to)
+	req.MemberID, req.ShareSessionEpoch = new("begin"), 0
+	defer c.leave(ctx, l.addr, queue, req.MemberID)
+	got, err := c.send(ctx, l.addr, req, 0)
+	if err != nil {
+		return err
+	}
+	resp := got.(*kmsg.ShareFetchResponse)
+	err = queueError(resp.ErrorCode, resp.ErrorMessage, queue)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, partitionError(p.ErrorCode, p.ErrorMessage, to.Name))
+		}
+	}
+	return err
+}
+
 // AlterQueue sends a request that is safe to repeat. The first error of a partition is that of the call.
 func (c Caller) AlterQueue(ctx context.Context,
 	req *kmsg.AlterShareGroupOffsetsRequest) (resp *kmsg.AlterShareGroupOffsetsResponse, _ error) {

@@ -86,11 +86,15 @@ func (c Caller) Leave() {
 	ctx, cancel := c.briefly()
 	defer cancel()
 	for _, group := range slices.Sorted(maps.Keys(nodes)) {
-		req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &group, MemberID: c.workerID(),
-			ShareSessionEpoch: share.WorkerLeaves}
-		if fronttag.Mark(&req.UnknownTags); ctx.Err() == nil {
-			_, _ = c.send(ctx, nodes[group], req, 0)
-		}
+		c.leave(ctx, nodes[group], group, c.workerID())
+	}
+}
+
+func (c Caller) leave(ctx context.Context, addr, group string, worker *string) {
+	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: &group, MemberID: worker,
+		ShareSessionEpoch: share.WorkerLeaves}
+	if fronttag.Mark(&req.UnknownTags); ctx.Err() == nil {
+		_, _ = c.send(ctx, addr, req, 0)
 	}
 }
 

@@ -11,10 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"sekali/internal/front"
-	"sekali/internal/fronttag"
 	"sekali/internal/share"
 )
 
@@ -55,7 +52,7 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	if err := c.ConfigureGroup(ctx, queue, settings); err != nil {
 		return false, err
 	}
-	return !exists, begin(ctx, c, queue, topic, settings[StartSetting])
+	return !exists, c.BeginQueue(ctx, queue, topic)
 }
 
 // defaults retry a record for about 36 minutes.
@@ -69,11 +66,14 @@ func defaults(letterTopic string) map[string]string {
 
 // Exists reports whether there is such a queue. The name of a consumer group is an error.
 func Exists(ctx context.Context, c front.Caller, queue string) (bool, error) {
+	if _, err := c.QueueMembers(ctx, queue); !errors.Is(err, front.ErrNotFound) {
+		return err == nil, err
+	}
 	groups, err := c.Groups(ctx)
 	if err != nil {
 		return false, err
 	}
-	switch _, err := c.QueueMembers(ctx, queue); {
+	switch _, err := c.QueueMembers(ctx, queue); { // another program may have created it meanwhile
 	case !errors.Is(err, front.ErrNotFound):
 		return err == nil, err
 	case slices.ContainsFunc(groups, func(g front.Group) bool { return g.Name == queue }):
@@ -109,25 +109,5 @@ func ensureLetterTopic(ctx context.Context, c front.Caller, prefix, name string,
 	if errors.Is(err, front.ErrExists) {
 		return nil
 	}
-	return err
-}
-
-// begin gives the queue a start in each partition that has none, so that it shows its depth before a worker comes. Any
-// start but these two is left to the first fetch.
-func begin(ctx context.Context, c front.Caller, queue, topic, start string) error {
-	bounds, err := c.Bounds(ctx, topic)
-	if err != nil {
-		return err
-	}
-	t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
-	fronttag.Mark(&t.UnknownTags) // so that partitions with progress stay as they are
-	for p, b := range bounds {
-		if at, known := map[string]int64{"earliest": b.Start, "latest": b.Stable}[start]; known {
-			t.Partitions = append(t.Partitions,
-				kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(p), StartOffset: at})
-		}
-	}
-	_, err = c.AlterQueue(ctx,
-		&kmsg.AlterShareGroupOffsetsRequest{GroupID: queue, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{t}})
 	return err
 }

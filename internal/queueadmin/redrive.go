@@ -31,7 +31,7 @@ func compareLetters(a, b Letter) int {
 func Redrive(ctx context.Context, c front.Caller, queue string, letters []Letter) (n int, _ error) {
 	for i, l := range letters {
 		if l.Topic == "" || len(l.Topic) > 249 || l.Partition < 0 || l.Offset < 0 || l.Offset >= share.OffsetMax ||
-			l.Count < 0 || l.Count > share.CountMax {
+			l.Count < 1 || l.Count > share.CountMax {
 			return 0, invalid("letter %d is malformed; pass it on unchanged from the queue's list", i)
 		}
 	}

@@ -98,7 +98,7 @@ func (d *decoder) letter() (l queueadmin.Letter) {
 		case "offset":
 			l.Offset = d.offset()
 		case "count":
-			l.Count = int(d.integer(0, share.CountMax))
+			l.Count = int(d.integer(1, share.CountMax))
 		case "parked":
 			d.boolean()
 		case "reason":

@@ -41,10 +41,14 @@ func (v *visit) queuePanel(r *groupRow) queuePanel {
 			p.Letters = "no dead-letter topic"
 		}
 	}
+	name := shellWord(r.ID)
+	if strings.HasPrefix(r.ID, "-") { // only then, since no --execute can follow it
+		name = "-- " + name
+	}
 	offer := func(records int64, label, verb string) {
 		if records > 0 && !strings.Contains(r.ID, "\x00") { // a shell would cut the name there
 			p.Commands = append(p.Commands,
-				command{label, "sekali queue " + verb + " -b " + shellWord(v.cfg.Bootstrap) + " -- " + shellWord(r.ID)})
+				command{label, "sekali queue " + verb + " -b " + shellWord(v.cfg.Bootstrap) + " " + name})
 		}
 	}
 	offer(r.Sum.Dead, "Dead records wait for their letters to be written. To see why", "describe")
@@ -65,7 +69,7 @@ func (p *overviewPage) addQueues(v *visit, groups []Group) {
 			for _, f := range failures {
 				texts = append(texts, f.Text)
 			}
-			p.problem(failures[0].Tone, "queue", "queue %.100q has %s", g.ID, strings.Join(texts, " and "))
+			p.problem("warn", "queue", "queue %.100q has %s", g.ID, strings.Join(texts, " and "))
 			p.Problems[len(p.Problems)-1].Link = "/console/group?id=" + url.QueryEscape(g.ID)
 		}
 	}
