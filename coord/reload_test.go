@@ -200,3 +200,18 @@ func TestReloadKeepsIDsAbove(t *testing.T) {
 		t.Fatalf("producer id %d, and 700005 is known", at.PID)
 	}
 }
+
+// A rewrite or a snapshot dates a record anew, so all the time since then comes off what the record has left.
+func TestALoadTakesTheAgeOfARewrittenRecordOff(t *testing.T) {
+	const day = 24 * time.Hour
+	r := newRig(t)
+	r.c.clk = clock.NewCalm(r.clk, clock.SteadyUntil(r.clk.Wall()))
+	v := newTxn(1)
+	v.updateMs = r.clk.Wall()
+	for _, want := range []time.Duration{2 * day, day, 0, 0} {
+		r.clk.Advance(day)
+		if got := clock.Millis(r.s.since(&v, (3 * day).Milliseconds())); got != want {
+			t.Errorf("%v left, want %v", got, want)
+		}
+	}
+}

@@ -174,7 +174,7 @@ func (s *shard) since(t *txn, remainingMs int64) int64 {
 	if t.state == Ongoing { // it holds readers up, and to abort it early loses nothing that was acknowledged
 		passed = max(s.c.clk.Wall()-t.updateMs, 0)
 	} else if _, sure := s.c.clk.(*clock.Calm); sure {
-		return max(min(remainingMs, d.Milliseconds()-passed), 0) // a rewritten record has a part of its age taken off
+		most = d
 	}
 	return max(remainingMs-min(passed, most.Milliseconds()), 0)
 }
