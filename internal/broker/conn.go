@@ -64,7 +64,8 @@ type conn struct {
 	readDone atomic.Bool
 	closed   atomic.Bool
 	draining atomic.Bool
-	left     sync.Once // the door
+	worker   atomic.Bool // it has taken or acknowledged records of a queue
+	left     sync.Once   // the door
 
 	mu      sync.Mutex
 	queue   queue

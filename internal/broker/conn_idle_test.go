@@ -34,6 +34,18 @@ func TestAnIdleConnectionMakesWayAtTheLimit(t *testing.T) {
 	}
 }
 
+func TestABusyWorkerKeepsItsConnectionAtTheLimit(t *testing.T) {
+	n := start(t, nil)
+	worker, idle := n.dial(), n.dial()
+	call[*kmsg.ShareFetchResponse](t, worker, &kmsg.ShareFetchRequest{Version: 1, GroupID: new("q"), MemberID: new("m")})
+	call[*kmsg.ApiVersionsResponse](t, idle, &kmsg.ApiVersionsRequest{})
+	makeWay := func() bool { _, closed := new(idlers).closeOne(n.clk.Mono()+2*yieldAfter, n.open); return closed }
+	if eventually(t, "an idle connection", makeWay); makeWay() {
+		t.Error("both connections have made way")
+	}
+	call[*kmsg.ApiVersionsResponse](t, worker, &kmsg.ApiVersionsRequest{})
+}
+
 func TestAnIdleHTTPConnectionMakesWayAtTheLimit(t *testing.T) {
 	n, w := startWeb(t, "max.connections=1")
 	w.want(200, "", "GET /v1/topics", "")

@@ -27,6 +27,7 @@ func newShareHost(s *Server) shareHost {
 
 func (h shareHost) Go(caller api.Caller, fn func()) {
 	c := caller.(*conn)
+	c.worker.Store(true)
 	h.s.goroutines.Go(func() {
 		defer func() {
 			if c.closed.Load() { // its writer may have ended before fn called Reserve
