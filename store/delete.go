@@ -27,12 +27,11 @@ func (s *Store) DeleteTopic(id TopicID, before func(Topic) error) error {
 	if s.cl != nil {
 		return s.deleteShared(id)
 	}
-	return s.DeleteTopics(context.Background(), []TopicID{id}, nil, func(topics []Topic) error {
-		if before == nil {
-			return nil
-		}
-		return before(topics[0])
-	})[0]
+	var beforeAll func([]Topic) error
+	if before != nil {
+		beforeAll = func(topics []Topic) error { return before(topics[0]) }
+	}
+	return s.DeleteTopics(context.Background(), []TopicID{id}, nil, beforeAll)[0]
 }
 
 // DeleteTopics is DeleteTopic for topics that share each step, and returns the error of each. check, unless it is nil,
@@ -109,8 +108,10 @@ func (s *Store) finishDeletes(ctx context.Context, topics []Topic, before func([
 	if len(topics) == 0 {
 		return nil
 	}
-	if err := before(topics); err != nil {
-		return slices.Repeat([]error{err}, len(topics))
+	if before != nil {
+		if err := before(topics); err != nil {
+			return slices.Repeat([]error{err}, len(topics))
+		}
 	}
 	var parts []*part
 	for _, t := range topics {
