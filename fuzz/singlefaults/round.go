@@ -38,7 +38,7 @@ func steps(played *campaign.Round, p plan) []campaign.Step {
 		{Name: "found the cluster", Do: r.found, Failure: campaign.ErrSetup, Waits: 2},
 		{Name: "inject the fault", Do: inject, Failure: campaign.ErrStuck, Waits: 2},
 		{Name: "serve in spite of it", Do: r.serve, Failure: campaign.ErrStuck, Waits: 2},
-		{Name: "read in spite of it", Do: r.readDuringFault, Failure: campaign.ErrStuck},
+		{Name: "read in spite of it", Do: r.readDuringFault, Failure: campaign.ErrStuck, Waits: 2},
 		{Name: "recover", Do: r.recover, Failure: campaign.ErrStuck, Waits: 2},
 		{Name: "read everything", Do: r.Read, Failure: campaign.ErrStuck},
 		{Name: "compare the replicas", Do: r.compareReplicas, Failure: campaign.ErrDiffer},

@@ -36,9 +36,6 @@ func (o *Options) Start(ctx context.Context, nodes int, program localcluster.Pro
 // Close kills the nodes and removes their files.
 func (b *Brokers) Close() error { return errors.Join(b.Cluster.Close(), os.RemoveAll(b.Home)) }
 
-// flushSyscalls are the calls that wait for the device. Kafka flushes its indexes with msync.
-const flushSyscalls = "fsync,fdatasync,syncfs,msync"
-
 // TraceFile lists the flush calls of a node that is Traced.
 func TraceFile(n *localcluster.Node) string { return n.Dir + ".trace" }
 
@@ -47,9 +44,9 @@ func TraceFile(n *localcluster.Node) string { return n.Dir + ".trace" }
 func Traced(program localcluster.Program, slow bool) localcluster.Program {
 	return program.Under(func(n *localcluster.Node) []string {
 		strace := []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", TraceFile(n),
-			"-e", "signal=none", "-e", "trace=" + flushSyscalls}
+			"-e", "signal=none", "-e", "trace=" + localcluster.FlushCalls}
 		if slow {
-			strace = append(strace, "-e", "inject="+flushSyscalls+":delay_exit=1000")
+			strace = append(strace, "-e", "inject="+localcluster.FlushCalls+":delay_exit=1000")
 		}
 		return strace
 	})
