@@ -162,6 +162,10 @@ cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node
 single-faults: build ## each single fault on each node and link, without a command (as root); or ONLY='^slow disk', SEED=7
 	$(GO) run ./fuzz/singlefaults -sekali ./sekali -only '$(ONLY)' $(if $(SEED),-rounds 1 -seed $(SEED)) $(ARGS)
 
+.PHONY: year
+year: ## a year on three nodes under a fast clock, with daily restarts: nothing may grow with age
+	$(GO) test ./internal/broker -count=1 -v -timeout 30m -run '^TestYear$$' -args -days=365
+
 .PHONY: mistakes
 mistakes: ROUNDS = $(if $(SEED),1,300)
 mistakes: REF =

@@ -68,9 +68,7 @@ func TestYear(t *testing.T) {
 			first, last = slices.Min(all[month/2:month]), slices.Min(all[days-month/2:])
 		}
 		t.Logf("%-20s %10d in the first month, %10d in the last: %.2f", name, first, last, float64(last)/float64(first))
-		// The short form shares its process and its processor with other tests.
-		if shared := name == startTime || name == "heap"; float64(last) > growthMax*float64(first) &&
-			(!shared || *yearDays > 0) {
+		if first <= 0 || float64(last) > growthMax*float64(first) {
 			t.Errorf("%s grows: %v", name, all)
 		}
 	}
@@ -160,9 +158,23 @@ func (y *year) settle() {
 	})
 }
 
+// liveHeap is 0 in the short form, which shares its process with other tests.
+func liveHeap() int64 {
+	var mem runtime.MemStats
+	if *yearDays > 0 {
+		runtime.GC()
+		runtime.GC() // pools are emptied in two rounds
+		runtime.ReadMemStats(&mem)
+	}
+	return int64(mem.HeapAlloc)
+}
+
+// restart takes for a node's memory what its stop frees: the heap also holds the disks and the metadata store.
 func (y *year) restart() {
 	var took time.Duration
+	var freed int64
 	for id := int32(1); id <= 3; id++ {
+		freed += liveHeap()
 		stopped := make(chan struct{})
 		go func() {
 			for clock.SleepUnless(y.clk.real, 2*time.Millisecond, stopped) { // a stop has pauses for its clients
@@ -171,19 +183,20 @@ func (y *year) restart() {
 		}()
 		y.stop(id)
 		close(stopped)
+		freed -= liveHeap()
 		began := time.Now()
 		y.start(id)
 		took += time.Since(began)
 		y.settle()
 	}
-	y.figures[startTime] = append(y.figures[startTime], took.Microseconds()/3)
+	if *yearDays > 0 {
+		y.figures[startTime] = append(y.figures[startTime], took.Microseconds()/3)
+		y.figures["heap"] = append(y.figures["heap"], freed/3)
+	}
 }
 
 func (y *year) measure() {
-	var mem runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&mem)
-	today := map[string]int64{"heap": int64(mem.HeapAlloc)}
+	today := map[string]int64{}
 	state, _, err := y.meta.Snapshot(y.t.Context())
 	y.must(err)
 	state.Range("", func(it meta.Item) bool {
