@@ -93,7 +93,8 @@ func (c Caller) beginAt(ctx context.Context, l led, queue string, to *route) *Er
 	return err
 }
 
-// AlterQueue sends a request that is safe to repeat. The first error of a partition is that of the call.
+// AlterQueue sends a request that is safe to repeat. A partition's error goes before the queue's: the broker takes a
+// redrive whose topic is denied for a reset of nothing, which a queue in use rejects.
 func (c Caller) AlterQueue(ctx context.Context,
 	req *kmsg.AlterShareGroupOffsetsRequest) (resp *kmsg.AlterShareGroupOffsetsResponse, _ error) {
 	err := c.c.retry(ctx, func() *Error {
@@ -102,7 +103,7 @@ func (c Caller) AlterQueue(ctx context.Context,
 			err := queueError(r.ErrorCode, r.ErrorMessage, req.GroupID)
 			for _, t := range r.Topics {
 				for _, p := range t.Partitions {
-					err = cmp.Or(err, codeError(p.ErrorCode, p.ErrorMessage, "topic", t.Topic))
+					err = cmp.Or(codeError(p.ErrorCode, p.ErrorMessage, "topic", t.Topic), err)
 				}
 			}
 			return err
