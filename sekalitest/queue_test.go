@@ -331,6 +331,19 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 	}
 }
 
+func TestDeadLetterKeepsTheValueIfHeadersDoNotFit(t *testing.T) {
+	d := openDesk(t)
+	d.must(d.db.EnsureTopic(d.ctx, "dlq.q", 1,
+		map[string]string{"errors.deadletterqueue.group.enable": "true", "max.message.bytes": "1000"}))
+	d.must(d.db.EnsureQueue(d.ctx, "q", "in", nil))
+	_, err := d.db.Append(d.ctx, "in",
+		sekali.Record{Key: []byte("k"), Value: []byte("a"), Headers: []sekali.Header{{Value: make([]byte, 1000)}}})
+	d.must(err, d.db.Reject(d.ctx, d.take("a:1")...))
+	if got := d.letters(1)[0]; !strings.HasPrefix(got, "0 k=a .topic") || !strings.HasSuffix(got, "did not fit.") {
+		t.Error(got)
+	}
+}
+
 func TestDeadLetterOutlivesItsOriginal(t *testing.T) {
 	d := openDesk(t)
 	d.set("errors.deadletterqueue.topic.name", "dlq.q")

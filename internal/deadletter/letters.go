@@ -116,6 +116,10 @@ func (m *mail) letter(ctx context.Context, r front.Receipt, f share.Failed) (fro
 		original.Headers = append(slices.Clip(original.Headers), front.Header{Name: m.idHeader, Value: []byte(original.ID)})
 	}
 	letter.Key, letter.Value, letter.Headers = original.Key, original.Value, append(m.copied(original), letter.Headers...)
+	if batchBytes(&letter) <= int(m.to.BatchBytesMax) {
+		return letter, nil
+	}
+	letter.Headers = bare(" Its headers did not fit.").Headers // the letter may become the only copy of the value
 	if batchBytes(&letter) > int(m.to.BatchBytesMax) {
 		return bare(" It was too large to be copied."), nil
 	}
