@@ -166,14 +166,17 @@ func (d *desk) awaitQueue(what string, holds func(sekali.QueueInfo) bool) {
 
 func TestWorkBacksOffWhereItsQueueDoesNot(t *testing.T) {
 	d := openDesk(t)
-	d.put(0, "a")
+	d.put(0, "a", "past")
 	d.serve(sekali.WorkOptions{}, func(_ context.Context, job *sekali.Job) error {
 		if job.Count > 1 && time.Since(job.Time) < 5*time.Second {
 			t.Errorf("delivery %d comes after %v", job.Count, time.Since(job.Time))
 		}
+		if string(job.Value) == "past" {
+			return sekali.RetryAfter(-time.Second, nil)
+		}
 		return errors.New("the bank is down")
 	})
-	d.awaitQueue("a delayed record", func(q sekali.QueueInfo) bool { return q.Delayed == 1 && q.Waiting == 1 })
+	d.awaitQueue("delayed records", func(q sekali.QueueInfo) bool { return q.Delayed == 2 && q.Waiting == 1 })
 }
 
 func TestRedriveOfFailedJobs(t *testing.T) {

@@ -166,14 +166,17 @@ func (j *job) fail(ctx context.Context, cause error) {
 	} else {
 		j.warnOf("sekali: a job failed", cause)
 	}
-	if v.Ack == front.Release && v.Delay == nil {
+	named := v.Delay != nil
+	if v.Ack == front.Release && !named {
 		v.Delay = j.ownBackoff(ctx)
 	}
 	settle := func() error { return j.Caller.Settle(ctx, v, j.Receipt) }
 	err := j.retry(ctx, settle)
-	if err != nil && v.Delay != nil && ctx.Err() == nil {
+	for ; err != nil && v.Delay != nil && ctx.Err() == nil; named = false {
 		j.warnOf("sekali: a job's delay was rejected, so the queue's backoff applies", err)
-		v.Delay = nil
+		if v.Delay = nil; named {
+			v.Delay = j.ownBackoff(ctx)
+		}
 		err = j.retry(ctx, settle)
 	}
 	if err != nil {
@@ -187,7 +190,11 @@ func (j *job) ownBackoff(ctx context.Context) *time.Duration {
 	if j.queueBacksOff.Load() {
 		return nil
 	}
-	settings, err := j.Caller.GroupSettings(ctx, j.Queue)
+	var settings map[string]string
+	err := j.retry(ctx, func() (err error) { // a guess during an outage could cut the queue's backoff short
+		settings, err = j.Caller.GroupSettings(ctx, j.Queue)
+		return err
+	})
 	if settings[share.BackoffSetting] != "" || errors.Is(err, front.ErrDenied) {
 		j.queueBacksOff.Store(true)
 		return nil
