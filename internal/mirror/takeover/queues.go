@@ -98,6 +98,8 @@ func differs(id cut.Partition, now source.QueuePosition, copied *share.Progress,
 	case now.Lag >= 0 && now.Lag < copied.Lag(b.End):
 		return fmt.Sprintf("has finished records behind offset %d of %s that the target would deliver again; let its "+
 			"workers finish that one", now.Start, id)
+	case len(copied.Waiting) > 0 && now.Lag > copied.Lag(b.End):
+		return fmt.Sprintf("has redriven or new records in %s that are not copied yet", id)
 	}
 	return ""
 }
