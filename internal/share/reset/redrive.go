@@ -44,7 +44,7 @@ func RedriveOf(req *kmsg.AlterShareGroupOffsetsRequest) (_ *Redrive, ok bool) {
 		return nil, true
 	}
 	r := &Redrive{req.GroupID, req.Topics[0].Topic, part.Partition, list.Purpose == fronttag.PlanRedrive, nil}
-	chosen, ok := share.DecodeWaiting(list.List)
+	chosen, ok := requested(list)
 	for _, w := range chosen {
 		r.Spans = append(r.Spans, w.Span)
 	}

@@ -60,11 +60,20 @@ func pieces(p share.Progress) (all []share.Progress) {
 	return append(all, p)
 }
 
+// requested decodes the list of a request, unless it is too long for one: decoded, it is up to eight times as large.
+func requested(list fronttag.Records) ([]share.Waiting, bool) {
+	const spanBytesMax = 32
+	if len(list.List) > max(spansMax, share.RedriveMax)*spanBytesMax {
+		return nil, false
+	}
+	return share.DecodeWaiting(list.List)
+}
+
 // ProgressOf reads a partition of a request. The result is not Valid if a tag is malformed.
 func ProgressOf(topic string, part *kmsg.AlterShareGroupOffsetsRequestTopicPartition) share.Progress {
 	p := share.Progress{TP: share.TP{Topic: topic, Partition: part.Partition}, Start: -1}
 	list, _ := fronttag.RecordsOf(&part.UnknownTags)
-	waiting, sound := share.DecodeWaiting(list.List)
+	waiting, sound := requested(list)
 	if done, ok := fronttag.DoneOf(&part.UnknownTags); ok && sound && list.Purpose <= fronttag.Continue {
 		p.Start, p.Done, p.Waiting = part.StartOffset, Spans(done), waiting
 		if list.Purpose == fronttag.Continue {

@@ -32,3 +32,15 @@ func TestRequestsCarryManyWaitingRecords(t *testing.T) {
 		t.Errorf("%d spans are done and %d wait", len(got.Done), len(got.Waiting))
 	}
 }
+
+func TestAnOverlongRedriveIsNotDecoded(t *testing.T) {
+	for n, want := range map[int64]int{share.RedriveMax: share.RedriveMax, 100_000: 0} {
+		var r Redrive
+		for i := range n {
+			r.Spans = append(r.Spans, share.Span{First: i << 44, Last: i<<44 + 1<<43, Count: share.CountMax})
+		}
+		if got, ok := RedriveOf(r.Request()); len(got.Spans) != want || ok != (want > 0) {
+			t.Errorf("%d of %d spans, %v", len(got.Spans), n, ok)
+		}
+	}
+}
