@@ -67,7 +67,7 @@ func (n *Node) QueueFindings() (all []status.Finding) {
 		if k.Spent > 0 {
 			text += fmt.Sprintf(", except %d that have had %d deliveries", k.Spent, share.CountMax)
 		}
-		if k.Records >= share.UnfinishedMax {
+		if k.Records-k.Delayed >= share.UnfinishedMax {
 			text += "; no new record is delivered until some are done"
 		}
 		read := fmt.Sprintf("--partition %d --from %d --count 1 --exit-at-end", k.Partition, k.First)

@@ -331,7 +331,7 @@ func (p *Partition) unfinished(set *Settings) (n, window int64) {
 			n += r.Len()
 		}
 	}
-	return n, set.Window + p.Kept(set).Records
+	return n, set.Window + p.keptInWindow(set).Records
 }
 
 // Kept are the records of a partition that have used up their deliveries, and that nobody has ordered to drop.
@@ -339,10 +339,41 @@ type Kept struct {
 	Records     int64
 	First, Last int64 // offsets
 	Spent       int64 // of them, those that have had CountMax deliveries and get no more
+	Delayed     int64 // of them, those that wait for a time, and so hold up no others
 }
 
 // Kept returns none if the group has a dead-letter topic.
-func (p *Partition) Kept(set *Settings) (k Kept) {
+func (p *Partition) Kept(set *Settings) Kept {
+	k := p.keptInWindow(set)
+	if !set.keeps() {
+		return k
+	}
+	count := func(w Waiting) {
+		if w.Due >= Parked || w.Count-w.Base < set.DeliveryLimit {
+			return
+		}
+		if k.Records == 0 || w.First < k.First {
+			k.First = w.First
+		}
+		k.Records, k.Delayed, k.Last = k.Records+w.Len(), k.Delayed+w.Len(), max(k.Last, w.Last)
+	}
+	for i := range p.runs {
+		if r := &p.runs[i]; r.waits() {
+			count(r.waiting())
+		}
+	}
+	for _, page := range p.shelf.pages {
+		if p.shelf.tallyOf(page).tries >= set.DeliveryLimit {
+			for w := range page.entries(&p.shelf.bounds) {
+				count(w)
+			}
+		}
+	}
+	return k
+}
+
+// keptInWindow is Kept without the delayed records.
+func (p *Partition) keptInWindow(set *Settings) (k Kept) {
 	for i := 0; set.DeadTopic == "" && i < len(p.runs); i++ {
 		r := &p.runs[i]
 		if kept := r.spent() || set.keeps() && r.overdue(set.DeliveryLimit); !kept {

@@ -9,6 +9,7 @@ type tally struct {
 	lowest, highest           int64 // offsets
 	start                     int64 // the lowest offset that is not lettered
 	oldest, latest            Wait  // the delayed records with the lowest offset and with the latest time
+	tries                     int16 // the most of any delayed record
 }
 
 var noTally = tally{lowest: OffsetMax, highest: -1, start: OffsetMax}
@@ -22,6 +23,7 @@ func (t *tally) count(w Waiting) {
 		one.parked = w.Len()
 	default:
 		one.delayed, one.oldest, one.latest = w.Len(), Wait{w.First, w.Due}, Wait{w.First, w.Due}
+		one.tries = w.Count - w.Base
 	}
 	t.add(&one)
 }
@@ -35,6 +37,7 @@ func (t *tally) add(o *tally) {
 	}
 	t.delayed, t.parked, t.lettered = t.delayed+o.delayed, t.parked+o.parked, t.lettered+o.lettered
 	t.lowest, t.highest, t.start = min(t.lowest, o.lowest), max(t.highest, o.highest), min(t.start, o.start)
+	t.tries = max(t.tries, o.tries)
 }
 
 // Progress summarises a settled state. It reads no page that is unchanged, so it leaves out Waiting, and Done too if

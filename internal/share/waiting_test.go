@@ -302,6 +302,20 @@ func TestStateKeepsVersion0UntilItMayNot(t *testing.T) {
 	}
 }
 
+func TestRecordsPastTheLimitAreReportedDuringTheirBackoff(t *testing.T) {
+	for _, n := range []int64{1, waitingRecordsMax + 1} {
+		p, set := fresh(), Defaults(true)
+		set.Delays, set.Backoff, set.DeliveryLimit = true, time.Second, 2
+		for _, want := range []Kept{{}, {Records: n, Last: n - 1, Delayed: n}} {
+			set.Wall += 60_000
+			err := p.Acknowledge([]Ack{{take(p, n, Budget{Records: n}, &set)[0], 1, Release, Remark{}}}, 0, &set)
+			if p.Settle(0, &set); err != nil || p.Kept(&set) != want || p.Paged() != (n > 1) {
+				t.Errorf("%+v, %v; want %+v", p.Kept(&set), err, want)
+			}
+		}
+	}
+}
+
 func TestBackoffDoubles(t *testing.T) {
 	set := Settings{Backoff: time.Second, BackoffMax: time.Minute}
 	for failures, seconds := range map[int16]float64{1: 1, 2: 2, 6: 32, 7: 60, CountMax: 60} {
