@@ -90,7 +90,7 @@ func (c *queueRedriveCmd) print(io streams, plan *queueadmin.Plan) error {
 		}
 	}
 	note(len(plan.Letters)-len(rows), "Further records, which --json lists")
-	note(plan.Expired, "Letters left out because their originals are deleted")
+	note(plan.Expired, "Letters left out because their originals are deleted, including any that were redriven before")
 	note(plan.Closed, "Letters left out because they were redriven, or are older than a reset or feature level 5")
 	return err
 }
