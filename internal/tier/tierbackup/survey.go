@@ -53,6 +53,9 @@ func newSurvey(ctx context.Context, bucket blob.Store, fork tier.Fork, serial bo
 	if err != nil {
 		return nil, err
 	}
+	for _, objects := range s.objects { // a store may walk in any order
+		slices.SortFunc(objects, func(a, b object) int { return strings.Compare(a.String(), b.String()) })
+	}
 	backups, err := list(ctx, bucket)
 	if err != nil {
 		return nil, err
