@@ -32,7 +32,7 @@ type MirroredIn struct {
 
 // AppendMirrored stores batches unchanged but for their leader epoch (M5), and judges them no more than a follower
 // does. The caller waits for out.Until as after Append; in written mode the log is flushed already. A call without
-// batches returns the end in a *MovedError.
+// batches returns the end in a *MovedError, and applies IDFloor if it has named that end.
 //
 // Errors: ErrMirrorFenced, *MovedError, ErrFollow, ErrNotLeader, ErrFull, ErrIDsFull, ErrIDsUnavailable and those of
 // Log.Err. After any of them some of the first batches may be stored.
@@ -100,8 +100,9 @@ func (a *mirroredAppend) step() error {
 	if end != before && l.down.Load() == nil {
 		l.publish()
 	}
+	onlyFloor := len(a.Batches) == 0 && a.End == end && errors.As(err, new(*MovedError))
 	l.unlockWithIDs(d, func() {
-		if end != before {
+		if end != before || onlyFloor {
 			d.takeMirrored(run, end, a.IDFloor, now)
 		}
 	})

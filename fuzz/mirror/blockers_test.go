@@ -228,3 +228,27 @@ func TestPromotionChangesAllOwnersAtOnce(t *testing.T) {
 		t.Errorf("%d topics took %d requests: %v", len(plan.Topics), requests.Load(), err)
 	}
 }
+
+func TestExpiredIDIsForgottenWithoutSeal(t *testing.T) {
+	p := newPair(t, "a")
+	p.from.set("a", "sekali.dedup.window.ms=3600000 sekali.dedup.header=id")
+	write := func(s *site, value string) {
+		plain, err := kgo.NewClient(append(s.options(nil), kgo.DisableIdempotentWrite())...)
+		must(t, err)
+		defer plain.Close()
+		r := &kgo.Record{Topic: "a", Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "id", Value: []byte(value)}}}
+		must(t, plain.ProduceSync(t.Context(), r).FirstErr())
+	}
+	write(p.from, "old")
+	write(p.from, "young")
+	p.copyAll(mirror.Options{})
+	j, s, err := journal.Take(t.Context(), p.to.asTarget(t, nil), name, false)
+	must(t, err)
+	s.Topics[0].Partitions[0].IDFloor = 1 // the first id has expired on the source since the last append
+	must(t, j.Save(t.Context(), s))
+	p.promote()
+	p.wantSame("a")
+	write(p.to, "old")
+	write(p.to, "young")
+	p.to.wantValues("M13", "a", "old", "young", "old")
+}

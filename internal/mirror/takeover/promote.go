@@ -254,12 +254,15 @@ func (p *promotion) seal(ctx context.Context) error {
 		if err := cmp.Or(ends[i].Err, errs[i]); err != nil {
 			return standby.About(c.At, err)
 		}
+		a, offset := target.Append{Partition: c.At, End: ends[i].End, IDFloor: c.IDFloor}, ends[i].End
 		// Some clients hand a seal to the application as a record. The partition is asked as well as the journal,
 		// which is behind it after damage or a restore.
 		if ends[i].End == 0 || c.NoProducers && !remembers[i] {
+			if c.IDFloor > 0 { // or a new record with an id that has expired on the source would pass for a retry
+				appends = append(appends, a)
+			}
 			continue
 		}
-		a, offset := target.Append{Partition: c.At, End: ends[i].End, IDFloor: c.IDFloor}, ends[i].End
 		for _, t := range open[c.At] {
 			a.Batches = target.AppendEnd(a.Batches, offset, t, slices.Contains(c.Commit, t.ProducerID), now)
 			offset++
