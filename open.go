@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
+	"sekali/internal/base/proc"
 	"sekali/internal/broker"
-	"sekali/internal/proc"
 )
 
 // Options are the options of [Open].

@@ -9,8 +9,8 @@ import (
 	"os"
 	"path"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/blob"
-	"sekali/internal/retention"
 	"sekali/internal/tier/stored"
 	"sekali/internal/vfs"
 	"sekali/meta"

@@ -1,6 +1,6 @@
 package coord
 
-import "sekali/internal/javahash"
+import "sekali/internal/base/javahash"
 
 // Partition is the journal partition, 0..partitions-1, that holds the state of a transactional id, as Kafka places it.
 // Any number of callers may overlap; partitions is at least 1.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"sekali/internal/match"
+	"sekali/internal/base/match"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

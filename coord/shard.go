@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 )
 
 // shard is one partition of the transaction log and the transactional ids in it. Everything below the run queue belongs

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 )
 
 // replicaWait is how long a request to a shard of a cluster waits for other nodes before it gets

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/kraft"
-	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

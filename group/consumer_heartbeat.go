@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"sekali/internal/match"
+	"sekali/internal/base/match"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"sekali/internal/match"
+	"sekali/internal/base/match"
 
 	"github.com/cespare/xxhash/v2"
 )

@@ -1,6 +1,6 @@
 package group
 
-import "sekali/internal/javahash"
+import "sekali/internal/base/javahash"
 
 // Partition is the partition of __consumer_offsets, 0..partitions-1, that holds a group (spec groups.md, placement).
 // Any number of callers may overlap; partitions is at least 1.

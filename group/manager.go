@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/batch"
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 	"sekali/internal/clock"
 	"sekali/internal/share/queues"
 )

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 	"sekali/internal/share/queues"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 )
 
 // Term is one leader epoch of a replicated partition of __consumer_offsets on this node.

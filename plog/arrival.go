@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"sekali/internal/retention"
+	"sekali/internal/base/retention"
 	"sekali/segment"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
+	"sekali/internal/base/retention"
 	ckpt "sekali/internal/checkpoint"
-	"sekali/internal/retention"
 	"sekali/segment"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net"
 	"sync"
 
+	"sekali/internal/base/memconn"
 	"sekali/internal/clock"
-	"sekali/internal/memconn"
 )
 
 // listen serves a free loopback port. The port stays open while its node is down, or another program could take it.

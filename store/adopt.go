@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/idmap"
 	"sekali/internal/kraft"
 	"sekali/internal/recycle"
-	"sekali/internal/retention"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"sekali/internal/retention"
+	"sekali/internal/base/retention"
 	"sekali/internal/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path"
 	"slices"
 
-	"sekali/internal/retention"
+	"sekali/internal/base/retention"
 	"sekali/meta"
 	"sekali/plog"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/internal/units"
+	"sekali/internal/base/units"
 	"sekali/plog"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/kraft"
-	"sekali/internal/retention"
 	"sekali/meta"
 )
 

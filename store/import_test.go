@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/kraft"
 	kt "sekali/internal/kraft/krafttest"
-	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )

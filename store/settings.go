@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/internal/units"
+	"sekali/internal/base/units"
 )
 
 // Kafka's numbers of setting types, as DescribeConfigs tells them.

@@ -19,9 +19,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/clock"
 	"sekali/internal/kraft"
-	"sekali/internal/retention"
 	"sekali/internal/tier/tierformat"
 	"sekali/internal/vfs"
 	"sekali/meta"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"sekali/batch"
-	"sekali/internal/retention"
+	"sekali/internal/base/retention"
 	"sekali/internal/vfs"
 	"sekali/segment"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/base/retention"
 	"sekali/internal/clock"
-	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/plog"
 )

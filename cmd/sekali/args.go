@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/internal/units"
+	"sekali/internal/base/units"
 
 	"github.com/alecthomas/kong"
 )

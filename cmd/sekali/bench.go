@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"sekali/internal/base/proc"
 	"sekali/internal/cli/consume"
 	"sekali/internal/loadgen"
-	"sekali/internal/proc"
 )
 
 // benchCmd groups the loads that measure a broker, which may be any that speaks the Kafka protocol.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strconv"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/internal/retention"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"sekali/broker"
-	"sekali/internal/proc"
+	"sekali/internal/base/proc"
 
 	"github.com/alecthomas/kong"
 )

@@ -11,12 +11,12 @@ import (
 	"syscall"
 	"time"
 
+	"sekali/internal/base/proc"
 	"sekali/internal/clock"
 	"sekali/internal/metrics/prom"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/monitor"
 	"sekali/internal/mirror/target"
-	"sekali/internal/proc"
 	"sekali/internal/web/admin"
 )
 

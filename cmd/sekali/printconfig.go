@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"sekali/broker"
+	"sekali/internal/base/retention"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/config"
-	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

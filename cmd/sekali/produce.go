@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"sekali/batch"
+	"sekali/internal/base/proc"
+	"sekali/internal/base/units"
 	"sekali/internal/cli/produce"
 	"sekali/internal/cli/recordio"
 	"sekali/internal/front"
-	"sekali/internal/proc"
-	"sekali/internal/units"
 )
 
 // produceCmd writes standard input to a topic.

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/base/proc"
 	"sekali/internal/config"
-	"sekali/internal/proc"
 	"sekali/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"sekali/internal/proc"
+	"sekali/internal/base/proc"
 	"sekali/internal/space"
 )
 

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/base/memconn"
 	"sekali/internal/broker"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/front"
-	"sekali/internal/memconn"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )

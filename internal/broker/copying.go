@@ -11,8 +11,8 @@ import (
 
 	"sekali/backup"
 	"sekali/internal/audit"
+	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
-	"sekali/internal/connlimit"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )

@@ -8,9 +8,9 @@ import (
 	"net"
 
 	"sekali/auth"
+	"sekali/internal/base/memconn"
 	"sekali/internal/broker/api"
 	"sekali/internal/front"
-	"sekali/internal/memconn"
 )
 
 var errNotServing = errors.New("broker: the node does not serve yet")

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"sekali/auth"
+	"sekali/internal/base/retention"
 	"sekali/internal/broker/settings"
-	"sekali/internal/retention"
 	"sekali/meta"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
-	"sekali/internal/tlsconf"
 )
 
 // listenerSecurity is what one listener asks of a connection. Immutable.

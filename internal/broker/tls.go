@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"sekali/internal/base/textfile"
+	"sekali/internal/base/tlsconf"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
-	"sekali/internal/textfile"
-	"sekali/internal/tlsconf"
 	"sekali/internal/vfs"
 )
 

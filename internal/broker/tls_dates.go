@@ -7,9 +7,9 @@ import (
 	"iter"
 	"time"
 
+	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
-	"sekali/internal/tlsconf"
 )
 
 // datedTLS is one reading of a listener's files. It is immutable.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/base/textfile"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/metrics/metricstest"
-	"sekali/internal/textfile"
 	"sekali/internal/vfs"
 )
 

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/base/textfile"
 	"sekali/internal/clock"
 	"sekali/internal/oauth"
 	"sekali/internal/oauth/oauthclient"
-	"sekali/internal/textfile"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"sekali/internal/tlsconf"
+	"sekali/internal/base/tlsconf"
 )
 
 func clientTLS(l *Layer) (*tls.Config, error) {

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"sekali/internal/textfile"
+	"sekali/internal/base/textfile"
 )
 
 // ClusterSecretVariable holds the secret of a cluster. It is no setting, so that nothing lists or prints it.

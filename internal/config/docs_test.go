@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/base/units"
 	"sekali/internal/kafkaconf"
-	"sekali/internal/units"
 	"sekali/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	"unicode/utf16"
 
 	"sekali/broker"
-	"sekali/internal/textfile"
+	"sekali/internal/base/textfile"
 
 	"github.com/magiconair/properties"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/textfile"
+	"sekali/internal/base/textfile"
 	"sekali/store"
 )
 

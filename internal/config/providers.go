@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/textfile"
+	"sekali/internal/base/textfile"
 )
 
 const (

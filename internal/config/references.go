@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"sekali/broker"
-	"sekali/internal/textfile"
+	"sekali/internal/base/textfile"
 )
 
 // References are the settings whose values came from config providers, by name.

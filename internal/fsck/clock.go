@@ -3,7 +3,7 @@ package fsck
 import (
 	"path"
 
-	"sekali/internal/retention"
+	"sekali/internal/base/retention"
 	"sekali/internal/vfs"
 )
 

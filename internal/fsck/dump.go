@@ -8,12 +8,12 @@ import (
 	"path"
 	"strings"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/checkpoint"
 	"sekali/internal/idmap"
 	"sekali/internal/offsetlist"
 	"sekali/internal/recycle"
 	"sekali/internal/render"
-	"sekali/internal/retention"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"

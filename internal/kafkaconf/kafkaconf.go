@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"sekali/internal/units"
+	"sekali/internal/base/units"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/status"
-	"sekali/internal/connlimit"
 	"sekali/internal/space"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"sekali/batch"
-	"sekali/internal/units"
+	"sekali/internal/base/units"
 )
 
 const (

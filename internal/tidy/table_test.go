@@ -17,23 +17,23 @@ var table = map[string]row{
 	"internal/check":      {},
 	"internal/clock":      {},
 
-	"internal/javahash":  {},
-	"internal/retention": {project: []string{"internal/clock", "internal/vfs"}},
-	"internal/match":     {},
+	"internal/base/javahash":  {},
+	"internal/base/retention": {project: []string{"internal/clock", "internal/vfs"}},
+	"internal/base/match":     {},
 
-	"internal/proc": {},
+	"internal/base/proc": {},
 
-	"internal/kafkaconf": {project: []string{"internal/units"}, third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
+	"internal/kafkaconf": {project: []string{"internal/base/units"}, third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
 
-	"internal/units": {third: []string{"github.com/dustin/go-humanize"}},
+	"internal/base/units": {third: []string{"github.com/dustin/go-humanize"}},
 
-	"internal/actor": {project: []string{"internal/check"}},
-	"internal/buf":   {project: []string{"internal/check"}},
-	"internal/vfs":   {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
+	"internal/base/actor": {project: []string{"internal/check"}},
+	"internal/buf":        {project: []string{"internal/check"}},
+	"internal/vfs":        {project: []string{"internal/check", "internal/clock"}, third: []string{"golang.org/x/sys/unix"}},
 
-	"internal/space":     {project: []string{"internal/vfs"}},
-	"internal/blob":      {project: []string{"internal/vfs"}},
-	"internal/connlimit": {project: []string{"internal/clock"}},
+	"internal/space":          {project: []string{"internal/vfs"}},
+	"internal/blob":           {project: []string{"internal/vfs"}},
+	"internal/base/connlimit": {project: []string{"internal/clock"}},
 
 	"batch": {
 		project: []string{"internal/check"},
@@ -80,7 +80,7 @@ var table = map[string]row{
 
 	"plog": {project: []string{
 		"internal/space", "clean", "segment", "index", "pidmap", "internal/idmap", "batch", "internal/checkpoint",
-		"internal/vfs", "internal/clock", "internal/buf", "internal/check", "internal/retention",
+		"internal/vfs", "internal/clock", "internal/buf", "internal/check", "internal/base/retention",
 		"internal/offsetlist", "internal/recycle",
 	}},
 	"internal/tier/rebuild": {
@@ -123,15 +123,15 @@ var table = map[string]row{
 	"store": {
 		project: []string{
 			"internal/tier/tierformat", "internal/mirror/owner", "internal/space", "internal/patch",
-			"internal/retention", "internal/idmap", "internal/wal", "internal/kraft", "plog", "clean", "meta", "batch",
-			"internal/checkpoint", "internal/vfs", "internal/clock", "internal/check", "internal/units", "internal/kept",
+			"internal/base/retention", "internal/idmap", "internal/wal", "internal/kraft", "plog", "clean", "meta", "batch",
+			"internal/checkpoint", "internal/vfs", "internal/clock", "internal/check", "internal/base/units", "internal/kept",
 			"segment", "internal/recycle",
 		},
 		third: []string{"github.com/cespare/xxhash"},
 	},
 	"backup": {project: []string{
 		"store", "plog", "meta", "internal/blob", "internal/tier/stored", "internal/clock", "internal/vfs",
-		"internal/retention",
+		"internal/base/retention",
 	}},
 	"internal/tier": {project: []string{
 		"batch", "meta", "plog", "store", "internal/blob", "internal/tier/tierformat", "internal/tier/rebuild",
@@ -163,7 +163,7 @@ var table = map[string]row{
 	"coord": {
 		project: []string{
 			"internal/twophase",
-			"batch", "internal/actor", "internal/clock", "internal/check", "internal/javahash", "internal/match",
+			"batch", "internal/base/actor", "internal/clock", "internal/check", "internal/base/javahash", "internal/base/match",
 		},
 		third: []string{
 			"github.com/cespare/xxhash", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
@@ -171,13 +171,13 @@ var table = map[string]row{
 	},
 	"internal/share": {},
 	"internal/share/queues": {
-		project: []string{"internal/actor", "internal/share", "internal/clock"},
+		project: []string{"internal/base/actor", "internal/share", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"group": {
 		project: []string{
 			"internal/share", "internal/share/queues",
-			"batch", "internal/actor", "internal/clock", "internal/check", "internal/javahash", "internal/match",
+			"batch", "internal/base/actor", "internal/clock", "internal/check", "internal/base/javahash", "internal/base/match",
 		},
 		third: []string{
 			"github.com/cespare/xxhash", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
@@ -203,13 +203,13 @@ var table = map[string]row{
 		third:   []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/etcdmeta": {
-		project: []string{"internal/space", "internal/connlimit", "meta", "internal/vfs", "internal/clock",
+		project: []string{"internal/space", "internal/base/connlimit", "meta", "internal/vfs", "internal/clock",
 			"internal/cluster/metacheck"},
 		third: []string{"go.etcd.io", "go.uber.org/zap", "google.golang.org/protobuf"},
 	},
 	"internal/cluster/bootstrap": {project: []string{
 		"internal/cluster", "internal/cluster/etcdmeta", "internal/cluster/names", "internal/cluster/peer", "store", "meta",
-		"internal/cluster/metacheck", "internal/cluster/status", "internal/textfile", "internal/vfs", "internal/clock",
+		"internal/cluster/metacheck", "internal/cluster/status", "internal/base/textfile", "internal/vfs", "internal/clock",
 	}},
 	"internal/cluster/convert": {project: []string{
 		"internal/tier", "internal/tier/stored",
@@ -275,14 +275,14 @@ var table = map[string]row{
 	},
 	"internal/cluster/txnroute": {
 		project: []string{
-			"internal/cluster", "internal/cluster/peer", "coord", "plog", "batch", "internal/actor", "internal/clock",
+			"internal/cluster", "internal/cluster/peer", "coord", "plog", "batch", "internal/base/actor", "internal/clock",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr"},
 	},
 
 	"internal/cluster/names": {project: []string{"internal/clock"}},
 	"internal/cluster/peer": {
-		project: []string{"internal/cluster/names", "internal/connlimit", "internal/buf", "internal/clock"},
+		project: []string{"internal/cluster/names", "internal/base/connlimit", "internal/buf", "internal/clock"},
 	},
 	"internal/cluster/peer/peertest": {
 		project: []string{"internal/cluster/peer", "internal/buf", "internal/clock", "internal/check"},
@@ -291,7 +291,7 @@ var table = map[string]row{
 	"internal/node": {
 		project: []string{
 			"internal/tier/tierbackup", "internal/tier/tiering", "internal/tier/whole", "internal/space",
-			"internal/connlimit", "internal/cluster/receipts", "internal/cluster", "internal/cluster/peer",
+			"internal/base/connlimit", "internal/cluster/receipts", "internal/cluster", "internal/cluster/peer",
 			"internal/cluster/replica", "internal/cluster/txnroute", "internal/cluster/heal", "internal/cluster/imaging",
 			"internal/cluster/tunnel", "internal/cluster/status", "engine", "store", "meta", "coord", "group", "plog",
 			"batch", "internal/vfs", "internal/clock", "internal/buf", "internal/cluster/shareroute", "internal/share",
@@ -301,7 +301,7 @@ var table = map[string]row{
 	},
 	"export": {
 		project: []string{
-			"internal/blob", "internal/tier/stored", "internal/mirror/owner", "internal/kraft", "internal/retention",
+			"internal/blob", "internal/tier/stored", "internal/mirror/owner", "internal/kraft", "internal/base/retention",
 			"internal/quota", "store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch", "internal/vfs",
 			"internal/clock", "internal/buf", "internal/share", "internal/offsetlist",
 		},
@@ -315,7 +315,7 @@ var table = map[string]row{
 	"internal/web":   {},
 	"internal/web/console": {
 		project: []string{
-			"internal/javahash",
+			"internal/base/javahash",
 			"internal/tier/tierstatus",
 			"internal/audit",
 			"internal/search",
@@ -347,7 +347,7 @@ var table = map[string]row{
 		project: []string{"internal/metrics/series"},
 		third:   []string{"github.com/prometheus/client_golang"},
 	},
-	"internal/web/admin":   {project: []string{"internal/connlimit"}},
+	"internal/web/admin":   {project: []string{"internal/base/connlimit"}},
 	"internal/web/respell": {},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/web/gate": {project: []string{
@@ -383,14 +383,14 @@ var table = map[string]row{
 			"internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi", "internal/broker/guard",
 			"internal/broker/report", "internal/broker/settings", "internal/broker/topology", "internal/buf",
 			"internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
-			"internal/cluster/status", "internal/connlimit", "internal/fetchsession", "internal/front",
+			"internal/cluster/status", "internal/base/connlimit", "internal/fetchsession", "internal/front",
 			"internal/fronttag", "internal/holes", "internal/idmap", "internal/kafkaconf", "internal/kraft",
-			"internal/memconn", "internal/metrics", "internal/metrics/series", "internal/node", "internal/quota",
-			"internal/rejection", "internal/telemetry", "internal/textfile", "internal/tlsconf", "internal/twophase",
+			"internal/base/memconn", "internal/metrics", "internal/metrics/series", "internal/node", "internal/quota",
+			"internal/rejection", "internal/telemetry", "internal/base/textfile", "internal/base/tlsconf", "internal/twophase",
 			"internal/vfs", "internal/web/admin", "internal/web/api", "internal/web/console", "internal/web/gate",
 			"internal/firstbatch", "internal/oauth", "meta", "plog", "store", "wire", "internal/broker/shareapi",
 			"internal/share/watch",
-			"internal/share/kafkastate", "internal/retention", "internal/cluster/receipts", "internal/blob",
+			"internal/share/kafkastate", "internal/base/retention", "internal/cluster/receipts", "internal/blob",
 			"internal/blob/bucket",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
@@ -400,7 +400,7 @@ var table = map[string]row{
 			"internal/tier/whole", "internal/audit", "internal/broker/changes", "internal/mirror/owner", "auth",
 			"engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
 			"internal/broker/topology", "internal/clock", "internal/cluster", "internal/cluster/status",
-			"internal/fronttag", "internal/kafkaconf", "internal/node", "internal/quota", "internal/retention", "meta",
+			"internal/fronttag", "internal/kafkaconf", "internal/node", "internal/quota", "internal/base/retention", "meta",
 			"pidmap", "plog", "store", "wire", "internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
@@ -484,8 +484,8 @@ var table = map[string]row{
 			"internal/tier/tiering", "internal/share", "internal/share/spare", "internal/mirror/owner", "auth", "coord",
 			"engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica", "internal/fetchsession",
 			"internal/kafkaconf", "internal/node", "internal/quota", "internal/telemetry", "internal/oauth",
-			"internal/tlsconf", "internal/units", "meta", "store", "wire", "internal/cluster/status",
-			"internal/retention",
+			"internal/base/tlsconf", "internal/base/units", "meta", "store", "wire", "internal/cluster/status",
+			"internal/base/retention",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
@@ -497,11 +497,11 @@ var table = map[string]row{
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
-	"internal/memconn":        {project: []string{"internal/clock"}},
-	"internal/cluster/tunnel": {project: []string{"internal/cluster/peer", "internal/memconn"}},
+	"internal/base/memconn":   {project: []string{"internal/clock"}},
+	"internal/cluster/tunnel": {project: []string{"internal/cluster/peer", "internal/base/memconn"}},
 	"internal/fronttag":       {third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
 	"internal/search": {
-		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/units"},
+		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/base/units"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/mirror/retry": {
@@ -580,14 +580,14 @@ var table = map[string]row{
 
 	".": {project: []string{
 		"internal/oauth", "internal/oauth/oauthclient", "internal/broker", "internal/worker", "internal/front",
-		"internal/twophase", "internal/proc", "internal/clock", "backup", "internal/jobs", "internal/queueadmin",
+		"internal/twophase", "internal/base/proc", "internal/clock", "backup", "internal/jobs", "internal/queueadmin",
 		"internal/check",
 	}},
 
 	"sekalitest": {
 		project: []string{
 			"internal/broker", "meta", "wire", "internal/front", "internal/cluster", "internal/cluster/peer/peertest",
-			"internal/memconn", "internal/vfs", "internal/clock",
+			"internal/base/memconn", "internal/vfs", "internal/clock",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -616,17 +616,17 @@ var table = map[string]row{
 	"internal/blob/bucket":     {project: []string{"internal/blob", "internal/clock", "internal/vfs"}},
 	"internal/blob/s3": {
 		project: []string{
-			"internal/blob", "internal/blob/bucket", "internal/clock", "internal/textfile", "internal/tlsconf", "internal/vfs",
+			"internal/blob", "internal/blob/bucket", "internal/clock", "internal/base/textfile", "internal/base/tlsconf", "internal/vfs",
 		},
 		third: []string{"github.com/minio/minio-go", "github.com/magiconair/properties"},
 	},
 
-	"internal/textfile": {},
-	"internal/tlsconf":  {project: []string{"internal/textfile"}},
+	"internal/base/textfile": {},
+	"internal/base/tlsconf":  {project: []string{"internal/base/textfile"}},
 	"internal/config": {
 		project: []string{
-			"internal/units", "internal/kafkaconf", "broker", "store",
-			"auth", "internal/textfile", "internal/tlsconf", "internal/clock", "internal/oauth", "internal/oauth/oauthclient",
+			"internal/base/units", "internal/kafkaconf", "broker", "store",
+			"auth", "internal/base/textfile", "internal/base/tlsconf", "internal/clock", "internal/oauth", "internal/oauth/oauthclient",
 		},
 		third: []string{"github.com/magiconair/properties"},
 	},
@@ -636,7 +636,7 @@ var table = map[string]row{
 			"internal/blob", "internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
 			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
-			"internal/twophase", "internal/idmap", "internal/quota", "internal/retention", "internal/offsetlist",
+			"internal/twophase", "internal/idmap", "internal/quota", "internal/base/retention", "internal/offsetlist",
 			"internal/recycle",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
@@ -662,7 +662,7 @@ var table = map[string]row{
 	"internal/cli/consume": {
 		project: []string{
 			"internal/front",
-			"internal/search", "batch", "internal/fronttag", "internal/units", "internal/clock",
+			"internal/search", "batch", "internal/fronttag", "internal/base/units", "internal/clock",
 		},
 		third: []string{"github.com/twmb/franz-go"},
 	},
@@ -679,8 +679,8 @@ var table = map[string]row{
 			"internal/cluster/status", "internal/cluster", "internal/cluster/convert", "internal/cluster/metacheck",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf",
-			"internal/check", "internal/proc", "internal/twophase", "internal/quota", "internal/mirror/owner",
-			"internal/units", "internal/broker/settings", "internal/retention", "internal/mirror/discard",
+			"internal/check", "internal/base/proc", "internal/twophase", "internal/quota", "internal/mirror/owner",
+			"internal/base/units", "internal/broker/settings", "internal/base/retention", "internal/mirror/discard",
 			"internal/mirror/journal", "internal/mirror/standby",
 		},
 		third: []string{
@@ -716,5 +716,5 @@ var testOnly = []string{
 var exempt = []string{
 	"internal/loadgen", "internal/localcluster",
 	"cmd", "fuzz", "bench", "internal/tidy", "internal/testkit/rawclient", "meta/metatest",
-	"internal/proc", "internal/config", "internal/mirror",
+	"internal/base/proc", "internal/config", "internal/mirror",
 }

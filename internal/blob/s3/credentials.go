@@ -8,8 +8,8 @@ import (
 	"github.com/magiconair/properties"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"sekali/internal/base/textfile"
 	"sekali/internal/blob/bucket"
-	"sekali/internal/textfile"
 	"sekali/internal/vfs"
 )
 

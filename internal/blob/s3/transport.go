@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"time"
 
+	"sekali/internal/base/textfile"
+	"sekali/internal/base/tlsconf"
 	"sekali/internal/clock"
-	"sekali/internal/textfile"
-	"sekali/internal/tlsconf"
 	"sekali/internal/vfs"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/changes"
 	"sekali/internal/cluster/status"
-	"sekali/internal/retention"
 	"sekali/store"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
-	"sekali/internal/retention"
 	"sekali/store"
 )
 

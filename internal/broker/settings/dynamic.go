@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/base/units"
 	"sekali/internal/kafkaconf"
-	"sekali/internal/units"
 	"sekali/meta"
 	"sekali/store"
 )

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/cluster/status"
-	"sekali/internal/retention"
 	"sekali/meta"
 	"sekali/store"
 )

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/base/retention"
 	"sekali/internal/kafkaconf"
-	"sekali/internal/retention"
 	"sekali/internal/share"
 	"sekali/internal/share/spare"
 )

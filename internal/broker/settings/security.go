@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/base/tlsconf"
 	"sekali/internal/oauth"
-	"sekali/internal/tlsconf"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -11,8 +11,8 @@ import (
 
 	"sekali/engine"
 	"sekali/group"
+	"sekali/internal/base/retention"
 	"sekali/internal/cluster/status"
-	"sekali/internal/retention"
 	"sekali/internal/share/spare"
 	"sekali/store"
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/units"
 	"sekali/internal/kafkaconf"
-	"sekali/internal/units"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/internal/units"
+	"sekali/internal/base/units"
 )
 
 type positionKind int

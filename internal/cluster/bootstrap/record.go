@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/base/textfile"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/etcdmeta"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/textfile"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

@@ -18,8 +18,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
+	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
-	"sekali/internal/connlimit"
 	"sekali/internal/space"
 	"sekali/internal/vfs"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
-	"sekali/internal/connlimit"
 )
 
 // strangersMax bounds the connections that have not yet shown the secret. The oldest makes room, so that idle ones

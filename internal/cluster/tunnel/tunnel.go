@@ -9,8 +9,8 @@ import (
 	"net"
 	"sync"
 
+	"sekali/internal/base/memconn"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/memconn"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/peer"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 	"sekali/internal/share"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 )
 
 // The epochs with which a member joins and leaves.

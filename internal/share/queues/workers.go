@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/actor"
+	"sekali/internal/base/actor"
 	"sekali/internal/clock"
 	"sekali/internal/share"
 )

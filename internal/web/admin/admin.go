@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/connlimit"
+	"sekali/internal/base/connlimit"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/javahash"
+	"sekali/internal/base/javahash"
 )
 
 const (

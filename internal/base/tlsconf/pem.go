@@ -13,7 +13,7 @@ import (
 	"regexp"
 	"strings"
 
-	"sekali/internal/textfile"
+	"sekali/internal/base/textfile"
 )
 
 // KeyPair reads a private key and its certificate chain. Both may be the same file.
