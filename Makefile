@@ -72,7 +72,7 @@ race: ## all ordinary tests under the race detector, costly invariant checks on
 race-part: ## that for the packages whose goroutines share the daemon's state, without the sweeps
 	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$' \
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
-		$(addprefix ./internal/,base/actor audit oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
+		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
 		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
 	$(GO) test -race -tags sekali_check -vet=off -run 'Append|Call|Scan|Lent' .
 

@@ -5,9 +5,9 @@ import (
 	"crypto/tls"
 	"fmt"
 
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthclient"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthclient"
 )
 
 // OAuth says where [Connect] gets the tokens for SASL/OAUTHBEARER. Set either TokenURL, ClientID and ClientSecret, or

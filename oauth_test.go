@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali"
-	"sekali/internal/oauth/oauthtest"
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/testkit"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/worker"
+	"sekali/internal/front/worker"
 )
 
 // ProcessOptions are the options of [DB.Process].

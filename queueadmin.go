@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 )
 
 // EnsureQueue creates a queue for a topic, with the dead-letter topic dlq.QUEUE. Unless settings say otherwise, it

@@ -11,7 +11,7 @@ import (
 	"sekali/internal/check"
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/jobs"
+	"sekali/internal/front/jobs"
 )
 
 // WorkOptions are the options of [DB.Work].

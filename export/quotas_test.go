@@ -6,9 +6,9 @@ import (
 	"reflect"
 	"testing"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/clock"
 	kt "sekali/internal/kraft/krafttest"
-	"sekali/internal/quota"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )

@@ -15,8 +15,8 @@ import (
 	"sekali/backup"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
+	"sekali/internal/cli/config"
 	"sekali/internal/clock"
-	"sekali/internal/config"
 	"sekali/internal/tier/tierbackup"
 	"sekali/internal/vfs"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/schollz/progressbar/v3"
 
 	"sekali/internal/blob"
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster/metacheck"
-	"sekali/internal/config"
 	"sekali/internal/fsck"
 	"sekali/internal/vfs"
 	"sekali/store"

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/cli/render"
 	"sekali/internal/clock"
-	"sekali/internal/render"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

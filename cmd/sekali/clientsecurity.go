@@ -6,8 +6,8 @@ import (
 	"os"
 	"sync"
 
-	"sekali/internal/config"
-	"sekali/internal/oauth/oauthclient"
+	"sekali/internal/access/oauth/oauthclient"
+	"sekali/internal/cli/config"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

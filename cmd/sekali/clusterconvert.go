@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/cli/config"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/convert"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/store"
 )

@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"sekali/broker"
+	"sekali/internal/cli/config"
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/convert"
 	"sekali/internal/cluster/peer/peertest"
-	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

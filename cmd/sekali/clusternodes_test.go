@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/config"
 	"sekali/internal/testkit/porttest"
 	"sekali/store"
 

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/cli/render"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/internal/render"
 
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kerr"

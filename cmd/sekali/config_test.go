@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"sekali/internal/config"
+	"sekali/internal/cli/config"
 )
 
 // TestNoAdminPort: the admin port is turned off by the same word in every layer.

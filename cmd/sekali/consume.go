@@ -13,7 +13,7 @@ import (
 
 	"sekali/internal/cli/consume"
 	"sekali/internal/cli/recordio"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 )
 
 // consumeCmd writes the records of topics to standard output.

@@ -9,7 +9,7 @@ import (
 
 	"sekali/internal/cli/consume"
 	"sekali/internal/cli/recordio"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 
 	"golang.org/x/term"
 )

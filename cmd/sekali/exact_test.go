@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 	"sekali/sekalitest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

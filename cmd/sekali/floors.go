@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/internal/config"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kadm"

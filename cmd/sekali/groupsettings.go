@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/front"
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 )
 

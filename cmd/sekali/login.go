@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"sekali/auth"
-	"sekali/internal/config"
+	"sekali/internal/cli/config"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

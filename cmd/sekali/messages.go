@@ -16,8 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthclient"
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthclient"
 )
 
 // printable escapes what a terminal would take for a command. Line feeds and tabs stay.

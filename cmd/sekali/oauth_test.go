@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/oauth/oauthtest"
+	"sekali/internal/access/oauth/oauthtest"
 )
 
 func TestCommandsLogInWithOAuth(t *testing.T) {

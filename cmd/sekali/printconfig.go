@@ -11,9 +11,9 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/base/retention"
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/bootstrap"
-	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/config"
+	"sekali/internal/cli/config"
 )
 
 func TestPrintedConfigKeepsTheDurabilityOfACluster(t *testing.T) {

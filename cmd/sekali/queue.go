@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 )
 

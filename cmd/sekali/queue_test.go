@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 	"sekali/sekalitest"
 )
 

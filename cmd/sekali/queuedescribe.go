@@ -15,7 +15,7 @@ import (
 	"sekali/internal/cli/consume"
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 )
 

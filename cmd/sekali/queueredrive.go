@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"sekali/internal/front"
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 )
 
 // lettersShown bounds the table of a redrive.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/base/units"
-	"sekali/internal/quota"
 
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kerr"

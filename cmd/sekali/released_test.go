@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/config"
+	"sekali/internal/cli/config"
 
 	"github.com/alecthomas/kong"
 )

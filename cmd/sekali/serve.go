@@ -21,7 +21,7 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/base/proc"
-	"sekali/internal/config"
+	"sekali/internal/cli/config"
 	"sekali/store"
 )
 

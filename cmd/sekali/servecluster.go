@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"sekali/broker"
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster/bootstrap"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/store"
 )

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster/peer"
-	"sekali/internal/config"
 	"sekali/internal/localcluster"
 	"sekali/internal/testkit/porttest"
 )

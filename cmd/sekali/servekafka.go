@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/cli/config"
 	"sekali/internal/cluster/bootstrap"
-	"sekali/internal/config"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/store"

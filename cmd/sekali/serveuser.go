@@ -8,7 +8,7 @@ import (
 
 	"sekali/auth"
 	"sekali/broker"
-	"sekali/internal/config"
+	"sekali/internal/cli/config"
 )
 
 const (

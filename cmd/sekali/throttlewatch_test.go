@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sekali/internal/quota"
+	"sekali/internal/access/quota"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

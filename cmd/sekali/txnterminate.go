@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"sekali/internal/clock"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/twophase"
 
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -20,7 +20,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/oauth/oauthtest"
+	"sekali/internal/access/oauth/oauthtest"
 )
 
 // needsOAuth reports whether a script runs against the brokers of the phase oauth.

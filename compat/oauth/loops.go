@@ -10,7 +10,7 @@ import (
 	"github.com/confluentinc/confluent-kafka-go/v2/kafka"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"sekali/internal/oauth/oauthclient"
+	"sekali/internal/access/oauth/oauthclient"
 )
 
 // franzLoop copies the input to out in transactions, until the first error.

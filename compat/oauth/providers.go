@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthclient"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthclient"
 )
 
 const (

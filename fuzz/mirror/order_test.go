@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror"
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"

@@ -18,7 +18,7 @@ import (
 	"sekali/export"
 	"sekali/internal/broker"
 	"sekali/internal/front"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/kafkastate"
 	"sekali/internal/share/reset"

@@ -7,8 +7,8 @@ func TestCanaryFetch(t *testing.T) {
 	const (
 		by      = "internal/broker TestSessionsAddUp"
 		handler = "internal/broker/h_fetch_session.go"
-		session = "internal/fetchsession/session.go"
-		idle    = "internal/fetchsession/idle.go"
+		session = "internal/broker/fetchsession/session.go"
+		idle    = "internal/broker/fetchsession/idle.go"
 		deliver = "l.subscribers.deliver()"
 	)
 	omit := func(file, statement, after string) edit {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/vfs"

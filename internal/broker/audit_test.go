@@ -18,7 +18,7 @@ import (
 	"sekali/internal/broker/changes"
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 )

@@ -11,7 +11,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/cluster/status"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/twophase"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/fetchsession"
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
-	"sekali/internal/fetchsession"
 	"sekali/plog"
 	"sekali/store"
 	"sekali/wire"

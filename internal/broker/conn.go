@@ -16,13 +16,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/firstbatch"
 	"sekali/internal/check"
 	"sekali/internal/clock"
-	"sekali/internal/firstbatch"
 	"sekali/internal/metrics"
-	"sekali/internal/quota"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/vfs"
 	"sekali/wire"
 )

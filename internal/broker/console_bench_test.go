@@ -13,7 +13,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/clock"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 

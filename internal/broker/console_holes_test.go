@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sekali/internal/front"
-	"sekali/internal/holes"
+	"sekali/internal/node/holes"
 	"sekali/internal/web/console"
 )
 

@@ -16,7 +16,7 @@ import (
 	"sekali/auth"
 	"sekali/batch"
 	"sekali/internal/cluster"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/web/console"
 	webgate "sekali/internal/web/gate"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sekali/backup"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/base/connlimit"
 	"sekali/internal/clock"
 	"sekali/internal/tier/tierbackup"

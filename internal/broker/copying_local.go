@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"sekali/backup"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/blob"
 	"sekali/internal/blob/bucket"
 	"sekali/internal/front"

@@ -12,11 +12,11 @@ import (
 
 	"sekali/auth"
 	"sekali/group"
+	"sekali/internal/access/oauth"
 	"sekali/internal/front"
 	"sekali/internal/metrics/series"
 	"sekali/internal/mirror/monitor"
 	mirrorstatus "sekali/internal/mirror/status"
-	"sekali/internal/oauth"
 	"sekali/internal/tier/tierstatus"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"sekali/internal/deadletter"
 	"sekali/internal/front"
+	"sekali/internal/share/deadletter"
 	"sekali/internal/share/queues"
 	"sekali/internal/share/watch"
 )

@@ -15,8 +15,8 @@ import (
 
 	"sekali/auth"
 	"sekali/batch"
+	"sekali/internal/access/quota"
 	"sekali/internal/cluster"
-	"sekali/internal/quota"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/plog"

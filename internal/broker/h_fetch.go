@@ -9,8 +9,8 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/broker/api"
-	"sekali/internal/fetchsession"
-	"sekali/internal/fronttag"
+	"sekali/internal/broker/fetchsession"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/tier/whole"
 	"sekali/plog"
 	"sekali/store"

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"sekali/batch"
-	"sekali/internal/fetchsession"
+	"sekali/internal/broker/fetchsession"
 )
 
 // How consumers get past offsets without records where Kafka's logs have none.

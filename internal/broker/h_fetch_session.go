@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"sekali/internal/fetchsession"
+	"sekali/internal/broker/fetchsession"
 	"sekali/plog"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sekali/engine"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/topology"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
 	"sekali/plog"
 	"sekali/store"

@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/broker/rejection"
 	"sekali/internal/cluster"
-	"sekali/internal/fronttag"
-	"sekali/internal/rejection"
+	"sekali/internal/front/fronttag"
 	"sekali/plog"
 	"sekali/store"
 )

@@ -9,7 +9,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/broker/api"
 	"sekali/internal/idmap"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 	"sekali/wire"
 )
 

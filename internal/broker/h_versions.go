@@ -8,8 +8,8 @@ import (
 
 	"sekali/internal/broker/adminapi"
 	"sekali/internal/broker/api"
-	"sekali/internal/fronttag"
-	"sekali/internal/telemetry"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/metrics/telemetry"
 	"sekali/wire"
 )
 

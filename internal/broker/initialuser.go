@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 )
 
 // CreateInitialUser creates a user if none exists; only then is password called. Call it between Open and Serve. On a

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/access/oauth"
 	"sekali/internal/broker/api"
-	"sekali/internal/oauth"
 	"sekali/wire"
 )
 

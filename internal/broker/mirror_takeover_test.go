@@ -7,7 +7,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cluster"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 )

@@ -9,7 +9,7 @@ import (
 
 	"sekali/auth"
 	"sekali/engine"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit/rawclient"
 )
 

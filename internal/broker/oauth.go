@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/access/oauth"
 	"sekali/internal/base/textfile"
 	"sekali/internal/base/tlsconf"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
-	"sekali/internal/oauth"
 	"sekali/internal/vfs"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/broker/settings"
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthtest"
 )
 
 // recipe returns the settings under a heading of the manual for a named provider, with the keys at a mock.

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthtest"
 	"sekali/internal/testkit/rawclient"
 )
 

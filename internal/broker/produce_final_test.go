@@ -11,7 +11,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/cluster"
 	"sekali/internal/front"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit/rawclient"
 	"sekali/store"
 )

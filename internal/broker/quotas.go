@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/kraft"
-	"sekali/internal/quota"
 	"sekali/store"
 )
 

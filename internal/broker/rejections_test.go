@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
-	"sekali/internal/quota"
 )
 
 func TestConnectionQuotasCanBeSuspended(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
+	"sekali/internal/access/quota"
 	"sekali/internal/clock"
 	"sekali/internal/front"
-	"sekali/internal/fronttag"
-	"sekali/internal/quota"
-	"sekali/internal/search"
+	"sekali/internal/front/fronttag"
+	"sekali/internal/front/search"
 )
 
 const searchT = "GET /v1/topics/t/search"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/broker/settings"
-	"sekali/internal/kafkaconf"
 	"sekali/internal/vfs"
 )
 

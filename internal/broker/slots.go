@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sekali/internal/quota"
+	"sekali/internal/access/quota"
 	"sekali/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

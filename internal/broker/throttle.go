@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
-	"sekali/internal/quota"
 	"sekali/internal/vfs"
 	"sekali/wire"
 )

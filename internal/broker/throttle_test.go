@@ -17,11 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	kt "sekali/internal/kraft/krafttest"
-	"sekali/internal/quota"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"
 	"sekali/meta"

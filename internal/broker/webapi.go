@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/idmap"
 	webapi "sekali/internal/web/api"

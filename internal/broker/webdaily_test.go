@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"sekali/auth"
+	"sekali/internal/access/quota"
 	"sekali/internal/front"
-	"sekali/internal/quota"
 )
 
 func TestHTTPCreatesTopicsAndListsGroups(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/front"
-	"sekali/internal/quota"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

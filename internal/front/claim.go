@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // The calls of this file name a topic by its id, so they never mix up the offsets of two topics with one name.

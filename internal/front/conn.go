@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/clock"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // Ack is what a worker says of a delivery, with its number in the protocol.

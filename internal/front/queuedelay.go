@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"sekali/internal/access/oauth/oauthclient"
 	"sekali/internal/clock"
-	"sekali/internal/oauth/oauthclient"
 )
 
 // dialWait bounds a TCP connect with its TLS handshake.

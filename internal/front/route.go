@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"sekali/broker"
-	"sekali/internal/render"
+	"sekali/internal/cli/render"
 	"sekali/internal/vfs"
 )
 

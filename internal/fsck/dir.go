@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/base/retention"
 	"sekali/internal/checkpoint"
-	"sekali/internal/quota"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"

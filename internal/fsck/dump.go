@@ -10,10 +10,10 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/checkpoint"
+	"sekali/internal/cli/render"
 	"sekali/internal/idmap"
 	"sekali/internal/offsetlist"
 	"sekali/internal/recycle"
-	"sekali/internal/render"
 	"sekali/internal/vfs"
 	"sekali/internal/wal"
 	"sekali/meta"

@@ -10,7 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/index"
-	"sekali/internal/render"
+	"sekali/internal/cli/render"
 	"sekali/internal/vfs"
 	"sekali/pidmap"
 	"sekali/segment"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sekali/internal/checkpoint"
-	"sekali/internal/render"
+	"sekali/internal/cli/render"
 	"sekali/internal/wal"
 )
 

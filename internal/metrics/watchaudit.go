@@ -1,7 +1,7 @@
 package metrics
 
 import (
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/metrics/series"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"sekali/internal/metrics/series"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 )
 
 // clientCollector shows the busiest client ids, each summed over its principals and addresses.

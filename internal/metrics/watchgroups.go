@@ -7,8 +7,8 @@ import (
 
 	"sekali/group"
 	"sekali/internal/clock"
-	"sekali/internal/holes"
 	"sekali/internal/metrics/series"
+	"sekali/internal/node/holes"
 	"sekali/internal/share"
 	"sekali/plog"
 	"sekali/store"

@@ -1,8 +1,8 @@
 package metrics
 
 import (
+	"sekali/internal/access/quota"
 	"sekali/internal/metrics/series"
-	"sekali/internal/quota"
 )
 
 // RefusedRate is a connection beyond the quota of its address.

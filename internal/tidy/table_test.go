@@ -23,7 +23,7 @@ var table = map[string]row{
 
 	"internal/base/proc": {},
 
-	"internal/kafkaconf": {project: []string{"internal/base/units"}, third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
+	"internal/broker/kafkaconf": {project: []string{"internal/base/units"}, third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
 
 	"internal/base/units": {third: []string{"github.com/dustin/go-humanize"}},
 
@@ -61,17 +61,17 @@ var table = map[string]row{
 
 	"auth": {project: []string{"meta"}, third: []string{"github.com/xdg-go/scram"}},
 
-	"internal/oauth": {project: []string{"auth", "internal/clock"}, third: []string{"github.com/go-jose/go-jose"}},
-	"internal/oauth/oauthclient": {
-		project: []string{"internal/oauth", "internal/clock"},
+	"internal/access/oauth": {project: []string{"auth", "internal/clock"}, third: []string{"github.com/go-jose/go-jose"}},
+	"internal/access/oauth/oauthclient": {
+		project: []string{"internal/access/oauth", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg"},
 	},
-	"internal/oauth/oauthtest": {
+	"internal/access/oauth/oauthtest": {
 		project: []string{"internal/check", "internal/clock"},
 		third:   []string{"github.com/go-jose/go-jose"},
 	},
 
-	"internal/quota": {project: []string{"meta", "internal/clock"}},
+	"internal/access/quota": {project: []string{"meta", "internal/clock"}},
 
 	"clean": {project: []string{"batch", "index", "internal/check"}},
 
@@ -115,8 +115,8 @@ var table = map[string]row{
 		"internal/vfs", "store", "meta", "plog", "segment", "internal/tier/stored", "internal/tier/tierbackup",
 		"internal/tier/rebuild", "backup", "internal/cluster/status",
 	}},
-	"internal/firstbatch": {project: []string{"batch", "store"}},
-	"internal/rejection":  {project: []string{"pidmap", "plog"}},
+	"internal/broker/firstbatch": {project: []string{"batch", "store"}},
+	"internal/broker/rejection":  {project: []string{"pidmap", "plog"}},
 
 	"internal/wal":   {project: []string{"batch", "internal/vfs"}},
 	"internal/patch": {project: []string{"plog", "segment", "index", "batch", "internal/vfs"}},
@@ -260,11 +260,11 @@ var table = map[string]row{
 		project: []string{"internal/clock", "internal/cluster/status", "internal/front", "internal/share"},
 	},
 	"internal/share/reset": {
-		project: []string{"internal/fronttag", "internal/share"},
+		project: []string{"internal/front/fronttag", "internal/share"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/share/kafkastate": {
-		project: []string{"internal/front", "internal/fronttag", "internal/share", "internal/share/reset"},
+		project: []string{"internal/front", "internal/front/fronttag", "internal/share", "internal/share/reset"},
 		third: []string{
 			"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg",
 		},
@@ -302,26 +302,26 @@ var table = map[string]row{
 	"export": {
 		project: []string{
 			"internal/blob", "internal/tier/stored", "internal/mirror/owner", "internal/kraft", "internal/base/retention",
-			"internal/quota", "store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch", "internal/vfs",
+			"internal/access/quota", "store", "meta", "coord", "group", "plog", "segment", "pidmap", "batch", "internal/vfs",
 			"internal/clock", "internal/buf", "internal/share", "internal/offsetlist",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
-	"internal/telemetry": {
+	"internal/metrics/telemetry": {
 		project: []string{"internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg", "google.golang.org/protobuf/encoding/protowire"},
 	},
-	"internal/holes": {project: []string{"batch", "plog"}},
-	"internal/web":   {},
+	"internal/node/holes": {project: []string{"batch", "plog"}},
+	"internal/web":        {},
 	"internal/web/console": {
 		project: []string{
 			"internal/base/javahash",
 			"internal/tier/tierstatus",
-			"internal/audit",
-			"internal/search",
-			"internal/holes",
-			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/telemetry", "internal/web/gate",
-			"internal/quota",
+			"internal/access/audit",
+			"internal/front/search",
+			"internal/node/holes",
+			"auth", "batch", "plog", "internal/clock", "internal/cluster/status", "internal/metrics/telemetry", "internal/web/gate",
+			"internal/access/quota",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/dustin/go-humanize"},
 	},
@@ -329,10 +329,10 @@ var table = map[string]row{
 		project: []string{
 			"internal/tier/tierstatus",
 			"internal/share", "internal/share/queues",
-			"internal/audit",
-			"internal/holes",
+			"internal/access/audit",
+			"internal/node/holes",
 			"internal/space",
-			"internal/telemetry", "internal/quota", "internal/metrics/series",
+			"internal/metrics/telemetry", "internal/access/quota", "internal/metrics/series",
 			"auth", "engine", "store", "coord", "group", "wire", "plog", "segment", "pidmap", "internal/clock",
 			"internal/cluster", "internal/cluster/heal", "internal/cluster/peer", "internal/cluster/replica",
 		},
@@ -351,19 +351,19 @@ var table = map[string]row{
 	"internal/web/respell": {},
 	"internal/web/problem": {third: []string{"github.com/go-json-experiment/json"}},
 	"internal/web/gate": {project: []string{
-		"internal/audit",
-		"internal/web/problem", "internal/oauth", "auth", "meta", "internal/clock",
+		"internal/access/audit",
+		"internal/web/problem", "internal/access/oauth", "auth", "meta", "internal/clock",
 	}},
 	"internal/web/api": {
 		project: []string{
-			"internal/audit",
-			"internal/search",
+			"internal/access/audit",
+			"internal/front/search",
 			"internal/web/gate", "internal/web/problem", "internal/front", "internal/twophase", "internal/idmap", "auth",
-			"internal/clock", "internal/buf", "internal/web/respell", "internal/queueadmin", "internal/share",
+			"internal/clock", "internal/buf", "internal/web/respell", "internal/front/queueadmin", "internal/share",
 		},
 		third: []string{"github.com/go-json-experiment/json", "github.com/twmb/franz-go/pkg"},
 	},
-	"internal/fetchsession": {
+	"internal/broker/fetchsession": {
 		project: []string{"auth", "meta", "plog", "store", "internal/clock"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
@@ -377,18 +377,18 @@ var table = map[string]row{
 	},
 	"internal/broker": {
 		project: []string{
-			"internal/tier/tierbackup", "internal/tier/whole", "internal/share", "internal/deadletter",
-			"internal/share/queues", "internal/audit", "internal/broker/changes", "internal/mirror/owner",
-			"internal/broker/mirrorapi", "internal/search", "auth", "backup", "batch", "coord", "engine", "group",
+			"internal/tier/tierbackup", "internal/tier/whole", "internal/share", "internal/share/deadletter",
+			"internal/share/queues", "internal/access/audit", "internal/broker/changes", "internal/mirror/owner",
+			"internal/broker/mirrorapi", "internal/front/search", "auth", "backup", "batch", "coord", "engine", "group",
 			"internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi", "internal/broker/guard",
 			"internal/broker/report", "internal/broker/settings", "internal/broker/topology", "internal/buf",
 			"internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer", "internal/cluster/replica",
-			"internal/cluster/status", "internal/base/connlimit", "internal/fetchsession", "internal/front",
-			"internal/fronttag", "internal/holes", "internal/idmap", "internal/kafkaconf", "internal/kraft",
-			"internal/base/memconn", "internal/metrics", "internal/metrics/series", "internal/node", "internal/quota",
-			"internal/rejection", "internal/telemetry", "internal/base/textfile", "internal/base/tlsconf", "internal/twophase",
+			"internal/cluster/status", "internal/base/connlimit", "internal/broker/fetchsession", "internal/front",
+			"internal/front/fronttag", "internal/node/holes", "internal/idmap", "internal/broker/kafkaconf", "internal/kraft",
+			"internal/base/memconn", "internal/metrics", "internal/metrics/series", "internal/node", "internal/access/quota",
+			"internal/broker/rejection", "internal/metrics/telemetry", "internal/base/textfile", "internal/base/tlsconf", "internal/twophase",
 			"internal/vfs", "internal/web/admin", "internal/web/api", "internal/web/console", "internal/web/gate",
-			"internal/firstbatch", "internal/oauth", "meta", "plog", "store", "wire", "internal/broker/shareapi",
+			"internal/broker/firstbatch", "internal/access/oauth", "meta", "plog", "store", "wire", "internal/broker/shareapi",
 			"internal/share/watch",
 			"internal/share/kafkastate", "internal/base/retention", "internal/cluster/receipts", "internal/blob",
 			"internal/blob/bucket",
@@ -397,35 +397,35 @@ var table = map[string]row{
 	},
 	"internal/broker/adminapi": {
 		project: []string{
-			"internal/tier/whole", "internal/audit", "internal/broker/changes", "internal/mirror/owner", "auth",
+			"internal/tier/whole", "internal/access/audit", "internal/broker/changes", "internal/mirror/owner", "auth",
 			"engine", "internal/broker/api", "internal/broker/guard", "internal/broker/settings",
 			"internal/broker/topology", "internal/clock", "internal/cluster", "internal/cluster/status",
-			"internal/fronttag", "internal/kafkaconf", "internal/node", "internal/quota", "internal/base/retention", "meta",
+			"internal/front/fronttag", "internal/broker/kafkaconf", "internal/node", "internal/access/quota", "internal/base/retention", "meta",
 			"pidmap", "plog", "store", "wire", "internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"internal/broker/api": {
 		project: []string{
-			"internal/audit",
+			"internal/access/audit",
 			"auth", "batch", "engine", "group", "internal/broker/settings", "internal/clock", "internal/cluster",
-			"internal/metrics", "internal/node", "internal/quota", "internal/telemetry", "internal/web/api", "meta",
+			"internal/metrics", "internal/node", "internal/access/quota", "internal/metrics/telemetry", "internal/web/api", "meta",
 			"pidmap", "plog", "store", "wire",
 			"internal/share",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
-	"internal/audit": {project: []string{"internal/clock"}},
+	"internal/access/audit": {project: []string{"internal/clock"}},
 	"internal/broker/changes": {
 		project: []string{
-			"auth", "internal/audit", "internal/broker/api", "internal/broker/settings", "internal/cluster/status",
-			"internal/fronttag", "internal/quota", "internal/twophase", "store", "wire", "internal/share/reset",
+			"auth", "internal/access/audit", "internal/broker/api", "internal/broker/settings", "internal/cluster/status",
+			"internal/front/fronttag", "internal/access/quota", "internal/twophase", "store", "wire", "internal/share/reset",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"internal/broker/shareapi": {
 		project: []string{
-			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/fronttag",
+			"auth", "internal/broker/api", "internal/broker/guard", "internal/clock", "internal/cluster", "internal/front/fronttag",
 			"internal/share", "internal/share/queues", "internal/share/serve", "plog", "store", "wire",
 			"internal/share/reset",
 			"internal/broker", "internal/fsck", // for its external tests
@@ -435,16 +435,16 @@ var table = map[string]row{
 	"internal/broker/coordapi": {
 		project: []string{
 			"plog", "auth", "batch", "coord", "engine", "group", "internal/broker/api", "internal/clock",
-			"internal/cluster", "internal/fronttag", "internal/twophase", "pidmap", "store", "wire", "internal/share",
+			"internal/cluster", "internal/front/fronttag", "internal/twophase", "pidmap", "store", "wire", "internal/share",
 			"internal/share/queues",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"internal/broker/guard": {
 		project: []string{
-			"internal/audit",
+			"internal/access/audit",
 			"internal/mirror/owner",
-			"internal/fronttag",
+			"internal/front/fronttag",
 			"auth", "group", "internal/broker/api", "internal/broker/settings", "internal/front", "internal/metrics",
 			"internal/twophase", "store",
 		},
@@ -453,7 +453,7 @@ var table = map[string]row{
 	"internal/mirror/owner": {},
 	"internal/mirror/target": {
 		project: []string{
-			"batch", "pidmap", "plog", "internal/fronttag", "internal/mirror/owner",
+			"batch", "pidmap", "plog", "internal/front/fronttag", "internal/mirror/owner",
 			"backup", "coord", "engine", "store", // for its tests,
 			"internal/share", "internal/share/reset",
 		},
@@ -462,7 +462,7 @@ var table = map[string]row{
 	"internal/broker/mirrorapi": {
 		project: []string{
 			"auth", "coord", "engine", "group", "internal/broker/api", "internal/broker/guard",
-			"internal/broker/topology", "internal/cluster", "internal/fronttag", "internal/mirror/owner", "plog",
+			"internal/broker/topology", "internal/cluster", "internal/front/fronttag", "internal/mirror/owner", "plog",
 			"store", "internal/cluster/status",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
@@ -471,19 +471,19 @@ var table = map[string]row{
 		project: []string{
 			"internal/tier/tierstatus",
 			"internal/share", "internal/share/queues",
-			"internal/audit",
+			"internal/access/audit",
 			"coord", "engine", "group", "internal/broker/adminapi", "internal/broker/api", "internal/broker/coordapi",
 			"internal/broker/settings", "internal/check", "internal/clock", "internal/cluster", "internal/cluster/peer",
-			"internal/cluster/replica", "internal/cluster/status", "internal/holes", "internal/metrics", "internal/node",
-			"internal/quota", "internal/telemetry", "internal/web/console", "plog", "store", "wire",
+			"internal/cluster/replica", "internal/cluster/status", "internal/node/holes", "internal/metrics", "internal/node",
+			"internal/access/quota", "internal/metrics/telemetry", "internal/web/console", "plog", "store", "wire",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kerr"},
 	},
 	"internal/broker/settings": {
 		project: []string{
 			"internal/tier/tiering", "internal/share", "internal/share/spare", "internal/mirror/owner", "auth", "coord",
-			"engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica", "internal/fetchsession",
-			"internal/kafkaconf", "internal/node", "internal/quota", "internal/telemetry", "internal/oauth",
+			"engine", "group", "internal/clock", "internal/cluster", "internal/cluster/replica", "internal/broker/fetchsession",
+			"internal/broker/kafkaconf", "internal/node", "internal/access/quota", "internal/metrics/telemetry", "internal/access/oauth",
 			"internal/base/tlsconf", "internal/base/units", "meta", "store", "wire", "internal/cluster/status",
 			"internal/base/retention",
 		},
@@ -499,9 +499,9 @@ var table = map[string]row{
 	},
 	"internal/base/memconn":   {project: []string{"internal/clock"}},
 	"internal/cluster/tunnel": {project: []string{"internal/cluster/peer", "internal/base/memconn"}},
-	"internal/fronttag":       {third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
-	"internal/search": {
-		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/base/units"},
+	"internal/front/fronttag": {third: []string{"github.com/twmb/franz-go/pkg/kmsg"}},
+	"internal/front/search": {
+		project: []string{"batch", "internal/clock", "internal/front/fronttag", "internal/base/units"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"},
 	},
 	"internal/mirror/retry": {
@@ -554,33 +554,33 @@ var table = map[string]row{
 		},
 	},
 	"internal/mirror/source": {
-		project: []string{"batch", "internal/clock", "internal/fronttag", "internal/mirror/cut"},
+		project: []string{"batch", "internal/clock", "internal/front/fronttag", "internal/mirror/cut"},
 		third:   []string{"github.com/twmb/franz-go/pkg", "github.com/klauspost/compress", "github.com/pierrec/lz4"},
 	},
 	"internal/front": {
 		project: []string{
 			"internal/share",
-			"internal/fronttag", "internal/twophase", "batch", "internal/clock", "internal/oauth/oauthclient", "internal/space",
+			"internal/front/fronttag", "internal/twophase", "batch", "internal/clock", "internal/access/oauth/oauthclient", "internal/space",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg"},
 	},
 
-	"internal/deadletter": {project: []string{
+	"internal/share/deadletter": {project: []string{
 		"batch", "internal/clock", "internal/front", "internal/mirror/owner", "internal/share",
 		"internal/share/queues", "store", "internal/cluster/status",
 	}},
-	"internal/queueadmin": {
+	"internal/front/queueadmin": {
 		project: []string{
-			"internal/deadletter", "internal/front", "internal/fronttag", "internal/share", "internal/share/reset",
+			"internal/share/deadletter", "internal/front", "internal/front/fronttag", "internal/share", "internal/share/reset",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
 	},
-	"internal/jobs":   {project: []string{"internal/front", "internal/clock", "internal/share"}},
-	"internal/worker": {project: []string{"internal/front", "internal/clock"}},
+	"internal/front/jobs":   {project: []string{"internal/front", "internal/clock", "internal/share"}},
+	"internal/front/worker": {project: []string{"internal/front", "internal/clock"}},
 
 	".": {project: []string{
-		"internal/oauth", "internal/oauth/oauthclient", "internal/broker", "internal/worker", "internal/front",
-		"internal/twophase", "internal/base/proc", "internal/clock", "backup", "internal/jobs", "internal/queueadmin",
+		"internal/access/oauth", "internal/access/oauth/oauthclient", "internal/broker", "internal/front/worker", "internal/front",
+		"internal/twophase", "internal/base/proc", "internal/clock", "backup", "internal/front/jobs", "internal/front/queueadmin",
 		"internal/check",
 	}},
 
@@ -623,20 +623,20 @@ var table = map[string]row{
 
 	"internal/base/textfile": {},
 	"internal/base/tlsconf":  {project: []string{"internal/base/textfile"}},
-	"internal/config": {
+	"internal/cli/config": {
 		project: []string{
-			"internal/base/units", "internal/kafkaconf", "broker", "store",
-			"auth", "internal/base/textfile", "internal/base/tlsconf", "internal/clock", "internal/oauth", "internal/oauth/oauthclient",
+			"internal/base/units", "internal/broker/kafkaconf", "broker", "store",
+			"auth", "internal/base/textfile", "internal/base/tlsconf", "internal/clock", "internal/access/oauth", "internal/access/oauth/oauthclient",
 		},
 		third: []string{"github.com/magiconair/properties"},
 	},
-	"internal/render": {},
+	"internal/cli/render": {},
 	"internal/fsck": {
 		project: []string{
 			"internal/blob", "internal/tier", "internal/tier/stored", "internal/tier/tierformat", "internal/share",
 			"broker", "auth", "engine", "store", "meta", "coord", "group", "plog", "segment", "index", "pidmap", "batch",
-			"internal/checkpoint", "internal/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
-			"internal/twophase", "internal/idmap", "internal/quota", "internal/base/retention", "internal/offsetlist",
+			"internal/checkpoint", "internal/cli/render", "internal/vfs", "internal/clock", "internal/buf", "internal/wal",
+			"internal/twophase", "internal/idmap", "internal/access/quota", "internal/base/retention", "internal/offsetlist",
 			"internal/recycle",
 		},
 		third: []string{"github.com/twmb/franz-go/pkg/kmsg"},
@@ -650,36 +650,36 @@ var table = map[string]row{
 
 	"internal/cli/lines": {},
 	"internal/cli/recordio": {
-		project: []string{"batch", "internal/idmap", "internal/cli/lines", "internal/render"},
+		project: []string{"batch", "internal/idmap", "internal/cli/lines", "internal/cli/render"},
 		third:   []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/go-json-experiment/json/jsontext"},
 	},
 	"internal/cli/produce": {
-		project: []string{"internal/front", "internal/fronttag", "internal/share",
-			"internal/fronttag", "internal/idmap",
+		project: []string{"internal/front", "internal/front/fronttag", "internal/share",
+			"internal/front/fronttag", "internal/idmap",
 			"batch", "internal/cli/lines", "internal/cli/recordio", "internal/clock"},
 		third: []string{"github.com/twmb/franz-go"},
 	},
 	"internal/cli/consume": {
 		project: []string{
 			"internal/front",
-			"internal/search", "batch", "internal/fronttag", "internal/base/units", "internal/clock",
+			"internal/front/search", "batch", "internal/front/fronttag", "internal/base/units", "internal/clock",
 		},
 		third: []string{"github.com/twmb/franz-go"},
 	},
 
 	"cmd/sekali": {
 		project: []string{
-			"internal/tier/tierbackup", "internal/front", "internal/share", "internal/queueadmin", "internal/mirror",
+			"internal/tier/tierbackup", "internal/front", "internal/share", "internal/front/queueadmin", "internal/mirror",
 			"internal/mirror/monitor", "internal/mirror/source", "internal/mirror/status", "internal/mirror/takeover",
-			"internal/mirror/target", "internal/metrics/prom", "internal/web/admin", "internal/search",
-			"internal/fronttag", "internal/oauth", "internal/oauth/oauthclient", "internal/space", "internal/blob",
+			"internal/mirror/target", "internal/metrics/prom", "internal/web/admin", "internal/front/search",
+			"internal/front/fronttag", "internal/access/oauth", "internal/access/oauth/oauthclient", "internal/space", "internal/blob",
 			"internal/blob/bucket", "internal/blob/s3", "internal/tier/tierstatus", "internal/cli/lines",
 			"internal/cli/recordio", "internal/cli/produce", "internal/cli/consume", "internal/fsck", "internal/loadgen",
-			"internal/render", "internal/config", "internal/cluster/bootstrap", "internal/cluster/peer",
+			"internal/cli/render", "internal/cli/config", "internal/cluster/bootstrap", "internal/cluster/peer",
 			"internal/cluster/status", "internal/cluster", "internal/cluster/convert", "internal/cluster/metacheck",
 			"broker", "auth", "backup", "engine", "export", "store", "meta", "coord", "group", "wire", "plog", "segment",
 			"index", "pidmap", "batch", "internal/checkpoint", "internal/vfs", "internal/clock", "internal/buf",
-			"internal/check", "internal/base/proc", "internal/twophase", "internal/quota", "internal/mirror/owner",
+			"internal/check", "internal/base/proc", "internal/twophase", "internal/access/quota", "internal/mirror/owner",
 			"internal/base/units", "internal/broker/settings", "internal/base/retention", "internal/mirror/discard",
 			"internal/mirror/journal", "internal/mirror/standby",
 		},
@@ -705,7 +705,7 @@ var testOnly = []string{
 	"internal/testkit", "internal/testkit/porttest",
 	"internal/metrics/metricstest", "internal/metrics/prom", "internal/mirror/monitor", "internal/mirror/status",
 	"internal/testkit/storetest", "internal/fsck",
-	"internal/kraft/krafttest", "internal/oauth/oauthtest", "internal/tier/tierstatus",
+	"internal/kraft/krafttest", "internal/access/oauth/oauthtest", "internal/tier/tierstatus",
 	"internal/testkit/rawclient", "internal/localcluster",
 	"internal/vfs", "internal/clock", "internal/buf", "internal/check", "meta/metatest",
 	"sekalitest", "internal/blob", "internal/blob/bucket", "internal/tier/tierformat",
@@ -716,5 +716,5 @@ var testOnly = []string{
 var exempt = []string{
 	"internal/loadgen", "internal/localcluster",
 	"cmd", "fuzz", "bench", "internal/tidy", "internal/testkit/rawclient", "meta/metatest",
-	"internal/base/proc", "internal/config", "internal/mirror",
+	"internal/base/proc", "internal/cli/config", "internal/mirror",
 }

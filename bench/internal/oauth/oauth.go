@@ -22,8 +22,8 @@ import (
 	"sekali/bench/goal"
 	"sekali/bench/internal/suite"
 	"sekali/bench/shape"
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/localcluster"
-	"sekali/internal/oauth/oauthtest"
 	"sekali/internal/testkit/porttest"
 )
 

@@ -11,11 +11,11 @@ import org.apache.kafka.server.config.DynamicBrokerConfig;
 import org.apache.kafka.server.config.DynamicConfig;
 
 /**
- * Prints internal/kafkaconf/settings.tsv from Kafka's ConfigDef. From the top of the repository:
+ * Prints internal/broker/kafkaconf/settings.tsv from Kafka's ConfigDef. From the top of the repository:
  *
  * <pre>
  * compat/kafka/libraries.sh
- * java -cp 'compat/kafka/target/lib/*' compat/kafka/settings/BrokerSettings.java &gt;internal/kafkaconf/settings.tsv
+ * java -cp 'compat/kafka/target/lib/*' compat/kafka/settings/BrokerSettings.java &gt;internal/broker/kafkaconf/settings.tsv
  * </pre>
  */
 public class BrokerSettings {

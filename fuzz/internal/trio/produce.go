@@ -8,8 +8,8 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
+	"sekali/internal/broker/firstbatch"
 	"sekali/internal/cluster"
-	"sekali/internal/firstbatch"
 	"sekali/internal/node"
 	"sekali/plog"
 )

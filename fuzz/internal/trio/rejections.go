@@ -6,8 +6,8 @@ import (
 
 	"sekali/batch"
 	"sekali/coord"
+	"sekali/internal/broker/rejection"
 	"sekali/internal/node"
-	"sekali/internal/rejection"
 	"sekali/plog"
 )
 

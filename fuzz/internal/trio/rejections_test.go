@@ -1,6 +1,6 @@
 package trio
 
-const rejectionFile = "internal/rejection/rejection.go"
+const rejectionFile = "internal/broker/rejection/rejection.go"
 
 var rejectionPlants = []plant{
 	{"R20 rejects by an uncommitted end", "rejections behind a tail", `by the uncommitted end`, []edit{

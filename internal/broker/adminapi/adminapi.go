@@ -7,13 +7,13 @@ import (
 
 	"sekali/auth"
 	"sekali/engine"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/guard"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	corenode "sekali/internal/node"
-	"sekali/internal/quota"
 	"sekali/meta"
 	"sekali/store"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // attachCopies adds the offsets of a message id that lie below the listed offset, if the request names an id.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
-	"sekali/internal/quota"
 	"sekali/store"
 )
 

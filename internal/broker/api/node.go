@@ -5,12 +5,12 @@ package api
 import (
 	"sekali/auth"
 	"sekali/engine"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/settings"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/telemetry"
 	corenode "sekali/internal/node"
-	"sekali/internal/quota"
-	"sekali/internal/telemetry"
 	"sekali/meta"
 	"sekali/store"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
-	"sekali/internal/audit"
-	"sekali/internal/quota"
+	"sekali/internal/access/audit"
+	"sekali/internal/access/quota"
 	"sekali/wire"
 )
 

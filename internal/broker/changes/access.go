@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/api"
-	"sekali/internal/quota"
 )
 
 func aclDetails(pattern kmsg.ACLResourcePatternType, principal, host string, op kmsg.ACLOperation,

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/twophase"
 	"sekali/store"
 )

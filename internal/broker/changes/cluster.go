@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/cluster/status"
 	"sekali/wire"
 )

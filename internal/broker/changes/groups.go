@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
 	"sekali/internal/share/reset"
 )

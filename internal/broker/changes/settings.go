@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/broker/settings"
 )
 

@@ -3,7 +3,7 @@ package changes
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/broker/api"
 )
 

@@ -3,8 +3,8 @@ package changes
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/audit"
-	"sekali/internal/fronttag"
+	"sekali/internal/access/audit"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/twophase"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/broker/api"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/share/queues"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"sekali/group"
 	"sekali/internal/broker/api"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/store"
 )
 

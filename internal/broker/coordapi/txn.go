@@ -6,7 +6,7 @@ import (
 
 	"sekali/coord"
 	"sekali/internal/broker/api"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/twophase"
 	"sekali/store"
 )

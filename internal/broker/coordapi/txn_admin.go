@@ -11,7 +11,7 @@ import (
 	"sekali/coord"
 	"sekali/engine"
 	"sekali/internal/broker/api"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/pidmap"
 	"sekali/plog"
 )

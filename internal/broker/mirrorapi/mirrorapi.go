@@ -15,7 +15,7 @@ import (
 	"sekali/internal/broker/topology"
 	"sekali/internal/cluster"
 	"sekali/internal/cluster/status"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
 	"sekali/store"
 )

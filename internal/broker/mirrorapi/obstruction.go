@@ -6,7 +6,7 @@ import (
 
 	"sekali/engine"
 	"sekali/internal/cluster"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/owner"
 )
 

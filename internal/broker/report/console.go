@@ -13,7 +13,7 @@ import (
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/settings"
 	"sekali/internal/cluster"
-	"sekali/internal/holes"
+	"sekali/internal/node/holes"
 	"sekali/internal/web/console"
 	"sekali/plog"
 	"sekali/store"

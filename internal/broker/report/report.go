@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 
 	"sekali/engine"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
+	"sekali/internal/access/quota"
 	"sekali/internal/broker/adminapi"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/coordapi"
 	"sekali/internal/broker/settings"
 	"sekali/internal/clock"
 	"sekali/internal/metrics"
+	"sekali/internal/metrics/telemetry"
 	corenode "sekali/internal/node"
-	"sekali/internal/quota"
-	"sekali/internal/telemetry"
 	"sekali/store"
 )
 

@@ -3,7 +3,7 @@ package settings
 import (
 	"math"
 
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 )
 
 // ClientMetrics are the settings of KIP-714.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/cluster"
-	"sekali/internal/kafkaconf"
 	"sekali/internal/mirror/owner"
 	"sekali/store"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"sekali/internal/base/units"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 	"sekali/meta"
 	"sekali/store"
 )

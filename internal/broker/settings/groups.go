@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/group"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 	"sekali/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"sekali/internal/quota"
+	"sekali/internal/access/quota"
 )
 
 // lookupTimeout bounds the lookups of all host names in one setting.

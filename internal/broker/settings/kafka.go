@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sekali/internal/fetchsession"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/fetchsession"
+	"sekali/internal/broker/kafkaconf"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/kafkaconf"
-	"sekali/internal/oauth"
+	"sekali/internal/access/oauth"
+	"sekali/internal/broker/kafkaconf"
 )
 
 // The settings that say where a provider's keys come from.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sekali/internal/base/retention"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 	"sekali/internal/share"
 	"sekali/internal/share/spare"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"sekali/auth"
+	"sekali/internal/access/oauth"
 	"sekali/internal/base/tlsconf"
-	"sekali/internal/oauth"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sekali/internal/base/units"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 	"sekali/store"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

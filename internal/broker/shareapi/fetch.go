@@ -11,7 +11,7 @@ import (
 	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/cluster"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/serve"
 	"sekali/store"

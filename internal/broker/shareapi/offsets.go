@@ -9,7 +9,7 @@ import (
 	"sekali/auth"
 	"sekali/internal/broker/api"
 	"sekali/internal/clock"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
 	"sekali/internal/share/reset"

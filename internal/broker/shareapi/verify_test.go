@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/testkit/rawclient"
 	"sekali/internal/vfs"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

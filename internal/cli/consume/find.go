@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sekali/internal/clock"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

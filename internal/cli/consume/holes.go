@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"sekali/batch"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,7 +10,7 @@ import (
 
 	"sekali/batch"
 	"sekali/internal/cli/recordio"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

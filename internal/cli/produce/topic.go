@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // Added partitions are noticed after metadataAge. Apache Kafka reports a topic as unknown while it creates it, so that

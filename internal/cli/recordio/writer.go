@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"sekali/internal/render"
+	"sekali/internal/cli/render"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

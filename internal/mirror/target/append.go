@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/batch"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // appendBytesMax is the size at which a call is divided into several requests, between partitions.

@@ -12,7 +12,7 @@ import (
 	"sekali/batch"
 	"sekali/coord"
 	"sekali/engine"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/target"
 )
 

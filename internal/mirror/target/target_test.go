@@ -20,7 +20,7 @@ import (
 	"sekali"
 	"sekali/batch"
 	"sekali/engine"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/mirror/target"
 	"sekali/sekalitest"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
 	"sekali/internal/front"

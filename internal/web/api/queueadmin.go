@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"sekali/internal/front"
-	"sekali/internal/queueadmin"
+	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
 )
 

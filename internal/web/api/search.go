@@ -9,7 +9,7 @@ import (
 
 	"sekali/auth"
 	"sekali/internal/front"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 )
 
 const (

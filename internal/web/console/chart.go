@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 )
 
 // chartHeight is the height of a chart's view box. Its width is one unit a step.

@@ -14,9 +14,9 @@ import (
 	"sync"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/clock"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 	"sekali/internal/web/gate"
 )
 

@@ -17,10 +17,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/clock"
 	"sekali/internal/cluster/status"
-	"sekali/internal/quota"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 	"sekali/internal/web/gate"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/search"
+	"sekali/internal/front/search"
 )
 
 const (

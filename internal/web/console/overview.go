@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"sekali/internal/cluster/status"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 )
 
 // diskWarning is the percentage of a disk in use from which the overview names it.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sekali/auth"
-	"sekali/internal/quota"
+	"sekali/internal/access/quota"
 
 	"github.com/dustin/go-humanize"
 )

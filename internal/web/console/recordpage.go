@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"sekali/batch"
-	"sekali/internal/holes"
+	"sekali/internal/node/holes"
 	"sekali/plog"
 )
 

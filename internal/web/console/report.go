@@ -6,9 +6,9 @@ import (
 	"encoding/gob"
 	"time"
 
+	"sekali/internal/access/quota"
 	"sekali/internal/cluster/status"
-	"sekali/internal/quota"
-	"sekali/internal/telemetry"
+	"sekali/internal/metrics/telemetry"
 )
 
 // Tag is the tagged field that carries a Query in a DescribeQuorum request between nodes, and a Report in the response.

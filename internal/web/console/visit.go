@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 )
 
 // nodeWait is how long a page waits for a node.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
 	"sekali/internal/web/problem"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"sekali/auth"
+	"sekali/internal/access/oauth"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
 	"sekali/internal/web/problem"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"sekali/auth"
-	"sekali/internal/audit"
+	"sekali/internal/access/audit"
+	"sekali/internal/access/oauth"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
 	"sekali/internal/web/problem"
 )
 

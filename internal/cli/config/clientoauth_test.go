@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/clock"
-	"sekali/internal/oauth/oauthtest"
 )
 
 func TestClientOAuth(t *testing.T) {

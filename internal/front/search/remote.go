@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/clock"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // Brokers sends requests on behalf of the user who searches, in the highest version that both sides know.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/clock"
-	"sekali/internal/oauth/oauthtest"
 )
 
 func TestATokenIsRenewedAndOutlastsAnOutage(t *testing.T) {

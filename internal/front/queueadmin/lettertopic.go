@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"sekali/internal/deadletter"
 	"sekali/internal/front"
+	"sekali/internal/share/deadletter"
 )
 
 var errNoLetterTopic = errors.New("the topic does not exist; create it with " + enableSetting + "=true")

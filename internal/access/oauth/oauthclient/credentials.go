@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"sekali/internal/access/oauth"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 )
 
 // kafkaKnows reports whether Kafka has, or once had, a broker setting of that name.

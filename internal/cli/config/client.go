@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"sekali/auth"
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthclient"
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthclient"
 )
 
 // Client is what a client properties file (--command-config) says about reaching the daemon.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sekali/internal/front"
-	"sekali/internal/fronttag"
+	"sekali/internal/front/fronttag"
 )
 
 // Figures count the records of a queue or of one of its partitions. docs/queues.md defines them.

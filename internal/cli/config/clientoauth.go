@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	"sekali/internal/access/oauth"
+	"sekali/internal/access/oauth/oauthclient"
 	"sekali/internal/base/textfile"
 	"sekali/internal/clock"
-	"sekali/internal/oauth"
-	"sekali/internal/oauth/oauthclient"
 )
 
 const (

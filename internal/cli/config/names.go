@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"sekali/broker"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 )
 
 // unknownShown bounds the names in one error: a file of another program has no known name at all.

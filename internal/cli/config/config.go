@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"sekali/broker"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 	"sekali/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 )
 
 func TestAllUnknownNamesAtOnce(t *testing.T) {

@@ -12,21 +12,21 @@ import (
 
 	"sekali/broker"
 	"sekali/internal/base/units"
-	"sekali/internal/kafkaconf"
+	"sekali/internal/broker/kafkaconf"
 	"sekali/store"
 )
 
 var update = flag.Bool("update", false, "rewrite the tables of docs/configuration.md")
 
 func TestConfigurationPageIsCurrent(t *testing.T) {
-	const path = "../../docs/configuration.md"
+	const path = "../../../docs/configuration.md"
 	old, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	page := string(old)
 	for name, table := range map[string]string{"broker": brokerTable(), "topic": topicTable()} {
-		begin, end := "<!-- "+name+" settings: written by go test ./internal/config -update -->\n", "<!-- end -->"
+		begin, end := "<!-- "+name+" settings: written by go test ./internal/cli/config -update -->\n", "<!-- end -->"
 		before, rest, _ := strings.Cut(page, begin)
 		_, after, ok := strings.Cut(rest, end)
 		if !ok {
@@ -39,7 +39,7 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if page != string(old) {
-		t.Error("docs/configuration.md is out of date; run: go test ./internal/config -update")
+		t.Error("docs/configuration.md is out of date; run: go test ./internal/cli/config -update")
 	}
 }
 

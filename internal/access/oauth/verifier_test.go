@@ -18,8 +18,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"sekali/internal/access/oauth/oauthtest"
 	"sekali/internal/clock"
-	"sekali/internal/oauth/oauthtest"
 	"sekali/internal/testkit"
 )
 
