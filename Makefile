@@ -55,7 +55,7 @@ cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl
 test: ## all ordinary tests
 	$(GO) vet ./...
 	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) -skip '^$(SWEEPS)$$' ./...
-	$(GO) test -C internal/released -count=1 .
+	$(GO) test -C internal/testkit/released -count=1 .
 
 .PHONY: sweeps
 sweeps: ## the tests that try every crash point, damaged place or state
@@ -77,7 +77,7 @@ race-part: ## that for the packages whose goroutines share the daemon's state, w
 	$(GO) test -race -tags sekali_check -vet=off -run 'Append|Call|Scan|Lent' .
 
 check: ## the rules of the house and the module file
-	$(GO) test ./internal/tidy
+	$(GO) test ./internal/testkit/tidy
 	$(GO) mod tidy -diff
 
 lint: check ## the same, and golangci-lint on the files added after the release

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sekali/fuzz/internal/plant"
+	"sekali/internal/testkit/plant"
 )
 
 var runPlants = flag.Bool("plants", false, "build and run the planted violations")

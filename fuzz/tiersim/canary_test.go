@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"sekali/fuzz/internal/plant"
+	"sekali/internal/testkit/plant"
 )
 
 var runPlants = flag.Bool("plants", false, "build and run the planted violations")

@@ -47,7 +47,7 @@ func sources(t *testing.T) []*source {
 	if parsed != nil {
 		return slices.Clone(parsed)
 	}
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}

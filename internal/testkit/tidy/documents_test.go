@@ -9,7 +9,7 @@ import (
 )
 
 // home is the top of the repository as seen from this package.
-const home = "../.."
+const home = "../../.."
 
 func lines(t *testing.T, name string) []string {
 	t.Helper()

@@ -23,7 +23,7 @@ func TestNoRawMarkup(t *testing.T) {
 		})
 	}
 	sinks := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|setHTMLUnsafe|document\.write|\beval\(`)
-	web, scripts := os.DirFS("../web"), 0
+	web, scripts := os.DirFS("../../web"), 0
 	err := fs.WalkDir(web, ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".js") && !strings.HasSuffix(path, ".html") {
 			return err

@@ -49,7 +49,7 @@ func TestRemovalsAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("../../docs/deletions.md")
+	manual, err := os.ReadFile("../../../docs/deletions.md")
 	if err != nil {
 		t.Fatal(err)
 	}

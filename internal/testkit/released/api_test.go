@@ -123,7 +123,7 @@ func TestAPI(t *testing.T) {
 	if *record != "" {
 		write(t, listOf(releases[len(releases)-1]), public(t, *record))
 	}
-	now := public(t, "../..")
+	now := public(t, "../../..")
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) { compare(t, listOf(release), now) })
 	}

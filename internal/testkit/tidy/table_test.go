@@ -691,7 +691,7 @@ var table = map[string]row{
 	},
 	"bench":                      {project: []string{anything}, third: []string{anything}},
 	"fuzz":                       {project: []string{anything}, third: []string{anything}},
-	"internal/tidy":              {project: []string{anything}, third: []string{anything}},
+	"internal/testkit/tidy":      {project: []string{anything}, third: []string{anything}},
 	"internal/testkit/rawclient": {project: []string{"batch", "wire"}, third: []string{"github.com/twmb/franz-go"}},
 }
 
@@ -715,6 +715,6 @@ var testOnly = []string{
 // exempt folders hold programs and tests that may use the operating system and the clock directly.
 var exempt = []string{
 	"internal/loadgen", "internal/localcluster",
-	"cmd", "fuzz", "bench", "internal/tidy", "internal/testkit/rawclient", "meta/metatest",
+	"cmd", "fuzz", "bench", "internal/testkit/tidy", "internal/testkit/rawclient", "meta/metatest",
 	"internal/base/proc", "internal/cli/config", "internal/mirror",
 }

@@ -1,4 +1,4 @@
-module sekali/internal/released
+module sekali/internal/testkit/released
 
 go 1.26.8
 
