@@ -108,12 +108,12 @@ model: ## the explicit-state models of replication and transactions: their deep 
 
 .PHONY: tier-model
 tier-model: ## tiering: 10,000 seeds with a failing bucket, and planted violations of the B invariants
-	$(GO) test ./fuzz/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
+	$(GO) test ./fuzz/sim/tiersim -count=1 -v -timeout 30m -args -seeds=10000 -plants
 
 .PHONY: mirror-model
 mirror-model: ## the mirror: its models, a promotion after each of its writes, and planted violations of the M invariants
 	$(GO) test ./internal/mirror/cut -count=1 -run Model -args -seeds=300
-	$(GO) test ./fuzz/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
+	$(GO) test ./fuzz/sim/mirror -count=1 -run 'Model|EveryWrite|Canary' -args -stride=1 -plants
 	$(GO) test ./internal/mirror/policy -count=1 -run TestCanary -args -plants
 	$(GO) test ./fuzz/sim -count=1 -run TestCanaryMirrorTarget -args -plants=$(PLANTS)
 
@@ -122,7 +122,7 @@ queue-model: SEEDS = 10000
 queue-model: ## queues: planted violations of Q1 to Q10, and SEEDS seeds of the models, of one node and of three
 	$(GO) test ./internal/share -count=1 -run TestModel -args -seeds=$(SEEDS)
 	$(GO) test ./group -count=1 -timeout 60m -run TestQueueModel -args -queue-seeds=$(SEEDS)
-	$(GO) test -v ./fuzz/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
+	$(GO) test -v ./fuzz/sim/queue -count=1 -timeout 120m -args -seeds=$(SEEDS) -plants
 
 properties: ## every property test with fresh seeds and a hundred times its cases
 	./fuzz/properties.sh 100
@@ -156,11 +156,11 @@ cluster-cases: build ## the longer cases of a cluster: a stalled, full or old et
 .PHONY: cluster-damage bench-cluster-release
 cluster-damage: ROUNDS = $(if $(SEED),1,300)
 cluster-damage: build ## ROUNDS clusters killed in mid-write, each with one node's files harmed, with the table; or SEED=7
-	$(GO) run ./fuzz/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
+	$(GO) run ./fuzz/cluster/clusterdamage -sekali ./sekali -rounds $(ROUNDS) -seed $(or $(SEED),1) $(ARGS)
 
 .PHONY: single-faults
 single-faults: build ## each single fault on each node and link, without a command (as root); or ONLY='^slow disk', SEED=7
-	$(GO) run ./fuzz/singlefaults -sekali ./sekali -only '$(ONLY)' $(if $(SEED),-rounds 1 -seed $(SEED)) $(ARGS)
+	$(GO) run ./fuzz/cluster/singlefaults -sekali ./sekali -only '$(ONLY)' $(if $(SEED),-rounds 1 -seed $(SEED)) $(ARGS)
 
 .PHONY: year
 year: ## a year on three nodes under a fast clock, with daily restarts: nothing may grow with age
@@ -170,7 +170,7 @@ year: ## a year on three nodes under a fast clock, with daily restarts: nothing 
 mistakes: ROUNDS = $(if $(SEED),1,300)
 mistakes: REF =
 mistakes: ## ROUNDS mistakes of an operator who then runs all advice, with the table; or SEED=7, or REF=COMMIT's daemon
-	CGO_ENABLED=0 $(GO) run -trimpath ./fuzz/mistakes -rounds $(ROUNDS) -seed $(or $(SEED),1) -ref '$(REF)' $(ARGS)
+	CGO_ENABLED=0 $(GO) run -trimpath ./fuzz/cluster/mistakes -rounds $(ROUNDS) -seed $(or $(SEED),1) -ref '$(REF)' $(ARGS)
 
 cluster-full: build ## three daemons whose disks fill, on ext4 and xfs, with restarts (as root)
 	released=$$(./packaging/released.sh a2ef75b) && $(GO) test -count=1 -timeout 30m -v ./fuzz/cluster -run '^TestFull$$' \
@@ -206,7 +206,7 @@ compat-mirror-part: build ## a part of that: one promotion from three sekali nod
 
 .PHONY: compat-tier compat-tier-part
 TIER_TEST = s3=$$(./compat/tier/server.sh $(S3)) && \
-	$(GO) test -count=1 -v ./fuzz/tiering $(1) -args -sekali '$(CURDIR)/sekali' -s3 "$$s3"
+	$(GO) test -count=1 -v ./fuzz/cluster/tiering $(1) -args -sekali '$(CURDIR)/sekali' -s3 "$$s3"
 compat-tier: build ## tiering to rclone's S3 server through kills, an outage and the loss of all disks; or S3=minio
 	./compat/tier/libraries.sh
 	$(call TIER_TEST,$(ARGS))

@@ -28,5 +28,5 @@
 //
 // Settle follows each step, and tells the coordinator what to write, whom to wake and when to call Expire.
 //
-// To test it, run: go test ./internal/share/... ./internal/broker/shareapi ./fuzz/queue
+// To test it, run: go test ./internal/share/... ./internal/broker/shareapi ./fuzz/sim/queue
 package share

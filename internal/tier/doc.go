@@ -30,5 +30,5 @@
 //
 // The simulator makes the same calls with a failing bucket. `make tier-model` runs it at length, and this is quick:
 //
-//	go test ./internal/tier/... ./fuzz/tiersim
+//	go test ./internal/tier/... ./fuzz/sim/tiersim
 package tier

@@ -22,7 +22,7 @@ import (
 	"sekali/internal/vfs"
 )
 
-// These tests use servers that misbehave on purpose. fuzz/tiering runs the store against real ones.
+// These tests use servers that misbehave on purpose. fuzz/cluster/tiering runs the store against real ones.
 
 func serve(t *testing.T, h http.HandlerFunc) string {
 	server := httptest.NewServer(h)

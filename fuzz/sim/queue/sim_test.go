@@ -59,7 +59,7 @@ func inBubble(t *testing.T, seed uint64, play func() *run) (r *run) {
 	defer watchdog.Stop()
 	synctest.Test(t, func(t *testing.T) {
 		if r = play(); r.violation != nil {
-			t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/queue -run %s -args -seed=%d\n%v",
+			t.Errorf("seed %d: %v\nrepeat: go test ./fuzz/sim/queue -run %s -args -seed=%d\n%v",
 				seed, r.violation, t.Name(), seed, &r.trace)
 		}
 		time.Sleep(time.Minute) // the timeouts of dead processes run out

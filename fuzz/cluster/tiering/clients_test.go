@@ -125,7 +125,7 @@ func (s site) startOthers(want history) (finish func()) {
 	commands := map[string]*exec.Cmd{
 		"librdkafka": exec.CommandContext(s.ctx, "kcat", "-C", "-E", "-b", s.bootstrap(), "-t", "in", "-o", "beginning",
 			"-c", count, "-f", `%k\n`, "-X", "isolation.level=read_committed", "-X", "auto.offset.reset=error"),
-		"Java": exec.CommandContext(s.ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", "../../compat/tier/target/lib/*",
+		"Java": exec.CommandContext(s.ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", "../../../compat/tier/target/lib/*",
 			"org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", s.bootstrap(), "--topic", "in",
 			"--from-beginning", "--isolation-level", "read_committed", "--max-messages", count,
 			"--formatter-property", "print.key=true", "--formatter-property", "print.value=false"),

@@ -71,7 +71,7 @@ var plants = []struct{ rule, shows, name, file, right, wrong string }{
 func TestCanaryTier(t *testing.T) {
 	planted := plant.Overlay{}
 	for _, p := range plants {
-		planted.Add(t, p.name, filepath.Join("../../internal/tier", p.file), p.right, p.wrong)
+		planted.Add(t, p.name, filepath.Join("../../../internal/tier", p.file), p.right, p.wrong)
 	}
 	if !*runPlants {
 		t.Skip("-plants builds and runs them")

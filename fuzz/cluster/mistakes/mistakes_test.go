@@ -35,7 +35,7 @@ func TestSeedsRepeatAndCoverEveryMistake(t *testing.T) {
 }
 
 func TestOverlayFitsTheClock(t *testing.T) {
-	source, err := os.ReadFile("../../internal/clock/clock.go")
+	source, err := os.ReadFile("../../../internal/clock/clock.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestCommandsStayInTheRound(t *testing.T) {
 }
 
 func TestAlertsOfTheManualFire(t *testing.T) {
-	alerts, err := readAlerts("../../docs/alerts.yml")
+	alerts, err := readAlerts("../../../docs/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,5 +2,5 @@
 // each step the partition must read like a twin that is not tiered. A seed decides everything.
 //
 // Logs, uploads, reads, claims, sweeps, backups and restores are the real code. Elections and the copying between
-// replicas are modelled; fuzz/tiering tests them with real nodes.
+// replicas are modelled; fuzz/cluster/tiering tests them with real nodes.
 package tiersim

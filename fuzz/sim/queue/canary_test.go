@@ -39,7 +39,7 @@ var plants = []struct{ rule, name, test, file, right, wrong string }{
 func TestCanaryQueue(t *testing.T) {
 	planted := plant.Overlay{}
 	for _, p := range plants {
-		planted.Add(t, p.name, "../../internal/share/"+p.file, p.right, p.wrong)
+		planted.Add(t, p.name, "../../../internal/share/"+p.file, p.right, p.wrong)
 	}
 	if !*runPlants {
 		t.Skip("-plants builds and runs them")
