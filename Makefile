@@ -39,9 +39,22 @@ export RAPID_SEED ?= 1
 build: ## the one binary, ./sekali, statically linked
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o sekali ./cmd/sekali
 
-.PHONY: help
-help: ## this list
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-22s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+# A target belongs to the first subject that matches its name.
+DAILY    := build|run|demo|cluster|test|sweeps|lint|race-part|sim|cluster-test|compat-part|bench-compare|install|clean|help-all
+SUBJECTS := Daily=^($(DAILY))$$;Benchmarks=^bench;Real clients=^(compat|example);Models=model$$|^year
+SUBJECTS := $(SUBJECTS);Real daemons under faults=^(cluster|cases|single-faults|mistakes|power|soak)
+SUBJECTS := $(SUBJECTS);Other tests=^(test|race|check|fuzz|properties|damage|cover);Packages and deployment=.
+LIST = awk -F':.*\#\# ' -v subjects='$(SUBJECTS)' -v shown=$(1) ' \
+	BEGIN { n = split(subjects, all, ";"); for (i in all) { split(all[i], s, "="); name[i] = s[1]; rule[i] = s[2] } } \
+	/^[a-z0-9-]+:.*\#\# / { for (i = 1; $$1 !~ rule[i]; i++); rows[i] = rows[i] sprintf("  %-22s %s\n", $$1, $$2) } \
+	END { for (i = 1; i <= n && i <= shown; i++) printf "%s\n%s", name[i], rows[i] }' $(MAKEFILE_LIST)
+
+.PHONY: help help-all
+help:
+	@$(call LIST,1)
+
+help-all: ## all targets, by subject
+	@$(call LIST,99)
 
 run: build ## build and serve on LISTEN, data in DATA; the console and the HTTP API on HTTP, unless it is empty
 	./sekali serve --listen $(LISTEN) --data $(DATA) $(if $(HTTP),--http $(HTTP))
