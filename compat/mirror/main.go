@@ -1,7 +1,3 @@
-// Command mirror tests `sekali mirror` through its command line. Each round runs an exactly-once pipeline on a new
-// source, kills leaders and the mirror, takes over, finishes the pipeline on the target and counts its outputs.
-// The rounds named pool/ share a source instead, whose clients act on commits that have no markers yet.
-// run.sh builds it and runs it in this directory.
 package main
 
 import (
@@ -92,7 +88,7 @@ func plans(promotions int) (all []plan) {
 	return all
 }
 
-// The columns of a tally; docs/testing.md explains them.
+// The columns of a tally; the package comment explains them.
 const (
 	colKills = iota
 	colCopied

@@ -1,11 +1,3 @@
-// Package broker is the Kafka front end: it opens a node and serves the protocol. Requests of one connection
-// are executed in order and answered in order (I13); limits of bytes, connections and time hold before anything is
-// believed; storage and decode errors become codes in one place (api/errmap.go).
-//
-// This package has the assembly, the connections, Produce and Fetch. routes.go leads every other request to its
-// handler.
-//
-// Package sekali/broker is its public face; an exported field that is added to Config is added there too.
 package broker
 
 import (

@@ -1,5 +1,3 @@
-// Package fsck checks, repairs and dumps the data directory of a stopped daemon. It replays producers and indexes with
-// its own code, so that it is an independent check of the storage packages. The caller holds the directory's lock.
 package fsck
 
 import (

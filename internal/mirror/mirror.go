@@ -1,19 +1,3 @@
-// Package mirror copies topics, offset for offset, from Apache Kafka or sekali, so that the target can take over with
-// every transaction whole or absent. The rules M1 to M17 are in docs/INVARIANTS.md.
-//
-// The target never truncates, and an open transaction can always be aborted. So only commit markers and plain records
-// are final, and each partition has a limit below which those may enter it. Batches go straight to their partition up
-// to the first of these above the limit, and from there to the journal. A cut raises all limits by one append to it.
-//
-// A run is a few loops around one state. They are separate so that one that waits for a broker stops no other:
-//
-//	discover   follows the source's topics, leaders, settings and ACLs
-//	lanes      fetch from one leader each, store the batches, and show them to the cut.Finder
-//	round      reads the ends of the source for the Finder
-//	advance    records the Finder's cuts, and applies their log starts and group offsets
-//	drain      moves held batches into their partitions
-//	mend       opens partitions of the target, and retries those that rejected an append
-//	heartbeat  saves the state while there are no cuts, and so notices a newer generation
 package mirror
 
 import (

@@ -1,5 +1,3 @@
-// Package node is the life cycle of one data directory: it opens metadata, store and engine in order, drives their
-// timers, and closes them. It has no sockets; front ends serve clients over the Store and Engine of a Node.
 package node
 
 import (

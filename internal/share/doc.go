@@ -11,7 +11,9 @@
 //	share/reset       requests that set a queue's progress, or redrive its records
 //	share/spare       a second copy of where each group has started, in the metadata
 //	share/kafkastate  converts the share groups of an imported Kafka
-//	deadletter        writes the letters of dead records, as a client of its own node
+//	share/deadletter  commits each dead record's letter and claim in one transaction, as a client of its own node
+//	front/jobs        the worker of the Go API
+//	front/queueadmin  creates, describes and redrives a queue, as a client
 //
 // A Partition belongs to the goroutine of its group's shard. Each request runs package serve on a goroutine of its own,
 // under one mutex that is never held during a read or a Call. Package broker/shareapi calls both, package group passes

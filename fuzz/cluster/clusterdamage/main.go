@@ -1,6 +1,3 @@
-// Command clusterdamage tests that a fault in the files of one node costs a cluster nothing. Each round founds a
-// cluster of three daemons, kills one or all in mid-write, harms the files of one, and starts them in a random order.
-// It prints a table of harms and outcomes, and exits with status 1 if a round failed.
 package main
 
 import (

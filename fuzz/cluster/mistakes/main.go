@@ -1,6 +1,3 @@
-// Command mistakes tests that an operator's ordinary mistake costs no record. Each round runs real daemons, makes one
-// mistake, and then runs whatever command the status, the log or an alert advises. It prints a table of mistakes and
-// outcomes, and exits with status 1 if a round failed.
 package main
 
 import (

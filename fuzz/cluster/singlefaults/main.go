@@ -1,6 +1,3 @@
-// Command singlefaults tests that a cluster with default settings rides out any one fault of a machine, a disk or a
-// link without a command. It applies each fault of the table in docs/cluster.md to each node or link of real daemons,
-// prints the longest pause of a write in each round, and exits with status 1 if a round failed.
 package main
 
 import (

@@ -1,7 +1,7 @@
 // Package replication is an explicit-state model of one partition with three replicas: stale views, late
-// acknowledgements and ISR proposals, elections at any moment, power cuts, reopened logs, lost copies, and one disk
-// that returns in an earlier state. It has no clock, so what it shows does not depend on timers. It is bounded:
-// evidence for rules R1 to R9, R15, R16 and R21, not a proof.
+// acknowledgements and ISR proposals, elections at any moment, power cuts, reopened logs, lost copies, one disk that
+// returns in an earlier state, and two that ignore a flush. It has no clock, so what it shows does not depend on
+// timers. It is bounded: evidence for rules R1 to R9, R15, R16 and R21, not a proof.
 package replication
 
 import "math/bits"

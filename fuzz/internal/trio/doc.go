@@ -10,4 +10,29 @@
 //
 // The nodes' goroutines are scheduled by the runtime, so a seed fixes the script but not every interleaving. A
 // violation therefore comes with the trace of its own run.
+//
+// etcd and the Kafka wire protocol are not part of it. The faults are kills, power cuts, wiped, restored and slow
+// disks, failed flushes, cut links, stale views, topic deletions, late or repeated markers and verifications, and
+// reassignments that are cancelled or lose their source or target. Further seeds have one fault that lasts, under which
+// every client must finish. In the end the replicas must be equal and no reassignment open. For each workload this must
+// hold:
+//
+//   - idempotent producers, readers: what an acknowledgement, a reader or a high watermark calls committed never
+//     changes, is not doubled, and is flushed on the whole ISR
+//   - in two thirds of the seeds, readers at followers: they see only committed records, and no open or aborted
+//     transaction with read_committed; no follower resets an offset, or serves outside the ISR
+//   - a consumer group: a fetched offset is never older than an acknowledged one
+//   - transactions of both protocols, which commit, abort, time out or are fenced: EndTxn, the markers of all
+//     partitions and read_committed readers agree on each outcome; no fatal error without a cause
+//   - a read-process-write loop: an offset is visible if and only if its output is; no input is processed twice
+//   - in a fifth of the seeds, applications that send messages with ids again, while leaders are elected one partition
+//     at a time: an id is committed once; an acknowledged one is read, at the offset that its response gave; each
+//     replica's id table agrees with its log, under retention and compaction too. fuzz/sim has the same oracle for one
+//     node
+//
+// To run more seeds, one seed, or the planted faults:
+//
+//	go test ./fuzz/internal/trio -run TestCluster -args -seeds=1000    # also: -first=N, -fault='late markers'
+//	go test ./fuzz/internal/trio -run TestCluster -args -seed=8 -show  # one script, many times, with its traces
+//	go test ./fuzz/internal/trio -run TestCanary -args -plants         # each broken rule must be caught
 package trio

@@ -11,4 +11,14 @@
 //
 // The runtime schedules the goroutines, so a seed fixes the faults but not every interleaving. A violation therefore
 // comes with the trace of its own run.
+//
+// etcd is not part of it. A fourth worker uses prepared transactions, and workers also use one receipt in two
+// transactions. Further faults are shutdowns, pauses, slow disks and failed flushes. No receipt may be handed out
+// twice, no finished or aborted record delivered, no acknowledged commit lost, and no output committed after its claim
+// was rejected.
+//
+//	go test ./fuzz/sim/queue -run TestThreeNodes -args -seeds=1000 # or TestOneNode
+//	go test ./fuzz/sim/queue -run TestThreeNodes -args -seed=8     # one script, several times
+//
+// Other flags are -first=N, -for=5m and -fault=backup.
 package queue

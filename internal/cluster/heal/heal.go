@@ -1,9 +1,3 @@
-// Package heal restores the damaged ranges of this node's replicas from any other replica that has them, whether that
-// one leads, is in sync, or does not even open. A log that serves goes on serving meanwhile; one that does not open is
-// patched and then opened. What no replica has is listed in the partition's key until an operator accepts the loss.
-//
-// Package patch decides which batches may fill a gap (R19). Package replica asks for a Verdict before it gives a copy
-// up, and replaces those that cannot be healed.
 package heal
 
 import (

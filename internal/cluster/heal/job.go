@@ -89,7 +89,7 @@ func (j *job) run() {
 			pause = retryMin // a node that was not ready to respond gives no sign when it is
 		}
 		if a.unheard && a.outcome == Stuck && j.cfg.Clock.Mono()-began < linkPatience {
-			a.outcome = Healing
+			a.outcome = Healing // just after a start, the links to the silent replicas may still come up
 		}
 		j.publish(&a)
 		for waited := time.Duration(0); j.sleep(lookEvery) && waited < pause && j.situation() == before; {
@@ -153,7 +153,7 @@ type attempt struct {
 
 	putOff *int64 // the offset at which the copy is to be cut once other members have opened their logs
 
-	progress, unheard bool
+	progress, unheard bool // the copy has changed; a silent replica may have a missing range
 	waits             bool // for other nodes, although the copy need not be damaged
 	outcome           Verdict
 	what, advice      string
@@ -182,10 +182,10 @@ func (a *attempt) run() {
 	}
 	var err error
 	switch c := a.copy; {
-	case !a.Enabled() || !healable(c):
+	case !a.Enabled() || !healable(c): // it is replaced below
 	case c.Log == nil:
 		err = a.healClosed()
-	case c.Fault != nil:
+	case c.Fault != nil: // a log that has failed is healed as a closed one, by the next attempt
 		err = c.Close(c.Fault)
 		a.progress = err == nil
 	default:
@@ -193,12 +193,14 @@ func (a *attempt) run() {
 	}
 	switch {
 	case errors.Is(err, errMoved), errors.Is(err, store.ErrReplaced), errors.Is(err, plog.ErrNotDamaged):
+		// The copy has changed under this attempt, which therefore says nothing about it.
 	case space.Shortage(err), errors.Is(err, plog.ErrFull), errors.Is(err, context.Canceled):
+		// The copy is not at fault, and a new one would meet the same shortage.
 		a.conclude(Stuck, "the copy cannot be healed now: "+err.Error(),
 			"healing goes on once this node has free space and file descriptors")
 	case err != nil:
 		a.replace("the copy cannot be healed: " + err.Error())
-	case a.outcome != Healing, a.waits:
+	case a.outcome != Healing, a.waits: // a gap has been judged already
 	case a.copy.Fault != nil:
 		a.replace("the copy does not open: " + a.copy.Fault.Error())
 	default:
@@ -224,7 +226,7 @@ func (a *attempt) healOpen() error {
 			return err
 		}
 	}
-	if len(a.accepted) > 0 && a.outcome == Healing {
+	if len(a.accepted) > 0 && a.outcome == Healing { // with another gap left, the log would not open again
 		return a.closeToSkip(a.accepted)
 	}
 	return nil
@@ -252,7 +254,7 @@ func (a *attempt) healClosed() error {
 				continue
 			}
 		}
-		if err = a.fill(g); err == nil && g.Loose() {
+		if err = a.fill(g); err == nil && g.Loose() { // leftover bytes would read as damage
 			if err = c.Change(func() error { return c.Files.Trim(g) }); err == nil {
 				a.progress, err = true, errMoved
 			}
@@ -278,7 +280,7 @@ func (a *attempt) describe(g *patch.Gap) string {
 
 // fill closes a gap as far as that is possible now.
 func (a *attempt) fill(g *patch.Gap) error {
-	if _, reported := a.known[g.Next]; !reported && !g.Closed() && !g.Torn {
+	if _, reported := a.known[g.Next]; !reported && !g.Closed() && !g.Torn { // a torn write is normal after a crash
 		a.known[g.Next] = g.First
 		a.found.Add(1)
 		a.cfg.Log.Warn("replica is damaged; asking the other replicas for the range", "partition", a.place.String(),
@@ -296,13 +298,13 @@ func (a *attempt) fill(g *patch.Gap) error {
 			return nil
 		case o.data != nil:
 			err = a.write(g, &o)
-		case loss.Accepted && a.copy.Log != nil:
+		case loss.Accepted && a.copy.Log != nil: // only a closed log can skip offsets
 			a.accepted = append(a.accepted, a.stretch)
 			return nil
 		case loss.Accepted && !g.Recent && g.Last() && o.kept: // recovery would cut what is left of the damage
 			a.putOffCut(g)
 			return nil
-		case loss.Accepted && (!g.Recent || g.Inner()):
+		case loss.Accepted && (!g.Recent || g.Inner()): // a recent gap with nothing behind it is cut instead
 			err = a.giveUp(g, loss)
 		case g.Recent:
 			return a.judgeRecent(g, &o, listed)
@@ -345,6 +347,8 @@ func (a *attempt) gather(g *patch.Gap) (o offer, err error) {
 	if g.Recent && (g.Torn || o.witnessed) {
 		return o, nil // its own bytes need not have been a batch
 	}
+	// Repairing a batch from its own bytes is the last resort, so it waits for every replica that may have the original.
+	// If only the leader epoch is in doubt, one response without a contradiction is enough.
 	if !o.differs && (len(a.silent) == 0 || g.Doubt && o.heard > 0) {
 		o.from = a.cfg.ID
 		o.data, err = a.copy.Files.Own(g, a.key.LeaderEpoch)
@@ -377,17 +381,20 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		if p.Unsure && p.Ends { // no healing will show where that copy ended
 			p.Unsure, p.Resumes = false, g.Next
 		}
+		// An ISR member's response can get a recent gap cut. It counts only if that member knows where its copy ends,
+		// and the view has its present start, which tells whether the copy is suspect.
 		if !ok || g.Recent && (p.Unsure || !a.registered(o.from, p.NodeEpoch)) && a.key.InISR(o.from) {
 			a.silent = append(a.silent, o.from)
 			return nil
 		}
-		if p.Resumes > g.First && !p.Ends {
+		if p.Resumes > g.First && !p.Ends { // it is damaged here too, but perhaps for fewer offsets
 			o.resumes = min(o.resumes, p.Resumes)
 		} else if p.Resumes > g.First && p.Keeps {
 			o.lostTo = min(o.lostTo, p.Resumes)
 		}
 		_, listed := a.key.LossAt(first) // the other node may have seen it accepted already
 		skipped := seen > 0 && listed && batch.View(p.Data).GivenUp()
+		// An ISR member had all that was acknowledged, so it shows what belongs here, unless it has skipped the loss.
 		if p.Resumes == 0 && !skipped && a.key.InISR(o.from) {
 			o.witnessed, o.settled = true, o.settled || !p.Keeps && !p.Ends
 			o.credible = o.credible || !a.cfg.View().Suspect(a.key, o.from, p.Shortened)
@@ -395,7 +402,7 @@ func (a *attempt) consult(g *patch.Gap, o *offer) error {
 		o.kept = o.kept || p.Keeps && !p.Ends && a.key.InISR(o.from)
 		o.differs = o.differs || p.Deleted || seen > 0 && !skipped
 		o.forked = o.forked || seen > 0 && first >= p.Dense && !g.Sparse() && !batch.View(p.Data).GivenUp()
-		if !g.Sparse() || seen <= first || seen >= g.Next {
+		if !g.Sparse() || seen <= first || seen >= g.Next { // only after compaction can a later batch fit
 			o.heard++
 			return nil
 		}
@@ -449,9 +456,11 @@ func (a *attempt) giveUp(g *patch.Gap, loss cluster.Loss) error {
 func (a *attempt) judge(g *patch.Gap, o *offer, listed bool) error {
 	committed := g.First < a.copy.Files.High
 	switch {
-	case g.Doubt && committed && o.forked:
+	case g.Doubt && committed && o.forked: // both batches pass their CRC, so only an operator can choose
 		a.conclude(Stuck, "another replica has a different batch at "+offsets(g.First, g.Next), manualHelp)
 	case o.differs, !committed && o.heard > 0, a.key.Recovering && !a.key.InISR(a.cfg.ID):
+		// The other replicas decide: one has other batches or has deleted these, the range is not known to be committed,
+		// or an election has gone without this copy.
 		a.replace(a.describe(g))
 	case len(a.silent) > 0:
 		a.awaitSilent(a.describe(g))

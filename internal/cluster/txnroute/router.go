@@ -1,6 +1,3 @@
-// Package txnroute carries verifications and markers between transaction coordinators and the leaders of partitions,
-// on this node or another (R10, R11). It addresses them by the node's view, and addresses them again when a leader
-// changes or a link comes up; only a failure to write waits for a timer.
 package txnroute
 
 import (

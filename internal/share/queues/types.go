@@ -1,5 +1,3 @@
-// Package queues coordinates share groups: their members, locks, claims and journal records. A Table has the groups of
-// one partition of __consumer_offsets and runs on its shard. The Service takes requests to the right Table.
 package queues
 
 import (

@@ -1,4 +1,3 @@
-// Package tierread reads tiered partitions from the bucket, through a cache in memory.
 package tierread
 
 import (
