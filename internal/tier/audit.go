@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sort"
 
 	"sekali/internal/blob"
 	"sekali/internal/tier/tierformat"
@@ -33,17 +34,25 @@ func Absent(ctx context.Context, bucket blob.Store, m tierformat.Manifest) (flaw
 	if len(m.Objects) == 0 {
 		return nil, nil
 	}
-	listed, err := bucket.List(ctx, m.ID.Prefix())
+	// It keeps only sizes, since the names of a long history take several times the memory of its manifest.
+	sizes := slices.Repeat([][2]int64{{-1, -1}}, len(m.Objects)) // of the batches and the index
+	err = bucket.Walk(ctx, m.ID.Prefix(), func(listed blob.Object) error {
+		n, _ := tierformat.ParseName(listed.Name)
+		i := sort.Search(len(m.Objects)-1, func(i int) bool { return m.Objects[i].From >= n.From })
+		switch o := m.Objects[i]; listed.Name {
+		case o.Log(m.ID):
+			sizes[i][0] = listed.Size
+		case o.Index(m.ID):
+			sizes[i][1] = listed.Size
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	sizes := make(map[string]int64, len(listed))
-	for _, o := range listed {
-		sizes[o.Name] = o.Size
-	}
-	for _, o := range m.Objects {
-		for _, want := range []blob.Object{{Name: o.Log(m.ID), Size: o.Size}, {Name: o.Index(m.ID), Size: o.IndexSize}} {
-			if size, found := sizes[want.Name]; !found {
+	for i, o := range m.Objects {
+		for j, want := range []blob.Object{{Name: o.Log(m.ID), Size: o.Size}, {Name: o.Index(m.ID), Size: o.IndexSize}} {
+			if size := sizes[i][j]; size < 0 {
 				flaws = append(flaws, flawOf(m, o, fmt.Errorf("%s: %w", want.Name, blob.ErrNotFound)))
 				break
 			} else if size < want.Size {

@@ -30,17 +30,11 @@ type listedAs struct {
 }
 
 func (b *listedAs) Walk(_ context.Context, _ string, visit func(blob.Object) error) (err error) {
-	for b.visited = 0; b.visited < len(b.objects) && err == nil; b.visited++ {
-		err = visit(b.objects[b.visited])
+	for i := 0; i < len(b.objects) && err == nil; i++ {
+		err = visit(b.objects[i])
+		b.visited++
 	}
 	return err
-}
-
-func (b *listedAs) List(ctx context.Context, prefix string) ([]blob.Object, error) {
-	if _, ofPartition := tierformat.ParseName(prefix + "0-0000000000000000.manifest"); ofPartition {
-		return b.objects, nil
-	}
-	return b.Store.List(ctx, prefix)
 }
 
 func TestTheSweepJudgesALongListingPieceByPiece(t *testing.T) {
