@@ -73,7 +73,7 @@ func (b *bench) write(dir, scale, sekali string, all []*server) error {
 		}
 		fmt.Fprintf(&t, "![%s](%s)\n", p.title, p.file)
 	}
-	return os.WriteFile(filepath.Join(dir, "README.md"), t.Bytes(), 0o644)
+	return os.WriteFile(filepath.Join(dir, "peers.md"), t.Bytes(), 0o644)
 }
 
 func loadAverage() float64 {

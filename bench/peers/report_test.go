@@ -29,7 +29,7 @@ func TestReport(t *testing.T) {
 	if err := b.write(dir, "small", "sekali", all); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "README.md"))
+	text, err := os.ReadFile(filepath.Join(dir, "peers.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
