@@ -35,7 +35,7 @@ type job struct {
 
 	verdict    Verdict // these four under Service.mu
 	text, help string
-	cut        *int64 // see attempt.putOff
+	cut        *int64 // see attempt.pendingCut
 
 	known   map[int64]int64 // the first offsets of the ranges that were reported, by their ends
 	repeats map[int64]int   // how often a range was written, by its first offset
@@ -80,7 +80,7 @@ func (j *job) run() {
 			return
 		}
 		j.mu.Lock()
-		j.cut = a.putOff
+		j.cut = a.pendingCut
 		j.mu.Unlock()
 		if a.progress {
 			continue
@@ -88,7 +88,7 @@ func (j *job) run() {
 		if a.waits {
 			pause = retryMin // a node that was not ready to respond gives no sign when it is
 		}
-		if a.unheard && a.outcome == Stuck && j.cfg.Clock.Mono()-began < linkPatience {
+		if a.awaitsReplica && a.outcome == Stuck && j.cfg.Clock.Mono()-began < linkPatience {
 			a.outcome = Healing // just after a start, the links to the silent replicas may still come up
 		}
 		j.publish(&a)
@@ -151,12 +151,12 @@ type attempt struct {
 
 	accepted []*segment.DamageError // of an open log: the stretch of each gap that may be skipped
 
-	putOff *int64 // the offset at which the copy is to be cut once other members have opened their logs
+	pendingCut *int64 // the offset at which the copy is to be cut once other members have opened their logs
 
-	progress, unheard bool // the copy has changed; a silent replica may have a missing range
-	waits             bool // for other nodes, although the copy need not be damaged
-	outcome           Verdict
-	what, advice      string
+	progress, awaitsReplica bool // the copy has changed; a silent replica may have a missing range
+	waits                   bool // for other nodes, although the copy need not be damaged
+	outcome                 Verdict
+	what, advice            string
 }
 
 // conclude notes why something stays damaged. One range that no other replica has makes the whole copy Stuck, since no
@@ -172,7 +172,7 @@ func (a *attempt) replace(what string) {
 }
 
 func (a *attempt) awaitSilent(what string) {
-	a.unheard = true
+	a.awaitsReplica = true
 	a.conclude(Stuck, what, fmt.Sprintf("waiting for the nodes %v, which may have them", a.silent))
 }
 
@@ -302,7 +302,7 @@ func (a *attempt) fill(g *patch.Gap) error {
 			a.accepted = append(a.accepted, a.stretch)
 			return nil
 		case loss.Accepted && !g.Recent && g.Last() && o.kept: // recovery would cut what is left of the damage
-			a.putOffCut(g)
+			a.postponeCut(g)
 			return nil
 		case loss.Accepted && (!g.Recent || g.Inner()): // a recent gap with nothing behind it is cut instead
 			err = a.giveUp(g, loss)

@@ -89,7 +89,7 @@ func (a *attempt) judgeRecent(g *patch.Gap, o *offer, listed bool) error {
 			"\"After a crash\" in docs/cluster.md", a.silent))
 		return nil
 	case !g.Torn && (o.witnessed || !g.Inner()) && o.kept:
-		a.putOffCut(g)
+		a.postponeCut(g)
 		return nil
 	case o.witnessed, g.Torn, !g.Inner():
 		return a.cutFrom(g.First, true)
@@ -104,10 +104,10 @@ func (a *attempt) registered(node int32, epoch int64) bool {
 	return n != nil && n.Epoch == epoch
 }
 
-// putOffCut keeps a copy closed that is going to end at a gap. Once cut, it would pass for evidence that the later
+// postponeCut keeps a copy closed that is going to end at a gap. Once cut, it would pass for evidence that the later
 // batches of other members were never acknowledged.
-func (a *attempt) putOffCut(g *patch.Gap) {
-	a.waits, a.putOff = true, new(g.First)
+func (a *attempt) postponeCut(g *patch.Gap) {
+	a.waits, a.pendingCut = true, new(g.First)
 	a.conclude(Healing, a.describe(g), "waiting for the replica that has the later records; see "+
 		"\"Damaged records\" in docs/cluster-operations.md")
 }
