@@ -1,10 +1,13 @@
 package status
 
-import "sekali/internal/tier/tierstatus"
+import (
+	"sekali/internal/front/fronttag"
+	"sekali/internal/tier/tierstatus"
+)
 
 // ChangeTag is the tagged field that carries a Change in a DescribeQuorum request, and its Outcome in the response,
 // both as JSON.
-const ChangeTag = Tag + 0x100
+const ChangeTag = fronttag.ChangeTag
 
 // Action is what a Change does to a node.
 type Action string

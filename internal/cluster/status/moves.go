@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"sekali/internal/cluster"
+	"sekali/internal/front/fronttag"
 )
 
 // PlanTag is the tagged field that carries a PlanRequest in a ListPartitionReassignments request, and the Plan in its
 // response, both as JSON.
-const PlanTag = Tag + 1
+const PlanTag = fronttag.PlanTag
 
 // PlanRequest asks how the partitions could be spread over the nodes. It changes nothing.
 type PlanRequest struct {

@@ -9,12 +9,13 @@ import (
 	"strconv"
 
 	"sekali/internal/cluster"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/tier/tierstatus"
 )
 
 // Tag is the tagged field that asks for a Report in a DescribeQuorum request, and carries it as JSON in the response.
 // It lies far above the tags that Kafka assigns.
-const Tag = 0x534b
+const Tag = fronttag.StatusTag
 
 // ListedMax is how many partitions a Report lists, the worst first. Its counts cover all.
 const ListedMax = 10_000

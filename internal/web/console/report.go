@@ -8,11 +8,12 @@ import (
 
 	"sekali/internal/access/quota"
 	"sekali/internal/cluster/status"
+	"sekali/internal/front/fronttag"
 	"sekali/internal/metrics/telemetry"
 )
 
 // Tag is the tagged field that carries a Query in a DescribeQuorum request between nodes, and a Report in the response.
-const Tag = 0x534f
+const Tag = fronttag.ConsoleTag
 
 // Source is the nodes of a cluster, or a single one. It applies no ACL.
 type Source interface {
