@@ -258,7 +258,8 @@ func (p *promotion) seal(ctx context.Context) error {
 		// Some clients hand a seal to the application as a record. The partition is asked as well as the journal,
 		// which is behind it after damage or a restore.
 		if ends[i].End == 0 || c.NoProducers && !remembers[i] {
-			if c.IDFloor > 0 { // or a new record with an id that has expired on the source would pass for a retry
+			if c.IDFloor > 0 && offset > 0 { // or a new record with an id that has expired would pass for a retry
+				a.Fallback = target.AppendSeal(nil, offset, now)
 				appends = append(appends, a)
 			}
 			continue
