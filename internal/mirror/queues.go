@@ -70,6 +70,7 @@ func (a *advancer) prepareQueues(ctx context.Context, c *cut.Cut) (all []journal
 		if used[name], err = a.copyQueue(ctx, name, byTake[name]); err != nil {
 			return nil, false, fmt.Errorf("settings of queue %q: %w", name, err)
 		}
+		all[i].ByTake = byTake[name]
 		if end, known := c.Ends[id]; q.Start < 0 && (used[name].earliest || known && end <= c.Starts[id]) {
 			all[i].Start = c.Starts[id]
 		}

@@ -115,7 +115,7 @@ func (s *Handlers) AlterShareGroupOffsets(r *api.Request) kmsg.Response {
 		s.redrive(in, sound, resp)
 		return resp
 	}
-	q, apply := share.Queue{Group: req.GroupID}, s.queues.Reset
+	q, apply := share.Queue{Group: req.GroupID, ByTake: fronttag.Marked(&req.UnknownTags)}, s.queues.Reset
 	if len(req.Topics) > 0 && fronttag.Marked(&req.Topics[0].UnknownTags) {
 		apply = s.queues.Adopt
 	}

@@ -45,14 +45,18 @@ func (f *Finder) readOffsets(l *log, v batch.View) error {
 // ReadCommits stores the offsets that batches of OffsetsTopic write, whatever becomes of their transactions. A deleted
 // offset is -1.
 func ReadCommits(into map[OffsetKey]Offset, batches []byte) error {
+	return eachWritten(batches, func(o offsetRecord) {
+		if o.queue == nil {
+			into[o.key] = o.value
+		}
+	})
+}
+
+func eachWritten(batches []byte, visit func(offsetRecord)) error {
 	for len(batches) > 0 {
 		v, rest, err := batch.Next(batches)
 		if err == nil && v.Count() > 0 && !v.Attrs().Control() {
-			err = eachOffset(v, func(o offsetRecord) {
-				if o.queue == nil {
-					into[o.key] = o.value
-				}
-			})
+			err = eachOffset(v, visit)
 		}
 		if err != nil {
 			return err

@@ -105,3 +105,44 @@ func (f *Finder) Queues() (q Queues) {
 	f.eachLatest(func(state map[OffsetKey]offsetRecord) { q.add(state, nil) })
 	return q
 }
+
+// QueueWrites is what queues have written to the last part of OffsetsTopic. The zero value is empty.
+type QueueWrites struct {
+	replay  share.Replay
+	claimed map[share.Key]bool // has the group and partition of every state and claim
+}
+
+// Read takes the next batches of a partition.
+func (w *QueueWrites) Read(batches []byte) error {
+	if w.claimed == nil {
+		w.claimed = map[share.Key]bool{}
+	}
+	return eachWritten(batches, func(o offsetRecord) {
+		if o.queue == nil {
+			return
+		}
+		_ = w.replay.Add([]byte(o.key.Group), o.queue.value) // it was decoded before
+		k := o.queue.key
+		if claim := k.Type == share.KeyClaim && !o.deleted; claim || k.Type == share.KeyState {
+			of := share.Key{Group: k.Group, TP: k.TP}
+			w.claimed[of] = w.claimed[of] || claim
+		}
+	})
+}
+
+// Progress returns the last progress by the group and partition that were written. It is nil where the batches do not
+// tell: the state is deleted or has older pages, or a transaction has claimed records.
+func (w *QueueWrites) Progress() map[share.Key]*share.Progress {
+	all := map[share.Key]*share.Progress{}
+	for key := range w.claimed {
+		all[key] = nil
+	}
+	for _, q := range w.replay.Queues() {
+		for _, p := range q.Partitions {
+			if key := (share.Key{Group: q.Group, TP: p.TP}); !w.claimed[key] {
+				all[key] = &p
+			}
+		}
+	}
+	return all
+}

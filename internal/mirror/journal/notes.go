@@ -2,6 +2,7 @@ package journal
 
 import (
 	"encoding/json"
+	"slices"
 
 	"sekali/internal/mirror/target"
 )
@@ -52,6 +53,7 @@ type notes struct {
 	Damage     string   `json:"damage,omitzero"`
 	Unkept     string   `json:"unkept,omitzero"`
 	Rejections []string `json:"rejections,omitempty"`
+	ByTake     []int    `json:"by_take,omitempty"` // indexes of Queues
 	CutNotes
 	PromotionNotes
 	Topics map[string]topicNotes `json:"topics,omitempty"`
@@ -65,9 +67,14 @@ type topicNotes struct {
 }
 
 func (s *State) encodeNotes() ([]byte, error) {
-	n := notes{s.Damage, s.Unkept, s.Rejections, CutNotes{}, s.Promotion.PromotionNotes, map[string]topicNotes{}}
+	n := notes{s.Damage, s.Unkept, s.Rejections, nil, CutNotes{}, s.Promotion.PromotionNotes, map[string]topicNotes{}}
 	if s.Cut != nil {
 		n.CutNotes = s.Cut.CutNotes
+	}
+	for i, q := range s.Queues {
+		if q.ByTake {
+			n.ByTake = append(n.ByTake, i)
+		}
 	}
 	for _, t := range s.Topics {
 		of := topicNotes{t.New, t.Created, t.Stalled, map[int]PartitionNotes{}}
@@ -94,6 +101,9 @@ func (s *State) decodeNotes(text []byte) error {
 	s.Damage, s.Unkept, s.Rejections, s.Promotion.PromotionNotes = n.Damage, n.Unkept, n.Rejections, n.PromotionNotes
 	if s.Cut != nil {
 		s.Cut.CutNotes = n.CutNotes
+	}
+	for i := range s.Queues {
+		_, s.Queues[i].ByTake = slices.BinarySearch(n.ByTake, i)
 	}
 	for i := range s.Topics {
 		t := &s.Topics[i]

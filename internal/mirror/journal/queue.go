@@ -17,11 +17,13 @@ type QueuePosition struct {
 	Start     int64      `json:"start"`
 	Done      [][2]int64 `json:"done,omitempty"`    // first and last offsets of what is finished above Start
 	Waiting   []byte     `json:"waiting,omitempty"` // of share.EncodeWaiting
+	ByTake    bool       `json:"-"`                 // a note: the group has the defaults of share.Defaults(true)
 }
 
 // PositionOf returns a group's progress in the form of the journal.
 func PositionOf(group string, p share.Progress) QueuePosition {
-	return QueuePosition{[]byte(group), p.Topic, p.Partition, p.Start, reset.Pairs(p.Done), share.EncodeWaiting(p.Waiting)}
+	return QueuePosition{Group: []byte(group), Topic: p.Topic, Partition: p.Partition, Start: p.Start,
+		Done: reset.Pairs(p.Done), Waiting: share.EncodeWaiting(p.Waiting)}
 }
 
 // Progress is the inverse of PositionOf.

@@ -15,32 +15,42 @@ var commitLimits = Limits{Wait: 100 * time.Millisecond, Bytes: 1 << 20, Partitio
 func (c *Client) Commits(
 	ctx context.Context, m *Metadata, from map[cut.Partition]int64,
 ) (map[cut.OffsetKey]cut.Offset, error) {
+	all := map[cut.OffsetKey]cut.Offset{}
+	if err := c.ReadOffsetsTopic(ctx, m, from, func(b []byte) error { return cut.ReadCommits(all, b) }); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// ReadOffsetsTopic passes read the batches that were written since the topic had the ends in from.
+func (c *Client) ReadOffsetsTopic(
+	ctx context.Context, m *Metadata, from map[cut.Partition]int64, read func(batches []byte) error,
+) error {
 	parts := m.partitions(cut.OffsetsTopic)
 	bounds := c.Bounds(ctx, m, parts)
 	if err := cmp.Or(m.Hidden, c.Confirm(ctx, m, parts)); err != nil {
-		return nil, err
+		return err
 	}
 	f, err := c.NewFetcher()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	all := map[cut.OffsetKey]cut.Offset{}
 	for _, p := range parts {
 		b := bounds[p]
 		if b.Err != nil {
-			return nil, b.Err
+			return b.Err
 		}
 		for next := max(from[p], b.Start); next < b.End; {
 			got, err := f.Fetch(ctx, m, m.Leader(p).Node, []Want{{p, next}}, commitLimits)
 			if err == nil {
-				err = cmp.Or(got[0].Err, about(p, cut.ReadCommits(all, got[0].Batches)))
+				err = cmp.Or(got[0].Err, about(p, read(got[0].Batches)))
 			}
 			if err != nil {
-				return nil, err
+				return err
 			}
 			next = got[0].Next
 		}
 	}
-	return all, nil
+	return nil
 }

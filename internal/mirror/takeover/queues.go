@@ -1,6 +1,8 @@
 package takeover
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +24,9 @@ func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) 
 	for _, c := range p.audit.Copies {
 		ends[c.At] = c.End
 	}
+	byTake := map[string]bool{}
 	for _, q := range p.audit.State.Queues {
+		byTake[string(q.Group)] = byTake[string(q.Group)] || q.ByTake
 		if end, ok := ends[target.Partition{Topic: q.Topic, Partition: q.Partition}]; ok {
 			q.Start = max(q.Start, 0)
 			queues[string(q.Group)] = append(queues[string(q.Group)], q.Progress().Below(end))
@@ -40,15 +44,16 @@ func (p *promotion) resetQueues(ctx context.Context, stale map[string][]string) 
 			err = p.journal.Target.ForgetQueue(ctx, name, stale[name])
 		}
 		if err == nil && isMirrored {
-			err = p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, Partitions: queues[name]})
+			err = p.journal.Target.ResetQueue(ctx, share.Queue{Group: name, ByTake: byTake[name], Partitions: queues[name]})
 		}
 		return err
 	})
 }
 
 // movedQueues names the queues whose progress or settings on the source are not those that a takeover would give them.
+// ends are as for movedGroups.
 func (v *view) movedQueues(
-	ctx context.Context, src *source.Client, c *target.Client, s *journal.State,
+	ctx context.Context, src *source.Client, c *target.Client, s *journal.State, ends []int64,
 ) (moved []string, _ error) {
 	names, err := src.QueueNames(ctx)
 	if err != nil {
@@ -80,8 +85,35 @@ func (v *view) movedQueues(
 			moved = append(moved, fmt.Sprintf("settings of queue %q are not copied yet", name))
 		}
 	}
+	rewritten, unread := v.rewrittenQueues(ctx, src, copied, ends)
+	moved = append(moved, rewritten...)
 	slices.Sort(moved)
-	return slices.Compact(moved), err
+	return slices.Compact(moved), cmp.Or(err, unread)
+}
+
+// rewrittenQueues names the queues that may have stored another progress than the copied one since the source's
+// __consumer_offsets had the given ends. Only that log shows a delay, or a letter that was redriven and then accepted,
+// since neither changes the start or the lag. A state is also stored when a lock ends, so the ends do not tell.
+func (v *view) rewrittenQueues(
+	ctx context.Context, src *source.Client, copied map[cut.OffsetKey]*share.Progress, ends []int64,
+) (moved []string, _ error) {
+	if len(v.offsetEnds) == 0 || slices.Equal(ends, v.offsetEnds) {
+		return nil, nil
+	}
+	var written cut.QueueWrites
+	if err := src.ReadOffsetsTopic(ctx, v.metadata, ofOffsetsTopic(ends), written.Read); err != nil {
+		return nil, err
+	}
+	for key, now := range written.Progress() {
+		id := cut.Partition{Topic: key.Topic, Index: key.Partition}
+		was := copied[cut.OffsetKey{Group: key.Group, Partition: id}]
+		same := now != nil && was != nil && now.Start == was.Start && slices.Equal(now.Done, was.Done) &&
+			bytes.Equal(share.EncodeWaiting(now.Waiting), share.EncodeWaiting(was.Waiting))
+		if _, exists := v.bounds[id]; !same && exists && v.filter.Topic(key.Topic) && v.filter.Group(key.Group) {
+			moved = append(moved, fmt.Sprintf("queue %q finishes, delays or redrives records of %s", key.Group, id))
+		}
+	}
+	return moved, nil
 }
 
 // differs says how a queue's progress on the source may differ from its copy, which is nil if there is none.

@@ -100,7 +100,7 @@ func Switch(ctx context.Context, src *source.Client, c *target.Client, name stri
 			return err
 		}
 		groups, err := now.movedGroups(ctx, src, s, s.Promotion.OffsetEnds)
-		queues, unread := now.movedQueues(ctx, src, c, s)
+		queues, unread := now.movedQueues(ctx, src, c, s, s.Promotion.OffsetEnds)
 		if moved := slices.Concat(now.uncopied(s), groups, queues); len(moved) > 0 {
 			return retry.Final(errors.New(some(moved)))
 		}
@@ -236,7 +236,7 @@ func (w *watch) moved(ctx context.Context, now *view, latest *journal.State) ([]
 		moved = append(moved, writerName(t)+" has an open transaction")
 	}
 	groups, err := now.movedGroups(ctx, w.src, w.copied, w.base.offsetEnds)
-	queues, unread := now.movedQueues(ctx, w.src, w.c, w.copied)
+	queues, unread := now.movedQueues(ctx, w.src, w.c, w.copied, w.base.offsetEnds)
 	return slices.Concat(moved, now.uncopied(w.copied), groups, queues), cmp.Or(err, unread)
 }
 

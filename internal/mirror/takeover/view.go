@@ -116,11 +116,7 @@ func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.S
 		}
 		maps.Copy(logged, told)
 	} else if !slices.Equal(ends, v.offsetEnds) {
-		from := map[cut.Partition]int64{}
-		for i, end := range ends {
-			from[cut.Partition{Topic: cut.OffsetsTopic, Index: int32(i)}] = end
-		}
-		logged, err = src.Commits(ctx, v.metadata, from)
+		logged, err = src.Commits(ctx, v.metadata, ofOffsetsTopic(ends))
 	}
 	moved := map[string]string{}
 	for _, key := range v.differing(told, copied) {
@@ -132,6 +128,14 @@ func (v *view) movedGroups(ctx context.Context, src *source.Client, s *journal.S
 		moved[key.Group] = fmt.Sprintf("group %q commits offsets", key.Group)
 	}
 	return slices.Sorted(maps.Values(moved)), err
+}
+
+func ofOffsetsTopic(ends []int64) map[cut.Partition]int64 {
+	all := map[cut.Partition]int64{}
+	for i, end := range ends {
+		all[cut.Partition{Topic: cut.OffsetsTopic, Index: int32(i)}] = end
+	}
+	return all
 }
 
 // askCoordinators returns the offsets that they have. Only a loose mirror needs the right to ask, so others pass over

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"sekali/internal/front/fronttag"
 	queue "sekali/internal/share"
 	"sekali/internal/share/reset"
 )
@@ -15,6 +16,9 @@ import (
 // ResetQueue sets the progress of a share group that is not in use. After an error some of it may be set.
 func (w *Writer) ResetQueue(ctx context.Context, q queue.Queue) error {
 	for _, req := range reset.Requests(q) {
+		if q.ByTake { // no setting can stand in for it: park.enable would also park what a queue without a limit keeps
+			fronttag.Mark(&req.UnknownTags)
+		}
 		resp, err := w.send(ctx, w.c.kafka, req)
 		if err == nil {
 			err = reset.Err(resp)

@@ -18,6 +18,7 @@ func (s *Service) Reset(to share.Queue, done func(codes []*kerr.Error, code *ker
 		}
 		codes := make([]*kerr.Error, len(to.Partitions))
 		r.alter(g, func() {
+			g.record.ByTake = g.record.ByTake || to.ByTake
 			for i, from := range to.Partitions {
 				codes[i] = g.reset(from)
 			}
