@@ -84,7 +84,7 @@ func (db *DB) Release(ctx context.Context, rs ...Receipt) error {
 	return db.caller.Acknowledge(ctx, front.Release, parseReceipts(rs)...)
 }
 
-// ReleaseAfter is [DB.Release] with a delay in place of the backoff. One that is negative or longer than the topic's
+// ReleaseAfter is [DB.Release] with a delay in place of the backoff. One that is negative or outlasts the record's
 // retention is [ErrInvalid].
 func (db *DB) ReleaseAfter(ctx context.Context, delay time.Duration, rs ...Receipt) error {
 	return db.caller.Settle(ctx, front.Verdict{Ack: front.Release, Delay: &delay}, parseReceipts(rs)...)

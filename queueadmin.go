@@ -12,6 +12,7 @@ import (
 // EnsureQueue creates a queue for a topic, with the dead-letter topic dlq.QUEUE. Unless settings say otherwise, it
 // begins at the oldest record, and delivers each committed one up to 10 times, with a backoff that doubles from 5
 // seconds to 15 minutes. A queue that exists gets the given settings, and keeps its others and its progress.
+// Another topic than the queue's, or backoffs that together outlast the topic's retention, are [ErrInvalid].
 func (db *DB) EnsureQueue(ctx context.Context, queue, topic string, settings map[string]string) error {
 	_, err := queueadmin.Ensure(ctx, db.caller, queue, topic, settings)
 	return err

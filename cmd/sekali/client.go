@@ -29,8 +29,9 @@ type clientFlags struct {
 	Timeout  time.Duration `name:"timeout" default:"15s" help:"How long to try before giving up."`
 	Security string        `name:"command-config" placeholder:"FILE" env:"SEKALI_COMMAND_CONFIG" help:"${client_security}"`
 
-	fileOpts  func() ([]kgo.Opt, error) // of --command-config
-	throttles *throttleWatch
+	fileOpts   func() ([]kgo.Opt, error) // of --command-config
+	throttles  *throttleWatch
+	responsive []string // the bootstrap addresses to use, if others were silent
 }
 
 // defaultBootstrap is where a daemon listens unless it is told otherwise.
@@ -99,6 +100,9 @@ func (f *clientFlags) options() ([]kgo.Opt, error) {
 	if f.throttles != nil {
 		all = append(all, kgo.WithHooks(f.throttles))
 	}
+	if len(f.responsive) > 0 {
+		addrs = f.responsive
+	}
 	if len(addrs) > 0 { // after the client file's, so that they win
 		all = append(all, kgo.SeedBrokers(addrs...))
 	}
@@ -142,6 +146,9 @@ func softwareVersion(v string) string {
 func (f *clientFlags) ping(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
+	if err := f.dropSilentSeeds(ctx, cl); err != nil {
+		return err
+	}
 	err := logIn(ctx, cl)
 	if err == nil {
 		return nil

@@ -212,7 +212,7 @@ func (c *groupDeleteCmd) Run(io streams) (err error) {
 			case errors.Is(a.Err, kerr.NonEmptyGroup):
 				why := groupBusy
 				if queue, _ := isQueue(ctx, adm, a.Group); queue {
-					why = queueBusy
+					why = whyBusy(ctx, cl, a.Group)
 				}
 				errs = append(errs, notDeleted(a.Group, why))
 			default:

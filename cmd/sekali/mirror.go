@@ -119,6 +119,9 @@ func (d mirrorDialer) logIn(ctx context.Context, f *clientFlags, word func(error
 	default:
 		d.down(word(err))
 	}
+	if d.down != nil { // it outlasts outages, and may later need an address that is silent now
+		f.responsive = nil
+	}
 	return f.options()
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
@@ -119,4 +121,27 @@ func (c *queueDeleteCmd) check(ctx context.Context, as front.Caller, name string
 			counted(int(q.Letters), "letter can", "letters can"))
 	}
 	return err
+}
+
+// whyBusy names what keeps a queue from being deleted, and for how long.
+func whyBusy(ctx context.Context, cl *kgo.Client, name string) string {
+	var q *queueadmin.Queue
+	err := asCaller(ctx, cl, func(as front.Caller) (err error) {
+		q, err = queueadmin.Describe(ctx, as, name, 0)
+		return err
+	})
+	switch {
+	case err != nil:
+	case q.Dead > 0:
+		return "it has unwritten dead letters; sekali queue describe says what prevents them"
+	case q.Claimed > 0:
+		return "an open transaction has claimed records; wait until it ends"
+	case q.Locked > 0:
+		return fmt.Sprintf("it has locked records (%d); stop its workers, and wait for share.record.lock.duration.ms "+
+			"(30 s by default)", q.Locked)
+	case q.Workers > 0:
+		return fmt.Sprintf("it has members or workers (%d); stop them, and wait: each, also over HTTP, counts for up to "+
+			"share.session.timeout.ms (45 s by default) after its last request", q.Workers)
+	}
+	return queueBusy
 }

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
+	"sekali"
 	"sekali/internal/front/queueadmin"
 	"sekali/sekalitest"
 )
@@ -54,13 +58,16 @@ func TestQueueCommandsRejectBadInput(t *testing.T) {
 	for line, want := range map[string]string{
 		"create q -t none": "none", "create g -t t": "consumer group", "delete g": "consumer group",
 		"create q -t t --backoff=-1s": "negative", "create q -t t --backoff 8d": "retention",
-		"create q -t t --deliveries 1": "limit", "create plain -t t": "needs the setting", "create a/b -t t": "dlq.a/b",
+		"create q -t t --deliveries 1": "between 2 and 10,", "create q -t t -c foo=1": "foo",
+		"create q -t t --backoff 1d": "add up to 216h", "create q -t t -c sekali.share.backoff.ms=24h": "add up",
+		"create plain -t t": "needs the setting", "create a/b -t t": "dlq.a/b",
 		"create q -t t --dead-letter-topic failed": "must begin", "redrive q": "no queue", "redrive q --reason=": "empty",
 		"redrive q --offset 1": "--partition", "redrive q -p 0 --offset=": "empty",
 	} {
 		x.refused(want, strings.Fields("queue "+line)...)
 	}
 	x.prints("queue list --json", "[]")
+	x.refused("no such topic", "topic", "describe", "dlq.q")
 	for value, want := range map[string]string{"+8d": "retention", "soon": "neither", "+-1s": "", "": "neither"} {
 		x.feeds("a\n", exitFailed, "produce t --not-before="+value, want)
 	}
@@ -111,4 +118,42 @@ func TestQueueShowsItsLosses(t *testing.T) {
 	x.shows(`"dlq.none": the topic does not exist`, "queue", "describe", "q")
 	x.comesToShow("queue_dead", "cluster", "status")
 	webShows(t, b, "cannot write dead letters", "GET /console/", "")
+}
+
+func TestQueueCreatedAgainKeepsItsRecords(t *testing.T) {
+	t.Parallel()
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("t", 1, "retention.ms=72000000"), sekalitest.Topic("u", 1)))
+	db, ctx := x.connect(), t.Context()
+	invalid := func(err error, want string) {
+		if t.Helper(); !errors.Is(err, sekali.ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	_, err := db.Append(ctx, "t", sekali.Record{Time: time.Now().Add(-14 * time.Hour)})
+	ok(t, err)
+	for _, line := range []string{"create q -t t --from-end", "delete q", "create q -t t"} {
+		x.must(strings.Fields("queue " + line)...)
+	}
+	invalid(db.EnsureQueue(ctx, "q", "u", nil), `reads topic "t"`)
+	receipt := takeOne(t, db).Receipt
+	x.refused("locked records (1)", "queue", "delete", "q", "--force")
+	invalid(db.ReleaseAfter(ctx, 19*time.Hour, receipt), "is 14h")
+	ok(t, db.ReleaseAfter(ctx, 5*time.Hour, receipt))
+	x.must("group", "alter", "q", "--set", "sekali.share.backoff.ms=36000000")
+	ok(t, db.EnsureQueue(ctx, "q", "t", nil))
+	x.comesToShow("the backoffs add up to 90h", "cluster", "status")
+}
+
+func TestSilentBootstrapAddressStopsNoCommand(t *testing.T) {
+	t.Parallel()
+	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	ok(t, err)
+	defer func() { ok(t, silent.Close()) }()
+	b := sekalitest.Start(t, sekalitest.Topic("t", 1))
+	x := &tools{t, &daemon{addr: silent.Addr().String() + "," + b.Addrs()[0]}}
+	x.feeds("a\n", exitOK, "produce t --timeout 9s") // less than a client waits for one address
+	x.prints("consume t -e --timeout 9s", "a")
+	x.must(strings.Fields("queue create q -t t --timeout 9s")...) // connects as the Go API does
+	x.shows("dlq.q", "topic", "list", "--timeout=9s")
+	x.shows("q 0 0 1", "queue", "list", "--timeout=9s")
 }

@@ -181,7 +181,7 @@ func TestHTTPQueueDelaysAndRedrives(t *testing.T) {
 	})
 	w.want(200, `"depth":1,"locked":0,"claimed":0,"delayed":1,"parked":0,"dead":0,"letters":2`, "GET"+queue, "")
 	w.want(400, "limit", "GET"+queue+"/letters?limit=0", "")
-	w.want(200, "{}", postQueue+"redrive", letters+"}")
+	w.want(200, "{}", postQueue+"redrive", letters+`,"more":true,"expired":0,"closed":0}`)
 	w.want(200, "{}", postQueue+"accept", receiptsBody(w.take("b", 2)))
 	w.want(200, "{}", postQueue+"redrive", letters+"}")
 	w.want(200, `"records":[]`, postQueue+"take", `{"topic": "t"}`)

@@ -58,7 +58,7 @@ func (m *member) plan(v *View) []*change {
 		return []*change{register(v, id, m.record, false)}
 	}
 	if n.record.Emptied && !m.registered {
-		m.cfg.Log.Warn("this node has a new data directory; it leaves every ISR and copies its partitions again")
+		m.cfg.Log.Warn("this node last ran on another data directory; it leaves every ISR and copies its partitions again")
 	}
 	m.registered = true
 	if n.record.Emptied {

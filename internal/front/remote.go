@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,9 @@ import (
 
 // dialWait bounds a TCP connect with its TLS handshake.
 const dialWait = 5 * time.Second
+
+// seedHeadStart is how long Connect waits for one address before it also tries the next.
+const seedHeadStart = 500 * time.Millisecond
 
 // Remote describes a daemon or a cluster that is reached over TCP.
 type Remote struct {
@@ -38,15 +42,15 @@ type Remote struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// Connect tries each address once, and fails unless one has a broker that knows the private tags and accepts the login.
+// Connect fails unless one of the addresses has a broker that knows the private tags and accepts the login.
 func Connect(ctx context.Context, r Remote) (*Client, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	c := newClient(clock.Real(), cmp.Or(r.ClientID, clientID), slices.Clone(r.Addrs))
 	c.remote = &r
-	var err *Error
-	for range r.Addrs {
+	err := c.chooseSeed(ctx)
+	for i, reached := 0, err == nil; reached && i < len(r.Addrs); i++ {
 		if _, err = c.As(Identity{}).metadata(ctx, []kmsg.MetadataRequestTopic{}); err == nil {
 			return c, nil
 		}
@@ -64,6 +68,48 @@ func Connect(ctx context.Context, r Remote) (*Client, error) {
 		err.Message += " (does the listener want TLS?)"
 	}
 	return nil, err
+}
+
+// chooseSeed connects to the first address that responds, and puts it first, so that a silent one holds nothing up.
+func (c *Client) chooseSeed(ctx context.Context) (last *Error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	addrs := c.remote.Addrs
+	errs, ended, turn := make([]*Error, len(addrs)), make(chan int, len(addrs)), make(chan struct{}, len(addrs)+1)
+	try := func(i int) {
+		next := sync.OnceFunc(func() { turn <- struct{}{} })
+		defer c.clk.AfterFunc(seedHeadStart, next).Stop()
+		k, err := c.As(Identity{}).connect(ctx, addrs[i])
+		switch {
+		case err == nil && ctx.Err() == nil:
+			c.conns.put(k, c.clk.Mono())
+		case err == nil:
+			c.conns.discard(k)
+		case err.retriable:
+			next()
+		}
+		errs[i] = err
+		ended <- i
+	}
+	turn <- struct{}{}
+	for begun, failed := 0, 0; failed < len(addrs); {
+		select {
+		case <-turn:
+			if begun < len(addrs) {
+				go try(begun)
+				begun++
+			}
+		case i := <-ended:
+			if last = errs[i]; last == nil || !last.retriable {
+				for _, addr := range addrs[:i] {
+					c.passOver(addr)
+				}
+				return last
+			}
+			failed++
+		}
+	}
+	return last
 }
 
 func (r *Remote) check() *Error {

@@ -188,7 +188,7 @@ func (c Caller) EnsureTopic(ctx context.Context, name string, partitions int32, 
 		return errorf(ErrConflict, "topic %q has %d partitions, not %d; more would move keys, so add them yourself",
 			name, len(t.Partitions), partitions)
 	}
-	return c.configure(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", name}, settings)
+	return c.configure(ctx, resource{kmsg.ConfigResourceTypeTopic, "topic", name}, settings, false)
 }
 
 // ConfigureGroup gives a group these settings, and keeps its others.
@@ -196,7 +196,15 @@ func (c Caller) ConfigureGroup(ctx context.Context, group string, settings map[s
 	if err := checkSettings(settings); err != nil {
 		return err
 	}
-	return c.configure(ctx, resource{kmsg.ConfigResourceTypeGroupConfig, "group", group}, settings)
+	return c.configure(ctx, resource{kmsg.ConfigResourceTypeGroupConfig, "group", group}, settings, false)
+}
+
+// CheckGroupSettings returns the error that ConfigureGroup would, and changes nothing.
+func (c Caller) CheckGroupSettings(ctx context.Context, group string, settings map[string]string) error {
+	if err := checkSettings(settings); err != nil {
+		return err
+	}
+	return c.configure(ctx, resource{kmsg.ConfigResourceTypeGroupConfig, "group", group}, settings, true)
 }
 
 func checkSettings(settings map[string]string) *Error {
@@ -252,7 +260,7 @@ func (c Caller) create(ctx context.Context, want NewTopic, awaitQuota bool) *Err
 }
 
 // configure sets those settings that differ, so that a caller who finds all as it wants needs no right to alter any.
-func (c Caller) configure(ctx context.Context, of resource, settings map[string]string) error {
+func (c Caller) configure(ctx context.Context, of resource, settings map[string]string, dry bool) error {
 	if len(settings) == 0 {
 		return nil
 	}
@@ -271,6 +279,7 @@ func (c Caller) configure(ctx context.Context, of resource, settings map[string]
 		return nil
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
+	req.ValidateOnly = dry
 	return admin(ctx, c, req, 0, func(resp *kmsg.IncrementalAlterConfigsResponse) *Error {
 		if len(resp.Resources) != 1 {
 			return malformed("the " + of.noun)

@@ -79,6 +79,26 @@ func CheckDelay(ms, retentionMs int64) error {
 	return nil
 }
 
+// BackoffSpan is the sum of the backoffs of a record that uses all its deliveries, up to DelayMax.
+func (s *Settings) BackoffSpan() (sum time.Duration) {
+	for failures := int16(1); failures < s.DeliveryLimit; failures++ {
+		sum = min(sum+s.backoff(failures), DelayMax)
+	}
+	return sum
+}
+
+// BackoffAdvice is the remedy for an error of CheckBackoffSpan.
+const BackoffAdvice = "raise the topic's retention.ms, or give the queue a shorter backoff or fewer deliveries"
+
+// CheckBackoffSpan is CheckDelay for a BackoffSpan.
+func CheckBackoffSpan(span time.Duration, retentionMs int64) error {
+	if retentionMs < 0 || span.Milliseconds() <= retentionMs {
+		return nil
+	}
+	return fmt.Errorf("the backoffs add up to %v, but the topic's retention.ms is %v, so a record that keeps failing "+
+		"would be deleted before its last delivery", span, time.Duration(retentionMs)*time.Millisecond)
+}
+
 // EncodeWaiting returns the bytes of a list that is disjoint and ascending.
 func EncodeWaiting(all []Waiting) (b []byte) {
 	next := int64(0)

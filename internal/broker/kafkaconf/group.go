@@ -156,6 +156,10 @@ func (s GroupSetting) check(value string, b Broker) (string, error) {
 	}
 	value, err := s.Parse(value)
 	if err != nil {
+		lower, least := s.limit(b, "min", 0)
+		if upper, most := s.limit(b, "max", 0); lower != "" && upper != "" { // they are narrower than those of the type
+			err = fmt.Errorf("not between %d and %d, the broker's %s and %s", least, most, lower, upper)
+		}
 		return "", err
 	}
 	n, _ := strconv.ParseInt(value, 10, 64) // only whole-number settings have limits

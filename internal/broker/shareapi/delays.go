@@ -1,6 +1,7 @@
 package shareapi
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/broker/api"
+	"sekali/internal/clock"
 	"sekali/internal/front/fronttag"
 	"sekali/internal/share"
 	"sekali/internal/share/reset"
@@ -41,6 +43,37 @@ func (s *Handlers) checkDelays(in *serve.Request) *api.Refused {
 			if err := share.CheckDelay(a.DelayMs, ms); err != nil {
 				return api.Refuse(kerr.InvalidRequest, err.Error())
 			}
+		}
+	}
+	return nil
+}
+
+// checkAges rejects a delay that outlasts what is left of its record's retention. It reads the first record of each
+// span, so it blocks. One that cannot be read in time passes, and is left to the finding queue_retention.
+func (s *Handlers) checkAges(ctx context.Context, in *serve.Request) error {
+	var records share.Queue
+	var delays []int64
+	for _, p := range in.Parts {
+		for _, a := range p.Acks {
+			if a.DelayMs <= 0 {
+				continue
+			}
+			t := s.node.Store.Catalog().ByID[p.Topic]
+			if ms, _ := s.node.Core.QueueRetention(p.Topic); t != nil && ms >= 0 && in.MayRead(p.Topic) {
+				at := share.Progress{TP: share.TP{Topic: t.Name, ID: p.Topic, Partition: p.Partition}, Start: a.First}
+				records.Partitions, delays = append(records.Partitions, at), append(delays, a.DelayMs)
+			}
+		}
+	}
+	if len(delays) == 0 {
+		return nil
+	}
+	s.queues.Date(ctx, records)
+	for i, at := range records.Partitions {
+		ms, _ := s.node.Core.QueueRetention(at.ID)
+		if age := s.node.Config.Clock.Wall() - at.OldestMs; at.OldestMs > 0 && ms >= 0 && age+delays[i] > ms {
+			return fmt.Errorf("the record at offset %d is %v old, so the topic's retention.ms of %v would delete it before "+
+				"the delay of %v ends", at.Start, clock.Millis(age), clock.Millis(ms), clock.Millis(delays[i]))
 		}
 	}
 	return nil

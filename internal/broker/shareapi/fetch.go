@@ -113,6 +113,10 @@ func (s *Handlers) serve(r *api.Request, in *serve.Request, encode func(*serve.R
 	respond := r.Later()
 	s.host.Go(r.Caller, func() {
 		s.awaitCluster(r, in)
+		if err := s.checkAges(r.Caller.Context(), in); err != nil {
+			respond(encode(&serve.Response{Err: kerr.InvalidRequest, Reason: err.Error()}))
+			return
+		}
 		out := s.leader.Serve(r.Caller.Context(), in)
 		respond(encode(&out))
 	})

@@ -153,14 +153,15 @@ func (m *Member) clearMember(own record) error {
 func (m *Member) Findings() (all []report.Finding) {
 	if all = slices.Clone(m.rewritten); m.aside != "" {
 		cause := "raft's log or " + store.ClusterFile + " was missing or damaged, or a join was interrupted"
+		help := "check the disk"
 		if m.damage != nil {
 			cause = m.damage.Error()
 		} else if m.dismissed {
-			cause = dismissal
+			cause, help = dismissal, "no command is needed"
 		}
 		all = append(all, report.Finding{Kind: "metadata_rebuilt", Resolved: true,
 			Text: cause + "; the metadata was copied from the other nodes",
-			Help: "check the disk; the old files are in " + m.aside})
+			Help: help + "; the old files are in " + m.aside})
 	}
 	for _, node := range m.Meta().Differing() {
 		all = append(all, report.Finding{Kind: "metadata_differs",

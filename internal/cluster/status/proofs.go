@@ -29,6 +29,10 @@ func (s *Status) judgeProofs() (waiting int) {
 			waiting++
 		}
 	}
+	if resuming > 0 { // first, so that nobody gives a node up in haste
+		s.problem(Unavailable, "no command is needed for %d offline partitions: they go on after a wait of %v, unless all "+
+			"their running copies have lost acknowledged records", resuming, time.Duration(resumeMs)*time.Millisecond)
+	}
 	for _, nodes := range slices.Sorted(maps.Keys(counts)) {
 		next := "start it. Only if its disk is lost, run: sekali cluster give-up " + nodes
 		if strings.Contains(nodes, " ") { // only the operator knows which one is lost
@@ -36,10 +40,6 @@ func (s *Status) judgeProofs() (waiting int) {
 		}
 		s.problem(Unavailable, "%d of %d partitions are offline and wait for node %s, to compare a restarted copy with its "+
 			"own: %s", counts[nodes], total, nodes, next)
-	}
-	if resuming > 0 {
-		s.problem(Unavailable, "%d of those partitions go on without a command after a wait of %v, unless all their "+
-			"running copies have lost acknowledged records", resuming, time.Duration(resumeMs)*time.Millisecond)
 	}
 	for _, node := range slices.Sorted(maps.Keys(ahead)) {
 		s.problem(Unavailable, "%d of %d partitions are offline because node %d, which is not in sync, has records that "+

@@ -25,3 +25,11 @@ func TestUnprovenOrUnreadableCopyIsNotHealthy(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitThatEndsByItselfComesBeforeGiveUp(t *testing.T) {
+	p := Partition{Condition: Offline, ISR: []int32{1, 2, 3}, Awaited: []int32{3}, ResumeAfterMs: 60000}
+	got := Merge([]*Report{{Counts: Counts{Total: 1, Offline: 1, Unproven: 1}, Unhealthy: []Partition{p}}}, nil).Problems
+	if len(got) != 2 || !strings.HasPrefix(got[0], "no command is needed") || !strings.Contains(got[1], "give-up 3") {
+		t.Errorf("%q", got)
+	}
+}

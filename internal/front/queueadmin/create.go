@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"sekali/internal/base/units"
 	"sekali/internal/front"
 	"sekali/internal/share"
 )
@@ -36,13 +38,24 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 	}
 	node, _ := c.NodeSettings(ctx) // without the right to read it, the prefix is not checked
 	prefix, settings := node[prefixSetting], map[string]string{}
-	if !exists {
-		settings = defaults(cmp.Or(prefix, "dlq.") + queue)
-	}
 	maps.Copy(settings, own)
+	if !exists { // settings outlive a deleted queue, whose start would make this one skip records
+		maps.Copy(settings, defaults(cmp.Or(prefix, "dlq.")+queue))
+	} else if err := checkTopic(ctx, c, queue, topic); err != nil {
+		return false, err
+	}
 	maps.Copy(settings, given)
 	if err := checkBackoff(settings, &source); err != nil {
 		return false, err
+	}
+	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
+		return false, err
+	}
+	// A program that starts with the settings that its queue has must not fail because retention was shortened.
+	if span := backoffSpan(settings); !exists || span > backoffSpan(own) {
+		if err := share.CheckBackoffSpan(span, source.RetentionMs); err != nil {
+			return false, invalid("%v; %s", err, share.BackoffAdvice)
+		}
 	}
 	if name := strings.TrimSpace(settings[LetterTopicSetting]); name != "" {
 		if err := ensureLetterTopic(ctx, c, prefix, name, &source); err != nil {
@@ -80,6 +93,38 @@ func Exists(ctx context.Context, c front.Caller, queue string) (bool, error) {
 		return false, invalid("%.300q is a consumer group, not a queue", queue)
 	}
 	return false, nil
+}
+
+// checkTopic rejects a topic that would be added to those of a queue.
+func checkTopic(ctx context.Context, c front.Caller, queue, topic string) error {
+	progress, err := c.QueueProgress(ctx, queue)
+	if err != nil {
+		return err
+	}
+	for _, t := range progress.Topics {
+		if t.Topic == topic {
+			return nil
+		}
+		if len(t.Partitions) > 0 && t.Partitions[0].StartOffset >= 0 { // otherwise the topic was deleted
+			err = invalid("queue %.300q reads topic %q; for %q, create a queue with another name", queue, t.Topic, topic)
+		}
+	}
+	return err
+}
+
+// backoffSpan is share.Settings.BackoffSpan for settings that the broker has accepted.
+func backoffSpan(settings map[string]string) time.Duration {
+	number := func(name string, otherwise int64) int64 {
+		if n, err := units.Of(name).Parse(strings.TrimSpace(settings[name])); err == nil {
+			return n
+		}
+		return otherwise
+	}
+	s := share.Defaults(true)
+	s.Backoff = time.Duration(number(share.BackoffSetting, 0)) * time.Millisecond
+	s.BackoffMax = time.Duration(number(share.BackoffMaxSetting, s.BackoffMax.Milliseconds())) * time.Millisecond
+	s.DeliveryLimit = int16(number(LimitSetting, int64(s.DeliveryLimit)))
+	return s.BackoffSpan()
 }
 
 // checkBackoff is needed because the broker knows a queue's topic only once the queue has begun it.

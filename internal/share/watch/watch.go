@@ -32,6 +32,7 @@ type Config struct {
 	Clock clock.Clock
 	// Retention returns a topic's retention.ms and retention.bytes, each negative if it deletes nothing.
 	Retention func(topic [16]byte) (ms, bytes int64)
+	Settings  func(group string, byTake bool) share.Settings
 }
 
 // Watcher serves the queues of one node. Any goroutine may call it.
@@ -132,7 +133,7 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 					"malformed %s header", p.Parked, share.NotBeforeHeader),
 					"remove the cause, and use sekali queue redrive before retention deletes them")
 			}
-			if text, help := w.threat(&p); text != "" {
+			if text, help := w.threat(&q, &p); text != "" {
 				add("queue_retention", text, help)
 			}
 		}
@@ -142,7 +143,7 @@ func (w *Watcher) look(all []share.Queue, stop <-chan struct{}) (found []status.
 
 // threat says how retention may delete a delayed record. It looks at only two, but retention deletes the oldest first,
 // and each becomes the oldest before it is deleted.
-func (w *Watcher) threat(p *share.Progress) (text, help string) {
+func (w *Watcher) threat(q *share.Queue, p *share.Progress) (text, help string) {
 	if p.Delayed == 0 {
 		return "", ""
 	}
@@ -156,6 +157,11 @@ func (w *Watcher) threat(p *share.Progress) (text, help string) {
 			return fmt.Sprintf("delays offset %d until %s, but retention may delete it from %s on", e.Offset, date(e.Due),
 				date(written+ms)), fmt.Sprintf("raise the topic's retention.ms well above %d", e.Due-written)
 		}
+	}
+	// The backoff that outlasts a record may begin just before its deletion, too late for a warning.
+	set := w.c.Settings(q.Group, q.ByTake)
+	if err := share.CheckBackoffSpan(set.BackoffSpan(), ms); err != nil {
+		return "has delayed records, and " + err.Error(), share.BackoffAdvice
 	}
 	// When a size is reached cannot be foreseen. A short delay is no more at risk than any backlog.
 	if last := p.Exposed[1]; bytes >= 0 && last.Due-w.c.Clock.Wall() > time.Hour.Milliseconds() {

@@ -75,7 +75,15 @@ func (c *call) listLetters(queue string) (_ any, err error) {
 
 func parseLetters(body []byte, l *Limits) (letters []queueadmin.Letter, err error) {
 	err = decode(body, func(d *decoder, name string) bool {
-		if name != "letters" {
+		switch name {
+		case "letters":
+		case "more": // the response that lists the letters may be sent back whole
+			d.boolean()
+			return true
+		case "expired", "closed":
+			d.offset()
+			return true
+		default:
 			return false
 		}
 		d.array(func() {
