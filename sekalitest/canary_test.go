@@ -15,8 +15,8 @@ func TestCanaryProcess(t *testing.T) {
 	for _, p := range []struct{ name, file, right, wrong, test string }{
 		{"no condition", "front/claim.go", "AttachFrom(&p.UnknownTags,", "AttachFrom(new(kmsg.Tags),",
 			"TestTwoWorkersUnderFaults"},
-		{"offset too far", "worker/partitions.go", "p.records[room].At.Offset", "p.next", "TestTwoWorkersUnderFaults"},
-		{"old records in a new topic", "worker/worker.go", "	shares := w.nextShares()",
+		{"offset too far", "front/worker/partitions.go", "p.records[room].At.Offset", "p.next", "TestTwoWorkersUnderFaults"},
+		{"old records in a new topic", "front/worker/worker.go", "	shares := w.nextShares()",
 			"w.input, _ = w.Caller.Topic(ctx, w.Topic); shares := w.nextShares()", "TestWorkerDropsWhatItRead"},
 	} {
 		t.Run(p.name, func(t *testing.T) {

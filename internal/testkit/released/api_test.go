@@ -22,6 +22,10 @@ import (
 // releases are the released commits, the latest last.
 var releases = []string{"10ec83b", "a2ef75b", "69d2d2b"}
 
+// movedSuites are folders of tests that had these paths in a release. They declared no name that a program could use.
+var movedSuites = []string{"sekali/fuzz/mirror", "sekali/fuzz/queue", "sekali/fuzz/queueclients", "sekali/fuzz/tiering",
+	"sekali/fuzz/tiersim"}
+
 // listOf names the file with the declarations of the public packages at a release, as Go source without bodies.
 func listOf(release string) string { return "testdata/" + release + ".txt" }
 
@@ -140,6 +144,9 @@ func compare(t *testing.T, list string, now []*types.Package) {
 	}) {
 		t.Fatalf("%s lacks broker.Open", list)
 	}
+	before = slices.DeleteFunc(before, func(p *types.Package) bool {
+		return slices.Contains(movedSuites, p.Path()) && p.Scope().Len() == 0
+	})
 	for _, message := range breaks(before, now) {
 		t.Error(message)
 	}
