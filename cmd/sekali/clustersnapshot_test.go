@@ -48,7 +48,7 @@ func TestTheAdviceForAColdSnapshotKeepsItsRecords(t *testing.T) {
 		}
 	}
 	refusal, advice, found := strings.Cut(start(), "run: mv")
-	if !found || !strings.Contains(refusal, "such as sole-0.") {
+	if !found || !strings.Contains(refusal, "known to be whole: sole-0.") {
 		t.Fatalf("the node says:\n%s", c.log)
 	}
 	advice, _, _ = strings.Cut(advice, "\n")

@@ -167,6 +167,7 @@ func TestHTTPProbes(t *testing.T) {
 		}
 	}
 	w := s.webClient()
+	w.want(200, "", postQueue+"take", `{"topic": "t"}`) // creates the queue
 	for _, g := range webGuards {
 		if path, ok := strings.CutPrefix(g.line, "GET "); ok {
 			w.wantStatus(200, "HEAD "+path)
