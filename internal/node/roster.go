@@ -26,13 +26,6 @@ func (c *Cluster) Members() cluster.Roster {
 // Peer is this node's own peer address.
 func (c *Cluster) Peer() string { return c.Members().Member(c.NodeID).Peer }
 
-func (c *Cluster) voters() []int32 {
-	if c.Voters != nil {
-		return c.Voters()
-	}
-	return c.Members().IDs()
-}
-
 // RosterOf is the nodes as a view shows them.
 func (c *Cluster) RosterOf(v *cluster.View) cluster.Roster {
 	r, _ := cluster.ReadRoster(v.State(), c.Nodes)
