@@ -54,6 +54,12 @@ func TestTheAdviceForAColdSnapshotKeepsItsRecords(t *testing.T) {
 	advice, _, _ = strings.Cut(advice, "\n")
 	ok(t, exec.Command("sh", "-c", "mv"+advice).Run())
 	start()
+	until(t, func() error { // the election comes one metadata write after the node is live
+		if status, _, said := command("", "consume", "sole", "-e", "-b", c.addr); status != exitOK {
+			return fmt.Errorf("consume says: %s", said)
+		}
+		return nil
+	})
 	c.serves("sole", "one\ntwo\n")
 	c.serves("orders", "one\ntwo\n")
 	until(t, func() error {
