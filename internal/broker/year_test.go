@@ -42,7 +42,8 @@ type year struct {
 func TestYear(t *testing.T) {
 	days, month, life := *yearDays, 30, 7*simulatedDay
 	if days == 0 {
-		days, month, life = 14, 5, simulatedDay
+		// With a life of a whole day, yesterday's group would expire just as today's figures are taken, before or after.
+		days, month, life = 14, 5, simulatedDay/2
 	}
 	y := year{clk: newFastClock(), figures: map[string][]int64{}}
 	y.trio = startTrio(t, func(c *Config) {
