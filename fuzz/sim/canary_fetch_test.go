@@ -20,6 +20,9 @@ func TestCanaryFetch(t *testing.T) {
 		{"a lost leadership", by, omit("plog/role.go", deliver, "")},
 		{"a log that goes down", by, omit("plog/log.go", deliver, "")},
 		{"revoked rights", by, omit(handler, "now.Who, now.Rights = f.c.Who(), s.auth.Revision()", "")},
+		// The end of the roles reports it too, unless a disk that hangs holds that up. One name switches on both edits.
+		{"an outdated view", by,
+			edit{"internal/cluster/replica/outdated.go", "m.outdated = outdated;", "m.outdated = outdated && !ON;"}},
 		{"an outdated view", by, edit{handler, "s.core.Outdated()", "s.core.Outdated() && !ON"}},
 		{"the isolation level", by, edit{handler, "Committed: f.committed", "Committed: f.committed && !ON"}},
 		{"records beyond the byte limit", by,
