@@ -25,4 +25,28 @@
 // Most tests need clients or peers, and so are with the callers:
 //
 //	go test ./internal/node/... ./fuzz/internal/trio ./internal/broker
+//
+// # Open transactions at a start
+//
+// When a single node loads the engine, each transaction that a partition has open is compared with the state of the
+// transactional id that owns its producer id (reconcile in package coord):
+//
+//   - If the id is Ongoing with this epoch and has registered the partition, the transaction stays open for its
+//     remaining time.
+//   - If it is Empty, Ongoing or Complete with this epoch and has not, that record was lost, and the partition is
+//     registered. An abort at the same epoch would let the retry of an aborted batch pass for a duplicate.
+//   - If it has decided the transaction of this epoch, the partition gets the marker with the others, registered or
+//     not.
+//   - If it has decided one whose end leads to this epoch or producer id, the open one is the next, whose registration
+//     was lost. It is registered after Complete, since its client may have an acknowledgement and will commit.
+//   - If it is Complete, and that end raised the epoch by one, the partition gets a marker with the id's outcome.
+//   - If it is unknown while a partition of the state log is unreadable, the transaction is left alone.
+//   - Any other transaction hangs. It is aborted with a higher epoch, which fences late retries.
+//
+// Meanwhile the id returns CONCURRENT_TRANSACTIONS and its timeout waits, or one marker could decide two transactions.
+//
+// The same comparison applies to a log that is reopened while the node runs. It rejects transactional batches until
+// then (Log.HoldTxns). A transaction whose registration was lost with a failed flush must ask the coordinator again
+// (Log.Doubt). A reloaded shard voids its verifications (Log.VoidGuards). A shard that cannot be read keeps no partial
+// state, and is retried after a second, slowing to once a minute.
 package node

@@ -31,4 +31,13 @@
 // The simulator makes the same calls with a failing bucket. `make tier-model` runs it at length, and this is quick:
 //
 //	go test ./internal/tier/... ./fuzz/sim/tiersim
+//
+// # Why the bucket decides no race
+//
+// Some stores ignore conditional writes. So uploads are ordered by the swap of the key, and owners by bucket claims
+// under unique names. A copy of a directory has another inode and birth time than the claim records. A snapshot of a
+// volume has the same, so a start on another mount asks in the bucket and waits for a living owner. If the original is
+// stopped and has not renewed the claim since, the snapshot wins. The original protests when it returns, and the sweep
+// then keeps all segments until a claim by command. Every protest has that effect, because a clone of a machine's
+// memory wins without having seen any move.
 package tier

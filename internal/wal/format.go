@@ -3,6 +3,71 @@
 //
 // Ring writes it, Reader reads it and replays it into the segment files. The package does not decide what goes into
 // the ring or when segment files are flushed. Format: docs/format/wal.md. Crash model: docs/CRASH.md.
+//
+// # How the store uses the ring
+//
+// The ring saves a log its own flush, but writes its bytes twice. So a round flushes a log's own file if writing its
+// bytes would take longer than that flush. The daemon measures both times on its own rounds, and the limit lies between
+// 64 KiB and 1 MiB. In a round of no more logs than sekali.syncers it is 128 KiB. A log also flushes its own file if it
+// has a new segment, if the ring is full, and if it has more than 32 KiB and has been the only log in eight rounds,
+// until another log is written.
+//
+// Appends are copied for the ring while at most 3 MiB wait for a flush. Under a heavier load the round reads them back
+// from the segment, and writes and flushes the ring 4 MiB at a time, so that memory does not grow with the load.
+//
+// A checkpoint flushes the segment files in the background, and then advances the ring's tail to free space. It begins
+// when the ring is half full, and after 30 s at the latest. So that rounds need not wait for the whole checkpoint, it
+// writes pieces with pauses of up to 20 ms between them. A piece is as large as 16 recent rounds, from 256 KiB to 2
+// MiB. As the ring fills faster, the pauses shrink and the pieces grow, so that the checkpoint ends before three
+// quarters of the remaining free space are used.
+//
+// On a single node, a log whose rounds go through the ring buffers batches and markers of up to 16 KiB, and writes them
+// to its segment file together. All logs share 3 MiB for that. A log writes its buffer when the buffer reaches 64 KiB
+// or the shared memory runs out, before a read, a flush or a roll, and in its housekeeping, within about five seconds.
+// A crash loses the buffer. Acknowledged batches are then replayed from the ring. While more than 1 MiB waits for a
+// flush, a log that no reader follows closely buffers batches of up to 64 KiB, and 256 KiB of them. That takes up to 24
+// MiB more, which are freed when the load ends. Under such a load, a log that flushes its own recycled file and has no
+// reader buffers a whole round in that memory. The flush then writes it past the page cache, through 8 MiB more.
+//
+// # What can go wrong
+//
+// Each item names a danger, and then the rule by which this package, store and plog keep I16 all the same.
+// TestCanaryWAL in fuzz/sim plants violations of them.
+//
+//   - A round tears a sector that holds an earlier one. Rounds begin on block boundaries.
+//   - A round of an earlier lap or start, or a record, is mistaken for a new round. Rounds are numbered, and begin with
+//     a random salt that is new at each start and that no client sees.
+//   - A segment's last page is torn by a later write-back. Its flushed bytes survive, and the others are in the ring.
+//   - A new segment's name is not durable. Its first round flushes the old segment, the directory and the new one. A
+//     replay never creates a file. Leader epochs come from the scan.
+//   - A replay undoes a truncation or a compaction. The segment is flushed and the partition's entries are voided,
+//     durably, before anything is cut or swapped.
+//   - A replay writes into another copy of a replica. Entries are voided once the old directory is durably gone, before
+//     a new one comes.
+//   - A replay undoes retention or a deletion, or hits a new topic of the same name. Entries name the topic id and the
+//     segment. Those without a file are skipped.
+//   - A replay undoes a truncation by recovery, or a repair. A start replaces the ring before the first append, a
+//     reopening voids the log's entries, and a repair replays the ring and voids the entries of what it repairs.
+//   - A segment's flush fails, and its pages look clean. The log goes offline. The ring's tail does not advance until
+//     that log's entries are written again and flushed.
+//   - A page is dropped after a failed write-back, before a round reads it back. The round verifies the checksums and
+//     offsets of what it reads. If they are wrong, it flushes the log's own file, which reports the failure.
+//   - A partition cannot be replayed at a start. It is offline, and the old ring stays until it can. The others flush
+//     their own files meanwhile.
+//   - The ring's flush fails. That round's logs flush their own files before anything is acknowledged, and so do all
+//     logs until the next start.
+//   - A round in the middle is damaged. A later round proves that it was flushed, and so is not merely torn. It is
+//     logged and the other rounds are replayed. A log that then ends before its last entry or its durable mark is
+//     corrupt; a replica is replaced.
+//   - The disk is full. The ring's blocks are reserved at the start. Without free space for them there is no ring.
+//   - A process crash loses a buffered batch that was acknowledged at acks=1. A batch whose response does not wait for
+//     the flush, also a duplicate, writes the buffer and is not buffered itself.
+//   - A buffered batch meets a full disk after its acknowledgement. Only bytes in reserved blocks are buffered, and
+//     only on ext4 (not ext3), XFS and tmpfs, which keep a reservation. If the write fails all the same, the log goes
+//     offline and comes back from the ring.
+//   - A marker reaches the disk before its decision. Markers are appended only after the round of the decision (I9).
+//   - An older program opens the directory. The feature wal is durable before the first round, and is removed only
+//     after the last checkpoint.
 package wal
 
 import (

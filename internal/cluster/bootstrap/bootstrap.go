@@ -4,6 +4,21 @@
 //
 // Node 1 founds the cluster when every listed node is up and has stored a nonce. A directory whose nonce is not among
 // the founders' never starts as a founder, so no etcd member ever runs again without the files that it voted with.
+//
+// # Changes of membership
+//
+// Every change of the nodes is first a compare-and-swap of the roster.
+//
+//   - join: A node calls the newcomer back at its address, adds it to the roster, and adds its etcd member: as a
+//     learner, or as a voter if the number of voters is even.
+//   - replace: The node's copies are all given up (T2), its place is marked vacant, and its etcd member is removed. The
+//     next join under its id clears the mark.
+//   - remove: The node's replicas move away, and it is marked as leaving, which only one node may be at a time. Then
+//     its etcd member is removed and its keys are deleted.
+//
+// etcd's leader makes the promotions and removals, one at a time, and any leader finishes what another began. It
+// promotes only learners that respond and have caught up, and removes a voter only while a majority of the other voters
+// responds.
 package bootstrap
 
 import (

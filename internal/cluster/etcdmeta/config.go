@@ -7,6 +7,25 @@
 //
 // The member is etcd's server without the embed package, which would link gateways and exporters that nothing uses.
 // etcd's metrics stay in Prometheus's default registry, which the daemon does not serve.
+//
+// # When the member is verified
+//
+// These checks keep R17. The simulator runs no etcd, so they are tested with real members and damaged files, here and
+// in package bootstrap.
+//
+//   - Before the member starts: The node verifies the database's pages, every seal, the list of members and the Raft
+//     log. The database must be at a position within that log, and contain the log's writes up to there. The node also
+//     asks the members that have a leader whether they share its history.
+//   - Before an election at a start: A member waits two election timeouts for voters that do not respond. Of those that
+//     lack a committed entry, only as many start as a majority needs, so that they cannot outvote a member that has the
+//     entry.
+//   - Before the store opens: A majority of the voters must have the same digest. A member that runs 0.2.0 is asked for
+//     etcd's own hash.
+//   - At each write: The writer's digest is compared with this member's. The database is flushed before the node acts
+//     on the write.
+//   - When digests differ, and once a minute: The database is compared with memory, and the digest with all members.
+//   - When etcd's leader sends its database: The receiver verifies the file, and checks that it continues the
+//     receiver's own history. A sender whose file is damaged exits.
 package etcdmeta
 
 import (

@@ -23,6 +23,31 @@
 //	R21  leader.exposed, and the receipts of Manager.stepLeader and Manager.stepFollower
 //	R22  Manager.admitReaders
 //	R24  Manager.keepOverridden
+//
+// # Copying
+//
+// A follower asks once and keeps receiving batches up to the leader's end, so leader and follower flush in parallel.
+// One frame carries many partitions, idle ones send nothing, and 64 MiB for each peer may be unacknowledged. Both sides
+// check each CRC. A new high watermark (HW) goes out with the next batches, or after 20 ms. A follower that serves the
+// consumers of its rack says so in its acknowledgements. It gets each HW at once, and the leader redirects consumers to
+// no other follower.
+//
+// When a new leader epoch begins, the follower sends its end offset and last epoch for the prefix test. If the logs
+// diverged, it truncates, never below its HW, and asks again. The producer map is rebuilt from a snapshot at or below
+// HW. If a producer's first batch was rejected or truncated, its later batches are not accepted until it has sent that
+// batch again.
+//
+// A replica that a move adds starts as an empty log. It is seeded if the leader's log is larger than 4 MiB. This needs
+// no T2, since the replica has acknowledged no record. A node deletes a copy only when its view shows the partition's
+// key without it, and under R18; a missing or undecodable key deletes nothing. The leader enforces both throttles: its
+// own sending rate, and the receiver's rate divided by the number of leaders that copy to that receiver.
+//
+// # Message ids
+//
+// A follower adds the ids of the batches that it copies to its table, without checking for duplicates. Along with the
+// batches, the leader sends their age, the lowest offset whose id it remembers, and the size of its table. The follower
+// uses these to date its ids, evict old ones and limit its own table. After a truncation the table is loaded again from
+// its files and the log. A seeded replica gets the leader's files.
 package replica
 
 import (
