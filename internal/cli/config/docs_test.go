@@ -47,7 +47,18 @@ func brokerTable() string {
 	var b strings.Builder
 	b.WriteString("| setting | default | live | meaning |\n|---|---|---|---|\n")
 	defaults := broker.DaemonDefaults()
+	var bounds strings.Builder
+	bounds.WriteString("\nA group may set its own values within these bounds, which are not live. " +
+		"Write `min` or `max` for `*`.\n\n| settings | `min` | `max` |\n|---|---|---|\n")
 	for _, s := range broker.Settings() {
+		if strings.HasSuffix(s.Doc, "that a group may set for itself.") && !s.Dynamic {
+			if kind, rest, ok := strings.Cut(s.Name, ".min."); ok {
+				upper := kind + ".max." + rest
+				fmt.Fprintf(&bounds, "| `%s.*.%s` | %s | %s |\n", kind, rest,
+					shownDefault(s.Name, defaults.Get(s.Name)), shownDefault(upper, defaults.Get(upper)))
+			}
+			continue
+		}
 		value, live := defaults.Get(s.Name), ""
 		if s.Name == "node.id" {
 			value = "" // a zero field means not set
@@ -67,7 +78,7 @@ func brokerTable() string {
 	lines := slices.Collect(strings.Lines(b.String()))
 	name := func(row string) string { return strings.Split(row, "`")[1] }
 	slices.SortFunc(lines[2:], func(a, b string) int { return strings.Compare(name(a), name(b)) })
-	return strings.Join(lines, "")
+	return strings.Join(lines, "") + bounds.String()
 }
 
 func topicTable() string {

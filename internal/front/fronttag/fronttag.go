@@ -1,5 +1,3 @@
-// Package fronttag encodes the private tags with which package front asks a broker for what the Kafka protocol lacks.
-// A broker that does not know them would ignore them, so a client first has ApiVersions confirm them.
 package fronttag
 
 import (
