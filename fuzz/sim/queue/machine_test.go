@@ -116,6 +116,8 @@ func (p *process) run(c broker.Config) {
 	p.server.Store(s)
 	select {
 	case <-p.ctx.Done():
+		// Abort would close the store cleanly on a disk that is still there, so this waits until the death is complete.
+		p.die(false)
 		_ = s.Abort() // it fails, since its disk is gone
 	case <-p.stop:
 		p.server.Store(nil)
