@@ -171,6 +171,7 @@ func joinCluster(ctx context.Context, conf *config.Resolved, c bootstrap.Config)
 		MetaLeader: etcd.Leader, MoveLeadership: etcd.MoveLeadership, Voters: member.Voters,
 		CheckWithout: member.CheckWithout, MoveLeadershipTo: etcd.MoveLeadershipTo,
 		Findings:     member.Findings,
+		Differing:    etcd.Differing,
 		SharedMemory: true,
 		Quorum:       func() broker.Quorum { return broker.Quorum(etcd.Health()) },
 	}

@@ -84,7 +84,9 @@ func (n *clusterNode) says(text string) {
 	for !strings.Contains(n.log.String(), text) {
 		select {
 		case <-n.exited:
-			n.t.Fatalf("ended without %q:\n%s", text, n.log)
+			if !strings.Contains(n.log.String(), text) { // it may be the last thing that the node said
+				n.t.Fatalf("ended without %q:\n%s", text, n.log)
+			}
 		case <-time.After(5 * time.Millisecond):
 		}
 	}

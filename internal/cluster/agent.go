@@ -76,6 +76,8 @@ type Config struct {
 	MetaLeader func() int32
 	// Voters returns the nodes that vote in the metadata store. If it is nil, all do.
 	Voters func() []int32
+	// MetaDiffering returns the nodes whose metadata has another history than this one's. It may be nil.
+	MetaDiffering func() []int32
 	// MoveMetaLeader hands the leadership of the store to a node. It may be nil, and needs MetaLeader and Voters.
 	MoveMetaLeader func(ctx context.Context, to int32) error
 	// Flush writes a few bytes to the node's disk and flushes them. It may be nil.
@@ -172,7 +174,12 @@ func (a *Agent) Start(cut []TP) {
 	a.group.Go(func() { a.run(a.wakeMember, m.plan) })
 	a.group.Go(func() { a.run(a.wakeRequests, a.planRequests) })
 	a.group.Go(func() {
-		a.run(a.wakeController, func(v *View) []*change { return c.plan(v, a.Epoch(), a.now()) })
+		a.run(a.wakeController, func(v *View) []*change {
+			if marks := a.markForked(v); marks != nil {
+				return marks
+			}
+			return c.plan(v, a.Epoch(), a.now())
+		})
 	})
 	a.group.Go(func() { a.survey.respond(a.ctx) })
 	if a.cfg.Flush != nil {

@@ -15,7 +15,7 @@ const PIDFloorKey = "pid-floor"
 func ownsKey(key string) bool {
 	for _, prefix := range []string{
 		nodePrefix, livePrefix, drainPrefix, vacatePrefix, partPrefix, gonePrefix, dropPrefix, SettingsPrefix,
-		lostPrefix, EndsPrefix,
+		lostPrefix, forkedPrefix, EndsPrefix,
 	} {
 		if strings.HasPrefix(key, prefix) {
 			return true

@@ -22,9 +22,19 @@ func (v *View) GivenUp(id int32) bool {
 	if v.Live(id) {
 		return false
 	}
-	it, marked := v.state.Get(nodeKey(lostPrefix, id))
+	return v.marked(lostPrefix, id) || v.roster(0).Member(id).Vacant
+}
+
+// marked reports whether a node has got a mark since its latest start.
+func (v *View) marked(prefix string, id int32) bool {
+	it, exists := v.state.Get(nodeKey(prefix, id))
 	n := v.Node(id)
-	return marked && n != nil && int64(it.Rev) > n.Epoch || v.roster(0).Member(id).Vacant
+	return exists && n != nil && int64(it.Rev) > n.Epoch
+}
+
+// mark is void if the node starts or is unfenced first.
+func (v *View) mark(prefix string, id int32) *change {
+	return v.put(nodeKey(prefix, id), []byte("{}"), nodeKey(livePrefix, id), nodeKey(nodePrefix, id))
 }
 
 // ignoresGivingUp reports whether a node is live and, as the controller, would wait for nodes that were given up.
@@ -82,7 +92,7 @@ func (y policy) markLost(v *View, id int32, acceptLoss bool) (*change, error) {
 	if v.KeepsNothing(id) && !acceptLoss {
 		return nil, keepsNothing(id, "the records that only it has in "+v.waitingWith(id))
 	}
-	return v.put(nodeKey(lostPrefix, id), []byte("{}"), nodeKey(livePrefix, id), nodeKey(nodePrefix, id)), nil
+	return v.mark(lostPrefix, id), nil
 }
 
 // waitingWith names the partitions without a leader of which a node has a copy.
@@ -102,8 +112,10 @@ func (v *View) waitingWith(id int32) string {
 // unmarkLost takes the marks off the nodes that are back.
 func unmarkLost(v *View) (changes []*change) {
 	for _, n := range v.nodes {
-		if _, marked := v.state.Get(nodeKey(lostPrefix, n.ID)); marked && n.Live {
-			changes = append(changes, v.put(nodeKey(lostPrefix, n.ID), nil, nodeKey(livePrefix, n.ID)))
+		for _, key := range []string{nodeKey(lostPrefix, n.ID), nodeKey(forkedPrefix, n.ID)} {
+			if _, marked := v.state.Get(key); marked && n.Live {
+				changes = append(changes, v.put(key, nil, nodeKey(livePrefix, n.ID)))
+			}
 		}
 	}
 	return changes

@@ -52,6 +52,7 @@ const (
 
 	vacatePrefix = "vacate/" // vacate/<id>: present while the node's replicas are being moved away
 	lostPrefix   = "lost/"   // lost/<id>: present from when the node is given up until it is back
+	forkedPrefix = "forked/" // forked/<id>: present from when the node shows another history until it is back
 )
 
 // Keys of package store that are read here. The controller removes a deleted topic's and raises the epoch.

@@ -23,12 +23,26 @@ func (v *View) ResumeAfter(p *Partition) (wait time.Duration) {
 		if n == nil || v.GivenUp(id) {
 			continue
 		}
-		if n.ranOldRelease() || n.record.ResumeMs <= 0 {
+		if n.ranOldRelease() || n.record.ResumeMs <= 0 || v.marked(forkedPrefix, id) {
 			return 0
 		}
 		wait = max(wait, time.Duration(n.record.ResumeMs)*time.Millisecond)
 	}
 	return wait
+}
+
+// markForked stores that nodes have come back with another history of the metadata. Such a node exits and so seems
+// down, but it proves that a majority has forgotten committed writes, and it may have their only copy.
+func (a *Agent) markForked(v *View) (changes []*change) {
+	if a.cfg.MetaDiffering == nil {
+		return nil
+	}
+	for _, id := range a.cfg.MetaDiffering() {
+		if n := v.Node(id); n != nil && !n.Live && !v.marked(forkedPrefix, id) {
+			changes = append(changes, v.mark(forkedPrefix, id))
+		}
+	}
+	return changes
 }
 
 // downSince is since when this process has seen each node down.

@@ -134,7 +134,7 @@ func (r Roster) Forget(id int32) []meta.Op {
 	r.Members, r.Removed = r.others(id), including(r.Removed, id)
 	ops := []meta.Op{r.Op()}
 	for _, prefix := range []string{
-		nodePrefix, livePrefix, drainPrefix, lostPrefix, SettingsPrefix, EndsPrefix, serverConfigKey,
+		nodePrefix, livePrefix, drainPrefix, lostPrefix, forkedPrefix, SettingsPrefix, EndsPrefix, serverConfigKey,
 	} {
 		ops = append(ops, meta.Op{Key: nodeKey(prefix, id)})
 	}

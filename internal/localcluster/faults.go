@@ -37,9 +37,12 @@ func (n *Node) DelayFlushes(by time.Duration) (*Process, error) {
 
 // PowerOff kills the node and removes its receipts from shared memory, so that its next start follows a reboot. Writes
 // that it had not flushed stay.
-func (n *Node) PowerOff() error {
-	dir, err := filepath.Abs(n.Dir)
-	if err := errors.Join(err, n.Kill()); err != nil {
+func (n *Node) PowerOff() error { return errors.Join(n.Kill(), RemoveReceipts(n.Dir)) }
+
+// RemoveReceipts does to a data directory's receipts what a reboot does.
+func RemoveReceipts(dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
 		return err
 	}
 	names, err := filepath.Glob(fmt.Sprintf("/dev/shm/sekali-%d-*", os.Geteuid()))

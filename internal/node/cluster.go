@@ -51,6 +51,7 @@ type Cluster struct {
 	Quorum         func() Quorum
 	MoveLeadership func(context.Context) error
 	Findings       func() []status.Finding
+	Differing      func() []int32 // the nodes with another history
 	Voters         func() []int32
 	CheckWithout   func(ctx context.Context, node int32) error // whether it can go on without that node's member
 
@@ -216,7 +217,7 @@ func (n *Node) join(ctx context.Context, c store.Config) error {
 		MinISR: int(c.Topic.StatedMinISR()), Unclean: strings.EqualFold(c.Topic.Value(uncleanSetting), "true"),
 		IDBytes: c.IDBytes(), Timers: timers, Fatal: n.fail, Usage: n.usage, HealAfter: m.HealAfter,
 		ResumeAfter: m.ResumeAfter, MoveMetaLeader: m.MoveLeadershipTo, Flush: func() { probeFlush(c, n.clk) },
-		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) },
+		OutdatedChanged: func(is bool) { m.replicas.SetOutdated(is) }, MetaDiffering: m.Differing,
 	})
 	m.healer = heal.New(heal.Config{
 		ID: m.NodeID, Store: n.store, Agent: m.agent, Net: m.Net, Clock: n.clk, Log: n.log, View: m.view.Load,
