@@ -64,6 +64,7 @@ func (c Config) forked(nodes []int32, sealed bool) error {
 		cause = "has no checksums yet, so it is damaged or one of them was put back to an earlier state"
 	}
 	return fmt.Errorf("%w: nodes %v hold other content. %s %s. Keep %s, which may hold the only copy of acknowledged "+
-		"records: move it aside, read them after `sekali cluster detach`, and start this node on a new directory; see "+
+		"records: move it aside, read them after `sekali cluster detach`, and start this node on a new directory. If "+
+		"the others have taken no write since, grow a new cluster from this directory instead; see "+
 		`"Two histories" in docs/metadata.md`, ErrForked, nodes, MemberDir(c.Dir), cause, path.Dir(c.Dir))
 }
