@@ -14,6 +14,7 @@ import (
 	"sekali/batch"
 	"sekali/internal/buf"
 	"sekali/internal/clock"
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -55,40 +56,26 @@ type link struct {
 	unwatch atomic.Pointer[context.CancelFunc]
 }
 
-func (l *link) reach(ctx context.Context) error {
+func newLink(m meta.MetadataStore) *link {
+	l := &link{}
+	l.MetadataStore = metahook.Store{MetadataStore: m, Before: l.reach,
+		HideOutcome: func() bool { return l.unsure.Load() > 0 && l.unsure.Add(-1) >= 0 }}
+	return l
+}
+
+func (l *link) reach(ctx context.Context, call metahook.Call) error {
+	switch call {
+	case metahook.Watch:
+		return nil
+	case metahook.Txn:
+		if fn := l.before.Swap(nil); fn != nil {
+			(*fn)()
+		}
+	}
 	if l.cut.Load() {
 		<-ctx.Done()
 	}
 	return ctx.Err()
-}
-
-func (l *link) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
-	if err := l.reach(ctx); err != nil {
-		return nil, 0, err
-	}
-	return l.MetadataStore.Snapshot(ctx)
-}
-
-func (l *link) Barrier(ctx context.Context) (meta.Rev, error) {
-	if err := l.reach(ctx); err != nil {
-		return 0, err
-	}
-	return l.MetadataStore.Barrier(ctx)
-}
-
-func (l *link) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if fn := l.before.Swap(nil); fn != nil {
-		(*fn)()
-	}
-	if err := l.reach(ctx); err != nil {
-		return meta.Outcome{}, err
-	}
-	out, err := l.MetadataStore.Txn(ctx, conds, ops)
-	if l.unsure.Load() > 0 {
-		l.unsure.Add(-1)
-		return meta.Outcome{}, meta.ErrUnknown
-	}
-	return out, err
 }
 
 func (l *link) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, error) {
@@ -123,7 +110,7 @@ func newTrio(t *testing.T) *trio {
 	ok(t, err)
 	w.meta = m
 	for id := int32(1); id <= 3; id++ {
-		w.nodes[id] = &peerNode{w: w, id: id, fs: vfs.NewMem(), link: &link{MetadataStore: m}}
+		w.nodes[id] = &peerNode{w: w, id: id, fs: vfs.NewMem(), link: newLink(m)}
 	}
 	t.Cleanup(func() {
 		for _, n := range w.all() {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"sekali/internal/testkit/metahook"
 )
 
 // trio is a cluster of three servers, or up to five, with real client sockets. They share a network in memory and one
@@ -304,7 +305,7 @@ func (c *trio) newClient(opts ...kgo.Opt) *kgo.Client {
 
 // metaGate is one process's way to the metadata store. While it is shut, calls wait and no change is delivered.
 type metaGate struct {
-	meta.MetadataStore
+	metahook.Store
 
 	mu        sync.Mutex
 	opened    chan struct{} // closed while the gate is open
@@ -314,7 +315,8 @@ type metaGate struct {
 }
 
 func newMetaGate(m meta.MetadataStore) *metaGate {
-	g := &metaGate{MetadataStore: m, opened: make(chan struct{}), ended: make(chan struct{})}
+	g := &metaGate{opened: make(chan struct{}), ended: make(chan struct{})}
+	g.Store = metahook.Store{MetadataStore: m, Before: g.before, Deliver: g.deliver}
 	close(g.opened)
 	return g
 }
@@ -372,58 +374,27 @@ func (g *metaGate) pass(ctx context.Context) error {
 	}
 }
 
-func (g *metaGate) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
-	if err := g.pass(ctx); err != nil {
-		return nil, 0, err
+func (g *metaGate) before(ctx context.Context, call metahook.Call) error {
+	if call != metahook.Watch {
+		return g.pass(ctx)
 	}
-	return g.MetadataStore.Snapshot(ctx)
-}
-
-func (g *metaGate) Barrier(ctx context.Context) (meta.Rev, error) {
-	if err := g.pass(ctx); err != nil {
-		return 0, err
-	}
-	return g.MetadataStore.Barrier(ctx)
-}
-
-func (g *metaGate) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (meta.Outcome, error) {
-	if err := g.pass(ctx); err != nil {
-		return meta.Outcome{}, err
-	}
-	return g.MetadataStore.Txn(ctx, conds, then)
-}
-
-func (g *metaGate) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.gap {
 		g.gap = false
-		return nil, meta.ErrCompacted
+		return meta.ErrCompacted
 	}
-	in, err := g.MetadataStore.Watch(ctx, after)
-	if err != nil {
-		return nil, err
-	}
-	out := make(chan meta.Change)
-	go func() {
-		defer close(out)
-		for change := range in {
-			if g.pass(ctx) != nil || g.losesChanges() {
-				return
-			}
-			select {
-			case out <- change:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return out, nil
+	return nil
 }
 
-func (g *metaGate) losesChanges() bool {
+func (g *metaGate) deliver(ctx context.Context) error {
+	if err := g.pass(ctx); err != nil {
+		return err
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.gap, g.compacted = g.compacted, false
-	return g.gap
+	if g.gap, g.compacted = g.compacted, false; g.gap {
+		return meta.ErrCompacted
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/peer/peertest"
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -59,22 +60,12 @@ func (p *process) pass(ctx context.Context, latency time.Duration) error {
 	return ctx.Err()
 }
 
-func (p *process) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if err := p.pass(ctx, storeLatency); err != nil {
-		return meta.Outcome{}, fmt.Errorf("%w: %w", meta.ErrUnknown, err)
+func (p *process) beforeCall(ctx context.Context, call metahook.Call) error {
+	err := p.pass(ctx, storeLatency)
+	if err != nil && call == metahook.Txn {
+		return fmt.Errorf("%w: %w", meta.ErrUnknown, err)
 	}
-	out, err := p.MetadataStore.Txn(ctx, conds, ops)
-	if p.hidden.Load() {
-		return meta.Outcome{}, meta.ErrUnknown
-	}
-	return out, err
-}
-
-func (p *process) Barrier(ctx context.Context) (meta.Rev, error) {
-	if err := p.pass(ctx, storeLatency); err != nil {
-		return 0, err
-	}
-	return p.MetadataStore.Barrier(ctx)
+	return err
 }
 
 // inWorld runs a test with three live nodes, of which node 1 is the controller.
@@ -99,7 +90,8 @@ func inWorld(t *testing.T, test func(*world)) {
 
 func (w *world) start(id int32, directory string, before ...func(*process)) *process {
 	w.starts++
-	p := &process{MetadataStore: w.store, fatal: make(chan error, 1)}
+	p := &process{fatal: make(chan error, 1)}
+	p.MetadataStore = metahook.Store{MetadataStore: w.store, Before: p.beforeCall, HideOutcome: p.hidden.Load}
 	net := w.net.Start(id)
 	p.Agent = NewAgent(Config{ID: id, Nodes: 3, Directory: directory, Incarnation: fmt.Sprint(w.starts), Meta: p,
 		Net: net, Clock: clock.Real(), View: p.latest.Load, Timers: w.timers, Fatal: func(err error) { p.fatal <- err },

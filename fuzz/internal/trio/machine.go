@@ -121,7 +121,7 @@ func (p *process) config(net peer.Net) node.Config {
 			Fault: func(what string, err error) { p.tracef("%s: %v", what, err) }},
 		Cluster: &node.Cluster{
 			NodeID: p.id, Nodes: addresses[:w.script.nodes], Incarnation: p.incarnation, Receipts: p.receipts,
-			Meta: metaAccess{w.meta, p}, Net: processNet{net, p}, Rack: rackOf(p.id), RackReads: w.script.rackReads(),
+			Meta: p.metadata(), Net: processNet{net, p}, Rack: rackOf(p.id), RackReads: w.script.rackReads(),
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
 			Lag:    3 * time.Second, Hold: w.script.hold, Timeout: 2 * time.Second, HealAfter: w.rebuilds.healAfter,
 			ResumeAfter: w.script.resumeAfter,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"sekali/internal/testkit/metahook"
 	"sekali/meta"
 )
 
@@ -12,6 +13,11 @@ import (
 type metaAccess struct {
 	meta.MetadataStore
 	p *process
+}
+
+func (p *process) metadata() meta.MetadataStore {
+	a := metaAccess{p.w.meta, p}
+	return metahook.Store{MetadataStore: a, Before: a.before, Deliver: a.deliver}
 }
 
 // reach waits until the process may use the store.
@@ -41,25 +47,8 @@ func (a metaAccess) wait(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-func (a metaAccess) Snapshot(ctx context.Context) (*meta.State, meta.Rev, error) {
-	if err := a.reach(ctx); err != nil {
-		return nil, 0, err
-	}
-	return a.MetadataStore.Snapshot(ctx)
-}
-
-func (a metaAccess) Barrier(ctx context.Context) (meta.Rev, error) {
-	if err := a.reach(ctx); err != nil {
-		return 0, err
-	}
-	return a.MetadataStore.Barrier(ctx)
-}
-
 // Txn sends a transaction on its way. It arrives even if its caller has given up or died by then.
 func (a metaAccess) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if err := a.reach(ctx); err != nil {
-		return meta.Outcome{}, err
-	}
 	w, done := a.p.w, make(chan struct{})
 	var out meta.Outcome
 	var err error
@@ -87,36 +76,20 @@ func (a metaAccess) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (
 	return out, err
 }
 
-// Watch passes changes on when the process may have them. A compaction ends it, and fails the next one.
-func (a metaAccess) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, error) {
-	if err := a.reach(ctx); err != nil {
-		return nil, err
-	}
-	if a.p.compacted.Swap(false) {
+func (a metaAccess) before(ctx context.Context, call metahook.Call) error {
+	err := a.reach(ctx)
+	if err == nil && call == metahook.Watch && a.p.compacted.Swap(false) {
 		a.p.w.count(reloads)
-		return nil, meta.ErrCompacted
+		return meta.ErrCompacted
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	in, err := a.MetadataStore.Watch(ctx, after)
-	if err != nil {
-		cancel()
-		return nil, err
+	return err
+}
+
+// deliver holds a change until the process may have it. A compaction ends the watch, and fails the next one.
+func (a metaAccess) deliver(ctx context.Context) error {
+	lag := upTo(a.p.w.rand, 2*ms) + a.p.viewHeld.left()
+	if a.wait(ctx, lag) != nil || a.reach(ctx) != nil || a.p.compacted.Load() {
+		return meta.ErrClosed
 	}
-	out := make(chan meta.Change)
-	a.p.w.running.Go(func() {
-		defer close(out)
-		defer cancel()
-		for c := range in {
-			lag := upTo(a.p.w.rand, 2*ms) + a.p.viewHeld.left()
-			if a.wait(ctx, lag) != nil || a.reach(ctx) != nil || a.p.compacted.Load() {
-				return
-			}
-			select {
-			case out <- c:
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return out, nil
+	return nil
 }

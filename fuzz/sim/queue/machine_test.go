@@ -16,6 +16,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/cluster"
 	"sekali/internal/front"
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
 )
@@ -91,7 +92,7 @@ func (p *process) config() broker.Config {
 	if w.net != nil {
 		c.Cluster = &broker.Cluster{
 			NodeID: p.id, Nodes: []string{"127.0.0.1:11", "127.0.0.1:12", "127.0.0.1:13"},
-			Net: w.net.Start(p.id), Meta: processMeta{w.meta, p}, Lag: 3 * time.Second, Timeout: 2 * time.Second,
+			Net: w.net.Start(p.id), Meta: p.metadata(), Lag: 3 * time.Second, Timeout: 2 * time.Second,
 			Timers: cluster.Timers{Heartbeat: 300 * ms, Silence: 1500 * ms, MetaSilence: 3 * time.Second},
 		}
 	}
@@ -190,50 +191,22 @@ func (c processClock) AfterFunc(d time.Duration, fn func()) clock.Timer {
 	})
 }
 
-// processMeta keeps a process from the cluster's metadata while it is cut off, and after its death.
-type processMeta struct {
-	meta.MetadataStore
-	p *process
-}
-
-func (m processMeta) reach(ctx context.Context) error {
-	if m.p.outlast(ctx, &m.p.cutOff); m.p.dead() {
-		return meta.ErrClosed
-	}
-	return ctx.Err()
-}
-
-func (m processMeta) Barrier(ctx context.Context) (meta.Rev, error) {
-	if err := m.reach(ctx); err != nil {
-		return 0, err
-	}
-	return m.MetadataStore.Barrier(ctx)
-}
-
-func (m processMeta) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if err := m.reach(ctx); err != nil {
-		return meta.Outcome{}, err
-	}
-	return m.MetadataStore.Txn(ctx, conds, ops)
-}
-
-func (m processMeta) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, error) {
-	changes, err := m.MetadataStore.Watch(ctx, after)
-	if err != nil {
-		return nil, err
-	}
-	late := make(chan meta.Change)
-	m.p.w.running.Go(func() {
-		defer close(late)
-		for c := range changes {
-			m.p.outlast(ctx, &m.p.cutOff)
-			select {
-			case late <- c:
-			case <-ctx.Done():
+// metadata keeps a process from the cluster's metadata while it is cut off, and after its death.
+func (p *process) metadata() meta.MetadataStore {
+	return metahook.Store{MetadataStore: p.w.meta,
+		Before: func(ctx context.Context, call metahook.Call) error {
+			if call == metahook.Snapshot || call == metahook.Watch {
+				return nil
 			}
-		}
-	})
-	return late, nil
+			if p.outlast(ctx, &p.cutOff); p.dead() {
+				return meta.ErrClosed
+			}
+			return ctx.Err()
+		},
+		Deliver: func(ctx context.Context) error {
+			p.outlast(ctx, &p.cutOff)
+			return nil
+		}}
 }
 
 // port is a listener in memory.

@@ -22,6 +22,7 @@ import (
 	"sekali/internal/cluster/peer"
 	"sekali/internal/cluster/peer/peertest"
 	"sekali/internal/cluster/receipts"
+	"sekali/internal/testkit/metahook"
 	"sekali/internal/vfs"
 	"sekali/meta"
 	"sekali/plog"
@@ -120,51 +121,24 @@ type node struct {
 
 func (n *node) ProposeISR(p cluster.Proposal) { n.w.proposals.pass(func() { n.Agent.ProposeISR(p) }) }
 
-// access is a node's way to the metadata store.
-type access struct {
-	meta.MetadataStore
-	cutOff *atomic.Bool
-}
-
-func (a access) reach(ctx context.Context) error {
-	for pause := ms; clock.SleepUnless(clock.Real(), pause, ctx.Done()) && a.cutOff.Load(); {
-		pause = 50 * ms
-	}
-	return ctx.Err()
-}
-
-func (a access) Txn(ctx context.Context, conds []meta.Cond, ops []meta.Op) (meta.Outcome, error) {
-	if err := a.reach(ctx); err != nil {
-		return meta.Outcome{}, errors.Join(meta.ErrUnknown, err)
-	}
-	return a.MetadataStore.Txn(ctx, conds, ops)
-}
-
-func (a access) Barrier(ctx context.Context) (meta.Rev, error) {
-	if err := a.reach(ctx); err != nil {
-		return 0, err
-	}
-	return a.MetadataStore.Barrier(ctx)
-}
-
-func (a access) Watch(ctx context.Context, after meta.Rev) (<-chan meta.Change, error) {
-	changes, err := a.MetadataStore.Watch(ctx, after)
-	if err != nil {
-		return nil, err
-	}
-	out := make(chan meta.Change)
-	go func() {
-		defer close(out)
-		for c := range changes {
-			if a.reach(ctx) == nil {
-				select {
-				case out <- c:
-				case <-ctx.Done():
-				}
-			}
+// metadata is a node's way to the metadata store.
+func (n *node) metadata() meta.MetadataStore {
+	reach := func(ctx context.Context) error {
+		for pause := ms; clock.SleepUnless(clock.Real(), pause, ctx.Done()) && n.cutOff.Load(); {
+			pause = 50 * ms
 		}
-	}()
-	return out, nil
+		return ctx.Err()
+	}
+	return metahook.Store{MetadataStore: n.w.meta, Deliver: reach,
+		Before: func(ctx context.Context, call metahook.Call) error {
+			switch {
+			case call == metahook.Barrier:
+				return reach(ctx)
+			case call == metahook.Txn && reach(ctx) != nil:
+				return errors.Join(meta.ErrUnknown, ctx.Err())
+			}
+			return nil
+		}}
 }
 
 // inWorld runs a test, and checks at its end that all replicas agree and hold what was acknowledged.
@@ -204,7 +178,7 @@ func (n *node) storeConfig(shared *plog.Shared) store.Config {
 	}
 	heals := n.w.heals
 	return store.Config{
-		Dir: dataDir, FS: n.fs, Clock: clock.Real(), NodeID: n.id, Meta: access{n.w.meta, &n.cutOff}, Shared: shared,
+		Dir: dataDir, FS: n.fs, Clock: clock.Real(), NodeID: n.id, Meta: n.metadata(), Shared: shared,
 		Syncers: 1, RecoveryThreads: 1, NoZeros: true, Clean: store.CleanConfig{Bytes: 1 << 20},
 		Cluster: &store.Cluster{
 			Prepare: func(state *meta.State, c meta.Change) {
