@@ -1,15 +1,12 @@
 package sim
 
 import (
-	"fmt"
-	"os"
-	"os/exec"
-	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	planting "sekali/internal/testkit/plant"
 )
 
 // walPlant breaks one rule of the write-ahead log (docs/CRASH.md, section 5). In its new text ON is true while it is
@@ -95,47 +92,33 @@ func TestCanaryWAL(t *testing.T) { trySwitchedPlants(t, slices.Concat(walPlants,
 // trySwitchedPlants checks that every plant still fits the source. With -plants above 1 it builds the tests over a copy
 // of the product that holds them all, and requires each test to pass without its plant and to fail with it.
 func trySwitchedPlants(t *testing.T, all []walPlant) {
-	var edits []edit
-	switched := map[string]bool{}
+	overlay := planting.Overlay{}
 	for _, p := range all {
-		e, pkg := p.edit, path.Dir(p.edit.file)
-		e.new = strings.ReplaceAll(e.new, "ON", fmt.Sprintf("(planted == %q)", p.name))
-		if edits = append(edits, e); !switched[pkg] {
-			switched[pkg] = true
-			edits = append(edits, edit{file: pkg + "/planted.go",
-				new: "package " + path.Base(pkg) + "\nimport \"os\"\nvar planted = os.Getenv(\"SEKALI_PLANT\")\n"})
-		}
+		overlay.Add(t, p.name, "../../"+p.edit.file, p.edit.old, strings.ReplaceAll(p.edit.new, "ON", "PLANT"))
 	}
-	overlay, bins := writeOverlay(t, edits), t.TempDir()
 	if *plantsFlag <= 1 {
 		return
 	}
+	binaries := map[string]planting.Binary{}
 	passed := map[string]bool{} // the tests that have run without a plant
 	for _, p := range all {
+		pkg, test, _ := strings.Cut(p.by, " ")
+		if _, built := binaries[pkg]; !built {
+			binaries[pkg] = overlay.BuildIn(t, "../../"+pkg)
+		}
 		t.Run(p.name, func(t *testing.T) {
-			pkg, test, _ := strings.Cut(p.by, " ")
-			bin := filepath.Join(bins, path.Base(pkg))
-			if _, err := os.Stat(bin); err != nil {
-				build := exec.Command("go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", bin, "sekali/"+pkg)
-				if out, err := build.CombinedOutput(); err != nil {
-					t.Fatalf("%v\n%s", err, out)
+			run := func(plant, want string) string {
+				out, err := binaries[pkg].Run(t, plant, "-test.v", "-test.failfast", "-test.timeout=1m", "-test.run=^"+test+"$")
+				if !strings.Contains(out, "--- "+want+": "+test+" ") {
+					t.Fatalf("with the plant %q, want %s: %v\n%.2000s", plant, want, err, out)
 				}
+				return out
 			}
-			for plant, want := range map[string]string{"": "PASS", p.name: "FAIL"} {
-				if plant == "" && passed[p.by] {
-					continue
-				}
-				passed[p.by] = passed[p.by] || plant == ""
-				run := exec.Command(bin, "-test.v", "-test.failfast", "-test.timeout=1m", "-test.run=^"+test+"$")
-				run.Dir, run.Env = filepath.Join("../..", pkg), append(os.Environ(), "SEKALI_PLANT="+plant)
-				out, _ := run.CombinedOutput() // its output says more than its status
-				if !strings.Contains(string(out), "--- "+want+": "+test+" ") {
-					t.Fatalf("with the plant %q, want %s:\n%.2000s", plant, want, out)
-				}
-				if plant != "" {
-					t.Logf("%.200s", regexp.MustCompile(`\w+_test.go:\d+: .*`).Find(out))
-				}
+			if !passed[p.by] {
+				run("", "PASS")
+				passed[p.by] = true
 			}
+			t.Logf("%.200s", regexp.MustCompile(`\w+_test.go:\d+: .*`).FindString(run(p.name, "FAIL")))
 		})
 	}
 }

@@ -1,30 +1,22 @@
 package trio
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"sekali/internal/testkit/plant"
 )
 
-var (
-	plantsFlag = flag.Bool("plants", false, "have TestCanary build the planted faults and run them, not only place them")
-	builtFlag  = flag.String("built", "", "where TestCanary keeps its build; one that is there already is used")
-)
+var plantsFlag = flag.Bool("plants", false, "have TestCanary build and run the planted faults, not only place them")
 
-const (
-	plantVariable = "SEKALI_PLANT"
-	plantSeeds    = 400 // within which each must be caught
-)
+const plantSeeds = 400 // within which each must be caught
 
-// plant is a violation of one rule, built into a copy of the product.
-type plant struct {
+// plantedBug is a violation of one rule, built into a copy of the product.
+type plantedBug struct {
 	name  string
 	fault string // that the scripts are made of
 	finds string // what the simulator must say, as a regular expression
@@ -44,7 +36,7 @@ var plants = slices.Concat(replicationPlants, txnPlants, movePlants, rebuildPlan
 	recipePlants, idPlants, rejectionPlants,
 	damagePlants, rackPlants, rollbackPlants)
 
-var replicationPlants = []plant{
+var replicationPlants = []plantedBug{
 	{"R1 serves a diverged follower", "unaware leaders", changed, []edit{
 		{replicaDir + "lead.go", "case prefix.Diverged:", "case prefix.Diverged && !ON:"},
 	}},
@@ -111,32 +103,21 @@ var replicationPlants = []plant{
 // TestCanary checks that every plant still fits the source. With -plants it builds the simulator once over a copy of
 // the product that holds them all, switches on one at a time, and requires that the oracle catches it.
 func TestCanary(t *testing.T) {
-	overlay := writeOverlay(t, plants)
+	overlay := overlayOf(t, plants)
 	if !*plantsFlag {
 		return
 	}
-	bin := *builtFlag
-	if bin == "" {
-		bin = filepath.Join(t.TempDir(), "planted.test")
-	}
-	if _, err := os.Stat(bin); err != nil {
-		build := exec.Command("go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", bin, ".")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
+	binary := overlay.Build(t)
 	for _, p := range plants {
 		t.Run(p.name, func(t *testing.T) {
 			// Which symptom shows first depends on the scheduling, so the run goes on until the expected one does.
-			run := exec.Command(bin, "-test.run=^TestCluster$", "-match="+p.finds, "-fault="+p.fault,
+			out, err := binary.Run(t, p.name, "-test.run=^TestCluster$", "-match="+p.finds, "-fault="+p.fault,
 				fmt.Sprint("-seeds=", plantSeeds))
-			run.Env = append(os.Environ(), plantVariable+"="+p.name)
-			out, err := run.CombinedOutput()
-			found := regexp.MustCompile(`seed \d+: .*(` + p.finds + `).*`).Find(out)
+			found := regexp.MustCompile(`seed \d+: .*(` + p.finds + `).*`).FindString(out)
 			switch {
 			case err == nil:
 				t.Fatalf("not caught within %d seeds", plantSeeds)
-			case found == nil:
+			case found == "":
 				t.Fatalf("found something else:\n%.2000s", out)
 			}
 			t.Logf("%.200s", found)
@@ -144,43 +125,12 @@ func TestCanary(t *testing.T) {
 	}
 }
 
-// writeOverlay returns the path of a build overlay with these plants. The product's own files are not touched.
-func writeOverlay(t *testing.T, plants []plant) string {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	root, err := filepath.Abs("../../..")
-	must(err)
-	sources := map[string]string{}
+func overlayOf(t *testing.T, plants []plantedBug) plant.Overlay {
+	overlay := plant.Overlay{}
 	for _, p := range plants {
 		for _, e := range p.edits {
-			name := filepath.Join(root, e.file)
-			if sources[name] == "" {
-				b, err := os.ReadFile(name)
-				must(err)
-				sources[name] = string(b)
-			}
-			if n := strings.Count(sources[name], e.old); n != 1 {
-				t.Fatalf("%s: the text to replace occurs %d times in %s: %q", p.name, n, e.file, e.old)
-			}
-			on := fmt.Sprintf("(planted == %q)", p.name)
-			sources[name] = strings.Replace(sources[name], e.old, strings.ReplaceAll(e.new, "ON", on), 1)
-			pkg := filepath.Dir(name)
-			sources[filepath.Join(pkg, "planted.go")] = fmt.Sprintf(
-				"package %s\nimport \"os\"\nvar planted = os.Getenv(%q)\n", filepath.Base(pkg), plantVariable)
+			overlay.Add(t, p.name, "../../../"+e.file, e.old, strings.ReplaceAll(e.new, "ON", "PLANT"))
 		}
 	}
-	dir, replace := t.TempDir(), map[string]string{}
-	for name, source := range sources {
-		replace[name] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
-		must(os.WriteFile(replace[name], []byte(source), 0o644))
-	}
-	b, err := json.Marshal(map[string]any{"Replace": replace})
-	must(err)
-	overlay := filepath.Join(dir, "overlay.json")
-	must(os.WriteFile(overlay, b, 0o644))
 	return overlay
 }

@@ -1,14 +1,12 @@
 package trio
 
 import (
-	"os"
-	"os/exec"
 	"regexp"
 	"testing"
 )
 
 // The simulator runs no etcd, so each of these names in place of a fault the test of real members that must catch it.
-var etcdPlants = []plant{
+var etcdPlants = []plantedBug{
 	{"R17 starts a member against its seals", "TestSingleVoterSeals", `want damage`, []edit{
 		{"internal/cluster/metacheck/database.go", "case seal == nil:", "case seal == nil || ON:"},
 	}},
@@ -18,15 +16,14 @@ var etcdPlants = []plant{
 }
 
 func TestCanaryOfEtcd(t *testing.T) {
-	overlay := writeOverlay(t, etcdPlants)
+	overlay := overlayOf(t, etcdPlants)
 	if !*plantsFlag {
 		return
 	}
+	binary := overlay.BuildIn(t, "../../../internal/cluster/etcdmeta")
 	for _, p := range etcdPlants {
-		run := exec.Command("go", "test", "-vet=off", "-count=1", "-overlay", overlay, "-run", p.fault,
-			"sekali/internal/cluster/etcdmeta")
-		run.Env = append(os.Environ(), plantVariable+"="+p.name)
-		if out, err := run.CombinedOutput(); err == nil || !regexp.MustCompile(p.finds).Match(out) {
+		out, err := binary.Run(t, p.name, "-test.timeout=10m", "-test.run="+p.fault)
+		if err == nil || !regexp.MustCompile(p.finds).MatchString(out) {
 			t.Errorf("%s: not caught:\n%.2000s", p.name, out)
 		}
 	}

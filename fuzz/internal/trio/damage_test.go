@@ -2,7 +2,7 @@ package trio
 
 const healDir = "internal/cluster/heal/"
 
-var damagePlants = []plant{
+var damagePlants = []plantedBug{
 	{"R19 gives a range up while a replica is down", "damaged batches", `committed offset \d+ is missing`, []edit{
 		{healDir + "job.go", "case loss.Accepted && (!g.Recent", `case ON && len(a.silent) > 0:
 			err = a.giveUp(g, cluster.Loss{Next: g.Next})

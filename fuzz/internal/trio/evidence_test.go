@@ -1,6 +1,6 @@
 package trio
 
-var evidencePlants = []plant{
+var evidencePlants = []plantedBug{
 	{"R18 takes the absence of a topic for its deletion", "forgotten topics", `without evidence`, []edit{
 		{"store/evidence.go", "return m.Dropped == nil ||", "return ON || m.Dropped == nil ||"},
 	}},

@@ -5,7 +5,7 @@ const (
 	notOnce   = `is in two places|acknowledged and is lost`
 )
 
-var idPlants = []plant{
+var idPlants = []plantedBug{
 	{"ids are taken without leading all partitions", "split leaderships", notOnce, []edit{
 		{judgeFile, "|| !l.idGateOpen() {", "|| !l.idGateOpen() && (l == d.l || !ON) {"},
 	}},

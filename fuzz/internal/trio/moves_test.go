@@ -5,7 +5,7 @@ const (
 	tooFew       = `below the floor|on one disk|from outside the ISR`
 )
 
-var movePlants = []plant{
+var movePlants = []plantedBug{
 	{"R8 finishes a reassignment before the copies are made", "deaths amid a reassignment", tooFew, []edit{
 		{reassignFile, "if len(e.Adding)+len(e.Removing) > 0 && (", "if !ON && len(e.Adding)+len(e.Removing) > 0 && ("},
 	}},

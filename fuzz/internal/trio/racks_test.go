@@ -2,7 +2,7 @@ package trio
 
 const misleadsReader = `transaction .* a reader of follower`
 
-var rackPlants = []plant{
+var rackPlants = []plantedBug{
 	{"R22 shows a follower's uncommitted tail", "unaware leaders", changed + `|on one disk`, []edit{
 		{replicaDir + "follow.go", "p.log.Commit(b.Epoch, b.High)", `if ON && p.follow.offers { b.High = b.Next }
 			p.log.Commit(b.Epoch, b.High)`},

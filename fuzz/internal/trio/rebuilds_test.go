@@ -1,6 +1,6 @@
 package trio
 
-var rebuildPlants = []plant{
+var rebuildPlants = []plantedBug{
 	{"R23 rebuilds while several nodes are gone", "lost nodes", `a rebuild begins while`, []edit{
 		{"internal/cluster/rebuild.go", "r.Replicas = v.missing(); len(r.Nodes) > 1 || !b.Current() {",
 			"r.Replicas = v.missing(); ON && len(r.Nodes) > 1 {\nr.Nodes = r.Nodes[:1]\n} " +

@@ -2,7 +2,7 @@ package trio
 
 const rejectionFile = "internal/broker/rejection/rejection.go"
 
-var rejectionPlants = []plant{
+var rejectionPlants = []plantedBug{
 	{"R20 rejects by an uncommitted end", "rejections behind a tail", `by the uncommitted end`, []edit{
 		{rejectionFile, "at := log.Offsets()", "at := log.Offsets()\nif ON { at.End = at.High }"},
 	}},

@@ -1,6 +1,6 @@
 package trio
 
-var rollbackPlants = []plant{
+var rollbackPlants = []plantedBug{
 	{"R15 elects an unproven copy", "restored snapshots", changed, []edit{
 		{"internal/cluster/partition.go", "&& !e.proven(e.v, id) {", "&& !e.proven(e.v, id) && !ON {"},
 	}},

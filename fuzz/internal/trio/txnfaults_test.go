@@ -8,7 +8,7 @@ const (
 	forgetting = hangs + `|` + noCause + `|processed twice|processor's`
 )
 
-var txnPlants = []plant{
+var txnPlants = []plantedBug{
 	{"R10 appends without a verification", "late markers", hangs, []edit{
 		{"engine/append.go", "if !add && e.verifyOff.Load() {", "if !add && (ON || e.verifyOff.Load()) {"},
 	}},

@@ -1,13 +1,11 @@
 package policy
 
 import (
-	"encoding/json"
 	"flag"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"sekali/internal/testkit/plant"
 )
 
 var plants = flag.Bool("plants", false, "build and run the planted violations of M13")
@@ -25,20 +23,12 @@ func TestCanaryPolicy(t *testing.T) {
 		{"an open target", "aclsync.go", "nil, nil, ErrNoAuthorizer", "nil, nil, nil"},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			text, err := os.ReadFile(p.file)
-			if err != nil || strings.Count(string(text), p.right) != 1 {
-				t.Fatalf("%s must have %q once: %v", p.file, p.right, err)
-			}
+			overlay := plant.Overlay{}
+			overlay.Add(t, p.name, "../policy/"+p.file, p.right, p.wrong)
 			if !*plants {
 				t.Skip("-plants builds and runs it")
 			}
-			planted, overlay := filepath.Join(t.TempDir(), "planted.go"), filepath.Join(t.TempDir(), "overlay.json")
-			list, err := json.Marshal(map[string]any{"Replace": map[string]string{p.file: planted}})
-			must(t, err)
-			must(t, os.WriteFile(overlay, list, 0o600))
-			must(t, os.WriteFile(planted, []byte(strings.Replace(string(text), p.right, p.wrong, 1)), 0o600))
-			out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay).CombinedOutput()
-			if !strings.Contains(string(out), "M13: ") {
+			if out, err := overlay.Build(t).Run(t, p.name, "-test.timeout=10m"); !strings.Contains(out, "M13: ") {
 				t.Errorf("the violation went unnoticed: %v\n%s", err, out)
 			}
 		})
