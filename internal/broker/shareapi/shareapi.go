@@ -83,8 +83,11 @@ func errorFields(err *kerr.Error, reason string) (int16, *string) {
 }
 
 func messageOf(code int16) *string {
-	if code == 0 {
+	switch code {
+	case 0:
 		return nil
+	case kerr.KafkaStorageError.Code: // Kafka's text blames the disk
+		return new("the leader cannot read the records from its disk or its bucket; see its log and sekali tier status")
 	}
 	return &kerr.TypedErrorForCode(code).Description
 }

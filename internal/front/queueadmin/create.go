@@ -49,6 +49,9 @@ func Ensure(ctx context.Context, c front.Caller, queue, topic string, given map[
 		return false, err
 	}
 	if err := c.CheckGroupSettings(ctx, queue, settings); err != nil {
+		if settings[share.BackoffSetting]+settings[share.BackoffMaxSetting]+settings[share.ParkSetting] != "" {
+			err = explainLevel(err, &source)
+		}
 		return false, err
 	}
 	// A program that starts with the settings that its queue has must not fail because retention was shortened.

@@ -3,6 +3,7 @@
 package queueadmin
 
 import (
+	"errors"
 	"fmt"
 
 	"sekali/internal/front"
@@ -22,4 +23,14 @@ const (
 
 func invalid(format string, args ...any) error {
 	return &front.Error{Kind: front.ErrInvalid, Message: fmt.Sprintf(format, args...)}
+}
+
+// explainLevel replaces the rejection of a backoff or a redrive by its cause, if the cluster has neither yet. A node of
+// 0.3.0 knows no such setting, and takes a redrive for a reset, for which the workers would have to stop.
+func explainLevel(err error, source *front.Topic) error {
+	if source.Delays || front.Temporary(err) || errors.Is(err, front.ErrDenied) {
+		return err
+	}
+	return &front.Error{Kind: front.ErrRejected, Cause: errors.ErrUnsupported, Message: "the delays and redrives of " +
+		"queues need feature level 5; upgrade every node, and see sekali cluster status"}
 }

@@ -60,6 +60,11 @@ func Redrive(ctx context.Context, c front.Caller, queue string, letters []Letter
 
 func send(ctx context.Context, c front.Caller, r reset.Redrive) ([]share.Waiting, error) {
 	resp, err := c.AlterQueue(ctx, r.Request())
+	if err != nil && !front.Temporary(err) {
+		if topic, unread := c.Topic(ctx, r.Topic); unread == nil {
+			err = explainLevel(err, &topic)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
