@@ -89,6 +89,7 @@ func (db *DB) Follow(ctx context.Context, from Position) iter.Seq2[Stored, error
 
 // Committed returns a group's position in each partition of a topic, in the order of the partitions. The offset is -1
 // where the group has none. A position can be passed to [DB.Read] and, as from, to [Tx.Advance].
+// A queue has no positions; see [DB.DescribeQueue].
 func (db *DB) Committed(ctx context.Context, group, topic string) ([]Position, error) {
 	if topic == "" {
 		return nil, fmt.Errorf("%w: the topic name is empty", front.ErrInvalid)

@@ -42,8 +42,12 @@ func TestAQueueIsNamedAsOne(t *testing.T) {
 	x.feeds("a\n", exitOK, "produce t")
 	db := x.connect()
 	job := takeOne(t, db)
-	webShows(t, b, "^422.*it is a queue", "GET /v1/groups/q/offsets?topic=t", "")
-	webShows(t, b, `^200.*"offset":-1`, "GET /v1/groups/other/offsets?topic=t", "")
+	if at, err := db.Committed(ctx, "q", "t"); err != nil || len(at) != 1 || at[0].Offset != -1 {
+		t.Errorf("Committed: %v, %v; want the offset -1, as in 0.3.0", at, err)
+	}
+	webShows(t, b, `^200.*"offset":0}]}`, "GET /v1/groups/q/offsets?topic=t", "")
+	webShows(t, b, `^200.*"offsets":\[]}`, "GET /v1/groups/q/offsets", "")
+	webShows(t, b, `^200.*"offset":-1}]}`, "GET /v1/groups/other/offsets?topic=t", "")
 	err := db.Process(ctx, "q", "t", sekali.ProcessOptions{},
 		func(context.Context, *sekali.Tx, []sekali.Stored) error { return nil })
 	if !strings.Contains(err.Error(), "it is a queue") {

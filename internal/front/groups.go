@@ -9,7 +9,7 @@ import (
 )
 
 // Committed returns a group's offset for each partition of a topic, -1 where it has none. For the topic "" it returns
-// all that the group has. Offsets of open transactions do not count. The name of a queue is ErrRejected.
+// all that the group has. Offsets of open transactions do not count. A queue has none.
 func (c Caller) Committed(ctx context.Context, group, topic string) ([]Position, error) {
 	var asked []kmsg.OffsetFetchRequestTopic
 	if topic != "" {
@@ -23,13 +23,7 @@ func (c Caller) Committed(ctx context.Context, group, topic string) ([]Position,
 		}
 	}
 	all, err := c.committed(ctx, group, asked)
-	if err == nil && !slices.ContainsFunc(all, func(p Position) bool { return p.Offset >= 0 }) {
-		err = c.checkNoQueue(ctx, group)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return all, nil
+	return all, err.orNil()
 }
 
 func (c Caller) committed(ctx context.Context, group string,

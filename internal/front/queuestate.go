@@ -28,14 +28,12 @@ func (c Caller) QueueMembers(ctx context.Context, queue string) (g kmsg.ShareGro
 	return g, err.orNil()
 }
 
-// checkNoQueue rejects the name of a queue, which as a consumer group would seem to have no offsets. It tries once: a
-// node from before queues closes the connection.
-func (c Caller) checkNoQueue(ctx context.Context, group string) (found *Error) {
+// IsQueue reports whether the name is known to be a queue's. It tries once: a node from before queues closes the
+// connection.
+func (c Caller) IsQueue(ctx context.Context, group string) (found bool) {
 	req := &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{group}}
 	_ = coordinate(ctx, c, groupKey(group), req, func(resp *kmsg.ShareGroupDescribeResponse) *Error {
-		if len(resp.Groups) == 1 && resp.Groups[0].ErrorCode == 0 {
-			found = groupKey(group).error(kerr.GroupIDNotFound.Code)
-		}
+		found = len(resp.Groups) == 1 && resp.Groups[0].ErrorCode == 0
 		return nil
 	})
 	return found

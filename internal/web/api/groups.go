@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"sekali/internal/front"
@@ -21,10 +22,27 @@ func (c *call) getOffsets() error {
 		return err
 	}
 	offsets, err := c.as.Committed(c.ctx, group, c.query.Get("topic"))
+	none := len(offsets) > 0 && !slices.ContainsFunc(offsets, func(p front.Position) bool { return p.Offset >= 0 })
+	if none && c.as.IsQueue(c.ctx, group) {
+		err = c.fillStarts(group, offsets)
+	}
 	if err != nil {
 		return err
 	}
 	return c.sendOffsets(offsets)
+}
+
+// fillStarts sets the offsets of all partitions of one topic to a queue's starts. With -1 the queue would seem unused.
+func (c *call) fillStarts(queue string, offsets []front.Position) error {
+	progress, err := c.as.QueueProgress(c.ctx, queue)
+	for _, t := range progress.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic == offsets[0].Topic && int(p.Partition) < len(offsets) {
+				offsets[p.Partition].Offset = p.StartOffset
+			}
+		}
+	}
+	return err
 }
 
 func (c *call) putOffsets() error {
