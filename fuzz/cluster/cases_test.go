@@ -32,7 +32,7 @@ func runCaseWith(t *testing.T, clientTimeout time.Duration, run func(growing), s
 	dir := t.TempDir()
 	c := startCluster(ctx, t, dir, settings...)
 	g := growing{&trial{T: t, Cluster: c, ctx: ctx}, dir, filepath.Join(dir, "secret")}
-	g.traffic, g.admin = startTrafficWith(t, c.Addrs(), clientTimeout), g.adminAt(c.Nodes...)
+	g.traffic, g.admin = startTraffic(t, c.Addrs(), clientTimeout), g.adminAt(c.Nodes...)
 	g.flows()
 	g.commitIdleGroups()
 	run(g)

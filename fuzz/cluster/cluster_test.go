@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/batch"
+	"sekali/fuzz/internal/workload"
 	"sekali/internal/localcluster"
 )
 
@@ -25,6 +25,8 @@ var (
 	rounds = flag.Int("rounds", 1, "of all faults")
 	keep   = flag.String("dir", "", "an empty directory for data and logs, which are then kept")
 )
+
+const topic, partitions = workload.Ledger, workload.StreamPartitions
 
 // patience ends a step that hangs; it is no measure of speed.
 const patience = time.Minute
@@ -36,12 +38,31 @@ func ok(t *testing.T, err error) {
 	}
 }
 
+func newClient(t *testing.T, addrs []string, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addrs...), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
+		kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(200 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, opts...)...)
+	ok(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+func startTraffic(t *testing.T, addrs []string, timeout time.Duration) *workload.Stream {
+	t.Helper()
+	s, err := workload.StartStream(addrs, timeout)
+	ok(t, err)
+	t.Cleanup(s.Close)
+	return s
+}
+
 // trial is one step on a cluster under traffic.
 type trial struct {
 	*testing.T
 	*localcluster.Cluster
 	ctx     context.Context
-	traffic *traffic
+	traffic *workload.Stream
 	admin   *kadm.Client
 	mark    int64 // the offset that the idle groups have committed
 }
@@ -70,7 +91,7 @@ var faults = []struct {
 		}
 	}},
 	{"empty the coordinator, then kill another node", func(t *trial) {
-		n, err := t.Coordinator(t.ctx, group)
+		n, err := t.Coordinator(t.ctx, workload.ReaderGroup)
 		ok(t.T, err)
 		t.without(n, func(n *localcluster.Node) error { return errors.Join(n.Kill(), os.RemoveAll(n.Dir)) })
 		ok(t.T, t.Rebalance(t.ctx))
@@ -113,7 +134,7 @@ func (t *trial) without(n *localcluster.Node, end func(*localcluster.Node) error
 
 func (t *trial) flows() {
 	t.Helper()
-	ok(t.T, errors.Join(t.Await(t.ctx, t.traffic.progress()), t.traffic.err()))
+	ok(t.T, errors.Join(t.Await(t.ctx, t.traffic.Progress()), t.traffic.Err()))
 }
 
 // idleGroups commit once before each fault, so no later commit hides a lost one. Each has its own partition of
@@ -185,7 +206,7 @@ func TestFaults(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	c := startCluster(ctx, t, dir)
-	tr, admin := startTraffic(t, c.Addrs()), kadm.NewClient(newClient(t, c.Addrs()))
+	tr, admin := startTraffic(t, c.Addrs(), time.Second), kadm.NewClient(newClient(t, c.Addrs()))
 	step := func(name string, do ...func(*trial)) {
 		if !t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -209,22 +230,13 @@ func TestFaults(t *testing.T) {
 
 // drain ends the traffic and the nodes, and checks what the group has read.
 func (t *trial) drain() {
-	tr := t.traffic
-	tr.stopWriting()
-	tr.writers.Wait()
-	ok(t.T, errors.Join(t.Await(t.ctx, tr.drained), tr.err()))
-	tr.stopReading()
-	tr.reader.Wait()
-	for p := range partitions {
-		if err := tr.verify(p, tr.read[p]); err != nil {
-			t.Errorf("partition %d as the group read it: %v", p, err)
-		}
-	}
+	ok(t.T, errors.Join(t.Await(t.ctx, t.traffic.Drain()), t.traffic.Err()))
+	t.traffic.Close()
 	ok(t.T, t.AwaitInSync(t.ctx))
 	for _, n := range t.Nodes {
 		ok(t.T, n.Stop(t.ctx))
 	}
-	t.Logf("%d records", tr.sent)
+	t.Logf("%d records", t.traffic.End()*partitions)
 }
 
 func (t *trial) compareReplicas() {
@@ -233,41 +245,24 @@ func (t *trial) compareReplicas() {
 			t.Errorf("sekali check of node %d: %v\n%s", n.ID, err, out)
 		}
 	}
-	for p := range partitions {
+	for p := range int32(partitions) {
 		batches := t.batches(t.Nodes[0], p)
 		for _, n := range t.Nodes[1:] {
 			if !bytes.Equal(t.batches(n, p), batches) {
 				t.Errorf("partition %d differs between nodes 1 and %d", p, n.ID)
 			}
 		}
-		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
-			&kmsg.FetchResponseTopicPartition{RecordBatches: batches}, kgo.DefaultDecompressor(), nil)
+		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: p},
+			&kmsg.FetchResponseTopicPartition{Partition: p, RecordBatches: batches}, kgo.DefaultDecompressor(), nil)
 		ok(t.T, fetched.Err)
-		var values []string
-		for _, r := range fetched.Records {
-			values = append(values, string(r.Value))
-		}
-		if err := t.traffic.verify(p, values); err != nil {
+		if err := t.traffic.Verify(p, fetched.Records); err != nil {
 			t.Errorf("partition %d as it is stored: %v", p, err)
 		}
 	}
 }
 
-// batches are the bytes of all segments of a replica. One that stops before it hears of its last commit keeps the zeros
-// that it has written ahead.
-func (t *trial) batches(n *localcluster.Node, partition int) []byte {
-	files, err := filepath.Glob(filepath.Join(n.Dir, fmt.Sprint(topic, "-", partition), "*.log"))
+func (t *trial) batches(n *localcluster.Node, partition int32) []byte {
+	all, err := workload.Batches(filepath.Join(n.Dir, fmt.Sprint(topic, "-", partition)))
 	ok(t.T, err)
-	var all []byte
-	for _, file := range files {
-		data, err := os.ReadFile(file)
-		ok(t.T, err)
-		for len(bytes.TrimLeft(data, "\x00")) > 0 {
-			var v batch.View
-			v, data, err = batch.Next(data)
-			ok(t.T, err)
-			all = append(all, v...)
-		}
-	}
 	return all
 }

@@ -39,16 +39,16 @@ func (t *trial) wantRecords() {
 	t.Helper()
 	consumer := newClient(t.T, t.Addrs(), kgo.ConsumeTopics(topic))
 	defer consumer.Close()
-	var read [partitions][]string
-	for left := t.traffic.sent; left > 0; {
+	var read [partitions][]*kgo.Record
+	for left := t.traffic.End() * partitions; left > 0; {
 		fetches := consumer.PollFetches(t.ctx)
 		ok(t.T, fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
-			read[r.Partition], left = append(read[r.Partition], string(r.Value)), left-1
+			read[r.Partition], left = append(read[r.Partition], r), left-1
 		})
 	}
 	for p := range partitions {
-		ok(t.T, t.traffic.verify(p, read[p]))
+		ok(t.T, t.traffic.Verify(int32(p), read[p]))
 	}
 }
 
@@ -65,9 +65,7 @@ func TestCaseNewDisk(t *testing.T) {
 				ok(t, writer.ProduceSync(g.ctx, &kgo.Record{Topic: names[i], Value: make([]byte, 100<<10)}).FirstErr())
 			}
 		}
-		g.traffic.stopWriting()
-		g.traffic.writers.Wait()
-		ok(t, errors.Join(g.Await(g.ctx, g.traffic.drained), g.Rebalance(g.ctx)))
+		ok(t, errors.Join(g.Await(g.ctx, g.traffic.Drain()), g.Rebalance(g.ctx)))
 		a, b, c := g.Nodes[0], g.Nodes[1], g.Nodes[2]
 		sizes := g.sizesAt(a)
 		if len(sizes) < len(names) || sizes["idle-2-0"] < 100*100<<10 {
@@ -111,7 +109,7 @@ func (t *trial) wantServing(nodes ...*localcluster.Node) {
 				got = call[*kmsg.ListOffsetsResponse](t, n, list).Topics[0].Partitions[0]
 				return kerr.ErrorForCode(got.ErrorCode)
 			}))
-			if want := int64(t.traffic.sent / partitions); p.Leader != n.ID || got.Offset != want {
+			if want := t.traffic.End(); p.Leader != n.ID || got.Offset != want {
 				t.Fatalf("partition %d has leader %d and ends at %d, want %d and %d", p.Partition, p.Leader, got.Offset,
 					n.ID, want)
 			}

@@ -270,7 +270,7 @@ const bulkRecordBytes = 50_000
 func (t *fullTrial) produceBulk(bytes int) (done <-chan struct{}) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	client := newClient(t.T, t.Addrs(), kgo.DefaultProduceTopic(bulk), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(window), kgo.WithContext(ctx))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(120), kgo.WithContext(ctx))
 	ended, value := make(chan struct{}), make([]byte, bulkRecordBytes)
 	t.stopBulk = cancel
 	go func() {

@@ -91,7 +91,7 @@ func TestGrowth(t *testing.T) {
 	g.ask("topic", "alter", topic, "--unset", "min.insync.replicas")
 	// An idle franz-go client keeps dialing the address at which it first knew a node, so each step gets a new one.
 	newAdmin := func() *kadm.Client { return kadm.NewClient(newClient(t, c.Addrs(), kgo.WithContext(ctx))) }
-	g.traffic, g.admin = startTraffic(t, c.Addrs()), newAdmin()
+	g.traffic, g.admin = startTraffic(t, c.Addrs(), time.Second), newAdmin()
 	g.flows()
 	g.commitIdleGroups()
 	_, err = g.admin.AlterUserSCRAMs(ctx, nil,

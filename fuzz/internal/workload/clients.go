@@ -16,8 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// ReaderGroup is the group that reads the topics.
+const ReaderGroup = "audit"
+
 const (
-	readerGroup     = "audit"
 	transactionalID = "payer"
 	orderSender     = "the sender of message ids"
 	smallValue      = 200
@@ -31,7 +33,7 @@ func (w *Workload) startClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	consumer, err := w.newClient(w.alive, kgo.ConsumerGroup(readerGroup), kgo.ConsumeTopics(Ledger, Transfers, Orders),
+	consumer, err := w.newClient(w.alive, kgo.ConsumerGroup(ReaderGroup), kgo.ConsumeTopics(Ledger, Transfers, Orders),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.HeartbeatInterval(time.Second), kgo.SessionTimeout(6*time.Second), kgo.RebalanceTimeout(3*time.Second))
 	if err != nil {
@@ -48,7 +50,7 @@ func (w *Workload) startClients(ctx context.Context) error {
 	w.loop(orderSender, func(n int) error { return w.order(producer, n) })
 	w.loop("the committer of offsets", w.bookmark)
 	w.loop("the transactional producer", (&payer{Workload: w, markedID: listed[marked.topic].ID}).transfer)
-	w.loop("the group's member", (&member{w, consumer, map[partition]*kgo.Record{}}).poll)
+	w.loop("the group's member", (&member{Workload: w, client: consumer, last: map[partition]*kgo.Record{}}).poll)
 	if !w.config.Full {
 		return nil
 	}
@@ -67,13 +69,17 @@ func (w *Workload) send(ctx context.Context, client *kgo.Client, records ...*kgo
 	w.history.send(records)
 	results := w.produce(ctx, client, records)
 	for _, r := range results {
-		if r.Err == nil {
-			w.history.acknowledge(r.Record)
-		} else if ctx.Err() == nil {
-			w.history.report(ErrRejected, "%s: %v", nameOf(r.Record), r.Err)
-		}
+		w.noteResult(ctx, r.Record, r.Err)
 	}
 	return results.FirstErr()
+}
+
+func (w *Workload) noteResult(ctx context.Context, r *kgo.Record, err error) {
+	if err == nil {
+		w.history.acknowledge(r)
+	} else if ctx.Err() == nil {
+		w.history.report(ErrRejected, "%s: %v", nameOf(r), err)
+	}
 }
 
 // produce is ProduceSync, timed for LongestWrite.
@@ -267,8 +273,23 @@ func (p *payer) addOffset(group string) error {
 // member reads all topics in a group. After a lost session records may come again, but it never commits backwards.
 type member struct {
 	*Workload
-	client *kgo.Client
-	last   map[partition]*kgo.Record
+	client  *kgo.Client
+	last    map[partition]*kgo.Record
+	gapless bool // every offset from 0 on holds a record
+}
+
+func (m *member) receive(r *kgo.Record) {
+	m.history.see(r)
+	at, next := placeOf(r), int64(0)
+	if last := m.last[at.partition]; last != nil {
+		next = last.Offset + 1
+	}
+	if m.gapless && r.Offset > next {
+		m.history.report(ErrLost, "the group got %v in place of offset %d", at, next)
+	}
+	if r.Offset >= next {
+		m.last[at.partition] = r
+	}
 }
 
 func (m *member) poll(int) error {
@@ -279,10 +300,7 @@ func (m *member) poll(int) error {
 		}
 	})
 	for r := range fetches.RecordsAll() {
-		m.history.see(r)
-		if at := placeOf(r); m.last[at.partition] == nil || m.last[at.partition].Offset < r.Offset {
-			m.last[at.partition] = r
-		}
+		m.receive(r)
 	}
 	if m.stepping.Err() != nil {
 		return nil
@@ -290,18 +308,22 @@ func (m *member) poll(int) error {
 	if fetches.NumRecords() == 0 {
 		return cmp.Or(fetches.Err(), errors.New("no records"))
 	}
-	stored, err := fetchOffsets(m.alive, m.admin, readerGroup)
+	return m.commit()
+}
+
+func (m *member) commit() error {
+	stored, err := fetchOffsets(m.alive, m.admin, ReaderGroup)
 	if err != nil {
 		return err
 	}
 	for p := range m.last {
-		m.history.seeOffset(position{readerGroup, p}, stored)
+		m.history.seeOffset(position{ReaderGroup, p}, stored)
 	}
 	if err := m.client.CommitRecords(m.alive, slices.Collect(maps.Values(m.last))...); err != nil {
 		return err
 	}
 	for p, r := range m.last {
-		m.history.commit(position{readerGroup, p}, r.Offset+1)
+		m.history.commit(position{ReaderGroup, p}, r.Offset+1)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -56,6 +57,9 @@ type transaction struct {
 
 // nameHeader names a record whose key is not unique.
 const nameHeader = "name"
+
+// producerMark precedes the producer in a name if several share the partition. Only each one's records have an order.
+const producerMark = " by "
 
 func nameOf(r *kgo.Record) string {
 	if len(r.Headers) > 0 && r.Headers[0].Key == nameHeader {
@@ -203,14 +207,16 @@ func (h *history) groups() []string {
 func (h *history) judge(logs map[partition][]*kgo.Record, offsets map[position]int64) {
 	stored := map[string]place{}
 	for _, log := range logs {
-		for i, r := range log {
+		latest := map[string]string{} // by producer
+		for _, r := range log {
+			_, producer, _ := strings.Cut(nameOf(r), producerMark)
 			h.see(r)
 			if first, twice := stored[nameOf(r)]; twice {
 				h.report(ErrDoubled, "%s is at %v and at %v", nameOf(r), first, placeOf(r))
-			} else if i > 0 && nameOf(log[i-1]) > nameOf(r) && r.Topic != Invoices { // a queue has no order
-				h.report(ErrChanged, "%s follows %s at %v", nameOf(r), nameOf(log[i-1]), placeOf(r))
+			} else if latest[producer] > nameOf(r) && r.Topic != Invoices { // a queue has no order
+				h.report(ErrChanged, "%s follows %s at %v", nameOf(r), latest[producer], placeOf(r))
 			}
-			stored[nameOf(r)] = placeOf(r)
+			stored[nameOf(r)], latest[producer] = placeOf(r), nameOf(r)
 		}
 	}
 	h.forgetExcused(logs, stored)

@@ -100,3 +100,23 @@ func TestGoBackKeepsWhatCameBeforeTheMark(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamHasNoGapAndAnOrderForEachProducer(t *testing.T) {
+	for _, c := range []struct {
+		second string
+		offset int64
+		want   error
+	}{{"0 by 2", 1, nil}, {"0 by 1", 1, ErrChanged}, {"1 by 1", 1, ErrDoubled}, {"2 by 1", 2, ErrLost}} {
+		s := &Stream{w: newWorkload(nil, Config{})}
+		s.w.begin(nil)
+		log := []*kgo.Record{{Topic: Ledger, Key: []byte("1 by 1")},
+			{Topic: Ledger, Key: []byte(c.second), Offset: c.offset}}
+		s.w.history.send(log)
+		m := member{Workload: s.w, last: map[partition]*kgo.Record{}, gapless: true}
+		m.receive(log[0])
+		m.receive(log[1])
+		if err := s.Verify(0, log); !errors.Is(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}

@@ -84,11 +84,16 @@ type Workload struct {
 	longest time.Duration // see LongestWrite; under mu
 }
 
+func newWorkload(c *localcluster.Cluster, config Config) *Workload {
+	return &Workload{cluster: c, config: config, topics: map[string]int32{}, history: newHistory(),
+		next: map[string]int{}, midBurst: make(chan struct{}, 1), wake: make(chan struct{}),
+		steps: map[string]int{}, errs: map[string]error{}}
+}
+
 // Start creates the topics and starts the clients, which run until Finish or Close. ctx bounds only the start.
 func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Workload, error) {
 	config.Pace = cmp.Or(config.Pace, 100*time.Millisecond)
-	w := &Workload{cluster: c, config: config, topics: map[string]int32{}, history: newHistory(), next: map[string]int{},
-		midBurst: make(chan struct{}, 1), wake: make(chan struct{}), steps: map[string]int{}, errs: map[string]error{}}
+	w := newWorkload(c, config)
 	err := errors.Join(w.create(ctx, Ledger, ledgerPartitions, nil), w.create(ctx, Transfers, otherPartitions, nil),
 		w.create(ctx, Orders, otherPartitions,
 			map[string]string{"sekali.dedup.window.ms": "3600000", "sekali.dedup.max.ids": "100000"}))
@@ -107,14 +112,18 @@ func Start(ctx context.Context, c *localcluster.Cluster, config Config) (*Worklo
 
 // Resume starts new clients, which go on where those before Rest or Verify ended. ctx bounds only the start.
 func (w *Workload) Resume(ctx context.Context) error {
-	w.addrs = w.cluster.Addrs()
-	w.alive, w.abort = context.WithCancel(context.Background())
-	w.stepping, w.stop = context.WithCancel(w.alive)
+	w.begin(w.cluster.Addrs())
 	err := w.startClients(ctx)
 	if err != nil {
 		w.Close()
 	}
 	return err
+}
+
+func (w *Workload) begin(addrs []string) {
+	w.addrs = addrs
+	w.alive, w.abort = context.WithCancel(context.Background())
+	w.stepping, w.stop = context.WithCancel(w.alive)
 }
 
 // MoveTo names the cluster that has taken the place of the former one. No client may run.
@@ -134,12 +143,12 @@ func (w *Workload) create(ctx context.Context, topic string, partitions int32, m
 
 // newClient returns a client that is closed when ctx ends. Nothing else ends the retries of a batch that was sent.
 func (w *Workload) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.addrs...), kgo.WithContext(ctx),
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.addrs...), kgo.WithContext(ctx),
 		kgo.AlwaysRetryEOF(), // a node may be killed before its first response on a connection
-		kgo.MetadataMinAge(2*backoff), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * backoff }),
-		kgo.RequestTimeoutOverhead(3*time.Second), kgo.ProduceRequestTimeout(2*time.Second),
+		kgo.MetadataMinAge(2 * backoff), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * backoff }),
+		kgo.RequestTimeoutOverhead(3 * time.Second), kgo.ProduceRequestTimeout(2 * time.Second),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics())...)
+		kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics()}, opts...)...)
 	if err == nil {
 		w.clients.Go(func() {
 			<-ctx.Done()
