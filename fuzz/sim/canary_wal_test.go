@@ -99,14 +99,14 @@ func trySwitchedPlants(t *testing.T, all []walPlant) {
 	if *plantsFlag <= 1 {
 		return
 	}
-	binaries := map[string]planting.Binary{}
+	parent, binaries := t, map[string]planting.Binary{}
 	passed := map[string]bool{} // the tests that have run without a plant
 	for _, p := range all {
-		pkg, test, _ := strings.Cut(p.by, " ")
-		if _, built := binaries[pkg]; !built {
-			binaries[pkg] = overlay.BuildIn(t, "../../"+pkg)
-		}
 		t.Run(p.name, func(t *testing.T) {
+			pkg, test, _ := strings.Cut(p.by, " ")
+			if _, built := binaries[pkg]; !built {
+				binaries[pkg] = overlay.BuildIn(parent, "../../"+pkg) // for later subtests too
+			}
 			run := func(plant, want string) string {
 				out, err := binaries[pkg].Run(t, plant, "-test.v", "-test.failfast", "-test.timeout=1m", "-test.run=^"+test+"$")
 				if !strings.Contains(out, "--- "+want+": "+test+" ") {
