@@ -67,8 +67,25 @@ cluster: build ## build and run three nodes on 127.0.0.1:9092 to 9094 until Ctrl
 
 test: ## all ordinary tests
 	$(GO) vet ./...
-	$(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) -skip '^$(SWEEPS)$$' ./...
-	$(GO) test -C internal/testkit/released -count=1 .
+	@$(MAKE) --no-print-directory -k -j4 $(TEST_PARTS)
+
+# The daemons in the tests of cmd/sekali share their process's signals and environment, so those tests run one at a
+# time, and mostly wait. Three processes divide them by name, and the last takes whatever the others leave.
+TEST_PARTS := test-packages test-cmd-1 test-cmd-2 test-cmd-3
+TEST_CMD    = $(GO) test -vet=off ./cmd/sekali
+.PHONY: $(TEST_PARTS)
+test-cmd-1:
+	@$(TEST_CMD) -skip '^$(SWEEPS)$$' -run '^Test[A-C]'
+test-cmd-2:
+	@$(TEST_CMD) -skip '^$(SWEEPS)$$' -run '^Test[D-P]'
+test-cmd-3:
+	@$(TEST_CMD) -skip '^$(SWEEPS)$$|^Test[A-P]'
+	@$(GO) test -C internal/testkit/released -count=1 .
+
+# Packages start in the order given, so the longest come first.
+test-packages:
+	@all=$$($(GO) list ./...) && $(GO) test -vet=off -p $(PACKAGES_AT_ONCE) -parallel $(PACKAGES_AT_ONCE) \
+		-skip '^$(SWEEPS)$$' . ./internal/broker $$(echo "$$all" | grep -vx sekali/cmd/sekali)
 
 .PHONY: sweeps
 sweeps: ## the tests that try every crash point, damaged place or state
@@ -77,13 +94,13 @@ sweeps: ## the tests that try every crash point, damaged place or state
 
 test-portable: ## the tests of vfs, store and broker on the portable file layer, the one that macOS uses
 	$(GO) vet -tags sekali_portable ./internal/vfs
-	$(GO) test -tags sekali_portable ./internal/vfs ./store ./internal/broker
+	$(GO) test -tags sekali_portable -vet=off ./internal/broker ./internal/vfs ./store
 
 race: ## all ordinary tests under the race detector, costly invariant checks on
 	$(GO) test -race -tags sekali_check -timeout 25m ./...
 
-race-part: ## that for the packages whose goroutines share the daemon's state, without the sweeps
-	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$' \
+race-part: ## that for the packages whose goroutines share the daemon's state, without the sweeps and the year
+	$(GO) test -race -tags sekali_check -vet=off -p 3 -timeout 15m -skip '^$(SWEEPS)$$|^TestYear$$' \
 		./internal/broker ./coord ./engine ./group ./meta ./plog ./segment ./store \
 		$(addprefix ./internal/,base/actor access/audit access/oauth buf cluster cluster/peer/... cluster/replica cli/consume cli/produce metrics node) \
 		$(addprefix ./internal/,blob/s3 tier tier/tierread share/serve broker/shareapi)
