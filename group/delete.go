@@ -15,22 +15,40 @@ func (m *Manager) Delete(id string, done func(*kerr.Error)) {
 			m.queues.Delete(id, done)
 			return
 		}
-		g, done := s.groups[id], s.vouchCode(bounded, done)
-		switch {
-		case g == nil:
-			done(kerr.GroupIDNotFound)
-		case g.consumer != nil && !g.consumer.empty(), g.classic != nil && g.classic.state != stateEmpty:
-			done(kerr.NonEmptyGroup)
-		default:
-			log := s.forgetting(g, slices.Collect(maps.Keys(g.offsets.live)), "a request has deleted the group")
-			s.remove(g, func(code *kerr.Error) {
-				if code == nil {
-					log()
-				}
-				done(code)
-			})
-		}
+		s.delete(s.groups[id], done)
 	})
+}
+
+// DeleteIdle is Delete if the group's Info.IdleMs is above ms, and NON_EMPTY_GROUP otherwise. No commit or join can
+// come between the check and the deletion.
+func (m *Manager) DeleteIdle(id string, ms int64, done func(*kerr.Error)) {
+	m.inspect(id, done, func(s *shard) {
+		g := s.groups[id]
+		if s.queues.Has(id) || g != nil && g.idleMs() <= max(ms, 0) {
+			s.vouchCode(bounded, done)(kerr.NonEmptyGroup)
+			return
+		}
+		s.delete(g, done)
+	})
+}
+
+// delete removes g, which may be nil, unless it has members.
+func (s *shard) delete(g *group, done codeDone) {
+	done = s.vouchCode(bounded, done)
+	switch {
+	case g == nil:
+		done(kerr.GroupIDNotFound)
+	case g.consumer != nil && !g.consumer.empty(), g.classic != nil && g.classic.state != stateEmpty:
+		done(kerr.NonEmptyGroup)
+	default:
+		log := s.forgetting(g, slices.Collect(maps.Keys(g.offsets.live)), "a request has deleted the group")
+		s.remove(g, func(code *kerr.Error) {
+			if code == nil {
+				log()
+			}
+			done(code)
+		})
+	}
 }
 
 // remove writes the tombstones of a group without members, also those of commits that are on their way, and forgets it

@@ -85,8 +85,7 @@ func (s *shard) expire(g *group, flying map[string]bool) {
 			f(g.id, removed)
 		}
 	}
-	if removed == len(g.offsets.live) && len(g.offsets.staged) == 0 && g.making == 0 &&
-		!g.offsets.busy() && g.empty() && !s.flyingOf(g.id) {
+	if removed == len(g.offsets.live) && !g.inUse() {
 		s.remove(g, told)
 		return
 	}
@@ -141,9 +140,14 @@ func (g *group) expiresSince(topic string, c *committed) (since int64, may bool)
 	return 0, false
 }
 
+// inUse reports whether the group has a member, or a join or commit that is not finished.
+func (g *group) inUse() bool {
+	return !g.empty() || g.making > 0 || len(g.offsets.staged) > 0 || g.offsets.busy() || g.s.flyingOf(g.id)
+}
+
 // idleMs is Info.IdleMs.
 func (g *group) idleMs() int64 {
-	if !g.empty() || len(g.offsets.live) == 0 || len(g.offsets.staged) > 0 {
+	if g.inUse() || len(g.offsets.live) == 0 {
 		return 0
 	}
 	idle := int64(math.MaxInt64)

@@ -350,3 +350,30 @@ func TestListTellsHowLongAGroupHasBeenIdle(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestDeleteIdleSparesAGroupInUse(t *testing.T) {
+	w := expiryWorld(t)
+	prune := func(id string, want *kerr.Error) {
+		t.Helper()
+		got := kerr.UnknownServerError
+		w.m.DeleteIdle(id, 2000, func(code *kerr.Error) { got = code })
+		w.j.flush()
+		w.wantCode(id, got, want)
+	}
+	for _, in := range []CommitIn{w.memberCommit("orders"), plain("idle", 0, 5), plain("used", 0, 5),
+		plain("flushing", 0, 5)} {
+		w.mustCommit(in)
+	}
+	w.pass(3 * time.Second)
+	w.mustCommit(plain("used", 1, 6))
+	prune("g", kerr.NonEmptyGroup)
+	prune("used", kerr.NonEmptyGroup)
+	prune("idle", nil)
+	prune("idle", kerr.GroupIDNotFound)
+	w.j.held = true
+	w.commit(plain("flushing", 0, 6))
+	prune("flushing", kerr.NonEmptyGroup)
+	if got := w.offset("flushing", 0, false); got != 6 {
+		t.Errorf("the offset is %d", got)
+	}
+}

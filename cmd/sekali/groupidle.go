@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,33 +16,6 @@ import (
 
 	"sekali/internal/front/fronttag"
 )
-
-// idleGroups returns the sorted names of the groups that have had neither a member nor a commit for longer than least.
-func idleGroups(ctx context.Context, cl *kgo.Client, least time.Duration) (names []string, err error) {
-	if least <= 0 {
-		return nil, errors.New("--idle must be above 0, such as 30d")
-	}
-	req := kmsg.NewPtrListGroupsRequest()
-	fronttag.Mark(&req.UnknownTags)
-	resp, err := req.RequestWith(ctx, cl)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, g := range resp.Groups {
-		ms, known := fronttag.UnusedOf(&g.UnknownTags)
-		if !known {
-			return nil, errors.New("--idle needs a sekali newer than 0.3.0 on every node")
-		}
-		if ms > least.Milliseconds() {
-			names = append(names, g.Group)
-		}
-	}
-	slices.Sort(names)
-	return names, nil
-}
 
 // groupPruneCmd deletes groups by their age.
 type groupPruneCmd struct {
@@ -55,22 +29,31 @@ type groupPruneCmd struct {
 // pruneBatch is how many groups are deleted within one timeout.
 const pruneBatch = 200
 
-// Run asks for the idle groups anew before each batch, so that one which has been used meanwhile stays.
+// Run asks for the idle groups anew before each batch.
 func (c *groupPruneCmd) Run(io streams) (err error) {
 	defer c.finish(io, &err)
+	if c.Idle <= 0 {
+		return errors.New("--idle must be above 0, such as 30d")
+	}
 	for more := true; more && err == nil; {
-		err = c.adminAndClient(func(ctx context.Context, adm *kadm.Client, cl *kgo.Client) error {
-			names, err := idleGroups(ctx, cl, c.Idle)
+		err = c.adminAndClient(func(ctx context.Context, _ *kadm.Client, cl *kgo.Client) error {
+			coordinators, err := c.list(ctx, cl)
 			if err != nil {
 				return err
 			}
-			names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, c.Prefix) })
+			names := slices.Sorted(maps.Keys(coordinators))
 			more = c.Execute && len(names) > pruneBatch
 			switch {
 			case len(names) == 0:
 				fmt.Fprintln(io.err, "No group has been idle for that long.")
 			case c.Execute:
-				return c.delete(ctx, io, adm, names[:min(len(names), pruneBatch)])
+				byNode := map[int][]string{}
+				for _, name := range names[:min(len(names), pruneBatch)] {
+					byNode[coordinators[name]] = append(byNode[coordinators[name]], name)
+				}
+				for _, node := range slices.Sorted(maps.Keys(byNode)) {
+					err = errors.Join(err, c.delete(ctx, io, cl.Broker(node), byNode[node]))
+				}
 			default:
 				for _, name := range names {
 					c.report(io, name, "planned", "would delete %s\n", cell(name))
@@ -78,20 +61,57 @@ func (c *groupPruneCmd) Run(io streams) (err error) {
 				fmt.Fprintln(io.err, "A consumer that returns to a deleted group can repeat or skip records.")
 				fmt.Fprintln(io.err, "Nothing was changed; to do it, add --execute.")
 			}
-			return nil
+			return err
 		})
 	}
 	return err
 }
 
-func (c *groupPruneCmd) delete(ctx context.Context, io streams, adm *kadm.Client, names []string) error {
-	results, err := adm.DeleteGroups(ctx, names...)
-	for _, r := range results.Sorted() {
-		if r.Err != nil {
-			err = errors.Join(err, fmt.Errorf("delete %s: %w", cell(r.Group), explain(r.Err, r.ErrMessage)))
-			continue
+// list returns the groups to prune, each with its coordinator.
+func (c *groupPruneCmd) list(ctx context.Context, cl *kgo.Client) (map[string]int, error) {
+	req, found := kmsg.NewPtrListGroupsRequest(), map[string]int{}
+	fronttag.Mark(&req.UnknownTags)
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			return nil, shard.Err
 		}
-		c.report(io, r.Group, "deleted", "deleted %s\n", cell(r.Group))
+		resp := shard.Resp.(*kmsg.ListGroupsResponse)
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return nil, err
+		}
+		for _, g := range resp.Groups {
+			ms, known := fronttag.UnusedOf(&g.UnknownTags)
+			if !known {
+				return nil, errors.New("--idle needs a sekali newer than 0.3.0 on every node")
+			}
+			if ms > c.Idle.Milliseconds() && strings.HasPrefix(g.Group, c.Prefix) {
+				found[g.Group] = int(shard.Meta.NodeID)
+			}
+		}
+	}
+	return found, nil
+}
+
+// delete has the node that listed the groups delete those that are still idle. The client's own routing would drop the
+// tag with that condition, and could choose a node of a release that ignores it.
+func (c *groupPruneCmd) delete(ctx context.Context, io streams, node *kgo.Broker, names []string) error {
+	req := &kmsg.DeleteGroupsRequest{Groups: names}
+	fronttag.AttachUnused(&req.UnknownTags, c.Idle.Milliseconds())
+	resp, err := req.RequestWith(ctx, node)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Groups {
+		switch failed := kerr.ErrorForCode(r.ErrorCode); {
+		case failed == nil, errors.Is(failed, kerr.GroupIDNotFound):
+			c.report(io, r.Group, "deleted", "deleted %s\n", cell(r.Group))
+		case errors.Is(failed, kerr.NonEmptyGroup):
+			c.report(io, r.Group, "kept", "kept %s, which is in use again\n", cell(r.Group))
+		case kerr.IsRetriable(failed):
+			err = errors.Join(err, fmt.Errorf("delete %s: %w; run the command again", cell(r.Group), explain(failed, "")))
+		default:
+			err = errors.Join(err, fmt.Errorf("delete %s: %w", cell(r.Group), explain(failed, "")))
+		}
 	}
 	return err
 }

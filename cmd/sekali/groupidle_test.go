@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"sekali/sekalitest"
 )
@@ -25,4 +26,16 @@ func TestPruneDeletesOnlyIdleGroups(t *testing.T) {
 	if _, said, _ := x.run("group", "list"); strings.Contains(said, "job-") || !strings.Contains(said, "billing") {
 		t.Error(said)
 	}
+}
+
+func TestPruneKeepsAGroupThatCommitsAfterItsListing(t *testing.T) {
+	x := toolsOf(t, sekalitest.Start(t, sekalitest.Topic("t", 1)))
+	x.must("group", "reset-offsets", "job", "--topic", "t", "--to-latest", "--execute")
+	var said strings.Builder
+	prune := groupPruneCmd{Idle: time.Hour}
+	err := prune.delete(t.Context(), streams{out: &said, err: &said}, x.client().SeedBrokers()[0], []string{"job"})
+	if err != nil || !strings.Contains(said.String(), "kept job") {
+		t.Error(said.String(), err)
+	}
+	x.shows("job", "group", "list")
 }

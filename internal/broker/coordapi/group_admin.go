@@ -101,6 +101,15 @@ func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	patience := queues.NewPatience(s.clk, r.Caller.Context().Done())
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
+	remove := func(id string, done func(*kerr.Error)) {
+		if ms, ok := fronttag.UnusedOf(&req.UnknownTags); ok {
+			s.engine.Groups().DeleteIdle(id, ms, done)
+		} else if fronttag.Marked(&req.UnknownTags) {
+			done(kerr.InvalidRequest)
+		} else {
+			s.engine.Groups().Delete(id, done)
+		}
+	}
 	var all api.Fanout[string]
 	for i, id := range req.Groups {
 		all.Go(id, func() {
@@ -108,7 +117,7 @@ func (s *Handlers) DeleteGroups(r *api.Request) kmsg.Response {
 			if !s.engine.Idle() {
 				code = patience.Try(func() *kerr.Error {
 					_, code := api.Await(func(done func(struct{}, *kerr.Error)) {
-						s.engine.Groups().Delete(id, func(code *kerr.Error) { done(struct{}{}, code) })
+						remove(id, func(code *kerr.Error) { done(struct{}{}, code) })
 					})
 					return code
 				})

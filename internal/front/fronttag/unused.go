@@ -3,6 +3,7 @@ package fronttag
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 // AttachUnused says for how many milliseconds a group has been unused, in the response to a marked ListGroups request.
+// In a DeleteGroups request it spares each group that has not been unused for longer.
 func AttachUnused(tags *kmsg.Tags, ms int64) { tags.Set(Tag, be.AppendUint64(nil, uint64(ms))) }
 
 // UnusedOf reads that tag.
