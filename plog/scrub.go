@@ -65,12 +65,21 @@ func nextVerified(s *segment.Segment, r *segment.Reader) (batch.View, error) {
 // the bytes of each piece and may wait; false ends the call. It runs beside everything else; a segment that goes
 // meanwhile is passed over. An error kept it from reading: what is left is done by the next call.
 func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
+	return l.ScrubFrom(0, func(_, bytes int64) bool { return pace(bytes) })
+}
+
+// ScrubFrom is Scrub from the segment that holds an offset. pace also gets the base offset of the piece's segment.
+func (l *Log) ScrubFrom(offset int64, pace func(base, bytes int64) bool) (errs error) {
 	if l.rep != nil {
 		l.chore.Lock()
 		l.checkNames(l.view.Load().segs)
 		l.chore.Unlock()
 	}
-	for _, s := range l.view.Load().segs {
+	segs := l.view.Load().segs
+	for len(segs) > 1 && segs[1].ID().Base <= offset {
+		segs = segs[1:]
+	}
+	for _, s := range segs {
 		gate := l.rep.enterRead()
 		s.Retry()
 		gate.leaveRead()
@@ -88,12 +97,12 @@ func (l *Log) Scrub(pace func(bytes int64) bool) (errs error) {
 				errs = errors.Join(errs, err)
 				break
 			}
-			if verified = verified || n > 0; n > 0 && !pace(n) {
+			if verified = verified || n > 0; n > 0 && !pace(s.ID().Base, n) {
 				return errs
 			}
 		}
 		n, err := l.lists.scrub(s, verified)
-		if errs = errors.Join(errs, err); n > 0 && !pace(n) {
+		if errs = errors.Join(errs, err); n > 0 && !pace(s.ID().Base, n) {
 			return errs
 		}
 	}

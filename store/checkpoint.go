@@ -20,6 +20,7 @@ const (
 	MarkFile     = "replication-offset-checkpoint"    // the durable mark
 	CleanerFile  = "cleaner-offset-checkpoint"        // first dirty offset of compaction
 	HighFile     = "sekali.high"                      // durability=written: last high watermarks
+	ScrubFile    = "sekali.scrub"                     // the segment at which the scrub goes on
 )
 
 // Place names a partition inside an offset file.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -88,6 +89,42 @@ func TestScrubKeepsItsRate(t *testing.T) {
 		}
 		if passed := time.Since(began); passed < time.Hour {
 			t.Fatalf("verified again after %v", passed)
+		}
+	})
+}
+
+// TestScrubGoesOnAfterRestarts: no run is long enough for one log, and yet the end of each is reached, again and again.
+func TestScrubGoesOnAfterRestarts(t *testing.T) {
+	m := vfs.NewMem()
+	n := mustStart(t, m, nil)
+	n.create(t, "t", 2, map[string]string{"internal.segment.bytes": "15000"})
+	for i := range int32(20) {
+		_, err := putDurable(log(t, n, "t", i%2), oneBatch(-1, -1, strings.Repeat("v", 10_000)))
+		ok(t, err)
+	}
+	mustClose(t, n)
+	flip(t, m, "t-0/00000000000000000008.log", 5000)
+	flip(t, m, "t-1/00000000000000000008.log", 5000)
+	ok(t, vfs.WriteFileAtomic(m, dataDir, ScrubFile, []byte("damaged")))
+
+	synctest.Test(t, func(t *testing.T) {
+		var found []int32
+		for range 8 {
+			n := mustStart(t, m, func(c *Config) { c.Clock, c.Scrub.Rate = clock.Real(), 800 })
+			before, _ := vfs.ReadFile(m, dataDir+"/"+ScrubFile)
+			time.Sleep(scrubLook + 70*time.Second) // five segments and a half
+			if now, _ := vfs.ReadFile(m, dataDir+"/"+ScrubFile); slices.Equal(now, before) {
+				t.Error("a crash would lose the place")
+			}
+			for p := range int32(2) {
+				if _, damaged := log(t, n, "t", p).Unverified(); damaged > 0 {
+					found = append(found, p)
+				}
+			}
+			mustClose(t, n)
+		}
+		if !slices.Equal(found, []int32{0, 1, 0, 1}) {
+			t.Errorf("damage was found in the partitions %v", found)
 		}
 	})
 }

@@ -120,7 +120,7 @@ func (d *dumper) dump() error {
 		store.SpareFile: d.text, retention.ClockFile: d.text,
 		epochName: d.epochs, plog.AbortedFile: d.aborted, plog.HolesFile: d.holes,
 		store.RecoveryFile: d.offsets, store.StartFile: d.offsets, store.MarkFile: d.offsets,
-		store.CleanerFile: d.offsets, store.HighFile: d.offsets,
+		store.CleanerFile: d.offsets, store.HighFile: d.offsets, store.ScrubFile: d.offsets,
 		store.FeaturesFile: d.text, store.ReplicasFile: d.offsets, store.IncarnationsFile: d.text,
 		store.StopFile: d.text,
 		meta.LogName:   d.metaLog, meta.SnapshotName: d.metaSnapshot, wal.ControlFile: d.control,
