@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/vfs"
+	"sekali/meta"
 )
 
 func numberedNames(n int) (names []string) {
@@ -153,4 +156,71 @@ func TestAlteredQuotaNamesTheClientFirst(t *testing.T) {
 	if got.ErrorCode != 0 || got.Entity[0].Type != "client-id" {
 		t.Errorf("%+v", got)
 	}
+}
+
+// TestACutOffNodeKeepsToTheRequestsTimeout: the node's own timeout is longer than the client waits.
+func TestACutOffNodeKeepsToTheRequestsTimeout(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, func(c *Config) { c.Cluster.Timeout = time.Hour })
+	c.create("t", 1, 1, 2)
+	c.gate(3).shut()
+	defer c.gate(3).open()
+	for _, req := range []kmsg.Request{
+		&kmsg.ElectLeadersRequest{TimeoutMillis: 1},
+		moveOfT(1),
+		&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 1},
+		&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 1, TopicNames: []string{"t"}},
+		&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "u"}}},
+		&kmsg.CreatePartitionsRequest{TimeoutMillis: 1, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}},
+	} {
+		client := c.node(3).dial()
+		frontWant(t, "send", client.Send(req), nil)
+		defer func() { // all wait side by side
+			if got := fmt.Sprintf("%+v", receive[kmsg.Response](t, client, req)); !strings.Contains(got, "ErrorCode:7 ") {
+				t.Errorf("%T: %s", req, got)
+			}
+		}()
+	}
+}
+
+func moveOfT(timeoutMs int32) kmsg.Request {
+	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: timeoutMs,
+		Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "t",
+			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{2, 1}}}}}}
+}
+
+// heldWrites is a metadata store that can be read while its writes wait at a gate.
+type heldWrites struct {
+	meta.MetadataStore
+	gate *metaGate
+}
+
+func (h heldWrites) Txn(ctx context.Context, conds []meta.Cond, then []meta.Op) (meta.Outcome, error) {
+	if err := h.gate.pass(ctx); err != nil {
+		return meta.Outcome{}, err
+	}
+	return h.MetadataStore.Txn(ctx, conds, then)
+}
+
+func TestASlowMoveOrElectionEndsAtTheRequestsTimeout(t *testing.T) {
+	t.Parallel()
+	writes := newMetaGate(nil)
+	defer writes.open()
+	c := startTrio(t, func(c *Config) {
+		c.Cluster.Timeout, c.Cluster.Meta = time.Hour, heldWrites{c.Cluster.Meta, writes}
+	})
+	c.create("t", 1, 1, 2)
+	c.awaitISR("t", 2)
+	want := func(code int, req kmsg.Request) {
+		got := fmt.Sprintf("%+v", call[kmsg.Response](t, c.node(3).dial(), req))
+		if !strings.Contains(got, fmt.Sprintf("Partition:0 ErrorCode:%d ", code)) {
+			t.Errorf("%T: %s, want %d", req, got, code)
+		}
+	}
+	writes.shut()
+	want(7, moveOfT(1))
+	writes.open()
+	want(0, moveOfT(60_000))
+	writes.shut()
+	want(7, &kmsg.ElectLeadersRequest{TimeoutMillis: 1})
 }

@@ -23,8 +23,22 @@ func timeoutOf(ms int32) time.Duration {
 	return max(time.Duration(ms)*time.Millisecond, time.Second)
 }
 
-func (s *Handlers) withTimeout(ms int32) (context.Context, func()) {
+// startTimeout bounds the wait of r.Change for a current view.
+func (s *Handlers) startTimeout(r *api.Request, ms int32) { r.Ends = s.clk.Mono() + timeoutOf(ms) }
+
+func (s *Handlers) withTimeout(r *api.Request, ms int32) (context.Context, func()) {
+	s.startTimeout(r, ms)
 	return clock.WithTimeout(context.Background(), s.clk, timeoutOf(ms))
+}
+
+// withAgentTimeout is withTimeout for a call of the cluster's agent. The agent retries for as long as it may, so the
+// context also ends with the connection, and a request without a timeout gets the node's.
+func (s *Handlers) withAgentTimeout(r *api.Request, ms int32) (context.Context, func()) {
+	if ms <= 0 {
+		ms = int32(s.core.Timeout().Milliseconds())
+	}
+	s.startTimeout(r, ms)
+	return clock.WithTimeout(r.Caller.Context(), s.clk, timeoutOf(ms))
 }
 
 func timedOut() *api.Refused {

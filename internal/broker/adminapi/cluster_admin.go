@@ -49,9 +49,11 @@ func (s *Handlers) electOnCluster(r *api.Request, req *kmsg.ElectLeadersRequest,
 			tps = append(tps, cluster.TP{Topic: id, Partition: p})
 		}
 	}
+	ctx, cancel := s.withAgentTimeout(r, req.TimeoutMillis)
+	defer cancel()
 	var results []error
 	noQuorum := r.Change(func() *api.Refused {
-		results = s.core.Elect(tps, unclean)
+		results = s.core.Agent().Elect(ctx, tps, unclean)
 		return nil
 	})
 	for _, t := range topics {

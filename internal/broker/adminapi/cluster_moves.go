@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -18,9 +19,11 @@ import (
 // reassignOnCluster moves partitions. It responds when the moves have begun.
 func (s *Handlers) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAssignmentsRequest,
 	resp *kmsg.AlterPartitionAssignmentsResponse) {
+	ctx, cancel := s.withAgentTimeout(r, req.TimeoutMillis)
+	defer cancel()
 	var results []error
 	noQuorum := r.Change(func() *api.Refused {
-		results = s.reassignAll(req)
+		results = s.reassignAll(ctx, req)
 		return nil
 	})
 	for _, t := range req.Topics {
@@ -42,7 +45,7 @@ func (s *Handlers) reassignOnCluster(r *api.Request, req *kmsg.AlterPartitionAss
 var errNamedTwice = errors.New("the request names the partition more than once")
 
 // reassignAll returns a result for each partition of the request, in its order.
-func (s *Handlers) reassignAll(req *kmsg.AlterPartitionAssignmentsRequest) []error {
+func (s *Handlers) reassignAll(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest) []error {
 	var all []cluster.Reassignment
 	view, named := s.core.View(), map[cluster.TP]int{}
 	for _, t := range req.Topics {
@@ -59,7 +62,7 @@ func (s *Handlers) reassignAll(req *kmsg.AlterPartitionAssignmentsRequest) []err
 	}
 	// Two targets for one partition would undo each other.
 	twice := func(r cluster.Reassignment) bool { return named[r.TP] > 1 && view.Partition(r.TP) != nil }
-	done := s.core.Reassign(slices.DeleteFunc(slices.Clone(all), twice))
+	done := s.core.Agent().Reassign(ctx, slices.DeleteFunc(slices.Clone(all), twice))
 	results := make([]error, len(all))
 	for i, r := range all {
 		if results[i] = errNamedTwice; !twice(r) {
@@ -98,6 +101,7 @@ func moveResult(err error) *api.Refused {
 // plan.
 func (s *Handlers) listOnCluster(r *api.Request, req *kmsg.ListPartitionReassignmentsRequest,
 	resp *kmsg.ListPartitionReassignmentsResponse) {
+	s.startTimeout(r, req.TimeoutMillis)
 	no := r.Change(func() *api.Refused { return s.addPlan(req, resp) })
 	if no != nil {
 		resp.ErrorCode, resp.ErrorMessage = no.Code, new(no.Why)

@@ -27,7 +27,7 @@ func (s *Handlers) DeleteTopics(r *api.Request) kmsg.Response {
 	req := r.Msg.(*kmsg.DeleteTopicsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	began := s.clk.Mono()
-	ctx, cancel := s.withTimeout(req.TimeoutMillis)
+	ctx, cancel := s.withTimeout(r, req.TimeoutMillis)
 	defer cancel()
 	all := s.planDeletions(r, req)
 	var topics, journals []*deletion

@@ -50,7 +50,8 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 		count[t.Topic]++
 	}
 	var plans []plannedTopic
-	total, ends := int64(0), s.clk.Mono()+timeoutOf(req.TimeoutMillis)
+	total := int64(0)
+	s.startTimeout(r, req.TimeoutMillis)
 	for _, t := range req.Topics {
 		if count[t.Topic] == 0 {
 			continue
@@ -59,7 +60,7 @@ func (s *Handlers) planTopics(r *api.Request, req *kmsg.CreateTopicsRequest) []p
 		if count[t.Topic] > 1 {
 			count[t.Topic] = 0
 			plan.no = api.Refuse(kerr.InvalidRequest, "Duplicate topic name.")
-		} else if s.clk.Mono() > ends {
+		} else if s.clk.Mono() > r.Ends {
 			plan.no = api.Refuse(kerr.RequestTimedOut, "The request's timeout has passed, and the topic was not created.")
 		} else {
 			plan.no = r.Change(func() (no *api.Refused) {
@@ -243,7 +244,7 @@ func (s *Handlers) CreatePartitions(r *api.Request) kmsg.Response {
 	for _, t := range req.Topics {
 		count[t.Topic]++
 	}
-	ctx, cancel := s.withTimeout(req.TimeoutMillis)
+	ctx, cancel := s.withTimeout(r, req.TimeoutMillis)
 	defer cancel()
 	b := &batch{validateOnly: req.ValidateOnly}
 	for _, t := range req.Topics {

@@ -27,8 +27,9 @@ type Request struct {
 	amends    []func(kmsg.Response)
 
 	// On a cluster node.
-	Stale    bool     // the view could not be brought up to date for this request
-	NoQuorum *Refused // the verdict on its remaining changes
+	Stale    bool          // the view could not be brought up to date for this request
+	NoQuorum *Refused      // the verdict on its remaining changes
+	Ends     time.Duration // of its timeout, monotonic; 0: it has none
 	seen     Snapshot
 }
 

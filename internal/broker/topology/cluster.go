@@ -100,7 +100,11 @@ func (s *clusterNode) Factor(t *store.Topic) int {
 
 func (s *clusterNode) Change(r *api.Request, item func() *api.Refused) *api.Refused {
 	if r.Stale && r.NoQuorum == nil {
-		if r.Stale = !s.core.CatchUp(s.core.Timeout()); r.Stale {
+		wait := s.core.Timeout()
+		if r.Ends != 0 {
+			wait = min(wait, max(r.Ends-s.clk.Mono(), 0))
+		}
+		if r.Stale = !s.core.CatchUp(wait); r.Stale {
 			r.NoQuorum = api.RefuseErr(store.ErrNoQuorum)
 		} else {
 			s.viewApplied(s.core.View())
