@@ -76,6 +76,12 @@ func (f *clientFlags) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return cl, nil
 }
 
+// transferTime is for a client that moves records. It gives one attempt most of the timeout, which a slow link may
+// need, and leaves some for another node. The bounds are the client library's default and its maximum.
+func (f *clientFlags) transferTime() kgo.Opt {
+	return kgo.RequestTimeoutOverhead(min(max(f.Timeout/3*2, 10*time.Second), 15*time.Minute))
+}
+
 // options are the address and the credentials. Several clients may share them.
 func (f *clientFlags) options() ([]kgo.Opt, error) {
 	if f.Timeout <= 0 {

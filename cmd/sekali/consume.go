@@ -102,7 +102,7 @@ func (c *consumeCmd) Run(io streams) error {
 	}
 	ctx, stop := interruptible()
 	defer stop()
-	cl, err := c.client()
+	cl, err := c.client(c.transferTime())
 	if err != nil {
 		return err
 	}

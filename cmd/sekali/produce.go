@@ -125,7 +125,7 @@ func (c *produceCmd) Run(io streams) error {
 	io.throttles.notify(n.say)
 	ctx, stop := interruptible()
 	defer stop()
-	cl, err := c.client(conf.ClientOptions()...)
+	cl, err := c.client(append(conf.ClientOptions(), c.transferTime())...)
 	if err != nil {
 		return err
 	}

@@ -115,6 +115,9 @@ func (b *budget) grow(ctx context.Context, c *charge, n int) error {
 	return nil
 }
 
+// usedUp reports whether a request waits for room, or has gone beyond the budget.
+func (b *budget) usedUp() bool { return len(b.over) > 0 || b.all.Usage().Waiting > 0 }
+
 // release gives a charge back and empties it.
 func (b *budget) release(c *charge) {
 	if c.over {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"sekali/internal/access/quota"
+	"sekali/internal/base/stall"
 	"sekali/internal/broker/api"
 	"sekali/internal/broker/firstbatch"
 	"sekali/internal/check"
@@ -98,6 +99,8 @@ type conn struct {
 
 	// For the sweeper, monotonic; 0: none.
 	active, frameEnds, writeEnds atomic.Int64
+
+	transfer stall.Meter // of the sweeper
 }
 
 func newConn(s *Server, lis *listener, nc net.Conn, ip string) *conn {

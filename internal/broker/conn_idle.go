@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sekali/internal/base/stall"
 	"sekali/internal/metrics"
 	"sekali/internal/vfs"
 )
@@ -33,9 +34,13 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 			"limit", limit)
 		c.close(errStall)
 	}
+	moving := c.moving(now)
 	switch {
-	case late(&c.writeEnds) && vfs.BackedUp(c.raw):
+	case moving && !hurry && !c.s.budget.usedUp(): // a slow link harms nobody
+	case late(&c.writeEnds) && !moving && vfs.BackedUp(c.raw):
 		stalled("sekali.write.timeout.ms")
+	case late(&c.frameEnds) && c.ident.Load() == nil:
+		stalled("the fixed time for a TLS handshake or a step of the login")
 	case late(&c.frameEnds):
 		stalled("the time to send a request, which is shorter while queued.max.request.bytes is used up")
 	case hurry && late(&c.listing.ends):
@@ -43,6 +48,19 @@ func (c *conn) sweep(now time.Duration, hurry bool) {
 	case c.idleFor(c.s.cfg.IdleMax, now):
 		c.close(errIdle)
 	}
+}
+
+// moving reports whether a client that has logged in makes progress with a request or a response.
+func (c *conn) moving(now time.Duration) bool {
+	switch {
+	case c.ident.Load() == nil:
+	case c.writeEnds.Load() != 0:
+		return c.transfer.Moving(c.raw, now, c.s.cfg.WriteTimeout)
+	case c.frameEnds.Load() != 0:
+		return c.transfer.Moving(c.raw, now, frameGrace)
+	}
+	c.transfer = stall.Meter{}
+	return false
 }
 
 // idleFor reports whether the connection has had no request under way for longer than d.

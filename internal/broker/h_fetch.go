@@ -152,7 +152,7 @@ func (f *fetch) attempt() {
 	empty := len(f.parts) == 0 && f.cx.Sess == nil
 	ends, cold := f.deadline(total == 0 && !failed)
 	done := failed || more || total >= f.minBytes && !cold || empty || f.c.s.clk.Mono() >= ends
-	if done || f.c.draining.Load() || !f.c.s.parkings.enter(len(f.parts)) {
+	if done || f.c.draining.Load() || !f.mayPark() {
 		if cold {
 			f.failDownloads()
 		}

@@ -52,3 +52,16 @@ func (p *fetchPart) atEnd(w *fetchsession.Want, committed bool) plog.Seen {
 	}
 	return plog.Seen{Log: p.log, Epoch: p.epoch, Start: p.read.Start, Stable: p.read.Stable, High: p.read.High}
 }
+
+// warnOfFullSessions returns the cache's Full. It logs once, since such a client asks again with every Fetch.
+func (s *Server) warnOfFullSessions() func(sessions, partitions int) {
+	warned := false
+	return func(sessions, partitions int) {
+		if !warned {
+			warned = true
+			s.log.Warn("no room for a fetch session; further consumers name all their partitions in each request",
+				"limit", "max.incremental.fetch.session.cache.slots, which is fixed", "sessions", sessions,
+				"partitions", partitions)
+		}
+	}
+}

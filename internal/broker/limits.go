@@ -38,7 +38,7 @@ const (
 	sweepEvery = time.Second
 
 	// frameGrace and rateMin bound how long a piece of a frame may take to arrive, and one write to leave beyond its
-	// timeout.
+	// timeout. A transfer that still moves may take longer: see conn.sweep.
 	frameGrace = 30 * time.Second
 	rateMin    = 64 << 10 // bytes a second
 

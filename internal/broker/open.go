@@ -46,6 +46,7 @@ func OpenWith(ctx context.Context, c Config, mirrors MirrorReader) (*Server, err
 		strangers: newBudget(c.InFlightBytesMax / strangersShare),
 	}
 	s.complaints.Log, s.complaints.Clock = c.Log, c.Clock
+	s.sessions.Full = s.warnOfFullSessions()
 	s.settings = settings.NewLive(c, DaemonDefaults(), s.tlsChanges)
 	s.pool = s.budget.all
 	s.openTelemetry()

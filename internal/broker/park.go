@@ -32,6 +32,16 @@ func (k *parkings) enter(n int) bool {
 
 func (k *parkings) leave(n int) { k.parts.Add(-int64(n)) }
 
+// mayPark is parkings.enter for the fetch's partitions.
+func (f *fetch) mayPark() bool {
+	ok := f.c.s.parkings.enter(len(f.parts))
+	if !ok {
+		f.c.s.complaints.Warn("fetch returns without waiting", "remote", f.c.remote,
+			"limit", "the fixed number of partitions that all fetches may wait for", "max", parkedPartsMax)
+	}
+	return ok
+}
+
 // wait parks the fetch: it wakes when what partition i lets its readers see passes above[i], or when an idle partition
 // of its session has more, or when a download ends. The caller holds the execution turn and looks at parked fetches
 // again before it gives the turn back, so no wake is lost.

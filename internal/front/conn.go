@@ -16,14 +16,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"sekali/internal/clock"
+	"sekali/internal/base/stall"
 	"sekali/internal/front/fronttag"
 )
 
 const (
 	clientID = "sekali-front"
 
-	// responseWait is how long a response may take, beyond what its request lets the broker wait.
+	// responseWait is how long a response may take, beyond what its request lets the broker wait. It begins anew
+	// while the request or the response is crossing a slow link.
 	responseWait = 10 * time.Second
 
 	idleConnsMax = 256
@@ -44,7 +45,7 @@ type conn struct {
 	ends     time.Duration   // of its login; 0: never
 	used     time.Duration
 	muted    time.Duration // until when its broker reads nothing from it
-	timer    clock.Timer
+	timer    *stall.Timer
 	late     atomic.Bool
 	serial   int32
 	out      []byte
@@ -126,7 +127,7 @@ func (c Caller) connect(ctx context.Context, addr string) (*conn, *Error) {
 		return nil, dialError(addr, err)
 	}
 	k := &conn{nc: nc, in: bufio.NewReader(nc), format: c.c.format, addr: addr, as: c.as}
-	k.timer = c.c.clk.AfterFunc(responseWait, func() {
+	k.timer = stall.NewTimer(c.c.clk, nc, func() {
 		k.late.Store(true)
 		_ = nc.Close()
 	})

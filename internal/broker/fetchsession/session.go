@@ -92,6 +92,9 @@ func (w *Want) weight() int { return 1 + len(w.Topic)/(store.NameBytesMax+1) }
 // counted by its weight.
 // Owner: the Server; lock order Cache.mu after Session.mu.
 type Cache struct {
+	// Full is called, under mu, when a client gets no session for lack of room. Set it before the first use.
+	Full func(sessions, partitions int)
+
 	clk   clock.Clock
 	mu    sync.Mutex
 	byID  map[int32]*Session
@@ -103,7 +106,7 @@ type Cache struct {
 
 // New returns an empty cache.
 func New(clk clock.Clock) *Cache {
-	return &Cache{clk: clk, byID: map[int32]*Session{}, max: sessionPartsMax}
+	return &Cache{clk: clk, byID: map[int32]*Session{}, max: sessionPartsMax, Full: func(int, int) {}}
 }
 
 // Context is how one Fetch relates to sessions.
@@ -354,6 +357,7 @@ func (t *Cache) Create(user string, ids bool, asked []Want, told []Answered) int
 	s.created, s.used, s.size = now, now, s.weight
 	for len(t.byID) >= sessionsMax || t.parts+s.size > t.max {
 		if !t.evict(now, s.size) {
+			t.Full(sessionsMax, t.max)
 			return 0
 		}
 	}

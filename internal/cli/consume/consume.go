@@ -75,7 +75,7 @@ func (c *Config) run(ctx context.Context, cl *kgo.Client, out Sink) error {
 	if err != nil {
 		return err
 	}
-	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out}
+	s := &session{Config: c, ends: ends, bounded: c.AtEnd, left: c.Count, out: out, dialer: patientDialer(cl)}
 	if c.Group != "" {
 		return s.readGroup(ctx, cl, starts, from)
 	}
@@ -90,6 +90,7 @@ type session struct {
 	left    int64 // records until the count is reached, if above 0
 	out     Sink
 	cl      *kgo.Client
+	dialer  []kgo.Opt
 	member  bool // cl is in the group
 
 	heard time.Duration // when the broker was last known to be there
@@ -107,6 +108,7 @@ func (s *session) dial(opts ...kgo.Opt) (err error) {
 	if s.Uncommitted {
 		level = kgo.ReadUncommitted()
 	}
+	opts = append(opts, s.dialer...)
 	// Markers are kept because they show that the end is reached: a transaction's last offset is its marker.
 	s.cl, err = s.Dial(append(opts, kgo.FetchIsolationLevel(level), kgo.KeepRetryableFetchErrors(),
 		kgo.KeepControlRecords())...)

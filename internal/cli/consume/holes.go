@@ -2,9 +2,13 @@ package consume
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
+	"os"
 
 	"sekali/batch"
+	"sekali/internal/clock"
 	"sekali/internal/front/fronttag"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,9 +21,20 @@ const searchWindow = 4096
 // trim takes offsets without records off the ends. Repair, compaction and message ids leave such offsets, and a client
 // that is shown nothing of them would wait for more.
 func (c *Config) trim(ctx context.Context, cl *kgo.Client, starts, ends Offsets) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	return trimTopics(ctx, cl, starts, ends, func(fronttag.Topic) bool { return true })
+	// Each partition gets the whole timeout: together they take as many round trips, and a batch each.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := clock.Real().AfterFunc(c.Timeout, func() { cancel(os.ErrDeadlineExceeded) })
+	defer timer.Stop()
+	err := trimTopics(ctx, cl, starts, ends, func(fronttag.Topic) bool {
+		timer.Reset(c.Timeout)
+		return true
+	})
+	if err != nil && errors.Is(errors.Join(err, context.Cause(ctx)), os.ErrDeadlineExceeded) {
+		return fmt.Errorf("the last batch of a partition did not arrive in time; on a slow link, raise --timeout from %v",
+			c.Timeout)
+	}
+	return err
 }
 
 // TrimDuplicates lowers the ends, down to the starts at most, by the offsets of dropped duplicates. It reads only
@@ -28,6 +43,7 @@ func TrimDuplicates(ctx context.Context, cl *kgo.Client, starts, ends Offsets) e
 	return trimTopics(ctx, cl, starts, ends, func(t fronttag.Topic) bool { return t.WindowMs > 0 })
 }
 
+// trimTopics asks wanted before each partition.
 func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wanted func(fronttag.Topic) bool) error {
 	req, named := kmsg.NewPtrMetadataRequest(), map[string]bool{}
 	for p, end := range ends {
@@ -44,12 +60,13 @@ func trimTopics(ctx context.Context, cl *kgo.Client, starts, ends Offsets, wante
 		return err
 	}
 	for _, t := range resp.Topics {
-		if set, _ := fronttag.TopicOf(&t.UnknownTags); t.Topic == nil || !wanted(set) {
+		set, _ := fronttag.TopicOf(&t.UnknownTags)
+		if t.Topic == nil {
 			continue
 		}
 		for _, part := range t.Partitions {
 			l := remoteLog{Partition{*t.Topic, part.Partition}, t.TopicID, cl.Broker(int(part.Leader))}
-			if end, ok := ends[l.Partition]; ok {
+			if end, ok := ends[l.Partition]; ok && wanted(set) {
 				if ends[l.Partition], err = l.recordsEnd(ctx, starts[l.Partition], end); err != nil {
 					return err
 				}

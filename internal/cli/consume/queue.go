@@ -60,7 +60,8 @@ func (c *Config) runQueue(ctx context.Context, cl *kgo.Client, out Sink) error {
 		switch taken, err := w.take(ctx, left); {
 		case err != nil && ctx.Err() != nil:
 		case errors.Is(err, front.ErrUnavailable) && !c.AtEnd:
-			c.Notice(fmt.Sprintf("the queue does not respond (%v); still trying", unnamed{err}))
+			c.Notice(fmt.Sprintf("the queue does not respond (%v); still trying. A slow link needs a longer --timeout",
+				unnamed{err}))
 		case err != nil, len(taken.Receipts) == 0 && c.AtEnd:
 			return err
 		case len(taken.Receipts) > 0:

@@ -225,7 +225,7 @@ func (c *call) execute(op operation) error {
 		}
 		b := body{API: c.API}
 		defer b.release()
-		if err := b.read(c.r); err != nil {
+		if err := b.read(c.w, c.r); err != nil {
 			return err
 		}
 		// A write is finished although its client has left: to break it off would leave its outcome open for longer.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 
+	"sekali/internal/base/stall"
 	"sekali/internal/front"
 	"sekali/internal/web/problem"
 )
@@ -26,36 +27,56 @@ type body struct {
 	buffer  int64 // in API.buffers
 }
 
-func (b *body) read(r *http.Request) error {
+func (b *body) read(w http.ResponseWriter, r *http.Request) error {
 	most := int64(b.RequestBytes)
 	if r.ContentLength > most {
 		return b.tooLarge()
 	} else if r.ContentLength >= 0 {
 		most = r.ContentLength
 	}
+	for {
+		if done, err := b.readSome(w, r, most); done || err != nil {
+			return err
+		}
+	}
+}
+
+// readSome reads until the end, or until so much has arrived that the time limit begins anew. It does not while memory
+// is short, so that slow clients cannot keep others out.
+func (b *body) readSome(w http.ResponseWriter, r *http.Request, most int64) (done bool, _ error) {
 	ctx, cancel := context.WithTimeout(r.Context(), b.Timeout)
 	defer cancel()
-	for {
+	if ends, _ := ctx.Deadline(); b.counted > 0 {
+		_ = http.NewResponseController(w).SetReadDeadline(ends) // after an error the earlier deadline holds
+	}
+	for enough := b.counted + stall.Least(b.Timeout); b.counted < enough || b.crowded(); {
 		// With one byte more, to find the end or the excess.
 		if len(b.bytes) == cap(b.bytes) && !b.grow(min(max(8*int64(len(b.bytes)), firstPiece), most+1)) {
-			return errBusy()
+			return false, errBusy()
 		}
 		n, err := r.Body.Read(b.bytes[len(b.bytes):cap(b.bytes)])
 		if b.bytes = b.bytes[:len(b.bytes)+n]; int64(len(b.bytes)) > most {
-			return b.tooLarge()
+			return false, b.tooLarge()
 		}
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return problem.New(http.StatusRequestTimeout, "timeout",
+			b.Warn("peer too slow, request rejected", "remote", r.RemoteAddr, "limit", "sekali.http.timeout.ms")
+			return false, problem.New(http.StatusRequestTimeout, "timeout",
 				"the body did not arrive within sekali.http.timeout.ms, %v", b.Timeout)
 		case err != nil && !errors.Is(err, io.EOF):
-			return invalid("the body cannot be read: %v", err)
+			return false, invalid("the body cannot be read: %v", err)
 		case !b.charge(ctx, int64(n)):
-			return errBusy()
+			return false, errBusy()
 		case err != nil:
-			return nil
+			return true, nil
 		}
 	}
+	return false, nil
+}
+
+// crowded reports whether more than half of the memory for bodies is in use.
+func (b *body) crowded() bool {
+	return b.bodies.Load() > b.bodyShare/2 || b.buffers.Load() > b.bufferShare/2
 }
 
 // grow enlarges the buffer if there is room. The first piece is free, so that large bodies never keep small ones out.

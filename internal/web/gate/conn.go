@@ -4,9 +4,11 @@ import (
 	"crypto/tls"
 	"net"
 	"sync"
+
+	"sekali/internal/base/stall"
 )
 
-// writePiece is how many bytes a client must take within the timeout.
+// writePiece is how many bytes a client must take within the timeout where its progress cannot be measured.
 const writePiece = 256 << 10
 
 // acceptor applies the connection limits before a byte is read.
@@ -44,11 +46,15 @@ type conn struct {
 }
 
 func (c *conn) Write(b []byte) (n int, err error) {
+	timer := stall.NewTimer(c.cfg.Clock, c.Conn, func() {
+		c.cfg.Warn("peer too slow, connection closed", "remote", c.RemoteAddr().String(), "limit", "sekali.http.timeout.ms")
+		_ = c.Close()
+	})
+	defer timer.Stop()
 	for n < len(b) && err == nil {
-		stall := c.cfg.Clock.AfterFunc(c.cfg.Timeout, func() { _ = c.Close() })
+		timer.Reset(c.cfg.Timeout)
 		var k int
 		k, err = c.Conn.Write(b[n:min(len(b), n+writePiece)])
-		stall.Stop()
 		n += k
 	}
 	return n, err
