@@ -68,6 +68,8 @@ func (c Caller) acknowledge(ctx context.Context, v Verdict, h *held) *Error {
 			got, err := c.send(ctx, addr, h.request(v, c.workerID()), 0)
 			if err == nil {
 				err = h.outcome(v, got.(*kmsg.ShareAcknowledgeResponse))
+			} else if ctx.Err() == nil {
+				c.c.passOver(addr) // a lock would not outlast asking a silent node for its successor too
 			}
 			uncertain = uncertain || mayHaveHappened(err) || err.hasCode(kerr.NotLeaderForPartition)
 			return err

@@ -2,6 +2,7 @@ package front
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -47,7 +48,8 @@ func (c Caller) anyNode(ctx context.Context, req kmsg.Request, wait time.Duratio
 	addr := c.c.seeds[0]
 	c.c.mu.Unlock()
 	resp, err := c.send(ctx, addr, req, wait)
-	if err != nil && ctx.Err() == nil {
+	// A deadline counts, or a caller whose deadlines are below responseWait would never leave a silent node.
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		c.c.passOver(addr)
 	}
 	return resp, err
@@ -74,11 +76,18 @@ func (c Caller) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic
 	resp := got.(*kmsg.MetadataResponse)
 	c.c.mu.Lock()
 	defer c.c.mu.Unlock()
+	before := maps.Clone(c.c.nodes)
 	clear(c.c.nodes)
 	for _, b := range resp.Brokers {
 		addr := address(b.Host, b.Port)
 		if c.c.nodes[b.NodeID] = addr; c.c.remote != nil && !slices.Contains(c.c.seeds, addr) {
 			c.c.seeds = append(c.c.seeds, addr)
+		}
+	}
+	// A node that has left may be silent, and a transaction can time out before a request to it does.
+	for id, gone := range before {
+		if c.c.nodes[id] != gone {
+			maps.DeleteFunc(c.c.coordinators, func(_ coordinatorKey, addr string) bool { return addr == gone })
 		}
 	}
 	return resp, nil
