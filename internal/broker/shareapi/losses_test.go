@@ -22,14 +22,16 @@ func TestAFullDiskCostsNoRecord(t *testing.T) {
 	s.put(0, 4)
 	w := s.worker("a")
 	s.expect(w.fetch(2)+" "+w.fetch(2, span(0, 1, release)), "0-1:1 0-1:2")
+	_, err := s.admin().CreateTopic(t.Context(), 1, 1, nil, "filler")
+	s.must(err)
 	disk.SetCapacity(disk.Used() + 8<<20)
 	s.await("KAFKA_STORAGE_ERROR", func() string {
-		req := rawclient.Produce(9, "t", 0, rawclient.Batch(0, -1, -1, -1, 1, 200_000))
+		req := rawclient.Produce(9, "filler", 0, rawclient.Batch(0, -1, -1, -1, 1, 200_000))
 		return name(ask[*kmsg.ProduceResponse](s, 1, req).Topics[0].Partitions[0].ErrorCode)
 	})
 	s.expect(w.fetch(1, span(0, 0, release)), "2-2:1")
 	s.expect(w.fetch(1, span(2, 2, release)), "3-3:1")
-	s.await("", func() string { return w.poll() }) // takes the records that have filled the disk
+	s.expect(w.poll(), "") // nothing comes again while the disk is full
 	disk.SetCapacity(1 << 40)
 	s.expect(w.fetch(2), "0-0:3 2-2:2")
 	s.expect(w.fetch(1, span(1, 1, release)), "1-1:3")
