@@ -110,6 +110,8 @@ func printMirror(io streams, s status.Status) error {
 			state = "deleted on the source"
 		} else if t.Stalled != "" {
 			state = "stalled: " + t.Stalled
+		} else if t.Warning != "" {
+			state = "ok, but " + t.Warning
 		}
 		rows = append(rows, []string{t.Name, strconv.Itoa(t.Partitions), strconv.FormatInt(t.Lag, 10), state})
 	}

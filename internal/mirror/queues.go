@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
@@ -34,10 +37,11 @@ func (r *run) mirroredGroups(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !r.filter.Group(name) })
 }
 
-// copiedQueue is a queue whose settings the target has.
+// copiedQueue is the outcome of copying a queue's settings.
 type copiedQueue struct {
 	at               time.Time
 	byTake, earliest bool
+	rejected         error // why the target lacks them
 }
 
 // prepareQueues copies the settings of the queues, and returns their positions in the followed topics. It returns false
@@ -118,14 +122,27 @@ func (a *advancer) copyQueue(ctx context.Context, name string, byTake bool) (cop
 	if err == nil {
 		err = policy.SyncQueue(ctx, a.journal.Target, name, want)
 	}
-	q := copiedQueue{time.Now(), byTake, strings.EqualFold(want["share.auto.offset.reset"], "earliest")}
+	q := copiedQueue{time.Now(), byTake, strings.EqualFold(want["share.auto.offset.reset"], "earliest"), nil}
+	if a.isRejection(err) {
+		q.rejected, err = err, nil
+	}
 	if err == nil {
 		a.copiedQueues[name] = q
 	}
 	return q, err
 }
 
-// setQueues replaces the positions in the state, except those that keep accepts. It needs mu.
+// isRejection reports whether cuts would wait in vain for an error to pass. Before the first cut, a missing right ends
+// the run instead.
+func (a *advancer) isRejection(err error) (is bool) {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return !code.Retriable
+	}
+	a.locked(func() { is = errors.Is(err, policy.ErrDenied) && a.state.Progress.Cuts > 0 })
+	return is
+}
+
+// setQueues replaces the positions in the state, except those that keep accepts, and the queues' risks. It needs mu.
 func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partition) bool) {
 	for _, q := range a.state.Queues {
 		if keep(cut.Partition{Topic: q.Topic, Index: q.Partition}) {
@@ -137,6 +154,13 @@ func (a *advancer) setQueues(all []journal.QueuePosition, keep func(cut.Partitio
 	}
 	slices.SortStableFunc(all, order)
 	a.state.Queues = slices.CompactFunc(all, func(x, y journal.QueuePosition) bool { return order(x, y) == 0 })
+	a.state.QueueRisks = nil
+	for _, name := range a.state.QueueNames() {
+		if err := a.copiedQueues[name].rejected; err != nil {
+			a.state.QueueRisks = append(a.state.QueueRisks, fmt.Sprintf("queue %q would go on without its settings, "+
+				"which cannot be copied: %v; correct that, or run the mirror with --exclude-groups", name, err))
+		}
+	}
 }
 
 // noteQueues gives a mirror without a cut the latest positions, for a promotion with --accept-torn.

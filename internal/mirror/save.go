@@ -63,7 +63,7 @@ func (r *run) snapshot() (*journal.State, map[*partition]int64) {
 	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
 		t := r.topics[name]
 		saved := t.Topic
-		saved.Stalled = r.stalled(t)
+		saved.Stalled, saved.Warning = r.stalled(t), t.warning()
 		for _, p := range t.parts {
 			if p.Lag = 0; t.followed() {
 				p.Lag = max(p.sourceEnd-max(p.Stored, p.sourceStart), 0)

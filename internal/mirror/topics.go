@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"sekali/internal/mirror/cut"
 	"sekali/internal/mirror/journal"
@@ -28,6 +30,18 @@ func (t *topic) followed() bool { return t.Followed() && !t.removed }
 
 // fed reports whether the lanes should read the topic.
 func (t *topic) fed() bool { return t.followed() && t.mixed == nil }
+
+// briefTombstones is a delete.retention.ms that a restart of the mirror or a short outage can outlast.
+const briefTombstones = 10 * time.Minute
+
+// warning announces errCompacted, or is empty.
+func (t *topic) warning() string {
+	if !t.followed() || !t.settings.Compacted() || t.settings.DeleteRetention() >= briefTombstones {
+		return ""
+	}
+	return fmt.Sprintf("it can fail once the mirror is %s behind; raise delete.retention.ms on the source",
+		t.settings.DeleteRetention())
+}
 
 // partition is a partition of the mirror. While End equals Stored, only its lane appends to it. Otherwise the lane
 // writes to the journal, and drain or mend appends.

@@ -274,3 +274,42 @@ func wantExpiredIDForgotten(t *testing.T, promote func(*pair)) {
 	write(p.to, "young")
 	p.to.wantValues("M13", "a", "old", "young", "old")
 }
+
+func TestRejectedQueueSettingsHoldUpNoCut(t *testing.T) {
+	t.Parallel()
+	for outcome, mend := range map[string]bool{"mended": true, "accepted": false} {
+		t.Run(outcome, func(t *testing.T) {
+			p, _ := newQueuePair(t)
+			var mended atomic.Bool
+			p.run(mirror.Options{Source: proxy(func(_ string, resp kmsg.Response) {
+				r, ok := resp.(*kmsg.DescribeConfigsResponse)
+				if ok && !mended.Load() && len(r.Resources) == 1 && r.Resources[0].ResourceName == "q" {
+					r.Resources[0].Configs = append(r.Resources[0].Configs, kmsg.DescribeConfigsResponseResourceConfig{
+						Name: "share.record.lock.duration.ms", Value: new("-1"), Source: kmsg.ConfigSourceGroupConfig})
+				}
+			}).source(p.from)})
+			p.from.transact("d", "jobs")
+			p.awaitCutOver("jobs")
+			p.wantRisk("M14", `queue "q" would go on without its settings`)
+			if mended.Store(mend); mend {
+				p.await("its settings", func(s *journal.State) bool { return len(s.QueueRisks) == 0 })
+				p.to.wantQueueSettings()
+			}
+			_, err := takeover.Promote(t.Context(), p.to.c, name, !mend)
+			must(t, err)
+			p.to.take("q", "a", "c", "d")
+		})
+	}
+}
+
+func TestBriefTombstonesAreAnnounced(t *testing.T) {
+	p := newPair(t, "brief", "uncompacted", "usual")
+	p.from.set("brief", "cleanup.policy=compact delete.retention.ms=100")
+	p.from.set("uncompacted", "delete.retention.ms=100")
+	p.from.set("usual", "cleanup.policy=compact")
+	st := p.copyAll(mirror.Options{})
+	if !strings.Contains(st.Topics[0].Warning, "100ms behind") || st.Topics[1].Warning+st.Topics[2].Warning != "" ||
+		len(st.Problems) > 0 {
+		t.Errorf("%+v", st)
+	}
+}

@@ -61,7 +61,8 @@ func (o *Obstacle) String() string {
 		}
 		return fmt.Sprintf("%s is not being read yet", o.Partition)
 	case Failed:
-		return fmt.Sprintf("%s wrote to the failed topic %s", producer, o.Partition.Topic)
+		return fmt.Sprintf("%s wrote to the failed topic %s, and a cut would have only the rest of that transaction; "+
+			"no topic gets a cut until the failed one is copied anew or left out", producer, o.Partition.Topic)
 	case Compacted:
 		return fmt.Sprintf("%s was compacted before it was read", o.Partition)
 	case Stale:

@@ -53,6 +53,7 @@ type notes struct {
 	Damage     string   `json:"damage,omitzero"`
 	Unkept     string   `json:"unkept,omitzero"`
 	Rejections []string `json:"rejections,omitempty"`
+	QueueRisks []string `json:"queue_risks,omitempty"`
 	ByTake     []int    `json:"by_take,omitempty"` // indexes of Queues
 	CutNotes
 	PromotionNotes
@@ -63,11 +64,13 @@ type topicNotes struct {
 	New        bool                   `json:"new,omitzero"`
 	Created    bool                   `json:"created,omitzero"`
 	Stalled    string                 `json:"stalled,omitzero"`
+	Warning    string                 `json:"warning,omitzero"`
 	Partitions map[int]PartitionNotes `json:"partitions,omitempty"`
 }
 
 func (s *State) encodeNotes() ([]byte, error) {
-	n := notes{s.Damage, s.Unkept, s.Rejections, nil, CutNotes{}, s.Promotion.PromotionNotes, map[string]topicNotes{}}
+	n := notes{s.Damage, s.Unkept, s.Rejections, s.QueueRisks, nil, CutNotes{}, s.Promotion.PromotionNotes,
+		map[string]topicNotes{}}
 	if s.Cut != nil {
 		n.CutNotes = s.Cut.CutNotes
 	}
@@ -77,13 +80,13 @@ func (s *State) encodeNotes() ([]byte, error) {
 		}
 	}
 	for _, t := range s.Topics {
-		of := topicNotes{t.New, t.Created, t.Stalled, map[int]PartitionNotes{}}
+		of := topicNotes{t.New, t.Created, t.Stalled, t.Warning, map[int]PartitionNotes{}}
 		for i, p := range t.Partitions {
 			if p.PartitionNotes != (PartitionNotes{}) {
 				of.Partitions[i] = p.PartitionNotes
 			}
 		}
-		if of.New || of.Created || of.Stalled != "" || len(of.Partitions) > 0 {
+		if of.New || of.Created || of.Stalled != "" || of.Warning != "" || len(of.Partitions) > 0 {
 			n.Topics[t.Name] = of
 		}
 	}
@@ -99,6 +102,7 @@ func (s *State) decodeNotes(text []byte) error {
 		}
 	}
 	s.Damage, s.Unkept, s.Rejections, s.Promotion.PromotionNotes = n.Damage, n.Unkept, n.Rejections, n.PromotionNotes
+	s.QueueRisks = n.QueueRisks
 	if s.Cut != nil {
 		s.Cut.CutNotes = n.CutNotes
 	}
@@ -107,10 +111,11 @@ func (s *State) decodeNotes(text []byte) error {
 	}
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		t.New, t.Created, t.Stalled = n.Topics[t.Name].New, n.Topics[t.Name].Created, n.Topics[t.Name].Stalled
+		of := n.Topics[t.Name]
+		t.New, t.Created, t.Stalled, t.Warning = of.New, of.Created, of.Stalled, of.Warning
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			p.PartitionNotes = n.Topics[t.Name].Partitions[j]
+			p.PartitionNotes = of.Partitions[j]
 			if text == nil && p.Lag > 0 && (s.Cut == nil || p.Limit == 0) {
 				// That release gives the start of a first copy as Fresh, without its replica.
 				p.Origin, p.Fresh = Origin{Node: UnknownNode, Time: p.Fresh}, 0

@@ -48,6 +48,8 @@ type State struct {
 	Unkept string `json:"-"`
 	// Rejections has a risk for each group whose offsets the target does not take. It is a note.
 	Rejections []string `json:"-"`
+	// QueueRisks has a risk for each queue whose settings cannot be copied. It is a note.
+	QueueRisks []string `json:"-"`
 }
 
 // Consistent reports whether the limits of the partitions form a cut in which all transactions are whole.
@@ -136,6 +138,8 @@ type Topic struct {
 	Created bool `json:"-"`
 	// Stalled is an error that keeps one of its partitions from being copied for now. It is a note.
 	Stalled string `json:"-"`
+	// Warning is why it is likely to fail. It is a note.
+	Warning string `json:"-"`
 }
 
 // HasCopy reports whether the mirror owns a topic of this name on the target.

@@ -79,7 +79,7 @@ func Risks(s *journal.State, flags string) (risks []string) {
 }
 
 // TopicRisks names the topics whose copies are out of date for good, or begin too late for a group, and the queues
-// without a position.
+// without a position or without their settings.
 func TopicRisks(s *journal.State, flags string) (risks []string) {
 	parts := map[string][]journal.Partition{}
 	for _, t := range s.Topics {
@@ -90,6 +90,7 @@ func TopicRisks(s *journal.State, flags string) (risks []string) {
 				"run: %s", t.Name, owner.DiscardCommand(t.Name, flags)))
 		}
 	}
+	risks = append(risks, s.QueueRisks...)
 	offsets := slices.Clip(s.Offsets)
 	for _, q := range s.Queues {
 		offsets = append(offsets, journal.Offset{Group: q.Group, Topic: q.Topic, Partition: q.Partition, Offset: q.Start})

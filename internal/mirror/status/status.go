@@ -58,6 +58,7 @@ type Topic struct {
 	Failed     string `json:"failed,omitzero"`
 	Deleted    bool   `json:"deleted,omitzero"` // on the source
 	Stalled    string `json:"stalled,omitzero"` // an error that may pass
+	Warning    string `json:"warning,omitzero"` // why it is likely to fail
 }
 
 // Of describes a state, given the risks that a promotion would have.
@@ -72,7 +73,8 @@ func Of(name string, s *journal.State, risks []string) Status {
 		Problems: append([]string{}, risks...),
 	}
 	for _, t := range s.Topics {
-		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted, Stalled: t.Stalled}
+		topic := Topic{Name: t.Name, Partitions: len(t.Partitions), Failed: t.Failed, Deleted: t.Deleted, Stalled: t.Stalled,
+			Warning: t.Warning}
 		for _, part := range t.Partitions {
 			topic.Lag += part.Lag
 		}
