@@ -291,3 +291,24 @@ func TestFollowerServesADebuggingConsumer(t *testing.T) {
 		t.Fatalf("the follower's end: %+v", got)
 	}
 }
+
+func TestOldLibrdkafkaReadsAtAFollowerOnlyBesideAThirdReplica(t *testing.T) {
+	t.Parallel()
+	c, _, _ := startRacks(t, 1, 3)
+	c.create("two", 1, 1, 3)
+	leader, follower := c.node(1).dialSoftware("librdkafka"), c.node(3).dialSoftware("librdkafka")
+	read := rackFetch("rack3", 0)
+	redirected := func() bool {
+		return fetched(t, leader, read).PreferredReadReplica == 3 && fetched(t, follower, read).ErrorCode == 0
+	}
+	eventually(t, "a redirect among three replicas", redirected)
+	read.Topics[0].Topic = "two"
+	epoch := &read.Topics[0].Partitions[0].CurrentLeaderEpoch
+	*epoch = partitionIn(c.node(1).core.View(), "two", 0).LeaderEpoch
+	eventually(t, "a redirect of a version that knows epochs", redirected)
+	*epoch = -1
+	if got := fetched(t, leader, read); got.ErrorCode != 0 || got.PreferredReadReplica != -1 {
+		t.Errorf("the leader responds with %+v", got)
+	}
+	wantError(t, "the follower", fetched(t, follower, read).ErrorCode, kerr.NotLeaderForPartition)
+}

@@ -35,7 +35,8 @@ func (f *fetch) choiceOf(req *kmsg.FetchRequest) replicaChoice {
 
 func (f *fetch) consumer(t *store.Topic, w *fetchsession.Want) corenode.Consumer {
 	return corenode.Consumer{TP: cluster.TP{Topic: t.ID, Partition: w.Partition}, Offset: w.Offset,
-		Epoch: w.LeaderEpoch, LastEpoch: w.LastEpoch, Rack: f.choice.rack, Debug: f.choice.debug}
+		Epoch: w.LeaderEpoch, LastEpoch: w.LastEpoch, Rack: f.choice.rack, Debug: f.choice.debug,
+		Sticky: w.LeaderEpoch < 0 && f.c.librdkafka.Load()} // it knows leader epochs from version 2.1 on
 }
 
 // servesAsFollower reports whether this node serves a partition of a topic, which may be nil, without leading it.

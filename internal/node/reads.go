@@ -22,6 +22,13 @@ type Consumer struct {
 	LastEpoch int32  // of the last batch that it has; -1: unknown
 	Rack      string // a result of Reads.Rack
 	Debug     bool   // it inspects replicas: any follower that is fit serves it, and it is never redirected
+	Sticky    bool   // it leaves a follower that is down only when the partition gets another leader
+}
+
+// recallable reports whether the leader could call the consumer back from a follower that fails. For a sticky one, a
+// third replica must take over.
+func (c Consumer) recallable(p *cluster.Partition) bool {
+	return p != nil && (!c.Sticky || len(p.ISR) > 2)
 }
 
 // Rack returns a node's rack of that name. It is empty if there is none, or if reads by rack are off.
@@ -58,7 +65,7 @@ func (r Reads) Followed(tp cluster.TP, epoch int32) (*plog.Log, int32, *kerr.Err
 // AtFollower returns the log from which this node serves a consumer as a follower, and its leader epoch. A position
 // that does not fit the log gets NotLeaderForPartition, since only a leader may make a consumer change its offset.
 func (r Reads) AtFollower(c Consumer) (*plog.Log, int32, *kerr.Error) {
-	if !c.Debug && (c.Rack == "" || c.Rack != r.n.member.Rack) {
+	if !c.Debug && (c.Rack == "" || c.Rack != r.n.member.Rack || !c.recallable(r.n.View().Partition(c.TP))) {
 		return nil, -1, kerr.NotLeaderForPartition
 	}
 	log, epoch, no := r.Followed(c.TP, c.Epoch)
@@ -90,7 +97,7 @@ func (r Reads) Redirect(c Consumer, reaches func(*cluster.View, int32) bool) int
 		return cluster.NoNode
 	}
 	l, p := m.leader(c.TP), v.Partition(c.TP)
-	if l == nil || p == nil || !c.fits(l.Log) || c.Offset > l.Log.Offsets().High {
+	if l == nil || !c.recallable(p) || !c.fits(l.Log) || c.Offset > l.Log.Offsets().High {
 		return cluster.NoNode
 	}
 	for _, id := range p.ISR {
